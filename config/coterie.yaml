@@ -56,6 +56,15 @@ port: 6379
 # Allowed: a port from 0 to 65535. Default: bus-port.
 # announce-bus-port:
 
+# The port for metrics (/metrics), health (/livez, /readyz) and the console (/). It has the users and the
+# password of the port for clients.
+# Allowed: a port from 0 to 65535. Default: none.
+# http-port:
+
+# The address on which the node listens for HTTP.
+# Allowed: an IP address or a host name. Default: bind.
+# http-bind:
+
 # -- The cluster ---------------------------------------------------------------------------------------------
 
 # The bus addresses of the cluster's nodes, or one DNS name that resolves to all of them.
@@ -92,6 +101,11 @@ leave-timeout: 10m
 # a file.
 # Allowed: 1 to 512 characters, quoted if they are all digits. Default: none, and clients need no password.
 # password:
+
+# A file with users, one on each line, as in Redis. ACL LOAD makes its users those of the whole cluster, and
+# so does a node that starts and finds it changed.
+# Allowed: a path. Default: none.
+# aclfile:
 
 # The maximum number of client connections. It is reduced if the process may not open as many files.
 # Allowed: a whole number from 1 to 1000000.

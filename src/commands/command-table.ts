@@ -20,7 +20,8 @@ export class CommandTable {
   readonly #names: CommandNames;
 
   constructor(commands: readonly Command[]) {
-    this.#names = new CommandNames(commands.map(command => new RegisteredCommand(command)));
+    let id = 0;
+    this.#names = new CommandNames(commands.map(command => new RegisteredCommand(command, () => id++)));
   }
 
   /** In alphabetical order. A container is one entry, without its subcommands. */

@@ -23,6 +23,8 @@ const ONLY_FIRST: readonly number[] = [1];
  */
 export class RegisteredCommand {
   readonly definition: Command;
+  /** A small number that no other command of the table has, for arrays with something for each command. */
+  readonly id: number;
   /** The name in errors and in `COMMAND`: `client|setname`. */
   readonly fullName: string;
   readonly keys: KeyPositions;
@@ -59,9 +61,10 @@ export class RegisteredCommand {
   readonly #minArguments: number;
   readonly #maxArguments: number;
 
-  constructor(definition: Command, container?: string) {
+  constructor(definition: Command, nextId: () => number, container?: string) {
     const { name, arity, keys, flags, scope, subcommands } = definition;
     this.definition = definition;
+    this.id = nextId();
     this.fullName = container === undefined ? name : `${container}|${name}`;
     this.keys = keys;
     this.#keyCountAt = definition.keyCountAt;
@@ -80,7 +83,8 @@ export class RegisteredCommand {
     this.allowsUnauthenticated = flags.includes('no_auth');
     this.isOfSubscriber = name.endsWith('subscribe');
     this.allowsSubscriber = this.isOfSubscriber || ['ping', 'quit', 'reset'].includes(this.fullName);
-    this.subcommands = subcommands && new CommandNames(subcommands.map(each => new RegisteredCommand(each, name)));
+    this.subcommands =
+      subcommands && new CommandNames(subcommands.map(each => new RegisteredCommand(each, nextId, name)));
     this.event = definition.event ?? eventNamed(this.fullName);
     this.#run = handlerOnNode(definition);
     this.#runOnReplica = handlerOnReplica(definition);

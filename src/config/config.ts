@@ -22,6 +22,8 @@ export interface Config {
   readonly announceBusHost: string;
   /** 0 for the port on which the node listens for other nodes. */
   readonly announceBusPort: number;
+  /** Undefined for no HTTP port. Port 0 is any free one. */
+  readonly http: BusAddress | undefined;
 
   /**
    * Bus addresses, perhaps including this node's own. A host may be a DNS name of several nodes. Empty if the node
@@ -39,6 +41,7 @@ export interface Config {
 
   /** Empty for none. */
   readonly password: string;
+  readonly aclFile: string | undefined;
   readonly maxClients: number;
   readonly authTimeoutMs: number;
   readonly requestTimeoutMs: number;

@@ -35,12 +35,14 @@ export function deriveConfig(from: Settings, machine: Machine, report: ReportPro
     zone: from.zone,
     weight: from.weight,
     ...addresses,
+    http: deriveHttp(from, addresses, report),
     ...deriveFounding(from, addresses, machine, report),
     replace: from.replace,
     leaveOnShutdown: from['leave-on-shutdown'],
     leaveTimeoutMs: from['leave-timeout'],
     clusterSecret: from['cluster-secret'] ?? '',
     password: from.password ?? '',
+    aclFile: from.aclfile,
     maxClients: from.maxclients,
     authTimeoutMs: from['auth-timeout'],
     requestTimeoutMs: from['request-timeout'],
@@ -124,6 +126,17 @@ function deriveAddresses(from: Settings, machine: Machine, report: ReportProblem
     announceBusHost: from['announce-bus-host'] ?? from['announce-host'] ?? reachable(busBind),
     announceBusPort,
   };
+}
+
+function deriveHttp(from: Settings, addresses: Addresses, report: ReportProblem): BusAddress | undefined {
+  const port = from['http-port'];
+  if (port === undefined) {
+    if (from['http-bind'] !== undefined) report(['http-bind'], 'has no effect alone; expected an http-port too');
+    return undefined;
+  }
+  if (port !== 0 && (port === addresses.port || port === addresses.busPort))
+    report(['http-port'], `${port} is already the port for clients or other nodes; expected a different one`);
+  return { host: from['http-bind'] ?? from.bind, port };
 }
 
 /**

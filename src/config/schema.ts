@@ -61,6 +61,12 @@ export const configSchema = z.strictObject({
     'The host at which other nodes reach this node.',
   ),
   'announce-bus-port': derived(port(), 'bus-port', 'The port at which other nodes reach this node.'),
+  'http-port': derived(
+    port(),
+    'none',
+    'The port for metrics (/metrics), health (/livez, /readyz) and the console (/). It has the users and the password of the port for clients.',
+  ),
+  'http-bind': derived(host(), 'bind', 'The address on which the node listens for HTTP.'),
 
   join: derived(
     addresses(),
@@ -97,6 +103,11 @@ export const configSchema = z.strictObject({
     secret(),
     'none, and clients need no password',
     'The password that clients must send with AUTH. Line breaks at its end are ignored, because echo adds one to a file.',
+  ),
+  aclfile: derived(
+    path(),
+    'none',
+    'A file with users, one on each line, as in Redis. ACL LOAD makes its users those of the whole cluster, and so does a node that starts and finds it changed.',
   ),
   maxclients: setting(
     count(1, 1_000_000),
@@ -289,6 +300,8 @@ export const SECTIONS = [
       'announce-port',
       'announce-bus-host',
       'announce-bus-port',
+      'http-port',
+      'http-bind',
     ],
   },
   {
@@ -299,6 +312,7 @@ export const SECTIONS = [
     title: 'Clients',
     names: [
       'password',
+      'aclfile',
       'maxclients',
       'auth-timeout',
       'request-timeout',

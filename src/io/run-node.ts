@@ -12,6 +12,7 @@ import { Bus } from './bus/bus.ts';
 import { ClientPressure } from './client/client-pressure.ts';
 import { ClientServer } from './client/client-server.ts';
 import type { DataDir } from './data-dir.ts';
+import { HttpServer } from './http/http-server.ts';
 import { loadNode } from './load-node.ts';
 import { LoneStart } from './lone-start.ts';
 import { NameClaim } from './name-claim.ts';
@@ -19,12 +20,15 @@ import { packageVersion } from './package-version.ts';
 import { needsSeeds, SeedFinder } from './seed-finder.ts';
 import { settingsShown } from './settings-shown.ts';
 import { SYSTEM_CLOCK, SYSTEM_PROCESS, SystemRandom } from './system-ports.ts';
+import { SystemVitals } from './system-vitals.ts';
 
 /** A node with its sockets open. */
 export interface RunningNode {
   /** The addresses in use, with the real ports. */
   readonly client: BusAddress;
   readonly bus: BusAddress;
+  /** Undefined without `http-port`. */
+  readonly http: BusAddress | undefined;
   /** Resolves with the reason when this node cannot be, or remain, a member. Example: another node has its name. */
   readonly turnedAway: Promise<string>;
   /** Resolves when a client has asked the node to stop (`SHUTDOWN`). */
@@ -70,6 +74,8 @@ export async function runNode(config: Config, log: Log, dataDir?: DataDir): Prom
     },
     log,
   });
+  const http = config.http && new HttpServer(config.http, log);
+  const vitals = new SystemVitals(dataDir?.path, () => []);
   const pressure = new ClientPressure(on => clients.setPaused(on));
   const random = new SystemRandom();
   const claim = new NameClaim();
@@ -110,6 +116,7 @@ export async function runNode(config: Config, log: Log, dataDir?: DataDir): Prom
   );
   const client = await orClose(clients.listen(), dataDir);
   const busAddress = await orClose(bus.listen(), dataDir);
+  const httpAddress = http && (await orClose(http.listen(), dataDir));
   let { join } = config;
   const makeNode = (disk: Disk | undefined, formerCluster: readonly BusAddress[] = []): Node => {
     // A node that founded its cluster without --join must not found a second one after it was removed from the first.
@@ -120,6 +127,7 @@ export async function runNode(config: Config, log: Log, dataDir?: DataDir): Prom
       outbox: bus,
       log,
       process: SYSTEM_PROCESS,
+      vitals,
       soon: (action: () => void) => bus.beforeFlush(action),
       // Without its disk the node must not go on.
       later: (action: () => void) => void setImmediate(() => diskClosed === undefined && action()),
@@ -131,13 +139,15 @@ export async function runNode(config: Config, log: Log, dataDir?: DataDir): Prom
     const made = new Node(nodeOptions({ ...config, join }, client, busAddress), ports);
     node = made;
     clients.serve(made);
+    http?.serve(made);
     return made;
   };
   node = dataDir === undefined ? makeNode(undefined) : await orClose(loadNode(dataDir, makeNode));
   bus.open();
   const seeds = new SeedFinder(join, log, address => bus.dialSeed(address));
   const turnedAway = Promise.withResolvers<string>();
-  const ticker = startTicking(nowMs => {
+  const ticker = startTicking((nowMs, lagMs) => {
+    vitals.tick(nowMs, lagMs);
     pressure.tick();
     pressure.set(node, node.storage?.disk.isBehind === true);
     const others = node.cluster?.peers.filter(peer => !peer.isSelf);
@@ -157,8 +167,20 @@ export async function runNode(config: Config, log: Log, dataDir?: DataDir): Prom
     if (mistake !== undefined && node.cluster !== undefined) node.storage?.noteSuperseded();
     closeDisk().then(() => turnedAway.resolve(reason));
   }, node);
-  log.info('listening', { clients: `${client.host}:${client.port}`, bus: `${busAddress.host}:${busAddress.port}` });
-  return { client, bus: busAddress, turnedAway: turnedAway.promise, stopAsked: stopAsked.promise, leave, drain };
+  log.info('listening', {
+    clients: `${client.host}:${client.port}`,
+    bus: `${busAddress.host}:${busAddress.port}`,
+    ...(httpAddress && { http: `${httpAddress.host}:${httpAddress.port}` }),
+  });
+  return {
+    client,
+    bus: busAddress,
+    http: httpAddress,
+    turnedAway: turnedAway.promise,
+    stopAsked: stopAsked.promise,
+    leave,
+    drain,
+  };
 
   /**
    * Closes the sockets if a step of the start fails, because the program may go on without this node.
@@ -171,6 +193,7 @@ export async function runNode(config: Config, log: Log, dataDir?: DataDir): Prom
     } catch (error) {
       // Not awaited: another process may have the disk for seconds.
       unused?.disk.then(disk => disk.close(() => {})).catch(() => {});
+      http?.close();
       await Promise.all([clients.close(0), bus.close(0)]);
       throw error;
     }
@@ -215,6 +238,7 @@ export async function runNode(config: Config, log: Log, dataDir?: DataDir): Prom
 
   async function drain(): Promise<void> {
     const deadlineMs = config.shutdownTimeoutMs / 2;
+    http?.close();
     await Promise.all([clients.close(deadlineMs), resign(Math.min(RESIGN_TIMEOUT_MS, deadlineMs))]);
     node.leave();
     ticker.stop();
@@ -247,7 +271,7 @@ export async function runNode(config: Config, log: Log, dataDir?: DataDir): Prom
   }
 }
 
-function startTicking(beforeEach: (nowMs: number) => void, node: Node): { stop(): void } {
+function startTicking(beforeEach: (nowMs: number, lagMs: number) => void, node: Node): { stop(): void } {
   const startedMs = SYSTEM_CLOCK.monotonicMs();
   let lastMs = startedMs;
   let timer = setTimeout(tick, TICK_MS, TICK_MS);
@@ -261,7 +285,7 @@ function startTicking(beforeEach: (nowMs: number) => void, node: Node): { stop()
     const lagMs = nowMs - lastMs - intervalMs;
     lastMs = nowMs;
     if (lagMs >= REPORTED_LAG_MS) node.observeLag(lagMs);
-    beforeEach(nowMs);
+    beforeEach(nowMs, lagMs);
     // After the sockets: replies that arrived during a stall are read before the tick looks for timeouts.
     setImmediate(() => node.tick());
   }

@@ -14,6 +14,8 @@ export interface CoterieNode {
   readonly client: BusAddress;
   /** The address for other nodes, for their `join`. */
   readonly bus: BusAddress;
+  /** The address of metrics and the console; undefined without `http-port`. */
+  readonly http: BusAddress | undefined;
   /**
    * Resolves with the reason when this node cannot be, or remain, a member. Example: another node has its name. It then
    * serves nobody, and is to be stopped.
@@ -46,5 +48,5 @@ export async function startNode(settings: NodeSettings = {}, log?: Log): Promise
     return stopped;
   };
   running.stopAsked.then(stop);
-  return { client: running.client, bus: running.bus, turnedAway: running.turnedAway, stop };
+  return { client: running.client, bus: running.bus, http: running.http, turnedAway: running.turnedAway, stop };
 }

@@ -7,6 +7,7 @@ import { type Encoded, MessageType } from '../wire/message-type.ts';
 import { type ClientMessage, parseClientMessage } from './admin/client-messages.ts';
 import { type DrillMessage, parseDrillMessage } from './admin/drill-messages.ts';
 import { type ExplainMessage, parseExplainMessage } from './admin/explain-messages.ts';
+import { parseReportMessage, type ReportMessage } from './console/report-messages.ts';
 import { parseSettingMessage, type SettingMessage } from './setting-messages.ts';
 
 /**
@@ -17,6 +18,7 @@ export type ControlMessage =
   | { readonly kind: 'founding'; readonly message: FoundingMessage }
   | { readonly kind: 'explain'; readonly message: ExplainMessage }
   | { readonly kind: 'clients'; readonly message: ClientMessage }
+  | { readonly kind: 'report'; readonly message: ReportMessage }
   | { readonly kind: 'drill'; readonly message: DrillMessage }
   | { readonly kind: 'topology'; readonly message: TopologyMessage }
   | { readonly kind: 'setting'; readonly message: SettingMessage };
@@ -61,6 +63,8 @@ export function decodeControl(bytes: Buffer): ControlMessage | undefined {
       return wrap(kind, parseExplainMessage(body));
     case 'clients':
       return wrap(kind, parseClientMessage(body));
+    case 'report':
+      return wrap(kind, parseReportMessage(body));
     case 'drill':
       return wrap(kind, parseDrillMessage(body));
     case 'topology':

@@ -11,6 +11,7 @@ import type { Log } from '../ports/log.ts';
 import type { BusAddress, NodeName, Outbox } from '../ports/outbox.ts';
 import type { Random } from '../ports/random.ts';
 import type { NodeDiskOptions } from './storage/node-disk.ts';
+import type { Vitals } from './vitals.ts';
 
 /** A node's settings. None of them changes while the node runs. */
 export interface NodeOptions extends LeaderlessOptions {
@@ -62,6 +63,8 @@ export interface NodePorts {
   readonly outbox: Outbox;
   readonly log: Log;
   readonly process: ProcessFacts;
+  /** Undefined in the simulator. */
+  readonly vitals?: Vitals;
   /** Runs the action at the end of this turn of the event loop. */
   soon(action: () => void): void;
   /** Runs the action in the next turn of the event loop, after the sockets. */

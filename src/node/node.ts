@@ -1,6 +1,7 @@
 import { Actors } from '../clock/actors.ts';
 import { ClockGuard } from '../clock/clock-guard.ts';
 import { HybridClock, wallMsOf } from '../clock/hybrid-clock.ts';
+import type { Server } from '../commands/server.ts';
 import { IN_MEMORY } from '../keyspaces/durability.ts';
 import type { KeyedDatabase, OrderedDatabase } from '../keyspaces/engine.ts';
 import { KeyspaceEvents } from '../keyspaces/keyspace-events.ts';
@@ -29,7 +30,9 @@ import { Drills } from './admin/drills.ts';
 import { Explainer } from './admin/explainer.ts';
 import { MemoryUse } from './admin/memory-use.ts';
 import { ServerView } from './admin/server-view.ts';
+import { Visitors } from './admin/visitors.ts';
 import { Cluster, type NodeHost } from './cluster.ts';
+import { Reports } from './console/reports.ts';
 import { type ControlMessage, decodeControl, encodeControl } from './control-messages.ts';
 import { KnownProcesses } from './known-processes.ts';
 import { logClock, logFounding, logMembership } from './log-events.ts';
@@ -46,11 +49,13 @@ import type { ClientSocket } from './sessions/client-connection.ts';
 import { ClientCounters } from './sessions/client-counters.ts';
 import { ClientPause } from './sessions/client-pause.ts';
 import { ClientRates } from './sessions/client-rates.ts';
+import { CommandLatencies } from './sessions/command-latencies.ts';
 import { Session, type SessionEnvironment } from './sessions/session.ts';
 import { makeEnvironment } from './sessions/session-environment.ts';
 import { SlowLog } from './sessions/slow-log.ts';
 import { SharedSetting } from './shared-setting.ts';
 import { NodeStorage } from './storage/node-storage.ts';
+import type { Vitals } from './vitals.ts';
 
 const NO_PEERS: readonly Peer[] = [];
 
@@ -64,11 +69,14 @@ export class Node {
   readonly clientRates = new ClientRates(this.clientCounters);
   readonly pause = new ClientPause();
   readonly slowLog = new SlowLog();
+  readonly latencies = new CommandLatencies();
   readonly actor: string;
   readonly pubsub: PubSub;
   readonly memoryUse: MemoryUse;
   /** The clients of all nodes. */
   readonly allClients: AllClients;
+  readonly reports: Reports;
+  readonly visitors: Visitors;
   readonly keyspaceEvents: KeyspaceEvents;
   /** `notify-keyspace-events`. */
   readonly eventSetting: SharedSetting;
@@ -174,11 +182,28 @@ export class Node {
       },
       this.#view,
     );
+    this.reports = new Reports(this, options, {
+      clock: this.#guard,
+      firstId: this.#firstOperationId,
+      timeoutMs: options.replication.requestTimeoutMs,
+      peers: () => this.#othersKnowing('reports'),
+      send: ({ name }, message) => this.#sendControl(name, { kind: 'report', message }),
+    });
+    this.visitors = new Visitors(this.#view);
     this.#environment = makeEnvironment(this, this.#view, this.#guard, options);
     this.storage?.load(
       identity => this.#makeCluster(identity),
       (identity, cluster) => this.#onRestored(identity, cluster),
     );
+  }
+
+  /** The node and its cluster, as commands see them. */
+  get server(): Server {
+    return this.#view;
+  }
+
+  get vitals(): Vitals | undefined {
+    return this.#ports.vitals;
   }
 
   /** Whether the node is still reading its disk. Until then it takes part in nothing. */
@@ -348,6 +373,7 @@ export class Node {
     if (this.isLoading) return this.storage!.tick(nowMs);
     this.#environment.tickedMs = nowMs;
     this.clientRates.tick(nowMs);
+    this.latencies.tick();
     this.memoryUse.tick(nowMs);
     if (this.pause.isOver(nowMs)) this.resumeClients();
     if (nowMs >= this.#nextMembershipTickMs) {
@@ -369,6 +395,7 @@ export class Node {
     this.storage?.tick(nowMs);
     this.#explainer?.tick();
     this.allClients.tick();
+    this.reports.tick();
   }
 
   /** The event loop was blocked for this time. */
@@ -431,10 +458,12 @@ export class Node {
         return this.#ringChanges?.agent.receive(from, control.message);
       case 'explain':
       case 'clients':
+      case 'report':
       case 'setting': {
         const peer = this.#cluster?.peerOf(from);
         if (peer === undefined) return;
         if (control.kind === 'clients') this.allClients.receive(peer, control.message);
+        else if (control.kind === 'report') this.reports.receive(peer, control.message);
         else if (control.kind === 'setting') this.eventSetting.receive(peer, control.message);
         else this.#explainer?.receive(peer, control.message);
         return;

@@ -38,6 +38,7 @@ export const BUS_FEATURES = [
   'commands-2',
   'clients',
   'setting',
+  'reports',
 ] as const;
 export type BusFeature = (typeof BUS_FEATURES)[number];
 

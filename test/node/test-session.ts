@@ -9,6 +9,7 @@ import { runAllSteps } from '../../src/lib/steps.ts';
 import type { ClientSocket } from '../../src/node/sessions/client-connection.ts';
 import { ClientCounters } from '../../src/node/sessions/client-counters.ts';
 import { ClientPause } from '../../src/node/sessions/client-pause.ts';
+import { CommandLatencies } from '../../src/node/sessions/command-latencies.ts';
 import { Session, type SessionEnvironment } from '../../src/node/sessions/session.ts';
 import type { OperationRunner } from '../../src/node/sessions/session-keys.ts';
 import { SlowLog } from '../../src/node/sessions/slow-log.ts';
@@ -64,6 +65,7 @@ export class TestSession implements OperationRunner {
       pubsub: server.channels,
       pause: new ClientPause(),
       slowLog: new SlowLog(),
+      latencies: new CommandLatencies(),
       keyspaces: { has: db => db === 0 || db === 1, get: db => this.#databases.get(db), tokens: undefined, epoch: 0 },
       runner: this,
       pool: new BlockPool(),

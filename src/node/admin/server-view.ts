@@ -333,6 +333,7 @@ export class ServerView implements Server {
   resetStatistics(): void {
     this.#node.clientCounters.reset();
     this.#node.clientRates.reset();
+    this.#node.latencies.reset();
   }
 
   errorsByCode(): ReadonlyMap<string, number> {

@@ -80,7 +80,7 @@ export class OrderedSession implements OrderedAccess {
   #block(args: readonly Buffer[], command: RegisteredCommand, timeoutMs: number): void {
     const connection = this.#connection;
     const { protocol, ordered } = connection;
-    const pending = this.#replies.defer();
+    const pending = this.#replies.defer(false);
     let hasEnded = false;
     const complete = (bytes: Buffer): void => {
       hasEnded = true;

@@ -1,12 +1,15 @@
 import type { BlockPool } from '../../resp/block-pool.ts';
 import { type ErrorObserver, ReplyWriter } from '../../resp/reply-writer.ts';
+import type { CommandLatency } from './command-latencies.ts';
 
 /** Learns how long the replies take that are not known at once. */
 export interface ReplyTimer {
   /** The current command. */
   readonly args: readonly Buffer[];
-  nowMs(): number;
-  answered(args: readonly Buffer[], sinceMs: number): void;
+  readonly latency: CommandLatency | undefined;
+  /** The reply to the current command will be known later. @returns the monotonic time. */
+  deferred(): number;
+  answered(args: readonly Buffer[], latency: CommandLatency, sinceMs: number): void;
 }
 
 /** A reserved place in the order of a connection's replies. */
@@ -20,6 +23,7 @@ export class PendingReply {
   readonly isUnwanted: boolean;
   readonly #timer: ReplyTimer | undefined;
   readonly #args: readonly Buffer[] | undefined;
+  readonly #latency: CommandLatency | undefined;
   readonly #sinceMs: number;
   #filled = false;
 
@@ -27,7 +31,8 @@ export class PendingReply {
     this.#queue = queue;
     this.#timer = timer;
     this.#args = timer?.args;
-    this.#sinceMs = timer?.nowMs() ?? 0;
+    this.#latency = timer?.latency;
+    this.#sinceMs = timer?.deferred() ?? 0;
     this.protocol = protocol;
     this.isUnwanted = isUnwanted;
   }
@@ -50,7 +55,7 @@ export class PendingReply {
 
   close(): void {
     if (this.body !== undefined) this.#queue.hold(this.body);
-    this.#timer?.answered(this.#args!, this.#sinceMs);
+    this.#timer?.answered(this.#args!, this.#latency!, this.#sinceMs);
     this.#queue.settle();
   }
 }
@@ -107,9 +112,13 @@ export class ReplyQueue {
     return last.tail;
   }
 
-  /** Reserves the next place for a reply that will be known later. */
-  defer(): PendingReply {
-    const pending = new PendingReply(this, this.protocol, this.unwanted > 0, this.#timer);
+  /**
+   * Reserves the next place for a reply that will be known later.
+   *
+   * @param isTimed false if the client has asked to wait, so that the time is no latency.
+   */
+  defer(isTimed = true): PendingReply {
+    const pending = new PendingReply(this, this.protocol, this.unwanted > 0, isTimed ? this.#timer : undefined);
     this.#heldBytes = this.heldBytes;
     this.#waiting.push(pending);
     return pending;

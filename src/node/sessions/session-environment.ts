@@ -37,6 +37,7 @@ export function makeEnvironment(node: Node, server: Server, clock: Clock, option
     pubsub: node.pubsub,
     pause: node.pause,
     slowLog: node.slowLog,
+    latencies: node.latencies,
     runner: node,
     counters: node.clientCounters,
     pool: new BlockPool(OUTPUT_BLOCKS),

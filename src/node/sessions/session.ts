@@ -11,6 +11,7 @@ import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
 import { ClientConnection, type ClientSocket, type KeyspaceDirectory } from './client-connection.ts';
 import type { ClientPause } from './client-pause.ts';
+import type { CommandLatencies, CommandLatency } from './command-latencies.ts';
 import { type OrderedRunner, OrderedSession } from './ordered-session.ts';
 import { QueuedCommands } from './queued-commands.ts';
 import { ReplyQueue, type ReplyTimer } from './reply-queue.ts';
@@ -28,6 +29,7 @@ export interface SessionEnvironment extends KeysEnvironment {
   readonly pubsub: PubSub;
   readonly pause: ClientPause;
   readonly slowLog: SlowLog;
+  readonly latencies: CommandLatencies;
   readonly pool: BlockPool;
   /** For replies that cannot be sent yet. */
   readonly sidePool: BlockPool;
@@ -48,6 +50,7 @@ export class Session implements CommandContext, ReplyTimer {
   readonly keys: SessionKeys;
   readonly server: Server;
   args: readonly Buffer[] = [];
+  latency: CommandLatency | undefined;
   readonly #environment: SessionEnvironment;
   readonly #replies: ReplyQueue;
   readonly #ordered: OrderedSession;
@@ -64,8 +67,8 @@ export class Session implements CommandContext, ReplyTimer {
   /** Whether a transaction has stopped until the client has read. Call `resume` when it has. */
   waitsForReader = false;
   #isClosed = false;
-  /** The last command whose time is known. */
-  #timed: readonly Buffer[] | undefined;
+  /** Whether the reply to the current command has been deferred. */
+  #isDeferred = false;
   readonly #socket: ClientSocket;
 
   /**
@@ -224,10 +227,18 @@ export class Session implements CommandContext, ReplyTimer {
     this.#ranAlone = command.runsAlone;
     this.#environment.counters.totalCommandsProcessed++;
     this.connection.lastCommand = command.fullName;
+    this.#run(command, args);
+    return true;
+  }
+
+  #run(command: RegisteredCommand, args: readonly Buffer[]): void {
+    const { clock, latencies, slowLog } = this.#environment;
+    const latency = latencies.of(this.connection.db, command);
     // CONFIG SET may lower the threshold so far that it is slow itself.
-    const isTimed = this.#environment.slowLog.timesAll || command.isAdmin;
-    const sinceMs = isTimed ? this.nowMs() : undefined;
-    const pending = this.#replies.length;
+    const isTimed = latencies.takesSample() || slowLog.timesAll || command.isAdmin;
+    const sinceMs = isTimed ? clock.monotonicMs() : 0;
+    this.latency = latency;
+    this.#isDeferred = false;
     this.#isExecuting = true;
     try {
       if (command.isReplicated && this.ordered !== undefined) this.#ordered.run(args, command);
@@ -235,24 +246,26 @@ export class Session implements CommandContext, ReplyTimer {
     } finally {
       this.#isExecuting = false;
     }
-    if (sinceMs !== undefined && this.#replies.length <= pending && this.#timed !== args) this.answered(args, sinceMs);
-    return true;
+    if (this.#isDeferred) return;
+    if (isTimed) latency.sampleMs = this.answered(args, latency, sinceMs);
+    else latency.add(latency.sampleMs);
   }
 
-  nowMs(): number {
+  deferred(): number {
+    this.#isDeferred = true;
     return this.#environment.clock.monotonicMs();
   }
 
-  /** The reply to a command is known. If that took long, `SLOWLOG` shows it. */
-  answered(args: readonly Buffer[], sinceMs: number): void {
-    this.#timed = args;
-    const { clock, slowLog, table } = this.#environment;
-    const ms = this.nowMs() - sinceMs;
-    if (!slowLog.isSlow(ms)) return;
-    const command = table.lookupCall(args);
+  /** The reply to a command is known. If that took long, `SLOWLOG` shows it. @returns the milliseconds. */
+  answered(args: readonly Buffer[], latency: CommandLatency, sinceMs: number): number {
+    const { clock, slowLog } = this.#environment;
+    const { command } = latency;
+    const ms = clock.monotonicMs() - sinceMs;
+    latency.add(ms);
     // The commands of an EXEC are shown instead, but a strong keyspace runs them as one.
-    if (command?.has('skip_slowlog') === true && this.ordered === undefined) return;
-    slowLog.add(redacted(command?.fullName ?? '', args), ms, clock.wallMs(), this.connection);
+    if (slowLog.isSlow(ms) && (!command.has('skip_slowlog') || this.ordered !== undefined))
+      slowLog.add(redacted(command.fullName, args), ms, clock.wallMs(), this.connection);
+    return ms;
   }
 
   #isPaused(args: readonly Buffer[]): boolean {

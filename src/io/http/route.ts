@@ -1,0 +1,16 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Visitor } from '../../node/admin/visitors.ts';
+import type { Node } from '../../node/node.ts';
+
+/** One request to the HTTP port. */
+export interface Exchange {
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  readonly url: URL;
+  readonly node: Node;
+  /** The user whose name and password the request has. If there is none, this has answered with 401 or 403. */
+  admit(): Visitor | undefined;
+}
+
+/** Answers `GET` and `HEAD`, by path. */
+export type Routes = Readonly<Record<string, (exchange: Exchange) => void>>;

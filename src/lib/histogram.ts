@@ -1,0 +1,48 @@
+/** The last bucket is for durations above 2^24 µs, which are 17 s. */
+export const BUCKETS = 26;
+
+/** The longest duration that a bucket counts, in microseconds: 1, 2, 4, …, and infinity for the last. */
+export function upperMicrosOf(bucket: number): number {
+  return bucket === BUCKETS - 1 ? Number.POSITIVE_INFINITY : 2 ** bucket;
+}
+
+function bucketOf(micros: number): number {
+  if (micros <= 1) return 0;
+  return micros > 2 ** (BUCKETS - 2) ? BUCKETS - 1 : 32 - Math.clz32(Math.ceil(micros) - 1);
+}
+
+/** Counts durations in buckets whose bounds are powers of two, as Redis's `LATENCY HISTOGRAM` shows them. */
+export class Histogram {
+  /** By bucket. Each duration is in one of them. */
+  readonly counts = new Float64Array(BUCKETS);
+  sumMs = 0;
+
+  get count(): number {
+    return this.counts.reduce((sum, count) => sum + count, 0);
+  }
+
+  add(ms: number): void {
+    this.counts[bucketOf(ms * 1000)]!++;
+    this.sumMs += ms;
+  }
+}
+
+/**
+ * Estimates the duration that this part of all durations does not exceed. Like Prometheus's `histogram_quantile` it takes
+ * those of a bucket to be evenly spread.
+ *
+ * @param counts as `Histogram.counts`.
+ * @returns microseconds; undefined if nothing was counted.
+ */
+export function quantileMicros(counts: ArrayLike<number>, part: number): number | undefined {
+  let left = part * Array.from(counts).reduce((sum, count) => sum + count, 0);
+  for (let bucket = 0; bucket < BUCKETS; bucket++) {
+    const count = counts[bucket]!;
+    if (count > 0 && left <= count) {
+      const lower = bucket === 0 ? 0 : upperMicrosOf(bucket - 1);
+      return bucket === BUCKETS - 1 ? lower : lower + ((upperMicrosOf(bucket) - lower) * left) / count;
+    }
+    left -= count;
+  }
+  return undefined;
+}
