@@ -40,8 +40,12 @@ export interface BlockingRequest {
   readonly timeoutMs: number;
   readonly isRead: boolean;
   readonly mayGrow: boolean;
-  /** Called once with the encoded reply, unless the client has gone. */
-  complete(reply: Buffer): void;
+  /**
+   * Called once with the encoded reply, unless the client has gone.
+   *
+   * @param confirm only with `redelivery-window`: call it when the client has gone on, so that the elements do not return.
+   */
+  complete(reply: Buffer, confirm?: () => void): void;
 }
 
 export interface BlockedRequest {

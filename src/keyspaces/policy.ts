@@ -24,4 +24,6 @@ export interface KeyspacePolicy {
   readonly durability: DurabilityMode;
   /** Bytes of records that a node may store for this keyspace. 0: no limit. */
   readonly maxMemoryBytes: number;
+  /** Only for a strong keyspace: `redelivery-window`. Absent or 0 if an element that was taken never returns. */
+  readonly redeliveryWindowMs?: number;
 }

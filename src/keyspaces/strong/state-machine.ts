@@ -13,6 +13,7 @@ import type { EngineHost } from '../engine.ts';
 import { isOnScripts, type Request } from '../ordered-request.ts';
 import type { Batch } from './batch.ts';
 import { HAS_ELEMENTS, RESOLVE, replyResolved, replyWhetherElements } from './blocking/awaited.ts';
+import { HAND_OVER, handOver, PUT_BACK, putBack } from './blocking/delivery-notes.ts';
 import { PageTable } from './collections/page-table.ts';
 import { CommandEvents } from './command-events.ts';
 import { CommandKeys, PIECE } from './command-keys.ts';
@@ -79,6 +80,8 @@ export class StateMachine {
   readonly #scripts: Scripts;
   readonly #functions: Functions;
   readonly #reply = new ReplyWriter(new BlockPool());
+  /** For replies that no client gets as they are. */
+  readonly #aside = new ReplyWriter();
   readonly #keyspace: ReplicaKeyspace;
   /** What commands see of the world outside of the keyspace. */
   readonly #surroundings: Pick<ReplicaContext, 'server' | 'channels'>;
@@ -184,7 +187,7 @@ export class StateMachine {
           // Its keys have to be sorted in one piece.
           if (args.length > MOST_READ && !terms.isAlone) yield;
           const command = replicatedCommand(args);
-          if (command === undefined) this.#runInternal(args);
+          if (command === undefined) yield* this.#runInternal(args);
           else if (!this.#hasRoomFor(command, args)) this.#reply.error(OUT_OF_MEMORY.error);
           else if (this.#reply.byteLength >= MAX_REPLY_BYTES && isRead(command)) this.#reply.error(REPLIES_TOO_LONG);
           else this.#run(command, args);
@@ -296,14 +299,31 @@ export class StateMachine {
     keys.run(() => command.runOnReplica(context));
   }
 
+  /** Runs a command to its end. @returns its reply. */
+  *#runAside(args: readonly Buffer[]): Pieces<Buffer> {
+    this.#aside.protocol = this.#reply.protocol;
+    this.keys.reply = this.#aside;
+    this.#run(replicatedCommand(args)!, args);
+    while (this.#mustPause) {
+      yield;
+      this.#proceed();
+    }
+    this.keys.reply = this.#reply;
+    const reply = Buffer.concat(this.#aside.takeSegments());
+    this.#aside.recycle();
+    return reply;
+  }
+
   /** Runs a command that no client can send. */
-  #runInternal(args: readonly Buffer[]): void {
+  *#runInternal(args: readonly Buffer[]): Pieces<void> {
     const name = args[0]!.toString('latin1');
     if (name === 'watch') this.#replyVersions(args);
     else if (name === REMOVE_EXPIRED) this.#removeExpired(args);
     else if (name === HAS_ELEMENTS) replyWhetherElements(this.keys, args.slice(1));
     else if (name === RESOLVE) replyingErrors(this.keys.reply, () => replyResolved(this.keys, args.slice(1)));
     else if (name === LIST_KEYS) this.keys.reply.bulk(listKeys(this.keys, args));
+    else if (name === HAND_OVER) yield* handOver(this.keys, args, command => this.#runAside(command));
+    else if (name === PUT_BACK) yield* putBack(this.keys, args, command => this.#runAside(command));
     // With an error as the reply, this replica would differ from the others for ever.
     else assert(false, `Cannot run ${name}: a later version of this program has put it into the log`);
   }

@@ -29,6 +29,7 @@ import {
 } from '../ordered-request.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import { BlockedClients } from './blocking/blocked-clients.ts';
+import { Redelivery } from './blocking/redelivery.ts';
 import { WaitQueue } from './blocking/wait-queue.ts';
 import { type BatchRunner, CommandQueue, errorReply } from './command-queue.ts';
 import { type CommandVersion, FIRST_VERSION, NEWEST_VERSION, NEWEST_VERSION_FEATURE } from './command-version.ts';
@@ -74,6 +75,7 @@ export class StrongKeyspace implements OrderedDatabase, BatchRunner, OrderedComm
   readonly #replicas: number;
   readonly #queue: CommandQueue;
   readonly #expiry: Expiry;
+  readonly #redelivery: Redelivery;
   readonly #voters: Voters;
   readonly #router: RequestRouter;
   readonly #resignation: Resignation;
@@ -104,6 +106,8 @@ export class StrongKeyspace implements OrderedDatabase, BatchRunner, OrderedComm
     });
     this.#blocked = new BlockedClients({
       clock,
+      actor: host.actor,
+      windowMs: policy.redeliveryWindowMs ?? 0,
       leader: () => this.#leader,
       wait: (clients, areAll) => this.#tellLeader({ type: 'wait', actor: host.actor, areAll, clients }),
       leave: ids => this.#tellLeader({ type: 'leave', actor: host.actor, ids }),
@@ -133,6 +137,7 @@ export class StrongKeyspace implements OrderedDatabase, BatchRunner, OrderedComm
     };
     this.group = new Group(host.actor, groupPorts, logLimits);
     this.#expiry = new Expiry(this.group);
+    this.#redelivery = new Redelivery(this.group, clock);
     this.#replicas = policy.replicas === 'all' ? Number.POSITIVE_INFINITY : policy.replicas;
     this.#voters = new Voters(
       this.group,
@@ -245,6 +250,7 @@ export class StrongKeyspace implements OrderedDatabase, BatchRunner, OrderedComm
       this.#voters.tick(this.#report(), this.#topology, nowMs);
     }
     this.#expiry.tick();
+    this.#redelivery.tick();
     if (this.group.leads) this.#waits.tick();
     else this.#waits.clear();
     this.#blocked.tick();

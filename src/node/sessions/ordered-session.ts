@@ -59,6 +59,8 @@ export class OrderedSession implements OrderedAccess {
   /** Requests that wait for earlier ones. */
   readonly #held = new Fifo<Held>();
   #watched: Watched | undefined;
+  /** As in `BlockingRequest.complete`, for the last elements that the client has got. */
+  #confirm: (() => void) | undefined;
 
   constructor(connection: ClientConnection, runner: OrderedRunner, replies: ReplyQueue, onProgress: () => void) {
     this.#connection = connection;
@@ -82,8 +84,9 @@ export class OrderedSession implements OrderedAccess {
     const { protocol, ordered } = connection;
     const pending = this.#replies.defer(false);
     let hasEnded = false;
-    const complete = (bytes: Buffer): void => {
+    const complete = (bytes: Buffer, confirm?: () => void): void => {
       hasEnded = true;
+      this.#confirm = confirm;
       connection.blocked = undefined;
       pending.fill(reply => writeReply(reply, bytes));
       this.#onProgress();
@@ -101,8 +104,16 @@ export class OrderedSession implements OrderedAccess {
     if (!hasEnded) connection.blocked = blocked;
   }
 
+  /** The client has sent something, so it has dealt with the elements that it got before. */
+  heard(): void {
+    this.#confirm?.();
+    this.#confirm = undefined;
+  }
+
   /** The client has disconnected. */
   close(): void {
+    // If this node has closed the connection, it may be about to end, and the client has had no say.
+    if (!this.#connection.isClosing) this.heard();
     this.#connection.blocked?.abandon();
     this.#connection.blocked = undefined;
   }

@@ -162,6 +162,7 @@ export class Session implements CommandContext, ReplyTimer {
    */
   heard(bytes: number): void {
     this.#environment.counters.totalNetInputBytes += bytes;
+    this.#ordered.heard();
     this.connection.lastHeardMs = Math.max(this.connection.openedMs, this.#environment.tickedMs);
   }
 

@@ -1,12 +1,19 @@
 import type { Clock } from '../../../ports/clock.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
-import { CR, DOLLAR, LF, MINUS } from '../../../resp/ascii.ts';
+import { MINUS } from '../../../resp/ascii.ts';
 import type { BlockedRequest, BlockingRequest, OrderedRequest } from '../../ordered-request.ts';
 import { HAS_ELEMENTS, RESOLVE } from './awaited.ts';
+import { Deliveries } from './deliveries.ts';
+import { HAND_OVER, PUT_BACK } from './delivery-notes.ts';
+import { hasElements, isNothing, stringsIn, undoOf } from './taken.ts';
 import type { WaitingClient } from './wait-queue.ts';
 
 export interface BlockedPorts {
   readonly clock: Clock;
+  /** The actor of this process. */
+  readonly actor: string;
+  /** `redelivery-window`; 0 if elements are taken without a note. */
+  readonly windowMs: number;
   /** The node that leads the keyspace, as far as this one knows. */
   leader(): NodeName | undefined;
   /** Tell the leader. The message may be lost. */
@@ -47,12 +54,14 @@ export class BlockedClients {
   readonly #blocked = new Map<number, Blocked>();
   /** Elements that were taken for clients which had gone by then, and that could not be put back yet. */
   #owed: (readonly Buffer[])[] = [];
+  readonly #deliveries: Deliveries;
   #lastId = 0;
   #leader: NodeName | undefined;
   #remindMs = 0;
 
   constructor(ports: BlockedPorts) {
     this.#ports = ports;
+    this.#deliveries = new Deliveries({ ...ports, write: (command, complete) => this.#write(command, complete) });
   }
 
   get size(): number {
@@ -104,10 +113,17 @@ export class BlockedClients {
 
   #take(blocked: Blocked): void {
     blocked.state = 'taking';
-    this.#submit(blocked.request, blocked.args, reply => {
+    const { request, args } = blocked;
+    const isNoted = this.#ports.windowMs > 0 && request.blocking.undo !== undefined;
+    const note = isNoted ? this.#deliveries.newNote() : undefined;
+    this.#submit(request, note === undefined ? args : [Buffer.from(HAND_OVER), note, ...args], reply => {
       if (isNothing(reply)) this.#enqueue(blocked);
-      else this.#end(blocked, reply);
+      else this.#end(blocked, reply, hasElements(reply) ? note : undefined);
     });
+  }
+
+  #write(command: readonly Buffer[], complete: (reply: Buffer) => void): void {
+    this.#submit({ protocol: 2, isRead: false, mayGrow: false }, command, complete);
   }
 
   #submit(
@@ -127,11 +143,13 @@ export class BlockedClients {
     });
   }
 
-  #end(blocked: Blocked, reply: Buffer): void {
+  /** @param note that of the elements in the reply, if they have one. */
+  #end(blocked: Blocked, reply: Buffer, note?: Buffer): void {
     if (!this.#blocked.delete(blocked.id)) return;
     this.#ports.leave([blocked.id]);
-    if (blocked.hasGone) this.#putBack(blocked.request, reply);
-    else blocked.request.complete(reply);
+    if (!blocked.hasGone) return blocked.request.complete(reply, note && this.#deliveries.delivered(note));
+    const undo = note === undefined ? undoOf(blocked.args, reply) : [Buffer.from(PUT_BACK), note];
+    if (undo !== undefined) this.#giveBack(undo);
   }
 
   #unblock(blocked: Blocked, error: string | undefined): boolean {
@@ -149,14 +167,8 @@ export class BlockedClients {
     if (blocked.state !== 'taking') this.#end(blocked, blocked.last);
   }
 
-  #putBack({ args, blocking }: BlockingRequest, reply: Buffer): void {
-    if (isNothing(reply) || reply[0] === MINUS) return;
-    const command = blocking.undo?.(args, [...stringsIn(reply)]);
-    if (command !== undefined) this.#giveBack(command);
-  }
-
   #giveBack(command: readonly Buffer[]): void {
-    this.#submit({ protocol: 2, isRead: false, mayGrow: false }, command, reply => {
+    this.#write(command, reply => {
       // If it may have run, another attempt could add the elements twice.
       if (reply.subarray(0, UNAVAILABLE.length).equals(UNAVAILABLE)) this.#owed.push(command);
     });
@@ -167,6 +179,7 @@ export class BlockedClients {
     const nowMs = this.#ports.clock.monotonicMs();
     for (const blocked of this.#blocked.values())
       if (blocked.state !== 'checking' && nowMs - blocked.sinceMs >= blocked.request.timeoutMs) this.#expire(blocked);
+    this.#deliveries.tick();
     const owed = this.#owed;
     this.#owed = [];
     for (const command of owed) this.#giveBack(command);
@@ -197,25 +210,3 @@ export class BlockedClients {
 }
 
 const ZERO = 0x30;
-const UNDERSCORE = 0x5f;
-const COMMA = 0x2c;
-
-/** Whether the reply is null. */
-function isNothing(reply: Buffer): boolean {
-  return reply[0] === UNDERSCORE || (reply[0] !== MINUS && reply[1] === MINUS);
-}
-
-/** The strings and numbers in the reply, without its structure. */
-function* stringsIn(reply: Buffer): Generator<Buffer> {
-  for (let at = 0; at < reply.length; ) {
-    const type = reply[at];
-    const end = reply.indexOf(CR, at);
-    const head = reply.subarray(at + 1, end);
-    at = reply.indexOf(LF, end) + 1;
-    if (type === COMMA) yield head;
-    if (type !== DOLLAR) continue;
-    const length = Number(head.toString('latin1'));
-    yield reply.subarray(at, at + length);
-    at += length + 2;
-  }
-}

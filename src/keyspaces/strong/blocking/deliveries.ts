@@ -1,0 +1,54 @@
+import type { Clock } from '../../../ports/clock.ts';
+import { MINUS } from '../../../resp/ascii.ts';
+import { HDEL, NOTES_KEY, noteName } from './delivery-notes.ts';
+
+export interface DeliveryPorts {
+  readonly clock: Clock;
+  /** The actor of this process. */
+  readonly actor: string;
+  /** `redelivery-window`. */
+  readonly windowMs: number;
+  write(command: readonly Buffer[], complete: (reply: Buffer) => void): void;
+}
+
+/** The elements that this node has given to its clients, and whose notes it has to delete (`delivery-notes.ts`). */
+export class Deliveries {
+  readonly #ports: DeliveryPorts;
+  /** When each was given, the oldest first. */
+  readonly #unconfirmed = new Map<Buffer, number>();
+  #confirmed: Buffer[] = [];
+  #lastId = 0;
+
+  constructor(ports: DeliveryPorts) {
+    this.#ports = ports;
+  }
+
+  newNote(): Buffer {
+    return noteName(this.#ports.actor, ++this.#lastId, this.#ports.windowMs);
+  }
+
+  /** A client gets the elements of this note. @returns what to call when the client has gone on. */
+  delivered(note: Buffer): () => void {
+    this.#unconfirmed.set(note, this.#ports.clock.monotonicMs());
+    return () => this.#confirm(note);
+  }
+
+  #confirm(note: Buffer): void {
+    if (this.#unconfirmed.delete(note)) this.#confirmed.push(note);
+  }
+
+  /** Call this every few tens of milliseconds. */
+  tick(): void {
+    const { clock, windowMs, write } = this.#ports;
+    for (const [note, sinceMs] of this.#unconfirmed) {
+      if (clock.monotonicMs() - sinceMs < windowMs) break;
+      this.#confirm(note);
+    }
+    const notes = this.#confirmed;
+    if (notes.length === 0) return;
+    this.#confirmed = [];
+    write([HDEL, NOTES_KEY, ...notes], reply => {
+      if (reply[0] === MINUS && !reply.includes('WRONGTYPE')) this.#confirmed = this.#confirmed.concat(notes);
+    });
+  }
+}

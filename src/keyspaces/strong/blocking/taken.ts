@@ -1,0 +1,35 @@
+import { CR, DOLLAR, LF, MINUS } from '../../../resp/ascii.ts';
+import { knownCommand } from '../commands.ts';
+
+const UNDERSCORE = 0x5f;
+const COMMA = 0x2c;
+
+/** Whether the reply is null. */
+export function isNothing(reply: Buffer): boolean {
+  return reply[0] === UNDERSCORE || (reply[0] !== MINUS && reply[1] === MINUS);
+}
+
+/** Whether the reply to a command that waits has elements. */
+export function hasElements(reply: Buffer): boolean {
+  return reply[0] !== MINUS && !isNothing(reply);
+}
+
+/** The command that puts back what a command that waits has taken; undefined if nothing would be lost. */
+export function undoOf(args: readonly Buffer[], reply: Buffer): readonly Buffer[] | undefined {
+  return hasElements(reply) ? knownCommand(args)!.blocking!.undo?.(args, [...stringsIn(reply)]) : undefined;
+}
+
+/** The strings and numbers in the reply, without its structure. */
+export function* stringsIn(reply: Buffer): Generator<Buffer> {
+  for (let at = 0; at < reply.length; ) {
+    const type = reply[at];
+    const end = reply.indexOf(CR, at);
+    const head = reply.subarray(at + 1, end);
+    at = reply.indexOf(LF, end) + 1;
+    if (type === COMMA) yield head;
+    if (type !== DOLLAR) continue;
+    const length = Number(head.toString('latin1'));
+    yield reply.subarray(at, at + length);
+    at += length + 2;
+  }
+}
