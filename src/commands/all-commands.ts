@@ -1,3 +1,4 @@
+import { ACL } from './acl/commands.ts';
 import { BITMAP_COMMANDS } from './bitmaps/commands.ts';
 import { BLOCKING_LIST_COMMANDS } from './blocking-lists.ts';
 import { BLOCKING_SORTED_SET_COMMANDS } from './blocking-sorted-sets.ts';
@@ -103,6 +104,7 @@ export function createCommandTable(): CommandTable {
     XINFO,
     ...CONNECTION_COMMANDS,
     CLIENT,
+    ACL,
     commandCommand(() => table),
     INFO,
     CONFIG,

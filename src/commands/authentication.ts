@@ -1,14 +1,12 @@
+import { logRefusal } from './acl/authorization.ts';
 import type { CommandContext } from './context.ts';
-
-/** The user that AUTH means if only a password is given. */
-export const DEFAULT_USER = 'default';
 
 export const WRONG_PASSWORD = 'WRONGPASS invalid username-password pair or user is disabled.';
 
-/** Authenticates the connection if user and password are right. While no password is set, any is right, as in Redis. */
-export function authenticate(context: CommandContext, user: string, password: Buffer): boolean {
-  const answer = context.server.checkPassword(user, password);
-  const isRight = answer === 'ok' || (answer === 'no password is set' && user === DEFAULT_USER);
-  if (isRight) context.connection.authenticated = true;
-  return isRight;
+/** Authenticates the connection if user and password are right. For a user without a password any is right, as in Redis. */
+export function authenticate(context: CommandContext, username: string, password: Buffer): boolean {
+  const login = context.server.users.logIn(username, password);
+  if (login !== undefined) context.connection.logIn(login);
+  else logRefusal(context, { reason: 'auth', object: context.args[0]!.toString('latin1'), username });
+  return login !== undefined;
 }

@@ -1,7 +1,7 @@
 import type { ReplyWriter } from '../resp/reply-writer.ts';
+import type { Users } from './acl/users.ts';
 import { replyWithSum } from './all-nodes.ts';
 import { isWord, parseInteger, parseName } from './arguments.ts';
-import { DEFAULT_USER } from './authentication.ts';
 import { type ClientFilter, isMeant } from './client-questions.ts';
 import { parseClientType } from './client-types.ts';
 import { type Command, NO_KEYS } from './command.ts';
@@ -45,7 +45,7 @@ function kill(context: CommandContext): void {
       if (!skipsOwn && !isWord(args[i + 1]!, 'no')) return reply.error(SYNTAX_ERROR);
       continue;
     }
-    const parsed = parseFilter(args[i]!, args[i + 1]!);
+    const parsed = parseFilter(args[i]!, args[i + 1]!, context.server.users);
     if (typeof parsed === 'string') return reply.errorBytes(parsed);
     filter = { ...filter, ...parsed };
   }
@@ -68,7 +68,7 @@ function killThose(
 }
 
 /** Returns an error, as latin1, if there is no such filter. */
-function parseFilter(name: Buffer, value: Buffer): ClientFilter | string {
+function parseFilter(name: Buffer, value: Buffer, users: Users): ClientFilter | string {
   if (isWord(name, 'id')) {
     const id = parseInteger(value) ?? 0;
     return id > 0 ? { ids: [id] } : 'ERR client-id should be greater than 0';
@@ -78,8 +78,7 @@ function parseFilter(name: Buffer, value: Buffer): ClientFilter | string {
     return type === undefined ? `ERR Unknown client type '${echo(value)}'` : { type };
   }
   const text = parseName(value);
-  if (isWord(name, 'user'))
-    return text === DEFAULT_USER ? { isAuthenticated: true } : `ERR No such user '${echo(value)}'`;
+  if (isWord(name, 'user')) return users.get(text) !== undefined ? { user: text } : `ERR No such user '${echo(value)}'`;
   if (isWord(name, 'addr')) return { address: text };
   return isWord(name, 'laddr') ? { localAddress: text } : SYNTAX_ERROR;
 }

@@ -15,7 +15,7 @@ export function clientLine(connection: Connection, nowMs: number): string {
     `age=${seconds(openedMs)} idle=${seconds(lastHeardMs)} flags=${flagsOf(connection)} db=${db}`,
     `sub=${count('channel')} psub=${count('pattern')} ssub=${count('shard')} multi=${transaction?.commands.length ?? -1}`,
     `qbuf=${queuedBytes} qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=${queuedBytes}`,
-    `events=r cmd=${lastCommand} user=default redir=-1 resp=${protocol} lib-name=${libName} lib-ver=${libVersion}\n`,
+    `events=r cmd=${lastCommand} user=${connection.user.name} redir=-1 resp=${protocol} lib-name=${libName} lib-ver=${libVersion}\n`,
   ].join(' ');
 }
 

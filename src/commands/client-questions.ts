@@ -16,7 +16,8 @@ export interface ClientFilter {
   readonly type?: ClientType;
   readonly address?: string;
   readonly localAddress?: string;
-  readonly isAuthenticated?: boolean;
+  /** Its name. */
+  readonly user?: string;
   /** This client is not meant. */
   readonly exceptId?: number;
 }
@@ -32,7 +33,9 @@ export type ClientQuestion =
   /** Disconnect them. How many were there? */
   | { readonly about: 'kill'; readonly filter: ClientFilter }
   /** End the waiting of a client, as if its time were over, or with an error. 1 if it has waited, otherwise 0. */
-  | { readonly about: 'unblock'; readonly id: number; readonly error?: string };
+  | { readonly about: 'unblock'; readonly id: number; readonly error?: string }
+  /** Read your `aclfile`, or write it. One text: `Users.useFile`. */
+  | { readonly about: 'aclfile'; readonly action: 'check' | 'save' };
 
 /** A piece of the answer. A question has either counts or texts as its answer. */
 export interface ClientAnswer {
@@ -59,6 +62,8 @@ export function answerHere(question: ClientQuestion, server: Server): WholeAnswe
       for (const connection of killed) server.disconnect(connection);
       return { counts: [killed.length] };
     }
+    case 'aclfile':
+      return { texts: [server.users.useFile(question.action)] };
     case 'unblock': {
       const [client] = clientsOf(server, { ids: [question.id] });
       return { counts: [client?.blocked?.unblock(question.error) ? 1 : 0] };
@@ -81,13 +86,13 @@ function clientsOf(server: Server, filter: ClientFilter): readonly Connection[] 
 
 /** Whether the client has all that the filter wants. */
 export function isMeant(connection: Connection, filter: ClientFilter): boolean {
-  const { ids, type, address, localAddress, isAuthenticated, exceptId } = filter;
+  const { ids, type, address, localAddress, user, exceptId } = filter;
   return (
     connection.id !== exceptId &&
     (ids === undefined || ids.includes(connection.id)) &&
     (type === undefined || type === typeOf(connection)) &&
     (address === undefined || address === connection.address) &&
     (localAddress === undefined || localAddress === connection.localAddress) &&
-    (isAuthenticated === undefined || isAuthenticated === connection.authenticated)
+    (user === undefined || (connection.authenticated && user === connection.user.name))
   );
 }

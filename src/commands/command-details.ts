@@ -4,7 +4,7 @@ import type { RegisteredCommand } from './registered-command.ts';
 import { parseUsage, type UsageArgument } from './usage.ts';
 
 /** The order in which Redis lists ACL categories (acl.c, `ACLCommandCategories`). */
-const CATEGORIES = [
+export const CATEGORIES = [
   'keyspace',
   'read',
   'write',
@@ -125,8 +125,7 @@ export function writeKeyFlags(
   call: readonly Buffer[],
   index: number,
 ): void {
-  const { keyFlags = [], keyFlagsOf, laterKeyFlags = keyFlags } = command.definition;
-  writeSetOfNames(reply, keyFlagsOf?.(call) ?? (index === 0 ? keyFlags : laterKeyFlags));
+  writeSetOfNames(reply, command.keyFlags(call, index));
 }
 
 /** Redis's key specifications: one for all keys, or one for the first and one for the others. */

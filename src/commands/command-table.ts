@@ -1,4 +1,5 @@
 import { MAX_KEY_BYTES } from '../lib/key-name.ts';
+import { authorize } from './acl/authorization.ts';
 import type { Command } from './command.ts';
 import { CommandNames } from './command-names.ts';
 import type { CommandContext } from './context.ts';
@@ -29,6 +30,11 @@ export class CommandTable {
     return this.#names.all;
   }
 
+  /** As `all`, with the subcommands behind each container. */
+  get withSubcommands(): readonly RegisteredCommand[] {
+    return this.all.flatMap(command => [command, ...(command.subcommands?.all ?? [])]);
+  }
+
   /** Finds a command or container by name, ignoring case. */
   lookup(name: Uint8Array): RegisteredCommand | undefined {
     return this.#names.find(name);
@@ -53,7 +59,7 @@ export class CommandTable {
 
   /**
    * Finds the command to run, or writes an error and returns undefined. Checks in Redis's order (server.c,
-   * `processCommand`): existence, number of arguments, authentication, loading, state of the cluster. Then the length
+   * `processCommand`): existence, number of arguments, authentication, rights, loading, state of the cluster. Then the length
    * of the keys, which Redis does not limit.
    */
   resolve(context: CommandContext): RegisteredCommand | undefined {
@@ -73,10 +79,13 @@ export class CommandTable {
   }
 
   /** Why the command cannot run, as latin1; undefined if it can. */
-  #errorOf(command: RegisteredCommand | undefined, { args, connection, server }: CommandContext): string | undefined {
+  #errorOf(command: RegisteredCommand | undefined, context: CommandContext): string | undefined {
+    const { args, connection, server } = context;
     if (command === undefined) return this.#names.find(args[0]!) ? unknownSubcommand(args) : unknownCommand(args);
     if (!command.acceptsArgumentCount(args.length)) return wrongArity(command.fullName);
     if (!connection.authenticated && !command.allowsUnauthenticated) return NO_AUTH;
+    const denied = connection.user.rules.rights.isUnrestricted ? undefined : authorize(context, command, args);
+    if (denied !== undefined) return denied;
     const isSubscriber = connection.subscriptions?.isSubscribed === true && connection.protocol === 2;
     if (isSubscriber && !command.allowsSubscriber) return notForSubscribers(command.fullName);
     if (server.isLoading && !command.has('loading')) return LOADING;

@@ -162,6 +162,10 @@ export interface Description {
   }[];
   /** Keys that Redis describes only by a note, because no position tells them. */
   readonly unknownKeys?: readonly { readonly notes: string; readonly flags: readonly string[] }[];
+  /** For a command that reads keys by patterns, which may be any: the index of the first such pattern in a call. */
+  keyPatternIndex?(args: readonly Buffer[]): number | undefined;
+  /** The arguments that are channels, if a user needs a right for them. */
+  readonly channels?: KeyPositions & { readonly arePatterns?: true };
   /** For a container. The second argument selects one of them. */
   readonly subcommands?: readonly Command[];
   /**
@@ -174,6 +178,8 @@ export interface Description {
   readonly event?: KeyEvent;
   /** Whether it runs only when all earlier operations of its connection are decided. */
   readonly waitsForAll?: boolean;
+  /** Whether it runs when all earlier commands of its connection have ended, and later ones wait for its end. */
+  readonly runsAlone?: boolean;
   /**
    * The first version of log entries in which the replicas of a strong keyspace run it (`command-version.ts`); 1 if
    * absent.

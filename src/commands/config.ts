@@ -1,4 +1,4 @@
-import { parseEventSelection } from '../lib/event-selection.ts';
+import { KEYSPACE_EVENTS, parseEventSelection } from '../lib/event-selection.ts';
 import { parseInteger } from './arguments.ts';
 import { type Command, NO_KEYS } from './command.ts';
 import { container } from './container.ts';
@@ -126,9 +126,6 @@ const SET: Command = {
   complexity: 'O(N) when N is the number of configuration parameters provided',
   run: changeSettings,
 };
-
-/** The only setting that holds for all nodes, so its change takes some time. */
-const KEYSPACE_EVENTS = 'notify-keyspace-events';
 
 /** Changes all of the settings, or none. */
 function changeSettings({ args, reply, server, connection }: CommandContext): void {

@@ -11,7 +11,8 @@ export const CONFLICTS: Command = {
   usage: 'key',
   arity: 3,
   keys: SECOND_ARGUMENT,
-  keyFlags: ['RO'],
+  keyFlags: ['RO', 'access'],
+  categories: ['read'],
   summary: 'List the versions of a key that lost to a concurrent write, the latest first',
   complexity: 'O(N) where N is the number of replicas, one round trip',
   run({ args, connection, server }) {

@@ -1,5 +1,6 @@
+import { DEFAULT_USER } from './acl/users.ts';
 import { parseName } from './arguments.ts';
-import { authenticate, DEFAULT_USER, WRONG_PASSWORD } from './authentication.ts';
+import { authenticate, WRONG_PASSWORD } from './authentication.ts';
 import { type Command, NO_KEYS, type PlainCommand } from './command.ts';
 import { NO_SUCH_DATABASE, parseDatabase } from './database-number.ts';
 import { SYNTAX_ERROR, wrongArity } from './errors.ts';
@@ -86,7 +87,7 @@ const AUTH: Command = {
     const password = args[args.length - 1]!;
     const user = args.length === 2 ? DEFAULT_USER : parseName(args[1]!);
     if (args.length > 3) reply.error(SYNTAX_ERROR);
-    else if (args.length === 2 && server.checkPassword(user, password) === 'no password is set') {
+    else if (args.length === 2 && !server.users.get(user)!.rules.needsPassword) {
       reply.error(
         'ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?',
       );

@@ -50,6 +50,7 @@ export function helpCommand(name: string, group: string, help: readonly string[]
 }
 
 function categoriesOfHelp(name: string, group: string): readonly string[] {
-  if (group === 'stream') return ['stream'];
+  if (group === 'stream' || group === 'scripting') return [group];
+  if (name === 'object') return ['keyspace'];
   return group === 'connection' || name === 'command' ? ['connection'] : [];
 }

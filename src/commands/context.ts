@@ -2,6 +2,7 @@ import type { ReplyWriter } from '../resp/reply-writer.ts';
 import type { KeyPage, KeyPlace } from '../store/key-page.ts';
 import type { Mutation } from '../store/mutation.ts';
 import type { Found, Outcome } from '../store/outcome.ts';
+import type { Login, User } from './acl/users.ts';
 import type { Hash, List, MemberSet, SortedMap, SortedSet } from './collections.ts';
 import type { KeyEvent } from './key-events.ts';
 import type { Server } from './server.ts';
@@ -90,7 +91,10 @@ export interface Connection {
   name: string;
   libName: string;
   libVersion: string;
-  authenticated: boolean;
+  readonly authenticated: boolean;
+  /** The default user until the client has logged in. */
+  readonly user: User;
+  logIn(login: Login): void;
   noEvict: boolean;
   noTouch: boolean;
   /** What the client has sent since MULTI; undefined outside of a transaction. */
@@ -316,6 +320,8 @@ export interface CommandContext extends KeyCommandContext, KeyspaceContext, Publ
   readonly subscriptions: Subscriptions;
   /** Undefined in a keyspace whose transactions are not atomic. */
   readonly ordered: OrderedAccess | undefined;
+  /** Whether the command is one of those that `runQueued` runs. */
+  readonly isInExec: boolean;
   /** Runs commands in their order, and replies with an array of their replies. Later commands wait. */
   runQueued(commands: readonly (readonly Buffer[])[]): void;
 }

@@ -8,7 +8,7 @@ import { CONFLICTS } from './conflicts.ts';
 import { CONSISTENCY } from './consistency.ts';
 import { container } from './container.ts';
 import type { CommandContext } from './context.ts';
-import { OF_COTERIE } from './coterie-command.ts';
+import { OF_COTERIE, OF_COTERIE_ADMIN } from './coterie-command.ts';
 import { LINK } from './drills.ts';
 import { SYNTAX_ERROR } from './errors.ts';
 import { NODE } from './node.ts';
@@ -144,7 +144,7 @@ function describeVersion(version: ReplicaVersion): ReplyFields {
 }
 
 const GROUPS: Command = {
-  ...OF_COTERIE,
+  ...OF_COTERIE_ADMIN,
   name: 'groups',
   scope: 'connection',
   usage: '[FOUND db [FORCE]]',

@@ -136,6 +136,11 @@ const REDIS_COUNTERS = [
   'tracking_total_items',
   'tracking_total_prefixes',
   'total_error_replies',
+  'acl_access_denied_auth',
+  'acl_access_denied_cmd',
+  'acl_access_denied_key',
+  'acl_access_denied_channel',
+  'acl_access_denied_db',
 ] as const;
 
 /** What never happens here: nobody copies the data as Redis's replicas do, and nothing is evicted, forked or tracked. */

@@ -151,10 +151,7 @@ function replyKeys({ args, reply }: CommandContext, table: CommandTable, withFla
 function replyList({ args, reply }: CommandContext, table: CommandTable): void {
   const wanted = args.length === 2 ? () => true : filterOf(args);
   if (wanted === undefined) return reply.error(SYNTAX_ERROR);
-  const names = table.all
-    .flatMap(command => [command, ...(command.subcommands?.all ?? [])])
-    .filter(wanted)
-    .map(command => command.fullName);
+  const names = table.withSubcommands.filter(wanted).map(command => command.fullName);
   reply.array(names.length);
   for (const name of names) reply.bulkString(name);
 }

@@ -41,6 +41,7 @@ const SUBSCRIBER_COMMANDS: readonly Command[] = [
   {
     ...OF_SUBSCRIBER,
     name: 'subscribe',
+    channels: EVERY_ARGUMENT,
     usage: 'channel...',
     arity: -2,
     summary: 'Listen for messages published to the given channels',
@@ -61,6 +62,7 @@ const SUBSCRIBER_COMMANDS: readonly Command[] = [
   {
     ...OF_SUBSCRIBER,
     name: 'psubscribe',
+    channels: { ...EVERY_ARGUMENT, arePatterns: true },
     usage: 'pattern...',
     arity: -2,
     summary: 'Listen for messages published to channels matching the given patterns',
@@ -83,6 +85,7 @@ const SUBSCRIBER_COMMANDS: readonly Command[] = [
     ...OF_SUBSCRIBER,
     ...SHARD_CHANNELS,
     name: 'ssubscribe',
+    channels: EVERY_ARGUMENT,
     usage: 'shardchannel...',
     arity: -2,
     summary: 'Listen for messages published to the given shard channels',
@@ -105,6 +108,7 @@ const SUBSCRIBER_COMMANDS: readonly Command[] = [
 
 const OF_PUBLISHER = {
   scope: 'channels',
+  channels: FIRST_ARGUMENT,
   arity: 3,
   flags: ['pubsub', 'loading', 'stale', 'fast'],
   categories: ['pubsub'],

@@ -13,6 +13,8 @@ export function redacted(command: string, args: readonly Buffer[]): readonly Buf
       return hide(at => at > 0);
     case 'hello':
       return hide(at => follows('auth', at) || follows('auth', at - 1));
+    case 'acl|setuser':
+      return hide(at => at > 1);
     case 'config|set':
       return hide(at => SECRET_SETTINGS.some(name => follows(name, at)));
     default:

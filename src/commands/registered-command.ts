@@ -34,6 +34,8 @@ export class RegisteredCommand {
   readonly isReplicated: boolean;
   /** Whether they can run it in a transaction or a script. */
   readonly isReplicable: boolean;
+  /** Whether it works on what the selected keyspace holds. */
+  readonly usesKeyspace: boolean;
   /** Whether it needs a cluster that has been founded. */
   readonly needsCluster: boolean;
   /**
@@ -74,9 +76,11 @@ export class RegisteredCommand {
     this.isReplicated = scope === 'keys' || scope === 'ordered-keys' || scope === 'scripts';
     this.isReplicable = scope !== 'connection' && scope !== 'all-keyspaces';
     const isOnAllKeys = scope === 'keyspace' || scope === 'all-keyspaces';
-    this.needsCluster = this.hasKeys || isOnAllKeys || scope === 'channels' || scope === 'scripts';
+    this.usesKeyspace = this.hasKeys || isOnAllKeys || scope === 'scripts';
+    this.needsCluster = this.usesKeyspace || scope === 'channels';
     this.blocking = scope === 'ordered-keys' ? definition.blocking : undefined;
-    this.runsAlone = isOnAllKeys || flags.includes('pubsub') || this.blocking !== undefined;
+    this.runsAlone =
+      definition.runsAlone === true || isOnAllKeys || flags.includes('pubsub') || this.blocking !== undefined;
     this.isWrite = this.has('write') || (scope === 'scripts' && definition.mayWrite);
     this.isPublication = scope === 'channels';
     this.isAdmin = this.has('admin');
@@ -114,6 +118,12 @@ export class RegisteredCommand {
   /** Runs it on a replica of a strong keyspace. */
   runOnReplica(context: ReplicaContext): void {
     this.#runOnReplica(context);
+  }
+
+  /** How this call uses one of its keys, as Redis's key flags. @param index 0 for the first key. */
+  keyFlags(args: readonly Buffer[], index: number): readonly string[] {
+    const { keyFlags = [], keyFlagsOf, optionalKeys, laterKeyFlags = optionalKeys?.[0]?.flags } = this.definition;
+    return keyFlagsOf?.(args) ?? (index === 0 ? keyFlags : (laterKeyFlags ?? keyFlags));
   }
 
   /** The keys whose absence Redis publishes as `keymiss`: those that the command only reads, and those that it returns. */

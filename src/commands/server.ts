@@ -2,6 +2,7 @@ import type { MadeBackup } from '../ports/disk.ts';
 import type { BusAddress } from '../ports/outbox.ts';
 import type { ReplyWriter } from '../resp/reply-writer.ts';
 import type { KeyPage, KeyPlace } from '../store/key-page.ts';
+import type { Users } from './acl/users.ts';
 import type { ClientAnswer, ClientQuestion } from './client-questions.ts';
 import type { Connection } from './context.ts';
 import type { Channels } from './subscriptions.ts';
@@ -320,8 +321,7 @@ export interface Server {
   resumeClients(): void;
   /** Stops this node as a signal does: it finishes what is in progress. */
   shutDown(): void;
-  /** Compares in constant time. */
-  checkPassword(user: string, password: Buffer): 'ok' | 'wrong' | 'no password is set';
+  readonly users: Users;
   /**
    * Gives the whole cluster another `notify-keyspace-events`, as `parseEventSelection` returns it. `done` is called once, when
    * all members that can be reached have it.

@@ -52,13 +52,26 @@ export function parseSortOptions(args: readonly Buffer[], mayStore: boolean): So
   return options;
 }
 
-/** The index of the key behind the last `STORE`, if there is one. Other options may be wrong. */
+/** The index of the key behind the last `STORE`, if there is one. */
 export function destinationIndexes(args: readonly Buffer[]): readonly number[] {
-  let found: readonly number[] = [];
+  return indexesOfNames(args)
+    .filter(i => isWord(args[i - 1]!, 'store'))
+    .slice(-1);
+}
+
+/** The index of the first pattern that needs the right to read all keys, as in Redis. */
+export function patternIndex(args: readonly Buffer[]): number | undefined {
+  return indexesOfNames(args).find(
+    i => isWord(args[i - 1]!, 'get') || (isWord(args[i - 1]!, 'by') && args[i]!.includes('*')),
+  );
+}
+
+/** Of the arguments behind `BY`, `GET` and `STORE`. Other options may be wrong. */
+function indexesOfNames(args: readonly Buffer[]): readonly number[] {
+  const indexes: number[] = [];
   for (let i = 2; i < args.length - 1; i++) {
     if (isWord(args[i]!, 'limit')) i += 2;
-    else if (isWord(args[i]!, 'get') || isWord(args[i]!, 'by')) i++;
-    else if (isWord(args[i]!, 'store')) found = [++i];
+    else if (['get', 'by', 'store'].some(word => isWord(args[i]!, word))) indexes.push(++i);
   }
-  return found;
+  return indexes;
 }

@@ -6,7 +6,7 @@ import { CommandError } from './command-error.ts';
 import type { OrderedCommandContext, OrderedKeys } from './context.ts';
 import { WRONG_TYPE } from './errors.ts';
 import { sortInPieces } from './sort-in-pieces.ts';
-import { destinationIndexes, parseSortOptions, type SortOptions } from './sort-options.ts';
+import { destinationIndexes, parseSortOptions, patternIndex, type SortOptions } from './sort-options.ts';
 import { namedValue } from './sort-pattern.ts';
 import { ValueCopies } from './value-copies.ts';
 
@@ -21,6 +21,7 @@ const OF_SORT = {
   arity: -2,
   keys: FIRST_ARGUMENT,
   keyFlags: ['RO', 'access'],
+  keyPatternIndex: patternIndex,
   categories: ['set', 'sortedset', 'list', 'dangerous'],
   group: 'generic',
   complexity:

@@ -8,6 +8,15 @@ export interface WatchedKey {
   readonly version: number;
 }
 
+/** What the replicas have to know about the client of a request. */
+export interface Caller {
+  readonly clientId: number;
+  /** The name of its user, and `Rights.text`. In latin1. */
+  readonly user: string;
+  readonly rights: string;
+  readonly db: number;
+}
+
 /** What the replicas run without anything in between: one command, or the commands of a transaction. */
 export interface Request {
   /** The RESP version of the reply. */
@@ -19,6 +28,8 @@ export interface Request {
   readonly commands: readonly (readonly Buffer[])[];
   /** Only for a transaction, whose reply is an array. It runs if none of these keys has changed. */
   readonly watched: readonly WatchedKey[] | undefined;
+  /** Only if the replicas have to check rights, which they do for the commands of transactions and scripts. */
+  readonly caller?: Caller | undefined;
 }
 
 /** A client's request. */
@@ -100,9 +111,9 @@ export function extraMs(requests: readonly Request[]): number {
   return 3 * transferMs(bytes) + Math.floor(count / ARGUMENTS_PER_MS);
 }
 
-/** The length of the request's arguments and of the keys that it watches. */
-export function bytesOf({ commands, watched }: Request): number {
-  let bytes = 0;
+/** The length of the request's arguments, of the keys that it watches, and of its rights. */
+export function bytesOf({ commands, watched, caller }: Request): number {
+  let bytes = caller === undefined ? 0 : caller.rights.length;
   if (watched !== undefined) for (const { key } of watched) bytes += key.length;
   for (const args of commands) for (const argument of args) bytes += argument.length;
   return bytes;

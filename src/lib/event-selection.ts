@@ -17,3 +17,6 @@ export function parseEventSelection(text: string): string | undefined {
 export function shownEventSelection(selection: string): string {
   return selection.startsWith(ALL) ? selection.replace(`${ALL}n`, 'A').replace(ALL, 'A') : selection;
 }
+
+/** The name of the setting. */
+export const KEYSPACE_EVENTS = 'notify-keyspace-events';

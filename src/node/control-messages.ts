@@ -8,7 +8,7 @@ import { type ClientMessage, parseClientMessage } from './admin/client-messages.
 import { type DrillMessage, parseDrillMessage } from './admin/drill-messages.ts';
 import { type ExplainMessage, parseExplainMessage } from './admin/explain-messages.ts';
 import { parseReportMessage, type ReportMessage } from './console/report-messages.ts';
-import { parseSettingMessage, type SettingMessage } from './setting-messages.ts';
+import { parseSettingMessage, type SettingMessage } from './settings/setting-messages.ts';
 
 /**
  * Messages between nodes that carry no data. They are rare, so a general encoding (MessagePack) is enough.

@@ -5,6 +5,7 @@ import type { LeaderlessOptions } from '../keyspaces/leaderless/leaderless-engin
 import type { CollectionOptions } from '../keyspaces/leaderless/tombstones/tombstone-collector.ts';
 import type { SwimTimings } from '../membership/swim/swim-options.ts';
 import type { RingCache } from '../placement/ring-cache.ts';
+import type { AclFile } from '../ports/acl-file.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Backups, Disk } from '../ports/disk.ts';
 import type { Log } from '../ports/log.ts';
@@ -28,7 +29,7 @@ export interface NodeOptions extends LeaderlessOptions {
   /** The member that this node replaces when it joins a cluster. That member must be gone for good. */
   readonly replaces: NodeName | undefined;
   readonly defaultKeyspace: number;
-  /** Empty if clients need no password. */
+  /** That of the default user. Empty for none. */
   readonly password: string;
   /** The number of pending replies at which a connection's next command has to wait. */
   readonly maxPendingReplies: number;
@@ -74,6 +75,8 @@ export interface NodePorts {
   readonly disk?: Disk | undefined;
   /** Stops this node soon, as a signal does. Undefined if clients cannot stop it. */
   stop?(): void;
+  /** Undefined without the setting `aclfile`. */
+  readonly aclFile?: AclFile | undefined;
   /** Undefined if the node makes no backups. */
   readonly backups?: Backups | undefined;
 }

@@ -1,6 +1,8 @@
 import { Actors } from '../clock/actors.ts';
 import { ClockGuard } from '../clock/clock-guard.ts';
 import { HybridClock, wallMsOf } from '../clock/hybrid-clock.ts';
+import type { ClientAnswer } from '../commands/client-questions.ts';
+import { unfounded } from '../commands/errors.ts';
 import type { Server } from '../commands/server.ts';
 import { IN_MEMORY } from '../keyspaces/durability.ts';
 import type { KeyedDatabase, OrderedDatabase } from '../keyspaces/engine.ts';
@@ -11,6 +13,7 @@ import type { OrderedRequest } from '../keyspaces/ordered-request.ts';
 import type { SessionMemory } from '../keyspaces/session-memory.ts';
 import { MalformedMessageError } from '../lib/byte-reader.ts';
 import { drawHex } from '../lib/draw.ts';
+import { KEYSPACE_EVENTS } from '../lib/event-selection.ts';
 import type { ClusterIdentity } from '../membership/cluster.ts';
 import { Founding, type FoundingEvent } from '../membership/founding/founding.ts';
 import { CLOCK_UNKNOWN, type ClockVerdict } from '../membership/swim/clock-judge.ts';
@@ -51,13 +54,19 @@ import { ClientPause } from './sessions/client-pause.ts';
 import { ClientRates } from './sessions/client-rates.ts';
 import { CommandLatencies } from './sessions/command-latencies.ts';
 import { Session, type SessionEnvironment } from './sessions/session.ts';
-import { makeEnvironment } from './sessions/session-environment.ts';
+import { COMMANDS, makeEnvironment } from './sessions/session-environment.ts';
 import { SlowLog } from './sessions/slow-log.ts';
-import { SharedSetting } from './shared-setting.ts';
+import type { SettingEntry } from './settings/setting-messages.ts';
+import { SharedSettings } from './settings/shared-settings.ts';
 import { NodeStorage } from './storage/node-storage.ts';
+import { ClusterUsers } from './users/cluster-users.ts';
+import { enforceChanges, refusalOfUserChanges } from './users/user-changes.ts';
 import type { Vitals } from './vitals.ts';
 
 const NO_PEERS: readonly Peer[] = [];
+
+/** How many times `request-timeout` a change of a shared setting waits for members that do not answer. */
+const SETTING_PATIENCE = 5;
 
 /**
  * A complete node without its sockets. Messages, links and ticks come in through its methods, and everything goes out
@@ -78,8 +87,8 @@ export class Node {
   readonly reports: Reports;
   readonly visitors: Visitors;
   readonly keyspaceEvents: KeyspaceEvents;
-  /** `notify-keyspace-events`. */
-  readonly eventSetting: SharedSetting;
+  readonly settings: SharedSettings;
+  readonly users: ClusterUsers;
   /** The faults that fault commands have ordered. */
   readonly drills: Drills;
   readonly #options: NodeOptions;
@@ -158,15 +167,16 @@ export class Node {
       (space, channel, payload) => void this.pubsub.publish(space, channel, payload),
     );
     this.keyspaceEvents.select(options.keyspaceEvents);
-    this.eventSetting = new SharedSetting({
+    this.settings = new SharedSettings({
       self: options.name,
-      wallMs: () => this.#guard.wallMs(),
-      monotonicMs: () => this.#nowMs(),
-      timeoutMs: options.replication.requestTimeoutMs,
-      peers: () => this.#othersKnowing('setting'),
-      send: ({ name }, message) => void this.#sendControl(name, { kind: 'setting', message }),
-      changed: events => this.keyspaceEvents.select(events),
+      clock: this.#guard,
+      timeoutMs: SETTING_PATIENCE * options.replication.requestTimeoutMs,
+      isAwaited: name => this.#cluster?.peerOf(name)?.alive === true,
+      send: (to, message) => void this.#sendControl(to, { kind: 'setting', message }),
+      changed: entries => this.#onSettings(entries),
+      whenDurable: done => (this.storage === undefined ? done() : this.storage.whenDurable(done)),
     });
+    this.users = this.#makeUsers();
     this.#view = new ServerView(this, options, this.#guarded, this.#startedWallMs, drawHex(ports.random, 20));
     this.memoryUse = new MemoryUse(ports.process, this.#view);
     this.allClients = new AllClients(
@@ -189,7 +199,7 @@ export class Node {
       peers: () => this.#othersKnowing('reports'),
       send: ({ name }, message) => this.#sendControl(name, { kind: 'report', message }),
     });
-    this.visitors = new Visitors(this.#view);
+    this.visitors = new Visitors(this.users);
     this.#environment = makeEnvironment(this, this.#view, this.#guard, options);
     this.storage?.load(
       identity => this.#makeCluster(identity),
@@ -324,6 +334,8 @@ export class Node {
 
   #onLinkUp(peer: PeerIdentity): void {
     this.#viewVersion++;
+    // Before a welcome: a new member must not let in clients whom the cluster would refuse.
+    if (this.#ports.outbox.supports(peer.name, 'setting')) this.settings.linkUp(peer.name);
     this.#founding.linkUp(peer);
     this.#swim?.linkUp(peer, this.#nowMs());
     this.#cluster?.linkUp(peer.name);
@@ -331,11 +343,11 @@ export class Node {
     if (member === undefined || member.isSelf) return;
     this.#roomReports?.linkUp(member);
     this.pubsub.linkUp(member);
-    this.eventSetting.linkUp(member);
   }
 
   #onLinkDown(name: NodeName): void {
     this.#viewVersion++;
+    this.settings.linkDown(name);
     this.#founding.linkDown(name);
     this.#swim?.linkDown(name, this.#nowMs());
     this.#cluster?.linkDown(name);
@@ -390,8 +402,7 @@ export class Node {
     this.#cluster?.tick();
     this.#roomReports?.tick(nowMs);
     this.pubsub.tick();
-    this.eventSetting.tick();
-    this.storage?.noteEvents(this.eventSetting.value);
+    this.settings.tick();
     this.storage?.tick(nowMs);
     this.#explainer?.tick();
     this.allClients.tick();
@@ -456,15 +467,15 @@ export class Node {
         return;
       case 'topology':
         return this.#ringChanges?.agent.receive(from, control.message);
+      case 'setting':
+        return this.settings.receive(from, control.message);
       case 'explain':
       case 'clients':
-      case 'report':
-      case 'setting': {
+      case 'report': {
         const peer = this.#cluster?.peerOf(from);
         if (peer === undefined) return;
         if (control.kind === 'clients') this.allClients.receive(peer, control.message);
         else if (control.kind === 'report') this.reports.receive(peer, control.message);
-        else if (control.kind === 'setting') this.eventSetting.receive(peer, control.message);
         else this.#explainer?.receive(peer, control.message);
         return;
       }
@@ -503,7 +514,7 @@ export class Node {
   /** The data of this node's former process has been read. */
   #onRestored(identity: ClusterIdentity, cluster: Cluster): void {
     const { events } = this.storage!;
-    if (events !== undefined) this.eventSetting.merge(events);
+    if (events !== undefined) this.settings.merge([{ ...events, name: KEYSPACE_EVENTS, value: events.events }]);
     this.#founding.restore(identity);
     this.#join(identity, cluster);
     this.#ringChanges!.agent.refoundGroup();
@@ -585,6 +596,38 @@ export class Node {
     if (member.status === 'unknown') return;
     this.#addresses.memberChanged(member);
     if (!this.#links.isConnected(member.name)) this.#ports.outbox.dial(member.identity.bus);
+  }
+
+  // Shared settings and users
+
+  #onSettings(entries: readonly SettingEntry[]): void {
+    const events = entries.find(({ name }) => name === KEYSPACE_EVENTS);
+    if (events !== undefined) this.keyspaceEvents.select(events.value);
+    if (events !== undefined) this.storage?.noteEvents({ ...events, events: events.value });
+    this.users.adopt(entries);
+  }
+
+  #makeUsers(): ClusterUsers {
+    const { aclFile, log, outbox } = this.#ports;
+    return new ClusterUsers({
+      self: this.#options.name,
+      clock: this.#guard,
+      log,
+      table: COMMANDS,
+      password: this.#options.password,
+      file: aclFile,
+      settings: this.settings,
+      refusalOfChanges: () =>
+        this.#cluster === undefined
+          ? unfounded(this.#view)
+          : refusalOfUserChanges(this.#cluster.peers, ({ name }) => outbox.supports(name, 'setting')),
+      askAboutFiles: (action, done) => {
+        const answers: string[] = [];
+        const take = ({ texts }: ClientAnswer) => answers.push(...texts);
+        this.allClients.ask({ about: 'aclfile', action }, take, error => done(error ?? answers));
+      },
+      changed: users => enforceChanges(users, this.users, this.#sessions.values()),
+    });
   }
 
   // The ring

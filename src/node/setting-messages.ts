@@ -11,18 +11,6 @@ export interface ChosenEvents {
   readonly by: NodeName;
 }
 
-/** The value that the sender has. */
-export interface SettingMessage extends ChosenEvents {
-  /** Whether the receiver is to answer with the value that it has then. */
-  readonly asks: boolean;
-}
-
-export function parseSettingMessage(value: unknown): SettingMessage | undefined {
-  const asks = fieldsOf(value)?.['asks'];
-  const chosen = parseChosenEvents(value);
-  return typeof asks === 'boolean' && chosen !== undefined ? { ...chosen, asks } : undefined;
-}
-
 export function parseChosenEvents(value: unknown): ChosenEvents | undefined {
   const { events, atMs, by } = fieldsOf(value) ?? {};
   if (typeof events !== 'string' || parseEventSelection(events) !== events) return undefined;

@@ -39,6 +39,7 @@ export const BUS_FEATURES = [
   'clients',
   'setting',
   'reports',
+  'feeds',
 ] as const;
 export type BusFeature = (typeof BUS_FEATURES)[number];
 

@@ -122,7 +122,7 @@ it('a name of half a gigabyte matches no node or backup', () => {
 describe('before it has authenticated, a client', () => {
   function stranger(): FakeSession {
     const session = new FakeSession();
-    session.server.password = 'secret';
+    session.run('ACL', 'SETUSER', 'default', '>secret');
     session.connection.authenticated = false;
     return session;
   }

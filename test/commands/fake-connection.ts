@@ -1,5 +1,7 @@
+import type { Login, User } from '../../src/commands/acl/users.ts';
 import type { Connection, Consistency, Transaction } from '../../src/commands/context.ts';
 import type { Subscriptions } from '../../src/commands/subscriptions.ts';
+import { usersOfOneNode } from './users-of-one-node.ts';
 
 /** A connection without a session or a socket. There are 16 keyspaces. */
 export class FakeConnection implements Connection {
@@ -11,6 +13,7 @@ export class FakeConnection implements Connection {
   libName = '';
   libVersion = '';
   authenticated = true;
+  user: User;
   noEvict = false;
   noTouch = false;
   blocked = undefined;
@@ -27,6 +30,15 @@ export class FakeConnection implements Connection {
   isClosing = false;
   onProtocol: (protocol: 2 | 3) => void = () => {};
   #protocol: 2 | 3 = 2;
+
+  constructor(user: User = usersOfOneNode().default) {
+    this.user = user;
+  }
+
+  logIn({ user }: Login): void {
+    this.user = user;
+    this.authenticated = true;
+  }
 
   get protocol(): 2 | 3 {
     return this.#protocol;

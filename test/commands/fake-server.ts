@@ -17,6 +17,7 @@ import { SlowLog } from '../../src/node/sessions/slow-log.ts';
 import type { MadeBackup } from '../../src/ports/disk.ts';
 import type { ReplyWriter } from '../../src/resp/reply-writer.ts';
 import { END_OF_KEYS, type KeyPage } from '../../src/store/key-page.ts';
+import { usersOfOneNode } from './users-of-one-node.ts';
 
 const PLACE_BETWEEN_KEYS = 2 ** 20;
 
@@ -85,7 +86,7 @@ export class FakeServer implements Server {
   unfoundedReason = '2 of 3 members seen';
   members: readonly ServerNode[] = [fakeNode(1), fakeNode(2), fakeNode(3)];
   ranges: readonly ServerSlotRange[] = [];
-  password = '';
+  readonly users = usersOfOneNode();
   selectedEvents = '';
   settingsShown: ReadonlyMap<string, string> = new Map();
   counters: Readonly<Record<string, string | number>> = {};
@@ -264,11 +265,6 @@ export class FakeServer implements Server {
 
   connections(): Iterable<Connection> {
     return this.opened;
-  }
-
-  checkPassword(user: string, password: Buffer): 'ok' | 'wrong' | 'no password is set' {
-    if (this.password === '') return 'no password is set';
-    return user === 'default' && password.toString() === this.password ? 'ok' : 'wrong';
   }
 
   settings(): ReadonlyMap<string, string> {

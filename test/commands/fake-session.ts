@@ -16,8 +16,9 @@ export type Argument = string | Buffer;
 export class FakeSession implements CommandContext {
   args: readonly Buffer[] = [];
   readonly reply = new ReplyWriter();
-  readonly connection = new FakeConnection();
   readonly server = new FakeServer();
+  readonly connection = new FakeConnection(this.server.users.default);
+  readonly isInExec = false;
   readonly keys: MemoryKeys;
   readonly ordered = undefined;
   readonly subscriptions: SessionSubscriptions;

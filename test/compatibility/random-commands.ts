@@ -6,11 +6,11 @@ import { ANY_ARGUMENT, argumentsNamed } from './odd-arguments.ts';
 import { CALL, FUNCTIONS, PROTECTED_CALL, SCRIPTS } from './scripts.ts';
 
 /**
- * Commands that end the server, the connection or its replies, that stop all clients, that write files, that Redis 7.0
+ * Commands that end the server, the connection or its replies, that stop all clients, that write files, that change users or answer at random, that Redis 7.0
  * does not have, and that `sequence` adds in their places.
  */
 const LEFT_OUT =
-  /^(?:quit|shutdown|debug\b.*|client\|(?:reply|pause)|delifeq|save|bgsave|coterie\b.*|client\|(?:setinfo|no-touch|kill)|wait|config\|set|sentinel\b.*|multi|exec|discard|watch|select|reset)$/;
+  /^(?:quit|shutdown|debug\b.*|client\|(?:reply|pause)|delifeq|save|bgsave|coterie\b.*|client\|(?:setinfo|no-touch|kill)|wait|monitor|acl\|(?!whoami|dryrun).*|config\|set|sentinel\b.*|multi|exec|discard|watch|select|reset)$/;
 
 /** An option of SET that Redis 7.0 does not have. */
 const NOT_IN_REDIS = /^ifeq$/i;

@@ -276,14 +276,15 @@ describe('A node', () => {
       { db: 1, readNeed: 2, writeNeed: 2, replicas: 3 },
     ]);
     expect([server.version, server.processId, server.port]).toEqual(['1.2.3', 42, 1]);
-    expect(server.checkPassword('default', Buffer.from(''))).toBe('no password is set');
+    expect(server.users.get('default')!.rules.needsPassword).toBe(false);
   });
 
   it('accepts its password for the default user only', () => {
     const nodes = new Nodes();
     const socket = { id: 9, address: '', localAddress: '', queuedBytes: 0, unreadBytes: 0 };
     const { server, connection } = nodes.add('n1', { password: 'secret' }).openSession(socket, () => {});
-    const check = (user: string, password: string) => server.checkPassword(user, Buffer.from(password));
+    const check = (user: string, password: string) =>
+      server.users.logIn(user, Buffer.from(password)) ? 'ok' : 'wrong';
     expect([check('default', 'secret'), check('default', 'secre'), check('other', 'secret')]).toEqual([
       'ok',
       'wrong',
@@ -294,7 +295,7 @@ describe('A node', () => {
 
   it.each(['secret', 'secret\n', 'secret\r\n'])('takes the password %j with a line break and without', password => {
     const { server } = client(new Nodes().add('n1', { password })).session;
-    const check = (given: string) => server.checkPassword('default', Buffer.from(given));
+    const check = (given: string) => (server.users.logIn('default', Buffer.from(given)) ? 'ok' : 'wrong');
     expect(['secret', 'secret\n', 'secret\r\n', 'secre', '', '\n'].map(check)).toEqual([
       ...['ok', 'ok', 'ok'],
       ...['wrong', 'wrong', 'wrong'],
@@ -303,7 +304,7 @@ describe('A node', () => {
 
   it('with a line break as its password takes no empty one', () => {
     const { server } = client(new Nodes().add('n1', { password: '\n' })).session;
-    expect(server.checkPassword('default', Buffer.from(''))).toBe('wrong');
+    expect(server.users.logIn('default', Buffer.from(''))).toBeUndefined();
   });
 
   it('ignores data messages of nodes that are not members, and all of them before the founding', () => {

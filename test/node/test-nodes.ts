@@ -16,7 +16,7 @@ import { nodeOptions } from '../node-options.ts';
 export const STORE = 'data';
 
 /** What version 0.2.0 does not know. */
-const NEW_FEATURES: readonly BusFeature[] = ['commands-2', 'clients'];
+const NEW_FEATURES: readonly BusFeature[] = ['commands-2', 'clients', 'setting', 'reports', 'feeds'];
 
 export interface Letter {
   readonly from: string;
@@ -63,7 +63,7 @@ export class Nodes {
   add(
     name: string,
     changes: Partial<NodeOptions> = {},
-    ports: Pick<NodePorts, 'disk' | 'backups'> = {},
+    ports: Pick<NodePorts, 'disk' | 'backups' | 'aclFile'> = {},
     engines?: EngineFactory,
   ): Node {
     const options = nodeOptions(name, {
@@ -105,6 +105,7 @@ export class Nodes {
         ports.disk ??
         (options.keyspaces.some(({ durability }) => durability !== 'none') ? this.diskOf(name) : undefined),
       backups: ports.backups,
+      aclFile: ports.aclFile,
     };
     const node = new Node(options, nodePorts, engines);
     this.nodes.set(name, node);

@@ -71,7 +71,7 @@ export class TestSession implements OperationRunner {
       pool: new BlockPool(),
       sidePool: new BlockPool(),
       counters: new ClientCounters(),
-      initial: { db: 0, authenticated: true },
+      initial: { db: 0, user: server.users.default },
       maxPendingReplies: 100,
       maxReplyBytes: 512 << 20,
       tickedMs: 0,

@@ -1,7 +1,7 @@
 import { assert } from '../../lib/assert.ts';
 import { ByteReader } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
-import type { Request, WatchedKey } from '../ordered-request.ts';
+import type { Caller, Request, WatchedKey } from '../ordered-request.ts';
 import { type CommandVersion, FIRST_VERSION, NEWEST_VERSION } from './command-version.ts';
 import type { LogTime } from './log-clock.ts';
 
@@ -18,6 +18,7 @@ const RESP3 = 1;
 const READ = 2;
 const TRANSACTION = 4;
 const LACKS_ROOM = 8;
+const CALLER = 16;
 
 const out = new ByteWriter();
 
@@ -30,7 +31,8 @@ const TERMS_AT = 1;
 /**
  *     batch      version u8 · terms · requests u32, then each request
  *     terms      time f64 · offset f64 · limit f64; in the first version Unix milliseconds f64
- *     request    flags u8 · [watched keys u32, each: version f64 · key] · commands u32, each: arguments u32, each bytes
+ *     caller     client id f64 · database u8 · user · rights; not in the first version
+ *     request    flags u8 · [caller] · [watched keys u32, each: version f64 · key] · commands u32, each: arguments u32, each bytes
  */
 export function encodeBatch({ version, time, limitBytes, requests }: Batch): Buffer {
   out.reset();
@@ -88,9 +90,10 @@ function readVersion(input: ByteReader): CommandVersion {
 
 export function writeRequests(to: ByteWriter, requests: readonly Request[]): void {
   to.u32(requests.length);
-  for (const { protocol, isRead, lacksRoom, commands, watched } of requests) {
+  for (const { protocol, isRead, lacksRoom, commands, watched, caller } of requests) {
     const flags = (protocol === 3 ? RESP3 : 0) | (isRead ? READ : 0) | (lacksRoom ? LACKS_ROOM : 0);
-    to.u8(flags | (watched === undefined ? 0 : TRANSACTION));
+    to.u8(flags | (watched === undefined ? 0 : TRANSACTION) | (caller === undefined ? 0 : CALLER));
+    if (caller !== undefined) writeCaller(to, caller);
     if (watched !== undefined) {
       to.u32(watched.length);
       for (const { key, version } of watched) {
@@ -119,6 +122,7 @@ function* decodeRequests(input: ByteReader): Decoding<readonly Request[]> {
   const requests: Request[] = [];
   for (let left = input.count(5); left > 0; left--) {
     const flags = input.u8();
+    const caller = flags & CALLER ? readCaller(input) : undefined;
     const watched = flags & TRANSACTION ? readWatched(input) : undefined;
     const commands: (readonly Buffer[])[] = [];
     for (let commandsLeft = input.count(4); commandsLeft > 0; commandsLeft--) {
@@ -134,10 +138,23 @@ function* decodeRequests(input: ByteReader): Decoding<readonly Request[]> {
       isRead: (flags & READ) !== 0,
       lacksRoom: (flags & LACKS_ROOM) !== 0,
       watched,
+      caller,
       commands,
     });
   }
   return requests;
+}
+
+function writeCaller(to: ByteWriter, { clientId, db, user, rights }: Caller): void {
+  to.f64(clientId);
+  to.u8(db);
+  to.bytes(Buffer.from(user, 'latin1'));
+  to.bytes(Buffer.from(rights, 'latin1'));
+}
+
+function readCaller(input: ByteReader): Caller {
+  const text = (): string => input.bytes().toString('latin1');
+  return { clientId: input.f64(), db: input.u8(), user: text(), rights: text() };
 }
 
 function readWatched(input: ByteReader): readonly WatchedKey[] {

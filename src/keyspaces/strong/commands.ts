@@ -3,7 +3,7 @@ import type { RegisteredCommand } from '../../commands/registered-command.ts';
 import type { Request } from '../ordered-request.ts';
 import { type CommandVersion, FIRST_VERSION } from './command-version.ts';
 
-const TABLE = createCommandTable();
+export const TABLE = createCommandTable();
 
 /** The command that these arguments call, whether the replicas can run it or not. */
 export function knownCommand(args: readonly Buffer[]): RegisteredCommand | undefined {
@@ -17,6 +17,7 @@ export function replicatedCommand(args: readonly Buffer[]): RegisteredCommand | 
 }
 
 /** Whether a log entry of this version can have the request. */
-export function canHave(version: CommandVersion, { commands }: Request): boolean {
+export function canHave(version: CommandVersion, { commands, caller }: Request): boolean {
+  if (caller !== undefined && version === FIRST_VERSION) return false;
   return commands.every(args => (knownCommand(args)?.definition.logVersion ?? FIRST_VERSION) <= version);
 }

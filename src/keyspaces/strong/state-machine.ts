@@ -1,4 +1,5 @@
 import type { Actors } from '../../clock/actors.ts';
+import type { Refusal } from '../../commands/acl/users.ts';
 import { replyingErrors } from '../../commands/command-error.ts';
 import type { ReplicaContext } from '../../commands/context.ts';
 import type { KeyEvent } from '../../commands/key-events.ts';
@@ -14,6 +15,7 @@ import { isOnScripts, type Request } from '../ordered-request.ts';
 import type { Batch } from './batch.ts';
 import { HAS_ELEMENTS, RESOLVE, replyResolved, replyWhetherElements } from './blocking/awaited.ts';
 import { HAND_OVER, handOver, PUT_BACK, putBack } from './blocking/delivery-notes.ts';
+import { CallerRights } from './caller-rights.ts';
 import { PageTable } from './collections/page-table.ts';
 import { CommandEvents } from './command-events.ts';
 import { CommandKeys, PIECE } from './command-keys.ts';
@@ -35,6 +37,8 @@ const SWEPT_PER_BATCH = 64;
 interface Outlets extends Pick<EngineHost, 'log' | 'publish'> {
   /** As `ReplicaKeys.onCollection`. */
   collectionChanged?(key: Buffer | 'all'): void;
+  /** For `ACL LOG`. */
+  refused?(refusal: Refusal): void;
   /** Keyspace events. */
   readonly events?: {
     readonly followCommands: boolean;
@@ -91,6 +95,7 @@ export class StateMachine {
   #isAnswering = false;
   readonly #events: CommandEvents;
   readonly #outlets: Outlets;
+  readonly #rights = new CallerRights(refusal => this.#isAnswering && this.#outlets.refused?.(refusal));
 
   constructor(actors: Actors, hashKey: HashKey, outlets: Outlets) {
     const store = new RecordStore({ actors, hashKey });
@@ -105,7 +110,13 @@ export class StateMachine {
     };
     this.#keyspace = new ReplicaKeyspace(this.keys);
     const run = this.#run.bind(this);
-    this.#execution = new Execution({ keys: this.keys, keyspace: this.#keyspace, run, log: outlets.log });
+    this.#execution = new Execution({
+      keys: this.keys,
+      keyspace: this.#keyspace,
+      rights: this.#rights,
+      run,
+      log: outlets.log,
+    });
     this.#scripts = new Scripts(this.keys, this.#execution);
     this.#functions = new Functions(this.keys, this.#execution);
     this.#surroundings = {
@@ -188,9 +199,7 @@ export class StateMachine {
           if (args.length > MOST_READ && !terms.isAlone) yield;
           const command = replicatedCommand(args);
           if (command === undefined) yield* this.#runInternal(args);
-          else if (!this.#hasRoomFor(command, args)) this.#reply.error(OUT_OF_MEMORY.error);
-          else if (this.#reply.byteLength >= MAX_REPLY_BYTES && isRead(command)) this.#reply.error(REPLIES_TOO_LONG);
-          else this.#run(command, args);
+          else this.#runUnlessRefused(command, args);
           while (this.#mustPause) {
             yield;
             this.#proceed();
@@ -216,6 +225,14 @@ export class StateMachine {
     this.keys.work = 0;
     if (this.#execution.isPaused) this.#execution.resume();
     else if (this.keys.isRunning) this.keys.proceed();
+  }
+
+  #runUnlessRefused(command: RegisteredCommand, args: readonly Buffer[]): void {
+    const denied = this.#rights.check(command, args, 'multi');
+    if (denied !== undefined) this.#reply.errorBytes(denied);
+    else if (!this.#hasRoomFor(command, args)) this.#reply.error(OUT_OF_MEMORY.error);
+    else if (this.#reply.byteLength >= MAX_REPLY_BYTES && isRead(command)) this.#reply.error(REPLIES_TOO_LONG);
+    else this.#run(command, args);
   }
 
   /** All replicas refuse the same commands, because the limit is that of the entry. */
@@ -264,7 +281,8 @@ export class StateMachine {
 
   /** @returns the commands to run: none if a watched key has changed. */
   #begin(request: Request, terms: Omit<RequestTerms, 'lacksRoom'>): Request['commands'] {
-    const { protocol, isRead, lacksRoom, commands, watched } = request;
+    const { protocol, isRead, lacksRoom, commands, watched, caller } = request;
+    this.#rights.begin(caller);
     this.#reply.protocol = protocol;
     this.#isAnswering = terms.isAnswering;
     this.keys.events = terms.isAnswering && this.#outlets.events?.followCommands ? this.#events : undefined;

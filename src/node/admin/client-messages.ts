@@ -33,6 +33,7 @@ function parseQuestion({
   filter,
   id,
   error,
+  action,
 }: Fields): ClientQuestion | undefined {
   switch (about) {
     case 'subscribers':
@@ -48,6 +49,8 @@ function parseQuestion({
     case 'unblock':
       if (!isCount(id) || !isOptional(error, isText)) return undefined;
       return { about, id, ...(error !== undefined && { error }) };
+    case 'aclfile':
+      return action === 'check' || action === 'save' ? { about, action } : undefined;
     default:
       return undefined;
   }
@@ -66,7 +69,7 @@ const FILTERS: ReadonlyMap<string, (value: unknown) => boolean> = new Map(
     type: value => isOneOf(CLIENT_TYPES, value),
     address: isText,
     localAddress: isText,
-    isAuthenticated: value => typeof value === 'boolean',
+    user: isText,
     exceptId: isCount,
   } satisfies Record<keyof ClientFilter, (value: unknown) => boolean>),
 );

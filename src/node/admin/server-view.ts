@@ -1,3 +1,4 @@
+import type { Users } from '../../commands/acl/users.ts';
 import type { ClientAnswer, ClientQuestion } from '../../commands/client-questions.ts';
 import type { Connection } from '../../commands/context.ts';
 import { NO_DISK } from '../../commands/errors.ts';
@@ -26,15 +27,13 @@ import {
   NO_GAUGES,
   type Unavailable,
 } from '../../keyspaces/engine.ts';
-import { equalsInConstantTime } from '../../lib/constant-time.ts';
 import { drawBelow } from '../../lib/draw.ts';
-import { shownEventSelection } from '../../lib/event-selection.ts';
+import { KEYSPACE_EVENTS, shownEventSelection } from '../../lib/event-selection.ts';
 import { type HashKey, halfSipHash } from '../../lib/half-sip-hash.ts';
 import { allMembers } from '../../membership/topology.ts';
 import type { Peer } from '../../placement/peer.ts';
 import type { MadeBackup } from '../../ports/disk.ts';
 import type { NodeName, PeerIdentity } from '../../ports/outbox.ts';
-import { CR, LF } from '../../resp/ascii.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { END_OF_KEYS, type KeyPage, type KeyPlace } from '../../store/key-page.ts';
 import type { Outcome } from '../../store/outcome.ts';
@@ -42,6 +41,7 @@ import type { Cluster } from '../cluster.ts';
 import type { Node } from '../node.ts';
 import type { NodeOptions, NodePorts } from '../node-options.ts';
 import { errorOf } from '../sessions/awaited-operations.ts';
+import type { AclLog } from '../users/acl-log.ts';
 
 const GAUGES = Object.keys(NO_GAUGES) as (keyof EngineGauges)[];
 
@@ -52,7 +52,6 @@ export class ServerView implements Server {
   readonly #node: Node;
   readonly #options: NodeOptions;
   readonly #ports: NodePorts;
-  readonly #password: Buffer;
   #cluster: Server['cluster'];
   /** The last view of each keyspace. It is valid while `Node.viewVersion` stays the same. */
   readonly #views = new Map<number, KeyspaceView>();
@@ -65,7 +64,6 @@ export class ServerView implements Server {
     this.#ports = ports;
     this.runId = runId;
     this.startedWallMs = startedWallMs;
-    this.#password = withoutLineBreak(Buffer.from(options.password));
   }
 
   get version(): string {
@@ -289,14 +287,15 @@ export class ServerView implements Server {
     this.#ports.stop?.();
   }
 
-  checkPassword(user: string, password: Buffer): 'ok' | 'wrong' | 'no password is set' {
-    if (this.#password.length === 0) return 'no password is set';
-    const matches = equalsInConstantTime(this.#password, withoutLineBreak(password));
-    return matches && user === 'default' ? 'ok' : 'wrong';
+  get users(): Users {
+    return this.#node.users;
   }
 
   selectKeyspaceEvents(selection: string, done: () => void): void {
-    this.#node.eventSetting.set(selection, done);
+    const { settings } = this.#node;
+    // Programs set it at each start, mostly to what it is.
+    if (selection === settings.entries.get(KEYSPACE_EVENTS)?.value) done();
+    else settings.set(new Map([[KEYSPACE_EVENTS, selection]]), done);
   }
 
   settings(): ReadonlyMap<string, string> {
@@ -305,7 +304,7 @@ export class ServerView implements Server {
       ...this.#options.settings,
       ['slowlog-log-slower-than', `${slowerThanMicros}`],
       ['slowlog-max-len', `${maxLength}`],
-      ['notify-keyspace-events', shownEventSelection(this.#node.keyspaceEvents.selection)],
+      [KEYSPACE_EVENTS, shownEventSelection(this.#node.keyspaceEvents.selection)],
     ]);
   }
 
@@ -322,6 +321,7 @@ export class ServerView implements Server {
       ...gauges,
       ...this.#node.clientCounters,
       ...this.#node.clientRates.perSecond(),
+      ...deniedCounts(this.#node.users.log.counts),
       usedCpuSys: cpu.system,
       usedCpuUser: cpu.user,
       clockState: state,
@@ -334,6 +334,7 @@ export class ServerView implements Server {
     this.#node.clientCounters.reset();
     this.#node.clientRates.reset();
     this.#node.latencies.reset();
+    this.#node.users.log.resetCounts();
   }
 
   errorsByCode(): ReadonlyMap<string, number> {
@@ -454,16 +455,17 @@ interface KeyspaceView {
   ranges: readonly ServerSlotRange[] | undefined;
 }
 
-function isUp(node: ServerNode): boolean {
-  return node.status === 'alive' || node.status === 'suspect';
+/** As Redis 7.2 and Valkey name them. */
+function deniedCounts({ auth, command, key, channel, db }: AclLog['counts']): Record<string, number> {
+  return {
+    aclAccessDeniedAuth: auth,
+    aclAccessDeniedCmd: command,
+    aclAccessDeniedKey: key,
+    aclAccessDeniedChannel: channel,
+    aclAccessDeniedDb: db,
+  };
 }
 
-/**
- * A password without the line breaks that a file, and so a secret mount, puts at its end. They count neither in the setting
- * nor in what a client sends, because either may come from such a file. One of nothing else remains as it is.
- */
-function withoutLineBreak(password: Buffer): Buffer {
-  let end = password.length;
-  while (end > 0 && (password[end - 1] === LF || password[end - 1] === CR)) end--;
-  return end === 0 ? password : password.subarray(0, end);
+function isUp(node: ServerNode): boolean {
+  return node.status === 'alive' || node.status === 'suspect';
 }

@@ -1,8 +1,8 @@
-import type { Server } from '../../commands/server.ts';
+import { DEFAULT_USER, type Users } from '../../commands/acl/users.ts';
 
 /** A user at the HTTP port. */
 export interface Visitor {
-  /** False if the visitor is the default user, and that has no password. */
+  /** False if the user needs no password. */
   readonly hasLoggedIn: boolean;
   /** Whether the user may run this command in this database, or in any if that is undefined. */
   may(args: readonly Buffer[], db?: number): boolean;
@@ -16,15 +16,27 @@ export interface Login {
 
 /** Lets in the users of the HTTP port. They are those of the port for clients. */
 export class Visitors {
-  readonly #server: Server;
+  readonly #users: Users;
 
-  constructor(server: Server) {
-    this.#server = server;
+  constructor(users: Users) {
+    this.#users = users;
   }
 
-  /** Undefined if the login is wrong, or is missing and needed. @param _address `host:port`, for `ACL LOG`. */
-  admit(login: Login | undefined, _address: string): Visitor | undefined {
-    const answer = this.#server.checkPassword(login?.user || 'default', login?.password ?? Buffer.alloc(0));
-    return answer === 'wrong' ? undefined : { hasLoggedIn: answer === 'ok', may: () => true };
+  /** Undefined if the login is wrong, or is missing and needed. @param address `host:port`, for `ACL LOG`. */
+  admit(login: Login | undefined, address: string): Visitor | undefined {
+    const users = this.#users;
+    const username = login?.user || DEFAULT_USER;
+    const rules = users.logIn(username, login?.password ?? Buffer.alloc(0))?.user.rules;
+    if (rules === undefined) {
+      const refusal = { reason: 'auth', context: 'http', object: 'auth', clientInfo: `addr=${address}` } as const;
+      if (login !== undefined) users.log.add({ ...refusal, username: username.slice(0, MAX_LOGGED_LENGTH) });
+      return undefined;
+    }
+    return {
+      hasLoggedIn: rules.needsPassword,
+      may: (args, db) => rules.rights.denialOf(users.table.lookupCall(args)!, args, db) === undefined,
+    };
   }
 }
+
+const MAX_LOGGED_LENGTH = 256;

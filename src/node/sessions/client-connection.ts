@@ -1,3 +1,4 @@
+import type { Login, User } from '../../commands/acl/users.ts';
 import type { Connection, Consistency, Transaction } from '../../commands/context.ts';
 import type { Database, KeyedDatabase, OrderedDatabase } from '../../keyspaces/engine.ts';
 import type { BlockedRequest } from '../../keyspaces/ordered-request.ts';
@@ -30,6 +31,13 @@ export interface KeyspaceDirectory {
   get(db: number): Database | undefined;
 }
 
+/** How connections begin. */
+export interface InitialState {
+  readonly db: number;
+  /** The default user. */
+  readonly user: User;
+}
+
 /** The state that a connection keeps from command to command, such as its keyspace, and an R and W of its own. */
 export class ClientConnection implements Connection {
   readonly openedMs: number;
@@ -37,6 +45,9 @@ export class ClientConnection implements Connection {
   libName = '';
   libVersion = '';
   authenticated: boolean;
+  user: User;
+  /** Undefined unless the client has sent a password. */
+  login: Login | undefined;
   noEvict = false;
   noTouch = false;
   transaction: Transaction | undefined;
@@ -49,7 +60,7 @@ export class ClientConnection implements Connection {
   readonly #socket: ClientSocket;
   readonly #replies: ReplyQueue;
   readonly #keyspaces: KeyspaceDirectory;
-  readonly #initial: { readonly db: number; readonly authenticated: boolean };
+  readonly #initial: InitialState;
   readonly #memories: SessionMemories;
   #db: number;
   #read: Consistency | undefined;
@@ -67,7 +78,7 @@ export class ClientConnection implements Connection {
     socket: ClientSocket,
     replies: ReplyQueue,
     keyspaces: KeyspaceDirectory,
-    initial: { readonly db: number; readonly authenticated: boolean },
+    initial: InitialState,
     nowMs: number,
   ) {
     this.#socket = socket;
@@ -76,7 +87,8 @@ export class ClientConnection implements Connection {
     this.#initial = initial;
     this.#memories = new SessionMemories(keyspaces);
     this.#db = initial.db;
-    this.authenticated = initial.authenticated;
+    this.user = initial.user;
+    this.authenticated = initial.user.rules.admits([]);
     this.openedMs = nowMs;
     this.lastHeardMs = nowMs;
   }
@@ -119,6 +131,12 @@ export class ClientConnection implements Connection {
 
   get initialDb(): number {
     return this.#initial.db;
+  }
+
+  logIn(login: Login): void {
+    this.login = login;
+    this.user = login.user;
+    this.authenticated = true;
   }
 
   select(db: number): boolean {
@@ -209,7 +227,9 @@ export class ClientConnection implements Connection {
     this.noEvict = false;
     this.noTouch = false;
     this.transaction = undefined;
-    this.authenticated = this.#initial.authenticated;
+    this.user = this.#initial.user;
+    this.login = undefined;
+    this.authenticated = this.user.rules.admits([]);
     this.protocol = 2;
     this.unwantedReplies = 0;
     this.#memories.clear();

@@ -3,7 +3,7 @@ import { CommandError } from '../../commands/command-error.ts';
 import type { OrderedAccess, Transaction } from '../../commands/context.ts';
 import type { RegisteredCommand } from '../../commands/registered-command.ts';
 import type { OrderedDatabase } from '../../keyspaces/engine.ts';
-import type { OrderedRequest, Request, WatchedKey } from '../../keyspaces/ordered-request.ts';
+import type { Caller, OrderedRequest, Request, WatchedKey } from '../../keyspaces/ordered-request.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import { MINUS } from '../../resp/ascii.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
@@ -74,8 +74,17 @@ export class OrderedSession implements OrderedAccess {
     const { protocol } = this.#connection;
     const timeoutMs = command.blocking && timeoutIn(args, command.blocking);
     if (timeoutMs !== undefined) return this.#block(args, command, timeoutMs);
-    const request = { protocol, isRead: !command.isWrite, commands: [args], watched: undefined };
+    const caller = this.#callerOf(command.definition.scope === 'scripts');
+    const request = { protocol, isRead: !command.isWrite, commands: [args], watched: undefined, caller };
     this.#submit({ request, mayGrow: command.has('denyoom'), watched: undefined, write: writeReply });
+  }
+
+  /** @param hasCommands whether the request has commands of its own, which only the replicas can check. */
+  #callerOf(hasCommands: boolean): Caller | undefined {
+    const { user } = this.#connection;
+    if (!hasCommands || user.rules.rights.isUnrestricted) return undefined;
+    const { id, db } = this.#connection;
+    return { clientId: id, db, user: user.name, rights: user.rules.rights.text };
   }
 
   /** Waits until there is something to take. The connection has no other request under way, and begins none meanwhile. */
@@ -124,7 +133,7 @@ export class OrderedSession implements OrderedAccess {
     this.#watched = undefined;
     if (watched !== undefined && watched.database !== database)
       return this.#replies.current.error('ERR the watched keys are in another database');
-    const request = { protocol, isRead, commands, watched: watched?.keys ?? [] };
+    const request = { protocol, isRead, commands, watched: watched?.keys ?? [], caller: this.#callerOf(true) };
     this.#submit({ request, mayGrow, watched, write: writeReply });
   }
 

@@ -16,7 +16,7 @@ const SIDE_BLOCKS = 1024;
 const SIDE_BLOCK_BYTES = 8192;
 
 /** Shared by all nodes of a process. */
-const COMMANDS = createCommandTable();
+export const COMMANDS = createCommandTable();
 
 /** Makes what all sessions of a node share. */
 export function makeEnvironment(node: Node, server: Server, clock: Clock, options: NodeOptions): SessionEnvironment {
@@ -42,7 +42,7 @@ export function makeEnvironment(node: Node, server: Server, clock: Clock, option
     counters: node.clientCounters,
     pool: new BlockPool(OUTPUT_BLOCKS),
     sidePool: new BlockPool(SIDE_BLOCKS, SIDE_BLOCK_BYTES),
-    initial: { db: options.defaultKeyspace, authenticated: options.password === '' },
+    initial: { db: options.defaultKeyspace, user: node.users.default },
     maxPendingReplies: options.maxPendingReplies,
     maxReplyBytes: options.maxReplyBytes,
     tickedMs: clock.monotonicMs(),

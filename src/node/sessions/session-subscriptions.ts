@@ -1,6 +1,7 @@
+import type { Rights } from '../../commands/acl/rights.ts';
 import { CHANNEL_TOO_LONG } from '../../commands/errors.ts';
 import { MAX_PATTERN_BYTES } from '../../commands/glob.ts';
-import type { SubscriptionKind, Subscriptions } from '../../commands/subscriptions.ts';
+import { SUBSCRIPTION_KINDS, type SubscriptionKind, type Subscriptions } from '../../commands/subscriptions.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
 import { Subscriber } from '../pubsub/subscriber.ts';
 import type { ReplyQueue } from './reply-queue.ts';
@@ -20,7 +21,8 @@ export class SessionSubscriptions implements Subscriptions {
   readonly #replies: Replies;
   readonly #onProgress: () => void;
   readonly #subscriber: Subscriber;
-  #isSubscribing = false;
+  /** The subscriptions that wait until the other nodes know of them. */
+  #beginning: { readonly kind: SubscriptionKind; readonly names: readonly Buffer[] } | undefined;
   #isClosed = false;
 
   /** @param onProgress called when there are messages, and when a subscription has begun. */
@@ -33,7 +35,7 @@ export class SessionSubscriptions implements Subscriptions {
 
   /** Whether a subscription has not begun yet. Later commands wait. */
   get isSubscribing(): boolean {
-    return this.#isSubscribing;
+    return this.#beginning !== undefined;
   }
 
   get isSubscribed(): boolean {
@@ -50,6 +52,15 @@ export class SessionSubscriptions implements Subscriptions {
     return this.#subscriber.names[kind].size;
   }
 
+  /** Whether all subscriptions are to channels that these rights allow. */
+  areWithin(rights: Rights): boolean {
+    return SUBSCRIPTION_KINDS.every(kind => {
+      const names = Array.from(this.#subscriber.names[kind], name => Buffer.from(name, 'latin1'));
+      const beginning = this.#beginning?.kind === kind ? this.#beginning.names : [];
+      return [...names, ...beginning].every(name => rights.hasChannel(name, kind === 'pattern'));
+    });
+  }
+
   /** Moves messages to the output, until that has at least `maxBytes` or there are no more. */
   send(maxBytes: number): void {
     const { ready, protocol } = this.#replies;
@@ -62,7 +73,7 @@ export class SessionSubscriptions implements Subscriptions {
     if (error !== undefined) return this.#replies.current.error(error);
     // The arguments are valid only during the command.
     const own = names.map(name => Buffer.from(name));
-    this.#isSubscribing = true;
+    this.#beginning = { kind, names: own };
     this.#pubsub.announce(kind, own, () => this.#begin(kind, own));
   }
 
@@ -92,7 +103,7 @@ export class SessionSubscriptions implements Subscriptions {
   }
 
   #begin(kind: SubscriptionKind, names: readonly Buffer[]): void {
-    this.#isSubscribing = false;
+    this.#beginning = undefined;
     if (this.#isClosed) return;
     for (const name of names) {
       this.#pubsub.add(kind, name, this.#subscriber);

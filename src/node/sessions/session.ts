@@ -1,3 +1,4 @@
+import { authorize } from '../../commands/acl/authorization.ts';
 import type { CommandTable } from '../../commands/command-table.ts';
 import type { CommandContext, KeyspaceAccess } from '../../commands/context.ts';
 import { keyspaceOf } from '../../commands/keyspace-of-connection.ts';
@@ -9,7 +10,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { BlockPool } from '../../resp/block-pool.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
-import { ClientConnection, type ClientSocket, type KeyspaceDirectory } from './client-connection.ts';
+import { ClientConnection, type ClientSocket, type InitialState, type KeyspaceDirectory } from './client-connection.ts';
 import type { ClientPause } from './client-pause.ts';
 import type { CommandLatencies, CommandLatency } from './command-latencies.ts';
 import { type OrderedRunner, OrderedSession } from './ordered-session.ts';
@@ -33,7 +34,7 @@ export interface SessionEnvironment extends KeysEnvironment {
   readonly pool: BlockPool;
   /** For replies that cannot be sent yet. */
   readonly sidePool: BlockPool;
-  readonly initial: { readonly db: number; readonly authenticated: boolean };
+  readonly initial: InitialState;
   readonly maxPendingReplies: number;
   /** When the node ticked last. Monotonic. */
   tickedMs: number;
@@ -102,6 +103,10 @@ export class Session implements CommandContext, ReplyTimer {
 
   get keyspace(): KeyspaceAccess {
     return keyspaceOf(this.server, this.connection);
+  }
+
+  get isInExec(): boolean {
+    return this.#queued !== undefined;
   }
 
   get channels(): Channels {
@@ -303,6 +308,23 @@ export class Session implements CommandContext, ReplyTimer {
   disconnect(): void {
     this.connection.closeAfterReply();
     this.#onProgress();
+  }
+
+  /** Whether the user's rights still cover all that the client gets without asking. */
+  mayGoOnListening(): boolean {
+    return this.connection.subscriptions?.areWithin(this.connection.user.rules.rights) ?? true;
+  }
+
+  /** Ends the wait for elements if the user may not run that command any more. */
+  checkWaitingCommand(): void {
+    const error = this.connection.blocked && authorize(this, this.latency!.command, this.args);
+    if (error !== undefined) this.connection.blocked!.unblock(error);
+  }
+
+  /** The client may not stay. If its own command has caused that, it gets the reply first. */
+  expel(): void {
+    if (this.#isExecuting) this.connection.closeAfterReply();
+    else this.server.disconnect(this.connection);
   }
 
   /** Runs a piece of a long command in a later turn of the event loop. */

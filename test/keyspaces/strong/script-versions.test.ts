@@ -47,7 +47,7 @@ it('a script does what the version of its log entry says, whatever came before',
 });
 
 function stepsOf(version: CommandVersion, expression: string): number {
-  const host = { call: () => Buffer.from('+OK\r\n'), log: () => {} };
+  const host = { call: () => Buffer.from('+OK\r\n'), allows: () => true, log: () => {} };
   const call = { sha: expression, source: Buffer.from(`return ${expression}`), keys: [], args: [] };
   const runner = takeRunner(version);
   let steps = runner.run(call, 15_000_000, host, new ReplyWriter(new BlockPool()));

@@ -17,7 +17,7 @@ const filter: fc.Arbitrary<ClientFilter> = fc.record(
     type: fc.constantFrom(...CLIENT_TYPES),
     address: name,
     localAddress: name,
-    isAuthenticated: fc.boolean(),
+    user: fc.string(),
     exceptId: id,
   },
   { requiredKeys: [] },
@@ -62,7 +62,7 @@ it('Questions about clients are refused if they are malformed, above all if they
   expect(kill({ ids: [7] })).toBeDefined();
   for (const wrong of [undefined, null, [], 'x', { ids: 7 }, { ids: [-1] }, { ids: new Array(101).fill(1) }])
     expect(kill(wrong), JSON.stringify(wrong)).toBeUndefined();
-  for (const wrong of [{ type: 'x' }, { address: 1 }, { isAuthenticated: 1 }, { unknown: 'x' }, { constructor: 'x' }])
+  for (const wrong of [{ type: 'x' }, { address: 1 }, { user: 1 }, { unknown: 'x' }, { constructor: 'x' }])
     expect(kill(wrong), JSON.stringify(wrong)).toBeUndefined();
   const ask = (wrong: object) => parseClientMessage({ type: 'ask', id: 1, question: wrong });
   expect(ask({ about: 'subscribers', space: 'x', channels: [] })).toBeUndefined();

@@ -1,9 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import { usersOfOneNode } from '../../commands/users-of-one-node.ts';
 import { TestSession } from '../test-session.ts';
 
 describe('A client connection', () => {
   it('begins in the default keyspace, with its R and W', () => {
-    const { connection } = new TestSession({ initial: { db: 1, authenticated: true } }).session;
+    const { connection } = new TestSession({ initial: { db: 1, user: usersOfOneNode().default } }).session;
     expect([connection.db, connection.readNeed, connection.writeNeed]).toEqual([1, 2, 2]);
     expect(connection.consistency).toEqual({ read: 'quorum', write: 'quorum' });
   });
@@ -27,7 +28,7 @@ describe('A client connection', () => {
   });
 
   it('is reset by RESET: name, protocol, keyspace, authentication, R and W', () => {
-    const { connection } = new TestSession({ initial: { db: 0, authenticated: false } }).session;
+    const { connection } = new TestSession({ initial: { db: 0, user: usersOfOneNode('secret').default } }).session;
     connection.name = 'x';
     connection.protocol = 3;
     connection.authenticated = true;

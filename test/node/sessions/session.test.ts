@@ -3,6 +3,7 @@ import { DetachedFound } from '../../../src/store/detached-found.ts';
 import { READ_NOTHING, WRITTEN } from '../../../src/store/outcome.ts';
 import { NEVER } from '../../../src/store/record.ts';
 import { FakeServer } from '../../commands/fake-server.ts';
+import { usersOfOneNode } from '../../commands/users-of-one-node.ts';
 import { TestSession } from '../test-session.ts';
 
 const value = (text: string) =>
@@ -170,7 +171,7 @@ describe('Progress', () => {
 describe('Before the founding', () => {
   it('commands with keys are refused with the reason; R and W are resolved afterwards', () => {
     const server = new FakeServer();
-    const client = new TestSession({ server, initial: { db: 1, authenticated: true } }, false);
+    const client = new TestSession({ server, initial: { db: 1, user: usersOfOneNode().default } }, false);
     server.cluster = undefined;
     client.execute('GET k');
     expect(client.output()).toBe('-CLUSTERDOWN The cluster has not been founded: 2 of 3 members seen\r\n');

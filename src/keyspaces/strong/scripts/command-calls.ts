@@ -5,6 +5,7 @@ import { BlockPool } from '../../../resp/block-pool.ts';
 import { ReplyWriter } from '../../../resp/reply-writer.ts';
 import { OUT_OF_MEMORY } from '../../../store/outcome.ts';
 import type { EngineHost } from '../../engine.ts';
+import type { CallerRights } from '../caller-rights.ts';
 import type { CommandKeys } from '../command-keys.ts';
 import { type CommandVersion, FIRST_VERSION } from '../command-version.ts';
 import { knownCommand } from '../commands.ts';
@@ -36,6 +37,7 @@ export const NO_RIGHTS: CallRights = { version: FIRST_VERSION, mayWrite: false, 
 export interface ScriptPorts {
   readonly keys: CommandKeys;
   readonly keyspace: ReplicaKeyspace;
+  readonly rights: CallerRights;
   /** Runs a command, which writes its reply to `keys.reply`. */
   run(command: RegisteredCommand, args: readonly Buffer[]): void;
   readonly log: EngineHost['log'];
@@ -119,6 +121,8 @@ export class CommandCalls implements ScriptHost {
     const isOld = this.#rights.version === FIRST_VERSION;
     if (command.has('noscript') || !command.isReplicable || (isOld && NOT_IN_FIRST_VERSION.has(command.name)))
       return 'ERR This Redis command is not allowed from script';
+    const denied = this.#ports.rights.check(command, args, 'lua');
+    if (denied !== undefined) return denied;
     if (command.keyIndexes(args).some(index => args[index]!.length > MAX_KEY_BYTES)) return KEY_TOO_LONG;
     // As in Redis, a script that only reads may not publish either.
     if (!command.isWrite && !command.has('pubsub')) return undefined;
@@ -135,6 +139,11 @@ export class CommandCalls implements ScriptHost {
     const isNew =
       scope === 'ordered-keys' || scope === 'keys' || (scope === 'scripts' && !FOUND_IN_FIRST_VERSION.has(fullName));
     return isNew && logVersion > this.#rights.version;
+  }
+
+  allows(args: readonly Buffer[]): boolean | undefined {
+    const command = knownCommand(args);
+    return command && (!command.acceptsArgumentCount(args.length) || this.#ports.rights.allow(command, args));
   }
 
   log(isWarning: boolean, text: string): void {

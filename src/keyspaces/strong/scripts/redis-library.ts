@@ -27,6 +27,8 @@ export type Called = Buffer | (() => Buffer | undefined);
 export interface ScriptHost {
   /** Runs a command, whose reply will have this RESP version. */
   call(args: readonly Buffer[], protocol: 2 | 3, terms: CallTerms): Called;
+  /** Whether the user may run the command; undefined if there is no such command. */
+  allows(args: readonly Buffer[]): boolean | undefined;
   /** Writes a line to the log of the node. */
   log(isWarning: boolean, text: string): void;
 }
@@ -135,10 +137,7 @@ export class RedisLibrary {
       return raiseError(lua, 'Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.');
     },
     replicate_commands: pushTrue,
-    acl_check_cmd(lua) {
-      const error = lua.version === 1 ? undefined : faultOfArguments(lua);
-      return error === undefined ? pushTrue(lua) : raiseError(lua, error);
-    },
+    acl_check_cmd: lua => (lua.version === 1 ? pushTrue(lua) : this.#checkRights(lua)),
     debug: () => 0,
     breakpoint(lua) {
       lua.pushBoolean(false);
@@ -146,17 +145,22 @@ export class RedisLibrary {
     },
   } satisfies Library;
 
+  #checkRights(lua: Lua): number {
+    const error = faultOfArguments(lua);
+    if (error !== undefined) return raiseError(lua, error);
+    const isAllowed = this.#host!.allows(takeArguments(lua));
+    if (isAllowed === undefined) return raiseError(lua, 'Invalid command passed to redis.acl_check_cmd()');
+    lua.pushBoolean(isAllowed);
+    return 1;
+  }
+
   #call(lua: Lua, raises: boolean): number {
     const error = faultOfArguments(lua);
     if (error !== undefined) {
       pushError(lua, `ERR ${error}`);
       return raises ? lua.raise() : 1;
     }
-    limitArguments(lua);
-    const args: Buffer[] = [];
-    for (let i = 1, { top } = lua; i <= top; i++) args.push(argumentAt(lua, i));
-    lua.burn(STEPS_PER_CALL + STEPS_PER_ARGUMENT * args.length);
-    lua.top = 0;
+    const args = takeArguments(lua);
     const { coroutine, pauses } = lua;
     const mayWait = pauses.arePossible(coroutine);
     const reply = this.#host!.call(args, this.#protocol, { burn: steps => lua.burn(steps), mayWait });
@@ -266,4 +270,14 @@ function raiseError(lua: Lua, text: string): never {
 function pushTrue(lua: Lua): number {
   lua.pushBoolean(true);
   return 1;
+}
+
+/** Takes the arguments of a command off the stack, and counts the steps of its call. */
+function takeArguments(lua: Lua): readonly Buffer[] {
+  limitArguments(lua);
+  const args: Buffer[] = [];
+  for (let i = 1, { top } = lua; i <= top; i++) args.push(argumentAt(lua, i));
+  lua.burn(STEPS_PER_CALL + STEPS_PER_ARGUMENT * args.length);
+  lua.top = 0;
+  return args;
 }

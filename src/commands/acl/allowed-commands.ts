@@ -1,0 +1,79 @@
+import { parseName } from '../arguments.ts';
+import { CATEGORIES, categoriesOf } from '../command-details.ts';
+import type { CommandTable } from '../command-table.ts';
+import type { RegisteredCommand } from '../registered-command.ts';
+import { hasBlanks, RULE_SYNTAX, RuleError } from './rule-error.ts';
+
+const UNKNOWN = 'Unknown command or category name in ACL';
+
+/** The commands of a selector: `+get`, `-@admin`, `+client|id`, `+select|3`. Later rules override earlier ones. */
+export class AllowedCommands {
+  readonly #table: CommandTable;
+  /** Whether the rules begin with all commands, or with none. */
+  #beginsWithAll = false;
+  /** Whether each later rule allows, by what stands behind its sign, in their order. */
+  readonly #rules = new Map<string, boolean>();
+  /** By `RegisteredCommand.id`, what these rules say: yes, no, or only with these first arguments in lower case. */
+  #decided: (boolean | Set<string> | undefined)[] = [];
+
+  constructor(table: CommandTable) {
+    this.#table = table;
+  }
+
+  get areAll(): boolean {
+    return this.#beginsWithAll && this.#rules.size === 0;
+  }
+
+  /** @param target what stands behind the sign. @throws RuleError */
+  apply(allows: boolean, target: string): void {
+    const name = target.replaceAll(/[A-Z]/g, letter => letter.toLowerCase());
+    if (name === '@all') {
+      this.#beginsWithAll = allows;
+      this.#rules.clear();
+      this.#decided = [];
+      return;
+    }
+    const commands = this.#commandsOf(name);
+    if (commands !== undefined) for (const { id } of commands) this.#decided[id] = allows;
+    else if (allows) this.#allowFirstArgument(name);
+    else throw new RuleError(UNKNOWN);
+    this.#rules.delete(name);
+    this.#rules.set(name, allows);
+  }
+
+  #commandsOf(name: string): readonly RegisteredCommand[] | undefined {
+    const category = CATEGORIES.find(each => `@${each}` === name);
+    if (category !== undefined)
+      return this.#table.withSubcommands.filter(each => categoriesOf(each).includes(category));
+    const command = this.#lookup(name);
+    return command && [command, ...(command.subcommands?.all ?? [])];
+  }
+
+  #lookup(name: string): RegisteredCommand | undefined {
+    return this.#table.lookupFullName(Buffer.from(name, 'latin1'));
+  }
+
+  #allowFirstArgument(name: string): void {
+    const bar = name.lastIndexOf('|');
+    const command = bar < 0 ? undefined : this.#lookup(name.slice(0, bar));
+    const argument = name.slice(bar + 1);
+    if (command === undefined) throw new RuleError(UNKNOWN);
+    if (command.fullName.includes('|')) throw new RuleError('Allowing first-arg of a subcommand is not supported');
+    if (argument === '' || hasBlanks(argument)) throw new RuleError(RULE_SYNTAX);
+    if (command.subcommands !== undefined) throw new RuleError(UNKNOWN);
+    const before = this.#decided[command.id] ?? this.#beginsWithAll;
+    if (before !== true) this.#decided[command.id] = (before || new Set<string>()).add(argument);
+  }
+
+  has({ id }: RegisteredCommand, [, first]: readonly Buffer[]): boolean {
+    const decided = this.#decided[id] ?? this.#beginsWithAll;
+    if (typeof decided === 'boolean') return decided;
+    return first !== undefined && decided.has(parseName(first).toLowerCase());
+  }
+
+  /** Rules that lead to the same commands. */
+  describe(): string {
+    const rules: (readonly [string, boolean])[] = [['@all', this.#beginsWithAll], ...this.#rules];
+    return rules.map(([name, allows]) => `${allows ? '+' : '-'}${name}`).join(' ');
+  }
+}

@@ -1,0 +1,24 @@
+import { clientLine } from '../client-line.ts';
+import type { CommandContext } from '../context.ts';
+import type { RegisteredCommand } from '../registered-command.ts';
+import { textOf } from './denial.ts';
+import type { Refusal } from './users.ts';
+
+type Client = Pick<CommandContext, 'connection' | 'server' | 'isInExec'>;
+
+/** The error if the connection's user may not run the command, in latin1. `ACL LOG` then shows it. */
+export function authorize(client: Client, command: RegisteredCommand, args: readonly Buffer[]): string | undefined {
+  const { user, db } = client.connection;
+  const denial = user.rules.rights.denialOf(command, args, db);
+  if (denial === undefined) return undefined;
+  logRefusal(client, { reason: denial.reason, object: denial.object, username: user.name });
+  return textOf(denial, client.isInExec ? 'exec' : 'call');
+}
+
+export function logRefusal(
+  { connection, server, isInExec }: Client,
+  what: Omit<Refusal, 'context' | 'clientInfo'>,
+): void {
+  const context = isInExec || connection.transaction !== undefined ? 'multi' : 'toplevel';
+  server.users.log.add({ ...what, context, clientInfo: clientLine(connection, server.monotonicMs()).trimEnd() });
+}

@@ -1,0 +1,197 @@
+import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import { isWord, parseInteger, parseName } from '../arguments.ts';
+import type { Command, ConnectionCommand } from '../command.ts';
+import { CATEGORIES, categoriesOf } from '../command-details.ts';
+import { container } from '../container.ts';
+import { echo, NOT_AN_INTEGER, wrongArity, wrongSubcommandCall } from '../errors.ts';
+import { OF_ACL, writeLatin1, writeTexts } from './acl-command.ts';
+import { lineOf } from './acl-file.ts';
+import { USER_CHANGES } from './changes.ts';
+import { textOf } from './denial.ts';
+import type { Selector } from './selector.ts';
+import type { LoggedRefusal } from './users.ts';
+
+const FOR_EVERYONE = { ...OF_ACL, flags: ['noscript', 'loading', 'stale'], complexity: 'O(1)' } as const;
+const OF_ALL_USERS = { ...OF_ACL, arity: 2, complexity: 'O(N). Where N is the number of configured users.' } as const;
+
+const WHOAMI: ConnectionCommand = {
+  ...FOR_EVERYONE,
+  name: 'whoami',
+  arity: 2,
+  summary: 'Return the name of the user associated to the current connection',
+  run: ({ connection, reply }) => writeLatin1(reply, connection.user.name),
+};
+
+const USERS: ConnectionCommand = {
+  ...OF_ALL_USERS,
+  name: 'users',
+  summary: 'List the username of all the configured ACL rules',
+  run: ({ reply, server }) =>
+    writeTexts(
+      reply,
+      server.users.all().map(({ name }) => name),
+    ),
+};
+
+const LIST: ConnectionCommand = {
+  ...OF_ALL_USERS,
+  name: 'list',
+  summary: 'List the current ACL rules in ACL config file format',
+  run: ({ reply, server }) => writeTexts(reply, server.users.all().map(lineOf)),
+};
+
+const GETUSER: ConnectionCommand = {
+  ...OF_ACL,
+  name: 'getuser',
+  usage: 'username',
+  arity: 3,
+  summary: 'Get the rules for a specific ACL user',
+  complexity: 'O(N). Where N is the number of password, command and pattern rules that the user has.',
+  run({ args, reply, server }) {
+    const rules = server.users.get(parseName(args[2]!))?.rules;
+    if (rules === undefined) return reply.nullBulk();
+    const [root, ...others] = rules.rights.selectors;
+    const fields = fieldsOf(root);
+    reply.map(3 + fields.length / 2);
+    reply.bulkString('flags');
+    reply.set(rules.flags.length);
+    writeLatin1(reply, ...rules.flags, 'passwords');
+    writeTexts(reply, rules.hashes);
+    writeLatin1(reply, ...fields, 'selectors');
+    reply.array(others.length);
+    for (const each of others.map(fieldsOf)) {
+      reply.map(each.length / 2);
+      writeLatin1(reply, ...each);
+    }
+  },
+};
+
+/** Names and values in turns. Programs for Redis 7.0 know no `databases`, so a selector for all has none. */
+function fieldsOf({ commands, keys, channels, databases }: Selector): readonly string[] {
+  const fields = ['commands', commands.describe(), 'keys', keys.describe(), 'channels', channels.describe()];
+  return databases === undefined ? fields : [...fields, 'databases', `${[...databases]}`];
+}
+
+const CAT: ConnectionCommand = {
+  ...FOR_EVERYONE,
+  name: 'cat',
+  usage: '[categoryname]',
+  arity: -2,
+  summary: 'List the ACL categories or the commands inside a category',
+  complexity: 'O(1) since the categories and commands are a fixed set.',
+  run({ args, reply, server }) {
+    if (args.length > 3) return reply.errorBytes(wrongSubcommandCall(args));
+    if (args.length === 2) return writeTexts(reply, CATEGORIES);
+    const category = CATEGORIES.find(each => isWord(args[2]!, each));
+    if (category === undefined) return reply.errorBytes(`ERR Unknown category '${echo(args[2]!)}'`);
+    const commands = server.users.table.withSubcommands.filter(each => categoriesOf(each).includes(category));
+    writeTexts(
+      reply,
+      commands.map(({ fullName }) => fullName),
+    );
+  },
+};
+
+const MAX_PASSWORD_BITS = 4096;
+
+const GENPASS: ConnectionCommand = {
+  ...FOR_EVERYONE,
+  name: 'genpass',
+  usage: '[bits]',
+  arity: -2,
+  summary: 'Generate a pseudorandom secure password to use for ACL users',
+  run({ args, reply, server }) {
+    if (args.length > 3) return reply.errorBytes(wrongSubcommandCall(args));
+    const bits = args.length === 2 ? 256 : parseInteger(args[2]!);
+    if (bits === undefined) reply.error(NOT_AN_INTEGER);
+    else if (bits <= 0 || bits > MAX_PASSWORD_BITS) {
+      reply.error(
+        `ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to ${MAX_PASSWORD_BITS}`,
+      );
+    } else reply.bulkString(Array.from({ length: Math.ceil(bits / 4) }, () => server.random(16).toString(16)).join(''));
+  },
+};
+
+const DRYRUN: ConnectionCommand = {
+  ...OF_ACL,
+  name: 'dryrun',
+  usage: 'username command [arg...]',
+  arity: -4,
+  summary: 'Returns whether the user can execute the given command without executing the command.',
+  since: '7.0.0',
+  complexity: 'O(1).',
+  run({ args, connection, reply, server: { users } }) {
+    const user = users.get(parseName(args[2]!));
+    const call = args.slice(3);
+    const command = users.table.lookupCall(call);
+    if (user === undefined) return reply.errorBytes(`ERR User '${echo(args[2]!)}' not found`);
+    if (command === undefined) return reply.errorBytes(`ERR Command '${echo(call[0]!)}' not found`);
+    if (!command.acceptsArgumentCount(call.length)) return reply.error(wrongArity(command.fullName));
+    const denial = user.rules.rights.denialOf(command, call, connection.db);
+    if (denial === undefined) reply.ok();
+    else writeLatin1(reply, textOf(denial, 'dryrun'));
+  },
+};
+
+const LOG: ConnectionCommand = {
+  ...OF_ACL,
+  name: 'log',
+  usage: '[count|RESET]',
+  arity: -2,
+  summary: 'List latest events denied because of ACLs in place',
+  complexity: 'O(N) with N being the number of entries shown.',
+  run({ args, reply, server }) {
+    const { log } = server.users;
+    if (args.length > 3) return reply.errorBytes(wrongSubcommandCall(args));
+    if (args.length === 3 && isWord(args[2]!, 'reset')) {
+      log.clear();
+      return reply.ok();
+    }
+    const count = args.length === 2 ? 10 : parseInteger(args[2]!);
+    if (count === undefined) return reply.error(NOT_AN_INTEGER);
+    const entries = log.entries.slice(0, Math.max(0, count));
+    reply.array(entries.length);
+    for (const entry of entries) writeEntry(reply, entry, server.monotonicMs());
+  },
+};
+
+function writeEntry(reply: ReplyWriter, entry: LoggedRefusal, nowMs: number): void {
+  const { count, reason, context, object, username, atMs, clientInfo } = entry;
+  reply.map(7);
+  reply.bulkString('count');
+  reply.integer(count);
+  writeLatin1(reply, 'reason', reason, 'context', context, 'object', object, 'username', username, 'age-seconds');
+  reply.double(Math.round(nowMs - atMs) / 1000);
+  writeLatin1(reply, 'client-info', clientInfo);
+}
+
+export const ACL: Command = container(
+  { name: 'acl', summary: 'A container for Access List Control commands ', since: '6.0.0', group: 'server' },
+  [WHOAMI, USERS, LIST, GETUSER, CAT, GENPASS, DRYRUN, LOG, ...USER_CHANGES],
+  [
+    'CAT [<category>]',
+    '    List the categories, or the commands of one.',
+    'DELUSER <username> [<username> ...]',
+    '    Delete users on all nodes, and disconnect their clients.',
+    'DRYRUN <username> <command> [<arg> ...]',
+    '    Tell whether the user may run the command in the selected database.',
+    'GETUSER <username>',
+    '    Show the passwords and rights of a user.',
+    'GENPASS [<bits>]',
+    '    Make a random password, by default of 256 bits.',
+    'LIST',
+    '    Show all users as lines of an aclfile.',
+    'LOAD',
+    '    Have all nodes read their aclfile, and forget the changes by SETUSER and DELUSER.',
+    'LOG [<count> | RESET]',
+    '    Show what this node has refused, or forget it.',
+    'SAVE',
+    '    Have all nodes write the users to their aclfile.',
+    'SETUSER <username> <rule> [<rule> ...]',
+    '    Create or change a user on all nodes.',
+    'USERS',
+    '    List the names of all users.',
+    'WHOAMI',
+    '    Return the user of this connection.',
+  ],
+);

@@ -1,0 +1,117 @@
+import { MAX_DB } from '../../lib/max-db.ts';
+import { parseInteger } from '../arguments.ts';
+import { keyIndexes } from '../command.ts';
+import type { CommandTable } from '../command-table.ts';
+import type { RegisteredCommand } from '../registered-command.ts';
+import { AllowedCommands } from './allowed-commands.ts';
+import { type Denial, denialAt } from './denial.ts';
+import { Patterns, READ, READ_WRITE, WRITE } from './patterns.ts';
+import { RULE_SYNTAX, RuleError } from './rule-error.ts';
+
+const ANY_KEY = Buffer.from('*');
+
+/** Redis's key flags that need a right. Without any of them, as for `EXISTS`, either right will do. */
+const ACCESS_BY_FLAG: Readonly<Record<string, number>> = { access: READ, insert: WRITE, update: WRITE, delete: WRITE };
+
+/** One set of rights: commands, on keys and channels, in databases. A call is allowed if one selector allows all of it. */
+export class Selector {
+  readonly commands: AllowedCommands;
+  readonly keys = new Patterns('keys');
+  readonly channels = new Patterns('channels');
+  /** Undefined for all. */
+  #databases: ReadonlySet<number> | undefined;
+
+  /** It begins without commands, keys and channels, in all databases. */
+  constructor(table: CommandTable) {
+    this.commands = new AllowedCommands(table);
+  }
+
+  get isUnrestricted(): boolean {
+    return this.commands.areAll && this.keys.areAll && this.channels.areAll && this.#databases === undefined;
+  }
+
+  get databases(): ReadonlySet<number> | undefined {
+    return this.#databases;
+  }
+
+  /** @param rule in latin1. @throws RuleError */
+  apply(rule: string): void {
+    const word = rule.toLowerCase();
+    if (word === 'allkeys' || word === '~*' || word === 'resetkeys') this.keys.reset(word !== 'resetkeys');
+    else if (word === 'allchannels' || word === '&*' || word === 'resetchannels')
+      this.channels.reset(word !== 'resetchannels');
+    else if (word === 'allcommands' || word === 'nocommands') this.commands.apply(word === 'allcommands', '@all');
+    else if (word === 'alldbs' || word === 'resetdbs') this.#databases = word === 'alldbs' ? undefined : new Set();
+    else if (word.startsWith('db=')) this.#databases = parseDatabases(word.slice('db='.length));
+    else if (rule[0] === '+' || rule[0] === '-') this.commands.apply(rule[0] === '+', rule.slice(1));
+    else if (rule[0] === '&') this.channels.add(rule.slice(1), READ_WRITE);
+    else this.keys.add(...parseKeyRule(rule));
+  }
+
+  /** Rules that lead to the same rights, in the order of `ACL LIST`. */
+  describe(): string {
+    const databases = this.#databases && (this.#databases.size === 0 ? 'resetdbs' : `db=${[...this.#databases]}`);
+    const { keys, channels, commands } = this;
+    const rules = [keys.describe(), channels.areAll ? '' : 'resetchannels', channels.describe(), databases];
+    return [...rules.filter(rule => rule), commands.describe()].join(' ');
+  }
+
+  hasDatabase(db: number): boolean {
+    return this.#databases?.has(db) ?? true;
+  }
+
+  /** @param db the database of the connection; undefined if any will do. */
+  denialOf(command: RegisteredCommand, args: readonly Buffer[], db: number | undefined): Denial | undefined {
+    const denied = this.#deniedDatabase(command, args, db);
+    if (denied !== undefined) return { reason: 'db', object: denied, index: 0 };
+    if (!command.allowsUnauthenticated && !this.commands.has(command, args))
+      return { reason: 'command', object: command.fullName, index: 0 };
+    return this.#deniedKey(command, args) ?? this.#deniedChannel(command, args);
+  }
+
+  #deniedDatabase(command: RegisteredCommand, args: readonly Buffer[], db: number | undefined): string | undefined {
+    if (this.#databases === undefined) return undefined;
+    if (command.definition.scope === 'all-keyspaces') return '*';
+    const used = command.fullName === 'select' ? parseInteger(args[1]!) : command.usesKeyspace ? db : undefined;
+    return used === undefined || this.hasDatabase(used) ? undefined : `${used}`;
+  }
+
+  #deniedKey(command: RegisteredCommand, args: readonly Buffer[]): Denial | undefined {
+    if (this.keys.areAll) return undefined;
+    const index = command.keyIndexes(args).find((index, i) => {
+      const access = command.keyFlags(args, i).reduce((bits, flag) => bits | (ACCESS_BY_FLAG[flag] ?? 0), 0);
+      return !this.keys.allow(args[index]!, access);
+    });
+    if (index !== undefined) return denialAt('key', args, index);
+    const at = command.definition.keyPatternIndex?.(args);
+    if (at === undefined || this.keys.include(ANY_KEY, READ)) return undefined;
+    return { ...denialAt('key', args, at), option: args[at - 1]!.toString('latin1').toUpperCase() };
+  }
+
+  #deniedChannel({ definition: { channels } }: RegisteredCommand, args: readonly Buffer[]): Denial | undefined {
+    if (channels === undefined || this.channels.areAll) return undefined;
+    const index = keyIndexes(channels, args.length).find(
+      i => !this.hasChannel(args[i]!, channels.arePatterns === true),
+    );
+    return index === undefined ? undefined : denialAt('channel', args, index);
+  }
+
+  /** A client may subscribe only to the very patterns that it was given. */
+  hasChannel(name: Buffer, isPattern: boolean): boolean {
+    return isPattern ? this.channels.include(name) : this.channels.allow(name);
+  }
+}
+
+/** `~pattern`, `%R~pattern`, `%W~pattern` or `%RW~pattern`. */
+function parseKeyRule(rule: string): [pattern: string, access: number] {
+  const [whole, letters = 'RW', pattern = ''] = /^(?:%([RW]+)|(?=~))(?:~(.*))?$/is.exec(rule) ?? [];
+  if (whole === undefined) throw new RuleError(RULE_SYNTAX);
+  return [pattern, (/R/i.test(letters) ? READ : 0) | (/W/i.test(letters) ? WRITE : 0)];
+}
+
+function parseDatabases(list: string): ReadonlySet<number> {
+  if (!/^\d+(,\d+)*$/.test(list)) throw new RuleError(RULE_SYNTAX);
+  const numbers = list.split(',').map(Number);
+  if (numbers.some(db => db > MAX_DB)) throw new RuleError(`A database has a number from 0 to ${MAX_DB}`);
+  return new Set(numbers.sort((a, b) => a - b));
+}

@@ -1,0 +1,147 @@
+import { equalsInConstantTime } from '../../lib/constant-time.ts';
+import { sha256Hex } from '../../lib/sha256.ts';
+import type { CommandTable } from '../command-table.ts';
+import { Rights } from './rights.ts';
+import { RuleError } from './rule-error.ts';
+import { Selector } from './selector.ts';
+
+/** The longest rule, and the most bytes of all rules of a user. */
+export const MAX_RULE_BYTES = 16_384;
+export const TOO_MANY_RULES = `The rules of a user have at most ${MAX_RULE_BYTES} bytes`;
+
+/** Rules that cannot be applied. All is in latin1. */
+export interface WrongRule {
+  readonly reason: string;
+  /** Undefined if the fault is that of no single rule. */
+  readonly rule?: string;
+}
+
+/**
+ * A user of Redis's access control lists, without its name: passwords and rights. It never changes: other rules are
+ * applied to those that describe it.
+ */
+export class UserRules {
+  #isOn = false;
+  /** Undefined for `nopass`: any password will do. */
+  #hashes: Set<string> | undefined = new Set();
+  /** Redis's choice whether to check what `RESTORE` gets. Here it is always checked. */
+  #sanitizing: string | undefined;
+  #selectors: [Selector, ...Selector[]];
+  #rights!: Rights;
+  readonly #table: CommandTable;
+
+  private constructor(table: CommandTable) {
+    this.#table = table;
+    this.#selectors = [new Selector(table)];
+  }
+
+  /** Applies rules in latin1 to a new user, which is off and may do nothing. A selector may be split at its blanks. */
+  static parse(words: readonly string[], table: CommandTable): UserRules | WrongRule {
+    const rules = withWholeSelectors(words);
+    if (!Array.isArray(rules)) return rules;
+    const user = new UserRules(table);
+    for (const rule of rules) {
+      try {
+        user.#apply(rule);
+      } catch (error) {
+        if (error instanceof RuleError) return { reason: error.message, rule };
+        throw error;
+      }
+    }
+    user.#rights = new Rights(user.#selectors);
+    return user.text.length > MAX_RULE_BYTES ? { reason: TOO_MANY_RULES } : user;
+  }
+
+  /** Reads `text`, or that of rights. A user of a later version, whose rules are unknown here, may do nothing. */
+  static read(text: string, table: CommandTable): UserRules {
+    const user = UserRules.parse(text.split(' '), table);
+    return user instanceof UserRules ? user : UserRules.read('', table);
+  }
+
+  /** This user with further rules. */
+  with(words: readonly string[]): UserRules | WrongRule {
+    return UserRules.parse([...this.text.split(' '), ...words], this.#table);
+  }
+
+  get rights(): Rights {
+    return this.#rights;
+  }
+
+  get needsPassword(): boolean {
+    return this.#hashes !== undefined;
+  }
+
+  /** SHA-256 of each password, in hexadecimal. */
+  get hashes(): readonly string[] {
+    return [...(this.#hashes ?? [])];
+  }
+
+  get flags(): readonly string[] {
+    const flags = [this.#isOn ? 'on' : 'off', this.needsPassword ? undefined : 'nopass', this.#sanitizing];
+    return flags.filter(flag => flag !== undefined);
+  }
+
+  /** Rules that lead to the same user, as in `ACL LIST`. */
+  get text(): string {
+    return [...this.flags, ...this.hashes.map(hash => `#${hash}`), this.#rights.text].join(' ');
+  }
+
+  /** Whether a client may log in with a password that has one of these hashes, or with none. */
+  admits(given: readonly string[]): boolean {
+    const isGiven = (hash: string) => given.some(each => equalsInConstantTime(Buffer.from(hash), Buffer.from(each)));
+    return this.#isOn && (!this.needsPassword || this.hashes.some(isGiven));
+  }
+
+  #apply(rule: string): void {
+    const word = rule.toLowerCase();
+    if (word === '') return;
+    if (word === 'on' || word === 'off') this.#isOn = word === 'on';
+    else if (word === 'nopass' || word === 'resetpass') this.#hashes = word === 'nopass' ? undefined : new Set();
+    else if (word === 'sanitize-payload' || word === 'skip-sanitize-payload') this.#sanitizing = word;
+    else if (word === 'clearselectors') this.#selectors = [this.#selectors[0]];
+    else if (word === 'reset') this.#reset();
+    else if (rule[0] === '>' || rule[0] === '#') this.#hashes = (this.#hashes ?? new Set()).add(hashIn(rule));
+    else if (rule[0] === '<' || rule[0] === '!') this.#removePassword(hashIn(rule));
+    else if (rule[0] === '(') this.#addSelector(rule.slice(1, -1));
+    else this.#selectors[0].apply(rule);
+  }
+
+  #reset(): void {
+    for (const rule of ['off', 'resetpass', 'sanitize-payload']) this.#apply(rule);
+    this.#selectors = [new Selector(this.#table)];
+  }
+
+  #removePassword(hash: string): void {
+    if (!this.#hashes?.delete(hash))
+      throw new RuleError('The password you are trying to remove from the user does not exist');
+  }
+
+  #addSelector(rules: string): void {
+    const selector = new Selector(this.#table);
+    for (const rule of rules.split(' ')) if (rule !== '') selector.apply(rule);
+    // Its description is split at blanks, and would end behind such a pattern.
+    if (/\)( |$)/.test(selector.describe())) throw new RuleError("A pattern in a selector cannot end in ')'");
+    this.#selectors.push(selector);
+  }
+}
+
+/** Of `>password`, `<password`, `#hash` or `!hash`. */
+function hashIn(rule: string): string {
+  const text = rule.slice(1);
+  if (rule[0] === '>' || rule[0] === '<') return sha256Hex(Buffer.from(text, 'latin1'));
+  if (/^[0-9a-f]{64}$/.test(text)) return text;
+  throw new RuleError(
+    'The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters',
+  );
+}
+
+function withWholeSelectors(words: readonly string[]): string[] | WrongRule {
+  const rules: string[] = [];
+  for (let i = 0; i < words.length; i++) {
+    const first = i;
+    if (words[i]!.startsWith('(')) while (i < words.length && !words[i]!.endsWith(')')) i++;
+    if (i === words.length) return { reason: `Unmatched parenthesis in acl selector starting at '${words[first]}'.` };
+    rules.push(words.slice(first, i + 1).join(' '));
+  }
+  return rules;
+}

@@ -1,0 +1,170 @@
+import type { Clock } from '../../ports/clock.ts';
+import type { NodeName } from '../../ports/outbox.ts';
+import { compareStamps, MAX_ENTRIES_PER_MESSAGE, type SettingEntry, type SettingMessage } from './setting-messages.ts';
+
+/** A peer that has not confirmed a message gets its entries again after this time. */
+const RESEND_MS = 100;
+
+/** A message ends with the entry that makes its values longer than this. */
+const MESSAGE_LENGTH = 16_384;
+
+/** So many empty entries are kept, the latest. A node that was away for more deletions may bring one of them back. */
+const MAX_EMPTY = 10_000;
+
+export interface SharedSettingsHost {
+  readonly self: NodeName;
+  readonly clock: Clock;
+  /** How long a change waits for the members. */
+  readonly timeoutMs: number;
+  /** Whether this is a member that a change waits for. */
+  isAwaited(peer: NodeName): boolean;
+  send(to: NodeName, message: SettingMessage): void;
+  /** The node has these later entries now. */
+  changed(entries: readonly SettingEntry[]): void;
+  /** Calls back when what has changed is on this node's disk; perhaps never. */
+  whenDurable(done: () => void): void;
+}
+
+/** What a peer may lack. */
+interface Backlog {
+  readonly names: Set<string>;
+  /** The last message, until the peer confirms it. */
+  sent: { readonly id: number; readonly entries: readonly SettingEntry[]; readonly atMs: number } | undefined;
+}
+
+interface Waiting {
+  readonly names: readonly string[];
+  readonly untilMs: number;
+  isDurable: boolean;
+  readonly done: (silent: readonly NodeName[]) => void;
+}
+
+/**
+ * What clients set for the whole cluster: `notify-keyspace-events`, and users. It is a map in which the last write of each
+ * name wins. Every node keeps all of it, also on disk. Nodes pass on what is new to them, and send everything when a link
+ * comes up: also to a node that is no member yet, which so has the users before it is let in.
+ *
+ * The placement group could decide on it, too, but its log is no place for values that clients send at each start.
+ */
+export class SharedSettings {
+  readonly #host: SharedSettingsHost;
+  readonly #entries = new Map<string, SettingEntry>();
+  /** Of the peers with a link. */
+  readonly #backlogs = new Map<NodeName, Backlog>();
+  #waiting: Waiting[] = [];
+  #latestMs = 0;
+  #lastId = 0;
+
+  constructor(host: SharedSettingsHost) {
+    this.#host = host;
+  }
+
+  get entries(): ReadonlyMap<string, SettingEntry> {
+    return this.#entries;
+  }
+
+  /**
+   * @param done is called when this node's disk and all members that can be reached have the values, or after the timeout,
+   *   with the nodes that have not confirmed them.
+   */
+  set(values: ReadonlyMap<string, string>, done: Waiting['done']): void {
+    const { self, clock, timeoutMs, whenDurable } = this.#host;
+    const atMs = Math.max(this.#latestMs + 1, Math.floor(clock.wallMs()));
+    const waiting = { names: [...values.keys()], untilMs: clock.monotonicMs() + timeoutMs, isDurable: false, done };
+    this.merge(Array.from(values, ([name, value]) => ({ name, value, atMs, by: self })));
+    for (const [peer, backlog] of this.#backlogs) this.#send(peer, backlog);
+    this.#waiting.push(waiting);
+    whenDurable(() => {
+      waiting.isDurable = true;
+      this.#settle();
+    });
+  }
+
+  /** Adopts the entries that are later than this node's. @param from a peer that has them. */
+  merge(entries: readonly SettingEntry[], from?: NodeName): void {
+    const later = entries.filter(entry => compareStamps(entry, this.#entries.get(entry.name)) > 0);
+    for (const entry of later) {
+      this.#entries.set(entry.name, entry);
+      this.#latestMs = Math.max(this.#latestMs, entry.atMs);
+      for (const [peer, { names }] of this.#backlogs) if (peer !== from) names.add(entry.name);
+    }
+    if (later.length === 0) return;
+    this.#forgetOldEmpty();
+    this.#host.changed(later);
+  }
+
+  #forgetOldEmpty(): void {
+    if (this.#entries.size <= MAX_EMPTY) return;
+    const empty = [...this.#entries.values()].filter(({ value }) => value === '').sort(compareStamps);
+    for (const { name } of empty.slice(0, -MAX_EMPTY)) this.#entries.delete(name);
+  }
+
+  receive(from: NodeName, message: SettingMessage): void {
+    if (message.type === 'entries') {
+      this.merge(message.entries, from);
+      return this.#host.send(from, { type: 'merged', id: message.id });
+    }
+    const backlog = this.#backlogs.get(from);
+    if (backlog?.sent?.id !== message.id) return;
+    for (const entry of backlog.sent.entries)
+      if (this.#entries.get(entry.name) === entry) backlog.names.delete(entry.name);
+    backlog.sent = undefined;
+    this.#send(from, backlog);
+    this.#settle();
+  }
+
+  /** The peer may have missed values, or be a new process. */
+  linkUp(peer: NodeName): void {
+    const backlog = { names: new Set(this.#entries.keys()), sent: undefined };
+    this.#backlogs.set(peer, backlog);
+    this.#send(peer, backlog);
+  }
+
+  linkDown(peer: NodeName): void {
+    this.#backlogs.delete(peer);
+  }
+
+  /** Call this every few tens of milliseconds. */
+  tick(): void {
+    for (const [peer, backlog] of this.#backlogs) this.#send(peer, backlog);
+    if (this.#waiting.length > 0) this.#settle();
+  }
+
+  /** One message at a time is under way to a peer. */
+  #send(to: NodeName, backlog: Backlog): void {
+    if (backlog.names.size === 0) return;
+    const atMs = this.#host.clock.monotonicMs();
+    if (backlog.sent !== undefined && atMs - backlog.sent.atMs < RESEND_MS) return;
+    // With the same number: the answer to the first attempt may only be late.
+    const { id, entries } = backlog.sent ?? { id: ++this.#lastId, entries: this.#nextEntries(backlog.names) };
+    backlog.sent = { id, entries, atMs };
+    this.#host.send(to, { type: 'entries', id, entries });
+  }
+
+  #nextEntries(names: Set<string>): readonly SettingEntry[] {
+    const entries: SettingEntry[] = [];
+    let length = 0;
+    for (const name of names) {
+      const entry = this.#entries.get(name);
+      if (entry === undefined) names.delete(name);
+      else entries.push(entry);
+      length += entry?.value.length ?? 0;
+      if (length > MESSAGE_LENGTH || entries.length === MAX_ENTRIES_PER_MESSAGE) break;
+    }
+    return entries;
+  }
+
+  #settle(): void {
+    const nowMs = this.#host.clock.monotonicMs();
+    const ready = this.#waiting.filter(each => nowMs >= each.untilMs || this.#silentAbout(each).length === 0);
+    this.#waiting = this.#waiting.filter(each => !ready.includes(each));
+    for (const each of ready) each.done(this.#silentAbout(each));
+  }
+
+  #silentAbout({ names, isDurable }: Waiting): readonly NodeName[] {
+    const silent = isDurable ? [] : [this.#host.self];
+    for (const [peer, backlog] of this.#backlogs)
+      if (this.#host.isAwaited(peer) && names.some(name => backlog.names.has(name))) silent.push(peer);
+    return silent;
+  }
+}

@@ -1,0 +1,49 @@
+import type { LoggedRefusal, Refusal, RefusalLog } from '../../commands/acl/users.ts';
+
+/** As in Redis: the same refusal within this time counts towards one entry, if that is among the last ten. */
+const GROUPING_MS = 60_000;
+const GROUPED_AMONG = 10;
+
+/** `ACL LOG`, and the counters of refusals in `INFO`. */
+export class AclLog implements RefusalLog {
+  /** `acllog-max-len`. */
+  maxLength = 128;
+  counts: Record<Refusal['reason'], number> = noRefusals();
+  readonly #monotonicMs: () => number;
+  #entries: LoggedRefusal[] = [];
+
+  constructor(monotonicMs: () => number) {
+    this.#monotonicMs = monotonicMs;
+  }
+
+  get entries(): readonly LoggedRefusal[] {
+    return this.#entries;
+  }
+
+  add(refusal: Refusal): void {
+    const atMs = this.#monotonicMs();
+    this.counts[refusal.reason]++;
+    const same = this.#entries
+      .slice(0, GROUPED_AMONG)
+      .findIndex(each => isSame(each, refusal) && atMs - each.atMs <= GROUPING_MS);
+    const before = same < 0 ? 0 : this.#entries.splice(same, 1)[0]!.count;
+    this.#entries.unshift({ ...refusal, count: before + 1, atMs });
+    this.#entries.splice(this.maxLength);
+  }
+
+  clear(): void {
+    this.#entries = [];
+  }
+
+  resetCounts(): void {
+    this.counts = noRefusals();
+  }
+}
+
+function noRefusals(): AclLog['counts'] {
+  return { auth: 0, db: 0, command: 0, key: 0, channel: 0 };
+}
+
+function isSame(a: Refusal, b: Refusal): boolean {
+  return a.reason === b.reason && a.context === b.context && a.object === b.object && a.username === b.username;
+}

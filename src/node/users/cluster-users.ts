@@ -1,0 +1,203 @@
+import { lineOf } from '../../commands/acl/acl-file.ts';
+import { MAX_RULE_BYTES, UserRules } from '../../commands/acl/user-rules.ts';
+import { DEFAULT_USER, type Login, type User, type Users } from '../../commands/acl/users.ts';
+import type { CommandTable } from '../../commands/command-table.ts';
+import { sha256Hex } from '../../lib/sha256.ts';
+import type { AclFile } from '../../ports/acl-file.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import { compareStamps, type SettingEntry } from '../settings/setting-messages.ts';
+import type { SharedSettings } from '../settings/shared-settings.ts';
+import { AclLog } from './acl-log.ts';
+import { latin1Of, readUsers, type UsersByName, withDefaultUser, withoutLineBreak } from './configured-users.ts';
+
+/** The names of shared settings: of a user behind this, and of the last `ACL LOAD`. */
+const USER = 'user:';
+const LOADED = 'aclfile';
+
+/** Every node sends all of them to each new link. */
+const MAX_CHANGED_BYTES = 4 << 20;
+
+/** What the answer about a file begins with, if all is well. */
+const FINE = 'OK ';
+
+type Done = (error?: string) => void;
+
+export interface UsersHost {
+  readonly self: string;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly table: CommandTable;
+  /** The setting `password`. */
+  readonly password: string;
+  readonly file: AclFile | undefined;
+  readonly settings: Pick<SharedSettings, 'entries' | 'set'>;
+  /** The error for clients if users cannot be changed now. */
+  refusalOfChanges(): string | undefined;
+  /** Has each node that can be reached call `useFile`. `done` gets the answers, or an error for clients. */
+  askAboutFiles(action: 'check' | 'save', done: (answers: readonly string[] | string) => void): void;
+  /**
+   * These users have other rules, or are deleted.
+   *
+   * @param users each with the monotonic time at which a client has changed it, which may have been on another node.
+   */
+  changed(users: ReadonlyMap<User, number>): void;
+}
+
+/**
+ * The users of the cluster. Each node begins with those of its `aclfile` and `password`. Over them lie the changes by
+ * `ACL SETUSER` and `DELUSER`, which are shared settings: the last change of a user counts, as a whole. `ACL LOAD` is a
+ * shared setting, too. A node that hears of it reads its file again, and all earlier changes are void.
+ */
+export class ClusterUsers implements Users {
+  readonly table: CommandTable;
+  readonly log: AclLog;
+  readonly #host: UsersHost;
+  readonly #users = new Map<string, { readonly name: string; rules: UserRules }>();
+  #configured: UsersByName;
+
+  /** If the file cannot be read, nobody can log in. */
+  constructor(host: UsersHost) {
+    this.#host = host;
+    this.table = host.table;
+    this.log = new AclLog(() => host.clock.monotonicMs());
+    this.#configured = this.#readConfigured() ?? new Map([[DEFAULT_USER, UserRules.read('off', host.table)]]);
+    for (const [name, rules] of this.#configured) this.#users.set(name, { name, rules });
+  }
+
+  get default(): User {
+    return this.#users.get(DEFAULT_USER)!;
+  }
+
+  get(name: string): User | undefined {
+    return this.#users.get(name);
+  }
+
+  all(): readonly User[] {
+    return [...this.#users.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  logIn(name: string, password: Buffer): Login | undefined {
+    const forms = name === DEFAULT_USER ? [password, withoutLineBreak(password)] : [password];
+    const hashes = password.length > 2 * MAX_RULE_BYTES ? [] : forms.map(sha256Hex);
+    const user = this.#users.get(name);
+    return user?.rules.admits(hashes) ? { user, hashes, atMs: this.#host.clock.monotonicMs() } : undefined;
+  }
+
+  // Changes
+
+  change(users: ReadonlyMap<string, UserRules | undefined>, done: Done): void {
+    const values = new Map(Array.from(users, ([name, rules]) => [USER + name, rules?.text ?? '']));
+    let bytes = 0;
+    for (const [name, { value }] of this.#host.settings.entries) if (!values.has(name)) bytes += value.length;
+    const added = [...values.values()].join('').length;
+    if (added > 0 && bytes + added > MAX_CHANGED_BYTES)
+      return done(`ERR the users that ACL SETUSER has changed have at most ${MAX_CHANGED_BYTES} bytes of rules`);
+    this.#share(values, done);
+  }
+
+  #share(values: ReadonlyMap<string, string>, done: Done): void {
+    const refusal = this.#host.refusalOfChanges();
+    if (refusal !== undefined) return done(refusal);
+    this.#host.settings.set(values, silent => {
+      if (silent.length === 0) done();
+      else done(`INDETERMINATE the change is under way, but ${silent.join(', ')} did not confirm it in time`);
+    });
+  }
+
+  /** This node has these shared settings now. */
+  adopt(entries: readonly SettingEntry[]): void {
+    const load = entries.find(({ name }) => name === LOADED);
+    if (load !== undefined) this.#configured = this.#readConfigured() ?? this.#configured;
+    const stamps = new Map<string, number>();
+    if (load !== undefined)
+      for (const name of [...this.#users.keys(), ...this.#configured.keys()]) stamps.set(name, load.atMs);
+    for (const { name, atMs } of entries) if (name.startsWith(USER)) stamps.set(name.slice(USER.length), atMs);
+    const { clock } = this.#host;
+    const changed = new Map<User, number>();
+    for (const [name, atMs] of stamps) {
+      const user = this.#update(name);
+      // A stamp is rounded down to a millisecond.
+      if (user !== undefined) changed.set(user, clock.monotonicMs() - (clock.wallMs() - (atMs + 1)));
+    }
+    if (changed.size > 0) this.#host.changed(changed);
+  }
+
+  /** @returns the user, if it was there before. */
+  #update(name: string): User | undefined {
+    const rules = this.#rulesOf(name);
+    const user = this.#users.get(name);
+    if (rules === undefined) this.#users.delete(name);
+    else if (user === undefined) this.#users.set(name, { name, rules });
+    // A client that has deleted its own user stays until it has the reply.
+    if (user !== undefined) user.rules = rules ?? UserRules.read('off', this.table);
+    return user;
+  }
+
+  #rulesOf(name: string): UserRules | undefined {
+    const change = this.#changeOf(name);
+    if (change === undefined) return this.#configured.get(name);
+    return change === '' && name !== DEFAULT_USER ? undefined : UserRules.read(change, this.table);
+  }
+
+  #changeOf(name: string): string | undefined {
+    const { entries } = this.#host.settings;
+    const change = entries.get(USER + name);
+    return change !== undefined && compareStamps(change, entries.get(LOADED)) > 0 ? change.value : undefined;
+  }
+
+  // The file
+
+  #readConfigured(): UsersByName | undefined {
+    const { file, password, log } = this.#host;
+    const inFile = file === undefined ? new Map() : readUsers(file, this.table);
+    if (typeof inFile !== 'string') return withDefaultUser(inFile, password, this.table);
+    log.error('cannot read the aclfile: mend it, and run ACL LOAD', {
+      reason: Buffer.from(inFile, 'latin1').toString(),
+    });
+    return undefined;
+  }
+
+  load(done: Done): void {
+    this.#useAllFiles('check', done, answers => {
+      if (new Set(answers).size > 1)
+        return done('ERR the nodes have different users in their aclfile: give all the same file. No change was made');
+      // These are void anyway, and need no room any more.
+      const changed = [...this.#host.settings.entries.values()].filter(
+        ({ name, value }) => name.startsWith(USER) && value !== '',
+      );
+      this.#share(new Map([[LOADED, 'loaded'], ...changed.map(({ name }) => [name, ''] as const)]), done);
+    });
+  }
+
+  save(done: Done): void {
+    this.#useAllFiles('save', done, () => done());
+  }
+
+  #useAllFiles(action: 'check' | 'save', failed: Done, succeeded: (answers: readonly string[]) => void): void {
+    const refusal = this.#host.refusalOfChanges();
+    if (refusal !== undefined) return failed(refusal);
+    this.#host.askAboutFiles(action, answers => {
+      if (typeof answers === 'string') return failed(answers);
+      const error = answers.find(answer => !answer.startsWith(FINE));
+      if (error === undefined) succeeded(answers);
+      else failed(`ERR ${error}`);
+    });
+  }
+
+  useFile(action: 'check' | 'save'): string {
+    const { file, self } = this.#host;
+    if (file === undefined) return `${self} is not configured to use an ACL file: set aclfile on every node`;
+    if (action === 'save') {
+      const error = file.write(linesOf(this.all()));
+      return error === undefined ? FINE : latin1Of(`${self} cannot write ${file.path}: ${error}`);
+    }
+    const users = readUsers(file, this.table);
+    if (typeof users === 'string') return `${self} cannot read ${users}. No change was made`;
+    return FINE + sha256Hex(linesOf([...users.keys()].sort().map(name => ({ name, rules: users.get(name)! }))));
+  }
+}
+
+function linesOf(users: readonly User[]): Buffer {
+  return Buffer.from(users.map(user => `${lineOf(user)}\n`).join(''), 'latin1');
+}

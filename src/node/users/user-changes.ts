@@ -1,0 +1,31 @@
+import type { User, Users } from '../../commands/acl/users.ts';
+import type { Peer } from '../../placement/peer.ts';
+import type { Session } from '../sessions/session.ts';
+
+/**
+ * The error for clients if users cannot be changed now. Without a majority, a node might not know that the client's own
+ * rights have been withdrawn.
+ *
+ * @param peers the members, this node included.
+ */
+export function refusalOfUserChanges(peers: readonly Peer[], hasUsers: (peer: Peer) => boolean): string | undefined {
+  const old = peers.find(peer => !peer.isSelf && peer.linked && !hasUsers(peer));
+  if (old !== undefined) return `UNAVAILABLE ${old.name} runs a version that has no users: upgrade it first`;
+  const reached = peers.filter(({ linked, alive }) => linked && alive).length;
+  if (2 * reached > peers.length) return undefined;
+  return `UNAVAILABLE a change of users needs a majority: ${reached} of ${peers.length} nodes reachable`;
+}
+
+/** Makes changes of users hold for the clients that are connected. @param changed as in `UsersHost.changed`. */
+export function enforceChanges(changed: ReadonlyMap<User, number>, users: Users, sessions: Iterable<Session>): void {
+  for (const session of sessions) {
+    const { connection } = session;
+    const { user, login, openedMs } = connection;
+    const changedMs = changed.get(user);
+    if (changedMs === undefined || !connection.authenticated) continue;
+    // As in Redis, a client stays when its password changes. But this node may have let it in only because it lagged.
+    const isLate = (login?.atMs ?? openedMs) > changedMs && !user.rules.admits(login?.hashes ?? []);
+    if (isLate || users.get(user.name) !== user || !session.mayGoOnListening()) session.expel();
+    else session.checkWaitingCommand();
+  }
+}

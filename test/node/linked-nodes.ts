@@ -1,0 +1,117 @@
+import type { Node } from '../../src/node/node.ts';
+import type { NodeOptions } from '../../src/node/node-options.ts';
+import type { Session } from '../../src/node/sessions/session.ts';
+import type { AclFile } from '../../src/ports/acl-file.ts';
+import { splitInlineArguments } from '../../src/resp/inline-arguments.ts';
+import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
+import { STRONG } from '../keyspaces/strong/strong-nodes.ts';
+import { Nodes } from './test-nodes.ts';
+
+export class FileInMemory implements AclFile {
+  readonly path = '/etc/users.acl';
+  text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+
+  read(): Buffer {
+    return Buffer.from(this.text);
+  }
+
+  write(text: Buffer): undefined {
+    this.text = text.toString();
+  }
+}
+
+/** Nodes with keyspaces 0, 1 and 3, all linked. */
+export class LinkedNodes extends Nodes {
+  readonly files = new Map<string, FileInMemory>();
+  readonly #options: Partial<NodeOptions>;
+
+  /** @param fileText gives each node an aclfile. */
+  constructor(options: Partial<NodeOptions> = {}, fileText?: string, count = 3) {
+    super();
+    this.#options = { keyspaces: [EVENTUAL, QUORUM, STRONG], expectNodes: count, ...options };
+    for (let i = 1; i <= count; i++) {
+      if (fileText !== undefined) this.files.set(`n${i}`, new FileInMemory(fileText));
+      this.start(`n${i}`);
+      this.connect(`n${i}`);
+    }
+    this.advance(5_000);
+  }
+
+  /** Starts a process, without links. */
+  start(name: string): Node {
+    return this.add(name, this.#options, { aclFile: this.files.get(name) });
+  }
+
+  connect(name: string): void {
+    for (const [other, node] of this.nodes) {
+      if (other === name) continue;
+      this.broken.delete(`${name}>${other}`);
+      this.broken.delete(`${other}>${name}`);
+      node.heard(this.nodes.get(name)!.identity());
+      this.nodes.get(name)!.heard(node.identity());
+      this.link(name, other);
+    }
+  }
+
+  disconnect(name: string): void {
+    this.lost = ({ from, to }) => this.broken.has(`${from}>${to}`);
+    for (const [other, node] of this.nodes) {
+      if (other === name) continue;
+      this.broken.add(`${name}>${other}`).add(`${other}>${name}`);
+      node.linkDown(name);
+      this.nodes.get(name)!.linkDown(other);
+    }
+  }
+
+  /** @param lines what the client sends first. */
+  client(name: string, ...lines: readonly string[]): Client {
+    const client = new Client(this, name);
+    for (const line of lines) client.call(line);
+    return client;
+  }
+}
+
+/** A client that sends lines as redis-cli takes them, and gets replies without their line ends. */
+export class Client {
+  static #lastId = 0;
+  readonly id = ++Client.#lastId;
+  readonly session: Session;
+  readonly #nodes: Nodes;
+
+  constructor(nodes: Nodes, name: string) {
+    this.#nodes = nodes;
+    const socket = { id: this.id, address: `c:${this.id}`, localAddress: 'n:1', queuedBytes: 0, unreadBytes: 0 };
+    this.session = nodes.nodes.get(name)!.openSession(socket, () => {});
+  }
+
+  get isConnected(): boolean {
+    return !this.session.connection.isClosing;
+  }
+
+  /** @returns whether the command has begun. */
+  send(line: string): boolean {
+    return this.session.execute(splitInlineArguments(Buffer.from(line)) as Buffer[]);
+  }
+
+  /** Lets time pass until there is a reply, but not more than necessary. */
+  call(line: string): string {
+    for (let turn = 0, hasBegun = false; turn < 500; turn++) {
+      hasBegun ||= this.send(line);
+      this.#nodes.settle();
+      this.session.resume();
+      if (hasBegun && (!this.session.isWaiting || this.session.connection.blocked)) break;
+      this.#nodes.advance(20);
+    }
+    return this.received();
+  }
+
+  /** All that has come since the last call. */
+  received(): string {
+    this.session.sendMessages(Number.POSITIVE_INFINITY);
+    return Buffer.concat(this.session.output.takeSegments()).toString().replaceAll('\r\n', ' ').trim();
+  }
+}
