@@ -10,6 +10,7 @@ import type {
 } from '../commands/server.ts';
 import type { ChannelSpace } from '../lib/channel-space.ts';
 import type { HashKey } from '../lib/half-sip-hash.ts';
+import type { Histogram } from '../lib/histogram.ts';
 import type { Steps } from '../lib/steps.ts';
 import type { Topology } from '../membership/topology.ts';
 import type { MembersAt } from '../placement/members.ts';
@@ -174,6 +175,38 @@ export const NO_GAUGES: EngineGauges = {
   expiredKeys: 0,
 };
 
+/** How far replicas are apart, as this node has measured it. Ages are monotonic. A Raft group has `ServerGroup`. */
+export interface ReplicationLag {
+  /** For each other member. */
+  readonly hints?: readonly HintBacklog[];
+  /** For each keyspace, and each member with which this node shares slots of it. */
+  readonly antiEntropy?: readonly AntiEntropyAge[];
+  readonly mirrors?: readonly MirrorLag[];
+}
+
+/** The records that this node owes a peer, those included that are on their way. */
+export interface HintBacklog {
+  readonly peer: NodeName;
+  readonly hints: number;
+  /** Of the oldest hint, in whole seconds; 0 if there is none. */
+  readonly ageSeconds: number;
+}
+
+export interface AntiEntropyAge {
+  readonly db: number;
+  readonly peer: NodeName;
+  /** Since the last complete round began: the two replicas have exchanged what they had then. */
+  readonly ageMs: number;
+}
+
+export interface MirrorLag {
+  readonly db: number;
+  /** How old the writes of other nodes were when they became visible here, by their stamps. */
+  readonly delays: Histogram;
+  /** Since this node last had everything that another member had; 0 if there is no other. */
+  readonly ageMs: number;
+}
+
 /**
  * All keyspaces of one kind on this node. An engine is synchronous: the node passes messages and ticks to it, and the
  * engine acts through its `EngineHost`.
@@ -235,6 +268,7 @@ export interface Engine {
   /** The Raft groups of its keyspaces, if they have any. */
   groups(): readonly ServerGroup[];
   gauges(): EngineGauges;
+  lag?(): ReplicationLag;
   /** Records that are neither served nor acknowledged, because their stamps are too far in the future. */
   quarantined(): readonly QuarantinedRecord[];
   /** Deletes the quarantined record of one key, or all of them. @returns how many there were. */

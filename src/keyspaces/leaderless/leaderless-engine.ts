@@ -16,6 +16,7 @@ import {
   type EngineHost,
   type EngineStorage,
   type NextEpoch,
+  type ReplicationLag,
   refusalOfCounters,
   type StoragePorts,
   type TransferProgress,
@@ -397,6 +398,10 @@ export class LeaderlessEngine implements Engine {
       conflictsBytes: journals.reduce((sum, { byteLength }) => sum + byteLength, 0),
       expiredKeys: keyspaces.reduce((sum, { store }) => sum + store.expiredCount, 0),
     };
+  }
+
+  lag(): ReplicationLag {
+    return { hints: this.#hintReplay.backlogs(), antiEntropy: this.antiEntropy.ages() };
   }
 
   quarantined(): readonly QuarantinedRecord[] {

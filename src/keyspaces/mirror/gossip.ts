@@ -55,6 +55,8 @@ export class Gossip {
   readonly #messages: MirrorMessages;
   #peers: readonly Peer[];
   #greetedMs = 0;
+  /** When this node last had everything that another member had, or had no other member. Monotonic. */
+  #caughtUpMs: number;
   #nextId: number;
   #patienceMs = LEAST_PATIENCE_MS;
   #pull: Pull | undefined;
@@ -78,10 +80,12 @@ export class Gossip {
     this.#host = host;
     this.#messages = messages;
     this.#peers = othersIn(host.members.peers);
+    this.#caughtUpMs = host.clock.monotonicMs();
     this.#nextId = firstOperationId({ actors: host.actors, self: host.actors.intern(host.actor) });
   }
 
   setPeers(peers: readonly Peer[]): void {
+    if (this.#peers.length === 0) this.#noteCaughtUp();
     this.#peers = othersIn(peers);
     for (const peer of [...this.#known.keys()]) if (!peers.includes(peer)) this.linkDown(peer);
   }
@@ -97,6 +101,11 @@ export class Gossip {
    */
   get lacksTooMuch(): boolean {
     return this.#pull !== undefined && this.#pull.stagedBytes > MAX_STAGED_BYTES;
+  }
+
+  /** See `MirrorLag`. */
+  get sinceCaughtUpMs(): number {
+    return this.#peers.length === 0 ? 0 : this.#host.clock.monotonicMs() - this.#caughtUpMs;
   }
 
   get hasReachablePeer(): boolean {
@@ -132,10 +141,9 @@ export class Gossip {
       case 'greeting': {
         this.#keyspace.noteStable(message.stableUpTo);
         const [low, high] = this.#keyspace.summary.digest(this.#host.actors);
-        if (low === message.digest[0] && high === message.digest[1])
-          this.#known.set(from, this.#keyspace.summary.copy());
-        else this.pullFrom(from);
-        return;
+        if (low !== message.digest[0] || high !== message.digest[1]) return this.pullFrom(from);
+        this.#known.set(from, this.#keyspace.summary.copy());
+        return this.#noteCaughtUp();
       }
       case 'pull':
         return this.#onPull(from, message.id, message.summary);
@@ -237,7 +245,10 @@ export class Gossip {
       this.#pull = undefined;
       this.#known.set(from, summary);
       // A sender that has lost its keys meanwhile has not sent everything.
-      if (isComplete) this.#keyspace.merge(pull.staged, summary);
+      if (isComplete) {
+        this.#keyspace.merge(pull.staged, summary);
+        this.#noteCaughtUp();
+      }
       this.#pullFromNext();
     } else if (pull.stagedBytes > MAX_STAGED_BYTES && this.has(from, this.#keyspace.summary)) {
       this.#host.log.warn('this node lacks so much of a mirror keyspace that it gets all keys anew', {
@@ -249,6 +260,10 @@ export class Gossip {
       this.#keyspace.beginAnew();
       this.pullFrom(from);
     } else this.#askForNext(pull);
+  }
+
+  #noteCaughtUp(): void {
+    this.#caughtUpMs = this.#host.clock.monotonicMs();
   }
 
   #askForNext(pull: Pull): void {

@@ -14,6 +14,7 @@ import {
   type EngineStorage,
   type NextEpoch,
   NO_GAUGES,
+  type ReplicationLag,
   type StoragePorts,
   type TransferProgress,
 } from '../engine.ts';
@@ -125,6 +126,15 @@ export class MirrorEngine implements Engine {
       gauges.conflictsBytes += keyspace.conflicts.byteLength;
     }
     return gauges;
+  }
+
+  lag(): ReplicationLag {
+    const lagOf = ({ policy, keyspace, gossip }: MirrorDatabase) => ({
+      db: policy.db,
+      delays: keyspace.delays,
+      ageMs: gossip.sinceCaughtUpMs,
+    });
+    return { mirrors: [...this.databases.values()].map(lagOf) };
   }
 
   quarantined(): readonly QuarantinedRecord[] {

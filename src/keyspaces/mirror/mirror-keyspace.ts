@@ -1,5 +1,6 @@
 import type { ActorIndex } from '../../clock/actors.ts';
-import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
+import { NO_STAMP, type Stamp, wallMsOf } from '../../clock/hybrid-clock.ts';
+import { Histogram } from '../../lib/histogram.ts';
 import { slotOf } from '../../lib/slots.ts';
 import { TOO_MANY_HAVE_ADDED, unitsOf } from '../../store/addition.ts';
 import { ConflictJournal } from '../../store/conflict-journal.ts';
@@ -32,6 +33,8 @@ export class MirrorKeyspace {
   readonly store: RecordStore;
   readonly conflicts: ConflictJournal;
   readonly log = new ChangeLog();
+  /** See `MirrorLag`. */
+  readonly delays = new Histogram();
   readonly #host: EngineHost;
   readonly #self: ActorIndex;
   readonly #found = new StoredFound();
@@ -162,6 +165,8 @@ export class MirrorKeyspace {
     }
     // The log needs the writes of one actor in the order of their stamps.
     for (const { actor, stamp, place } of news.sort((a, b) => a.stamp - b.stamp)) this.log.add(actor, stamp, place);
+    const wallMs = this.#host.clock.wallMs();
+    for (const { stamp } of news) this.delays.add(Math.max(0, wallMs - wallMsOf(stamp)));
     this.#summary.join(summary);
     this.#flushStore();
     this.#noteSummary();

@@ -17,6 +17,7 @@ import {
   slotsOf,
 } from '../../../wire/sync-blocks.ts';
 import type { SyncDiffering, SyncMessages, SyncPageReply, SyncRoot } from '../../../wire/sync-messages.ts';
+import type { AntiEntropyAge } from '../../engine.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { applyRemoteRecord, firstOperationId, type ReplicationContext } from '../keyspace/replication-context.ts';
 import { describePage, recordsUnder, sizeOf } from '../keyspace/slot-pages.ts';
@@ -97,7 +98,7 @@ export class AntiEntropy {
       for (const [peer, slots] of keyspace.placement.sharedSlots()) {
         const isAsBefore = (each: SyncSchedule) =>
           each.keyspace === keyspace && isShared(each) && isSameSlots(each.slots, slots);
-        schedules.push(this.#agenda.of(peer).find(isAsBefore) ?? new SyncSchedule(keyspace, peer, slots));
+        schedules.push(this.#agenda.of(peer).find(isAsBefore) ?? this.#newSchedule(keyspace, peer, slots));
       }
     }
     for (const schedule of schedules) if (mustMerge(schedule)) schedule.dueMs = 0;
@@ -107,6 +108,20 @@ export class AntiEntropy {
     for (const keyspace of this.#context.keyspaces.values())
       keyspace.agreement.setOwners(schedules.filter(schedule => schedule.keyspace === keyspace));
     this.#waits.retain(kept);
+  }
+
+  /** A ring change does not make a peer look up to date. */
+  #newSchedule(keyspace: Keyspace, peer: Peer, slots: Uint16Array): SyncSchedule {
+    const schedule = new SyncSchedule(keyspace, peer, slots);
+    schedule.comparedMs = this.#pairOf(peer, keyspace.db)?.comparedMs ?? this.#context.clock.monotonicMs();
+    return schedule;
+  }
+
+  ages(): readonly AntiEntropyAge[] {
+    const nowMs = this.#context.clock.monotonicMs();
+    return [...this.#agenda.all]
+      .filter(isShared)
+      .map(({ keyspace, peer, comparedMs }) => ({ db: keyspace.db, peer: peer.name, ageMs: nowMs - comparedMs }));
   }
 
   /** Offers a peer the records of slots that it owns and this node no longer does. @param ended is called once. */

@@ -25,6 +25,7 @@ export class SyncRound {
    * The epoch of both nodes when the round was opened. Answers can come from a later epoch, never from an earlier one.
    */
   readonly epoch: number;
+  readonly openedMs: number;
   lastHeardMs: number;
   /** When the opening was last sent. */
   openingSentMs: number;
@@ -55,6 +56,7 @@ export class SyncRound {
   constructor(id: number, epoch: number, nowMs: number) {
     this.id = id;
     this.epoch = epoch;
+    this.openedMs = nowMs;
     this.lastHeardMs = nowMs;
     this.openingSentMs = nowMs;
   }

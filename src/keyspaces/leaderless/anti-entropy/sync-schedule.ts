@@ -21,6 +21,8 @@ export class SyncSchedule implements SyncPair {
   order = 0;
   /** The number of timeouts in a row, up to a limit. */
   timeouts = 0;
+  /** When the last complete round was opened, or else when the two came to share slots. Monotonic. */
+  comparedMs = 0;
   #round: SyncRound | undefined;
   /** Rounds are numbered from 1: the latest one begun, completed and failed, and why that one failed. */
   #begun = 0;
@@ -54,8 +56,10 @@ export class SyncSchedule implements SyncPair {
    * answer").
    */
   end(failure: string | undefined): void {
+    const round = this.#round;
     this.#round = undefined;
     if (failure === undefined) {
+      if (round !== undefined) this.comparedMs = round.openedMs;
       this.#completed = this.#begun;
       this.timeouts = 0;
     } else {

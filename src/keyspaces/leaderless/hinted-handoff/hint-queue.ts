@@ -87,6 +87,17 @@ export class HintQueue {
     return block.seconds[block.from]!;
   }
 
+  /** When the oldest hint was noted, in seconds; +Infinity if there is none. A hint that was put back is not the first. */
+  get oldestSecond(): number {
+    let oldest = Number.POSITIVE_INFINITY;
+    for (const { seconds, from, to, oldestSecond } of this.#blocks) {
+      // The bound of a block is exact until hints are taken out of it.
+      if (from === 0) oldest = Math.min(oldest, oldestSecond);
+      else for (let i = from; i < to; i++) oldest = Math.min(oldest, seconds[i]!);
+    }
+    return oldest;
+  }
+
   /** Whether the hint is in the newest block, so that it need not be added again. False negatives are possible. */
   hasRecent(hint: Hint): boolean {
     const newest = this.#blocks.at(-1);

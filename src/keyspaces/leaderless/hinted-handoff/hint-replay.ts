@@ -1,6 +1,7 @@
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import type { Peer } from '../../../placement/peer.ts';
 import type { HintMessages } from '../../../wire/hint-messages.ts';
+import type { HintBacklog } from '../../engine.ts';
 import { firstOperationId, type ReplicationContext } from '../keyspace/replication-context.ts';
 import { recordsUnder } from '../keyspace/slot-pages.ts';
 import { TokenBucket } from '../keyspace/token-bucket.ts';
@@ -112,6 +113,23 @@ export class HintReplay {
     const ready = [...this.#hints.queues].filter(([peer]) => peer.reachable);
     const share = this.#tokens.available / ready.length;
     for (const [peer, queue] of ready) this.#handOverTo(peer, queue, Math.max(1, share), nowMs);
+  }
+
+  /** What each other member is owed: the hints in its queue, and those in flight. */
+  backlogs(): readonly HintBacklog[] {
+    const inFlight = new Set<Handover>();
+    this.#inFlight.forEachOlderThan(Number.POSITIVE_INFINITY, 0, ({ handover }) => {
+      if (!handover.isRequeued) inFlight.add(handover);
+    });
+    const byPeer = Map.groupBy(inFlight, ({ peer }) => peer);
+    const nowSeconds = Math.floor(this.#context.clock.monotonicMs() / 1000);
+    const others = this.#context.peers.filter(({ isSelf }) => !isSelf);
+    return others.map(peer => {
+      const queue = this.#hints.queues.get(peer);
+      const seconds = byPeer.get(peer)?.map(({ second }) => second) ?? [];
+      const oldest = Math.min(nowSeconds, queue?.oldestSecond ?? nowSeconds, ...seconds);
+      return { peer: peer.name, hints: (queue?.size ?? 0) + seconds.length, ageSeconds: nowSeconds - oldest };
+    });
   }
 
   #handOverTo(peer: Peer, queue: HintQueue, share: number, nowMs: number): void {

@@ -168,6 +168,21 @@ describe('A queue of hints', () => {
     expect(queue.size - 40_000).toBeLessThanOrEqual(2 * Math.ceil(40_000 / 8192));
   });
 
+  it('knows its oldest hint, wherever that is', () => {
+    const batch = fc.record({ count: fc.integer({ min: 1, max: 6_000 }), second: fc.option(fc.nat(99), { freq: 3 }) });
+    fc.assert(
+      fc.property(fc.array(batch, { maxLength: 12 }), batches => {
+        const queue = new HintQueue();
+        const seconds: number[] = [];
+        for (const { count, second } of batches) {
+          if (second === null) for (const _ of seconds.splice(0, count)) queue.take();
+          else for (let i = 0; i < count; i++) queue.add(toHint(0, 1, seconds.push(second)), second);
+          expect(queue.oldestSecond).toBe(Math.min(...new Set(seconds)));
+        }
+      }),
+    );
+  });
+
   it('has no first hint when it is empty', () => {
     expect(() => new HintQueue().firstSecond).toThrow('there is none');
     expect(() => new HintQueue().take()).toThrow('there is none');
