@@ -111,6 +111,15 @@ export class NodeDisk implements FlushPort {
     return this.#lastFlushWallMs;
   }
 
+  /** Whether the disk has failed, or does not answer. */
+  get isFailing(): boolean {
+    return this.#trouble !== undefined;
+  }
+
+  get pendingBytes(): number {
+    return this.#disk.pendingBytes;
+  }
+
   get pendingChanges(): number {
     return this.#disk.pendingChanges;
   }

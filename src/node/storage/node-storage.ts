@@ -2,6 +2,7 @@ import { nodeOfActor } from '../../clock/actors.ts';
 import { Durability, IN_MEMORY } from '../../keyspaces/durability.ts';
 import type { Completeness, EngineStorage, Recovered } from '../../keyspaces/engine.ts';
 import type { DurabilityMode } from '../../keyspaces/policy.ts';
+import { Histogram } from '../../lib/histogram.ts';
 import type { ClusterIdentity } from '../../membership/cluster.ts';
 import type { MemberState, ProcessIncarnation } from '../../membership/swim/member.ts';
 import { FORMER_ACTORS, firstGeneration, type ProcessStart } from '../../membership/swim/member-table.ts';
@@ -22,6 +23,7 @@ import type { Cluster } from '../cluster.ts';
 import type { ChosenEvents } from '../setting-messages.ts';
 import { NodeDisk, type NodeDiskOptions } from './node-disk.ts';
 import { NodeTable, type StoredNode } from './node-table.ts';
+import { TimedDisk } from './timed-disk.ts';
 
 const STOPPING = 'this node is being stopped';
 
@@ -50,6 +52,8 @@ type FoundCluster = (identity: ClusterIdentity, cluster: Cluster) => void;
  */
 export class NodeStorage {
   readonly disk: NodeDisk;
+  /** See `TimedDisk`. */
+  readonly flushes = new Histogram();
   readonly #raw: Disk;
   readonly #clock: Clock;
   readonly #log: Log;
@@ -78,14 +82,14 @@ export class NodeStorage {
     options: NodeDiskOptions & { readonly actor: string },
     ports: { readonly log: Log; readonly clock: Clock; readonly backups?: Backups | undefined },
   ) {
-    this.#raw = disk;
+    this.#raw = new TimedDisk(disk, ports.clock, this.flushes);
     this.#clock = ports.clock;
     this.#log = ports.log;
     this.#backups = ports.backups;
     this.#name = nodeOfActor(options.actor);
     this.#actor = options.actor;
     this.#start = { atMs: ports.clock.wallMs(), former: undefined };
-    this.disk = new NodeDisk(disk, options, { log: ports.log, wallMs: () => ports.clock.wallMs() });
+    this.disk = new NodeDisk(this.#raw, options, { log: ports.log, wallMs: () => ports.clock.wallMs() });
     this.#table = new NodeTable(disk, this.#name);
   }
 

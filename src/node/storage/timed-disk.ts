@@ -1,0 +1,94 @@
+import type { Histogram } from '../../lib/histogram.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Disk, DiskDone, DiskFailure, DiskReader } from '../../ports/disk.ts';
+
+/**
+ * A disk that measures how long each call of `flush` waits, also for the flush before it. It stands in front of the port,
+ * because the Raft logs flush without `NodeDisk`.
+ */
+export class TimedDisk implements Disk {
+  readonly #disk: Disk;
+  readonly #clock: Clock;
+  readonly #flushes: Histogram;
+
+  /** @param flushes gets the flushes that succeed. */
+  constructor(disk: Disk, clock: Clock, flushes: Histogram) {
+    this.#disk = disk;
+    this.#clock = clock;
+    this.#flushes = flushes;
+  }
+
+  flush(done: DiskDone, isAwaited?: boolean): void {
+    const sinceMs = this.#clock.monotonicMs();
+    this.#disk.flush(failure => {
+      if (failure === undefined) this.#flushes.add(this.#clock.monotonicMs() - sinceMs);
+      done(failure);
+    }, isAwaited);
+  }
+
+  // The rest is passed on.
+
+  get failure(): DiskFailure | undefined {
+    return this.#disk.failure;
+  }
+
+  get pendingBytes(): number {
+    return this.#disk.pendingBytes;
+  }
+
+  get backlogBytes(): number {
+    return this.#disk.backlogBytes;
+  }
+
+  get pendingChanges(): number {
+    return this.#disk.pendingChanges;
+  }
+
+  get openBatch(): number {
+    return this.#disk.openBatch;
+  }
+
+  get lost(): string | undefined {
+    return this.#disk.lost;
+  }
+
+  get torn(): string | undefined {
+    return this.#disk.torn;
+  }
+
+  get isCopy(): boolean {
+    return this.#disk.isCopy;
+  }
+
+  put(key: Uint8Array, value: Uint8Array, tail?: Uint8Array): void {
+    this.#disk.put(key, value, tail);
+  }
+
+  delete(key: Uint8Array): void {
+    this.#disk.delete(key);
+  }
+
+  deleteRange(from: Uint8Array, to: Uint8Array): void {
+    this.#disk.deleteRange(from, to);
+  }
+
+  requireSchema(version: number): void {
+    this.#disk.requireSchema(version);
+  }
+
+  retry(done: DiskDone): void {
+    this.#disk.retry(done);
+  }
+
+  scan(from: Uint8Array, to: Uint8Array, reader: DiskReader): void {
+    this.#disk.scan(from, to, reader);
+  }
+
+  backup(to: string, done: DiskDone): void {
+    this.#disk.backup(to, done);
+  }
+
+  close(done: DiskDone): void {
+    this.#disk.close(done);
+  }
+}
