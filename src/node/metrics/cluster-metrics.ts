@@ -1,0 +1,109 @@
+import type { ServerMoves } from '../../commands/server.ts';
+import type { MemberStatus } from '../../membership/swim/member.ts';
+import type { Metric, Sample } from './metric.ts';
+import type { Scrape } from './scrape.ts';
+
+const STATUSES: readonly MemberStatus[] = ['alive', 'suspect', 'dead', 'left', 'unknown'];
+
+/** The members and the ring, as this node sees them. */
+export const CLUSTER_METRICS: readonly Metric[] = [
+  {
+    type: 'gauge',
+    name: 'node_info',
+    labels: ['node', 'zone', 'version', 'cluster_id'],
+    help: 'Always 1.',
+    read: ({ node }) => {
+      const { name, zone, clusterId } = node.identity();
+      return [[1, name, zone, node.server.version, clusterId]];
+    },
+  },
+  {
+    type: 'gauge',
+    name: 'node_loading',
+    help: '1 while the node reads its disk, or waits for a cluster.',
+    read: ({ node }) => node.isLoading || node.cluster === undefined,
+  },
+  {
+    type: 'gauge',
+    name: 'members',
+    labels: ['status'],
+    help: 'Members of the cluster that are alive, suspect, dead, left or unknown.',
+    read: membersByStatus,
+  },
+  {
+    type: 'gauge',
+    name: 'peer_reachable',
+    labels: ['peer'],
+    help: '1 if this node has a link to the member, and does not suspect it.',
+    read: ({ node }) =>
+      node.cluster?.peers.filter(({ isSelf }) => !isSelf).map(({ reachable, name }) => [reachable, name]),
+  },
+  {
+    type: 'gauge',
+    name: 'clock_offset_seconds',
+    help: "This node's clock minus the median of the members' clocks.",
+    read: ({ node }) => node.clockVerdict.offsetMs / 1000,
+  },
+  {
+    type: 'gauge',
+    name: 'clock_off',
+    help: '1 while this node stamps no writes because of its clock.',
+    read: ({ node }) => node.cluster?.self.clockOff,
+  },
+  {
+    type: 'gauge',
+    name: 'ring_epoch',
+    help: 'The number of the ring. Each step of a change makes a new one.',
+    read: ({ node }) => node.cluster?.topology.epoch,
+  },
+  {
+    type: 'gauge',
+    name: 'ring_changing',
+    help: '1 while members join or leave.',
+    read: ({ node }) => {
+      const topology = node.cluster?.topology;
+      return topology && (topology.change !== undefined || topology.departing.length > 0);
+    },
+  },
+  {
+    type: 'gauge',
+    name: 'ring_slots_to_merge',
+    help: 'Slots that this node will own, and has not merged yet.',
+    read: scrape => movesOf(scrape)?.slotsToMerge ?? 0,
+  },
+  {
+    type: 'gauge',
+    name: 'ring_slots_to_hand_over',
+    help: 'Slots that this node no longer owns, but still has records of.',
+    read: scrape => movesOf(scrape)?.slotsToHandOver ?? 0,
+  },
+  {
+    type: 'counter',
+    name: 'ring_transferred_bytes_total',
+    help: 'Bytes of records moved because slots change their owners.',
+    read: ({ node }) => node.counters.transferBytes,
+  },
+  {
+    type: 'gauge',
+    name: 'placement_leader',
+    help: '1 if this node leads the placement group, which decides on the ring.',
+    read: ({ node }) => node.ringChanges?.agent.group.leads,
+  },
+  {
+    type: 'gauge',
+    name: 'placement_term',
+    help: 'The Raft term of the placement group, on its members.',
+    read: ({ node }) => node.ringChanges?.agent.group.raft?.term,
+  },
+];
+
+function membersByStatus({ node }: Scrape): readonly Sample<number>[] | undefined {
+  const all = node.cluster?.peers.map(({ name, isSelf }) =>
+    isSelf ? 'alive' : (node.memberOf(name)?.status ?? 'unknown'),
+  );
+  return all && STATUSES.map(status => [all.filter(each => each === status).length, status]);
+}
+
+function movesOf({ node }: Scrape): ServerMoves | undefined {
+  return node.server.movesOf(node.identity().name);
+}

@@ -1,0 +1,80 @@
+import { BUCKETS, type Histogram, upperMicrosOf } from '../../lib/histogram.ts';
+import type { Node } from '../node.ts';
+import { CLIENT_METRICS } from './client-metrics.ts';
+import { CLUSTER_METRICS } from './cluster-metrics.ts';
+import { KEYSPACE_METRICS } from './keyspace-metrics.ts';
+import type { Metric, Sample } from './metric.ts';
+import { PROCESS_METRICS } from './process-metrics.ts';
+import { REPLICATION_METRICS } from './replication-metrics.ts';
+import { Scrape } from './scrape.ts';
+
+// Prometheus's text format, version 0.0.4: https://prometheus.io/docs/instrumenting/exposition_formats/
+
+export const CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
+
+export const METRICS: readonly Metric[] = [
+  ...CLIENT_METRICS,
+  ...KEYSPACE_METRICS,
+  ...CLUSTER_METRICS,
+  ...REPLICATION_METRICS,
+  ...PROCESS_METRICS,
+];
+
+/** A piece ends when it has this many characters: some 400 lines. */
+const PIECE_LENGTH = 32_768;
+
+/** The label `le` of each bucket. */
+const BOUNDS = Array.from({ length: BUCKETS }, (_, bucket) => {
+  const micros = upperMicrosOf(bucket);
+  return `le="${Number.isFinite(micros) ? micros / 1e6 : '+Inf'}"`;
+});
+
+/**
+ * The metrics of a node as text, in pieces. All commands in four keyspaces make some megabytes, so the caller lets the
+ * node do other work between two pieces. The lines of one histogram are of one moment.
+ */
+export function* exposition(node: Node): Generator<string, void, void> {
+  const scrape = new Scrape(node);
+  let piece = '';
+  for (const metric of METRICS) {
+    const name = `coterie_${metric.name}`;
+    piece += `# HELP ${name} ${metric.help}\n# TYPE ${name} ${metric.type}\n`;
+    for (const [value, ...values] of samplesOf(metric, scrape)) {
+      const labels = values.map((text, i) => `${metric.labels![i]}="${escaped(text)}"`);
+      piece += typeof value === 'object' ? histogramLines(name, labels, value) : line(name, labels, Number(value));
+      if (piece.length < PIECE_LENGTH) continue;
+      yield piece;
+      piece = '';
+    }
+  }
+  yield piece;
+}
+
+function samplesOf(metric: Metric, scrape: Scrape): readonly Sample<number | boolean | Histogram>[] {
+  const read = metric.read(scrape);
+  if (read === undefined) return [];
+  return typeof read === 'object' && 'length' in read ? read : [[read]];
+}
+
+function histogramLines(name: string, labels: readonly string[], { counts, sumMs }: Histogram): string {
+  const bucketStart = `${name}_bucket{${[...labels, ''].join(',')}`;
+  let lines = '';
+  let count = 0;
+  for (let bucket = 0; bucket < BUCKETS; bucket++) {
+    count += counts[bucket]!;
+    lines += `${bucketStart}${BOUNDS[bucket]}} ${count}\n`;
+  }
+  return lines + line(`${name}_sum`, labels, sumMs / 1000) + line(`${name}_count`, labels, count);
+}
+
+function line(name: string, labels: readonly string[], value: number): string {
+  return labels.length === 0 ? `${name} ${value}\n` : `${name}{${labels.join(',')}} ${value}\n`;
+}
+
+/**
+ * A script chooses the code of its error, so a label can have any characters. Control characters would reach terminals
+ * and are written as in a URL, and so is `%`, to keep different values apart.
+ */
+function escaped(text: string): string {
+  return text.replaceAll(/[\p{Cc}%]/gu, encodeURIComponent).replaceAll(/["\\]/g, '\\$&');
+}

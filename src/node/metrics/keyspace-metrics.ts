@@ -1,0 +1,80 @@
+import type { Metric, Sample } from './metric.ts';
+import type { Scrape } from './scrape.ts';
+
+/** What this node holds. Each replica counts its own copy. */
+export const KEYSPACE_METRICS: readonly Metric[] = [
+  {
+    type: 'gauge',
+    name: 'keyspace_info',
+    labels: ['keyspace', 'db', 'policy', 'durability'],
+    help: 'Always 1.',
+    read: ({ keyspaces }) =>
+      keyspaces.map(({ name, db, policy, durability }) => [1, name, `${db}`, policy, durability]),
+  },
+  {
+    type: 'gauge',
+    name: 'keyspace_keys',
+    labels: ['keyspace'],
+    help: 'Keys on this node.',
+    read: eachKeyspace('keys'),
+  },
+  {
+    type: 'gauge',
+    name: 'keyspace_expiring_keys',
+    labels: ['keyspace'],
+    help: 'Keys on this node that have an expiry.',
+    read: eachKeyspace('expiring'),
+  },
+  {
+    type: 'gauge',
+    name: 'keyspace_tombstones',
+    labels: ['keyspace'],
+    help: 'Deleted keys that are kept until every member knows of the deletion.',
+    read: eachKeyspace('tombstones'),
+  },
+  {
+    type: 'gauge',
+    name: 'keyspace_used_bytes',
+    labels: ['keyspace'],
+    help: 'Memory of the records on this node.',
+    read: eachKeyspace('usedBytes'),
+  },
+  {
+    type: 'gauge',
+    name: 'keyspace_limit_bytes',
+    labels: ['keyspace'],
+    help: 'The maxmemory of the keyspace; 0 for none.',
+    read: eachKeyspace('maxMemoryBytes'),
+  },
+  {
+    type: 'gauge',
+    name: 'keyspace_rebuilding_slots',
+    labels: ['keyspace'],
+    help: 'Slots that this node has lost, and not yet merged from other replicas.',
+    read: eachKeyspace('rebuildingSlots'),
+  },
+  {
+    type: 'counter',
+    name: 'expired_keys_total',
+    help: 'Values that this node has dropped because they had expired.',
+    read: scrape => scrape.statistic('expiredKeys'),
+  },
+  {
+    type: 'counter',
+    name: 'conflicts_total',
+    help: 'Versions that have lost to a concurrent write.',
+    read: scrape => scrape.statistic('conflicts'),
+  },
+  {
+    type: 'gauge',
+    name: 'quarantined_records',
+    help: 'Records that are not served, because their stamps are in the future.',
+    read: scrape => scrape.statistic('quarantined'),
+  },
+];
+
+function eachKeyspace(
+  field: 'keys' | 'expiring' | 'tombstones' | 'usedBytes' | 'maxMemoryBytes' | 'rebuildingSlots',
+): (from: Scrape) => readonly Sample<number>[] {
+  return ({ keyspaces }) => keyspaces.map(keyspace => [keyspace[field], keyspace.name]);
+}

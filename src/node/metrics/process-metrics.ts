@@ -1,0 +1,88 @@
+import type { Metric } from './metric.ts';
+
+/** The process, its disk and its certificates. */
+export const PROCESS_METRICS: readonly Metric[] = [
+  {
+    type: 'gauge',
+    name: 'start_time_seconds',
+    help: 'When the process started, in Unix time.',
+    read: ({ node }) => node.server.startedWallMs / 1000,
+  },
+  {
+    type: 'counter',
+    name: 'cpu_seconds_total',
+    labels: ['mode'],
+    help: 'Processor time of all threads, in user and in system mode.',
+    read: scrape => [
+      [scrape.statistic('usedCpuUser'), 'user'],
+      [scrape.statistic('usedCpuSys'), 'system'],
+    ],
+  },
+  {
+    type: 'counter',
+    name: 'event_loop_busy_seconds_total',
+    help: 'Time in which the main thread has worked. At a rate of 1 the node can do no more.',
+    read: ({ node }) => node.vitals?.busySeconds(),
+  },
+  {
+    type: 'histogram',
+    name: 'event_loop_delay_seconds',
+    help: "How late the node's timer has fired: how long a new command may have had to wait.",
+    read: ({ node }) => node.vitals?.eventLoopDelay,
+  },
+  {
+    type: 'gauge',
+    name: 'memory_resident_bytes',
+    help: 'Physical memory of the process.',
+    read: ({ memory }) => memory.residentBytes,
+  },
+  {
+    type: 'gauge',
+    name: 'memory_used_bytes',
+    help: 'The JavaScript heap, the memory reserved for records, and the buffers of clients.',
+    read: ({ memory }) => memory.usedBytes,
+  },
+  {
+    type: 'gauge',
+    name: 'memory_limit_bytes',
+    help: 'Memory of the machine, or the limit of the container if that is less.',
+    read: ({ node }) => node.vitals?.memoryLimitBytes,
+  },
+  {
+    type: 'histogram',
+    name: 'disk_flush_duration_seconds',
+    help: 'Time from the request for a flush until the changes are durable.',
+    read: ({ node }) => node.storage?.flushes,
+  },
+  {
+    type: 'gauge',
+    name: 'disk_pending_bytes',
+    help: 'Changes that are not durable yet, which disk-queue-limit limits.',
+    read: ({ node }) => node.storage?.disk.pendingBytes,
+  },
+  {
+    type: 'gauge',
+    name: 'disk_failing',
+    help: '1 while the disk refuses writes, or does not answer.',
+    read: ({ node }) => node.storage?.disk.isFailing,
+  },
+  {
+    type: 'gauge',
+    name: 'disk_size_bytes',
+    help: 'Size of the file system with the data directory.',
+    read: ({ node }) => node.vitals?.disk?.totalBytes,
+  },
+  {
+    type: 'gauge',
+    name: 'disk_free_bytes',
+    help: 'Room that is left there.',
+    read: ({ node }) => node.vitals?.disk?.freeBytes,
+  },
+  {
+    type: 'gauge',
+    name: 'tls_expiry_time_seconds',
+    labels: ['setting'],
+    help: 'When the first certificate in the file of this setting expires, in Unix time.',
+    read: ({ node }) => node.vitals?.certificates().map(({ expiresMs, setting }) => [expiresMs / 1000, setting]),
+  },
+];

@@ -1,0 +1,25 @@
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+
+/** `scripts/install-test-tools.sh` installs it. */
+export const hasPromtool = spawnSync('promtool', ['--version']).status === 0;
+
+/** Runs Prometheus's own checker. @returns what it has found; empty if it is satisfied. */
+export function promtool(args: readonly string[], input = ''): string {
+  const { status, stdout, stderr } = spawnSync('promtool', args, { input, encoding: 'utf8' });
+  return status === 0 ? '' : `status ${status}: ${stdout}${stderr}`;
+}
+
+/** The same with one more argument: a file with this content. */
+export function promtoolOn(args: readonly string[], content: object): string {
+  const folder = mkdtempSync(join(tmpdir(), 'promtool-'));
+  try {
+    const file = join(folder, 'input.yml');
+    writeFileSync(file, JSON.stringify(content));
+    return promtool([...args, file]);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}
