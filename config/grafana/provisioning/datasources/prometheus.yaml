@@ -1,0 +1,12 @@
+# The Prometheus of compose.monitoring.yaml.
+apiVersion: 1
+datasources:
+  - name: Prometheus
+    uid: prometheus
+    type: prometheus
+    access: proxy
+    url: http://prometheus:9090
+    isDefault: true
+    jsonData:
+      # Its scrape_interval.
+      timeInterval: 1s
