@@ -1,21 +1,65 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import type { Visitor } from '../../node/admin/visitors.ts';
 import type { Node } from '../../node/node.ts';
 import type { Log } from '../../ports/log.ts';
 import type { BusAddress } from '../../ports/outbox.ts';
 import { CONSOLE_ROUTES } from '../console/console-routes.ts';
 import { listen } from '../listen.ts';
+import { admit } from './admit.ts';
+import { answerLine } from './answer-line.ts';
+import { answerMetrics } from './metrics-route.ts';
+import { whyNotReady } from './readiness.ts';
+import type { Routes } from './route.ts';
+
+export interface HttpLimits {
+  /** Further connections are closed at once. */
+  readonly maxConnections: number;
+  /** Of the request line and the headers together. Above this the answer is 431. */
+  readonly maxHeaderBytes: number;
+  /** A request must have arrived this long after it began, or its connection was opened. Otherwise the answer is 408. */
+  readonly requestTimeoutMs: number;
+  /** A connection is closed when an answer has made no progress for this long. */
+  readonly stallTimeoutMs: number;
+}
+
+export const DEFAULT_HTTP_LIMITS: HttpLimits = {
+  maxConnections: 128,
+  // Browsers send the cookies of all programs on a host, whatever their ports.
+  maxHeaderBytes: 16_384,
+  requestTimeoutMs: 5_000,
+  stallTimeoutMs: 30_000,
+};
+
+const METRICS_PATH = '/metrics';
 
 /** The port for metrics, health and the console. */
 export class HttpServer {
   readonly #address: BusAddress;
   readonly #log: Log;
-  readonly #server: Server = createServer((request, response) => this.#answer(request, response));
+  readonly #routes: Routes;
+  readonly #server: Server;
   #node: Node | undefined;
+  /** The check of `/readyz` that is under way. All who ask meanwhile share it: it needs no login, and asks other nodes. */
+  #readiness: Promise<string | undefined> | undefined;
+  /** The paths whose failure has been logged. A visitor can repeat a request as often as it likes. */
+  readonly #failedPaths = new Set<string>();
 
-  constructor(address: BusAddress, log: Log) {
+  constructor(address: BusAddress, log: Log, limits = DEFAULT_HTTP_LIMITS, routes = CONSOLE_ROUTES) {
     this.#address = address;
     this.#log = log;
+    this.#routes = {
+      ...routes,
+      [METRICS_PATH]: answerMetrics,
+      '/readyz': ({ node, response }) => this.#answerReadiness(node, response),
+    };
+    const options = {
+      maxHeaderSize: limits.maxHeaderBytes,
+      headersTimeout: limits.requestTimeoutMs,
+      requestTimeout: limits.requestTimeoutMs,
+      connectionsCheckingInterval: Math.ceil(limits.requestTimeoutMs / 5),
+    };
+    this.#server = createServer(options, (request, response) => void this.#answer(request, response));
+    this.#server.maxConnections = limits.maxConnections;
+    this.#server.timeout = limits.stallTimeoutMs;
   }
 
   /** @returns the address in use. @throws the system's error when the address is not available. */
@@ -35,20 +79,50 @@ export class HttpServer {
     this.#server.closeAllConnections();
   }
 
-  #answer(request: IncomingMessage, response: ServerResponse): void {
+  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    response.setHeader('x-content-type-options', 'nosniff');
+    // The answer before has the socket. With pipelining one connection could have any number of answers under way.
+    if (response.socket === null) return answerLine(response, 503, 'one request at a time', { connection: 'close' });
+    if (request.method !== 'GET' && request.method !== 'HEAD')
+      return answerLine(response, 405, 'only GET and HEAD are allowed', { allow: 'GET, HEAD', connection: 'close' });
     const url = URL.parse(request.url!, 'http://node');
-    const route = url === null ? undefined : CONSOLE_ROUTES[url.pathname];
+    if (url?.pathname === '/livez') return answerLine(response, 200, 'ok');
+    const route = url === null ? undefined : this.#routes[url.pathname];
+    if (url === null || route === undefined)
+      return answerLine(response, 404, 'no such path: there are /, /metrics, /livez and /readyz');
     const node = this.#node;
-    if (route === undefined || node === undefined) return void response.writeHead(node ? 404 : 503).end();
-    route({ request, response, url: url!, node, admit: () => admit(node, request, response) });
+    if (node === undefined) return answerLine(response, 503, 'it is opening its disk');
+    // The console has a form of its own for the password.
+    const isChallenging = url.pathname === METRICS_PATH;
+    // Without a listener, a write after the end of the answer would end the process.
+    response.on('error', error => this.#fail(url.pathname, response, error));
+    try {
+      await route({
+        request,
+        response,
+        url,
+        node,
+        admit: () => admit(node.visitors, request, response, isChallenging),
+      });
+    } catch (error) {
+      this.#fail(url.pathname, response, error);
+    }
   }
-}
 
-function admit(node: Node, request: IncomingMessage, response: ServerResponse): Visitor | undefined {
-  const pair = Buffer.from(request.headers.authorization?.replace(/^Basic /i, '') ?? '', 'base64');
-  const colon = pair.indexOf(':');
-  const login = colon < 0 ? undefined : { user: pair.toString('latin1', 0, colon), password: pair.subarray(colon + 1) };
-  const visitor = node.visitors.admit(login, `${request.socket.remoteAddress}:${request.socket.remotePort}`);
-  if (visitor === undefined) response.writeHead(401).end();
-  return visitor;
+  async #answerReadiness(node: Node, response: ServerResponse): Promise<void> {
+    this.#readiness ??= whyNotReady(node).finally(() => {
+      this.#readiness = undefined;
+    });
+    const reason = await this.#readiness;
+    answerLine(response, reason === undefined ? 200 : 503, reason ?? 'ok');
+  }
+
+  #fail(path: string, response: ServerResponse, error: unknown): void {
+    if (response.headersSent) response.destroy();
+    else answerLine(response, 500, 'this is a bug: the log of the node has more');
+    if (this.#failedPaths.has(path)) return;
+    this.#failedPaths.add(path);
+    const reason = error instanceof Error ? error.stack : String(error);
+    this.#log.error('an HTTP request has failed: please report this', { path, reason });
+  }
 }

@@ -1,0 +1,31 @@
+import type { ServerResponse } from 'node:http';
+import { setImmediate } from 'node:timers/promises';
+import { CONTENT_TYPE, exposition } from '../../node/metrics/exposition.ts';
+import { answerLine } from './answer-line.ts';
+import type { Exchange } from './route.ts';
+
+const INFO = [Buffer.from('INFO')];
+
+/** `/metrics`. Makes one piece in a turn of the event loop, and the next when the visitor has room for it. */
+export async function answerMetrics({ request, response, node, admit }: Exchange): Promise<void> {
+  const visitor = admit();
+  if (visitor === undefined) return;
+  if (!visitor.may(INFO)) return answerLine(response, 403, 'metrics are for users who may run INFO');
+  response.writeHead(200, { 'content-type': CONTENT_TYPE, 'cache-control': 'no-store' });
+  for (const piece of request.method === 'HEAD' ? [] : exposition(node)) {
+    if (!response.write(piece)) await drainedOrClosed(response);
+    await setImmediate();
+    if (response.destroyed) return;
+  }
+  response.end();
+}
+
+function drainedOrClosed(response: ServerResponse): Promise<void> {
+  return new Promise(resolve => {
+    const end = (): void => {
+      response.off('drain', end).off('close', end);
+      resolve();
+    };
+    response.on('drain', end).on('close', end);
+  });
+}

@@ -1,0 +1,62 @@
+import type { Database, KeyedDatabase, OrderedDatabase } from '../../keyspaces/engine.ts';
+import { milliseconds } from '../../lib/milliseconds.ts';
+import { slotOf } from '../../lib/slots.ts';
+import type { Node } from '../../node/node.ts';
+import { errorOf } from '../../node/sessions/awaited-operations.ts';
+import { MINUS } from '../../resp/ascii.ts';
+import type { Outcome } from '../../store/outcome.ts';
+import { NO_MEMBER, whyNoKeyspaceAnswers } from '../serving.ts';
+
+const EXISTS = Buffer.from('exists');
+
+/** As long as `coterie status` waits. */
+const TIMEOUT_MS = 5_000;
+
+/**
+ * Why clients should not use this node; undefined if they may. The reads take the way of a client's, but have no session:
+ * they need no user, and no statistic of clients counts them.
+ */
+export function whyNotReady(node: Node): Promise<string | undefined> {
+  const { promise, resolve, reject } = Promise.withResolvers<string | undefined>();
+  const timer = setTimeout(resolve, TIMEOUT_MS, `no keyspace has answered in ${milliseconds(TIMEOUT_MS)}`).unref();
+  probe(node).then(resolve, reject);
+  return promise.finally(() => clearTimeout(timer));
+}
+
+async function probe(node: Node): Promise<string | undefined> {
+  const { cluster, ringChanges } = node;
+  if (node.isLoading) return 'it is reading its disk';
+  if (cluster === undefined) return `${NO_MEMBER}: ${node.server.unfoundedReason}`;
+  if (ringChanges?.placeOf(cluster.self.name) !== 'member') return NO_MEMBER;
+  const databases = [...cluster.databases.values()].sort((a, b) => a.policy.db - b.policy.db);
+  return whyNoKeyspaceAnswers(
+    databases.map(database => ({ name: database.policy.name, errorsOf: keys => errorsOf(node, database, keys) })),
+  );
+}
+
+async function errorsOf(node: Node, database: Database, keys: readonly string[]): Promise<readonly string[]> {
+  const read = (key: Buffer) =>
+    database.commands === undefined ? readKeyed(node, database, key) : readOrdered(node, database, key);
+  const errors = await Promise.all(keys.map(key => read(Buffer.from(key))));
+  return errors.filter(error => error !== undefined);
+}
+
+/** @returns the error, if there is one. */
+function readKeyed(node: Node, database: KeyedDatabase, key: Buffer): Promise<string | undefined> {
+  const { db, read } = database.policy;
+  const operation = { kind: 'read', db, slot: slotOf(key), key, need: read, maxValueBytes: 0 } as const;
+  return new Promise(resolve => {
+    const complete = (outcome: Outcome): void => resolve(outcome.status === 'read' ? undefined : errorOf(outcome));
+    node.run(database, operation, { complete }, undefined);
+  });
+}
+
+/** @returns the error, if there is one. */
+function readOrdered(node: Node, database: OrderedDatabase, key: Buffer): Promise<string | undefined> {
+  const request = { protocol: 2, isRead: true, commands: [[EXISTS, key]], watched: undefined } as const;
+  return new Promise(resolve => {
+    const complete = (reply: Buffer): void =>
+      resolve(reply[0] === MINUS ? reply.toString('utf8', 1, reply.length - 2) : undefined);
+    node.submit(database, { ...request, isAfterWrite: false, mayGrow: false, complete });
+  });
+}
