@@ -6,6 +6,7 @@
 #   kubectl exec coterie-0 -- coterie status
 #
 # Clients in the cluster use redis://:PASSWORD@coterie:6379. docs/ring.md says how to add, remove and update nodes.
+# Port 8080 of each pod has metrics and the console: docs/monitoring.md.
 
 # The nodes find each other by this name before any of them is ready.
 apiVersion: v1
@@ -20,6 +21,7 @@ spec:
   ports:
     - { name: redis, port: 6379 }
     - { name: bus, port: 16379 }
+    - { name: http, port: 8080 }
 ---
 # For clients: only nodes that serve them.
 apiVersion: v1
@@ -81,9 +83,11 @@ spec:
           ports:
             - { name: redis, containerPort: 6379 }
             - { name: bus, containerPort: 16379 }
+            - { name: http, containerPort: 8080 }
           env:
             - { name: COTERIE_JOIN, value: "coterie-nodes:16379" }
             - { name: COTERIE_EXPECT_NODES, value: "3" }
+            - { name: COTERIE_HTTP_PORT, value: "8080" }
             - { name: COTERIE_DATA_DIR, value: /data/node }
             - { name: COTERIE_BACKUP_DIR, value: /data/backups }
             - name: COTERIE_PASSWORD
@@ -97,12 +101,16 @@ spec:
             - name: COTERIE_ZONE
               valueFrom:
                 fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" }
-          # There is no liveness probe: a node that cannot go on exits, and one that reads a large disk must not be killed.
           readinessProbe:
-            exec:
-              command: [coterie, status, --serving]
+            httpGet: { path: /readyz, port: http }
+            periodSeconds: 5
+            timeoutSeconds: 6
+          # Ends a process that has hung for two minutes. One that reads a large disk, or has lost the others, answers.
+          livenessProbe:
+            httpGet: { path: /livez, port: http }
             periodSeconds: 10
             timeoutSeconds: 10
+            failureThreshold: 12
           volumeMounts:
             - { name: data, mountPath: /data }
   volumeClaimTemplates:

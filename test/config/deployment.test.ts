@@ -1,18 +1,18 @@
-import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { ConfigError } from '../../src/config/config.ts';
 import { parseConfig } from '../../src/config/parse-config.ts';
-
-const read = (file: string) => readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8');
+import { readFile } from '../read-file.ts';
 
 interface Container {
   readonly env: readonly { readonly name: string; readonly value?: string }[];
-  readonly readinessProbe: { readonly exec: { readonly command: readonly string[] } };
+  readonly ports: readonly object[];
+  readonly readinessProbe: { readonly httpGet: object };
+  readonly livenessProbe: { readonly httpGet: object };
 }
 
 it('The variables of the Kubernetes manifest are valid settings of three nodes that found a cluster', () => {
-  const documents = parseAllDocuments(read('config/kubernetes/coterie.yaml')).map(document => document.toJS());
+  const documents = parseAllDocuments(readFile('config/kubernetes/coterie.yaml')).map(document => document.toJS());
   const { spec } = documents.find(({ kind }) => kind === 'StatefulSet');
   const [container] = spec.template.spec.containers as [Container];
   // A secret is some text; a label that the pod lacks is an empty one.
@@ -24,20 +24,22 @@ it('The variables of the Kubernetes manifest are valid settings of three nodes t
   expect(config.join[0]!.host).toBe(spec.serviceName);
   // The first pod is ready only when the others are there.
   expect(spec.podManagementPolicy).toBe('Parallel');
-  expect(container.readinessProbe.exec.command).toEqual(['coterie', 'status', '--serving']);
+  expect(container.ports).toContainEqual({ name: 'http', containerPort: config.http!.port });
+  expect(container.readinessProbe.httpGet).toEqual({ path: '/readyz', port: 'http' });
+  expect(container.livenessProbe.httpGet).toEqual({ path: '/livez', port: 'http' });
 });
 
 it('The image, its tag in the Kubernetes manifest and the lock file have the version of the package', () => {
-  const { version } = JSON.parse(read('package.json'));
-  const lock = JSON.parse(read('package-lock.json'));
+  const { version } = JSON.parse(readFile('package.json'));
+  const lock = JSON.parse(readFile('package-lock.json'));
   expect([lock.version, lock.packages[''].version]).toEqual([version, version]);
-  expect(read('Dockerfile')).toContain(`org.opencontainers.image.version="${version}"`);
-  expect(read('config/kubernetes/coterie.yaml')).toContain(`image: coterie:${version}\n`);
+  expect(readFile('Dockerfile')).toContain(`org.opencontainers.image.version="${version}"`);
+  expect(readFile('config/kubernetes/coterie.yaml')).toContain(`image: coterie:${version}\n`);
 });
 
 it('No compose file holds up the shutdown of the machine: Docker waits for the longest grace period', () => {
   for (const file of ['compose.yaml', 'compose.scale.yaml']) {
-    const services = Object.values(parse(read(file), { merge: true }).services) as { stop_grace_period: string }[];
+    const services = Object.values(parse(readFile(file), { merge: true }).services) as { stop_grace_period: string }[];
     for (const { stop_grace_period } of services) expect(stop_grace_period).toBe('15s');
   }
 });
