@@ -1,0 +1,70 @@
+import { readdirSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { METRICS } from '../../src/node/metrics/exposition.ts';
+import { alone, run } from '../node/nodes-with-disks.ts';
+import { Nodes } from '../node/test-nodes.ts';
+import { pathOf, readFile } from '../read-file.ts';
+
+/** What stands in backticks in the first columns of a page's tables. */
+function termsOf(page: string): readonly string[] {
+  const cells = readFile(page).match(/^\| `.*? \|/gm)!;
+  return cells.flatMap(cell => [...cell.matchAll(/`(.*?)`/g)].map(([, term]) => term!));
+}
+
+it('docs/monitoring.md has each metric with its type, labels and help, and no other', () => {
+  const rows = METRICS.map(
+    ({ name, type, labels = [], help }) => `| \`coterie_${name}\` | ${type} | ${labels.join(', ')} | ${help} |`,
+  );
+  expect(readFile('docs/monitoring.md').match(/^\| `coterie_.*/gm)).toEqual(rows);
+});
+
+describe('docs/info.md', () => {
+  /** Of a node with a disk, a key and an error, and of one that waits for its cluster. */
+  function infoLines(): readonly string[] {
+    const nodes = alone();
+    const node = nodes.nodes.get('n1')!;
+    for (const command of ['SET k v', 'NONSENSE']) run(nodes, node, command);
+    const waiting = new Nodes();
+    return [run(nodes, node, 'INFO everything'), run(waiting, waiting.add('n1'), 'INFO everything')].flatMap(reply =>
+      reply.split('\r\n').slice(1),
+    );
+  }
+
+  it('has each field of INFO, and no other', () => {
+    const fields = infoLines().flatMap(line => /^([^#:]+):/.exec(line)?.[1] ?? []);
+    // `db<db>` stands for `db0`, `db1` and so on.
+    const patterns = termsOf('docs/info.md').map(
+      term => new RegExp(`^${term.replace('<db>', '\\d+').replace(/<\w+>/, '.+')}$`),
+    );
+    expect(fields.filter(field => !patterns.some(pattern => pattern.test(field)))).toEqual([]);
+    expect(patterns.filter(pattern => !fields.some(field => pattern.test(field)))).toEqual([]);
+  });
+
+  it('has the sections in their order', () => {
+    const titles = new Set(infoLines().flatMap(line => /^# (\w+)/.exec(line)?.[1] ?? []));
+    expect(readFile('docs/info.md').match(/(?<=^\| \*\*)\w+/gm)).toEqual([...titles]);
+  });
+});
+
+describe('docs/errors.md', () => {
+  /** The folders whose code answers clients. */
+  const FOLDERS = ['commands', 'io/client', 'keyspaces', 'node', 'resp', 'store'];
+
+  /** They begin texts that are no errors, such as the usage of a command. */
+  const OTHER_WORDS = new Set(['BYRADIUS', 'FROMMEMBER', 'RESP', 'RESTORE', 'STORE', 'UPDATE']);
+
+  it('has each word with which the source begins an error', () => {
+    const sources = FOLDERS.flatMap(folder =>
+      readdirSync(pathOf(`src/${folder}`), { recursive: true, encoding: 'utf8' })
+        .filter(file => file.endsWith('.ts'))
+        .map(file => readFile(`src/${folder}/${file}`).replaceAll(/\/\*[\s\S]*?\*\/|^\s*\/\/.*/gm, '')),
+    );
+    // A word in capitals begins a text, and a sentence follows: not another such word, as in `CLIENT KILL`.
+    const words = new Set(
+      sources.flatMap(source => source.match(/(?<=['"`]-?)[A-Z]{3,}(?= (?:[A-Z]?[a-z]|\$\{))/g) ?? []),
+    );
+    expect(words).toContain('INDETERMINATE');
+    const listed = termsOf('docs/errors.md');
+    expect([...words].filter(word => !listed.includes(word) && !OTHER_WORDS.has(word))).toEqual([]);
+  });
+});
