@@ -22,6 +22,13 @@ export const CLIENT_METRICS: readonly Metric[] = [
       [...new Map([...FAULT_CODES, ...node.server.errorsByCode()])].map(([code, count]) => [count, code]),
   },
   {
+    type: 'counter',
+    name: 'access_denied_total',
+    labels: ['reason'],
+    help: 'Failed logins, and commands that a user may not run: auth, command, key, channel or db.',
+    read: ({ node }) => Object.entries(node.users.log.counts).map(([reason, count]) => [count, reason]),
+  },
+  {
     type: 'gauge',
     name: 'clients',
     help: 'Open connections of clients.',

@@ -9,7 +9,7 @@ import type { Node } from '../../../src/node/node.ts';
 import { QUORUM } from '../../keyspaces/leaderless/test-network.ts';
 import { STRONG } from '../../keyspaces/strong/strong-nodes.ts';
 import { FOUR_KEYSPACES, MIRROR } from '../../node/metrics/scraped.ts';
-import { alone, restart } from '../../node/nodes-with-disks.ts';
+import { alone, restart, run } from '../../node/nodes-with-disks.ts';
 import { Nodes, three } from '../../node/test-nodes.ts';
 import { until } from '../../until.ts';
 
@@ -139,10 +139,17 @@ describe('A visitor', () => {
     expect((await request('/')).headers.has('www-authenticate')).toBe(false);
   });
 
-  it('who may not run INFO gets no metrics', async () => {
-    const node = single();
-    vi.spyOn(node.visitors, 'admit').mockReturnValue({ hasLoggedIn: true, may: ([name]) => `${name}` !== 'INFO' });
-    expect(await (await serve(node)).get('/metrics')).toMatch(/^403 .*INFO\n$/);
+  it('gets metrics if and only if its user may run INFO', async () => {
+    const nodes = alone();
+    const node = nodes.nodes.get('n1')!;
+    for (const user of ['prometheus on >pw +info', 'app on >pw +@all -info'])
+      expect(run(nodes, node, `ACL SETUSER ${user}`, 0, 1_000)).toBe('+OK\r\n');
+    const { get } = await serve(node);
+    expect(await get('/metrics', { headers: basic('app:pw') })).toMatch(/^403 .*INFO\n$/);
+    expect(await get('/metrics', { headers: basic('app:wrong') })).toMatch(/^401/);
+    expect(await get('/metrics', { headers: basic('prometheus:pw') })).toContain(
+      '\ncoterie_access_denied_total{reason="auth"} 1\n',
+    );
   });
 
   it("under a web page's name is served only with a password", async () => {
@@ -207,13 +214,13 @@ describe('A node that has lost the others', () => {
     const nodes = three({ keyspaces: [{ ...QUORUM, db: 0 }] });
     const node = nodes.nodes.get('n1')!;
     const { get } = await serve(node);
-    const run = vi.spyOn(node, 'run');
+    const reads = vi.spyOn(node, 'run');
     const answers = [get('/readyz'), get('/readyz'), get('/readyz')];
     // No message is delivered meanwhile, so the reads wait. A later connection is answered later.
     await get('/livez');
-    await until('the reads have begun', () => run.mock.calls.length > 0);
+    await until('the reads have begun', () => reads.mock.calls.length > 0);
     nodes.advance(100);
     expect(await Promise.all(answers)).toEqual(Array(3).fill('200 ok\n'));
-    expect(run).toHaveBeenCalledTimes(16);
+    expect(reads).toHaveBeenCalledTimes(16);
   });
 });
