@@ -24,11 +24,13 @@ import { INFO } from './info.ts';
 import { commandCommand } from './introspection.ts';
 import { KEY_INTROSPECTION } from './key-introspection.ts';
 import { KEY_COMMANDS } from './keys.ts';
+import { LATENCY } from './latency.ts';
 import { LCS } from './lcs.ts';
 import { LIST_MOVES } from './list-moves.ts';
 import { LIST_POPS } from './list-pops.ts';
 import { LIST_SEARCHES } from './list-searches.ts';
 import { LIST_COMMANDS } from './lists.ts';
+import { MONITOR } from './monitor.ts';
 import { PERSISTENCE_COMMANDS } from './persistence.ts';
 import { PUBSUB_COMMANDS } from './pubsub.ts';
 import { RANDOM_MEMBER_COMMANDS } from './random-members.ts';
@@ -110,6 +112,8 @@ export function createCommandTable(): CommandTable {
     CONFIG,
     ...SERVER_COMMANDS,
     SLOWLOG,
+    LATENCY,
+    MONITOR,
     DEBUG,
     ...PERSISTENCE_COMMANDS,
     ...WHOLE_KEYSPACE_COMMANDS,

@@ -15,7 +15,7 @@ export function clientLine(connection: Connection, nowMs: number): string {
     `age=${seconds(openedMs)} idle=${seconds(lastHeardMs)} flags=${flagsOf(connection)} db=${db}`,
     `sub=${count('channel')} psub=${count('pattern')} ssub=${count('shard')} multi=${transaction?.commands.length ?? -1}`,
     `qbuf=${queuedBytes} qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=${queuedBytes}`,
-    `events=r cmd=${lastCommand} user=${connection.user.name} redir=-1 resp=${protocol} lib-name=${libName} lib-ver=${libVersion}\n`,
+    `events=r cmd=${lastCommand} user=${connection.user.name} redir=${connection.tracking?.redirect ?? -1} resp=${protocol} lib-name=${libName} lib-ver=${libVersion}\n`,
   ].join(' ');
 }
 
@@ -24,9 +24,17 @@ export function idIn(line: string): number {
   return Number.parseInt(line.slice('id='.length), 10);
 }
 
-function flagsOf({ blocked, noEvict, noTouch, subscriptions, transaction }: Connection): string {
-  return (
-    `${subscriptions?.isSubscribed ? 'P' : ''}${transaction ? 'x' : ''}${blocked ? 'b' : ''}${noEvict ? 'e' : ''}${noTouch ? 'T' : ''}` ||
-    'N'
-  );
+function flagsOf({ blocked, isMonitor, noEvict, noTouch, subscriptions, tracking, transaction }: Connection): string {
+  const flags = {
+    O: isMonitor,
+    P: subscriptions?.isSubscribed,
+    x: transaction,
+    b: blocked,
+    t: tracking,
+    R: tracking?.isRedirectBroken,
+    B: tracking?.mode === 'bcast',
+    e: noEvict,
+    T: noTouch,
+  };
+  return Object.entries(flags).reduce((letters, [letter, isSet]) => (isSet ? letters + letter : letters), '') || 'N';
 }

@@ -5,6 +5,7 @@ import { KILL, UNBLOCK } from './client-kill.ts';
 import { clientLine, idIn } from './client-line.ts';
 import { PAUSE, UNPAUSE } from './client-pause.ts';
 import { type ClientFilter, MAX_IDS } from './client-questions.ts';
+import { TRACKING_COMMANDS } from './client-tracking.ts';
 import { parseClientType } from './client-types.ts';
 import { type Command, NO_KEYS } from './command.ts';
 import { container } from './container.ts';
@@ -216,6 +217,10 @@ const REPLY: Command = {
 
 /** Redis's text, for the subcommands that exist here. */
 const HELP = [
+  'CACHING (YES|NO)',
+  '    Track the keys of the next command with OPTIN, or do not with OPTOUT.',
+  'GETREDIR',
+  '    Return the ID of the client that gets the invalidations of this one.',
   'GETNAME',
   '    Return the name of the current connection.',
   'ID',
@@ -254,6 +259,10 @@ const HELP = [
   '    Assign the name <name> to the current connection.',
   'UNBLOCK <clientid> [TIMEOUT|ERROR]',
   '    Unblock the specified blocked client.',
+  'TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> [...]] [OPTIN] [OPTOUT] [NOLOOP]',
+  '    Hear when the keys that this connection has read change, at any node.',
+  'TRACKINGINFO',
+  '    Show how this connection tracks keys.',
   'NO-EVICT (ON|OFF)',
   '    Protect current client connection from eviction.',
   'NO-TOUCH (ON|OFF)',
@@ -262,6 +271,21 @@ const HELP = [
 
 export const CLIENT: Command = container(
   { name: 'client', summary: 'A container for client connection commands', since: '2.4.0', group: 'connection' },
-  [ID, GETNAME, SETNAME, SETINFO, INFO, LIST, REPLY, NO_EVICT, NO_TOUCH, KILL, UNBLOCK, PAUSE, UNPAUSE],
+  [
+    ID,
+    GETNAME,
+    SETNAME,
+    SETINFO,
+    INFO,
+    LIST,
+    REPLY,
+    NO_EVICT,
+    NO_TOUCH,
+    KILL,
+    UNBLOCK,
+    PAUSE,
+    UNPAUSE,
+    ...TRACKING_COMMANDS,
+  ],
   HELP,
 );

@@ -125,6 +125,8 @@ const RESET: Command = {
   group: 'connection',
   complexity: 'O(1)',
   run(context) {
+    context.server.monitors.end(context.connection);
+    context.server.tracking.end(context.connection);
     context.connection.subscriptions?.clear();
     context.connection.reset();
     context.reply.simple('RESET');

@@ -3,6 +3,7 @@ import type { KeyPage, KeyPlace } from '../store/key-page.ts';
 import type { Mutation } from '../store/mutation.ts';
 import type { Found, Outcome } from '../store/outcome.ts';
 import type { Login, User } from './acl/users.ts';
+import type { TrackingState } from './client-tracking.ts';
 import type { Hash, List, MemberSet, SortedMap, SortedSet } from './collections.ts';
 import type { KeyEvent } from './key-events.ts';
 import type { Server } from './server.ts';
@@ -101,6 +102,9 @@ export interface Connection {
   transaction: Transaction | undefined;
   /** Undefined on a connection that has never subscribed to anything. */
   readonly subscriptions: Subscriptions | undefined;
+  /** Undefined unless the client has `CLIENT TRACKING` on. */
+  readonly tracking: TrackingState | undefined;
+  readonly isMonitor: boolean;
   /** The RESP version. Takes effect from the next reply on. */
   protocol: 2 | 3;
   /** How many commands, from the current one on, get no reply. Published messages arrive all the same. */

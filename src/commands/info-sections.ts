@@ -1,3 +1,4 @@
+import { quantileMicros } from '../lib/histogram.ts';
 import type { Connection } from './context.ts';
 import { REDIS_MODE, REDIS_VERSION } from './redis-version.ts';
 import type { Server, ServerKeyspace } from './server.ts';
@@ -7,6 +8,8 @@ export type InfoFields = Readonly<Record<string, string | number>>;
 /** One section of `INFO`: its heading, and its fields in order. */
 export interface InfoSection {
   readonly title: string;
+  /** Whether it comes only when it is asked for, by its name or by `all`. */
+  readonly isOptional?: true;
   fields(server: Server, connection: Connection): InfoFields;
 }
 
@@ -37,7 +40,7 @@ function clients(of: Server): InfoFields {
     cluster_connections: of.nodes(0).filter(({ isSelf, linked }) => linked && !isSelf).length,
     maxclients: of.settings().get('maxclients') ?? 0,
     blocked_clients: blocked.length,
-    tracking_clients: 0,
+    tracking_clients: connections.filter(({ tracking }) => tracking !== undefined).length,
     clients_in_timeout_table: blocked.filter(({ timeoutMs }) => Number.isFinite(timeoutMs)).length,
   };
 }
@@ -143,7 +146,7 @@ const REDIS_COUNTERS = [
   'acl_access_denied_db',
 ] as const;
 
-/** What never happens here: nobody copies the data as Redis's replicas do, and nothing is evicted, forked or tracked. */
+/** What never happens here: nobody copies the data as Redis's replicas do, and nothing is evicted or forked. */
 const NEVER_COUNTED = {
   sync_full: 0,
   sync_partial_ok: 0,
@@ -152,9 +155,6 @@ const NEVER_COUNTED = {
   evicted_clients: 0,
   latest_fork_usec: 0,
   total_forks: 0,
-  tracking_total_keys: 0,
-  tracking_total_items: 0,
-  tracking_total_prefixes: 0,
 };
 
 function stats(of: Server): InfoFields {
@@ -184,6 +184,22 @@ function cpu(of: Server): InfoFields {
   const counted = statistics(of);
   const own = CPU_FIELDS.filter(name => name in counted).map(name => [name, Number(counted[name]).toFixed(6)]);
   return { ...Object.fromEntries(own), used_cpu_sys_children: '0.000000', used_cpu_user_children: '0.000000' };
+}
+
+function commandstats(of: Server): InfoFields {
+  const lines = Array.from(of.latencyByCommand(), ([name, { count, sumMs }]) => [
+    `cmdstat_${name}`,
+    `calls=${count},usec=${Math.round(1000 * sumMs)},usec_per_call=${((1000 * sumMs) / count).toFixed(2)}`,
+  ]);
+  return Object.fromEntries(lines);
+}
+
+function latencystats(of: Server): InfoFields {
+  const lines = Array.from(of.latencyByCommand(), ([name, { counts }]) => [
+    `latency_percentiles_usec_${name}`,
+    [50, 99, 99.9].map(percent => `p${percent}=${quantileMicros(counts, percent / 100)!.toFixed(3)}`).join(),
+  ]);
+  return Object.fromEntries(lines);
 }
 
 /** In alphabetical order, as in Redis. */
@@ -258,7 +274,9 @@ export const INFO_SECTIONS: readonly InfoSection[] = [
   { title: 'Replication', fields: replication },
   { title: 'CPU', fields: cpu },
   { title: 'Modules', fields: () => ({}) },
+  { title: 'Commandstats', fields: commandstats, isOptional: true },
   { title: 'Errorstats', fields: errorstats },
+  { title: 'Latencystats', fields: latencystats, isOptional: true },
   { title: 'Cluster', fields: cluster },
   { title: 'Coterie', fields: coterie },
   { title: 'Keyspace', fields: keyspace },

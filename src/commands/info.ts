@@ -2,9 +2,6 @@ import { isWord } from './arguments.ts';
 import { type Command, NO_KEYS } from './command.ts';
 import { INFO_SECTIONS } from './info-sections.ts';
 
-/** Each of these words selects all sections. */
-const ALL_WORDS = ['default', 'all', 'everything'];
-
 /** `INFO [section …]`. Sections are returned in a fixed order, not in that of the request, as in Redis. */
 export const INFO: Command = {
   name: 'info',
@@ -22,8 +19,11 @@ export const INFO: Command = {
   run({ args, connection, reply, server }) {
     const asked = args.slice(1);
     const isAsked = (word: string) => asked.some(argument => isWord(argument, word));
-    const everything = asked.length === 0 || ALL_WORDS.some(isAsked);
-    const sections = INFO_SECTIONS.filter(({ title }) => everything || isAsked(title.toLowerCase()));
+    const wantsAll = isAsked('all') || isAsked('everything');
+    const wantsDefault = asked.length === 0 || isAsked('default');
+    const sections = INFO_SECTIONS.filter(
+      ({ title, isOptional }) => wantsAll || (wantsDefault && !isOptional) || isAsked(title.toLowerCase()),
+    );
     const texts = sections.map(({ title, fields }) => {
       const lines = Object.entries(fields(server, connection)).map(([field, value]) => `${field}:${value}\r\n`);
       return `# ${title}\r\n${lines.join('')}`;

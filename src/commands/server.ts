@@ -1,10 +1,14 @@
+import type { Histogram } from '../lib/histogram.ts';
 import type { MadeBackup } from '../ports/disk.ts';
 import type { BusAddress } from '../ports/outbox.ts';
 import type { ReplyWriter } from '../resp/reply-writer.ts';
 import type { KeyPage, KeyPlace } from '../store/key-page.ts';
 import type { Users } from './acl/users.ts';
 import type { ClientAnswer, ClientQuestion } from './client-questions.ts';
+import type { Tracking } from './client-tracking.ts';
 import type { Connection } from './context.ts';
+import type { LatencySpikes } from './latency-spikes.ts';
+import type { Monitoring } from './monitor.ts';
 import type { Channels } from './subscriptions.ts';
 
 /** A node of the cluster, as clients see it. */
@@ -210,6 +214,12 @@ export interface SlowCommands {
   clear(): void;
 }
 
+/** Why a setting cannot have a value. */
+export interface SettingProblem {
+  readonly name: string;
+  readonly reason: string;
+}
+
 /** Whether to ask for the replica's version only, or also for the versions that lost. */
 export type ExplainWhat = 'version' | 'conflicts';
 
@@ -316,6 +326,11 @@ export interface Server {
   /** Closes a connection without waiting for its replies. From now on it is not among `connections`. */
   disconnect(connection: Connection): void;
   readonly slowCommands: SlowCommands;
+  readonly spikes: LatencySpikes;
+  /** Of the commands that clients of this node have called, in all keyspaces, by their full names. */
+  latencyByCommand(): ReadonlyMap<string, Histogram>;
+  readonly monitors: Monitoring;
+  readonly tracking: Tracking;
   /** Lets commands of this node's clients wait for so long, or until `resumeClients`. Then calls `done`. */
   pauseClients(commands: PausedCommands, forMs: number, done?: () => void): void;
   resumeClients(): void;
@@ -329,6 +344,8 @@ export interface Server {
   selectKeyspaceEvents(selection: string, done: () => void): void;
   /** The configuration for `CONFIG GET`, under Redis's names where Redis has the setting. Contains no secrets. */
   settings(): ReadonlyMap<string, string>;
+  /** Changes settings with which the process has begun: all of them, or none. */
+  reconfigure(values: ReadonlyMap<string, string>): SettingProblem | undefined;
   /** Counters and gauges for `INFO`, by section. */
   statistics(): Readonly<Record<string, string | number>>;
   /** Sets the counters of clients' commands to 0. */

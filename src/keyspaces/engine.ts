@@ -1,6 +1,8 @@
 import type { Actors } from '../clock/actors.ts';
 import type { ClockGuard } from '../clock/clock-guard.ts';
 import type { HybridClock } from '../clock/hybrid-clock.ts';
+import type { Refusal } from '../commands/acl/users.ts';
+import type { RegisteredCommand } from '../commands/registered-command.ts';
 import type {
   ExplainWhat,
   QuarantinedRecord,
@@ -21,6 +23,7 @@ import type { Log } from '../ports/log.ts';
 import type { BusFeature, NodeName } from '../ports/outbox.ts';
 import type { Random } from '../ports/random.ts';
 import type { KeyPage, KeyPlace } from '../store/key-page.ts';
+import type { KeyWatcher } from '../store/key-watcher.ts';
 import type { Mutation } from '../store/mutation.ts';
 import type { KeyOperation } from '../store/operation.ts';
 import type { Found, Outcome, OutcomeSink } from '../store/outcome.ts';
@@ -113,6 +116,8 @@ interface AnyDatabase {
    * the outcome once, now or later. If it is `unavailable`, the keys may be gone nevertheless.
    */
   flush(sink: OutcomeSink): void;
+  /** From now on the watcher is told of the changes of this node's replica; nobody if it is undefined. */
+  watch(watcher: KeyWatcher | undefined): void;
   /** This node's version of a key, for `COTERIE EXPLAIN`. */
   versionHere(key: Uint8Array, what: ExplainWhat): ReplicaVersion;
   /** Counts the slots whose replicas differ now. `done` is called once. */
@@ -299,6 +304,10 @@ export interface EngineHost {
   readonly keyspaceEvents: KeyspaceEvents;
   /** Publishes a message for a script, to the subscribers on all nodes. */
   publish(space: ChannelSpace, channel: Buffer, payload: Buffer): void;
+  /** For `MONITOR`: a script, for which this node answers, calls a command. */
+  calledByScript(db: number, command: RegisteredCommand, args: readonly Buffer[]): void;
+  /** For `ACL LOG`: a replica has refused a command of a script or a transaction. */
+  refused(refusal: Refusal): void;
   /** Runs the action at the end of this turn of the event loop. */
   soon(action: () => void): void;
   /** Runs the action in a later turn of the event loop. */

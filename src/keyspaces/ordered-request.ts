@@ -28,7 +28,10 @@ export interface Request {
   readonly commands: readonly (readonly Buffer[])[];
   /** Only for a transaction, whose reply is an array. It runs if none of these keys has changed. */
   readonly watched: readonly WatchedKey[] | undefined;
-  /** Only if the replicas have to check rights, which they do for the commands of transactions and scripts. */
+  /**
+   * Only if the replicas have to check rights, which they do for the commands of transactions and scripts, or the client
+   * wants to hear of all changes but its own.
+   */
   readonly caller?: Caller | undefined;
 }
 
@@ -75,6 +78,8 @@ export interface BlockedRequest {
 
 /** The commands of a keyspace that has one order for all clients. */
 export interface OrderedCommands {
+  /** Whether this node has a voter that cannot serve, and so may lack changes for long. */
+  readonly lags: boolean;
   submit(request: OrderedRequest): void;
   wait(request: BlockingRequest): BlockedRequest;
   /**

@@ -25,6 +25,11 @@ export class Histogram {
     this.counts[bucketOf(ms * 1000)]!++;
     this.sumMs += ms;
   }
+
+  addAll(other: Histogram): void {
+    for (const [bucket, count] of other.counts.entries()) this.counts[bucket]! += count;
+    this.sumMs += other.sumMs;
+  }
 }
 
 /**

@@ -8,6 +8,7 @@ import { type ClientMessage, parseClientMessage } from './admin/client-messages.
 import { type DrillMessage, parseDrillMessage } from './admin/drill-messages.ts';
 import { type ExplainMessage, parseExplainMessage } from './admin/explain-messages.ts';
 import { parseReportMessage, type ReportMessage } from './console/report-messages.ts';
+import { type FeedMessage, parseFeedMessage } from './feeds/feed-messages.ts';
 import { parseSettingMessage, type SettingMessage } from './settings/setting-messages.ts';
 
 /**
@@ -19,6 +20,7 @@ export type ControlMessage =
   | { readonly kind: 'explain'; readonly message: ExplainMessage }
   | { readonly kind: 'clients'; readonly message: ClientMessage }
   | { readonly kind: 'report'; readonly message: ReportMessage }
+  | { readonly kind: 'feed'; readonly message: FeedMessage }
   | { readonly kind: 'drill'; readonly message: DrillMessage }
   | { readonly kind: 'topology'; readonly message: TopologyMessage }
   | { readonly kind: 'setting'; readonly message: SettingMessage };
@@ -65,6 +67,8 @@ export function decodeControl(bytes: Buffer): ControlMessage | undefined {
       return wrap(kind, parseClientMessage(body));
     case 'report':
       return wrap(kind, parseReportMessage(body));
+    case 'feed':
+      return wrap(kind, parseFeedMessage(body));
     case 'drill':
       return wrap(kind, parseDrillMessage(body));
     case 'topology':

@@ -1,3 +1,4 @@
+import type { Server } from '../commands/server.ts';
 import type { AntiEntropyOptions } from '../keyspaces/leaderless/anti-entropy/anti-entropy.ts';
 import type { HintOptions } from '../keyspaces/leaderless/hinted-handoff/hints.ts';
 import type { ReplicationLimits } from '../keyspaces/leaderless/keyspace/replication-context.ts';
@@ -14,7 +15,7 @@ import type { Random } from '../ports/random.ts';
 import type { NodeDiskOptions } from './storage/node-disk.ts';
 import type { Vitals } from './vitals.ts';
 
-/** A node's settings. None of them changes while the node runs. */
+/** A node's settings. Only those of `CONFIG SET` change while the node runs. */
 export interface NodeOptions extends LeaderlessOptions {
   readonly name: NodeName;
   readonly zone: string;
@@ -75,6 +76,8 @@ export interface NodePorts {
   readonly disk?: Disk | undefined;
   /** Stops this node soon, as a signal does. Undefined if clients cannot stop it. */
   stop?(): void;
+  /** As `Server.reconfigure`. Undefined if no setting of the process can change. */
+  readonly reconfigure?: Server['reconfigure'];
   /** Undefined without the setting `aclfile`. */
   readonly aclFile?: AclFile | undefined;
   /** Undefined if the node makes no backups. */

@@ -3,6 +3,7 @@ import { ClockGuard } from '../clock/clock-guard.ts';
 import { HybridClock, wallMsOf } from '../clock/hybrid-clock.ts';
 import type { ClientAnswer } from '../commands/client-questions.ts';
 import { unfounded } from '../commands/errors.ts';
+import { LatencySpikes } from '../commands/latency-spikes.ts';
 import type { Server } from '../commands/server.ts';
 import { IN_MEMORY } from '../keyspaces/durability.ts';
 import type { KeyedDatabase, OrderedDatabase } from '../keyspaces/engine.ts';
@@ -37,6 +38,9 @@ import { Visitors } from './admin/visitors.ts';
 import { Cluster, type NodeHost } from './cluster.ts';
 import { Reports } from './console/reports.ts';
 import { type ControlMessage, decodeControl, encodeControl } from './control-messages.ts';
+import type { FeedPorts } from './feeds/feed.ts';
+import { KeyTracking } from './feeds/key-tracking.ts';
+import { Monitors } from './feeds/monitors.ts';
 import { KnownProcesses } from './known-processes.ts';
 import { logClock, logFounding, logMembership } from './log-events.ts';
 import { type EngineFactory, makeEngines } from './make-engines.ts';
@@ -79,6 +83,9 @@ export class Node {
   readonly pause = new ClientPause();
   readonly slowLog = new SlowLog();
   readonly latencies = new CommandLatencies();
+  readonly spikes = new LatencySpikes();
+  readonly monitors: Monitors;
+  readonly tracking: KeyTracking;
   readonly actor: string;
   readonly pubsub: PubSub;
   readonly memoryUse: MemoryUse;
@@ -199,9 +206,22 @@ export class Node {
       peers: () => this.#othersKnowing('reports'),
       send: ({ name }, message) => this.#sendControl(name, { kind: 'report', message }),
     });
+    const feedPorts: FeedPorts = {
+      clock: this.#guard,
+      firstId: this.#firstOperationId,
+      timeoutMs: options.replication.requestTimeoutMs,
+      peers: () => this.#othersKnowing('feeds'),
+      send: ({ name }, message) => this.#sendControl(name, { kind: 'feed', message }, true),
+      soon: action => ports.soon(action),
+    };
+    this.monitors = new Monitors(feedPorts, this.#sessions);
+    this.tracking = new KeyTracking({ ...feedPorts, cluster: () => this.#cluster }, this.#sessions);
     this.visitors = new Visitors(this.users);
     this.#environment = makeEnvironment(this, this.#view, this.#guard, options);
+    // No client may log in before the users on disk are known.
+    if (this.storage !== undefined) this.pause.begin('all', Number.POSITIVE_INFINITY);
     this.storage?.load(
+      settings => this.#onStoredSettings(settings),
       identity => this.#makeCluster(identity),
       (identity, cluster) => this.#onRestored(identity, cluster),
     );
@@ -351,6 +371,8 @@ export class Node {
     this.#founding.linkDown(name);
     this.#swim?.linkDown(name, this.#nowMs());
     this.#cluster?.linkDown(name);
+    const member = this.#cluster?.peerOf(name);
+    if (member !== undefined) this.tracking.linkDown(member);
   }
 
   /** The peer has opened a link to this node. This node opens one to the peer. */
@@ -407,11 +429,14 @@ export class Node {
     this.#explainer?.tick();
     this.allClients.tick();
     this.reports.tick();
+    this.monitors.feed.tick();
+    this.tracking.tick();
   }
 
   /** The event loop was blocked for this time. */
   observeLag(ms: number): void {
     this.#swim?.observeLag(ms);
+    this.spikes.add('event-loop', ms, this.#guard.wallMs());
   }
 
   /** Call this before `leave`. @returns as `Engine.resign`. */
@@ -469,16 +494,26 @@ export class Node {
         return this.#ringChanges?.agent.receive(from, control.message);
       case 'setting':
         return this.settings.receive(from, control.message);
-      case 'explain':
-      case 'clients':
-      case 'report': {
+      default: {
         const peer = this.#cluster?.peerOf(from);
-        if (peer === undefined) return;
-        if (control.kind === 'clients') this.allClients.receive(peer, control.message);
-        else if (control.kind === 'report') this.reports.receive(peer, control.message);
-        else this.#explainer?.receive(peer, control.message);
-        return;
+        if (peer !== undefined) this.#receiveFromMember(peer, control);
       }
+    }
+  }
+
+  #receiveFromMember(from: Peer, control: ControlMessage): void {
+    switch (control.kind) {
+      case 'explain':
+        return this.#explainer?.receive(from, control.message);
+      case 'clients':
+        return this.allClients.receive(from, control.message);
+      case 'report':
+        return this.reports.receive(from, control.message);
+      case 'feed':
+        return (control.message.feed === 'commands' ? this.monitors : this.tracking).feed.receive(
+          from,
+          control.message,
+        );
     }
   }
 
@@ -507,14 +542,13 @@ export class Node {
     logFounding(this.#ports.log, event, { returning, replaces: this.#options.replaces });
     if (returning) this.#cluster!.beginRebuild();
     this.storage?.begin(cluster, this.#cluster!);
+    this.storage?.noteSettings(this.settings.entries);
     this.#ringChanges!.foundGroups(event.founders);
     this.#gossipRebuild();
   }
 
   /** The data of this node's former process has been read. */
   #onRestored(identity: ClusterIdentity, cluster: Cluster): void {
-    const { events } = this.storage!;
-    if (events !== undefined) this.settings.merge([{ ...events, name: KEYSPACE_EVENTS, value: events.events }]);
     this.#founding.restore(identity);
     this.#join(identity, cluster);
     this.#ringChanges!.agent.refoundGroup();
@@ -541,6 +575,8 @@ export class Node {
       log: this.#ports.log,
       keyspaceEvents: this.keyspaceEvents,
       publish: (space, channel, payload) => void this.pubsub.publish(space, channel, payload),
+      calledByScript: (db, command, args) => this.monitors.isOn && this.monitors.show(db, 'lua', command, args),
+      refused: refusal => this.users.log.add(refusal),
       soon: action => this.#ports.soon(action),
       later: action => this.#ports.later(action),
       durabilityOf: mode => this.storage?.durabilityOf(mode) ?? IN_MEMORY,
@@ -603,8 +639,14 @@ export class Node {
   #onSettings(entries: readonly SettingEntry[]): void {
     const events = entries.find(({ name }) => name === KEYSPACE_EVENTS);
     if (events !== undefined) this.keyspaceEvents.select(events.value);
-    if (events !== undefined) this.storage?.noteEvents({ ...events, events: events.value });
+    this.storage?.noteSettings(this.settings.entries);
     this.users.adopt(entries);
+  }
+
+  #onStoredSettings(entries: readonly SettingEntry[]): void {
+    this.settings.merge(entries);
+    this.users.warnOfOverridden();
+    this.resumeClients();
   }
 
   #makeUsers(): ClusterUsers {
@@ -654,6 +696,7 @@ export class Node {
     const members = allMembers(topology);
     this.#viewVersion++;
     this.storage?.adopted(topology);
+    this.tracking.clients.changedAll();
     this.#founding.follow(topology, done =>
       this.storage === undefined ? done() : this.storage.retryUntilDurable(done),
     );

@@ -27,6 +27,8 @@ export class RoomReports {
   readonly #send: Send;
   /** The last report, by database number. */
   #reported: ReadonlyMap<number, number> = new Map();
+  /** A member that was away may still believe in a limit that `CONFIG SET` has lifted. */
+  #hasHadLimit = false;
   #nextMs = 0;
 
   constructor(cluster: RoomFacts, send: Send) {
@@ -39,7 +41,9 @@ export class RoomReports {
     const { peers } = this.#cluster;
     this.#nextMs = nowMs + peers.length * INTERVAL_PER_MEMBER_MS;
     const room = this.#measure();
-    if (![...room].some(([db, bytes]) => hasChanged(this.#reported.get(db), bytes))) return;
+    const isLimitGone = room.size < this.#reported.size;
+    if (!isLimitGone && ![...room].some(([db, bytes]) => hasChanged(this.#reported.get(db), bytes))) return;
+    this.#hasHadLimit = true;
     const message = reportOf(room);
     const areSent = peers.filter(({ isSelf, linked }) => linked && !isSelf).map(peer => this.#send(peer, message));
     if (areSent.every(Boolean)) this.#reported = room;
@@ -47,7 +51,7 @@ export class RoomReports {
 
   linkUp(peer: Peer): void {
     const room = this.#measure();
-    if (room.size > 0) this.#send(peer, reportOf(room));
+    if (room.size > 0 || this.#hasHadLimit) this.#send(peer, reportOf(room));
   }
 
   /** Bytes left in each keyspace that has a limit. */

@@ -11,6 +11,7 @@ import type { ConflictJournal } from './conflict-journal.ts';
 import { type Counter, MAX_TOTALS } from './counter.ts';
 import { DroppedTables } from './dropped-tables.ts';
 import { KeyIndex } from './key-index.ts';
+import type { KeyWatcher } from './key-watcher.ts';
 import type { ValueSink } from './outcome.ts';
 import { PackedRecords, type RecordRef } from './packed-records.ts';
 import { afterFlush, type Dot, type Expiry, NEVER, type StoredRecord, withAddition } from './record.ts';
@@ -50,6 +51,8 @@ export class RecordStore {
   readonly #compactionWalk = new SlotWalk();
   readonly #conflicts: ConflictJournal | undefined;
   #journal: RecordJournal | undefined;
+  /** Is not told of slots that this node gives up, nor of tombstones that it removes. */
+  watcher: KeyWatcher | undefined;
 
   constructor(options: { readonly actors: Actors; readonly hashKey: HashKey; readonly conflicts?: ConflictJournal }) {
     this.#conflicts = options.conflicts;
@@ -88,6 +91,7 @@ export class RecordStore {
       if (hasLater(slot)) this.#flushSlot(slot, stamp);
       else this.dropSlot(slot);
     }
+    this.watcher?.changedAll();
   }
 
   #flushSlot(slot: number, stamp: Stamp): void {
@@ -410,6 +414,7 @@ export class RecordStore {
     const cell = this.#index.locate(slot, hash, key);
     if (cell === NO_CELL) return false;
     const ref = this.#index.refAt(slot, cell);
+    if (this.watcher !== undefined && this.#records.hasValue(ref)) this.watcher.changed(slot, key);
     this.#accounts.remove(slot, hash, ref);
     this.#records.remove(ref);
     this.#index.remove(slot, cell);
@@ -558,6 +563,7 @@ export class RecordStore {
     this.#records.clear();
     this.#accounts.clear();
     this.#journal?.cleared();
+    this.watcher?.changedAll();
   }
 
   #isExpired(ref: RecordRef, wallMs: number): boolean {
@@ -602,6 +608,7 @@ export class RecordStore {
       this.#accounts.add(slot, hash, ref);
     }
     draft.value = undefined;
+    this.watcher?.changed(slot, key);
     if (this.#journal !== undefined) {
       // If the value was a view into the store, the record may have moved: the journal gets a new view.
       const heldValue = valueInPlace ? this.#records.valueView(ref) : value;

@@ -17,6 +17,8 @@ export class FakeConnection implements Connection {
   noEvict = false;
   noTouch = false;
   blocked = undefined;
+  tracking = undefined;
+  isMonitor = false;
   transaction: Transaction | undefined;
   subscriptions: Subscriptions | undefined;
   unwantedReplies = 0;

@@ -1,5 +1,7 @@
 import { answerHere, type ClientAnswer, type ClientQuestion } from '../../src/commands/client-questions.ts';
+import { changeOfImmutable } from '../../src/commands/config-set.ts';
 import type { Connection } from '../../src/commands/context.ts';
+import { LatencySpikes } from '../../src/commands/latency-spikes.ts';
 import type {
   ExplainWhat,
   QuarantinedRecord,
@@ -11,6 +13,7 @@ import type {
   ServerMoves,
   ServerNode,
   ServerSlotRange,
+  SettingProblem,
 } from '../../src/commands/server.ts';
 import { PubSub } from '../../src/node/pubsub/pubsub.ts';
 import { SlowLog } from '../../src/node/sessions/slow-log.ts';
@@ -99,6 +102,9 @@ export class FakeServer implements Server {
   moves: ServerMoves | undefined;
   faultCommands = true;
   readonly slowCommands = new SlowLog();
+  readonly spikes = new LatencySpikes();
+  readonly monitors = { begin: () => {}, end: () => {} };
+  readonly tracking = { maxKeys: 0, begin: () => {}, end: () => {}, hasClient: () => false };
   made: MadeBackup = { path: '/backups/monday/n1' };
   heldBack: readonly QuarantinedRecord[] = [];
   /** The ring changes and faults that it was asked for, in words. */
@@ -273,6 +279,14 @@ export class FakeServer implements Server {
 
   disconnect(connection: Connection): void {
     connection.closeAfterReply();
+  }
+
+  reconfigure(values: ReadonlyMap<string, string>): SettingProblem | undefined {
+    return changeOfImmutable(values, this.settingsShown);
+  }
+
+  latencyByCommand(): ReadonlyMap<string, never> {
+    return new Map<string, never>();
   }
 
   resetStatistics(): void {}

@@ -145,6 +145,10 @@ export const GROUPS: Readonly<Record<string, readonly string[]>> = {
     'COMMAND INFO client|pause client|unpause wait shutdown',
     'COMMAND DOCS client|unpause wait',
   ],
+  'MONITOR, LATENCY and CLIENT TRACKING are described': [
+    'COMMAND INFO monitor client|tracking client|caching client|getredir client|trackinginfo',
+    'COMMAND INFO latency|latest latency|history latency|reset latency|graph latency|doctor latency|histogram',
+  ],
   'SLOWLOG lists slow commands': [
     'SLOWLOG RESET',
     'SLOWLOG LEN',

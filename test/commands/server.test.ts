@@ -34,7 +34,8 @@ describe('INFO', () => {
     const body = '# Cluster\r\ncluster_enabled:1\r\n\r\n# Keyspace\r\n';
     expect(session.run('INFO', 'keyspace', 'CLUSTER', 'nosuch')).toBe(`$${body.length}\r\n${body}\r\n`);
     expect(session.run('INFO', 'nosuch')).toBe('$0\r\n\r\n');
-    for (const all of ['default', 'ALL', 'everything']) expect(session.run('INFO', all)).toBe(session.run('INFO'));
+    for (const all of ['ALL', 'everything']) expect(session.run('INFO', all)).toMatch(/# Server.*# Commandstats/s);
+    expect(session.run('INFO', 'default')).toBe(session.run('INFO'));
     expect(resp3Session().run('INFO', 'cluster')).toBe('=34\r\ntxt:# Cluster\r\ncluster_enabled:1\r\n\r\n');
   });
 

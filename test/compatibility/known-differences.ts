@@ -33,7 +33,7 @@ export function callOf({ args, redis, coterie }: Exchange): Call {
  */
 export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   {
-    example: ['LATENCY RESET'],
+    example: ['MODULE LIST'],
     reason: 'Some commands for operators are missing: [all of them](#commands-that-coterie-does-not-have).',
     changesKeys: true,
     covers: ({ coterie }) => /^-ERR (?:unknown command|Unknown Redis command|Invalid command specified)/.test(coterie),
@@ -61,7 +61,7 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   },
   {
     example: ['CONFIG SET hz 10'],
-    reason: 'Settings come from flags, the environment and a file.',
+    reason: 'Only [some settings](operations.md#change-a-setting) can change while a node runs.',
     changesKeys: true,
     covers: ({ name }) => name === 'config|set',
   },

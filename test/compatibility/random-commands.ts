@@ -10,7 +10,7 @@ import { CALL, FUNCTIONS, PROTECTED_CALL, SCRIPTS } from './scripts.ts';
  * does not have, and that `sequence` adds in their places.
  */
 const LEFT_OUT =
-  /^(?:quit|shutdown|debug\b.*|client\|(?:reply|pause)|delifeq|save|bgsave|coterie\b.*|client\|(?:setinfo|no-touch|kill)|wait|monitor|acl\|(?!whoami|dryrun).*|config\|set|sentinel\b.*|multi|exec|discard|watch|select|reset)$/;
+  /^(?:quit|shutdown|debug\b.*|client\|(?:reply|pause)|delifeq|save|bgsave|coterie\b.*|client\|(?:setinfo|no-touch|kill)|wait|monitor|client\|tracking|latency\|(?:doctor|histogram|help)|acl\|(?!whoami|dryrun).*|config\|set|sentinel\b.*|multi|exec|discard|watch|select|reset)$/;
 
 /** An option of SET that Redis 7.0 does not have. */
 const NOT_IN_REDIS = /^ifeq$/i;

@@ -64,6 +64,8 @@ class MapDatabase implements KeyedDatabase {
     return { ...describeEmpty(this.policy), replicas: 1, readNeed: 1, writeNeed: 1, keys: this.#values.size };
   }
 
+  watch(): void {}
+
   keysInSlot(slot: number): number {
     return [...this.#values.keys()].filter(key => slotOf(Buffer.from(key, 'latin1')) === slot).length;
   }

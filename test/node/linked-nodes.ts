@@ -32,7 +32,12 @@ export class LinkedNodes extends Nodes {
   /** @param fileText gives each node an aclfile. */
   constructor(options: Partial<NodeOptions> = {}, fileText?: string, count = 3) {
     super();
-    this.#options = { keyspaces: [EVENTUAL, QUORUM, STRONG], expectNodes: count, ...options };
+    this.#options = {
+      keyspaces: [EVENTUAL, QUORUM, STRONG],
+      expectNodes: count,
+      settings: new Map([['requirepass', '']]),
+      ...options,
+    };
     for (let i = 1; i <= count; i++) {
       if (fileText !== undefined) this.files.set(`n${i}`, new FileInMemory(fileText));
       this.start(`n${i}`);

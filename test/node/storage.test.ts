@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { slotOf } from '../../src/lib/slots.ts';
 import type { Node } from '../../src/node/node.ts';
 import type { NodeOptions } from '../../src/node/node-options.ts';
@@ -79,15 +79,30 @@ describe('A node that restarts with its disk', () => {
   it('replies LOADING until it has read its disk, to PING as well, but not to INFO', () => {
     const nodes = alone();
     const again = restart(nodes, 'n1');
+    const lastStep = vi.spyOn(again.storage!, 'retryUntilDurable').mockImplementationOnce(() => {});
+    nodes.advance(100);
     expect(again.isLoading).toBe(true);
     const { execute, output } = client(again);
     for (const command of ['GET a', 'SET a 1', 'PING', 'DBSIZE']) execute(command);
     expect(output()).toBe('-LOADING Redis is loading the dataset in memory\r\n'.repeat(4));
     execute('INFO persistence');
     expect(output()).toContain('loading:1');
+    again.storage!.retryUntilDurable(lastStep.mock.calls[0]![0]);
     nodes.advance(100);
     execute('GET a');
     expect(output()).toBe('$-1\r\n');
+  });
+
+  it('has the users whose change it has acknowledged, and lets no client in before it has read them', () => {
+    const nodes = alone();
+    expect(run(nodes, nodes.nodes.get('n1')!, 'ACL SETUSER default >secret', 0, 20)).toBe('+OK\r\n');
+    const again = restart(nodes, 'n1', { ...ALONE, password: 'other' });
+    const early = client(again, 5);
+    expect(early.execute('AUTH other')).toBe(false);
+    nodes.advance(100);
+    for (const line of ['AUTH other', 'AUTH secret']) early.execute(line);
+    expect(early.output()).toMatch(/^-WRONGPASS .*\r\n\+OK\r\n$/);
+    expect(nodes.said.join()).toContain('these users are as a command has changed them');
   });
 
   it('has the writes to a batched keyspace up to the last flush-interval', () => {

@@ -6,6 +6,8 @@ import { LeaderlessDatabase } from '../../src/keyspaces/leaderless/leaderless-da
 import type { LeaderlessEngine } from '../../src/keyspaces/leaderless/leaderless-engine.ts';
 import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
 import { runAllSteps } from '../../src/lib/steps.ts';
+import { KeyTracking } from '../../src/node/feeds/key-tracking.ts';
+import { Monitors } from '../../src/node/feeds/monitors.ts';
 import type { ClientSocket } from '../../src/node/sessions/client-connection.ts';
 import { ClientCounters } from '../../src/node/sessions/client-counters.ts';
 import { ClientPause } from '../../src/node/sessions/client-pause.ts';
@@ -58,8 +60,13 @@ export class TestSession implements OperationRunner {
   constructor(changes: Partial<SessionEnvironment> = {}, isFounded = true) {
     if (isFounded) this.found();
     const server = new FakeServer();
+    const clock = { wallMs: () => WALL_MS, monotonicMs: () => this.nowMs };
+    const alone = { clock, firstId: 1, timeoutMs: 500, peers: () => [], send: () => false, soon: () => {} };
     const environment: SessionEnvironment = {
-      clock: { wallMs: () => WALL_MS, monotonicMs: () => this.nowMs },
+      clock,
+      spikes: server.spikes,
+      monitors: new Monitors(alone, new Map()),
+      tracking: new KeyTracking({ ...alone, cluster: () => undefined }, new Map()),
       table: TABLE,
       server,
       pubsub: server.channels,

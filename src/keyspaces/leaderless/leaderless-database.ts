@@ -3,6 +3,7 @@ import { slotOf } from '../../lib/slots.ts';
 import type { Peer } from '../../placement/peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { KeyPage, KeyPlace } from '../../store/key-page.ts';
+import type { KeyWatcher } from '../../store/key-watcher.ts';
 import type { Mutation } from '../../store/mutation.ts';
 import type { KeyOperation } from '../../store/operation.ts';
 import { type Found, OUT_OF_MEMORY, type OutcomeSink, outOfMemoryOn } from '../../store/outcome.ts';
@@ -128,6 +129,10 @@ export class LeaderlessDatabase implements KeyedDatabase {
       reservedBytes: store.reservedBytes,
       rebuildingSlots: rebuild.slotsLeft,
     };
+  }
+
+  watch(watcher: KeyWatcher | undefined): void {
+    this.#keyspace.store.watcher = watcher;
   }
 
   keysInSlot(slot: number): number {

@@ -3,6 +3,7 @@ import { SLOT_COUNT } from '../../lib/slots.ts';
 import { targetOf } from '../../membership/topology.ts';
 import type { Peer } from '../../placement/peer.ts';
 import { type KeyPage, type KeyPlace, pageOf } from '../../store/key-page.ts';
+import type { KeyWatcher } from '../../store/key-watcher.ts';
 import type { Mutation } from '../../store/mutation.ts';
 import type { KeyOperation } from '../../store/operation.ts';
 import {
@@ -212,6 +213,10 @@ export class MirrorDatabase implements KeyedDatabase {
       reservedBytes: store.reservedBytes,
       rebuildingSlots: isComplete ? 0 : SLOT_COUNT,
     };
+  }
+
+  watch(watcher: KeyWatcher | undefined): void {
+    this.keyspace.store.watcher = watcher;
   }
 
   keysInSlot(slot: number): number {

@@ -27,6 +27,11 @@ export class CallerRights {
     this.#caller = caller;
   }
 
+  /** 0 if the request does not name its client. */
+  get clientId(): number {
+    return this.#caller?.clientId ?? 0;
+  }
+
   allow(command: RegisteredCommand, args: readonly Buffer[]): boolean {
     const caller = this.#caller;
     return caller === undefined || this.#rightsOf(caller).denialOf(command, args, caller.db) === undefined;

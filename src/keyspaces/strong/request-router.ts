@@ -55,16 +55,16 @@ export class RequestRouter {
 
   /** As `BatchRunner.write`. */
   write(requests: readonly Request[], done: Done): boolean {
-    return this.#canRunHere ? this.#writeInPace(requests, done) : this.#runElsewhere(false, requests, done);
+    return this.canRunHere ? this.#writeInPace(requests, done) : this.#runElsewhere(false, requests, done);
   }
 
   /** As `BatchRunner.read`. */
   read(requests: readonly Request[], done: Done): boolean {
-    return this.#canRunHere ? this.#ports.readHere(requests, done) : this.#runElsewhere(true, requests, done);
+    return this.canRunHere ? this.#ports.readHere(requests, done) : this.#runElsewhere(true, requests, done);
   }
 
   /** Whether this node's voter can run requests as well as another one. */
-  get #canRunHere(): boolean {
+  get canRunHere(): boolean {
     const { canServe, leader } = this.#group;
     if (!canServe || this.#watch.isBehind || leader === undefined) return false;
     const peer = this.#ports.peerOf(nodeOfActor(leader));
@@ -99,7 +99,7 @@ export class RequestRouter {
     this.#lastErrands.set(from, { actor, id });
     const done: Done = outcome => void this.#ports.send(from, { type: 'ran', id, outcome });
     const run: Run = (...args) => (isRead ? this.#ports.readHere(...args) : this.#writeInPace(...args));
-    if (!this.#canRunHere || !run(requests, done)) done({ status: 'not-applied' });
+    if (!this.canRunHere || !run(requests, done)) done({ status: 'not-applied' });
   }
 
   /** Another node's voter has run what this one had asked for. */

@@ -8,6 +8,7 @@ import { assert } from '../../lib/assert.ts';
 import type { HashKey } from '../../lib/half-sip-hash.ts';
 import { BlockPool } from '../../resp/block-pool.ts';
 import { ReplyWriter } from '../../resp/reply-writer.ts';
+import type { KeyWatcher } from '../../store/key-watcher.ts';
 import { OUT_OF_MEMORY } from '../../store/outcome.ts';
 import { RecordStore } from '../../store/record-store.ts';
 import type { EngineHost } from '../engine.ts';
@@ -39,6 +40,8 @@ interface Outlets extends Pick<EngineHost, 'log' | 'publish'> {
   collectionChanged?(key: Buffer | 'all'): void;
   /** For `ACL LOG`. */
   refused?(refusal: Refusal): void;
+  /** For `MONITOR`: a script calls a command. */
+  called?(command: RegisteredCommand, args: readonly Buffer[]): void;
   /** Keyspace events. */
   readonly events?: {
     readonly followCommands: boolean;
@@ -109,7 +112,10 @@ export class StateMachine {
       if (this.keys.expireByLog && this.#isAnswering) outlets.events?.publish(key, 'expired');
     };
     this.#keyspace = new ReplicaKeyspace(this.keys);
-    const run = this.#run.bind(this);
+    const run = (command: RegisteredCommand, args: readonly Buffer[]): void => {
+      if (this.#isAnswering) outlets.called?.(command, args);
+      this.#run(command, args);
+    };
     this.#execution = new Execution({
       keys: this.keys,
       keyspace: this.#keyspace,
@@ -134,6 +140,14 @@ export class StateMachine {
 
   get store(): RecordStore {
     return this.keys.store;
+  }
+
+  /** From now on the watcher is told of every change, with the client that has made it. */
+  watch(watcher: KeyWatcher | undefined): void {
+    this.store.watcher = watcher && {
+      changed: (slot, key) => watcher.changed(slot, key, this.#rights.clientId),
+      changedAll: () => watcher.changedAll(),
+    };
   }
 
   /**

@@ -7,6 +7,7 @@ import type { NodeName } from '../../ports/outbox.ts';
 import type { MemberId } from '../../raft/configuration.ts';
 import { MINUS } from '../../resp/ascii.ts';
 import type { KeyPage, KeyPlace } from '../../store/key-page.ts';
+import type { KeyWatcher } from '../../store/key-watcher.ts';
 import { OUT_OF_MEMORY, type OutcomeSink, outOfMemoryOn, WRITTEN } from '../../store/outcome.ts';
 import { NEVER } from '../../store/record.ts';
 import { chooseVoters, type VoterCandidate } from '../../topology/voters.ts';
@@ -86,6 +87,7 @@ export class StrongKeyspace implements OrderedDatabase, BatchRunner, OrderedComm
   readonly #blocked: BlockedClients;
   /** Members whose keys have differed from the leader's. */
   readonly #differing = new Set<MemberId>();
+  #watcher: KeyWatcher | undefined;
   #topology: Topology;
   #nextTickMs = 0;
   /** The least room that another voter has reported, in bytes. Noted at each tick, so that a write need not ask them all. */
@@ -116,12 +118,16 @@ export class StrongKeyspace implements OrderedDatabase, BatchRunner, OrderedComm
     const groupPorts: GroupPorts = {
       clock,
       random,
-      limitBytes: policy.maxMemoryBytes,
+      get limitBytes() {
+        return policy.maxMemoryBytes;
+      },
       makeMachine: () =>
         new StateMachine(actors, hashKey, {
           log: host.log,
           publish: (space, channel, payload) => host.publish(space, channel, payload),
           collectionChanged: key => this.#waits.changed(key),
+          refused: refusal => host.refused(refusal),
+          called: (command, args) => host.calledByScript(policy.db, command, args),
           events: {
             get followCommands() {
               return host.keyspaceEvents.followCommands;
@@ -249,6 +255,7 @@ export class StrongKeyspace implements OrderedDatabase, BatchRunner, OrderedComm
       this.#leastRoom = Math.min(...rooms);
       this.#voters.tick(this.#report(), this.#topology, nowMs);
     }
+    this.#watchNewKeys();
     this.#expiry.tick();
     this.#redelivery.tick();
     if (this.group.leads) this.#waits.tick();
@@ -415,6 +422,24 @@ export class StrongKeyspace implements OrderedDatabase, BatchRunner, OrderedComm
   #isReachable(name: string): boolean {
     const peer = this.#host.peerOf(name);
     return peer?.isSelf === true || peer?.reachable === true;
+  }
+
+  // Changes of keys
+
+  watch(watcher: KeyWatcher | undefined): void {
+    this.#watcher = watcher;
+    this.group.machine.watch(watcher);
+  }
+
+  /** This node has dropped its keys, or got a copy from the leader. */
+  #watchNewKeys(): void {
+    if (this.#watcher === undefined || this.group.machine.store.watcher !== undefined) return;
+    this.watch(this.#watcher);
+    this.#watcher.changedAll();
+  }
+
+  get lags(): boolean {
+    return this.group.isVoter && !this.#router.canRunHere;
   }
 
   // The keyspace as operators see it

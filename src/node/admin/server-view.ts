@@ -1,7 +1,11 @@
 import type { Users } from '../../commands/acl/users.ts';
 import type { ClientAnswer, ClientQuestion } from '../../commands/client-questions.ts';
+import type { Tracking } from '../../commands/client-tracking.ts';
+import { changeOfImmutable } from '../../commands/config-set.ts';
 import type { Connection } from '../../commands/context.ts';
 import { NO_DISK } from '../../commands/errors.ts';
+import type { LatencySpikes } from '../../commands/latency-spikes.ts';
+import type { Monitoring } from '../../commands/monitor.ts';
 import type {
   ExplainWhat,
   PausedCommands,
@@ -15,6 +19,7 @@ import type {
   ServerMoves,
   ServerNode,
   ServerSlotRange,
+  SettingProblem,
   SlowCommands,
 } from '../../commands/server.ts';
 import type { Channels } from '../../commands/subscriptions.ts';
@@ -30,6 +35,7 @@ import {
 import { drawBelow } from '../../lib/draw.ts';
 import { KEYSPACE_EVENTS, shownEventSelection } from '../../lib/event-selection.ts';
 import { type HashKey, halfSipHash } from '../../lib/half-sip-hash.ts';
+import type { Histogram } from '../../lib/histogram.ts';
 import { allMembers } from '../../membership/topology.ts';
 import type { Peer } from '../../placement/peer.ts';
 import type { MadeBackup } from '../../ports/disk.ts';
@@ -275,6 +281,22 @@ export class ServerView implements Server {
     return this.#node.slowLog;
   }
 
+  get spikes(): LatencySpikes {
+    return this.#node.spikes;
+  }
+
+  latencyByCommand(): ReadonlyMap<string, Histogram> {
+    return this.#node.latencies.byCommand;
+  }
+
+  get monitors(): Monitoring {
+    return this.#node.monitors;
+  }
+
+  get tracking(): Tracking {
+    return this.#node.tracking;
+  }
+
   pauseClients(commands: PausedCommands, forMs: number, done?: () => void): void {
     this.#node.pause.begin(commands, this.monotonicMs() + forMs, done);
   }
@@ -299,13 +321,15 @@ export class ServerView implements Server {
   }
 
   settings(): ReadonlyMap<string, string> {
-    const { slowerThanMicros, maxLength } = this.#node.slowLog;
     return new Map([
       ...this.#options.settings,
-      ['slowlog-log-slower-than', `${slowerThanMicros}`],
-      ['slowlog-max-len', `${maxLength}`],
       [KEYSPACE_EVENTS, shownEventSelection(this.#node.keyspaceEvents.selection)],
     ]);
+  }
+
+  reconfigure(values: ReadonlyMap<string, string>): SettingProblem | undefined {
+    const { reconfigure } = this.#ports;
+    return reconfigure === undefined ? changeOfImmutable(values, this.#options.settings) : reconfigure(values);
   }
 
   statistics(): Readonly<Record<string, string | number>> {
@@ -315,6 +339,7 @@ export class ServerView implements Server {
       for (const name of GAUGES) gauges[name] += own[name];
     }
     const { state, offsetMs } = this.#node.clockVerdict;
+    const { clients } = this.#node.tracking;
     const cpu = this.#ports.process.cpuSeconds();
     return {
       ...this.#node.counters,
@@ -322,6 +347,9 @@ export class ServerView implements Server {
       ...this.#node.clientCounters,
       ...this.#node.clientRates.perSecond(),
       ...deniedCounts(this.#node.users.log.counts),
+      trackingTotalKeys: clients.keys.size,
+      trackingTotalItems: clients.keys.items,
+      trackingTotalPrefixes: clients.prefixCount,
       usedCpuSys: cpu.system,
       usedCpuUser: cpu.user,
       clockState: state,

@@ -1,7 +1,13 @@
 import type { SubscriptionKind } from '../../commands/subscriptions.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
-import type { Message, PatternMessage } from './message.ts';
+
+/** What a client gets without having asked just now: a published message, an invalidation, a line of `MONITOR`. */
+export interface Push {
+  /** Its bytes, and those of the memory that keeps it. */
+  readonly byteLength: number;
+  write(reply: ReplyWriter): void;
+}
 
 /**
  * The subscriptions of one connection, and the messages that it has not been sent yet. They are encoded only when the
@@ -15,7 +21,7 @@ export class Subscriber {
     shard: new Set(),
   };
   readonly #onMessage: () => void;
-  readonly #unsent = new Fifo<Message | PatternMessage>();
+  readonly #unsent = new Fifo<Push>();
   #unsentBytes = 0;
 
   /** @param onMessage called for each message. */
@@ -32,7 +38,7 @@ export class Subscriber {
     return this.#unsentBytes;
   }
 
-  deliver(message: Message | PatternMessage): void {
+  deliver(message: Push): void {
     this.#unsent.put(message);
     this.#unsentBytes += message.byteLength;
     this.#onMessage();

@@ -1,4 +1,5 @@
 import type { Login, User } from '../../commands/acl/users.ts';
+import type { TrackingState } from '../../commands/client-tracking.ts';
 import type { Connection, Consistency, Transaction } from '../../commands/context.ts';
 import type { Database, KeyedDatabase, OrderedDatabase } from '../../keyspaces/engine.ts';
 import type { BlockedRequest } from '../../keyspaces/ordered-request.ts';
@@ -53,6 +54,8 @@ export class ClientConnection implements Connection {
   transaction: Transaction | undefined;
   subscriptions: SessionSubscriptions | undefined;
   blocked: BlockedRequest | undefined;
+  tracking: TrackingState | undefined;
+  isMonitor = false;
   lastCommand = 'NULL';
   lastHeardMs: number;
   /** The connection closes after the pending replies. */

@@ -47,6 +47,17 @@ export class CommandLatencies {
     return this.#byDb.flat().filter(latency => latency !== undefined);
   }
 
+  /** Over all keyspaces, by the full name of each command of which a call has ended. */
+  get byCommand(): ReadonlyMap<string, Histogram> {
+    const byName = new Map<string, Histogram>();
+    for (const latency of this.all.filter(({ count }) => count > 0)) {
+      const sum = byName.get(latency.command.fullName) ?? new Histogram();
+      sum.addAll(latency);
+      byName.set(latency.command.fullName, sum);
+    }
+    return byName;
+  }
+
   /** Whether to time the next command. */
   takesSample(): boolean {
     if (++this.#untilSample === SAMPLE_INTERVAL) this.#untilSample = 0;

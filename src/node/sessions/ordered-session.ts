@@ -81,8 +81,8 @@ export class OrderedSession implements OrderedAccess {
 
   /** @param hasCommands whether the request has commands of its own, which only the replicas can check. */
   #callerOf(hasCommands: boolean): Caller | undefined {
-    const { user } = this.#connection;
-    if (!hasCommands || user.rules.rights.isUnrestricted) return undefined;
+    const { user, tracking } = this.#connection;
+    if (!tracking?.isNoLoop && (!hasCommands || user.rules.rights.isUnrestricted)) return undefined;
     const { id, db } = this.#connection;
     return { clientId: id, db, user: user.name, rights: user.rules.rights.text };
   }

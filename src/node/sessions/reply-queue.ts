@@ -19,6 +19,8 @@ export class PendingReply {
   body: ReplyWriter | undefined;
   /** Replies to later commands that were known at once. */
   tail: ReplyWriter | undefined;
+  /** What waits until this reply, and its tail, can be sent. */
+  afterwards: (() => void)[] | undefined;
   readonly protocol: 2 | 3;
   readonly isUnwanted: boolean;
   readonly #timer: ReplyTimer | undefined;
@@ -134,6 +136,14 @@ export class ReplyQueue {
     return writer;
   }
 
+  /** Runs the action when all replies that are pending now can be sent. */
+  whenReady(action: () => void): void {
+    const last = this.#waiting.at(-1);
+    if (last === undefined) return action();
+    last.afterwards ??= [];
+    last.afterwards.push(action);
+  }
+
   /** The next command has begun. */
   next(): void {
     if (this.unwanted === 0) return;
@@ -158,10 +168,11 @@ export class ReplyQueue {
   settle(): void {
     while (this.#head < this.#waiting.length && this.#waiting[this.#head]!.filled) {
       const isLast = this.#head === this.#waiting.length - 1;
-      const { body, tail } = this.#waiting[this.#head++]!;
+      const { body, tail, afterwards } = this.#waiting[this.#head++]!;
       this.#heldBytes -= (body?.byteLength ?? 0) + (isLast ? 0 : (tail?.byteLength ?? 0));
       if (body !== undefined) this.ready.append(body);
       if (tail !== undefined) this.ready.append(tail);
+      if (afterwards !== undefined) for (const action of afterwards) action();
     }
     if (this.#head === this.#waiting.length) {
       // `length = 0` would free the array's memory, which the next reply needs again.

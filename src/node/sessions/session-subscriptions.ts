@@ -3,7 +3,7 @@ import { CHANNEL_TOO_LONG } from '../../commands/errors.ts';
 import { MAX_PATTERN_BYTES } from '../../commands/glob.ts';
 import { SUBSCRIPTION_KINDS, type SubscriptionKind, type Subscriptions } from '../../commands/subscriptions.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
-import { Subscriber } from '../pubsub/subscriber.ts';
+import { type Push, Subscriber } from '../pubsub/subscriber.ts';
 import type { ReplyQueue } from './reply-queue.ts';
 
 const WORDS: Readonly<Record<SubscriptionKind, readonly [Buffer, Buffer]>> = {
@@ -59,6 +59,11 @@ export class SessionSubscriptions implements Subscriptions {
       const beginning = this.#beginning?.kind === kind ? this.#beginning.names : [];
       return [...names, ...beginning].every(name => rights.hasChannel(name, kind === 'pattern'));
     });
+  }
+
+  /** Sends something that is no published message in the same way. */
+  push(message: Push): void {
+    this.#subscriber.deliver(message);
   }
 
   /** Moves messages to the output, until that has at least `maxBytes` or there are no more. */

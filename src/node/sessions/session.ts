@@ -2,6 +2,7 @@ import { authorize } from '../../commands/acl/authorization.ts';
 import type { CommandTable } from '../../commands/command-table.ts';
 import type { CommandContext, KeyspaceAccess } from '../../commands/context.ts';
 import { keyspaceOf } from '../../commands/keyspace-of-connection.ts';
+import type { LatencySpikes } from '../../commands/latency-spikes.ts';
 import { redacted } from '../../commands/redaction.ts';
 import type { RegisteredCommand } from '../../commands/registered-command.ts';
 import type { Server } from '../../commands/server.ts';
@@ -9,6 +10,8 @@ import type { Channels } from '../../commands/subscriptions.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { BlockPool } from '../../resp/block-pool.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import type { KeyTracking } from '../feeds/key-tracking.ts';
+import type { Monitors } from '../feeds/monitors.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
 import { ClientConnection, type ClientSocket, type InitialState, type KeyspaceDirectory } from './client-connection.ts';
 import type { ClientPause } from './client-pause.ts';
@@ -31,6 +34,9 @@ export interface SessionEnvironment extends KeysEnvironment {
   readonly pause: ClientPause;
   readonly slowLog: SlowLog;
   readonly latencies: CommandLatencies;
+  readonly spikes: LatencySpikes;
+  readonly monitors: Monitors;
+  readonly tracking: KeyTracking;
   readonly pool: BlockPool;
   /** For replies that cannot be sent yet. */
   readonly sidePool: BlockPool;
@@ -44,6 +50,8 @@ export interface SessionEnvironment extends KeysEnvironment {
 const MAX_HELD_REPLY_BYTES = 1024 * 1024;
 /** A transaction goes on when the client has less than this to read. */
 const MAX_UNREAD_BYTES = 1024 * 1024;
+
+const MONITOR = [Buffer.from('monitor')];
 
 /** One client connection: runs commands and writes their replies in the same order. It does not know the socket. */
 export class Session implements CommandContext, ReplyTimer {
@@ -233,15 +241,42 @@ export class Session implements CommandContext, ReplyTimer {
     this.#ranAlone = command.runsAlone;
     this.#environment.counters.totalCommandsProcessed++;
     this.connection.lastCommand = command.fullName;
-    this.#run(command, args);
+    if (this.#environment.monitors.isOn || this.connection.tracking !== undefined) this.#runWatched(command, args);
+    else this.#run(command, args);
     return true;
   }
 
+  /** Runs a command that monitors get to see, or whose keys the client caches. */
+  #runWatched(command: RegisteredCommand, args: readonly Buffer[]): void {
+    const { monitors, tracking, table } = this.#environment;
+    const { connection } = this;
+    const { id, db, address, transaction, tracking: state } = connection;
+    const queued = command.fullName === 'exec' && transaction?.isAborted === false ? transaction.commands : [];
+    // The commands of a transaction count at its EXEC, as the replicas of a strong keyspace run them all at once.
+    for (const call of this.isInExec ? [] : [...queued, args]) {
+      const called = table.lookupCall(call)!;
+      if (monitors.isOn) monitors.show(db, address, called, call);
+      if (state !== undefined) tracking.clients.willRun(connection, called, call);
+    }
+    tracking.runningId = id;
+    this.#run(command, args);
+    tracking.runningId = 0;
+    tracking.clients.trim();
+    if (state !== undefined && connection.transaction === undefined && !command.fullName.startsWith('client|'))
+      state.isNextExcepted = false;
+  }
+
+  /** Runs the action when the replies to all commands so far can be sent, but for one that waits for elements. */
+  whenAnswered(action: () => void): void {
+    if (this.connection.blocked === undefined) this.#replies.whenReady(action);
+    else action();
+  }
+
   #run(command: RegisteredCommand, args: readonly Buffer[]): void {
-    const { clock, latencies, slowLog } = this.#environment;
+    const { clock, latencies, slowLog, spikes } = this.#environment;
     const latency = latencies.of(this.connection.db, command);
     // CONFIG SET may lower the threshold so far that it is slow itself.
-    const isTimed = latencies.takesSample() || slowLog.timesAll || command.isAdmin;
+    const isTimed = latencies.takesSample() || slowLog.timesAll || spikes.thresholdMs > 0 || command.isAdmin;
     const sinceMs = isTimed ? clock.monotonicMs() : 0;
     this.latency = latency;
     this.#isDeferred = false;
@@ -264,10 +299,11 @@ export class Session implements CommandContext, ReplyTimer {
 
   /** The reply to a command is known. If that took long, `SLOWLOG` shows it. @returns the milliseconds. */
   answered(args: readonly Buffer[], latency: CommandLatency, sinceMs: number): number {
-    const { clock, slowLog } = this.#environment;
+    const { clock, slowLog, spikes } = this.#environment;
     const { command } = latency;
     const ms = clock.monotonicMs() - sinceMs;
     latency.add(ms);
+    if (spikes.thresholdMs > 0) spikes.add(command.has('fast') ? 'fast-command' : 'command', ms, clock.wallMs());
     // The commands of an EXEC are shown instead, but a strong keyspace runs them as one.
     if (slowLog.isSlow(ms) && (!command.has('skip_slowlog') || this.ordered !== undefined))
       slowLog.add(redacted(command.fullName, args), ms, clock.wallMs(), this.connection);
@@ -292,6 +328,8 @@ export class Session implements CommandContext, ReplyTimer {
   /** The client has disconnected. */
   close(): void {
     this.#isClosed = true;
+    this.#environment.monitors.end(this.connection);
+    this.#environment.tracking.end(this.connection);
     this.connection.subscriptions?.close();
     this.#ordered.close();
     // A transaction that has begun runs to its end.
@@ -312,7 +350,10 @@ export class Session implements CommandContext, ReplyTimer {
 
   /** Whether the user's rights still cover all that the client gets without asking. */
   mayGoOnListening(): boolean {
-    return this.connection.subscriptions?.areWithin(this.connection.user.rules.rights) ?? true;
+    const { user, isMonitor, subscriptions } = this.connection;
+    const { rights } = user.rules;
+    if (isMonitor && rights.denialOf(this.#environment.table.lookupCall(MONITOR)!, MONITOR, undefined)) return false;
+    return subscriptions?.areWithin(rights) ?? true;
   }
 
   /** Ends the wait for elements if the user may not run that command any more. */

@@ -20,7 +20,7 @@ import type { BusAddress, NodeName } from '../../ports/outbox.ts';
 import { PLACEMENT_LOG, restoreGroup, type StoredGroup } from '../../topology/group-log.ts';
 import type { GroupDisk } from '../../topology/placement-group.ts';
 import type { Cluster } from '../cluster.ts';
-import type { ChosenEvents } from '../setting-messages.ts';
+import type { SettingEntry } from '../settings/setting-messages.ts';
 import { NodeDisk, type NodeDiskOptions } from './node-disk.ts';
 import { NodeTable, type StoredNode } from './node-table.ts';
 import { TimedDisk } from './timed-disk.ts';
@@ -68,7 +68,8 @@ export class NodeStorage {
   #engines: readonly EngineStorage[] = [];
   /** The current process of each member, as noted on disk. */
   readonly #incarnations = new Map<NodeName, ProcessIncarnation>();
-  #events: ChosenEvents | undefined;
+  /** The shared settings, as noted on disk. */
+  #settings: ReadonlyMap<string, SettingEntry> = new Map();
   #isLoading = true;
   #trouble: Trouble | undefined;
   #isClosing = false;
@@ -131,10 +132,15 @@ export class NodeStorage {
   /**
    * Reads the disk.
    *
+   * @param foundSettings is called first, unless the disk cannot be used.
    * @param makeCluster makes the cluster into which the records are read.
    * @param found is called at the end, if the disk has a cluster.
    */
-  load(makeCluster: (identity: ClusterIdentity) => Cluster, found: FoundCluster): void {
+  load(
+    foundSettings: (entries: readonly SettingEntry[]) => void,
+    makeCluster: (identity: ClusterIdentity) => Cluster,
+    found: FoundCluster,
+  ): void {
     if (this.#raw.isCopy) return this.#setTrouble('unusable', CANNOT_START_FROM_BACKUP);
     this.#table.read((stored, isDamaged, failure) => {
       if (failure !== undefined) return this.#cannotRead(failure);
@@ -142,6 +148,9 @@ export class NodeStorage {
         return this.#setTrouble('unusable', belongsToAnother(stored.name, this.#name));
       const reason = this.#reasonToSetAside(stored, isDamaged);
       if (reason !== undefined) return this.#setTrouble('corrupt', reason, this.#formerClusterOf(stored));
+      const settings = stored?.settings ?? [];
+      this.#settings = new Map(settings.map(entry => [entry.name, entry]));
+      foundSettings(settings);
       if (stored === undefined) this.#isLoading = false;
       else this.#loadRecords(stored, isDamaged, makeCluster(stored.cluster), found);
     });
@@ -200,15 +209,12 @@ export class NodeStorage {
     }
   }
 
-  /** The `notify-keyspace-events` that the disk has. */
-  get events(): ChosenEvents | undefined {
-    return this.#events;
-  }
-
-  noteEvents(events: ChosenEvents | undefined): void {
-    if (events === undefined || events === this.#events) return;
-    this.#events = events;
-    this.#table.putEvents(events);
+  /** Notes where the shared settings differ from those on disk, once the disk belongs to a cluster. */
+  noteSettings(entries: ReadonlyMap<string, SettingEntry>): void {
+    if (this.#identity === undefined) return;
+    for (const [name, entry] of entries) if (this.#settings.get(name) !== entry) this.#table.putSetting(entry);
+    for (const name of this.#settings.keys()) if (!entries.has(name)) this.#table.deleteSetting(name);
+    this.#settings = new Map(entries);
   }
 
   /** This node has founded or joined its cluster. Its data is stored on disk from now on. */
@@ -300,8 +306,7 @@ export class NodeStorage {
     const { atMs } = this.#start;
     // A store with a gap may not have the generation of its last process.
     const generation = this.#raw.lost === undefined ? (stored.generation ?? atMs) : atMs;
-    const { actors, incarnations, events } = stored;
-    this.#events = events;
+    const { actors, incarnations } = stored;
     this.#start = { atMs, former: { actors, generation, incarnations } };
     for (const [name, incarnation] of incarnations) {
       if (isMember(stored.cluster.topology, name)) this.#incarnations.set(name, incarnation);

@@ -10,7 +10,7 @@ import type { Disk, DiskFailure } from '../../ports/disk.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import { DEFAULT_TOKENS } from '../../ring/tokens.ts';
 import { DiskTable } from '../../store/disk-tables.ts';
-import { type ChosenEvents, parseChosenEvents } from '../setting-messages.ts';
+import { parseSettingEntry, type SettingEntry } from '../settings/setting-messages.ts';
 
 /** What the disk says about the node itself. */
 export interface StoredNode {
@@ -35,8 +35,8 @@ export interface StoredNode {
   readonly generation: number | undefined;
   /** The last known process of each other member. */
   readonly incarnations: ReadonlyMap<NodeName, ProcessIncarnation>;
-  /** The last `notify-keyspace-events` that a client has set. */
-  readonly events: ChosenEvents | undefined;
+  /** What clients have set for the whole cluster. */
+  readonly settings: readonly SettingEntry[];
 }
 
 const IDENTITY = 1;
@@ -48,7 +48,7 @@ const IDENTITY_AGAIN = 5;
 const ACTORS = 6;
 const GENERATION = 7;
 const INCARNATION = 8;
-const EVENTS = 9;
+const SETTING = 9;
 
 /** The entry that says which node and which cluster the disk belongs to. */
 export const IDENTITY_KEY = Uint8Array.of(DiskTable.node, IDENTITY);
@@ -57,7 +57,6 @@ const SUPERSEDED_KEY = Uint8Array.of(DiskTable.node, SUPERSEDED);
 const LAST_STAMP_KEY = Uint8Array.of(DiskTable.node, LAST_STAMP);
 const ACTORS_KEY = Uint8Array.of(DiskTable.node, ACTORS);
 const GENERATION_KEY = Uint8Array.of(DiskTable.node, GENERATION);
-const EVENTS_KEY = Uint8Array.of(DiskTable.node, EVENTS);
 const NOTHING = new Uint8Array(0);
 /** Versions up to 0.2.0 take every value that is not empty for `missing-tail`. */
 const COMPLETENESS_VALUES = {
@@ -67,8 +66,8 @@ const COMPLETENESS_VALUES = {
 } as const satisfies Record<Completeness, Uint8Array>;
 
 /**
- * The disk's entries about the node itself: its identity, cluster and processes, its clock, and how complete its
- * keyspaces are.
+ * The disk's entries about the node itself: its identity, cluster and processes, its clock, how complete its
+ * keyspaces are, and the shared settings.
  */
 export class NodeTable {
   readonly #disk: Disk;
@@ -102,15 +101,22 @@ export class NodeTable {
   }
 
   putIncarnation({ actor, generation }: ProcessIncarnation): void {
-    this.#disk.put(incarnationKey(nodeOfActor(actor)), Buffer.concat([numberBytes(generation), Buffer.from(actor)]));
+    this.#disk.put(
+      namedKey(INCARNATION, nodeOfActor(actor)),
+      Buffer.concat([numberBytes(generation), Buffer.from(actor)]),
+    );
   }
 
   deleteIncarnation(name: NodeName): void {
-    this.#disk.delete(incarnationKey(name));
+    this.#disk.delete(namedKey(INCARNATION, name));
   }
 
-  putEvents(events: ChosenEvents): void {
-    this.#disk.put(EVENTS_KEY, Buffer.from(JSON.stringify(events)));
+  putSetting(entry: SettingEntry): void {
+    this.#disk.put(namedKey(SETTING, entry.name), Buffer.from(JSON.stringify(entry)));
+  }
+
+  deleteSetting(name: string): void {
+    this.#disk.delete(namedKey(SETTING, name));
   }
 
   setCompleteness(db: number, completeness: Completeness | undefined): void {
@@ -129,7 +135,7 @@ export class NodeTable {
     let actors: readonly string[] = [];
     let generation: number | undefined;
     const incarnations = new Map<NodeName, ProcessIncarnation>();
-    let events: ChosenEvents | undefined;
+    const settings: SettingEntry[] = [];
     this.#disk.scan(Uint8Array.of(DiskTable.node), Uint8Array.of(DiskTable.node + 1), {
       entry: ({ key, value }) => {
         if (key[1] === IDENTITY || key[1] === IDENTITY_AGAIN) {
@@ -145,7 +151,10 @@ export class NodeTable {
         else if (key[1] === INCARNATION) {
           const incarnation = parseIncarnation(value);
           if (incarnation !== undefined) incarnations.set(nodeOfActor(incarnation.actor), incarnation);
-        } else if (key[1] === EVENTS) events = parseChosenEvents(parseJson(value.toString()));
+        } else if (key[1] === SETTING) {
+          const entry = parseSettingEntry(parseJson(value.toString()));
+          if (entry !== undefined) settings.push(entry);
+        }
       },
       damaged: key => {
         isDamaged = true;
@@ -155,7 +164,16 @@ export class NodeTable {
       },
       end: failure =>
         done(
-          identity && { ...identity, lastStamp, completeness, isSuperseded, actors, generation, incarnations, events },
+          identity && {
+            ...identity,
+            lastStamp,
+            completeness,
+            isSuperseded,
+            actors,
+            generation,
+            incarnations,
+            settings,
+          },
           isDamaged,
           failure,
         ),
@@ -184,8 +202,8 @@ function completenessIn(value: Uint8Array): Completeness {
   return value[0] === COMPLETENESS_VALUES.torn[0] ? 'torn' : 'missing-tail';
 }
 
-function incarnationKey(name: NodeName): Uint8Array {
-  return Buffer.concat([Uint8Array.of(DiskTable.node, INCARNATION), Buffer.from(name)]);
+function namedKey(kind: number, name: string): Uint8Array {
+  return Buffer.concat([Uint8Array.of(DiskTable.node, kind), Buffer.from(name)]);
 }
 
 function parseIncarnation(value: Buffer): ProcessIncarnation | undefined {

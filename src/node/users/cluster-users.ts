@@ -148,6 +148,16 @@ export class ClusterUsers implements Users {
 
   // The file
 
+  /** An operator who has changed the file or the password may wonder why that has no effect. */
+  warnOfOverridden(): void {
+    const { file, password, log } = this.#host;
+    const users = [...this.#configured].filter(([name, { text }]) => (this.#changeOf(name) ?? text) !== text);
+    if (users.length === 0 || (file === undefined && password === '')) return;
+    log.warn('these users are as a command has changed them, not as aclfile and password say: ACL LOAD undoes that', {
+      users: users.slice(0, 10).map(([name]) => name),
+    });
+  }
+
   #readConfigured(): UsersByName | undefined {
     const { file, password, log } = this.#host;
     const inFile = file === undefined ? new Map() : readUsers(file, this.table);

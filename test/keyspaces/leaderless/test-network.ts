@@ -493,6 +493,8 @@ export class TestNetwork {
       later: action => action(),
       whenDurable: done => done(),
       publish: () => {},
+      calledByScript: () => {},
+      refused: () => {},
       keyspaceEvents: new KeyspaceEvents(() => {}),
       sawEpoch: (from, epoch) => void this.epochsSeen.push({ node: name, from: from.name, epoch }),
     };

@@ -5,6 +5,7 @@ import type { ClientConnection } from '../../../src/node/sessions/client-connect
 import { OrderedSession } from '../../../src/node/sessions/ordered-session.ts';
 import { ReplyQueue } from '../../../src/node/sessions/reply-queue.ts';
 import { BlockPool } from '../../../src/resp/block-pool.ts';
+import { usersOfOneNode } from '../../commands/users-of-one-node.ts';
 
 /** A session with a keyspace in which no key exists, and the requests that arrive there. */
 function sessionOnNothing() {
@@ -15,7 +16,7 @@ function sessionOnNothing() {
     request.complete(Buffer.from(`*${keys}\r\n${':0\r\n'.repeat(keys)}`));
   };
   const replies = new ReplyQueue(new BlockPool());
-  const connection = { protocol: 2, ordered: {} } as ClientConnection;
+  const connection = { protocol: 2, ordered: {}, user: usersOfOneNode().default } as ClientConnection;
   const session = new OrderedSession(connection, { submit }, replies, () => {});
   return { session, requests, output: () => Buffer.concat(replies.ready.takeSegments()).toString() };
 }

@@ -117,7 +117,7 @@ describe('A right that is withdrawn at another node', () => {
     const { nodes, admin, ann } = withAnn();
     nodes.advance(100);
     admin.call('ACL SETUSER ann resetpass >other');
-    expect(admin.call('ACL SETUSER default >x')).toBe('+OK');
+    expect(admin.call('CONFIG SET requirepass x')).toBe('+OK');
     expect([ann.call('PING'), admin.call('PING')]).toEqual(['+PONG', '+PONG']);
     expect(nodes.client('n3').call('PING')).toMatch(/^-NOAUTH/);
   });
@@ -155,6 +155,13 @@ describe('ACL LOG', () => {
     ]);
     expect(ann.call('ACL LOG 1')).toMatch(/^\*1 \*14 \$5 count :1 .* username \$3 ann .* addr=c:\d+ .* user=ann /);
     expect(ann.call('INFO stats')).toMatch(/denied_auth:1 acl_access_denied_cmd:0 acl_access_denied_key:2 /);
+  });
+
+  it('has what a script was refused, once', () => {
+    const { nodes, ann } = withAnn();
+    for (const line of ['SELECT 3', `EVAL "redis.call('SET', 'a', 1)" 0`]) ann.call(line);
+    const entries = [...nodes.nodes.values()].flatMap(({ users }) => users.log.entries);
+    expect(entries).toMatchObject([{ count: 1, reason: 'key', context: 'lua', object: 'a', username: 'ann' }]);
   });
 
   it('keeps the last 128', () => {

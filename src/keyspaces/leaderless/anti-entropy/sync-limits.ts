@@ -3,6 +3,7 @@ import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { TokenBucket } from '../keyspace/token-bucket.ts';
 import type { SyncSchedule } from './sync-schedule.ts';
 
+/** `CONFIG SET` may change them at any time. */
 export interface SyncRates {
   /** Bytes of records that this node's own rounds may exchange in a second. */
   readonly bytesPerSecond: number;
@@ -27,26 +28,32 @@ const BURST_SECONDS = 0.1;
 export class SyncLimits {
   readonly #clock: Clock;
   readonly #counters: ReplicationContext['counters'];
+  readonly #rates: SyncRates;
   readonly #repair: TokenBucket;
   readonly #transfer: TokenBucket;
   /** In milliseconds of this node's time. */
   readonly #transferMs: TokenBucket;
 
-  constructor({ clock, counters }: ReplicationContext, { bytesPerSecond, transferBytesPerSecond }: SyncRates) {
+  constructor({ clock, counters }: ReplicationContext, rates: SyncRates) {
     this.#clock = clock;
     this.#counters = counters;
+    this.#rates = rates;
     const nowMs = clock.monotonicMs();
-    const perSecond = (amount: number) => new TokenBucket(amount, amount * BURST_SECONDS, 0, nowMs);
-    const isLimited = transferBytesPerSecond < Number.POSITIVE_INFINITY;
-    this.#repair = perSecond(bytesPerSecond);
-    this.#transfer = perSecond(transferBytesPerSecond);
-    this.#transferMs = perSecond(isLimited ? 1000 * TRANSFER_TIME_SHARE : Number.POSITIVE_INFINITY);
+    this.#repair = new TokenBucket(0, 0, 0, nowMs);
+    this.#transfer = new TokenBucket(0, 0, 0, nowMs);
+    this.#transferMs = new TokenBucket(0, 0, 0, nowMs);
   }
 
   refill(nowMs: number): void {
-    this.#repair.refill(nowMs);
-    this.#transfer.refill(nowMs);
-    this.#transferMs.refill(nowMs);
+    const refill = (bucket: TokenBucket, perSecond: number): void => {
+      bucket.setRate(perSecond, perSecond * BURST_SECONDS);
+      bucket.refill(nowMs);
+    };
+    const { bytesPerSecond, transferBytesPerSecond } = this.#rates;
+    const isLimited = transferBytesPerSecond < Number.POSITIVE_INFINITY;
+    refill(this.#repair, bytesPerSecond);
+    refill(this.#transfer, transferBytesPerSecond);
+    refill(this.#transferMs, isLimited ? 1000 * TRANSFER_TIME_SHARE : Number.POSITIVE_INFINITY);
   }
 
   /** Whether the round may request another page. */

@@ -1,7 +1,7 @@
 /** Limits a rate: tokens are added as time passes, up to a capacity, and every unit of work takes some. */
 export class TokenBucket {
-  readonly #perSecond: number;
-  readonly #capacity: number;
+  #perSecond: number;
+  #capacity: number;
   #available: number;
   #refilledMs: number;
 
@@ -20,6 +20,12 @@ export class TokenBucket {
   /** Negative after work that took more tokens than there were. */
   get available(): number {
     return this.#available;
+  }
+
+  /** Holds from the last `refill` on. */
+  setRate(perSecond: number, capacity: number): void {
+    this.#perSecond = perSecond;
+    this.#capacity = capacity;
   }
 
   refill(nowMs: number): void {

@@ -1,0 +1,142 @@
+import type { Peer } from '../../placement/peer.ts';
+import { MemberQuestions, type QuestionPorts } from '../admin/member-questions.ts';
+import type { FeedMessage, FeedName } from './feed-messages.ts';
+
+export interface FeedPorts extends QuestionPorts {
+  /** The other members with a link to this node that know feeds. */
+  peers(): readonly Peer[];
+  /** In the order of all that is sent to the peer. Returns false if the message was certainly not sent. */
+  send(to: Peer, message: FeedMessage): boolean;
+  /** Runs the action at the end of this turn of the event loop. */
+  soon(action: () => void): void;
+}
+
+export interface FeedReader {
+  /** Whether clients of this node want the feed. */
+  isListening(): boolean;
+  /** An item of another node. */
+  take(item: Buffer): void;
+  /** Items may be missing. */
+  gap(): void;
+  /** `Feed.hasListeners` has changed. */
+  listenersChanged(): void;
+}
+
+/** A node that wants this node's items. */
+interface Listener {
+  untilMs: number;
+  items: Buffer[];
+  bytes: number;
+  hasGap: boolean;
+}
+
+/** A node repeats that it listens, and gets nothing more when it has not done so for the time of a lease. */
+const RENEW_MS = 1_000;
+const LEASE_MS = 5_000;
+
+/** With more than this the items of a turn go in several messages. */
+const MESSAGE_BYTES = 256 << 10;
+
+/**
+ * Brings what happens on all nodes to those whose clients watch it. While no client does, no message is sent. An item is
+ * sent once, in order; where that fails, the listener is told of the gap.
+ */
+export class Feed {
+  readonly #name: FeedName;
+  readonly #ports: FeedPorts;
+  readonly #reader: FeedReader;
+  readonly #questions: MemberQuestions<undefined>;
+  readonly #listeners = new Map<Peer, Listener>();
+  #willSend = false;
+  #renewMs = 0;
+
+  constructor(name: FeedName, ports: FeedPorts, reader: FeedReader) {
+    this.#name = name;
+    this.#ports = ports;
+    this.#reader = reader;
+    this.#questions = new MemberQuestions(ports);
+  }
+
+  /** Calls back when the members that can be reached send their items. */
+  listen(done: () => void): void {
+    const { clock, peers, send } = this.#ports;
+    this.#renewMs = clock.monotonicMs() + RENEW_MS;
+    const ask = (peer: Peer, id: number): boolean => send(peer, { feed: this.#name, type: 'listen', id });
+    this.#questions.ask(peers(), ask, () => {}, done);
+  }
+
+  /** Whether other nodes want this node's items. */
+  get hasListeners(): boolean {
+    return this.#listeners.size > 0;
+  }
+
+  /** @param item makes it, or a gap with undefined. It is called only if a listener wants it. */
+  add(item: () => Buffer | undefined, isFor: (peer: Peer) => boolean = () => true): void {
+    let made: Buffer | undefined;
+    for (const [peer, listener] of this.#listeners) {
+      if (!isFor(peer)) continue;
+      made ??= item();
+      if (made === undefined) listener.hasGap = true;
+      else listener.items.push(made);
+      listener.bytes += made?.length ?? 0;
+      if (listener.bytes >= MESSAGE_BYTES) this.#send(peer, listener);
+      else this.#sendSoon();
+    }
+  }
+
+  #sendSoon(): void {
+    if (this.#willSend) return;
+    this.#willSend = true;
+    this.#ports.soon(() => {
+      this.#willSend = false;
+      for (const [peer, listener] of this.#listeners) this.#send(peer, listener);
+    });
+  }
+
+  #send(to: Peer, listener: Listener): void {
+    const { items, hasGap } = listener;
+    if (items.length === 0 && !hasGap) return;
+    listener.items = [];
+    listener.bytes = 0;
+    listener.hasGap = !this.#ports.send(to, { feed: this.#name, type: 'items', items, hasGap });
+  }
+
+  receive(from: Peer, message: FeedMessage): void {
+    switch (message.type) {
+      case 'listen':
+        this.#renew(from);
+        return void this.#ports.send(from, { ...message, type: 'listening' });
+      case 'listening':
+        return this.#questions.answered(from, message.id, undefined, true);
+      case 'items':
+        if (message.hasGap) this.#reader.gap();
+        for (const item of message.items) this.#reader.take(item);
+    }
+  }
+
+  /** A listener that is new to this node may have listened for long: its feed begins with a gap. */
+  #renew(peer: Peer): void {
+    const listener = this.#listeners.get(peer) ?? { untilMs: 0, items: [], bytes: 0, hasGap: true };
+    listener.untilMs = this.#ports.clock.monotonicMs() + LEASE_MS;
+    this.#listeners.set(peer, listener);
+    this.#reader.listenersChanged();
+    this.#send(peer, listener);
+  }
+
+  /** What was under way to the member may be lost. */
+  linkDown(peer: Peer): void {
+    if (this.#listeners.delete(peer)) this.#reader.listenersChanged();
+  }
+
+  /** Call this every few tens of milliseconds. */
+  tick(): void {
+    this.#questions.tick();
+    if (!this.hasListeners && !this.#reader.isListening()) return;
+    const nowMs = this.#ports.clock.monotonicMs();
+    if (this.#reader.isListening() && nowMs >= this.#renewMs) this.listen(() => {});
+    for (const [peer, listener] of this.#listeners) {
+      if (nowMs >= listener.untilMs) this.linkDown(peer);
+      else this.#send(peer, listener);
+    }
+  }
+}

@@ -1,0 +1,52 @@
+import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import type { Push } from '../pubsub/subscriber.ts';
+import type { Session } from '../sessions/session.ts';
+
+/** Memory that a waiting message takes besides its key. */
+const OVERHEAD_BYTES = 128;
+
+/** Where a client in RESP2 hears of another connection's keys. */
+const CHANNEL = '__redis__:invalidate';
+
+/**
+ * Tells a client that tracks keys, or the one that it has named, to drop a key from its cache.
+ *
+ * The message waits for the replies that are under way. One of them may have the value before the change, and a client that
+ * got it behind the message would keep it for ever.
+ *
+ * @param name the key in latin1; undefined for all keys.
+ */
+export function invalidate(session: Session, name: string | undefined, sessions: ReadonlyMap<number, Session>): void {
+  session.whenAnswered(() => {
+    const { tracking, protocol } = session.connection;
+    if (tracking === undefined) return;
+    const target = tracking.redirect === 0 ? session : sessions.get(tracking.redirect);
+    if (target === undefined) {
+      tracking.isRedirectBroken = true;
+      if (protocol === 3) session.subscriptions.push(brokenRedirect(tracking.redirect));
+    } else if (target.connection.protocol === 3 || (target !== session && target.subscriptions.isSubscribed)) {
+      target.subscriptions.push(invalidation(name));
+    }
+  });
+}
+
+function invalidation(name: string | undefined): Push {
+  const write = (reply: ReplyWriter): void => {
+    const words = reply.protocol === 3 ? ['invalidate'] : ['message', CHANNEL];
+    reply.push(words.length + 1);
+    for (const word of words) reply.bulkString(word);
+    if (name === undefined) return reply.nullBulk();
+    reply.array(1);
+    reply.bulk(Buffer.from(name, 'latin1'));
+  };
+  return { byteLength: OVERHEAD_BYTES + (name?.length ?? 0), write };
+}
+
+function brokenRedirect(id: number): Push {
+  const write = (reply: ReplyWriter): void => {
+    reply.push(2);
+    reply.bulkString('tracking-redir-broken');
+    reply.integer(id);
+  };
+  return { byteLength: OVERHEAD_BYTES, write };
+}

@@ -1,0 +1,145 @@
+import type { Tracking, TrackingOptions } from '../../commands/client-tracking.ts';
+import type { Connection } from '../../commands/context.ts';
+import type { Database } from '../../keyspaces/engine.ts';
+import type { Peer } from '../../placement/peer.ts';
+import type { KeyWatcher } from '../../store/key-watcher.ts';
+import type { Cluster } from '../cluster.ts';
+import type { Session } from '../sessions/session.ts';
+import { Feed, type FeedPorts } from './feed.ts';
+import { TrackingClients } from './tracking-clients.ts';
+
+export interface TrackingPorts extends FeedPorts {
+  cluster(): Cluster | undefined;
+}
+
+/** While this node's replicas may lack changes, its clients drop their caches so often. */
+const DOUBT_INTERVAL_MS = 1_000;
+
+/** An item of the feed: database u8 · id of the writer f64 · key. */
+const KEY_AT = 9;
+
+/**
+ * `CLIENT TRACKING` over the whole cluster. Replicas report changes, not the node that a writer has asked: a client that
+ * reads a key again must find the new value, or hear of the key once more.
+ *
+ * A node that holds a key sees each change in its own store. One that does not hears of it from every replica. Whenever
+ * either may have failed, clients are told to drop all keys: when a link breaks, a feed has a gap or the ring changes, and
+ * each second while this node lags.
+ */
+export class KeyTracking implements Tracking {
+  readonly clients: TrackingClients;
+  readonly feed: Feed;
+  /** The client whose command is running, if it tracks keys; otherwise 0. */
+  runningId = 0;
+  readonly #ports: TrackingPorts;
+  readonly #sessions: ReadonlyMap<number, Session>;
+  #isWatching = false;
+  #nextDoubtMs = 0;
+
+  constructor(ports: TrackingPorts, sessions: ReadonlyMap<number, Session>) {
+    this.#ports = ports;
+    this.#sessions = sessions;
+    this.clients = new TrackingClients(sessions);
+    this.feed = new Feed('changes', ports, {
+      isListening: () => this.clients.size > 0,
+      take: item =>
+        item.length >= KEY_AT && this.clients.changed(item[0]!, item.subarray(KEY_AT), item.readDoubleBE(1)),
+      gap: () => this.clients.changedAll(),
+      listenersChanged: () => this.#watchIfWanted(),
+    });
+  }
+
+  get maxKeys(): number {
+    return this.clients.keys.maxKeys;
+  }
+
+  set maxKeys(count: number) {
+    this.clients.keys.maxKeys = count;
+  }
+
+  begin({ id }: Connection, options: TrackingOptions, done: (error?: string) => void): void {
+    const knowing = this.#ports.peers();
+    const old = this.#ports.cluster()!.peers.find(peer => !peer.isSelf && peer.linked && !knowing.includes(peer));
+    if (old !== undefined) return done(`UNAVAILABLE ${old.name} runs a version that tracks no keys: upgrade it first`);
+    const begin = (): void => {
+      const session = this.#sessions.get(id);
+      if (session !== undefined) this.clients.add(session, options);
+      this.#watchIfWanted();
+      done();
+    };
+    if (this.clients.size > 0) begin();
+    else this.feed.listen(begin);
+  }
+
+  end({ id }: Connection): void {
+    const session = this.#sessions.get(id);
+    if (session !== undefined) this.clients.remove(session);
+    this.#watchIfWanted();
+  }
+
+  hasClient(id: number): boolean {
+    return this.#sessions.has(id);
+  }
+
+  /** Stores report their changes only while some node needs them. */
+  #watchIfWanted(): void {
+    const isWanted = this.clients.size > 0 || this.feed.hasListeners;
+    if (isWanted === this.#isWatching) return;
+    this.#isWatching = isWanted;
+    for (const database of this.#ports.cluster()!.databases.values())
+      database.watch(isWanted ? this.#watcherOf(database) : undefined);
+  }
+
+  #watcherOf(database: Database): KeyWatcher {
+    const { db } = database.policy;
+    const isEverywhere = (): boolean => database.replicaCount >= this.#ports.cluster()!.peers.length;
+    return {
+      changed: (slot, bytes, writerId = this.runningId) => {
+        const key = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+        if (this.clients.size > 0) this.clients.changed(db, key, writerId);
+        if (!this.feed.hasListeners || isEverywhere()) return;
+        const replicas = database.replicasOf(slot);
+        this.feed.add(
+          () => itemOf(db, writerId, key),
+          peer => !replicas.includes(peer),
+        );
+      },
+      changedAll: () => {
+        this.clients.changedAll();
+        if (!isEverywhere()) this.feed.add(() => undefined);
+      },
+    };
+  }
+
+  /** This node may be cut off, and would then hear of no more changes. */
+  linkDown(peer: Peer): void {
+    this.feed.linkDown(peer);
+    this.clients.changedAll();
+  }
+
+  /** Call this every few tens of milliseconds. */
+  tick(): void {
+    this.feed.tick();
+    if (this.clients.size === 0) return;
+    const nowMs = this.#ports.clock.monotonicMs();
+    if (nowMs < this.#nextDoubtMs || !this.#lags()) return;
+    this.#nextDoubtMs = nowMs + DOUBT_INTERVAL_MS;
+    this.clients.changedAll();
+  }
+
+  #lags(): boolean {
+    const { rebuildingSlots, databases } = this.#ports.cluster()!;
+    return (
+      rebuildingSlots > 0 ||
+      [...databases.values()].some(each => each.durability.refusal !== undefined || each.commands?.lags)
+    );
+  }
+}
+
+function itemOf(db: number, writerId: number, key: Buffer): Buffer {
+  const item = Buffer.allocUnsafe(KEY_AT + key.length);
+  item[0] = db;
+  item.writeDoubleBE(writerId, 1);
+  key.copy(item, KEY_AT);
+  return item;
+}

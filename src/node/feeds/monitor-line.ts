@@ -1,0 +1,47 @@
+import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import type { Push } from '../pubsub/subscriber.ts';
+
+/** So many bytes of a command are shown. */
+const MAX_SHOWN_BYTES = 65_536;
+
+/** Memory that a waiting line takes besides its bytes. */
+const OVERHEAD_BYTES = 128;
+
+const ESCAPES: Readonly<Record<string, string>> = {
+  '\\': '\\\\',
+  '"': '\\"',
+  '\n': '\\n',
+  '\r': '\\r',
+  '\t': '\\t',
+  '\x07': '\\a',
+  '\b': '\\b',
+};
+
+/**
+ * A command as `MONITOR` shows it, encoded: `+1797000000.123000 [0 127.0.0.1:50000] "GET" "k"`.
+ *
+ * @param source the client's address, or `lua`.
+ */
+export function monitorLine(wallMs: number, db: number, source: string, args: readonly Buffer[]): Buffer {
+  const words: string[] = [];
+  let left = MAX_SHOWN_BYTES;
+  for (const argument of args) {
+    if (left <= 0) break;
+    const cut = argument.length > left ? `... (${argument.length - left} more bytes)` : '';
+    words.push(`"${escaped(argument.toString('latin1', 0, left))}${cut}"`);
+    left -= argument.length + 1;
+  }
+  if (words.length < args.length) words.push(`"... (${args.length - words.length} more arguments)"`);
+  return Buffer.from(`+${(Math.floor(wallMs) / 1000).toFixed(3)}000 [${db} ${source}] ${words.join(' ')}\r\n`);
+}
+
+function escaped(latin1: string): string {
+  return latin1.replaceAll(
+    /[^ -~]|["\\]/g,
+    byte => ESCAPES[byte] ?? `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`,
+  );
+}
+
+export function pushOfLine(line: Buffer): Push {
+  return { byteLength: OVERHEAD_BYTES + line.length, write: (reply: ReplyWriter) => reply.raw(line) };
+}

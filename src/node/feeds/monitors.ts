@@ -1,0 +1,64 @@
+import type { Connection } from '../../commands/context.ts';
+import type { Monitoring } from '../../commands/monitor.ts';
+import { redacted } from '../../commands/redaction.ts';
+import type { RegisteredCommand } from '../../commands/registered-command.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Session } from '../sessions/session.ts';
+import { Feed, type FeedPorts } from './feed.ts';
+import { monitorLine, pushOfLine } from './monitor-line.ts';
+
+/** `MONITOR`: shows this node's monitors the commands of the clients of all nodes. */
+export class Monitors implements Monitoring {
+  /** Whether any node has a monitor. Look at this before anything that takes time. */
+  isOn = false;
+  readonly feed: Feed;
+  readonly #clock: Clock;
+  readonly #sessions: ReadonlyMap<number, Session>;
+  readonly #monitors = new Set<Session>();
+
+  constructor(ports: FeedPorts, sessions: ReadonlyMap<number, Session>) {
+    this.#clock = ports.clock;
+    this.#sessions = sessions;
+    this.feed = new Feed('commands', ports, {
+      isListening: () => this.#monitors.size > 0,
+      take: line => this.#deliver(line),
+      gap: () => {},
+      listenersChanged: () => this.#update(),
+    });
+  }
+
+  begin({ id }: Connection, done: () => void): void {
+    this.feed.listen(() => {
+      done();
+      const session = this.#sessions.get(id);
+      if (session === undefined) return;
+      session.connection.isMonitor = true;
+      this.#monitors.add(session);
+      this.#update();
+    });
+  }
+
+  end({ id }: Connection): void {
+    const session = this.#sessions.get(id);
+    if (session === undefined || !this.#monitors.delete(session)) return;
+    session.connection.isMonitor = false;
+    this.#update();
+  }
+
+  #update(): void {
+    this.isOn = this.#monitors.size > 0 || this.feed.hasListeners;
+  }
+
+  /** A client of this node, or a script that it answers for, runs a command. @param source the address, or `lua`. */
+  show(db: number, source: string, command: RegisteredCommand, args: readonly Buffer[]): void {
+    if (command.isAdmin) return;
+    const line = monitorLine(this.#clock.wallMs(), db, source, redacted(command.fullName, args));
+    this.feed.add(() => line);
+    this.#deliver(line);
+  }
+
+  #deliver(line: Buffer): void {
+    const push = pushOfLine(line);
+    for (const session of this.#monitors) session.subscriptions.push(push);
+  }
+}

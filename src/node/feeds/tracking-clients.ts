@@ -1,0 +1,92 @@
+import type { TrackingOptions } from '../../commands/client-tracking.ts';
+import type { Connection } from '../../commands/context.ts';
+import type { RegisteredCommand } from '../../commands/registered-command.ts';
+import type { Session } from '../sessions/session.ts';
+import { invalidate } from './invalidation.ts';
+import { TrackedKeys } from './tracked-keys.ts';
+
+/** The clients of this node that cache keys, and what each has to hear of. */
+export class TrackingClients {
+  readonly keys = new TrackedKeys();
+  readonly #sessions: ReadonlyMap<number, Session>;
+  readonly #clients = new Set<Session>();
+  /** Those that hear of all keys with a prefix, by the prefix in latin1. */
+  readonly #byPrefix = new Map<string, Set<Session>>();
+
+  constructor(sessions: ReadonlyMap<number, Session>) {
+    this.#sessions = sessions;
+  }
+
+  get size(): number {
+    return this.#clients.size;
+  }
+
+  get prefixCount(): number {
+    return this.#byPrefix.size;
+  }
+
+  /** A client that tracks already keeps its keys and prefixes. */
+  add(session: Session, options: TrackingOptions): void {
+    const prefixes = [...new Set([...(session.connection.tracking?.prefixes ?? []), ...options.prefixes])].sort();
+    session.connection.tracking = { ...options, prefixes, isNextExcepted: false, isRedirectBroken: false };
+    this.#clients.add(session);
+    for (const prefix of prefixes) this.#byPrefix.set(prefix, (this.#byPrefix.get(prefix) ?? new Set()).add(session));
+  }
+
+  remove(session: Session): void {
+    if (!this.#clients.delete(session)) return;
+    for (const prefix of session.connection.tracking!.prefixes) {
+      const sessions = this.#byPrefix.get(prefix)!;
+      sessions.delete(session);
+      if (sessions.size === 0) this.#byPrefix.delete(prefix);
+    }
+    session.connection.tracking = undefined;
+    if (this.#clients.size === 0) this.keys.clear();
+  }
+
+  /** Notes the keys that a client is about to read: a change may come before the reply does. */
+  willRun({ id, tracking }: Connection, command: RegisteredCommand, args: readonly Buffer[]): void {
+    const { mode, isNextExcepted } = tracking!;
+    const isCached = mode === 'optin' ? isNextExcepted : mode !== 'bcast' && !isNextExcepted;
+    if (!isCached || !(command.has('readonly') || command.definition.scope === 'scripts')) return;
+    for (const index of command.keyIndexes(args)) this.keys.add(args[index]!.toString('latin1'), id);
+  }
+
+  /** Gives up the oldest keys while there are too many. Call this when the reply to the command has its place. */
+  trim(): void {
+    for (let name = this.keys.surplus(); name !== undefined; name = this.keys.surplus()) this.#tellReaders(name, 0);
+  }
+
+  /** @param writerId the client that has changed the key; 0 if that is unknown. */
+  changed(db: number, key: Buffer, writerId: number): void {
+    const name = key.toString('latin1');
+    this.#tellReaders(name, writerId);
+    for (const [prefix, sessions] of this.#byPrefix) {
+      if (!name.startsWith(prefix)) continue;
+      for (const session of sessions)
+        if (!isQuiet(session, writerId) && session.connection.user.rules.rights.mayRead(db, key))
+          invalidate(session, name, this.#sessions);
+    }
+  }
+
+  #tellReaders(name: string, writerId: number): void {
+    for (const id of this.keys.take(name)) {
+      const session = this.#sessions.get(id);
+      const mode = session?.connection.tracking?.mode;
+      if (mode === undefined || mode === 'bcast') continue;
+      // The writer may have cached what it has written.
+      if (isQuiet(session!, writerId)) this.keys.add(name, id);
+      else invalidate(session!, name, this.#sessions);
+    }
+  }
+
+  changedAll(): void {
+    this.keys.clear();
+    for (const session of this.#clients) invalidate(session, undefined, this.#sessions);
+  }
+}
+
+/** Whether the change is the client's own, and it has asked not to hear of those. */
+function isQuiet({ connection }: Session, writerId: number): boolean {
+  return connection.id === writerId && connection.tracking!.isNoLoop;
+}
