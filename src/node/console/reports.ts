@@ -1,8 +1,13 @@
 import type { Peer } from '../../placement/peer.ts';
-import type { QuestionPorts } from '../admin/member-questions.ts';
+import type { NodeName } from '../../ports/outbox.ts';
+import { MemberQuestions, type QuestionPorts } from '../admin/member-questions.ts';
 import type { Node } from '../node.ts';
 import type { NodeOptions } from '../node-options.ts';
-import type { ReportMessage } from './report-messages.ts';
+import { KeyCounts } from './key-counts.ts';
+import { LoadMeter } from './load-meter.ts';
+import { Onsets } from './onsets.ts';
+import { ownReport } from './own-report.ts';
+import type { Report, ReportMessage } from './report-messages.ts';
 
 export interface ReportPorts extends QuestionPorts {
   /** The other members with a link to this node that understand these messages. */
@@ -11,12 +16,110 @@ export interface ReportPorts extends QuestionPorts {
   send(to: Peer, message: ReportMessage): boolean;
 }
 
-/** What the members say about themselves, for the console. */
-export class Reports {
-  constructor(_node: Node, _options: NodeOptions, _ports: ReportPorts) {}
+/** What this node has heard from a member. */
+export interface Heard {
+  /** The last one. */
+  readonly report?: Report | undefined;
+  readonly ageMs?: number | undefined;
+  /** The age of the oldest question since that report. */
+  readonly unansweredForMs?: number | undefined;
+  /** Whether it ran a version without reports when the members were last asked. */
+  readonly isOutdated?: boolean | undefined;
+}
 
-  receive(_from: Peer, _message: ReportMessage): void {}
+/** The times are monotonic. */
+interface Entry {
+  readonly last?: { readonly report: Report; readonly atMs: number };
+  readonly askedMs?: number;
+  readonly isOutdated?: boolean;
+}
+
+/** A node measures its load, and asks the others, at most this often. */
+const INTERVAL_MS = 1_000;
+
+/**
+ * What the members say about themselves, for the console. They are asked only when somebody looks, so an idle console
+ * costs no message. The last report of each member is kept: that of a dead one may tell why it has ended.
+ */
+export class Reports {
+  readonly onsets = new Onsets();
+  readonly keyCounts: KeyCounts;
+  readonly #node: Node;
+  readonly #options: NodeOptions;
+  readonly #ports: ReportPorts;
+  readonly #meter: LoadMeter;
+  readonly #questions: MemberQuestions<undefined>;
+  /** An entry goes with its member. */
+  readonly #entries = new WeakMap<Peer, Entry>();
+  /** The callers that wait for the answers to the present question. */
+  #waiting: (() => void)[] = [];
+  #nextQuestionMs = 0;
+  #nextSampleMs = 0;
+
+  constructor(node: Node, options: NodeOptions, ports: ReportPorts) {
+    this.#node = node;
+    this.#options = options;
+    this.#ports = ports;
+    this.#meter = new LoadMeter(node);
+    this.#questions = new MemberQuestions(ports);
+    this.keyCounts = new KeyCounts(node.server);
+  }
+
+  /**
+   * Asks all members, unless they were asked within the last second.
+   *
+   * @param done is called once, perhaps at once: when all have answered, or none for `request-timeout`.
+   */
+  refresh(done: () => void): void {
+    if (this.#waiting.length > 0) return void this.#waiting.push(done);
+    const nowMs = this.#ports.clock.monotonicMs();
+    const { cluster } = this.#node;
+    if (nowMs < this.#nextQuestionMs || cluster === undefined) return done();
+    this.#nextQuestionMs = nowMs + INTERVAL_MS;
+    this.#waiting = [done];
+    for (const { db } of this.#options.keyspaces) this.keyCounts.refresh(db);
+    const able = new Set(this.#ports.peers());
+    for (const peer of cluster.peers.filter(({ linked, isSelf }) => linked && !isSelf))
+      this.#entries.set(peer, { askedMs: nowMs, ...this.#entries.get(peer), isOutdated: !able.has(peer) });
+    this.#questions.ask(
+      [...able],
+      (peer, id) => this.#ports.send(peer, { type: 'ask', id }),
+      () => {},
+      () => {
+        for (const caller of this.#waiting.splice(0)) caller();
+      },
+    );
+  }
+
+  /** The report of this node itself is made now. */
+  heardFrom(name: NodeName): Heard {
+    if (name === this.#options.name) return { report: this.#own(), ageMs: 0 };
+    const peer = this.#node.cluster?.peerOf(name);
+    const { last, askedMs, isOutdated } = (peer && this.#entries.get(peer)) ?? {};
+    const nowMs = this.#ports.clock.monotonicMs();
+    const unansweredForMs = askedMs === undefined ? undefined : nowMs - askedMs;
+    return { report: last?.report, ageMs: last && nowMs - last.atMs, unansweredForMs, isOutdated };
+  }
+
+  receive(from: Peer, message: ReportMessage): void {
+    const { id } = message;
+    if (message.type === 'ask') return void this.#ports.send(from, { type: 'answer', id, report: this.#own() });
+    // Also if nobody waits for it any more: a busy member is always late.
+    this.#entries.set(from, { last: { report: message.report, atMs: this.#ports.clock.monotonicMs() } });
+    this.#questions.answered(from, id, undefined, true);
+  }
 
   /** Call this every few tens of milliseconds. */
-  tick(): void {}
+  tick(): void {
+    if (this.#waiting.length > 0) this.#questions.tick();
+    const nowMs = this.#ports.clock.monotonicMs();
+    if (nowMs < this.#nextSampleMs) return;
+    this.#nextSampleMs = nowMs + INTERVAL_MS;
+    this.#meter.sample(nowMs);
+    this.onsets.note(this.#node, nowMs);
+  }
+
+  #own(): Report {
+    return ownReport(this.#node, this.#meter, this.onsets);
+  }
 }

@@ -1,0 +1,38 @@
+import type { Server } from '../../commands/server.ts';
+
+/** After a count the next one waits 100 times as long as it has taken, within these bounds. */
+const PAUSE_FACTOR = 100;
+const MIN_PAUSE_MS = 1_000;
+const MAX_PAUSE_MS = 30_000;
+
+type Counter = Pick<Server, 'countKeys' | 'monotonicMs'>;
+
+/** The last `DBSIZE` of each keyspace. To count asks all members, and takes long while replicas differ. */
+export class KeyCounts {
+  readonly #server: Counter;
+  readonly #counts = new Map<number, { readonly count: number; readonly atMs: number }>();
+  readonly #dueMs = new Map<number, number>();
+
+  constructor(server: Counter) {
+    this.#server = server;
+  }
+
+  /** Begins a count, if one is due. */
+  refresh(db: number): void {
+    const startedMs = this.#server.monotonicMs();
+    if (startedMs < (this.#dueMs.get(db) ?? 0)) return;
+    this.#dueMs.set(db, Number.POSITIVE_INFINITY);
+    this.#server.countKeys(db, result => {
+      const atMs = this.#server.monotonicMs();
+      this.#dueMs.set(db, atMs + Math.min(MAX_PAUSE_MS, Math.max(MIN_PAUSE_MS, PAUSE_FACTOR * (atMs - startedMs))));
+      if ('count' in result) this.#counts.set(db, { count: result.count, atMs });
+      else this.#counts.delete(db);
+    });
+  }
+
+  /** Undefined if the last count has failed, or is from an earlier visit. */
+  of(db: number): number | undefined {
+    const last = this.#counts.get(db);
+    return last !== undefined && this.#server.monotonicMs() - last.atMs < 2 * MAX_PAUSE_MS ? last.count : undefined;
+  }
+}

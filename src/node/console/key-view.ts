@@ -1,0 +1,104 @@
+import type { ReplicaVersion } from '../../commands/server.ts';
+import { slotOf } from '../../lib/slots.ts';
+import { splitInlineArguments } from '../../resp/inline-arguments.ts';
+import { listOf, verb } from './diagnosis/phrases.ts';
+import { shellWord } from './shell-words.ts';
+import { shownBytes } from './shown-bytes.ts';
+import type { KeyView, ReplicaView } from './views.ts';
+
+/** The key that a person has typed: as it is, or in double quotes with the escapes of `redis-cli`, such as `"a\xff"`. */
+export function parseKey(text: string): Buffer {
+  const bytes = Buffer.from(text);
+  const words = /^".*"$/s.test(text) ? splitInlineArguments(bytes) : undefined;
+  return words?.length === 1 ? words[0]! : bytes;
+}
+
+/**
+ * Compares what the replicas have answered to `COTERIE EXPLAIN`.
+ *
+ * @param redisCli the start of a command line that asks this node in the key's database.
+ */
+export function keyViewOf(key: Buffer, versions: readonly ReplicaVersion[], wallMs: number, redisCli: string): KeyView {
+  const answers = versions.filter(({ status }) => status !== 'no answer');
+  const newest = answers.toSorted(compareDots).at(-1);
+  const replicas = versions.map(
+    (version): ReplicaView => ({
+      node: version.node,
+      standing: version.status === 'no answer' ? 'no answer' : standingOf(version, newest!),
+      holds: version.status === 'no answer' ? undefined : version.status,
+      isRebuilding: version.refilling,
+      hintedBy: answers.filter(({ hintsFor }) => hintsFor?.includes(version.node)).map(({ node }) => node),
+      dot: version.dot,
+      writtenAgoMs: version.writtenMs && wallMs - version.writtenMs,
+      expiresInMs: version.expiryAtMs && version.expiryAtMs - wallMs,
+      type: version.type,
+      bytes: version.status === 'value' ? version.length : undefined,
+      elements: version.elements,
+    }),
+  );
+  return {
+    key: shownBytes(key),
+    slot: slotOf(key),
+    ...verdictOn(replicas, newest?.status === 'value'),
+    replicas,
+    command: { where: 'the same in a terminal', line: explainCommand(redisCli, key) },
+  };
+}
+
+/** By stamp, then by actor. A replica without the key has the least. */
+function compareDots(a: ReplicaVersion, b: ReplicaVersion): number {
+  const [[actorA, stampA], [actorB, stampB]] = [partsOf(a), partsOf(b)];
+  return stampA - stampB || (actorA < actorB ? -1 : actorA > actorB ? 1 : 0);
+}
+
+function partsOf({ dot = '@-1' }: ReplicaVersion): readonly [actor: string, stamp: number] {
+  const at = dot.lastIndexOf('@');
+  return [dot.slice(0, at), Number(dot.slice(at + 1))];
+}
+
+function standingOf(version: ReplicaVersion, newest: ReplicaVersion): ReplicaView['standing'] {
+  // Replicas collect a tombstone one after the other.
+  if (version.status === 'absent' && newest.status !== 'value') return 'newest';
+  // A strong keyspace keeps no tombstones, so the voter without the key may have run a later deletion.
+  const isStrong = newest.writtenMs === undefined;
+  if (version.dot !== newest.dot) return isStrong && version.status === 'absent' ? 'differs' : 'older';
+  // Voters turn an expiry into wall time by their own clocks.
+  const isEqual = version.length === newest.length && (isStrong || version.expiryAtMs === newest.expiryAtMs);
+  return isEqual ? 'newest' : 'differs';
+}
+
+function verdictOn(replicas: readonly ReplicaView[], exists: boolean): Pick<KeyView, 'level' | 'verdict'> {
+  const having = (standing: ReplicaView['standing']): readonly string[] =>
+    replicas.filter(replica => replica.standing === standing).map(({ node }) => node);
+  const [newest, older, differing, silent] = [
+    having('newest'),
+    having('older'),
+    having('differs'),
+    having('no answer'),
+  ];
+  if (silent.length === replicas.length) return { level: 'bad', verdict: 'No replica answers.' };
+  if (newest.length === replicas.length) {
+    const all =
+      newest.length === 1 ? 'The only replica has the key.' : `All ${newest.length} replicas have the same version.`;
+    return { level: 'ok', verdict: exists ? all : 'No replica has the key.' };
+  }
+  const sentence = (names: readonly string[], one: string, several: string): readonly string[] =>
+    names.length === 0 ? [] : [`${listOf(names)} ${verb(names, one, several)}.`];
+  const sentences = [
+    ...(exists
+      ? sentence(newest, 'has the newest version', 'have the newest version')
+      : sentence(newest, 'does not have the key', 'do not have the key')),
+    ...sentence(older, 'is behind', 'are behind'),
+    ...sentence(differing, 'differs', 'differ'),
+    ...sentence(silent, 'does not answer', 'do not answer'),
+  ];
+  return { level: 'warn', verdict: sentences.join(' ') };
+}
+
+/** No shell passes on every byte, so `redis-cli` reads the escapes itself. */
+function explainCommand(redisCli: string, key: Buffer): string {
+  const parts = shownBytes(key);
+  if (parts.length === 1) return `${redisCli} COTERIE EXPLAIN ${shellWord(parts[0]!)}`;
+  const quoted = parts.map((part, i) => (i % 2 === 0 ? part.replaceAll(/["\\]/g, '\\$&') : part)).join('');
+  return `${redisCli} --quoted-input COTERIE EXPLAIN ${shellWord(`"${quoted}"`)}`;
+}

@@ -1,0 +1,91 @@
+import type { ServerKeyspace } from '../../commands/server.ts';
+import { quantileMicros } from '../../lib/histogram.ts';
+import { SLOT_COUNT } from '../../lib/slots.ts';
+import type { Node } from '../node.ts';
+import { marginOf, type Quorum } from './margin.ts';
+import type { Member } from './member-view.ts';
+import type { KeyspaceReport } from './report-messages.ts';
+import { addCounts, sum } from './sums.ts';
+import type { GroupView, KeyspaceView, Margin } from './views.ts';
+
+/** @param group that of a strong keyspace. */
+export function keyspaceViewOf(
+  node: Node,
+  keyspace: ServerKeyspace,
+  members: readonly Member[],
+  group: GroupView | undefined,
+): KeyspaceView {
+  const { db, name, policy, durability } = keyspace;
+  const reports = members.flatMap(member => {
+    const report = reportOn(db, member);
+    return report === undefined ? [] : [{ ...report, node: member.view.name }];
+  });
+  const latencies: number[] = [];
+  for (const report of reports) addCounts(latencies, report.latencies);
+  return {
+    db,
+    name,
+    policy,
+    durability,
+    margin: policy === 'strong' ? marginOfGroup(group) : marginOfReplicas(node, keyspace, members),
+    keys: node.reports.keyCounts.of(db),
+    usedBytes: sum(reports.map(({ usedBytes }) => usedBytes)),
+    filled: reports
+      .filter(({ maxMemoryBytes }) => maxMemoryBytes > 0)
+      .map(report => ({ node: report.node, share: report.usedBytes / report.maxMemoryBytes })),
+    commandsPerSecond: sum(reports.map(({ commandsPerSecond }) => commandsPerSecond)),
+    p50Micros: quantileMicros(latencies, 0.5),
+    p99Micros: quantileMicros(latencies, 0.99),
+    p99MicrosByMinute: slowestByMinute(reports.map(({ p99MicrosByMinute }) => p99MicrosByMinute)),
+  };
+}
+
+function reportOn(db: number, { current }: Member): KeyspaceReport | undefined {
+  return current?.keyspaces.find(keyspace => keyspace.db === db);
+}
+
+function marginOfGroup(group: GroupView | undefined): Margin {
+  const voters = group?.voters ?? [];
+  const isReadable = group?.hasMajority === true;
+  return {
+    copies: voters.length,
+    usable: voters.filter(({ state }) => state === 'votes').length,
+    needed: Math.floor(voters.length / 2) + 1,
+    failingShare: isReadable ? 0 : 1,
+    isReadable,
+  };
+}
+
+/**
+ * A replica that is rebuilding counts for no read, except in an eventual keyspace on disk (`Keyspace.countsForRead`).
+ * Reports do not say which slots it lacks, so that holds for all. One whose disk refuses writes counts for no write, and
+ * with blocking read repair for no read either.
+ */
+function marginOfReplicas({ server }: Node, keyspace: ServerKeyspace, members: readonly Member[]): Margin {
+  const { db, policy, replicas, readNeed, writeNeed, durability, readRepair, sloppy } = keyspace;
+  const living = members.filter(({ view }) => view.contact !== 'down' && view.ring !== 'joining');
+  const isOnDisk = durability !== 'none';
+  const readsIncomplete = policy !== 'mirror' && isOnDisk && readNeed === 1 && readNeed + writeNeed <= replicas;
+  const readsNeedDisk = readRepair === 'blocking' && durability === 'sync' && readNeed > 1;
+  const writes = ({ current }: Member): boolean => !isOnDisk || current?.health.refusal === undefined;
+  const isComplete = (member: Member): boolean =>
+    member.current === undefined ? !member.view.isRebuilding : !reportOn(db, member)?.rebuildingSlots;
+  const reads = (member: Member): boolean =>
+    (readsIncomplete || isComplete(member)) && (!readsNeedDisk || writes(member));
+  const quorumOf = (needed: number, counts: (member: Member) => boolean): Quorum => ({
+    needed,
+    nodes: new Set(living.filter(counts).map(({ view }) => view.name)),
+  });
+  const owners = members.map(({ view }) => view).filter(({ ring }) => ring !== 'joining');
+  const ranges = policy === 'mirror' ? [{ first: 0, last: SLOT_COUNT - 1, nodes: owners }] : server.slotRanges(db);
+  return marginOf(ranges, quorumOf(readNeed, reads), { ...quorumOf(writeNeed, writes), isSloppy: sloppy });
+}
+
+/** The series end with the present minute, and have different lengths. */
+function slowestByMinute(series: readonly (readonly (number | null)[])[]): readonly (number | null)[] {
+  const length = Math.max(0, ...series.map(minutes => minutes.length));
+  return Array.from({ length }, (_, minute) => {
+    const known = series.flatMap(minutes => minutes.at(minute - length) ?? []);
+    return known.length === 0 ? null : Math.max(...known);
+  });
+}

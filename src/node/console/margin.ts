@@ -1,0 +1,37 @@
+import { SLOT_COUNT } from '../../lib/slots.ts';
+import type { Margin } from './views.ts';
+
+/** Consecutive slots with the same replicas. */
+export interface ReplicaRange {
+  readonly first: number;
+  readonly last: number;
+  readonly nodes: readonly { readonly name: string }[];
+}
+
+/** R or W, and the nodes whose answers count towards it. */
+export interface Quorum {
+  readonly needed: number;
+  readonly nodes: ReadonlySet<string>;
+  /** Whether they count also for slots of which they are no replicas. */
+  readonly isSloppy?: boolean;
+}
+
+/** Two dead nodes of 60 stop a quorum keyspace only where they hold the same slots, so this looks at every range. */
+export function marginOf(ranges: readonly ReplicaRange[], reads: Quorum, writes: Quorum): Margin {
+  let worst = { copies: 0, usable: Number.POSITIVE_INFINITY, needed: 0 };
+  let failingSlots = 0;
+  let isReadable = true;
+  for (const { first, last, nodes } of ranges) {
+    let fails = false;
+    for (const quorum of [reads, writes]) {
+      const { needed } = quorum;
+      const usable = quorum.isSloppy ? quorum.nodes.size : nodes.filter(({ name }) => quorum.nodes.has(name)).length;
+      if (usable - needed < worst.usable - worst.needed)
+        worst = { copies: Math.max(usable, nodes.length), usable, needed };
+      if (usable < needed) fails = true;
+      if (usable < needed && quorum === reads) isReadable = false;
+    }
+    if (fails) failingSlots += last - first + 1;
+  }
+  return { ...worst, failingShare: failingSlots / SLOT_COUNT, isReadable };
+}

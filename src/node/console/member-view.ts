@@ -1,0 +1,58 @@
+import type { ServerNode } from '../../commands/server.ts';
+import { SLOT_COUNT } from '../../lib/slots.ts';
+import type { Node } from '../node.ts';
+import type { Report } from './report-messages.ts';
+import type { Heard } from './reports.ts';
+import type { NodeView } from './views.ts';
+
+/** An older report does not tell of the present. Pages ask every 2 s, so a member may be a second late. */
+const CURRENT_MS = 3_000;
+/** A member that has just joined or started may miss a question. */
+const PATIENCE_MS = 1_500;
+
+/** A member with its last report. */
+export interface Member {
+  readonly view: NodeView;
+  readonly last: Report | undefined;
+  /** The last report, if it tells of the present. */
+  readonly current: Report | undefined;
+}
+
+/** Joins what SWIM says about the members with what they say themselves. */
+export function membersOf({ server, reports }: Node): readonly Member[] {
+  const nowMs = server.monotonicMs();
+  return server.nodes(server.keyspaces()[0]!.db).map(node => {
+    const { name, zone, client, bus, version, ring } = node;
+    const heard = reports.heardFrom(name);
+    const { report, ageMs } = heard;
+    const contact = contactOf(node, heard);
+    const view: NodeView = {
+      name,
+      zone,
+      client,
+      bus,
+      version,
+      contact,
+      awayForMs: reports.onsets.msSince(`away ${name}`, nowMs),
+      isHeldDown: node.heldDown,
+      isRebuilding: node.refilling,
+      isClockOff: node.clockOff,
+      clockOffForMs: reports.onsets.msSince(`clock ${name}`, nowMs),
+      ring,
+      primaryShare: node.primarySlots / SLOT_COUNT,
+      health: report?.health,
+      reportAgeMs: ageMs,
+    };
+    return { view, last: report, current: contact === 'reports' ? report : undefined };
+  });
+}
+
+function contactOf({ status, linked }: ServerNode, heard: Heard): NodeView['contact'] {
+  const { ageMs = Number.POSITIVE_INFINITY, unansweredForMs = 0, isOutdated } = heard;
+  if (status === 'dead' || status === 'left') return 'down';
+  if (!linked) return status === 'alive' ? 'unlinked' : 'down';
+  if (ageMs <= CURRENT_MS) return 'reports';
+  if (status === 'suspect') return 'silent';
+  if (isOutdated) return 'outdated';
+  return unansweredForMs < PATIENCE_MS ? 'awaited' : 'silent';
+}

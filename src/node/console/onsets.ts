@@ -1,0 +1,26 @@
+import type { NodeName } from '../../ports/outbox.ts';
+import type { Node } from '../node.ts';
+
+/** A member cannot be reached, or its clock is off; this node's disk refuses writes. */
+type Condition = `away ${NodeName}` | `clock ${NodeName}` | 'disk';
+
+/** Remembers when this node has first noticed what is wrong now. */
+export class Onsets {
+  #sinceMs: ReadonlyMap<Condition, number> = new Map();
+
+  /** Call this once a second. */
+  note({ cluster, server }: Pick<Node, 'cluster' | 'server'>, nowMs: number): void {
+    const conditions: Condition[] = server.disk?.refusal === undefined ? [] : ['disk'];
+    for (const { name, reachable, clockOff } of cluster?.peers ?? []) {
+      if (!reachable) conditions.push(`away ${name}`);
+      if (clockOff) conditions.push(`clock ${name}`);
+    }
+    this.#sinceMs = new Map(conditions.map(condition => [condition, this.#sinceMs.get(condition) ?? nowMs]));
+  }
+
+  /** Undefined if the condition did not hold a second ago. */
+  msSince(condition: Condition, nowMs: number): number | undefined {
+    const sinceMs = this.#sinceMs.get(condition);
+    return sinceMs === undefined ? undefined : nowMs - sinceMs;
+  }
+}

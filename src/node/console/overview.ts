@@ -1,0 +1,74 @@
+import type { Topology } from '../../membership/topology.ts';
+import type { Node } from '../node.ts';
+import { diagnose } from './diagnosis/diagnose.ts';
+import { groupViewOf } from './group-view.ts';
+import { keyspaceViewOf } from './keyspace-view.ts';
+import { type Member, membersOf } from './member-view.ts';
+import { redisCliOf } from './shell-words.ts';
+import { shownBytes } from './shown-bytes.ts';
+import type { ClusterView, Overview, RingView, SlowView } from './views.ts';
+
+const SLOW_COMMANDS = 8;
+
+export interface Reader {
+  readonly hasLoggedIn: boolean;
+  readonly maySeeSlowCommands: boolean;
+}
+
+/** All that the page shows, from what this node knows now. It asks nobody: call `Reports.refresh` first. */
+export function overviewOf(node: Node, { hasLoggedIn, maySeeSlowCommands }: Reader): Overview {
+  const members = membersOf(node);
+  const cluster = clusterViewOf(node, members);
+  return {
+    cluster,
+    diagnosis: diagnose(cluster, ({ client }) => redisCliOf(client, hasLoggedIn)),
+    slow: maySeeSlowCommands ? slowCommandsOf(members) : undefined,
+    slowerThanMicros: node.slowLog.slowerThanMicros,
+  };
+}
+
+function clusterViewOf(node: Node, members: readonly Member[]): ClusterView {
+  const { server, cluster } = node;
+  const known = { self: server.self.name, outside: outsideOf(node), nodes: members.map(({ view }) => view) };
+  if (cluster === undefined || known.outside !== undefined)
+    return { ...known, keyspaces: [], groups: [], ring: undefined };
+  const keyspaces = server.keyspaces();
+  const groups = [
+    ...keyspaces
+      .filter(({ policy }) => policy === 'strong')
+      .map(({ db, durability }) => groupViewOf(db, durability !== 'none', members)),
+    groupViewOf(undefined, server.disk !== undefined, members),
+  ].filter(group => group !== undefined);
+  const groupOf = (db: number) => groups.find(group => group.db === db);
+  return {
+    ...known,
+    keyspaces: keyspaces.map(keyspace => keyspaceViewOf(node, keyspace, members, groupOf(keyspace.db))),
+    groups,
+    ring: ringViewOf(node, cluster.topology, members),
+  };
+}
+
+function outsideOf({ isLoading, cluster, server, isOutBecause }: Node): ClusterView['outside'] {
+  if (isLoading) return { state: 'loading', reason: 'it is reading its disk' };
+  if (cluster === undefined) return { state: 'unfounded', reason: server.unfoundedReason };
+  return isOutBecause === undefined ? undefined : { state: 'out', reason: isOutBecause };
+}
+
+function ringViewOf({ server }: Node, { epoch, change, departing }: Topology, members: readonly Member[]): RingView {
+  const moves = members.flatMap(({ view: { name } }) => {
+    const left = server.movesOf(name);
+    return left === undefined || left.slotsToMerge + left.slotsToHandOver === 0 ? [] : [{ ...left, node: name }];
+  });
+  if (change !== undefined) return { epoch, phase: change.phase === 'merge' ? 'transfer' : 'cutover', moves };
+  return { epoch, phase: departing.length > 0 ? 'handover' : 'settled', moves };
+}
+
+function slowCommandsOf(members: readonly Member[]): readonly SlowView[] {
+  return members
+    .flatMap(({ view, last }) =>
+      (last?.slow ?? []).map(slow => ({ ...slow, node: view.name, agoMs: slow.agoMs + view.reportAgeMs! })),
+    )
+    .toSorted((a, b) => a.agoMs - b.agoMs)
+    .slice(0, SLOW_COMMANDS)
+    .map(slow => ({ ...slow, call: shownBytes(slow.call) }));
+}

@@ -1,0 +1,70 @@
+import { nodeOfActor } from '../../clock/actors.ts';
+import type { Node } from '../node.ts';
+import type { LoadMeter } from './load-meter.ts';
+import type { Onsets } from './onsets.ts';
+import { type GroupReport, type Health, REPORT_LIMITS, type Report } from './report-messages.ts';
+import { slowCallsOf } from './slow-calls.ts';
+import { sum } from './sums.ts';
+
+/** What this node says about itself, within `REPORT_LIMITS`. */
+export function ownReport(node: Node, meter: LoadMeter, onsets: Onsets): Report {
+  return {
+    health: healthOf(node, meter, onsets),
+    keyspaces: node.server.keyspaces().map(({ db, usedBytes, maxMemoryBytes, rebuildingSlots }) => ({
+      db,
+      usedBytes,
+      maxMemoryBytes,
+      rebuildingSlots,
+      ...meter.loadOf(db),
+    })),
+    groups: groupsOf(node),
+    slow: slowCallsOf(node.server),
+  };
+}
+
+function healthOf(node: Node, meter: LoadMeter, onsets: Onsets): Health {
+  const { server, vitals, cluster, clockVerdict } = node;
+  const gauges = cluster?.engines.map(engine => engine.gauges()) ?? [];
+  const unlinked = cluster?.peers.filter(({ alive, suspect, linked }) => alive && !suspect && !linked) ?? [];
+  const [certificate] = vitals?.certificates().toSorted((a, b) => a.expiresMs - b.expiresMs) ?? [];
+  const error = server.disk?.refusal;
+  const disk = vitals?.disk;
+  return {
+    upForMs: Math.max(0, server.wallMs() - server.startedWallMs),
+    clients: node.sessions.size,
+    load: meter.load,
+    memory: {
+      usedBytes: server.memory().residentBytes,
+      totalBytes: vitals?.memoryLimitBytes ?? server.machine.memoryBytes,
+    },
+    dataDir: shortened(server.settings().get('dir') ?? ''),
+    disk: disk && { usedBytes: Math.max(0, disk.totalBytes - disk.freeBytes), totalBytes: disk.totalBytes },
+    refusal:
+      error === undefined
+        ? undefined
+        : { error: shortened(error), forMs: onsets.msSince('disk', server.monotonicMs()) },
+    clockOffsetMs: ['ok', 'off'].includes(clockVerdict.state) ? clockVerdict.offsetMs : undefined,
+    hints: sum(gauges.map(({ hintsPending }) => hintsPending)),
+    quarantined: sum(gauges.map(({ quarantined }) => quarantined)),
+    certificate: certificate && { setting: certificate.setting, leftMs: certificate.expiresMs - server.wallMs() },
+    unlinked: unlinked.slice(0, REPORT_LIMITS.names).map(({ name }) => name),
+  };
+}
+
+function groupsOf({ server, ringChanges }: Node): GroupReport[] {
+  const groups: GroupReport[] = server.groups().map(({ db, term, commit, leader, members }) => {
+    const voters = members.filter(({ isVoter }) => isVoter).map(({ node }) => node);
+    return { db, term, commit, leader, voters };
+  });
+  const placement = ringChanges?.agent.group;
+  if (placement?.isMember === true) {
+    const { term, raft, leader, configuration } = placement;
+    const voters = configuration!.voters.map(nodeOfActor);
+    groups.push({ term, commit: raft!.log.commit, leader: leader && nodeOfActor(leader), voters });
+  }
+  return groups;
+}
+
+function shortened(text: string): string {
+  return text.slice(0, REPORT_LIMITS.text);
+}

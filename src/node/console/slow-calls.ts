@@ -1,0 +1,34 @@
+import { createCommandTable } from '../../commands/all-commands.ts';
+import type { CommandTable } from '../../commands/command-table.ts';
+import type { Server } from '../../commands/server.ts';
+import { REPORT_LIMITS, type SlowReport } from './report-messages.ts';
+
+const OMITTED = Buffer.from('…');
+const BLANK = Buffer.from(' ');
+
+let commands: CommandTable | undefined;
+
+/** The latest entries of `SLOWLOG`, without values. */
+export function slowCallsOf(server: Server): SlowReport[] {
+  return server.slowCommands.latest(REPORT_LIMITS.slowCommands).map(({ wallMs, micros, args, address, name }) => ({
+    agoMs: Math.max(0, server.wallMs() - wallMs),
+    micros,
+    call: withoutValues(args),
+    address: address.slice(0, REPORT_LIMITS.text),
+    clientName: name.slice(0, REPORT_LIMITS.text),
+  }));
+}
+
+/** `MSET a … b …`: the command's name and its keys. Commands on a whole keyspace keep their patterns. */
+function withoutValues(args: readonly Buffer[]): Buffer<ArrayBuffer> {
+  commands ??= createCommandTable();
+  const command = commands.lookupCall(args);
+  const nameLength = command?.fullName.split('|').length ?? 1;
+  const keys = command?.acceptsArgumentCount(args.length) === true ? command.keyIndexes(args) : [];
+  const isShown = (at: number): boolean =>
+    at < nameLength || keys.includes(at) || command?.definition.scope === 'keyspace';
+  const words = args.flatMap((word, at) => (isShown(at) ? [word] : isShown(at - 1) ? [OMITTED] : []));
+  const line = Buffer.concat(words.flatMap(word => [BLANK, word]).slice(1));
+  if (line.length <= REPORT_LIMITS.text) return line;
+  return Buffer.concat([line.subarray(0, REPORT_LIMITS.text - OMITTED.length), OMITTED]);
+}

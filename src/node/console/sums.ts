@@ -1,0 +1,10 @@
+export function sum(numbers: Iterable<number>): number {
+  let total = 0;
+  for (const number of numbers) total += number;
+  return total;
+}
+
+/** Adds the counts of one histogram to those of another. */
+export function addCounts(to: number[], counts: ArrayLike<number>): void {
+  for (let bucket = 0; bucket < counts.length; bucket++) to[bucket] = (to[bucket] ?? 0) + counts[bucket]!;
+}

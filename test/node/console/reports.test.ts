@@ -1,0 +1,212 @@
+import { describe, expect, it } from 'vitest';
+import { overviewOf } from '../../../src/node/console/overview.ts';
+import { parseReportMessage, type Report } from '../../../src/node/console/report-messages.ts';
+import { decodeControl, encodeControl } from '../../../src/node/control-messages.ts';
+import { MessageType } from '../../../src/wire/message-type.ts';
+import { client, type Letter, Nodes } from '../test-nodes.ts';
+import { IN_MEMORY, WatchedNodes } from './watched-nodes.ts';
+
+const isReport = ({ bytes }: Letter): boolean =>
+  bytes[0] === MessageType.control && decodeControl(bytes)?.kind === 'report';
+
+/** The messages of the console that are sent from now on. */
+function overhear(nodes: Nodes): readonly Letter[] {
+  const letters: Letter[] = [];
+  nodes.lost = letter => isReport(letter) && letters.push(letter) < 0;
+  return letters;
+}
+
+const contactsOf = (nodes: WatchedNodes): readonly string[] => nodes.look().cluster.nodes.map(({ contact }) => contact);
+
+describe('Reports', () => {
+  it('cost no message while nobody looks, and one question a second however many do', () => {
+    const nodes = new WatchedNodes(IN_MEMORY);
+    const letters = overhear(nodes);
+    nodes.advance(10_000);
+    expect(letters).toEqual([]);
+    for (let viewer = 0; viewer < 20; viewer++) nodes.look();
+    expect(letters.map(({ from, to }) => `${from}>${to}`)).toEqual(['n1>n2', 'n1>n3', 'n2>n1', 'n3>n1']);
+  });
+
+  it('of a member that stops answering are kept with their age, and count for nothing', () => {
+    const nodes = new WatchedNodes(IN_MEMORY);
+    nodes.reply('n3', 0, 'GET k');
+    nodes.advance(1_000);
+    expect(nodes.look().cluster.keyspaces[0]!.commandsPerSecond).toBeGreaterThan(0);
+    nodes.lost = letter => letter.from === 'n3' && isReport(letter);
+    nodes.advance(4_000);
+    expect(contactsOf(nodes)).toEqual(['reports', 'reports', 'awaited']);
+    nodes.advance(2_000);
+    const { cluster, diagnosis } = nodes.look();
+    expect(cluster.nodes[2]).toMatchObject({ contact: 'silent', health: { clients: 1 } });
+    expect(cluster.nodes[2]!.reportAgeMs).toBeGreaterThan(6_000);
+    expect(cluster.keyspaces[0]!.commandsPerSecond).toBe(0);
+    expect(diagnosis.headline).toBe('Clients are served, but n3 does not answer n1');
+  });
+
+  it('are kept if they come after the node has stopped waiting', () => {
+    const nodes = new WatchedNodes(IN_MEMORY);
+    const late: Letter[] = [];
+    nodes.lost = letter => letter.from === 'n3' && isReport(letter) && late.push(letter) > 0;
+    expect(contactsOf(nodes)).toEqual(['reports', 'reports', 'awaited']);
+    nodes.node('n1').receive('n3', late[0]!.bytes);
+    expect(contactsOf(nodes)).toEqual(['reports', 'reports', 'reports']);
+  });
+
+  it('are not asked of members of 0.2.0, and the console says that these cannot report', () => {
+    const nodes = new WatchedNodes(IN_MEMORY);
+    nodes.unknownFeatures.add('reports');
+    const letters = overhear(nodes);
+    expect(nodes.look().diagnosis.headline).toBe('Clients are served, but n2 and n3 cannot report');
+    expect(letters).toEqual([]);
+  });
+
+  it('of a node without a cluster say what it waits for', () => {
+    const node = new Nodes().add('n1');
+    let isDone = false;
+    node.reports.refresh(() => {
+      isDone = true;
+    });
+    const { diagnosis } = overviewOf(node, { hasLoggedIn: false, maySeeSlowCommands: true });
+    expect(isDone).toBe(true);
+    expect(diagnosis.problems.map(({ title }) => title)).toEqual(['n1 is not in a cluster: 1 of 3 members seen']);
+  });
+
+  it('count each key once, and none where that is not possible', () => {
+    const nodes = new WatchedNodes(IN_MEMORY);
+    for (const db of [0, 1, 2, 3]) nodes.reply('n2', db, 'MSET a 1 b 2');
+    nodes.advance(2_000);
+    // A look begins the counts, and does not wait for them.
+    const keys = () => {
+      nodes.look();
+      nodes.advance(3_000);
+      return nodes.look().cluster.keyspaces.map(keyspace => keyspace.keys);
+    };
+    expect(keys()).toEqual([2, 2, 2, 2]);
+    nodes.crash('n2', 'n3');
+    nodes.advance(5_000);
+    expect(keys()).toEqual([2, undefined, 2, undefined]);
+  });
+});
+
+describe('The slow commands', () => {
+  function slowAfter(db: number, line: string): string {
+    const nodes = new WatchedNodes(IN_MEMORY, 2);
+    nodes.node('n2').slowLog.slowerThanMicros = 0;
+    nodes.reply('n2', db, line);
+    const calls = nodes.look().slow!.map(({ call }) => call.join(''));
+    return calls.find(call => !call.startsWith('SELECT'))!;
+  }
+
+  it.each([
+    [0, 'SET k secret EX 10', 'SET k …'],
+    [1, 'MSET a secret b secret', 'MSET a … b …'],
+    [3, 'EVAL return(1) 1 k secret', 'EVAL … k …'],
+    [0, 'PUBLISH news secret', 'PUBLISH …'],
+    [0, 'CLIENT SETNAME secret', 'CLIENT SETNAME …'],
+    [0, 'KEYS user:*', 'KEYS user:*'],
+    [
+      0,
+      `DEL ${`${'k'.repeat(100)} `.repeat(50)}`.trim(),
+      `DEL ${'k'.repeat(100)} ${'k'.repeat(100)} ${'k'.repeat(47)}…`,
+    ],
+  ])('of another node show keys and no values (%#)', (db, line, shown) => {
+    expect(slowAfter(db, line)).toBe(shown);
+  });
+});
+
+describe('The load', () => {
+  function busyNode(): { nodes: WatchedNodes; each: (seconds: number, ...lines: readonly string[]) => void } {
+    const nodes = new WatchedNodes(IN_MEMORY);
+    const { execute } = client(nodes.node('n2'));
+    const each = (seconds: number, ...lines: readonly string[]): void => {
+      for (let second = 0; second < seconds; second++) {
+        for (const line of lines) execute(line);
+        nodes.advance(1_000);
+      }
+    };
+    return { nodes, each };
+  }
+
+  it('is an average over ten seconds, which CONFIG RESETSTAT does not disturb', () => {
+    const { nodes, each } = busyNode();
+    each(12, 'GET a', 'GET b', 'PING');
+    nodes.node('n2').server.resetStatistics();
+    each(3, 'GET a', 'GET b', 'PING');
+    const { nodes: views, keyspaces } = nodes.look().cluster;
+    expect(views[1]!.health!.load!.commandsPerSecond).toBeCloseTo(3, 0);
+    expect(keyspaces[0]!.commandsPerSecond).toBeCloseTo(2, 0);
+    each(11);
+    expect(nodes.look().cluster.keyspaces[0]).toMatchObject({ commandsPerSecond: 0, p99Micros: undefined });
+  });
+
+  it('has the latency of commands on keys, not that of blocking, admin and whole-keyspace commands', () => {
+    const { nodes, each } = busyNode();
+    nodes.areSlow = true;
+    each(1, 'SELECT 3');
+    for (const line of ['BLPOP list 0.2', 'DBSIZE', 'COTERIE EXPLAIN k', 'CLIENT LIST']) each(2, line);
+    expect(nodes.look().cluster.keyspaces[3]!.p99Micros).toBeUndefined();
+    each(2, 'SET k v');
+    expect(nodes.look().cluster.keyspaces[3]!.p50Micros).toBeGreaterThan(20_000);
+  });
+
+  it('keeps the latency of each minute for an hour', () => {
+    const nodes = new Nodes();
+    const node = nodes.add('n1', { alone: true, expectNodes: 1 });
+    nodes.advance(2_000);
+    const minutes = () => node.reports.heardFrom('n1').report!.keyspaces[0]!.p99MicrosByMinute;
+    const pass = (count: number): void => {
+      for (let minute = 0; minute < count; minute++) {
+        nodes.nowMs += 60_000;
+        node.reports.tick();
+      }
+    };
+    client(node).execute('GET k');
+    nodes.advance(1_000);
+    pass(2);
+    expect(minutes()).toEqual([1, null, null]);
+    pass(100);
+    expect(minutes()).toEqual(new Array(60).fill(null));
+  });
+
+  it('has the errors that are the cluster’s fault, for ten seconds', () => {
+    const { nodes, each } = busyNode();
+    each(2, 'NOSUCH', 'GET k');
+    expect(nodes.look().diagnosis.headline).toBe('All is well');
+    nodes.node('n2').clientCounters.countError('UNAVAILABLE no answer in time');
+    each(2, 'GET k');
+    expect(nodes.look().diagnosis.headline).toBe('Commands fail');
+    each(10, 'GET k');
+    expect(nodes.look().diagnosis.headline).toBe('All is well');
+  });
+});
+
+describe('A report message', () => {
+  const report = new WatchedNodes(IN_MEMORY).node('n1').reports.heardFrom('n1').report!;
+  const [keyspace] = report.keyspaces;
+  const slow = { agoMs: 1, micros: 1, call: Buffer.from('GET'), address: '', clientName: '' };
+  const answerWith = (changes: object) => ({ type: 'answer', id: 1, report: { ...report, ...changes } });
+
+  it('arrives as it was sent, without the fields of a later version', () => {
+    const sent = answerWith({ slow: [slow], novelty: 1 }) as { type: 'answer'; id: number; report: Report };
+    const { head } = encodeControl({ kind: 'report', message: sent });
+    expect(decodeControl(Buffer.from(head))?.message).toEqual(answerWith({ slow: [slow] }));
+  });
+
+  it.each<[string, unknown]>([
+    ['is no object', null],
+    ['has another type', { type: 'tell', id: 1 }],
+    ['lacks its id', { type: 'ask' }],
+    ['lacks a part', answerWith({ health: undefined })],
+    ['has a text for a number', answerWith({ health: { ...report.health, clients: '1' } })],
+    ['has a number that is none', answerWith({ health: { ...report.health, clockOffsetMs: Number.NaN } })],
+    ['has a negative amount', answerWith({ health: { ...report.health, hints: -1 } })],
+    ['has too long a text', answerWith({ health: { ...report.health, dataDir: 'x'.repeat(257) } })],
+    ['has too many keyspaces', answerWith({ keyspaces: new Array(17).fill(keyspace) })],
+    ['has a histogram of another size', answerWith({ keyspaces: [{ ...keyspace, latencies: [1] }] })],
+    ['has too many slow commands', answerWith({ slow: new Array(6).fill(slow) })],
+    ['has too long a command', answerWith({ slow: [{ ...slow, call: Buffer.alloc(257) }] })],
+  ])('is refused if it %s', (_, message) => {
+    expect(parseReportMessage(message)).toBeUndefined();
+  });
+});

@@ -1,0 +1,89 @@
+import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
+import { overviewOf } from '../../../src/node/console/overview.ts';
+import type { Overview } from '../../../src/node/console/views.ts';
+import type { Node } from '../../../src/node/node.ts';
+import type { NodeOptions } from '../../../src/node/node-options.ts';
+import { EVENTUAL, QUORUM } from '../../keyspaces/leaderless/test-network.ts';
+import { STRONG } from '../../keyspaces/strong/strong-nodes.ts';
+import { client, Nodes } from '../test-nodes.ts';
+
+const MIRROR: KeyspacePolicy = { ...EVENTUAL, db: 2, name: 'mirror', policy: 'mirror', replicas: 'all' };
+
+/** The default keyspaces without a data directory, and with one. */
+export const IN_MEMORY: readonly KeyspacePolicy[] = [EVENTUAL, { ...QUORUM, readRepair: 'blocking' }, MIRROR, STRONG];
+export const ON_DISK: readonly KeyspacePolicy[] = IN_MEMORY.map(policy => ({
+  ...policy,
+  durability: policy.write === 'one' ? 'batched' : 'sync',
+}));
+
+/** Nodes n1, n2, … whose console somebody looks at. */
+export class WatchedNodes extends Nodes {
+  readonly #options: Partial<NodeOptions>;
+  #lastClientId = 0;
+
+  constructor(keyspaces: readonly KeyspacePolicy[] = ON_DISK, size = 3) {
+    super();
+    this.#options = { keyspaces, expectNodes: size };
+    this.start(...Array.from({ length: size }, (_, i) => `n${i + 1}`));
+    this.advance(3_000);
+  }
+
+  node(name: string): Node {
+    return this.nodes.get(name)!;
+  }
+
+  /** Starts nodes, lets them read their disks, and links them with all others. */
+  start(...names: readonly string[]): void {
+    for (const name of names) this.add(name, this.#options);
+    this.advance(20);
+    const all = [...this.nodes.keys()];
+    for (const a of names) for (const b of all) if (!names.includes(b) || a < b) this.link(a, b);
+  }
+
+  /** Kills nodes at the same moment. The others lose their links to them. */
+  crash(...names: readonly string[]): void {
+    for (const name of names) this.kill(name);
+    for (const node of this.nodes.values()) for (const name of names) node.linkDown(name);
+  }
+
+  /** What the page gets from this node. */
+  look(name = 'n1'): Overview {
+    let overview: Overview | undefined;
+    const node = this.node(name);
+    node.reports.refresh(() => {
+      overview = overviewOf(node, { hasLoggedIn: false, maySeeSlowCommands: true });
+    });
+    this.settle();
+    for (let ms = 0; overview === undefined && ms < 1_000; ms += 20) this.advance(20);
+    if (overview === undefined) throw new Error('the console has not answered within a second');
+    return overview;
+  }
+
+  /** Sends each command on a connection of its own, and lets time pass until all have their replies. */
+  replies(name: string, commands: readonly (readonly [db: number, line: string])[]): readonly string[] {
+    const clients = commands.map(([db, line]) => {
+      const connection = client(this.node(name), ++this.#lastClientId);
+      connection.execute(`SELECT ${db}`);
+      connection.output();
+      connection.execute(line);
+      return { ...connection, reply: '' };
+    });
+    for (let ms = 0; clients.some(({ reply }) => reply === '') && ms < 15_000; ms += 20) {
+      this.advance(20);
+      for (const each of clients) each.reply += each.output();
+    }
+    return clients.map(({ reply }) => reply.trimEnd());
+  }
+
+  reply(name: string, db: number, line: string): string {
+    return this.replies(name, [[db, line]])[0]!;
+  }
+
+  /** The databases in which a client of this node fails to read or to write a key. */
+  failing(name = 'n1'): readonly number[] {
+    const dbs = this.#options.keyspaces!.map(({ db }) => db);
+    const commands = dbs.flatMap(db => [[db, 'GET probe'] as const, [db, 'SET probe v'] as const]);
+    const replies = this.replies(name, commands);
+    return dbs.filter(db => commands.some(([of], i) => of === db && !/^[+$]/.test(replies[i]!)));
+  }
+}
