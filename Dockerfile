@@ -22,6 +22,7 @@ ENV NODE_ENV=production \
     COTERIE_BIND=0.0.0.0
 COPY package.json LICENSE ./
 COPY config ./config
+COPY console ./console
 COPY --from=dependencies /app/node_modules ./node_modules
 COPY --from=build /app/dist ./dist
 # For `docker exec`, and for volumes that are the node's own.

@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { globSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
+import { globSync, mkdirSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
@@ -26,7 +26,11 @@ export async function setup(project: TestProject): Promise<void> {
   project.provide('program', PROGRAM);
   if (changedMs('src/**/*.ts') < changedMs(PROGRAM)) return;
   mkdirSync(FOLDER, { recursive: true });
-  writeFileSync(join(FOLDER, 'package.json'), '{ "type": "module" }');
+  // The program finds the console's page beside the `package.json` of its own package.
+  const manifest = { name: 'coterie', type: 'module', exports: { './package.json': './package.json' } };
+  writeFileSync(join(FOLDER, 'package.json'), JSON.stringify(manifest));
+  rmSync(join(FOLDER, 'console'), { force: true });
+  symlinkSync('../../console', join(FOLDER, 'console'));
   const bundle = await rolldown({
     input: ['src/main.ts', ...globSync('src/**/*-{worker,probe}.ts')],
     platform: 'node',

@@ -1,3 +1,81 @@
-import type { Routes } from '../http/route.ts';
+import type { ServerResponse } from 'node:http';
+import { keyViewOf, parseKey } from '../../node/console/key-view.ts';
+import { overviewOf } from '../../node/console/overview.ts';
+import { redisCliOf } from '../../node/console/shell-words.ts';
+import type { Exchange, Routes } from '../http/route.ts';
+import { readPage } from './page-files.ts';
 
-export const CONSOLE_ROUTES: Routes = {};
+/** The page runs only its own scripts, talks only to its node, and cannot turn a string into markup. */
+const CONTENT_SECURITY_POLICY = [
+  "default-src 'none'",
+  "script-src 'self'",
+  "style-src 'self'",
+  "connect-src 'self'",
+  'img-src data:',
+  "base-uri 'none'",
+  "form-action 'none'",
+  "frame-ancestors 'none'",
+  "require-trusted-types-for 'script'",
+].join('; ');
+
+/** The page, which has no data and needs no login, and the two routes that it asks. */
+export const CONSOLE_ROUTES: Routes = {
+  ...Object.fromEntries(
+    readPage().map(({ path, type, body }) => [path, ({ response }: Exchange) => send(response, 200, type, body)]),
+  ),
+  '/console/overview': answerOverview,
+  '/console/key': answerKey,
+};
+
+function answerOverview({ node, response, admit }: Exchange): void {
+  const visitor = admit();
+  if (visitor === undefined) return;
+  const may = (command: string): boolean => visitor.may(wordsOf(command));
+  if (!may('INFO') || !may('COTERIE NODES'))
+    return refuse(response, 403, 'The console needs a user who may run INFO and COTERIE NODES.');
+  const reader = { hasLoggedIn: visitor.hasLoggedIn, maySeeSlowCommands: may('SLOWLOG GET') };
+  node.reports.refresh(() => sendJson(response, overviewOf(node, reader)));
+}
+
+/** `?db=1&key=user:1` */
+function answerKey({ node: { server }, response, url, admit }: Exchange): void {
+  const visitor = admit();
+  if (visitor === undefined) return;
+  const db = server.keyspaces().find(each => `${each.db}` === url.searchParams.get('db'))?.db;
+  const text = url.searchParams.get('key');
+  if (db === undefined || text === null) return refuse(response, 400, 'Expected the db of a keyspace, and a key.');
+  const key = parseKey(text);
+  if (!visitor.may([...wordsOf('COTERIE EXPLAIN'), key], db))
+    return refuse(response, 403, `This user may not run COTERIE EXPLAIN on this key in database ${db}.`);
+  if (server.cluster === undefined) return refuse(response, 503, 'This node is not in a cluster yet.');
+  const redisCli = `${redisCliOf(server.self.client, visitor.hasLoggedIn)} -n ${db}`;
+  server.explain(db, key, 'version', versions =>
+    sendJson(response, keyViewOf(key, versions, server.wallMs(), redisCli)),
+  );
+}
+
+function wordsOf(command: string): readonly Buffer[] {
+  return command.split(' ').map(word => Buffer.from(word));
+}
+
+function sendJson(response: ServerResponse, value: object): void {
+  send(response, 200, 'application/json', JSON.stringify(value));
+}
+
+function refuse(response: ServerResponse, status: number, line: string): void {
+  send(response, status, 'text/plain', `${line}\n`);
+}
+
+function send(response: ServerResponse, status: number, type: string, body: string): void {
+  // The answer has waited for other nodes, and the server may have given up on the request.
+  if (response.headersSent) return;
+  response.writeHead(status, {
+    'Content-Type': `${type}; charset=utf-8`,
+    'Content-Length': Buffer.byteLength(body),
+    'Content-Security-Policy': CONTENT_SECURITY_POLICY,
+    'X-Content-Type-Options': 'nosniff',
+    'Referrer-Policy': 'no-referrer',
+    'Cache-Control': 'no-store',
+  });
+  response.end(body);
+}

@@ -1,0 +1,40 @@
+// Asks the node that has served the page.
+
+/**
+ * `refused`: another login may help. `failed`: the node has not answered, or not with data.
+ *
+ * @template T
+ * @typedef {{ kind: 'data', data: T } | { kind: 'refused' | 'failed', reason: string }} Answer
+ */
+
+/** The node waits up to `request-timeout` for the others before it answers. */
+const TIMEOUT_MS = 3_000;
+
+/** Kept nowhere else, so it ends with the page. @type {string | undefined} */
+let authorization;
+
+/** @param {string} user @param {string} password */
+export function useLogin(user, password) {
+  const utf8 = new TextEncoder().encode(`${user}:${password}`);
+  authorization = `Basic ${btoa(String.fromCharCode(...utf8))}`;
+}
+
+export const hasLogin = () => authorization !== undefined;
+
+/**
+ * @template T
+ * @param {string} path relative, so that a proxy may serve the page below a path of its own.
+ * @returns {Promise<Answer<T>>}
+ */
+export async function ask(path) {
+  try {
+    const headers = authorization === undefined ? {} : { authorization };
+    const response = await fetch(path, { headers, signal: AbortSignal.timeout(TIMEOUT_MS) });
+    if (response.ok) return { kind: 'data', data: await response.json() };
+    if (response.status === 401) return { kind: 'refused', reason: hasLogin() ? 'Wrong user or password.' : '' };
+    const reason = (await response.text()).trim() || `The node answers with status ${response.status}.`;
+    return { kind: response.status === 403 ? 'refused' : 'failed', reason };
+  } catch {
+    return { kind: 'failed', reason: 'The node does not answer.' };
+  }
+}

@@ -1,0 +1,35 @@
+// The Raft groups. A leader's name alone misleads, so each voter says whether it takes part.
+
+/** @import { GroupView, Overview, VoterView } from '../src/node/console/views.ts' */
+import { fill, h } from './dom.js';
+import { count } from './format.js';
+import { bold, heading, second, state, table } from './widgets.js';
+
+/** Reports are made at different moments, so under load a voter always seems some entries behind. */
+const FAR_BEHIND = 1_000;
+
+const COLUMNS = [{ title: 'Decides on', isPlain: true }, { title: 'Leader' }, { title: 'Voters' }];
+const TROUBLES = { down: 'is down', empty: 'has no log', refusing: 'cannot write' };
+
+/** @param {Overview} overview */
+export function showGroups({ cluster }) {
+  fill('groups', heading('Raft groups'), table('Raft groups', COLUMNS, cluster.groups.map(rowOf)));
+}
+
+/** @param {GroupView} group */
+function rowOf({ db, term, leader, voters }) {
+  return {
+    cells: [
+      [bold(db === undefined ? 'Ring' : `Database\u00a0${db}`), second(`term ${term}`)],
+      leader ?? state('bad', 'none'),
+      h('div', { class: 'voters' }, voters.map(voterOf)),
+    ],
+  };
+}
+
+/** @param {VoterView} voter */
+function voterOf({ node, state: condition, behind }) {
+  if (condition !== 'votes') return state('bad', `${node} ${TROUBLES[condition]}`);
+  if (behind === undefined) return state('change', `${node} does not report`);
+  return behind < FAR_BEHIND ? state('ok', node) : state('warn', `${node} is ${count(behind)} entries behind`);
+}

@@ -1,0 +1,67 @@
+// The keyspaces: how many nodes each can still lose, then how fast it is.
+
+/** @import { KeyspaceView, Margin, Overview } from '../src/node/console/views.ts' */
+import { fill, h } from './dom.js';
+import { bytes, count, counted, ifKnown, latency, rate, UNKNOWN } from './format.js';
+import { bold, heading, second, state, table } from './widgets.js';
+
+const MINUTES = 60;
+/** More copies are only counted. */
+const MAX_SQUARES = 7;
+
+const COLUMNS = [
+  { title: 'Database', isPlain: true },
+  { title: 'Can still lose' },
+  { title: 'Copies' },
+  { title: 'Median latency' },
+  { title: '99 %, last hour' },
+  { title: 'Commands/s', isNumber: true },
+  { title: 'Keys', isNumber: true },
+];
+
+/** @param {Overview} overview */
+export function showKeyspaces({ cluster }) {
+  fill('keyspaces', heading('Keyspaces'), table('Keyspaces', COLUMNS, cluster.keyspaces.map(rowOf)));
+}
+
+/** @param {KeyspaceView} keyspace */
+function rowOf({ db, name, policy, durability, margin, p50Micros, p99Micros, ...figures }) {
+  const kind = [...(name === policy ? [] : [policy]), durability === 'none' ? 'in memory' : `on disk, ${durability}`];
+  return {
+    cells: [
+      [bold(`${db} ${name}`), second(kind.join(', '))],
+      spareOf(margin),
+      copiesOf(margin),
+      p50Micros === undefined ? UNKNOWN : [latency(p50Micros), second(`99 % in ${ifKnown(p99Micros, latency)}`)],
+      hourOf(figures.p99MicrosByMinute),
+      rate(figures.commandsPerSecond),
+      [ifKnown(figures.keys, count), second(`${bytes(figures.usedBytes)} in all copies`)],
+    ],
+  };
+}
+
+/** @param {Margin} margin */
+function spareOf({ usable, needed, failingShare, isReadable }) {
+  if (usable > needed) return bold(counted(usable - needed, 'node'));
+  if (usable === needed) return state('warn', bold('none'));
+  const failure = state('bad', bold(isReadable ? 'takes no writes' : 'does not answer'));
+  return [failure, failingShare < 1 ? second('for some keys') : undefined];
+}
+
+/** @param {Margin} margin */
+function copiesOf({ copies, usable, needed }) {
+  const squares = Array.from({ length: copies }, (_, i) => h('i', { class: i < usable ? undefined : 'gone' }));
+  const picture = copies > MAX_SQUARES ? undefined : h('span', { class: 'copies', 'aria-hidden': 'true' }, squares);
+  return [picture, second(`${usable} of ${copies}, ${needed} needed`)];
+}
+
+/** A bar for each minute. @param {readonly (number | null)[]} minutes */
+function hourOf(minutes) {
+  const top = Math.max(0, ...minutes.map(micros => micros ?? 0));
+  if (top === 0) return UNKNOWN;
+  const bars = minutes.map((micros, i) =>
+    micros === null ? '' : `M${MINUTES - minutes.length + i},1h.8v-${Math.max(0.05, micros / top).toFixed(2)}h-.8z`,
+  );
+  const frame = { class: 'hour', viewBox: `0 0 ${MINUTES} 1`, preserveAspectRatio: 'none', 'aria-hidden': 'true' };
+  return [h('svg', frame, h('path', { d: bars.join('') })), second(`up to ${latency(top)}`)];
+}
