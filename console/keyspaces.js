@@ -2,7 +2,7 @@
 
 /** @import { KeyspaceView, Margin, Overview } from '../src/node/console/views.ts' */
 import { fill, h } from './dom.js';
-import { bytes, count, counted, ifKnown, latency, rate, UNKNOWN } from './format.js';
+import { bytes, count, counted, ifKnown, latency, rate, span, UNKNOWN } from './format.js';
 import { bold, heading, second, state, table } from './widgets.js';
 
 const MINUTES = 60;
@@ -17,6 +17,7 @@ const COLUMNS = [
   { title: '99 %, last hour' },
   { title: 'Commands/s', isNumber: true },
   { title: 'Keys', isNumber: true },
+  { title: 'All copies', isNumber: true },
 ];
 
 /** @param {Overview} overview */
@@ -25,7 +26,7 @@ export function showKeyspaces({ cluster }) {
 }
 
 /** @param {KeyspaceView} keyspace */
-function rowOf({ db, name, policy, durability, margin, p50Micros, p99Micros, ...figures }) {
+function rowOf({ db, name, policy, durability, margin, keys, p50Micros, p99Micros, ...figures }) {
   const kind = [...(name === policy ? [] : [policy]), durability === 'none' ? 'in memory' : `on disk, ${durability}`];
   return {
     cells: [
@@ -35,14 +36,16 @@ function rowOf({ db, name, policy, durability, margin, p50Micros, p99Micros, ...
       p50Micros === undefined ? UNKNOWN : [latency(p50Micros), second(`99 % in ${ifKnown(p99Micros, latency)}`)],
       hourOf(figures.p99MicrosByMinute),
       rate(figures.commandsPerSecond),
-      [ifKnown(figures.keys, count), second(`${bytes(figures.usedBytes)} in all copies`)],
+      keys === undefined ? UNKNOWN : [count(keys.count), second(`${span(keys.ageMs)} ago`)],
+      bytes(figures.usedBytes),
     ],
   };
 }
 
 /** @param {Margin} margin */
 function spareOf({ usable, needed, failingShare, isReadable }) {
-  if (usable > needed) return bold(counted(usable - needed, 'node'));
+  if (usable > needed)
+    return [bold(counted(usable - needed, 'node')), needed === 1 ? second('and their last writes') : undefined];
   if (usable === needed) return state('warn', bold('none'));
   const failure = state('bad', bold(isReadable ? 'takes no writes' : 'does not answer'));
   return [failure, failingShare < 1 ? second('for some keys') : undefined];

@@ -64,7 +64,6 @@ function changeOf({ ring, isRebuilding, contact }) {
  */
 function rowOf(node, problem, isSelf) {
   const { name, client, zone, version, health, reportAgeMs } = node;
-  const place = [`${client.host}:${client.port}`, ...(isSelf ? ['this page'] : [])].join(', ');
   const change = changeOf(node);
   const condition =
     problem === undefined
@@ -76,7 +75,11 @@ function rowOf(node, problem, isSelf) {
   return {
     isOld,
     cells: [
-      [h('b', { title: `zone ${zone}` }, name), second(place)],
+      [
+        h('b', { title: `zone ${zone}` }, name),
+        isSelf ? h('span', { class: 'soft' }, ' this page') : undefined,
+        second(`${client.host}:${client.port}`),
+      ],
       [condition, age],
       now?.load === undefined ? UNKNOWN : gauge(busyShare(node), `${rate(now.load.commandsPerSecond)}/s`),
       gauge(memoryShare(node), health && usage(health.memory)),
@@ -107,9 +110,9 @@ function summaryOf(nodes) {
   const range = (measure, format) => {
     const measured = ranked(nodes, measure);
     const [least, most] = [measured.at(0), measured.at(-1)];
-    return least && most
-      ? [`${format(least.value)} to ${format(most.value)}`, second(`most: ${most.item.name}`)]
-      : UNKNOWN;
+    if (least === undefined || most === undefined) return UNKNOWN;
+    const [from, to] = [format(least.value), format(most.value)];
+    return from === to ? to : [`${from} to ${to}`, second(`most: ${most.item.name}`)];
   };
   return {
     cells: [

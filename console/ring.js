@@ -19,11 +19,11 @@ export function showRing({ cluster: { ring, nodes, groups } }) {
       : 'changing';
   const owners = nodes.filter(({ primaryShare }) => primaryShare > 0);
   const shares = ranked(owners, ({ primaryShare }) => primaryShare).map(
-    ({ item, value }) => `${(value * 100).toFixed(1)}\u00a0% (${item.name})`,
+    ({ item, value }) => `${item.name} is the first owner of ${(value * 100).toFixed(1)}\u00a0% of the slots`,
   );
   const facts = {
     Members: `${owners.length}, at epoch ${ring.epoch}`,
-    'First owner': `of ${shares.length > 1 ? `${shares.at(0)} to ${shares.at(-1)}` : 'all'} of the slots`,
+    ...(shares.length > 1 && { Most: shares.at(-1), Least: shares.at(0) }),
   };
   const list = Object.entries(facts).map(([name, text]) => [h('dt', {}, name), h('dd', {}, text)]);
   fill('ring', heading('Ring', note), h('dl', { class: 'facts rule' }, list), changeOf(ring));

@@ -1,6 +1,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import {
   copyFileSync,
+  cpSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -19,6 +20,19 @@ import { isLong } from '../long.ts';
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 const EXAMPLE = /```js\n(import \{ startNode \}.*?)```/s.exec(readFileSync(join(ROOT, 'README.md'), 'utf8'))![1]!;
 
+/** The folders that the package has as they are. */
+const SHIPPED = (JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')).files as string[]).filter(
+  name => name !== 'dist',
+);
+
+const FETCH_CONSOLE = `
+import { startNode } from 'coterie';
+const node = await startNode({ port: 0, 'bus-port': 0, 'http-port': 0, 'log-level': 'error' });
+for (const path of ['', 'console/main.js', 'console/overview'])
+  console.log((await fetch('http://127.0.0.1:' + node.http.port + '/' + path)).status);
+await node.stop();
+`;
+
 /** A folder outside the project, as a user's is. */
 function emptyFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), 'coterie-package-'));
@@ -32,19 +46,22 @@ function run(folder: string, command: string, ...args: readonly string[]): strin
   return execFileSync(command, args, { cwd: folder, env: Object.fromEntries(env), encoding: 'utf8' });
 }
 
-/** Runs the README's example and the command where Coterie is installed. */
+/** Runs the README's example, the command and the console where Coterie is installed. */
 function expectInstalled(folder: string): void {
   writeFileSync(join(folder, 'example.mjs'), EXAMPLE);
   expect(run(folder, process.execPath, 'example.mjs')).toMatch(/^redis:\/\/127\.0\.0\.1:\d+\n$/);
   const main = join(folder, 'node_modules/coterie/dist/main.js');
   expect(run(folder, process.execPath, main, '--version')).toMatch(/^\d+\.\d+\.\d+\n$/);
+  writeFileSync(join(folder, 'console.mjs'), FETCH_CONSOLE);
+  expect(run(folder, process.execPath, 'console.mjs')).toBe('200\n200\n200\n');
 }
 
-it('The package has the command, and startNode as the README shows it', () => {
+it('The package has the command, the console, and startNode as the README shows it', () => {
   const folder = emptyFolder();
   const installed = join(folder, 'node_modules/coterie');
   mkdirSync(installed, { recursive: true });
   copyFileSync(join(ROOT, 'package.json'), join(installed, 'package.json'));
+  for (const name of SHIPPED) cpSync(join(ROOT, name), join(installed, name), { recursive: true });
   symlinkSync(join(ROOT, 'node_modules'), join(installed, 'node_modules'));
   const build = ['-p', 'tsconfig.build.json', '--noCheck', '--declaration', 'false', '--sourceMap', 'false'];
   run(ROOT, join(ROOT, 'node_modules/.bin/tsc'), ...build, '--outDir', join(installed, 'dist'));
@@ -55,6 +72,11 @@ it('The package has the command, and startNode as the README shows it', () => {
   const { status, stderr } = spawnSync(oldNode, [join(installed, 'dist/main.js'), 'start'], { encoding: 'utf8' });
   expect(status).toBe(1);
   expect(stderr).toMatch(/^coterie: needs Node\.js 22\.18 or later, and this is .*\n$/);
+});
+
+it.each(SHIPPED)('The image has the folder %s of the package', name => {
+  expect(readFileSync(join(ROOT, 'Dockerfile'), 'utf8')).toContain(`COPY ${name} ./${name}\n`);
+  expect(readFileSync(join(ROOT, '.dockerignore'), 'utf8')).toContain(`!${name}\n`);
 });
 
 /** A Node.js of this machine that is too old, if there is one. */

@@ -70,6 +70,13 @@ describe('The tree', () => {
   it('has no file that nothing imports', () => {
     expect(deadFiles(TREE, ENTRIES)).toEqual([]);
   });
+
+  it('has no script of the console that nothing imports', () => {
+    const folder = new URL('../../console/', import.meta.url);
+    const scripts = readdirSync(folder).filter(name => name.endsWith('.js'));
+    const page: Tree = new Map(scripts.map(name => [name, readFileSync(new URL(name, folder), 'utf8')]));
+    expect(deadFiles(page, ['main.js'])).toEqual([]);
+  });
 });
 
 describe('The checks see', () => {

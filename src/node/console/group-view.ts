@@ -25,13 +25,14 @@ export function groupViewOf(
   if (best === undefined) return undefined;
   const { term, commit, leader } = best.group;
 
-  const voters = best.group.voters.map((node): VoterView => {
+  const voters = best.group.voters.toSorted().map((node): VoterView => {
     const member = members.find(({ view }) => view.name === node);
-    if (member === undefined || member.view.contact === 'down') return { node, state: 'down', behind: undefined };
+    if (member === undefined) return { node, state: 'lost', behind: undefined };
+    if (member.view.contact === 'down') return { node, state: 'down', behind: undefined };
     const { current } = member;
     if (current === undefined) return { node, state: 'votes', behind: undefined };
     const own = groupIn(current);
-    if (own === undefined || own.term === 0) return { node, state: 'empty', behind: undefined };
+    if (own === undefined || own.term === 0) return { node, state: 'lost', behind: undefined };
     const isRefusing = isOnDisk && current.health.refusal !== undefined;
     return { node, state: isRefusing ? 'refusing' : 'votes', behind: Math.max(0, commit - own.commit) };
   });

@@ -1,4 +1,5 @@
 import type { Server } from '../../commands/server.ts';
+import type { KeyspaceView } from './views.ts';
 
 /** After a count the next one waits 100 times as long as it has taken, within these bounds. */
 const PAUSE_FACTOR = 100;
@@ -31,8 +32,9 @@ export class KeyCounts {
   }
 
   /** Undefined if the last count has failed, or is from an earlier visit. */
-  of(db: number): number | undefined {
+  of(db: number): KeyspaceView['keys'] {
     const last = this.#counts.get(db);
-    return last !== undefined && this.#server.monotonicMs() - last.atMs < 2 * MAX_PAUSE_MS ? last.count : undefined;
+    const keys = last && { count: last.count, ageMs: this.#server.monotonicMs() - last.atMs };
+    return keys !== undefined && keys.ageMs < 2 * MAX_PAUSE_MS ? keys : undefined;
   }
 }

@@ -4,11 +4,10 @@ import { diagnose } from './diagnosis/diagnose.ts';
 import { groupViewOf } from './group-view.ts';
 import { keyspaceViewOf } from './keyspace-view.ts';
 import { type Member, membersOf } from './member-view.ts';
+import { REPORT_LIMITS } from './report-messages.ts';
 import { redisCliOf } from './shell-words.ts';
 import { shownBytes } from './shown-bytes.ts';
 import type { ClusterView, Overview, RingView, SlowView } from './views.ts';
-
-const SLOW_COMMANDS = 8;
 
 export interface Reader {
   readonly hasLoggedIn: boolean;
@@ -69,6 +68,6 @@ function slowCommandsOf(members: readonly Member[]): readonly SlowView[] {
       (last?.slow ?? []).map(slow => ({ ...slow, node: view.name, agoMs: slow.agoMs + view.reportAgeMs! })),
     )
     .toSorted((a, b) => a.agoMs - b.agoMs)
-    .slice(0, SLOW_COMMANDS)
+    .slice(0, REPORT_LIMITS.slowCommands)
     .map(slow => ({ ...slow, call: shownBytes(slow.call) }));
 }

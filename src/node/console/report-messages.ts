@@ -8,7 +8,11 @@ export const REPORT_LIMITS = { text: 256, names: 8, slowCommands: 5, minutes: 60
 /** The codes of the errors that are the cluster's fault, not the client's. */
 export const FAILURE_CODES = ['UNAVAILABLE', 'INDETERMINATE', 'STALE', 'CLUSTERDOWN', 'MISCONF', 'OOM'] as const;
 
-const amount = z.number().min(0).max(Number.MAX_SAFE_INTEGER);
+/** Some file systems claim 2^63 bytes. */
+const amount = z
+  .number()
+  .min(0)
+  .max(2 ** 64);
 const text = z.string().max(REPORT_LIMITS.text);
 const names = z.array(text).max(REPORT_LIMITS.names);
 const db = z.int().min(0).max(MAX_DB);

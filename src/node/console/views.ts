@@ -69,7 +69,7 @@ export interface KeyspaceView {
   readonly policy: string;
   readonly durability: string;
   readonly margin: Margin;
-  readonly keys: number | undefined;
+  readonly keys: { readonly count: number; readonly ageMs: number } | undefined;
   /** This and what follows are over the nodes that report. */
   readonly usedBytes: number;
   /** The share of its `maxmemory` that each node with such a limit uses. */
@@ -92,8 +92,8 @@ export interface GroupView {
 
 export interface VoterView {
   readonly node: string;
-  /** `empty`: its node was started again without the log. `refusing`: its disk takes no entries. */
-  readonly state: 'votes' | 'down' | 'empty' | 'refusing';
+  /** `lost`: its node was removed, or started again without the log. `refusing`: its disk takes no entries. */
+  readonly state: 'votes' | 'down' | 'lost' | 'refusing';
   /** Committed entries that it lacks. */
   readonly behind: number | undefined;
 }

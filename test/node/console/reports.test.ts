@@ -80,7 +80,7 @@ describe('Reports', () => {
     const keys = () => {
       nodes.look();
       nodes.advance(3_000);
-      return nodes.look().cluster.keyspaces.map(keyspace => keyspace.keys);
+      return nodes.look().cluster.keyspaces.map(keyspace => keyspace.keys?.count);
     };
     expect(keys()).toEqual([2, 2, 2, 2]);
     nodes.crash('n2', 'n3');

@@ -77,8 +77,8 @@ function replace({ down, reporting, groups }: Situation): Step {
 
 function rescue({ self, down, keyspaces, command }: Situation): readonly Step[] {
   const backup: Step = {
-    label: 'If most are lost',
-    text: `Save what ${self} and the other living nodes have, and restore it into a new cluster.`,
+    label: 'If all are lost',
+    text: 'Save what each living node has, and restore it into a new cluster.',
     command: command('COTERIE BACKUP rescue'),
   };
   return [

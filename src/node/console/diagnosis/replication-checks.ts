@@ -26,7 +26,7 @@ export function checkLeaders({ groups, command }: Situation): Problem | undefine
     db !== undefined && group.leader === undefined ? [{ db, ...group }] : [],
   );
   const lost = leaderless.filter(
-    ({ voters }) => 2 * voters.filter(({ state }) => state === 'empty').length >= voters.length,
+    ({ voters }) => 2 * voters.filter(({ state }) => state === 'lost').length >= voters.length,
   );
   const stopped = lost.length > 0 ? lost : leaderless.filter(({ hasMajority }) => hasMajority);
   if (stopped.length === 0) return undefined;
@@ -37,7 +37,7 @@ export function checkLeaders({ groups, command }: Situation): Problem | undefine
   };
   const found: Step = {
     label: 'Do this',
-    text: 'Most voters were started again without their logs. Begin anew on the voter with the latest entry; writes that it lacks are lost.',
+    text: 'Most voters have lost their logs. Begin anew on the voter with the latest entry; writes that it lacks are lost.',
     command: { ...command(`COTERIE GROUPS FOUND ${stopped[0]!.db}`), where: 'with the address of that voter' },
   };
   return {
@@ -53,11 +53,11 @@ export function checkLeaders({ groups, command }: Situation): Problem | undefine
 
 export function checkPlacementGroup({ groups }: Situation): Problem | undefined {
   const voters = groups.find(({ db }) => db === undefined)?.voters ?? [];
-  const empty = voters.filter(({ state }) => state === 'empty').map(({ node }) => node);
-  if (empty.length === 0 || 2 * empty.length < voters.length) return undefined;
+  const lost = voters.filter(({ state }) => state === 'lost').map(({ node }) => node);
+  if (lost.length === 0 || 2 * lost.length < voters.length) return undefined;
   return {
     ...warning([], '', 'The ring cannot change any more'),
-    affected: `No node can join or leave: ${listOf(empty)} came back without the log of the placement group.`,
+    affected: `No node can join or leave: the placement group has lost the logs of ${listOf(lost)}.`,
     steps: [{ label: 'Do this', text: 'Move the keys to a new cluster, and give its nodes a data-dir.' }],
   };
 }
