@@ -25,7 +25,7 @@ export function showFigures({ cluster }) {
   fill(
     'figures',
     figure('Commands', ifKnown(commands, rate), 'a second'),
-    figure('99 % answered within', ifKnown(slowest?.value, latency), slowest && `database\u00a0${slowest.item.db}`),
+    figure('99 % answered within', ifKnown(slowest?.value, latency), slowest && `db\u00a0${slowest.item.db}`),
     figure('Clients', ifKnown(clients, count), `on ${counted(nodes.length, 'node')}`),
     fullest('Busiest node', busyShare),
     fullest('Fullest memory', memoryShare),

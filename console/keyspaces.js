@@ -45,7 +45,7 @@ function rowOf({ db, name, policy, durability, margin, keys, p50Micros, p99Micro
 /** @param {Margin} margin */
 function spareOf({ usable, needed, failingShare, isReadable }) {
   if (usable > needed)
-    return [bold(counted(usable - needed, 'node')), needed === 1 ? second('and their last writes') : undefined];
+    return [bold(counted(usable - needed, 'node')), needed === 1 ? second('but maybe the last writes') : undefined];
   if (usable === needed) return state('warn', bold('none'));
   const failure = state('bad', bold(isReadable ? 'takes no writes' : 'does not answer'));
   return [failure, failingShare < 1 ? second('for some keys') : undefined];

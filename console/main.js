@@ -47,6 +47,8 @@ function setLoginShown(isShown) {
 
 /** @param {string} reason */
 function askForLogin(reason) {
+  // The next user may not have the right to this key.
+  if (last !== undefined) fill('found');
   last = undefined;
   showAge();
   showTab(undefined, 'Log in');

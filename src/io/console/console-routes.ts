@@ -1,4 +1,5 @@
 import type { ServerResponse } from 'node:http';
+import type { ReplicaVersion } from '../../commands/server.ts';
 import { keyViewOf, parseKey } from '../../node/console/key-view.ts';
 import { overviewOf } from '../../node/console/overview.ts';
 import { redisCliOf } from '../../node/console/shell-words.ts';
@@ -27,18 +28,19 @@ export const CONSOLE_ROUTES: Routes = {
   '/console/key': answerKey,
 };
 
-function answerOverview({ node, response, admit }: Exchange): void {
+async function answerOverview({ node, response, admit }: Exchange): Promise<void> {
   const visitor = admit();
   if (visitor === undefined) return;
   const may = (command: string): boolean => visitor.may(wordsOf(command));
   if (!may('INFO') || !may('COTERIE NODES'))
     return refuse(response, 403, 'The console needs a user who may run INFO and COTERIE NODES.');
   const reader = { hasLoggedIn: visitor.hasLoggedIn, maySeeSlowCommands: may('SLOWLOG GET') };
-  node.reports.refresh(() => sendJson(response, overviewOf(node, reader)));
+  await new Promise<void>(resolve => node.reports.refresh(resolve));
+  sendJson(response, overviewOf(node, reader));
 }
 
 /** `?db=1&key=user:1` */
-function answerKey({ node: { server }, response, url, admit }: Exchange): void {
+async function answerKey({ node: { server }, response, url, admit }: Exchange): Promise<void> {
   const visitor = admit();
   if (visitor === undefined) return;
   const db = server.keyspaces().find(each => `${each.db}` === url.searchParams.get('db'))?.db;
@@ -49,9 +51,8 @@ function answerKey({ node: { server }, response, url, admit }: Exchange): void {
     return refuse(response, 403, `This user may not run COTERIE EXPLAIN on this key in database ${db}.`);
   if (server.cluster === undefined) return refuse(response, 503, 'This node is not in a cluster yet.');
   const redisCli = `${redisCliOf(server.self.client, visitor.hasLoggedIn)} -n ${db}`;
-  server.explain(db, key, 'version', versions =>
-    sendJson(response, keyViewOf(key, versions, server.wallMs(), redisCli)),
-  );
+  const versions = await new Promise<readonly ReplicaVersion[]>(resolve => server.explain(db, key, 'version', resolve));
+  sendJson(response, keyViewOf(key, versions, server.wallMs(), redisCli));
 }
 
 function wordsOf(command: string): readonly Buffer[] {
@@ -67,8 +68,6 @@ function refuse(response: ServerResponse, status: number, line: string): void {
 }
 
 function send(response: ServerResponse, status: number, type: string, body: string): void {
-  // The answer has waited for other nodes, and the server may have given up on the request.
-  if (response.headersSent) return;
   response.writeHead(status, {
     'Content-Type': `${type}; charset=utf-8`,
     'Content-Length': Buffer.byteLength(body),

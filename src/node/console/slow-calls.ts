@@ -1,12 +1,9 @@
-import { createCommandTable } from '../../commands/all-commands.ts';
-import type { CommandTable } from '../../commands/command-table.ts';
 import type { Server } from '../../commands/server.ts';
+import { COMMANDS } from '../sessions/session-environment.ts';
 import { REPORT_LIMITS, type SlowReport } from './report-messages.ts';
 
 const OMITTED = Buffer.from('…');
 const BLANK = Buffer.from(' ');
-
-let commands: CommandTable | undefined;
 
 /** The latest entries of `SLOWLOG`, without values. */
 export function slowCallsOf(server: Server): SlowReport[] {
@@ -21,8 +18,7 @@ export function slowCallsOf(server: Server): SlowReport[] {
 
 /** `MSET a … b …`: the command's name and its keys. Commands on a whole keyspace keep their patterns. */
 function withoutValues(args: readonly Buffer[]): Buffer<ArrayBuffer> {
-  commands ??= createCommandTable();
-  const command = commands.lookupCall(args);
+  const command = COMMANDS.lookupCall(args);
   const nameLength = command?.fullName.split('|').length ?? 1;
   const keys = command?.acceptsArgumentCount(args.length) === true ? command.keyIndexes(args) : [];
   const isShown = (at: number): boolean =>

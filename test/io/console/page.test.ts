@@ -1,7 +1,7 @@
-import type { Redis } from 'ioredis';
+import { Redis } from 'ioredis';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { startNode } from '../../../src/index.ts';
+import { type CoterieNode, startNode } from '../../../src/index.ts';
 import type { Overview } from '../../../src/node/console/views.ts';
 import { TestCluster, type TestNode } from '../../e2e/test-cluster.ts';
 import { until } from '../../until.ts';
@@ -15,7 +15,14 @@ const PHONE = { viewport: { width: 360, height: 740 }, isMobile: true };
 
 const urlOf = ({ output }: TestNode): string => `http://${/\bhttp\W+([\d.]+:\d+)/.exec(output)![1]}/`;
 
-// The tests share three processes, and the last ones kill and stop them.
+/** A cluster of one node with a password, for one test. */
+async function startLockedNode(): Promise<CoterieNode> {
+  const node = await startNode({ port: 0, 'bus-port': 0, 'http-port': 0, password: PASSWORD, 'log-level': 'error' });
+  onTestFinished(() => node.stop());
+  return node;
+}
+
+// Most tests share three processes, and the last ones kill and stop them.
 describe.runIf(CHROMIUM)('The console in a browser', () => {
   let browser: Browser;
   let cluster: TestCluster;
@@ -40,6 +47,12 @@ describe.runIf(CHROMIUM)('The console in a browser', () => {
     return page;
   }
 
+  async function logIn(page: Page, user: string, password: string): Promise<void> {
+    await page.getByLabel('User').fill(user);
+    await page.getByLabel('Password').fill(password);
+    await page.getByRole('button', { name: 'Log in' }).click();
+  }
+
   async function lookAt(page: Page, db: number, key: string): Promise<void> {
     await page.getByLabel('Database', { exact: true }).selectOption(`${db}`);
     await page.getByLabel('Key', { exact: true }).fill(key);
@@ -57,22 +70,34 @@ describe.runIf(CHROMIUM)('The console in a browser', () => {
     page.evaluate(`document.documentElement.scrollWidth > ${page.viewportSize()!.width}`);
 
   it('asks for the password, which need not be ASCII, and forgets it at the logout', async () => {
-    const node = await startNode({ port: 0, 'bus-port': 0, 'http-port': 0, password: PASSWORD, 'log-level': 'error' });
-    onTestFinished(() => node.stop());
+    const node = await startLockedNode();
     const page = await openPage(browser, `http://127.0.0.1:${node.http!.port}/`, PHONE);
-    async function logIn(password: string): Promise<void> {
-      await page.getByLabel('Password').fill(password);
-      await page.getByRole('button', { name: 'Log in' }).click();
-    }
-    await logIn('sesame');
+    await logIn(page, '', 'sesame');
     await page.getByText('Wrong user or password.').waitFor();
     expect(await page.locator('#overview').isVisible()).toBe(false);
     expect(await scrollsSideways(page)).toBe(false);
-    await logIn(PASSWORD);
+    await logIn(page, '', PASSWORD);
     await page.locator('#nodes table').waitFor();
     expect(await page.getByLabel('Password').inputValue()).toBe('');
     await page.getByRole('button', { name: 'Log out' }).click();
     await headline(page, 'Log in');
+  });
+
+  it('shows a user what the rights allow, and no more once they are withdrawn', async () => {
+    const node = await startLockedNode();
+    const admin = new Redis(node.client.port, '127.0.0.1', { password: PASSWORD });
+    onTestFinished(() => admin.disconnect());
+    await admin.call('ACL', 'SETUSER', 'ada', 'on', '>hers', '+info', '+coterie|nodes', '+coterie|explain', '~own:*');
+    const page = await openPage(browser, `http://127.0.0.1:${node.http!.port}/`);
+    await logIn(page, 'ada', 'hers');
+    await page.getByText('This user may not run SLOWLOG GET.').waitFor();
+    await lookAt(page, 0, 'own:1');
+    await page.getByText('No replica has the key.').waitFor();
+    await lookAt(page, 0, 'other');
+    await page.getByText('This user may not run COTERIE EXPLAIN on this key in database 0.').waitFor();
+    await admin.call('ACL', 'SETUSER', 'ada', '-info');
+    await page.getByText('The console needs a user who may run INFO and COTERIE NODES.').waitFor();
+    expect(await page.locator('#overview').isVisible()).toBe(false);
   });
 
   it('shows a healthy cluster: its nodes, keyspaces, ring and groups', async () => {
@@ -80,7 +105,7 @@ describe.runIf(CHROMIUM)('The console in a browser', () => {
     await headline(page, 'All is well');
     expect(await page.title()).toBe('All is well – Coterie');
     expect(await rowsOf(page, 'Nodes')).toEqual(
-      cluster.nodes.map(({ name, port }) => expect.stringMatching(`^${name} 127.0.0.1:${port}.* well .* MiB of `)),
+      cluster.nodes.map(({ name, port }) => expect.stringMatching(`^${name} .*:${port} well .* MiB of `)),
     );
     expect(await rowsOf(page, 'Keyspaces')).toEqual(
       ['0 eventual .* 2 nodes', '1 quorum .* 1 node', '2 mirror .* 2 nodes', '3 strong .* 1 node'].map(row =>

@@ -45,12 +45,13 @@ describe('The console says what clients find', () => {
     expectFailing(nodes, [], 'All is well');
   });
 
-  it('when two are killed: FORGET is refused, and one that returns is enough with durability sync', () => {
+  it('when two are killed: FORGET is refused, BACKUP works, and one that returns is enough with durability sync', () => {
     const nodes = new WatchedNodes();
     nodes.crash('n2', 'n3');
     const overview = expectFailing(nodes, [1, 3], 'Databases 1 and 3 do not answer');
     expect(textOf(overview)).not.toContain('will wait for all');
     expect(nodes.reply('n1', 0, offered(overview, 'FORGET'))).toMatch(/^-/);
+    expect(nodes.reply('n1', 0, offered(overview, 'BACKUP'))).toContain('/backups/rescue');
     nodes.start('n2');
     expectFailing(nodes, [], 'Clients are served, but n3 is down');
   });
@@ -127,17 +128,14 @@ describe('The console says what clients find', () => {
   });
 
   it.each([
-    ['a quorum', QUORUM, 'SET'],
-    ['a sloppy', SLOPPY, 'GET'],
+    ['a quorum', QUORUM, 'SET key v'],
+    ['a sloppy', SLOPPY, 'GET key'],
   ])('when two of six nodes are killed: which share of the keys fails in %s keyspace', (_, policy, command) => {
     const nodes = new WatchedNodes([{ ...policy, db: 0 }], 6);
     nodes.crash('n5', 'n6');
     nodes.advance(12_000);
     const { cluster, diagnosis } = nodes.look();
-    const commands = Array.from(
-      { length: 400 },
-      (_, i) => [0, `${command} k${i} v`.replace(/^(GET \S+) v/, '$1')] as const,
-    );
+    const commands = Array.from({ length: 400 }, (_, i) => [0, command.replace('key', `k${i}`)] as const);
     const failed = nodes.replies('n1', commands).filter(reply => reply.startsWith('-')).length;
     expect(failed).toBeGreaterThan(0);
     expect(cluster.keyspaces[0]!.margin.failingShare).toBeCloseTo(failed / commands.length, 1);

@@ -193,6 +193,20 @@ describe('A report message', () => {
     expect(decodeControl(Buffer.from(head))?.message).toEqual(answerWith({ slow: [slow] }));
   });
 
+  it('stays below 32 KiB at all its limits', () => {
+    const [text, names] = ['x'.repeat(256), new Array(8).fill('n'.repeat(64))];
+    const figures = { latencies: new Array(26).fill(1e9), p99MicrosByMinute: new Array(60).fill(1e7) };
+    const message = parseReportMessage(
+      answerWith({
+        health: { ...report.health, dataDir: text, refusal: { error: text }, unlinked: names },
+        keyspaces: new Array(16).fill({ ...keyspace, ...figures }),
+        groups: new Array(17).fill({ db: 1, term: 1e9, commit: 1e12, leader: names[0], voters: names }),
+        slow: new Array(5).fill({ ...slow, call: Buffer.from(text), address: text, clientName: text }),
+      }),
+    )!;
+    expect(encodeControl({ kind: 'report', message }).head.length).toBeLessThan(32 << 10);
+  });
+
   it.each<[string, unknown]>([
     ['is no object', null],
     ['has another type', { type: 'tell', id: 1 }],

@@ -3,6 +3,7 @@ import { overviewOf } from '../../../src/node/console/overview.ts';
 import type { Overview } from '../../../src/node/console/views.ts';
 import type { Node } from '../../../src/node/node.ts';
 import type { NodeOptions } from '../../../src/node/node-options.ts';
+import type { Backups } from '../../../src/ports/disk.ts';
 import { EVENTUAL, QUORUM } from '../../keyspaces/leaderless/test-network.ts';
 import { STRONG } from '../../keyspaces/strong/strong-nodes.ts';
 import { client, Nodes } from '../test-nodes.ts';
@@ -15,6 +16,8 @@ export const ON_DISK: readonly KeyspacePolicy[] = IN_MEMORY.map(policy => ({
   ...policy,
   durability: policy.write === 'one' ? 'batched' : 'sync',
 }));
+
+const BACKUPS: Backups = { make: (name, done) => done({ path: `/backups/${name}` }) };
 
 /** Nodes n1, n2, … whose console somebody looks at. */
 export class WatchedNodes extends Nodes {
@@ -34,7 +37,7 @@ export class WatchedNodes extends Nodes {
 
   /** Starts nodes, lets them read their disks, and links them with all others. */
   start(...names: readonly string[]): void {
-    for (const name of names) this.add(name, this.#options);
+    for (const name of names) this.add(name, this.#options, { backups: BACKUPS });
     this.advance(20);
     const all = [...this.nodes.keys()];
     for (const a of names) for (const b of all) if (!names.includes(b) || a < b) this.link(a, b);
