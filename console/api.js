@@ -7,7 +7,7 @@
  * @typedef {{ kind: 'data', data: T } | { kind: 'refused' | 'failed', reason: string }} Answer
  */
 
-/** The node waits up to `request-timeout` for the others before it answers. */
+/** Before it answers, the node may wait half a second for the others. */
 const TIMEOUT_MS = 3_000;
 
 /** Kept nowhere else, so it ends with the page. @type {string | undefined} */

@@ -63,7 +63,7 @@ function marginOfGroup(group: GroupView | undefined): Margin {
  */
 function marginOfReplicas({ server }: Node, keyspace: ServerKeyspace, members: readonly Member[]): Margin {
   const { db, policy, replicas, readNeed, writeNeed, durability, readRepair, sloppy } = keyspace;
-  const living = members.filter(({ view }) => view.contact !== 'down' && view.ring !== 'joining');
+  const living = members.filter(({ view }) => view.contact !== 'down');
   const isOnDisk = durability !== 'none';
   const readsIncomplete = policy !== 'mirror' && isOnDisk && readNeed === 1 && readNeed + writeNeed <= replicas;
   const readsNeedDisk = readRepair === 'blocking' && durability === 'sync' && readNeed > 1;

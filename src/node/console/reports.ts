@@ -36,6 +36,8 @@ interface Entry {
 
 /** A node measures its load, and asks the others, at most this often. */
 const INTERVAL_MS = 1_000;
+/** A page must not wait long for a silent member, whatever `request-timeout` says. */
+const PATIENCE_MS = 500;
 
 /**
  * What the members say about themselves, for the console. They are asked only when somebody looks, so an idle console
@@ -61,14 +63,14 @@ export class Reports {
     this.#options = options;
     this.#ports = ports;
     this.#meter = new LoadMeter(node);
-    this.#questions = new MemberQuestions(ports);
+    this.#questions = new MemberQuestions({ ...ports, timeoutMs: PATIENCE_MS });
     this.keyCounts = new KeyCounts(node.server);
   }
 
   /**
    * Asks all members, unless they were asked within the last second.
    *
-   * @param done is called once, perhaps at once: when all have answered, or none for `request-timeout`.
+   * @param done is called once, perhaps at once: when all have answered, or none for 500 ms.
    */
   refresh(done: () => void): void {
     if (this.#waiting.length > 0) return void this.#waiting.push(done);

@@ -142,17 +142,23 @@ describe('The console says what clients find', () => {
     expect(diagnosis.headline).toBe('Database 0 does not answer for some keys');
   });
 
-  it('while a node joins', () => {
+  it('while two nodes join and one leaves: nothing is wrong at any moment', () => {
     const nodes = new WatchedNodes();
-    nodes.start('n4');
     const seen = new Set<string>();
-    for (let ms = 0; ms < 6_000; ms += 100) {
-      nodes.advance(100);
-      const { diagnosis, cluster } = nodes.look();
-      seen.add(`${cluster.ring!.phase}: ${diagnosis.headline}`);
-    }
+    const watch = (): void => {
+      for (let ms = 0; ms < 5_000; ms += 100) {
+        nodes.advance(100);
+        const overview = nodes.look();
+        expect(saidToFail(overview)).toEqual([]);
+        seen.add(`${overview.cluster.ring!.phase}: ${overview.diagnosis.headline}`);
+      }
+    };
+    nodes.start('n4', 'n5');
+    watch();
+    expect(nodes.reply('n1', 0, 'COTERIE NODE LEAVE n2')).toBe('+OK');
+    watch();
     expect([...seen].filter(line => !line.includes('All is well'))).toEqual([]);
-    expect(seen).toContain('transfer: All is well, and n4 is joining');
-    expect(nodes.look().diagnosis.headline).toBe('All is well');
+    expect(seen).toContain('cutover: All is well, and n4 and n5 are joining');
+    expect(seen).toContain('transfer: All is well, and n2 is leaving');
   });
 });

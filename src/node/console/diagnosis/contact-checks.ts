@@ -4,14 +4,16 @@ import type { NodeView, Problem, Step } from '../views.ts';
 import { capitalized, counted, databasesOf, listOf, namesOf, verb } from './phrases.ts';
 import { outage, type Situation, warning } from './situation.ts';
 
+const OUTSIDE = {
+  loading: { error: 'LOADING', text: 'Wait. If this does not end, read its log: the disk may be full.' },
+  unfounded: { error: 'CLUSTERDOWN', text: 'Start the nodes that --join names. If they run, read its log.' },
+  out: { error: 'UNAVAILABLE', text: 'Stop it, and open the console of a member.' },
+};
+
 /** This node is not a working member, so it cannot speak for the cluster. */
 export function checkOutside({ self, outside }: Situation): Problem | undefined {
   if (outside === undefined) return undefined;
-  const [error, text] = {
-    loading: ['LOADING', 'Wait. If this does not end, read its log: the disk may be full.'],
-    unfounded: ['CLUSTERDOWN', 'Start the nodes that --join names. If they run, its log says why they refuse it.'],
-    out: ['UNAVAILABLE', 'Stop it, and open the console of a member.'],
-  }[outside.state];
+  const { error, text } = OUTSIDE[outside.state];
   return {
     level: 'bad',
     headline: `${self} serves no clients`,
@@ -19,7 +21,7 @@ export function checkOutside({ self, outside }: Situation): Problem | undefined 
     nodes: [self],
     badge: outside.state === 'loading' ? 'loading' : 'no member',
     affected: `Clients connected to ${self}: commands on keys fail with ${error}.`,
-    steps: [{ label: 'Do this', text: text! }],
+    steps: [{ label: 'Do this', text }],
   };
 }
 
