@@ -28,7 +28,8 @@ COPY --from=build /app/dist ./dist
 # For `docker exec`, and for volumes that are the node's own.
 RUN chmod +x dist/main.js && ln -s /app/dist/main.js /usr/local/bin/coterie && mkdir /data && chown node:node /data
 USER node
-EXPOSE 6379 16379
+# The last is for metrics and the console, with COTERIE_HTTP_PORT=8080.
+EXPOSE 6379 16379 8080
 # Asks the node at COTERIE_PORT: set port and password in the environment here, not by flags or a file.
 HEALTHCHECK --interval=10s --timeout=6s --start-period=10s --retries=3 CMD ["node", "dist/main.js", "status"]
 ENTRYPOINT ["tini", "-s", "--", "node", "--max-semi-space-size=16", "--v8-pool-size=0", "dist/main.js"]

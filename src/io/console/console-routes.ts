@@ -3,6 +3,7 @@ import type { ReplicaVersion } from '../../commands/server.ts';
 import { keyViewOf, parseKey } from '../../node/console/key-view.ts';
 import { overviewOf } from '../../node/console/overview.ts';
 import { redisCliOf } from '../../node/console/shell-words.ts';
+import { answerLine } from '../http/answer-line.ts';
 import type { Exchange, Routes } from '../http/route.ts';
 import { readPage } from './page-files.ts';
 
@@ -22,7 +23,7 @@ const CONTENT_SECURITY_POLICY = [
 /** The page, which has no data and needs no login, and the two routes that it asks. */
 export const CONSOLE_ROUTES: Routes = {
   ...Object.fromEntries(
-    readPage().map(({ path, type, body }) => [path, ({ response }: Exchange) => send(response, 200, type, body)]),
+    readPage().map(({ path, type, body }) => [path, ({ response }: Exchange) => send(response, type, body)]),
   ),
   '/console/overview': answerOverview,
   '/console/key': answerKey,
@@ -33,7 +34,7 @@ async function answerOverview({ node, response, admit }: Exchange): Promise<void
   if (visitor === undefined) return;
   const may = (command: string): boolean => visitor.may(wordsOf(command));
   if (!may('INFO') || !may('COTERIE NODES'))
-    return refuse(response, 403, 'The console needs a user who may run INFO and COTERIE NODES.');
+    return answerLine(response, 403, 'The console needs a user who may run INFO and COTERIE NODES.');
   const reader = { hasLoggedIn: visitor.hasLoggedIn, maySeeSlowCommands: may('SLOWLOG GET') };
   await new Promise<void>(resolve => node.reports.refresh(resolve));
   sendJson(response, overviewOf(node, reader));
@@ -45,11 +46,11 @@ async function answerKey({ node: { server }, response, url, admit }: Exchange): 
   if (visitor === undefined) return;
   const db = server.keyspaces().find(each => `${each.db}` === url.searchParams.get('db'))?.db;
   const text = url.searchParams.get('key');
-  if (db === undefined || text === null) return refuse(response, 400, 'Expected the db of a keyspace, and a key.');
+  if (db === undefined || text === null) return answerLine(response, 400, 'Expected the db of a keyspace, and a key.');
   const key = parseKey(text);
   if (!visitor.may([...wordsOf('COTERIE EXPLAIN'), key], db))
-    return refuse(response, 403, `This user may not run COTERIE EXPLAIN on this key in database ${db}.`);
-  if (server.cluster === undefined) return refuse(response, 503, 'This node is not in a cluster yet.');
+    return answerLine(response, 403, `This user may not run COTERIE EXPLAIN on this key in database ${db}.`);
+  if (server.cluster === undefined) return answerLine(response, 503, 'This node is not in a cluster yet.');
   const redisCli = `${redisCliOf(server.self.client, visitor.hasLoggedIn)} -n ${db}`;
   const versions = await new Promise<readonly ReplicaVersion[]>(resolve => server.explain(db, key, 'version', resolve));
   sendJson(response, keyViewOf(key, versions, server.wallMs(), redisCli));
@@ -60,21 +61,16 @@ function wordsOf(command: string): readonly Buffer[] {
 }
 
 function sendJson(response: ServerResponse, value: object): void {
-  send(response, 200, 'application/json', JSON.stringify(value));
+  send(response, 'application/json', JSON.stringify(value));
 }
 
-function refuse(response: ServerResponse, status: number, line: string): void {
-  send(response, status, 'text/plain', `${line}\n`);
-}
-
-function send(response: ServerResponse, status: number, type: string, body: string): void {
-  response.writeHead(status, {
-    'Content-Type': `${type}; charset=utf-8`,
-    'Content-Length': Buffer.byteLength(body),
-    'Content-Security-Policy': CONTENT_SECURITY_POLICY,
-    'X-Content-Type-Options': 'nosniff',
-    'Referrer-Policy': 'no-referrer',
-    'Cache-Control': 'no-store',
+function send(response: ServerResponse, type: string, body: string): void {
+  response.writeHead(200, {
+    'content-type': `${type}; charset=utf-8`,
+    'content-length': Buffer.byteLength(body),
+    'content-security-policy': CONTENT_SECURITY_POLICY,
+    'referrer-policy': 'no-referrer',
+    'cache-control': 'no-store',
   });
   response.end(body);
 }

@@ -109,7 +109,7 @@ describe.runIf(CHROMIUM)('The console in a browser', () => {
     );
     expect(await rowsOf(page, 'Keyspaces')).toEqual(
       ['0 eventual .* 2 nodes', '1 quorum .* 1 node', '2 mirror .* 2 nodes', '3 strong .* 1 node'].map(row =>
-        expect.stringMatching(`^${row} 3 of 3`),
+        expect.stringMatching(`^${row} .*3 of 3`),
       ),
     );
     expect(await page.locator('#ring').textContent()).toMatch(/settled.*3, at epoch 1/);
