@@ -27,8 +27,8 @@ weight: 1
 # Allowed: an IP address or a host name.
 bind: 127.0.0.1
 
-# The port on which the node listens for clients; 0 for any free port.
-# Allowed: a port from 0 to 65535.
+# The port on which the node listens for clients without TLS; 0 for any free port, none for only tls-port.
+# Allowed: a port from 0 to 65535, or none.
 port: 6379
 
 # The address on which the node listens for other nodes.
@@ -36,7 +36,7 @@ port: 6379
 # bus-bind:
 
 # The port on which the node listens for other nodes.
-# Allowed: a port from 0 to 65535. Default: port + 10000.
+# Allowed: a port from 0 to 65535. Default: port + 10000; with port: none, tls-port + 10000.
 # bus-port:
 
 # The host at which clients reach this node.
@@ -44,8 +44,8 @@ port: 6379
 # join, otherwise its first address.
 # announce-host:
 
-# The port at which clients reach this node.
-# Allowed: a port from 0 to 65535. Default: port.
+# The port at which clients reach this node. Cluster and Sentinel clients are sent there.
+# Allowed: a port from 0 to 65535. Default: tls-port if set, otherwise port.
 # announce-port:
 
 # The host at which other nodes reach this node.
@@ -64,6 +64,60 @@ port: 6379
 # The address on which the node listens for HTTP.
 # Allowed: an IP address or a host name. Default: bind.
 # http-bind:
+
+# -- TLS -----------------------------------------------------------------------------------------------------
+
+# The port on which the node listens for clients with TLS; 0 for any free port. If it is the same as port,
+# that port takes clients with and without TLS.
+# Allowed: a port from 0 to 65535, or none. Default: none.
+# tls-port:
+
+# The certificate of this node in PEM format, followed by any intermediate ones. The node reads it, its key
+# and tls-ca-cert-file again when they change.
+# Allowed: a path. Default: none.
+# tls-cert-file:
+
+# The private key of that certificate in PEM format.
+# Allowed: a path. Default: none.
+# tls-key-file:
+
+# The pass phrase of tls-key-file, if the key is encrypted. Line breaks at its end are ignored.
+# Allowed: 1 to 512 characters, quoted if they are all digits. Default: none.
+# tls-key-file-pass:
+
+# The root certificates, in PEM format, against which the certificates of clients and other nodes are checked.
+# Allowed: a path. Default: none.
+# tls-ca-cert-file:
+
+# Whether clients at tls-port need a certificate. optional: they need none, but one that they show must be
+# valid.
+# Allowed: yes, no or optional.
+tls-auth-clients: yes
+
+# Whether links between nodes use TLS, with a certificate on both sides. optional, for moving a running
+# cluster: the node tries TLS first, and also makes and takes links without it.
+# Allowed: yes, no or optional. Default: no.
+# tls-cluster:
+
+# Another name for tls-cluster, because replication uses the links between nodes.
+# Allowed: yes, no or optional. Default: tls-cluster.
+# tls-replication:
+
+# Whether http-port speaks HTTPS. It asks for no client certificate.
+# Allowed: yes or no.
+tls-http: no
+
+# The versions of TLS that the node speaks.
+# Allowed: TLSv1.2, TLSv1.3, or both with a space between them.
+tls-protocols: TLSv1.2 TLSv1.3
+
+# The ciphers for TLS 1.2.
+# Allowed: OpenSSL's names of ciphers, separated by colons. Default: those of Node.js.
+# tls-ciphers:
+
+# The cipher suites for TLS 1.3.
+# Allowed: OpenSSL's names of ciphers, separated by colons. Default: those of Node.js.
+# tls-ciphersuites:
 
 # -- The cluster ---------------------------------------------------------------------------------------------
 
@@ -111,7 +165,7 @@ leave-timeout: 10m
 # Allowed: a whole number from 1 to 1000000.
 maxclients: 10000
 
-# How long a client may take to authenticate before it is disconnected.
+# How long a client may take to authenticate before it is disconnected. A TLS handshake may take as long.
 # Allowed: a duration from 1s to 10m.
 auth-timeout: 10s
 

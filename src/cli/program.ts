@@ -1,5 +1,6 @@
 import { Command, CommanderError } from 'commander';
 import { packageVersion } from '../io/package-version.ts';
+import { TlsError } from '../io/tls/tls-error.ts';
 import { Failure } from './failure.ts';
 import type { Shell } from './shell.ts';
 
@@ -36,9 +37,10 @@ export async function runProgram(args: readonly string[], shell: Shell): Promise
     return 0;
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : WRONGLY_CALLED;
-    if (!(error instanceof Failure)) throw error;
-    for (const line of error.lines) shell.err(`coterie: ${line}\n`);
-    return error.status;
+    const failure = error instanceof TlsError ? new Failure(WRONGLY_CALLED, error.message) : error;
+    if (!(failure instanceof Failure)) throw failure;
+    for (const line of failure.lines) shell.err(`coterie: ${line}\n`);
+    return failure.status;
   }
 }
 

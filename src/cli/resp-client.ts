@@ -1,8 +1,8 @@
-import { connect, Socket } from 'node:net';
+import { Socket } from 'node:net';
 import RedisParser from 'redis-parser';
 import { milliseconds } from '../lib/milliseconds.ts';
-import type { BusAddress } from '../ports/outbox.ts';
 import { encodeRequest } from '../resp/request-encoder.ts';
+import { connectTo, type Endpoint } from './endpoint.ts';
 
 /** A RESP2 reply. An error reply is an `Error`. */
 export type Reply<Text = string> = Text | number | null | Error | readonly Reply<Text>[];
@@ -24,10 +24,16 @@ export class RespConnection<Text extends string | Buffer = string> {
   /** The error that ended the connection. */
   #failure: Error | undefined;
 
-  constructor(to: BusAddress | Socket, returnBuffers = false) {
-    this.#socket = to instanceof Socket ? to : connect({ host: to.host, port: to.port });
+  constructor(to: Endpoint | Socket, returnBuffers = false) {
+    this.#socket = to instanceof Socket ? to : connectTo(to);
     const receive = (reply: Reply<Text>) => this.#receive(reply);
     const fail = (error: Error) => this.#fail(error);
+    // A server that refuses the connection sends one error, however many requests wait.
+    const closed = () =>
+      fail(
+        this.#pending?.replies.find(reply => reply instanceof Error) ??
+          new Error('the connection was closed before the reply arrived'),
+      );
     const parser = new RedisParser({
       returnReply: receive,
       returnError: receive,
@@ -36,7 +42,7 @@ export class RespConnection<Text extends string | Buffer = string> {
     });
     this.#socket.on('data', chunk => parser.execute(chunk));
     this.#socket.on('error', fail);
-    this.#socket.on('close', () => fail(new Error('the connection was closed before the reply arrived')));
+    this.#socket.on('close', closed);
   }
 
   /** A connection whose replies have bytes in the place of text. */
@@ -79,7 +85,8 @@ export class RespConnection<Text extends string | Buffer = string> {
 
   #receive(reply: Reply<Text>): void {
     const pending = this.#pending;
-    if (pending === undefined) return this.#fail(new Error('an unexpected reply arrived'));
+    if (pending === undefined)
+      return this.#fail(reply instanceof Error ? reply : new Error('an unexpected reply arrived'));
     if (pending.replies.push(reply) === pending.count) pending.resolve(pending.replies);
   }
 
@@ -96,7 +103,7 @@ export class RespConnection<Text extends string | Buffer = string> {
  * @throws the socket's error, or an Error that says what is wrong with the reply.
  */
 export async function ask(
-  address: BusAddress,
+  address: Endpoint,
   requests: readonly Request[],
   timeoutMs: number,
 ): Promise<readonly Reply[]> {

@@ -1,5 +1,6 @@
 import type { BusAddress } from '../ports/outbox.ts';
 import type { KeyspaceConfig } from './keyspace.ts';
+import type { Requirement } from './kinds.ts';
 
 /**
  * The complete, validated configuration of a node. Times are in milliseconds, sizes in bytes. `schema.ts` explains the
@@ -11,19 +12,23 @@ export interface Config {
   readonly weight: number;
 
   readonly bind: string;
-  /** 0 for any free port. */
-  readonly port: number;
+  /** For clients without TLS. 0 for any free port, undefined for none: then there is a `tlsPort`. */
+  readonly port: number | undefined;
+  /** For clients with TLS. 0 for any free port, undefined for none. It may be the same as `port`. */
+  readonly tlsPort: number | undefined;
   readonly busBind: string;
   /** 0 for any free port. */
   readonly busPort: number;
   readonly announceHost: string;
-  /** 0 for the port on which the node listens for clients. */
+  /** 0 for the port on which the node listens for clients: with TLS, if there is one. */
   readonly announcePort: number;
   readonly announceBusHost: string;
   /** 0 for the port on which the node listens for other nodes. */
   readonly announceBusPort: number;
   /** Undefined for no HTTP port. Port 0 is any free one. */
   readonly http: BusAddress | undefined;
+  /** Undefined if no port uses TLS. */
+  readonly tls: TlsConfig | undefined;
 
   /**
    * Bus addresses, perhaps including this node's own. A host may be a DNS name of several nodes. Empty if the node
@@ -91,6 +96,27 @@ export interface Config {
 
   /** At least one, sorted by `db`. Each `db` and each name occurs once. */
   readonly keyspaces: readonly KeyspaceConfig[];
+}
+
+/** The paths of a node's certificates, by the names of their settings. */
+export interface TlsFiles {
+  readonly 'tls-cert-file': string;
+  readonly 'tls-key-file': string;
+  /** Undefined only if no certificate of a client or another node is checked. */
+  readonly 'tls-ca-cert-file': string | undefined;
+}
+
+export interface TlsConfig {
+  readonly files: TlsFiles;
+  readonly keyPass: string | undefined;
+  readonly authClients: Requirement;
+  readonly cluster: Requirement;
+  readonly http: boolean;
+  /** One or two versions with a space between them, the older one first. */
+  readonly protocols: string;
+  /** Undefined for the defaults of Node.js. */
+  readonly ciphers: string | undefined;
+  readonly ciphersuites: string | undefined;
 }
 
 /** Facts about the machine that defaults depend on. */

@@ -2,6 +2,7 @@ import { IDENTIFIER } from '../lib/identifier.ts';
 import type { BusAddress } from '../ports/outbox.ts';
 import { formatAddress, isDnsName, isLoopback, isWildcard } from './address.ts';
 import type { Config, Machine } from './config.ts';
+import { deriveClientPorts, deriveTls } from './derive-tls.ts';
 import { type KeyspaceConfig, problemOf, toKeyspaceConfig } from './keyspace.ts';
 import type { Settings } from './schema.ts';
 
@@ -36,6 +37,7 @@ export function deriveConfig(from: Settings, machine: Machine, report: ReportPro
     weight: from.weight,
     ...addresses,
     http: deriveHttp(from, addresses, report),
+    tls: deriveTls(from, addresses.tlsPort !== undefined, report),
     ...deriveFounding(from, addresses, machine, report),
     replace: from.replace,
     leaveOnShutdown: from['leave-on-shutdown'],
@@ -94,17 +96,28 @@ function deriveName(from: Settings, machine: Machine, report: ReportProblem): st
 
 type Addresses = Pick<
   Config,
-  'bind' | 'port' | 'busBind' | 'busPort' | 'announceHost' | 'announcePort' | 'announceBusHost' | 'announceBusPort'
+  | 'bind'
+  | 'port'
+  | 'tlsPort'
+  | 'busBind'
+  | 'busPort'
+  | 'announceHost'
+  | 'announcePort'
+  | 'announceBusHost'
+  | 'announceBusPort'
 >;
 
 function deriveAddresses(from: Settings, machine: Machine, report: ReportProblem): Addresses {
-  const { bind, port } = from;
+  const { bind } = from;
+  const { port, tlsPort } = deriveClientPorts(from, report);
+  const basePort = port ?? tlsPort ?? 0;
   const busBind = from['bus-bind'] ?? bind;
-  const busPort = from['bus-port'] ?? (port === 0 ? 0 : port + BUS_PORT_OFFSET);
+  const busPort = from['bus-port'] ?? (basePort === 0 ? 0 : basePort + BUS_PORT_OFFSET);
   if (busPort > 65_535) {
-    report(['bus-port'], `port + 10000 is ${busPort}; expected a bus-port up to 65535, or a port up to 55535`);
+    const base = port === undefined ? 'tls-port' : 'port';
+    report(['bus-port'], `${base} + 10000 is ${busPort}; expected a bus-port up to 65535, or a ${base} up to 55535`);
   }
-  if (busPort === port && port !== 0)
+  if (busPort !== 0 && (busPort === port || busPort === tlsPort))
     report(['bus-port'], `${busPort} is already the port for clients; expected a different one`);
 
   const announceBusPort = from['announce-bus-port'] ?? busPort;
@@ -119,10 +132,11 @@ function deriveAddresses(from: Settings, machine: Machine, report: ReportProblem
   return {
     bind,
     port,
+    tlsPort,
     busBind,
     busPort,
     announceHost: from['announce-host'] ?? reachable(bind),
-    announcePort: from['announce-port'] ?? port,
+    announcePort: from['announce-port'] ?? tlsPort ?? basePort,
     announceBusHost: from['announce-bus-host'] ?? from['announce-host'] ?? reachable(busBind),
     announceBusPort,
   };
@@ -134,7 +148,7 @@ function deriveHttp(from: Settings, addresses: Addresses, report: ReportProblem)
     if (from['http-bind'] !== undefined) report(['http-bind'], 'has no effect alone; expected an http-port too');
     return undefined;
   }
-  if (port !== 0 && (port === addresses.port || port === addresses.busPort))
+  if (port !== 0 && [addresses.port, addresses.tlsPort, addresses.busPort].includes(port))
     report(['http-port'], `${port} is already the port for clients or other nodes; expected a different one`);
   return { host: from['http-bind'] ?? from.bind, port };
 }

@@ -74,6 +74,13 @@ export function port() {
   return scalarKind('a port from 0 to 65535', 'port', parsePort);
 }
 
+/** A port, or `none` for not listening. */
+export function portOrNone() {
+  return scalarKind('a port from 0 to 65535, or none', 'port', (value): number | 'none' | undefined =>
+    value === 'none' ? value : parsePort(value),
+  );
+}
+
 /** An integer from `min` to `max`. */
 export function count(min: number, max: number) {
   return scalarKind(`a whole number from ${min} to ${max}`, 'n', value => {
@@ -124,11 +131,37 @@ function oneOf(words: readonly string[]): string {
 
 /** `yes` or `no`, and in the file also `true` or `false`. */
 export function toggle() {
-  return kind('yes or no', 'yes|no', input => {
-    if (input === true || input === 'yes' || input === 'true') return true;
-    if (input === false || input === 'no' || input === 'false') return false;
-    return undefined;
+  return kind('yes or no', 'yes|no', parseToggle);
+}
+
+function parseToggle(input: unknown): boolean | undefined {
+  if (input === true || input === 'yes' || input === 'true') return true;
+  if (input === false || input === 'no' || input === 'false') return false;
+  return undefined;
+}
+
+/** Whether something is required, not used, or left to the other side. */
+export type Requirement = 'yes' | 'no' | 'optional';
+
+/** As `toggle`, or `optional`. */
+export function requirement() {
+  return kind('yes, no or optional', 'yes|no|optional', (input): Requirement | undefined => {
+    const isOn = parseToggle(input);
+    if (isOn !== undefined) return isOn ? 'yes' : 'no';
+    return input === 'optional' ? input : undefined;
   });
+}
+
+/** Versions of TLS, as Redis takes them: in any order and case. The result has the older one first. */
+export function tlsVersions() {
+  return scalarKind('TLSv1.2, TLSv1.3, or both with a space between them', 'versions', value => {
+    if (!/^TLSv1\.[23]( +TLSv1\.[23])?$/i.test(value)) return undefined;
+    return ['TLSv1.2', 'TLSv1.3'].filter(version => value.includes(version.slice(-3))).join(' ');
+  });
+}
+
+export function cipherList() {
+  return text("OpenSSL's names of ciphers, separated by colons", /^[\x20-\x7e]{1,4096}$/);
 }
 
 /** An integer from 1 to `max`, or one of the words. */

@@ -5,6 +5,7 @@ import { keyspaceSchema } from './keyspace.ts';
 import {
   addresses,
   choice,
+  cipherList,
   count,
   duration,
   eventSelection,
@@ -12,9 +13,12 @@ import {
   identifier,
   path,
   port,
+  portOrNone,
   ratio,
+  requirement,
   secret,
   size,
+  tlsVersions,
   toggle,
 } from './kinds.ts';
 import { derived, hidden, setting } from './setting.ts';
@@ -46,15 +50,27 @@ export const configSchema = z.strictObject({
     '127.0.0.1',
     'The address on which the node listens for clients; 0.0.0.0 or :: for all interfaces.',
   ),
-  port: setting(port(), '6379', 'The port on which the node listens for clients; 0 for any free port.'),
+  port: setting(
+    portOrNone(),
+    '6379',
+    'The port on which the node listens for clients without TLS; 0 for any free port, none for only tls-port.',
+  ),
   'bus-bind': derived(host(), 'bind', 'The address on which the node listens for other nodes.'),
-  'bus-port': derived(port(), 'port + 10000', 'The port on which the node listens for other nodes.'),
+  'bus-port': derived(
+    port(),
+    'port + 10000; with port: none, tls-port + 10000',
+    'The port on which the node listens for other nodes.',
+  ),
   'announce-host': derived(
     host(),
     "bind; if that is 0.0.0.0 or ::, this machine's address in join, otherwise its first address",
     'The host at which clients reach this node.',
   ),
-  'announce-port': derived(port(), 'port', 'The port at which clients reach this node.'),
+  'announce-port': derived(
+    port(),
+    'tls-port if set, otherwise port',
+    'The port at which clients reach this node. Cluster and Sentinel clients are sent there.',
+  ),
   'announce-bus-host': derived(
     host(),
     'announce-host if set, otherwise bus-bind, by the same rule',
@@ -67,6 +83,47 @@ export const configSchema = z.strictObject({
     'The port for metrics (/metrics), health (/livez, /readyz) and the console (/). It has the users and the password of the port for clients.',
   ),
   'http-bind': derived(host(), 'bind', 'The address on which the node listens for HTTP.'),
+
+  'tls-port': derived(
+    portOrNone(),
+    'none',
+    'The port on which the node listens for clients with TLS; 0 for any free port. If it is the same as port, that port takes clients with and without TLS.',
+  ),
+  'tls-cert-file': derived(
+    path(),
+    'none',
+    'The certificate of this node in PEM format, followed by any intermediate ones. The node reads it, its key and tls-ca-cert-file again when they change.',
+  ),
+  'tls-key-file': derived(path(), 'none', 'The private key of that certificate in PEM format.'),
+  'tls-key-file-pass': hidden(
+    secret(),
+    'none',
+    'The pass phrase of tls-key-file, if the key is encrypted. Line breaks at its end are ignored.',
+  ),
+  'tls-ca-cert-file': derived(
+    path(),
+    'none',
+    'The root certificates, in PEM format, against which the certificates of clients and other nodes are checked.',
+  ),
+  'tls-auth-clients': setting(
+    requirement(),
+    'yes',
+    'Whether clients at tls-port need a certificate. optional: they need none, but one that they show must be valid.',
+  ),
+  'tls-cluster': derived(
+    requirement(),
+    'no',
+    'Whether links between nodes use TLS, with a certificate on both sides. optional, for moving a running cluster: the node tries TLS first, and also makes and takes links without it.',
+  ),
+  'tls-replication': derived(
+    requirement(),
+    'tls-cluster',
+    'Another name for tls-cluster, because replication uses the links between nodes.',
+  ),
+  'tls-http': setting(toggle(), 'no', 'Whether http-port speaks HTTPS. It asks for no client certificate.'),
+  'tls-protocols': setting(tlsVersions(), 'TLSv1.2 TLSv1.3', 'The versions of TLS that the node speaks.'),
+  'tls-ciphers': derived(cipherList(), 'those of Node.js', 'The ciphers for TLS 1.2.'),
+  'tls-ciphersuites': derived(cipherList(), 'those of Node.js', 'The cipher suites for TLS 1.3.'),
 
   join: derived(
     addresses(),
@@ -117,7 +174,7 @@ export const configSchema = z.strictObject({
   'auth-timeout': setting(
     duration('1s', '10m'),
     '10s',
-    'How long a client may take to authenticate before it is disconnected.',
+    'How long a client may take to authenticate before it is disconnected. A TLS handshake may take as long.',
   ),
   'request-timeout': setting(
     duration('200ms', '60s'),
@@ -302,6 +359,23 @@ export const SECTIONS = [
       'announce-bus-port',
       'http-port',
       'http-bind',
+    ],
+  },
+  {
+    title: 'TLS',
+    names: [
+      'tls-port',
+      'tls-cert-file',
+      'tls-key-file',
+      'tls-key-file-pass',
+      'tls-ca-cert-file',
+      'tls-auth-clients',
+      'tls-cluster',
+      'tls-replication',
+      'tls-http',
+      'tls-protocols',
+      'tls-ciphers',
+      'tls-ciphersuites',
     ],
   },
   {

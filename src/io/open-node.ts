@@ -6,6 +6,7 @@ import type { Log } from '../ports/log.ts';
 import { DataDir } from './data-dir.ts';
 import { fitToOpenFiles } from './open-files.ts';
 import type { RunningNode } from './run-node.ts';
+import { Certificates } from './tls/certificates.ts';
 
 /** The part of `shutdown-timeout` that is reserved for the exit itself. */
 const EXIT_GRACE_MS = 250;
@@ -13,16 +14,18 @@ const EXIT_GRACE_MS = 250;
 /**
  * Runs a node with its data directory.
  *
- * @throws DataDirError when the operator has to act, and the system's error when a port is taken.
+ * @throws DataDirError or TlsError when the operator has to act, and the system's error when a port is taken.
  */
 export async function openNode(asked: Config, log: Log): Promise<RunningNode> {
   const config = fitToOpenFiles(asked, log);
+  const certificates = config.tls && new Certificates(config.tls, log);
   warnOfSecrets(config, log);
+  warnOfPlainPorts(config, log);
   warnOfPassingName(config, log);
   const dataDir = config.dataDir === undefined ? undefined : new DataDir(config.dataDir, log);
   // Loaded while the disk is being opened.
   const { runNode } = await import('./run-node.ts');
-  return runNode(config, log, dataDir);
+  return runNode(config, log, dataDir, certificates);
 }
 
 /**
@@ -64,17 +67,28 @@ async function drain(started: Promise<RunningNode>, config: Config, log: Log): P
 
 /** What may be intended, but the operator should know: ports open to all, and a secret that other nodes may lack. */
 function warnOfSecrets(config: Config, log: Log): void {
-  if (!isLoopback(config.bind) && config.password === '') {
+  const needsCertificate = config.port === undefined && config.tls?.authClients === 'yes';
+  if (!isLoopback(config.bind) && config.password === '' && !needsCertificate) {
     log.warn('clients on other machines need no password; set COTERIE_PASSWORD', { bind: config.bind });
   }
   if (!isLoopback(config.busBind) && config.clusterSecret === '') {
-    log.warn('any machine may join the cluster as a node; set COTERIE_CLUSTER_SECRET', { busBind: config.busBind });
+    const who = config.tls?.cluster === 'yes' ? 'any machine with a certificate' : 'any machine';
+    log.warn(`${who} may join the cluster as a node; set COTERIE_CLUSTER_SECRET`, { busBind: config.busBind });
   }
   if (/[\r\n]$/.test(config.clusterSecret)) {
     log.warn(
       'the cluster secret ends in a line break; nodes whose secret has none cannot join: write it with printf, not echo',
     );
   }
+}
+
+/** An operator who has set up TLS may believe that everything is encrypted. */
+function warnOfPlainPorts({ bind, port, tlsPort, busBind, tls }: Config, log: Log): void {
+  if (tls === undefined) return;
+  if (!isLoopback(bind) && port !== undefined && tlsPort !== undefined)
+    log.warn('clients may also connect without TLS; to end that, set port: none', { port });
+  if (!isLoopback(busBind) && tls.cluster !== 'yes')
+    log.warn('other nodes may connect without TLS; to end that, set tls-cluster: yes', { tlsCluster: tls.cluster });
 }
 
 /** Docker names a container after its id, unless told otherwise. */

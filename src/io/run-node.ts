@@ -10,7 +10,7 @@ import { mayAskAgain } from '../topology/requests.ts';
 import { BackupDirectory } from './backup/backup-directory.ts';
 import { Bus } from './bus/bus.ts';
 import { ClientPressure } from './client/client-pressure.ts';
-import { ClientServer } from './client/client-server.ts';
+import { type ClientAddresses, ClientServer } from './client/client-server.ts';
 import type { DataDir } from './data-dir.ts';
 import { HttpServer } from './http/http-server.ts';
 import { loadNode } from './load-node.ts';
@@ -21,11 +21,14 @@ import { needsSeeds, SeedFinder } from './seed-finder.ts';
 import { settingsShown } from './settings-shown.ts';
 import { SYSTEM_CLOCK, SYSTEM_PROCESS, SystemRandom } from './system-ports.ts';
 import { SystemVitals } from './system-vitals.ts';
+import type { Certificates } from './tls/certificates.ts';
 
 /** A node with its sockets open. */
 export interface RunningNode {
-  /** The addresses in use, with the real ports. */
+  /** The addresses in use, with the real ports. With `port: none` this one is the same as `tls`. */
   readonly client: BusAddress;
+  /** Undefined without `tls-port`. */
+  readonly tls: BusAddress | undefined;
   readonly bus: BusAddress;
   /** Undefined without `http-port`. */
   readonly http: BusAddress | undefined;
@@ -59,11 +62,23 @@ const RESIGN_CHECK_MS = 5;
  * Runs a node on real sockets, clocks and randomness.
  *
  * @param dataDir absent when the node keeps everything in memory.
+ * @param certificates those of `config.tls`.
  * @throws the system's error when a port is taken.
  */
-export async function runNode(config: Config, log: Log, dataDir?: DataDir): Promise<RunningNode> {
+export async function runNode(
+  config: Config,
+  log: Log,
+  dataDir?: DataDir,
+  certificates?: Certificates,
+): Promise<RunningNode> {
+  const { tls, tlsPort } = config;
   const clients = new ClientServer({
-    listen: { host: config.bind, port: config.port },
+    host: config.bind,
+    port: config.port,
+    tls:
+      tls && tlsPort !== undefined
+        ? { port: tlsPort, certificates: certificates!, authClients: tls.authClients }
+        : undefined,
     maxClients: config.maxClients,
     limits: {
       request: { ...DEFAULT_REQUEST_LIMITS, maxBulkBytes: config.protoMaxBulkLenBytes },
@@ -75,7 +90,7 @@ export async function runNode(config: Config, log: Log, dataDir?: DataDir): Prom
     log,
   });
   const http = config.http && new HttpServer(config.http, log);
-  const vitals = new SystemVitals(dataDir?.path, () => []);
+  const vitals = new SystemVitals(dataDir?.path, () => certificates?.current.expiries ?? []);
   const pressure = new ClientPressure(on => clients.setPaused(on));
   const random = new SystemRandom();
   const claim = new NameClaim();
@@ -88,6 +103,10 @@ export async function runNode(config: Config, log: Log, dataDir?: DataDir): Prom
       listen: { host: config.busBind, port: config.busPort },
       identity: () => node.identity(),
       secret: config.clusterSecret,
+      tls:
+        tls && tls.cluster !== 'no'
+          ? { certificates: certificates!, isOptional: tls.cluster === 'optional' }
+          : undefined,
       limits: {
         maxQueueBytes: config.busQueueLimitBytes,
         highWaterBytes: config.busQueueHighWaterBytes,
@@ -114,7 +133,7 @@ export async function runNode(config: Config, log: Log, dataDir?: DataDir): Prom
       pressure: on => pressure.set(bus, on),
     },
   );
-  const client = await orClose(clients.listen(), dataDir);
+  const clientAddresses = await orClose(clients.listen(), dataDir);
   const busAddress = await orClose(bus.listen(), dataDir);
   const httpAddress = http && (await orClose(http.listen(), dataDir));
   let { join } = config;
@@ -136,7 +155,7 @@ export async function runNode(config: Config, log: Log, dataDir?: DataDir): Prom
       disk,
       backups: disk && new BackupDirectory(disk, config.name, dataDir!.path, config.backupDir),
     };
-    const made = new Node(nodeOptions({ ...config, join }, client, busAddress), ports);
+    const made = new Node(nodeOptions({ ...config, join }, clientAddresses, busAddress), ports);
     node = made;
     clients.serve(made);
     http?.serve(made);
@@ -148,6 +167,7 @@ export async function runNode(config: Config, log: Log, dataDir?: DataDir): Prom
   const turnedAway = Promise.withResolvers<string>();
   const ticker = startTicking((nowMs, lagMs) => {
     vitals.tick(nowMs, lagMs);
+    certificates?.tick(nowMs);
     pressure.tick();
     pressure.set(node, node.storage?.disk.isBehind === true);
     const others = node.cluster?.peers.filter(peer => !peer.isSelf);
@@ -167,13 +187,16 @@ export async function runNode(config: Config, log: Log, dataDir?: DataDir): Prom
     if (mistake !== undefined && node.cluster !== undefined) node.storage?.noteSuperseded();
     closeDisk().then(() => turnedAway.resolve(reason));
   }, node);
+  const { plain, tls: secure } = clientAddresses;
   log.info('listening', {
-    clients: `${client.host}:${client.port}`,
+    ...(plain && { clients: `${plain.host}:${plain.port}` }),
+    ...(secure && { tls: `${secure.host}:${secure.port}` }),
     bus: `${busAddress.host}:${busAddress.port}`,
     ...(httpAddress && { http: `${httpAddress.host}:${httpAddress.port}` }),
   });
   return {
-    client,
+    client: (plain ?? secure)!,
+    tls: secure,
     bus: busAddress,
     http: httpAddress,
     turnedAway: turnedAway.promise,
@@ -291,12 +314,12 @@ function startTicking(beforeEach: (nowMs: number, lagMs: number) => void, node: 
   }
 }
 
-function nodeOptions(config: Config, client: BusAddress, bus: BusAddress): NodeOptions {
+function nodeOptions(config: Config, clients: ClientAddresses, bus: BusAddress): NodeOptions {
   return {
     name: config.name,
     zone: config.zone,
     weight: config.weight,
-    client: { host: config.announceHost, port: config.announcePort || client.port },
+    client: { host: config.announceHost, port: config.announcePort || (clients.tls ?? clients.plain)!.port },
     bus: { host: config.announceBusHost, port: config.announceBusPort || bus.port },
     expectNodes: config.expectNodes,
     alone: config.join.length === 0,
@@ -325,7 +348,7 @@ function nodeOptions(config: Config, client: BusAddress, bus: BusAddress): NodeO
     hints: { maxBytes: config.hintMaxBytes, maxAgeMs: config.hintMaxAgeMs, replayRate: config.hintReplayRate },
     tombstoneHorizonMs: config.tombstoneHorizonMs,
     version: packageVersion(),
-    settings: settingsShown(config, client.port),
+    settings: settingsShown(config, clients),
     faultCommands: config.faultCommands,
     maxClockDriftMs: config.maxClockDriftMs,
     conflictJournalBytes: config.conflictJournalBytes,

@@ -1,11 +1,16 @@
 import type { Config } from '../config/config.ts';
+import type { ClientAddresses } from './client/client-server.ts';
 
-/** The configuration as `CONFIG GET` shows it: under Redis's name where Redis has the setting, and without secrets. */
-export function settingsShown(config: Config, port: number): ReadonlyMap<string, string> {
+/**
+ * The configuration as `CONFIG GET` shows it: under Redis's name where Redis has the setting, and without secrets. A
+ * port that is not open is 0, as in Redis.
+ */
+export function settingsShown(config: Config, clients: ClientAddresses): ReadonlyMap<string, string> {
+  const { tls } = config;
   const databases = Math.max(...config.keyspaces.map(keyspace => keyspace.db)) + 1;
   return new Map(
     Object.entries({
-      port,
+      port: clients.plain?.port ?? 0,
       bind: config.bind,
       databases,
       maxclients: config.maxClients,
@@ -22,6 +27,18 @@ export function settingsShown(config: Config, port: number): ReadonlyMap<string,
       aclfile: config.aclFile ?? '',
       dir: config.dataDir ?? '',
       'http-port': config.http?.port ?? 0,
+      'tls-port': clients.tls?.port ?? 0,
+      'tls-cert-file': tls?.files['tls-cert-file'] ?? '',
+      'tls-key-file': tls?.files['tls-key-file'] ?? '',
+      'tls-key-file-pass': '',
+      'tls-ca-cert-file': tls?.files['tls-ca-cert-file'] ?? '',
+      'tls-auth-clients': tls?.authClients ?? 'yes',
+      'tls-cluster': tls?.cluster ?? 'no',
+      'tls-replication': tls?.cluster ?? 'no',
+      'tls-http': tls?.http ? 'yes' : 'no',
+      'tls-protocols': tls?.protocols ?? '',
+      'tls-ciphers': tls?.ciphers ?? '',
+      'tls-ciphersuites': tls?.ciphersuites ?? '',
       name: config.name,
       zone: config.zone,
       weight: config.weight,

@@ -10,8 +10,10 @@ import { whyNodeIsTooOld } from './package-version.ts';
 
 /** A node that runs inside this program. */
 export interface CoterieNode {
-  /** The address for clients, with the real port. */
+  /** The address for clients, with the real port. With `port: none` it is the same as `tls`. */
   readonly client: BusAddress;
+  /** The address for clients with TLS; undefined without `tls-port`. */
+  readonly tls: BusAddress | undefined;
   /** The address for other nodes, for their `join`. */
   readonly bus: BusAddress;
   /** The address of metrics and the console; undefined without `http-port`. */
@@ -33,7 +35,7 @@ export interface CoterieNode {
  * flags nor the environment, and leaves signals to the program.
  *
  * @param log where the node reports; by default standard output, as `log-level` and `log-format` say.
- * @throws an Error that names each invalid setting, or the version of Node.js that is needed, and the system's error (`EADDRINUSE`) when a port is taken.
+ * @throws an Error that names each invalid setting, a file of TLS that cannot be used, or the version of Node.js that is needed, and the system's error (`EADDRINUSE`) when a port is taken.
  */
 export async function startNode(settings: NodeSettings = {}, log?: Log): Promise<CoterieNode> {
   const tooOld = whyNodeIsTooOld();
@@ -48,5 +50,6 @@ export async function startNode(settings: NodeSettings = {}, log?: Log): Promise
     return stopped;
   };
   running.stopAsked.then(stop);
-  return { client: running.client, bus: running.bus, http: running.http, turnedAway: running.turnedAway, stop };
+  const { client, tls, bus, http, turnedAway } = running;
+  return { client, tls, bus, http, turnedAway, stop };
 }

@@ -14,7 +14,7 @@ describe('wrongly called, coterie says so in one line and exits with 2', () => {
   const file = join(folder, 'c.yaml');
   writeFileSync(file, 'name: n1\nprot: 7001\n');
   it.each([
-    [['start', '--port', '99999'], '--port: "99999" is not allowed; expected a port from 0 to 65535'],
+    [['start', '--port', '99999'], '--port: "99999" is not allowed; expected a port from 0 to 65535, or none'],
     [['start', '--prot', '7001'], "unknown option '--prot' (Did you mean --port?)"],
     [['start', '--pasword=hunter2'], "unknown option '--pasword'"],
     [

@@ -256,7 +256,7 @@ describe('an invalid key or value', () => {
     expect(refuse({ flags: { weight: '64.1' } })).toHaveLength(1);
     expect(accept({ flags: { weight: '64' } }).weight).toBe(64);
     expect(refuse({ flags: { port: '70000' } })).toEqual([
-      '--port: "70000" is not allowed; expected a port from 0 to 65535',
+      '--port: "70000" is not allowed; expected a port from 0 to 65535, or none',
     ]);
     expect(refuse({ env: { COTERIE_LOG_LEVEL: 'loud' } })).toEqual([
       'COTERIE_LOG_LEVEL: "loud" is not allowed; expected info, warn, error or silent',
@@ -295,9 +295,9 @@ describe('an invalid key or value', () => {
   it.each([
     ['keyspaces: 3', 'c.yaml:1: keyspaces: 3 is not allowed; expected a list'],
     ['keyspaces: []', 'c.yaml:1: keyspaces: a list is not allowed; expected at least 1 entry'],
-    ['port: [1]', 'c.yaml:1: port: a list is not allowed; expected a port from 0 to 65535'],
-    ['port: {a: 1}', 'c.yaml:1: port: a map is not allowed; expected a port from 0 to 65535'],
-    ['port:', 'c.yaml:1: port: an empty value is not allowed; expected a port from 0 to 65535'],
+    ['port: [1]', 'c.yaml:1: port: a list is not allowed; expected a port from 0 to 65535, or none'],
+    ['port: {a: 1}', 'c.yaml:1: port: a map is not allowed; expected a port from 0 to 65535, or none'],
+    ['port:', 'c.yaml:1: port: an empty value is not allowed; expected a port from 0 to 65535, or none'],
     ['auth-timeout: 500', 'c.yaml:1: auth-timeout: 500 is not allowed; expected a duration from 1s to 10m'],
     [
       'name: 007',

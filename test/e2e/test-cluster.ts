@@ -1,9 +1,11 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import type { ConnectionOptions } from 'node:tls';
 import { Redis } from 'ioredis';
 import { inject } from 'vitest';
 import { isReady } from '../../src/cli/node-list.ts';
 import { isFree } from '../cli/coterie-process.ts';
+import type { Authority } from '../io/tls/authority.ts';
 import { until } from '../until.ts';
 
 /** One node as a process of its own, and how to reach it. */
@@ -44,9 +46,10 @@ export class TestNode {
     return this.#process?.exitCode === null && this.#process.signalCode === null;
   }
 
-  start(): void {
+  /** @param more flags for this start only, which override the others. */
+  start(more: readonly string[] = []): void {
     this.#output = '';
-    const child = spawn(process.execPath, [inject('program'), ...this.#arguments], {
+    const child = spawn(process.execPath, [inject('program'), ...this.#arguments, ...more], {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { ...process.env, ...this.#environment },
     });
@@ -76,6 +79,8 @@ export class TestNode {
 
 /** A cluster of real processes on loopback, on free ports. */
 export class TestCluster {
+  /** How new clients use TLS; undefined for not at all. */
+  tls: ConnectionOptions | undefined;
   readonly #nodes: TestNode[];
   readonly #clients: Redis[] = [];
 
@@ -90,8 +95,9 @@ export class TestCluster {
   /** Starts `size` nodes, which look for each other on `host`, and waits until each sees all the others alive. */
   static async start(
     size: number,
-    extra: readonly string[] | ((name: string) => readonly string[]) = [],
+    extra: readonly string[] | ((name: string, port: number) => readonly string[]) = [],
     host = '127.0.0.1',
+    tls?: ConnectionOptions,
   ): Promise<TestCluster> {
     const extraOf = typeof extra === 'function' ? extra : () => extra;
     const ports = await freePorts(size * 2);
@@ -99,9 +105,11 @@ export class TestCluster {
     const discovery = size === 1 ? [] : ['--join', seeds.join(','), '--expect-nodes', String(size)];
     const nodes = Array.from(
       { length: size },
-      (_, i) => new TestNode(`n${i + 1}`, ports[i]!, ports[size + i]!, [...discovery, ...extraOf(`n${i + 1}`)]),
+      (_, i) =>
+        new TestNode(`n${i + 1}`, ports[i]!, ports[size + i]!, [...discovery, ...extraOf(`n${i + 1}`, ports[i]!)]),
     );
     const cluster = new TestCluster(nodes);
+    cluster.tls = tls;
     for (const node of nodes) node.start();
     try {
       await cluster.untilWhole([], 30_000 + size * 2_000);
@@ -110,6 +118,13 @@ export class TestCluster {
       throw error;
     }
     return cluster;
+  }
+
+  /** Starts nodes that take only TLS, from clients and each other, with certificates of this authority. */
+  static startWithTls(size: number, authority: Authority): Promise<TestCluster> {
+    const flags = (name: string, port: number) =>
+      flagsOf({ ...authority.settingsFor(name), port: 'none', 'tls-port': port, 'tls-cluster': 'yes' });
+    return TestCluster.start(size, flags, '127.0.0.1', authority.clientOptions());
   }
 
   /** Starts one more node, which is to join the running cluster; does not wait until it has. */
@@ -126,6 +141,7 @@ export class TestCluster {
   client(index: number, db = 0): Redis {
     const client = new Redis(this.nodes[index]!.port, '127.0.0.1', {
       db,
+      ...(this.tls && { tls: this.tls }),
       maxRetriesPerRequest: 0,
       retryStrategy: () => 50,
     });
@@ -160,6 +176,10 @@ export class TestCluster {
     for (const node of this.nodes) node.signal('SIGCONT');
     await Promise.all(this.nodes.map(node => node.end('SIGKILL')));
   }
+}
+
+export function flagsOf(settings: Readonly<Record<string, string | number>>): string[] {
+  return Object.entries(settings).flatMap(([name, value]) => [`--${name}`, String(value)]);
 }
 
 /** What `COTERIE NODES` says, by node. */

@@ -4,6 +4,7 @@ import type { BusAddress, BusFeature, NodeName, Outbox, PeerIdentity } from '../
 import type { Random } from '../../ports/random.ts';
 import { FlushQueue } from '../flush-queue.ts';
 import { Pressure } from '../pressure.ts';
+import { type BusTls, busAcceptor } from './bus-tls.ts';
 import { DialTurns } from './dial-turns.ts';
 import { type Agreement, type HandshakeTerms, PROTOCOL_OFFER, type ProtocolOffer } from './handshake.ts';
 import { NONCE_BYTES } from './handshake-wire.ts';
@@ -24,6 +25,8 @@ export interface BusOptions {
   readonly identity: () => PeerIdentity;
   /** The cluster's shared secret. When empty, every process that reaches the port is accepted as a peer. */
   readonly secret: string;
+  /** Undefined for links without TLS. */
+  readonly tls?: BusTls | undefined;
   /** Overrides of `DEFAULT_BUS_LIMITS`. */
   readonly limits?: Partial<BusLimits>;
   readonly offer?: ProtocolOffer;
@@ -230,6 +233,7 @@ export class Bus implements Outbox {
       random: this.#options.random,
       log: this.#options.log,
       turns: this.#turns,
+      tls: this.#options.tls,
       unlinked: () => this.#links.size - this.#senders.size,
       terms: judge => this.#terms(judge),
       claim: (link, peer) => this.#claim(link, peer),
@@ -244,9 +248,11 @@ export class Bus implements Outbox {
   }
 
   #listenerHost(): ListenerHost {
+    const { tls, log } = this.#options;
     return {
       limits: this.#limits,
-      log: this.#options.log,
+      log,
+      acceptor: tls && busAcceptor(tls, this.#limits.maxHandshakeTimeoutMs, log),
       terms: judge => this.#terms(peer => this.#nameTakenReason(peer) ?? judge(peer)),
       heard: (peer, before) => this.#heard(peer, before),
       silent: peer => this.#report(() => this.#events.silent?.(peer)),

@@ -54,6 +54,11 @@ export function encodeHandshakeFrame(fields: readonly unknown[]): Buffer {
   return frame;
 }
 
+/** What an acceptor sends in place of its hello. */
+export function encodeEarlyRefusal(sentence: string): Buffer {
+  return Buffer.concat([MAGIC, encodeHandshakeFrame(['refused', sentence])]);
+}
+
 export type HandshakeInputResult =
   | { readonly kind: 'more' }
   | { readonly kind: 'nonsense' }

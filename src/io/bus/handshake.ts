@@ -2,6 +2,7 @@ import { formatAddress } from '../../config/address.ts';
 import { assert } from '../../lib/assert.ts';
 import { BUS_FEATURES, type NodeName, type PeerIdentity } from '../../ports/outbox.ts';
 import {
+  encodeEarlyRefusal,
   encodeHandshakeFrame,
   HandshakeInput,
   type HandshakeMessage,
@@ -38,6 +39,11 @@ export interface HandshakeTerms {
   readonly secret: string;
   /** `NONCE_BYTES` unpredictable bytes. */
   readonly nonce: Uint8Array;
+  /**
+   * With TLS, bytes that only the two ends of this connection share. Every proof covers them, so a process in the middle
+   * that has a certificate but not the secret cannot pass proofs on.
+   */
+  readonly channelBinding?: Buffer | undefined;
   readonly offer: ProtocolOffer;
   /** The final decision on an authenticated peer: a reason to refuse it, or undefined to accept it. */
   readonly judge: (peer: PeerIdentity) => string | undefined;
@@ -102,6 +108,7 @@ class Exchange {
     assert(terms.nonce.length === NONCE_BYTES, `Cannot greet with a nonce of ${terms.nonce.length} bytes`);
     this.terms = terms;
     this.transcript = new Transcript(terms.secret);
+    if (terms.channelBinding !== undefined) this.transcript.add(terms.channelBinding);
     this.identity = encodeIdentity(terms.identity);
     assert(
       decodeIdentity(this.identity) !== undefined,
@@ -278,14 +285,14 @@ export class AcceptorHandshake {
 
   #onHello(hello: Hello, bytes: Buffer): HandshakeOutcome {
     const apart = this.#exchange.agree(hello, bytes);
-    if (apart !== undefined) return refuse(apart, MAGIC);
+    if (apart !== undefined) return { ...refuse(apart), reply: encodeEarlyRefusal(apart) };
     this.#expects = 'proof';
     return { kind: 'continue', reply: this.#exchange.hello() };
   }
 
   #onProof(mac: Uint8Array, bytes: Buffer): HandshakeOutcome {
     const { transcript } = this.#exchange;
-    if (!transcript.verify(mac, 'dialler proof')) return refuse(WRONG_SECRET, NOTHING);
+    if (!transcript.verify(mac, 'dialler proof')) return refuseAndTell(WRONG_SECRET);
     transcript.add(bytes);
     this.#expects = 'identity';
     return { kind: 'continue', reply: this.#exchange.introduce('acceptor identity') };
@@ -293,21 +300,19 @@ export class AcceptorHandshake {
 
   #onIdentity(identity: Buffer, mac: Uint8Array, bytes: Buffer): HandshakeOutcome {
     const { transcript, terms } = this.#exchange;
-    if (!transcript.verify(mac, 'dialler identity', identity)) return refuse(WRONG_SECRET, NOTHING);
+    if (!transcript.verify(mac, 'dialler identity', identity)) return refuseAndTell(WRONG_SECRET);
     const peer = decodeIdentity(identity);
     if (peer === undefined) return NONSENSE;
     transcript.add(bytes);
     const { name } = terms.identity;
     if (!this.#exchange.isNamesake(peer) && this.#exchange.isOfAnother(peer))
-      return { ...refuse(wrongCluster(name, peer), NOTHING), isExpectedElsewhere: true };
+      return { ...refuseAndTell(wrongCluster(name, peer)), isExpectedElsewhere: true };
     const reason = this.#exchange.mismatch(peer) ?? terms.judge(peer);
-    if (reason !== undefined) return refuse(reason, NOTHING);
+    if (reason !== undefined) return refuseAndTell(reason);
     const welcome = encodeHandshakeFrame(['welcome', transcript.prove('acceptor welcome')]);
     return this.#exchange.done(peer, welcome);
   }
 }
-
-const NOTHING = Buffer.alloc(0);
 
 /** Tells the operator of the acceptor `name` to start it in the dialler's cluster, which lists it as a member. */
 function wrongCluster(name: NodeName, { name: dialler, bus }: PeerIdentity): string {
@@ -315,8 +320,13 @@ function wrongCluster(name: NodeName, { name: dialler, bus }: PeerIdentity): str
   return `${name} is a member of the cluster of ${dialler}, but runs in another one: start ${name} with --join ${where}`;
 }
 
-/** @param prefix sent before the sentence; undefined when the other side is not to be told. */
-function refuse(reason: string, prefix?: Buffer): Extract<HandshakeOutcome, { kind: 'refused' }> {
-  if (prefix === undefined) return { kind: 'refused', reply: undefined, reason };
-  return { kind: 'refused', reply: Buffer.concat([prefix, encodeHandshakeFrame(['refused', reason])]), reason };
+type Refusal = Extract<HandshakeOutcome, { kind: 'refused' }>;
+
+/** Refuses without telling the other side. */
+function refuse(reason: string): Refusal {
+  return { kind: 'refused', reply: undefined, reason };
+}
+
+function refuseAndTell(reason: string): Refusal {
+  return { kind: 'refused', reply: encodeHandshakeFrame(['refused', reason]), reason };
 }

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import type { PeerIdentity } from '../../ports/outbox.ts';
 import { askForMore } from '../client/ask-for-more.ts';
+import { channelBindingOf } from './bus-tls.ts';
 import { FrameReader } from './frame-reader.ts';
 import { AcceptorHandshake, type HandshakeTerms } from './handshake.ts';
 import type { BusLimits } from './limits.ts';
@@ -45,7 +46,7 @@ export class Incoming {
   constructor(socket: Socket, host: IncomingHost) {
     this.#socket = socket;
     this.#host = host;
-    this.#handshake = new AcceptorHandshake(host.terms());
+    this.#handshake = new AcceptorHandshake({ ...host.terms(), channelBinding: channelBindingOf(socket) });
     this.#timer = setTimeout(() => this.close('no handshake in time'), host.limits.maxHandshakeTimeoutMs);
     socket.on('data', chunk => {
       askForMore(socket);

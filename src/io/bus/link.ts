@@ -4,6 +4,7 @@ import type { Log } from '../../ports/log.ts';
 import type { BusAddress, NodeName, PeerIdentity } from '../../ports/outbox.ts';
 import type { Random } from '../../ports/random.ts';
 import { backoffMs, backoffStretch } from './backoff.ts';
+import { type BusTls, channelBindingOf, dialWithTls, explainTlsFailure } from './bus-tls.ts';
 import type { Dialler, DialTurns } from './dial-turns.ts';
 import { type Agreement, DiallerHandshake, type HandshakeTerms } from './handshake.ts';
 import { ReceiptReader } from './receipt.ts';
@@ -15,6 +16,7 @@ export interface LinkHost {
   readonly random: Random;
   readonly log: Log;
   readonly turns: DialTurns;
+  readonly tls: BusTls | undefined;
   /** How many addresses this node would like to have a link to and has none. */
   unlinked(): number;
   terms(judge: (peer: PeerIdentity) => string | undefined): HandshakeTerms;
@@ -41,7 +43,12 @@ type LinkState =
   | {
       readonly kind: 'dialling';
       readonly socket: Socket;
-      /** Defined once the connection is made. */
+      readonly hasTls: boolean;
+      /** With optional TLS: why the attempt with TLS has failed, which this one follows. */
+      readonly tlsFailure: string | undefined;
+      /** `connected`: the host has accepted the connection. `greeted`: the peer has sent its hello. */
+      progress: 'none' | 'connected' | 'greeted';
+      /** Defined once the connection is made, and secured if it has TLS. */
       handshake: DiallerHandshake | undefined;
       elapsedMs: number;
       /** Set once the bus has accepted this link as the one to the peer. */
@@ -59,9 +66,14 @@ type LinkState =
   | { readonly kind: 'parked'; readonly coveredBy: NodeName | undefined }
   | { readonly kind: 'closed' };
 
+type Dialling = Extract<LinkState, { kind: 'dialling' }>;
+
 /**
  * The outgoing link to one address. It dials, performs the handshake and sends, and dials again after every failure
  * until `close`. It is always in exactly one `LinkState`, and owns the socket or timer of that state and no other.
+ *
+ * With optional TLS every attempt begins with TLS. If the peer takes the connection but does not greet, an attempt
+ * without TLS follows at once.
  */
 export class Link implements Dialler {
   readonly address: BusAddress;
@@ -109,17 +121,35 @@ export class Link implements Dialler {
   }
 
   connect(): void {
+    this.#connect(this.#host.tls, undefined);
+  }
+
+  #connect(tls: BusTls | undefined, tlsFailure: string | undefined): void {
     const { host, port } = this.address;
-    const { keepAliveMs } = this.#host.context.limits;
     let socket: Socket;
     try {
-      socket = connect({ host, port, noDelay: true, keepAlive: true, keepAliveInitialDelay: keepAliveMs });
+      socket = tls === undefined ? connect({ host, port }) : dialWithTls(this.address, tls);
     } catch (error) {
       this.#backOff(describe(error)); // an invalid port
       return;
     }
-    this.#state = { kind: 'dialling', socket, handshake: undefined, elapsedMs: 0, peer: undefined, verdict: undefined };
-    socket.on('connect', () => this.#begin(socket));
+    const state: Dialling = {
+      kind: 'dialling',
+      socket,
+      hasTls: tls !== undefined,
+      tlsFailure,
+      progress: 'none',
+      handshake: undefined,
+      elapsedMs: 0,
+      peer: undefined,
+      verdict: undefined,
+    };
+    this.#state = state;
+    socket.on('connect', () => {
+      state.progress = 'connected';
+      socket.setNoDelay(true).setKeepAlive(true, this.#host.context.limits.keepAliveMs);
+    });
+    socket.on(state.hasTls ? 'secureConnect' : 'connect', () => this.#begin(state));
     socket.on('data', chunk => this.#receive(socket, chunk));
     socket.on('error', error => this.#fail(socket, describe(error)));
     socket.on('end', () => this.#fail(socket, 'the peer ended the connection'));
@@ -163,16 +193,16 @@ export class Link implements Dialler {
     if (sender.stalledMs >= limitMs) this.#fail(socket, `no progress for ${milliseconds(limitMs)}`);
   }
 
-  #checkHandshake(state: Extract<LinkState, { kind: 'dialling' }>, elapsedMs: number): void {
+  #checkHandshake(state: Dialling, elapsedMs: number): void {
     const { connectTurnMs, handshakeTimeoutMs, maxHandshakeTimeoutMs } = this.#host.context.limits;
-    const isConnected = state.handshake !== undefined;
+    const isConnected = state.progress !== 'none';
     state.elapsedMs += elapsedMs;
     if (state.elapsedMs >= (isConnected ? handshakeTimeoutMs : connectTurnMs)) this.#host.turns.leave(this);
     // A peer that is too busy to answer in time must not be kept busy by attempts that all end too early.
     const factor = isConnected ? 2 ** this.#timeouts : 1;
     if (state.elapsedMs < Math.min(maxHandshakeTimeoutMs, handshakeTimeoutMs * factor)) return;
     if (isConnected) this.#timeouts++;
-    this.#fail(state.socket, 'no handshake in time');
+    this.#giveUp(state, 'no handshake in time');
   }
 
   #judge(peer: PeerIdentity): string | undefined {
@@ -184,11 +214,11 @@ export class Link implements Dialler {
     return verdict;
   }
 
-  #begin(socket: Socket): void {
-    const state = this.#state;
-    if (state.kind !== 'dialling' || state.socket !== socket) return;
-    state.handshake = new DiallerHandshake(this.#host.terms(peer => this.#judge(peer)));
-    socket.write(state.handshake.start());
+  #begin(state: Dialling): void {
+    if (this.#state !== state) return;
+    const terms = this.#host.terms(peer => this.#judge(peer));
+    state.handshake = new DiallerHandshake({ ...terms, channelBinding: channelBindingOf(state.socket) });
+    state.socket.write(state.handshake.start());
   }
 
   #receive(socket: Socket, chunk: Buffer): void {
@@ -201,15 +231,17 @@ export class Link implements Dialler {
     }
   }
 
-  #greet(state: Extract<LinkState, { kind: 'dialling' }>, chunk: Buffer): void {
+  #greet(state: Dialling, chunk: Buffer): void {
     const { socket, handshake } = state;
     const outcome = handshake?.receive(chunk) ?? { kind: 'nonsense' };
     switch (outcome.kind) {
       case 'continue':
-        if (outcome.reply !== undefined) socket.write(outcome.reply);
+        if (outcome.reply === undefined) return;
+        state.progress = 'greeted';
+        socket.write(outcome.reply);
         return;
       case 'done':
-        this.#enterUp(socket, outcome.link);
+        this.#enterUp(state, outcome.link);
         return;
       case 'declined':
         this.#enter(
@@ -218,7 +250,7 @@ export class Link implements Dialler {
         );
         return;
       case 'refused':
-        this.#refuse(outcome.reason);
+        if (!this.#triesWithoutTls(state, outcome.reason)) this.#refuse(state, outcome.reason);
         return;
       case 'nonsense':
         this.#fail(socket, 'the process at this address is not a Coterie node');
@@ -226,7 +258,7 @@ export class Link implements Dialler {
     }
   }
 
-  #enterUp(socket: Socket, agreement: Agreement): void {
+  #enterUp({ socket, tlsFailure }: Dialling, agreement: Agreement): void {
     const { peer } = agreement;
     const sender = new Sender(socket, this.#host.context);
     const sinceMs = performance.now();
@@ -235,14 +267,16 @@ export class Link implements Dialler {
     this.#timeouts = 0;
     this.#host.turns.leave(this);
     this.#host.log.info('link up', { peer: peer.name, actor: peer.actor, address: this.#where() });
+    if (tlsFailure !== undefined) this.#host.log.warn('the link has no TLS', { peer: peer.name, reason: tlsFailure });
     this.#host.up(agreement, sender);
   }
 
-  #refuse(reason: string): void {
+  #refuse({ tlsFailure }: Dialling, reason: string): void {
     const news = this.#loggedReason !== reason;
     this.#loggedReason = reason;
     this.#backOff(reason);
-    if (news) this.#host.log.warn('link refused', { address: this.#where(), reason });
+    if (news)
+      this.#host.log.warn('link refused', { address: this.#where(), reason, ...(tlsFailure && { tlsFailure }) });
     this.#host.refused(this.address, reason);
   }
 
@@ -252,9 +286,27 @@ export class Link implements Dialler {
   #fail(socket: Socket, reason: string): void {
     const state = this.#state;
     if ((state.kind !== 'up' && state.kind !== 'dialling') || state.socket !== socket) return;
-    if (state.kind === 'dialling' && this.#loggedReason !== reason) {
+    if (state.kind === 'up') return this.#backOff(reason);
+    const explained = isSecuring(state) ? explainTlsFailure(socket, reason) : reason;
+    if (!this.#triesWithoutTls(state, explained)) this.#giveUp(state, explained);
+  }
+
+  /** Dials again at once, without TLS, if that may help and is allowed. @returns whether it does. */
+  #triesWithoutTls(state: Dialling, tlsFailure: string): boolean {
+    if (!isSecuring(state) || this.#host.tls?.isOptional !== true) return false;
+    state.socket.destroy();
+    this.#connect(undefined, tlsFailure);
+    return true;
+  }
+
+  #giveUp({ tlsFailure }: Dialling, reason: string): void {
+    if (this.#loggedReason !== reason) {
       this.#loggedReason = reason;
-      this.#host.log.warn('cannot connect to a peer', { address: this.#where(), reason });
+      this.#host.log.warn('cannot connect to a peer', {
+        address: this.#where(),
+        reason,
+        ...(tlsFailure && { tlsFailure }),
+      });
     }
     this.#backOff(reason);
   }
@@ -289,6 +341,11 @@ export class Link implements Dialler {
   #where(): string {
     return `${this.address.host}:${this.address.port}`;
   }
+}
+
+/** Whether a failure now is one of TLS. In TLS 1.3 only the peer's hello shows that it has accepted the certificate. */
+function isSecuring({ hasTls, progress }: Dialling): boolean {
+  return hasTls && progress === 'connected';
 }
 
 /** The error's code if there is one: when a name has several addresses, the message of a failed connection is empty. */

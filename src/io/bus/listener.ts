@@ -2,6 +2,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import type { Log } from '../../ports/log.ts';
 import type { BusAddress, NodeName, PeerIdentity } from '../../ports/outbox.ts';
 import { listen } from '../listen.ts';
+import type { TlsAcceptor } from '../tls/tls-acceptor.ts';
 import type { HandshakeTerms } from './handshake.ts';
 import { Incoming, type IncomingHost } from './incoming.ts';
 import type { BusLimits } from './limits.ts';
@@ -9,6 +10,8 @@ import type { BusLimits } from './limits.ts';
 export interface ListenerHost {
   readonly limits: BusLimits;
   readonly log: Log;
+  /** Undefined without TLS. */
+  readonly acceptor: TlsAcceptor | undefined;
   terms(judge: (peer: PeerIdentity) => string | undefined): HandshakeTerms;
   /** A peer authenticated itself. `before` is the peer whose incoming link under the same name it replaces. */
   heard(peer: PeerIdentity, before: PeerIdentity | undefined): void;
@@ -17,6 +20,11 @@ export interface ListenerHost {
   message(from: NodeName, message: Buffer): void;
   /** See `BusEvents`. */
   expectedElsewhere(reason: string): void;
+}
+
+/** A connection in the handshake of TLS, or in that of the bus. */
+interface HalfOpen {
+  close(reason: string): void;
 }
 
 /**
@@ -29,7 +37,7 @@ export class Listener implements IncomingHost {
   readonly #host: ListenerHost;
   readonly #server: Server;
   /** In order of arrival. */
-  readonly #halfOpen = new Set<Incoming>();
+  readonly #halfOpen = new Set<HalfOpen>();
   readonly #links = new Map<NodeName, Incoming>();
   #refusals = 0;
   #isOpen = false;
@@ -114,6 +122,22 @@ export class Listener implements IncomingHost {
       const [oldest] = this.#halfOpen;
       oldest?.close('too many half-open handshakes');
     }
-    this.#halfOpen.add(new Incoming(socket, this));
+    if (this.#host.acceptor === undefined) this.#halfOpen.add(new Incoming(socket, this));
+    else this.#secure(socket, this.#host.acceptor);
+  }
+
+  #secure(socket: Socket, acceptor: TlsAcceptor): void {
+    const securing: HalfOpen = {
+      close: () => {
+        this.#halfOpen.delete(securing);
+        socket.destroy();
+      },
+    };
+    this.#halfOpen.add(securing);
+    socket.on('close', () => this.#halfOpen.delete(securing));
+    acceptor.accept(socket, admitted => {
+      this.#halfOpen.delete(securing);
+      this.#halfOpen.add(new Incoming(admitted, this));
+    });
   }
 }

@@ -1,32 +1,51 @@
 import { createServer, type Server, type Socket } from 'node:net';
+import type { Requirement } from '../../config/kinds.ts';
 import type { Node } from '../../node/node.ts';
 import type { Log } from '../../ports/log.ts';
 import type { BusAddress } from '../../ports/outbox.ts';
 import { FlushQueue } from '../flush-queue.ts';
 import { listen } from '../listen.ts';
+import type { Certificates } from '../tls/certificates.ts';
+import { TlsAcceptor } from '../tls/tls-acceptor.ts';
 import { type ClientLimits, type ClientSocketHost, ClientSocketPump } from './client-socket.ts';
 import { FanOut } from './fan-out.ts';
+import { RareLog } from './rare-log.ts';
 
 export interface ClientServerOptions {
-  readonly listen: BusAddress;
+  readonly host: string;
+  /** For clients without TLS; undefined for none. */
+  readonly port: number | undefined;
+  readonly tls: ClientTls | undefined;
   readonly maxClients: number;
   readonly limits: ClientLimits;
   readonly log: Log;
 }
 
-/** The same event is logged at most once in this time. */
-const LOG_INTERVAL_MS = 1000;
+export interface ClientTls {
+  /** If it is also the port for clients without TLS, one listener takes both. */
+  readonly port: number;
+  readonly certificates: Certificates;
+  readonly authClients: Requirement;
+}
 
-/** The port that Redis clients connect to. */
+/** The addresses in use, with the real ports. At least one is defined. */
+export interface ClientAddresses {
+  readonly plain: BusAddress | undefined;
+  readonly tls: BusAddress | undefined;
+}
+
+/** The ports that Redis clients connect to. */
 export class ClientServer {
   readonly #options: ClientServerOptions;
-  readonly #server: Server;
+  readonly #servers: Server[] = [];
   readonly #clients = new Set<ClientSocketPump>();
   /** Connections accepted before the node was ready. Nothing has been read from them. */
   readonly #early = new Set<Socket>();
+  /** Connections that have not finished the TLS handshake. */
+  readonly #securing = new Set<Socket>();
   readonly #flushQueue = new FlushQueue();
   readonly #fanOut = new FanOut(this.#flushQueue);
-  readonly #loggedMs = new Map<string, number>();
+  readonly #log: RareLog;
   readonly #host: ClientSocketHost;
   #node: Node | undefined;
   #nextId = 1;
@@ -35,20 +54,31 @@ export class ClientServer {
 
   constructor(options: ClientServerOptions) {
     this.#options = options;
-    this.#server = createServer({ allowHalfOpen: true, pauseOnConnect: false }, socket => this.#accept(socket));
+    this.#log = new RareLog(options.log);
     this.#host = {
       flushLater: client => this.#flushQueue.add(client),
       mayPublish: bytes => this.#fanOut.take(bytes),
       closed: client => this.#closed(client),
-      log: (event, fields) => this.#logRarely(event, fields),
+      log: (event, fields) => this.#log.warn(event, fields),
     };
   }
 
-  /** @returns the address in use. @throws the system's error when the address is not available. */
-  listen(): Promise<BusAddress> {
-    return listen(this.#server, this.#options.listen, ({ message }) =>
-      this.#logRarely('client port failed', { reason: message }),
-    );
+  /** @throws the system's error when an address is not available. */
+  async listen(): Promise<ClientAddresses> {
+    const { port, tls, limits, log } = this.#options;
+    const takesPlain = port === tls?.port && port !== 0;
+    const plain = port === undefined || takesPlain ? undefined : await this.#listenOn(port, undefined);
+    if (tls === undefined) return { plain, tls: undefined };
+    const acceptor = new TlsAcceptor(tls.certificates, {
+      setting: 'tls-port',
+      needsCertificate: tls.authClients,
+      takesPlain,
+      timeoutMs: limits.authTimeoutMs,
+      refusal: reason => `-ERR ${reason}\r\n`,
+      log,
+    });
+    const secure = await this.#listenOn(tls.port, acceptor);
+    return { plain: takesPlain ? secure : plain, tls: secure };
   }
 
   /** From now on this node serves all connections. Those that a previous node served are closed. */
@@ -73,8 +103,8 @@ export class ClientServer {
 
   /** Stops accepting, answers pending commands, and closes every connection, by force after `deadlineMs`. */
   async close(deadlineMs: number): Promise<void> {
-    this.#server.close();
-    for (const socket of this.#early) socket.destroy();
+    for (const server of this.#servers) server.close();
+    for (const socket of [...this.#early, ...this.#securing]) socket.destroy();
     for (const client of this.#clients) client.drain();
     if (this.#clients.size === 0) return;
     await new Promise<void>(resolve => {
@@ -89,14 +119,42 @@ export class ClientServer {
     });
   }
 
-  #accept(socket: Socket): void {
-    if (this.#clients.size + this.#early.size >= this.#options.maxClients) {
-      socket.on('error', () => socket.destroy());
-      // Closed at once: a burst of connections must not use up the file descriptors that the node itself needs.
-      socket.write('-ERR max number of clients reached\r\n');
-      socket.destroy();
-      if (this.#node !== undefined) this.#node.clientCounters.rejectedConnections++;
-    } else if (this.#node === undefined) {
+  #listenOn(port: number, acceptor: TlsAcceptor | undefined): Promise<BusAddress> {
+    const server = createServer({ allowHalfOpen: true, pauseOnConnect: false }, socket =>
+      this.#accept(socket, acceptor),
+    );
+    this.#servers.push(server);
+    return listen(server, { host: this.#options.host, port }, ({ message }) =>
+      this.#log.warn('client port failed', { reason: message }),
+    );
+  }
+
+  #accept(socket: Socket, acceptor: TlsAcceptor | undefined): void {
+    if (this.#clients.size + this.#early.size + this.#securing.size >= this.#options.maxClients) {
+      this.#reject(socket, acceptor?.takesPlain ?? true);
+    } else if (acceptor === undefined) {
+      this.#admit(socket);
+    } else {
+      this.#securing.add(socket);
+      socket.on('close', () => this.#securing.delete(socket));
+      acceptor.accept(socket, admitted => {
+        this.#securing.delete(socket);
+        this.#admit(admitted);
+      });
+    }
+  }
+
+  /** Closes at once: a burst of connections must not use up the file descriptors that the node itself needs. */
+  #reject(socket: Socket, mayBePlain: boolean): void {
+    socket.on('error', () => socket.destroy());
+    if (mayBePlain) socket.write('-ERR max number of clients reached\r\n');
+    else this.#log.warn('closed a connection before its TLS handshake: maxclients is reached', {});
+    socket.destroy();
+    if (this.#node !== undefined) this.#node.clientCounters.rejectedConnections++;
+  }
+
+  #admit(socket: Socket): void {
+    if (this.#node === undefined) {
       this.#early.add(socket);
       socket.on('error', () => socket.destroy());
       socket.on('close', () => this.#early.delete(socket));
@@ -116,13 +174,5 @@ export class ClientServer {
     this.#clients.delete(client);
     this.#node?.closeSession(client.id);
     if (this.#clients.size === 0) this.#whenEmpty();
-  }
-
-  #logRarely(event: string, fields: Record<string, string | number>): void {
-    const nowMs = performance.now();
-    const last = this.#loggedMs.get(event);
-    if (last !== undefined && nowMs - last < LOG_INTERVAL_MS) return;
-    this.#loggedMs.set(event, nowMs);
-    this.#options.log.warn(event, fields);
   }
 }

@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { TLSSocket } from 'node:tls';
 import { Fifo } from '../../lib/fifo.ts';
 
 /**
@@ -14,15 +15,18 @@ const MAX_WRITE_BYTES = 1024 * 1024;
 export class UnreadReplies {
   readonly #socket: Socket;
   readonly #onWritten: () => void;
+  /** `onWritten` for a socket that completes no write at once, as with TLS. */
+  readonly #afterEachWrite: (() => void) | undefined;
   /** What the socket has not got yet of more than `MAX_WRITE_BYTES`. */
   readonly #waiting = new Fifo<Buffer>();
   #waitingBytes = 0;
   #addedBytes = 0;
 
-  /** @param onWritten called when `sendMore` may send more. */
+  /** @param onWritten called when `sendMore` may send more, or the memory of replies may be free. */
   constructor(socket: Socket, onWritten: () => void) {
     this.#socket = socket;
     this.#onWritten = onWritten;
+    this.#afterEachWrite = socket instanceof TLSSocket ? onWritten : undefined;
   }
 
   get byteLength(): number {
@@ -48,7 +52,7 @@ export class UnreadReplies {
   send(segments: readonly Buffer[], bytes: number): void {
     this.#addedBytes += bytes;
     if (bytes <= MAX_WRITE_BYTES && !this.isWaiting) {
-      this.#write(segments);
+      this.#write(segments, this.#afterEachWrite);
       return;
     }
     for (const segment of segments) {
@@ -76,7 +80,7 @@ export class UnreadReplies {
     this.#write(segments, this.#onWritten);
   }
 
-  #write(segments: readonly Buffer[], onWritten?: () => void): void {
+  #write(segments: readonly Buffer[], onWritten: (() => void) | undefined): void {
     const socket = this.#socket;
     const last = segments.length - 1;
     if (last > 0) socket.cork();

@@ -1,0 +1,36 @@
+import { connect, isIP, type Socket } from 'node:net';
+import { type ConnectionOptions, connect as connectWithTls } from 'node:tls';
+import { reasonOf } from '../io/tls/credentials.ts';
+import type { BusAddress } from '../ports/outbox.ts';
+
+/** A node or a Redis, and how to reach it. */
+export interface Endpoint extends BusAddress {
+  /** Undefined for no TLS. */
+  readonly tls?: ConnectionOptions | undefined;
+  /** Undefined for the user `default`. */
+  readonly user?: string | undefined;
+}
+
+export function connectTo({ host, port, tls }: Endpoint): Socket {
+  if (tls === undefined) return connect({ host, port });
+  // Server name indication is for names only (RFC 6066).
+  const socket = connectWithTls({ host, port, ...(isIP(host) === 0 && { servername: host }), ...tls });
+  // The first listener, so that all others get the explanation.
+  return socket.on('error', error => {
+    error.message = explain(error, Boolean(socket.authorizationError));
+  });
+}
+
+/** The requests that begin a connection. */
+export function loginTo({ user }: Endpoint, password: string): readonly (readonly string[])[] {
+  if (user !== undefined) return [['AUTH', user, password]];
+  return password === '' ? [] : [['AUTH', password]];
+}
+
+function explain(error: NodeJS.ErrnoException, isOfCertificate: boolean): string {
+  const reason = reasonOf(error);
+  if (error.code === 'ERR_TLS_CERT_ALTNAME_INVALID')
+    return `its certificate is for another name; give that name as the host or as sni (${reason})`;
+  if (isOfCertificate) return `its certificate is not trusted (${error.message.split(';')[0]}); check cacert`;
+  return reason === 'wrong version number' ? 'this port does not speak TLS' : reason;
+}

@@ -1,0 +1,84 @@
+import { stat } from 'node:fs/promises';
+import { isDeepStrictEqual } from 'node:util';
+import type { TlsConfig, TlsFiles } from '../../config/config.ts';
+import type { Log } from '../../ports/log.ts';
+import { type Credentials, readCredentials } from './credentials.ts';
+import { TlsError } from './tls-error.ts';
+
+const LOOK_INTERVAL_MS = 1_000;
+
+/**
+ * The certificates of a node, which follow their files. New connections get the current ones; open connections are left
+ * alone. Files that cannot be used change nothing.
+ *
+ * It polls, because a watcher of a file misses the swap of a symbolic link above it, which is how Kubernetes renews a
+ * secret.
+ */
+export class Certificates {
+  readonly #config: TlsConfig;
+  readonly #log: Log;
+  #current: Credentials;
+  /** The state of the files when a look last found them usable. */
+  #usableState: string | undefined;
+  #loggedProblem: string | undefined;
+  #nextLookMs = 0;
+
+  /** @throws TlsError */
+  constructor(config: TlsConfig, log: Log) {
+    this.#config = config;
+    this.#log = log;
+    this.#current = readCredentials(config);
+  }
+
+  /** Another object after each change. */
+  get current(): Credentials {
+    return this.#current;
+  }
+
+  /**
+   * Reads the files now, and from now on follows those in `paths` in place of the former ones.
+   *
+   * @returns one line that says what is wrong, if anything is. Then nothing has changed.
+   */
+  reload(paths: Partial<Record<keyof TlsFiles, string>> = {}): string | undefined {
+    let next: Credentials;
+    try {
+      next = readCredentials({ ...this.#config, files: { ...this.#current.files, ...paths } });
+    } catch (error) {
+      if (error instanceof TlsError) return error.message;
+      throw error;
+    }
+    const { files, options } = this.#current;
+    if (isDeepStrictEqual([next.files, next.options], [files, options])) return undefined;
+    this.#current = next;
+    this.#log.info('new certificates are in use', { expires: new Date(next.expiries[0]!.expiresMs).toISOString() });
+    return undefined;
+  }
+
+  /** @param nowMs monotonic. */
+  tick(nowMs: number): void {
+    if (nowMs >= this.#nextLookMs) void this.#look(nowMs);
+  }
+
+  /**
+   * One look at a time, because a disk may hang. Files that cannot be used are read at each look: a certificate may only
+   * not be valid yet.
+   */
+  async #look(nowMs: number): Promise<void> {
+    this.#nextLookMs = Number.POSITIVE_INFINITY;
+    const state = await stateOf(this.#current.files);
+    this.#nextLookMs = nowMs + LOOK_INTERVAL_MS;
+    const problem = state === this.#usableState ? undefined : this.reload();
+    if (problem === undefined) this.#usableState = state;
+    else if (problem !== this.#loggedProblem)
+      this.#log.warn('the files of the certificates cannot be used; the former ones stay in use', { reason: problem });
+    this.#loggedProblem = problem;
+  }
+}
+
+/** A text that changes when one of the files is written, replaced or removed. */
+async function stateOf(files: TlsFiles): Promise<string> {
+  const paths: string[] = Object.values(files).filter(path => path !== undefined);
+  const all = await Promise.all(paths.map(path => stat(path).catch(() => undefined)));
+  return all.map(stats => stats && `${stats.dev} ${stats.ino} ${stats.size} ${stats.ctimeMs}`).join();
+}

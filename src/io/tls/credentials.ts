@@ -1,0 +1,99 @@
+import type { X509Certificate } from 'node:crypto';
+import {
+  createSecureContext,
+  DEFAULT_CIPHERS,
+  type SecureContext,
+  type SecureContextOptions,
+  type SecureVersion,
+} from 'node:tls';
+import type { TlsConfig, TlsFiles } from '../../config/config.ts';
+import type { CertificateFacts } from '../../node/vitals.ts';
+import { type NamedFile, problemWith, readAuthorities, readKeyPair } from './pem-files.ts';
+import { TlsError } from './tls-error.ts';
+
+/** What a node has read from its files at one time, checked and ready for handshakes. */
+export interface Credentials {
+  readonly files: TlsFiles;
+  /** For a server, which makes its own context. */
+  readonly options: SecureContextOptions;
+  /** For dialling. */
+  readonly context: SecureContext;
+  readonly expiries: readonly CertificateFacts[];
+}
+
+/** Extended key usages (RFC 5280, 4.2.1.12). */
+const USAGES = { serverAuth: '1.3.6.1.5.5.7.3.1', clientAuth: '1.3.6.1.5.5.7.3.2' } as const;
+
+/** @throws TlsError */
+export function readCredentials(config: TlsConfig): Credentials {
+  const { files } = config;
+  const named = (name: keyof TlsFiles): NamedFile => ({ name, path: files[name]! });
+  const certFile = named('tls-cert-file');
+  const { chain, cert, key } = readKeyPair(certFile, named('tls-key-file'), config.keyPass);
+  checkUsages(chain[0]!, certFile, config.cluster === 'no' ? ['serverAuth'] : ['serverAuth', 'clientAuth']);
+  const authorities = files['tls-ca-cert-file'] === undefined ? [] : readAuthorities(named('tls-ca-cert-file'));
+  const versions = config.protocols.split(' ') as SecureVersion[];
+  const options: SecureContextOptions = {
+    cert,
+    key,
+    // Also when there are none: without the option Node.js trusts all public authorities.
+    ca: authorities.map(String),
+    minVersion: versions[0]!,
+    maxVersion: versions.at(-1)!,
+    ciphers: ciphersOf(config),
+  };
+  const expiries = [expiryOf('tls-cert-file', chain)];
+  if (authorities.length > 0) expiries.push(expiryOf('tls-ca-cert-file', authorities));
+  return { files, options, context: contextOf(options, certFile), expiries };
+}
+
+/** Makes a context with the certificate of `certFile`. @throws TlsError if OpenSSL finds it too weak. */
+export function contextOf(options: SecureContextOptions, certFile: NamedFile): SecureContext {
+  try {
+    return createSecureContext(options);
+  } catch (error) {
+    throw problemWith(certFile, `is refused by OpenSSL (${reasonOf(error as Error)}); expected another certificate`);
+  }
+}
+
+/** What has gone wrong, without OpenSSL's numbers and names of source files. */
+export function reasonOf(error: Error): string {
+  if ('reason' in error) return String(error.reason).trim();
+  // The error of a write has it only in its message.
+  return /:SSL routines:\w*:([^:]+)/.exec(error.message)?.[1] ?? error.message;
+}
+
+function checkUsages(own: X509Certificate, file: NamedFile, needed: readonly (keyof typeof USAGES)[]): void {
+  // A certificate that names no usage has them all.
+  const usages: readonly string[] | undefined = own.keyUsage;
+  const missing = needed.find(usage => usages?.includes(USAGES[usage]) === false);
+  if (missing !== undefined)
+    throw problemWith(file, `lacks the extended key usage ${missing}; expected one for ${needed.join(' and ')}`);
+}
+
+/** Node.js takes one list for both versions, in which the names of TLS 1.3 begin with `TLS_`. */
+function ciphersOf({ ciphers, ciphersuites }: TlsConfig): string {
+  const listFor = (setting: string, given: string | undefined, isTls13: boolean, example: string): string => {
+    const belongs = (name: string) => name.startsWith('TLS_') === isTls13;
+    if (given === undefined) return DEFAULT_CIPHERS.split(':').filter(belongs).join(':');
+    if (given.split(':').every(belongs) && namesACipher(given)) return given;
+    throw new TlsError(`${setting}: ${JSON.stringify(given)} is not allowed; expected ciphers such as ${example}`);
+  };
+  return [
+    listFor('tls-ciphersuites', ciphersuites, true, 'TLS_AES_256_GCM_SHA384'),
+    listFor('tls-ciphers', ciphers, false, 'ECDHE-RSA-AES256-GCM-SHA384'),
+  ].join(':');
+}
+
+function namesACipher(ciphers: string): boolean {
+  try {
+    createSecureContext({ ciphers, ca: [] });
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function expiryOf(setting: keyof TlsFiles, certificates: readonly X509Certificate[]): CertificateFacts {
+  return { setting, expiresMs: Math.min(...certificates.map(({ validToDate }) => validToDate.getTime())) };
+}

@@ -1,0 +1,146 @@
+import type { Socket } from 'node:net';
+import { createServer, type Server, type TLSSocket } from 'node:tls';
+import type { Requirement } from '../../config/kinds.ts';
+import type { Log } from '../../ports/log.ts';
+import { RareLog } from '../client/rare-log.ts';
+import type { Certificates } from './certificates.ts';
+import { type Credentials, reasonOf } from './credentials.ts';
+
+export interface TlsAcceptorOptions {
+  /** The setting that has turned TLS on for this port, for messages. */
+  readonly setting: string;
+  /** Whether the other side has to show a certificate. */
+  readonly needsCertificate: Requirement;
+  /** Whether connections without TLS are admitted too. */
+  readonly takesPlain: boolean;
+  /** From the connection to the end of the handshake, however slowly bytes arrive. */
+  readonly timeoutMs: number;
+  /** Says in the protocol of the port why a connection is refused. */
+  refusal(reason: string): string | Uint8Array;
+  readonly log: Log;
+}
+
+/** The content type of a handshake record (RFC 8446, 5.1). No request of RESP, HTTP or the bus begins with this byte. */
+const TLS_HANDSHAKE = 22;
+
+/**
+ * Secures connections that a `net.Server` has accepted, with the current certificates. So that server counts a
+ * connection from its first moment, and one port can take connections with and without TLS.
+ *
+ * The handshakes are those of a `tls.Server` that does not listen: only there does Node.js say whether a client's
+ * certificate is valid.
+ */
+export class TlsAcceptor {
+  readonly #certificates: Certificates;
+  readonly #options: TlsAcceptorOptions;
+  readonly #log: RareLog;
+  /** What follows each handshake under way, by `endsOf`: the server does not say which socket it has wrapped. */
+  readonly #handshakes = new Map<string, (secured: TLSSocket) => void>();
+  #server: { readonly credentials: Credentials; readonly tls: Server } | undefined;
+
+  constructor(certificates: Certificates, options: TlsAcceptorOptions) {
+    this.#certificates = certificates;
+    this.#options = options;
+    this.#log = new RareLog(options.log);
+  }
+
+  get takesPlain(): boolean {
+    return this.#options.takesPlain;
+  }
+
+  /**
+   * Either calls `admit` with the socket to use from then on, or closes `socket` within `timeoutMs`. Destroying `socket`
+   * ends the connection at any time.
+   */
+  accept(socket: Socket, admit: (admitted: Socket) => void): void {
+    const { takesPlain, timeoutMs, setting } = this.#options;
+    const pass = (admitted: Socket): void => {
+      clearTimeout(timer);
+      admit(admitted);
+    };
+    const readFirstByte = (): void => {
+      const chunk: Buffer | null = socket.read();
+      if (chunk === null) return void socket.destroy();
+      socket.unshift(chunk);
+      if (chunk[0] === TLS_HANDSHAKE) this.#shakeHands(socket, pass);
+      else if (takesPlain) pass(socket);
+      else this.#refuse(socket, `this port takes only TLS (${setting})`);
+    };
+    const timer = setTimeout(() => {
+      // A client of TLS speaks at once. Another one may be idle for long before its first request.
+      if (takesPlain && socket.bytesRead === 0) pass(socket.off('readable', readFirstByte));
+      else socket.destroy();
+    }, timeoutMs).unref();
+    socket.once('readable', readFirstByte);
+    socket.on('error', () => socket.destroy());
+    socket.on('close', () => clearTimeout(timer));
+  }
+
+  #shakeHands(socket: Socket, pass: (secured: TLSSocket) => void): void {
+    const ends = endsOf(socket);
+    const { allowHalfOpen } = socket;
+    // Until it is admitted, a client that ends its side has gone.
+    socket.allowHalfOpen = false;
+    const finish = (secured: TLSSocket): void => {
+      if (socket.destroyed) return;
+      secured.on('error', () => secured.destroy());
+      secured.disableRenegotiation();
+      const problem = this.#problemWithCertificate(secured);
+      if (problem !== undefined) return this.#refuse(secured, problem);
+      secured.allowHalfOpen = allowHalfOpen;
+      pass(secured);
+    };
+    this.#handshakes.set(ends, finish);
+    socket.on('close', () => this.#handshakes.get(ends) === finish && this.#handshakes.delete(ends));
+    this.#currentServer().emit('connection', socket);
+  }
+
+  #problemWithCertificate(secured: TLSSocket): string | undefined {
+    const { needsCertificate } = this.#options;
+    // `authorized` alone does not do: some versions of Node.js set it for a resumed session that had no certificate.
+    if (secured.getPeerX509Certificate() === undefined)
+      return needsCertificate === 'yes' ? 'this port needs a client certificate' : undefined;
+    if (secured.authorized) return undefined;
+    return `the client certificate fails the check against tls-ca-cert-file (${secured.authorizationError})`;
+  }
+
+  /** Discards what arrives until the other side closes or the time is over: to close now could discard the reason. */
+  #refuse(socket: Socket, reason: string): void {
+    this.#logFailure(socket, reason);
+    socket.on('data', () => {}).end(this.#options.refusal(reason));
+  }
+
+  /** New certificates get a new server, which resumes no session that the former authorities have allowed. */
+  #currentServer(): Server {
+    const credentials = this.#certificates.current;
+    if (this.#server?.credentials === credentials) return this.#server.tls;
+    const { needsCertificate, timeoutMs } = this.#options;
+    const tls = createServer({
+      ...credentials.options,
+      requestCert: needsCertificate !== 'no',
+      // `#problemWithCertificate` decides, so that the other side learns the reason.
+      rejectUnauthorized: false,
+      handshakeTimeout: timeoutMs,
+    });
+    tls.on('secureConnection', secured => {
+      const finish = this.#handshakes.get(endsOf(secured));
+      if (finish === undefined) secured.destroy();
+      else finish(secured);
+    });
+    tls.on('tlsClientError', (error, secured) => {
+      this.#logFailure(secured, reasonOf(error));
+      secured.destroy();
+    });
+    this.#server = { credentials, tls };
+    return tls;
+  }
+
+  #logFailure({ remoteAddress }: Socket, reason: string): void {
+    this.#log.warn('a connection failed at TLS', { port: this.#options.setting, address: remoteAddress, reason });
+  }
+}
+
+/** Tells a TCP connection from all others that are open. */
+function endsOf({ remoteAddress, remotePort, localAddress, localPort }: Socket): string {
+  return `${remoteAddress} ${remotePort} ${localAddress} ${localPort}`;
+}

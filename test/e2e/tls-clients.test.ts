@@ -1,0 +1,76 @@
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { Cluster, Redis } from 'ioredis';
+import { createClient, createCluster } from 'redis';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { hasRedis } from '../commands/redis-process.ts';
+import { Authority } from '../io/tls/authority.ts';
+import { TestCluster } from './test-cluster.ts';
+
+const authority = new Authority();
+const tls = authority.clientOptions();
+const LOGIN = { username: 'default', password: 'secret' };
+const KEYS = Array.from({ length: 20 }, (_, i) => `key-${i}`);
+
+let cluster: TestCluster;
+let first: { host: string; port: number };
+beforeAll(async () => {
+  cluster = await TestCluster.startWithTls(2, authority);
+  first = { host: '127.0.0.1', port: cluster.nodes[0]!.port };
+});
+afterAll(() => cluster.stop());
+
+interface Strings {
+  set(key: string, value: string): Promise<unknown>;
+  get(key: string): Promise<unknown>;
+}
+
+async function expectToWork(client: Strings): Promise<void> {
+  const value = expect.getState().currentTestName!;
+  for (const key of KEYS) {
+    await client.set(key, value);
+    expect(await client.get(key)).toBe(value);
+  }
+}
+
+it.each<[string, () => Redis | Cluster]>([
+  ['a client of one node', () => new Redis({ ...first, ...LOGIN, tls })],
+  ['a cluster client', () => new Cluster([first], { redisOptions: { ...LOGIN, tls } })],
+  [
+    'a client of Sentinel',
+    () => {
+      const ofSentinels = { sentinelTLS: tls, sentinelUsername: LOGIN.username, sentinelPassword: LOGIN.password };
+      return new Redis({
+        sentinels: [first],
+        name: 'mymaster',
+        enableTLSForSentinelMode: true,
+        tls,
+        ...LOGIN,
+        ...ofSentinels,
+      });
+    },
+  ],
+])('ioredis works with TLS and a user as %s', async (_, connect) => {
+  const client = connect();
+  onTestFinished(() => client.disconnect());
+  await expectToWork(client);
+});
+
+it('node-redis works with TLS and a user, as a client of one node and as a cluster client', async () => {
+  const url = `rediss://${first.host}:${first.port}`;
+  const defaults = { ...LOGIN, socket: { tls: true as const, ...tls } };
+  for (const client of [createClient({ url, ...defaults }), createCluster({ rootNodes: [{ url }], defaults })]) {
+    await client.connect();
+    onTestFinished(() => client.destroy());
+    await expectToWork(client);
+  }
+});
+
+it.runIf(hasRedis())('redis-cli works with --tls and --user, and shows why it is refused without them', async () => {
+  const run = async (...args: readonly string[]) =>
+    (await promisify(execFile)('redis-cli', ['-p', String(first.port), ...args])).stdout;
+  const login = ['--user', LOGIN.username, '--pass', LOGIN.password];
+  expect(await run(...authority.clientFlags(), ...login, 'SET', 'k', 'v')).toBe('OK\n');
+  expect(await run('--tls', '--cacert', authority.cert, 'PING')).toContain('this port needs a client certificate');
+  expect(await run('PING')).toContain('this port takes only TLS');
+});

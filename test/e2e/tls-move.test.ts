@@ -1,0 +1,85 @@
+import { join } from 'node:path';
+import { Cluster, type Redis } from 'ioredis';
+import { expect, it, onTestFinished } from 'vitest';
+import { ask } from '../../src/cli/resp-client.ts';
+import { Authority } from '../io/tls/authority.ts';
+import { until } from '../until.ts';
+import { flagsOf, TestCluster } from './test-cluster.ts';
+
+const authority = new Authority();
+const QUORUM = 1;
+const STRONG = 3;
+
+/** Sets new keys through all nodes in turn, and keeps those that were acknowledged. */
+class Writer {
+  readonly acknowledged: string[] = [];
+  readonly db: number;
+  readonly #cluster: TestCluster;
+  readonly #done: Promise<void>;
+  #clients: Redis[] = [];
+  #isStopped = false;
+
+  constructor(cluster: TestCluster, db: number) {
+    this.#cluster = cluster;
+    this.db = db;
+    this.connect();
+    this.#done = this.#write();
+  }
+
+  /** Uses new connections from now on. */
+  connect(): void {
+    this.#clients = this.#cluster.nodes.map((_, index) => this.#cluster.client(index, this.db));
+  }
+
+  untilMore(): Promise<void> {
+    const enough = this.acknowledged.length + 5;
+    return until(`database ${this.db} takes writes`, () => this.acknowledged.length >= enough);
+  }
+
+  stop(): Promise<void> {
+    this.#isStopped = true;
+    return this.#done;
+  }
+
+  async #write(): Promise<void> {
+    for (let i = 0; !this.#isStopped; i++) {
+      const reply = await this.#clients[i % this.#clients.length]!.set(`k${i}`, `k${i}`).catch(() => undefined);
+      if (reply === 'OK') this.acknowledged.push(`k${i}`);
+    }
+  }
+}
+
+it('a cluster moves to TLS node by node, takes writes all the time, and loses none', async () => {
+  const cluster = await TestCluster.start(3, name => ['--data-dir', join(authority.directory, name)]);
+  const writers = [QUORUM, STRONG].map(db => new Writer(cluster, db));
+  onTestFinished(async () => {
+    await Promise.all(writers.map(writer => writer.stop()));
+    await cluster.stop();
+  });
+  const restartEach = async (settings: Readonly<Record<string, string>>): Promise<void> => {
+    for (const node of cluster.nodes) {
+      await node.end('SIGTERM');
+      for (const writer of writers) await writer.untilMore();
+      node.start(flagsOf({ ...authority.settingsFor(node.name), 'tls-port': node.port, ...settings }));
+      await cluster.untilWhole();
+    }
+  };
+  for (const writer of writers) await writer.untilMore();
+
+  await restartEach({ 'tls-cluster': 'optional' });
+  const tls = authority.clientOptions();
+  cluster.tls = tls;
+  for (const writer of writers) writer.connect();
+  await restartEach({ 'tls-cluster': 'yes', port: 'none' });
+
+  for (const writer of writers) {
+    await writer.untilMore();
+    await writer.stop();
+    expect(await cluster.client(0, writer.db).mget(writer.acknowledged)).toEqual(writer.acknowledged);
+  }
+  const first = { host: '127.0.0.1', port: cluster.nodes[0]!.port };
+  expect(String(await ask(first, [['PING']], 5_000))).toContain('this port takes only TLS');
+  const client = new Cluster([first], { redisOptions: { tls } });
+  onTestFinished(() => client.disconnect());
+  expect(await client.set('after', 'the move')).toBe('OK');
+});
