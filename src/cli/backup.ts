@@ -1,7 +1,7 @@
 import { Command } from 'commander';
 import { formatAddress, parseAddress } from '../config/address.ts';
 import { IDENTIFIER, IDENTIFIER_RULE } from '../lib/identifier.ts';
-import type { BusAddress } from '../ports/outbox.ts';
+import { type Endpoint, loginTo } from './endpoint.ts';
 import { Failure } from './failure.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from './node-address.ts';
 import { listNodes, type NodeEntry } from './node-list.ts';
@@ -43,7 +43,7 @@ async function backUp(name: string, options: Options, { env, out }: Shell): Prom
   const troubles = await Promise.all(
     asked.map(async node => {
       const at = isAsked(node) ? address : parseAddress(node.get('client') ?? '');
-      const made = await copyOf(node, at, password, name);
+      const made = await copyOf(node, at && { ...address, ...at }, password, name);
       if ('path' in made) out(`${node.get('name')}: ${made.path}\n`);
       return 'error' in made ? [`${node.get('name')}: ${made.error}`] : [];
     }),
@@ -57,13 +57,13 @@ const isAsked = (node: NodeEntry) => node.get('myself') === 'yes';
 
 async function copyOf(
   node: NodeEntry,
-  address: BusAddress | undefined,
+  address: Endpoint | undefined,
   password: string,
   name: string,
 ): Promise<{ readonly path: string } | { readonly error: string }> {
   const status = node.get('status');
   if (address === undefined || status !== 'alive') return { error: `no backup was made: the node is ${status}` };
-  const login = password === '' ? [] : [['AUTH', password]];
+  const login = loginTo(address, password);
   try {
     const replies = await ask(address, [...login, ['COTERIE', 'BACKUP', name]], BACKUP_TIMEOUT_MS);
     const refusal = replies.find(reply => reply instanceof Error);

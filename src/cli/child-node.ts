@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
-import type { BusAddress } from '../ports/outbox.ts';
+import type { Endpoint } from './endpoint.ts';
 import type { Shell } from './shell.ts';
 import { END_WITH_PARENT } from './start.ts';
 
@@ -24,7 +24,7 @@ const NODE_FLAGS = ['--max-semi-space-size=16', '--v8-pool-size=0'];
 /** A node of `coterie cluster` in a process of its own, from `start` on. Its output is printed with its name in front. */
 export class ChildNode {
   readonly name: string;
-  readonly client: BusAddress;
+  readonly client: Endpoint;
   /** The flags of `coterie start` for this node. */
   readonly flags: readonly string[];
   readonly #env: NodeJS.ProcessEnv;
@@ -32,7 +32,7 @@ export class ChildNode {
   #process: ChildProcess | undefined;
   #running = false;
 
-  constructor(name: string, client: BusAddress, flags: readonly string[], env: NodeJS.ProcessEnv, shell: Shell) {
+  constructor(name: string, client: Endpoint, flags: readonly string[], env: NodeJS.ProcessEnv, shell: Shell) {
     this.name = name;
     this.client = client;
     this.flags = flags;

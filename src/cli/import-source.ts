@@ -4,11 +4,12 @@ import { formatAddress } from '../config/address.ts';
 import { RdbReader } from '../io/rdb/rdb-reader.ts';
 import { askForFile, RefusedError, type ReplicaStream } from '../io/rdb/replica-stream.ts';
 import { RdbFormatError } from '../rdb/rdb-error.ts';
+import { connectTo } from './endpoint.ts';
 import { Failure } from './failure.ts';
 import { importFile } from './import-file.ts';
 import { importKeys } from './import-keys.ts';
 import type { Importer } from './importer.ts';
-import { connectTo, type RedisUrl } from './redis-url.ts';
+import type { RedisUrl } from './redis-url.ts';
 import { RespConnection } from './resp-client.ts';
 import type { Shell } from './shell.ts';
 
@@ -30,7 +31,7 @@ export async function importPath(path: string, importer: Importer, shell: Shell)
 /** Imports what a running Redis has. @throws Failure */
 export async function importRunning(redis: RedisUrl, importer: Importer, shell: Shell): Promise<void> {
   const name = formatAddress(redis.address);
-  const socket = connectTo(redis);
+  const socket = connectTo(redis.address);
   try {
     const file = await askForFile(socket, redis.login);
     if (!('refusal' in file)) return await importStream(name, file, importer, shell);
@@ -40,7 +41,7 @@ export async function importRunning(redis: RedisUrl, importer: Importer, shell: 
   } finally {
     socket.destroy();
   }
-  const connection = RespConnection.ofBytes(connectTo(redis));
+  const connection = RespConnection.ofBytes(connectTo(redis.address));
   const progress = (): string => `${importer.seen} keys`;
   try {
     await reporting(shell, progress, () => importKeys(connection, redis.login, importer));

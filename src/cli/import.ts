@@ -6,9 +6,15 @@ import { addNodeOptions, type NodeOptions, nodeOf } from './node-address.ts';
 import { isRedisUrl, parseRedisUrl } from './redis-url.ts';
 import { RestoreTarget } from './restore-target.ts';
 import type { Shell } from './shell.ts';
+import { addTlsOptions, type TlsOptions } from './tls-options.ts';
 
 interface Options extends NodeOptions {
   readonly map?: string;
+  readonly sourceCacert?: string;
+  readonly sourceCert?: string;
+  readonly sourceKey?: string;
+  readonly sourceSni?: string;
+  readonly sourceInsecure?: true;
 }
 
 /** `coterie import`: brings the keys of a Redis into a running cluster. */
@@ -23,12 +29,13 @@ export function importCommand(shell: Shell): Command {
       '--map <from=to,…>',
       'which database of the Redis goes into which one of the cluster (default: the one in the address or 0, into the first strong one)',
     );
-  return addNodeOptions(command).action((source: string, options: Options) => runImport(source, options, shell));
+  addTlsOptions(addNodeOptions(command), '--source-', "the source's");
+  return command.action((source: string, options: Options) => runImport(source, options, shell));
 }
 
 async function runImport(source: string, options: Options, shell: Shell): Promise<void> {
   const { address, password } = nodeOf(options, shell.env);
-  const redis = isRedisUrl(source) ? parseRedisUrl(source, shell.env) : undefined;
+  const redis = isRedisUrl(source) ? parseRedisUrl(source, tlsOfSource(options), shell.env) : undefined;
   const pairs = (options.map?.split(',') ?? []).map(parsePair);
   const target = await RestoreTarget.open(address, password);
   try {
@@ -46,6 +53,10 @@ async function runImport(source: string, options: Options, shell: Shell): Promis
   } finally {
     target.close();
   }
+}
+
+function tlsOfSource({ sourceCacert, sourceCert, sourceKey, sourceSni, sourceInsecure }: Options): TlsOptions {
+  return { cacert: sourceCacert, cert: sourceCert, key: sourceKey, sni: sourceSni, insecure: sourceInsecure };
 }
 
 /** @throws Failure with status 2 */

@@ -1,10 +1,13 @@
 import { availableParallelism } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { formatAddress } from '../config/address.ts';
+import { formatAddress, isWildcard } from '../config/address.ts';
 import type { Config } from '../config/config.ts';
+import type { BusAddress } from '../ports/outbox.ts';
 import type { ChildNode, Ending } from './child-node.ts';
+import { HOST } from './cluster-plan.ts';
 import { inTurn } from './in-turn.ts';
 import { isReadyOrSuspect, listNodes } from './node-list.ts';
+import { quoted } from './quoted.ts';
 import { RollCall } from './roll-call.ts';
 import type { Shell } from './shell.ts';
 import { onStopSignals } from './signals.ts';
@@ -125,7 +128,8 @@ export class LocalCluster {
 
   #logReady(): void {
     const [first, second, third] = [0, 1, 2].map(index => this.#nodes[index % this.#nodes.length]!.client.port);
-    const login = this.#config.password === '' ? '' : ' -a "$COTERIE_PASSWORD"';
+    const tls = tlsOptionsFor(this.#config);
+    const login = `${tls}${this.#config.password === '' ? '' : ' -a "$COTERIE_PASSWORD"'}`;
     const where = this.#nodes.map(node => `${node.name} on ${formatAddress(node.client)} (pid ${node.pid})`);
     this.#print(`ready: ${where.join(', ')}`);
     this.#print('Try in another terminal:');
@@ -134,7 +138,8 @@ export class LocalCluster {
     if (this.#config.keyspaces.some(({ db }) => db === 1)) {
       this.#print(`  redis-cli${login} -p ${third} -n 1 SET k v    (database 1: reads and writes by quorum)`);
     }
-    this.#print(`  ${SELF} status -p ${first}`);
+    this.#print(`  ${SELF} status${tls} -p ${first}`);
+    if (this.#config.http !== undefined) this.#print(`Console: ${consoleUrl(this.#config.http, this.#config)}`);
     this.#print('Press Ctrl-C to stop all nodes.');
   }
 
@@ -153,4 +158,16 @@ export class LocalCluster {
   #print(line: string): void {
     this.#shell.out(`coterie | ${line}\n`);
   }
+}
+
+/** The options with which redis-cli and `coterie status` reach a node that takes only TLS; empty for other nodes. */
+function tlsOptionsFor({ port, tls }: Config): string {
+  if (port !== undefined || tls === undefined) return '';
+  const { 'tls-cert-file': cert, 'tls-key-file': key, 'tls-ca-cert-file': ca } = tls.files;
+  const trust = ca === undefined ? '--insecure' : `--cacert ${quoted(ca)}`;
+  return ` --tls ${trust}${tls.authClients === 'yes' ? ` --cert ${quoted(cert)} --key ${quoted(key)}` : ''}`;
+}
+
+function consoleUrl({ host, port }: BusAddress, { tls }: Config): string {
+  return `${tls?.http ? 'https' : 'http'}://${formatAddress({ host: isWildcard(host) ? HOST : host, port })}/`;
 }

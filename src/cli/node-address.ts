@@ -1,44 +1,70 @@
 import type { Command } from 'commander';
-import { parseHost, parsePort } from '../config/address.ts';
+import { isLoopback, parseHost, parsePort } from '../config/address.ts';
 import { readEnvironment } from '../config/environment.ts';
-import type { BusAddress } from '../ports/outbox.ts';
+import type { Endpoint } from './endpoint.ts';
 import { Failure } from './failure.ts';
 import type { Shell } from './shell.ts';
+import { addTlsOptions, anyTlsOption, readTlsOptions, type TlsOptions } from './tls-options.ts';
 
 /**
  * The options of subcommands that talk to a running node. They are those of redis-cli, so `-h` is the host and not
  * help.
  */
-export interface NodeOptions {
+export interface NodeOptions extends TlsOptions {
   readonly host: string;
   readonly port?: string;
+  readonly user?: string;
   readonly password?: string;
+  readonly tls?: true;
 }
 
 export function addNodeOptions(command: Command): Command {
-  return command
+  command
     .helpOption('--help', 'display help for command')
     .option('-h, --host <host>', 'the node to ask', '127.0.0.1')
-    .option('-p, --port <port>', 'its port for clients (default: COTERIE_PORT or 6379)')
-    .option('-a, --password <text>', 'its password (default: COTERIE_PASSWORD)');
+    .option(
+      '-p, --port <port>',
+      'its port for clients (default: COTERIE_PORT or 6379; with TLS first COTERIE_TLS_PORT)',
+    )
+    .option('--user <name>', 'the user to log in as')
+    .option('-a, --password <text>', 'the password (default: COTERIE_PASSWORD)')
+    .option('--tls', 'connect with TLS');
+  return addTlsOptions(command, '--', "the node's");
 }
 
-/** The node's address and password from the options and the environment. @throws Failure with status 2 */
+/** How to reach the node, and the password, from the options and the environment. @throws Failure with status 2 */
 export function nodeOf(
-  options: NodeOptions,
+  given: NodeOptions,
   env: Shell['env'],
-): { readonly address: BusAddress; readonly password: string } {
+): { readonly address: Endpoint; readonly password: string } {
   const settings = readEnvironment(env);
-  const portText = options.port ?? settings.get('COTERIE_PORT') ?? '6379';
+  const options = isForOwnTlsNode(given, settings) ? { ...given, ...ownTlsOptions(settings) } : given;
+  const { host, user } = options;
+  const tlsPort = options.tls && settings.get('COTERIE_TLS_PORT');
+  const portText = options.port ?? tlsPort ?? settings.get('COTERIE_PORT') ?? '6379';
   const port = parsePort(portText);
   if (!port)
     throw new Failure(2, `--port: ${JSON.stringify(portText)} is not allowed; expected a port from 1 to 65535`);
-  if (parseHost(options.host) === undefined) {
-    throw new Failure(
-      2,
-      `--host: ${JSON.stringify(options.host)} is not allowed; expected an IP address or a host name`,
-    );
-  }
+  if (parseHost(host) === undefined)
+    throw new Failure(2, `--host: ${JSON.stringify(host)} is not allowed; expected an IP address or a host name`);
+  const unused = options.tls ? undefined : anyTlsOption(options);
+  if (unused !== undefined) throw new Failure(2, `--${unused}: has no effect alone; expected --tls too`);
+  const tls = options.tls && readTlsOptions(options, '--', settings.get('COTERIE_TLS_KEY_FILE_PASS'));
   const password = options.password ?? settings.get('COTERIE_PASSWORD') ?? '';
-  return { address: { host: options.host, port }, password };
+  return { address: { host, port, tls, user }, password };
+}
+
+type Variables = ReadonlyMap<string, string>;
+
+/** Whether the command runs without options beside a node that takes only TLS, as the health check of a container does. */
+function isForOwnTlsNode(options: NodeOptions, settings: Variables): boolean {
+  const isUnsaid = options.port === undefined && !options.tls && anyTlsOption(options) === undefined;
+  return isUnsaid && isLoopback(options.host) && settings.get('COTERIE_PORT') === 'none';
+}
+
+/** Shows the node's own certificate, and checks none: that is seldom for the name 127.0.0.1. */
+function ownTlsOptions(settings: Variables): TlsOptions & { readonly tls: true } {
+  const isAsked = ['yes', 'true'].includes(settings.get('COTERIE_TLS_AUTH_CLIENTS') ?? 'yes');
+  const pair = { cert: settings.get('COTERIE_TLS_CERT_FILE'), key: settings.get('COTERIE_TLS_KEY_FILE') };
+  return { tls: true, insecure: true, ...(isAsked && pair) };
 }

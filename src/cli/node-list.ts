@@ -1,4 +1,4 @@
-import type { BusAddress } from '../ports/outbox.ts';
+import { type Endpoint, loginTo } from './endpoint.ts';
 import { ask, type Reply } from './resp-client.ts';
 
 /** The fields of a node in the reply to `COTERIE NODES`, as text: `name`, `status`, `client` and so on. */
@@ -9,9 +9,8 @@ export type NodeEntry = ReadonlyMap<string, string>;
  *
  * @throws an Error with the reason if there is no valid reply.
  */
-export async function listNodes(address: BusAddress, password: string, timeoutMs: number): Promise<NodeEntry[]> {
-  const login = password === '' ? [] : [['AUTH', password]];
-  const replies = await ask(address, [...login, ['COTERIE', 'NODES']], timeoutMs);
+export async function listNodes(address: Endpoint, password: string, timeoutMs: number): Promise<NodeEntry[]> {
+  const replies = await ask(address, [...loginTo(address, password), ['COTERIE', 'NODES']], timeoutMs);
   const refusal = replies.find(reply => reply instanceof Error);
   if (refusal !== undefined) throw refusal;
   const list = replies.at(-1);

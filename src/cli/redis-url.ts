@@ -1,17 +1,15 @@
-import { connect, type Socket } from 'node:net';
-import { connect as connectWithTls } from 'node:tls';
 import { parseHost } from '../config/address.ts';
-import type { BusAddress } from '../ports/outbox.ts';
+import type { Endpoint } from './endpoint.ts';
 import { Failure } from './failure.ts';
 import type { Request } from './resp-client.ts';
 import type { Shell } from './shell.ts';
+import { anyTlsOption, readTlsOptions, type TlsOptions } from './tls-options.ts';
 
 const DEFAULT_PORT = 6379;
 
 /** A Redis, as `redis-cli -u` names it: `redis://[[user:]password@]host[:port][/database]`, or `rediss://` with TLS. */
 export interface RedisUrl {
-  readonly address: BusAddress;
-  readonly hasTls: boolean;
+  readonly address: Endpoint;
   readonly db: number;
   /** The commands that begin a connection. */
   readonly login: readonly Request[];
@@ -22,7 +20,7 @@ export function isRedisUrl(text: string): boolean {
 }
 
 /** @throws Failure with status 2 */
-export function parseRedisUrl(text: string, env: Shell['env']): RedisUrl {
+export function parseRedisUrl(text: string, tlsOptions: TlsOptions, env: Shell['env']): RedisUrl {
   const url = URL.parse(text);
   const host = parseHost(url?.hostname.replace(/^\[|\]$/g, '') ?? '');
   const database = /^\/?(\d*)$/.exec(url?.pathname ?? '')?.[1];
@@ -34,9 +32,14 @@ export function parseRedisUrl(text: string, env: Shell['env']): RedisUrl {
       'the address of the Redis is not allowed; expected redis://[[user:]password@]host[:port][/database]',
     );
   const words = password === '' ? [user || (env['REDISCLI_AUTH'] ?? '')] : [user, password].filter(word => word !== '');
+  const hasTls = /^rediss:$/i.test(url.protocol);
+  const unused = hasTls ? undefined : anyTlsOption(tlsOptions);
+  if (unused !== undefined) throw new Failure(2, `--source-${unused}: has no effect without TLS; expected rediss://`);
+  const tls = hasTls
+    ? readTlsOptions(tlsOptions, '--source-', env['COTERIE_TLS_KEY_FILE_PASS'] || undefined)
+    : undefined;
   return {
-    address: { host, port: Number(url.port || DEFAULT_PORT) },
-    hasTls: /^rediss:$/i.test(url.protocol),
+    address: { host, port: Number(url.port || DEFAULT_PORT), tls },
     db: Number(database),
     login: words[0] === '' ? [] : [['AUTH', ...words]],
   };
@@ -49,8 +52,4 @@ function decoded(text = ''): string | undefined {
   } catch {
     return undefined;
   }
-}
-
-export function connectTo({ address, hasTls }: RedisUrl): Socket {
-  return hasTls ? connectWithTls({ ...address, servername: address.host }) : connect({ ...address });
 }

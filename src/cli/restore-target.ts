@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { formatAddress } from '../config/address.ts';
-import type { BusAddress } from '../ports/outbox.ts';
+import { type Endpoint, loginTo } from './endpoint.ts';
 import { Failure } from './failure.ts';
 import { keyspacesIn, type ListedKeyspace } from './keyspace-list.ts';
 import { type Reply, type Request, RespConnection } from './resp-client.ts';
@@ -45,16 +45,16 @@ export class RestoreTarget {
   #inFlight: Promise<void> = Promise.resolve();
   #failure: unknown;
 
-  private constructor(address: BusAddress, connection: RespConnection, keyspaces: ReadonlyMap<number, ListedKeyspace>) {
+  private constructor(address: Endpoint, connection: RespConnection, keyspaces: ReadonlyMap<number, ListedKeyspace>) {
     this.#place = formatAddress(address);
     this.#connection = connection;
     this.keyspaces = keyspaces;
   }
 
   /** @throws Failure */
-  static async open(address: BusAddress, password: string): Promise<RestoreTarget> {
+  static async open(address: Endpoint, password: string): Promise<RestoreTarget> {
     const connection = new RespConnection(address);
-    const login = password === '' ? [] : [['AUTH', password]];
+    const login = loginTo(address, password);
     try {
       const replies = await connection.ask([...login, ['COTERIE', 'KEYSPACES']], TIMEOUT_MS);
       const refusal = replies.find(reply => reply instanceof Error);

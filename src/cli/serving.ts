@@ -1,4 +1,4 @@
-import type { BusAddress } from '../ports/outbox.ts';
+import { type Endpoint, loginTo } from './endpoint.ts';
 import { keyspacesIn } from './keyspace-list.ts';
 import { type Reply, RespConnection } from './resp-client.ts';
 
@@ -14,13 +14,13 @@ const KEYS = Array.from({ length: 16 }, (_, i) => `coterie-probe-${i}`);
  * A node that lacks data asks the other replicas, so it serves clients long before `status --ready` accepts it.
  */
 export async function whyNotServing(
-  address: BusAddress,
+  address: Endpoint,
   password: string,
   timeoutMs: number,
 ): Promise<string | undefined> {
   const connection = new RespConnection(address);
   try {
-    const login = password === '' ? [] : [['AUTH', password]];
+    const login = loginTo(address, password);
     const list = (await connection.ask([...login, ['COTERIE', 'KEYSPACES']], timeoutMs)).at(-1)!;
     const refusals: string[] = [];
     for (const [db, { name }] of keyspacesIn(list)) {

@@ -1,0 +1,96 @@
+import type { SettingName } from '../config/schema.ts';
+import { Failure } from './failure.ts';
+
+export const HOST = '127.0.0.1';
+export const MAX_NODES = 100;
+const BUS_PORT_OFFSET = 10_000;
+const MAX_PORT = 65_535;
+
+/** Settings that differ between the nodes of `coterie cluster`. */
+export const OWN_SETTINGS = [
+  'name',
+  'bind',
+  'port',
+  'tls-port',
+  'http-port',
+  'bus-bind',
+  'bus-port',
+  'announce-host',
+  'announce-port',
+  'announce-bus-host',
+  'announce-bus-port',
+  'join',
+  'expect-nodes',
+  'replace',
+  'leave-on-shutdown',
+] as const satisfies readonly SettingName[];
+
+type OwnSetting = (typeof OWN_SETTINGS)[number];
+
+/** The flags of one node. */
+export type NodePlan = Readonly<Record<Exclude<OwnSetting, 'replace' | 'http-port'>, string>> & {
+  readonly 'http-port'?: string;
+};
+
+/** The options of `coterie cluster`. The ports are those of the first node. */
+export interface PlanOptions {
+  readonly nodes: string;
+  readonly port: string;
+  readonly tlsPort?: string | undefined;
+  readonly httpPort?: string | undefined;
+}
+
+/** Validates the options, and returns the settings of each node. @throws Failure with status 2 */
+export function planNodes(options: PlanOptions): NodePlan[] {
+  const count = /^\d{1,3}$/.test(options.nodes) ? Number(options.nodes) : 0;
+  if (count < 1 || count > MAX_NODES) {
+    throw new Failure(2, `--nodes: "${options.nodes}" is not allowed; expected a whole number from 1 to ${MAX_NODES}`);
+  }
+  const { port, tlsPort = 'none', httpPort } = options;
+  const hasOnlyTls = port === 'none' && tlsPort !== 'none';
+  const belowBus = MAX_PORT - BUS_PORT_OFFSET;
+  const plain = hasOnlyTls ? undefined : portsFrom('--port', port, count, belowBus);
+  const tls = tlsPort === 'none' ? undefined : portsFrom('--tls-port', tlsPort, count, plain ? MAX_PORT : belowBus);
+  const http = httpPort === undefined ? undefined : portsFrom('--http-port', httpPort, count, MAX_PORT);
+  const bus = (plain ?? tls)!.map(each => each + BUS_PORT_OFFSET);
+  refuseOverlaps([plain, tls?.[0] === plain?.[0] ? undefined : tls, http, bus]);
+  const join = bus.map(each => `${HOST}:${each}`).join(',');
+  return bus.map((busPort, index) => ({
+    name: `n${index + 1}`,
+    bind: HOST,
+    port: String(plain?.[index] ?? 'none'),
+    'tls-port': String(tls?.[index] ?? 'none'),
+    ...(http && { 'http-port': String(http[index]) }),
+    'bus-bind': HOST,
+    'bus-port': String(busPort),
+    'announce-host': HOST,
+    'announce-port': String((tls ?? plain)![index]),
+    'announce-bus-host': HOST,
+    'announce-bus-port': String(busPort),
+    join,
+    'expect-nodes': String(count),
+    // All nodes stop together, so there is no node to hand the data over to.
+    'leave-on-shutdown': 'no',
+  }));
+}
+
+/** The ports on which this node listens. */
+export function portsOf(plan: NodePlan): number[] {
+  return [plan.port, plan['tls-port'], plan['http-port'], plan['bus-port']].map(Number).filter(Number.isInteger);
+}
+
+/** `count` ports in a row, none of them above `maxPort`. */
+function portsFrom(option: string, firstText: string, count: number, maxPort: number): number[] {
+  const highest = maxPort - count + 1;
+  const first = /^\d{1,5}$/.test(firstText) ? Number(firstText) : 0;
+  if (first < 1 || first > highest) {
+    throw new Failure(2, `${option}: "${firstText}" is not allowed; expected a port from 1 to ${highest}`);
+  }
+  return Array.from({ length: count }, (_, index) => first + index);
+}
+
+function refuseOverlaps(rows: readonly (readonly number[] | undefined)[]): void {
+  const twice = rows.flatMap(row => row ?? []).find((port, index, all) => all.indexOf(port) !== index);
+  if (twice === undefined) return;
+  throw new Failure(2, `port ${twice} would be used twice; expected --port, --tls-port and --http-port further apart`);
+}

@@ -1,0 +1,50 @@
+import type { ConnectionOptions } from 'node:tls';
+import type { Command } from 'commander';
+import { contextOf } from '../io/tls/credentials.ts';
+import { type NamedFile, readAuthorities, readKeyPair } from '../io/tls/pem-files.ts';
+import { TlsError } from '../io/tls/tls-error.ts';
+
+/** The options for TLS, with the names of redis-cli. */
+export interface TlsOptions {
+  readonly cacert?: string | undefined;
+  readonly cert?: string | undefined;
+  readonly key?: string | undefined;
+  readonly sni?: string | undefined;
+  readonly insecure?: true | undefined;
+}
+
+/** What the options begin with: `--cacert` is for the node, `--source-cacert` for the source of an import. */
+type Prefix = '--' | '--source-';
+
+export function addTlsOptions(command: Command, prefix: Prefix, whose: string): Command {
+  return command
+    .option(`${prefix}cacert <file>`, `the authority of ${whose} certificate (default: the public ones)`)
+    .option(`${prefix}cert <file>`, 'a client certificate to show to it')
+    .option(`${prefix}key <file>`, `its key (default: in the file of ${prefix}cert)`)
+    .option(`${prefix}sni <name>`, `the name in ${whose} certificate (default: the host)`)
+    .option(`${prefix}insecure`, `do not check ${whose} certificate`);
+}
+
+/** The name of one of the options that is set, if any is. */
+export function anyTlsOption(options: TlsOptions): string | undefined {
+  return (['cacert', 'cert', 'key', 'sni', 'insecure'] as const).find(name => options[name] !== undefined);
+}
+
+/**
+ * Reads the files that the options name.
+ *
+ * @param keyPass for an encrypted key.
+ * @throws TlsError
+ */
+export function readTlsOptions(options: TlsOptions, prefix: Prefix, keyPass: string | undefined): ConnectionOptions {
+  const { cacert, cert, key, sni, insecure } = options;
+  if (key !== undefined && cert === undefined)
+    throw new TlsError(`${prefix}key: has no effect alone; expected ${prefix}cert too`);
+  const named = (option: keyof TlsOptions, path: string): NamedFile => ({ name: `${prefix}${option}`, path });
+  const checks = { rejectUnauthorized: insecure !== true, ...(sni !== undefined && { servername: sni }) };
+  const trusted = cacert === undefined ? {} : { ca: readAuthorities(named('cacert', cacert)).map(String) };
+  if (cert === undefined) return { ...checks, ...trusted };
+  const certFile = named('cert', cert);
+  const pair = readKeyPair(certFile, key === undefined ? certFile : named('key', key), keyPass);
+  return { ...checks, secureContext: contextOf({ ...trusted, cert: pair.cert, key: pair.key }, certFile) };
+}

@@ -1,0 +1,124 @@
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { ask, type Request } from '../../src/cli/resp-client.ts';
+import { startNode } from '../../src/index.ts';
+import { hasRedis, RedisProcess } from '../commands/redis-process.ts';
+import { flagsOf } from '../e2e/test-cluster.ts';
+import { Authority } from '../io/tls/authority.ts';
+import { until } from '../until.ts';
+import { CoterieProcess, coterie, freePorts } from './coterie-process.ts';
+
+const authority = new Authority();
+const foreign = new Authority('foreign');
+const FILES = authority.settingsFor('node');
+const TLS = authority.clientFlags();
+const clientOptions = authority.clientOptions();
+
+describe('with a coterie cluster that takes only TLS', () => {
+  let cluster: CoterieProcess;
+  let port: number;
+  let node: string[];
+  const send = (...requests: Request[]) => ask({ host: '127.0.0.1', port, tls: clientOptions }, requests, 10_000);
+
+  beforeAll(async () => {
+    port = await freePorts(4);
+    node = ['-p', String(port)];
+    const ports = { nodes: 2, port: 'none', 'tls-port': port, 'http-port': port + 2 };
+    const settings = { ...FILES, 'tls-cluster': 'yes', 'data-dir': join(authority.directory, 'data') };
+    cluster = new CoterieProcess(['cluster', ...flagsOf({ ...ports, ...settings })]);
+    await cluster.printed(/Ctrl-C to stop all nodes/);
+  });
+  afterAll(async () => {
+    cluster.child.kill('SIGTERM');
+    await cluster.ended;
+  });
+
+  it('the command that it suggests works', async () => {
+    const [, args] = await cluster.printed(/coterie(?: --)? (status .*)$/m);
+    expect(await coterie(args!.split(' '))).toMatchObject({
+      status: 0,
+      stdout: expect.stringContaining(`:${port + 1} `),
+    });
+  });
+
+  it('each node has a port for HTTP, and the URL of the console is printed', async () => {
+    expect(cluster.stdout).toContain(`coterie | Console: http://127.0.0.1:${port + 2}/\n`);
+    for (const each of [port + 2, port + 3]) await expect(fetch(`http://127.0.0.1:${each}/`)).resolves.toBeDefined();
+  });
+
+  it('status needs no options in the environment of a node, as a health check has it', async () => {
+    const env = {
+      COTERIE_PORT: 'none',
+      COTERIE_TLS_PORT: String(port),
+      COTERIE_TLS_CERT_FILE: FILES['tls-cert-file'],
+      COTERIE_TLS_KEY_FILE: FILES['tls-key-file'],
+    };
+    expect(await coterie(['status', '--serving'], env)).toMatchObject({ status: 0, stderr: '' });
+  });
+
+  it('backup --all reaches every node, and restore brings a key back', async () => {
+    await until('a key is set', async () => (await send(['SELECT', '1'], ['SET', 'kept', 'v']))[1] === 'OK');
+    const { stdout, stderr } = await coterie(['backup', 'b1', '--all', ...node, ...TLS]);
+    const paths = [...stdout.matchAll(/^n[12]: (.*)$/gm)].map(match => match[1]!);
+    expect({ stderr, backups: paths.length }).toEqual({ stderr: '', backups: 2 });
+    await send(['SELECT', '1'], ['DEL', 'kept']);
+    expect(await coterie(['restore', ...node, ...TLS, '--from', ...paths])).toMatchObject({ status: 0 });
+    expect(await send(['SELECT', '1'], ['GET', 'kept'])).toEqual(['OK', 'v']);
+  });
+
+  it.runIf(hasRedis())('import reads a Redis with TLS and an authority of its own', async () => {
+    const redisPort = await freePorts(1);
+    const redis = await RedisProcess.start(
+      ...flagsOf({ ...foreign.settingsFor('redis'), 'tls-port': redisPort, 'repl-diskless-sync-delay': 0 }),
+    );
+    onTestFinished(() => redis.stop());
+    await redis.run(['SET', 'imported', 'v'].map(word => Buffer.from(word)));
+    const source = foreign
+      .clientFlags()
+      .slice(1)
+      .map(word => word.replace(/^--/, '--source-'));
+    const run = (...more: string[]) => coterie(['import', `rediss://127.0.0.1:${redisPort}`, ...node, ...TLS, ...more]);
+    expect(await run()).toMatchObject({ status: 1, stderr: expect.stringContaining('its certificate is not trusted') });
+    expect(await run(...source)).toMatchObject({ status: 0, stderr: '' });
+    expect(await send(['SELECT', '3'], ['GET', 'imported'])).toEqual(['OK', 'v']);
+  });
+
+  it.each<[string, number, readonly string[]]>([
+    ['this port takes only TLS', 1, []],
+    ['this port takes only TLS', 1, ['-a', 'password']],
+    ['this port needs a client certificate', 1, ['--tls', '--cacert', authority.cert]],
+    ['its certificate is not trusted', 1, [...TLS, '--cacert', foreign.cert]],
+    ['its certificate is for another name', 1, [...TLS, '--sni', 'elsewhere']],
+    ['WRONGPASS', 1, [...TLS, '--user', 'nobody', '-a', 'password']],
+    ['--cacert: has no effect alone; expected --tls too', 2, TLS.slice(1)],
+    ['--key: "none" cannot be read (ENOENT)', 2, [...TLS, '--key', 'none']],
+  ])('status says in one line: %s', async (line, status, flags) => {
+    const outcome = await coterie(['status', ...node, ...flags]);
+    expect(outcome).toMatchObject({ status, stderr: expect.stringContaining(line) });
+    expect(outcome.stderr).toMatch(/^coterie: .*\n$/);
+  });
+
+  it('--insecure takes any certificate', async () => {
+    expect(await coterie(['status', ...node, ...TLS, '--cacert', foreign.cert, '--insecure'])).toMatchObject({
+      status: 0,
+    });
+  });
+});
+
+it('status --tls says that a port does not speak TLS', async () => {
+  const node = await startNode({ port: 0, 'bus-port': 0, 'log-level': 'silent' });
+  onTestFinished(() => node.stop());
+  const { stderr } = await coterie(['status', '-p', String(node.client.port), ...TLS]);
+  expect(stderr).toContain('speak TLS');
+});
+
+it.each(['start', 'cluster'])('%s ends with status 2 and one line if a file cannot be used', async command => {
+  const process = new CoterieProcess([command, ...flagsOf({ ...FILES, 'tls-cluster': 'yes', 'tls-key-file': 'none' })]);
+  expect(await process.ended).toMatchObject({ status: 2 });
+  expect(process.stderr).toBe('coterie: tls-key-file: "none" cannot be read (ENOENT); expected a PEM file\n');
+});
+
+it('cluster refuses rows of ports that overlap', async () => {
+  const { status, stderr } = await coterie(['cluster', '--port', '7001', '--http-port', '7003']);
+  expect({ status, stderr }).toEqual({ status: 2, stderr: expect.stringContaining('port 7003 would be used twice') });
+});
