@@ -1,9 +1,11 @@
-import { execFile } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { RedisProcess } from '../commands/redis-process.ts';
 import { freePorts, TestCluster } from '../e2e/test-cluster.ts';
+import { Authority, openssl } from '../io/tls/authority.ts';
 
 const HERE = fileURLToPath(new URL('.', import.meta.url));
 
@@ -14,13 +16,29 @@ const PROGRAMS: readonly (readonly [string, string, ...string[]])[] = [
   ['Jedis', 'java', '-cp', 'java/target/dependency/*', 'java/JedisProgram.java'],
 ];
 
+const authority = new Authority();
+const env = { ...process.env, ...certificateVariables() };
+
+/** Tells the programs where the authority and their own certificate are. Java takes them only in its key stores. */
+function certificateVariables(): Record<string, string> {
+  const { cert, key } = authority.issue('client');
+  const [own, trusted] = ['own.p12', 'trusted.p12'].map(name => join(authority.directory, name)) as [string, string];
+  const password = 'changeit';
+  openssl('pkcs12', '-export', '-in', cert, '-inkey', key, '-out', own, '-passout', `pass:${password}`);
+  const store = ['-keystore', trusted, '-storepass', password];
+  execFileSync('keytool', ['-importcert', '-noprompt', '-file', authority.cert, ...store], { stdio: 'pipe' });
+  const stores = { keyStore: own, keyStorePassword: password, trustStore: trusted, trustStorePassword: password };
+  const properties = Object.entries(stores).map(([name, value]) => `-Djavax.net.ssl.${name}=${value}`);
+  return { CACERT: authority.cert, CERT: cert, KEY: key, JAVA_TOOL_OPTIONS: properties.join(' ') };
+}
+
 describe.each(PROGRAMS)('%s', (_, program, ...args) => {
   let redis: RedisProcess;
   let redisPort: number;
   let cluster: TestCluster;
 
   const run = async (...more: readonly string[]): Promise<string> =>
-    (await promisify(execFile)(program, [...args, ...more], { cwd: HERE })).stdout;
+    (await promisify(execFile)(program, [...args, ...more], { cwd: HERE, env })).stdout;
 
   beforeAll(async () => {
     redisPort = (await freePorts(1))[0]!;
@@ -37,5 +55,13 @@ describe.each(PROGRAMS)('%s', (_, program, ...args) => {
 
   it('finds each key at the node that has it, as a cluster client', async () => {
     expect(await run(`redis://127.0.0.1:${cluster.nodes[0]!.port}`, 'cluster')).toBe('100\n');
+  });
+
+  it('does both with TLS, a client certificate and a user', async () => {
+    const secured = await TestCluster.startWithTls(3, authority);
+    onTestFinished(() => secured.stop());
+    const urls = secured.nodes.map(({ port }) => `rediss://default:secret@127.0.0.1:${port}`);
+    expect(await run(`${urls[1]}/3`)).toBe(await run(`redis://127.0.0.1:${redisPort}/0`));
+    expect(await run(urls[0]!, 'cluster')).toBe('100\n');
   });
 });

@@ -2,10 +2,13 @@
 //
 //	go run . redis://127.0.0.1:6379/3
 //	go run . redis://127.0.0.1:6379 cluster
+//	CACERT=ca.crt CERT=client.crt KEY=client.key go run . rediss://user:password@127.0.0.1:6379/3
 package main
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"os"
 	"slices"
@@ -17,12 +20,12 @@ import (
 var ctx = context.Background()
 
 func main() {
-	options, err := redis.ParseURL(os.Args[1])
-	if err != nil {
-		panic(err)
+	options := must(redis.ParseURL(os.Args[1]))
+	if options.TLSConfig != nil {
+		options.TLSConfig = tlsConfig()
 	}
 	if len(os.Args) > 2 {
-		useCluster(options.Addr)
+		useCluster(options)
 		return
 	}
 	client := redis.NewClient(options)
@@ -34,6 +37,20 @@ func main() {
 	useScript(client)
 	usePubSub(client)
 	scan(client)
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func tlsConfig() *tls.Config {
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(must(os.ReadFile(os.Getenv("CACERT"))))
+	pair := must(tls.LoadX509KeyPair(os.Getenv("CERT"), os.Getenv("KEY")))
+	return &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}}
 }
 
 func say(answer any, err error) {
@@ -112,8 +129,13 @@ func scan(client *redis.Client) {
 }
 
 // Prints how many of 100 keys have the value that they were given.
-func useCluster(address string) {
-	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{address}})
+func useCluster(first *redis.Options) {
+	client := redis.NewClusterClient(&redis.ClusterOptions{
+		Addrs:     []string{first.Addr},
+		Username:  first.Username,
+		Password:  first.Password,
+		TLSConfig: first.TLSConfig,
+	})
 	defer client.Close()
 	right := 0
 	for i := range 100 {

@@ -1,8 +1,10 @@
 import java.net.URI;
 import java.util.Arrays;
+import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.CountDownLatch;
 import redis.clients.jedis.AbstractTransaction;
+import redis.clients.jedis.DefaultJedisClientConfig;
 import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.JedisPubSub;
 import redis.clients.jedis.RedisClient;
@@ -17,6 +19,8 @@ import redis.clients.jedis.params.SetParams;
  * java -cp 'target/dependency/*' JedisProgram.java redis://127.0.0.1:6379/3
  * java -cp 'target/dependency/*' JedisProgram.java redis://127.0.0.1:6379 cluster
  * </pre>
+ *
+ * With rediss://user:password@… the certificates come from the properties javax.net.ssl.trustStore and keyStore.
  */
 public class JedisProgram {
   public static void main(String[] args) throws Exception {
@@ -112,7 +116,9 @@ public class JedisProgram {
 
   /** Prints how many of 100 keys have the value that they were given. */
   private static void useCluster(URI url) {
-    try (RedisClusterClient client = RedisClusterClient.create(new HostAndPort(url.getHost(), url.getPort()))) {
+    var nodes = Set.of(new HostAndPort(url.getHost(), url.getPort()));
+    var config = DefaultJedisClientConfig.builder(url).build();
+    try (RedisClusterClient client = RedisClusterClient.builder().nodes(nodes).clientConfig(config).build()) {
       int right = 0;
       for (int i = 0; i < 100; i++) {
         client.set("java:" + i, "" + i);

@@ -2,22 +2,34 @@
 //!
 //!     cargo run -- redis://127.0.0.1:6379/3
 //!     cargo run -- redis://127.0.0.1:6379 cluster
+//!     CACERT=ca.crt CERT=client.crt KEY=client.key cargo run -- rediss://user:password@127.0.0.1:6379/3
 
 use redis::cluster::ClusterClient;
-use redis::{Client, Commands, Connection, RedisResult, Script};
+use redis::{Client, ClientTlsConfig, Commands, Connection, RedisResult, Script, TlsCertificates};
 
 fn main() -> RedisResult<()> {
     let url = std::env::args().nth(1).expect("the URL of a server");
     if std::env::args().nth(2).is_some() {
         return use_cluster(url);
     }
-    let client = Client::open(url)?;
+    let client = match certificates_for(&url) {
+        Some(certificates) => Client::build_with_tls(url, certificates)?,
+        None => Client::open(url)?,
+    };
     let mut connection = client.get_connection()?;
     redis::cmd("FLUSHDB").exec(&mut connection)?;
     use_strings(&mut connection)?;
     use_transaction(&client, &mut connection)?;
     use_pubsub(&client, &mut connection)?;
     scan(&mut connection)
+}
+
+fn certificates_for(url: &str) -> Option<TlsCertificates> {
+    let read = |variable| std::fs::read(std::env::var(variable).expect(variable)).expect(variable);
+    url.starts_with("rediss:").then(|| TlsCertificates {
+        client_tls: Some(ClientTlsConfig { client_cert: read("CERT"), client_key: read("KEY") }),
+        root_cert: Some(read("CACERT")),
+    })
 }
 
 fn use_strings(connection: &mut Connection) -> RedisResult<()> {
@@ -76,7 +88,11 @@ fn scan(connection: &mut Connection) -> RedisResult<()> {
 
 /// Prints how many of 100 keys have the value that they were given.
 fn use_cluster(url: String) -> RedisResult<()> {
-    let mut connection = ClusterClient::new(vec![url])?.get_connection()?;
+    let mut builder = ClusterClient::builder([url.as_str()]);
+    if let Some(certificates) = certificates_for(&url) {
+        builder = builder.certs(certificates);
+    }
+    let mut connection = builder.build()?.get_connection()?;
     let mut right = 0;
     for i in 0..100 {
         let key = format!("rust:{i}");
