@@ -34,6 +34,8 @@ export interface ClientAddresses {
   readonly tls: BusAddress | undefined;
 }
 
+const LOG_INTERVAL_MS = 1000;
+
 /** The ports that Redis clients connect to. */
 export class ClientServer {
   readonly #options: ClientServerOptions;
@@ -54,7 +56,7 @@ export class ClientServer {
 
   constructor(options: ClientServerOptions) {
     this.#options = options;
-    this.#log = new RareLog(options.log);
+    this.#log = new RareLog(options.log, LOG_INTERVAL_MS);
     this.#host = {
       flushLater: client => this.#flushQueue.add(client),
       mayPublish: bytes => this.#fanOut.take(bytes),

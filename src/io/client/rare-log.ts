@@ -1,21 +1,21 @@
 import type { Log, LogFields } from '../../ports/log.ts';
 
-const INTERVAL_MS = 1000;
-
-/** For warnings that any client can cause: logs each event at most once a second. */
+/** For warnings that any client can cause: logs each event at most once in `intervalMs`. */
 export class RareLog {
   readonly #log: Log;
+  readonly #intervalMs: number;
   readonly #loggedMs = new Map<string, number>();
 
-  constructor(log: Log) {
+  constructor(log: Log, intervalMs: number) {
     this.#log = log;
+    this.#intervalMs = intervalMs;
   }
 
   /** @param event one of a fixed number of texts. */
   warn(event: string, fields: LogFields): void {
     const nowMs = performance.now();
     const last = this.#loggedMs.get(event);
-    if (last !== undefined && nowMs - last < INTERVAL_MS) return;
+    if (last !== undefined && nowMs - last < this.#intervalMs) return;
     this.#loggedMs.set(event, nowMs);
     this.#log.warn(event, fields);
   }

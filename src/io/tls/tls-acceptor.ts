@@ -23,6 +23,9 @@ export interface TlsAcceptorOptions {
 /** The content type of a handshake record (RFC 8446, 5.1). No request of RESP, HTTP or the bus begins with this byte. */
 const TLS_HANDSHAKE = 22;
 
+/** Clients and nodes that are refused try again and again. */
+const LOG_INTERVAL_MS = 10_000;
+
 /**
  * Secures connections that a `net.Server` has accepted, with the current certificates. So that server counts a
  * connection from its first moment, and one port can take connections with and without TLS.
@@ -41,7 +44,7 @@ export class TlsAcceptor {
   constructor(certificates: Certificates, options: TlsAcceptorOptions) {
     this.#certificates = certificates;
     this.#options = options;
-    this.#log = new RareLog(options.log);
+    this.#log = new RareLog(options.log, LOG_INTERVAL_MS);
   }
 
   get takesPlain(): boolean {
@@ -136,7 +139,11 @@ export class TlsAcceptor {
   }
 
   #logFailure({ remoteAddress }: Socket, reason: string): void {
-    this.#log.warn('a connection failed at TLS', { port: this.#options.setting, address: remoteAddress, reason });
+    this.#log.warn('a connection did not get through TLS', {
+      setting: this.#options.setting,
+      address: remoteAddress,
+      reason,
+    });
   }
 }
 

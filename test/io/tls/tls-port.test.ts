@@ -136,7 +136,7 @@ it('one port takes clients with and without TLS, also one that is idle for longe
   expect(await ping(idle)).toBe(PONG);
 });
 
-it('plain text gets a line that says why, garbage is closed, and both are logged rarely', async () => {
+it('plain text gets a line that says why, garbage is closed, and all that is logged once', async () => {
   const { address, said } = await start();
   expect(await ping(open(address))).toBe('-ERR this port takes only TLS (tls-port)\r\n');
   const garbage = Array.from({ length: 50 }, (_, i) => {
@@ -147,8 +147,7 @@ it('plain text gets a line that says why, garbage is closed, and both are logged
   });
   await until('all are closed', () => garbage.every(socket => socket.closed), 5_000);
   expect(await ping(open(address, KNOWN))).toBe(PONG);
-  expect(said).toContain('a connection failed at TLS');
-  expect(said.length).toBeLessThan(10);
+  expect(said).toEqual(['a connection did not get through TLS']);
 });
 
 it('handshakes count towards maxclients until their time is over, however their bytes trickle', async () => {
