@@ -1,4 +1,4 @@
-import type { Socket } from 'node:net';
+import type { Server as NetServer, Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { Requirement } from '../../config/kinds.ts';
 import type { Log } from '../../ports/log.ts';
@@ -77,6 +77,19 @@ export class TlsAcceptor {
     socket.once('readable', readFirstByte);
     socket.on('error', () => socket.destroy());
     socket.on('close', () => clearTimeout(timer));
+  }
+
+  /**
+   * Passes the connections of a server that has its own listeners, such as one of HTTP, through `accept`. It listens and
+   * keeps its limits as before.
+   */
+  secure(server: NetServer): void {
+    const listeners = server.listeners('connection') as ((socket: Socket) => void)[];
+    const serve = (admitted: Socket): void => {
+      if (!server.listening) admitted.destroy();
+      else for (const listener of listeners) listener.call(server, admitted);
+    };
+    server.removeAllListeners('connection').on('connection', socket => this.accept(socket, serve));
   }
 
   #shakeHands(socket: Socket, pass: (secured: TLSSocket) => void): void {
