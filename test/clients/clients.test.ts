@@ -60,7 +60,8 @@ describe.each(PROGRAMS)('%s', (_, program, ...args) => {
   it('does both with TLS, a client certificate and a user', async () => {
     const secured = await TestCluster.startWithTls(3, authority);
     onTestFinished(() => secured.stop());
-    const urls = secured.nodes.map(({ port }) => `rediss://default:secret@127.0.0.1:${port}`);
+    await secured.admitOnly({ username: 'app', password: 'secret' });
+    const urls = secured.nodes.map(({ port }) => `rediss://app:secret@127.0.0.1:${port}`);
     expect(await run(`${urls[1]}/3`)).toBe(await run(`redis://127.0.0.1:${redisPort}/0`));
     expect(await run(urls[0]!, 'cluster')).toBe('100\n');
   });

@@ -171,6 +171,18 @@ export class TestCluster {
     }
   }
 
+  /** Makes a user with all rights on every node, and lets new connections in as no other. */
+  async admitOnly({ username, password }: { readonly username: string; readonly password: string }): Promise<void> {
+    const clients = this.nodes.map((_, index) => this.client(index));
+    await Promise.all(clients.map(client => client.ping()));
+    await clients[0]!.call('ACL', 'SETUSER', username, 'on', `>${password}`, '~*', '&*', '+@all');
+    await clients[0]!.call('ACL', 'SETUSER', 'default', 'off');
+    for (const client of clients)
+      await until('the node has the users', async () =>
+        /user default off/.test(String(await client.call('ACL', 'LIST'))),
+      );
+  }
+
   async stop(): Promise<void> {
     for (const client of this.#clients) client.disconnect();
     for (const node of this.nodes) node.signal('SIGCONT');

@@ -3,19 +3,21 @@ import { promisify } from 'node:util';
 import { Cluster, Redis } from 'ioredis';
 import { createClient, createCluster } from 'redis';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { coterie } from '../cli/coterie-process.ts';
 import { hasRedis } from '../commands/redis-process.ts';
 import { Authority } from '../io/tls/authority.ts';
 import { TestCluster } from './test-cluster.ts';
 
 const authority = new Authority();
 const tls = authority.clientOptions();
-const LOGIN = { username: 'default', password: 'secret' };
+const LOGIN = { username: 'app', password: 'secret' };
 const KEYS = Array.from({ length: 20 }, (_, i) => `key-${i}`);
 
 let cluster: TestCluster;
 let first: { host: string; port: number };
 beforeAll(async () => {
   cluster = await TestCluster.startWithTls(2, authority);
+  await cluster.admitOnly(LOGIN);
   first = { host: '127.0.0.1', port: cluster.nodes[0]!.port };
 });
 afterAll(() => cluster.stop());
@@ -70,7 +72,13 @@ it.runIf(hasRedis())('redis-cli works with --tls and --user, and shows why it is
   const run = async (...args: readonly string[]) =>
     (await promisify(execFile)('redis-cli', ['-p', String(first.port), ...args])).stdout;
   const login = ['--user', LOGIN.username, '--pass', LOGIN.password];
-  expect(await run(...authority.clientFlags(), ...login, 'SET', 'k', 'v')).toBe('OK\n');
+  expect(await run(...authority.clientFlags(), ...login, 'ACL', 'WHOAMI')).toBe('app\n');
   expect(await run('--tls', '--cacert', authority.cert, 'PING')).toContain('this port needs a client certificate');
   expect(await run('PING')).toContain('this port takes only TLS');
+});
+
+it('coterie status logs in with --user', async () => {
+  const args = ['status', '--serving', '-p', String(first.port), ...authority.clientFlags(), '-a', LOGIN.password];
+  expect(await coterie([...args, '--user', LOGIN.username])).toMatchObject({ status: 0, stderr: '' });
+  expect(await coterie(args)).toMatchObject({ status: 1 });
 });

@@ -1,7 +1,9 @@
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import { Cluster, type Redis } from 'ioredis';
 import { expect, it, onTestFinished } from 'vitest';
 import { ask } from '../../src/cli/resp-client.ts';
+import { MAGIC } from '../../src/io/bus/handshake-wire.ts';
 import { Authority } from '../io/tls/authority.ts';
 import { until } from '../until.ts';
 import { flagsOf, TestCluster } from './test-cluster.ts';
@@ -79,6 +81,8 @@ it('a cluster moves to TLS node by node, takes writes all the time, and loses no
   }
   const first = { host: '127.0.0.1', port: cluster.nodes[0]!.port };
   expect(String(await ask(first, [['PING']], 5_000))).toContain('this port takes only TLS');
+  const plainLink = connect(cluster.nodes[0]!.busPort, first.host).end(MAGIC);
+  expect(String(await plainLink.toArray())).toContain('this port takes only TLS');
   const client = new Cluster([first], { redisOptions: { tls } });
   onTestFinished(() => client.disconnect());
   expect(await client.set('after', 'the move')).toBe('OK');

@@ -1,4 +1,4 @@
-import { randomBytes } from 'node:crypto';
+import { randomBytes, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { appendFileSync, copyFileSync, readFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
@@ -196,6 +196,13 @@ it('new files serve new connections and end old sessions, and open connections g
   expect(await ping(open(address, STRANGER))).toBe(PONG);
   expect(await ping(open(address, { ...KNOWN, session }))).toMatch(/^-ERR the client certificate fails/);
   expect(await ping(before)).toBe(PONG);
+});
+
+it('the metrics say when the certificates expire', async () => {
+  const { node } = await start({ 'http-port': 0 });
+  const metrics = await (await fetch(`http://127.0.0.1:${node.http!.port}/metrics`)).text();
+  const seconds = new X509Certificate(readFileSync(FILES['tls-cert-file'])).validToDate.getTime() / 1000;
+  expect(metrics).toContain(`coterie_tls_expiry_time_seconds{setting="tls-cert-file"} ${seconds}\n`);
 });
 
 it('a node with a file that cannot be used does not start', async () => {
