@@ -156,8 +156,8 @@ leave-timeout: 10m
 # Allowed: 1 to 512 characters, quoted if they are all digits. Default: none, and clients need no password.
 # password:
 
-# A file with users, one on each line, as in Redis. ACL LOAD makes its users those of the whole cluster, and
-# so does a node that starts and finds it changed.
+# A file with users, one on each line, as in Redis. Must be the same on every node. ACL LOAD has all nodes
+# read it again.
 # Allowed: a path. Default: none.
 # aclfile:
 
@@ -177,6 +177,11 @@ request-timeout: 500ms
 # After that it fails with STALE.
 # Allowed: a duration from 0ms to 60s.
 session-timeout: 1s
+
+# An element that BRPOP or the like has taken returns to its key if the client's node ends within this time,
+# and before the client has sent its next command. So it may be delivered twice. 0: never, as in Redis.
+# Allowed: a duration from 100ms to 1h, or 0.
+redelivery-window: 0
 
 # The keyspace of a new connection, until it selects another one.
 # Allowed: a whole number from 0 to 15.

@@ -1,5 +1,6 @@
 import { Command, CommanderError } from 'commander';
 import { packageVersion } from '../io/package-version.ts';
+import { AclFileError } from '../io/system-acl-file.ts';
 import { TlsError } from '../io/tls/tls-error.ts';
 import { Failure } from './failure.ts';
 import type { Shell } from './shell.ts';
@@ -37,7 +38,8 @@ export async function runProgram(args: readonly string[], shell: Shell): Promise
     return 0;
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : WRONGLY_CALLED;
-    const failure = error instanceof TlsError ? new Failure(WRONGLY_CALLED, error.message) : error;
+    const failure =
+      error instanceof TlsError || error instanceof AclFileError ? new Failure(WRONGLY_CALLED, error.message) : error;
     if (!(failure instanceof Failure)) throw failure;
     for (const line of failure.lines) shell.err(`coterie: ${line}\n`);
     return failure.status;

@@ -1,5 +1,6 @@
 import { Command } from 'commander';
 import { formatAddress } from '../config/address.ts';
+import { NO_MEMBER } from '../io/serving.ts';
 import { Failure } from './failure.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from './node-address.ts';
 import { listNodes, type NodeEntry } from './node-list.ts';
@@ -62,8 +63,6 @@ async function status(options: StatusOptions, { env, out }: Shell): Promise<void
     if (reason !== undefined) throw new Failure(1, `${place} does not serve clients: ${reason}`);
   }
 }
-
-const NO_MEMBER = 'it is not a member of a cluster';
 
 function whyIncomplete(self: NodeEntry): string | undefined {
   return self.get('refilling') === 'no' ? undefined : 'it does not have all its data yet';

@@ -2,7 +2,7 @@ import { isWord } from './arguments.ts';
 
 const REDACTED = Buffer.from('(redacted)');
 /** Redis's settings with names and passwords of users. */
-const SECRET_SETTINGS = ['requirepass', 'masterauth', 'masteruser'];
+const SECRET_SETTINGS = ['requirepass', 'masterauth', 'masteruser', 'tls-key-file-pass'];
 
 /** The arguments of a command as other clients may see them: without names and passwords of users, as in Redis. */
 export function redacted(command: string, args: readonly Buffer[]): readonly Buffer[] {

@@ -51,6 +51,8 @@ export interface Config {
   readonly authTimeoutMs: number;
   readonly requestTimeoutMs: number;
   readonly sessionTimeoutMs: number;
+  /** 0 if an element that was taken never returns. */
+  readonly redeliveryWindowMs: number;
   readonly defaultKeyspace: number;
   /** As `parseEventSelection` returns it. */
   readonly notifyKeyspaceEvents: string;

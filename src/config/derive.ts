@@ -49,6 +49,7 @@ export function deriveConfig(from: Settings, machine: Machine, report: ReportPro
     authTimeoutMs: from['auth-timeout'],
     requestTimeoutMs: from['request-timeout'],
     sessionTimeoutMs: from['session-timeout'],
+    redeliveryWindowMs: from['redelivery-window'],
     defaultKeyspace: from['default-keyspace'],
     notifyKeyspaceEvents: from['notify-keyspace-events'] ?? '',
     routing: 'any',

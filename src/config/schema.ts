@@ -164,7 +164,7 @@ export const configSchema = z.strictObject({
   aclfile: derived(
     path(),
     'none',
-    'A file with users, one on each line, as in Redis. ACL LOAD makes its users those of the whole cluster, and so does a node that starts and finds it changed.',
+    'A file with users, one on each line, as in Redis. Must be the same on every node. ACL LOAD has all nodes read it again.',
   ),
   maxclients: setting(
     count(1, 1_000_000),
@@ -185,6 +185,11 @@ export const configSchema = z.strictObject({
     duration('0ms', '60s'),
     '1s',
     'How long a command may wait for a version that its client has seen before, on this or another connection. After that it fails with STALE.',
+  ),
+  'redelivery-window': setting(
+    duration('100ms', '1h', true),
+    '0',
+    "An element that BRPOP or the like has taken returns to its key if the client's node ends within this time, and before the client has sent its next command. So it may be delivered twice. 0: never, as in Redis.",
   ),
   'notify-keyspace-events': derived(
     eventSelection(),
@@ -391,6 +396,7 @@ export const SECTIONS = [
       'auth-timeout',
       'request-timeout',
       'session-timeout',
+      'redelivery-window',
       'default-keyspace',
       'notify-keyspace-events',
       'routing',

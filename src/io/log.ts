@@ -33,7 +33,10 @@ export function createLog({ name, logLevel, logFormat }: LogOptions): Log {
     if (lines > 0) logger.error({ lines }, 'lines of the log were lost while standard output could not be written');
     logger[level](fields ?? {}, event);
   };
-  return { info: logAt('info'), warn: logAt('warn'), error: logAt('error') };
+  const setLevel = (level: LogOptions['logLevel']): void => {
+    logger.level = level;
+  };
+  return { info: logAt('info'), warn: logAt('warn'), error: logAt('error'), setLevel };
 }
 
 /**

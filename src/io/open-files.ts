@@ -7,18 +7,20 @@ import type { Log } from '../ports/log.ts';
  */
 const OWN_FILES = 256;
 
-/**
- * Reduces `maxClients` so that clients leave enough file descriptors for the node itself. At least half of the limit is
- * for clients.
- */
-export function fitToOpenFiles(config: Config, log: Log): Config {
+/** So many clients leave enough file descriptors for the node itself. At least half of the limit is for clients. */
+export function mostClients(): number {
   const openFiles = openFilesLimit();
-  const maxClients = Math.min(config.maxClients, openFiles - Math.min(OWN_FILES, Math.floor(openFiles / 2)));
+  return openFiles - Math.min(OWN_FILES, Math.floor(openFiles / 2));
+}
+
+/** Reduces `maxClients` to that. */
+export function fitToOpenFiles(config: Config, log: Log): Config {
+  const maxClients = Math.min(config.maxClients, mostClients());
   if (maxClients === config.maxClients) return config;
   log.warn('fewer clients than maxclients are accepted: the process may not open enough files (raise ulimit -n)', {
     maxclients: config.maxClients,
     taken: maxClients,
-    openFiles,
+    openFiles: openFilesLimit(),
   });
   return { ...config, maxClients };
 }

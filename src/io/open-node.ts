@@ -6,6 +6,7 @@ import type { Log } from '../ports/log.ts';
 import { DataDir } from './data-dir.ts';
 import { fitToOpenFiles } from './open-files.ts';
 import type { RunningNode } from './run-node.ts';
+import { AclFileError, SystemAclFile } from './system-acl-file.ts';
 import { Certificates } from './tls/certificates.ts';
 
 /** The part of `shutdown-timeout` that is reserved for the exit itself. */
@@ -14,18 +15,29 @@ const EXIT_GRACE_MS = 250;
 /**
  * Runs a node with its data directory.
  *
- * @throws DataDirError or TlsError when the operator has to act, and the system's error when a port is taken.
+ * @throws DataDirError, TlsError or AclFileError when the operator has to act, and the system's error when a port is taken.
  */
 export async function openNode(asked: Config, log: Log): Promise<RunningNode> {
   const config = fitToOpenFiles(asked, log);
   const certificates = config.tls && new Certificates(config.tls, log);
-  warnOfSecrets(config, log);
+  const isLockedByFile = config.aclFile !== undefined && (await locksDefaultUser(config.aclFile));
+  warnOfSecrets(config, isLockedByFile, log);
   warnOfPlainPorts(config, log);
   warnOfPassingName(config, log);
   const dataDir = config.dataDir === undefined ? undefined : new DataDir(config.dataDir, log);
   // Loaded while the disk is being opened.
   const { runNode } = await import('./run-node.ts');
   return runNode(config, log, dataDir, certificates);
+}
+
+/** Whether the file keeps clients out that do not log in. @throws AclFileError if it cannot be used. */
+async function locksDefaultUser(path: string): Promise<boolean> {
+  // These load all commands, which otherwise happens while the disk is being opened.
+  const { readUsers } = await import('../node/users/configured-users.ts');
+  const { COMMANDS } = await import('../node/sessions/session-environment.ts');
+  const users = readUsers(new SystemAclFile(path), COMMANDS);
+  if (typeof users === 'string') throw new AclFileError(`aclfile ${Buffer.from(users, 'latin1')}`);
+  return users.get('default')?.admits([]) === false;
 }
 
 /**
@@ -66,9 +78,9 @@ async function drain(started: Promise<RunningNode>, config: Config, log: Log): P
 }
 
 /** What may be intended, but the operator should know: ports open to all, and a secret that other nodes may lack. */
-function warnOfSecrets(config: Config, log: Log): void {
+function warnOfSecrets(config: Config, isLockedByFile: boolean, log: Log): void {
   const needsCertificate = config.port === undefined && config.tls?.authClients === 'yes';
-  if (!isLoopback(config.bind) && config.password === '' && !needsCertificate) {
+  if (!isLoopback(config.bind) && config.password === '' && !isLockedByFile && !needsCertificate) {
     log.warn('clients on other machines need no password; set COTERIE_PASSWORD', { bind: config.bind });
   }
   if (!isLoopback(config.busBind) && config.clusterSecret === '') {

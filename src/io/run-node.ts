@@ -1,6 +1,5 @@
 import type { Config } from '../config/config.ts';
 import { Node } from '../node/node.ts';
-import { DEFAULT_ANTI_ENTROPY, DEFAULT_REPLICATION_LIMITS, type NodeOptions } from '../node/node-options.ts';
 import { RingCache } from '../placement/ring-cache.ts';
 import type { Disk } from '../ports/disk.ts';
 import type { Log } from '../ports/log.ts';
@@ -10,15 +9,16 @@ import { mayAskAgain } from '../topology/requests.ts';
 import { BackupDirectory } from './backup/backup-directory.ts';
 import { Bus } from './bus/bus.ts';
 import { ClientPressure } from './client/client-pressure.ts';
-import { type ClientAddresses, ClientServer } from './client/client-server.ts';
+import { ClientServer } from './client/client-server.ts';
 import type { DataDir } from './data-dir.ts';
 import { HttpServer } from './http/http-server.ts';
+import { LiveConfig } from './live-config.ts';
 import { loadNode } from './load-node.ts';
 import { LoneStart } from './lone-start.ts';
 import { NameClaim } from './name-claim.ts';
-import { packageVersion } from './package-version.ts';
+import { nodeOptionsOf } from './node-options-of.ts';
 import { needsSeeds, SeedFinder } from './seed-finder.ts';
-import { settingsShown } from './settings-shown.ts';
+import { SystemAclFile } from './system-acl-file.ts';
 import { SYSTEM_CLOCK, SYSTEM_PROCESS, SystemRandom } from './system-ports.ts';
 import { SystemVitals } from './system-vitals.ts';
 import type { Certificates } from './tls/certificates.ts';
@@ -72,6 +72,7 @@ export async function runNode(
   certificates?: Certificates,
 ): Promise<RunningNode> {
   const { tls, tlsPort } = config;
+  const live = new LiveConfig(config, log, certificates);
   const clients = new ClientServer({
     host: config.bind,
     port: config.port,
@@ -79,7 +80,9 @@ export async function runNode(
       tls && tlsPort !== undefined
         ? { port: tlsPort, certificates: certificates!, authClients: tls.authClients }
         : undefined,
-    maxClients: config.maxClients,
+    get maxClients() {
+      return live.current.maxClients;
+    },
     limits: {
       request: { ...DEFAULT_REQUEST_LIMITS, maxBulkBytes: config.protoMaxBulkLenBytes },
       outputBufferLimitBytes: config.outputBufferLimitBytes,
@@ -90,6 +93,7 @@ export async function runNode(
     log,
   });
   const http = config.http && new HttpServer(config.http, log);
+  if (tls?.http) http?.secure(certificates!);
   const vitals = new SystemVitals(dataDir?.path, () => certificates?.current.expiries ?? []);
   const pressure = new ClientPressure(on => clients.setPaused(on));
   const random = new SystemRandom();
@@ -134,6 +138,7 @@ export async function runNode(
     },
   );
   const clientAddresses = await orClose(clients.listen(), dataDir);
+  live.listensOn(clientAddresses);
   const busAddress = await orClose(bus.listen(), dataDir);
   const httpAddress = http && (await orClose(http.listen(), dataDir));
   let { join } = config;
@@ -152,10 +157,12 @@ export async function runNode(
       later: (action: () => void) => void setImmediate(() => diskClosed === undefined && action()),
       rings: new RingCache(),
       stop: stopAsked.resolve,
+      reconfigure: (values: ReadonlyMap<string, string>) => live.change(values),
+      aclFile: config.aclFile === undefined ? undefined : new SystemAclFile(config.aclFile),
       disk,
       backups: disk && new BackupDirectory(disk, config.name, dataDir!.path, config.backupDir),
     };
-    const made = new Node(nodeOptions({ ...config, join }, clientAddresses, busAddress), ports);
+    const made = new Node({ ...nodeOptionsOf(live, clientAddresses, busAddress), alone: join.length === 0 }, ports);
     node = made;
     clients.serve(made);
     http?.serve(made);
@@ -312,46 +319,4 @@ function startTicking(beforeEach: (nowMs: number, lagMs: number) => void, node: 
     // After the sockets: replies that arrived during a stall are read before the tick looks for timeouts.
     setImmediate(() => node.tick());
   }
-}
-
-function nodeOptions(config: Config, clients: ClientAddresses, bus: BusAddress): NodeOptions {
-  return {
-    name: config.name,
-    zone: config.zone,
-    weight: config.weight,
-    client: { host: config.announceHost, port: config.announcePort || (clients.tls ?? clients.plain)!.port },
-    bus: { host: config.announceBusHost, port: config.announceBusPort || bus.port },
-    expectNodes: config.expectNodes,
-    alone: config.join.length === 0,
-    replaces: config.replace,
-    keyspaces: config.keyspaces.map(keyspace => ({
-      ...keyspace,
-      maxMemoryBytes: keyspace.maxMemoryBytes || config.maxMemoryBytes,
-    })),
-    defaultKeyspace: config.defaultKeyspace,
-    keyspaceEvents: config.notifyKeyspaceEvents,
-    password: config.password,
-    maxPendingReplies: config.pendingLimit,
-    maxReplyBytes: Math.max(config.protoMaxBulkLenBytes, config.outputBufferLimitBytes),
-    replication: {
-      ...DEFAULT_REPLICATION_LIMITS,
-      requestTimeoutMs: config.requestTimeoutMs,
-      sessionTimeoutMs: config.sessionTimeoutMs,
-    },
-    antiEntropy: {
-      ...DEFAULT_ANTI_ENTROPY,
-      intervalMs: config.antiEntropyIntervalMs,
-      bytesPerSecond: config.repairRate,
-      transferBytesPerSecond: config.transferRate || Number.POSITIVE_INFINITY,
-    },
-    collection: { intervalMs: config.tombstoneCollectionIntervalMs },
-    hints: { maxBytes: config.hintMaxBytes, maxAgeMs: config.hintMaxAgeMs, replayRate: config.hintReplayRate },
-    tombstoneHorizonMs: config.tombstoneHorizonMs,
-    version: packageVersion(),
-    settings: settingsShown(config, clients),
-    faultCommands: config.faultCommands,
-    maxClockDriftMs: config.maxClockDriftMs,
-    conflictJournalBytes: config.conflictJournalBytes,
-    disk: { flushIntervalMs: config.flushIntervalMs, maxPendingBytes: config.diskQueueLimitBytes },
-  };
 }

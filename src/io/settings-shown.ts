@@ -53,6 +53,11 @@ export function settingsShown(config: Config, clients: ClientAddresses): Readonl
       'output-buffer-limit': config.outputBufferLimitBytes,
       'query-buffer-limit': config.queryBufferLimitBytes,
       'pending-limit': config.pendingLimit,
+      'redelivery-window': config.redeliveryWindowMs,
+      'repair-rate': config.repairRate,
+      'transfer-rate': config.transferRate,
+      'log-level': config.logLevel,
+      loglevel: { info: 'notice', warn: 'warning', error: 'warning', silent: 'nothing' }[config.logLevel],
     }).map(([name, value]) => [name, String(value)]),
   );
 }

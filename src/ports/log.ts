@@ -8,4 +8,6 @@ export interface Log {
   info(event: string, fields?: LogFields): void;
   warn(event: string, fields?: LogFields): void;
   error(event: string, fields?: LogFields): void;
+  /** For `CONFIG SET log-level`; absent if that cannot change. */
+  setLevel?(level: 'info' | 'warn' | 'error' | 'silent'): void;
 }

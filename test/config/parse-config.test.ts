@@ -50,6 +50,7 @@ describe('defaults', () => {
       maxClients: 10_000,
       authTimeoutMs: 10_000,
       requestTimeoutMs: 500,
+      redeliveryWindowMs: 0,
       sessionTimeoutMs: 1000,
       defaultKeyspace: 0,
       notifyKeyspaceEvents: '',

@@ -8,6 +8,8 @@ import { Fifo } from '../../lib/fifo.ts';
  */
 const MAX_WRITE_BYTES = 1024 * 1024;
 
+const NOTHING = Buffer.alloc(0);
+
 /**
  * The replies that a client has not read yet, as far as this process can tell: those that the kernel has not taken. The
  * kernel takes a few megabytes ahead of the client.
@@ -55,6 +57,8 @@ export class UnreadReplies {
       this.#write(segments, this.#afterEachWrite);
       return;
     }
+    // Nothing else tells when a short write, which the kernel has not taken yet, is complete.
+    if (!this.isWaiting && this.#socket.writableLength > 0) this.#write([NOTHING], this.#onWritten);
     for (const segment of segments) {
       for (let at = 0; at < segment.length; at += MAX_WRITE_BYTES) {
         this.#waiting.put(segment.subarray(at, at + MAX_WRITE_BYTES));

@@ -35,7 +35,7 @@ async function answerOverview({ node, response, admit }: Exchange): Promise<void
   const may = (command: string): boolean => visitor.may(wordsOf(command));
   if (!may('INFO') || !may('COTERIE NODES'))
     return answerLine(response, 403, 'The console needs a user who may run INFO and COTERIE NODES.');
-  const reader = { hasLoggedIn: visitor.hasLoggedIn, maySeeSlowCommands: may('SLOWLOG GET') };
+  const reader = { ...visitor, maySeeSlowCommands: may('SLOWLOG GET') };
   await new Promise<void>(resolve => node.reports.refresh(resolve));
   sendJson(response, overviewOf(node, reader));
 }
@@ -51,7 +51,7 @@ async function answerKey({ node: { server }, response, url, admit }: Exchange): 
   if (!visitor.may([...wordsOf('COTERIE EXPLAIN'), key], db))
     return answerLine(response, 403, `This user may not run COTERIE EXPLAIN on this key in database ${db}.`);
   if (server.cluster === undefined) return answerLine(response, 503, 'This node is not in a cluster yet.');
-  const redisCli = `${redisCliOf(server.self.client, visitor.hasLoggedIn)} -n ${db}`;
+  const redisCli = `${redisCliOf(server.self.client, visitor, server)} -n ${db}`;
   const versions = await new Promise<readonly ReplicaVersion[]>(resolve => server.explain(db, key, 'version', resolve));
   sendJson(response, keyViewOf(key, versions, server.wallMs(), redisCli));
 }

@@ -1,9 +1,12 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
 import type { Node } from '../../node/node.ts';
 import type { Log } from '../../ports/log.ts';
 import type { BusAddress } from '../../ports/outbox.ts';
 import { CONSOLE_ROUTES } from '../console/console-routes.ts';
 import { listen } from '../listen.ts';
+import type { Certificates } from '../tls/certificates.ts';
+import { TlsAcceptor } from '../tls/tls-acceptor.ts';
 import { admit } from './admit.ts';
 import { answerLine } from './answer-line.ts';
 import { answerMetrics } from './metrics-route.ts';
@@ -11,7 +14,7 @@ import { whyNotReady } from './readiness.ts';
 import type { Routes } from './route.ts';
 
 export interface HttpLimits {
-  /** Further connections are closed at once. */
+  /** For a further connection the oldest is closed, so that idle ones cannot keep a probe out. */
   readonly maxConnections: number;
   /** Of the request line and the headers together. Above this the answer is 431. */
   readonly maxHeaderBytes: number;
@@ -35,7 +38,10 @@ const METRICS_PATH = '/metrics';
 export class HttpServer {
   readonly #address: BusAddress;
   readonly #log: Log;
+  readonly #limits: HttpLimits;
   readonly #routes: Routes;
+  /** The oldest first. */
+  readonly #sockets = new Set<Socket>();
   readonly #server: Server;
   #node: Node | undefined;
   /** The check of `/readyz` that is under way. All who ask meanwhile share it: it needs no login, and asks other nodes. */
@@ -46,6 +52,7 @@ export class HttpServer {
   constructor(address: BusAddress, log: Log, limits = DEFAULT_HTTP_LIMITS, routes = CONSOLE_ROUTES) {
     this.#address = address;
     this.#log = log;
+    this.#limits = limits;
     this.#routes = {
       ...routes,
       [METRICS_PATH]: answerMetrics,
@@ -58,12 +65,25 @@ export class HttpServer {
       connectionsCheckingInterval: Math.ceil(limits.requestTimeoutMs / 5),
     };
     this.#server = createServer(options, (request, response) => void this.#answer(request, response));
-    this.#server.maxConnections = limits.maxConnections;
     this.#server.timeout = limits.stallTimeoutMs;
+  }
+
+  /** Takes only HTTPS. Call this before `listen`. Browsers and probes have no certificates, so none is asked for. */
+  secure(certificates: Certificates): void {
+    new TlsAcceptor(certificates, {
+      setting: 'tls-http',
+      needsCertificate: 'no',
+      takesPlain: false,
+      timeoutMs: this.#limits.requestTimeoutMs,
+      refusal: reason => `HTTP/1.0 400 Bad Request\r\n\r\n${reason}\n`,
+      log: this.#log,
+    }).secure(this.#server);
   }
 
   /** @returns the address in use. @throws the system's error when the address is not available. */
   listen(): Promise<BusAddress> {
+    // Only now: `secure` would put it behind the handshake.
+    this.#server.on('connection', socket => this.#makeRoomFor(socket));
     return listen(this.#server, this.#address, ({ message }) =>
       this.#log.warn('HTTP port failed', { reason: message }),
     );
@@ -76,7 +96,13 @@ export class HttpServer {
 
   close(): void {
     this.#server.close();
-    this.#server.closeAllConnections();
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  #makeRoomFor(socket: Socket): void {
+    const [oldest] = this.#sockets;
+    if (this.#sockets.size >= this.#limits.maxConnections) this.#sockets.delete(oldest!.destroy());
+    this.#sockets.add(socket.on('close', () => this.#sockets.delete(socket)));
   }
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {

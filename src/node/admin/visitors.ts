@@ -2,6 +2,8 @@ import { DEFAULT_USER, type Users } from '../../commands/acl/users.ts';
 
 /** A user at the HTTP port. */
 export interface Visitor {
+  /** In latin1. */
+  readonly name: string;
   /** False if the user needs no password. */
   readonly hasLoggedIn: boolean;
   /** Whether the user may run this command in this database, or in any if that is undefined. */
@@ -33,6 +35,7 @@ export class Visitors {
       return undefined;
     }
     return {
+      name: username,
       hasLoggedIn: rules.needsPassword,
       may: (args, db) => rules.rights.denialOf(users.table.lookupCall(args)!, args, db) === undefined,
     };

@@ -1,4 +1,5 @@
 import type { Topology } from '../../membership/topology.ts';
+import type { Visitor } from '../admin/visitors.ts';
 import type { Node } from '../node.ts';
 import { diagnose } from './diagnosis/diagnose.ts';
 import { groupViewOf } from './group-view.ts';
@@ -9,19 +10,18 @@ import { redisCliOf } from './shell-words.ts';
 import { shownBytes } from './shown-bytes.ts';
 import type { ClusterView, Overview, RingView, SlowView } from './views.ts';
 
-export interface Reader {
-  readonly hasLoggedIn: boolean;
+export interface Reader extends Pick<Visitor, 'name' | 'hasLoggedIn'> {
   readonly maySeeSlowCommands: boolean;
 }
 
 /** All that the page shows, from what this node knows now. It asks nobody: call `Reports.refresh` first. */
-export function overviewOf(node: Node, { hasLoggedIn, maySeeSlowCommands }: Reader): Overview {
+export function overviewOf(node: Node, reader: Reader): Overview {
   const members = membersOf(node);
   const cluster = clusterViewOf(node, members);
   return {
     cluster,
-    diagnosis: diagnose(cluster, ({ client }) => redisCliOf(client, hasLoggedIn)),
-    slow: maySeeSlowCommands ? slowCommandsOf(members) : undefined,
+    diagnosis: diagnose(cluster, ({ client }) => redisCliOf(client, reader, node.server)),
+    slow: reader.maySeeSlowCommands ? slowCommandsOf(members) : undefined,
     slowerThanMicros: node.slowLog.slowerThanMicros,
   };
 }

@@ -1,26 +1,12 @@
-import { once } from 'node:events';
 import type { Socket } from 'node:net';
-import { connect, createServer } from 'node:tls';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { Writable } from 'node:stream';
+import { it } from 'vitest';
 import { UnreadReplies } from '../../../src/io/client/unread-replies.ts';
-import { listen } from '../../../src/io/listen.ts';
 import { until } from '../../until.ts';
-import { Authority } from '../tls/authority.ts';
 
-const tls = new Authority().clientOptions();
-const SHORT = Buffer.from('+OK\r\n');
-
-it('the end of a short write with TLS is reported, so that an idle client holds no memory for replies', async () => {
-  const server = createServer(tls);
-  const client = connect({ ...(await listen(server, { host: '127.0.0.1', port: 0 }, () => {})), ...tls });
-  const [socket]: Socket[] = await once(server, 'secureConnection');
-  onTestFinished(() => {
-    for (const end of [client, socket!]) end.destroy();
-    server.close();
-  });
-  const onWritten = vi.fn();
-  const unread = new UnreadReplies(socket!, onWritten);
-  unread.send([SHORT], SHORT.length);
-  await until('it is reported', () => onWritten.mock.calls.length > 0, 5_000);
-  expect(unread.byteLength).toBe(0);
+it('a long reply is sent behind a short one that the kernel has not taken at once', async () => {
+  const socket = new Writable({ write: (_chunk, _encoding, done) => void setImmediate(done) });
+  const unread = new UnreadReplies(socket as Socket, () => unread.sendMore());
+  for (const bytes of [5, 3 << 20]) unread.send([Buffer.alloc(bytes)], bytes);
+  await until('all is written', () => unread.byteLength === 0, 5_000);
 });

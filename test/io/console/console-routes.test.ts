@@ -16,7 +16,11 @@ async function get(path: string, rights: Rights, node: Node = alone().nodes.get(
     const url = new URL(request.url!, 'http://node');
     const admit = () => {
       if (rights === undefined) return void response.writeHead(401).end();
-      return { hasLoggedIn: true, may: (args: readonly Buffer[], db?: number) => rights(args.join(' '), db) };
+      return {
+        name: 'default',
+        hasLoggedIn: true,
+        may: (args: readonly Buffer[], db?: number) => rights(args.join(' '), db),
+      };
     };
     CONSOLE_ROUTES[url.pathname]!({ request, response, url, node, admit });
   });

@@ -88,13 +88,12 @@ describe('The HTTP port', () => {
     expect(await send('GET /stalls HTTP/1.1\r\nHost: a\r\n\r\n')).toContain('half');
   });
 
-  it('takes no connection above its limit, and takes them again when one has closed', async () => {
-    const { open, send, get } = await serve(single(), { maxConnections: 1 });
+  it('closes the oldest connection above its limit, so that idle ones keep no probe out', async () => {
+    const { open, get } = await serve(single(), { maxConnections: 1 });
     const first = open();
     await once(first, 'connect');
-    expect(await send('GET /livez HTTP/1.0\r\n\r\n')).toBe('');
-    first.destroy();
-    await until('there is room', async () => (await get('/livez')) === '200 ok\n');
+    expect(await get('/livez')).toBe('200 ok\n');
+    await until('the idle one is closed', () => first.resume().closed);
   });
 
   it('works on one request of a connection at a time', async () => {

@@ -67,7 +67,7 @@ describe('Reports', () => {
     node.reports.refresh(() => {
       isDone = true;
     });
-    const { diagnosis } = overviewOf(node, { hasLoggedIn: false, maySeeSlowCommands: true });
+    const { diagnosis } = overviewOf(node, { name: 'default', hasLoggedIn: false, maySeeSlowCommands: true });
     expect(isDone).toBe(true);
     expect(diagnosis.problems.map(({ title }) => title)).toEqual(['n1 is not in a cluster: 1 of 3 members seen']);
   });

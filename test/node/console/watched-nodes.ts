@@ -54,7 +54,7 @@ export class WatchedNodes extends Nodes {
     let overview: Overview | undefined;
     const node = this.node(name);
     node.reports.refresh(() => {
-      overview = overviewOf(node, { hasLoggedIn: false, maySeeSlowCommands: true });
+      overview = overviewOf(node, { name: 'default', hasLoggedIn: false, maySeeSlowCommands: true });
     });
     this.settle();
     for (let ms = 0; overview === undefined && ms < 1_000; ms += 20) this.advance(20);

@@ -1,0 +1,99 @@
+import { changeOfImmutable } from '../commands/config-set.ts';
+import type { SettingProblem } from '../commands/server.ts';
+import type { Config, TlsFiles } from '../config/config.ts';
+import { configSchema } from '../config/schema.ts';
+import { settings } from '../config/setting.ts';
+import type { Log } from '../ports/log.ts';
+import type { ClientAddresses } from './client/client-server.ts';
+import { mostClients } from './open-files.ts';
+import { settingsShown } from './settings-shown.ts';
+import type { Certificates } from './tls/certificates.ts';
+
+/** The settings that can change, with their fields of `Config`. */
+const FIELDS = {
+  maxclients: 'maxClients',
+  maxmemory: 'maxMemoryBytes',
+  'repair-rate': 'repairRate',
+  'transfer-rate': 'transferRate',
+  'log-level': 'logLevel',
+} as const;
+
+const TLS_FILES: readonly string[] = ['tls-cert-file', 'tls-key-file', 'tls-ca-cert-file'] satisfies (keyof TlsFiles)[];
+
+/** `log-level` by the values of Redis's `loglevel`. */
+const LOG_LEVELS: ReadonlyMap<string, string> = new Map([
+  ...['debug', 'verbose', 'notice'].map(level => [level, 'info'] as const),
+  ['warning', 'warn'],
+  ['nothing', 'silent'],
+]);
+
+/** The configuration of a running node, with what `CONFIG SET` has changed. */
+export class LiveConfig {
+  /** What `CONFIG GET` shows. Always the same object. */
+  readonly shown = new Map<string, string>();
+  readonly #log: Log;
+  readonly #certificates: Certificates | undefined;
+  #current: Config;
+  #clients: ClientAddresses = { plain: undefined, tls: undefined };
+
+  constructor(config: Config, log: Log, certificates: Certificates | undefined) {
+    this.#current = config;
+    this.#log = log;
+    this.#certificates = certificates;
+  }
+
+  get current(): Config {
+    return this.#current;
+  }
+
+  /** The ports are known now. */
+  listensOn(clients: ClientAddresses): void {
+    this.#clients = clients;
+    this.#show();
+  }
+
+  /** As `Server.reconfigure`. */
+  change(values: ReadonlyMap<string, string>): SettingProblem | undefined {
+    let next = this.#current;
+    const files: Record<string, string> = {};
+    for (const [name, text] of values) {
+      if (TLS_FILES.includes(name) && next.tls !== undefined) files[name] = text;
+      else {
+        const changed = this.#with(next, name, text);
+        if ('reason' in changed) return changed;
+        next = changed;
+      }
+    }
+    // Last, because it takes effect if it succeeds. The same paths are read again, as in Redis.
+    const [name] = Object.keys(files);
+    const reason = name && this.#certificates!.reload(files);
+    if (reason) return { name: name!, reason };
+    this.#current = { ...next, tls: next.tls && { ...next.tls, files: this.#certificates!.current.files } };
+    this.#log.setLevel?.(next.logLevel);
+    this.#show();
+    return undefined;
+  }
+
+  #with(config: Config, given: string, text: string): Config | SettingProblem {
+    if (text === this.shown.get(given)) return config;
+    const [name, value] =
+      given === 'loglevel' ? ['log-level', LOG_LEVELS.get(text.toLowerCase()) ?? text] : [given, text];
+    // A program that has brought its own log decides what that shows.
+    if (!isChangeable(name) || (name === 'log-level' && this.#log.setLevel === undefined))
+      return changeOfImmutable(new Map([[given, text]]), this.shown)!;
+    const schema = configSchema.shape[name];
+    const { data } = schema.safeParse(value);
+    if (data === undefined) return { name: given, reason: `argument must be ${settings.get(schema)!.allowed}` };
+    if (name === 'maxclients' && Number(data) > mostClients())
+      return { name, reason: `the process may open only enough files for ${mostClients()} clients (raise ulimit -n)` };
+    return { ...config, [FIELDS[name]]: data };
+  }
+
+  #show(): void {
+    for (const [name, value] of settingsShown(this.#current, this.#clients)) this.shown.set(name, value);
+  }
+}
+
+function isChangeable(name: string): name is keyof typeof FIELDS {
+  return Object.hasOwn(FIELDS, name);
+}

@@ -1,0 +1,52 @@
+import { readFileSync, realpathSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { decodeConfigFile } from '../config/config-text.ts';
+import type { AclFile } from '../ports/acl-file.ts';
+
+/** Some 50,000 users. The node serves nobody while it reads them. */
+const MAX_BYTES = 8 << 20;
+
+/** The `aclfile` cannot be used. The message is one line that says where, and what is wrong. */
+export class AclFileError extends Error {
+  override readonly name = 'AclFileError';
+}
+
+/** The file of users. It is small and seldom used, so the node waits for it, as Redis does. */
+export class SystemAclFile implements AclFile {
+  readonly path: string;
+
+  constructor(path: string) {
+    this.path = path;
+  }
+
+  read(): Buffer | { readonly error: string } {
+    try {
+      const stats = statSync(this.path);
+      if (!stats.isFile() || stats.size > MAX_BYTES) return { error: `expected a file of at most ${MAX_BYTES} bytes` };
+      const text = decodeConfigFile(readFileSync(this.path));
+      return typeof text === 'string' ? Buffer.from(text) : { error: `line ${text.line}: ${text.reason}` };
+    } catch (error) {
+      return { error: `cannot be read (${codeOf(error)}); expected a file with users` };
+    }
+  }
+
+  /** A crash leaves the old file or the new one. It keeps its permissions, and a link to it stays. */
+  write(text: Buffer): string | undefined {
+    // It could not be read again.
+    if (typeof decodeConfigFile(text) !== 'string') return 'the name or a pattern of a user is not UTF-8';
+    let draft: string | undefined;
+    try {
+      const target = realpathSync(this.path);
+      draft = `${target}.${process.pid}.new`;
+      writeFileSync(draft, text, { mode: statSync(target).mode, flush: true });
+      renameSync(draft, target);
+      return undefined;
+    } catch (error) {
+      if (draft !== undefined) rmSync(draft, { force: true });
+      return codeOf(error);
+    }
+  }
+}
+
+function codeOf(error: unknown): string {
+  return (error as NodeJS.ErrnoException).code ?? String(error);
+}

@@ -1,0 +1,83 @@
+import { once } from 'node:events';
+import { get } from 'node:https';
+import { connect } from 'node:net';
+import { text } from 'node:stream/consumers';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { ask } from '../../src/cli/resp-client.ts';
+import { type NodeSettings, startNode } from '../../src/index.ts';
+import { until } from '../until.ts';
+import { Authority } from './tls/authority.ts';
+
+const authority = new Authority();
+
+async function start(settings: NodeSettings = {}) {
+  const levels: string[] = [];
+  const log = { info: () => {}, warn: () => {}, error: () => {}, setLevel: (level: string) => void levels.push(level) };
+  const node = await startNode({ port: 0, 'bus-port': 0, ...settings }, log);
+  onTestFinished(() => node.stop());
+  /** The last reply, as text. */
+  const run = async (...lines: readonly string[]): Promise<string> =>
+    String(
+      (
+        await ask(
+          node.client,
+          lines.map(line => line.split(' ')),
+          5_000,
+        ).catch((error: Error) => [error])
+      ).at(-1),
+    );
+  await until('it has founded its cluster', async () => (await run('SELECT 3', 'DBSIZE')) === '0');
+  return { node, run, levels };
+}
+
+describe('CONFIG SET', () => {
+  it.each([0, 2, 3])('changes maxmemory, which then holds in database %d', async db => {
+    const { run } = await start();
+    const write = () => run(`SELECT ${db}`, `SET k ${'x'.repeat(2 << 20)}`);
+    expect(await run('CONFIG SET maxmemory 1mb', 'CONFIG GET maxmemory')).toBe('maxmemory,1048576');
+    expect(await write()).toContain('OOM');
+    expect(await run('CONFIG SET maxmemory 0')).toBe('OK');
+    expect(await write()).toBe('OK');
+  });
+
+  it('changes maxclients', async () => {
+    const { node, run } = await start();
+    const idle = connect({ ...node.client });
+    onTestFinished(() => void idle.destroy());
+    await once(idle, 'connect');
+    expect(await run('CONFIG SET maxclients 1', 'CONFIG GET maxclients')).toBe('maxclients,1');
+    expect(await text(connect({ ...node.client }))).toBe('-ERR max number of clients reached\r\n');
+  });
+
+  it("changes the level of the log, also under Redis's name", async () => {
+    const { run, levels } = await start();
+    expect(await run('CONFIG SET loglevel WARNING', 'CONFIG GET log-level')).toBe('log-level,warn');
+    expect(levels.at(-1)).toBe('warn');
+  });
+
+  it('changes all settings or none, and says what is allowed', async () => {
+    const { run } = await start();
+    expect(await run('CONFIG SET slowlog-max-len 5 transfer-rate 0 repair-rate 1')).toMatch(
+      /argument 'repair-rate'\) - argument must be a size from 64kb to 16gb$/,
+    );
+    expect(await run('CONFIG SET transfer-rate 0 zone other')).toMatch(/'zone'\) - can't set immutable config$/);
+    expect(await run('CONFIG GET slowlog-max-len transfer-rate')).toBe('slowlog-max-len,128,transfer-rate,16777216');
+  });
+
+  it('changes the certificate, which HTTPS uses and the metrics show', async () => {
+    const files = authority.settingsFor('n1');
+    const { node, run } = await start({ ...files, 'tls-http': true, 'http-port': 0 });
+    const daysLeft = async (): Promise<number> => {
+      const request = get({ ...node.http!, path: '/metrics', ca: authority.clientOptions().ca, agent: false });
+      const metrics = await text((await once(request, 'response'))[0]);
+      return Math.round((Number(/"tls-cert-file"} (\S+)/.exec(metrics)![1]) - Date.now() / 1000) / 86_400);
+    };
+    expect(await daysLeft()).toBe(30);
+    const { cert, key } = authority.issue('n1', { days: 60 });
+    expect(await run(`CONFIG SET tls-cert-file ${cert}`)).toMatch(/^\w*Error: ERR CONFIG SET failed .*tls-key-file/);
+    expect(await run(`CONFIG SET tls-cert-file ${cert} tls-key-file ${key}`, 'CONFIG GET tls-cert-file')).toContain(
+      cert,
+    );
+    expect(await daysLeft()).toBe(60);
+  });
+});
