@@ -51,7 +51,7 @@ describe('docs/errors.md', () => {
   const FOLDERS = ['commands', 'io/client', 'keyspaces', 'node', 'resp', 'store'];
 
   /** They begin texts that are no errors, such as the usage of a command. */
-  const OTHER_WORDS = new Set(['BCAST', 'BYRADIUS', 'FROMMEMBER', 'RESP', 'RESTORE', 'STORE', 'UPDATE']);
+  const OTHER_WORDS = new Set(['BCAST', 'BYRADIUS', 'FROMMEMBER', 'INFO', 'RESP', 'RESTORE', 'STORE', 'UPDATE']);
 
   it('has each word with which the source begins an error', () => {
     const sources = FOLDERS.flatMap(folder =>
