@@ -1,4 +1,5 @@
 import type { NodeName } from '../ports/outbox.ts';
+import { Latency } from './latency.ts';
 
 /** What SWIM says about a member (`membership/swim/member.ts`). */
 export interface Standing {
@@ -31,6 +32,7 @@ export class Peer {
   clockOff = false;
   /** The bytes that the member can store until its `maxmemory`, by database number. Without a limit there is no entry. */
   room: ReadonlyMap<number, number> = NO_LIMITS;
+  readonly latency = new Latency();
 
   /** Takes over what SWIM says. The status `unknown` changes nothing about `alive`. */
   updateStatus({ status, rebuilding, clockOff }: Standing): void {

@@ -1,11 +1,13 @@
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { milliseconds } from '../../../lib/milliseconds.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
+import { LEAST_PATIENCE_MS } from '../../../placement/latency.ts';
 import type { Peer } from '../../../placement/peer.ts';
 import { ANY_LENGTH, type KeyOperation, needsNoReplica } from '../../../store/operation.ts';
 import { OUT_OF_MEMORY, type Outcome, type OutcomeSink, outOfMemoryOn } from '../../../store/outcome.ts';
 import { seenIn } from '../../../store/seen-version.ts';
 import type { Declined, Forward, ForwardMessages, ForwardReply } from '../../../wire/forward-messages.ts';
+import { MessageType } from '../../../wire/message-type.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { firstOperationId, type ReplicationContext } from '../keyspace/replication-context.ts';
 import { announceLargeValue } from '../keyspace/transfer-time.ts';
@@ -42,7 +44,8 @@ interface PendingForward {
 /**
  * Forwards operations on keys that this node does not hold to a replica, which coordinates them.
  *
- * A read can be given to any number of replicas. A write gets a second coordinator only if the first provably has not
+ * A read can be given to any number of replicas: it passes slow ones over, and goes to the next when an answer is later
+ * than usual. A write gets a second coordinator only if the first provably has not
  * run it: the link refused the message, or the first one declined. Two coordinators would stamp one write twice, and
  * the second stamp could put it above a write that came in between. When the coordinator falls silent, the client is
  * told that the write may yet appear.
@@ -145,6 +148,7 @@ export class Forwarder {
   }
 
   onForwardReply(from: Peer, { id, outcome }: ForwardReply): void {
+    from.latency.answered(MessageType.forward, id, this.#context.clock.monotonicMs());
     const pending = this.#pending.get(id);
     if (pending === undefined) return;
     // A read may have been given to several coordinators, and any answer will do.
@@ -210,7 +214,7 @@ export class Forwarder {
     this.#replies.tick();
     const { clock, limits } = this.#context;
     const nowMs = clock.monotonicMs();
-    this.#pending.forEachOlderThan(nowMs, limits.resendAfterMs, (pending, id) => {
+    this.#pending.forEachOlderThan(nowMs, LEAST_PATIENCE_MS, (pending, id) => {
       const patienceMs = this.#patienceMs(pending);
       if (nowMs - pending.startedMs >= patienceMs && pending.isDeclinedByAll) {
         this.#complete(id, pending, { status: 'unavailable', reason: pending.declined! });
@@ -220,13 +224,20 @@ export class Forwarder {
       } else if (nowMs - pending.startedMs >= patienceMs) {
         const reason = `coordinator ${pending.coordinator.name} did not answer in ${milliseconds(patienceMs)}`;
         this.#complete(id, pending, this.#fateUnknown(pending, reason));
-      } else if (
-        this.mayHaveSecondCoordinator(pending.operation) &&
-        nowMs - pending.lastSentMs >= limits.resendAfterMs + pending.transferMs
-      ) {
-        this.#sendToNext(pending, id);
+      } else if (this.mayHaveSecondCoordinator(pending.operation)) {
+        this.#retryIfLate(pending, id, nowMs);
       }
     });
+  }
+
+  #retryIfLate(pending: PendingForward, id: number, nowMs: number): void {
+    const { limits, counters } = this.#context;
+    const { coordinator, lastSentMs, transferMs } = pending;
+    // A coordinator that has announced a large value takes longer than usual.
+    const usualMs = transferMs > 0 ? Number.POSITIVE_INFINITY : coordinator.latency.patienceMs;
+    if (nowMs - lastSentMs < Math.min(usualMs, limits.resendAfterMs) + transferMs) return;
+    this.#sendToNext(pending, id);
+    if (pending.coordinator !== coordinator) counters.resends++;
   }
 
   /** The coordinator may have to wait for what the client's session has seen. */
@@ -245,9 +256,10 @@ export class Forwarder {
     const { keyspace, operation } = pending;
     const replicas = keyspace.placement.replicasOf(operation.slot);
     const { self, epoch, supports } = this.#context;
-    pending.lastSentMs = this.#context.clock.monotonicMs();
+    const nowMs = this.#context.clock.monotonicMs();
+    pending.lastSentMs = nowMs;
     const candidates = candidatesFor(keyspace, operation);
-    const next = (): number => bestOf(candidates, replicas.length, operation.kind === 'write', pending.tried);
+    const next = (): number => bestOf(candidates, replicas.length, operation.kind === 'write', pending.tried, nowMs);
     for (let index = next(); index >= 0; index = next()) {
       pending.tried |= 1 << index;
       const candidate = candidates[index]!;
@@ -256,6 +268,7 @@ export class Forwarder {
       const message = this.#messages.encodeForward(id, self, epoch, operation, isForSession);
       if (this.#context.send(candidate, message)) {
         pending.coordinator = candidate;
+        if (operation.kind === 'read') candidate.latency.asked(MessageType.forward, id, nowMs);
         return;
       }
       pending.notRun |= 1 << index;
@@ -322,18 +335,24 @@ function candidatesFor({ placement, policy }: Keyspace, operation: KeyOperation)
 }
 
 /**
- * The index of the best coordinator among the candidates whose bits are not set in `tried`, the first one among equals;
- * −1 if none is left.
- *
- * @param needsClock whether the operation is a write, for which the coordinator's clock has to be right.
+ * The index of the best coordinator among the candidates whose bits are not set in `tried`; −1 if none is left. Among
+ * equals it is the first, so that the writes of a key meet at one coordinator. A read takes a much faster one instead.
  */
-function bestOf(candidates: readonly Peer[], replicaCount: number, needsClock: boolean, tried: number): number {
+function bestOf(
+  candidates: readonly Peer[],
+  replicaCount: number,
+  isWrite: boolean,
+  tried: number,
+  nowMs: number,
+): number {
   let best = -1;
   let bestScore = -1;
   for (let i = 0; i < candidates.length; i++) {
     if ((tried & (1 << i)) !== 0) continue;
-    const score = scoreOf(candidates[i]!, i >= replicaCount, needsClock);
-    if (score <= bestScore) continue;
+    const candidate = candidates[i]!;
+    const score = scoreOf(candidate, i >= replicaCount, isWrite);
+    const isFaster = !isWrite && candidates[best]?.latency.isFarAbove(candidate.latency, nowMs) === true;
+    if (score < bestScore || (score === bestScore && !isFaster)) continue;
     best = i;
     bestScore = score;
   }

@@ -1,5 +1,6 @@
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { resolveCount } from '../../../lib/replica-count.ts';
+import { LEAST_PATIENCE_MS } from '../../../placement/latency.ts';
 import type { Peer } from '../../../placement/peer.ts';
 import type { ReadOfKey } from '../../../store/operation.ts';
 import type { OutcomeSink } from '../../../store/outcome.ts';
@@ -7,9 +8,11 @@ import { MAX_EXPECTED } from '../../../store/record-store.ts';
 import { StoredFound } from '../../../store/stored-found.ts';
 import { isSameVersion, type KnownVersion, versionHeld } from '../../../store/versions.ts';
 import { type JoinedReadReply, JoinedReadWriter } from '../../../wire/joined-messages.ts';
+import { MessageType } from '../../../wire/message-type.ts';
 import type { RecordCodec } from '../../../wire/record-codec.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { firstOperationId, type ReplicationContext } from '../keyspace/replication-context.ts';
+import { bestToAsk, isReady } from './best-to-ask.ts';
 
 /** The most reads in a message, and about how many bytes: so it is short and passes large values. */
 const MAX_READS = 512;
@@ -48,7 +51,7 @@ interface NextMessage {
  * Reads with R = 2 of keys that this node owns and has: it can answer as soon as one other owner confirms that it holds
  * the same version. All such questions of one turn of the event loop to one peer are one message, and so are the answers.
  *
- * Only the usual case is here. If the peer holds another version, is rebuilding, or does not answer, the
+ * Only the usual case is here. If the peer holds another version, is rebuilding, or is later than usual, the
  * `ReadCoordinator` reads the key by itself.
  */
 export class JoinedReads {
@@ -106,6 +109,7 @@ export class JoinedReads {
   }
 
   onReply(from: Peer, { id, others }: JoinedReadReply): void {
+    from.latency.answered(MessageType.joinedRead, id, this.#context.clock.monotonicMs());
     const batch = this.#pending.get(id);
     if (batch === undefined || batch.peer !== from) return;
     this.#remove(id, batch);
@@ -130,15 +134,17 @@ export class JoinedReads {
   /** The owners have changed. */
   ringChanged(): void {
     this.#next.clear();
-    this.#giveUpOlderThan(0);
+    this.#pending.forEachOlderThan(Number.POSITIVE_INFINITY, 0, (batch, id) => this.#giveUp(id, batch));
   }
 
   tick(): void {
-    this.#giveUpOlderThan(this.#context.limits.resendAfterMs);
-  }
-
-  #giveUpOlderThan(waitMs: number): void {
-    this.#pending.forEachOlderThan(this.#context.clock.monotonicMs(), waitMs, (batch, id) => this.#giveUp(id, batch));
+    const { clock, limits, counters } = this.#context;
+    const nowMs = clock.monotonicMs();
+    this.#pending.forEachOlderThan(nowMs, LEAST_PATIENCE_MS, (batch, id) => {
+      if (nowMs - batch.startedMs < Math.min(batch.peer.latency.patienceMs, limits.resendAfterMs)) return;
+      counters.resends += batch.reads.length;
+      this.#giveUp(id, batch);
+    });
   }
 
   #giveUp(id: number, batch: Batch): void {
@@ -167,17 +173,13 @@ export class JoinedReads {
   }
 
   /**
-   * An owner that is asked in this turn anyway, or else the first that can be. So the replies to one pipeline hardly ever
-   * wait for several messages.
+   * An owner that is asked in this turn anyway, or else the best. So the replies to one pipeline hardly ever wait for
+   * several messages.
    */
   #peerFor(owners: readonly Peer[]): Peer | undefined {
-    let first: Peer | undefined;
-    for (const peer of owners) {
-      if (peer.isSelf || !peer.reachable || peer.rebuilding) continue;
-      if (this.#next.get(peer)?.batch !== undefined) return peer;
-      if (first === undefined && this.#context.supports(peer, 'joined')) first = peer;
-    }
-    return first;
+    for (const peer of owners) if (this.#next.get(peer)?.batch !== undefined && isReady(peer)) return peer;
+    const peer = owners[bestToAsk(owners, 0, this.#context.clock.monotonicMs())];
+    return peer !== undefined && isReady(peer) && this.#context.supports(peer, 'joined') ? peer : undefined;
   }
 
   #join(peer: Peer, read: WaitingRead): void {
@@ -207,6 +209,8 @@ export class JoinedReads {
   #send(next: NextMessage): void {
     const { peer, writer, id, batch } = next;
     next.batch = undefined;
-    if (batch !== undefined && !this.#context.send(peer, writer.end())) this.#giveUp(id, batch);
+    if (batch === undefined) return;
+    if (!this.#context.send(peer, writer.end())) return this.#giveUp(id, batch);
+    peer.latency.asked(MessageType.joinedRead, id, batch.startedMs);
   }
 }

@@ -5,6 +5,7 @@ import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { milliseconds } from '../../../lib/milliseconds.ts';
 import { type ReplicaCount, resolveCount } from '../../../lib/replica-count.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
+import { LEAST_PATIENCE_MS } from '../../../placement/latency.ts';
 import type { Peer } from '../../../placement/peer.ts';
 import { DetachedFound } from '../../../store/detached-found.ts';
 import type { ReadOfKey, SessionNeed } from '../../../store/operation.ts';
@@ -15,10 +16,12 @@ import { holdsAtLeast, seenIn } from '../../../store/seen-version.ts';
 import { StoredFound } from '../../../store/stored-found.ts';
 import { isSameVersion, type KnownVersion, versionHeld, versionOf } from '../../../store/versions.ts';
 import type { JoinedMessages } from '../../../wire/joined-messages.ts';
+import { MessageType } from '../../../wire/message-type.ts';
 import type { ReplicaReadReply } from '../../../wire/replica-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { ReadQuorum } from '../keyspace/quorum.ts';
 import { applyForReader, firstOperationId, type ReplicationContext } from '../keyspace/replication-context.ts';
+import { bestToAsk } from './best-to-ask.ts';
 import { type ClientRead, JoinedReads } from './joined-reads.ts';
 import { remedyFor } from './remedy.ts';
 import { NEWER_ELSEWHERE, type WriteCoordinator } from './write-coordinator.ts';
@@ -75,6 +78,8 @@ interface PendingRead {
   readonly known: KnownVersion | undefined;
   held: (KnownVersion | undefined)[];
   lastSentMs: number;
+  /** When the answers are later than usual, so that the other owners are asked, too. */
+  lateAtMs: number;
   /** Extra time for a large value on its way. */
   transferMs: number;
   /** Whether a replica has sent a record for which this node has no memory. */
@@ -89,6 +94,9 @@ const MOVED: ReadResult = { status: 'moved', reason: 'the slot has moved', every
  * The coordinator's side of a read. It waits for R answers and returns the newest version by the order of records,
  * never by a vote on bytes. Every record that arrives is merged into this node's own store, so the newest version is
  * what the store holds when enough replicas have answered. Stale replicas are repaired after the reply.
+ *
+ * It asks only as many replicas as it needs, and passes slow ones over. When an answer is later than usual, it asks the
+ * others, too: a speculative retry.
  *
  * With `read-repair: blocking`, a read at R≥2 is answered only when R replicas hold what it found. While the slot
  * moves, that means R in each replica set, because reads will soon go to the other one. Otherwise a read could return a
@@ -177,6 +185,7 @@ export class ReadCoordinator {
       rebuilding: 0,
       held: new Array(replicas.length),
       lastSentMs: 0,
+      lateAtMs: 0,
       transferMs: 0,
       lacksRoom: false,
     };
@@ -192,12 +201,13 @@ export class ReadCoordinator {
     else counters.quorumReads++;
     const id = this.#pending.add(read);
     // For example, a replica that was asked in a joined read has not answered.
-    const isLate = this.#context.clock.monotonicMs() - startedMs >= limits.resendAfterMs;
+    const isLate = this.#context.clock.monotonicMs() - startedMs >= LEAST_PATIENCE_MS;
     if (!read.quorum.reached) this.#ask(read, id, isLate ? Number.POSITIVE_INFINITY : need - read.quorum.answered);
     this.#settle(read, id);
   }
 
   onReadReply(from: Peer, reply: ReplicaReadReply): void {
+    from.latency.answered(MessageType.read, reply.id, this.#context.clock.monotonicMs());
     const read = this.#pending.get(reply.id);
     if (read === undefined) return;
     const { keyspace, slot, key } = read;
@@ -277,6 +287,13 @@ export class ReadCoordinator {
       read.asked = read.answered;
       this.#ask(read, id, Number.POSITIVE_INFINITY);
     });
+    this.#pending.forEachOlderThan(nowMs, LEAST_PATIENCE_MS, (read, id) => {
+      const { asked, lateAtMs, transferMs } = read;
+      // A replica that has announced a large value is not late.
+      if (nowMs < lateAtMs || transferMs > 0) return;
+      this.#ask(read, id, Number.POSITIVE_INFINITY);
+      if (read.asked !== asked) counters.resends++;
+    });
     this.joined.tick();
   }
 
@@ -289,23 +306,23 @@ export class ReadCoordinator {
     quorum.add(!keyspace.countsForRead(slot, quorum.need));
   }
 
-  /** Asks the next `count` replicas that have not been asked, those that are reachable and complete first. */
+  /** Asks the best `count` replicas that have not been asked. */
   #ask(read: PendingRead, id: number, count: number): void {
     const { messages, epoch, clock } = this.#context;
-    const { keyspace, key, known } = read;
-    const message = messages.encodeRead(id, epoch, keyspace.db, key, known);
-    read.lastSentMs = clock.monotonicMs();
-    const replicas = read.owners;
-    let left = count;
-    for (const preferred of [true, false]) {
-      for (let i = 0; i < replicas.length && left > 0; i++) {
-        const peer = replicas[i]!;
-        const isPreferred = peer.reachable && !peer.rebuilding;
-        if ((read.asked & (1 << i)) !== 0 || isPreferred !== preferred) continue;
-        if (!this.#context.send(peer, message)) continue;
-        read.asked |= 1 << i;
-        left--;
-      }
+    const { keyspace, key, known, owners } = read;
+    const nowMs = clock.monotonicMs();
+    let tried = read.asked;
+    for (let left = count; left > 0; ) {
+      const index = bestToAsk(owners, tried, nowMs);
+      if (index < 0) return;
+      tried |= 1 << index;
+      const peer = owners[index]!;
+      if (!this.#context.send(peer, messages.encodeRead(id, epoch, keyspace.db, key, known))) continue;
+      peer.latency.asked(MessageType.read, id, nowMs);
+      read.asked |= 1 << index;
+      read.lastSentMs = nowMs;
+      read.lateAtMs = Math.max(read.lateAtMs, nowMs + peer.latency.patienceMs);
+      left--;
     }
   }
 

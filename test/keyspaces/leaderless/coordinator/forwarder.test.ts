@@ -187,14 +187,14 @@ describe('A node that holds no copy of the key', () => {
     network.settle();
     network.drop(message => message.to === replicas[0] && message.type === 'forward');
     const slow = network.get(stranger, KEY);
-    network.advance(100);
+    network.advance(20);
     expect(only(slow)).toEqual(read('v'));
     network.drop(() => false);
     network.hold(ofType('forward'));
     const lost = network.get(stranger, KEY);
     network.settle();
     network.hold(() => false);
-    network.cut(stranger, replicas[0]);
+    network.cut(stranger, network.sent.findLast(ofType('forward'))!.to);
     network.settle();
     expect(only(lost)).toEqual(read('v'));
   });

@@ -78,7 +78,7 @@ describe('A read', () => {
     const asked = network.sent.find(ofType('joinedRead'))!.to;
     network.drop(about(asked));
     const told = network.get('n1', 'k');
-    network.advance(80);
+    network.settle();
     expect(told).toEqual([]);
     network.advance(20);
     expect(only(told)).toEqual(read('v'));

@@ -1,0 +1,109 @@
+import { describe, expect, test } from 'vitest';
+import { Latency } from '../../../../src/placement/latency.ts';
+import { plant } from '../../../plant.ts';
+import { only, read, TestNetwork } from '../test-network.ts';
+
+const KEY = 'k';
+const TICK_MS = 20;
+const SLOW_MS = 200;
+
+/** Who reads, and what: a joined read, a read by itself, and a forwarded one. */
+const READS = [
+  { of: 'a key that the node has', value: 'v', isOwner: true },
+  { of: 'a key that nobody has', value: undefined, isOwner: true },
+  { of: 'a key that other nodes own', value: 'v', isOwner: false },
+] as const;
+
+/** The replica that would be asked first answers up to `SLOW_MS` late, until `recover`. */
+function withSlowReplica({ value, isOwner }: (typeof READS)[number]) {
+  const network = new TestNetwork({ nodes: 5 });
+  const owners = network.replicasOf(KEY);
+  const slow = owners[0]!;
+  const reader = isOwner ? owners[2]! : network.othersThan(KEY)[0]!;
+  if (value !== undefined) network.set(slow, KEY, value);
+  network.settle();
+  network.hold(({ from }) => from === slow);
+  const tick = (): void => {
+    network.advance(TICK_MS);
+    if (network.nowMs % SLOW_MS === 0) network.releaseSome();
+  };
+  /** One read in each tick. @returns the milliseconds that each has taken. */
+  const readFor = (ms: number): number[] => {
+    const untilMs = network.nowMs + ms;
+    const tookMs: number[] = [];
+    while (network.nowMs < untilMs) {
+      const sinceMs = network.nowMs;
+      const told = network.get(reader, KEY);
+      network.settle();
+      while (told.length === 0) tick();
+      expect(only(told)).toEqual(read(value));
+      tookMs.push(network.nowMs - sinceMs);
+      tick();
+    }
+    return tookMs;
+  };
+  const askedNext = (): string => {
+    network.sent.length = 0;
+    network.get(reader, KEY);
+    return network.sent[0]!.to;
+  };
+  return { network, slow, reader, readFor, askedNext };
+}
+
+describe.each(READS)('With a slow replica, reads of $of', kind => {
+  test('are not slow: the first of each node asks another replica within two ticks, and the next ones pass it over', () => {
+    const { network, reader, readFor } = withSlowReplica(kind);
+    const tookMs = readFor(4_000);
+    expect(Math.max(...tookMs)).toBeLessThanOrEqual(2 * TICK_MS);
+    // A coordinator of forwarded reads has to find out for itself.
+    expect(tookMs.filter(ms => ms > 0).length).toBeLessThanOrEqual(kind.isOwner ? 1 : 2);
+    expect(network.node(reader).counters.resends).toBeGreaterThan(0);
+  });
+
+  test('go to it again when it has recovered', () => {
+    const { network, slow, readFor, askedNext } = withSlowReplica(kind);
+    readFor(1_000);
+    expect(askedNext()).not.toBe(slow);
+    network.release();
+    readFor(5_000);
+    expect(askedNext()).toBe(slow);
+  });
+
+  test('are slow again and again with the planted bug that nobody is passed over', () => {
+    plant(Latency.prototype, 'isFarAbove', { value: () => false });
+    expect(
+      withSlowReplica(kind)
+        .readFor(4_000)
+        .filter(ms => ms > 0).length,
+    ).toBeGreaterThan(10);
+  });
+});
+
+describe('A latency', () => {
+  function measured(samplesMs: readonly number[]): Latency {
+    const latency = new Latency();
+    for (const [id, ms] of samplesMs.entries()) {
+      latency.asked(1, id, 0);
+      latency.answered(1, id, ms);
+    }
+    return latency;
+  }
+
+  test('lets a read wait as long as a distant peer usually takes, and longer if that varies', () => {
+    expect(measured(Array(40).fill(50)).patienceMs).toBeCloseTo(50, 1);
+    expect(measured(Array.from({ length: 40 }, (_, i) => (i % 2 === 0 ? 30 : 70))).patienceMs).toBeGreaterThan(70);
+  });
+
+  test('is not far above one of the same order, so that reads stay spread', () => {
+    const isFarAbove = (aMs: number, bMs: number): boolean => measured([aMs]).isFarAbove(measured([bMs]), 200);
+    expect([isFarAbove(1.5, 0.1), isFarAbove(80, 50), isFarAbove(190, 1)]).toEqual([false, false, true]);
+  });
+
+  test('takes no answer to another request for the one that it times', () => {
+    const latency = measured([]);
+    latency.asked(1, 7, 0);
+    latency.answered(1, 6, 1);
+    latency.answered(2, 7, 1);
+    expect(latency.isFarAbove(measured([1]), 100)).toBe(true);
+  });
+});
