@@ -1,4 +1,4 @@
-import { isWord, parseInteger } from './arguments.ts';
+import { parseInteger } from './arguments.ts';
 import type { Blocking } from './blocking.ts';
 import type {
   AnyContext,
@@ -150,9 +150,9 @@ export interface Description {
   readonly complexity: string;
   /** For a command with keys that come behind their number: the index of that argument. */
   readonly keyCountAt?: number;
-  /** For a command whose keys are the first half of the arguments behind a word, which is sought from this index on. */
+  /** How Redis describes keys that are the first half of the arguments behind a word, sought from this index on. */
   readonly keysBehind?: { readonly word: string; readonly from: number };
-  /** For a command with further keys behind some of its options: the indexes of those in a call. */
+  /** For a command with keys behind some of its options: the indexes of those in a call. */
   optionalKeyIndexes?(args: readonly Buffer[]): readonly number[];
   /** How Redis describes these keys, if each comes behind a word, which is sought from this index on. */
   readonly optionalKeys?: readonly {
@@ -191,16 +191,6 @@ export interface Description {
 export function countedKeyIndexes(args: readonly Buffer[], countAt: number): number[] {
   const count = parseInteger(args[countAt]!) ?? 0;
   return count > 0 && countAt + count < args.length ? Array.from({ length: count }, (_, i) => countAt + 1 + i) : [];
-}
-
-/** The indexes of keys that are the first half of the arguments behind a word. */
-export function keyIndexesBehind(
-  args: readonly Buffer[],
-  { word, from }: NonNullable<Command['keysBehind']>,
-): number[] {
-  const wordAt = args.findIndex((argument, i) => i >= from && isWord(argument, word.toLowerCase()));
-  const count = wordAt < 0 ? 0 : (args.length - 1 - wordAt) >> 1;
-  return Array.from({ length: count }, (_, i) => wordAt + 1 + i);
 }
 
 export function keyIndexes({ first, last, step }: KeyPositions, argumentCount: number): number[] {

@@ -70,8 +70,13 @@ function changeOfPassword({ users }: Server, password: string): Change | string 
   const before = users.get(DEFAULT_USER)!.rules;
   const rules = before.with(password === '' ? ['nopass'] : ['resetpass', `>${password}`]);
   if (!(rules instanceof UserRules)) return rules.reason;
-  return done => (rules.text === before.text ? done() : users.change(new Map([[DEFAULT_USER, rules]]), done));
+  if (rules.text === before.text) return done => done();
+  // `CONFIG GET` shows no password, and a tool that sets what it has got must not open the cluster.
+  if (password === '') return 'to remove the password, run ACL SETUSER default nopass';
+  return users.refusalOfChanges() ?? (done => users.change(new Map([[DEFAULT_USER, rules]]), done));
 }
+
+export const IMMUTABLE = "can't set immutable config";
 
 /** For settings that cannot change: the first one that would. */
 export function changeOfImmutable(
@@ -79,5 +84,5 @@ export function changeOfImmutable(
   present: ReadonlyMap<string, string>,
 ): SettingProblem | undefined {
   const [name] = [...values].find(([name, value]) => value !== present.get(name)) ?? [];
-  return name === undefined ? undefined : { name, reason: "can't set immutable config" };
+  return name === undefined ? undefined : { name, reason: IMMUTABLE };
 }

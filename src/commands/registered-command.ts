@@ -1,14 +1,7 @@
 import { assert } from '../lib/assert.ts';
 import { isWord } from './arguments.ts';
 import type { Blocking } from './blocking.ts';
-import {
-  type Command,
-  type CommandFlag,
-  countedKeyIndexes,
-  type KeyPositions,
-  keyIndexes,
-  keyIndexesBehind,
-} from './command.ts';
+import { type Command, type CommandFlag, countedKeyIndexes, type KeyPositions, keyIndexes } from './command.ts';
 import { CommandNames } from './command-names.ts';
 import type { CommandContext, ReplicaContext } from './context.ts';
 import { NEEDS_SCRIPTS, needsOrder } from './errors.ts';
@@ -71,7 +64,7 @@ export class RegisteredCommand {
     this.keys = keys;
     this.#keyCountAt = definition.keyCountAt;
     this.#optionalKeyIndexes = definition.optionalKeyIndexes;
-    const isElsewhere = this.#keyCountAt !== undefined || definition.keysBehind !== undefined;
+    const isElsewhere = this.#keyCountAt !== undefined || this.#optionalKeyIndexes !== undefined;
     this.hasKeys = (keys.first > 0 || isElsewhere) && !definition.keyFlags?.includes('not_key');
     this.isReplicated = scope === 'keys' || scope === 'ordered-keys' || scope === 'scripts';
     this.isReplicable = scope !== 'connection' && scope !== 'all-keyspaces';
@@ -143,8 +136,6 @@ export class RegisteredCommand {
     if (!this.hasKeys) return NO_INDEXES;
     if (this.#keyCountAt !== undefined)
       return [...keyIndexes(this.keys, args.length), ...countedKeyIndexes(args, this.#keyCountAt)];
-    const { keysBehind } = this.definition;
-    if (keysBehind !== undefined) return keyIndexesBehind(args, keysBehind);
     if (this.#optionalKeyIndexes !== undefined)
       return [...keyIndexes(this.keys, args.length), ...this.#optionalKeyIndexes(args)];
     if (this.keys.first === 1 && (this.keys.last === 1 || args.length === 2)) return ONLY_FIRST;

@@ -1,4 +1,4 @@
-import { changeOfImmutable } from '../commands/config-set.ts';
+import { IMMUTABLE } from '../commands/config-set.ts';
 import type { SettingProblem } from '../commands/server.ts';
 import type { Config, TlsFiles } from '../config/config.ts';
 import { configSchema } from '../config/schema.ts';
@@ -80,7 +80,7 @@ export class LiveConfig {
       given === 'loglevel' ? ['log-level', LOG_LEVELS.get(text.toLowerCase()) ?? text] : [given, text];
     // A program that has brought its own log decides what that shows.
     if (!isChangeable(name) || (name === 'log-level' && this.#log.setLevel === undefined))
-      return changeOfImmutable(new Map([[given, text]]), this.shown)!;
+      return { name: given, reason: IMMUTABLE };
     const schema = configSchema.shape[name];
     const { data } = schema.safeParse(value);
     if (data === undefined) return { name: given, reason: `argument must be ${settings.get(schema)!.allowed}` };

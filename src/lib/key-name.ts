@@ -8,3 +8,6 @@ export const MAX_KEY_BYTES = 512 * 1024;
 export function keyName(key: Uint8Array): string {
   return Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1');
 }
+
+/** The hash in which a strong keyspace notes the elements that it may have to deliver again (`delivery-notes.ts`). */
+export const NOTES_KEY = Buffer.from('coterie:unconfirmed');

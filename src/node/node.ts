@@ -64,7 +64,7 @@ import type { SettingEntry } from './settings/setting-messages.ts';
 import { SharedSettings } from './settings/shared-settings.ts';
 import { NodeStorage } from './storage/node-storage.ts';
 import { ClusterUsers } from './users/cluster-users.ts';
-import { enforceChanges, refusalOfUserChanges } from './users/user-changes.ts';
+import { enforceChanges, reachesMajority, refusalOfUserChanges } from './users/user-changes.ts';
 import type { Vitals } from './vitals.ts';
 
 const NO_PEERS: readonly Peer[] = [];
@@ -129,6 +129,8 @@ export class Node {
   #ringChanges: RingChanges | undefined;
   #roomReports: RoomReports | undefined;
   #viewVersion = 0;
+  /** When this node last had no links to a majority of the members. */
+  #cutOffMs = Number.NEGATIVE_INFINITY;
   #nextMembershipTickMs = 0;
   #rebuildingGossiped = false;
   #clock: ClockVerdict = CLOCK_UNKNOWN;
@@ -179,6 +181,7 @@ export class Node {
       clock: this.#guard,
       timeoutMs: SETTING_PATIENCE * options.replication.requestTimeoutMs,
       isAwaited: name => this.#cluster?.peerOf(name)?.alive === true,
+      overridesConfig: name => name === KEYSPACE_EVENTS || this.users.isConfigured(name),
       send: (to, message) => void this.#sendControl(to, { kind: 'setting', message }),
       changed: entries => this.#onSettings(entries),
       whenDurable: done => (this.storage === undefined ? done() : this.storage.whenDurable(done)),
@@ -409,6 +412,7 @@ export class Node {
     this.clientRates.tick(nowMs);
     this.latencies.tick();
     this.memoryUse.tick(nowMs);
+    if (this.#cluster !== undefined && !reachesMajority(this.#cluster.peers)) this.#cutOffMs = nowMs;
     if (this.pause.isOver(nowMs)) this.resumeClients();
     if (nowMs >= this.#nextMembershipTickMs) {
       this.#nextMembershipTickMs = nowMs + MEMBERSHIP_TICK_MS;
@@ -663,12 +667,13 @@ export class Node {
         this.#cluster === undefined
           ? unfounded(this.#view)
           : refusalOfUserChanges(this.#cluster.peers, ({ name }) => outbox.supports(name, 'setting')),
+      memberCount: () => this.#cluster?.peers.length ?? 1,
       askAboutFiles: (action, done) => {
         const answers: string[] = [];
         const take = ({ texts }: ClientAnswer) => answers.push(...texts);
         this.allClients.ask({ about: 'aclfile', action }, take, error => done(error ?? answers));
       },
-      changed: users => enforceChanges(users, this.users, this.#sessions.values()),
+      changed: users => enforceChanges(users, this.#cutOffMs, this.users, this.#sessions.values()),
     });
   }
 

@@ -9,6 +9,7 @@ export function usersOfOneNode(password = ''): ClusterUsers {
     ...node,
     timeoutMs: 500,
     isAwaited: () => false,
+    overridesConfig: () => false,
     send: () => {},
     changed: entries => users.adopt(entries),
     whenDurable: done => done(),
@@ -21,6 +22,7 @@ export function usersOfOneNode(password = ''): ClusterUsers {
     file: undefined,
     settings,
     refusalOfChanges: () => undefined,
+    memberCount: () => 1,
     askAboutFiles: (action, done) => done([users.useFile(action)]),
     changed: () => {},
   });

@@ -25,6 +25,7 @@ class Network {
       clock: { wallMs: () => this.nowMs, monotonicMs: () => this.nowMs },
       timeoutMs: 500,
       isAwaited: () => true,
+      overridesConfig: () => false,
       send: (to, message) => void (this.#canSend(self, to) && this.letters.push({ from: self, to, message })),
       changed: entries => {
         for (const { name, value } of entries) this.adopted.get(self)!.set(name, value);

@@ -1,3 +1,4 @@
+import { NOTES_KEY } from '../../lib/key-name.ts';
 import { MAX_DB } from '../../lib/max-db.ts';
 import { parseInteger } from '../arguments.ts';
 import { keyIndexes } from '../command.ts';
@@ -80,7 +81,10 @@ export class Selector {
     if (this.keys.areAll) return undefined;
     const index = command.keyIndexes(args).find((index, i) => {
       const access = command.keyFlags(args, i).reduce((bits, flag) => bits | (ACCESS_BY_FLAG[flag] ?? 0), 0);
-      return !this.keys.allow(args[index]!, access);
+      // The notes hold the elements of any key, and put them there.
+      return !(NOTES_KEY.equals(args[index]!)
+        ? this.keys.include(ANY_KEY, access)
+        : this.keys.allow(args[index]!, access));
     });
     if (index !== undefined) return denialAt('key', args, index);
     const at = command.definition.keyPatternIndex?.(args);

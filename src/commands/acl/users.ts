@@ -66,6 +66,8 @@ export interface Users {
   all(): readonly User[];
   /** Undefined if there is no such user, it is off, or the password is wrong. */
   logIn(name: string, password: Buffer): Login | undefined;
+  /** The error for clients if users cannot be changed now. */
+  refusalOfChanges(): string | undefined;
   /** Gives the whole cluster these users, and deletes those without rules. */
   change(users: ReadonlyMap<string, UserRules | undefined>, done: (error?: string) => void): void;
   /** Has all nodes read their `aclfile`, and forget all changes. */

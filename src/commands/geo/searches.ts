@@ -56,11 +56,13 @@ function storing(from: number) {
     flags: ['write', 'denyoom', 'movablekeys'],
     laterKeyFlags: flags,
     optionalKeys: ['STORE', 'STOREDIST'].map(word => ({ word, from, flags })),
-    optionalKeyIndexes: (args: readonly Buffer[]) =>
-      ['store', 'storedist'].flatMap(word => {
-        const at = args.findIndex((argument, i) => i >= from && i < args.length - 1 && isWord(argument, word));
-        return at < 0 ? [] : [at + 1];
-      }),
+    // Redis names only the first of each option, but stores at the last. Rights must hold for that one.
+    optionalKeyIndexes(args: readonly Buffer[]) {
+      const indexes: number[] = [];
+      for (let i = from; i < args.length - 1; i++)
+        if (isWord(args[i]!, 'store') || isWord(args[i]!, 'storedist')) indexes.push(++i);
+      return indexes;
+    },
     event: 'georadiusstore',
   } as const;
 }

@@ -1,4 +1,5 @@
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import { isWord } from '../arguments.ts';
 import type { Awaited, Blocking } from '../blocking.ts';
 import { NO_KEYS, type OrderedCommand } from '../command.ts';
 import { CommandError } from '../command-error.ts';
@@ -22,6 +23,7 @@ const OF_READ = {
   ...OF_STREAM,
   keys: NO_KEYS,
   keyFlags: ['RO', 'access'],
+  optionalKeyIndexes: streamIndexes,
   since: '5.0.0',
 } as const;
 
@@ -67,6 +69,13 @@ const NEW = LAST_ID;
 
 function isSymbol(argument: Buffer, symbol: number): boolean {
   return argument.length === 1 && argument[0] === symbol;
+}
+
+/** The first half of the arguments behind `STREAMS`. A group or a consumer may have that name, too. */
+function streamIndexes(args: readonly Buffer[]): number[] {
+  let at = 1;
+  while (at < args.length && !isWord(args[at]!, 'streams')) at += isWord(args[at]!, 'group') ? 3 : 1;
+  return Array.from({ length: Math.max(0, args.length - 1 - at) >> 1 }, (_, i) => at + 1 + i);
 }
 
 // Waiting

@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { isLoopback } from '../../config/address.ts';
-import type { Login, Visitor, Visitors } from '../../node/admin/visitors.ts';
+import type { Credentials, Visitor, Visitors } from '../../node/admin/visitors.ts';
 import { answerLine } from './answer-line.ts';
 
 const NO_LOGIN = 'wrong or missing user name or password';
@@ -19,7 +19,7 @@ export function admit(
   isChallenging: boolean,
 ): Visitor | undefined {
   const { remoteAddress, remotePort } = request.socket;
-  const visitor = visitors.admit(loginOf(request), `${remoteAddress}:${remotePort}`);
+  const visitor = visitors.admit(credentialsOf(request), `${remoteAddress}:${remotePort}`);
   if (visitor === undefined) {
     const challenge = isChallenging ? { 'www-authenticate': 'Basic realm="coterie", charset="UTF-8"' } : {};
     answerLine(response, 401, NO_LOGIN, challenge);
@@ -28,7 +28,7 @@ export function admit(
   return undefined;
 }
 
-function loginOf({ headers }: IncomingMessage): Login | undefined {
+function credentialsOf({ headers }: IncomingMessage): Credentials | undefined {
   const encoded = /^Basic +(\S+)$/i.exec(headers.authorization ?? '')?.[1];
   const pair = Buffer.from(encoded ?? '', 'base64');
   const colon = pair.indexOf(':');

@@ -1,4 +1,4 @@
-import { textOf } from '../../commands/acl/denial.ts';
+import { type Denial, textOf } from '../../commands/acl/denial.ts';
 import type { Rights } from '../../commands/acl/rights.ts';
 import { UserRules } from '../../commands/acl/user-rules.ts';
 import type { Refusal } from '../../commands/acl/users.ts';
@@ -33,19 +33,22 @@ export class CallerRights {
   }
 
   allow(command: RegisteredCommand, args: readonly Buffer[]): boolean {
-    const caller = this.#caller;
-    return caller === undefined || this.#rightsOf(caller).denialOf(command, args, caller.db) === undefined;
+    return this.#denialOf(command, args) === undefined;
   }
 
   /** @returns the error if the client may not run the command. */
   check(command: RegisteredCommand, args: readonly Buffer[], context: 'multi' | 'lua'): string | undefined {
-    const caller = this.#caller;
-    const denial = caller && this.#rightsOf(caller).denialOf(command, args, caller.db);
+    const denial = this.#denialOf(command, args);
     if (denial === undefined) return undefined;
-    const { clientId, db, user } = caller!;
+    const { clientId, db, user } = this.#caller!;
     const clientInfo = `id=${clientId} db=${db} user=${user}`;
     this.#refused({ reason: denial.reason, context, object: denial.object, username: user, clientInfo });
     return textOf(denial, context === 'lua' ? 'script' : 'exec');
+  }
+
+  #denialOf(command: RegisteredCommand, args: readonly Buffer[]): Denial | undefined {
+    const caller = this.#caller;
+    return caller && this.#rightsOf(caller).denialOf(command, args, caller.db);
   }
 
   #rightsOf({ rights: text }: Caller): Rights {

@@ -10,7 +10,7 @@ export interface Visitor {
   may(args: readonly Buffer[], db?: number): boolean;
 }
 
-export interface Login {
+export interface Credentials {
   /** In latin1. Empty for the default user. */
   readonly user: string;
   readonly password: Buffer;
@@ -25,7 +25,7 @@ export class Visitors {
   }
 
   /** Undefined if the login is wrong, or is missing and needed. @param address `host:port`, for `ACL LOG`. */
-  admit(login: Login | undefined, address: string): Visitor | undefined {
+  admit(login: Credentials | undefined, address: string): Visitor | undefined {
     const users = this.#users;
     const username = login?.user || DEFAULT_USER;
     const rules = users.logIn(username, login?.password ?? Buffer.alloc(0))?.user.rules;

@@ -121,6 +121,7 @@ export class KeyTracking implements Tracking {
   tick(): void {
     this.feed.tick();
     if (this.clients.size === 0) return;
+    this.clients.keys.dropIterator();
     const nowMs = this.#ports.clock.monotonicMs();
     if (nowMs < this.#nextDoubtMs || !this.#lags()) return;
     this.#nextDoubtMs = nowMs + DOUBT_INTERVAL_MS;

@@ -50,9 +50,14 @@ export class TrackedKeys {
     return this.#oldest.next().value;
   }
 
+  /** Call this often: an iterator that rests keeps every table alive that the map has had since. */
+  dropIterator(): void {
+    this.#oldest = undefined;
+  }
+
   clear(): void {
     this.#readers.clear();
-    this.#oldest = undefined;
+    this.dropIterator();
     this.#keyBytes = 0;
     this.items = 0;
   }

@@ -1,4 +1,5 @@
 import { authorize } from '../../commands/acl/authorization.ts';
+import { isWord } from '../../commands/arguments.ts';
 import type { CommandTable } from '../../commands/command-table.ts';
 import type { CommandContext, KeyspaceAccess } from '../../commands/context.ts';
 import { keyspaceOf } from '../../commands/keyspace-of-connection.ts';
@@ -71,6 +72,8 @@ export class Session implements CommandContext, ReplyTimer {
   #isExecuting = false;
   /** Whether the last command had to run alone (`RegisteredCommand.runsAlone`). The next one waits for its end. */
   #ranAlone = false;
+  /** Whether `isNextExcepted` of a client that tracks keys holds for its next command. */
+  #keepsException = false;
   /** The commands of a transaction, until all have been answered. */
   #queued: QueuedCommands | undefined;
   /** Whether a transaction has stopped until the client has read. Call `resume` when it has. */
@@ -201,7 +204,7 @@ export class Session implements CommandContext, ReplyTimer {
   execute(args: readonly Buffer[]): boolean {
     if (this.#queued !== undefined && this.#isInTransaction) return false;
     if (this.#environment.pause.isOn && this.#isPaused(args)) return false;
-    if (!this.#begin(args)) return false;
+    if (!(this.connection.tracking === undefined ? this.#begin(args) : this.#beginTracked(args))) return false;
     if (this.#queued !== undefined) this.#runQueued();
     else if (this.#replies.unwanted > 0) this.#replies.next();
     return true;
@@ -229,6 +232,15 @@ export class Session implements CommandContext, ReplyTimer {
     if (isCut) this.#onProgress();
   }
 
+  /** `CLIENT CACHING` holds for the next command or transaction, even if that is refused. */
+  #beginTracked(args: readonly Buffer[]): boolean {
+    const { connection } = this;
+    if (!this.#keepsException) connection.tracking!.isNextExcepted = false;
+    if (!this.#begin(args)) return false;
+    this.#keepsException = connection.transaction !== undefined || isWord(args[0]!, 'client');
+    return true;
+  }
+
   #begin(args: readonly Buffer[]): boolean {
     if (this.#replies.length >= this.#environment.maxPendingReplies) return false;
     if (this.#replies.heldBytes >= MAX_HELD_REPLY_BYTES || this.keys.hasPaused) return false;
@@ -252,18 +264,16 @@ export class Session implements CommandContext, ReplyTimer {
     const { connection } = this;
     const { id, db, address, transaction, tracking: state } = connection;
     const queued = command.fullName === 'exec' && transaction?.isAborted === false ? transaction.commands : [];
-    // The commands of a transaction count at its EXEC, as the replicas of a strong keyspace run them all at once.
-    for (const call of this.isInExec ? [] : [...queued, args]) {
-      const called = table.lookupCall(call)!;
-      if (monitors.isOn) monitors.show(db, address, called, call);
-      if (state !== undefined) tracking.clients.willRun(connection, called, call);
-    }
+    // The replicas of a strong keyspace run the commands of a transaction all at once, at its EXEC.
+    if (monitors.isOn && !this.isInExec)
+      for (const call of [...queued, args]) monitors.show(db, address, table.lookupCall(call)!, call);
+    if (state !== undefined)
+      for (const call of transaction?.isAtomic ? queued : [args])
+        tracking.clients.willRun(connection, table.lookupCall(call)!, call);
     tracking.runningId = id;
     this.#run(command, args);
     tracking.runningId = 0;
     tracking.clients.trim();
-    if (state !== undefined && connection.transaction === undefined && !command.fullName.startsWith('client|'))
-      state.isNextExcepted = false;
   }
 
   /** Runs the action when the replies to all commands so far can be sent, but for one that waits for elements. */

@@ -18,6 +18,8 @@ export interface SharedSettingsHost {
   readonly timeoutMs: number;
   /** Whether this is a member that a change waits for. */
   isAwaited(peer: NodeName): boolean;
+  /** Whether the configuration would count again if an empty entry of this name were forgotten. */
+  overridesConfig(name: string): boolean;
   send(to: NodeName, message: SettingMessage): void;
   /** The node has these later entries now. */
   changed(entries: readonly SettingEntry[]): void;
@@ -96,7 +98,8 @@ export class SharedSettings {
   #forgetOldEmpty(): void {
     if (this.#entries.size <= MAX_EMPTY) return;
     const empty = [...this.#entries.values()].filter(({ value }) => value === '').sort(compareStamps);
-    for (const { name } of empty.slice(0, -MAX_EMPTY)) this.#entries.delete(name);
+    for (const { name } of empty.slice(0, -MAX_EMPTY))
+      if (!this.#host.overridesConfig(name)) this.#entries.delete(name);
   }
 
   receive(from: NodeName, message: SettingMessage): void {
@@ -113,9 +116,9 @@ export class SharedSettings {
     this.#settle();
   }
 
-  /** The peer may have missed values, or be a new process. */
+  /** The peer may have missed values, or be a new process. It gets them in the order of their names. */
   linkUp(peer: NodeName): void {
-    const backlog = { names: new Set(this.#entries.keys()), sent: undefined };
+    const backlog = { names: new Set([...this.#entries.keys()].sort()), sent: undefined };
     this.#backlogs.set(peer, backlog);
     this.#send(peer, backlog);
   }

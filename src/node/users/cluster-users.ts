@@ -11,7 +11,10 @@ import type { SharedSettings } from '../settings/shared-settings.ts';
 import { AclLog } from './acl-log.ts';
 import { latin1Of, readUsers, type UsersByName, withDefaultUser, withoutLineBreak } from './configured-users.ts';
 
-/** The names of shared settings: of a user behind this, and of the last `ACL LOAD`. */
+/**
+ * The names of shared settings: of a user behind this, and of the last `ACL LOAD`, whose value is the hash of the file's
+ * users. That name sorts first, so a node hears of it before the empty entries, which would count as deletions otherwise.
+ */
 const USER = 'user:';
 const LOADED = 'aclfile';
 
@@ -34,6 +37,7 @@ export interface UsersHost {
   readonly settings: Pick<SharedSettings, 'entries' | 'set'>;
   /** The error for clients if users cannot be changed now. */
   refusalOfChanges(): string | undefined;
+  memberCount(): number;
   /** Has each node that can be reached call `useFile`. `done` gets the answers, or an error for clients. */
   askAboutFiles(action: 'check' | 'save', done: (answers: readonly string[] | string) => void): void;
   /**
@@ -84,7 +88,16 @@ export class ClusterUsers implements Users {
     return user?.rules.admits(hashes) ? { user, hashes, atMs: this.#host.clock.monotonicMs() } : undefined;
   }
 
+  /** Whether a shared setting is about a user of the file. */
+  isConfigured(setting: string): boolean {
+    return setting.startsWith(USER) && this.#configured.has(setting.slice(USER.length));
+  }
+
   // Changes
+
+  refusalOfChanges(): string | undefined {
+    return this.#host.refusalOfChanges();
+  }
 
   change(users: ReadonlyMap<string, UserRules | undefined>, done: Done): void {
     const values = new Map(Array.from(users, ([name, rules]) => [USER + name, rules?.text ?? '']));
@@ -108,7 +121,7 @@ export class ClusterUsers implements Users {
   /** This node has these shared settings now. */
   adopt(entries: readonly SettingEntry[]): void {
     const load = entries.find(({ name }) => name === LOADED);
-    if (load !== undefined) this.#configured = this.#readConfigured() ?? this.#configured;
+    if (load !== undefined) this.#readAgain(load);
     const stamps = new Map<string, number>();
     if (load !== undefined)
       for (const name of [...this.#users.keys(), ...this.#configured.keys()]) stamps.set(name, load.atMs);
@@ -153,9 +166,18 @@ export class ClusterUsers implements Users {
     const { file, password, log } = this.#host;
     const users = [...this.#configured].filter(([name, { text }]) => (this.#changeOf(name) ?? text) !== text);
     if (users.length === 0 || (file === undefined && password === '')) return;
-    log.warn('these users are as a command has changed them, not as aclfile and password say: ACL LOAD undoes that', {
+    const remedy = file === undefined ? 'CONFIG SET requirepass changes the password' : 'ACL LOAD undoes that';
+    log.warn(`these users are as a command has changed them, not as aclfile and password say: ${remedy}`, {
       users: users.slice(0, 10).map(([name]) => name),
     });
+  }
+
+  #readAgain(load: SettingEntry): void {
+    this.#configured = this.#readConfigured() ?? this.#configured;
+    if (this.useFile('check') === load.value) return;
+    this.#host.log.warn(
+      'the aclfile has other users than the last ACL LOAD found: give all nodes the same, and run that',
+    );
   }
 
   #readConfigured(): UsersByName | undefined {
@@ -176,12 +198,16 @@ export class ClusterUsers implements Users {
       const changed = [...this.#host.settings.entries.values()].filter(
         ({ name, value }) => name.startsWith(USER) && value !== '',
       );
-      this.#share(new Map([[LOADED, 'loaded'], ...changed.map(({ name }) => [name, ''] as const)]), done);
+      this.#share(new Map([[LOADED, answers[0]!], ...changed.map(({ name }) => [name, ''] as const)]), done);
     });
   }
 
   save(done: Done): void {
-    this.#useAllFiles('save', done, () => done());
+    this.#useAllFiles('save', done, ({ length }) => {
+      const count = this.#host.memberCount();
+      if (length >= count) return done();
+      done(`INDETERMINATE ${length} of ${count} nodes have written their aclfile: run ACL SAVE again when all are up`);
+    });
   }
 
   #useAllFiles(action: 'check' | 'save', failed: Done, succeeded: (answers: readonly string[]) => void): void {

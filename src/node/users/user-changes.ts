@@ -11,20 +11,38 @@ import type { Session } from '../sessions/session.ts';
 export function refusalOfUserChanges(peers: readonly Peer[], hasUsers: (peer: Peer) => boolean): string | undefined {
   const old = peers.find(peer => !peer.isSelf && peer.linked && !hasUsers(peer));
   if (old !== undefined) return `UNAVAILABLE ${old.name} runs a version that has no users: upgrade it first`;
-  const reached = peers.filter(({ linked, alive }) => linked && alive).length;
-  if (2 * reached > peers.length) return undefined;
-  return `UNAVAILABLE a change of users needs a majority: ${reached} of ${peers.length} nodes reachable`;
+  if (reachesMajority(peers)) return undefined;
+  return `UNAVAILABLE a change of users needs a majority: ${countReached(peers)} of ${peers.length} nodes reachable`;
 }
 
-/** Makes changes of users hold for the clients that are connected. @param changed as in `UsersHost.changed`. */
-export function enforceChanges(changed: ReadonlyMap<User, number>, users: Users, sessions: Iterable<Session>): void {
+export function reachesMajority(peers: readonly Peer[]): boolean {
+  return 2 * countReached(peers) > peers.length;
+}
+
+function countReached(peers: readonly Peer[]): number {
+  return peers.filter(({ linked, alive }) => linked && alive).length;
+}
+
+/**
+ * Makes changes of users hold for the clients that are connected.
+ *
+ * @param changed as in `UsersHost.changed`.
+ * @param cutOffMs when this node last reached no majority. Of a user's changes until then it gets only the last.
+ */
+export function enforceChanges(
+  changed: ReadonlyMap<User, number>,
+  cutOffMs: number,
+  users: Users,
+  sessions: Iterable<Session>,
+): void {
   for (const session of sessions) {
     const { connection } = session;
     const { user, login, openedMs } = connection;
     const changedMs = changed.get(user);
     if (changedMs === undefined || !connection.authenticated) continue;
     // As in Redis, a client stays when its password changes. But this node may have let it in only because it lagged.
-    const isLate = (login?.atMs ?? openedMs) > changedMs && !user.rules.admits(login?.hashes ?? []);
+    const mayBeLate = changedMs <= cutOffMs || changedMs < (login?.atMs ?? openedMs);
+    const isLate = mayBeLate && !user.rules.admits(login?.hashes ?? []);
     if (isLate || users.get(user.name) !== user || !session.mayGoOnListening()) session.expel();
     else session.checkWaitingCommand();
   }

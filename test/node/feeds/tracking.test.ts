@@ -103,6 +103,20 @@ describe('A client that tracks keys', () => {
     expect(optOut.received()).toBe(invalidated('c'));
   });
 
+  it.each([
+    [['MULTI', 'CLIENT TRACKING ON', 'GET k', 'EXEC']],
+    [['CLIENT TRACKING ON OPTIN', 'MULTI', 'CLIENT CACHING YES', 'GET k', 'EXEC']],
+    [['CLIENT TRACKING ON OPTOUT', 'CLIENT CACHING NO', 'NO-SUCH-COMMAND', 'GET k']],
+    [['CLIENT TRACKING ON', 'MULTI', 'SET k 1', 'GET k', 'EXEC']],
+  ])('hears of a key that it has read by %j', lines => {
+    const nodes = nodesOf(3);
+    const client = nodes.client('n2', 'HELLO 3');
+    for (const line of lines) client.call(line);
+    heard(nodes, client);
+    nodes.client('n1', 'SET k 2');
+    expect(heard(nodes, client)).toBe(invalidated('k'));
+  });
+
   it('hears of collections, of the keys of a script, and while it waits for elements', () => {
     const nodes = nodesOf(3);
     const client = tracker(nodes, 'n2', 3);

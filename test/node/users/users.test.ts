@@ -41,6 +41,17 @@ describe('A user', () => {
     expect(admin.call('ACL SETUSER ann db=16')).toMatch(/A database has a number from 0 to 15$/);
   });
 
+  it.each([
+    'GEORADIUS ann:g 1 1 1 km STORE ann:d STORE bob:x',
+    'GEORADIUSBYMEMBER ann:g m 1 km STOREDIST ann:d STOREDIST bob:x',
+    'XREADGROUP COUNT 1 GROUP g STREAMS STREAMS bob:x >',
+    'HSET coterie:unconfirmed note push',
+  ])('reaches no key of others by %s', line => {
+    const { admin, ann } = withAnn();
+    admin.call('ACL SETUSER ann ~STREAMS* ~c*');
+    expect([ann.call('SELECT 3'), ann.call(line)]).toEqual(['+OK', NO_KEY]);
+  });
+
   it('needs a right for the values in COTERIE CONFLICTS, and to found a group', () => {
     const { admin, ann } = withAnn();
     admin.call('ACL SETUSER ann %W~drop:* -@admin');
@@ -172,16 +183,36 @@ describe('ACL LOG', () => {
 });
 
 describe('A change of users', () => {
-  it('reaches a node that was away, which then drops the clients that it should not have let in', () => {
-    const { nodes, admin, ann } = withAnn();
-    nodes.advance(100);
-    nodes.disconnect('n2');
-    expect(admin.call('ACL SETUSER ann resetpass >other')).toBe('+OK');
-    nodes.advance(100);
-    const late = nodes.client('n2', 'AUTH ann secret');
-    nodes.connect('n2');
-    nodes.advance(100);
-    expect([ann.isConnected, late.isConnected]).toEqual([true, false]);
+  it.each([[[]], [['ACL SETUSER ann ~more:*']], [['ACL DELUSER ann', 'ACL SETUSER ann on >other ~* +@all']]])(
+    'reaches a node that was away, which then drops the clients that it should not have let in, also after %j',
+    laterChanges => {
+      const { nodes, admin } = withAnn();
+      admin.call('ACL SETUSER ann >other');
+      nodes.disconnect('n2');
+      expect(admin.call('ACL SETUSER ann <secret')).toBe('+OK');
+      nodes.advance(100);
+      const clients = ['other', 'secret'].map(password => nodes.client('n2', `AUTH ann ${password}`));
+      nodes.advance(100);
+      for (const line of laterChanges) admin.call(line);
+      nodes.advance(100);
+      nodes.connect('n2');
+      nodes.advance(100);
+      expect(clients.map(({ isConnected }) => isConnected)).toEqual([true, false]);
+    },
+  );
+
+  it('is not made by a tool that sets requirepass to what CONFIG GET has shown', () => {
+    const nodes = new LinkedNodes({ password: 'main' });
+    expect(nodes.client('n1', 'AUTH main').call('CONFIG SET requirepass ""')).toMatch(/ACL SETUSER default nopass$/);
+    expect(nodes.client('n2').call('GET a')).toMatch(/^-NOAUTH/);
+  });
+
+  it('that is refused leaves the other settings of its CONFIG SET as they were', () => {
+    const nodes = new LinkedNodes();
+    nodes.disconnect('n1');
+    const admin = nodes.client('n1');
+    expect(admin.call('CONFIG SET slowlog-max-len 5 requirepass x')).toContain('needs a majority');
+    expect(admin.call('CONFIG GET slowlog-max-len')).toMatch(/128$/);
   });
 
   it('reaches a new process before that is a member', () => {
@@ -266,6 +297,45 @@ describe('The aclfile', () => {
     expect([admin.call('ACL SAVE'), admin.call('ACL LOAD')]).toEqual(['+OK', '+OK']);
     expect(nodes.client('n3').call('ACL LIST')).toBe(before);
     expect(nodes.files.get('n2')!.text).toContain('user eve on %RW~* %R~x resetchannels db=3 -@all +select|3 (~a');
+  });
+
+  it('is not called saved while a node is away, and that node warns of its old file', () => {
+    const nodes = new LinkedNodes({}, FILE);
+    const admin = nodes.client('n1', 'ACL DELUSER bob');
+    nodes.disconnect('n3');
+    expect(admin.call('ACL SAVE')).toMatch(/^-INDETERMINATE 2 of 3 nodes have written their aclfile/);
+    admin.call('ACL LOAD');
+    const warnings = () => nodes.said.filter(line => line.includes('the aclfile has other users'));
+    expect(warnings()).toHaveLength(0);
+    nodes.connect('n3');
+    nodes.advance(100);
+    expect(warnings()).toHaveLength(1);
+  });
+
+  it('keeps the clients of a node that hears late of ACL LOAD, in several messages', () => {
+    const users = Array.from({ length: 300 }, (_, i) => `u${i}`);
+    const nodes = new LinkedNodes({}, users.map(name => `user ${name} on >p +@all`).join('\n'));
+    const admin = nodes.client('n1', ...users.map(name => `ACL SETUSER ${name} -keys`));
+    const client = nodes.client('n3', 'AUTH u0 p');
+    nodes.disconnect('n3');
+    expect(admin.call('ACL LOAD')).toBe('+OK');
+    nodes.connect('n3');
+    nodes.advance(500);
+    expect(client.isConnected).toBe(true);
+  });
+
+  it('does not bring a deleted user back when many others have been deleted since', () => {
+    const nodes = new LinkedNodes({}, FILE);
+    nodes.client('n1', 'ACL DELUSER bob');
+    const others = new Map(Array.from({ length: 10_000 }, (_, i) => [`t${i}`, undefined]));
+    nodes.nodes.get('n1')!.users.change(others, () => {});
+    nodes.advance(500);
+    nodes.disconnect('n3');
+    nodes.kill('n3');
+    nodes.start('n3');
+    nodes.connect('n3');
+    nodes.advance(1_000);
+    expect(new Set(names(nodes))).toEqual(new Set(['ann,default']));
   });
 
   it('is asked for by name where there is none', () => {

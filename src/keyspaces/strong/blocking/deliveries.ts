@@ -1,6 +1,7 @@
+import { NOTES_KEY } from '../../../lib/key-name.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import { MINUS } from '../../../resp/ascii.ts';
-import { HDEL, NOTES_KEY, noteName } from './delivery-notes.ts';
+import { HDEL, noteName } from './delivery-notes.ts';
 
 export interface DeliveryPorts {
   readonly clock: Clock;

@@ -2,6 +2,7 @@ import type { Hash } from '../../../commands/collections.ts';
 import type { OrderedKeys } from '../../../commands/context.ts';
 import { ByteReader, MalformedMessageError } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
+import { NOTES_KEY } from '../../../lib/key-name.ts';
 import type { CommandKeys } from '../command-keys.ts';
 import { knownCommand } from '../commands.ts';
 import { undoOf } from './taken.ts';
@@ -16,8 +17,6 @@ import { undoOf } from './taken.ts';
  * The notes are the fields of an ordinary hash. So disks, copies, backups and `FLUSHDB` treat them like the elements. Both
  * ends of a note can be repeated. A client gets an element at least once: twice if its node dies before the note is gone.
  */
-
-export const NOTES_KEY = Buffer.from('coterie:unconfirmed');
 
 /** `hand-over note command…`: runs a command that waits, and notes what it has taken. Clients cannot send it. */
 export const HAND_OVER = 'hand-over';
