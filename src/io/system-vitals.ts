@@ -1,3 +1,4 @@
+import { performance } from 'node:perf_hooks';
 import { statfs } from 'node:fs/promises';
 import { totalmem } from 'node:os';
 import { Histogram } from '../lib/histogram.ts';

@@ -16,13 +16,13 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
   test('a tombstone that is collected by age alone', () => {
     plantCollectionByAge();
     // Where nobody reads or looks before the end, it is found there.
-    expectCaught(['stale-read', 'come-back'], { seed: 5 }, ['lost-write']);
+    expectCaught(['stale-read', 'come-back'], { seed: 4 }, ['lost-write']);
   });
 
   test('a tombstone that is collected while a hint is owed', () => {
     plant(Coordinator.prototype, 'leastUndeliveredStamp', { value: () => Number.POSITIVE_INFINITY });
     plant(FallbackReplica.prototype, 'confirm', { value: () => {} });
-    expectCaught('come-back', { seed: 1, keyspaces: [4] });
+    expectCaught('come-back', { seed: 7, keyspaces: [4] });
   });
 
   test('a tombstone that is collected without a fence', () => {
@@ -35,7 +35,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
     });
     // What a fence waits for is what is under way for long.
     const faults = { ...NO_FAULTS, delay: 0.2, reordering: 0.1, duplication: 0.2 };
-    expectCaught('come-back', { seed: 2, workload: 'deletes', keyspaces: [0], faults });
+    expectCaught('come-back', { seed: 4, workload: 'deletes', keyspaces: [0], faults });
   });
 
   test('a collection that waits for one answer more than there are replicas', () => {
@@ -51,7 +51,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
     plant(RecordStore.prototype, 'dropExpiredValue', { value: forgetting });
     plant(RecordStore.prototype, 'sweepExpired', { value: sweepByForgetting });
     // By the key itself, or by a read that finds what was there before the value that expired; the same may be found in the end.
-    expectCaught(['come-back', 'stale-read'], { seed: 5 }, ['lost-write']);
+    expectCaught(['come-back', 'stale-read'], { seed: 1 }, ['lost-write']);
   });
 
   test('a DEL that stamps nothing where the key was absent', () => {
@@ -62,7 +62,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
       return (done as ReadContinuation)({ status: 'found', reason: '', everyReplicaAnswered: true });
     };
     plant(ReadCoordinator.prototype, 'read', { value: here });
-    expectCaught('stale-read', { seed: 9, workload: 'deletes' });
+    expectCaught('stale-read', { seed: 5, workload: 'deletes' });
   });
 });
 

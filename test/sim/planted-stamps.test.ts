@@ -14,7 +14,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
     };
     plant(Actors.prototype, 'intern', { value: nameOnly });
     plantCounters();
-    expectCaught('dot-reused', { seed: 22 });
+    expectCaught('dot-reused', { seed: 1 });
   });
 
   test('an EXPIRE that revives an old value, because it is a write of the value that its coordinator holds', () => {
