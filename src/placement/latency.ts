@@ -31,8 +31,8 @@ export class Latency {
 
   /** A request of this message type and number is sent to the peer. */
   asked(type: number, id: number, nowMs: number): void {
-    if (this.#isForgotten(nowMs)) this.#isMeasured = false;
-    else if (this.#type !== NONE) return;
+    if (this.#isForgotten(nowMs)) this.#forget();
+    if (this.#type !== NONE) return;
     this.#type = type;
     this.#id = id;
     this.#sentMs = nowMs;
@@ -61,6 +61,13 @@ export class Latency {
   #expectedMs(nowMs: number): number {
     if (this.#isForgotten(nowMs)) return 0;
     return this.#type === NONE ? this.#meanMs : Math.max(this.#meanMs, nowMs - this.#sentMs);
+  }
+
+  #forget(): void {
+    this.#meanMs = 0;
+    this.#deviationMs = 0;
+    this.#isMeasured = false;
+    this.#type = NONE;
   }
 
   #isForgotten(nowMs: number): boolean {
