@@ -1,6 +1,6 @@
-import { performance } from 'node:perf_hooks';
 import { statfs } from 'node:fs/promises';
 import { totalmem } from 'node:os';
+import { performance } from 'node:perf_hooks';
 import { Histogram } from '../lib/histogram.ts';
 import type { CertificateFacts, DiskRoom, Vitals } from '../node/vitals.ts';
 

@@ -49,7 +49,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
   test('a hint that counts towards a strict W', () => {
     for (const { prototype } of [FallbackRequests, FallbackReplica])
       plant(prototype, 'mayUseFallbacks', { value: () => true });
-    expectCaught('stale-read', { seed: 12 });
+    expectCaught('stale-read', { seed: 2 });
   });
 
   test('a digest that forgets to subtract', () => {

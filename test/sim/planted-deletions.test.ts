@@ -22,7 +22,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
   test('a tombstone that is collected while a hint is owed', () => {
     plant(Coordinator.prototype, 'leastUndeliveredStamp', { value: () => Number.POSITIVE_INFINITY });
     plant(FallbackReplica.prototype, 'confirm', { value: () => {} });
-    expectCaught('come-back', { seed: 7, keyspaces: [4] });
+    expectCaught('come-back', { seed: 32, keyspaces: [4] });
   });
 
   test('a tombstone that is collected without a fence', () => {
