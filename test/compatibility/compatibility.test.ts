@@ -6,7 +6,7 @@ import { Comparison } from './comparison.ts';
 import { compatibilityDocument } from './document.ts';
 import { compareScripts, compareSeed, PROTOCOLS, SUBJECTS } from './search.ts';
 
-const SEEDS = isLong ? 2_000 : 50;
+const SEEDS = isLong ? 2_000 : 25;
 /** Each has 50 scripts. */
 const SCRIPT_SEEDS = isLong ? 2_000 : 20;
 

@@ -3,6 +3,7 @@ import { CATEGORIES } from '../../src/commands/command-details.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { splitInlineArguments } from '../../src/resp/inline-arguments.ts';
 import { hasRedis, RedisProcess } from '../commands/redis-process.ts';
+import { isLong } from '../long.ts';
 import { Comparison, type Exchange } from './comparison.ts';
 import { RandomCommands } from './random-commands.ts';
 import { PROTOCOLS, SUBJECTS } from './search.ts';
@@ -116,7 +117,7 @@ describe.runIf(hasRedis())('Users', () => {
 
   it('with random rules may run the same random commands as in Redis', async () => {
     const found: Exchange[] = [];
-    for (let seed = 1; seed <= 300; seed++) {
+    for (let seed = 1; seed <= (isLong ? 1_000 : 100); seed++) {
       const { group } = SUBJECTS[seed % SUBJECTS.length]!;
       const commands = new RandomCommands(seed, 3, true, group).sequence();
       const keys = commands.flatMap(args => args.slice(1, 3)).filter(word => /^\w+$/.test(word));

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { afterFlush, mergeRecords, type StoredRecord } from '../../src/store/record.ts';
 import { RecordStore } from '../../src/store/record-store.ts';
 import { isVersion, versionHeld } from '../../src/store/versions.ts';
+import { isLong } from '../long.ts';
 import { anExpiryStep, aStep, REPLICAS, run } from './counter-replicas.ts';
 import { plain } from './records.ts';
 
@@ -15,7 +16,7 @@ test('a counter is its last SET and every addition that no SET or DEL has seen, 
       for (let from = 0; from < REPLICAS; from++) replicas.merge(0, from);
       replicas.check(0);
     }),
-    { numRuns: 1500 },
+    { numRuns: isLong ? 1500 : 400 },
   );
 });
 
@@ -33,7 +34,7 @@ test('merging counters is commutative, associative and idempotent', () => {
       expect(shown(merge(merge(a, b), c))).toEqual(shown(merge(a, merge(b, c))));
       expect(shown(merge(merge(a, b), b))).toEqual(shown(merge(a, b)));
     }),
-    { numRuns: 1000 },
+    { numRuns: isLong ? 1000 : 400 },
   );
 });
 
@@ -65,7 +66,7 @@ test('a store equals replicas under mergeRecords, and the same version has the s
       store.remove(...at);
       expect(store.usedBytes).toBe(0);
     }),
-    { numRuns: 1000 },
+    { numRuns: isLong ? 1000 : 400 },
   );
 });
 
@@ -86,6 +87,6 @@ test('a flush deletes what was begun before it, whether it comes before or after
       const merged = leftOfA && leftOfB ? mergeRecords(actors, leftOfA, leftOfB) : (leftOfA ?? leftOfB);
       expect(content(flush(mergeRecords(actors, a, b)))).toEqual(content(merged));
     }),
-    { numRuns: 1000 },
+    { numRuns: isLong ? 1000 : 400 },
   );
 });
