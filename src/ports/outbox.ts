@@ -40,6 +40,7 @@ export const BUS_FEATURES = [
   'setting',
   'reports',
   'feeds',
+  'joined-writes',
 ] as const;
 export type BusFeature = (typeof BUS_FEATURES)[number];
 

@@ -90,3 +90,40 @@ export class JoinedMessages {
     return { id, others };
   }
 }
+
+/** Writes and their acknowledgements in one message, each behind its length. It has memory of its own, too. */
+export class JoinedWritesWriter {
+  readonly #out = new ByteWriter(512);
+  #isEmpty = true;
+
+  get byteLength(): number {
+    return this.#isEmpty ? 0 : this.#out.length;
+  }
+
+  add(message: Uint8Array): void {
+    if (this.#isEmpty) {
+      this.#out.reset();
+      this.#out.u8(MessageType.joinedWrites);
+      this.#isEmpty = false;
+    }
+    this.#out.bytes(message);
+  }
+
+  /** The message, which is valid until `add` begins the next one. */
+  take(): Encoded {
+    this.#isEmpty = true;
+    return { head: this.#out.view(), body: undefined, feature: 'joined-writes' };
+  }
+}
+
+/** The messages that were joined. Their own bytes are not checked. */
+export function decodeJoinedWrites(input: ByteReader): readonly Buffer[] {
+  const parts: Buffer[] = [];
+  do {
+    const part = input.bytes();
+    if (part[0] !== MessageType.replicate && part[0] !== MessageType.replicated)
+      throw new MalformedMessageError('Cannot read joined writes: one is another message');
+    parts.push(part);
+  } while (input.remaining > 0);
+  return parts;
+}

@@ -39,6 +39,7 @@ export const MessageType = {
   joinedReadReply: 39,
   strong: 40,
   mirror: 41,
+  joinedWrites: 42,
   publish: 50,
   interest: 51,
   interestReply: 52,

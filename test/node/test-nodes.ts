@@ -16,7 +16,7 @@ import { nodeOptions } from '../node-options.ts';
 export const STORE = 'data';
 
 /** What version 0.2.0 does not know. */
-const NEW_FEATURES: readonly BusFeature[] = ['commands-2', 'clients', 'setting', 'reports', 'feeds'];
+const NEW_FEATURES: readonly BusFeature[] = ['commands-2', 'clients', 'setting', 'reports', 'feeds', 'joined-writes'];
 
 export interface Letter {
   readonly from: string;

@@ -32,6 +32,7 @@ import { HintReplay } from './hinted-handoff/hint-replay.ts';
 import { type HintOptions, Hints } from './hinted-handoff/hints.ts';
 import type { ReplicationCounters } from './keyspace/counters.ts';
 import { Housekeeper } from './keyspace/housekeeper.ts';
+import { JoinedWrites } from './keyspace/joined-writes.ts';
 import type { Keyspace } from './keyspace/keyspace.ts';
 import { type KeyspacesOptions, makeKeyspaces } from './keyspace/make-keyspaces.ts';
 import { Quarantine, type QuarantineEntry } from './keyspace/quarantine.ts';
@@ -87,6 +88,7 @@ export class LeaderlessEngine implements Engine {
   readonly #hintReplay: HintReplay;
   readonly #futureEpoch = new FutureEpochQueue();
   readonly #router: MessageRouter;
+  readonly #joinedWrites: JoinedWrites;
   readonly #housekeepers: readonly Housekeeper[];
   readonly #prematurelyExpired: readonly PrematurelyExpired[];
   readonly #host: EngineHost;
@@ -102,6 +104,7 @@ export class LeaderlessEngine implements Engine {
     const durabilityOf = host.durabilityOf.bind(host);
     this.keyspaces = makeKeyspaces(options, host.members.rings, host.hashKey, host.actors, durabilityOf);
     const codecs = new Codecs(new RecordCodec(host.actors));
+    this.#joinedWrites = new JoinedWrites(host, peer => this.antiEntropy.syncSoon(peer));
     this.context = this.#makeContext(options, counters, codecs);
     this.hints = new Hints(this.context, options.hints, log, peer => this.antiEntropy.syncSoon(peer));
     this.#hintReplay = new HintReplay(this.context, this.hints, codecs.hint, options.hints.replayRate);
@@ -293,6 +296,7 @@ export class LeaderlessEngine implements Engine {
 
   linkDown(peer: Peer): void {
     this.#futureEpoch.forget(peer);
+    this.#joinedWrites.linkDown(peer);
     this.antiEntropy.onLinkDown(peer);
     this.#hintReplay.onLinkDown(peer);
     this.forwarder.onLinkDown(peer);
@@ -425,6 +429,13 @@ export class LeaderlessEngine implements Engine {
 
   #makeContext(options: LeaderlessOptions, counters: ReplicationCounters, codecs: Codecs): ReplicationContext {
     const host = this.#host;
+    const joined = this.#joinedWrites;
+    const behindJoined =
+      (send: ReplicationContext['send']): ReplicationContext['send'] =>
+      (to, message) => {
+        joined.flush(to);
+        return send(to, message);
+      };
     return {
       ...epochFields(host.topology, host.members.peers),
       clock: host.clock,
@@ -444,9 +455,10 @@ export class LeaderlessEngine implements Engine {
       soon: action => host.soon(action),
       sawEpoch: (from, epoch) => host.sawEpoch(from, epoch),
       supports: (peer, feature) => host.supports(peer, feature),
-      send: (to, message) => host.send(to, message),
-      answer: (to, message) => host.answer(to, message),
-      sendOrdered: (to, message) => host.sendOrdered(to, message),
+      sendJoined: (to, message) => joined.send(to, message),
+      send: behindJoined((to, message) => host.send(to, message)),
+      answer: behindJoined((to, message) => host.answer(to, message)),
+      sendOrdered: behindJoined((to, message) => host.sendOrdered(to, message)),
     };
   }
 }

@@ -1,16 +1,17 @@
 import { MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { slotOf } from '../../lib/slots.ts';
 import type { Peer } from '../../placement/peer.ts';
+import { MAX_EXPECTED } from '../../store/record-store.ts';
 import { CollectionMessages } from '../../wire/collection-messages.ts';
 import { ConvergenceMessages } from '../../wire/convergence-messages.ts';
 import { FlushMessages } from '../../wire/flush-messages.ts';
 import { ForwardMessages } from '../../wire/forward-messages.ts';
 import { HintMessages } from '../../wire/hint-messages.ts';
-import { JoinedMessages } from '../../wire/joined-messages.ts';
+import { decodeJoinedWrites, JoinedMessages } from '../../wire/joined-messages.ts';
 import { KeyMessages } from '../../wire/key-messages.ts';
 import { MessageType } from '../../wire/message-type.ts';
 import type { RecordCodec } from '../../wire/record-codec.ts';
-import { ReplicaMessages } from '../../wire/replica-messages.ts';
+import { ReplicaMessages, type Replicate } from '../../wire/replica-messages.ts';
 import { SeenCodec } from '../../wire/seen-codec.ts';
 import { SyncMessages } from '../../wire/sync-messages.ts';
 import type { AntiEntropy } from './anti-entropy/anti-entropy.ts';
@@ -93,12 +94,10 @@ export class MessageRouter {
     const type = message[0];
     const input = readerOf(message, 1);
     switch (type) {
-      case MessageType.replicate: {
-        const replicate = this.#codecs.replica.decodeReplicate(input);
-        const isTaken = to.replica.onReplicate(from, replicate, slotOf(replicate.key));
-        if (!isTaken) this.#futureEpoch.keep(from, message, replicate.record.dot.stamp);
-        return;
-      }
+      case MessageType.replicate:
+        return this.#onReplicate(from, this.#codecs.replica.decodeReplicate(input), message);
+      case MessageType.joinedWrites:
+        return this.#onJoinedWrites(from, decodeJoinedWrites(input));
       case MessageType.replicated:
         return to.coordinator.writes.onReplicated(from, this.#codecs.replica.decodeReplicated(input));
       case MessageType.read: {
@@ -179,6 +178,26 @@ export class MessageRouter {
         return to.flushes.onFlushed(from, this.#codecs.flush.decodeFlushed(input));
       default:
         throw new MalformedMessageError(`Cannot read a message: type ${type} is unknown`);
+    }
+  }
+
+  #onReplicate(from: Peer, replicate: Replicate, message: Buffer): void {
+    const isTaken = this.#receivers.replica.onReplicate(from, replicate, slotOf(replicate.key));
+    if (!isTaken) this.#futureEpoch.keep(from, message, replicate.record.dot.stamp);
+  }
+
+  /** Writes are decoded in groups, so that the store can look up their keys at once. */
+  #onJoinedWrites(from: Peer, parts: readonly Buffer[]): void {
+    const messages: Buffer[] = [];
+    for (const part of parts) {
+      if (part[0] === MessageType.replicate) messages.push(part);
+      else this.receive(from, part);
+    }
+    for (let at = 0; at < messages.length; at += MAX_EXPECTED) {
+      const group = messages.slice(at, at + MAX_EXPECTED);
+      const writes = group.map(message => this.#codecs.replica.decodeReplicate(readerOf(message, 1)));
+      this.#receivers.replica.lookAhead(writes);
+      for (let i = 0; i < writes.length; i++) this.#onReplicate(from, writes[i]!, group[i]!);
     }
   }
 }

@@ -9,7 +9,7 @@ import { ConvergenceMessages } from '../../../src/wire/convergence-messages.ts';
 import { FlushMessages } from '../../../src/wire/flush-messages.ts';
 import { ForwardMessages } from '../../../src/wire/forward-messages.ts';
 import { HintMessages } from '../../../src/wire/hint-messages.ts';
-import { JoinedMessages, JoinedReadWriter } from '../../../src/wire/joined-messages.ts';
+import { JoinedMessages, JoinedReadWriter, JoinedWritesWriter } from '../../../src/wire/joined-messages.ts';
 import { emptyCounts, KeyMessages } from '../../../src/wire/key-messages.ts';
 import type { Encoded } from '../../../src/wire/message-type.ts';
 import { PubSubMessages } from '../../../src/wire/pubsub-messages.ts';
@@ -55,6 +55,11 @@ const EXAMPLES: Readonly<Record<string, () => Encoded>> = {
     writer.begin(7, 1, 0);
     writer.add(key, { dot, expiryDot: undefined });
     return writer.end();
+  },
+  'joined writes': () => {
+    const writer = new JoinedWritesWriter();
+    writer.add(replica.encodeReplicated({ id: 7, status: 'stored', stamp: 4096 }).head);
+    return writer.take();
   },
   'joined reply': () => joined.encodeReadReply({ id: 7, others: [2] }),
   forward: () =>

@@ -8,7 +8,7 @@ import { DetachedFound } from '../../../src/store/detached-found.ts';
 import type { KeyOperation } from '../../../src/store/operation.ts';
 import { ANY_LENGTH } from '../../../src/store/operation.ts';
 import { NEVER, type StoredRecord } from '../../../src/store/record.ts';
-import { JoinedReadWriter } from '../../../src/wire/joined-messages.ts';
+import { decodeJoinedWrites, JoinedReadWriter, JoinedWritesWriter } from '../../../src/wire/joined-messages.ts';
 import { emptyCounts } from '../../../src/wire/key-messages.ts';
 import { RecordCodec } from '../../../src/wire/record-codec.ts';
 import { ReplicaMessages } from '../../../src/wire/replica-messages.ts';
@@ -24,6 +24,7 @@ const DECODERS: readonly (readonly [string, Decode])[] = [
   ['read reply', input => replica.into.decodeReadReply(input)],
   ['joined read', input => joined.into.decodeRead(input)],
   ['joined reply', input => joined.into.decodeReadReply(input)],
+  ['joined writes', decodeJoinedWrites],
   ['forward', input => forward.into.decodeForward(input)],
   ['forward reply', input => forward.into.decodeReply(input)],
   ['sync open', input => sync.into.decodeOpen(input)],
@@ -105,6 +106,11 @@ const samples = (): readonly Buffer[] => {
       return writer.end();
     },
     () => joined.out.encodeReadReply({ id: 1, others: [3] }),
+    () => {
+      const writer = new JoinedWritesWriter();
+      writer.add(replica.out.encodeReplicate(1, 1, 1, KEY, RECORD).head);
+      return writer.take();
+    },
     () => forward.out.encodeForward(1, 0, 1, set),
     () => forward.out.encodeReply(1, { status: 'unavailable', reason: 'none' }, ANY_LENGTH),
     () => sync.out.encodeOpen({ round: 1, epoch: 1, db: 1, root: [1, 2], owners: 3, offered: Uint16Array.of(1, 2) }),

@@ -494,7 +494,7 @@ export class WriteCoordinator {
     for (let i = 0; i < writers.length; i++) {
       const peer = writers[i]!;
       if (peer.isSelf || (answered & (1 << i)) !== 0) continue;
-      const isSent = this.#context.send(peer, message);
+      const isSent = this.#context.sendJoined(peer, message);
       if (isSent) sent |= 1 << i;
       if (!isSent || !peer.reachable) this.#noteKey(peer, keyspace, slot, key);
     }

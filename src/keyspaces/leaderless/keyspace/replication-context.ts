@@ -60,6 +60,8 @@ export interface ReplicationContext {
   supports(peer: Peer, feature: BusFeature): boolean;
   /** @returns false if the message was certainly not sent. */
   send(to: Peer, message: Encoded): boolean;
+  /** As `send`, for a write or its acknowledgement. Those of one turn of the event loop are joined. */
+  sendJoined(to: Peer, message: Encoded): boolean;
   /** As `send`, for answers to forwarded operations. Members that have just left get them, too. */
   answer(to: Peer, message: Encoded): boolean;
   /** As `send`, behind everything that was sent to this peer before. */

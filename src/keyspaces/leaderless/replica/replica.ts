@@ -38,6 +38,11 @@ export class Replica {
     return true;
   }
 
+  /** The next writes are these. Mostly they are of one keyspace. */
+  lookAhead(writes: readonly Replicate[]): void {
+    this.#context.keyspaces.get(writes[0]!.db)?.store.lookAhead(writes.map(({ key }) => key));
+  }
+
   /** @returns false as `onReplicate` does. */
   onRead(from: Peer, message: ReplicaRead, slot: number): boolean {
     const keyspace = this.#keyspaceOf(from, message);
@@ -169,7 +174,7 @@ export class Replica {
   }
 
   #sendReplicated(to: Peer, replicated: Replicated): void {
-    this.#context.send(to, this.#context.messages.encodeReplicated(replicated));
+    this.#context.sendJoined(to, this.#context.messages.encodeReplicated(replicated));
   }
 
   /**

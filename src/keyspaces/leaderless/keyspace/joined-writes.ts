@@ -1,0 +1,85 @@
+import type { Peer } from '../../../placement/peer.ts';
+import { JoinedWritesWriter } from '../../../wire/joined-messages.ts';
+import type { Encoded } from '../../../wire/message-type.ts';
+import type { EngineHost } from '../../engine.ts';
+
+/** About the most bytes of a joined message: so it is short, and passes large values. */
+const MAX_BYTES = 16_384;
+
+/** A longer message gains nothing by being copied once more. */
+const MAX_PART_BYTES = 2_048;
+
+interface Link {
+  readonly writer: JoinedWritesWriter;
+  /** Whether the link has taken a write in this turn, and refused nothing since. */
+  isOpen: boolean;
+}
+
+/**
+ * The writes and acknowledgements of one turn of the event loop to one peer, as one message. The first goes by itself: so a
+ * single write costs no more, and its sender learns at once whether the link takes anything.
+ */
+export class JoinedWrites {
+  readonly #host: Pick<EngineHost, 'send' | 'soon' | 'supports'>;
+  readonly #refused: (peer: Peer) => void;
+  readonly #links = new Map<Peer, Link>();
+  #willEndTurn = false;
+
+  /** @param refused the link has refused messages for which `send` has returned true. */
+  constructor(host: Pick<EngineHost, 'send' | 'soon' | 'supports'>, refused: (peer: Peer) => void) {
+    this.#host = host;
+    this.#refused = refused;
+  }
+
+  /**
+   * A peer that reads joined writes also reads every kind of record, so the message's own feature is not checked.
+   *
+   * @returns false if the message was certainly not sent.
+   */
+  send(to: Peer, message: Encoded): boolean {
+    const link = this.#links.get(to) ?? this.#addLink(to);
+    const { head, body } = message;
+    if (link.isOpen && body === undefined && head.length <= MAX_PART_BYTES) {
+      link.writer.add(head);
+      if (link.writer.byteLength >= MAX_BYTES) this.flush(to);
+      return true;
+    }
+    this.flush(to);
+    const isSent = this.#host.send(to, message);
+    link.isOpen = isSent && this.#host.supports(to, 'joined-writes');
+    if (link.isOpen && !this.#willEndTurn) {
+      this.#willEndTurn = true;
+      this.#host.soon(this.#endTurn);
+    }
+    return isSent;
+  }
+
+  /** Call this before any other message to the peer, which must not overtake these: a delivery barrier relies on that. */
+  flush(to: Peer): void {
+    const link = this.#links.get(to);
+    if (link === undefined || link.writer.byteLength === 0) return;
+    if (this.#host.send(to, link.writer.take())) return;
+    link.isOpen = false;
+    this.#refused(to);
+  }
+
+  /** What has not been sent is lost, like all that was on the link. */
+  linkDown(peer: Peer): void {
+    this.#links.delete(peer);
+  }
+
+  #addLink(peer: Peer): Link {
+    const link = { writer: new JoinedWritesWriter(), isOpen: false };
+    this.#links.set(peer, link);
+    return link;
+  }
+
+  readonly #endTurn = (): void => {
+    this.#willEndTurn = false;
+    for (const [peer, link] of this.#links) {
+      if (!link.isOpen) continue;
+      this.flush(peer);
+      link.isOpen = false;
+    }
+  };
+}

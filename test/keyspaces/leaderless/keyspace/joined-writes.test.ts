@@ -1,0 +1,69 @@
+import { describe, expect, test } from 'vitest';
+import { JoinedWrites } from '../../../../src/keyspaces/leaderless/keyspace/joined-writes.ts';
+import { plant } from '../../../plant.ts';
+import { between, EVENTUAL, ofType, only, TestNetwork, WRITTEN } from '../test-network.ts';
+
+const KEYS = Array.from({ length: 40 }, (_, i) => `key:${i}`);
+
+const writeAll = (network: TestNetwork, db = 1, value = 'v') => KEYS.map(key => network.set('n1', key, value, db));
+const typesBetween = (network: TestNetwork, from: string, to: string) =>
+  network.sent.filter(between(from, to)).map(({ type }) => type);
+const lacking = (network: TestNetwork, name: string) =>
+  KEYS.filter(key => network.valueAt(name, key, EVENTUAL.db) === undefined);
+
+describe('Writes of one turn', () => {
+  test('are two messages to each replica, and so are their acknowledgements', () => {
+    const network = new TestNetwork({ nodes: 3 });
+    const told = network.inOneTurn(() => writeAll(network));
+    network.inOneTurn(() => network.settle());
+    network.settle();
+    expect(told.map(only)).toEqual(KEYS.map(() => WRITTEN));
+    expect(typesBetween(network, 'n1', 'n2')).toEqual(['replicate', 'joinedWrites']);
+    expect(typesBetween(network, 'n2', 'n1')).toEqual(['replicated', 'joinedWrites']);
+  });
+
+  test('stay short messages, whatever their values', () => {
+    const network = new TestNetwork({ nodes: 3 });
+    network.inOneTurn(() => writeAll(network, EVENTUAL.db, 'x'.repeat(1_900)));
+    network.settle();
+    expect(lacking(network, 'n2')).toEqual([]);
+    expect(Math.max(...network.sent.map(({ bytes }) => bytes.length))).toBeLessThan(20_000);
+  });
+
+  test('go one by one to a node that does not know joined writes', () => {
+    const network = new TestNetwork({ nodes: 3, unknownFeatures: ['joined-writes'] });
+    network.inOneTurn(() => writeAll(network));
+    expect(typesBetween(network, 'n1', 'n2')).toEqual(KEYS.map(() => 'replicate'));
+  });
+
+  test('reach a replica at once by anti-entropy if its link refuses them', () => {
+    const network = new TestNetwork({ nodes: 3 });
+    network.refuse(ofType('joinedWrites'));
+    network.inOneTurn(() => writeAll(network, EVENTUAL.db));
+    network.settle();
+    expect(lacking(network, 'n2')).toEqual(KEYS.slice(1));
+    network.advance(200);
+    expect(lacking(network, 'n2')).toEqual([]);
+  });
+
+  /** The types of n1's messages to n2, when an ordered one follows the writes in their turn. */
+  function beforeBarrier(): readonly string[] {
+    const network = new TestNetwork({ nodes: 3 });
+    const { engine, cluster } = network.node('n1');
+    const { collections, sendOrdered } = engine.context;
+    network.inOneTurn(() => {
+      writeAll(network);
+      sendOrdered(cluster.peerOf('n2')!, collections.encodeBarrierReply({ id: 1, lowWatermark: 1 }));
+    });
+    return typesBetween(network, 'n1', 'n2');
+  }
+
+  test('are not overtaken by the answer to a delivery barrier', () => {
+    expect(beforeBarrier()).toEqual(['replicate', 'joinedWrites', 'barrierReply']);
+  });
+
+  test('are overtaken with the planted bug that they are never sent early', () => {
+    plant(JoinedWrites.prototype, 'flush', { value: () => {} });
+    expect(beforeBarrier()).toEqual(['replicate', 'barrierReply']);
+  });
+});
