@@ -29,7 +29,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
 
   test('a coordinator that acknowledges early', () => {
     plant(WriteQuorum.prototype, 'reached', { get: () => true });
-    expectCaught('stale-read');
+    expectCaught('stale-read', { seed: 4 });
   });
 
   test('a replica that confirms whatever version a joined read names', () => {
@@ -49,7 +49,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
   test('a hint that counts towards a strict W', () => {
     for (const { prototype } of [FallbackRequests, FallbackReplica])
       plant(prototype, 'mayUseFallbacks', { value: () => true });
-    expectCaught('stale-read', { seed: 2 });
+    expectCaught('stale-read', { seed: 7 });
   });
 
   test('a digest that forgets to subtract', () => {

@@ -19,7 +19,7 @@ describe('the simulator catches within 50 seeds, in counters,', { timeout: 600_0
         write.apply(this, args);
       },
     });
-    expectCaught('wrong-sum', { ...COUNTERS, seed: 32 });
+    expectCaught('wrong-sum', { ...COUNTERS, seed: 10 });
   });
 
   test('a forwarded addition that runs again when its message is duplicated', () => {

@@ -22,7 +22,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
   test('a tombstone that is collected while a hint is owed', () => {
     plant(Coordinator.prototype, 'leastUndeliveredStamp', { value: () => Number.POSITIVE_INFINITY });
     plant(FallbackReplica.prototype, 'confirm', { value: () => {} });
-    expectCaught('come-back', { seed: 32, keyspaces: [4] });
+    expectCaught('come-back', { seed: 4, keyspaces: [4] });
   });
 
   test('a tombstone that is collected without a fence', () => {
@@ -35,7 +35,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
     });
     // What a fence waits for is what is under way for long.
     const faults = { ...NO_FAULTS, delay: 0.2, reordering: 0.1, duplication: 0.2 };
-    expectCaught('come-back', { seed: 4, workload: 'deletes', keyspaces: [0], faults });
+    expectCaught('come-back', { seed: 10, workload: 'deletes', keyspaces: [0], faults });
   });
 
   test('a collection that waits for one answer more than there are replicas', () => {
@@ -62,7 +62,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
       return (done as ReadContinuation)({ status: 'found', reason: '', everyReplicaAnswered: true });
     };
     plant(ReadCoordinator.prototype, 'read', { value: here });
-    expectCaught('stale-read', { seed: 5, workload: 'deletes' });
+    expectCaught('stale-read', { seed: 18, workload: 'deletes' });
   });
 });
 

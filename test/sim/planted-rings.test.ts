@@ -43,7 +43,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
 
   test('a transfer that leaves tombstones behind', () => {
     plantTombstonesLeftBehind();
-    expectCaught(['stale-read', 'come-back', 'divergence'], { ...CHURNING, seed: 5, workload: 'deletes' });
+    expectCaught(['stale-read', 'come-back', 'divergence'], { ...CHURNING, seed: 1, workload: 'deletes' });
   });
 
   test('ownership that is passed after merging from one stale replica', () => {
@@ -51,7 +51,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
     plant(Keyspace.prototype, 'hasTransferred', { value: once });
     plantMergeFromLastOwner();
     plantSlowRepair();
-    expectCaught(['stale-read', 'come-back'], { ...CHURNING, seed: 3, keys: 1_500 });
+    expectCaught(['stale-read', 'come-back'], { ...CHURNING, seed: 14, keys: 1_500 });
   });
 
   test('a former owner that keeps what it has handed over', () => {
@@ -70,7 +70,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
     };
     plant(PlacementGroup.prototype, 'leads', { get: bold });
     plant(PlacementGroup.prototype, 'propose', { value: hasty });
-    expectCaught('two-rings', { ...CHURNING, seed: 3 }, ['not-settled']);
+    expectCaught('two-rings', { ...CHURNING, seed: 1 }, ['not-settled']);
   });
 });
 

@@ -14,7 +14,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
   test('a write that is stamped a second time after it was read', () => {
     // Acknowledgements that may still come do not keep the coordinator from it.
     plant(WriteQuorum.prototype, 'wouldSuffice', { value: () => false });
-    expectCaught('step-back', { seed: 2, keyspaces: [1] });
+    expectCaught('step-back', { seed: 10, keyspaces: [1] });
   });
 });
 
