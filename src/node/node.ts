@@ -116,6 +116,7 @@ export class Node {
   readonly #incarnations = new ProcessIncarnations();
   readonly #processes: KnownProcesses;
   readonly #startedWallMs: number;
+  readonly #startedMs: number;
   /** The node's data on disk. Undefined if it keeps everything in memory. */
   readonly storage: NodeStorage | undefined;
   #swim: Swim | undefined;
@@ -146,6 +147,7 @@ export class Node {
     this.storage = ports.disk && new NodeStorage(ports.disk, { ...options.disk, actor: this.actor }, ports);
     this.#guarded = { ...ports, clock: this.#guard };
     this.#startedWallMs = ports.clock.wallMs();
+    this.#startedMs = ports.clock.monotonicMs();
     this.#addresses = new PeerAddresses(options.name, ports.outbox);
     this.drills = new Drills(options.name);
     this.#links = new PeerLinks(this.drills, {
@@ -598,7 +600,8 @@ export class Node {
     const members = allMembers(identity.topology);
     this.#cluster = cluster;
     this.#ringChanges = this.#makeRingChanges(identity);
-    const start = this.storage?.start ?? { atMs: this.#startedWallMs, former: undefined };
+    const begun = this.storage?.start ?? { atMs: this.#startedWallMs, former: undefined };
+    const start = { ...begun, waitedMs: this.#nowMs() - this.#startedMs };
     this.#swim = makeSwim(this.identity(), start, identity.topology, this.#options, this.#ports, {
       latestMs: () => Math.max(wallMsOf(this.#stamps.last), this.#guard.furthestMs),
       send: (to, message) => this.#sendControl(to, { kind: 'swim', message }),

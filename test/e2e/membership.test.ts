@@ -90,8 +90,8 @@ describe('A node that was cut off', () => {
     await second('n3', cluster);
     await bothSay('node has restarted');
     n3.signal('SIGCONT');
-    await until('it exits', () => n3.exitCode !== null);
-    expect(n3.exitCode).toBe(1);
+    await until('one of them exits', () => n3.exitCode !== null || another!.exitCode !== null);
+    expect(n3.exitCode, another!.output).toBe(1);
     const observer = cluster.client(0);
     await until('the other is there', async () => (await nodesSeenBy(observer)).get('n3')!.get('status') === 'alive');
   });

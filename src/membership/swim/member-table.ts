@@ -49,6 +49,8 @@ export const FORMER_ACTORS = 8;
 export interface ProcessStart {
   /** Wall time, Unix ms. */
   readonly atMs: number;
+  /** How long it has run before it became a member, by the monotonic clock. */
+  readonly waitedMs?: number;
   /** The earlier processes on this disk; undefined without a disk, or with an empty one. */
   readonly former: FormerProcesses | undefined;
 }
@@ -86,6 +88,7 @@ export class MemberTable {
   readonly #incarnations: ReadonlyMap<NodeName, ProcessIncarnation> | undefined;
   /** The start time; undefined if this process continues from a disk, which knows the earlier processes. */
   readonly #startedMs: number | undefined;
+  readonly #waitedMs: number;
   /** The time of the first call. */
   #sinceMs: number | undefined;
   #self: MemberState;
@@ -95,6 +98,7 @@ export class MemberTable {
     this.#ports = ports;
     const generation = firstGeneration(start);
     this.#startedMs = start.former === undefined ? generation : undefined;
+    this.#waitedMs = start.waitedMs ?? 0;
     const { name, actor } = self;
     const condition: Condition = { rebuilding: false, clockOff: false };
     this.#self = { name, actor, generation, incarnation: 0, status: 'alive', identity: self, ...condition };
@@ -269,7 +273,7 @@ export class MemberTable {
   /**
    * Whether another actor of this name is an earlier process, so that this one may sort above it. It is if
    * - it used this disk before, or
-   * - this process has no disk, is less than 60 s old, and by its clock the other one has yet to start: the clock was
+   * - this process has no disk, became a member less than 60 s ago, and by its clock the other one has yet to start: the clock was
    *   set back in between.
    *
    * Any other actor has taken this node's place: this process may have data that the other members have deleted and
@@ -278,7 +282,8 @@ export class MemberTable {
   #isEarlierProcess({ name, actor, generation }: MemberState, nowMs: number): boolean {
     if (this.isSuperseded({ name, actor })) return true;
     const ageMs = nowMs - (this.#sinceMs ?? nowMs);
-    return this.#startedMs !== undefined && ageMs < NEWCOMER_MS && generation > this.#startedMs + ageMs;
+    if (this.#startedMs === undefined || ageMs >= NEWCOMER_MS) return false;
+    return generation > this.#startedMs + this.#waitedMs + ageMs;
   }
 
   #changeSelf(change: Partial<MemberState>, contradicts: boolean): void {

@@ -14,9 +14,9 @@ class Bench {
   readonly said: string[] = [];
   readonly table: MemberTable;
 
-  constructor({ names = NAMES, startedAtMs = 1_000, former = undefined as ProcessStart['former'] } = {}) {
+  constructor({ names = NAMES, startedAtMs = 1_000, waitedMs = 0, former = undefined as ProcessStart['former'] } = {}) {
     const say = (what: string) => void this.said.push(what);
-    this.table = new MemberTable(identityOf('n1'), { atMs: startedAtMs, former }, LAN_TIMINGS, {
+    this.table = new MemberTable(identityOf('n1'), { atMs: startedAtMs, waitedMs, former }, LAN_TIMINGS, {
       changed: (before, after) => say(`${after.name} ${before.status}>${after.status}`),
       confirmed: name => say(`${name} confirmed`),
       askSuspect: name => say(`ask ${name}`),
@@ -298,6 +298,14 @@ describe('A rumour about this node itself', () => {
     bench.hear('n1', { actor: 'n1.9', generation: 5_000 }, [], 4_001);
     expect(bench.take()).toEqual(['superseded by n1.9']);
     expect(bench.table.self.generation).toBe(1_000);
+  });
+
+  it('is about a successor also if this process had to wait long for its cluster', () => {
+    const bench = new Bench({ waitedMs: 3_000 });
+    bench.hear('n2');
+    bench.take();
+    bench.hear('n1', { actor: 'n1.9', generation: 5_000 }, [], 1_001);
+    expect(bench.take()).toEqual(['superseded by n1.9']);
   });
 
   it('is about an earlier process if that one used this disk before, whatever the clocks say and however late it arrives', () => {
