@@ -15,7 +15,7 @@ declare module 'vitest' {
 }
 
 /** As deep below `package.json` as the sources, and with `node_modules` in reach. */
-const FOLDER = fileURLToPath(new URL('../node_modules/.program/', import.meta.url));
+const FOLDER = fileURLToPath(new URL('../.cache/program/', import.meta.url));
 const PROGRAM = join(FOLDER, 'main.js');
 
 /**
