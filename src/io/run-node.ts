@@ -1,5 +1,6 @@
 import type { Config } from '../config/config.ts';
 import { Node } from '../node/node.ts';
+import { LUA_MODULE } from '../package/lua-module.ts';
 import { RingCache } from '../placement/ring-cache.ts';
 import type { Disk } from '../ports/disk.ts';
 import type { Log } from '../ports/log.ts';
@@ -156,6 +157,7 @@ export async function runNode(
       // Without its disk the node must not go on.
       later: (action: () => void) => void setImmediate(() => diskClosed === undefined && action()),
       rings: new RingCache(),
+      lua: LUA_MODULE,
       stop: stopAsked.resolve,
       reconfigure: (values: ReadonlyMap<string, string>) => live.change(values),
       aclFile: config.aclFile === undefined ? undefined : new SystemAclFile(config.aclFile),

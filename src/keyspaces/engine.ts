@@ -292,6 +292,8 @@ export interface EngineHost {
   readonly actor: string;
   readonly self: Peer;
   readonly log: Log;
+  /** The WebAssembly module in which scripts run. */
+  readonly lua: Uint8Array;
   /** The cluster's key for hashing, so that all replicas compute the same digests. */
   readonly hashKey: HashKey;
   /** The ring at the time when the engine is made. */

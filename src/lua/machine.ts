@@ -100,6 +100,7 @@ const TOO_DEEP = 'the script has too many calls within calls';
  * machine.
  */
 export class LuaMachine {
+  readonly #module: Uint8Array;
   readonly #setUp: SetUp;
   readonly #functions: HostFunction[] = [];
   /** What the host does with the script, in a protected call, because everything that needs memory can fail. */
@@ -110,7 +111,8 @@ export class LuaMachine {
   #imagesBytes = 0;
   #paused: Paused | undefined;
 
-  constructor(setUp: SetUp) {
+  constructor(module: Uint8Array, setUp: SetUp) {
+    this.#module = module;
     this.#setUp = setUp;
   }
 
@@ -296,7 +298,7 @@ export class LuaMachine {
       lua: exports,
       hostAt,
       hookAt,
-    } = instantiateLua(MAX_MEMORY_BYTES, {
+    } = instantiateLua(this.#module, MAX_MEMORY_BYTES, {
       host(coroutine) {
         lua.coroutine = coroutine;
         return functions[lua.hostFunction]!(lua);

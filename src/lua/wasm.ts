@@ -1,5 +1,3 @@
-import { LUA_WASM } from './lua-wasm.ts';
-
 /** What this folder uses of WebAssembly. TypeScript declares it only together with browsers. */
 declare const WebAssembly: {
   readonly Module: new (bytes: Uint8Array) => object;
@@ -90,7 +88,8 @@ const FUNCTION_MODULES = {
   hook: '0061736d01000000 01060160027f7f00 020701016801660000 07050101660000',
 };
 
-let compiled: object | undefined;
+/** Each module is compiled once, when the first script comes. */
+const compiled = new WeakMap<Uint8Array, object>();
 
 /** Thrown by C's `longjmp`, and caught where Lua has called `setjmp`. */
 const JUMP = new Error('Lua has raised an error outside of a protected call');
@@ -105,15 +104,17 @@ export function isTrap(error: unknown): boolean {
 /**
  * A new instance of Lua. It can do nothing but compute: a call of the operating system ends it.
  *
+ * @param module the bytes of `lua/lua.wasm`.
  * @param host is called when a script calls a function of the host. It gets and returns what a C function does.
  * @param hook can be set as Lua's hook.
  * @returns the functions, and where the table has `host` and `hook`.
  */
 export function instantiateLua(
+  module: Uint8Array,
   maxMemoryBytes: number,
   { host, hook }: { host(lua: number): number; hook(lua: number): void },
 ): { lua: LuaExports; hostAt: number; hookAt: number } {
-  compiled ??= new WebAssembly.Module(Buffer.from(LUA_WASM, 'base64'));
+  if (!compiled.has(module)) compiled.set(module, new WebAssembly.Module(module));
   const env = {
     /** Calls the function at `f`, which may raise an error. */
     invoke_vii(f: number, a: number, b: number): void {
@@ -147,7 +148,7 @@ export function instantiateLua(
     env: refusingOthers(env),
     wasi_snapshot_preview1: refusingOthers({ environ_sizes_get: nothing, environ_get: nothing }),
   };
-  const lua = new WebAssembly.Instance(compiled, imports).exports as LuaExports;
+  const lua = new WebAssembly.Instance(compiled.get(module)!, imports).exports as LuaExports;
   return { lua, hostAt: addFunction(lua, 'host', host), hookAt: addFunction(lua, 'hook', hook) };
 }
 

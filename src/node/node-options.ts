@@ -72,6 +72,8 @@ export interface NodePorts {
   /** Runs the action in the next turn of the event loop, after the sockets. */
   later(action: () => void): void;
   readonly rings: RingCache;
+  /** The WebAssembly module in which scripts run. It must be the same on all nodes. */
+  readonly lua: Uint8Array;
   /** The node's data on disk. Undefined for a node that keeps everything in memory. */
   readonly disk?: Disk | undefined;
   /** Stops this node soon, as a signal does. Undefined if clients cannot stop it. */

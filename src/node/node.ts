@@ -579,6 +579,7 @@ export class Node {
       processes: this.#processes,
       actor: this.actor,
       log: this.#ports.log,
+      lua: this.#ports.lua,
       keyspaceEvents: this.keyspaceEvents,
       publish: (space, channel, payload) => void this.pubsub.publish(space, channel, payload),
       calledByScript: (db, command, args) => this.monitors.isOn && this.monitors.show(db, 'lua', command, args),

@@ -10,6 +10,7 @@ import {
   DEFAULT_REPLICATION_LIMITS,
   type NodeOptions,
 } from '../node/node-options.ts';
+import { LUA_MODULE } from '../package/lua-module.ts';
 import type { RingCache } from '../placement/ring-cache.ts';
 import type { Disk } from '../ports/disk.ts';
 import type { Log, LogFields } from '../ports/log.ts';
@@ -113,6 +114,7 @@ export class SimProcess implements Endpoint {
         soon: action => time.in(0, () => this.enter(action)),
         later: action => time.in(TURN_MS, () => this.enter(action)),
         rings: world.rings,
+        lua: LUA_MODULE,
         disk: this.#drive && this.#openDisk(this.#drive),
       });
     this.#node = this.#makeNode();

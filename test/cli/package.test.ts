@@ -33,6 +33,11 @@ for (const path of ['', 'console/main.js', 'console/overview'])
 await node.stop();
 `;
 
+const RUN_SCRIPT = `
+import { SimulatedCluster } from 'coterie/sim';
+console.log(new SimulatedCluster().client('n1', 3).call('EVAL', 'return _VERSION', 0));
+`;
+
 /** A folder outside the project, as a user's is. */
 function emptyFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), 'coterie-package-'));
@@ -46,7 +51,7 @@ function run(folder: string, command: string, ...args: readonly string[]): strin
   return execFileSync(command, args, { cwd: folder, env: Object.fromEntries(env), encoding: 'utf8' });
 }
 
-/** Runs the README's example, the command and the console where Coterie is installed. */
+/** Runs the README's example, the command, the console and a script where Coterie is installed. */
 function expectInstalled(folder: string): void {
   writeFileSync(join(folder, 'example.mjs'), EXAMPLE);
   expect(run(folder, process.execPath, 'example.mjs')).toMatch(/^redis:\/\/127\.0\.0\.1:\d+\n$/);
@@ -54,9 +59,11 @@ function expectInstalled(folder: string): void {
   expect(run(folder, process.execPath, main, '--version')).toMatch(/^\d+\.\d+\.\d+\n$/);
   writeFileSync(join(folder, 'console.mjs'), FETCH_CONSOLE);
   expect(run(folder, process.execPath, 'console.mjs')).toBe('200\n200\n200\n');
+  writeFileSync(join(folder, 'script.mjs'), RUN_SCRIPT);
+  expect(run(folder, process.execPath, 'script.mjs')).toBe('Lua 5.1\n');
 }
 
-it('The package has the command, the console, and startNode as the README shows it', () => {
+it('The package has the command, the console, Lua, and startNode as the README shows it', () => {
   const folder = emptyFolder();
   const installed = join(folder, 'node_modules/coterie');
   mkdirSync(installed, { recursive: true });

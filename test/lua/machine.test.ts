@@ -1,7 +1,7 @@
-import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { luaSource } from '../../scripts/write-lua.ts';
+import { meteredLua } from '../../scripts/write-lua.ts';
 import { type Ended, LuaMachine } from '../../src/lua/machine.ts';
+import { LUA_MODULE } from '../../src/package/lua-module.ts';
 
 interface Outcome extends Ended {
   readonly result: string;
@@ -10,7 +10,7 @@ interface Outcome extends Ended {
 const STEPS = 20_000_000;
 
 const machine = (): LuaMachine =>
-  new LuaMachine((lua, push) => {
+  new LuaMachine(LUA_MODULE, (lua, push) => {
     push(host => {
       host.pushText(`host has ${host.text(1)}`);
       return 1;
@@ -103,8 +103,7 @@ describe('A script in Lua', () => {
 });
 
 it('the module of Lua is the one that npm run lua:write makes', () => {
-  const path = new URL('../../src/lua/lua-wasm.ts', import.meta.url);
-  expect(readFileSync(path, 'utf8') === luaSource()).toBe(true);
+  expect(meteredLua().equals(LUA_MODULE)).toBe(true);
 });
 
 it('whatever is not a number looks the same, however far the engine has optimised the code', () => {

@@ -2,6 +2,7 @@ import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import type { EngineFactory } from '../../src/node/make-engines.ts';
 import { Node } from '../../src/node/node.ts';
 import type { NodeOptions, NodePorts } from '../../src/node/node-options.ts';
+import { LUA_MODULE } from '../../src/package/lua-module.ts';
 import { RingCache } from '../../src/placement/ring-cache.ts';
 import type { Disk } from '../../src/ports/disk.ts';
 import type { BusFeature } from '../../src/ports/outbox.ts';
@@ -92,6 +93,7 @@ export class Nodes {
         hangUp: ({ host }) => void dialled.delete(host),
       },
       log: { info: say, warn: say, error: say },
+      lua: LUA_MODULE,
       process: {
         id: 42,
         machine: { os: 'Linux 6.1 x86_64', memoryBytes: 2 ** 34 },

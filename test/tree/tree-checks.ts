@@ -23,6 +23,7 @@ export const LAYERS: Readonly<Record<string, number>> = {
   config: 3,
   keyspaces: 4,
   node: 5,
+  package: 5,
   io: 6,
   sim: 6,
   cli: 7,
@@ -31,7 +32,7 @@ export const LAYERS: Readonly<Record<string, number>> = {
 };
 
 /** Folders that touch the world: sockets, files, timers, the clock, the environment. */
-const SHELLS: readonly string[] = ['io', 'cli', 'main.ts'];
+const SHELLS: readonly string[] = ['package', 'io', 'cli', 'main.ts'];
 
 /**
  * The ways in: the command line, the package's exports, what `scripts/write-default-config.ts` calls, and

@@ -38,7 +38,7 @@ describe('The tree', () => {
     expect(wrongDirections(TREE)).toEqual([]);
   });
 
-  it('imports modules of the runtime in io, cli and main.ts only', () => {
+  it('imports modules of the runtime in package, io, cli and main.ts only', () => {
     expect(runtimeModules(TREE)).toEqual([]);
   });
 

@@ -35,7 +35,7 @@ const SWEPT_PER_REQUEST = 4;
 const SWEPT_PER_BATCH = 64;
 
 /** What commands do to the world outside of their keyspace. */
-interface Outlets extends Pick<EngineHost, 'log' | 'publish'> {
+export interface Outlets extends Pick<EngineHost, 'log' | 'lua' | 'publish'> {
   /** As `ReplicaKeys.onCollection`. */
   collectionChanged?(key: Buffer | 'all'): void;
   /** For `ACL LOG`. */
@@ -122,6 +122,7 @@ export class StateMachine {
       rights: this.#rights,
       run,
       log: outlets.log,
+      lua: outlets.lua,
     });
     this.#scripts = new Scripts(this.keys, this.#execution);
     this.#functions = new Functions(this.keys, this.#execution);

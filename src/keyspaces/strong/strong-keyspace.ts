@@ -124,6 +124,7 @@ export class StrongKeyspace implements OrderedDatabase, BatchRunner, OrderedComm
       makeMachine: () =>
         new StateMachine(actors, hashKey, {
           log: host.log,
+          lua: host.lua,
           publish: (space, channel, payload) => host.publish(space, channel, payload),
           collectionChanged: key => this.#waits.changed(key),
           refused: refusal => host.refused(refusal),

@@ -10,13 +10,13 @@ import { RecordTable } from '../../../src/keyspaces/record-table.ts';
 import type { CommandKeys } from '../../../src/keyspaces/strong/command-keys.ts';
 import { FIRST_GENERATION } from '../../../src/keyspaces/strong/generation.ts';
 import { ReplicaDisk } from '../../../src/keyspaces/strong/replica-disk.ts';
-import { StateMachine } from '../../../src/keyspaces/strong/state-machine.ts';
 import { slotOf } from '../../../src/lib/slots.ts';
 import { foundingTopology } from '../../../src/membership/topology.ts';
 import { NodeTable } from '../../../src/node/storage/node-table.ts';
 import type { Disk } from '../../../src/ports/disk.ts';
 import { DiskTable } from '../../../src/store/disk-tables.ts';
 import type { StoredRecord } from '../../../src/store/record.ts';
+import { testMachine } from '../../keyspaces/strong/test-machine.ts';
 
 /** A version of a key as a node has it on disk. */
 export interface Version {
@@ -87,8 +87,7 @@ export class BackupMaker {
 }
 
 function writeStrong(disk: Disk, actors: Actors, fill: (keys: CommandKeys) => void): void {
-  const log = { info: () => {}, warn: () => {}, error: () => {} };
-  const { keys } = new StateMachine(actors, [1, 2], { log, publish: () => {} });
+  const { keys } = testMachine({}, actors);
   const replica = new ReplicaDisk(disk, 3, actors);
   replica.follow(keys);
   keys.run(() => fill(keys));

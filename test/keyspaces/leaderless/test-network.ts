@@ -16,6 +16,7 @@ import type { ClusterMember } from '../../../src/membership/cluster.ts';
 import { allMembers, foundingTopology, type Topology } from '../../../src/membership/topology.ts';
 import { Cluster, type ClusterPorts, type NodeHost } from '../../../src/node/cluster.ts';
 import type { NodeOptions } from '../../../src/node/node-options.ts';
+import { LUA_MODULE } from '../../../src/package/lua-module.ts';
 import { RingCache } from '../../../src/placement/ring-cache.ts';
 import type { Log, LogFields } from '../../../src/ports/log.ts';
 import type { BusFeature } from '../../../src/ports/outbox.ts';
@@ -494,6 +495,7 @@ export class TestNetwork {
       whenDurable: done => done(),
       publish: () => {},
       calledByScript: () => {},
+      lua: LUA_MODULE,
       refused: () => {},
       keyspaceEvents: new KeyspaceEvents(() => {}),
       sawEpoch: (from, epoch) => void this.epochsSeen.push({ node: name, from: from.name, epoch }),

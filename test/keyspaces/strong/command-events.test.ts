@@ -1,14 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { Actors } from '../../../src/clock/actors.ts';
 import { NEWEST_VERSION } from '../../../src/keyspaces/strong/command-version.ts';
-import { StateMachine } from '../../../src/keyspaces/strong/state-machine.ts';
+import { testMachine } from './test-machine.ts';
 
 /** Runs commands as entries of the log. @returns the keyspace events, such as `set a`. */
 function eventsOf(lines: readonly string[], isAnswering = true): readonly string[] {
   const events: string[] = [];
-  const machine = new StateMachine(new Actors(), [1, 2], {
-    log: { info: () => {}, warn: () => {}, error: () => {} },
-    publish: () => {},
+  const machine = testMachine({
     events: {
       followCommands: true,
       has: event => event !== 'keymiss',

@@ -1,17 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import { Actors } from '../../../src/clock/actors.ts';
 import type { Request } from '../../../src/keyspaces/ordered-request.ts';
 import { NEWEST_VERSION } from '../../../src/keyspaces/strong/command-version.ts';
 import { GrowingValues } from '../../../src/keyspaces/strong/growing-values.ts';
-import { StateMachine } from '../../../src/keyspaces/strong/state-machine.ts';
 import type { StrongKeyspace } from '../../../src/keyspaces/strong/strong-keyspace.ts';
 import { slotOf } from '../../../src/lib/slots.ts';
 import { STRONG, StrongClient, threeStrong } from './strong-nodes.ts';
-
-const OUTLETS = { log: { info: () => {}, warn: () => {}, error: () => {} }, publish: () => {} };
+import { testMachine } from './test-machine.ts';
 
 /** Runs one command. @returns its reply, and in how many turns of the event loop. */
-function runner(machine = new StateMachine(new Actors(), [1, 2], OUTLETS)) {
+function runner(machine = testMachine()) {
   return (...args: readonly string[]): { readonly reply: string; readonly turns: number } => {
     const commands = [args.map(argument => Buffer.from(argument))];
     const requests = [{ protocol: 2, isRead: false, commands, watched: undefined }] as const;
@@ -148,7 +145,7 @@ describe('A command of a strong keyspace', () => {
   });
 
   it('that reads very many elements goes through the log, where it is run in pieces', () => {
-    const machine = new StateMachine(new Actors(), [1, 2], OUTLETS);
+    const machine = testMachine();
     const run = runner(machine);
     const read = (...args: readonly string[]) => {
       const commands = [args.map(argument => Buffer.from(argument))];
@@ -171,7 +168,7 @@ describe('A command of a strong keyspace', () => {
   });
 
   it('that reads waits for the next batch when the replies before it are long', () => {
-    const machine = new StateMachine(new Actors(), [1, 2], OUTLETS);
+    const machine = testMachine();
     runner(machine)('SET', 'k', 'x'.repeat(30 << 20));
     const get = { protocol: 2, isRead: true, commands: [[Buffer.from('GET'), Buffer.from('k')]], watched: undefined };
     const replies = machine.read(Array<Request>(5).fill(get as Request), 2_000, NEWEST_VERSION)!;

@@ -1,19 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { Actors } from '../../../src/clock/actors.ts';
 import { NEWEST_VERSION } from '../../../src/keyspaces/strong/command-version.ts';
-import { StateMachine } from '../../../src/keyspaces/strong/state-machine.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { elements, textOf } from '../../compatibility/replies.ts';
+import { testMachine } from './test-machine.ts';
 
 type Scores = ReadonlyMap<string, number>;
 
 /** A replica, and how many turns of the event loop its last command took. */
 class Replica {
   turns = 0;
-  readonly #machine = new StateMachine(new Actors(), [1, 2], {
-    log: { info: () => {}, warn: () => {}, error: () => {} },
-    publish: () => {},
-  });
+  readonly #machine = testMachine();
 
   run(...args: readonly (string | number)[]): string {
     const commands = [args.map(argument => Buffer.from(String(argument)))];

@@ -1,22 +1,18 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { Actors } from '../../../src/clock/actors.ts';
 import { NEWEST_VERSION } from '../../../src/keyspaces/strong/command-version.ts';
-import { StateMachine } from '../../../src/keyspaces/strong/state-machine.ts';
 import { compress } from '../../../src/rdb/lzf.ts';
 import { Payload } from '../../../src/rdb/payload.ts';
 import { RdbOutput } from '../../../src/rdb/rdb-output.ts';
 import { StreamOutput } from '../../../src/rdb/stream-output.ts';
 import { ENCODING } from '../../../src/rdb/value-output.ts';
+import { testMachine } from './test-machine.ts';
 
 type Words = readonly (string | Buffer)[];
 
 /** A replica of a strong keyspace. */
 class Replica {
-  readonly #machine = new StateMachine(new Actors(), [1, 2], {
-    log: { info: () => {}, warn: () => {}, error: () => {} },
-    publish: () => {},
-  });
+  readonly #machine = testMachine();
   #ms = 0;
 
   /** Runs a command as an entry of the log. @returns its reply. */

@@ -1,16 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { Actors } from '../../../src/clock/actors.ts';
 import { createCommandTable } from '../../../src/commands/all-commands.ts';
 import { NEWEST_VERSION } from '../../../src/keyspaces/strong/command-version.ts';
 import { ReplicaKeys } from '../../../src/keyspaces/strong/replica-keys.ts';
-import { StateMachine } from '../../../src/keyspaces/strong/state-machine.ts';
 import { RandomCommands } from '../../compatibility/random-commands.ts';
 import { plant } from '../../plant.ts';
+import { testMachine } from './test-machine.ts';
 
 const TABLE = createCommandTable();
 const OUTLETS = {
-  log: { info: () => {}, warn: () => {}, error: () => {} },
-  publish: () => {},
   // Only the replica that answers looks for what it has to publish.
   events: { followCommands: true, has: () => true, publish: () => {} },
 };
@@ -29,7 +26,7 @@ function requestsOf(seed: number) {
 /** Runs the same entries on a replica that answers and on one that does not. @returns what each has then. */
 function statesAfter(seed: number): readonly string[] {
   return [true, false].map(isAnswering => {
-    const machine = new StateMachine(new Actors(), [1, 2], OUTLETS);
+    const machine = testMachine(OUTLETS);
     const time = { ms: 1_000_000, offsetMs: 5 };
     for (const request of [...requestsOf(seed), ...requestsOf(seed + 1_000)]) {
       const terms = { version: NEWEST_VERSION, time: { ...time }, limitBytes: 0 };

@@ -1,9 +1,6 @@
 import { expect, it } from 'vitest';
-import { Actors } from '../../../src/clock/actors.ts';
 import { FIRST_VERSION } from '../../../src/keyspaces/strong/command-version.ts';
-import { StateMachine } from '../../../src/keyspaces/strong/state-machine.ts';
-
-const OUTLETS = { log: { info: () => {}, warn: () => {}, error: () => {} }, publish: () => {} };
+import { testMachine } from './test-machine.ts';
 
 const SCAN_ALL = `
 local cursor, pages = '0', {}
@@ -15,7 +12,7 @@ until cursor == '0'
 return {pages, redis.call('KEYS', '*')}`;
 
 it('scripts of the first version get the same keys from replicas that have removed different expired ones', () => {
-  const replicas = [1, 2].map(() => new StateMachine(new Actors(), [1, 2], OUTLETS));
+  const replicas = [1, 2].map(() => testMachine());
   replicas[1]!.keys.sweepExpired = () => {};
   const run = (wallMs: number, commands: readonly (readonly string[])[]): string[] => {
     const requests = commands.map(command => {

@@ -1,12 +1,10 @@
 import { expect, it } from 'vitest';
-import { Actors } from '../../../src/clock/actors.ts';
 import type { CommandVersion } from '../../../src/keyspaces/strong/command-version.ts';
 import { takeRunner } from '../../../src/keyspaces/strong/scripts/script-runner.ts';
-import { StateMachine } from '../../../src/keyspaces/strong/state-machine.ts';
+import { LUA_MODULE } from '../../../src/package/lua-module.ts';
 import { BlockPool } from '../../../src/resp/block-pool.ts';
 import { ReplyWriter } from '../../../src/resp/reply-writer.ts';
-
-const OUTLETS = { log: { info: () => {}, warn: () => {}, error: () => {} }, publish: () => {} };
+import { testMachine } from './test-machine.ts';
 
 /** Expressions with the steps that version 1 takes, and with what they are in version 1 and in version 2, as latin1. */
 const EXPRESSIONS = [
@@ -31,7 +29,7 @@ const EXPRESSIONS = [
 ] as const;
 
 it('a script does what the version of its log entry says, whatever came before', () => {
-  const replica = new StateMachine(new Actors(), [1, 2], OUTLETS);
+  const replica = testMachine();
   const run = (version: CommandVersion, script: string): string => {
     const commands = [['EVAL', script, '0'].map(argument => Buffer.from(argument))];
     const requests = [{ protocol: 2, isRead: false, commands, watched: undefined } as const];
@@ -49,7 +47,7 @@ it('a script does what the version of its log entry says, whatever came before',
 function stepsOf(version: CommandVersion, expression: string): number {
   const host = { call: () => Buffer.from('+OK\r\n'), allows: () => true, log: () => {} };
   const call = { sha: expression, source: Buffer.from(`return ${expression}`), keys: [], args: [] };
-  const runner = takeRunner(version);
+  const runner = takeRunner(version, LUA_MODULE);
   let steps = runner.run(call, 15_000_000, host, new ReplyWriter(new BlockPool()));
   while (steps === undefined) steps = runner.resume();
   return steps;

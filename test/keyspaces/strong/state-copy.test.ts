@@ -1,16 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { Actors } from '../../../src/clock/actors.ts';
 import type { Batch } from '../../../src/keyspaces/strong/batch.ts';
 import { NEWEST_VERSION } from '../../../src/keyspaces/strong/command-version.ts';
 import { knownCommand } from '../../../src/keyspaces/strong/commands.ts';
 import { StateCopy, StateReader } from '../../../src/keyspaces/strong/state-copy.ts';
-import { StateMachine } from '../../../src/keyspaces/strong/state-machine.ts';
+import type { StateMachine } from '../../../src/keyspaces/strong/state-machine.ts';
 import { drawBelow } from '../../../src/lib/draw.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { RandomCommands } from '../../compatibility/random-commands.ts';
+import { testMachine } from './test-machine.ts';
 
-const OUTLETS = { log: { info: () => {}, warn: () => {}, error: () => {} }, publish: () => {} };
-const machine = (): StateMachine => new StateMachine(new Actors(), [1, 2], OUTLETS);
+const machine = (): StateMachine => testMachine();
 
 /** An entry of the log with one command. */
 function entry(wallMs: number, line: string): Batch {

@@ -1,14 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { Actors } from '../../../src/clock/actors.ts';
 import { NEWEST_VERSION } from '../../../src/keyspaces/strong/command-version.ts';
-import { StateMachine } from '../../../src/keyspaces/strong/state-machine.ts';
+import { testMachine } from './test-machine.ts';
 
 const ENTRIES = 3_000;
 
 /** Runs one command after the other. @returns the reply, and in how many turns of the event loop. */
 function runner() {
-  const outlets = { log: { info: () => {}, warn: () => {}, error: () => {} }, publish: () => {} };
-  const machine = new StateMachine(new Actors(), [1, 2], outlets);
+  const machine = testMachine();
   return (...args: readonly string[]): { readonly reply: string; readonly turns: number } => {
     const commands = [args.map(argument => Buffer.from(argument))];
     const requests = [{ protocol: 2, isRead: false, commands, watched: undefined }] as const;

@@ -1,9 +1,8 @@
 import { expect, it } from 'vitest';
-import { Actors } from '../../../src/clock/actors.ts';
 import { WaitQueue } from '../../../src/keyspaces/strong/blocking/wait-queue.ts';
 import { NEWEST_VERSION } from '../../../src/keyspaces/strong/command-version.ts';
-import { StateMachine } from '../../../src/keyspaces/strong/state-machine.ts';
 import type { Peer } from '../../../src/placement/peer.ts';
+import { testMachine } from './test-machine.ts';
 
 const CLIENTS = 200;
 const NODE = { name: 'n1' } as Peer;
@@ -14,9 +13,7 @@ it.each([
 ])('The leader looks at a stream a few times for each client that waits by %s', (command, served, mostLooks) => {
   let looks = 0;
   const called: number[] = [];
-  const outlets = { log: { info: () => {}, warn: () => {}, error: () => {} }, publish: () => {} };
-  const machine = new StateMachine(new Actors(), [1, 2], {
-    ...outlets,
+  const machine = testMachine({
     collectionChanged: key => queue.changed(key),
   });
   const queue = new WaitQueue({

@@ -34,13 +34,12 @@ export interface CallRights {
 export const NO_RIGHTS: CallRights = { version: FIRST_VERSION, mayWrite: false, mayGrow: false, isAnswering: false };
 
 /** What scripts need of their replica. */
-export interface ScriptPorts {
+export interface ScriptPorts extends Pick<EngineHost, 'log' | 'lua'> {
   readonly keys: CommandKeys;
   readonly keyspace: ReplicaKeyspace;
   readonly rights: CallerRights;
   /** Runs a command, which writes its reply to `keys.reply`. */
   run(command: RegisteredCommand, args: readonly Buffer[]): void;
-  readonly log: EngineHost['log'];
 }
 
 /** Runs the commands that a script calls, on the keys of this replica. */

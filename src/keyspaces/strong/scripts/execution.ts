@@ -43,6 +43,7 @@ export interface RequestTerms {
 /** Runs the scripts and functions of a replica, one at a time and within their limits. */
 export class Execution {
   readonly #keys: CommandKeys;
+  readonly #lua: Uint8Array;
   readonly #calls: CommandCalls;
   /** What scripts mean, from now on. */
   version: CommandVersion = NEWEST_VERSION;
@@ -58,6 +59,7 @@ export class Execution {
 
   constructor(ports: ScriptPorts) {
     this.#keys = ports.keys;
+    this.#lua = ports.lua;
     this.#calls = new CommandCalls(ports);
   }
 
@@ -114,7 +116,7 @@ export class Execution {
   }
 
   #with<T>(use: (runner: ScriptRunner) => T): T {
-    const runner = takeRunner(this.version);
+    const runner = takeRunner(this.version, this.#lua);
     const result = use(runner);
     giveBack(runner);
     return result;
@@ -137,7 +139,7 @@ export class Execution {
     });
     this.#freeSteps = this.#loaded.has(call.sha) ? stepsToLoad : 0;
     if (call.function !== undefined) this.#loaded.add(call.sha);
-    const runner = takeRunner(this.version);
+    const runner = takeRunner(this.version, this.#lua);
     this.#ran(runner, runner.run(call, this.#steps + this.#freeSteps, host, reply));
   }
 

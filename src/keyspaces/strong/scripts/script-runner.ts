@@ -44,15 +44,16 @@ export class ScriptRunner {
   readonly version: CommandVersion;
   readonly #library = new RedisLibrary();
   readonly #json = new Json();
-  readonly #machine = new LuaMachine((lua, push) => this.#setUp(lua, push));
+  readonly #machine: LuaMachine;
   /** A reply that may still turn into an error. */
   readonly #reply = new ReplyWriter(new BlockPool());
   /** The script that runs, and where its reply goes. */
   #call: ScriptCall | undefined;
   #replyTo: ReplyWriter | undefined;
 
-  constructor(version: CommandVersion) {
+  constructor(version: CommandVersion, module: Uint8Array) {
     this.version = version;
+    this.#machine = new LuaMachine(module, (lua, push) => this.#setUp(lua, push));
   }
 
   /**
@@ -229,8 +230,8 @@ const MAX_IDLE = 4;
 const idle = new Map<CommandVersion, ScriptRunner[]>();
 
 /** @returns a runner that is the caller's until `giveBack`. */
-export function takeRunner(version: CommandVersion): ScriptRunner {
-  return idle.get(version)?.pop() ?? new ScriptRunner(version);
+export function takeRunner(version: CommandVersion, module: Uint8Array): ScriptRunner {
+  return idle.get(version)?.pop() ?? new ScriptRunner(version, module);
 }
 
 export function giveBack(runner: ScriptRunner): void {
