@@ -1,40 +1,52 @@
-import { type ByteReader, MalformedMessageError } from '../lib/byte-reader.ts';
-import { ByteWriter } from '../lib/byte-writer.ts';
 import { SLOT_COUNT } from '../lib/slots.ts';
 import { readNatural } from './checked-reads.ts';
-import { type Encoded, MessageType } from './message-type.ts';
-import { readSlotRuns, writeSlotRuns } from './slot-runs.ts';
+import { boolean, type Field, joined, last, natural, struct, u8, u32, type ValueOf } from './fields.ts';
+import { layout } from './layout.ts';
+import { MessageType } from './message-type.ts';
+import { readSlotRuns, slotMarks, writeSlotRuns } from './slot-runs.ts';
 
-/** Asks a member for the live keys of the slots that it owns, from a place on (`keyspaces/key-page.ts`). */
-export interface ListKeys {
-  readonly id: number;
-  readonly epoch: number;
-  readonly db: number;
-  readonly from: number;
-  /** How many records to look at. */
-  readonly limit: number;
-}
+/**
+ * Asks a member for the live keys of the slots that it owns, `from` a place on (`store/key-page.ts`). It looks at `limit`
+ * records.
+ */
+export const ListKeys = layout(
+  MessageType.listKeys,
+  struct({ id: natural, epoch: u32, db: u8, from: natural, limit: u32 }),
+);
+export type ListKeys = ValueOf<typeof ListKeys>;
 
-export interface ListedKeys {
-  readonly id: number;
-  /** The answer has all live keys up to this place. */
-  readonly next: number;
-  /** Whether the answer counts towards R: the member has all its data of these slots. */
-  readonly counts: boolean;
-  readonly keys: readonly Buffer[];
-  /** The place of each key, ascending. */
-  readonly places: readonly number[];
-}
+/** Keys and the place of each, ascending. */
+const placedKeys: Field<{ readonly keys: readonly Buffer[]; readonly places: readonly number[] }> = {
+  write({ out }, { keys, places }) {
+    out.u32(keys.length);
+    for (const [i, key] of keys.entries()) {
+      out.f64(places[i]!);
+      out.bytes(key);
+    }
+  },
+  read(input) {
+    const keys: Buffer[] = [];
+    const places: number[] = [];
+    for (let left = input.u32(); left > 0; left--) {
+      places.push(readNatural(input, 'a place'));
+      keys.push(input.bytes());
+    }
+    return { keys, places };
+  },
+};
+
+/** All live keys up to the place `next`. The answer `counts` towards R if the member has all its data of these slots. */
+export const ListedKeys = layout(
+  MessageType.listedKeys,
+  joined(struct({ id: natural, next: natural, counts: boolean }), placedKeys),
+);
+export type ListedKeys = ValueOf<typeof ListedKeys>;
 
 /** Asks a member how many keys it has in each slot that it owns. */
-export interface CountKeys {
-  readonly id: number;
-  readonly epoch: number;
-  readonly db: number;
-}
+export const CountKeys = layout(MessageType.countKeys, struct({ id: natural, epoch: u32, db: u8 }));
+export type CountKeys = ValueOf<typeof CountKeys>;
 
-export interface CountedKeys {
-  readonly id: number;
+export interface SlotCounts {
   /** By slot: two words of the digest of its records, and the number of keys. */
   readonly digests: Uint32Array;
   readonly keys: Uint32Array;
@@ -42,70 +54,9 @@ export interface CountedKeys {
   readonly incomplete: Uint8Array;
 }
 
-/** Its place has 8 bytes, and its length 4. */
-const LEAST_KEY_BYTES = 12;
-
-/** Encodes and decodes the messages that list and count keys. Decoders start after the type byte. */
-export class KeyMessages {
-  readonly #out = new ByteWriter();
-
-  encodeList({ id, epoch, db, from, limit }: ListKeys): Encoded {
-    const out = this.#begin(MessageType.listKeys, id);
-    out.u32(epoch);
-    out.u8(db);
-    out.f64(from);
-    out.u32(limit);
-    return { head: out.view(), body: undefined };
-  }
-
-  decodeList(input: ByteReader): ListKeys {
-    return {
-      id: readNatural(input, 'an id'),
-      epoch: input.u32(),
-      db: input.u8(),
-      from: readNatural(input, 'a place'),
-      limit: input.u32(),
-    };
-  }
-
-  encodeListed({ id, next, counts, keys, places }: ListedKeys): Encoded {
-    const out = this.#begin(MessageType.listedKeys, id);
-    out.f64(next);
-    out.u8(counts ? 1 : 0);
-    out.u32(keys.length);
-    for (const [i, key] of keys.entries()) {
-      out.f64(places[i]!);
-      out.bytes(key);
-    }
-    return { head: out.view(), body: undefined };
-  }
-
-  decodeListed(input: ByteReader): ListedKeys {
-    const id = readNatural(input, 'an id');
-    const next = readNatural(input, 'a place');
-    const counts = input.u8() === 1;
-    const keys: Buffer[] = [];
-    const places: number[] = [];
-    for (let left = input.count(LEAST_KEY_BYTES); left > 0; left--) {
-      places.push(readNatural(input, 'a place'));
-      keys.push(input.bytes());
-    }
-    return { id, next, counts, keys, places };
-  }
-
-  encodeCount({ id, epoch, db }: CountKeys): Encoded {
-    const out = this.#begin(MessageType.countKeys, id);
-    out.u32(epoch);
-    out.u8(db);
-    return { head: out.view(), body: undefined };
-  }
-
-  decodeCount(input: ByteReader): CountKeys {
-    return { id: readNatural(input, 'an id'), epoch: input.u32(), db: input.u8() };
-  }
-
-  encodeCounted({ id, digests, keys, incomplete }: CountedKeys): Encoded {
-    const out = this.#begin(MessageType.countedKeys, id);
+const slotCounts: Field<SlotCounts> = {
+  write(draft, { digests, keys, incomplete }) {
+    const { out } = draft;
     writeSlotRuns(
       out,
       slot => digests[2 * slot] !== 0 || digests[2 * slot + 1] !== 0,
@@ -115,35 +66,24 @@ export class KeyMessages {
         out.u32(keys[slot]!);
       },
     );
-    writeSlotRuns(out, slot => incomplete[slot] === 1);
-    return { head: out.view(), body: undefined };
-  }
-
-  decodeCounted(input: ByteReader): CountedKeys {
-    const counted = { id: readNatural(input, 'an id'), ...emptyCounts() };
+    slotMarks.write(draft, incomplete);
+  },
+  read(input, records) {
+    const { digests, keys } = emptyCounts();
     readSlotRuns(input, slot => {
-      counted.digests[2 * slot] = input.u32();
-      counted.digests[2 * slot + 1] = input.u32();
-      counted.keys[slot] = input.u32();
+      digests[2 * slot] = input.u32();
+      digests[2 * slot + 1] = input.u32();
+      keys[slot] = input.u32();
     });
-    readSlotRuns(input, slot => {
-      counted.incomplete[slot] = 1;
-    });
-    if (input.remaining > 0)
-      throw new MalformedMessageError(`Cannot read counted keys: ${input.remaining} bytes too many`);
-    return counted;
-  }
+    return { digests, keys, incomplete: slotMarks.read(input, records) };
+  },
+};
 
-  #begin(type: number, id: number): ByteWriter {
-    this.#out.reset();
-    this.#out.u8(type);
-    this.#out.f64(id);
-    return this.#out;
-  }
-}
+export const CountedKeys = layout(MessageType.countedKeys, joined(struct({ id: natural }), last(slotCounts)));
+export type CountedKeys = ValueOf<typeof CountedKeys>;
 
 /** Counts of a member that has no keys. */
-export function emptyCounts(): Omit<CountedKeys, 'id'> {
+export function emptyCounts(): SlotCounts {
   return {
     digests: new Uint32Array(2 * SLOT_COUNT),
     keys: new Uint32Array(SLOT_COUNT),

@@ -1,6 +1,19 @@
 import { type ByteReader, MalformedMessageError } from '../lib/byte-reader.ts';
 import type { ByteWriter } from '../lib/byte-writer.ts';
 import { SLOT_COUNT } from '../lib/slots.ts';
+import type { Field } from './fields.ts';
+
+/** A byte for each slot, 0 or 1. The slots with a 1 are sent. */
+export const slotMarks: Field<Uint8Array> = {
+  write: ({ out }, marks) => writeSlotRuns(out, slot => marks[slot] === 1),
+  read(input) {
+    const marks = new Uint8Array(SLOT_COUNT);
+    readSlotRuns(input, slot => {
+      marks[slot] = 1;
+    });
+    return marks;
+  },
+};
 
 /** Writes the slots for which `isIn` holds, as runs: first slot u16, number of slots u16, then a field for each slot. */
 export function writeSlotRuns(out: ByteWriter, isIn: (slot: number) => boolean, field?: (slot: number) => void): void {

@@ -3,7 +3,7 @@ import { LastFlush } from '../../src/keyspaces/leaderless/keyspace/last-flush.ts
 import { NO_FAULTS } from '../../src/sim/index.ts';
 import { END_OF_KEYS } from '../../src/store/key-page.ts';
 import { NO_RECORD, RecordStore } from '../../src/store/record-store.ts';
-import { KeyMessages } from '../../src/wire/key-messages.ts';
+import { ListedKeys } from '../../src/wire/key-messages.ts';
 import { plant } from '../plant.ts';
 import { expectCaught } from './planting.ts';
 
@@ -30,11 +30,9 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
   });
 
   test('a member that lists a part of its keys and says that these are all', () => {
-    const { encodeListed } = KeyMessages.prototype;
-    const toTheEnd: typeof encodeListed = function (this: KeyMessages, listed) {
-      return encodeListed.call(this, { ...listed, next: END_OF_KEYS });
-    };
-    plant(KeyMessages.prototype, 'encodeListed', { value: toTheEnd });
+    const { write } = ListedKeys;
+    const toTheEnd: typeof write = (draft, listed) => write(draft, { ...listed, next: END_OF_KEYS });
+    plant(ListedKeys, 'write', { value: toTheEnd });
     expectCaught('stale-read', FLUSHES);
   });
 });

@@ -3,9 +3,21 @@ import { describe, expect, it } from 'vitest';
 import { EMPTY_DIGEST } from '../../src/digest/contribution.ts';
 import { slotOf } from '../../src/lib/slots.ts';
 import { ANY_LENGTH } from '../../src/store/operation.ts';
+import { BarrierReply, BarrierRequest, Collection, CollectionReply } from '../../src/wire/collection-messages.ts';
+import { ConvergenceReply, ConvergenceRequest } from '../../src/wire/convergence-messages.ts';
+import { Flushed, LatestStampReply, LatestStampRequest } from '../../src/wire/flush-messages.ts';
+import { FallbackRequest, Hinted, HintHandover } from '../../src/wire/hint-messages.ts';
 import { JoinedReadWriter } from '../../src/wire/joined-messages.ts';
-import { emptyCounts } from '../../src/wire/key-messages.ts';
-import type { KeyedRecord } from '../../src/wire/sync-messages.ts';
+import { CountedKeys, CountKeys, emptyCounts, ListedKeys, ListKeys } from '../../src/wire/key-messages.ts';
+import {
+  type KeyedRecord,
+  SyncCompare,
+  SyncDiffering,
+  SyncOpen,
+  SyncPage,
+  SyncPageReply,
+  SyncRoot,
+} from '../../src/wire/sync-messages.ts';
 import {
   ACTORS,
   aKey,
@@ -78,9 +90,12 @@ describe('A message is decoded as it was encoded:', () => {
   it('fallback request and hint, with any key and any record, and hinted', () => {
     fc.assert(
       fc.property(anId, u32, u8, aKey, aRecord, u32, (id, epoch, db, key, record, replicas) => {
-        const { out, into } = LINK.hint;
-        const request = into.decodeFallback(onTheWire(out.encodeFallback({ id, epoch, db, key, record, replicas })));
-        const handover = into.decodeHint(onTheWire(out.encodeHint({ id, epoch, db, key, record })));
+        const { out, into } = LINK.layouts;
+        const request = into.decode(
+          FallbackRequest,
+          onTheWire(out.encode(FallbackRequest, { id, epoch, db, key, record, replicas })),
+        );
+        const handover = into.decode(HintHandover, onTheWire(out.encode(HintHandover, { id, epoch, db, key, record })));
         const expected = plain(LINK.moved(record));
         expect({ ...request, record: plain(request.record) }).toEqual({
           id,
@@ -91,7 +106,7 @@ describe('A message is decoded as it was encoded:', () => {
           replicas,
         });
         expect({ ...handover, record: plain(handover.record) }).toEqual({ id, epoch, db, key, record: expected });
-        expect(into.decodeHinted(onTheWire(out.encodeHinted(id)))).toBe(id);
+        expect(into.decode(Hinted, onTheWire(out.encode(Hinted, id)))).toBe(id);
       }),
     );
   });
@@ -102,7 +117,7 @@ describe('A message is decoded as it was encoded:', () => {
     const aWatermark = fc.oneof(fc.constant(Number.POSITIVE_INFINITY), fc.nat());
     fc.assert(
       fc.property(anId, u32, u8, aStep, aWatermark, fc.array(anEntry), (id, epoch, db, step, lowWatermark, drawn) => {
-        const { out, into } = LINK.collection;
+        const { out, into } = LINK.layouts;
         const { movedDot } = LINK;
         const entries = drawn.map(({ slot, hash, version }) => ({ slot, hash, ...version }));
         const expected = entries.map(each => ({
@@ -111,16 +126,16 @@ describe('A message is decoded as it was encoded:', () => {
           expiryDot: movedDot(each.expiryDot),
         }));
         const request = { id, epoch, db, step, lowWatermark } as const;
-        const decoded = into.decodeCollection(onTheWire(out.encodeCollection({ ...request, entries })));
+        const decoded = into.decode(Collection, onTheWire(out.encode(Collection, { ...request, entries })));
         expect(decoded).toEqual({ ...request, entries: expected });
         const reply = { id, step, lowWatermark, held: Buffer.from(entries.map(({ hash }) => hash & 1)) } as const;
-        expect(into.decodeReply(onTheWire(out.encodeReply(reply)))).toEqual(reply);
-        expect(into.decodeBarrierReply(onTheWire(out.encodeBarrierReply({ id, lowWatermark })))).toEqual({
+        expect(into.decode(CollectionReply, onTheWire(out.encode(CollectionReply, reply)))).toEqual(reply);
+        expect(into.decode(BarrierReply, onTheWire(out.encode(BarrierReply, { id, lowWatermark })))).toEqual({
           id,
           lowWatermark,
         });
         const barrier = { id, epoch, upTo: 4096 };
-        expect(into.decodeBarrier(onTheWire(out.encodeBarrier(barrier)))).toEqual(barrier);
+        expect(into.decode(BarrierRequest, onTheWire(out.encode(BarrierRequest, barrier)))).toEqual(barrier);
       }),
     );
   });
@@ -240,11 +255,11 @@ describe('A message is decoded as it was encoded:', () => {
         slots,
         flags,
         (round, epoch, db, low, high, owners, offered, [a, b, c]) => {
-          const { out, into } = LINK.sync;
+          const { out, into } = LINK.layouts;
           const open = { round, epoch, db, root: [low, high] as const, owners, offered };
-          expect(into.decodeOpen(onTheWire(out.encodeOpen(open)))).toEqual(open);
+          expect(into.decode(SyncOpen, onTheWire(out.encode(SyncOpen, open)))).toEqual(open);
           const root = { round, db, rebuilding: a, transferring: b, equal: c };
-          expect(into.decodeRoot(onTheWire(out.encodeRoot(root)))).toEqual(root);
+          expect(into.decode(SyncRoot, onTheWire(out.encode(SyncRoot, root)))).toEqual(root);
         },
       ),
     );
@@ -261,11 +276,11 @@ describe('A message is decoded as it was encoded:', () => {
     const masks = fc.array(fc.nat(0xffff), { maxLength: 70 });
     fc.assert(
       fc.property(anId, u32, u8, u32, blocks, masks, (round, epoch, db, ask, compared, children) => {
-        const { out, into } = LINK.sync;
+        const { out, into } = LINK.layouts;
         const compare = { round, epoch, db, ask, blocks: compared };
-        expect(into.decodeCompare(onTheWire(out.encodeCompare(compare)))).toEqual(compare);
+        expect(into.decode(SyncCompare, onTheWire(out.encode(SyncCompare, compare)))).toEqual(compare);
         const differing = { round, db, ask, children };
-        expect(into.decodeDiffering(onTheWire(out.encodeDiffering(differing)))).toEqual(differing);
+        expect(into.decode(SyncDiffering, onTheWire(out.encode(SyncDiffering, differing)))).toEqual(differing);
       }),
     );
   });
@@ -275,7 +290,10 @@ describe('A message is decoded as it was encoded:', () => {
     fc.assert(
       fc.property(anId, u32, u8, slots, (id, epoch, db, held) => {
         expect(
-          LINK.convergence.into.decodeRequest(onTheWire(LINK.convergence.out.encodeRequest({ id, epoch, db }))),
+          LINK.layouts.into.decode(
+            ConvergenceRequest,
+            onTheWire(LINK.layouts.out.encode(ConvergenceRequest, { id, epoch, db })),
+          ),
         ).toEqual({
           id,
           epoch,
@@ -287,8 +305,9 @@ describe('A message is decoded as it was encoded:', () => {
           words.set([low, high], 2 * slot);
           if (lacks) rebuilding[slot] = 1;
         }
-        const arrived = LINK.convergence.into.decodeReply(
-          onTheWire(LINK.convergence.out.encodeReply({ id, words, rebuilding })),
+        const arrived = LINK.layouts.into.decode(
+          ConvergenceReply,
+          onTheWire(LINK.layouts.out.encode(ConvergenceReply, { id, words, rebuilding })),
         );
         expect(arrived.id).toBe(id);
         expect(Buffer.compare(Buffer.from(arrived.words.buffer), Buffer.from(words.buffer))).toBe(0);
@@ -299,7 +318,7 @@ describe('A message is decoded as it was encoded:', () => {
   });
 
   it('requests for keys and their counts, and the answers', () => {
-    const { out, into } = LINK.keys;
+    const { out, into } = LINK.layouts;
     const aList = fc.record({ id: anId, epoch: u32, db: u8, from: anId, limit: u32 });
     const aListing = fc
       .record({ id: anId, next: anId, counts: fc.boolean(), placed: fc.array(fc.tuple(aKey, anId)) })
@@ -312,16 +331,16 @@ describe('A message is decoded as it was encoded:', () => {
     fc.assert(
       fc.property(aList, aListing, slots, (list, listed, held) => {
         const { id, epoch, db } = list;
-        expect(into.decodeList(onTheWire(out.encodeList(list)))).toEqual(list);
-        expect(into.decodeListed(onTheWire(out.encodeListed(listed)))).toEqual(listed);
-        expect(into.decodeCount(onTheWire(out.encodeCount({ id, epoch, db })))).toEqual({ id, epoch, db });
+        expect(into.decode(ListKeys, onTheWire(out.encode(ListKeys, list)))).toEqual(list);
+        expect(into.decode(ListedKeys, onTheWire(out.encode(ListedKeys, listed)))).toEqual(listed);
+        expect(into.decode(CountKeys, onTheWire(out.encode(CountKeys, { id, epoch, db })))).toEqual({ id, epoch, db });
         const counted = { id, ...emptyCounts() };
         for (const [slot, word, keys, lacks] of held) {
           counted.digests.set([word, word], 2 * slot);
           counted.keys[slot] = keys;
           if (lacks) counted.incomplete[slot] = 1;
         }
-        const arrived = into.decodeCounted(onTheWire(out.encodeCounted(counted)));
+        const arrived = into.decode(CountedKeys, onTheWire(out.encode(CountedKeys, counted)));
         expect(arrived.id).toBe(id);
         for (const field of ['digests', 'keys', 'incomplete'] as const)
           expect(Buffer.compare(Buffer.from(arrived[field].buffer), Buffer.from(counted[field].buffer))).toBe(0);
@@ -331,15 +350,15 @@ describe('A message is decoded as it was encoded:', () => {
   });
 
   it('requests for the latest stamp, the answers, and flushes', () => {
-    const { out, into } = LINK.flush;
+    const { out, into } = LINK.layouts;
     const aRequest = fc.record({ id: anId, epoch: u32, db: u8 });
     const aReply = fc.record({ id: anId, stamp: aStamp, counts: fc.boolean() });
     const aFlush = fc.record({ db: u8, wantsAnswer: fc.boolean(), version: aVersion });
     fc.assert(
       fc.property(aRequest, aReply, aFlush, (request, reply, { version, ...rest }) => {
-        expect(into.decodeRequest(onTheWire(out.encodeRequest(request)))).toEqual(request);
-        expect(into.decodeReply(onTheWire(out.encodeReply(reply)))).toEqual(reply);
-        const arrived = into.decodeFlushed(onTheWire(out.encodeFlushed({ ...rest, flush: version.dot })));
+        expect(into.decode(LatestStampRequest, onTheWire(out.encode(LatestStampRequest, request)))).toEqual(request);
+        expect(into.decode(LatestStampReply, onTheWire(out.encode(LatestStampReply, reply)))).toEqual(reply);
+        const arrived = into.decode(Flushed, onTheWire(out.encode(Flushed, { ...rest, flush: version.dot })));
         expect(arrived).toEqual({ ...rest, flush: LINK.movedDot(version.dot) });
       }),
     );
@@ -349,7 +368,7 @@ describe('A message is decoded as it was encoded:', () => {
     const entry = fc.tuple(u32, aVersion).map(([hash, version]) => ({ hash, ...version }));
     fc.assert(
       fc.property(anId, u32, u8, fc.nat(16_383), u32, fc.array(entry), (round, epoch, db, slot, hash, entries) => {
-        const { out, into } = LINK.sync;
+        const { out, into } = LINK.layouts;
         const { movedDot } = LINK;
         const isOffer = epoch % 2 === 0;
         const page = { round, epoch, db, slot, fromHash: hash, toHash: 0xffff_ffff, isOffer, entries };
@@ -358,7 +377,7 @@ describe('A message is decoded as it was encoded:', () => {
           dot: movedDot(each.dot),
           expiryDot: movedDot(each.expiryDot),
         }));
-        expect(into.decodePage(onTheWire(out.encodePage(page)))).toEqual({ ...page, entries: moved });
+        expect(into.decode(SyncPage, onTheWire(out.encode(SyncPage, page)))).toEqual({ ...page, entries: moved });
       }),
     );
   });
@@ -370,9 +389,9 @@ describe('A message is decoded as it was encoded:', () => {
     const sizes = fc.array(keyed, { maxLength: 6 });
     fc.assert(
       fc.property(anId, u8, fc.nat(1000), fc.array(u32), sizes, (round, db, fromHash, wanted, records) => {
-        const { out, into } = LINK.sync;
+        const { out, into } = LINK.layouts;
         const reply = { round, db, slot, fromHash, nextHash: 2 ** 32, wanted };
-        const arrived = into.decodePageReply(onTheWire(out.encodePageReply({ ...reply, records })));
+        const arrived = into.decode(SyncPageReply, onTheWire(out.encode(SyncPageReply, { ...reply, records })));
         expect({ ...arrived, records: [] }).toEqual({ ...reply, records: [] });
         const view = ({ key: each, record }: KeyedRecord) => [Buffer.from(each).toString('latin1'), plain(record)];
         expect(arrived.records.map(view)).toEqual(

@@ -107,9 +107,9 @@ export class LeaderlessEngine implements Engine {
     this.#joinedWrites = new JoinedWrites(host, peer => this.antiEntropy.syncSoon(peer));
     this.context = this.#makeContext(options, counters, codecs);
     this.hints = new Hints(this.context, options.hints, log, peer => this.antiEntropy.syncSoon(peer));
-    this.#hintReplay = new HintReplay(this.context, this.hints, codecs.hint, options.hints.replayRate);
+    this.#hintReplay = new HintReplay(this.context, this.hints, options.hints.replayRate);
     this.fallback = new FallbackReplica(this.context, this.hints);
-    this.coordinator = new Coordinator(this.context, this.hints, codecs, (keyspace, operation, sink) =>
+    this.coordinator = new Coordinator(this.context, this.hints, codecs.joined, (keyspace, operation, sink) =>
       this.forwarder.forward(keyspace, operation, sink),
     );
     this.forwarder = new Forwarder(this.context, this.coordinator, codecs.forward);
@@ -122,7 +122,7 @@ export class LeaderlessEngine implements Engine {
     this.#prematurelyExpired = keyspaces.map(
       keyspace => new PrematurelyExpired(this.context, keyspace, this.coordinator.reads),
     );
-    this.antiEntropy = new AntiEntropy(this.context, codecs.sync, options.antiEntropy, log);
+    this.antiEntropy = new AntiEntropy(this.context, options.antiEntropy, log);
     this.#agreements = new AwaitedAgreements(clock, options.replication.sessionTimeoutMs, (keyspace, done) => {
       this.#raiseClocks();
       this.antiEntropy.sync(keyspace, done);
@@ -133,14 +133,12 @@ export class LeaderlessEngine implements Engine {
       agree: (keyspace, upTo, done) => this.#agreements.add(keyspace, upTo, done),
     };
     this.handoff = new OwnershipHandoff(this.context, this.antiEntropy);
-    this.convergence = new ConvergenceCheck(this.context, codecs.convergence);
-    this.lister = new KeyLister(this.context, codecs.keys, (keyspace, operation, sink) =>
-      this.run(keyspace, operation, sink),
-    );
-    this.counter = new KeyCounter(this.context, codecs.keys, this.lister);
-    this.flushes = new Flushes(this.context, codecs.flush, this.hints);
+    this.convergence = new ConvergenceCheck(this.context);
+    this.lister = new KeyLister(this.context, (keyspace, operation, sink) => this.run(keyspace, operation, sink));
+    this.counter = new KeyCounter(this.context, this.lister);
+    this.flushes = new Flushes(this.context, this.hints);
     this.#polls = [this.lister.polls, this.counter.polls, this.flushes.polls];
-    this.#barrier = new DeliveryBarrier(this.context, codecs.collection, {
+    this.#barrier = new DeliveryBarrier(this.context, {
       leastStamp: () =>
         this.handoff.any
           ? NO_STAMP
@@ -151,9 +149,9 @@ export class LeaderlessEngine implements Engine {
       },
       whenFlushed: done => host.whenDurable(done),
     });
-    const collectingReplica = new CollectingReplica(this.context, codecs.collection, this.#barrier);
-    this.collector = new TombstoneCollector(this.context, codecs.collection, collectingReplica, options.collection);
-    const replica = new Replica(this.context, codecs);
+    const collectingReplica = new CollectingReplica(this.context, this.#barrier);
+    this.collector = new TombstoneCollector(this.context, collectingReplica, options.collection);
+    const replica = new Replica(this.context, codecs.joined);
     const { coordinator, forwarder, antiEntropy, fallback, collector, convergence, lister, counter, flushes } = this;
     const own = { replica, hintReplay: this.#hintReplay, barrier: this.#barrier, collectingReplica };
     const receivers = {
@@ -448,7 +446,7 @@ export class LeaderlessEngine implements Engine {
       keyspaces: this.keyspaces,
       unconfiguredKeyspaces: new Set(),
       messages: codecs.replica,
-      collections: codecs.collection,
+      codec: codecs.layouts,
       limits: options.replication,
       quarantine: new Quarantine(host.clock),
       counters,

@@ -2,18 +2,25 @@ import { MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { slotOf } from '../../lib/slots.ts';
 import type { Peer } from '../../placement/peer.ts';
 import { MAX_EXPECTED } from '../../store/record-store.ts';
-import { CollectionMessages } from '../../wire/collection-messages.ts';
-import { ConvergenceMessages } from '../../wire/convergence-messages.ts';
-import { FlushMessages } from '../../wire/flush-messages.ts';
+import {
+  BarrierReply,
+  BarrierRequest,
+  Collected,
+  Collection,
+  CollectionReply,
+} from '../../wire/collection-messages.ts';
+import { ConvergenceReply, ConvergenceRequest } from '../../wire/convergence-messages.ts';
+import { Flushed, LatestStampReply, LatestStampRequest } from '../../wire/flush-messages.ts';
 import { ForwardMessages } from '../../wire/forward-messages.ts';
-import { HintMessages } from '../../wire/hint-messages.ts';
+import { FallbackRequest, Hinted, HintHandover } from '../../wire/hint-messages.ts';
 import { decodeJoinedWrites, JoinedMessages } from '../../wire/joined-messages.ts';
-import { KeyMessages } from '../../wire/key-messages.ts';
+import { CountedKeys, CountKeys, ListedKeys, ListKeys } from '../../wire/key-messages.ts';
+import { LayoutCodec } from '../../wire/layout.ts';
 import { MessageType } from '../../wire/message-type.ts';
 import type { RecordCodec } from '../../wire/record-codec.ts';
 import { ReplicaMessages, type Replicate } from '../../wire/replica-messages.ts';
 import { SeenCodec } from '../../wire/seen-codec.ts';
-import { SyncMessages } from '../../wire/sync-messages.ts';
+import { SyncCompare, SyncDiffering, SyncOpen, SyncPage, SyncPageReply, SyncRoot } from '../../wire/sync-messages.ts';
 import type { AntiEntropy } from './anti-entropy/anti-entropy.ts';
 import type { ConvergenceCheck } from './anti-entropy/convergence-check.ts';
 import type { Coordinator } from './coordinator/coordinator.ts';
@@ -29,28 +36,20 @@ import type { Flushes } from './whole-keyspace/flushes.ts';
 import type { KeyCounter } from './whole-keyspace/key-counter.ts';
 import type { KeyLister } from './whole-keyspace/key-lister.ts';
 
-/** The codec of each kind of message. Each has scratch memory of its own. */
+/** The codecs of the frequent messages, and one for all others. Each has scratch memory of its own. */
 export class Codecs {
   readonly replica: ReplicaMessages;
   readonly forward: ForwardMessages;
-  readonly sync: SyncMessages;
-  readonly hint: HintMessages;
   readonly joined: JoinedMessages;
-  readonly collection: CollectionMessages;
-  readonly convergence = new ConvergenceMessages();
-  readonly keys = new KeyMessages();
   readonly seen: SeenCodec;
-  readonly flush: FlushMessages;
+  readonly layouts: LayoutCodec;
 
   constructor(records: RecordCodec) {
     this.seen = new SeenCodec(records.actors);
     this.replica = new ReplicaMessages(records);
     this.forward = new ForwardMessages(records);
-    this.sync = new SyncMessages(records);
-    this.hint = new HintMessages(records);
     this.joined = new JoinedMessages(records);
-    this.collection = new CollectionMessages(records);
-    this.flush = new FlushMessages(records);
+    this.layouts = new LayoutCodec(records);
   }
 }
 
@@ -91,6 +90,7 @@ export class MessageRouter {
    */
   receive(from: Peer, message: Buffer): void {
     const to = this.#receivers;
+    const { layouts } = this.#codecs;
     const type = message[0];
     const input = readerOf(message, 1);
     switch (type) {
@@ -121,17 +121,17 @@ export class MessageRouter {
       case MessageType.sessionForwardReply:
         return to.forwarder.onForwardReply(from, this.#codecs.forward.decodeSessionReply(input));
       case MessageType.syncOpen:
-        return to.antiEntropy.responder.onOpen(from, this.#codecs.sync.decodeOpen(input));
+        return to.antiEntropy.responder.onOpen(from, layouts.decode(SyncOpen, input));
       case MessageType.syncRoot:
-        return to.antiEntropy.onRoot(from, this.#codecs.sync.decodeRoot(input));
+        return to.antiEntropy.onRoot(from, layouts.decode(SyncRoot, input));
       case MessageType.syncCompare:
-        return to.antiEntropy.responder.onCompare(from, this.#codecs.sync.decodeCompare(input));
+        return to.antiEntropy.responder.onCompare(from, layouts.decode(SyncCompare, input));
       case MessageType.syncDiffering:
-        return to.antiEntropy.onDiffering(from, this.#codecs.sync.decodeDiffering(input));
+        return to.antiEntropy.onDiffering(from, layouts.decode(SyncDiffering, input));
       case MessageType.syncPage:
-        return to.antiEntropy.responder.onPage(from, this.#codecs.sync.decodePage(input));
+        return to.antiEntropy.responder.onPage(from, layouts.decode(SyncPage, input));
       case MessageType.syncPageReply:
-        return to.antiEntropy.onPageReply(from, this.#codecs.sync.decodePageReply(input));
+        return to.antiEntropy.onPageReply(from, layouts.decode(SyncPageReply, input));
       case MessageType.largeValueNotice: {
         const { answers, id, bytes } = this.#codecs.replica.decodeLargeValueNotice(input);
         if (answers === 'read') return to.coordinator.reads.onLargeValueNotice(id, bytes);
@@ -139,43 +139,43 @@ export class MessageRouter {
         return to.antiEntropy.onLargeValueNotice(from, id, bytes);
       }
       case MessageType.fallback: {
-        const request = this.#codecs.hint.decodeFallback(input);
+        const request = layouts.decode(FallbackRequest, input);
         return to.fallback.onRequest(from, request, slotOf(request.key));
       }
       case MessageType.hint: {
-        const hint = this.#codecs.hint.decodeHint(input);
+        const hint = layouts.decode(HintHandover, input);
         return to.replica.onHint(from, hint, slotOf(hint.key));
       }
       case MessageType.hinted:
-        return to.hintReplay.onHinted(from, this.#codecs.hint.decodeHinted(input));
+        return to.hintReplay.onHinted(from, layouts.decode(Hinted, input));
       case MessageType.barrier:
-        return to.barrier.onBarrier(from, this.#codecs.collection.decodeBarrier(input));
+        return to.barrier.onBarrier(from, layouts.decode(BarrierRequest, input));
       case MessageType.barrierReply:
-        return to.barrier.onBarrierReply(from, this.#codecs.collection.decodeBarrierReply(input));
+        return to.barrier.onBarrierReply(from, layouts.decode(BarrierReply, input));
       case MessageType.collection:
-        return to.collectingReplica.onCollection(from, this.#codecs.collection.decodeCollection(input));
+        return to.collectingReplica.onCollection(from, layouts.decode(Collection, input));
       case MessageType.collectionReply:
-        return to.collector.onReply(from, this.#codecs.collection.decodeReply(input));
+        return to.collector.onReply(from, layouts.decode(CollectionReply, input));
       case MessageType.collected:
-        return to.collectingReplica.onCollected(from, this.#codecs.collection.decodeCollected(input));
+        return to.collectingReplica.onCollected(from, layouts.decode(Collected, input));
       case MessageType.convergence:
-        return to.convergence.onRequest(from, this.#codecs.convergence.decodeRequest(input));
+        return to.convergence.onRequest(from, layouts.decode(ConvergenceRequest, input));
       case MessageType.convergenceReply:
-        return to.convergence.onReply(from, this.#codecs.convergence.decodeReply(input));
+        return to.convergence.onReply(from, layouts.decode(ConvergenceReply, input));
       case MessageType.listKeys:
-        return to.lister.onList(from, this.#codecs.keys.decodeList(input));
+        return to.lister.onList(from, layouts.decode(ListKeys, input));
       case MessageType.listedKeys:
-        return to.lister.onListed(from, this.#codecs.keys.decodeListed(input));
+        return to.lister.onListed(from, layouts.decode(ListedKeys, input));
       case MessageType.countKeys:
-        return to.counter.onCount(from, this.#codecs.keys.decodeCount(input));
+        return to.counter.onCount(from, layouts.decode(CountKeys, input));
       case MessageType.countedKeys:
-        return to.counter.onCounted(from, this.#codecs.keys.decodeCounted(input));
+        return to.counter.onCounted(from, layouts.decode(CountedKeys, input));
       case MessageType.latestStamp:
-        return to.flushes.onRequest(from, this.#codecs.flush.decodeRequest(input));
+        return to.flushes.onRequest(from, layouts.decode(LatestStampRequest, input));
       case MessageType.latestStampReply:
-        return to.flushes.onReply(from, this.#codecs.flush.decodeReply(input));
+        return to.flushes.onReply(from, layouts.decode(LatestStampReply, input));
       case MessageType.flushed:
-        return to.flushes.onFlushed(from, this.#codecs.flush.decodeFlushed(input));
+        return to.flushes.onFlushed(from, layouts.decode(Flushed, input));
       default:
         throw new MalformedMessageError(`Cannot read a message: type ${type} is unknown`);
     }

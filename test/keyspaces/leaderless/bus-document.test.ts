@@ -4,18 +4,32 @@ import { Actors } from '../../../src/clock/actors.ts';
 import { EMPTY_DIGEST } from '../../../src/digest/contribution.ts';
 import { slotOf } from '../../../src/lib/slots.ts';
 import { encodeControl } from '../../../src/node/control-messages.ts';
-import { CollectionMessages } from '../../../src/wire/collection-messages.ts';
-import { ConvergenceMessages } from '../../../src/wire/convergence-messages.ts';
-import { FlushMessages } from '../../../src/wire/flush-messages.ts';
+import {
+  BarrierReply,
+  BarrierRequest,
+  Collected,
+  Collection,
+  CollectionReply,
+} from '../../../src/wire/collection-messages.ts';
+import { ConvergenceReply, ConvergenceRequest } from '../../../src/wire/convergence-messages.ts';
+import { Flushed, LatestStampReply, LatestStampRequest } from '../../../src/wire/flush-messages.ts';
 import { ForwardMessages } from '../../../src/wire/forward-messages.ts';
-import { HintMessages } from '../../../src/wire/hint-messages.ts';
+import { FallbackRequest, Hinted, HintHandover } from '../../../src/wire/hint-messages.ts';
 import { JoinedMessages, JoinedReadWriter, JoinedWritesWriter } from '../../../src/wire/joined-messages.ts';
-import { emptyCounts, KeyMessages } from '../../../src/wire/key-messages.ts';
+import { CountedKeys, CountKeys, emptyCounts, ListedKeys, ListKeys } from '../../../src/wire/key-messages.ts';
+import { LayoutCodec } from '../../../src/wire/layout.ts';
 import type { Encoded } from '../../../src/wire/message-type.ts';
 import { PubSubMessages } from '../../../src/wire/pubsub-messages.ts';
 import { RecordCodec } from '../../../src/wire/record-codec.ts';
 import { ReplicaMessages } from '../../../src/wire/replica-messages.ts';
-import { SyncMessages } from '../../../src/wire/sync-messages.ts';
+import {
+  SyncCompare,
+  SyncDiffering,
+  SyncOpen,
+  SyncPage,
+  SyncPageReply,
+  SyncRoot,
+} from '../../../src/wire/sync-messages.ts';
 
 /** The examples of docs/bus.md, without line breaks and spaces. */
 const DOCUMENT = readFileSync(new URL('../../../docs/bus.md', import.meta.url), 'utf8').replaceAll(/\s+/g, '');
@@ -26,12 +40,7 @@ const records = new RecordCodec(actors);
 const replica = new ReplicaMessages(records);
 const forward = new ForwardMessages(records);
 const joined = new JoinedMessages(records);
-const hints = new HintMessages(records);
-const collection = new CollectionMessages(records);
-const sync = new SyncMessages(records);
-const convergence = new ConvergenceMessages();
-const keys = new KeyMessages();
-const flushes = new FlushMessages(records);
+const layouts = new LayoutCodec(records);
 const pubsub = new PubSubMessages();
 
 const key = Buffer.from('k');
@@ -86,49 +95,55 @@ const EXAMPLES: Readonly<Record<string, () => Encoded>> = {
   'session reply': () =>
     forward.encodeReply(7, { status: 'written', applied: true, before: undefined, seen: { version: seen } }, 0),
   largeValueNotice: () => replica.encodeLargeValueNotice({ answers: 'read', id: 7, bytes: 1 << 20 }),
-  fallback: () => hints.encodeFallback({ id: 7, replicas: 6, epoch: 1, db: 4, key, record }),
-  hint: () => hints.encodeHint({ id: 7, epoch: 1, db: 0, key, record }),
-  hinted: () => hints.encodeHinted(7),
-  barrier: () => collection.encodeBarrier({ id: 7, epoch: 1, upTo: 4096 }),
-  barrierReply: () => collection.encodeBarrierReply({ id: 7, lowWatermark: 4096 }),
+  fallback: () => layouts.encode(FallbackRequest, { id: 7, replicas: 6, epoch: 1, db: 4, key, record }),
+  hint: () => layouts.encode(HintHandover, { id: 7, epoch: 1, db: 0, key, record }),
+  hinted: () => layouts.encode(Hinted, 7),
+  barrier: () => layouts.encode(BarrierRequest, { id: 7, epoch: 1, upTo: 4096 }),
+  barrierReply: () => layouts.encode(BarrierReply, { id: 7, lowWatermark: 4096 }),
   collection: () =>
-    collection.encodeCollection({ id: 7, epoch: 1, db: 0, step: 'remove', lowWatermark: 8192, entries: [entry] }),
+    layouts.encode(Collection, { id: 7, epoch: 1, db: 0, step: 'remove', lowWatermark: 8192, entries: [entry] }),
   'collection reply': () =>
-    collection.encodeReply({ id: 7, step: 'propose', lowWatermark: Number.POSITIVE_INFINITY, held: Uint8Array.of(1) }),
-  collected: () => collection.encodeCollected({ epoch: 1, db: 0, entry }),
-  'sync open': () => sync.encodeOpen({ round: 7, epoch: 1, db: 0, root: [1, 2], owners: 3, offered: undefined }),
+    layouts.encode(CollectionReply, {
+      id: 7,
+      step: 'propose',
+      lowWatermark: Number.POSITIVE_INFINITY,
+      held: Uint8Array.of(1),
+    }),
+  collected: () => layouts.encode(Collected, { epoch: 1, db: 0, entry }),
+  'sync open': () =>
+    layouts.encode(SyncOpen, { round: 7, epoch: 1, db: 0, root: [1, 2], owners: 3, offered: undefined }),
   publish: () => pubsub.encodePublish({ space: 'channel', stream: 7, longBefore: 0, channel: key, payload: value }),
   interest: () =>
     pubsub.encodeInterest({ id: 7, replaces: true, everything: false, slots: [12_706], hasMissed: false }),
   'interest reply': () => pubsub.encodeInterestReply(7),
-  convergence: () => convergence.encodeRequest({ id: 7, epoch: 1, db: 0 }),
+  convergence: () => layouts.encode(ConvergenceRequest, { id: 7, epoch: 1, db: 0 }),
   convergenceReply: () => {
     const words = new Uint32Array(2 * 16_384);
     words.set([1, 2, 3, 4], 2 * 12_706);
-    return convergence.encodeReply({ id: 7, words, rebuilding: new Uint8Array(16_384).fill(1, 5, 7) });
+    return layouts.encode(ConvergenceReply, { id: 7, words, rebuilding: new Uint8Array(16_384).fill(1, 5, 7) });
   },
-  listKeys: () => keys.encodeList({ id: 7, epoch: 1, db: 0, from: 0, limit: 10 }),
-  listedKeys: () => keys.encodeListed({ id: 7, next: 2 ** 46, counts: true, keys: [key], places: [2 ** 45] }),
-  countKeys: () => keys.encodeCount({ id: 7, epoch: 1, db: 0 }),
+  listKeys: () => layouts.encode(ListKeys, { id: 7, epoch: 1, db: 0, from: 0, limit: 10 }),
+  listedKeys: () => layouts.encode(ListedKeys, { id: 7, next: 2 ** 46, counts: true, keys: [key], places: [2 ** 45] }),
+  countKeys: () => layouts.encode(CountKeys, { id: 7, epoch: 1, db: 0 }),
   countedKeys: () => {
     const counted = { id: 7, ...emptyCounts() };
     counted.digests.set([1, 2], 2 * 12_706);
     counted.keys[12_706] = 3;
     counted.incomplete.fill(1, 5, 7);
-    return keys.encodeCounted(counted);
+    return layouts.encode(CountedKeys, counted);
   },
-  latestStamp: () => flushes.encodeRequest({ id: 7, epoch: 1, db: 0 }),
-  latestStampReply: () => flushes.encodeReply({ id: 7, stamp: 4096, counts: true }),
-  flushed: () => flushes.encodeFlushed({ db: 0, wantsAnswer: true, flush: dot }),
-  'sync root': () => sync.encodeRoot({ round: 7, db: 0, rebuilding: true, transferring: false, equal: false }),
+  latestStamp: () => layouts.encode(LatestStampRequest, { id: 7, epoch: 1, db: 0 }),
+  latestStampReply: () => layouts.encode(LatestStampReply, { id: 7, stamp: 4096, counts: true }),
+  flushed: () => layouts.encode(Flushed, { db: 0, wantsAnswer: true, flush: dot }),
+  'sync root': () => layouts.encode(SyncRoot, { round: 7, db: 0, rebuilding: true, transferring: false, equal: false }),
   'sync compare': () => {
     const digests = Array.from({ length: 16 }, (_, i) => (i === 3 ? ([1, 2] as const) : EMPTY_DIGEST));
     const block = { place: 2 ** 36, bits: 36 };
-    return sync.encodeCompare({ round: 7, epoch: 1, db: 0, ask: 2, blocks: [{ block, digests }] });
+    return layouts.encode(SyncCompare, { round: 7, epoch: 1, db: 0, ask: 2, blocks: [{ block, digests }] });
   },
-  'sync differing': () => sync.encodeDiffering({ round: 7, db: 0, ask: 2, children: [8] }),
+  'sync differing': () => layouts.encode(SyncDiffering, { round: 7, db: 0, ask: 2, children: [8] }),
   'sync page': () =>
-    sync.encodePage({
+    layouts.encode(SyncPage, {
       round: 7,
       epoch: 1,
       db: 0,
@@ -139,7 +154,7 @@ const EXAMPLES: Readonly<Record<string, () => Encoded>> = {
       entries: [{ hash: 9, dot, expiryDot: undefined }],
     }),
   'sync page reply': () =>
-    sync.encodePageReply({
+    layouts.encode(SyncPageReply, {
       round: 7,
       db: 0,
       slot: 12_706,

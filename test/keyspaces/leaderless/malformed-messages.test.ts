@@ -8,15 +8,33 @@ import { DetachedFound } from '../../../src/store/detached-found.ts';
 import type { KeyOperation } from '../../../src/store/operation.ts';
 import { ANY_LENGTH } from '../../../src/store/operation.ts';
 import { NEVER, type StoredRecord } from '../../../src/store/record.ts';
+import {
+  BarrierReply,
+  BarrierRequest,
+  Collected,
+  Collection,
+  CollectionReply,
+} from '../../../src/wire/collection-messages.ts';
+import { ConvergenceReply, ConvergenceRequest } from '../../../src/wire/convergence-messages.ts';
+import { Flushed, LatestStampReply, LatestStampRequest } from '../../../src/wire/flush-messages.ts';
+import { FallbackRequest, Hinted, HintHandover } from '../../../src/wire/hint-messages.ts';
 import { decodeJoinedWrites, JoinedReadWriter, JoinedWritesWriter } from '../../../src/wire/joined-messages.ts';
-import { emptyCounts } from '../../../src/wire/key-messages.ts';
+import { CountedKeys, CountKeys, emptyCounts, ListedKeys, ListKeys } from '../../../src/wire/key-messages.ts';
 import { RecordCodec } from '../../../src/wire/record-codec.ts';
 import { ReplicaMessages } from '../../../src/wire/replica-messages.ts';
 import { ROOT_BLOCK } from '../../../src/wire/sync-blocks.ts';
+import {
+  SyncCompare,
+  SyncDiffering,
+  SyncOpen,
+  SyncPage,
+  SyncPageReply,
+  SyncRoot,
+} from '../../../src/wire/sync-messages.ts';
 import { LINK, u8 } from './wire.ts';
 
 type Decode = (input: ByteReader) => unknown;
-const { replica, joined, forward, sync, hint, collection, convergence, keys, flush } = LINK;
+const { replica, joined, forward, layouts } = LINK;
 const DECODERS: readonly (readonly [string, Decode])[] = [
   ['replicate', input => replica.into.decodeReplicate(input)],
   ['replicated', input => replica.into.decodeReplicated(input)],
@@ -27,30 +45,30 @@ const DECODERS: readonly (readonly [string, Decode])[] = [
   ['joined writes', decodeJoinedWrites],
   ['forward', input => forward.into.decodeForward(input)],
   ['forward reply', input => forward.into.decodeReply(input)],
-  ['sync open', input => sync.into.decodeOpen(input)],
-  ['sync root', input => sync.into.decodeRoot(input)],
-  ['sync page', input => sync.into.decodePage(input)],
-  ['sync page reply', input => sync.into.decodePageReply(input)],
+  ['sync open', input => layouts.into.decode(SyncOpen, input)],
+  ['sync root', input => layouts.into.decode(SyncRoot, input)],
+  ['sync page', input => layouts.into.decode(SyncPage, input)],
+  ['sync page reply', input => layouts.into.decode(SyncPageReply, input)],
   ['largeValueNotice', input => replica.into.decodeLargeValueNotice(input)],
-  ['convergence', input => convergence.into.decodeRequest(input)],
-  ['convergenceReply', input => convergence.into.decodeReply(input)],
-  ['sync compare', input => sync.into.decodeCompare(input)],
-  ['sync differing', input => sync.into.decodeDiffering(input)],
-  ['fallback', input => hint.into.decodeFallback(input)],
-  ['hint', input => hint.into.decodeHint(input)],
-  ['hinted', input => hint.into.decodeHinted(input)],
-  ['barrier', input => collection.into.decodeBarrier(input)],
-  ['barrierReply', input => collection.into.decodeBarrierReply(input)],
-  ['collection', input => collection.into.decodeCollection(input)],
-  ['collection reply', input => collection.into.decodeReply(input)],
-  ['collected', input => collection.into.decodeCollected(input)],
-  ['listKeys', input => keys.into.decodeList(input)],
-  ['listedKeys', input => keys.into.decodeListed(input)],
-  ['countKeys', input => keys.into.decodeCount(input)],
-  ['countedKeys', input => keys.into.decodeCounted(input)],
-  ['latestStamp', input => flush.into.decodeRequest(input)],
-  ['latestStampReply', input => flush.into.decodeReply(input)],
-  ['flushed', input => flush.into.decodeFlushed(input)],
+  ['convergence', input => layouts.into.decode(ConvergenceRequest, input)],
+  ['convergenceReply', input => layouts.into.decode(ConvergenceReply, input)],
+  ['sync compare', input => layouts.into.decode(SyncCompare, input)],
+  ['sync differing', input => layouts.into.decode(SyncDiffering, input)],
+  ['fallback', input => layouts.into.decode(FallbackRequest, input)],
+  ['hint', input => layouts.into.decode(HintHandover, input)],
+  ['hinted', input => layouts.into.decode(Hinted, input)],
+  ['barrier', input => layouts.into.decode(BarrierRequest, input)],
+  ['barrierReply', input => layouts.into.decode(BarrierReply, input)],
+  ['collection', input => layouts.into.decode(Collection, input)],
+  ['collection reply', input => layouts.into.decode(CollectionReply, input)],
+  ['collected', input => layouts.into.decode(Collected, input)],
+  ['listKeys', input => layouts.into.decode(ListKeys, input)],
+  ['listedKeys', input => layouts.into.decode(ListedKeys, input)],
+  ['countKeys', input => layouts.into.decode(CountKeys, input)],
+  ['countedKeys', input => layouts.into.decode(CountedKeys, input)],
+  ['latestStamp', input => layouts.into.decode(LatestStampRequest, input)],
+  ['latestStampReply', input => layouts.into.decode(LatestStampReply, input)],
+  ['flushed', input => layouts.into.decode(Flushed, input)],
 ];
 
 /** The decoded message or its MalformedMessageError. Any other error is thrown. */
@@ -113,35 +131,57 @@ const samples = (): readonly Buffer[] => {
     },
     () => forward.out.encodeForward(1, 0, 1, set),
     () => forward.out.encodeReply(1, { status: 'unavailable', reason: 'none' }, ANY_LENGTH),
-    () => sync.out.encodeOpen({ round: 1, epoch: 1, db: 1, root: [1, 2], owners: 3, offered: Uint16Array.of(1, 2) }),
-    () => sync.out.encodeRoot({ round: 1, db: 1, rebuilding: true, transferring: true, equal: false }),
-    () => sync.out.encodePage({ ...page, epoch: 1, toHash: 9, isOffer: false, entries: [{ hash: 1, ...VERSION }] }),
-    () => sync.out.encodePageReply({ ...page, nextHash: 9, wanted: [1], records: [{ key: KEY, record: RECORD }] }),
+    () =>
+      layouts.out.encode(SyncOpen, {
+        round: 1,
+        epoch: 1,
+        db: 1,
+        root: [1, 2],
+        owners: 3,
+        offered: Uint16Array.of(1, 2),
+      }),
+    () => layouts.out.encode(SyncRoot, { round: 1, db: 1, rebuilding: true, transferring: true, equal: false }),
+    () =>
+      layouts.out.encode(SyncPage, {
+        ...page,
+        epoch: 1,
+        toHash: 9,
+        isOffer: false,
+        entries: [{ hash: 1, ...VERSION }],
+      }),
+    () =>
+      layouts.out.encode(SyncPageReply, { ...page, nextHash: 9, wanted: [1], records: [{ key: KEY, record: RECORD }] }),
     () => replica.out.encodeLargeValueNotice({ id: 1, answers: 'forward', bytes: 5 }),
-    () => convergence.out.encodeRequest({ id: 1, epoch: 1, db: 1 }),
+    () => layouts.out.encode(ConvergenceRequest, { id: 1, epoch: 1, db: 1 }),
     () => {
       const words = new Uint32Array(2 * 16_384).fill(7, 10, 14);
-      return convergence.out.encodeReply({ id: 1, words, rebuilding: new Uint8Array(16_384).fill(1, 3, 5) });
+      return layouts.out.encode(ConvergenceReply, { id: 1, words, rebuilding: new Uint8Array(16_384).fill(1, 3, 5) });
     },
     () =>
-      sync.out.encodeCompare({ round: 1, epoch: 1, db: 1, ask: 1, blocks: [{ block: ROOT_BLOCK, digests: [[1, 2]] }] }),
-    () => sync.out.encodeDiffering({ round: 1, db: 1, ask: 1, children: [3] }),
-    () => hint.out.encodeFallback({ id: 1, epoch: 1, db: 1, key: KEY, record: RECORD, replicas: 6 }),
-    () => hint.out.encodeHint({ id: 1, epoch: 1, db: 1, key: KEY, record: RECORD }),
-    () => hint.out.encodeHinted(1),
-    () => collection.out.encodeBarrier({ id: 1, epoch: 1, upTo: 7 }),
-    () => collection.out.encodeBarrierReply({ id: 1, lowWatermark: 7 }),
+      layouts.out.encode(SyncCompare, {
+        round: 1,
+        epoch: 1,
+        db: 1,
+        ask: 1,
+        blocks: [{ block: ROOT_BLOCK, digests: [[1, 2]] }],
+      }),
+    () => layouts.out.encode(SyncDiffering, { round: 1, db: 1, ask: 1, children: [3] }),
+    () => layouts.out.encode(FallbackRequest, { id: 1, epoch: 1, db: 1, key: KEY, record: RECORD, replicas: 6 }),
+    () => layouts.out.encode(HintHandover, { id: 1, epoch: 1, db: 1, key: KEY, record: RECORD }),
+    () => layouts.out.encode(Hinted, 1),
+    () => layouts.out.encode(BarrierRequest, { id: 1, epoch: 1, upTo: 7 }),
+    () => layouts.out.encode(BarrierReply, { id: 1, lowWatermark: 7 }),
     () =>
-      collection.out.encodeCollection({ id: 1, epoch: 1, db: 1, step: 'propose', lowWatermark: 7, entries: [ENTRY] }),
-    () => collection.out.encodeReply({ id: 1, step: 'settle', lowWatermark: 7, held: new Uint8Array(0) }),
-    () => collection.out.encodeCollected({ epoch: 1, db: 1, entry: ENTRY }),
-    () => keys.out.encodeList({ id: 1, epoch: 1, db: 1, from: 7, limit: 9 }),
-    () => keys.out.encodeListed({ id: 1, next: 7, counts: true, keys: [KEY, KEY], places: [5, 6] }),
-    () => keys.out.encodeCount({ id: 1, epoch: 1, db: 1 }),
-    () => keys.out.encodeCounted(countsOf(5)),
-    () => flush.out.encodeRequest({ id: 1, epoch: 1, db: 1 }),
-    () => flush.out.encodeReply({ id: 1, stamp: 7, counts: true }),
-    () => flush.out.encodeFlushed({ db: 1, wantsAnswer: true, flush: RECORD.dot }),
+      layouts.out.encode(Collection, { id: 1, epoch: 1, db: 1, step: 'propose', lowWatermark: 7, entries: [ENTRY] }),
+    () => layouts.out.encode(CollectionReply, { id: 1, step: 'settle', lowWatermark: 7, held: new Uint8Array(0) }),
+    () => layouts.out.encode(Collected, { epoch: 1, db: 1, entry: ENTRY }),
+    () => layouts.out.encode(ListKeys, { id: 1, epoch: 1, db: 1, from: 7, limit: 9 }),
+    () => layouts.out.encode(ListedKeys, { id: 1, next: 7, counts: true, keys: [KEY, KEY], places: [5, 6] }),
+    () => layouts.out.encode(CountKeys, { id: 1, epoch: 1, db: 1 }),
+    () => layouts.out.encode(CountedKeys, countsOf(5)),
+    () => layouts.out.encode(LatestStampRequest, { id: 1, epoch: 1, db: 1 }),
+    () => layouts.out.encode(LatestStampReply, { id: 1, stamp: 7, counts: true }),
+    () => layouts.out.encode(Flushed, { db: 1, wantsAnswer: true, flush: RECORD.dot }),
   ];
   return copies.map(encode => Buffer.from(encode().head));
 };
@@ -186,10 +226,10 @@ describe('Bytes that no encoder has written', () => {
   it('are rejected before memory is allocated if they announce more entries than they can hold', () => {
     const page = Buffer.from(messageOf('sync page').sample);
     page.writeUInt32BE(0xffff_ffff, 1 + 8 + 1 + 4 + 2 + 4 + 4);
-    expect(attempt(input => sync.into.decodePage(input), page)).toBe('refused');
+    expect(attempt(input => layouts.into.decode(SyncPage, input), page)).toBe('refused');
     const reply = Buffer.from(messageOf('sync page reply').sample);
     reply.writeUInt32BE(0xffff_ffff, 1 + 8 + 1 + 2 + 4 + 8);
-    expect(attempt(input => sync.into.decodePageReply(input), reply)).toBe('refused');
+    expect(attempt(input => layouts.into.decode(SyncPageReply, input), reply)).toBe('refused');
   });
 
   it.each([Number.NaN, Number.POSITIVE_INFINITY, -1, 0.5, 2 ** 53])(
@@ -258,7 +298,7 @@ describe('Bytes that no encoder has written', () => {
       words.forEach((word, i) => {
         message.writeUInt16BE(word, 9 + 2 * i);
       });
-      return attempt(input => convergence.into.decodeReply(input), message);
+      return attempt(input => layouts.into.decode(ConvergenceReply, input), message);
     };
     expect(refillingRuns([0, 5], [5, 16_379])).toBe('decoded');
     for (const run of [
@@ -271,8 +311,8 @@ describe('Bytes that no encoder has written', () => {
 
   it('contain no valid slot above 16,383, and no version with more than two dots', () => {
     const page = { round: 1, epoch: 1, db: 1, slot: 16_383, fromHash: 0, toHash: 9, isOffer: false, entries: [ENTRY] };
-    const asked = (changes: object) => Buffer.from(sync.out.encodePage({ ...page, ...changes }).head);
-    const decode = (message: Buffer) => attempt(input => sync.into.decodePage(input), message);
+    const asked = (changes: object) => Buffer.from(layouts.out.encode(SyncPage, { ...page, ...changes }).head);
+    const decode = (message: Buffer) => attempt(input => layouts.into.decode(SyncPage, input), message);
     expect([decode(asked({})), decode(asked({ slot: 16_384 }))]).toEqual(['decoded', 'refused']);
     for (const count of [0, 3]) {
       const message = asked({});
@@ -286,8 +326,10 @@ describe('Bytes that no encoder has written', () => {
     const page = { round: 1, db: 1, slot: slotOf(KEY), fromHash: 5, nextHash: 9, wanted: [] };
     const reply = (changes: object) =>
       attempt(
-        input => sync.into.decodePageReply(input),
-        Buffer.from(sync.out.encodePageReply({ ...page, records: [{ key: KEY, record: RECORD }], ...changes }).head),
+        input => layouts.into.decode(SyncPageReply, input),
+        Buffer.from(
+          layouts.out.encode(SyncPageReply, { ...page, records: [{ key: KEY, record: RECORD }], ...changes }).head,
+        ),
       );
     expect(reply({})).toBe('decoded');
     expect(reply({ slot: page.slot + 1 })).toBe('refused');

@@ -8,17 +8,12 @@ import type { Mutation } from '../../../src/store/mutation.ts';
 import type { KeyOperation } from '../../../src/store/operation.ts';
 import type { Found, Outcome } from '../../../src/store/outcome.ts';
 import { NEVER, type StoredRecord } from '../../../src/store/record.ts';
-import { CollectionMessages } from '../../../src/wire/collection-messages.ts';
-import { ConvergenceMessages } from '../../../src/wire/convergence-messages.ts';
-import { FlushMessages } from '../../../src/wire/flush-messages.ts';
 import { type Declined, ForwardMessages } from '../../../src/wire/forward-messages.ts';
-import { HintMessages } from '../../../src/wire/hint-messages.ts';
 import { JoinedMessages } from '../../../src/wire/joined-messages.ts';
-import { KeyMessages } from '../../../src/wire/key-messages.ts';
+import { LayoutCodec } from '../../../src/wire/layout.ts';
 import { BODY_THRESHOLD_BYTES, type Encoded } from '../../../src/wire/message-type.ts';
 import { RecordCodec } from '../../../src/wire/record-codec.ts';
 import { ReplicaMessages } from '../../../src/wire/replica-messages.ts';
-import { SyncMessages } from '../../../src/wire/sync-messages.ts';
 
 export const ACTORS = ['n1.00c0ffee00c0ffee', 'n2.ffffffffffffffff', 'närrisch.0', `long-${'x'.repeat(200)}`];
 
@@ -33,12 +28,7 @@ function ends() {
     replica: { out: new ReplicaMessages(out), into: new ReplicaMessages(into) },
     joined: { out: new JoinedMessages(out), into: new JoinedMessages(into) },
     forward: { out: new ForwardMessages(out), into: new ForwardMessages(into) },
-    sync: { out: new SyncMessages(out), into: new SyncMessages(into) },
-    hint: { out: new HintMessages(out), into: new HintMessages(into) },
-    collection: { out: new CollectionMessages(out), into: new CollectionMessages(into) },
-    convergence: { out: new ConvergenceMessages(), into: new ConvergenceMessages() },
-    keys: { out: new KeyMessages(), into: new KeyMessages() },
-    flush: { out: new FlushMessages(out), into: new FlushMessages(into) },
+    layouts: { out: new LayoutCodec(out), into: new LayoutCodec(into) },
     indexThere,
     /** The record with the actor indexes of the other end. */
     moved(record: StoredRecord): StoredRecord {

@@ -16,7 +16,14 @@ import {
   type SyncBlock,
   slotsOf,
 } from '../../../wire/sync-blocks.ts';
-import type { SyncDiffering, SyncMessages, SyncPageReply, SyncRoot } from '../../../wire/sync-messages.ts';
+import {
+  SyncCompare,
+  type SyncDiffering,
+  SyncOpen,
+  SyncPage,
+  type SyncPageReply,
+  type SyncRoot,
+} from '../../../wire/sync-messages.ts';
 import type { AntiEntropyAge } from '../../engine.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { applyRemoteRecord, firstOperationId, type ReplicationContext } from '../keyspace/replication-context.ts';
@@ -70,7 +77,6 @@ export class AntiEntropy {
   /** Answers the rounds that peers drive. */
   readonly responder: SyncResponder;
   readonly #context: ReplicationContext;
-  readonly #messages: SyncMessages;
   readonly #options: AntiEntropyOptions;
   /** For each keyspace and peer the round under way, or the time of the next one. */
   readonly #agenda = new SyncAgenda();
@@ -80,13 +86,12 @@ export class AntiEntropy {
   readonly #turns = new Map<Keyspace, SyncSchedule>();
   #nextRound: number;
 
-  constructor(context: ReplicationContext, messages: SyncMessages, options: AntiEntropyOptions, log: Log) {
+  constructor(context: ReplicationContext, options: AntiEntropyOptions, log: Log) {
     this.#context = context;
     this.#nextRound = firstOperationId(context);
-    this.#messages = messages;
     this.#options = options;
     this.#limits = new SyncLimits(context, options);
-    this.responder = new SyncResponder(context, messages, (peer, db) => this.#pairOf(peer, db), log);
+    this.responder = new SyncResponder(context, (peer, db) => this.#pairOf(peer, db), log);
     this.ringChanged();
   }
 
@@ -278,7 +283,7 @@ export class AntiEntropy {
     const root = digestOf(keyspace.store, slots, ROOT_BLOCK);
     const owners = keyspace.placement.mostOwners;
     const opening = { round: round.id, epoch, db: keyspace.db, root, owners, offered: onOfferEnded && slots };
-    this.#context.send(peer, this.#messages.encodeOpen(opening));
+    this.#context.send(peer, this.#context.codec.encode(SyncOpen, opening));
   }
 
   /** Ends a round. @param failure why it is not complete, as a predicate whose subject is the peer. */
@@ -335,7 +340,7 @@ export class AntiEntropy {
     }));
     const { epoch } = this.#context;
     const message = { round: round.id, epoch, db: keyspace.db, ask, blocks: compared };
-    this.#context.send(peer, this.#messages.encodeCompare(message));
+    this.#context.send(peer, this.#context.codec.encode(SyncCompare, message));
   }
 
   /** Queues the children of a block that differ. Those that are equal are done. */
@@ -368,7 +373,7 @@ export class AntiEntropy {
     const page = { round: round.id, epoch, db: keyspace.db, slot, fromHash, toHash, isOffer, entries };
     // Sent in order, the page's answer also confirms that the records before it have arrived.
     const { send, sendOrdered } = this.#context;
-    (round.hasSentLong ? sendOrdered : send)(peer, this.#messages.encodePage(page));
+    (round.hasSentLong ? sendOrdered : send)(peer, this.#context.codec.encode(SyncPage, page));
   }
 
   #askAgain(schedule: SyncSchedule, round: SyncRound, nowMs: number): void {

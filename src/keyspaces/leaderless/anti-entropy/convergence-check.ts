@@ -2,7 +2,7 @@ import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { milliseconds } from '../../../lib/milliseconds.ts';
 import { SLOT_COUNT } from '../../../lib/slots.ts';
 import type { Peer } from '../../../placement/peer.ts';
-import type { ConvergenceMessages, ConvergenceReply, ConvergenceRequest } from '../../../wire/convergence-messages.ts';
+import { ConvergenceReply, ConvergenceRequest } from '../../../wire/convergence-messages.ts';
 import type { ConvergenceResult } from '../../engine.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { firstOperationId, isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
@@ -28,12 +28,10 @@ const PATIENCE_MS = 5_000;
  */
 export class ConvergenceCheck {
   readonly #context: ReplicationContext;
-  readonly #messages: ConvergenceMessages;
   readonly #pending: DeadlineQueue<PendingCheck>;
 
-  constructor(context: ReplicationContext, messages: ConvergenceMessages) {
+  constructor(context: ReplicationContext) {
     this.#context = context;
-    this.#messages = messages;
     this.#pending = new DeadlineQueue(firstOperationId(context));
   }
 
@@ -55,7 +53,7 @@ export class ConvergenceCheck {
   onRequest(from: Peer, { id, epoch, db }: ConvergenceRequest): void {
     const keyspace = this.#context.keyspaces.get(db);
     if (keyspace === undefined || !isOfThisEpoch(this.#context, from, epoch)) return;
-    this.#context.send(from, this.#messages.encodeReply(held(keyspace, id)));
+    this.#context.send(from, this.#context.codec.encode(ConvergenceReply, held(keyspace, id)));
   }
 
   onReply(from: Peer, reply: ConvergenceReply): void {
@@ -90,7 +88,10 @@ export class ConvergenceCheck {
   }
 
   #ask(peer: Peer, id: number, { db }: Keyspace): boolean {
-    return this.#context.send(peer, this.#messages.encodeRequest({ id, epoch: this.#context.epoch, db }));
+    return this.#context.send(
+      peer,
+      this.#context.codec.encode(ConvergenceRequest, { id, epoch: this.#context.epoch, db }),
+    );
   }
 
   #finishIfComplete(id: number): void {

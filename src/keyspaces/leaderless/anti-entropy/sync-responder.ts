@@ -2,7 +2,15 @@ import type { Peer } from '../../../placement/peer.ts';
 import type { Log, LogFields } from '../../../ports/log.ts';
 import type { Encoded } from '../../../wire/message-type.ts';
 import { childOf, digestOf } from '../../../wire/sync-blocks.ts';
-import type { ComparedBlock, SyncCompare, SyncMessages, SyncOpen, SyncPage } from '../../../wire/sync-messages.ts';
+import {
+  type ComparedBlock,
+  type SyncCompare,
+  SyncDiffering,
+  type SyncOpen,
+  type SyncPage,
+  SyncPageReply,
+  SyncRoot,
+} from '../../../wire/sync-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
 import { answerPage, sizeOf } from '../keyspace/slot-pages.ts';
@@ -26,7 +34,6 @@ export interface SyncPair {
  */
 export class SyncResponder {
   readonly #context: ReplicationContext;
-  readonly #messages: SyncMessages;
   readonly #pairOf: (peer: Peer, db: number) => SyncPair | undefined;
   readonly #log: Log;
   /** Keyspaces for which a difference in the configuration has been logged. */
@@ -34,15 +41,9 @@ export class SyncResponder {
   /** By keyspace and peer: the last round in which the peer offered slots. */
   readonly #offers = new Map<number, Map<Peer, { readonly round: number; readonly pair: SyncPair }>>();
 
-  constructor(
-    context: ReplicationContext,
-    messages: SyncMessages,
-    pairOf: (peer: Peer, db: number) => SyncPair | undefined,
-    log: Log,
-  ) {
+  constructor(context: ReplicationContext, pairOf: (peer: Peer, db: number) => SyncPair | undefined, log: Log) {
     this.#log = log;
     this.#context = context;
-    this.#messages = messages;
     this.#pairOf = pairOf;
   }
 
@@ -59,7 +60,9 @@ export class SyncResponder {
     const equal = low === root[0] && high === root[1];
     const rebuilding = keyspace.rebuild.slotsLeft > 0;
     const transferring = keyspace.pendingSlots.slotsLeft > 0;
-    this.#sendDurable(from, pair, () => this.#messages.encodeRoot({ round, db, rebuilding, transferring, equal }));
+    this.#sendDurable(from, pair, () =>
+      this.#context.codec.encode(SyncRoot, { round, db, rebuilding, transferring, equal }),
+    );
   }
 
   /**
@@ -72,7 +75,7 @@ export class SyncResponder {
     this.#warnOnce(db, event, { node: from.name, db });
     if (isOffer || this.#context.unconfiguredKeyspaces.has(db)) return;
     const root = { round, db, rebuilding: true, transferring: false, equal: true };
-    this.#context.send(from, this.#messages.encodeRoot(root));
+    this.#context.send(from, this.#context.codec.encode(SyncRoot, root));
   }
 
   /**
@@ -98,7 +101,7 @@ export class SyncResponder {
     const pair = this.#pairFor(from, db, round);
     if (pair === undefined || !isOfThisEpoch(this.#context, from, epoch) || !this.#mayAnswer(from, db)) return;
     const children = blocks.map(compared => differingChildren(pair, compared));
-    this.#sendDurable(from, pair, () => this.#messages.encodeDiffering({ round, db, ask, children }));
+    this.#sendDurable(from, pair, () => this.#context.codec.encode(SyncDiffering, { round, db, ask, children }));
   }
 
   /** Answers with the records that the peer lacks and the hashes that this node lacks. */
@@ -114,7 +117,7 @@ export class SyncResponder {
     const valueBytes = reply.records.reduce((sum, { record }) => sum + (record.value?.length ?? 0), 0);
     announceLargeValue(this.#context, from, 'page', page.round, valueBytes);
     for (const record of reply.records) this.#context.counters.syncBytes += sizeOf(record);
-    const send = (): void => void this.#context.send(from, this.#messages.encodePageReply(reply));
+    const send = (): void => void this.#context.send(from, this.#context.codec.encode(SyncPageReply, reply));
     if (page.isOffer) keyspace.durability.whenDurable(send);
     else send();
   }

@@ -6,7 +6,6 @@ import { conditionHolds, needsRead, refusalOf, resolveExpiry } from '../../../st
 import { type KeyOperation, needsNoReplica, type WriteOfKey } from '../../../store/operation.ts';
 import { type OutcomeSink, WRITTEN } from '../../../store/outcome.ts';
 import { NO_RECORD } from '../../../store/record-store.ts';
-import type { HintMessages } from '../../../wire/hint-messages.ts';
 import type { JoinedMessages } from '../../../wire/joined-messages.ts';
 import { FallbackRequests } from '../hinted-handoff/fallback-requests.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
@@ -34,17 +33,12 @@ export class Coordinator {
   /**
    * @param forward gets an operation that this node has begun if the slot moves away before it has changed anything.
    */
-  constructor(
-    context: ReplicationContext,
-    hints: Hints,
-    messages: { readonly hint: HintMessages; readonly joined: JoinedMessages },
-    forward: ForwardOperation,
-  ) {
+  constructor(context: ReplicationContext, hints: Hints, joined: JoinedMessages, forward: ForwardOperation) {
     this.#context = context;
     this.#hints = hints;
     this.#forward = forward;
-    this.writes = new WriteCoordinator(context, hints, new FallbackRequests(context, messages.hint));
-    this.reads = new ReadCoordinator(context, this.writes, messages.joined);
+    this.writes = new WriteCoordinator(context, hints, new FallbackRequests(context));
+    this.reads = new ReadCoordinator(context, this.writes, joined);
   }
 
   run(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink): void {

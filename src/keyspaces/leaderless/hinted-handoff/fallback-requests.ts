@@ -1,6 +1,6 @@
 import type { Peer } from '../../../placement/peer.ts';
 import type { StoredRecord } from '../../../store/record.ts';
-import type { HintMessages } from '../../../wire/hint-messages.ts';
+import { FallbackRequest } from '../../../wire/hint-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 
@@ -22,11 +22,9 @@ interface WriteToKeep {
  */
 export class FallbackRequests {
   readonly #context: ReplicationContext;
-  readonly #messages: HintMessages;
 
-  constructor(context: ReplicationContext, messages: HintMessages) {
+  constructor(context: ReplicationContext) {
     this.#context = context;
-    this.#messages = messages;
   }
 
   /** Whether fallback replicas' acknowledgements count towards W. They never do in a strict keyspace. */
@@ -67,7 +65,7 @@ export class FallbackRequests {
     const { length } = keyspace.placement.writersOf(slot);
     const { epoch, counters } = this.#context;
     const replicas = unacknowledged(keyspace, slot, answered);
-    const message = this.#messages.encodeFallback({ id, epoch, db: keyspace.db, replicas, key, record });
+    const message = this.#context.codec.encode(FallbackRequest, { id, epoch, db: keyspace.db, replicas, key, record });
     let left = write.fallbacks;
     for (const [i, peer] of keyspace.placement.fallbacksOf(slot).entries()) {
       if (peer.isSelf || !peer.reachable) continue;

@@ -1,6 +1,6 @@
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import type { Peer } from '../../../placement/peer.ts';
-import type { HintMessages } from '../../../wire/hint-messages.ts';
+import { HintHandover } from '../../../wire/hint-messages.ts';
 import type { HintBacklog } from '../../engine.ts';
 import { firstOperationId, type ReplicationContext } from '../keyspace/replication-context.ts';
 import { recordsUnder } from '../keyspace/slot-pages.ts';
@@ -60,17 +60,15 @@ interface Window {
 export class HintReplay {
   readonly #context: ReplicationContext;
   readonly #hints: Hints;
-  readonly #messages: HintMessages;
   readonly #inFlight: DeadlineQueue<RecordInFlight>;
   readonly #windows = new Map<Peer, Window>();
   /** Records that may be sent now. */
   readonly #tokens: TokenBucket;
 
   /** @param rate records a second. */
-  constructor(context: ReplicationContext, hints: Hints, messages: HintMessages, rate: number) {
+  constructor(context: ReplicationContext, hints: Hints, rate: number) {
     this.#context = context;
     this.#hints = hints;
-    this.#messages = messages;
     this.#inFlight = new DeadlineQueue(firstOperationId(context));
     const most = Math.max(1, (rate * BURST_MS) / 1000);
     this.#tokens = new TokenBucket(rate, most, 0, context.clock.monotonicMs());
@@ -154,7 +152,10 @@ export class HintReplay {
       const inFlight = this.#reserve(handover, record.value?.length ?? 0, nowMs);
       const id = this.#inFlight.add(inFlight);
       this.#tokens.spend(1);
-      if (this.#context.send(peer, this.#messages.encodeHint({ id, epoch, db: keyspace.db, key, record }))) continue;
+      if (
+        this.#context.send(peer, this.#context.codec.encode(HintHandover, { id, epoch, db: keyspace.db, key, record }))
+      )
+        continue;
       this.#requeue(id, inFlight);
       return false;
     }

@@ -8,7 +8,8 @@ import type { StoredRecord } from '../../../store/record.ts';
 import { type MergeOutcome, NO_RECORD } from '../../../store/record-store.ts';
 import { stampOf, versionOf } from '../../../store/versions.ts';
 import type { ProcessFacts } from '../../../topology/group-members.ts';
-import type { CollectionMessages } from '../../../wire/collection-messages.ts';
+import { Collected } from '../../../wire/collection-messages.ts';
+import type { LayoutCodec } from '../../../wire/layout.ts';
 import type { Encoded } from '../../../wire/message-type.ts';
 import type { ReplicaMessages } from '../../../wire/replica-messages.ts';
 import type { ReplicationCounters } from './counters.ts';
@@ -47,7 +48,8 @@ export interface ReplicationContext {
   /** Database numbers that are no longer configured and of which the disk still has records. */
   readonly unconfiguredKeyspaces: Set<number>;
   readonly messages: ReplicaMessages;
-  readonly collections: CollectionMessages;
+  /** Encodes the messages that have a layout. */
+  readonly codec: LayoutCodec;
   readonly limits: ReplicationLimits;
   readonly guard: ClockGuard;
   readonly quarantine: Quarantine;
@@ -148,7 +150,7 @@ function isCollected(
 }
 
 function refuse(
-  { counters, collections, epoch, send }: ReplicationContext,
+  { counters, codec, epoch, send }: ReplicationContext,
   from: Peer,
   { db }: Keyspace,
   slot: number,
@@ -156,5 +158,5 @@ function refuse(
   record: StoredRecord,
 ): void {
   counters.tombstonesRefused++;
-  send(from, collections.encodeCollected({ epoch, db, entry: { slot, hash, ...versionOf(record) } }));
+  send(from, codec.encode(Collected, { epoch, db, entry: { slot, hash, ...versionOf(record) } }));
 }

@@ -4,7 +4,7 @@ import type { Peer } from '../../../placement/peer.ts';
 import { NEVER, type StoredRecord } from '../../../store/record.ts';
 import { MAX_EXPECTED, type MergeOutcome, NO_RECORD } from '../../../store/record-store.ts';
 import { isSameVersion, isVersion, type KnownVersion, stampOf, versionHeld } from '../../../store/versions.ts';
-import type { HintHandover, HintMessages } from '../../../wire/hint-messages.ts';
+import { Hinted, type HintHandover } from '../../../wire/hint-messages.ts';
 import type { JoinedMessages, JoinedRead } from '../../../wire/joined-messages.ts';
 import type { ReplicaRead, ReplicaReadReply, Replicate, Replicated } from '../../../wire/replica-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
@@ -14,15 +14,10 @@ import { announceLargeValue } from '../keyspace/transfer-time.ts';
 /** The replica's side of reads and writes: it stores what coordinators send and reports what it holds. */
 export class Replica {
   readonly #context: ReplicationContext;
-  readonly #hintMessages: HintMessages;
   readonly #joinedMessages: JoinedMessages;
 
-  constructor(
-    context: ReplicationContext,
-    { hint, joined }: { readonly hint: HintMessages; readonly joined: JoinedMessages },
-  ) {
+  constructor(context: ReplicationContext, joined: JoinedMessages) {
     this.#context = context;
-    this.#hintMessages = hint;
     this.#joinedMessages = joined;
   }
 
@@ -126,7 +121,7 @@ export class Replica {
     if (keyspace?.placement.acceptsWrites(slot, message.epoch) !== true)
       return void this.#context.counters.misdirected++;
     if (applyRemoteRecord(this.#context, from, keyspace, slot, key, record) === 'rejected') return;
-    keyspace.durability.whenDurable(() => this.#context.send(from, this.#hintMessages.encodeHinted(id)));
+    keyspace.durability.whenDurable(() => this.#context.send(from, this.#context.codec.encode(Hinted, id)));
   }
 
   /**

@@ -1,12 +1,11 @@
 import { NO_STAMP, type Stamp } from '../../../clock/hybrid-clock.ts';
 import type { Peer } from '../../../placement/peer.ts';
 import { newestStampOf } from '../../../store/versions.ts';
-import type {
-  Collected,
-  Collection,
-  CollectionMessages,
+import {
+  type Collected,
+  type Collection,
   CollectionReply,
-  CollectionStep,
+  type CollectionStep,
 } from '../../../wire/collection-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
@@ -16,12 +15,10 @@ import { collectTombstone, holdsTombstone } from './tombstones.ts';
 /** A replica's part in each step of a collection (`tombstone-collector.ts`). It keeps no state between steps. */
 export class CollectingReplica {
   readonly #context: ReplicationContext;
-  readonly #messages: CollectionMessages;
   readonly #barrier: DeliveryBarrier;
 
-  constructor(context: ReplicationContext, messages: CollectionMessages, barrier: DeliveryBarrier) {
+  constructor(context: ReplicationContext, barrier: DeliveryBarrier) {
     this.#context = context;
-    this.#messages = messages;
     this.#barrier = barrier;
   }
 
@@ -29,7 +26,7 @@ export class CollectingReplica {
     const keyspace = this.#context.keyspaces.get(request.db);
     if (keyspace === undefined || !isOfThisEpoch(this.#context, from, request.epoch)) return;
     this.performStep(keyspace, request, reply => {
-      this.#context.send(from, this.#messages.encodeReply(reply));
+      this.#context.send(from, this.#context.codec.encode(CollectionReply, reply));
     });
   }
 

@@ -1,7 +1,7 @@
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
 import { assert } from '../../../lib/assert.ts';
 import type { Peer } from '../../../placement/peer.ts';
-import type { BarrierReply, BarrierRequest, CollectionMessages } from '../../../wire/collection-messages.ts';
+import { BarrierReply, BarrierRequest } from '../../../wire/collection-messages.ts';
 import { firstOperationId, isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
 
 /** The records that this node may still send and that are not in its store, as far as a barrier is concerned. */
@@ -63,15 +63,13 @@ const PATIENCE_MS = 4_000;
  */
 export class DeliveryBarrier {
   readonly #context: ReplicationContext;
-  readonly #messages: CollectionMessages;
   readonly #undelivered: Undelivered;
   #nextId: number;
   #running: RunningBarrier | undefined;
   #asked: BarrierDone[] = [];
 
-  constructor(context: ReplicationContext, messages: CollectionMessages, undelivered: Undelivered) {
+  constructor(context: ReplicationContext, undelivered: Undelivered) {
     this.#context = context;
-    this.#messages = messages;
     this.#undelivered = undelivered;
     this.#nextId = firstOperationId(context);
   }
@@ -91,7 +89,7 @@ export class DeliveryBarrier {
     const lowWatermark = this.#undelivered.leastStamp();
     this.#undelivered.whenFlushed(() => {
       if (isOfThisEpoch(this.#context, from, epoch))
-        this.#context.sendOrdered(from, this.#messages.encodeBarrierReply({ id, lowWatermark }));
+        this.#context.sendOrdered(from, this.#context.codec.encode(BarrierReply, { id, lowWatermark }));
     });
   }
 
@@ -146,7 +144,7 @@ export class DeliveryBarrier {
   #ask(barrier: RunningBarrier, nowMs: number): void {
     barrier.sentMs = nowMs;
     const { id, upTo } = barrier;
-    const message = this.#messages.encodeBarrier({ id, upTo, epoch: this.#context.epoch });
+    const message = this.#context.codec.encode(BarrierRequest, { id, upTo, epoch: this.#context.epoch });
     for (const peer of barrier.waitsFor) this.#context.send(peer, message);
   }
 

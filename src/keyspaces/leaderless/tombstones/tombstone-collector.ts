@@ -1,5 +1,5 @@
 import type { Peer } from '../../../placement/peer.ts';
-import type { CollectionMessages, CollectionReply } from '../../../wire/collection-messages.ts';
+import { Collection, type CollectionReply } from '../../../wire/collection-messages.ts';
 import { firstOperationId, type ReplicationContext } from '../keyspace/replication-context.ts';
 import type { CollectingReplica } from './collecting-replica.ts';
 import { CollectionBatch } from './collection-batch.ts';
@@ -55,7 +55,6 @@ const ASK_AGAIN_MS = 1_000;
  */
 export class TombstoneCollector {
   readonly #context: ReplicationContext;
-  readonly #messages: CollectionMessages;
   readonly #localReplica: CollectingReplica;
   readonly #options: CollectionOptions;
   readonly #walk: TombstoneWalk;
@@ -64,14 +63,8 @@ export class TombstoneCollector {
   #dueMs: number;
 
   /** @param localReplica this node as one of the replicas. */
-  constructor(
-    context: ReplicationContext,
-    messages: CollectionMessages,
-    localReplica: CollectingReplica,
-    options: CollectionOptions,
-  ) {
+  constructor(context: ReplicationContext, localReplica: CollectingReplica, options: CollectionOptions) {
     this.#context = context;
-    this.#messages = messages;
     this.#localReplica = localReplica;
     this.#options = options;
     this.#walk = new TombstoneWalk(context.keyspaces.values());
@@ -132,7 +125,7 @@ export class TombstoneCollector {
   #ask(batch: CollectionBatch, nowMs: number): void {
     batch.askedMs = nowMs;
     const request = batch.request(this.#context.epoch);
-    const message = this.#messages.encodeCollection(request);
+    const message = this.#context.codec.encode(Collection, request);
     const self = batch.replicas.find(peer => peer.isSelf)!;
     const waitsForSelf = batch.waitsFor.has(self);
     for (const peer of batch.waitsFor) if (!peer.isSelf) this.#context.send(peer, message);

@@ -2,7 +2,7 @@ import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { SLOT_COUNT } from '../../../lib/slots.ts';
 import type { Peer } from '../../../placement/peer.ts';
 import { type OutcomeSink, WRITTEN } from '../../../store/outcome.ts';
-import type { Flushed, FlushMessages, LatestStampReply, LatestStampRequest } from '../../../wire/flush-messages.ts';
+import { Flushed, LatestStampReply, LatestStampRequest } from '../../../wire/flush-messages.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { firstOperationId, isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
@@ -35,14 +35,12 @@ const TELL_AGAIN_MS = 100;
 export class Flushes {
   readonly polls: MemberPolls<Answer>;
   readonly #context: ReplicationContext;
-  readonly #messages: FlushMessages;
   readonly #hints: Hints;
   readonly #pending: DeadlineQueue<PendingFlush>;
   #nextTellMs = 0;
 
-  constructor(context: ReplicationContext, messages: FlushMessages, hints: Hints) {
+  constructor(context: ReplicationContext, hints: Hints) {
     this.#context = context;
-    this.#messages = messages;
     this.#hints = hints;
     this.polls = new MemberPolls(context);
     this.#pending = new DeadlineQueue(firstOperationId(context));
@@ -59,7 +57,11 @@ export class Flushes {
     if (old !== undefined) return fail(`${old.name} runs a version that cannot flush: upgrade it first`);
     const { db } = keyspace;
     this.polls.begin({
-      ask: (peer, id) => this.#context.send(peer, this.#messages.encodeRequest({ id, epoch: this.#context.epoch, db })),
+      ask: (peer, id) =>
+        this.#context.send(
+          peer,
+          this.#context.codec.encode(LatestStampRequest, { id, epoch: this.#context.epoch, db }),
+        ),
       answerHere: () => this.#answer(keyspace),
       lacks: answers => lackOfOwners(keyspace, 0, SLOT_COUNT - 1, peer => answers.get(peer)?.counts === true),
       done: answers => this.#begin(keyspace, answers.values(), sink),
@@ -70,7 +72,7 @@ export class Flushes {
   onRequest(from: Peer, { id, epoch, db }: LatestStampRequest): void {
     const keyspace = this.#context.keyspaces.get(db);
     if (keyspace === undefined || !isOfThisEpoch(this.#context, from, epoch)) return;
-    this.#context.send(from, this.#messages.encodeReply({ id, ...this.#answer(keyspace) }));
+    this.#context.send(from, this.#context.codec.encode(LatestStampReply, { id, ...this.#answer(keyspace) }));
   }
 
   onReply(from: Peer, { id, ...answer }: LatestStampReply): void {
@@ -148,7 +150,7 @@ export class Flushes {
     if (lastFlush.dot === undefined || !this.#context.supports(peer, 'flush')) return;
     durability.whenMayAcknowledge(() => {
       const message = { db, flush: lastFlush.dot!, wantsAnswer: !lastFlush.isKnownTo(peer) };
-      this.#context.send(peer, this.#messages.encodeFlushed(message));
+      this.#context.send(peer, this.#context.codec.encode(Flushed, message));
     });
   }
 

@@ -1,7 +1,7 @@
 import { SLOT_COUNT, slotOf } from '../../../lib/slots.ts';
 import type { Peer } from '../../../placement/peer.ts';
 import { type KeyPlace, placeOf, slotAt } from '../../../store/key-page.ts';
-import { type CountedKeys, type CountKeys, emptyCounts, type KeyMessages } from '../../../wire/key-messages.ts';
+import { CountedKeys, CountKeys, emptyCounts } from '../../../wire/key-messages.ts';
 import type { Unavailable } from '../../engine.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
@@ -20,13 +20,11 @@ const PAGE_KEYS = 1000;
  */
 export class KeyCounter {
   readonly #context: ReplicationContext;
-  readonly #messages: KeyMessages;
   readonly polls: MemberPolls<Answer>;
   readonly #lister: KeyLister;
 
-  constructor(context: ReplicationContext, messages: KeyMessages, lister: KeyLister) {
+  constructor(context: ReplicationContext, lister: KeyLister) {
     this.#context = context;
-    this.#messages = messages;
     this.polls = new MemberPolls(context);
     this.#lister = lister;
   }
@@ -37,7 +35,7 @@ export class KeyCounter {
     this.polls.begin({
       ask: (peer, id) => {
         const { epoch, supports, send } = this.#context;
-        return supports(peer, 'keys') && send(peer, this.#messages.encodeCount({ id, epoch, db }));
+        return supports(peer, 'keys') && send(peer, this.#context.codec.encode(CountKeys, { id, epoch, db }));
       },
       answerHere: () => countHere(keyspace),
       lacks: answers =>
@@ -50,7 +48,7 @@ export class KeyCounter {
   onCount(from: Peer, { id, epoch, db }: CountKeys): void {
     const keyspace = this.#context.keyspaces.get(db);
     if (keyspace === undefined || !isOfThisEpoch(this.#context, from, epoch)) return;
-    this.#context.send(from, this.#messages.encodeCounted({ id, ...countHere(keyspace) }));
+    this.#context.send(from, this.#context.codec.encode(CountedKeys, { id, ...countHere(keyspace) }));
   }
 
   onCounted(from: Peer, { id, ...answer }: CountedKeys): void {

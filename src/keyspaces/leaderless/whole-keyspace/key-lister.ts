@@ -1,7 +1,7 @@
 import { SLOT_COUNT } from '../../../lib/slots.ts';
 import type { Peer } from '../../../placement/peer.ts';
 import { END_OF_KEYS, type KeyPage, type KeyPlace, pageOf, slotAt } from '../../../store/key-page.ts';
-import type { KeyMessages, ListedKeys, ListKeys } from '../../../wire/key-messages.ts';
+import { ListedKeys, ListKeys } from '../../../wire/key-messages.ts';
 import type { Unavailable } from '../../engine.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
@@ -21,13 +21,11 @@ type Answer = Omit<ListedKeys, 'id'>;
  */
 export class KeyLister {
   readonly #context: ReplicationContext;
-  readonly #messages: KeyMessages;
   readonly polls: MemberPolls<Answer>;
   readonly #find: FindKey;
 
-  constructor(context: ReplicationContext, messages: KeyMessages, find: FindKey) {
+  constructor(context: ReplicationContext, find: FindKey) {
     this.#context = context;
-    this.#messages = messages;
     this.polls = new MemberPolls(context);
     this.#find = find;
   }
@@ -40,7 +38,10 @@ export class KeyLister {
       ask: (peer, id) => {
         const { epoch, supports, send } = this.#context;
         const own = this.#limitOfMember(keyspace, limit);
-        return supports(peer, 'keys') && send(peer, this.#messages.encodeList({ id, epoch, db, from, limit: own }));
+        return (
+          supports(peer, 'keys') &&
+          send(peer, this.#context.codec.encode(ListKeys, { id, epoch, db, from, limit: own }))
+        );
       },
       answerHere: () => this.#answer(keyspace, from, this.#limitOfMember(keyspace, limit)),
       lacks: answers => {
@@ -55,7 +56,7 @@ export class KeyLister {
   onList(from: Peer, { id, epoch, db, from: place, limit }: ListKeys): void {
     const keyspace = this.#context.keyspaces.get(db);
     if (keyspace === undefined || !isOfThisEpoch(this.#context, from, epoch)) return;
-    this.#context.send(from, this.#messages.encodeListed({ id, ...this.#answer(keyspace, place, limit) }));
+    this.#context.send(from, this.#context.codec.encode(ListedKeys, { id, ...this.#answer(keyspace, place, limit) }));
   }
 
   onListed(from: Peer, { id, ...answer }: ListedKeys): void {

@@ -1,10 +1,18 @@
 import { describe, expect, it } from 'vitest';
 import { drawChance } from '../../../../src/lib/draw.ts';
 import { SeededRandom } from '../../../../src/lib/seeded-random.ts';
+import { LayoutCodec } from '../../../../src/wire/layout.ts';
 import type { Encoded } from '../../../../src/wire/message-type.ts';
 import { RecordCodec } from '../../../../src/wire/record-codec.ts';
 import { ROOT_BLOCK } from '../../../../src/wire/sync-blocks.ts';
-import { SyncMessages } from '../../../../src/wire/sync-messages.ts';
+import {
+  SyncCompare,
+  SyncDiffering,
+  SyncOpen,
+  SyncPage,
+  SyncPageReply,
+  SyncRoot,
+} from '../../../../src/wire/sync-messages.ts';
 import { ANTI_ENTROPY, about, between, type Envelope, EVENTUAL, ofType, QUORUM, TestNetwork } from '../test-network.ts';
 import { onTheWire } from '../wire.ts';
 
@@ -231,11 +239,11 @@ describe('Anti-entropy', () => {
 
   it('rejects a round of another epoch, and a comparison of another length', () => {
     const network = oneKeyspace(2);
-    const messages = new SyncMessages(new RecordCodec(network.node('n1').engine.context.actors));
+    const messages = new LayoutCodec(new RecordCodec(network.node('n1').engine.context.actors));
     const open = (epoch: number) => {
       network.sent.length = 0;
       const bytes = Buffer.from(
-        messages.encodeOpen({ round: 1, epoch, db: 0, root: [1, 2], owners: 2, offered: undefined }).head,
+        messages.encode(SyncOpen, { round: 1, epoch, db: 0, root: [1, 2], owners: 2, offered: undefined }).head,
       );
       network.deliverAgain({ from: 'n1', to: 'n2', type: 'syncOpen', bytes });
       return network.sent.length;
@@ -248,7 +256,7 @@ describe('Anti-entropy', () => {
     const compare = network.sent.findLast(between('n1', 'n2', 'syncCompare'))!;
     const answer = (children: number[]) => {
       const round = compare.bytes.readDoubleBE(1);
-      const bytes = Buffer.from(messages.encodeDiffering({ round, db: 0, ask: 1, children }).head);
+      const bytes = Buffer.from(messages.encode(SyncDiffering, { round, db: 0, ask: 1, children }).head);
       network.deliverAgain({ from: 'n2', to: 'n1', type: 'syncDiffering', bytes });
       return network.keyspace('n1', 0).rebuild.slotsLeft;
     };
@@ -259,11 +267,11 @@ describe('Anti-entropy', () => {
 
   it('treats digests as equal only if both words are', () => {
     const network = oneKeyspace(2);
-    const messages = new SyncMessages(new RecordCodec(network.node('n1').engine.context.actors));
+    const messages = new LayoutCodec(new RecordCodec(network.node('n1').engine.context.actors));
     const isEqual = (root: readonly [number, number]) => {
-      const { head } = messages.encodeOpen({ round: 1, epoch: 1, db: 0, root, owners: 2, offered: undefined });
+      const { head } = messages.encode(SyncOpen, { round: 1, epoch: 1, db: 0, root, owners: 2, offered: undefined });
       network.deliverAgain({ from: 'n1', to: 'n2', type: 'syncOpen', bytes: Buffer.from(head) });
-      return messages.decodeRoot(onTheWire({ head: network.sent.at(-1)!.bytes, body: undefined })).equal;
+      return messages.decode(SyncRoot, onTheWire({ head: network.sent.at(-1)!.bytes, body: undefined })).equal;
     };
     expect([isEqual([0, 0]), isEqual([0, 1]), isEqual([1, 0])]).toEqual([true, false, false]);
   });
@@ -271,33 +279,34 @@ describe('Anti-entropy', () => {
   it('continues with the last hash of a slot if an answer ended right before it', () => {
     const network = oneKeyspace(2);
     const { cluster, engine } = network.node('n1');
-    const messages = new SyncMessages(new RecordCodec(engine.context.actors));
+    const messages = new LayoutCodec(new RecordCodec(engine.context.actors));
     network.plant('n2', 'k', 'v', 0);
     network.drop(ofType('syncPageReply'));
     engine.antiEntropy.syncSoon(cluster.peerOf('n2')!);
     network.advance(20);
     const isPage = between('n1', 'n2', 'syncPage');
-    const asked = () => messages.decodePage(onTheWire({ head: network.sent.findLast(isPage)!.bytes, body: undefined }));
+    const asked = () =>
+      messages.decode(SyncPage, onTheWire({ head: network.sent.findLast(isPage)!.bytes, body: undefined }));
     const { round: id, slot, toHash } = asked();
     const reply = { round: id, db: 0, slot, fromHash: 0, nextHash: toHash, wanted: [], records: [] };
-    const bytes = Buffer.from(messages.encodePageReply(reply).head);
+    const bytes = Buffer.from(messages.encode(SyncPageReply, reply).head);
     network.deliverAgain({ from: 'n2', to: 'n1', type: 'syncPageReply', bytes });
     expect(asked()).toMatchObject({ round: id, slot, fromHash: toHash, toHash });
   });
 
   it('answers no offer and no comparison for an unknown keyspace, and no comparison of another epoch', () => {
     const network = oneKeyspace(2);
-    const messages = new SyncMessages(new RecordCodec(network.node('n1').engine.context.actors));
+    const messages = new LayoutCodec(new RecordCodec(network.node('n1').engine.context.actors));
     const answers = (type: 'syncOpen' | 'syncCompare', { head }: Encoded) => {
       network.sent.length = 0;
       network.deliverAgain({ from: 'n1', to: 'n2', type, bytes: Buffer.from(head) });
       return network.sent.length;
     };
     const open = (db: number, offered?: Uint16Array) =>
-      answers('syncOpen', messages.encodeOpen({ round: 1, epoch: 1, db, root: [1, 2], owners: 2, offered }));
+      answers('syncOpen', messages.encode(SyncOpen, { round: 1, epoch: 1, db, root: [1, 2], owners: 2, offered }));
     const blocks = [{ block: ROOT_BLOCK, digests: [[1, 2] as const] }];
     const compare = (db: number, epoch: number) =>
-      answers('syncCompare', messages.encodeCompare({ round: 1, epoch, db, ask: 1, blocks }));
+      answers('syncCompare', messages.encode(SyncCompare, { round: 1, epoch, db, ask: 1, blocks }));
     expect([open(0), open(9), open(9, Uint16Array.of(1))]).toEqual([1, 1, 0]);
     expect([compare(0, 1), compare(9, 1), compare(0, 2)]).toEqual([1, 0, 0]);
   });

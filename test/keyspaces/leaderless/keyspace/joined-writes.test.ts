@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { JoinedWrites } from '../../../../src/keyspaces/leaderless/keyspace/joined-writes.ts';
+import { BarrierReply } from '../../../../src/wire/collection-messages.ts';
 import { plant } from '../../../plant.ts';
 import { between, EVENTUAL, ofType, only, TestNetwork, WRITTEN } from '../test-network.ts';
 
@@ -50,10 +51,10 @@ describe('Writes of one turn', () => {
   function beforeBarrier(): readonly string[] {
     const network = new TestNetwork({ nodes: 3 });
     const { engine, cluster } = network.node('n1');
-    const { collections, sendOrdered } = engine.context;
+    const { codec, sendOrdered } = engine.context;
     network.inOneTurn(() => {
       writeAll(network);
-      sendOrdered(cluster.peerOf('n2')!, collections.encodeBarrierReply({ id: 1, lowWatermark: 1 }));
+      sendOrdered(cluster.peerOf('n2')!, codec.encode(BarrierReply, { id: 1, lowWatermark: 1 }));
     });
     return typesBetween(network, 'n1', 'n2');
   }

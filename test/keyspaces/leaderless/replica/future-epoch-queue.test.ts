@@ -4,7 +4,8 @@ import { FutureEpochQueue } from '../../../../src/keyspaces/leaderless/replica/f
 import { ByteReader } from '../../../../src/lib/byte-reader.ts';
 import { advanced, withoutMember } from '../../../../src/membership/topology.ts';
 import { Peer } from '../../../../src/placement/peer.ts';
-import { CollectionMessages } from '../../../../src/wire/collection-messages.ts';
+import { BarrierReply, BarrierRequest } from '../../../../src/wire/collection-messages.ts';
+import { LayoutCodec } from '../../../../src/wire/layout.ts';
 import { RecordCodec } from '../../../../src/wire/record-codec.ts';
 import { movingKey } from '../joining.ts';
 import { between, only, read, TestNetwork, WRITTEN } from '../test-network.ts';
@@ -66,14 +67,14 @@ describe('A request of a later epoch', () => {
 
   it('counts in the answer to a barrier, and is refused if a barrier was told that nothing so old is kept', () => {
     const { network, key, stays, behind, ahead, catchUp } = oneBehind();
-    const barriers = new CollectionMessages(new RecordCodec(new Actors()));
+    const barriers = new LayoutCodec(new RecordCodec(new Actors()));
     const watermarkOf = (upTo: number) => {
       const { cluster } = network.node(behind);
-      const { head } = barriers.encodeBarrier({ id: 1, upTo, epoch: 1 });
+      const { head } = barriers.encode(BarrierRequest, { id: 1, upTo, epoch: 1 });
       cluster.receive(cluster.peerOf(ahead[0]!)!, Buffer.from(head));
       const reader = new ByteReader();
       reader.open(network.sent.findLast(({ type }) => type === 'barrierReply')!.bytes, 1);
-      return barriers.decodeBarrierReply(reader).lowWatermark;
+      return barriers.decode(BarrierReply, reader).lowWatermark;
     };
     network.set(stays[0], key, 'v');
     network.settle();

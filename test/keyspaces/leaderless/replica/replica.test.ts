@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { HintMessages } from '../../../../src/wire/hint-messages.ts';
+import { HintHandover } from '../../../../src/wire/hint-messages.ts';
+import { LayoutCodec } from '../../../../src/wire/layout.ts';
 import type { Encoded, MessageType } from '../../../../src/wire/message-type.ts';
 import { RecordCodec } from '../../../../src/wire/record-codec.ts';
 import { TestNetwork } from '../test-network.ts';
@@ -14,14 +15,14 @@ function misdirecting() {
   network.plant(holder!, 'k', 'v');
   const record = network.heldAt(holder!, 'k')!;
   const { messages, actors } = network.node(holder!).engine.context;
-  const hints = new HintMessages(new RecordCodec(actors));
+  const hints = new LayoutCodec(new RecordCodec(actors));
   const send = (type: keyof typeof MessageType, { head, body }: Encoded) => {
     const bytes = Buffer.concat(body === undefined ? [head] : [head, body]);
     network.deliverAgain({ from: holder!, to: stranger!, type, bytes });
   };
   const sendAll = (epoch: number, db: number) => {
     for (const id of [0, 7]) send('replicate', messages.encodeReplicate(id, epoch, db, KEY, record));
-    send('hint', hints.encodeHint({ id: 7, epoch, db, key: KEY, record }));
+    send('hint', hints.encode(HintHandover, { id: 7, epoch, db, key: KEY, record }));
     send('read', messages.encodeRead(7, epoch, db, KEY, undefined));
   };
   return { network, sendAll, stranger: stranger!, holder: holder! };

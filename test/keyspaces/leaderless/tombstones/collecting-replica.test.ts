@@ -3,7 +3,7 @@ import { CollectingReplica } from '../../../../src/keyspaces/leaderless/tombston
 import type { DeliveryBarrier } from '../../../../src/keyspaces/leaderless/tombstones/delivery-barrier.ts';
 import { slotOf } from '../../../../src/lib/slots.ts';
 import { versionHeld } from '../../../../src/store/versions.ts';
-import type { CollectionMessages, CollectionStep } from '../../../../src/wire/collection-messages.ts';
+import type { CollectionStep } from '../../../../src/wire/collection-messages.ts';
 import { TestNetwork } from '../test-network.ts';
 
 /** n1 holds the tombstone of `k`, and n2 asks it about tombstones. */
@@ -18,10 +18,10 @@ function holder() {
   const version = versionHeld(store, store.find(slot, hash, key))!;
   const sent: unknown[] = [];
   const context = Object.assign(Object.create(engine.context), {
+    codec: { encode: (_: unknown, reply: object) => reply },
     send: (_: unknown, reply: unknown) => sent.push(reply),
   });
-  const messages = { encodeReply: (reply: object) => reply } as unknown as CollectionMessages;
-  const replica = new CollectingReplica(context, messages, {} as DeliveryBarrier);
+  const replica = new CollectingReplica(context, {} as DeliveryBarrier);
   const ask = (step: CollectionStep, changes: object = {}) => {
     const request = {
       id: 7,

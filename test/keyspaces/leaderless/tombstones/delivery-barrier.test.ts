@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { ReplicationContext } from '../../../../src/keyspaces/leaderless/keyspace/replication-context.ts';
 import { DeliveryBarrier } from '../../../../src/keyspaces/leaderless/tombstones/delivery-barrier.ts';
 import { Peer } from '../../../../src/placement/peer.ts';
-import type { CollectionMessages } from '../../../../src/wire/collection-messages.ts';
+import { BarrierReply } from '../../../../src/wire/collection-messages.ts';
 
 /**
  * A barrier on node n1 with one peer, n2. Its disk has flushed when `follow` is called, and it may still send records
@@ -28,12 +28,11 @@ function barrierOnDisk(leastStamp = 9) {
     send: (_: Peer, message: unknown) => sent.push(message),
     sendOrdered: (_: Peer, message: unknown) => sent.push(message),
     sawEpoch: () => {},
+    codec: {
+      encode: (layout: object, fields: object) => ({ [layout === BarrierReply ? 'answer' : 'question']: fields }),
+    },
   };
-  const messages = {
-    encodeBarrierReply: (answer: object) => ({ answer }),
-    encodeBarrier: (question: object) => ({ question }),
-  } as unknown as CollectionMessages;
-  const barrier = new DeliveryBarrier(context as unknown as ReplicationContext, messages, {
+  const barrier = new DeliveryBarrier(context as unknown as ReplicationContext, {
     leastStamp: () => leastStamp,
     confirm: upTo => void confirmed.push(upTo),
     whenFlushed: done => void waiting.push(done),
