@@ -15,8 +15,6 @@ const OF_POP = {
   flags: ['write', 'noscript', 'blocking'],
   keys: ALL_BUT_LAST,
   keyFlags: ['RW', 'access', 'delete'],
-  since: '2.0.0',
-  complexity: 'O(N) where N is the number of provided keys.',
 } as const;
 
 const BLPOP: OrderedCommand = {
@@ -70,8 +68,6 @@ const BLMPOP: OrderedCommand = {
   keyCountAt: 2,
   keyFlags: ['RW', 'access', 'delete'],
   summary: 'Pop elements from a list, or block until one is available',
-  since: '7.0.0',
-  complexity: 'O(N+M) where N is the number of provided keys and M is the number of elements returned.',
   blocking: {
     timeoutMsOf: args => timeoutMsOf(args[1]!),
     awaited: args => awaitElements('list', parseMultiplePop(args, 2, endOf).names),
@@ -99,7 +95,6 @@ const BLMOVE: OrderedCommand = {
   name: 'blmove',
   usage: 'source destination (LEFT|RIGHT) (LEFT|RIGHT) timeout',
   arity: 6,
-  since: '6.2.0',
   blocking: {
     ...OF_BLOCKING_MOVE.blocking,
     awaited(args) {
@@ -123,7 +118,6 @@ const BRPOPLPUSH: OrderedCommand = {
   name: 'brpoplpush',
   usage: 'source destination timeout',
   arity: 4,
-  since: '2.2.0',
   run(context) {
     lastTimeoutMsOf(context.args);
     moveElement(context, 'right', 'left', () => context.reply.nullBulk());

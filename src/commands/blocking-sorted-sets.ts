@@ -14,8 +14,6 @@ const OF_POP = {
   flags: ['write', 'noscript', 'blocking', 'fast'],
   keys: ALL_BUT_LAST,
   keyFlags: ['RW', 'access', 'delete'],
-  since: '5.0.0',
-  complexity: 'O(log(N)) with N being the number of elements in the sorted set.',
   blocking: { timeoutMsOf: lastTimeoutMsOf, awaited: args => awaitElements('zset', args.slice(1, -1)), undo },
 } as const satisfies Partial<OrderedCommand>;
 
@@ -71,9 +69,6 @@ const BZMPOP: OrderedCommand = {
   keyCountAt: 2,
   keyFlags: ['RW', 'access', 'delete'],
   summary: 'Remove and return members with scores in a sorted set or block until one is available',
-  since: '7.0.0',
-  complexity:
-    'O(K) + O(M*log(N)) where K is the number of provided keys, N being the number of elements in the sorted set, and M being the number of elements popped.',
   blocking: {
     timeoutMsOf: args => timeoutMsOf(args[1]!),
     awaited: args => awaitElements('zset', parseMultiplePop(args, 2, isMaxOf).names),

@@ -23,8 +23,6 @@ export const KILL: Command = {
   usage:
     '(ip:port|[ID client-id] [TYPE (NORMAL|MASTER|REPLICA|PUBSUB)] [USER username] [ADDR ip:port] [LADDR ip:port] [SKIPME (YES|NO)])',
   summary: 'Kill the connection of a client',
-  since: '2.4.0',
-  complexity: 'O(N) where N is the number of client connections',
   run: kill,
 };
 
@@ -91,8 +89,6 @@ export const UNBLOCK: Command = {
   scope: 'connection',
   usage: 'client-id [TIMEOUT|ERROR]',
   summary: 'Unblock a client blocked in a blocking command from a different connection',
-  since: '5.0.0',
-  complexity: 'O(log N) where N is the number of client connections',
   run(context) {
     const { args, reply } = context;
     const reason = args[3];

@@ -17,8 +17,6 @@ export const PAUSE: Command = {
   usage: 'timeout [WRITE|ALL]',
   arity: -3,
   summary: 'Stop processing commands from clients for some time',
-  since: '2.9.50',
-  complexity: 'O(1)',
   run: pause,
 };
 
@@ -47,8 +45,6 @@ export const UNPAUSE: Command = {
   scope: 'connection',
   arity: 2,
   summary: 'Resume processing of clients that were paused',
-  since: '6.2.0',
-  complexity: 'O(N) Where N is the number of paused clients',
   run({ reply, server }) {
     server.resumeClients();
     reply.ok();

@@ -43,9 +43,7 @@ const OF_TRACKING = {
   flags: ['noscript', 'loading', 'stale'],
   keys: NO_KEYS,
   categories: ['connection'],
-  since: '6.0.0',
   group: 'connection',
-  complexity: 'O(1)',
 } as const;
 
 const TRACKING: ConnectionCommand = {
@@ -55,7 +53,6 @@ const TRACKING: ConnectionCommand = {
   arity: -3,
   runsAlone: true,
   summary: 'Enable or disable server assisted client side caching support',
-  complexity: 'O(1). Some options may introduce additional complexity.',
   run: context => replyingErrors(context.reply, () => track(context)),
 };
 
@@ -171,7 +168,6 @@ const TRACKINGINFO: ConnectionCommand = {
   name: 'trackinginfo',
   arity: 2,
   summary: 'Return information about server assisted client side caching for the current connection',
-  since: '6.2.0',
   run({ connection: { tracking }, reply }) {
     const flags = tracking === undefined ? ['off'] : flagsOf(tracking);
     reply.map(3);

@@ -18,7 +18,6 @@ const OF_CLIENT = {
   keys: NO_KEYS,
   categories: ['connection'],
   group: 'connection',
-  complexity: 'O(1)',
 } as const;
 
 const ID: Command = {
@@ -27,7 +26,6 @@ const ID: Command = {
   scope: 'connection',
   arity: 2,
   summary: 'Returns the client ID for the current connection',
-  since: '5.0.0',
   run: ({ connection, reply }) => reply.integer(connection.id),
 };
 
@@ -37,7 +35,6 @@ const GETNAME: Command = {
   scope: 'connection',
   arity: 2,
   summary: 'Get the current connection name',
-  since: '2.6.9',
   run({ connection, reply }) {
     if (connection.name === '') reply.nullBulk();
     else reply.bulkString(connection.name);
@@ -51,7 +48,6 @@ const SETNAME: Command = {
   usage: 'connection-name',
   arity: 3,
   summary: 'Set the current connection name',
-  since: '2.6.9',
   run({ args, connection, reply }) {
     const error = attributeError(CLIENT_NAMES, args[2]!);
     if (error !== undefined) {
@@ -72,6 +68,7 @@ const SETINFO: Command = {
   arity: 4,
   summary: 'Set client or connection specific info',
   since: '7.2.0',
+  complexity: 'O(1)',
   run({ args, connection, reply }) {
     const [, , attribute, value] = args as [Buffer, Buffer, Buffer, Buffer];
     const isName = isWord(attribute, 'lib-name');
@@ -95,9 +92,7 @@ const INFO: Command = {
   name: 'info',
   scope: 'connection',
   arity: 2,
-  tips: ['nondeterministic_output'],
   summary: 'Returns information about the current client connection.',
-  since: '6.2.0',
   run: ({ connection, reply, server }) => reply.verbatim('txt', clientLine(connection, server.monotonicMs())),
 };
 
@@ -108,10 +103,7 @@ const LIST: Command = {
   usage: '[TYPE (NORMAL|MASTER|REPLICA|PUBSUB)|ID client-id...]',
   arity: -2,
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  tips: ['nondeterministic_output'],
   summary: 'Get the list of client connections',
-  since: '2.4.0',
-  complexity: 'O(N) where N is the number of client connections',
   run: list,
 };
 
@@ -162,7 +154,6 @@ const NO_EVICT: Command = {
   arity: 3,
   flags: ['admin', 'noscript', 'loading', 'stale'],
   summary: 'Set client eviction mode for the current connection',
-  since: '7.0.0',
   run: context =>
     runToggle(context, isOn => {
       context.connection.noEvict = isOn;
@@ -178,6 +169,7 @@ const NO_TOUCH: Command = {
   arity: 3,
   summary: 'Controls whether commands sent by the client will alter the LRU/LFU of the keys they access.',
   since: '7.2.0',
+  complexity: 'O(1)',
   run: context =>
     runToggle(context, isOn => {
       context.connection.noTouch = isOn;
@@ -201,7 +193,6 @@ const REPLY: Command = {
   usage: '(ON|OFF|SKIP)',
   arity: 3,
   summary: 'Instruct the server whether to reply to commands',
-  since: '3.2.0',
   run(context) {
     const { args, connection } = context;
     const mode = args[2]!;
@@ -270,7 +261,7 @@ const HELP = [
 ];
 
 export const CLIENT: Command = container(
-  { name: 'client', summary: 'A container for client connection commands', since: '2.4.0', group: 'connection' },
+  { name: 'client', summary: 'A container for client connection commands', group: 'connection' },
   [
     ID,
     GETNAME,

@@ -13,11 +13,7 @@ const OF_CLUSTER = {
   keys: NO_KEYS,
   categories: [],
   group: 'cluster',
-  complexity: 'O(1)',
-  since: '3.0.0',
 } as const;
-
-const VARYING = ['nondeterministic_output'];
 
 const MYID: Command = {
   ...OF_CLUSTER,
@@ -33,7 +29,6 @@ const INFO: Command = {
   name: 'info',
   scope: 'connection',
   arity: 2,
-  tips: VARYING,
   summary: 'Provides info about Redis Cluster node state',
   run(context) {
     const lines = Object.entries(clusterInfo(context)).map(([field, value]) => `${field}:${value}\r\n`);
@@ -70,9 +65,7 @@ const SLOTS: Command = {
   name: 'slots',
   scope: 'connection',
   arity: 2,
-  tips: VARYING,
   summary: 'Get array of Cluster slot to node mappings',
-  complexity: 'O(N) where N is the total number of Cluster nodes',
   run: context => writeSlots(context.reply, served(context)),
 };
 
@@ -81,10 +74,7 @@ const SHARDS: Command = {
   name: 'shards',
   scope: 'connection',
   arity: 2,
-  tips: VARYING,
   summary: 'Get array of cluster slots to node mappings',
-  since: '7.0.0',
-  complexity: 'O(N) where N is the total number of cluster nodes',
   run: context => writeShards(context.reply, served(context)),
 };
 
@@ -93,9 +83,7 @@ const NODES: Command = {
   name: 'nodes',
   scope: 'connection',
   arity: 2,
-  tips: VARYING,
   summary: 'Get Cluster config for the node',
-  complexity: 'O(N) where N is the total number of Cluster nodes',
   run(context) {
     const { connection, reply, server } = context;
     const nodes = server.nodes(connection.db);
@@ -114,7 +102,6 @@ const KEYSLOT: Command = {
   usage: 'key',
   arity: 3,
   summary: 'Returns the hash slot of the specified key',
-  complexity: 'O(N) where N is the number of bytes in the key',
   run: ({ args, reply }) => reply.integer(slotOf(args[2]!)),
 };
 
@@ -153,7 +140,7 @@ const HELP = [
 ];
 
 const CLUSTER: Command = container(
-  { name: 'cluster', summary: 'A container for cluster commands', since: '3.0.0', group: 'cluster' },
+  { name: 'cluster', summary: 'A container for cluster commands', group: 'cluster' },
   [MYID, INFO, SLOTS, SHARDS, NODES, KEYSLOT, COUNTKEYSINSLOT],
   HELP,
 );
@@ -171,9 +158,7 @@ function acknowledged(name: string, summary: string, flags: Command['flags']): C
     keys: NO_KEYS,
     categories: ['connection'],
     summary,
-    since: '3.0.0',
     group: 'cluster',
-    complexity: 'O(1)',
     run: ({ reply }) => reply.ok(),
   };
 }

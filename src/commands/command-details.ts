@@ -1,5 +1,6 @@
 import type { ReplyWriter } from '../resp/reply-writer.ts';
-import { COMMAND_FLAGS, type Command, type Description, type KeyPositions } from './command.ts';
+import { COMMAND_FLAGS, type Command, type CommandFacts, type Description, type KeyPositions } from './command.ts';
+import REDIS_FACTS from './redis-facts.json' with { type: 'json' };
 import type { RegisteredCommand } from './registered-command.ts';
 import { parseUsage, type UsageArgument } from './usage.ts';
 
@@ -43,9 +44,16 @@ export function categoriesOf(command: RegisteredCommand): string[] {
   return CATEGORIES.filter(category => all.has(category));
 }
 
+/** The command's own facts, and for the rest those of Redis. */
+export function factsOf({ fullName, definition }: RegisteredCommand): CommandFacts {
+  const ofRedis: Readonly<Record<string, CommandFacts>> = REDIS_FACTS.commands;
+  return { ...ofRedis[fullName], ...definition };
+}
+
 /** Writes a command in the format of `COMMAND` and `COMMAND INFO` (server.c, `addReplyCommandInfo`). */
 export function writeCommandInfo(reply: ReplyWriter, command: RegisteredCommand): void {
-  const { arity, keys, tips = [] } = command.definition;
+  const { arity, keys } = command.definition;
+  const { tips = [] } = factsOf(command);
   reply.array(10);
   reply.bulkString(command.fullName);
   reply.integer(arity);
@@ -72,7 +80,8 @@ export function writeCommandInfo(reply: ReplyWriter, command: RegisteredCommand)
 
 /** Writes a command in the format of `COMMAND DOCS`, without Redis's history. */
 export function writeCommandDocs(reply: ReplyWriter, command: RegisteredCommand): void {
-  const { summary, since, group, complexity, usage } = command.definition;
+  const { summary, group, usage } = command.definition;
+  const { since = '', complexity = '' } = factsOf(command);
   const texts = Object.entries({ summary, since, group, complexity });
   reply.map(texts.length + (usage === undefined ? 0 : 1) + (command.subcommands === undefined ? 0 : 1));
   for (const [name, text] of texts) {

@@ -123,7 +123,19 @@ export interface ScriptCommand extends Description {
   runWithoutScripts?(context: AnyContext): void;
 }
 
-export interface Description {
+/**
+ * What `COMMAND` tells about a command, and nothing else needs. Those of Redis 7.0 are in `redis-facts.json`, so a command
+ * states only what Redis lacks, or what is different here.
+ */
+export interface CommandFacts {
+  /** The version of Redis that has brought it. */
+  readonly since?: string;
+  readonly complexity?: string;
+  /** Hints for proxies and cluster clients ("Command tips" in Redis's documentation). */
+  readonly tips?: readonly string[];
+}
+
+export interface Description extends CommandFacts {
   /** Lower case. For a subcommand without the name of its container. */
   readonly name: string;
   /** The number of arguments, including the name; −n means at least n. */
@@ -139,15 +151,11 @@ export interface Description {
   keyFlagsOf?(args: readonly Buffer[]): readonly string[];
   /** Redis's ACL categories without `@`, except for those that the flags imply. */
   readonly categories: readonly string[];
-  /** Hints for proxies and cluster clients ("Command tips" in Redis's documentation). */
-  readonly tips?: readonly string[];
   /** One sentence, for `COMMAND DOCS`. */
   readonly summary: string;
   /** The arguments behind the name, in the notation of `parseUsage`. */
   readonly usage?: string;
-  readonly since: string;
   readonly group: string;
-  readonly complexity: string;
   /** For a command with keys that come behind their number: the index of that argument. */
   readonly keyCountAt?: number;
   /** How Redis describes keys that are the first half of the arguments behind a word, sought from this index on. */

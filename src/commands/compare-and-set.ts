@@ -32,8 +32,8 @@ const DELIFEQ: OrderedCommand = {
   categories: ['string'],
   summary: 'Delete a key if it has the given value',
   since: '9.0.0',
-  group: 'string',
   complexity: 'O(1)',
+  group: 'string',
   run({ args, keys, reply }) {
     const [, key, expected] = args;
     reply.integer(isEqual(keys.findString(key!), expected!) && keys.remove(key!) ? 1 : 0);

@@ -9,7 +9,6 @@ const OF_CONFIG = {
   flags: ['admin', 'noscript', 'loading', 'stale'],
   keys: NO_KEYS,
   categories: [],
-  since: '2.0.0',
   group: 'server',
 } as const;
 
@@ -20,7 +19,6 @@ const GET: Command = {
   usage: 'parameter...',
   arity: -3,
   summary: 'Get the values of configuration parameters',
-  complexity: 'O(N) when N is the number of configuration parameters provided',
   run: getSettings,
 };
 
@@ -60,7 +58,6 @@ const RESETSTAT: Command = {
   scope: 'connection',
   arity: 2,
   summary: 'Reset the stats returned by INFO',
-  complexity: 'O(1)',
   run({ reply, server }) {
     server.resetStatistics();
     reply.ok();
@@ -73,14 +70,12 @@ const SET: Command = {
   scope: 'connection',
   usage: 'parameter value [parameter value ...]',
   arity: -4,
-  tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
   summary: 'Set configuration parameters to the given values',
-  complexity: 'O(N) when N is the number of configuration parameters provided',
   run: changeSettings,
 };
 
 export const CONFIG: Command = container(
-  { name: 'config', summary: 'A container for server configuration commands', since: '2.0.0', group: 'server' },
+  { name: 'config', summary: 'A container for server configuration commands', group: 'server' },
   [GET, SET, RESETSTAT],
   [
     'GET <pattern>',

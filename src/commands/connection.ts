@@ -17,11 +17,8 @@ const PING: PlainCommand = {
   flags: ['fast'],
   keys: NO_KEYS,
   categories: ['connection'],
-  tips: ['request_policy:all_shards', 'response_policy:all_succeeded'],
   summary: 'Ping the server',
-  since: '1.0.0',
   group: 'connection',
-  complexity: 'O(1)',
   run({ args, connection, reply }) {
     const isSubscriber = connection?.subscriptions?.isSubscribed === true && connection.protocol === 2;
     if (args.length > 2) reply.error(wrongArity('ping'));
@@ -44,9 +41,7 @@ const ECHO: PlainCommand = {
   keys: NO_KEYS,
   categories: ['connection'],
   summary: 'Echo the given string',
-  since: '1.0.0',
   group: 'connection',
-  complexity: 'O(1)',
   run: ({ args, reply }) => reply.bulkRange(args[1]!, 0, args[1]!.length),
 };
 
@@ -59,9 +54,7 @@ const SELECT: Command = {
   keys: NO_KEYS,
   categories: ['connection'],
   summary: 'Change the selected database for the current connection',
-  since: '1.0.0',
   group: 'connection',
-  complexity: 'O(1)',
   run({ args, connection, reply }) {
     const db = parseDatabase(args[1]!);
     if (typeof db === 'string') reply.error(db);
@@ -79,9 +72,7 @@ const AUTH: Command = {
   keys: NO_KEYS,
   categories: ['connection'],
   summary: 'Authenticate to the server',
-  since: '1.0.0',
   group: 'connection',
-  complexity: 'O(N) where N is the number of passwords defined for the user',
   run(context) {
     const { args, reply, server } = context;
     const password = args[args.length - 1]!;
@@ -104,9 +95,7 @@ const QUIT: Command = {
   keys: NO_KEYS,
   categories: ['connection'],
   summary: 'Close the connection',
-  since: '1.0.0',
   group: 'connection',
-  complexity: 'O(1)',
   run({ connection, reply }) {
     reply.ok();
     connection.closeAfterReply();
@@ -121,9 +110,7 @@ const RESET: Command = {
   keys: NO_KEYS,
   categories: ['connection'],
   summary: 'Reset the connection',
-  since: '6.2.0',
   group: 'connection',
-  complexity: 'O(1)',
   run(context) {
     context.server.monitors.end(context.connection);
     context.server.tracking.end(context.connection);

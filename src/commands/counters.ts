@@ -11,7 +11,6 @@ const OF_COUNTER = {
   flags: ['write', 'denyoom', 'fast'],
   categories: ['string'],
   group: 'string',
-  complexity: 'O(1)',
 } as const;
 
 const INCR: KeyCommand = {
@@ -21,7 +20,6 @@ const INCR: KeyCommand = {
   usage: 'key',
   arity: 2,
   summary: 'Increment the integer value of a key by one',
-  since: '1.0.0',
   run: context => addInteger(context, 1n),
 };
 
@@ -32,7 +30,6 @@ const DECR: KeyCommand = {
   usage: 'key',
   arity: 2,
   summary: 'Decrement the integer value of a key by one',
-  since: '1.0.0',
   run: context => addInteger(context, -1n),
 };
 
@@ -43,7 +40,6 @@ const INCRBY: KeyCommand = {
   usage: 'key increment',
   arity: 3,
   summary: 'Increment the integer value of a key by the given amount',
-  since: '1.0.0',
   run(context) {
     const increment = integerIn(context);
     if (increment === undefined) context.reply.error(NOT_AN_INTEGER);
@@ -58,7 +54,6 @@ const DECRBY: KeyCommand = {
   usage: 'key decrement',
   arity: 3,
   summary: 'Decrement the integer value of a key by the given number',
-  since: '1.0.0',
   run(context) {
     const decrement = integerIn(context);
     if (decrement === undefined) context.reply.error(NOT_AN_INTEGER);
@@ -75,7 +70,6 @@ const INCRBYFLOAT: KeyCommand = {
   usage: 'key increment',
   arity: 3,
   summary: 'Increment the float value of a key by the given amount',
-  since: '2.6.0',
   run(context) {
     const amount = context.args[2]!;
     add(context, amount.length > MAX_NUMBER_BYTES ? '' : latin1Of(amount), false);

@@ -48,7 +48,7 @@ const ERROR: Command = {
 };
 
 export const DEBUG: Command = container(
-  { name: 'debug', summary: 'A container for debugging commands', since: '1.0.0', group: 'server' },
+  { name: 'debug', summary: 'A container for debugging commands', group: 'server' },
   [ERROR, SLEEP],
   [
     'ERROR <string>',

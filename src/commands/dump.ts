@@ -30,12 +30,8 @@ export const DUMP: KeyCommand = {
   keys: FIRST_ARGUMENT,
   keyFlags: ['RO', 'access'],
   categories: ['keyspace'],
-  tips: ['nondeterministic_output'],
   summary: 'Return a serialized version of the value stored at the specified key.',
-  since: '2.6.0',
   group: 'generic',
-  complexity:
-    'O(1) to access the key and additional O(N*M) to serialize it, where N is the number of Redis objects composing the value and M their average size. For small string values the time complexity is thus O(1)+O(1*M) where M is small, so simply O(1).',
   logVersion: 2,
   run({ args, keys, reply }) {
     const key = args[1]!;

@@ -11,7 +11,7 @@ import { replyWhetherApplied } from './replies.ts';
 const NO_KEY = -2;
 const NO_EXPIRY = -1;
 
-const OF_EXPIRY = { keys: FIRST_ARGUMENT, categories: ['keyspace'], group: 'generic', complexity: 'O(1)' } as const;
+const OF_EXPIRY = { keys: FIRST_ARGUMENT, categories: ['keyspace'], group: 'generic' } as const;
 const ASKS = { ...OF_EXPIRY, arity: 2, flags: ['readonly', 'fast'], keyFlags: ['RO', 'access'] } as const;
 const SETS = { ...OF_EXPIRY, arity: -3, flags: ['write', 'fast'], keyFlags: ['RW', 'update'] } as const;
 
@@ -20,9 +20,7 @@ const TTL: KeyCommand = {
   name: 'ttl',
   scope: 'keys',
   usage: 'key',
-  tips: ['nondeterministic_output'],
   summary: 'Get the time to live for a key in seconds',
-  since: '1.0.0',
   run: context => replyTimeToLive(context, toSeconds),
 };
 
@@ -31,9 +29,7 @@ const PTTL: KeyCommand = {
   name: 'pttl',
   scope: 'keys',
   usage: 'key',
-  tips: ['nondeterministic_output'],
   summary: 'Get the time to live for a key in milliseconds',
-  since: '2.6.0',
   run: context => replyTimeToLive(context, leftMs => leftMs),
 };
 
@@ -43,7 +39,6 @@ const EXPIRETIME: KeyCommand = {
   scope: 'keys',
   usage: 'key',
   summary: 'Get the expiration Unix timestamp for a key',
-  since: '7.0.0',
   run: context => replyExpiry(context, toSeconds),
 };
 
@@ -53,7 +48,6 @@ const PEXPIRETIME: KeyCommand = {
   scope: 'keys',
   usage: 'key',
   summary: 'Get the expiration Unix timestamp for a key in milliseconds',
-  since: '7.0.0',
   run: context => replyExpiry(context, atMs => atMs),
 };
 
@@ -78,7 +72,6 @@ const EXPIRE: KeyCommand = {
   scope: 'keys',
   usage: 'key seconds [NX|XX|GT|LT]',
   summary: "Set a key's time to live in seconds",
-  since: '1.0.0',
   run: context => expire(context, 'expire', 1000, context.server.wallMs()),
 };
 
@@ -88,7 +81,6 @@ const PEXPIRE: KeyCommand = {
   scope: 'keys',
   usage: 'key milliseconds [NX|XX|GT|LT]',
   summary: "Set a key's time to live in milliseconds",
-  since: '2.6.0',
   run: context => expire(context, 'pexpire', 1, context.server.wallMs()),
 };
 
@@ -98,7 +90,6 @@ const EXPIREAT: KeyCommand = {
   scope: 'keys',
   usage: 'key unix-time-seconds [NX|XX|GT|LT]',
   summary: 'Set the expiration for a key as a UNIX timestamp',
-  since: '1.2.0',
   run: context => expire(context, 'expireat', 1000, 0),
 };
 
@@ -108,7 +99,6 @@ const PEXPIREAT: KeyCommand = {
   scope: 'keys',
   usage: 'key unix-time-milliseconds [NX|XX|GT|LT]',
   summary: 'Set the expiration for a key as a UNIX timestamp specified in milliseconds',
-  since: '2.6.0',
   run: context => expire(context, 'pexpireat', 1, 0),
 };
 
@@ -163,7 +153,6 @@ const PERSIST: KeyCommand = {
   usage: 'key',
   arity: 2,
   summary: 'Remove the expiration from a key',
-  since: '2.2.0',
   run: ({ args, keys }) =>
     keys.write(args[1]!, { kind: 'expire', atMs: NEVER, condition: 'expiring' }, replyWhetherApplied),
 };

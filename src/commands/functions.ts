@@ -8,8 +8,7 @@ import { EVALUATION, KILL_SCRIPT, OF_SCRIPTS, READ_ONLY } from './scripts.ts';
 /** Redis shows the whole option, which may be code in the wrong place. */
 const MAX_ECHOED_OPTION = 1_024;
 
-const OF_FUNCTIONS = { ...OF_SCRIPTS, scope: 'scripts', since: '7.0.0', logVersion: 2 } as const;
-const ON_ALL_SHARDS = ['request_policy:all_shards', 'response_policy:all_succeeded'];
+const OF_FUNCTIONS = { ...OF_SCRIPTS, scope: 'scripts', logVersion: 2 } as const;
 
 const FCALL: ScriptCommand = {
   ...EVALUATION,
@@ -18,7 +17,6 @@ const FCALL: ScriptCommand = {
   usage: 'function numkeys [key...] [arg...]',
   keyNotes: 'We cannot tell how the keys will be used so we assume the worst, RW and UPDATE',
   summary: 'Invoke a function',
-  complexity: 'Depends on the function that is executed.',
   run: ({ args, functions }) => functions.call(args, false),
 };
 
@@ -38,9 +36,7 @@ const LOAD: ScriptCommand = {
   usage: '[REPLACE] function-code',
   arity: -3,
   flags: ['write', 'denyoom', 'noscript'],
-  tips: ON_ALL_SHARDS,
   summary: 'Create a function with the given arguments (name, code, description)',
-  complexity: 'O(1) (considering compilation time is redundant)',
   run({ args, reply, functions }) {
     const options = args.slice(2, -1);
     const unknown = options.find(option => !isWord(option, 'replace'));
@@ -56,9 +52,7 @@ const DELETE: ScriptCommand = {
   usage: 'library-name',
   arity: 3,
   flags: ['write', 'noscript'],
-  tips: ON_ALL_SHARDS,
   summary: 'Delete a function by name',
-  complexity: 'O(1)',
   run: ({ args, functions }) => functions.delete(args[2]!.toString('latin1')),
 };
 
@@ -69,9 +63,7 @@ const FLUSH: ScriptCommand = {
   usage: '[ASYNC|SYNC]',
   arity: -2,
   flags: ['write', 'noscript'],
-  tips: ON_ALL_SHARDS,
   summary: 'Deleting all functions',
-  complexity: 'O(N) where N is the number of functions deleted',
   run: context => flush(context, () => context.functions.flush()),
   runWithoutScripts: context => flush(context, () => context.reply.ok()),
 };
@@ -90,9 +82,7 @@ const LIST: ScriptCommand = {
   usage: '[LIBRARYNAME library-name-pattern] [WITHCODE]',
   arity: -2,
   flags: ['noscript'],
-  tips: ['nondeterministic_output_order'],
   summary: 'List information about all the functions',
-  complexity: 'O(N) where N is the number of functions',
   run: context => list(context, listed => context.functions.list(listed)),
   runWithoutScripts: context => list(context, () => context.reply.array(0)),
 };
@@ -123,9 +113,7 @@ const STATS: ScriptCommand = {
   mayWrite: false,
   arity: 2,
   flags: ['noscript', 'allow_busy'],
-  tips: ['nondeterministic_output', 'request_policy:all_shards', 'response_policy:special'],
   summary: 'Return information about the function currently running (name, description, duration)',
-  complexity: 'O(1)',
   run: ({ functions }) => functions.stats(),
 };
 
@@ -136,7 +124,6 @@ const DUMP: ScriptCommand = {
   arity: 2,
   flags: ['noscript'],
   summary: 'Dump all functions into a serialized binary payload',
-  complexity: 'O(N) where N is the number of functions',
   run: ({ functions }) => functions.dump(),
 };
 
@@ -149,9 +136,7 @@ const RESTORE: ScriptCommand = {
   usage: 'serialized-value [FLUSH|APPEND|REPLACE]',
   arity: -3,
   flags: ['write', 'denyoom', 'noscript'],
-  tips: ON_ALL_SHARDS,
   summary: 'Restore all the functions on the given payload',
-  complexity: 'O(N) where N is the number of functions on the payload',
   run({ args, reply, functions }) {
     const [, , payload, given] = args;
     const policy = given === undefined ? 'append' : POLICIES.find(each => isWord(given, each));
@@ -164,11 +149,10 @@ const RESTORE: ScriptCommand = {
 const KILL: ConnectionCommand = {
   ...KILL_SCRIPT,
   summary: 'Kill the function currently in execution.',
-  since: '7.0.0',
 };
 
 const FUNCTION = container(
-  { name: 'function', group: 'scripting', since: '7.0.0', summary: 'A container for function commands' },
+  { name: 'function', group: 'scripting', summary: 'A container for function commands' },
   [LOAD, DELETE, FLUSH, LIST, STATS, DUMP, RESTORE, KILL],
   [
     'LOAD [REPLACE] <code>',

@@ -11,14 +11,12 @@ const OF_NUMBER = {
   arity: 4,
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'access', 'update'],
-  complexity: 'O(1)',
 } as const;
 
 const HINCRBY: OrderedCommand = {
   ...OF_NUMBER,
   name: 'hincrby',
   summary: 'Increment the integer value of a hash field by the given number',
-  since: '2.0.0',
   run: context => addToField(context, true),
 };
 
@@ -26,7 +24,6 @@ const HINCRBYFLOAT: OrderedCommand = {
   ...OF_NUMBER,
   name: 'hincrbyfloat',
   summary: 'Increment the float value of a hash field by the given amount',
-  since: '2.6.0',
   run: context => addToField(context, false),
 };
 

@@ -19,9 +19,6 @@ const HSET: OrderedCommand = {
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'update'],
   summary: 'Set the string value of a hash field',
-  since: '2.0.0',
-  complexity:
-    'O(1) for each field/value pair added, so O(N) to add N field/value pairs when the command is called with multiple field/value pairs.',
   run: context => setFields(context, 'hset', added => context.reply.integer(added)),
 };
 
@@ -30,7 +27,6 @@ const HMSET: OrderedCommand = {
   name: 'hmset',
   event: 'hset',
   summary: 'Set multiple hash fields to multiple values',
-  complexity: 'O(N) where N is the number of fields being set.',
   run: context => setFields(context, 'hmset', () => context.reply.ok()),
 };
 
@@ -57,8 +53,6 @@ const HSETNX: OrderedCommand = {
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'insert'],
   summary: 'Set the value of a hash field, only if the field does not exist',
-  since: '2.0.0',
-  complexity: 'O(1)',
   run({ args, keys, reply }) {
     const [, key, field, value] = args;
     const hash = keys.openHash(key!);
@@ -76,8 +70,6 @@ const HDEL: OrderedCommand = {
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'delete'],
   summary: 'Delete one or more hash fields',
-  since: '2.0.0',
-  complexity: 'O(N) where N is the number of fields to be removed.',
   run(context) {
     const hash = context.keys.openHash(context.args[1]!);
     replyHowMany(context, field => hash.delete(field));
@@ -92,8 +84,6 @@ const HGET: OrderedCommand = {
   flags: ['readonly', 'fast'],
   keyFlags: ['RO', 'access'],
   summary: 'Get the value of a hash field',
-  since: '2.0.0',
-  complexity: 'O(1)',
   run: ({ args, keys, reply }) => replyBulk(reply, keys.openHash(args[1]!).get(args[2]!)),
 };
 
@@ -103,7 +93,6 @@ const HMGET: OrderedCommand = {
   usage: 'key field...',
   arity: -3,
   summary: 'Get the values of all the given hash fields',
-  complexity: 'O(N) where N is the number of fields being requested.',
   run(context) {
     const hash = context.keys.openHash(context.args[1]!);
     replyForEach(context, field => replyBulk(context.reply, hash.get(field)));
@@ -123,7 +112,6 @@ const HSTRLEN: OrderedCommand = {
   name: 'hstrlen',
   keyFlags: ['RO'],
   summary: 'Get the length of the value of a hash field',
-  since: '3.2.0',
   run: ({ args, keys, reply }) => reply.integer(keys.openHash(args[1]!).get(args[2]!)?.length ?? 0),
 };
 

@@ -19,9 +19,7 @@ export const HELLO: Command = {
   keys: NO_KEYS,
   categories: ['connection'],
   summary: 'Handshake with Redis',
-  since: '6.0.0',
   group: 'connection',
-  complexity: 'O(1)',
   run(context) {
     const { args, connection } = context;
     const error = args.length > 1 ? (versionError(args[1]!) ?? applyOptions(context)) : undefined;

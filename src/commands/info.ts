@@ -11,11 +11,8 @@ export const INFO: Command = {
   flags: ['loading', 'stale'],
   keys: NO_KEYS,
   categories: ['dangerous'],
-  tips: ['nondeterministic_output', 'request_policy:all_shards', 'response_policy:special'],
   summary: 'Get information and statistics about the server',
-  since: '1.0.0',
   group: 'server',
-  complexity: 'O(1)',
   run({ args, connection, reply, server }) {
     const asked = args.slice(1);
     const isAsked = (word: string) => asked.some(argument => isWord(argument, word));

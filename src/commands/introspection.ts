@@ -18,18 +18,13 @@ const OF_COMMAND = {
   group: 'server',
 } as const;
 
-const UNORDERED = ['nondeterministic_output_order'];
-
 /** `COMMAND` and its subcommands. They describe the table that contains them, so they get it only when they run. */
 export function commandCommand(table: () => CommandTable): ConnectionCommand {
   return {
     ...OF_COMMAND,
     name: 'command',
     arity: -1,
-    tips: UNORDERED,
     summary: 'Get array of Redis command details',
-    since: '2.8.13',
-    complexity: 'O(N) where N is the total number of Redis commands',
     subcommands: [...subcommands(table), helpCommand('command', 'server', HELP)],
     run: ({ reply }) => writeAll(reply, table()),
   };
@@ -42,8 +37,6 @@ function subcommands(table: () => CommandTable): ConnectionCommand[] {
       name: 'count',
       arity: 2,
       summary: 'Get total number of Redis commands',
-      since: '2.8.13',
-      complexity: 'O(1)',
       run: ({ reply }) => reply.integer(table().all.length),
     },
     {
@@ -51,10 +44,7 @@ function subcommands(table: () => CommandTable): ConnectionCommand[] {
       name: 'info',
       usage: '[command-name...]',
       arity: -2,
-      tips: UNORDERED,
       summary: 'Get array of specific Redis command details, or all when no argument is given.',
-      since: '2.8.13',
-      complexity: 'O(N) where N is the number of commands to look up',
       run: context => replyInfo(context, table()),
     },
     {
@@ -62,10 +52,7 @@ function subcommands(table: () => CommandTable): ConnectionCommand[] {
       name: 'docs',
       usage: '[command-name...]',
       arity: -2,
-      tips: UNORDERED,
       summary: 'Get array of specific Redis command documentation',
-      since: '7.0.0',
-      complexity: 'O(N) where N is the number of commands to look up',
       run: context => replyDocs(context, table()),
     },
     {
@@ -74,8 +61,6 @@ function subcommands(table: () => CommandTable): ConnectionCommand[] {
       usage: 'command [arg...]',
       arity: -4,
       summary: 'Extract keys given a full Redis command',
-      since: '2.8.13',
-      complexity: 'O(N) where N is the number of arguments to the command',
       run: context => replyKeys(context, table(), false),
     },
     {
@@ -84,8 +69,6 @@ function subcommands(table: () => CommandTable): ConnectionCommand[] {
       usage: 'command [arg...]',
       arity: -4,
       summary: 'Extract keys and access flags given a full Redis command',
-      since: '7.0.0',
-      complexity: 'O(N) where N is the number of arguments to the command',
       run: context => replyKeys(context, table(), true),
     },
     {
@@ -93,10 +76,7 @@ function subcommands(table: () => CommandTable): ConnectionCommand[] {
       name: 'list',
       usage: '[FILTERBY (MODULE module-name|ACLCAT category|PATTERN pattern)]',
       arity: -2,
-      tips: UNORDERED,
       summary: 'Get an array of Redis command names',
-      since: '7.0.0',
-      complexity: 'O(N) where N is the total number of Redis commands',
       run: context => replyList(context, table()),
     },
   ];

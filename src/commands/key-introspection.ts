@@ -25,10 +25,7 @@ const OF_OBJECT = {
   keys: SECOND_ARGUMENT,
   keyFlags: ['RO'],
   categories: ['keyspace'],
-  tips: ['nondeterministic_output'],
-  since: '2.2.3',
   group: 'generic',
-  complexity: 'O(1)',
 } as const;
 
 /** As Redis stores strings, because tools ask for it. */
@@ -78,7 +75,6 @@ const FREQ: KeyCommand = {
   name: 'freq',
   scope: 'keys',
   summary: 'Get the logarithmic access frequency counter of a Redis object',
-  since: '4.0.0',
   run: ({ args, keys }) =>
     keys.read(
       args[2]!,
@@ -107,9 +103,7 @@ const USAGE: KeyCommand = {
   keyFlags: ['RO'],
   categories: [],
   summary: 'Estimate the memory usage of a key',
-  since: '4.0.0',
   group: 'server',
-  complexity: 'O(N) where N is the number of samples.',
   run({ args, keys, reply }) {
     for (let i = 3; i < args.length; i += 2) {
       if (i + 1 === args.length || !isWord(args[i]!, 'samples')) return reply.error(SYNTAX_ERROR);
@@ -133,7 +127,7 @@ function memoryOf(key: Buffer, { length, expiryAtMs }: Found): number {
 }
 
 const OBJECT = container(
-  { name: 'object', summary: 'A container for object introspection commands', since: '2.2.3', group: 'generic' },
+  { name: 'object', summary: 'A container for object introspection commands', group: 'generic' },
   [ENCODING, FREQ, IDLETIME, REFCOUNT],
   [
     'ENCODING <key>',
@@ -152,7 +146,7 @@ const OBJECT = container(
 );
 
 const MEMORY = container(
-  { name: 'memory', summary: 'A container for memory diagnostics commands', since: '4.0.0', group: 'server' },
+  { name: 'memory', summary: 'A container for memory diagnostics commands', group: 'server' },
   [USAGE],
   [
     'USAGE <key> [SAMPLES <count>]',

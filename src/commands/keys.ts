@@ -22,12 +22,8 @@ const DEL: KeyCommand = {
   keys: EVERY_ARGUMENT,
   keyFlags: ['RM', 'delete'],
   categories: ['keyspace'],
-  tips: ['request_policy:multi_shard', 'response_policy:agg_sum'],
   summary: 'Delete a key',
-  since: '1.0.0',
   group: 'generic',
-  complexity:
-    'O(N) where N is the number of keys that will be removed. When a key to remove holds a value other than a string, the individual complexity for this key is O(M) where M is the number of elements in the list, set, sorted set or hash. Removing a single key that holds a string value is O(1).',
   run: remove,
 };
 
@@ -41,12 +37,8 @@ const UNLINK: KeyCommand = {
   keys: EVERY_ARGUMENT,
   keyFlags: ['RM', 'delete'],
   categories: ['keyspace'],
-  tips: ['request_policy:multi_shard', 'response_policy:agg_sum'],
   summary: 'Delete a key asynchronously in another thread. Otherwise it is just as DEL, but non blocking.',
-  since: '4.0.0',
   group: 'generic',
-  complexity:
-    'O(1) for each key removed regardless of its size. Then the command does O(N) work in a different thread in order to reclaim memory, where N is the number of allocations the deleted objects where composed of.',
   run: remove,
 };
 
@@ -57,7 +49,6 @@ const COUNTS = {
   keys: EVERY_ARGUMENT,
   keyFlags: ['RO'],
   categories: ['keyspace'],
-  tips: ['request_policy:multi_shard', 'response_policy:agg_sum'],
   group: 'generic',
   run: countFound,
 } as const;
@@ -68,8 +59,6 @@ const EXISTS: KeyCommand = {
   scope: 'keys',
   usage: 'key...',
   summary: 'Determine if a key exists',
-  since: '1.0.0',
-  complexity: 'O(N) where N is the number of keys to check.',
 };
 
 /** The same as EXISTS, because there is no last access time here. */
@@ -79,8 +68,6 @@ const TOUCH: KeyCommand = {
   scope: 'keys',
   usage: 'key...',
   summary: 'Alters the last access time of a key(s). Returns the number of existing keys specified.',
-  since: '3.2.1',
-  complexity: 'O(N) where N is the number of keys that will be touched.',
 };
 
 function countFound({ args, keys }: KeyCommandContext): void {
@@ -98,9 +85,7 @@ const TYPE: KeyCommand = {
   keyFlags: ['RO'],
   categories: ['keyspace'],
   summary: 'Determine the type stored at key',
-  since: '1.0.0',
   group: 'generic',
-  complexity: 'O(1)',
   run: ({ args, keys }) =>
     keys.read(args[1]!, 'key', (reply, found) => reply.simple(found === undefined ? 'none' : (found.type ?? 'string'))),
 };

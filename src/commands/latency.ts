@@ -12,10 +12,7 @@ const OF_LATENCY = {
   flags: ['admin', 'noscript', 'loading', 'stale'],
   keys: NO_KEYS,
   categories: [],
-  tips: ['nondeterministic_output', 'request_policy:all_nodes', 'response_policy:special'],
-  since: '2.8.13',
   group: 'server',
-  complexity: 'O(1)',
 } as const;
 
 const LATEST: ConnectionCommand = {
@@ -56,7 +53,6 @@ const RESET: ConnectionCommand = {
   name: 'reset',
   usage: '[event...]',
   arity: -2,
-  tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
   summary: 'Reset latency data for one or more events.',
   run({ args, reply, server: { spikes } }) {
     const events = args.length === 2 ? [...spikes.byEvent.keys()] : args.slice(2).map(parseName);
@@ -128,8 +124,6 @@ const HISTOGRAM: ConnectionCommand = {
   usage: '[command...]',
   arity: -2,
   summary: 'Return the cumulative distribution of latencies of a subset of commands or all.',
-  since: '7.0.0',
-  complexity: 'O(N) where N is the number of commands with latency information being retrieved.',
   run({ args, reply, server }) {
     const asked = new Set(args.slice(2).map(name => parseName(name).toLowerCase()));
     const isAsked = (name: string): boolean => asked.size === 0 || asked.has(name) || asked.has(name.split('|')[0]!);
@@ -159,7 +153,7 @@ function writeHistogram(reply: ReplyWriter, { counts, count }: Histogram): void 
 }
 
 export const LATENCY: Command = container(
-  { name: 'latency', summary: 'A container for latency diagnostics commands', since: '2.8.13', group: 'server' },
+  { name: 'latency', summary: 'A container for latency diagnostics commands', group: 'server' },
   [LATEST, HISTORY, RESET, GRAPH, DOCTOR, HISTOGRAM],
   [
     'DOCTOR',

@@ -26,8 +26,6 @@ export const LCS: OrderedCommand = {
   group: 'string',
   logVersion: 2,
   summary: 'Find longest common substring',
-  since: '7.0.0',
-  complexity: 'O(N*M) where N and M are the lengths of s1 and s2, respectively',
   run(context) {
     const { args, keys, reply, keyspace } = context;
     const [a, b] = [stringAt(keys, args[1]!), stringAt(keys, args[2]!)];

@@ -10,7 +10,6 @@ export const OF_MOVE = {
   flags: ['write', 'denyoom'],
   keyFlags: ['RW', 'access', 'delete'],
   laterKeyFlags: ['RW', 'insert'],
-  complexity: 'O(1)',
 } as const;
 
 const LMOVE: OrderedCommand = {
@@ -19,7 +18,6 @@ const LMOVE: OrderedCommand = {
   usage: 'source destination (LEFT|RIGHT) (LEFT|RIGHT)',
   arity: 5,
   summary: 'Pop an element from a list, push it to another list and return it',
-  since: '6.2.0',
   run(context) {
     const [, , , from, to] = context.args;
     moveElement(context, endOf(from!), endOf(to!), () => context.reply.nullBulk());
@@ -32,7 +30,6 @@ const RPOPLPUSH: OrderedCommand = {
   usage: 'source destination',
   arity: 3,
   summary: 'Remove the last element in a list, prepend it to another list and return it',
-  since: '1.2.0',
   run: context => moveElement(context, 'right', 'left', () => context.reply.nullBulk()),
 };
 

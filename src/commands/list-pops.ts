@@ -13,8 +13,6 @@ const OF_POP = {
   arity: -2,
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'access', 'delete'],
-  since: '1.0.0',
-  complexity: 'O(N) where N is the number of elements returned',
 } as const;
 
 const LPOP: OrderedCommand = {
@@ -73,8 +71,6 @@ const LMPOP: OrderedCommand = {
   keyCountAt: 1,
   keyFlags: ['RW', 'access', 'delete'],
   summary: 'Pop elements from a list',
-  since: '7.0.0',
-  complexity: 'O(N+M) where N is the number of provided keys and M is the number of elements returned.',
   run: context => popFromFirst(context, parseMultiplePop(context.args, 1, endOf)),
 };
 

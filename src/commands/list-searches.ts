@@ -15,9 +15,6 @@ const LPOS: OrderedCommand = {
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
   summary: 'Return the index of matching elements on a list',
-  since: '6.0.6',
-  complexity:
-    'O(N) where N is the number of elements in the list, for the average case. When searching for elements near the head or the tail of the list, or when the MAXLEN option is provided, the command may run in constant time.',
   run({ args, keys, reply }) {
     const { rank, count, maxLength } = parsePositionOptions(args);
     const list = keys.openList(args[1]!);
@@ -80,8 +77,6 @@ const LREM: OrderedCommand = {
   flags: ['write'],
   keyFlags: ['RW', 'delete'],
   summary: 'Remove elements from a list',
-  since: '1.0.0',
-  complexity: 'O(N+M) where N is the length of the list and M is the number of elements removed.',
   run({ args, keys, reply }) {
     const count = integerOf(args[2]!);
     const list = keys.openList(args[1]!);
@@ -118,9 +113,6 @@ const LINSERT: OrderedCommand = {
   flags: ['write', 'denyoom'],
   keyFlags: ['RW', 'insert'],
   summary: 'Insert an element before or after another element in a list',
-  since: '2.2.0',
-  complexity:
-    'O(N) where N is the number of elements to traverse before seeing the value pivot. This means that inserting somewhere on the left end on the list (head) can be considered O(1) and inserting somewhere on the right end (tail) is O(N).',
   run({ args, keys, reply }) {
     const [, key, where, pivot, element] = args;
     const isAfter = isWord(where!, 'after');

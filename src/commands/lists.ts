@@ -10,15 +10,12 @@ const OF_PUSH = {
   arity: -3,
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'insert'],
-  complexity:
-    'O(1) for each element added, so O(N) to add N elements when the command is called with multiple arguments.',
 } as const;
 
 const LPUSH: OrderedCommand = {
   ...OF_PUSH,
   name: 'lpush',
   summary: 'Prepend one or multiple elements to a list',
-  since: '1.0.0',
   run: context => pushAll(context, 'left'),
 };
 
@@ -26,7 +23,6 @@ const RPUSH: OrderedCommand = {
   ...OF_PUSH,
   name: 'rpush',
   summary: 'Append one or multiple elements to a list',
-  since: '1.0.0',
   run: context => pushAll(context, 'right'),
 };
 
@@ -35,7 +31,6 @@ const LPUSHX: OrderedCommand = {
   name: 'lpushx',
   event: 'lpush',
   summary: 'Prepend an element to a list, only if the list exists',
-  since: '2.2.0',
   run: context => pushToExisting(context, 'left'),
 };
 
@@ -44,7 +39,6 @@ const RPUSHX: OrderedCommand = {
   name: 'rpushx',
   event: 'rpush',
   summary: 'Append an element to a list, only if the list exists',
-  since: '2.2.0',
   run: context => pushToExisting(context, 'right'),
 };
 
@@ -73,8 +67,6 @@ const LLEN: OrderedCommand = {
   flags: ['readonly', 'fast'],
   keyFlags: ['RO'],
   summary: 'Get the length of a list',
-  since: '1.0.0',
-  complexity: 'O(1)',
   run: ({ args, keys, reply }) => reply.integer(keys.openList(args[1]!).size),
 };
 
@@ -86,9 +78,6 @@ const LINDEX: OrderedCommand = {
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
   summary: 'Get an element from a list by its index',
-  since: '1.0.0',
-  complexity:
-    'O(N) where N is the number of elements to traverse to get to the element at index. This makes asking for the first or the last element of the list O(1).',
   run({ args, keys, reply }) {
     const list = keys.openList(args[1]!);
     const element = list.size === 0 ? undefined : list.at(positionOf(integerOf(args[2]!), list.size));
@@ -105,9 +94,6 @@ const LSET: OrderedCommand = {
   flags: ['write', 'denyoom'],
   keyFlags: ['RW', 'update'],
   summary: 'Set the value of an element in a list by its index',
-  since: '1.0.0',
-  complexity:
-    'O(N) where N is the length of the list. Setting either the first or the last element of the list is O(1).',
   run({ args, keys, reply }) {
     const list = keys.openList(args[1]!);
     if (list.size === 0) return reply.error('ERR no such key');
@@ -138,9 +124,6 @@ const LRANGE: OrderedCommand = {
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
   summary: 'Get a range of elements from a list',
-  since: '1.0.0',
-  complexity:
-    'O(S+N) where S is the distance of start offset from HEAD for small lists, from nearest end (HEAD or TAIL) for large lists; and N is the number of elements in the specified range.',
   run({ args, keys, reply }) {
     const [start, stop] = [integerOf(args[2]!), integerOf(args[3]!)];
     const list = keys.openList(args[1]!);
@@ -163,8 +146,6 @@ const LTRIM: OrderedCommand = {
   flags: ['write'],
   keyFlags: ['RW', 'delete'],
   summary: 'Trim a list to the specified range',
-  since: '1.0.0',
-  complexity: 'O(N) where N is the number of elements to be removed by the operation.',
   run({ args, keys, reply }) {
     const [start, stop] = [integerOf(args[2]!), integerOf(args[3]!)];
     const key = args[1]!;

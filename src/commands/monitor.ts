@@ -17,9 +17,8 @@ export const MONITOR: Command = {
   categories: [],
   runsAlone: true,
   summary: 'Listen for all requests received by the server in real time',
-  since: '1.0.0',
-  group: 'server',
   complexity: 'O(N) for each command of any client, where N is the number of monitors',
+  group: 'server',
   run({ connection, isInExec, reply, server }) {
     if (isInExec) return reply.error("ERR MONITOR isn't allowed for DENY BLOCKING client");
     const fill = server.deferReply(connection);

@@ -10,7 +10,6 @@ const OF_SAVING = {
   flags: ['admin', 'noscript', 'no_async_loading'],
   keys: NO_KEYS,
   categories: [],
-  since: '1.0.0',
   group: 'server',
 } as const satisfies Partial<Command>;
 
@@ -22,7 +21,6 @@ const SAVE: Command = {
   arity: 1,
   flags: [...OF_SAVING.flags, 'no_multi'],
   summary: 'Synchronously save the dataset to disk',
-  complexity: 'O(N) where N is the total number of keys in all databases',
   run({ connection, reply, server }) {
     const { disk } = server;
     if (disk === undefined) return reply.error(NO_DISK);
@@ -40,7 +38,6 @@ const BGSAVE: Command = {
   usage: '[SCHEDULE]',
   arity: -1,
   summary: 'Asynchronously save the dataset to disk',
-  complexity: 'O(1)',
   run({ args, reply, server }) {
     const { disk } = server;
     if (args.length > 2 || (args.length === 2 && !isWord(args[1]!, 'schedule'))) return reply.error(SYNTAX_ERROR);
@@ -59,11 +56,8 @@ const LASTSAVE: Command = {
   flags: ['loading', 'stale', 'fast'],
   keys: NO_KEYS,
   categories: ['admin', 'dangerous'],
-  tips: ['nondeterministic_output'],
   summary: 'Get the UNIX time stamp of the last successful save to disk',
-  since: '1.0.0',
   group: 'server',
-  complexity: 'O(1)',
   run: ({ reply, server }) => reply.integer(Math.floor((server.disk?.lastFlushWallMs ?? server.startedWallMs) / 1000)),
 };
 

@@ -45,8 +45,6 @@ const SUBSCRIBER_COMMANDS: readonly Command[] = [
     usage: 'channel...',
     arity: -2,
     summary: 'Listen for messages published to the given channels',
-    since: '2.0.0',
-    complexity: 'O(N) where N is the number of channels to subscribe to.',
     run: subscribe('channel'),
   },
   {
@@ -55,8 +53,6 @@ const SUBSCRIBER_COMMANDS: readonly Command[] = [
     usage: '[channel...]',
     arity: -1,
     summary: 'Stop listening for messages posted to the given channels',
-    since: '2.0.0',
-    complexity: 'O(N) where N is the number of clients already subscribed to a channel.',
     run: unsubscribe('channel'),
   },
   {
@@ -66,8 +62,6 @@ const SUBSCRIBER_COMMANDS: readonly Command[] = [
     usage: 'pattern...',
     arity: -2,
     summary: 'Listen for messages published to channels matching the given patterns',
-    since: '2.0.0',
-    complexity: 'O(N) where N is the number of patterns the client is already subscribed to.',
     run: subscribe('pattern'),
   },
   {
@@ -76,9 +70,6 @@ const SUBSCRIBER_COMMANDS: readonly Command[] = [
     usage: '[pattern...]',
     arity: -1,
     summary: 'Stop listening for messages posted to channels matching the given patterns',
-    since: '2.0.0',
-    complexity:
-      'O(N+M) where N is the number of patterns the client is already subscribed and M is the number of total patterns subscribed in the system (by any client).',
     run: unsubscribe('pattern'),
   },
   {
@@ -89,8 +80,6 @@ const SUBSCRIBER_COMMANDS: readonly Command[] = [
     usage: 'shardchannel...',
     arity: -2,
     summary: 'Listen for messages published to the given shard channels',
-    since: '7.0.0',
-    complexity: 'O(N) where N is the number of shard channels to subscribe to.',
     run: subscribe('shard'),
   },
   {
@@ -100,8 +89,6 @@ const SUBSCRIBER_COMMANDS: readonly Command[] = [
     usage: '[shardchannel...]',
     arity: -1,
     summary: 'Stop listening for messages posted to the given shard channels',
-    since: '7.0.0',
-    complexity: 'O(N) where N is the number of clients already subscribed to a shard channel.',
     run: unsubscribe('shard'),
   },
 ];
@@ -130,9 +117,6 @@ const PUBLISH: PublisherCommand = {
   usage: 'channel message',
   keys: NO_KEYS,
   summary: 'Post a message to a channel',
-  since: '2.0.0',
-  complexity:
-    'O(N+M) where N is the number of clients subscribed to the receiving channel and M is the total number of subscribed patterns (by any client).',
   run: publish('channel'),
 };
 
@@ -143,8 +127,6 @@ const SPUBLISH: PublisherCommand = {
   usage: 'shardchannel message',
   keys: FIRST_ARGUMENT,
   summary: 'Post a message to a shard channel',
-  since: '7.0.0',
-  complexity: 'O(N) where N is the number of clients subscribed to the receiving shard channel.',
   run: publish('shard'),
 };
 
@@ -222,9 +204,6 @@ const SUBCOMMANDS: readonly ConnectionCommand[] = [
     usage: '[pattern]',
     arity: -2,
     summary: 'List active channels',
-    since: '2.8.0',
-    complexity:
-      'O(N) where N is the number of active channels, and assuming constant time pattern matching (relatively short channels and patterns)',
     run: activeChannels('channel'),
   },
   {
@@ -233,8 +212,6 @@ const SUBCOMMANDS: readonly ConnectionCommand[] = [
     usage: '[channel...]',
     arity: -2,
     summary: 'Get the count of subscribers for channels',
-    since: '2.8.0',
-    complexity: 'O(N) for the NUMSUB subcommand, where N is the number of requested channels',
     run: subscriberCounts('channel'),
   },
   {
@@ -242,8 +219,6 @@ const SUBCOMMANDS: readonly ConnectionCommand[] = [
     name: 'numpat',
     arity: 2,
     summary: 'Get the count of unique patterns pattern subscriptions',
-    since: '2.8.0',
-    complexity: 'O(1)',
     run(context) {
       const found = new Set<string>();
       const take = (patterns: readonly string[]): void => {
@@ -258,9 +233,6 @@ const SUBCOMMANDS: readonly ConnectionCommand[] = [
     usage: '[pattern]',
     arity: -2,
     summary: 'List active shard channels',
-    since: '7.0.0',
-    complexity:
-      'O(N) where N is the number of active shard channels, and assuming constant time pattern matching (relatively short shard channels).',
     run: activeChannels('shard'),
   },
   {
@@ -269,8 +241,6 @@ const SUBCOMMANDS: readonly ConnectionCommand[] = [
     usage: '[shardchannel...]',
     arity: -2,
     summary: 'Get the count of subscribers for shard channels',
-    since: '7.0.0',
-    complexity: 'O(N) for the SHARDNUMSUB subcommand, where N is the number of requested shard channels',
     run: subscriberCounts('shard'),
   },
 ];
@@ -291,7 +261,7 @@ const HELP = [
 ];
 
 const PUBSUB: Command = container(
-  { name: 'pubsub', summary: 'A container for Pub/Sub commands', since: '2.8.0', group: 'pubsub' },
+  { name: 'pubsub', summary: 'A container for Pub/Sub commands', group: 'pubsub' },
   SUBCOMMANDS,
   HELP,
 );

@@ -14,10 +14,7 @@ const SRANDMEMBER: OrderedCommand = {
   arity: -2,
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
-  tips: ['nondeterministic_output'],
   summary: 'Get one or multiple random members from a set',
-  since: '1.0.0',
-  complexity: 'Without the count argument O(1), otherwise O(N) where N is the absolute value of the passed count.',
   run({ args, keys, reply }) {
     if (args.length > 3) return reply.error(SYNTAX_ERROR);
     const count = args.length === 3 ? parseRandomCount(args[2]!) : undefined;
@@ -36,10 +33,7 @@ const SPOP: OrderedCommand = {
   arity: -2,
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'access', 'delete'],
-  tips: ['nondeterministic_output'],
   summary: 'Remove and return one or multiple random members from a set',
-  since: '1.0.0',
-  complexity: 'Without the count argument O(1), otherwise O(N) where N is the value of the passed count.',
   run(context) {
     const { args, keys, reply } = context;
     if (args.length > 3) return reply.error(SYNTAX_ERROR);

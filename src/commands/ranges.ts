@@ -13,8 +13,6 @@ const OF_PART = {
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
   summary: 'Get a substring of the string stored at a key',
-  complexity:
-    'O(N) where N is the length of the returned string. The complexity is ultimately determined by the returned length, but because creating a substring from an existing string is very cheap, it can be considered O(1) for small strings.',
   run({ args, keys, reply }) {
     const [start, end] = [parseInteger(args[2]!), parseInteger(args[3]!)];
     if (start === undefined || end === undefined) return reply.error(NOT_AN_INTEGER);
@@ -30,10 +28,10 @@ const OF_PART = {
   },
 } as const satisfies Partial<KeyCommand>;
 
-const GETRANGE: KeyCommand = { ...OF_PART, name: 'getrange', since: '2.4.0' };
+const GETRANGE: KeyCommand = { ...OF_PART, name: 'getrange' };
 
 /** The former name of `GETRANGE`. */
-const SUBSTR: KeyCommand = { ...OF_PART, name: 'substr', since: '1.0.0', logVersion: 2 };
+const SUBSTR: KeyCommand = { ...OF_PART, name: 'substr', logVersion: 2 };
 
 const NO_BYTES = Buffer.alloc(0);
 
@@ -46,9 +44,6 @@ const APPEND: OrderedCommand = {
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'insert'],
   summary: 'Append a value to a key',
-  since: '2.0.0',
-  complexity:
-    'O(1). The amortized time complexity is O(1) assuming the appended value is small and the already present value is of any size, since the dynamic string library used by Redis will double the free space available on every reallocation.',
   run({ args, keys, reply }) {
     const [, key, more] = args;
     const length = keys.findString(key!)?.length ?? 0;
@@ -66,9 +61,6 @@ const SETRANGE: OrderedCommand = {
   flags: ['write', 'denyoom'],
   keyFlags: ['RW', 'update'],
   summary: 'Overwrite part of a string at key starting at the specified offset',
-  since: '2.2.0',
-  complexity:
-    'O(1), not counting the time taken to copy the new string in place. Usually, this string is very small so the amortized complexity is O(1). Otherwise, complexity is O(M) with M being the length of the value argument.',
   run({ args, keys, reply }) {
     const [, key, , piece] = args;
     const offset = parseInteger(args[2]!);

@@ -26,10 +26,7 @@ export const RESTORE: KeyCommand = {
   keyFlags: ['OW', 'update'],
   categories: ['keyspace', 'dangerous'],
   summary: 'Create a key using the provided serialized value, previously obtained using DUMP.',
-  since: '2.6.0',
   group: 'generic',
-  complexity:
-    'O(1) to create the new key and additional O(N*M) to reconstruct the serialized value, where N is the number of Redis objects composing the value and M their average size. For small string values the time complexity is thus O(1)+O(1*M) where M is small, so simply O(1). However for sorted set values the complexity is O(N*M*log(N)) because inserting values into sorted sets is O(log(N)).',
   logVersion: 2,
   run(context) {
     const { args, keys, reply } = context;

@@ -17,8 +17,6 @@ export const ZADD: OrderedCommand = {
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'update'],
   summary: 'Add one or more members to a sorted set, or update its score if it already exists',
-  since: '1.2.0',
-  complexity: 'O(log(N)) for each item added, where N is the number of elements in the sorted set.',
   run: context => changeScores(context, false),
 };
 
@@ -31,8 +29,6 @@ export const ZINCRBY: OrderedCommand = {
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'access', 'update'],
   summary: 'Increment the score of a member in a sorted set',
-  since: '1.2.0',
-  complexity: 'O(log(N)) where N is the number of elements in the sorted set.',
   run: context => changeScores(context, true),
 };
 

@@ -14,8 +14,6 @@ export const EVALUATION = {
   keyCountAt: 2,
   keyFlags: ['RW', 'access', 'update'],
   summary: 'Execute a Lua script server side',
-  since: '2.6.0',
-  complexity: 'Depends on the script that is executed.',
 } as const satisfies Partial<ScriptCommand>;
 
 const EVAL: ScriptCommand = {
@@ -38,7 +36,6 @@ export const READ_ONLY = {
   keyFlags: ['RO', 'access'],
   mayWrite: false,
   summary: 'Execute a read-only Lua script server side',
-  since: '7.0.0',
 } as const satisfies Partial<ScriptCommand>;
 
 const EVAL_RO: ScriptCommand = {
@@ -64,10 +61,7 @@ const LOAD: ScriptCommand = {
   usage: 'script',
   arity: 3,
   flags: ['noscript', 'stale'],
-  tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
   summary: 'Load the specified Lua script into the script cache.',
-  since: '2.6.0',
-  complexity: 'O(N) with N being the length in bytes of the script body.',
   run: ({ args, scripts }) => scripts.load(args[2]!),
 };
 
@@ -79,10 +73,7 @@ const EXISTS: ScriptCommand = {
   usage: 'sha1...',
   arity: -3,
   flags: ['noscript'],
-  tips: ['request_policy:all_shards', 'response_policy:agg_logical_and'],
   summary: 'Check existence of scripts in the script cache.',
-  since: '2.6.0',
-  complexity: 'O(N) with N being the number of scripts to check (so checking a single script is an O(1) operation).',
   run: ({ args, scripts }) => scripts.exists(args.slice(2)),
 };
 
@@ -94,10 +85,7 @@ const FLUSH: ScriptCommand = {
   usage: '[ASYNC|SYNC]',
   arity: -2,
   flags: ['noscript'],
-  tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
   summary: 'Remove all the scripts from the script cache.',
-  since: '2.6.0',
-  complexity: 'O(N) with N being the number of scripts in cache',
   run({ args, reply, scripts }) {
     const isValid = args.length === 2 || (args.length === 3 && (isWord(args[2]!, 'sync') || isWord(args[2]!, 'async')));
     if (isValid) scripts.flush();
@@ -112,10 +100,7 @@ export const KILL_SCRIPT: ConnectionCommand = {
   scope: 'connection',
   arity: 2,
   flags: ['noscript', 'allow_busy'],
-  tips: ['request_policy:all_shards', 'response_policy:one_succeeded'],
   summary: 'Kill the script currently in execution.',
-  since: '2.6.0',
-  complexity: 'O(1)',
   run: ({ reply }) => reply.error('NOTBUSY No scripts in execution right now.'),
 };
 
@@ -131,7 +116,7 @@ const SCRIPT_HELP = [
 ];
 
 const SCRIPT = container(
-  { name: 'script', group: 'scripting', since: '2.6.0', summary: 'A container for Lua scripts management commands' },
+  { name: 'script', group: 'scripting', summary: 'A container for Lua scripts management commands' },
   [LOAD, EXISTS, FLUSH, KILL_SCRIPT],
   SCRIPT_HELP,
 );

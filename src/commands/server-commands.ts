@@ -13,11 +13,8 @@ const TIME: PlainCommand = {
   flags: ['loading', 'stale', 'fast'],
   keys: NO_KEYS,
   categories: [],
-  tips: ['nondeterministic_output'],
   summary: 'Return the current server time',
-  since: '2.6.0',
   group: 'server',
-  complexity: 'O(1)',
   run({ reply, server }) {
     const micros = server.wallMicros();
     reply.array(2);
@@ -35,9 +32,7 @@ const ROLE: Command = {
   keys: NO_KEYS,
   categories: ['admin', 'dangerous'],
   summary: 'Return the role of the instance in the context of replication',
-  since: '2.8.12',
   group: 'server',
-  complexity: 'O(1)',
   run({ reply }) {
     reply.array(3);
     reply.bulkString('master');
@@ -55,9 +50,8 @@ const LOLWUT: Command = {
   keys: NO_KEYS,
   categories: [],
   summary: 'Display some computer art and the Redis version',
-  since: '5.0.0',
-  group: 'server',
   complexity: 'O(1)',
+  group: 'server',
   run({ args, reply, server }) {
     const hasVersion = args.length > 2 && isWord(args[1]!, 'version');
     if (hasVersion && parseInteger(args[2]!) === undefined) return reply.error(NOT_AN_INTEGER);
@@ -77,12 +71,9 @@ const WAIT: Command = {
   flags: ['noscript'],
   keys: NO_KEYS,
   categories: ['connection'],
-  tips: ['request_policy:all_shards', 'response_policy:agg_min'],
   summary:
     'Wait for the synchronous replication of all the write commands sent in the context of the current connection',
-  since: '3.0.0',
   group: 'generic',
-  complexity: 'O(1)',
   waitsForAll: true,
   run({ args, connection, reply }) {
     if (parseInteger(args[1]!) === undefined) return reply.error(NOT_AN_INTEGER);
@@ -103,9 +94,7 @@ const SHUTDOWN: Command = {
   keys: NO_KEYS,
   categories: [],
   summary: 'Synchronously save the dataset to disk and then shut down the server',
-  since: '1.0.0',
   group: 'server',
-  complexity: 'O(N) when saving, where N is the total number of keys in all databases when saving data, otherwise O(1)',
   run: shutDown,
 };
 

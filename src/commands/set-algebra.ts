@@ -13,8 +13,6 @@ const OF_SETS = {
   flags: ['readonly'],
   keys: EVERY_ARGUMENT,
   keyFlags: ['RO', 'access'],
-  tips: ['nondeterministic_output_order'],
-  since: '1.0.0',
 } as const;
 
 const OF_STORE = {
@@ -24,17 +22,12 @@ const OF_STORE = {
   flags: ['write', 'denyoom'],
   keyFlags: ['OW', 'update'],
   laterKeyFlags: ['RO', 'access'],
-  tips: [],
 } as const;
-
-const OF_INTERSECTION = 'O(N*M) worst case where N is the cardinality of the smallest set and M is the number of sets.';
-const OF_ALL_MEMBERS = 'O(N) where N is the total number of elements in all given sets.';
 
 const SINTER: OrderedCommand = {
   ...OF_SETS,
   name: 'sinter',
   summary: 'Intersect multiple sets',
-  complexity: OF_INTERSECTION,
   run: ({ args, keys, reply }) =>
     openSets(keys, args.slice(1), sets => replySelection(keys, reply, intersectionOf(sets))),
 };
@@ -44,7 +37,6 @@ const SINTERSTORE: OrderedCommand = {
   name: 'sinterstore',
   keyFlags: ['RW', 'update'],
   summary: 'Intersect multiple sets and store the resulting set in a key',
-  complexity: OF_INTERSECTION,
   run: context => openSets(context.keys, context.args.slice(2), sets => store(context, intersectionOf(sets))),
 };
 
@@ -56,10 +48,7 @@ const SINTERCARD: OrderedCommand = {
   flags: ['readonly', 'movablekeys'],
   keys: NO_KEYS,
   keyCountAt: 1,
-  tips: [],
   summary: 'Intersect multiple sets and return the cardinality of the result',
-  since: '7.0.0',
-  complexity: OF_INTERSECTION,
   run({ args, keys, reply }) {
     const count = parseInteger(args[1]!) ?? 0;
     if (count < 1) return reply.error('ERR numkeys should be greater than 0');
@@ -85,7 +74,6 @@ const SUNION: OrderedCommand = {
   ...OF_SETS,
   name: 'sunion',
   summary: 'Add multiple sets',
-  complexity: OF_ALL_MEMBERS,
   run: ({ args, keys, reply }) =>
     openSets(keys, args.slice(1), sets => {
       const union = keys.scratchSet();
@@ -97,7 +85,6 @@ const SUNIONSTORE: OrderedCommand = {
   ...OF_STORE,
   name: 'sunionstore',
   summary: 'Add multiple sets and store the resulting set in a key',
-  complexity: OF_ALL_MEMBERS,
   run: context => openSets(context.keys, context.args.slice(2), sets => store(context, allOf(sets))),
 };
 
@@ -105,7 +92,6 @@ const SDIFF: OrderedCommand = {
   ...OF_SETS,
   name: 'sdiff',
   summary: 'Subtract multiple sets',
-  complexity: OF_ALL_MEMBERS,
   run: ({ args, keys, reply }) =>
     openSets(keys, args.slice(1), sets => subtract(keys, sets, rest => replySelection(keys, reply, rest))),
 };
@@ -114,7 +100,6 @@ const SDIFFSTORE: OrderedCommand = {
   ...OF_STORE,
   name: 'sdiffstore',
   summary: 'Subtract multiple sets and store the resulting set in a key',
-  complexity: OF_ALL_MEMBERS,
   run: context =>
     openSets(context.keys, context.args.slice(2), sets => subtract(context.keys, sets, rest => store(context, rest))),
 };

@@ -19,9 +19,6 @@ const SADD: OrderedCommand = {
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'insert'],
   summary: 'Add one or more members to a set',
-  since: '1.0.0',
-  complexity:
-    'O(1) for each element added, so O(N) to add N elements when the command is called with multiple arguments.',
   run(context) {
     const set = context.keys.openSet(context.args[1]!);
     replyHowMany(context, member => set.add(member));
@@ -36,8 +33,6 @@ const SREM: OrderedCommand = {
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'delete'],
   summary: 'Remove one or more members from a set',
-  since: '1.0.0',
-  complexity: 'O(N) where N is the number of members to be removed.',
   run(context) {
     const set = context.keys.openSet(context.args[1]!);
     replyHowMany(context, member => set.delete(member));
@@ -54,8 +49,6 @@ const SMOVE: OrderedCommand = {
   keyFlags: ['RW', 'access', 'delete'],
   laterKeyFlags: ['RW', 'insert'],
   summary: 'Move a member from one set to another',
-  since: '1.0.0',
-  complexity: 'O(1)',
   run({ args, keys, reply }) {
     const [, from, to, member] = args;
     const source = keys.openSet(from!);
@@ -80,8 +73,6 @@ const SISMEMBER: OrderedCommand = {
   flags: ['readonly', 'fast'],
   keyFlags: ['RO'],
   summary: 'Determine if a given value is a member of a set',
-  since: '1.0.0',
-  complexity: 'O(1)',
   run: ({ args, keys, reply }) => replyTruth(reply, keys.openSet(args[1]!).has(args[2]!)),
 };
 
@@ -93,8 +84,6 @@ const SMISMEMBER: OrderedCommand = {
   flags: ['readonly', 'fast'],
   keyFlags: ['RO', 'access'],
   summary: 'Returns the membership associated with the given elements for a set',
-  since: '6.2.0',
-  complexity: 'O(N) where N is the number of elements being checked for membership',
   run(context) {
     const set = context.keys.openSet(context.args[1]!);
     replyForEach(context, member => replyTruth(context.reply, set.has(member)));
@@ -109,8 +98,6 @@ const SCARD: OrderedCommand = {
   flags: ['readonly', 'fast'],
   keyFlags: ['RO'],
   summary: 'Get the number of members in a set',
-  since: '1.0.0',
-  complexity: 'O(1)',
   run: ({ args, keys, reply }) => reply.integer(keys.openSet(args[1]!).size),
 };
 
@@ -121,10 +108,7 @@ const SMEMBERS: OrderedCommand = {
   arity: 2,
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
-  tips: ['nondeterministic_output_order'],
   summary: 'Get all the members in a set',
-  since: '1.0.0',
-  complexity: 'O(N) where N is the set cardinality.',
   run: ({ args, keys, reply }) => replyMembers(keys, reply, keys.openSet(args[1]!)),
 };
 
@@ -135,11 +119,7 @@ const SSCAN: OrderedCommand = {
   arity: -3,
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
-  tips: ['nondeterministic_output'],
   summary: 'Incrementally iterate Set elements',
-  since: '2.8.0',
-  complexity:
-    'O(1) for every call. O(N) for a complete iteration, including enough command calls for the cursor to return back to 0. N is the number of elements inside the collection..',
   run: context =>
     scanCollection(
       context,

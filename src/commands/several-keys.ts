@@ -25,7 +25,6 @@ const RENAME: OrderedCommand = {
   flags: ['write'],
   keyFlags: ['RW', 'access', 'delete'],
   summary: 'Rename a key',
-  since: '1.0.0',
   complexity:
     'O(1) when the new key does not exist. Otherwise, when it already contains a very large value it may require more time.',
   run({ args, keys, reply }) {
@@ -46,8 +45,6 @@ const RENAMENX: OrderedCommand = {
   keyFlags: ['RW', 'access', 'delete'],
   laterKeyFlags: ['OW', 'insert'],
   summary: 'Rename a key, only if the new key does not exist',
-  since: '1.0.0',
-  complexity: 'O(1)',
   run({ args, keys, reply }) {
     const [, from, to] = args;
     if (keys.find(from!) === undefined) return reply.error(NO_SUCH_KEY);
@@ -67,8 +64,6 @@ const COPY: OrderedCommand = {
   flags: ['write', 'denyoom'],
   keyFlags: ['RO', 'access'],
   summary: 'Copy a key',
-  since: '6.2.0',
-  complexity: 'O(N) worst case for collections, where N is the number of nested items. O(1) for string values.',
   run({ args, keys, reply }) {
     const [, from, to, ...options] = args;
     const error = errorInCopy(options);
@@ -106,9 +101,9 @@ const MSETNX: OrderedCommand = {
   keyFlags: ['OW', 'insert'],
   categories: ['string'],
   summary: 'Set multiple keys to multiple values, only if none of the keys exist',
-  since: '1.0.1',
+  // One node sets all keys or none, so a cluster client must not split it.
+  tips: [],
   group: 'string',
-  complexity: 'O(N) where N is the number of keys to set.',
   run({ args, keys, reply }) {
     if (args.length % 2 === 0) return reply.error(wrongArity('msetnx'));
     for (let i = 1; i < args.length; i += 2) if (keys.find(args[i]!) !== undefined) return reply.integer(0);

@@ -8,7 +8,6 @@ const OF_SLOWLOG = {
   flags: ['admin', 'loading', 'stale'],
   keys: NO_KEYS,
   categories: [],
-  since: '2.2.12',
   group: 'server',
 } as const;
 
@@ -20,9 +19,7 @@ const GET: Command = {
   scope: 'connection',
   usage: '[count]',
   arity: -2,
-  tips: ['request_policy:all_nodes', 'nondeterministic_output'],
   summary: "Get the slow log's entries",
-  complexity: 'O(N) where N is the number of entries returned',
   run: get,
 };
 
@@ -50,9 +47,7 @@ const LEN: Command = {
   name: 'len',
   scope: 'connection',
   arity: 2,
-  tips: ['request_policy:all_nodes', 'response_policy:agg_sum', 'nondeterministic_output'],
   summary: "Get the slow log's length",
-  complexity: 'O(1)',
   run: ({ reply, server }) => reply.integer(server.slowCommands.length),
 };
 
@@ -61,9 +56,7 @@ const RESET: Command = {
   name: 'reset',
   scope: 'connection',
   arity: 2,
-  tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
   summary: 'Clear all entries from the slow log',
-  complexity: 'O(N) where N is the number of entries in the slowlog',
   run({ reply, server }) {
     server.slowCommands.clear();
     reply.ok();
@@ -71,7 +64,7 @@ const RESET: Command = {
 };
 
 export const SLOWLOG: Command = container(
-  { name: 'slowlog', summary: 'A container for slow log commands', since: '2.2.12', group: 'server' },
+  { name: 'slowlog', summary: 'A container for slow log commands', group: 'server' },
   [GET, LEN, RESET],
   [
     'GET [<count>]',

@@ -24,8 +24,6 @@ const OF_SORT = {
   keyPatternIndex: patternIndex,
   categories: ['set', 'sortedset', 'list', 'dangerous'],
   group: 'generic',
-  complexity:
-    'O(N+M*log(M)) where N is the number of elements in the list or set to sort, and M the number of returned elements. When the elements are not sorted, complexity is O(N).',
   logVersion: 2,
 } as const;
 
@@ -46,7 +44,6 @@ const SORT: OrderedCommand = {
   ],
   optionalKeyIndexes: destinationIndexes,
   summary: 'Sort the elements in a list, set or sorted set',
-  since: '1.0.0',
   run: context => sort(context, parseSortOptions(context.args, true)),
 };
 
@@ -57,7 +54,6 @@ const SORT_RO: OrderedCommand = {
   flags: ['readonly', 'movablekeys'],
   unknownKeys: [VALUES_OF_ELEMENTS],
   summary: 'Sort the elements in a list, set or sorted set. Read-only variant of SORT.',
-  since: '7.0.0',
   run: context => sort(context, parseSortOptions(context.args, false)),
 };
 

@@ -11,7 +11,6 @@ const OF_READ = {
   keys: NO_KEYS,
   keyCountAt: 1,
   keyFlags: ['RO', 'access'],
-  since: '6.2.0',
 } as const;
 
 const OF_STORE = {
@@ -21,25 +20,16 @@ const OF_STORE = {
   keyCountAt: 2,
   keyFlags: ['OW', 'update'],
   laterKeyFlags: ['RO', 'access'],
-  since: '2.0.0',
 } as const;
 
 const OPTIONS = '[WEIGHTS weight...] [AGGREGATE (SUM|MIN|MAX)]';
 const WEIGHTED: readonly SetOption[] = ['weights', 'aggregate'];
-
-const COST_OF_UNION =
-  'O(N)+O(M*log(M)) with N being the sum of the sizes of the input sorted sets, and M being the number of elements in the resulting sorted set.';
-const COST_OF_INTERSECTION =
-  'O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K being the number of input sorted sets and M being the number of elements in the resulting sorted set.';
-const COST_OF_DIFFERENCE =
-  'O(L + (N-K)log(N)) worst case where L is the total number of elements in all the sets, N is the size of the first set, and K is the size of the result set.';
 
 const ZUNION: OrderedCommand = {
   ...OF_READ,
   name: 'zunion',
   usage: `numkeys key... ${OPTIONS} [WITHSCORES]`,
   summary: 'Add multiple sorted sets',
-  complexity: COST_OF_UNION,
   run: context => replyResult(context, 'zunion', union, [...WEIGHTED, 'withscores']),
 };
 
@@ -48,7 +38,6 @@ const ZINTER: OrderedCommand = {
   name: 'zinter',
   usage: `numkeys key... ${OPTIONS} [WITHSCORES]`,
   summary: 'Intersect multiple sorted sets',
-  complexity: COST_OF_INTERSECTION,
   run: context => replyResult(context, 'zinter', intersection, [...WEIGHTED, 'withscores']),
 };
 
@@ -57,7 +46,6 @@ const ZDIFF: OrderedCommand = {
   name: 'zdiff',
   usage: 'numkeys key... [WITHSCORES]',
   summary: 'Subtract multiple sorted sets',
-  complexity: COST_OF_DIFFERENCE,
   run: context => replyResult(context, 'zdiff', difference, ['withscores']),
 };
 
@@ -78,8 +66,6 @@ const ZINTERCARD: OrderedCommand = {
   name: 'zintercard',
   usage: 'numkeys key... [LIMIT limit]',
   summary: 'Intersect multiple sorted sets and return the cardinality of the result',
-  since: '7.0.0',
-  complexity: 'O(N*K) worst case with N being the smallest input sorted set, K being the number of input sorted sets.',
   run({ args, keys, reply }) {
     openSets(keys, args.slice(1), 'zintercard', ['limit'], query =>
       countCommon(keys, query, count => reply.integer(count)),
@@ -93,7 +79,6 @@ const ZUNIONSTORE: OrderedCommand = {
   usage: `destination numkeys key... ${OPTIONS}`,
   summary: 'Add multiple sorted sets and store the resulting sorted set in a new key',
   // Redis forgets an asterisk here.
-  complexity: COST_OF_UNION.replace('M*log', 'M log'),
   run: context => storeResult(context, 'zunionstore', union, WEIGHTED),
 };
 
@@ -102,7 +87,6 @@ const ZINTERSTORE: OrderedCommand = {
   name: 'zinterstore',
   usage: `destination numkeys key... ${OPTIONS}`,
   summary: 'Intersect multiple sorted sets and store the resulting sorted set in a new key',
-  complexity: COST_OF_INTERSECTION,
   run: context => storeResult(context, 'zinterstore', intersection, WEIGHTED),
 };
 
@@ -111,8 +95,6 @@ const ZDIFFSTORE: OrderedCommand = {
   name: 'zdiffstore',
   usage: 'destination numkeys key...',
   summary: 'Subtract multiple sorted sets and store the resulting sorted set in a new key',
-  since: '6.2.0',
-  complexity: COST_OF_DIFFERENCE,
   run: context => storeResult(context, 'zdiffstore', difference, []),
 };
 

@@ -14,9 +14,6 @@ const OF_POP = {
   arity: -2,
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'access', 'delete'],
-  since: '5.0.0',
-  complexity:
-    'O(log(N)*M) with N being the number of elements in the sorted set, and M being the number of elements popped.',
 } as const;
 
 const ZPOPMIN: OrderedCommand = {
@@ -78,9 +75,6 @@ const ZMPOP: OrderedCommand = {
   keyCountAt: 1,
   keyFlags: ['RW', 'access', 'delete'],
   summary: 'Remove and return members with scores in a sorted set',
-  since: '7.0.0',
-  complexity:
-    'O(K) + O(M*log(N)) where K is the number of provided keys, N being the number of elements in the sorted set, and M being the number of elements popped.',
   run: context => popFromFirst(context, parseMultiplePop(context.args, 1, isMaxOf)),
 };
 

@@ -35,18 +35,11 @@ const OF_RANGE = {
   keyFlags: ['RO', 'access'],
 } as const;
 
-const LOGARITHMIC =
-  'O(log(N)+M) with N being the number of elements in the sorted set and M the number of elements returned.';
-const LOGARITHMIC_WITH_LIMIT =
-  'O(log(N)+M) with N being the number of elements in the sorted set and M the number of elements being returned. If M is constant (e.g. always asking for the first 10 elements with LIMIT), you can consider it O(log(N)).';
-
 const ZRANGE: OrderedCommand = {
   ...OF_RANGE,
   name: 'zrange',
   usage: 'key start stop [BYSCORE|BYLEX] [REV] [LIMIT (offset count)] [WITHSCORES]',
   summary: 'Return a range of members in a sorted set',
-  since: '1.2.0',
-  complexity: LOGARITHMIC,
   run: context => replyRange(context, {}),
 };
 
@@ -55,8 +48,6 @@ const ZREVRANGE: OrderedCommand = {
   name: 'zrevrange',
   usage: 'key start stop [WITHSCORES]',
   summary: 'Return a range of members in a sorted set, by index, with scores ordered from high to low',
-  since: '1.2.0',
-  complexity: LOGARITHMIC,
   run: context => replyRange(context, { order: 'rank', isReversed: true }),
 };
 
@@ -65,8 +56,6 @@ const ZRANGEBYSCORE: OrderedCommand = {
   name: 'zrangebyscore',
   usage: 'key min max [WITHSCORES] [LIMIT (offset count)]',
   summary: 'Return a range of members in a sorted set, by score',
-  since: '1.0.5',
-  complexity: LOGARITHMIC_WITH_LIMIT,
   run: context => replyRange(context, { order: 'score', isReversed: false }),
 };
 
@@ -75,8 +64,6 @@ const ZREVRANGEBYSCORE: OrderedCommand = {
   name: 'zrevrangebyscore',
   usage: 'key max min [WITHSCORES] [LIMIT (offset count)]',
   summary: 'Return a range of members in a sorted set, by score, with scores ordered from high to low',
-  since: '2.2.0',
-  complexity: LOGARITHMIC_WITH_LIMIT,
   run: context => replyRange(context, { order: 'score', isReversed: true }),
 };
 
@@ -85,8 +72,6 @@ const ZRANGEBYLEX: OrderedCommand = {
   name: 'zrangebylex',
   usage: 'key min max [LIMIT (offset count)]',
   summary: 'Return a range of members in a sorted set, by lexicographical range',
-  since: '2.8.9',
-  complexity: LOGARITHMIC_WITH_LIMIT,
   run: context => replyRange(context, { order: 'lex', isReversed: false }),
 };
 
@@ -95,8 +80,6 @@ const ZREVRANGEBYLEX: OrderedCommand = {
   name: 'zrevrangebylex',
   usage: 'key max min [LIMIT (offset count)]',
   summary: 'Return a range of members in a sorted set, by lexicographical range, ordered from higher to lower strings.',
-  since: '2.8.9',
-  complexity: LOGARITHMIC_WITH_LIMIT,
   run: context => replyRange(context, { order: 'lex', isReversed: true }),
 };
 
@@ -122,9 +105,6 @@ const ZRANGESTORE: OrderedCommand = {
   keyFlags: ['OW', 'update'],
   laterKeyFlags: ['RO', 'access'],
   summary: 'Store a range of members from sorted set into another key',
-  since: '6.2.0',
-  complexity:
-    'O(log(N)+M) with N being the number of elements in the sorted set and M the number of elements stored into the destination key.',
   run(context) {
     const { args, keys } = context;
     const { range, isReversed, offset, count } = parseQuery(args.slice(3), { isStored: true });
@@ -174,8 +154,6 @@ const OF_REMOVAL = {
   arity: 4,
   flags: ['write'],
   keyFlags: ['RW', 'delete'],
-  complexity:
-    'O(log(N)+M) with N being the number of elements in the sorted set and M the number of elements removed by the operation.',
 } as const;
 
 const ZREMRANGEBYRANK: OrderedCommand = {
@@ -183,7 +161,6 @@ const ZREMRANGEBYRANK: OrderedCommand = {
   name: 'zremrangebyrank',
   usage: 'key start stop',
   summary: 'Remove all members in a sorted set within the given indexes',
-  since: '2.0.0',
   run: context => removeRange(context, 'rank'),
 };
 
@@ -192,7 +169,6 @@ const ZREMRANGEBYSCORE: OrderedCommand = {
   name: 'zremrangebyscore',
   usage: 'key min max',
   summary: 'Remove all members in a sorted set within the given scores',
-  since: '1.2.0',
   run: context => removeRange(context, 'score'),
 };
 
@@ -201,7 +177,6 @@ const ZREMRANGEBYLEX: OrderedCommand = {
   name: 'zremrangebylex',
   usage: 'key min max',
   summary: 'Remove all members in a sorted set between the given lexicographical range',
-  since: '2.8.9',
   run: context => removeRange(context, 'lex'),
 };
 

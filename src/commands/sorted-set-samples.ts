@@ -12,10 +12,7 @@ const ZRANDMEMBER: OrderedCommand = {
   arity: -2,
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
-  tips: ['nondeterministic_output'],
   summary: 'Get one or multiple random elements from a sorted set',
-  since: '6.2.0',
-  complexity: 'O(N) where N is the number of elements returned',
   run({ args, keys, reply }) {
     const options = args.length === 2 ? undefined : parseRandomPairs(args.slice(2), 'withscores');
     const members = keys.openSortedSet(args[1]!);
@@ -42,11 +39,7 @@ const ZSCAN: OrderedCommand = {
   arity: -3,
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
-  tips: ['nondeterministic_output'],
   summary: 'Incrementally iterate sorted sets elements and associated scores',
-  since: '2.8.0',
-  complexity:
-    'O(1) for every call. O(N) for a complete iteration, including enough command calls for the cursor to return back to 0. N is the number of elements inside the collection..',
   run(context) {
     const { args, keys } = context;
     const isCompact = keys.find(args[1]!)?.encoding === 'listpack';

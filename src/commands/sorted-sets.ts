@@ -16,9 +16,6 @@ const ZREM: OrderedCommand = {
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'delete'],
   summary: 'Remove one or more members from a sorted set',
-  since: '1.2.0',
-  complexity:
-    'O(M*log(N)) with N being the number of elements in the sorted set and M the number of elements to be removed.',
   run({ args, keys, reply }) {
     const members = keys.openSortedSet(args[1]!);
     const before = members.size;
@@ -36,8 +33,6 @@ const ZCARD: OrderedCommand = {
   arity: 2,
   keyFlags: ['RO'],
   summary: 'Get the number of members in a sorted set',
-  since: '1.2.0',
-  complexity: 'O(1)',
   run: ({ args, keys, reply }) => reply.integer(keys.openSortedSet(args[1]!).size),
 };
 
@@ -47,8 +42,6 @@ const ZSCORE: OrderedCommand = {
   usage: 'key member',
   arity: 3,
   summary: 'Get the score associated with the given member in a sorted set',
-  since: '1.2.0',
-  complexity: 'O(1)',
   run({ args, keys, reply }) {
     const score = keys.openSortedSet(args[1]!).score(args[2]!);
     if (score === undefined) reply.nullBulk();
@@ -62,8 +55,6 @@ const ZMSCORE: OrderedCommand = {
   usage: 'key member...',
   arity: -3,
   summary: 'Get the score associated with the given members in a sorted set',
-  since: '6.2.0',
-  complexity: 'O(N) where N is the number of members being requested.',
   run({ args, keys, reply }) {
     const members = keys.openSortedSet(args[1]!);
     reply.array(args.length - 2);
@@ -78,7 +69,7 @@ const ZMSCORE: OrderedCommand = {
   },
 };
 
-const OF_RANK = { ...OF_READ, usage: 'key member', arity: 3, since: '2.0.0', complexity: 'O(log(N))' } as const;
+const OF_RANK = { ...OF_READ, usage: 'key member', arity: 3 } as const;
 
 const ZRANK: OrderedCommand = {
   ...OF_RANK,
@@ -105,14 +96,12 @@ const OF_COUNT = {
   ...OF_READ,
   usage: 'key min max',
   arity: 4,
-  complexity: 'O(log(N)) with N being the number of elements in the sorted set.',
 } as const;
 
 const ZCOUNT: OrderedCommand = {
   ...OF_COUNT,
   name: 'zcount',
   summary: 'Count the members in a sorted set with scores within the given values',
-  since: '2.0.0',
   run: context => replyCount(context, scoreRange(context.args[2]!, context.args[3]!)),
 };
 
@@ -120,7 +109,6 @@ const ZLEXCOUNT: OrderedCommand = {
   ...OF_COUNT,
   name: 'zlexcount',
   summary: 'Count the number of members in a sorted set between a given lexicographical range',
-  since: '2.8.9',
   run: context => replyCount(context, lexRange(context.args[2]!, context.args[3]!)),
 };
 

@@ -8,7 +8,7 @@ import { replyOkIfApplied, replyValue, replyValueBefore, replyWhetherApplied } f
 
 /** Commands that equal SET with options, and commands that return a value and change the key in one step. */
 
-const OF_STRING = { keys: FIRST_ARGUMENT, categories: ['string'], group: 'string', complexity: 'O(1)' } as const;
+const OF_STRING = { keys: FIRST_ARGUMENT, categories: ['string'], group: 'string' } as const;
 
 const SETEX: KeyCommand = {
   ...OF_STRING,
@@ -19,7 +19,6 @@ const SETEX: KeyCommand = {
   flags: ['write', 'denyoom'],
   keyFlags: ['OW', 'update'],
   summary: 'Set the value and expiration of a key',
-  since: '2.0.0',
   run: context => setExpiring(context, 'setex', 1000),
 };
 
@@ -32,7 +31,6 @@ const PSETEX: KeyCommand = {
   flags: ['write', 'denyoom'],
   keyFlags: ['OW', 'update'],
   summary: 'Set the value and expiration in milliseconds of a key',
-  since: '2.6.0',
   run: context => setExpiring(context, 'psetex', 1),
 };
 
@@ -51,7 +49,6 @@ const SETNX: KeyCommand = {
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['OW', 'insert'],
   summary: 'Set the value of a key, only if the key does not exist',
-  since: '1.0.0',
   run: ({ args, keys }) =>
     keys.write(args[1]!, { kind: 'set', value: args[2]!, expiry: NEVER, condition: 'absent' }, replyWhetherApplied),
 };
@@ -65,7 +62,6 @@ const GETSET: KeyCommand = {
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'access', 'update'],
   summary: 'Set the string value of a key and return its old value',
-  since: '1.0.0',
   run: ({ args, keys }) => {
     const set = { kind: 'set', value: args[2]!, expiry: NEVER, condition: 'always', returnBefore: true } as const;
     keys.write(args[1]!, set, replyValueBefore);
@@ -81,7 +77,6 @@ const GETDEL: KeyCommand = {
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'access', 'delete'],
   summary: 'Get the value of a key and delete the key',
-  since: '6.2.0',
   run: ({ args, keys }) => keys.write(args[1]!, { kind: 'delete', returnBefore: true }, replyValueBefore),
 };
 
@@ -95,7 +90,6 @@ const GETEX: KeyCommand = {
   keyFlags: ['RW', 'access', 'update'],
   keyNotes: 'RW and UPDATE because it changes the TTL',
   summary: 'Get the value of a key and optionally set its expiration',
-  since: '6.2.0',
   run: getAndExpire,
 };
 

@@ -19,9 +19,7 @@ const GET: KeyCommand = {
   keyFlags: ['RO', 'access'],
   categories: ['string'],
   summary: 'Get the value of a key',
-  since: '1.0.0',
   group: 'string',
-  complexity: 'O(1)',
   run: context => context.keys.read(context.args[1]!, 'value', replyValue),
 };
 
@@ -39,9 +37,7 @@ const SET: KeyCommand = {
     args.some((option, i) => i >= 3 && isWord(option, 'get')) ? ['RW', 'access', 'update'] : ['OW', 'update'],
   categories: ['string'],
   summary: 'Set the string value of a key',
-  since: '1.0.0',
   group: 'string',
-  complexity: 'O(1)',
   run(context) {
     const { args, keys } = context;
     if (args.length === 3) keys.set(args[1]!, args[2]!);
@@ -71,11 +67,8 @@ const MGET: KeyCommand = {
   keys: EVERY_ARGUMENT,
   keyFlags: ['RO', 'access'],
   categories: ['string'],
-  tips: ['request_policy:multi_shard'],
   summary: 'Get the values of all the given keys',
-  since: '1.0.0',
   group: 'string',
-  complexity: 'O(N) where N is the number of keys to retrieve.',
   run: ({ args, keys }) => keys.readAll(args.slice(1), true, replyValues),
 };
 
@@ -89,11 +82,8 @@ const MSET: KeyCommand = {
   keys: EVERY_OTHER_ARGUMENT,
   keyFlags: ['OW', 'update'],
   categories: ['string'],
-  tips: ['request_policy:multi_shard', 'response_policy:all_succeeded'],
   summary: 'Set multiple keys to multiple values',
-  since: '1.0.1',
   group: 'string',
-  complexity: 'O(N) where N is the number of keys to set.',
   run({ args, keys, reply }) {
     if (args.length % 2 === 0) reply.error(wrongArity('mset'));
     else if (args.length === 3) keys.set(args[1]!, args[2]!);
@@ -122,9 +112,7 @@ const STRLEN: KeyCommand = {
   keyFlags: ['RO'],
   categories: ['string'],
   summary: 'Get the length of the value stored in a key',
-  since: '2.2.0',
   group: 'string',
-  complexity: 'O(1)',
   run: ({ args, keys }) =>
     keys.read(args[1]!, 'length', (reply, found) => reply.integer(found === undefined ? 0 : found.length)),
 };

@@ -32,8 +32,6 @@ const MULTI: Command = {
   scope: 'connection',
   arity: 1,
   summary: 'Mark the start of a transaction block',
-  since: '1.2.0',
-  complexity: 'O(1)',
   run({ connection, ordered, reply, server }) {
     if (connection.transaction !== undefined) return reply.error('ERR MULTI calls can not be nested');
     const isFounded = server.cluster !== undefined;
@@ -52,8 +50,6 @@ const EXEC: Command = {
   scope: 'connection',
   arity: 1,
   summary: 'Execute all commands issued after MULTI',
-  since: '1.2.0',
-  complexity: 'Depends on commands in the transaction',
   run(context) {
     const { connection, ordered, reply } = context;
     const { transaction } = connection;
@@ -75,8 +71,6 @@ const DISCARD: Command = {
   scope: 'connection',
   arity: 1,
   summary: 'Discard all commands issued after MULTI',
-  since: '2.0.0',
-  complexity: 'O(N), when N is the number of queued commands',
   run({ connection, ordered, reply }) {
     if (connection.transaction === undefined) return reply.error('ERR DISCARD without MULTI');
     connection.transaction = undefined;
@@ -94,8 +88,6 @@ const WATCH: Command = {
   keys: EVERY_ARGUMENT,
   keyFlags: ['RO'],
   summary: 'Watch the given keys to determine execution of the MULTI/EXEC block',
-  since: '2.2.0',
-  complexity: 'O(1) for every key.',
   run({ args, connection, ordered, reply }) {
     if (connection.transaction !== undefined) reply.error('ERR WATCH inside MULTI is not allowed');
     else if (ordered !== undefined) ordered.watch(args.slice(1));
@@ -110,8 +102,6 @@ const UNWATCH: PlainCommand = {
   logVersion: 2,
   arity: 1,
   summary: 'Forget about all watched keys',
-  since: '2.2.0',
-  complexity: 'O(1)',
   run({ ordered, reply }) {
     ordered?.unwatch();
     reply.ok();

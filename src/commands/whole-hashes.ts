@@ -12,9 +12,6 @@ const OF_FIELDS = {
   arity: 2,
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
-  tips: ['nondeterministic_output_order'],
-  since: '2.0.0',
-  complexity: 'O(N) where N is the size of the hash.',
 } as const;
 
 const HGETALL: OrderedCommand = {
@@ -81,10 +78,7 @@ const HRANDFIELD: OrderedCommand = {
   name: 'hrandfield',
   usage: 'key [count [WITHVALUES]]',
   arity: -2,
-  tips: ['nondeterministic_output'],
   summary: 'Get one or multiple random fields from a hash',
-  since: '6.2.0',
-  complexity: 'O(N) where N is the number of fields returned',
   run({ args, keys, reply }) {
     if (args.length === 2) {
       const hash = keys.openHash(args[1]!);
@@ -115,11 +109,7 @@ const HSCAN: OrderedCommand = {
   name: 'hscan',
   usage: 'key cursor [MATCH pattern] [COUNT count]',
   arity: -3,
-  tips: ['nondeterministic_output'],
   summary: 'Incrementally iterate hash fields and associated values',
-  since: '2.8.0',
-  complexity:
-    'O(1) for every call. O(N) for a complete iteration, including enough command calls for the cursor to return back to 0. N is the number of elements inside the collection..',
   run: context =>
     scanCollection(
       context,

@@ -25,11 +25,8 @@ const SCAN: KeyspaceCommand = {
   logVersion: 2,
   usage: 'cursor [MATCH pattern] [COUNT count] [TYPE type]',
   arity: -2,
-  tips: ['nondeterministic_output'],
   summary: 'Incrementally iterate the keys space',
-  since: '2.8.0',
-  complexity:
-    'O(1) for every call. O(N) for a complete iteration, including enough command calls for the cursor to return back to 0. N is the number of elements inside the collection.',
+  tips: ['nondeterministic_output'],
   run({ args, reply, keyspace }) {
     const cursor = parseCursor(args[1]!);
     if (cursor === undefined) return reply.error(INVALID_CURSOR);
@@ -60,11 +57,8 @@ const KEYS: KeyspaceCommand = {
   usage: 'pattern',
   arity: 2,
   categories: ['keyspace', 'dangerous'],
-  tips: ['nondeterministic_output_order'],
   summary: 'Find all keys matching the given pattern',
-  since: '1.0.0',
-  complexity:
-    'O(N) with N being the number of keys in the database, under the assumption that the key names in the database and the given pattern have limited length.',
+  tips: ['nondeterministic_output_order'],
   run({ args, keyspace }) {
     const pattern = patternOf(args[1]!);
     const fill = keyspace.deferReply();
@@ -101,10 +95,8 @@ const RANDOMKEY: KeyspaceCommand = {
   name: 'randomkey',
   logVersion: 2,
   arity: 1,
-  tips: ['nondeterministic_output'],
   summary: 'Return a random key from the keyspace',
-  since: '1.0.0',
-  complexity: 'O(1)',
+  tips: ['nondeterministic_output'],
   run({ keyspace }) {
     const fill = keyspace.deferReply();
     const first = keyspace.random(2 ** 32) * (END_OF_KEYS / 2 ** 32);
@@ -128,9 +120,8 @@ const DBSIZE: KeyspaceCommand = {
   arity: 1,
   flags: ['readonly', 'fast'],
   summary: 'Return the number of keys in the selected database',
-  since: '1.0.0',
+  tips: [],
   group: 'server',
-  complexity: 'O(1)',
   run({ keyspace }) {
     const fill = keyspace.deferReply();
     keyspace.count(result =>
@@ -151,8 +142,8 @@ const OF_FLUSH = {
   flags: ['write'],
   keys: NO_KEYS,
   categories: ['keyspace', 'dangerous'],
-  since: '1.0.0',
   group: 'server',
+  tips: [],
 } as const satisfies Partial<Command>;
 
 const FLUSHDB: KeyspaceCommand = {
@@ -160,7 +151,6 @@ const FLUSHDB: KeyspaceCommand = {
   name: 'flushdb',
   scope: 'keyspace',
   summary: 'Remove all keys from the current database',
-  complexity: 'O(N) where N is the number of keys in the selected database',
   run(context) {
     if (!isFlush(context)) return;
     const fill = context.keyspace.deferReply();
@@ -173,7 +163,6 @@ const FLUSHALL: AllKeyspacesCommand = {
   name: 'flushall',
   scope: 'all-keyspaces',
   summary: 'Remove all keys from all databases',
-  complexity: 'O(N) where N is the total number of keys in all databases',
   run(context) {
     if (!isFlush(context)) return;
     const { connection, server } = context;

@@ -2,13 +2,14 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { createCommandTable } from '../../src/commands/all-commands.ts';
 import { type Command, NO_KEYS } from '../../src/commands/command.ts';
+import { factsOf } from '../../src/commands/command-details.ts';
 import { CommandTable } from '../../src/commands/command-table.ts';
 import { FakeSession } from './fake-session.ts';
 
 const table = createCommandTable();
 
 function commandNamed(name: string): Command {
-  const texts = { summary: '', since: '', group: '', complexity: '' };
+  const texts = { summary: '', group: '' };
   return { name, scope: 'connection', arity: -1, flags: [], keys: NO_KEYS, categories: [], ...texts, run: () => {} };
 }
 
@@ -72,12 +73,16 @@ describe('the command table', () => {
     }
   });
 
-  it('has key flags for every command with keys, and a summary for every command', () => {
+  it('has key flags for every command with keys, and a summary, a version and a complexity for every command', () => {
     for (const command of table.all.flatMap(each => [each, ...(each.subcommands?.all ?? [])])) {
       const { keyCountAt, keysBehind } = command.definition;
       const hasKeys = command.keys.first > 0 || keyCountAt !== undefined || keysBehind !== undefined;
       expect(command.definition.keyFlags !== undefined, command.fullName).toBe(hasKeys);
       expect(command.definition.summary, command.fullName).not.toBe('');
+      expect(factsOf(command), command.fullName).toMatchObject({
+        since: expect.any(String),
+        complexity: expect.any(String),
+      });
       expect(Math.abs(command.definition.arity), command.fullName).toBeGreaterThan(0);
     }
   });

@@ -1,5 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { redisFacts } from '../../scripts/write-redis-facts.ts';
 import { splitInlineArguments } from '../../src/resp/inline-arguments.ts';
+import { readFile } from '../read-file.ts';
 import { FakeSession } from './fake-session.ts';
 import { GROUPS, LONG } from './redis-lines.ts';
 import { hasRedis, RedisProcess } from './redis-process.ts';
@@ -30,6 +32,10 @@ describe.runIf(hasRedis())('a session replies like Redis 7.0', () => {
   });
 
   afterAll(() => redis.stop());
+
+  it('with the facts about commands that npm run commands:write fetches', async () => {
+    expect(readFile('src/commands/redis-facts.json')).toBe(await redisFacts(redis));
+  });
 
   for (const protocol of ['2', '3']) {
     it.each(Object.entries(GROUPS))(`in RESP${protocol} %s`, async (_, lines) => {

@@ -18,7 +18,7 @@ const SRC = new URL('../../src/', import.meta.url);
 
 const TREE: Tree = new Map(
   readdirSync(SRC, { recursive: true, withFileTypes: true })
-    .filter(entry => entry.isFile() && entry.name.endsWith('.ts'))
+    .filter(entry => entry.isFile() && /\.(?:ts|json)$/.test(entry.name))
     .map(({ parentPath, name }) => `${parentPath}/${name}`.replaceAll('//', '/'))
     .map(path => [path.slice(SRC.pathname.length), readFileSync(path, 'utf8')]),
 );

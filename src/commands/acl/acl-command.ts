@@ -6,6 +6,5 @@ export const OF_ACL = {
   flags: ['admin', 'noscript', 'loading', 'stale'],
   keys: NO_KEYS,
   categories: [],
-  since: '6.0.0',
   group: 'server',
 } as const satisfies Partial<Command>;

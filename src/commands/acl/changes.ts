@@ -24,7 +24,6 @@ const SETUSER: ConnectionCommand = {
   usage: 'username [rule...]',
   arity: -3,
   summary: 'Modify or create the rules for a specific ACL user',
-  complexity: 'O(N). Where N is the number of rules provided.',
   run(context) {
     const { args, reply, server } = context;
     const name = parseName(args[2]!);
@@ -46,7 +45,6 @@ const DELUSER: ConnectionCommand = {
   usage: 'username...',
   arity: -3,
   summary: 'Remove the specified ACL users and the associated rules',
-  complexity: 'O(1) amortized time considering the typical user.',
   run(context) {
     const { args, reply, server } = context;
     const names = args.slice(2).map(parseName);
@@ -60,7 +58,7 @@ const DELUSER: ConnectionCommand = {
   },
 };
 
-const OF_FILE = { ...OF_CHANGE, arity: 2, complexity: 'O(N). Where N is the number of configured users.' } as const;
+const OF_FILE = { ...OF_CHANGE, arity: 2 } as const;
 
 const LOAD: ConnectionCommand = {
   ...OF_FILE,

@@ -12,8 +12,8 @@ import { textOf } from './denial.ts';
 import type { Selector } from './selector.ts';
 import type { LoggedRefusal } from './users.ts';
 
-const FOR_EVERYONE = { ...OF_ACL, flags: ['noscript', 'loading', 'stale'], complexity: 'O(1)' } as const;
-const OF_ALL_USERS = { ...OF_ACL, arity: 2, complexity: 'O(N). Where N is the number of configured users.' } as const;
+const FOR_EVERYONE = { ...OF_ACL, flags: ['noscript', 'loading', 'stale'] } as const;
+const OF_ALL_USERS = { ...OF_ACL, arity: 2 } as const;
 
 const WHOAMI: ConnectionCommand = {
   ...FOR_EVERYONE,
@@ -47,7 +47,6 @@ const GETUSER: ConnectionCommand = {
   usage: 'username',
   arity: 3,
   summary: 'Get the rules for a specific ACL user',
-  complexity: 'O(N). Where N is the number of password, command and pattern rules that the user has.',
   run({ args, reply, server }) {
     const rules = server.users.get(parseName(args[2]!))?.rules;
     if (rules === undefined) return reply.nullBulk();
@@ -79,7 +78,6 @@ const CAT: ConnectionCommand = {
   usage: '[categoryname]',
   arity: -2,
   summary: 'List the ACL categories or the commands inside a category',
-  complexity: 'O(1) since the categories and commands are a fixed set.',
   run({ args, reply, server }) {
     if (args.length > 3) return reply.errorBytes(wrongSubcommandCall(args));
     if (args.length === 2) return writeTexts(reply, CATEGORIES);
@@ -119,8 +117,6 @@ const DRYRUN: ConnectionCommand = {
   usage: 'username command [arg...]',
   arity: -4,
   summary: 'Returns whether the user can execute the given command without executing the command.',
-  since: '7.0.0',
-  complexity: 'O(1).',
   run({ args, connection, reply, server: { users } }) {
     const user = users.get(parseName(args[2]!));
     const call = args.slice(3);
@@ -140,7 +136,6 @@ const LOG: ConnectionCommand = {
   usage: '[count|RESET]',
   arity: -2,
   summary: 'List latest events denied because of ACLs in place',
-  complexity: 'O(N) with N being the number of entries shown.',
   run({ args, reply, server }) {
     const { log } = server.users;
     if (args.length > 3) return reply.errorBytes(wrongSubcommandCall(args));
@@ -167,7 +162,7 @@ function writeEntry(reply: ReplyWriter, entry: LoggedRefusal, nowMs: number): vo
 }
 
 export const ACL: Command = container(
-  { name: 'acl', summary: 'A container for Access List Control commands ', since: '6.0.0', group: 'server' },
+  { name: 'acl', summary: 'A container for Access List Control commands ', group: 'server' },
   [WHOAMI, USERS, LIST, GETUSER, CAT, GENPASS, DRYRUN, LOG, ...USER_CHANGES],
   [
     'CAT [<category>]',

@@ -5,7 +5,7 @@ import type { OrderedCommandContext } from '../context.ts';
 import { byteOfBit, OF_BITMAP, stringAt } from './bitmap-command.ts';
 import { type BitFieldOperation, bytesWithField, parseBitFields, readField, resultOf } from './integer-fields.ts';
 
-const OF_FIELDS = { ...OF_BITMAP, arity: -2, complexity: 'O(1) for each subcommand specified' } as const;
+const OF_FIELDS = { ...OF_BITMAP, arity: -2 } as const;
 
 export const BITFIELD: OrderedCommand = {
   ...OF_FIELDS,
@@ -22,7 +22,6 @@ export const BITFIELD: OrderedCommand = {
   },
   keyNotes: 'This command allows both access and modification of the key',
   summary: 'Perform arbitrary bitfield integer operations on strings',
-  since: '3.2.0',
   run(context) {
     const { args, keys, reply } = context;
     const operations = parseBitFields(args.slice(2));
@@ -79,7 +78,6 @@ export const BITFIELD_RO: KeyCommand = {
   flags: ['readonly', 'fast'],
   keyFlags: ['RO', 'access'],
   summary: 'Perform arbitrary bitfield integer operations on strings. Read-only variant of BITFIELD',
-  since: '6.0.0',
   run({ args, keys, reply }) {
     const operations = parseBitFields(args.slice(2));
     if (typeof operations === 'string') return reply.error(operations);

@@ -24,8 +24,6 @@ export const BITOP: OrderedCommand = {
   laterKeyFlags: ['RO', 'access'],
   event: 'set',
   summary: 'Perform bitwise operations between strings',
-  since: '2.6.0',
-  complexity: 'O(N)',
   run(context) {
     const { args, keys } = context;
     const operation = OPERATIONS.find(word => isWord(args[1]!, word));

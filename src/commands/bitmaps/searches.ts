@@ -16,7 +16,6 @@ const OF_SEARCH = {
   scope: 'keys',
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
-  complexity: 'O(N)',
 } as const;
 
 export const BITCOUNT: KeyCommand = {
@@ -25,7 +24,6 @@ export const BITCOUNT: KeyCommand = {
   usage: 'key [start end [BYTE|BIT]]',
   arity: -2,
   summary: 'Count set bits in a string',
-  since: '2.6.0',
   run: ({ args, keys }) =>
     keys.readInPieces(args[1]!, value => {
       if (value === undefined) return known(0);
@@ -40,7 +38,6 @@ export const BITPOS: KeyCommand = {
   usage: 'key bit [start [end [BYTE|BIT]]]',
   arity: -3,
   summary: 'Find first bit set or clear in a string',
-  since: '2.8.7',
   run({ args, keys, reply }) {
     const bit = parseInteger(args[2]!);
     if (bit === undefined) return reply.error(NOT_AN_INTEGER);

@@ -12,8 +12,6 @@ export const GETBIT: KeyCommand = {
   flags: ['readonly', 'fast'],
   keyFlags: ['RO', 'access'],
   summary: 'Returns the bit value at offset in the string value stored at key',
-  since: '2.2.0',
-  complexity: 'O(1)',
   run({ args, keys, reply }) {
     const offset = parseBitOffset(args[2]!);
     if (offset === undefined) return reply.error(NOT_A_BIT_OFFSET);
@@ -32,8 +30,6 @@ export const SETBIT: OrderedCommand = {
   flags: ['write', 'denyoom'],
   keyFlags: ['RW', 'access', 'update'],
   summary: 'Sets or clears the bit at offset in the string value stored at key',
-  since: '2.2.0',
-  complexity: 'O(1)',
   run({ args, keys, reply }) {
     const key = args[1]!;
     const offset = parseBitOffset(args[2]!);

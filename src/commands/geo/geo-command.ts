@@ -11,7 +11,6 @@ export const OF_GEO = {
   keys: FIRST_ARGUMENT,
   categories: ['geo'],
   group: 'geo',
-  since: '3.2.0',
   logVersion: 2,
 } as const;
 

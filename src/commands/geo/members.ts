@@ -17,7 +17,6 @@ const GEOADD: OrderedCommand = {
   keyFlags: ['RW', 'update'],
   event: 'zadd',
   summary: 'Add one or more geospatial items in the geospatial index represented using a sorted set',
-  complexity: 'O(log(N)) for each item added, where N is the number of elements in the sorted set.',
   run(context) {
     const { args, keys } = context;
     const options = new Set<'nx' | 'xx' | 'ch'>();
@@ -49,7 +48,6 @@ const GEOPOS: OrderedCommand = {
   usage: 'key member...',
   arity: -2,
   summary: 'Returns longitude and latitude of members of a geospatial index',
-  complexity: 'O(N) where N is the number of members requested.',
   run: context =>
     replyPlaces(context, place => {
       const { reply } = context;
@@ -66,7 +64,6 @@ const GEOHASH: OrderedCommand = {
   usage: 'key member...',
   arity: -2,
   summary: 'Returns members of a geospatial index as standard geohash strings',
-  complexity: 'O(log(N)) for each member requested, where N is the number of elements in the sorted set.',
   run: context =>
     replyPlaces(context, place => {
       if (place === undefined) context.reply.nullBulk();
@@ -88,7 +85,6 @@ const GEODIST: OrderedCommand = {
   usage: 'key member1 member2 [M|KM|FT|MI]',
   arity: -4,
   summary: 'Returns the distance between two members of a geospatial index',
-  complexity: 'O(log(N))',
   run({ args, keys, reply }) {
     if (args.length > 5) throw new CommandError(SYNTAX_ERROR);
     const unit = args.length === 5 ? unitFrom(args[4]!) : 1;

@@ -7,8 +7,6 @@ const OF_SEARCH = {
   ...OF_GEO,
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
-  complexity:
-    'O(N+log(M)) where N is the number of elements in the grid-aligned bounding box area around the shape provided as the filter and M is the number of items inside the shape',
 } as const;
 
 const UNIT = '(M|KM|FT|MI)';
@@ -19,7 +17,6 @@ const GEOSEARCH: OrderedCommand = {
   name: 'geosearch',
   usage: `key ${AREA} [ASC|DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]`,
   arity: -7,
-  since: '6.2.0',
   summary: 'Query a sorted set representing a geospatial index to fetch members inside an area of a box or a circle.',
   run: context => searchArea(context, { area: 'options', mayStore: false }),
 };
@@ -33,7 +30,6 @@ const GEOSEARCHSTORE: OrderedCommand = {
   keys: { first: 1, last: 2, step: 1 },
   keyFlags: ['OW', 'update'],
   laterKeyFlags: ['RO', 'access'],
-  since: '6.2.0',
   summary:
     'Query a sorted set representing a geospatial index to fetch members inside an area of a box or a circle, and store the result in another key.',
   run: context => searchArea(context, { area: 'options', mayStore: true }),
@@ -41,8 +37,6 @@ const GEOSEARCHSTORE: OrderedCommand = {
 
 const OF_RADIUS = {
   ...OF_SEARCH,
-  complexity:
-    'O(N+log(M)) where N is the number of elements inside the bounding box of the circular area delimited by center and radius and M is the number of items inside the index.',
 } as const;
 
 const RADIUS_OPTIONS = '[WITHCOORD] [WITHDIST] [WITHHASH] [COUNT count [ANY]] [ASC|DESC]';
@@ -83,7 +77,6 @@ const GEORADIUS_RO: OrderedCommand = {
   name: 'georadius_ro',
   usage: FROM_PLACE,
   arity: -6,
-  since: '3.2.10',
   summary: 'A read-only variant for GEORADIUS',
   run: context => searchArea(context, { area: 'place', mayStore: false }),
 };
@@ -104,7 +97,6 @@ const GEORADIUSBYMEMBER_RO: OrderedCommand = {
   name: 'georadiusbymember_ro',
   usage: FROM_MEMBER,
   arity: -5,
-  since: '3.2.10',
   summary: 'A read-only variant for GEORADIUSBYMEMBER',
   run: context => searchArea(context, { area: 'member', mayStore: false }),
 };

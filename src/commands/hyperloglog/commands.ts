@@ -8,7 +8,6 @@ const OF_HYPERLOGLOG = {
   scope: 'ordered-keys',
   categories: ['hyperloglog'],
   group: 'hyperloglog',
-  since: '2.8.9',
   logVersion: 2,
 } as const;
 
@@ -21,7 +20,6 @@ const PFADD: OrderedCommand = {
   keys: FIRST_ARGUMENT,
   keyFlags: ['RW', 'insert'],
   summary: 'Adds the specified elements to the specified HyperLogLog.',
-  complexity: 'O(1) to add every element.',
   run({ args, keys, reply, keyspace }) {
     const key = args[1]!;
     const held = copyAt(keys, key);
@@ -53,8 +51,6 @@ const PFCOUNT: OrderedCommand = {
   keyFlags: ['RW', 'access'],
   keyNotes: 'RW because it may change the internal representation of the key, and propagate to replicas',
   summary: 'Return the approximated cardinality of the set(s) observed by the HyperLogLog at key(s).',
-  complexity:
-    'O(1) with a very small average constant time when called with a single key. O(N) with N being the number of keys, and much bigger constant times, when called with multiple keys.',
   run(context) {
     const { args, keys, reply } = context;
     const value = args.length === 2 ? keys.findString(args[1]!)?.valueInPlace() : undefined;
@@ -75,7 +71,6 @@ const PFMERGE: OrderedCommand = {
   laterKeyFlags: ['RO', 'access'],
   event: 'pfadd',
   summary: 'Merge N different HyperLogLogs into a single one.',
-  complexity: 'O(N) to merge N HyperLogLogs, but with high constant times.',
   run(context) {
     const { args, keys, reply, keyspace } = context;
     const key = args[1]!;

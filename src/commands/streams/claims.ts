@@ -28,8 +28,6 @@ const XACK: OrderedCommand = {
   keyFlags: ['RW', 'update'],
   summary:
     'Marks a pending message as correctly processed, effectively removing it from the pending entries list of the consumer group. Return value of the command is the number of messages successfully acknowledged, that is, the IDs we were actually able to resolve in the PEL.',
-  since: '5.0.0',
-  complexity: 'O(1) for each message ID processed.',
   run({ args, keys, reply }) {
     const group = openStream(keys, args[1]!).group(args[2]!);
     if (group === undefined) return reply.integer(0);
@@ -118,11 +116,8 @@ const XCLAIM: OrderedCommand = {
   arity: -6,
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'update'],
-  tips: ['nondeterministic_output'],
   summary:
     'Changes (or acquires) ownership of a message in a consumer group, as if the message was delivered to the specified consumer.',
-  since: '5.0.0',
-  complexity: 'O(log N) with N being the number of messages in the PEL of the consumer group.',
   run(context) {
     const { args, keys, reply, server } = context;
     const stream = openStream(keys, args[1]!);
@@ -208,11 +203,8 @@ const XAUTOCLAIM: OrderedCommand = {
   arity: -6,
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'delete'],
-  tips: ['nondeterministic_output'],
   summary:
     'Changes (or acquires) ownership of messages in a consumer group, as if the messages were delivered to the specified consumer.',
-  since: '6.2.0',
-  complexity: 'O(1) if COUNT is small.',
   run(context) {
     const { args, keys, reply, server } = context;
     const minIdleMs = Math.max(0, integerOf(args[4]!, 'ERR Invalid min-idle-time argument for XAUTOCLAIM'));

@@ -21,10 +21,7 @@ const XADD: OrderedCommand = {
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'update'],
   keyNotes: 'UPDATE instead of INSERT because of the optional trimming feature',
-  tips: ['nondeterministic_output'],
   summary: 'Appends a new entry to a stream',
-  since: '5.0.0',
-  complexity: 'O(1) when adding a new entry, O(N) when trimming where N being the number of entries evicted.',
   run({ args, keys, reply, server }) {
     const { trim, mustExist, end } = parseTrimOptions(args, true);
     // Redis looks at the ID before it counts the arguments.
@@ -81,11 +78,7 @@ const XTRIM: OrderedCommand = {
   arity: -4,
   flags: ['write'],
   keyFlags: ['RW', 'delete'],
-  tips: ['nondeterministic_output'],
   summary: "Trims the stream to (approximately if '~' is passed) a certain size",
-  since: '5.0.0',
-  complexity:
-    'O(N), with N being the number of evicted entries. Constant times are very small however, since entries are organized in macro nodes containing multiple entries that can be released with a single deallocation.',
   run({ args, keys, reply }) {
     const { trim } = parseTrimOptions(args, false);
     const stream = openStream(keys, args[1]!);
@@ -103,8 +96,6 @@ const XDEL: OrderedCommand = {
   keyFlags: ['RW', 'delete'],
   summary:
     'Removes the specified entries from the stream. Returns the number of items actually deleted, that may be different from the number of IDs passed in case certain IDs do not exist.',
-  since: '5.0.0',
-  complexity: 'O(1) for each single item to delete in the stream, regardless of the stream size.',
   run({ args, keys, reply }) {
     const stream = openStream(keys, args[1]!);
     if (!stream.exists) return reply.integer(0);
@@ -126,8 +117,6 @@ const XLEN: OrderedCommand = {
   flags: ['readonly', 'fast'],
   keyFlags: ['RO'],
   summary: 'Return the number of entries in a stream',
-  since: '5.0.0',
-  complexity: 'O(1)',
   run: ({ args, keys, reply }) => reply.integer(openStream(keys, args[1]!).length),
 };
 
@@ -136,9 +125,6 @@ const OF_RANGE = {
   arity: -4,
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
-  since: '5.0.0',
-  complexity:
-    'O(N) with N being the number of elements being returned. If N is constant (e.g. always asking for the first 10 elements with COUNT), you can consider it O(1).',
 } as const;
 
 const XRANGE: OrderedCommand = {
@@ -195,8 +181,6 @@ const XSETID: OrderedCommand = {
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'update'],
   summary: 'An internal command for replicating stream values',
-  since: '5.0.0',
-  complexity: 'O(1)',
   run({ args, keys, reply }) {
     const id = parseId(args[2]!);
     const { entriesAdded, maxDeletedId } = parseCounters(args, id);

@@ -16,8 +16,6 @@ const OF_GROUP = {
   ...OF_STREAM,
   keys: SECOND_ARGUMENT,
   flags: ['write'],
-  since: '5.0.0',
-  complexity: 'O(1)',
 } as const;
 
 const DOLLAR = 0x24;
@@ -91,7 +89,6 @@ const DESTROY: OrderedCommand = {
   arity: 4,
   keyFlags: ['RW', 'delete'],
   summary: 'Destroy a consumer group.',
-  complexity: "O(N) where N is the number of entries in the group's pending entries list (PEL).",
   run({ args, keys, reply }) {
     const stream = openStream(keys, args[2]!);
     if (!stream.exists) return reply.error(NEEDS_KEY);
@@ -121,7 +118,6 @@ const CREATECONSUMER: OrderedCommand = {
   flags: ['write', 'denyoom'],
   keyFlags: ['RW', 'insert'],
   summary: 'Create a consumer in a consumer group.',
-  since: '6.2.0',
   run(context) {
     const { args, reply, server } = context;
     const group = findGroup(context)?.group;
@@ -179,7 +175,7 @@ export function refuseNamedGroup(reply: OrderedCommandContext['reply'], [, , key
 }
 
 export const XGROUP = container(
-  { name: 'xgroup', summary: 'A container for consumer groups commands', since: '5.0.0', group: 'stream' },
+  { name: 'xgroup', summary: 'A container for consumer groups commands', group: 'stream' },
   [CREATE, SETID, DESTROY, CREATECONSUMER, DELCONSUMER],
   [
     'CREATE <key> <groupname> <id|$> [option]',

@@ -19,8 +19,6 @@ const OF_INFO = {
   keys: SECOND_ARGUMENT,
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
-  since: '5.0.0',
-  complexity: 'O(1)',
 } as const;
 
 const NO_KEY = 'ERR no such key';
@@ -199,7 +197,6 @@ const CONSUMERS: OrderedCommand = {
   name: 'consumers',
   usage: 'key groupname',
   arity: 4,
-  tips: ['nondeterministic_output'],
   summary: 'List the consumers in a consumer group',
   run({ args, keys, reply, server }) {
     const stream = openStream(keys, args[2]!);
@@ -221,7 +218,7 @@ const CONSUMERS: OrderedCommand = {
 };
 
 export const XINFO = container(
-  { name: 'xinfo', summary: 'A container for stream introspection commands', since: '5.0.0', group: 'stream' },
+  { name: 'xinfo', summary: 'A container for stream introspection commands', group: 'stream' },
   [STREAM, GROUPS, CONSUMERS],
   [
     'CONSUMERS <key> <groupname>',

@@ -15,12 +15,8 @@ const XPENDING: OrderedCommand = {
   arity: -3,
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
-  tips: ['nondeterministic_output'],
   summary:
     'Return information and entries from a stream consumer group pending entries list, that are messages fetched but never acknowledged.',
-  since: '5.0.0',
-  complexity:
-    'O(N) with N being the number of elements returned, so asking for a small fixed number of entries per call is O(1). O(M), where M is the total number of entries scanned when used with the IDLE filter. When the command returns just the summary and the list of consumers is small, it runs in O(1) time; otherwise, an additional O(N) time for iterating every consumer.',
   run(context) {
     const { args, keys, reply } = context;
     const filter = parseFilter(args);

@@ -24,7 +24,6 @@ const OF_READ = {
   keys: NO_KEYS,
   keyFlags: ['RO', 'access'],
   optionalKeyIndexes: streamIndexes,
-  since: '5.0.0',
 } as const;
 
 const XREAD: OrderedCommand = {
@@ -36,8 +35,6 @@ const XREAD: OrderedCommand = {
   keysBehind: { word: 'STREAMS', from: 1 },
   summary:
     'Return never seen elements in multiple streams, with IDs greater than the ones reported by the caller for each stream. Can block.',
-  complexity:
-    'For each stream mentioned: O(N) with N being the number of elements being returned, it means that XREAD-ing with a fixed COUNT is O(1). Note that when the BLOCK option is used, XADD will pay O(M) time in order to serve the M clients blocked on the stream getting new data.',
   blocking: {
     ...blockingRead(false),
     beginsNow: args => parseRead(args, false, false).ids.some(id => isSymbol(id, DOLLAR)),
@@ -55,8 +52,6 @@ const XREADGROUP: OrderedCommand = {
   keysBehind: { word: 'STREAMS', from: 4 },
   summary:
     'Return new entries from a stream using a consumer group, or access the history of the pending entries for a given consumer. Can block.',
-  complexity:
-    'For each stream mentioned: O(M) with M being the number of elements returned. If M is constant (e.g. always asking for the first 10 elements with COUNT), you can consider it O(1). On the other side when XREADGROUP blocks, XADD will pay the O(N) time in order to serve the N clients blocked on the stream getting new data.',
   blocking: blockingRead(true),
   run: context => readStreams(context, parseRead(context.args, true, context.keys.isInScript)),
 };

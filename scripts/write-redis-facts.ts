@@ -1,0 +1,37 @@
+import { writeFileSync } from 'node:fs';
+import { createCommandTable } from '../src/commands/all-commands.ts';
+import { RedisProcess } from '../test/commands/redis-process.ts';
+import { elements, textOf } from '../test/compatibility/replies.ts';
+
+const SOURCE =
+  'Written by npm run commands:write from COMMAND DOCS and COMMAND INFO of Redis 7.0 (BSD-3-Clause, Salvatore Sanfilippo and contributors).';
+
+/** The place of the tips in a command's `COMMAND INFO`. */
+const TIPS_AT = 7;
+
+/** The text of `src/commands/redis-facts.json`: a line for each command that both Coterie and Redis have. */
+export async function redisFacts(redis: RedisProcess): Promise<string> {
+  const ask = async (...words: string[]): Promise<string[]> =>
+    elements(await redis.run(words.map(word => Buffer.from(word))));
+  const lines: string[] = [];
+  for (const { fullName } of createCommandTable().withSubcommands) {
+    const [, docs] = await ask('COMMAND', 'DOCS', fullName);
+    if (docs === undefined) continue;
+    const [info] = await ask('COMMAND', 'INFO', fullName);
+    const fields = elements(docs).map(textOf);
+    const field = (name: string): string | undefined => fields.find((_, i) => i % 2 === 1 && fields[i - 1] === name);
+    const tips = elements(elements(info!)[TIPS_AT]!).map(textOf);
+    const facts = { since: field('since'), complexity: field('complexity'), ...(tips.length > 0 && { tips }) };
+    lines.push(`    "${fullName}": ${JSON.stringify(facts)}`);
+  }
+  return `{\n  "source": "${SOURCE}",\n  "commands": {\n${lines.join(',\n')}\n  }\n}\n`;
+}
+
+if (import.meta.main) {
+  const redis = await RedisProcess.start();
+  try {
+    writeFileSync(new URL('../src/commands/redis-facts.json', import.meta.url), await redisFacts(redis));
+  } finally {
+    await redis.stop();
+  }
+}
