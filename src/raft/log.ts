@@ -23,6 +23,8 @@ export class Log {
   #entries: Entry[];
   #snapshot: SnapshotMeta;
   #bytes = 0;
+  /** What the last compaction has left. */
+  #compactedBytes = 0;
   #commit: number;
   #applied: number;
   #stable: number;
@@ -90,6 +92,11 @@ export class Log {
 
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** By how much the log has grown since its last compaction. */
+  get grownBytes(): number {
+    return this.#bytes - this.#compactedBytes;
   }
 
   /** The term of the entry at `index`; undefined if the log does not have that index. */
@@ -239,6 +246,7 @@ export class Log {
     const term = this.termAt(base)!;
     for (const entry of this.#entries.splice(0, base - this.#base.index)) this.#bytes -= entryBytes(entry);
     this.#base = { index: base, term };
+    this.#compactedBytes = this.#bytes;
   }
 
   /** Replaces the whole log by a leader's snapshot. */
@@ -247,6 +255,7 @@ export class Log {
     assert(index > this.#commit, `Cannot restore ${index}: ${this.#commit} are committed`);
     this.#entries = [];
     this.#bytes = 0;
+    this.#compactedBytes = 0;
     this.#base = { index, term };
     this.#snapshot = snapshot;
     this.configurations.restart(index, snapshot.configuration);

@@ -53,7 +53,8 @@ export class TopologyAgent {
   readonly #driver: ChangeDriver;
   readonly #groupMembers: GroupMembers;
   readonly #slowLearners = new SlowLearners();
-  #group: PlacementGroup;
+  /** This node's member of the placement group. */
+  readonly group: PlacementGroup;
   #leadershipTransfer: LeadershipTransfer;
   readonly #requests: Requests;
   #topology: Topology;
@@ -91,23 +92,14 @@ export class TopologyAgent {
       isVoter: name => this.#isVoter(name),
     });
     this.#groupMembers = new GroupMembers(ports, ports.groupDisk !== undefined);
-    this.#group = this.#makeGroup(ports.groupDisk);
-    this.#leadershipTransfer = new LeadershipTransfer(this.#group.id);
-    this.#requests = new Requests(actor, (id, command) => this.#sendRequest(id, command));
-  }
-
-  #makeGroup(groupDisk: GroupDisk | undefined): PlacementGroup {
-    return new PlacementGroup(this.#actor, {
-      random: this.#ports.random,
-      groupDisk,
-      send: message => void this.#ports.send(nodeOfActor(message.to), { type: 'raft', message }),
+    this.group = new PlacementGroup(actor, {
+      random: ports.random,
+      groupDisk: ports.groupDisk,
+      send: (to, message) => void ports.send(to, { type: 'raft', message }),
       decided: decided => this.learn(decided),
     });
-  }
-
-  /** This node's member of the placement group. */
-  get group(): PlacementGroup {
-    return this.#group;
+    this.#leadershipTransfer = new LeadershipTransfer(this.group.id);
+    this.#requests = new Requests(actor, (id, command) => this.#sendRequest(id, command));
   }
 
   /** The topology that this node uses. */
@@ -407,10 +399,8 @@ export class TopologyAgent {
    * one.
    */
   #leaveGroup(): void {
-    const { groupDisk } = this.#ports;
-    this.#group.end();
-    this.#group = this.#makeGroup(groupDisk && { ...groupDisk, restored: undefined });
-    this.#leadershipTransfer = new LeadershipTransfer(this.#group.id);
+    this.group.leave();
+    this.#leadershipTransfer = new LeadershipTransfer(this.group.id);
     this.#leader = undefined;
   }
 

@@ -1,14 +1,8 @@
-import { assert } from '../lib/assert.ts';
 import type { Topology } from '../membership/topology.ts';
 import type { Disk } from '../ports/disk.ts';
-import type { Random } from '../ports/random.ts';
-import { Configuration, type ConfigurationChange, type MemberId } from '../raft/configuration.ts';
-import { DurableSteps } from '../raft/durable-steps.ts';
-import type { Decision, Effects } from '../raft/effects.ts';
+import { Configuration, type MemberId } from '../raft/configuration.ts';
 import type { Entry } from '../raft/entry.ts';
-import type { Message } from '../raft/messages.ts';
-import { Raft } from '../raft/raft.ts';
-import { EMPTY_SNAPSHOT, foundingSnapshot } from '../raft/snapshot.ts';
+import { foundingSnapshot, type SnapshotChunk, type SnapshotReader } from '../raft/snapshot.ts';
 import {
   applyCommand,
   decodeCommand,
@@ -18,6 +12,14 @@ import {
   type TopologyCommand,
 } from './commands.ts';
 import { GroupLog, type GroupSnapshot, PLACEMENT_LOG, type StoredGroup } from './group-log.ts';
+import {
+  type Compaction,
+  type MemberPorts,
+  type Outcome,
+  RaftMember,
+  type RaftView,
+  type Results,
+} from './raft-member.ts';
 
 /** The disk, and what `restoreGroup` found on it. */
 export interface GroupDisk {
@@ -25,12 +27,9 @@ export interface GroupDisk {
   readonly restored: StoredGroup | undefined;
 }
 
-export interface PlacementGroupPorts {
-  readonly random: Random;
+export interface PlacementGroupPorts extends MemberPorts {
   /** Without it the log is only in memory. */
   readonly groupDisk?: GroupDisk | undefined;
-  /** Sends to the node that this member belongs to. The message may be lost. */
-  send(message: Message): void;
   /**
    * The group has decided this epoch. Called once for each epoch, in order; after a restart again for the epochs after
    * the snapshot.
@@ -38,11 +37,10 @@ export interface PlacementGroupPorts {
   decided(topology: Topology): void;
 }
 
-/**
- * The outcome of a command: it was applied, and if it changed nothing, `error` says why. `lost`: it may or may not have
- * been applied.
- */
-export type Outcome = { readonly status: 'applied'; readonly error: string | undefined } | { readonly status: 'lost' };
+/** If a command has changed nothing, `error` says why. */
+interface StepResult {
+  readonly error: string | undefined;
+}
 
 /** A snapshot is taken after 256 entries; 64 of them stay in memory for members that lag. */
 const COMPACT_AFTER = 256;
@@ -50,58 +48,45 @@ const RETAINED = 64;
 
 /**
  * This node's member of the placement group: the Raft group whose log entries are the steps from one epoch to the next.
- *
- * A member is identified by its log, and named by the actor that began the log. A restarted process that finds the log
- * on its disk is the same member under another actor. Without a disk, or with a void log, it is another member and has
- * to join the group. Two processes never act as one member: a process locks its disk, so the process before it has
- * ended before the log can be read.
- *
- * With a disk, every message, epoch and answer waits until the state that it follows from is durable. Ticks and
- * messages are still handled in the meantime. While the disk refuses writes, the member is silent: it ignores messages,
- * sends none, and its clock stands still.
+ * Its snapshot is an encoded topology. Call `tick` every 100 ms.
  */
-export class PlacementGroup {
-  /** The actor of this process, which is the origin of its proposals. */
+export class PlacementGroup extends RaftMember<StepResult> {
+  protected readonly sendsEarly = false;
+  readonly isApplying = false;
   readonly #actor: string;
-  /** This member's id. */
-  readonly id: MemberId;
   readonly #ports: PlacementGroupPorts;
   readonly #log: GroupLog | undefined;
-  #raft: Raft | undefined;
   /** The topology after the last applied entry; undefined until the member has its first snapshot. */
   #topology: Topology | undefined;
-  /** The index of the last applied entry. */
-  #applied = 0;
   #snapshot: GroupSnapshot | undefined;
   #incoming: Uint8Array[] = [];
-  readonly #waiting = new Map<number, (outcome: Outcome) => void>();
-  readonly #steps: DurableSteps;
 
   constructor(actor: string, ports: PlacementGroupPorts) {
-    const { groupDisk } = ports;
+    super(actor, ports);
     this.#actor = actor;
     this.#ports = ports;
-    this.id = groupDisk?.restored?.id ?? actor;
-    this.#log = groupDisk && new GroupLog(groupDisk.disk, groupDisk.restored, PLACEMENT_LOG);
-    this.#steps = new DurableSteps(this.#log, () => this.#raft && this.#persist(this.#raft));
-    if (groupDisk?.restored !== undefined) this.#restore(groupDisk.restored);
+    if (ports.groupDisk === undefined) return;
+    const { disk, restored } = ports.groupDisk;
+    this.#log = new GroupLog(disk, restored, PLACEMENT_LOG);
+    this.setLog(this.#log);
+    if (restored !== undefined) this.resume(restored, restored.snapshot.meta.index);
   }
 
-  /**
-   * Founds the group together with the other `voters`. All of them start from the same topology. The member must not
-   * have a restored log.
-   */
+  /** Founds the group together with the other `voters`. All of them start from the same topology. */
   found(voters: readonly MemberId[], topology: Topology): void {
-    assert(this.#raft === undefined, 'Cannot found a placement group: this node is of one');
-    this.#topology = topology;
-    this.#raft = this.#begin({ meta: foundingSnapshot(new Configuration(voters)), bytes: encodeTopology(topology) });
-    if (voters.length === 1) this.#raft.campaign();
-    this.#steps.run();
+    this.foundWith({ meta: foundingSnapshot(new Configuration(voters)), bytes: encodeTopology(topology) });
+  }
+
+  /** Ends this member for good and deletes its log. The node can join a group again. */
+  leave(): void {
+    this.#topology = undefined;
+    this.#log?.delete();
+    this.end(this.#actor);
   }
 
   /** Whether this member belongs to the group, according to its own log. */
   get isMember(): boolean {
-    return this.#raft?.log.configurations.latest.isMember(this.id) ?? false;
+    return this.configuration?.isMember(this.id) ?? false;
   }
 
   /** Whether this member is the only voter, according to its own log. */
@@ -114,22 +99,12 @@ export class PlacementGroup {
    * Whether this member is the leader and has applied an entry of its own term, so that it knows all earlier decisions.
    */
   get leads(): boolean {
-    const raft = this.#raft;
-    return raft?.role === 'leader' && raft.log.termAt(this.#applied) === raft.term && !this.#steps.isFailing;
-  }
-
-  /** The leader of this term, if this member knows it. */
-  get leader(): MemberId | undefined {
-    return this.#raft?.leaderId;
+    const { raft } = this;
+    return raft?.role === 'leader' && raft.log.termAt(this.lastRun) === raft.term && !this.isFailing;
   }
 
   get term(): number {
-    return this.#raft?.term ?? 0;
-  }
-
-  /** Whether this member's log survives a restart of the process. */
-  get isDurable(): boolean {
-    return this.#log !== undefined;
+    return this.raft?.term ?? 0;
   }
 
   /** The latest topology that this member has applied. */
@@ -137,33 +112,9 @@ export class PlacementGroup {
     return this.#topology;
   }
 
-  get configuration(): Configuration | undefined {
-    return this.#raft?.log.configurations.latest;
-  }
-
-  /** The Raft core, read-only. */
-  get raft(): Pick<Raft, 'id' | 'term' | 'vote' | 'role' | 'log'> | undefined {
-    return this.#raft;
-  }
-
   /** @param done is called once, unless the process ends first. */
-  propose(command: TopologyCommand, done: (outcome: Outcome) => void): void {
-    const asked = this.#steps.isFailing ? undefined : this.#raft?.propose(encodeCommand(command));
-    if (asked === undefined || 'refusal' in asked) return done({ status: 'lost' });
-    this.#waiting.set(asked.number, done);
-    this.#steps.run();
-  }
-
-  /** Adds, promotes or removes a member, if this node is the leader and Raft allows the change now. */
-  changeMembers(change: ConfigurationChange): void {
-    this.#raft?.changeConfiguration(change);
-    this.#steps.run();
-  }
-
-  /** Transfers leadership to another voter, if this node is the leader and the other can take it. */
-  transferLeadership(to: MemberId): void {
-    this.#raft?.transferLeadership(to);
-    this.#steps.run();
+  propose(command: TopologyCommand, done: (outcome: Outcome<StepResult>) => void): void {
+    if (!this.proposeBytes(encodeCommand(command), done)) done({ status: 'not-applied' });
   }
 
   /** The group has decided this topology, by a committed entry or in a snapshot. */
@@ -173,146 +124,55 @@ export class PlacementGroup {
     this.#ports.decided(topology);
   }
 
-  /** Call this every 100 ms. */
-  tick(): void {
-    if (this.#steps.isFailing) return this.#steps.retry();
-    this.#raft?.tick();
-    this.#steps.run();
-  }
-
-  /** Ends this member for good and deletes its log. */
-  end(): void {
-    this.#steps.end();
-    this.#raft = undefined;
-    this.#log?.delete();
-    for (const done of this.#waiting.values()) done({ status: 'lost' });
-    this.#waiting.clear();
-  }
-
-  /** Handles a message. A node that a leader addresses as a member begins a log if it has none. */
-  receive(message: Message): void {
-    if (message.to !== this.id || this.#steps.isFailing) return;
-    if (this.#raft === undefined && isFromLeader(message))
-      this.#raft = this.#begin({ meta: EMPTY_SNAPSHOT, bytes: new Uint8Array() });
-    this.#raft?.receive(message);
-    this.#steps.run();
-  }
-
-  #begin(snapshot: GroupSnapshot): Raft {
-    const hardState = { term: snapshot.meta.term, vote: undefined };
-    this.#log?.begin(this.id, hardState, snapshot);
-    return this.#start({ id: this.id, hardState, snapshot, entries: [] });
-  }
-
-  #restore(stored: StoredGroup): void {
-    const { meta, bytes } = stored.snapshot;
+  protected starting({ snapshot }: StoredGroup): { readonly snapshots: SnapshotReader } {
+    this.#snapshot = snapshot;
     // A member that has only begun its log knows no topology.
-    this.#topology = meta.index === 0 ? undefined : decodeTopology(bytes);
-    this.#raft = this.#start(stored);
-  }
-
-  #start({ id, hardState, snapshot, entries }: StoredGroup): Raft {
-    this.#snapshot = snapshot;
-    this.#applied = snapshot.meta.index;
-    const snapshots = {
-      read: (index: number, offset: number, maxBytes: number) => {
-        if (this.#snapshot?.meta.index !== index) return undefined;
-        const { bytes } = this.#snapshot;
-        const data = bytes.subarray(offset, offset + maxBytes);
-        return { data, isLast: offset + data.length >= bytes.length };
-      },
+    this.#topology = snapshot.meta.index === 0 ? undefined : decodeTopology(snapshot.bytes);
+    const read: SnapshotReader['read'] = (index, offset, maxBytes) => {
+      if (this.#snapshot?.meta.index !== index) return undefined;
+      const { bytes } = this.#snapshot;
+      const data = bytes.subarray(offset, offset + maxBytes);
+      return { data, isLast: offset + data.length >= bytes.length };
     };
-    const ports = { random: this.#ports.random, snapshots };
-    return new Raft({ id, actor: this.#actor }, ports, { hardState, snapshot: snapshot.meta, entries });
+    return { snapshots: { read } };
   }
 
-  // Effects
-
-  /**
-   * Puts the next state to persist into the disk's batch.
-   *
-   * @returns the step that follows once the batch is durable; undefined if there is nothing to do.
-   */
-  #persist(raft: Raft): (() => void) | undefined {
-    const snapshot = this.#dueSnapshot(raft);
-    if (snapshot !== undefined) {
-      this.#log?.compact(snapshot);
-      return () => this.#compact(raft, snapshot);
+  protected apply(entries: readonly Entry[], done: (results: Results<StepResult>) => void): void {
+    const results = new Map<number, StepResult>();
+    for (const entry of entries) {
+      if (entry.kind === 'command') {
+        const error = this.#runCommand(entry.data);
+        if (this.awaits(entry.proposal)) results.set(entry.proposal.number, { error });
+      }
+      this.lastRun = entry.index;
     }
-    const effects = raft.takeEffects();
-    if (effects !== undefined) {
-      const received = this.#completedSnapshot(effects);
-      this.#log?.put(effects, received);
-      return () => this.#carryOut(raft, effects, received);
-    }
-    return this.#log?.isDirty ? () => {} : undefined;
+    done(results);
   }
 
-  #carryOut(raft: Raft, effects: Effects, received: GroupSnapshot | undefined): void {
-    for (const message of effects.messages) this.#ports.send(message);
-    if (received !== undefined) this.#load(received);
-    this.#apply(effects);
-    raft.done(effects);
-  }
-
-  /** The snapshot whose last chunk is among the effects; the last one if there are several. */
-  #completedSnapshot({ snapshotChunks }: Effects): GroupSnapshot | undefined {
-    let received: GroupSnapshot | undefined;
-    for (const { snapshot, offset, data, isLast } of snapshotChunks) {
-      if (offset === 0) this.#incoming = [];
-      this.#incoming.push(data);
-      if (!isLast) continue;
-      received = { meta: snapshot, bytes: Uint8Array.from(Buffer.concat(this.#incoming)) };
-      this.#incoming = [];
-    }
-    return received;
-  }
-
-  #load(snapshot: GroupSnapshot): void {
-    this.#snapshot = snapshot;
-    this.#applied = snapshot.meta.index;
-    const topology = decodeTopology(snapshot.bytes);
-    if (topology !== undefined) this.decide(topology);
-  }
-
-  #apply({ committed, decisions }: Effects): void {
-    const outcomes = new Map<number, Outcome>();
-    for (const entry of committed) {
-      const error = this.#applyEntry(entry);
-      this.#applied = entry.index;
-      if (entry.kind === 'command' && entry.proposal.origin === this.#actor)
-        outcomes.set(entry.proposal.number, { status: 'applied', error });
-    }
-    for (const decision of decisions) this.#answer(decision, outcomes.get(decision.number));
-  }
-
-  #applyEntry(entry: Entry): string | undefined {
-    const command = entry.kind === 'command' ? decodeCommand(entry.data) : undefined;
+  #runCommand(data: Uint8Array): string | undefined {
+    const command = decodeCommand(data);
     if (command === undefined || this.#topology === undefined) return undefined;
     const { topology, error } = applyCommand(this.#topology, command);
     this.decide(topology);
     return error;
   }
 
-  #answer({ number }: Decision, outcome: Outcome = { status: 'lost' }): void {
-    const done = this.#waiting.get(number);
-    this.#waiting.delete(number);
-    done?.(outcome);
-  }
-
-  #dueSnapshot(raft: Raft): GroupSnapshot | undefined {
+  protected takeSnapshot(raft: RaftView): Compaction | undefined {
     if (this.#topology === undefined || raft.log.applied - raft.log.snapshot.index < COMPACT_AFTER) return undefined;
-    return { meta: raft.snapshotMeta(), bytes: encodeTopology(this.#topology) };
+    this.#snapshot = { meta: raft.snapshotMeta(), bytes: encodeTopology(this.#topology) };
+    return { snapshot: this.#snapshot, retained: RETAINED };
   }
 
-  /** Raft ignores the snapshot if a leader has sent a newer one in the meantime. */
-  #compact(raft: Raft, snapshot: GroupSnapshot): void {
+  protected receiveChunk({ snapshot, offset, data, isLast }: SnapshotChunk): GroupSnapshot | undefined {
+    if (offset === 0) this.#incoming = [];
+    this.#incoming.push(data);
+    return isLast ? { meta: snapshot, bytes: Uint8Array.from(Buffer.concat(this.#incoming.splice(0))) } : undefined;
+  }
+
+  protected loadSnapshot(snapshot: GroupSnapshot): void {
     this.#snapshot = snapshot;
-    raft.compact(snapshot.meta, RETAINED);
+    this.lastRun = snapshot.meta.index;
+    const topology = decodeTopology(snapshot.bytes);
+    if (topology !== undefined) this.decide(topology);
   }
-}
-
-/** Only a leader sends these messages, and only to members. */
-function isFromLeader({ type }: Message): boolean {
-  return type === 'append' || type === 'heartbeat' || type === 'snapshot';
 }

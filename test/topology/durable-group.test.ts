@@ -214,7 +214,7 @@ describe('A member whose disk is full', () => {
     expect(group.leads).toBe(false);
     const asked: string[] = [];
     group.propose({ type: 'advance', epoch: 1 }, ({ status }) => asked.push(status));
-    expect(asked).toEqual(['lost']);
+    expect(asked).toEqual(['not-applied']);
     expect(network.until(() => outcomes.length > 0)).toBe(true);
     expect(outcomes).toEqual(['done']);
     network.drives.get(full)!.isFull = false;

@@ -1,9 +1,12 @@
 import type { Entry } from '../../raft/entry.ts';
+import type { Results } from '../../topology/raft-member.ts';
 import { type Batch, decodeBatch } from './batch.ts';
 import type { StateMachine } from './state-machine.ts';
 
-/** The replies to the batches of this node, by the numbers of their proposals. */
-export type Replies = ReadonlyMap<number, readonly Buffer[]>;
+export interface BatchResult {
+  /** The reply to each request of the batch. */
+  readonly replies: readonly Buffer[];
+}
 
 export interface ApplierPorts {
   machine(): StateMachine;
@@ -35,8 +38,8 @@ export class Applier {
   readonly #ports: ApplierPorts;
   #entries: readonly Entry[] = [];
   #next = 0;
-  #replies = new Map<number, readonly Buffer[]>();
-  #done: ((replies: Replies) => void) | undefined;
+  #results = new Map<number, BatchResult>();
+  #done: ((results: Results<BatchResult>) => void) | undefined;
   /** Goes on after a pause. */
   #paused: (() => void) | undefined;
   #waitsForTick = false;
@@ -52,10 +55,10 @@ export class Applier {
   }
 
   /** @param done is called when all entries have been run: before this returns, unless one of them pauses. */
-  run(entries: readonly Entry[], done: (replies: Replies) => void): void {
+  run(entries: readonly Entry[], done: (results: Results<BatchResult>) => void): void {
     this.#entries = entries;
     this.#next = 0;
-    this.#replies = new Map();
+    this.#results = new Map();
     this.#done = done;
     this.#open();
   }
@@ -104,7 +107,7 @@ export class Applier {
     }
     this.#entries = [];
     // What this causes must not run further entries before it has returned.
-    this.#done!(this.#replies);
+    this.#done!(this.#results);
     this.#done = undefined;
     this.#ports.idle();
   }
@@ -123,7 +126,7 @@ export class Applier {
 
   #ended(entry: CommandEntry, replies: readonly Buffer[] | undefined): boolean {
     if (replies === undefined) return this.#pauseEntry(entry, () => this.#ended(entry, this.#ports.machine().resume()));
-    if (this.#ports.isOwn(entry)) this.#replies.set(entry.proposal.number, replies);
+    if (this.#ports.isOwn(entry)) this.#results.set(entry.proposal.number, { replies });
     return true;
   }
 

@@ -48,7 +48,7 @@ export class RequestRouter {
       readHere: done => group.whenUpToDate(done),
       readElsewhere: done => this.#runElsewhere(true, [], ({ status }) => done(status === 'applied')),
       giveUpReads: () => group.giveUpReads(),
-      giveUpWrites: () => group.giveUpBatches(),
+      giveUpWrites: () => group.giveUpProposals(),
     });
     this.#pace = new WritePace(() => group.leads && group.outgrowsCopies);
   }

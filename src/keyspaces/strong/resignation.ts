@@ -28,6 +28,6 @@ export class Resignation {
     const voters = others.filter(({ isVoter, id }) => isVoter && !this.#asked.has(id));
     const [next] = voters.sort((a, b) => b.applied - a.applied);
     if (next !== undefined && this.#group.transferLeadership(next.id)) this.#asked.add(next.id);
-    return this.#group.isTransferring;
+    return this.#group.raft?.transferTarget !== undefined;
   }
 }

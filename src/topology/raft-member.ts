@@ -1,0 +1,333 @@
+import { nodeOfActor } from '../clock/actors.ts';
+import { assert } from '../lib/assert.ts';
+import type { NodeName } from '../ports/outbox.ts';
+import type { Random } from '../ports/random.ts';
+import type { Configuration, ConfigurationChange, MemberId } from '../raft/configuration.ts';
+import { DurableSteps } from '../raft/durable-steps.ts';
+import type { Effects } from '../raft/effects.ts';
+import type { Entry, ProposalId } from '../raft/entry.ts';
+import type { Message } from '../raft/messages.ts';
+import type { RaftLimits, RaftPorts } from '../raft/options.ts';
+import { Raft } from '../raft/raft.ts';
+import type { Submission } from '../raft/refusal.ts';
+import { EMPTY_SNAPSHOT, type SnapshotChunk } from '../raft/snapshot.ts';
+import type { GroupLog, GroupSnapshot, StoredGroup } from './group-log.ts';
+
+export interface MemberPorts {
+  readonly random: Random;
+  /** Sends to the node of the member that the message names. The message may be lost. */
+  send(to: NodeName, message: Message): void;
+}
+
+/**
+ * How a proposal ended. `applied`: with what the state machine made of it. `not-applied`: it will never be, so it may be
+ * proposed again. `unknown`: it may or may not have been applied.
+ */
+export type Outcome<Result> =
+  | ({ readonly status: 'applied' } & Result)
+  | { readonly status: 'not-applied' | 'unknown' };
+
+/** The results of this member's own commands, by the numbers of their proposals. */
+export type Results<Result> = ReadonlyMap<number, Result>;
+
+/** A snapshot of the present state, and how many of the entries that it covers stay in memory for members that lag. */
+export interface Compaction {
+  readonly snapshot: GroupSnapshot;
+  readonly retained: number;
+}
+
+/** The Raft core, read-only. */
+export type RaftView = Pick<
+  Raft,
+  'id' | 'term' | 'vote' | 'role' | 'log' | 'transferTarget' | 'matchOf' | 'snapshotMeta'
+>;
+
+/**
+ * This node's member of a Raft group. It carries out the effects of the Raft core, and tells how proposals and reads have
+ * ended. A subclass adds the state machine and its snapshots.
+ *
+ * A member is identified by its log, and named by the actor that began the log. A restarted process that finds the log
+ * on its disk is the same member under another actor. Without a disk, or with a void log, it is another member and has
+ * to join the group. Two processes never act as one member: a process locks its disk, so the process before it has
+ * ended before the log can be read.
+ *
+ * With a disk, messages and answers wait until the state that they follow from is durable. Ticks and messages are still
+ * handled in the meantime. While the disk refuses writes, the member is silent: it ignores messages, sends none, and its
+ * clock stands still.
+ */
+export abstract class RaftMember<Result> {
+  readonly #ports: MemberPorts;
+  readonly #limits: Partial<RaftLimits>;
+  #id: MemberId;
+  /** The origin of this member's proposals: each member of the process numbers its own from 1. */
+  #origin: string;
+  /** Undefined if the log is only in memory. */
+  #log: GroupLog | undefined;
+  #steps: DurableSteps;
+  #raft: Raft | undefined;
+  readonly #proposals = new Map<number, (outcome: Outcome<Result>) => void>();
+  readonly #reads = new Map<number, (isUpToDate: boolean) => void>();
+  /** The last entry that the state machine has run. Raft counts entries as applied when it hands them out. */
+  protected lastRun = 0;
+
+  constructor(actor: string, ports: MemberPorts, limits: Partial<RaftLimits> = {}) {
+    this.#id = actor;
+    this.#origin = actor;
+    this.#ports = ports;
+    this.#limits = limits;
+    this.#steps = this.#makeSteps();
+  }
+
+  // What a subclass adds
+
+  /** Whether the leader sends entries to its followers while its own disk writes them. */
+  protected abstract readonly sendsEarly: boolean;
+  /** Whether the state machine still runs the entries of an earlier `apply`. Call `run` when it has ended. */
+  abstract readonly isApplying: boolean;
+  /** The member starts with this log, which is new or restored. @returns what Raft needs of the state machine. */
+  protected abstract starting(stored: StoredGroup, isNew: boolean): Omit<RaftPorts, 'random'>;
+  /** Runs committed entries, now or in several turns of the event loop. */
+  protected abstract apply(entries: readonly Entry[], done: (results: Results<Result>) => void): void;
+  /** Takes a snapshot if one is due. */
+  protected abstract takeSnapshot(raft: RaftView): Compaction | undefined;
+  /** Takes a chunk of the leader's snapshot. @returns the snapshot as the log is to have it, if the chunk is the last. */
+  protected abstract receiveChunk(chunk: SnapshotChunk): GroupSnapshot | undefined;
+  /** The received snapshot is durable, and replaces the state. */
+  protected abstract loadSnapshot(snapshot: GroupSnapshot): void;
+
+  // Beginning and end
+
+  /** Keeps the log on disk from now on. Call this before there is a member. */
+  protected setLog(log: GroupLog): void {
+    assert(this.#raft === undefined, 'Cannot add a disk: this node is a member already');
+    this.#log = log;
+    this.#steps = this.#makeSteps();
+  }
+
+  /** Founds the group. All its first members begin with the same snapshot. */
+  protected foundWith(snapshot: GroupSnapshot): void {
+    assert(this.#raft === undefined, 'Cannot found a group: this node is a member of one');
+    this.#raft = this.#begin(snapshot);
+    if (snapshot.meta.configuration.voters.length === 1) this.#raft.campaign();
+    this.run();
+  }
+
+  /** Continues as the member of this node's former process. @param applied the last entry that the state has. */
+  protected resume(stored: StoredGroup, applied: number): void {
+    this.#id = stored.id;
+    this.#raft = this.#start(stored, applied, false);
+  }
+
+  /** This member acts no more. The next one of this node has the given id. */
+  protected end(nextId: MemberId): void {
+    this.#steps.end();
+    this.#steps = this.#makeSteps();
+    this.#raft = undefined;
+    this.#id = nextId;
+    this.#origin = nextId;
+    this.giveUpProposals();
+    this.giveUpReads();
+  }
+
+  #begin(snapshot: GroupSnapshot): Raft {
+    const hardState = { term: snapshot.meta.term, vote: undefined };
+    this.#log?.begin(this.#id, hardState, snapshot);
+    return this.#start({ id: this.#id, hardState, snapshot, entries: [] }, snapshot.meta.index, true);
+  }
+
+  #start(stored: StoredGroup, applied: number, isNew: boolean): Raft {
+    const { id, hardState, snapshot, entries } = stored;
+    this.lastRun = applied;
+    const ports = { random: this.#ports.random, ...this.starting(stored, isNew) };
+    const durable = { hardState, snapshot: snapshot.meta, entries, applied };
+    return new Raft({ id, actor: this.#origin, limits: this.#limits }, ports, durable);
+  }
+
+  #makeSteps(): DurableSteps {
+    return new DurableSteps(this.#log, () => this.#raft && this.#step(this.#raft));
+  }
+
+  // What the member knows
+
+  get id(): MemberId {
+    return this.#id;
+  }
+
+  /** Undefined while this node has no member. */
+  get raft(): RaftView | undefined {
+    return this.#raft;
+  }
+
+  /** The leader of this term, if this member knows it. */
+  get leader(): MemberId | undefined {
+    return this.#raft?.leaderId;
+  }
+
+  /** The members according to this member's log. */
+  get configuration(): Configuration | undefined {
+    return this.#raft?.log.configurations.latest;
+  }
+
+  /** Whether this member's log survives a restart of the process. */
+  get isDurable(): boolean {
+    return this.#log !== undefined;
+  }
+
+  /** Whether the disk refuses writes. */
+  protected get isFailing(): boolean {
+    return this.#steps.isFailing;
+  }
+
+  // Requests
+
+  /**
+   * @param done is called once, unless this returns false.
+   * @returns false if there is no leader now, too much is under way, or the disk fails.
+   */
+  protected proposeBytes(command: Uint8Array, done: (outcome: Outcome<Result>) => void): boolean {
+    return !this.isFailing && this.#submit(this.#raft?.propose(command), this.#proposals, done);
+  }
+
+  /**
+   * Calls back when the state machine has everything that any member had committed at the time of this call; with false
+   * if this node has stopped being a member.
+   *
+   * @returns false if there is no leader now.
+   */
+  whenUpToDate(done: (isUpToDate: boolean) => void): boolean {
+    return this.#submit(this.#raft?.read(), this.#reads, done);
+  }
+
+  #submit<T>(submitted: Submission | undefined, waiting: Map<number, T>, done: T): boolean {
+    if (submitted === undefined || 'refusal' in submitted) return false;
+    waiting.set(submitted.number, done);
+    this.run();
+    return true;
+  }
+
+  /** Whether requests wait for this member. */
+  get isAwaited(): boolean {
+    return this.#proposals.size + this.#reads.size > 0;
+  }
+
+  /** Whether the proposal is this member's, and its result is still wanted. */
+  protected awaits({ origin, number }: ProposalId): boolean {
+    return origin === this.#origin && this.#proposals.has(number);
+  }
+
+  /** Ends all reads as if this node had stopped being a member. */
+  giveUpReads(): void {
+    const reads = [...this.#reads.values()];
+    this.#reads.clear();
+    for (const done of reads) done(false);
+  }
+
+  /** Ends all proposals. One that no other node has heard of may be proposed again. */
+  giveUpProposals(): void {
+    const proposals = [...this.#proposals];
+    this.#proposals.clear();
+    for (const [number, done] of proposals) done({ status: this.#raft?.withdraw(number) ? 'not-applied' : 'unknown' });
+  }
+
+  /** Nobody waits for this proposal any more. If no other node has heard of it, it will not be applied. */
+  withdraw(done: (outcome: Outcome<Result>) => void): void {
+    const [number] = [...this.#proposals].find(([, each]) => each === done) ?? [];
+    if (number === undefined) return;
+    this.#proposals.delete(number);
+    this.#raft?.withdraw(number);
+  }
+
+  /** Adds, promotes or removes a member, if this node is the leader and Raft allows the change now. */
+  changeMembers(change: ConfigurationChange): void {
+    this.#raft?.changeConfiguration(change);
+    this.run();
+  }
+
+  /** Tells another voter to lead. @returns false if this member is not the leader, or has told another one just before. */
+  transferLeadership(to: MemberId): boolean {
+    const refusal = this.#raft?.transferLeadership(to);
+    this.run();
+    return this.#raft !== undefined && refusal === undefined;
+  }
+
+  /** Handles a message. A node that a leader addresses as a member begins a log if it has none. */
+  receive(message: Message): void {
+    if (message.to !== this.#id || this.isFailing) return;
+    if (this.#raft === undefined && isFromLeader(message))
+      this.#raft = this.#begin({ meta: EMPTY_SNAPSHOT, bytes: new Uint8Array() });
+    this.#raft?.receive(message);
+    this.run();
+  }
+
+  tick(): void {
+    if (this.isFailing) return this.#steps.retry();
+    this.#raft?.tick();
+    this.run();
+  }
+
+  // Effects
+
+  /** Carries out effects until there are none, or until they wait for the disk. */
+  protected run(): void {
+    this.#steps.run();
+  }
+
+  /** The next step of `DurableSteps`. */
+  #step(raft: Raft): (() => void) | undefined {
+    const compaction = this.takeSnapshot(raft);
+    if (compaction !== undefined) {
+      this.#log?.compact(compaction.snapshot);
+      raft.compact(compaction.snapshot.meta, compaction.retained);
+    }
+    const effects = raft.takeEffects(this.isApplying);
+    if (effects === undefined) return this.#log?.isDirty ? () => {} : undefined;
+    const later = this.#sendEarly(effects);
+    const received = effects.snapshotChunks.map(chunk => this.receiveChunk(chunk)).findLast(Boolean);
+    this.#log?.put(effects, received);
+    return () => {
+      for (const message of later) this.#send(message);
+      if (received !== undefined) this.loadSnapshot(received);
+      // While entries are being run, there are no others among the effects.
+      if (this.isApplying) this.#answer(effects, new Map());
+      else this.apply(effects.committed, results => this.#answer(effects, results));
+      raft.done(effects);
+    };
+  }
+
+  /**
+   * A leader counts itself towards a majority only when it has entries on disk, so it may send them before (thesis
+   * §10.2.1). Its term and vote must be durable.
+   *
+   * @returns the other messages.
+   */
+  #sendEarly({ hardState, messages }: Effects): readonly Message[] {
+    if (!this.sendsEarly || hardState !== undefined) return messages;
+    for (const message of messages) if (isFromLeader(message)) this.#send(message);
+    return messages.filter(message => !isFromLeader(message));
+  }
+
+  #send(message: Message): void {
+    this.#ports.send(nodeOfActor(message.to), message);
+  }
+
+  #answer({ decisions, reads }: Effects, results: Results<Result>): void {
+    for (const { number, outcome } of decisions) {
+      const done = take(this.#proposals, number);
+      const result = results.get(number);
+      if (result !== undefined) done?.({ status: 'applied', ...result });
+      else done?.({ status: outcome === 'dropped' || outcome === 'refused' ? 'not-applied' : 'unknown' });
+    }
+    for (const number of reads) take(this.#reads, number)?.(true);
+  }
+}
+
+function take<T>(from: Map<number, T>, number: number): T | undefined {
+  const value = from.get(number);
+  from.delete(number);
+  return value;
+}
+
+/** Only a leader sends these messages, and only to members. */
+function isFromLeader({ type }: Message): boolean {
+  return type === 'append' || type === 'heartbeat' || type === 'snapshot';
+}
