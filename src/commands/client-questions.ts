@@ -27,13 +27,13 @@ export type ClientQuestion =
   /** How many subscribers has each channel? The counts, in this order. */
   | { readonly about: 'subscribers'; readonly space: ChannelSpace; readonly channels: readonly string[] }
   /** Which channels that match, or which patterns, have subscribers? The names. */
-  | { readonly about: 'names'; readonly kind: SubscriptionKind; readonly matching?: string }
+  | { readonly about: 'names'; readonly kind: SubscriptionKind; readonly matching?: string | undefined }
   /** The lines of `CLIENT LIST`. */
   | { readonly about: 'clients'; readonly filter: ClientFilter }
   /** Disconnect them. How many were there? */
   | { readonly about: 'kill'; readonly filter: ClientFilter }
   /** End the waiting of a client, as if its time were over, or with an error. 1 if it has waited, otherwise 0. */
-  | { readonly about: 'unblock'; readonly id: number; readonly error?: string }
+  | { readonly about: 'unblock'; readonly id: number; readonly error?: string | undefined }
   /** Read your `aclfile`, or write it. One text: `Users.useFile`. */
   | { readonly about: 'aclfile'; readonly action: 'check' | 'save' };
 

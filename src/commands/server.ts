@@ -75,20 +75,20 @@ export interface ReplicaVersion {
   readonly status: 'value' | 'tombstone' | 'absent' | 'no answer';
   readonly refilling: boolean;
   /** `dot` is `<actor>@<stamp>`, `writtenMs` is Unix milliseconds. */
-  readonly dot?: string;
-  readonly writtenMs?: number;
+  readonly dot?: string | undefined;
+  readonly writtenMs?: number | undefined;
   /** As in the reply to `TYPE`. Only from keyspaces that have several types. */
-  readonly type?: string;
+  readonly type?: string | undefined;
   /** Bytes of a string. */
-  readonly length?: number;
+  readonly length?: number | undefined;
   /** Number of elements of any other value. */
-  readonly elements?: number;
-  readonly expiryAtMs?: number;
-  readonly vector?: readonly string[];
+  readonly elements?: number | undefined;
+  readonly expiryAtMs?: number | undefined;
+  readonly vector?: readonly string[] | undefined;
   /** The nodes for which this replica has a hint for the key. */
-  readonly hintsFor?: readonly string[];
+  readonly hintsFor?: readonly string[] | undefined;
   /** The versions that lost on this replica, the latest first. Only if they were asked for. */
-  readonly conflicts?: readonly ReplicaConflict[];
+  readonly conflicts?: readonly ReplicaConflict[] | undefined;
 }
 
 /** A version of a key that lost to a concurrent one. */
@@ -97,9 +97,9 @@ export interface ReplicaConflict {
   readonly dot: string;
   readonly writtenMs: number;
   /** In bytes; undefined if the version was a deletion. */
-  readonly length?: number;
+  readonly length?: number | undefined;
   /** Omitted if the reply would become too large. */
-  readonly value?: Uint8Array;
+  readonly value?: Uint8Array | undefined;
 }
 
 export interface ServerKeyspace {

@@ -1,13 +1,52 @@
+import { z } from 'zod';
 import { MAX_WEIGHT } from '../ring/tokens.ts';
 
 /**
- * Checks of the values in peers' messages. A peer is authenticated, but may run another version or be broken. So the
- * type and the size of each value are checked before any of it is kept.
+ * The values in peers' control messages. A peer is authenticated, but may run another version or be broken. So the type
+ * and the size of each value are checked before any of it is kept. Fields that a later version has added are dropped.
  */
 
 const MAX_NAME_LENGTH = 128;
 const MAX_ACTOR_LENGTH = MAX_NAME_LENGTH + 32;
-const MAX_HOST_LENGTH = 255;
+
+export const name = z.string().min(1).max(MAX_NAME_LENGTH);
+export const zone = z.string().max(MAX_NAME_LENGTH);
+export const actor = z.string().min(1).max(MAX_ACTOR_LENGTH);
+export const host = z.string().min(1).max(255);
+export const port = z.int().min(0).max(65_535);
+export const weight = z.number().positive().max(MAX_WEIGHT);
+export const uint32 = z.uint32();
+/** A non-negative integer to which 1 can be added exactly. */
+export const natural = z.int().min(0).lt(Number.MAX_SAFE_INTEGER);
+/** Data messages have one byte for a database number. */
+export const db = z.int().min(0).max(255);
+export const bytes: z.ZodType<Uint8Array> = z.instanceof(Uint8Array);
+
+/** The type of a message, from its schema. */
+export type Parsed<Schema extends z.ZodType> = Readonly<z.output<Schema>>;
+
+export function list<T>(element: z.ZodType<T>, maxLength?: number): z.ZodType<readonly T[]> {
+  return maxLength === undefined ? z.array(element) : z.array(element).max(maxLength);
+}
+
+/** A field that may be missing or null. Both become undefined. */
+export function orNothing<T>(schema: z.ZodType<T>): z.ZodType<T | undefined> {
+  return schema
+    .nullable()
+    .default(null)
+    .transform(value => value ?? undefined);
+}
+
+/** A parser that returns undefined for a malformed value. It compiles the schema at its first call. */
+export function parserOf<T>(schema: z.ZodType<T>): (value: unknown) => T | undefined {
+  let compiled: z.ZodType<T> | undefined;
+  return value => {
+    compiled ??= z.compile(schema);
+    return compiled.safeParse(value).data;
+  };
+}
+
+// The entries of a Raft log are many, and are checked without a schema.
 
 /**
  * The fields of a plain object; undefined for anything else. Never use the result as a map with keys that a peer
@@ -19,56 +58,11 @@ export function fieldsOf(value: unknown): Readonly<Record<string, unknown>> | un
     : undefined;
 }
 
-export function isText(value: unknown, maxLength: number): value is string {
-  return typeof value === 'string' && value.length <= maxLength;
-}
-
-/** A node's name, which is never empty. */
-export function isName(value: unknown): value is string {
-  return isText(value, MAX_NAME_LENGTH) && value !== '';
-}
-
-export function isZone(value: unknown): value is string {
-  return isText(value, MAX_NAME_LENGTH);
-}
-
 export function isActor(value: unknown): value is string {
-  return isText(value, MAX_ACTOR_LENGTH) && value !== '';
-}
-
-export function isHost(value: unknown): value is string {
-  return isText(value, MAX_HOST_LENGTH) && value !== '';
+  return typeof value === 'string' && value !== '' && value.length <= MAX_ACTOR_LENGTH;
 }
 
 /** An integer in [0, limit). */
 export function isBelow(value: unknown, limit: number): value is number {
   return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0 && value < limit;
-}
-
-export function isPort(value: unknown): value is number {
-  return isBelow(value, 0x1_0000);
-}
-
-export function isUint32(value: unknown): value is number {
-  return isBelow(value, 0x1_0000_0000);
-}
-
-export function isWeight(value: unknown): value is number {
-  return typeof value === 'number' && value > 0 && value <= MAX_WEIGHT;
-}
-
-/** The parsed elements; undefined if the list is too long or one of them is malformed. */
-export function parseList<T>(
-  value: unknown,
-  maxLength: number,
-  parse: (element: unknown) => T | undefined,
-): readonly T[] | undefined {
-  if (!Array.isArray(value) || value.length > maxLength) return undefined;
-  const list: T[] = [];
-  for (const element of value as readonly unknown[]) {
-    const parsed = parse(element);
-    if (parsed === undefined) return undefined;
-    list.push(parsed);
-  }
-  return list;
 }

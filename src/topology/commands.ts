@@ -1,4 +1,5 @@
-import { type ClusterMember, MAX_MEMBERS } from '../membership/cluster.ts';
+import { z } from 'zod';
+import { MAX_MEMBERS } from '../membership/cluster.ts';
 import {
   advanced,
   allMembers,
@@ -11,8 +12,8 @@ import {
   withoutMember,
   withReplacement,
 } from '../membership/topology.ts';
-import { parseMember, parseTopology } from '../membership/topology-wire.ts';
-import { fieldsOf, isBelow, isName } from '../membership/wire.ts';
+import { member, parseTopology } from '../membership/topology-wire.ts';
+import { name, orNothing, type Parsed, parserOf, uint32 } from '../membership/wire.ts';
 import type { NodeName } from '../ports/outbox.ts';
 import { pack, unpack } from './packed.ts';
 
@@ -24,25 +25,23 @@ import { pack, unpack } from './packed.ts';
  * - `leave`: the member hands over its records and leaves. `forget`: the member is lost for good.
  * - `advance`: the present change goes on to its next phase, if `epoch` is still the present one.
  * - `depart`: the departing member has handed over all its records.
+ *
+ * `epoch` is the epoch at which the step was asked for. A step that a later decision has overtaken is void.
  */
-export type TopologyCommand =
-  | {
-      readonly type: 'join';
-      readonly member: ClusterMember;
-      readonly replaces: NodeName | undefined;
-      /** The epoch at which the step was asked for. A step that a later decision has overtaken is void. */
-      readonly epoch: number;
-    }
-  | { readonly type: 'leave' | 'forget' | 'depart'; readonly name: NodeName; readonly epoch: number }
-  | { readonly type: 'advance'; readonly epoch: number };
+export const command = z.discriminatedUnion('type', [
+  z.object({ type: z.literal('join'), member, replaces: orNothing(name), epoch: uint32 }),
+  z.object({ type: z.literal(['leave', 'forget', 'depart']), name, epoch: uint32 }),
+  z.object({ type: z.literal('advance'), epoch: uint32 }),
+]);
+export type TopologyCommand = Parsed<typeof command>;
+
+const parseCommand = parserOf(command);
 
 /** The topology after a command. `error` says why the command changed nothing. */
 export interface Applied {
   readonly topology: Topology;
   readonly error: string | undefined;
 }
-
-const MAX_EPOCH = 2 ** 32;
 
 /** The only place where a new epoch is made; gives the same result on every node. */
 export function applyCommand(topology: Topology, command: TopologyCommand): Applied {
@@ -86,29 +85,6 @@ export function encodeCommand(command: TopologyCommand): Uint8Array {
 
 export function decodeCommand(bytes: Uint8Array): TopologyCommand | undefined {
   return parseCommand(unpack(bytes));
-}
-
-/** The command in a peer's message; undefined if it is malformed. */
-export function parseCommand(value: unknown): TopologyCommand | undefined {
-  const fields = fieldsOf(value) as Partial<Record<string, unknown>> | undefined;
-  if (fields === undefined) return undefined;
-  const { type, name, epoch } = fields;
-  switch (type) {
-    case 'join': {
-      const member = parseMember(fields['member']);
-      const replaces = fields['replaces'] ?? undefined;
-      if (!member || !isBelow(epoch, MAX_EPOCH)) return undefined;
-      return replaces === undefined || isName(replaces) ? { type, member, replaces, epoch } : undefined;
-    }
-    case 'leave':
-    case 'forget':
-    case 'depart':
-      return isName(name) && isBelow(epoch, MAX_EPOCH) ? { type, name, epoch } : undefined;
-    case 'advance':
-      return isBelow(epoch, MAX_EPOCH) ? { type, epoch } : undefined;
-    default:
-      return undefined;
-  }
 }
 
 export function encodeTopology(topology: Topology): Uint8Array {

@@ -1,31 +1,34 @@
-import { fieldsOf, isActor, isBelow, isName, isText, isUint32, parseList } from '../membership/wire.ts';
-import type { NodeName } from '../ports/outbox.ts';
-import type { MemberId } from '../raft/configuration.ts';
-import type { Message } from '../raft/messages.ts';
-import { parseCommand, type TopologyCommand } from './commands.ts';
-import { parseRaftMessage } from './raft-wire.ts';
+import { z } from 'zod';
+import { MAX_MEMBERS } from '../membership/cluster.ts';
+import { actor, bytes, list, name, natural, orNothing, type Parsed, parserOf, uint32 } from '../membership/wire.ts';
+import { command } from './commands.ts';
+import { raftMessage } from './raft-wire.ts';
+
+const epoch = uint32;
 
 /** How far a member is with a change of the ring. */
-export interface Progress {
-  readonly name: NodeName;
+const progress = z.object({
+  name,
   /** Slots that it has yet to merge before it owns them, and how many there were at first. */
-  readonly left: number;
-  readonly all: number;
+  left: natural,
+  all: natural,
   /** Slots that it still holds records of but does not own. */
-  readonly leftovers: number;
-  readonly bytes: number;
-}
+  leftovers: natural,
+  bytes: natural,
+});
+export type Progress = Parsed<typeof progress>;
 
 /** A process's answer to a poll. */
-export interface Report {
-  readonly epoch: number;
-  readonly actor: string;
+const report = z.object({
+  epoch,
+  actor,
   /** The member of the placement group that this process is, or would be if it joined. */
-  readonly member: MemberId;
+  member: actor,
   /** Whether that member's log survives a restart of the process. */
-  readonly keepsLog: boolean;
-  readonly progress: Progress;
-}
+  keepsLog: z.boolean(),
+  progress,
+});
+export type Report = Parsed<typeof report>;
 
 /**
  * The messages about the ring and its changes.
@@ -40,72 +43,16 @@ export interface Report {
  * - `request` → `outcome`: a node asks the leader for a step. It repeats the request until there is an outcome; a
  *   repeated step changes nothing.
  */
-export type TopologyMessage =
-  | { readonly type: 'raft'; readonly message: Message }
-  | { readonly type: 'epoch'; readonly epoch: number }
-  | { readonly type: 'news'; readonly epoch: number; readonly topology: Uint8Array }
-  | { readonly type: 'ready' | 'turn'; readonly epoch: number }
-  | { readonly type: 'poll'; readonly term: number; readonly epoch: number; readonly progress: readonly Progress[] }
-  | ({ readonly type: 'report' } & Report)
-  | { readonly type: 'request'; readonly id: number; readonly command: TopologyCommand }
-  | { readonly type: 'outcome'; readonly id: number; readonly error: string | undefined };
+const message = z.discriminatedUnion('type', [
+  z.object({ type: z.literal('raft'), message: raftMessage }),
+  z.object({ type: z.literal('epoch'), epoch }),
+  z.object({ type: z.literal('news'), epoch, topology: bytes }),
+  z.object({ type: z.literal(['ready', 'turn']), epoch }),
+  z.object({ type: z.literal('poll'), term: natural, epoch, progress: list(progress, MAX_MEMBERS) }),
+  report.extend({ type: z.literal('report') }),
+  z.object({ type: z.literal('request'), id: uint32, command }),
+  z.object({ type: z.literal('outcome'), id: uint32, error: orNothing(z.string().max(512)) }),
+]);
+export type TopologyMessage = Parsed<typeof message>;
 
-const MAX_EPOCH = 2 ** 32;
-const MAX_PROGRESS = 1_024;
-const MAX_ERROR_LENGTH = 512;
-
-/** The message that a peer sent; undefined if it is malformed. */
-export function parseTopologyMessage(value: unknown): TopologyMessage | undefined {
-  const fields = fieldsOf(value) as Partial<Record<string, unknown>> | undefined;
-  if (fields === undefined) return undefined;
-  const { type, epoch, term, actor, id } = fields;
-  switch (type) {
-    case 'raft': {
-      const message = parseRaftMessage(fields['message']);
-      return message && { type, message };
-    }
-    case 'epoch':
-    case 'ready':
-    case 'turn':
-      return isBelow(epoch, MAX_EPOCH) ? { type, epoch } : undefined;
-    case 'news': {
-      const { topology } = fields;
-      return isBelow(epoch, MAX_EPOCH) && topology instanceof Uint8Array ? { type, epoch, topology } : undefined;
-    }
-    case 'poll': {
-      const progress = parseList(fields['progress'], MAX_PROGRESS, parseProgress);
-      if (!isBelow(term, Number.MAX_SAFE_INTEGER) || !isBelow(epoch, MAX_EPOCH) || progress === undefined)
-        return undefined;
-      return { type, term, epoch, progress };
-    }
-    case 'report': {
-      const { member, keepsLog } = fields;
-      const progress = parseProgress(fields['progress']);
-      if (!isBelow(epoch, MAX_EPOCH) || !isActor(actor) || !isActor(member) || typeof keepsLog !== 'boolean')
-        return undefined;
-      return progress && { type, epoch, actor, member, keepsLog, progress };
-    }
-    case 'request': {
-      const command = parseCommand(fields['command']);
-      return isUint32(id) && command ? { type, id, command } : undefined;
-    }
-    case 'outcome': {
-      const error = fields['error'] ?? undefined;
-      return isUint32(id) && (error === undefined || isText(error, MAX_ERROR_LENGTH)) ? { type, id, error } : undefined;
-    }
-    default:
-      return undefined;
-  }
-}
-
-function parseProgress(value: unknown): Progress | undefined {
-  const fields = fieldsOf(value) as Partial<Record<keyof Progress, unknown>> | undefined;
-  if (fields === undefined) return undefined;
-  const { name, left, all, leftovers, bytes } = fields;
-  if (!isName(name) || !isCount(left) || !isCount(all) || !isCount(leftovers) || !isCount(bytes)) return undefined;
-  return { name, left, all, leftovers, bytes };
-}
-
-function isCount(value: unknown): value is number {
-  return isBelow(value, Number.MAX_SAFE_INTEGER);
-}
+export const parseTopologyMessage = parserOf(message);

@@ -1,109 +1,61 @@
-import { fieldsOf, isActor, isBelow, parseList } from '../membership/wire.ts';
+import { z } from 'zod';
+import { actor, bytes, fieldsOf, isActor, isBelow, list, natural, parserOf } from '../membership/wire.ts';
 import { Configuration, MAX_MEMBERS } from '../raft/configuration.ts';
 import type { Entry, ProposalId } from '../raft/entry.ts';
-import type { ForwardedCommand, Message, MessageBody } from '../raft/messages.ts';
-import type { ProposalRefusal } from '../raft/refusal.ts';
-import type { SnapshotChunk, SnapshotMeta } from '../raft/snapshot.ts';
+import type { Message } from '../raft/messages.ts';
 
 /** The most entries or commands in one message. */
 const MAX_LIST = 65_536;
-const MAX_NUMBER = Number.MAX_SAFE_INTEGER;
-const REFUSALS: readonly ProposalRefusal[] = ['too-large', 'backlog-full', 'transferring', 'too-many-origins'];
 
-type Fields = Readonly<Record<string, unknown>>;
+const configuration = z
+  .object({ voters: list(actor, MAX_MEMBERS), learners: list(actor, MAX_MEMBERS) })
+  .transform(({ voters, learners }) => new Configuration(voters, learners));
+const snapshot = z.object({ index: natural, term: natural, configuration });
 
-/** The Raft message that a peer sent; undefined if it is malformed. */
-export function parseRaftMessage(value: unknown): Message | undefined {
-  const fields = fieldsOf(value);
-  if (fields === undefined) return undefined;
-  const { from, to, term } = fields as { from?: unknown; to?: unknown; term?: unknown };
-  if (!isActor(from) || !isActor(to) || !isNumber(term)) return undefined;
-  const body = parseBody(fields);
-  return body && { ...body, from, to, term };
+/** Undefined stands for a malformed entry. */
+const entries = z.array(z.unknown().transform(parseEntry)).max(MAX_LIST);
+
+function message<const Type extends Message['type'], Fields extends z.ZodRawShape>(type: Type, fields: Fields) {
+  return z.object({ type: z.literal(type), ...fields, from: actor, to: actor, term: natural });
 }
 
-function parseBody(fields: Fields): MessageBody | undefined {
-  const { type, lastIndex, lastTerm, granted, isTransfer, index, round, last } = fields as Partial<
-    Record<string, unknown>
-  >;
-  switch (type) {
-    case 'pre-vote':
-      return isNumber(lastIndex) && isNumber(lastTerm) ? { type, lastIndex, lastTerm } : undefined;
-    case 'vote': {
-      if (!isNumber(lastIndex) || !isNumber(lastTerm) || !isBoolean(isTransfer)) return undefined;
-      return { type, lastIndex, lastTerm, isTransfer };
-    }
-    case 'pre-vote-reply':
-    case 'vote-reply':
-      return isBoolean(granted) ? { type, granted } : undefined;
-    case 'append-reply':
-      return isNumber(index) ? { type, index } : undefined;
-    case 'heartbeat-reply':
-      return isNumber(round) ? { type, round, ...(isNumber(last) && { last }) } : undefined;
-    case 'timeout-now':
-    case 'stale-term':
-      return { type };
-    default:
-      return parseLonger(fields);
-  }
-}
+/** `raft/messages.ts` explains the messages. */
+export const raftMessage: z.ZodType<Message> = z.discriminatedUnion('type', [
+  message('pre-vote', { lastIndex: natural, lastTerm: natural }),
+  message('pre-vote-reply', { granted: z.boolean() }),
+  message('vote', { lastIndex: natural, lastTerm: natural, isTransfer: z.boolean() }),
+  message('vote-reply', { granted: z.boolean() }),
+  message('append', { prevIndex: natural, prevTerm: natural, commit: natural, entries }).refine(areConsecutive),
+  message('append-reply', { index: natural }),
+  message('append-refused', { index: natural, hintIndex: natural, hintTerm: natural }),
+  message('heartbeat', { commit: natural, round: natural }),
+  message('heartbeat-reply', { round: natural, last: natural.exactOptional() }),
+  message('snapshot', { chunk: z.object({ snapshot, offset: natural, data: bytes, isLast: z.boolean() }) }),
+  message('snapshot-reply', { index: natural, offset: natural }),
+  message('timeout-now', {}),
+  message('forward', {
+    origin: actor,
+    floor: natural,
+    commands: list(z.object({ number: natural, data: bytes }), MAX_LIST),
+  }),
+  message('forward-refused', {
+    origin: actor,
+    number: natural,
+    refusal: z.enum(['too-large', 'backlog-full', 'transferring', 'too-many-origins']),
+  }),
+  message('read', { origin: actor, number: natural }),
+  message('read-reply', { origin: actor, number: natural, index: natural }),
+  message('stale-term', {}),
+]);
 
-function parseLonger(fields: Fields): MessageBody | undefined {
-  const { type, index, commit, round, origin, number, offset } = fields as Partial<Record<string, unknown>>;
-  switch (type) {
-    case 'append':
-      return parseAppend(fields);
-    case 'append-refused': {
-      const { hintIndex, hintTerm } = fields as Partial<Record<string, unknown>>;
-      return isNumber(index) && isNumber(hintIndex) && isNumber(hintTerm)
-        ? { type, index, hintIndex, hintTerm }
-        : undefined;
-    }
-    case 'heartbeat':
-      return isNumber(commit) && isNumber(round) ? { type, commit, round } : undefined;
-    case 'snapshot': {
-      const chunk = parseChunk((fields as { chunk?: unknown }).chunk);
-      return chunk && { type, chunk };
-    }
-    case 'snapshot-reply':
-      return isNumber(index) && isNumber(offset) ? { type, index, offset } : undefined;
-    case 'forward':
-      return parseForward(fields);
-    case 'forward-refused': {
-      const refusal = REFUSALS.find(each => each === (fields as { refusal?: unknown }).refusal);
-      return isActor(origin) && isNumber(number) && refusal !== undefined
-        ? { type, origin, number, refusal }
-        : undefined;
-    }
-    case 'read':
-      return isActor(origin) && isNumber(number) ? { type, origin, number } : undefined;
-    case 'read-reply':
-      return isActor(origin) && isNumber(number) && isNumber(index) ? { type, origin, number, index } : undefined;
-    default:
-      return undefined;
-  }
-}
+export const parseRaftMessage = parserOf(raftMessage);
+export const parseSnapshotMeta = parserOf(snapshot);
+const parseConfiguration = parserOf(configuration);
 
-function parseAppend(fields: Fields): MessageBody | undefined {
-  const { prevIndex, prevTerm, commit } = fields as Partial<Record<string, unknown>>;
-  const entries = parseList((fields as { entries?: unknown }).entries, MAX_LIST, parseEntry);
-  if (!isNumber(prevIndex) || !isNumber(prevTerm) || !isNumber(commit) || entries === undefined) return undefined;
-  return entries.every((entry, i) => entry.index === prevIndex + 1 + i)
-    ? { type: 'append', prevIndex, prevTerm, commit, entries }
-    : undefined;
-}
-
-function parseForward(fields: Fields): MessageBody | undefined {
-  const { origin, floor } = fields as Partial<Record<string, unknown>>;
-  const commands = parseList((fields as { commands?: unknown }).commands, MAX_LIST, parseCommand);
-  return isActor(origin) && isNumber(floor) && commands !== undefined
-    ? { type: 'forward', origin, floor, commands }
-    : undefined;
-}
-
-function parseCommand(value: unknown): ForwardedCommand | undefined {
-  const { number, data } = (fieldsOf(value) ?? {}) as Partial<Record<string, unknown>>;
-  return isNumber(number) && data instanceof Uint8Array ? { number, data } : undefined;
+function areConsecutive<Append extends { prevIndex: number; entries: (Entry | undefined)[] }>(
+  append: Append,
+): append is Append & { entries: Entry[] } {
+  return append.entries.every((entry, i) => entry?.index === append.prevIndex + 1 + i);
 }
 
 export function parseEntry(value: unknown): Entry | undefined {
@@ -124,39 +76,6 @@ function parseProposal(value: unknown): ProposalId | undefined {
   return isActor(origin) && isNumber(number) ? { origin, number } : undefined;
 }
 
-function parseConfiguration(value: unknown): Configuration | undefined {
-  const { voters, learners } = (fieldsOf(value) ?? {}) as Partial<Record<string, unknown>>;
-  const parsedVoters = parseList(voters, MAX_MEMBERS, parseId);
-  const parsedLearners = parseList(learners, MAX_MEMBERS, parseId);
-  return parsedVoters && parsedLearners && new Configuration(parsedVoters, parsedLearners);
-}
-
-function parseChunk(value: unknown): SnapshotChunk | undefined {
-  const fields = fieldsOf(value) as Partial<Record<string, unknown>> | undefined;
-  if (fields === undefined) return undefined;
-  const { offset, data, isLast } = fields;
-  const snapshot = parseSnapshotMeta(fields['snapshot']);
-  if (snapshot === undefined || !isNumber(offset) || !(data instanceof Uint8Array) || !isBoolean(isLast))
-    return undefined;
-  return { snapshot, offset, data, isLast };
-}
-
-export function parseSnapshotMeta(value: unknown): SnapshotMeta | undefined {
-  const fields = fieldsOf(value) as Partial<Record<string, unknown>> | undefined;
-  if (fields === undefined) return undefined;
-  const { index, term } = fields;
-  const configuration = parseConfiguration(fields['configuration']);
-  return isNumber(index) && isNumber(term) && configuration !== undefined ? { index, term, configuration } : undefined;
-}
-
-function parseId(value: unknown): string | undefined {
-  return isActor(value) ? value : undefined;
-}
-
 function isNumber(value: unknown): value is number {
-  return isBelow(value, MAX_NUMBER);
-}
-
-function isBoolean(value: unknown): value is boolean {
-  return typeof value === 'boolean';
+  return isBelow(value, Number.MAX_SAFE_INTEGER);
 }

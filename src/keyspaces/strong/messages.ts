@@ -1,7 +1,8 @@
+import { z } from 'zod';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
-import { fieldsOf, isActor, isBelow, parseList } from '../../membership/wire.ts';
-import { MAX_MEMBERS, type MemberId } from '../../raft/configuration.ts';
+import { actor, list, natural, type Parsed, parserOf } from '../../membership/wire.ts';
+import { MAX_MEMBERS } from '../../raft/configuration.ts';
 import type { Message } from '../../raft/messages.ts';
 import { pack, unpack } from '../../topology/packed.ts';
 import { parseRaftMessage } from '../../topology/raft-wire.ts';
@@ -12,7 +13,6 @@ import { awaitedBy } from './blocking/awaited.ts';
 import type { WaitingClient } from './blocking/wait-queue.ts';
 import type { Generation } from './generation.ts';
 import type { BatchOutcome } from './group.ts';
-import type { Checkpoint } from './state-digests.ts';
 
 /**
  * What the nodes tell each other about one strong keyspace:
@@ -45,31 +45,37 @@ export interface Errand {
   readonly requests: readonly Request[];
 }
 
-/** The members of the group, as its leader sees them. */
-export interface GroupStanding {
-  readonly generation: Generation;
-  readonly term: number;
-  /** Whether the last change of the members is committed. */
-  readonly isSettled: boolean;
-  /** The leader is the first. */
-  readonly members: readonly MemberStanding[];
-}
-
-export interface MemberStanding {
-  readonly id: MemberId;
-  readonly isVoter: boolean;
+const memberStanding = z.object({
+  id: actor,
+  isVoter: z.boolean(),
   /** The last log entry that the member has applied, as of its last report. */
-  readonly applied: number;
-}
+  applied: natural,
+});
+export type MemberStanding = Parsed<typeof memberStanding>;
 
-export interface Report {
-  readonly actor: string;
-  readonly member: MemberId;
-  readonly keepsLog: boolean;
-  readonly applied: number;
-  /** What the member's keys were at some index. */
-  readonly checkpoint?: Checkpoint | undefined;
-}
+/** The members of the group, as its leader sees them. */
+const groupStanding = z.object({
+  generation: z.object({ number: natural, by: actor.or(z.literal('')) }),
+  term: natural,
+  /** Whether the last change of the members is committed. */
+  isSettled: z.boolean(),
+  /** The leader is the first. */
+  members: list(memberStanding, MAX_MEMBERS),
+});
+export type GroupStanding = Parsed<typeof groupStanding>;
+
+const report = z.object({
+  actor,
+  member: actor,
+  keepsLog: z.boolean(),
+  applied: natural,
+  /** What the member's keys were at some index (`state-digests.ts`). */
+  checkpoint: z.object({ index: natural, digest: natural }).optional().catch(undefined),
+});
+export type Report = Parsed<typeof report>;
+
+const parsePoll = parserOf(groupStanding.extend({ type: z.literal('poll') }));
+const parseReport = parserOf(report.extend({ type: z.literal('report') }));
 
 const KIND = { raft: 0, poll: 1, report: 2, run: 3, ran: 4, wait: 5, call: 6, leave: 7 } as const;
 const STATUSES = ['applied', 'not-applied', 'unknown'] as const;
@@ -185,41 +191,6 @@ function* readWaiting(input: ByteReader): Generator<WaitingClient> {
       throw new MalformedMessageError('Cannot read a client that waits');
     yield { id, ageMs, args };
   }
-}
-
-type Fields = Partial<Record<string, unknown>>;
-
-function parsePoll(value: unknown): StrongMessage | undefined {
-  const { term, isSettled, members, ...others } = (fieldsOf(value) ?? {}) as Fields;
-  const generation = parseGeneration(others['generation']);
-  const standings = parseList(members, MAX_MEMBERS, parseStanding);
-  if (!isIndex(term) || typeof isSettled !== 'boolean' || !standings || !generation) return undefined;
-  return { type: 'poll', generation, term, isSettled, members: standings };
-}
-
-function parseGeneration(value: unknown): Generation | undefined {
-  const { number, by } = (fieldsOf(value) ?? {}) as Fields;
-  return isIndex(number) && (by === '' || isActor(by)) ? { number, by } : undefined;
-}
-
-function parseStanding(value: unknown): MemberStanding | undefined {
-  const { id, isVoter, applied } = (fieldsOf(value) ?? {}) as Fields;
-  return isActor(id) && typeof isVoter === 'boolean' && isIndex(applied) ? { id, isVoter, applied } : undefined;
-}
-
-function parseReport(value: unknown): StrongMessage | undefined {
-  const { actor, member, keepsLog, applied, ...others } = (fieldsOf(value) ?? {}) as Fields;
-  if (!isActor(actor) || !isActor(member) || typeof keepsLog !== 'boolean' || !isIndex(applied)) return undefined;
-  return { type: 'report', actor, member, keepsLog, applied, checkpoint: parseCheckpoint(others['checkpoint']) };
-}
-
-function parseCheckpoint(value: unknown): Checkpoint | undefined {
-  const { index, digest } = (fieldsOf(value) ?? {}) as Fields;
-  return isIndex(index) && isIndex(digest) ? { index, digest } : undefined;
-}
-
-function isIndex(value: unknown): value is number {
-  return isBelow(value, Number.MAX_SAFE_INTEGER);
 }
 
 function readOutcome(input: ByteReader): StrongMessage | undefined {

@@ -1,38 +1,24 @@
-import type { NodeName } from '../../ports/outbox.ts';
+import { z } from 'zod';
+import { list, natural, type Parsed, parserOf } from '../../membership/wire.ts';
 
 /**
  * An order from a fault command: one node is isolated from all others, or the link between two nodes is cut, or that
  * ends. Of two orders about the same nodes the later one counts.
  */
-export interface DrillOrder {
+const order = z.object({
   /** One node, or two sorted by name. */
-  readonly about: readonly NodeName[];
-  readonly down: boolean;
+  about: list(z.string(), 2).refine(names => names.length > 0),
+  down: z.boolean(),
   /**
    * When the order was given: Unix milliseconds on the node that ran the command, but later than all orders known
    * there.
    */
-  readonly atMs: number;
-}
+  atMs: natural,
+});
+export type DrillOrder = Parsed<typeof order>;
 
 /** All orders that a node knows. */
-export interface DrillMessage {
-  readonly orders: readonly DrillOrder[];
-}
+const message = z.object({ orders: list(order) });
+export type DrillMessage = Parsed<typeof message>;
 
-export function parseDrillMessage(value: unknown): DrillMessage | undefined {
-  if (typeof value !== 'object' || value === null) return undefined;
-  const { orders } = value as { [field: string]: unknown };
-  if (!Array.isArray(orders)) return undefined;
-  const parsed = orders.map(parseOrder);
-  return parsed.includes(undefined) ? undefined : { orders: parsed as DrillOrder[] };
-}
-
-function parseOrder(value: unknown): DrillOrder | undefined {
-  if (typeof value !== 'object' || value === null) return undefined;
-  const { about, down, atMs } = value as { [field: string]: unknown };
-  if (!Array.isArray(about) || about.length < 1 || about.length > 2) return undefined;
-  if (!about.every(name => typeof name === 'string') || typeof down !== 'boolean') return undefined;
-  if (!Number.isSafeInteger(atMs) || (atMs as number) < 0) return undefined;
-  return { about: about as NodeName[], down, atMs: atMs as number };
-}
+export const parseDrillMessage = parserOf(message);

@@ -1,42 +1,31 @@
-import { fieldsOf, isBelow, isName, isText, parseList } from '../../membership/wire.ts';
-import type { NodeName } from '../../ports/outbox.ts';
-
-/** When a client has set a value. Of two values the later one counts. */
-export interface SettingStamp {
-  /** Unix milliseconds on the node that the client asked, but later than all values known there. */
-  readonly atMs: number;
-  readonly by: NodeName;
-}
-
-/** A value that a client has given to the whole cluster. */
-export interface SettingEntry extends SettingStamp {
-  readonly name: string;
-  /** Empty for something that was deleted, or is off. */
-  readonly value: string;
-}
-
-/** Entries that the sender has, and the answer: the receiver has them now, or later ones. */
-export type SettingMessage =
-  | { readonly type: 'entries'; readonly id: number; readonly entries: readonly SettingEntry[] }
-  | { readonly type: 'merged'; readonly id: number };
+import { z } from 'zod';
+import { list, name, natural, type Parsed, parserOf } from '../../membership/wire.ts';
 
 export const MAX_ENTRIES_PER_MESSAGE = 256;
-const MAX_NAME_LENGTH = 512;
-const MAX_VALUE_LENGTH = 32_768;
 
-export function parseSettingMessage(value: unknown): SettingMessage | undefined {
-  const { type, id, entries: listed } = fieldsOf(value) ?? {};
-  if (!isBelow(id, Number.MAX_SAFE_INTEGER)) return undefined;
-  if (type === 'merged') return { type, id };
-  const entries = parseList(listed, MAX_ENTRIES_PER_MESSAGE, parseSettingEntry);
-  return type === 'entries' && entries !== undefined ? { type, id, entries } : undefined;
-}
+/** A value that a client has given to the whole cluster. */
+const entry = z.object({
+  name: z.string().max(512),
+  /** Empty for something that was deleted, or is off. */
+  value: z.string().max(32_768),
+  /** Unix milliseconds on the node that the client asked, but later than all values known there. */
+  atMs: natural,
+  by: name,
+});
+export type SettingEntry = Parsed<typeof entry>;
 
-export function parseSettingEntry(entry: unknown): SettingEntry | undefined {
-  const { name, value, atMs, by } = fieldsOf(entry) ?? {};
-  if (!isText(name, MAX_NAME_LENGTH) || !isText(value, MAX_VALUE_LENGTH)) return undefined;
-  return isBelow(atMs, Number.MAX_SAFE_INTEGER) && isName(by) ? { name, value, atMs, by } : undefined;
-}
+/** When a client has set a value. Of two values the later one counts. */
+export type SettingStamp = Pick<SettingEntry, 'atMs' | 'by'>;
+
+/** Entries that the sender has, and the answer: the receiver has them now, or later ones. */
+const message = z.discriminatedUnion('type', [
+  z.object({ type: z.literal('entries'), id: natural, entries: list(entry, MAX_ENTRIES_PER_MESSAGE) }),
+  z.object({ type: z.literal('merged'), id: natural }),
+]);
+export type SettingMessage = Parsed<typeof message>;
+
+export const parseSettingMessage = parserOf(message);
+export const parseSettingEntry = parserOf(entry);
 
 /** Positive if the first one is later. */
 export function compareStamps(a: SettingStamp, b: SettingStamp | undefined): number {

@@ -2,10 +2,10 @@ import { nodeOfActor } from '../../clock/actors.ts';
 import type { Completeness } from '../../keyspaces/engine.ts';
 import { readerOf } from '../../lib/byte-reader.ts';
 import type { ClusterIdentity } from '../../membership/cluster.ts';
-import { parseCluster } from '../../membership/founding/founding-messages.ts';
 import type { ProcessIncarnation } from '../../membership/swim/member.ts';
 import { FORMER_ACTORS } from '../../membership/swim/member-table.ts';
-import { fieldsOf, isActor, isName, parseList } from '../../membership/wire.ts';
+import { parseCluster } from '../../membership/topology-wire.ts';
+import * as wire from '../../membership/wire.ts';
 import type { Disk, DiskFailure } from '../../ports/disk.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import { DEFAULT_TOKENS } from '../../ring/tokens.ts';
@@ -183,10 +183,10 @@ export class NodeTable {
 
 /** Decodes the value of `IDENTITY_KEY`. */
 export function parseIdentity(value: Uint8Array): Pick<StoredNode, 'name' | 'cluster'> | undefined {
-  const fields = fieldsOf(parseJson(Buffer.from(value).toString())) as Partial<Record<string, unknown>> | undefined;
+  const fields = wire.fieldsOf(parseJson(Buffer.from(value).toString()));
   const cluster = parseCluster(fields);
-  const name = fields?.['node'] ?? fields?.['name'];
-  return isName(name) && cluster !== undefined ? { name, cluster } : undefined;
+  const name = wire.name.safeParse(fields?.['node'] ?? fields?.['name']).data;
+  return name !== undefined && cluster !== undefined ? { name, cluster } : undefined;
 }
 
 /**
@@ -208,7 +208,7 @@ function namedKey(kind: number, name: string): Uint8Array {
 
 function parseIncarnation(value: Buffer): ProcessIncarnation | undefined {
   const actor = Buffer.from(value.subarray(8)).toString();
-  return isActor(actor) ? { actor, generation: readerOf(value).f64() } : undefined;
+  return wire.isActor(actor) ? { actor, generation: readerOf(value).f64() } : undefined;
 }
 
 function numberBytes(value: number): Buffer {
@@ -218,8 +218,7 @@ function numberBytes(value: number): Buffer {
 }
 
 function parseActors(value: Uint8Array): readonly string[] {
-  const parse = (actor: unknown): string | undefined => (isActor(actor) ? actor : undefined);
-  return parseList(parseJson(Buffer.from(value).toString()), FORMER_ACTORS, parse) ?? [];
+  return wire.list(wire.actor, FORMER_ACTORS).safeParse(parseJson(Buffer.from(value).toString())).data ?? [];
 }
 
 function parseJson(text: string): unknown {

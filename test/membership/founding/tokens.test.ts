@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parseCluster } from '../../../src/membership/founding/founding-messages.ts';
+import { parseCluster } from '../../../src/membership/topology-wire.ts';
 import { FoundingNetwork } from './founding-network.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
