@@ -1,16 +1,15 @@
 import type { ReplyWriter } from '../resp/reply-writer.ts';
 import { parseInteger } from './arguments.ts';
-import type { Command } from './command.ts';
+import type { ConnectionCommand } from './command.ts';
 import type { CommandContext } from './context.ts';
 import { OF_COTERIE } from './coterie-command.ts';
 import { wrongArity } from './errors.ts';
 import type { Server } from './server.ts';
 
 /** `COTERIE CONVERGED [db]`. */
-export const CONVERGED: Command = {
+export const CONVERGED: ConnectionCommand = {
   ...OF_COTERIE,
   name: 'converged',
-  scope: 'connection',
   usage: '[db]',
   arity: -2,
   summary: 'Count the slots whose replicas differ now',
@@ -25,10 +24,9 @@ export const CONVERGED: Command = {
 };
 
 /** `COTERIE SYNC [db]`. */
-export const SYNC: Command = {
+export const SYNC: ConnectionCommand = {
   ...OF_COTERIE,
   name: 'sync',
-  scope: 'connection',
   usage: '[db]',
   arity: -2,
   summary: 'Run one round of anti-entropy between this node and every other replica now',

@@ -1,6 +1,6 @@
 import { IDENTIFIER, IDENTIFIER_RULE } from '../lib/identifier.ts';
 import { parseName } from './arguments.ts';
-import type { Command } from './command.ts';
+import type { ConnectionCommand } from './command.ts';
 import { OF_COTERIE_ADMIN } from './coterie-command.ts';
 import { NO_DISK } from './errors.ts';
 
@@ -8,10 +8,9 @@ import { NO_DISK } from './errors.ts';
  * `COTERIE BACKUP name`: replies with the backup's path once it is complete and durable. Only the operator's
  * configuration says where backups are stored, not the client.
  */
-export const BACKUP: Command = {
+export const BACKUP: ConnectionCommand = {
   ...OF_COTERIE_ADMIN,
   name: 'backup',
-  scope: 'connection',
   usage: 'name',
   arity: 3,
   flags: ['admin'],

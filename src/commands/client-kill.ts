@@ -2,26 +2,19 @@ import type { ReplyWriter } from '../resp/reply-writer.ts';
 import type { Users } from './acl/users.ts';
 import { replyWithSum } from './all-nodes.ts';
 import { isWord, parseInteger, parseName } from './arguments.ts';
+import { OF_CLIENT_ADMIN } from './client-command.ts';
 import { type ClientFilter, isMeant } from './client-questions.ts';
 import { parseClientType } from './client-types.ts';
-import { type Command, NO_KEYS } from './command.ts';
+import type { ConnectionCommand } from './command.ts';
 import type { CommandContext } from './context.ts';
 import { echo, NOT_AN_INTEGER, SYNTAX_ERROR, wrongSubcommandCall } from './errors.ts';
 
-const OF_OTHER_CLIENTS = {
-  arity: -3,
-  flags: ['admin', 'noscript', 'loading', 'stale'],
-  keys: NO_KEYS,
-  categories: ['connection'],
-  group: 'connection',
-} as const;
-
-export const KILL: Command = {
-  ...OF_OTHER_CLIENTS,
+export const KILL: ConnectionCommand = {
+  ...OF_CLIENT_ADMIN,
   name: 'kill',
-  scope: 'connection',
   usage:
     '(ip:port|[ID client-id] [TYPE (NORMAL|MASTER|REPLICA|PUBSUB)] [USER username] [ADDR ip:port] [LADDR ip:port] [SKIPME (YES|NO)])',
+  arity: -3,
   summary: 'Kill the connection of a client',
   run: kill,
 };
@@ -83,11 +76,11 @@ function parseFilter(name: Buffer, value: Buffer, users: Users): ClientFilter | 
 
 const UNBLOCKED = 'UNBLOCKED client unblocked via CLIENT UNBLOCK';
 
-export const UNBLOCK: Command = {
-  ...OF_OTHER_CLIENTS,
+export const UNBLOCK: ConnectionCommand = {
+  ...OF_CLIENT_ADMIN,
   name: 'unblock',
-  scope: 'connection',
   usage: 'client-id [TIMEOUT|ERROR]',
+  arity: -3,
   summary: 'Unblock a client blocked in a blocking command from a different connection',
   run(context) {
     const { args, reply } = context;

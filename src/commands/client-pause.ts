@@ -1,19 +1,12 @@
 import { isWord, parseInteger } from './arguments.ts';
-import { type Command, NO_KEYS } from './command.ts';
+import { OF_CLIENT_ADMIN } from './client-command.ts';
+import type { ConnectionCommand } from './command.ts';
 import type { CommandContext } from './context.ts';
 import { wrongSubcommandCall } from './errors.ts';
 
-const OF_PAUSES = {
-  flags: ['admin', 'noscript', 'loading', 'stale'],
-  keys: NO_KEYS,
-  categories: ['connection'],
-  group: 'connection',
-} as const;
-
-export const PAUSE: Command = {
-  ...OF_PAUSES,
+export const PAUSE: ConnectionCommand = {
+  ...OF_CLIENT_ADMIN,
   name: 'pause',
-  scope: 'connection',
   usage: 'timeout [WRITE|ALL]',
   arity: -3,
   summary: 'Stop processing commands from clients for some time',
@@ -39,10 +32,9 @@ export function parseTimeout(argument: Buffer): number | string {
   return timeoutMs < 0 ? 'ERR timeout is negative' : Number(timeoutMs);
 }
 
-export const UNPAUSE: Command = {
-  ...OF_PAUSES,
+export const UNPAUSE: ConnectionCommand = {
+  ...OF_CLIENT_ADMIN,
   name: 'unpause',
-  scope: 'connection',
   arity: 2,
   summary: 'Resume processing of clients that were paused',
   run({ reply, server }) {

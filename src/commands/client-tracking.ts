@@ -1,6 +1,7 @@
 import { isWord } from './arguments.ts';
 import { integerOf } from './checked-arguments.ts';
-import { type ConnectionCommand, NO_KEYS } from './command.ts';
+import { OF_CLIENT } from './client-command.ts';
+import type { ConnectionCommand } from './command.ts';
 import { CommandError, replyingErrors } from './command-error.ts';
 import type { CommandContext, Connection } from './context.ts';
 import { SYNTAX_ERROR, unfounded } from './errors.ts';
@@ -38,16 +39,8 @@ export interface Tracking {
 
 const MAX_PREFIXES = 1_000;
 
-const OF_TRACKING = {
-  scope: 'connection',
-  flags: ['noscript', 'loading', 'stale'],
-  keys: NO_KEYS,
-  categories: ['connection'],
-  group: 'connection',
-} as const;
-
 const TRACKING: ConnectionCommand = {
-  ...OF_TRACKING,
+  ...OF_CLIENT,
   name: 'tracking',
   usage: '(ON|OFF) [REDIRECT client-id] [PREFIX prefix]... [BCAST] [OPTIN] [OPTOUT] [NOLOOP]',
   arity: -3,
@@ -134,7 +127,7 @@ function overlapIn(added: readonly string[], existing: readonly string[]): strin
 }
 
 const CACHING: ConnectionCommand = {
-  ...OF_TRACKING,
+  ...OF_CLIENT,
   name: 'caching',
   usage: '(YES|NO)',
   arity: 3,
@@ -156,7 +149,7 @@ const CACHING: ConnectionCommand = {
 };
 
 const GETREDIR: ConnectionCommand = {
-  ...OF_TRACKING,
+  ...OF_CLIENT,
   name: 'getredir',
   arity: 2,
   summary: 'Get tracking notifications redirection client ID if any',
@@ -164,7 +157,7 @@ const GETREDIR: ConnectionCommand = {
 };
 
 const TRACKINGINFO: ConnectionCommand = {
-  ...OF_TRACKING,
+  ...OF_CLIENT,
   name: 'trackinginfo',
   arity: 2,
   summary: 'Return information about server assisted client side caching for the current connection',

@@ -1,38 +1,29 @@
 import { replyWithTexts } from './all-nodes.ts';
 import { isWord, parseInteger } from './arguments.ts';
 import { attributeError, CLIENT_NAMES } from './client-attributes.ts';
+import { OF_CLIENT, OF_CLIENT_ADMIN } from './client-command.ts';
 import { KILL, UNBLOCK } from './client-kill.ts';
 import { clientLine, idIn } from './client-line.ts';
 import { PAUSE, UNPAUSE } from './client-pause.ts';
 import { type ClientFilter, MAX_IDS } from './client-questions.ts';
 import { TRACKING_COMMANDS } from './client-tracking.ts';
 import { parseClientType } from './client-types.ts';
-import { type Command, NO_KEYS } from './command.ts';
+import type { Command, ConnectionCommand } from './command.ts';
 import { container } from './container.ts';
 import type { CommandContext } from './context.ts';
 import { echo, SYNTAX_ERROR } from './errors.ts';
 
-/** Shared by most subcommands of CLIENT. */
-const OF_CLIENT = {
-  flags: ['noscript', 'loading', 'stale'],
-  keys: NO_KEYS,
-  categories: ['connection'],
-  group: 'connection',
-} as const;
-
-const ID: Command = {
+const ID: ConnectionCommand = {
   ...OF_CLIENT,
   name: 'id',
-  scope: 'connection',
   arity: 2,
   summary: 'Returns the client ID for the current connection',
   run: ({ connection, reply }) => reply.integer(connection.id),
 };
 
-const GETNAME: Command = {
+const GETNAME: ConnectionCommand = {
   ...OF_CLIENT,
   name: 'getname',
-  scope: 'connection',
   arity: 2,
   summary: 'Get the current connection name',
   run({ connection, reply }) {
@@ -41,10 +32,9 @@ const GETNAME: Command = {
   },
 };
 
-const SETNAME: Command = {
+const SETNAME: ConnectionCommand = {
   ...OF_CLIENT,
   name: 'setname',
-  scope: 'connection',
   usage: 'connection-name',
   arity: 3,
   summary: 'Set the current connection name',
@@ -60,10 +50,9 @@ const SETNAME: Command = {
 };
 
 /** From Redis 7.2. Client libraries send it, and take an error for an older server. */
-const SETINFO: Command = {
+const SETINFO: ConnectionCommand = {
   ...OF_CLIENT,
   name: 'setinfo',
-  scope: 'connection',
   usage: '(LIB-NAME libname|LIB-VER libver)',
   arity: 4,
   summary: 'Set client or connection specific info',
@@ -87,22 +76,19 @@ const SETINFO: Command = {
   },
 };
 
-const INFO: Command = {
+const INFO: ConnectionCommand = {
   ...OF_CLIENT,
   name: 'info',
-  scope: 'connection',
   arity: 2,
   summary: 'Returns information about the current client connection.',
   run: ({ connection, reply, server }) => reply.verbatim('txt', clientLine(connection, server.monotonicMs())),
 };
 
-const LIST: Command = {
-  ...OF_CLIENT,
+const LIST: ConnectionCommand = {
+  ...OF_CLIENT_ADMIN,
   name: 'list',
-  scope: 'connection',
   usage: '[TYPE (NORMAL|MASTER|REPLICA|PUBSUB)|ID client-id...]',
   arity: -2,
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   summary: 'Get the list of client connections',
   run: list,
 };
@@ -146,13 +132,11 @@ function listByIds(context: CommandContext, ids: readonly number[]): void {
   );
 }
 
-const NO_EVICT: Command = {
-  ...OF_CLIENT,
+const NO_EVICT: ConnectionCommand = {
+  ...OF_CLIENT_ADMIN,
   name: 'no-evict',
-  scope: 'connection',
   usage: '(ON|OFF)',
   arity: 3,
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   summary: 'Set client eviction mode for the current connection',
   run: context =>
     runToggle(context, isOn => {
@@ -161,10 +145,9 @@ const NO_EVICT: Command = {
 };
 
 /** From Redis 7.2. */
-const NO_TOUCH: Command = {
+const NO_TOUCH: ConnectionCommand = {
   ...OF_CLIENT,
   name: 'no-touch',
-  scope: 'connection',
   usage: '(ON|OFF)',
   arity: 3,
   summary: 'Controls whether commands sent by the client will alter the LRU/LFU of the keys they access.',
@@ -186,10 +169,9 @@ function runToggle({ args, reply }: CommandContext, set: (isOn: boolean) => void
   reply.ok();
 }
 
-const REPLY: Command = {
+const REPLY: ConnectionCommand = {
   ...OF_CLIENT,
   name: 'reply',
-  scope: 'connection',
   usage: '(ON|OFF|SKIP)',
   arity: 3,
   summary: 'Instruct the server whether to reply to commands',

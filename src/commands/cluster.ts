@@ -2,32 +2,29 @@ import { SLOT_COUNT, slotOf } from '../lib/slots.ts';
 import { parseInteger } from './arguments.ts';
 import { clusterNodesText } from './cluster-nodes.ts';
 import { isLive, type ServedRange, servedRanges, writeShards, writeSlots } from './cluster-slots.ts';
-import { type Command, NO_KEYS } from './command.ts';
+import type { Command, ConnectionCommand } from './command.ts';
 import { container } from './container.ts';
 import type { CommandContext } from './context.ts';
 import { NOT_AN_INTEGER } from './errors.ts';
 
 /** Shared by most subcommands of CLUSTER. */
 const OF_CLUSTER = {
+  scope: 'connection',
   flags: ['stale'],
-  keys: NO_KEYS,
-  categories: [],
   group: 'cluster',
 } as const;
 
-const MYID: Command = {
+const MYID: ConnectionCommand = {
   ...OF_CLUSTER,
   name: 'myid',
-  scope: 'connection',
   arity: 2,
   summary: 'Return the node id',
   run: ({ reply, server }) => reply.bulkString(server.self.clusterNodeId),
 };
 
-const INFO: Command = {
+const INFO: ConnectionCommand = {
   ...OF_CLUSTER,
   name: 'info',
-  scope: 'connection',
   arity: 2,
   summary: 'Provides info about Redis Cluster node state',
   run(context) {
@@ -60,28 +57,25 @@ function clusterInfo(context: CommandContext): Readonly<Record<string, string | 
   };
 }
 
-const SLOTS: Command = {
+const SLOTS: ConnectionCommand = {
   ...OF_CLUSTER,
   name: 'slots',
-  scope: 'connection',
   arity: 2,
   summary: 'Get array of Cluster slot to node mappings',
   run: context => writeSlots(context.reply, served(context)),
 };
 
-const SHARDS: Command = {
+const SHARDS: ConnectionCommand = {
   ...OF_CLUSTER,
   name: 'shards',
-  scope: 'connection',
   arity: 2,
   summary: 'Get array of cluster slots to node mappings',
   run: context => writeShards(context.reply, served(context)),
 };
 
-const NODES: Command = {
+const NODES: ConnectionCommand = {
   ...OF_CLUSTER,
   name: 'nodes',
-  scope: 'connection',
   arity: 2,
   summary: 'Get Cluster config for the node',
   run(context) {
@@ -95,20 +89,18 @@ function served({ connection, server }: CommandContext): ServedRange[] {
   return servedRanges(server.slotRanges(connection.db));
 }
 
-const KEYSLOT: Command = {
+const KEYSLOT: ConnectionCommand = {
   ...OF_CLUSTER,
   name: 'keyslot',
-  scope: 'connection',
   usage: 'key',
   arity: 3,
   summary: 'Returns the hash slot of the specified key',
   run: ({ args, reply }) => reply.integer(slotOf(args[2]!)),
 };
 
-const COUNTKEYSINSLOT: Command = {
+const COUNTKEYSINSLOT: ConnectionCommand = {
   ...OF_CLUSTER,
   name: 'countkeysinslot',
-  scope: 'connection',
   usage: 'slot',
   arity: 3,
   summary: 'Return the number of local keys in the specified hash slot',
@@ -155,7 +147,6 @@ function acknowledged(name: string, summary: string, flags: Command['flags']): C
     scope: 'connection',
     arity: 1,
     flags,
-    keys: NO_KEYS,
     categories: ['connection'],
     summary,
     group: 'cluster',

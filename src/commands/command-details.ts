@@ -29,9 +29,16 @@ export const CATEGORIES = [
   'scripting',
 ] as const;
 
+/** The groups whose category has another name. Groups such as `server` have none. */
+const CATEGORY_OF_GROUP: Readonly<Record<string, string>> = {
+  generic: 'keyspace',
+  'sorted-set': 'sortedset',
+  transactions: 'transaction',
+};
+
 /** The command's categories, including those implied by its flags (server.c, `setImplicitACLCategories`). */
 export function categoriesOf(command: RegisteredCommand): string[] {
-  const { categories } = command.definition;
+  const { group, categories = [CATEGORY_OF_GROUP[group] ?? group] } = command.definition;
   const isAdmin = command.has('admin');
   const all = new Set([
     ...categories,
@@ -52,11 +59,11 @@ export function factsOf({ fullName, definition }: RegisteredCommand): CommandFac
 
 /** Writes a command in the format of `COMMAND` and `COMMAND INFO` (server.c, `addReplyCommandInfo`). */
 export function writeCommandInfo(reply: ReplyWriter, command: RegisteredCommand): void {
-  const { arity, keys } = command.definition;
+  const { keys, definition } = command;
   const { tips = [] } = factsOf(command);
   reply.array(10);
   reply.bulkString(command.fullName);
-  reply.integer(arity);
+  reply.integer(definition.arity);
   writeSetOfNames(
     reply,
     COMMAND_FLAGS.filter(flag => command.has(flag)),
@@ -138,8 +145,8 @@ export function writeKeyFlags(
 }
 
 /** Redis's key specifications: one for all keys, or one for the first and one for the others. */
-function writeKeySpecifications(reply: ReplyWriter, { definition }: RegisteredCommand): void {
-  const { keys, keyCountAt, keysBehind, keyFlags = [], laterKeyFlags, unknownKeys, optionalKeys } = definition;
+function writeKeySpecifications(reply: ReplyWriter, { keys, definition }: RegisteredCommand): void {
+  const { keyCountAt, keysBehind, keyFlags = [], laterKeyFlags, unknownKeys, optionalKeys } = definition;
   if (optionalKeys !== undefined) {
     reply.set(1 + optionalKeys.length);
     writeKeySpecification(reply, definition, keyFlags, keys);

@@ -54,6 +54,13 @@ export const THIRD_ARGUMENT: KeyPositions = { first: 3, last: 3, step: 1 };
 export const EVERY_ARGUMENT: KeyPositions = { first: 1, last: -1, step: 1 };
 export const EVERY_OTHER_ARGUMENT: KeyPositions = { first: 1, last: -1, step: 2 };
 
+/** Shared by the commands that administer a node. */
+export const OF_ADMIN = {
+  scope: 'connection',
+  flags: ['admin', 'noscript', 'loading', 'stale'],
+  group: 'server',
+} as const satisfies Partial<Command>;
+
 /**
  * A command as data: its description for `COMMAND`, the rules that are checked before it runs, and its handler. `scope` says
  * where the handler runs, and so what it gets.
@@ -141,7 +148,8 @@ export interface Description extends CommandFacts {
   /** The number of arguments, including the name; −n means at least n. */
   readonly arity: number;
   readonly flags: readonly CommandFlag[];
-  readonly keys: KeyPositions;
+  /** Absent for none. */
+  readonly keys?: KeyPositions;
   /** How the command uses its keys, as Redis's key flags (`RO`, `access`). Only for commands with keys. */
   readonly keyFlags?: readonly string[];
   /** The same for the keys behind the first one, if the command uses them in another way. */
@@ -149,8 +157,8 @@ export interface Description extends CommandFacts {
   readonly keyNotes?: string;
   /** For commands whose key flags depend on their arguments. */
   keyFlagsOf?(args: readonly Buffer[]): readonly string[];
-  /** Redis's ACL categories without `@`, except for those that the flags imply. */
-  readonly categories: readonly string[];
+  /** Redis's ACL categories without `@`, except for those that the flags imply. By default that of its group. */
+  readonly categories?: readonly string[];
   /** One sentence, for `COMMAND DOCS`. */
   readonly summary: string;
   /** The arguments behind the name, in the notation of `parseUsage`. */

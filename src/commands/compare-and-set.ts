@@ -29,7 +29,6 @@ const DELIFEQ: OrderedCommand = {
   flags: ['write', 'fast'],
   keys: FIRST_ARGUMENT,
   keyFlags: ['RW', 'access', 'delete'],
-  categories: ['string'],
   summary: 'Delete a key if it has the given value',
   since: '9.0.0',
   complexity: 'O(1)',

@@ -1,21 +1,13 @@
-import { type Command, NO_KEYS } from './command.ts';
+import { type Command, type ConnectionCommand, OF_ADMIN } from './command.ts';
 import { changeSettings } from './config-set.ts';
 import { container } from './container.ts';
 import type { CommandContext } from './context.ts';
 import { isGlob, matchesGlob } from './glob.ts';
 import { settingsOf } from './number-settings.ts';
 
-const OF_CONFIG = {
-  flags: ['admin', 'noscript', 'loading', 'stale'],
-  keys: NO_KEYS,
-  categories: [],
-  group: 'server',
-} as const;
-
-const GET: Command = {
-  ...OF_CONFIG,
+const GET: ConnectionCommand = {
+  ...OF_ADMIN,
   name: 'get',
-  scope: 'connection',
   usage: 'parameter...',
   arity: -3,
   summary: 'Get the values of configuration parameters',
@@ -52,10 +44,9 @@ function getSettings({ args, reply, server }: CommandContext): void {
   }
 }
 
-const RESETSTAT: Command = {
-  ...OF_CONFIG,
+const RESETSTAT: ConnectionCommand = {
+  ...OF_ADMIN,
   name: 'resetstat',
-  scope: 'connection',
   arity: 2,
   summary: 'Reset the stats returned by INFO',
   run({ reply, server }) {
@@ -64,10 +55,9 @@ const RESETSTAT: Command = {
   },
 };
 
-const SET: Command = {
-  ...OF_CONFIG,
+const SET: ConnectionCommand = {
+  ...OF_ADMIN,
   name: 'set',
-  scope: 'connection',
   usage: 'parameter value [parameter value ...]',
   arity: -4,
   summary: 'Set configuration parameters to the given values',

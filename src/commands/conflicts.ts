@@ -1,13 +1,12 @@
-import { type Command, SECOND_ARGUMENT } from './command.ts';
+import { type ConnectionCommand, SECOND_ARGUMENT } from './command.ts';
 import { OF_COTERIE } from './coterie-command.ts';
 import { type ReplyFields, writeData } from './reply-map.ts';
 import type { ReplicaConflict, ReplicaVersion } from './server.ts';
 
 /** `COTERIE CONFLICTS key`: the versions that lost on any replica, each version once. */
-export const CONFLICTS: Command = {
+export const CONFLICTS: ConnectionCommand = {
   ...OF_COTERIE,
   name: 'conflicts',
-  scope: 'connection',
   usage: 'key',
   arity: 3,
   keys: SECOND_ARGUMENT,

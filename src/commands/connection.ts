@@ -1,10 +1,10 @@
 import { DEFAULT_USER } from './acl/users.ts';
 import { parseName } from './arguments.ts';
 import { authenticate, WRONG_PASSWORD } from './authentication.ts';
-import { type Command, NO_KEYS, type PlainCommand } from './command.ts';
+import type { Command, ConnectionCommand, PlainCommand } from './command.ts';
 import { NO_SUCH_DATABASE, parseDatabase } from './database-number.ts';
 import { SYNTAX_ERROR, wrongArity } from './errors.ts';
-import { HELLO } from './hello.ts';
+import { HELLO, OF_LOGIN } from './hello.ts';
 
 const NOTHING = Buffer.alloc(0);
 
@@ -15,8 +15,6 @@ const PING: PlainCommand = {
   usage: '[message]',
   arity: -1,
   flags: ['fast'],
-  keys: NO_KEYS,
-  categories: ['connection'],
   summary: 'Ping the server',
   group: 'connection',
   run({ args, connection, reply }) {
@@ -38,8 +36,6 @@ const ECHO: PlainCommand = {
   usage: 'message',
   arity: 2,
   flags: ['loading', 'stale', 'fast'],
-  keys: NO_KEYS,
-  categories: ['connection'],
   summary: 'Echo the given string',
   group: 'connection',
   run: ({ args, reply }) => reply.bulkRange(args[1]!, 0, args[1]!.length),
@@ -51,8 +47,6 @@ const SELECT: Command = {
   usage: 'index',
   arity: 2,
   flags: ['loading', 'stale', 'fast'],
-  keys: NO_KEYS,
-  categories: ['connection'],
   summary: 'Change the selected database for the current connection',
   group: 'connection',
   run({ args, connection, reply }) {
@@ -63,16 +57,12 @@ const SELECT: Command = {
   },
 };
 
-const AUTH: Command = {
+const AUTH: ConnectionCommand = {
+  ...OF_LOGIN,
   name: 'auth',
-  scope: 'connection',
   usage: '[username] password',
   arity: -2,
-  flags: ['noscript', 'loading', 'stale', 'fast', 'no_auth', 'allow_busy'],
-  keys: NO_KEYS,
-  categories: ['connection'],
   summary: 'Authenticate to the server',
-  group: 'connection',
   run(context) {
     const { args, reply, server } = context;
     const password = args[args.length - 1]!;
@@ -87,30 +77,22 @@ const AUTH: Command = {
   },
 };
 
-const QUIT: Command = {
+const QUIT: ConnectionCommand = {
+  ...OF_LOGIN,
   name: 'quit',
-  scope: 'connection',
   arity: -1,
-  flags: ['noscript', 'loading', 'stale', 'fast', 'no_auth', 'allow_busy'],
-  keys: NO_KEYS,
-  categories: ['connection'],
   summary: 'Close the connection',
-  group: 'connection',
   run({ connection, reply }) {
     reply.ok();
     connection.closeAfterReply();
   },
 };
 
-const RESET: Command = {
+const RESET: ConnectionCommand = {
+  ...OF_LOGIN,
   name: 'reset',
-  scope: 'connection',
   arity: 1,
-  flags: ['noscript', 'loading', 'stale', 'fast', 'no_auth', 'allow_busy'],
-  keys: NO_KEYS,
-  categories: ['connection'],
   summary: 'Reset the connection',
-  group: 'connection',
   run(context) {
     context.server.monitors.end(context.connection);
     context.server.tracking.end(context.connection);

@@ -1,5 +1,5 @@
 import { isWord, parseInteger } from './arguments.ts';
-import type { Command } from './command.ts';
+import type { ConnectionCommand } from './command.ts';
 import type { CommandContext, Consistency } from './context.ts';
 import { OF_COTERIE } from './coterie-command.ts';
 import { SYNTAX_ERROR } from './errors.ts';
@@ -8,10 +8,9 @@ import { writeData } from './reply-map.ts';
 const WORDS = ['one', 'quorum', 'all'] as const;
 
 /** `COTERIE CONSISTENCY [READ count] [WRITE count]`: R and W of this connection, until it selects another keyspace. */
-export const CONSISTENCY: Command = {
+export const CONSISTENCY: ConnectionCommand = {
   ...OF_COTERIE,
   name: 'consistency',
-  scope: 'connection',
   usage: '[READ count] [WRITE count]',
   arity: -2,
   summary: 'Show or set how many replicas must answer a read and acknowledge a write of this connection',

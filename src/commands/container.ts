@@ -1,5 +1,5 @@
 import { assert } from '../lib/assert.ts';
-import { type Command, NO_KEYS } from './command.ts';
+import type { Command, ConnectionCommand } from './command.ts';
 
 /** The fields that each container sets itself. */
 type ContainerData = Pick<Command, 'name' | 'summary' | 'since' | 'group'>;
@@ -15,7 +15,6 @@ export function container(data: ContainerData, subcommands: readonly Command[], 
     scope: 'connection',
     arity: -2,
     flags: [],
-    keys: NO_KEYS,
     categories: [],
     complexity: 'Depends on subcommand.',
     subcommands: [...subcommands, helpCommand(data.name, data.group, help)],
@@ -24,7 +23,7 @@ export function container(data: ContainerData, subcommands: readonly Command[], 
 }
 
 /** The `HELP` of a container in Redis's layout (networking.c, `addReplyHelp`). */
-export function helpCommand(name: string, group: string, help: readonly string[]): Command {
+export function helpCommand(name: string, group: string, help: readonly string[]): ConnectionCommand {
   const lines = [
     `${name.toUpperCase()} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`,
     ...help,
@@ -36,8 +35,8 @@ export function helpCommand(name: string, group: string, help: readonly string[]
     scope: 'connection',
     arity: 2,
     flags: ['loading', 'stale'],
-    keys: NO_KEYS,
-    categories: categoriesOfHelp(name, group),
+    // As in Redis.
+    ...(name === 'pubsub' && { categories: [] }),
     summary: 'Show helpful text about the different subcommands',
     since: '5.0.0',
     group,
@@ -47,10 +46,4 @@ export function helpCommand(name: string, group: string, help: readonly string[]
       for (const line of lines) reply.simple(line);
     },
   };
-}
-
-function categoriesOfHelp(name: string, group: string): readonly string[] {
-  if (group === 'stream' || group === 'scripting') return [group];
-  if (name === 'object') return ['keyspace'];
-  return group === 'connection' || name === 'command' ? ['connection'] : [];
 }

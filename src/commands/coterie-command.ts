@@ -1,10 +1,9 @@
-import { type Command, NO_KEYS } from './command.ts';
+import type { Command } from './command.ts';
 
 /** Shared by the subcommands of COTERIE. */
 export const OF_COTERIE = {
+  scope: 'connection',
   flags: ['loading', 'stale'],
-  keys: NO_KEYS,
-  categories: [],
   since: '7.0.0',
   group: 'coterie',
 } as const satisfies Partial<Command>;

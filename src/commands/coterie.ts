@@ -3,7 +3,7 @@ import type { ReplyWriter } from '../resp/reply-writer.ts';
 import { CONVERGED, SYNC } from './anti-entropy.ts';
 import { isWord, parseInteger } from './arguments.ts';
 import { BACKUP } from './backup.ts';
-import { type Command, SECOND_ARGUMENT } from './command.ts';
+import { type Command, type ConnectionCommand, SECOND_ARGUMENT } from './command.ts';
 import { CONFLICTS } from './conflicts.ts';
 import { CONSISTENCY } from './consistency.ts';
 import { container } from './container.ts';
@@ -24,10 +24,9 @@ function addressOf({ host, port }: ServerNode['client']): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-const NODES: Command = {
+const NODES: ConnectionCommand = {
   ...OF_COTERIE,
   name: 'nodes',
-  scope: 'connection',
   arity: 2,
   summary: 'List the members of the cluster as this node sees them',
   complexity: 'O(N) where N is the number of members',
@@ -75,10 +74,9 @@ function describeMoves(moves: ServerMoves | undefined): ReplyFields {
   };
 }
 
-const RING: Command = {
+const RING: ConnectionCommand = {
   ...OF_COTERIE,
   name: 'ring',
-  scope: 'connection',
   usage: 'key',
   arity: 3,
   keys: SECOND_ARGUMENT,
@@ -107,10 +105,9 @@ function placeOf({ args, connection, server }: CommandContext): ReplyFields {
 }
 
 /** The reply waits for the other replicas, in the connection's reply order. */
-const EXPLAIN: Command = {
+const EXPLAIN: ConnectionCommand = {
   ...OF_COTERIE,
   name: 'explain',
-  scope: 'connection',
   usage: 'key',
   arity: 3,
   keys: SECOND_ARGUMENT,
@@ -143,10 +140,9 @@ function describeVersion(version: ReplicaVersion): ReplyFields {
   };
 }
 
-const GROUPS: Command = {
+const GROUPS: ConnectionCommand = {
   ...OF_COTERIE_ADMIN,
   name: 'groups',
-  scope: 'connection',
   usage: '[FOUND db [FORCE]]',
   arity: -2,
   summary: 'List the Raft groups of the strong keyspaces, or begin one anew',
@@ -178,10 +174,9 @@ function foundGroup([, , verb, db, force, ...rest]: readonly Buffer[], reply: Re
   else reply.error(error);
 }
 
-const KEYSPACES: Command = {
+const KEYSPACES: ConnectionCommand = {
   ...OF_COTERIE,
   name: 'keyspaces',
-  scope: 'connection',
   arity: 2,
   summary: 'List the keyspaces with their policies and what this node stores of them',
   complexity: 'O(N) where N is the number of keyspaces',

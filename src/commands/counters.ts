@@ -1,22 +1,20 @@
 import { MIN_INT64, parseExactInt64 } from '../resp/int64.ts';
 import { type Addition, sumOf } from '../store/addition.ts';
 import { latin1Of, MAX_NUMBER_BYTES } from '../store/counter.ts';
-import { FIRST_ARGUMENT, type KeyCommand } from './command.ts';
+import type { KeyCommand } from './command.ts';
 import type { KeyCommandContext } from './context.ts';
 import { NOT_AN_INTEGER } from './errors.ts';
+import { OF_STRING } from './strings.ts';
 
 const OF_COUNTER = {
-  keys: FIRST_ARGUMENT,
+  ...OF_STRING,
   keyFlags: ['RW', 'access', 'update'],
   flags: ['write', 'denyoom', 'fast'],
-  categories: ['string'],
-  group: 'string',
 } as const;
 
 const INCR: KeyCommand = {
   ...OF_COUNTER,
   name: 'incr',
-  scope: 'keys',
   usage: 'key',
   arity: 2,
   summary: 'Increment the integer value of a key by one',
@@ -26,7 +24,6 @@ const INCR: KeyCommand = {
 const DECR: KeyCommand = {
   ...OF_COUNTER,
   name: 'decr',
-  scope: 'keys',
   usage: 'key',
   arity: 2,
   summary: 'Decrement the integer value of a key by one',
@@ -36,7 +33,6 @@ const DECR: KeyCommand = {
 const INCRBY: KeyCommand = {
   ...OF_COUNTER,
   name: 'incrby',
-  scope: 'keys',
   usage: 'key increment',
   arity: 3,
   summary: 'Increment the integer value of a key by the given amount',
@@ -50,7 +46,6 @@ const INCRBY: KeyCommand = {
 const DECRBY: KeyCommand = {
   ...OF_COUNTER,
   name: 'decrby',
-  scope: 'keys',
   usage: 'key decrement',
   arity: 3,
   summary: 'Decrement the integer value of a key by the given number',
@@ -66,7 +61,6 @@ const DECRBY: KeyCommand = {
 const INCRBYFLOAT: KeyCommand = {
   ...OF_COUNTER,
   name: 'incrbyfloat',
-  scope: 'keys',
   usage: 'key increment',
   arity: 3,
   summary: 'Increment the float value of a key by the given amount',

@@ -1,23 +1,19 @@
-import { type Command, NO_KEYS } from './command.ts';
+import { type Command, type ConnectionCommand, OF_ADMIN } from './command.ts';
 import { container } from './container.ts';
 import { FAULTS_ARE_OFF } from './errors.ts';
 
 /** A day: more than any test waits. */
 const MAX_SECONDS = 86_400;
 
+const OF_DEBUG = { ...OF_ADMIN, since: '1.0.0', complexity: 'O(1)' } as const;
+
 /** The node goes on in the cluster meanwhile: only its clients wait. */
-const SLEEP: Command = {
+const SLEEP: ConnectionCommand = {
+  ...OF_DEBUG,
   name: 'sleep',
-  scope: 'connection',
   usage: 'seconds',
   arity: 3,
-  flags: ['admin', 'noscript', 'loading', 'stale'],
-  keys: NO_KEYS,
-  categories: [],
   summary: 'Fault injection: answer no client of this node for so long',
-  since: '1.0.0',
-  group: 'server',
-  complexity: 'O(1)',
   run({ args, connection, reply, server }) {
     if (!server.faultCommands) return reply.error(FAULTS_ARE_OFF);
     const text = args[2]!.toString('latin1');
@@ -29,18 +25,12 @@ const SLEEP: Command = {
 };
 
 /** The tests of client libraries use it. */
-const ERROR: Command = {
+const ERROR: ConnectionCommand = {
+  ...OF_DEBUG,
   name: 'error',
-  scope: 'connection',
   usage: 'message',
   arity: 3,
-  flags: ['admin', 'noscript', 'loading', 'stale'],
-  keys: NO_KEYS,
-  categories: [],
   summary: 'Fault injection: reply with this error',
-  since: '1.0.0',
-  group: 'server',
-  complexity: 'O(1)',
   run({ args, reply, server }) {
     if (server.faultCommands) reply.errorBytes(args[2]!.toString('latin1'));
     else reply.error(FAULTS_ARE_OFF);

@@ -1,5 +1,5 @@
 import { isWord, parseName } from './arguments.ts';
-import type { Command } from './command.ts';
+import type { ConnectionCommand } from './command.ts';
 import type { CommandContext } from './context.ts';
 import { OF_COTERIE_ADMIN } from './coterie-command.ts';
 import { echo, FAULTS_ARE_OFF, SYNTAX_ERROR } from './errors.ts';
@@ -7,10 +7,9 @@ import { echo, FAULTS_ARE_OFF, SYNTAX_ERROR } from './errors.ts';
 const OF_DRILLS = { ...OF_COTERIE_ADMIN, complexity: 'O(N) where N is the number of members' } as const;
 
 /** `COTERIE LINK DOWN|UP node node`. */
-export const LINK: Command = {
+export const LINK: ConnectionCommand = {
   ...OF_DRILLS,
   name: 'link',
-  scope: 'connection',
   usage: '(DOWN|UP) node node',
   arity: 5,
   summary: 'Fault injection: cut the link between two nodes, or restore it',

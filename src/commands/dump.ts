@@ -29,7 +29,6 @@ export const DUMP: KeyCommand = {
   flags: ['readonly'],
   keys: FIRST_ARGUMENT,
   keyFlags: ['RO', 'access'],
-  categories: ['keyspace'],
   summary: 'Return a serialized version of the value stored at the specified key.',
   group: 'generic',
   logVersion: 2,

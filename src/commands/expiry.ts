@@ -11,14 +11,13 @@ import { replyWhetherApplied } from './replies.ts';
 const NO_KEY = -2;
 const NO_EXPIRY = -1;
 
-const OF_EXPIRY = { keys: FIRST_ARGUMENT, categories: ['keyspace'], group: 'generic' } as const;
+const OF_EXPIRY = { scope: 'keys', keys: FIRST_ARGUMENT, group: 'generic' } as const;
 const ASKS = { ...OF_EXPIRY, arity: 2, flags: ['readonly', 'fast'], keyFlags: ['RO', 'access'] } as const;
 const SETS = { ...OF_EXPIRY, arity: -3, flags: ['write', 'fast'], keyFlags: ['RW', 'update'] } as const;
 
 const TTL: KeyCommand = {
   ...ASKS,
   name: 'ttl',
-  scope: 'keys',
   usage: 'key',
   summary: 'Get the time to live for a key in seconds',
   run: context => replyTimeToLive(context, toSeconds),
@@ -27,7 +26,6 @@ const TTL: KeyCommand = {
 const PTTL: KeyCommand = {
   ...ASKS,
   name: 'pttl',
-  scope: 'keys',
   usage: 'key',
   summary: 'Get the time to live for a key in milliseconds',
   run: context => replyTimeToLive(context, leftMs => leftMs),
@@ -36,7 +34,6 @@ const PTTL: KeyCommand = {
 const EXPIRETIME: KeyCommand = {
   ...ASKS,
   name: 'expiretime',
-  scope: 'keys',
   usage: 'key',
   summary: 'Get the expiration Unix timestamp for a key',
   run: context => replyExpiry(context, toSeconds),
@@ -45,7 +42,6 @@ const EXPIRETIME: KeyCommand = {
 const PEXPIRETIME: KeyCommand = {
   ...ASKS,
   name: 'pexpiretime',
-  scope: 'keys',
   usage: 'key',
   summary: 'Get the expiration Unix timestamp for a key in milliseconds',
   run: context => replyExpiry(context, atMs => atMs),
@@ -69,7 +65,6 @@ function replyExpiry({ args, keys }: KeyCommandContext, show: (atMs: number) => 
 const EXPIRE: KeyCommand = {
   ...SETS,
   name: 'expire',
-  scope: 'keys',
   usage: 'key seconds [NX|XX|GT|LT]',
   summary: "Set a key's time to live in seconds",
   run: context => expire(context, 'expire', 1000, context.server.wallMs()),
@@ -78,7 +73,6 @@ const EXPIRE: KeyCommand = {
 const PEXPIRE: KeyCommand = {
   ...SETS,
   name: 'pexpire',
-  scope: 'keys',
   usage: 'key milliseconds [NX|XX|GT|LT]',
   summary: "Set a key's time to live in milliseconds",
   run: context => expire(context, 'pexpire', 1, context.server.wallMs()),
@@ -87,7 +81,6 @@ const PEXPIRE: KeyCommand = {
 const EXPIREAT: KeyCommand = {
   ...SETS,
   name: 'expireat',
-  scope: 'keys',
   usage: 'key unix-time-seconds [NX|XX|GT|LT]',
   summary: 'Set the expiration for a key as a UNIX timestamp',
   run: context => expire(context, 'expireat', 1000, 0),
@@ -96,7 +89,6 @@ const EXPIREAT: KeyCommand = {
 const PEXPIREAT: KeyCommand = {
   ...SETS,
   name: 'pexpireat',
-  scope: 'keys',
   usage: 'key unix-time-milliseconds [NX|XX|GT|LT]',
   summary: 'Set the expiration for a key as a UNIX timestamp specified in milliseconds',
   run: context => expire(context, 'pexpireat', 1, 0),
@@ -149,7 +141,6 @@ function parseExpireCondition(args: readonly Buffer[]): ExpireCondition | { read
 const PERSIST: KeyCommand = {
   ...SETS,
   name: 'persist',
-  scope: 'keys',
   usage: 'key',
   arity: 2,
   summary: 'Remove the expiration from a key',

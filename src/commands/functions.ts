@@ -8,7 +8,7 @@ import { EVALUATION, KILL_SCRIPT, OF_SCRIPTS, READ_ONLY } from './scripts.ts';
 /** Redis shows the whole option, which may be code in the wrong place. */
 const MAX_ECHOED_OPTION = 1_024;
 
-const OF_FUNCTIONS = { ...OF_SCRIPTS, scope: 'scripts', logVersion: 2 } as const;
+const OF_FUNCTIONS = { ...OF_SCRIPTS, logVersion: 2 } as const;
 
 const FCALL: ScriptCommand = {
   ...EVALUATION,

@@ -6,7 +6,6 @@ import { replyBulk, replyForEach, replyHowMany, replyTruth } from './replies.ts'
 export const OF_HASH = {
   scope: 'ordered-keys',
   keys: FIRST_ARGUMENT,
-  categories: ['hash'],
   group: 'hash',
   logVersion: 2,
 } as const;

@@ -1,7 +1,7 @@
 import { isWord, parseInteger, parseName } from './arguments.ts';
 import { authenticate, WRONG_PASSWORD } from './authentication.ts';
 import { attributeError, CLIENT_NAMES } from './client-attributes.ts';
-import { type Command, NO_KEYS } from './command.ts';
+import type { ConnectionCommand } from './command.ts';
 import type { CommandContext } from './context.ts';
 import { echo } from './errors.ts';
 import { REDIS_MODE, REDIS_VERSION } from './redis-version.ts';
@@ -9,17 +9,20 @@ import { REDIS_MODE, REDIS_VERSION } from './redis-version.ts';
 const NOT_AUTHENTICATED =
   'NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time';
 
-/** `HELLO [version [AUTH user password] [SETNAME name]]` (networking.c, `helloCommand`). */
-export const HELLO: Command = {
-  name: 'hello',
+/** Shared by the commands that need no login. */
+export const OF_LOGIN = {
   scope: 'connection',
+  flags: ['noscript', 'loading', 'stale', 'fast', 'no_auth', 'allow_busy'],
+  group: 'connection',
+} as const;
+
+/** `HELLO [version [AUTH user password] [SETNAME name]]` (networking.c, `helloCommand`). */
+export const HELLO: ConnectionCommand = {
+  ...OF_LOGIN,
+  name: 'hello',
   usage: '[protover [AUTH username password] [SETNAME clientname]]',
   arity: -1,
-  flags: ['noscript', 'loading', 'stale', 'fast', 'no_auth', 'allow_busy'],
-  keys: NO_KEYS,
-  categories: ['connection'],
   summary: 'Handshake with Redis',
-  group: 'connection',
   run(context) {
     const { args, connection } = context;
     const error = args.length > 1 ? (versionError(args[1]!) ?? applyOptions(context)) : undefined;

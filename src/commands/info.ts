@@ -1,5 +1,5 @@
 import { isWord } from './arguments.ts';
-import { type Command, NO_KEYS } from './command.ts';
+import type { Command } from './command.ts';
 import { INFO_SECTIONS } from './info-sections.ts';
 
 /** `INFO [section …]`. Sections are returned in a fixed order, not in that of the request, as in Redis. */
@@ -9,7 +9,6 @@ export const INFO: Command = {
   usage: '[section...]',
   arity: -1,
   flags: ['loading', 'stale'],
-  keys: NO_KEYS,
   categories: ['dangerous'],
   summary: 'Get information and statistics about the server',
   group: 'server',

@@ -1,6 +1,6 @@
 import type { ReplyWriter } from '../resp/reply-writer.ts';
 import { isWord } from './arguments.ts';
-import { type ConnectionCommand, NO_KEYS } from './command.ts';
+import type { ConnectionCommand } from './command.ts';
 import { categoriesOf, writeCommandDocs, writeCommandInfo, writeKeyFlags } from './command-details.ts';
 import type { CommandTable } from './command-table.ts';
 import { helpCommand } from './container.ts';
@@ -13,7 +13,6 @@ import type { RegisteredCommand } from './registered-command.ts';
 const OF_COMMAND = {
   scope: 'connection',
   flags: ['loading', 'stale'],
-  keys: NO_KEYS,
   categories: ['connection'],
   group: 'server',
 } as const;
@@ -25,7 +24,7 @@ export function commandCommand(table: () => CommandTable): ConnectionCommand {
     name: 'command',
     arity: -1,
     summary: 'Get array of Redis command details',
-    subcommands: [...subcommands(table), helpCommand('command', 'server', HELP)],
+    subcommands: [...subcommands(table), { ...helpCommand('command', 'server', HELP), ...OF_COMMAND }],
     run: ({ reply }) => writeAll(reply, table()),
   };
 }

@@ -19,12 +19,12 @@ const SHARED = 2 ** 31 - 1;
 const TABLE_BYTES = 16;
 
 const OF_OBJECT = {
+  scope: 'keys',
   arity: 3,
   usage: 'key',
   flags: ['readonly'],
   keys: SECOND_ARGUMENT,
   keyFlags: ['RO'],
-  categories: ['keyspace'],
   group: 'generic',
 } as const;
 
@@ -56,7 +56,6 @@ const replyUntracked =
 const ENCODING: KeyCommand = {
   ...OF_OBJECT,
   name: 'encoding',
-  scope: 'keys',
   summary: 'Inspect the internal encoding of a Redis object',
   run: ({ args, keys }) => keys.read(args[2]!, 'object', replyEncoding),
 };
@@ -64,7 +63,6 @@ const ENCODING: KeyCommand = {
 const REFCOUNT: KeyCommand = {
   ...OF_OBJECT,
   name: 'refcount',
-  scope: 'keys',
   summary: 'Get the number of references to the value of the key',
   run: ({ args, keys }) => keys.read(args[2]!, 'object', replyReferences),
 };
@@ -73,7 +71,6 @@ const REFCOUNT: KeyCommand = {
 const FREQ: KeyCommand = {
   ...OF_OBJECT,
   name: 'freq',
-  scope: 'keys',
   summary: 'Get the logarithmic access frequency counter of a Redis object',
   run: ({ args, keys }) =>
     keys.read(
@@ -88,7 +85,6 @@ const FREQ: KeyCommand = {
 const IDLETIME: KeyCommand = {
   ...OF_OBJECT,
   name: 'idletime',
-  scope: 'keys',
   summary: 'Get the time since a Redis object was last accessed',
   run: ({ args, keys }) => keys.read(args[2]!, 'key', replyUntracked('ERR the last access of a key is not tracked')),
 };
@@ -101,7 +97,6 @@ const USAGE: KeyCommand = {
   flags: ['readonly'],
   keys: SECOND_ARGUMENT,
   keyFlags: ['RO'],
-  categories: [],
   summary: 'Estimate the memory usage of a key',
   group: 'server',
   run({ args, keys, reply }) {

@@ -21,7 +21,6 @@ const DEL: KeyCommand = {
   flags: ['write'],
   keys: EVERY_ARGUMENT,
   keyFlags: ['RM', 'delete'],
-  categories: ['keyspace'],
   summary: 'Delete a key',
   group: 'generic',
   run: remove,
@@ -29,44 +28,29 @@ const DEL: KeyCommand = {
 
 /** The same as DEL, because freeing a value is always fast here. */
 const UNLINK: KeyCommand = {
+  ...DEL,
   name: 'unlink',
-  scope: 'keys',
-  usage: 'key...',
-  arity: -2,
   flags: ['write', 'fast'],
-  keys: EVERY_ARGUMENT,
-  keyFlags: ['RM', 'delete'],
-  categories: ['keyspace'],
   summary: 'Delete a key asynchronously in another thread. Otherwise it is just as DEL, but non blocking.',
-  group: 'generic',
-  run: remove,
 };
 
-/** Counts the keys that exist. */
-const COUNTS = {
+const EXISTS: KeyCommand = {
+  name: 'exists',
+  scope: 'keys',
+  usage: 'key...',
   arity: -2,
   flags: ['readonly', 'fast'],
   keys: EVERY_ARGUMENT,
   keyFlags: ['RO'],
-  categories: ['keyspace'],
+  summary: 'Determine if a key exists',
   group: 'generic',
   run: countFound,
-} as const;
-
-const EXISTS: KeyCommand = {
-  ...COUNTS,
-  name: 'exists',
-  scope: 'keys',
-  usage: 'key...',
-  summary: 'Determine if a key exists',
 };
 
 /** The same as EXISTS, because there is no last access time here. */
 const TOUCH: KeyCommand = {
-  ...COUNTS,
+  ...EXISTS,
   name: 'touch',
-  scope: 'keys',
-  usage: 'key...',
   summary: 'Alters the last access time of a key(s). Returns the number of existing keys specified.',
 };
 
@@ -83,7 +67,6 @@ const TYPE: KeyCommand = {
   flags: ['readonly', 'fast'],
   keys: FIRST_ARGUMENT,
   keyFlags: ['RO'],
-  categories: ['keyspace'],
   summary: 'Determine the type stored at key',
   group: 'generic',
   run: ({ args, keys }) =>

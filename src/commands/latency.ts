@@ -2,21 +2,13 @@ import { type Histogram, upperMicrosOf } from '../lib/histogram.ts';
 import { milliseconds } from '../lib/milliseconds.ts';
 import type { ReplyWriter } from '../resp/reply-writer.ts';
 import { parseName } from './arguments.ts';
-import { type Command, type ConnectionCommand, NO_KEYS } from './command.ts';
+import { type Command, type ConnectionCommand, OF_ADMIN } from './command.ts';
 import { container } from './container.ts';
 import { echo } from './errors.ts';
 import type { LatencyEvent, LatencySpikes, SpikeHistory } from './latency-spikes.ts';
 
-const OF_LATENCY = {
-  scope: 'connection',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
-  keys: NO_KEYS,
-  categories: [],
-  group: 'server',
-} as const;
-
 const LATEST: ConnectionCommand = {
-  ...OF_LATENCY,
+  ...OF_ADMIN,
   name: 'latest',
   arity: 2,
   summary: 'Return the latest latency samples for all events.',
@@ -32,7 +24,7 @@ const LATEST: ConnectionCommand = {
 };
 
 const HISTORY: ConnectionCommand = {
-  ...OF_LATENCY,
+  ...OF_ADMIN,
   name: 'history',
   usage: 'event',
   arity: 3,
@@ -49,7 +41,7 @@ const HISTORY: ConnectionCommand = {
 };
 
 const RESET: ConnectionCommand = {
-  ...OF_LATENCY,
+  ...OF_ADMIN,
   name: 'reset',
   usage: '[event...]',
   arity: -2,
@@ -61,7 +53,7 @@ const RESET: ConnectionCommand = {
 };
 
 const GRAPH: ConnectionCommand = {
-  ...OF_LATENCY,
+  ...OF_ADMIN,
   name: 'graph',
   usage: 'event',
   arity: 3,
@@ -92,7 +84,7 @@ function summaryOf(event: string, { spikes, maxMs }: SpikeHistory): string {
 }
 
 const DOCTOR: ConnectionCommand = {
-  ...OF_LATENCY,
+  ...OF_ADMIN,
   name: 'doctor',
   arity: 2,
   summary: 'Return a human readable latency analysis report.',
@@ -119,7 +111,7 @@ function reportOn({ thresholdMs, byEvent }: LatencySpikes): string {
 }
 
 const HISTOGRAM: ConnectionCommand = {
-  ...OF_LATENCY,
+  ...OF_ADMIN,
   name: 'histogram',
   usage: '[command...]',
   arity: -2,

@@ -22,7 +22,6 @@ export const LCS: OrderedCommand = {
   flags: ['readonly'],
   keys: { first: 1, last: 2, step: 1 },
   keyFlags: ['RO', 'access'],
-  categories: ['string'],
   group: 'string',
   logVersion: 2,
   summary: 'Find longest common substring',

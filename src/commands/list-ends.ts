@@ -8,7 +8,6 @@ import { SYNTAX_ERROR } from './errors.ts';
 export const OF_LIST = {
   scope: 'ordered-keys',
   keys: FIRST_ARGUMENT,
-  categories: ['list'],
   group: 'list',
   logVersion: 2,
 } as const;

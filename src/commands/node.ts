@@ -1,5 +1,5 @@
 import { isWord, parseName } from './arguments.ts';
-import type { Command } from './command.ts';
+import type { ConnectionCommand } from './command.ts';
 import type { CommandContext } from './context.ts';
 import { OF_COTERIE_ADMIN } from './coterie-command.ts';
 import { drill } from './drills.ts';
@@ -9,10 +9,9 @@ import { echo, SYNTAX_ERROR } from './errors.ts';
  * `COTERIE NODE LEAVE|FORGET|DOWN|UP node`. LEAVE and FORGET reply when the change has been decided; moving the data
  * takes longer.
  */
-export const NODE: Command = {
+export const NODE: ConnectionCommand = {
   ...OF_COTERIE_ADMIN,
   name: 'node',
-  scope: 'connection',
   usage: '(LEAVE|FORGET|DOWN|UP) [node]',
   arity: -3,
   summary: 'Let a node leave the cluster, or remove a dead one; for fault injection, isolate one',

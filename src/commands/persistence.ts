@@ -1,5 +1,5 @@
 import { isWord } from './arguments.ts';
-import { type Command, NO_KEYS } from './command.ts';
+import type { Command, ConnectionCommand } from './command.ts';
 import { NO_DISK, SYNTAX_ERROR } from './errors.ts';
 
 /** Scripts recognise this text of Redis. */
@@ -7,17 +7,15 @@ const IN_PROGRESS = 'ERR Background save already in progress';
 
 /** SAVE and BGSAVE flush changes at once instead of after `flush-interval`. */
 const OF_SAVING = {
+  scope: 'connection',
   flags: ['admin', 'noscript', 'no_async_loading'],
-  keys: NO_KEYS,
-  categories: [],
   group: 'server',
 } as const satisfies Partial<Command>;
 
 /** Replies when everything that the node has is durable. Other clients are served meanwhile. */
-const SAVE: Command = {
+const SAVE: ConnectionCommand = {
   ...OF_SAVING,
   name: 'save',
-  scope: 'connection',
   arity: 1,
   flags: [...OF_SAVING.flags, 'no_multi'],
   summary: 'Synchronously save the dataset to disk',
@@ -31,10 +29,9 @@ const SAVE: Command = {
 };
 
 /** `BGSAVE [SCHEDULE]`. No other work of the disk prevents a save, so none is ever postponed. */
-const BGSAVE: Command = {
+const BGSAVE: ConnectionCommand = {
   ...OF_SAVING,
   name: 'bgsave',
-  scope: 'connection',
   usage: '[SCHEDULE]',
   arity: -1,
   summary: 'Asynchronously save the dataset to disk',
@@ -54,7 +51,6 @@ const LASTSAVE: Command = {
   scope: 'connection',
   arity: 1,
   flags: ['loading', 'stale', 'fast'],
-  keys: NO_KEYS,
   categories: ['admin', 'dangerous'],
   summary: 'Get the UNIX time stamp of the last successful save to disk',
   group: 'server',

@@ -6,7 +6,6 @@ import {
   type ConnectionCommand,
   EVERY_ARGUMENT,
   FIRST_ARGUMENT,
-  NO_KEYS,
   type PublisherCommand,
 } from './command.ts';
 import { container } from './container.ts';
@@ -19,8 +18,6 @@ import type { SubscriptionKind } from './subscriptions.ts';
 const OF_SUBSCRIBER = {
   scope: 'connection',
   flags: ['pubsub', 'noscript', 'loading', 'stale'],
-  keys: NO_KEYS,
-  categories: ['pubsub'],
   group: 'pubsub',
 } as const;
 
@@ -98,7 +95,6 @@ const OF_PUBLISHER = {
   channels: FIRST_ARGUMENT,
   arity: 3,
   flags: ['pubsub', 'loading', 'stale', 'fast'],
-  categories: ['pubsub'],
   group: 'pubsub',
 } as const;
 
@@ -115,7 +111,6 @@ const PUBLISH: PublisherCommand = {
   ...OF_PUBLISHER,
   name: 'publish',
   usage: 'channel message',
-  keys: NO_KEYS,
   summary: 'Post a message to a channel',
   run: publish('channel'),
 };
@@ -134,8 +129,6 @@ const SPUBLISH: PublisherCommand = {
 const OF_PUBSUB = {
   scope: 'connection',
   flags: ['pubsub', 'loading', 'stale'],
-  keys: NO_KEYS,
-  categories: ['pubsub'],
   group: 'pubsub',
 } as const;
 

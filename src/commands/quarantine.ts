@@ -1,14 +1,13 @@
 import { isWord } from './arguments.ts';
-import { type Command, THIRD_ARGUMENT } from './command.ts';
+import { type ConnectionCommand, THIRD_ARGUMENT } from './command.ts';
 import { OF_COTERIE_ADMIN } from './coterie-command.ts';
 import { SYNTAX_ERROR } from './errors.ts';
 import { writeData } from './reply-map.ts';
 
 /** `COTERIE QUARANTINE LIST`, `CLEAR`, `DROP key`: the records whose stamps are too far in the future. */
-export const QUARANTINE: Command = {
+export const QUARANTINE: ConnectionCommand = {
   ...OF_COTERIE_ADMIN,
   name: 'quarantine',
-  scope: 'connection',
   usage: '(LIST|CLEAR|DROP key)',
   arity: -3,
   keys: THIRD_ARGUMENT,

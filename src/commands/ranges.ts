@@ -1,13 +1,11 @@
 import { OUT_OF_MEMORY } from '../store/outcome.ts';
 import { parseInteger } from './arguments.ts';
-import { type Command, FIRST_ARGUMENT, type KeyCommand, type OrderedCommand } from './command.ts';
+import type { Command, KeyCommand, OrderedCommand } from './command.ts';
 import { MAX_STRING_BYTES, NOT_AN_INTEGER, STRING_TOO_LONG } from './errors.ts';
-
-const OF_STRING = { keys: FIRST_ARGUMENT, categories: ['string'], group: 'string' } as const;
+import { OF_STRING } from './strings.ts';
 
 const OF_PART = {
   ...OF_STRING,
-  scope: 'keys',
   usage: 'key start end',
   arity: 4,
   flags: ['readonly'],

@@ -1,7 +1,14 @@
 import { assert } from '../lib/assert.ts';
 import { isWord } from './arguments.ts';
 import type { Blocking } from './blocking.ts';
-import { type Command, type CommandFlag, countedKeyIndexes, type KeyPositions, keyIndexes } from './command.ts';
+import {
+  type Command,
+  type CommandFlag,
+  countedKeyIndexes,
+  type KeyPositions,
+  keyIndexes,
+  NO_KEYS,
+} from './command.ts';
 import { CommandNames } from './command-names.ts';
 import type { CommandContext, ReplicaContext } from './context.ts';
 import { NEEDS_SCRIPTS, needsOrder } from './errors.ts';
@@ -57,7 +64,7 @@ export class RegisteredCommand {
   readonly #maxArguments: number;
 
   constructor(definition: Command, nextId: () => number, container?: string) {
-    const { name, arity, keys, flags, scope, subcommands } = definition;
+    const { name, arity, keys = NO_KEYS, flags, scope, subcommands } = definition;
     this.definition = definition;
     this.id = nextId();
     this.fullName = container === undefined ? name : `${container}|${name}`;

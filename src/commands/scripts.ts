@@ -1,13 +1,12 @@
 import { isWord } from './arguments.ts';
-import { type Command, type ConnectionCommand, NO_KEYS, type ScriptCommand } from './command.ts';
+import type { Command, ConnectionCommand, ScriptCommand } from './command.ts';
 import { container } from './container.ts';
 
-export const OF_SCRIPTS = { keys: NO_KEYS, categories: ['scripting'], group: 'scripting' } as const;
+export const OF_SCRIPTS = { scope: 'scripts', group: 'scripting' } as const;
 
 /** What `EVAL` and `FCALL` have in common. */
 export const EVALUATION = {
   ...OF_SCRIPTS,
-  scope: 'scripts',
   mayWrite: true,
   arity: -3,
   flags: ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys', 'movablekeys'],
@@ -56,7 +55,6 @@ const EVALSHA_RO: ScriptCommand = {
 const LOAD: ScriptCommand = {
   ...OF_SCRIPTS,
   name: 'load',
-  scope: 'scripts',
   mayWrite: true,
   usage: 'script',
   arity: 3,
@@ -68,7 +66,6 @@ const LOAD: ScriptCommand = {
 const EXISTS: ScriptCommand = {
   ...OF_SCRIPTS,
   name: 'exists',
-  scope: 'scripts',
   mayWrite: false,
   usage: 'sha1...',
   arity: -3,
@@ -80,7 +77,6 @@ const EXISTS: ScriptCommand = {
 const FLUSH: ScriptCommand = {
   ...OF_SCRIPTS,
   name: 'flush',
-  scope: 'scripts',
   mayWrite: true,
   usage: '[ASYNC|SYNC]',
   arity: -2,

@@ -1,5 +1,5 @@
 import type { ReplyWriter } from '../resp/reply-writer.ts';
-import { type Command, NO_KEYS } from './command.ts';
+import { type Command, type ConnectionCommand, OF_ADMIN } from './command.ts';
 import { container } from './container.ts';
 import type { Server, ServerNode } from './server.ts';
 
@@ -12,18 +12,15 @@ import type { Server, ServerNode } from './server.ts';
 const MASTER_NAME = 'mymaster';
 
 const OF_SENTINEL = {
-  flags: ['admin', 'noscript', 'loading', 'stale'],
-  keys: NO_KEYS,
-  categories: [],
+  ...OF_ADMIN,
   since: '2.8.4',
   group: 'sentinel',
   complexity: 'O(N) where N is the number of nodes',
 } as const;
 
-const GET_MASTER: Command = {
+const GET_MASTER: ConnectionCommand = {
   ...OF_SENTINEL,
   name: 'get-master-addr-by-name',
-  scope: 'connection',
   usage: 'master-name',
   arity: 3,
   summary: 'Get port and address of a master instance',
@@ -35,10 +32,9 @@ const GET_MASTER: Command = {
   },
 };
 
-const MASTERS: Command = {
+const MASTERS: ConnectionCommand = {
   ...OF_SENTINEL,
   name: 'masters',
-  scope: 'connection',
   arity: 2,
   summary: 'List the monitored masters',
   run({ reply, server }) {
@@ -47,10 +43,9 @@ const MASTERS: Command = {
   },
 };
 
-const MASTER: Command = {
+const MASTER: ConnectionCommand = {
   ...OF_SENTINEL,
   name: 'master',
-  scope: 'connection',
   usage: 'master-name',
   arity: 3,
   summary: 'Shows the state of a master',
@@ -59,10 +54,9 @@ const MASTER: Command = {
 };
 
 /** The other nodes, as further sentinels. There are no replicas that a client could read from only. */
-const SENTINELS: Command = {
+const SENTINELS: ConnectionCommand = {
   ...OF_SENTINEL,
   name: 'sentinels',
-  scope: 'connection',
   usage: 'master-name',
   arity: 3,
   summary: 'List the Sentinel instances',
@@ -73,10 +67,9 @@ const SENTINELS: Command = {
   },
 };
 
-const noReplicas = (name: string): Command => ({
+const noReplicas = (name: string): ConnectionCommand => ({
   ...OF_SENTINEL,
   name,
-  scope: 'connection',
   usage: 'master-name',
   arity: 3,
   summary: 'List the monitored replicas',

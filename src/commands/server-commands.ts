@@ -1,6 +1,6 @@
 import { isWord, parseInteger } from './arguments.ts';
 import { parseTimeout } from './client-pause.ts';
-import { type Command, NO_KEYS, type PlainCommand } from './command.ts';
+import type { Command, PlainCommand } from './command.ts';
 import type { CommandContext } from './context.ts';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from './errors.ts';
 import { REDIS_VERSION } from './redis-version.ts';
@@ -11,8 +11,6 @@ const TIME: PlainCommand = {
   scope: 'none',
   arity: 1,
   flags: ['loading', 'stale', 'fast'],
-  keys: NO_KEYS,
-  categories: [],
   summary: 'Return the current server time',
   group: 'server',
   run({ reply, server }) {
@@ -29,7 +27,6 @@ const ROLE: Command = {
   scope: 'connection',
   arity: 1,
   flags: ['noscript', 'loading', 'stale', 'fast'],
-  keys: NO_KEYS,
   categories: ['admin', 'dangerous'],
   summary: 'Return the role of the instance in the context of replication',
   group: 'server',
@@ -47,8 +44,6 @@ const LOLWUT: Command = {
   usage: '[VERSION version]',
   arity: -1,
   flags: ['readonly', 'fast'],
-  keys: NO_KEYS,
-  categories: [],
   summary: 'Display some computer art and the Redis version',
   complexity: 'O(1)',
   group: 'server',
@@ -69,7 +64,6 @@ const WAIT: Command = {
   usage: 'numreplicas timeout',
   arity: 3,
   flags: ['noscript'],
-  keys: NO_KEYS,
   categories: ['connection'],
   summary:
     'Wait for the synchronous replication of all the write commands sent in the context of the current connection',
@@ -91,8 +85,6 @@ const SHUTDOWN: Command = {
   usage: '[NOSAVE|SAVE] [NOW] [FORCE] [ABORT]',
   arity: -1,
   flags: ['admin', 'noscript', 'loading', 'stale', 'no_multi', 'allow_busy'],
-  keys: NO_KEYS,
-  categories: [],
   summary: 'Synchronously save the dataset to disk and then shut down the server',
   group: 'server',
   run: shutDown,

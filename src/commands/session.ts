@@ -1,12 +1,11 @@
-import type { Command } from './command.ts';
+import type { ConnectionCommand } from './command.ts';
 import { OF_COTERIE } from './coterie-command.ts';
 import { unfounded, wrongArity } from './errors.ts';
 
 /** `COTERIE SESSION [token]`: hands a session on to another connection, perhaps to another node. */
-export const SESSION: Command = {
+export const SESSION: ConnectionCommand = {
   ...OF_COTERIE,
   name: 'session',
-  scope: 'connection',
   usage: '[token]',
   arity: -2,
   waitsForAll: true,

@@ -6,7 +6,6 @@ import { replyMembers } from './set-selection.ts';
 export const OF_SET = {
   scope: 'ordered-keys',
   keys: FIRST_ARGUMENT,
-  categories: ['set'],
   group: 'set',
   logVersion: 2,
 } as const;

@@ -10,16 +10,15 @@ import { SYNTAX_ERROR, wrongArity } from './errors.ts';
 const NO_SUCH_KEY = 'ERR no such key';
 const TWO_KEYS: KeyPositions = { first: 1, last: 2, step: 1 };
 const OF_KEYS = {
+  scope: 'ordered-keys',
   keys: TWO_KEYS,
   laterKeyFlags: ['OW', 'update'],
-  categories: ['keyspace'],
   group: 'generic',
 } as const;
 
 const RENAME: OrderedCommand = {
   ...OF_KEYS,
   name: 'rename',
-  scope: 'ordered-keys',
   usage: 'key newkey',
   arity: 3,
   flags: ['write'],
@@ -38,7 +37,6 @@ const RENAME: OrderedCommand = {
 const RENAMENX: OrderedCommand = {
   ...OF_KEYS,
   name: 'renamenx',
-  scope: 'ordered-keys',
   usage: 'key newkey',
   arity: 3,
   flags: ['write', 'fast'],
@@ -58,7 +56,6 @@ const COPY: OrderedCommand = {
   ...OF_KEYS,
   name: 'copy',
   event: 'copy_to',
-  scope: 'ordered-keys',
   usage: 'source destination [REPLACE]',
   arity: -3,
   flags: ['write', 'denyoom'],
@@ -99,7 +96,6 @@ const MSETNX: OrderedCommand = {
   flags: ['write', 'denyoom'],
   keys: EVERY_OTHER_ARGUMENT,
   keyFlags: ['OW', 'insert'],
-  categories: ['string'],
   summary: 'Set multiple keys to multiple values, only if none of the keys exist',
   // One node sets all keys or none, so a cluster client must not split it.
   tips: [],

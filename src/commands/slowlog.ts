@@ -1,22 +1,20 @@
 import { parseInteger } from './arguments.ts';
-import { type Command, NO_KEYS } from './command.ts';
+import type { Command, ConnectionCommand } from './command.ts';
 import { container } from './container.ts';
 import type { CommandContext } from './context.ts';
 import { wrongSubcommandCall } from './errors.ts';
 
 const OF_SLOWLOG = {
+  scope: 'connection',
   flags: ['admin', 'loading', 'stale'],
-  keys: NO_KEYS,
-  categories: [],
   group: 'server',
 } as const;
 
 const DEFAULT_COUNT = 10;
 
-const GET: Command = {
+const GET: ConnectionCommand = {
   ...OF_SLOWLOG,
   name: 'get',
-  scope: 'connection',
   usage: '[count]',
   arity: -2,
   summary: "Get the slow log's entries",
@@ -42,19 +40,17 @@ function get({ args, reply, server }: CommandContext): void {
   }
 }
 
-const LEN: Command = {
+const LEN: ConnectionCommand = {
   ...OF_SLOWLOG,
   name: 'len',
-  scope: 'connection',
   arity: 2,
   summary: "Get the slow log's length",
   run: ({ reply, server }) => reply.integer(server.slowCommands.length),
 };
 
-const RESET: Command = {
+const RESET: ConnectionCommand = {
   ...OF_SLOWLOG,
   name: 'reset',
-  scope: 'connection',
   arity: 2,
   summary: 'Clear all entries from the slow log',
   run({ reply, server }) {

@@ -8,7 +8,6 @@ import type { Span } from './member-range.ts';
 export const OF_SORTED_SET = {
   scope: 'ordered-keys',
   keys: FIRST_ARGUMENT,
-  categories: ['sortedset'],
   group: 'sorted-set',
   logVersion: 2,
 } as const;

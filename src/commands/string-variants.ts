@@ -1,19 +1,17 @@
 import type { Mutation } from '../store/mutation.ts';
 import { NEVER } from '../store/record.ts';
-import { FIRST_ARGUMENT, type KeyCommand } from './command.ts';
+import type { KeyCommand } from './command.ts';
 import type { KeyCommandContext } from './context.ts';
 import { SYNTAX_ERROR } from './errors.ts';
 import { ExpiryOption, parseExpiry } from './expiry-option.ts';
 import { replyOkIfApplied, replyValue, replyValueBefore, replyWhetherApplied } from './replies.ts';
+import { OF_STRING } from './strings.ts';
 
 /** Commands that equal SET with options, and commands that return a value and change the key in one step. */
-
-const OF_STRING = { keys: FIRST_ARGUMENT, categories: ['string'], group: 'string' } as const;
 
 const SETEX: KeyCommand = {
   ...OF_STRING,
   name: 'setex',
-  scope: 'keys',
   usage: 'key seconds value',
   arity: 4,
   flags: ['write', 'denyoom'],
@@ -25,7 +23,6 @@ const SETEX: KeyCommand = {
 const PSETEX: KeyCommand = {
   ...OF_STRING,
   name: 'psetex',
-  scope: 'keys',
   usage: 'key milliseconds value',
   arity: 4,
   flags: ['write', 'denyoom'],
@@ -43,7 +40,6 @@ function setExpiring({ args, keys, reply, server }: KeyCommandContext, name: str
 const SETNX: KeyCommand = {
   ...OF_STRING,
   name: 'setnx',
-  scope: 'keys',
   usage: 'key value',
   arity: 3,
   flags: ['write', 'denyoom', 'fast'],
@@ -56,7 +52,6 @@ const SETNX: KeyCommand = {
 const GETSET: KeyCommand = {
   ...OF_STRING,
   name: 'getset',
-  scope: 'keys',
   usage: 'key value',
   arity: 3,
   flags: ['write', 'denyoom', 'fast'],
@@ -71,7 +66,6 @@ const GETSET: KeyCommand = {
 const GETDEL: KeyCommand = {
   ...OF_STRING,
   name: 'getdel',
-  scope: 'keys',
   usage: 'key',
   arity: 2,
   flags: ['write', 'fast'],
@@ -83,7 +77,6 @@ const GETDEL: KeyCommand = {
 const GETEX: KeyCommand = {
   ...OF_STRING,
   name: 'getex',
-  scope: 'keys',
   usage: 'key [EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|PERSIST]',
   arity: -2,
   flags: ['write', 'fast'],

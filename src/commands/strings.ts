@@ -9,35 +9,31 @@ import { wrongArity } from './errors.ts';
 import { replyOk, replyOkIfApplied, replyValue, replyValueBefore, replyValues } from './replies.ts';
 import { parseSetOptions } from './set-options.ts';
 
+export const OF_STRING = { scope: 'keys', keys: FIRST_ARGUMENT, group: 'string' } as const;
+
 const GET: KeyCommand = {
+  ...OF_STRING,
   name: 'get',
-  scope: 'keys',
   usage: 'key',
   arity: 2,
   flags: ['readonly', 'fast'],
-  keys: FIRST_ARGUMENT,
   keyFlags: ['RO', 'access'],
-  categories: ['string'],
   summary: 'Get the value of a key',
-  group: 'string',
   run: context => context.keys.read(context.args[1]!, 'value', replyValue),
 };
 
 const SET: KeyCommand = {
+  ...OF_STRING,
   name: 'set',
-  scope: 'keys',
   usage:
     'key value [NX|XX|IFEQ comparison-value] [GET] [EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL]',
   arity: -3,
   flags: ['write', 'denyoom'],
-  keys: FIRST_ARGUMENT,
   keyFlags: ['RW', 'access', 'update', 'variable_flags'],
   keyNotes: 'RW and ACCESS due to the optional `GET` argument',
   keyFlagsOf: args =>
     args.some((option, i) => i >= 3 && isWord(option, 'get')) ? ['RW', 'access', 'update'] : ['OW', 'update'],
-  categories: ['string'],
   summary: 'Set the string value of a key',
-  group: 'string',
   run(context) {
     const { args, keys } = context;
     if (args.length === 3) keys.set(args[1]!, args[2]!);
@@ -59,31 +55,27 @@ function setWithOptions(context: KeyCommandContext): void {
 }
 
 const MGET: KeyCommand = {
+  ...OF_STRING,
   name: 'mget',
-  scope: 'keys',
   usage: 'key...',
   arity: -2,
   flags: ['readonly', 'fast'],
   keys: EVERY_ARGUMENT,
   keyFlags: ['RO', 'access'],
-  categories: ['string'],
   summary: 'Get the values of all the given keys',
-  group: 'string',
   run: ({ args, keys }) => keys.readAll(args.slice(1), true, replyValues),
 };
 
 const MSET: KeyCommand = {
+  ...OF_STRING,
   name: 'mset',
   event: 'set',
-  scope: 'keys',
   usage: '(key value)...',
   arity: -3,
   flags: ['write', 'denyoom'],
   keys: EVERY_OTHER_ARGUMENT,
   keyFlags: ['OW', 'update'],
-  categories: ['string'],
   summary: 'Set multiple keys to multiple values',
-  group: 'string',
   run({ args, keys, reply }) {
     if (args.length % 2 === 0) reply.error(wrongArity('mset'));
     else if (args.length === 3) keys.set(args[1]!, args[2]!);
@@ -103,16 +95,13 @@ const MSET: KeyCommand = {
 };
 
 const STRLEN: KeyCommand = {
+  ...OF_STRING,
   name: 'strlen',
-  scope: 'keys',
   usage: 'key',
   arity: 2,
   flags: ['readonly', 'fast'],
-  keys: FIRST_ARGUMENT,
   keyFlags: ['RO'],
-  categories: ['string'],
   summary: 'Get the length of the value stored in a key',
-  group: 'string',
   run: ({ args, keys }) =>
     keys.read(args[1]!, 'length', (reply, found) => reply.integer(found === undefined ? 0 : found.length)),
 };

@@ -1,5 +1,5 @@
 import { parseInteger } from './arguments.ts';
-import { type Command, EVERY_ARGUMENT, NO_KEYS, type PlainCommand } from './command.ts';
+import { type Command, type ConnectionCommand, EVERY_ARGUMENT, type PlainCommand } from './command.ts';
 import type { CommandContext } from './context.ts';
 import { needsOrder, unfounded } from './errors.ts';
 import type { RegisteredCommand } from './registered-command.ts';
@@ -20,16 +20,14 @@ const ARGUMENT_BYTES = 100;
 const NOT_QUEUED: ReadonlySet<string> = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset']);
 
 const OF_TRANSACTION = {
+  scope: 'connection',
   flags: ['noscript', 'loading', 'stale', 'fast', 'allow_busy'],
-  keys: NO_KEYS,
-  categories: ['transaction'],
   group: 'transactions',
 } as const;
 
-const MULTI: Command = {
+const MULTI: ConnectionCommand = {
   ...OF_TRANSACTION,
   name: 'multi',
-  scope: 'connection',
   arity: 1,
   summary: 'Mark the start of a transaction block',
   run({ connection, ordered, reply, server }) {
@@ -43,11 +41,10 @@ const MULTI: Command = {
   },
 };
 
-const EXEC: Command = {
+const EXEC: ConnectionCommand = {
   ...OF_TRANSACTION,
   flags: ['noscript', 'loading', 'stale', 'skip_slowlog'],
   name: 'exec',
-  scope: 'connection',
   arity: 1,
   summary: 'Execute all commands issued after MULTI',
   run(context) {
@@ -65,10 +62,9 @@ const EXEC: Command = {
   },
 };
 
-const DISCARD: Command = {
+const DISCARD: ConnectionCommand = {
   ...OF_TRANSACTION,
   name: 'discard',
-  scope: 'connection',
   arity: 1,
   summary: 'Discard all commands issued after MULTI',
   run({ connection, ordered, reply }) {
@@ -79,10 +75,9 @@ const DISCARD: Command = {
   },
 };
 
-const WATCH: Command = {
+const WATCH: ConnectionCommand = {
   ...OF_TRANSACTION,
   name: 'watch',
-  scope: 'connection',
   usage: 'key...',
   arity: -2,
   keys: EVERY_ARGUMENT,

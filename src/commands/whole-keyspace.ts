@@ -1,7 +1,7 @@
 import type { ReplyWriter } from '../resp/reply-writer.ts';
 import { END_OF_KEYS, FIRST_PLACE, type KeyPage, type KeyPlace } from '../store/key-page.ts';
 import { isWord, parseName } from './arguments.ts';
-import { type AllKeyspacesCommand, type Command, type KeyspaceCommand, NO_KEYS } from './command.ts';
+import type { AllKeyspacesCommand, Command, KeyspaceCommand } from './command.ts';
 import type { AnyContext, Unavailable } from './context.ts';
 import { SYNTAX_ERROR } from './errors.ts';
 import { INVALID_CURSOR, matching, parseCursor, parseScanOptions, patternOf, TOO_SLOW } from './scan.ts';
@@ -12,7 +12,6 @@ const PAGE_KEYS = 1000;
 /** One node answers for all, so the tips have no `request_policy`, which would send cluster clients to every node. */
 const OF_WHOLE_KEYSPACE = {
   flags: ['readonly'],
-  keys: NO_KEYS,
   categories: ['keyspace'],
   group: 'generic',
   scope: 'keyspace',
@@ -140,7 +139,6 @@ const OF_FLUSH = {
   usage: '[ASYNC|SYNC]',
   arity: -1,
   flags: ['write'],
-  keys: NO_KEYS,
   categories: ['keyspace', 'dangerous'],
   group: 'server',
   tips: [],

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { createCommandTable } from '../../src/commands/all-commands.ts';
-import { type Command, NO_KEYS } from '../../src/commands/command.ts';
+import type { Command } from '../../src/commands/command.ts';
 import { factsOf } from '../../src/commands/command-details.ts';
 import { CommandTable } from '../../src/commands/command-table.ts';
 import { FakeSession } from './fake-session.ts';
@@ -10,7 +10,7 @@ const table = createCommandTable();
 
 function commandNamed(name: string): Command {
   const texts = { summary: '', group: '' };
-  return { name, scope: 'connection', arity: -1, flags: [], keys: NO_KEYS, categories: [], ...texts, run: () => {} };
+  return { name, scope: 'connection', arity: -1, flags: [], ...texts, run: () => {} };
 }
 
 describe('the command table', () => {

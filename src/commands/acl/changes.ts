@@ -1,12 +1,11 @@
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { parseName } from '../arguments.ts';
-import type { Command, ConnectionCommand } from '../command.ts';
+import { type Command, type ConnectionCommand, OF_ADMIN } from '../command.ts';
 import type { CommandContext } from '../context.ts';
-import { OF_ACL } from './acl-command.ts';
 import { MAX_RULE_BYTES, TOO_MANY_RULES, UserRules } from './user-rules.ts';
 import { DEFAULT_USER, faultOfName, type Users } from './users.ts';
 
-const OF_CHANGE = { ...OF_ACL, runsAlone: true } as const;
+const OF_CHANGE = { ...OF_ADMIN, runsAlone: true } as const;
 
 /** Replies when all nodes have the change. */
 function replyWhenDone(

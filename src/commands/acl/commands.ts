@@ -1,19 +1,18 @@
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { isWord, parseInteger, parseName } from '../arguments.ts';
-import type { Command, ConnectionCommand } from '../command.ts';
+import { type Command, type ConnectionCommand, OF_ADMIN } from '../command.ts';
 import { CATEGORIES, categoriesOf } from '../command-details.ts';
 import { container } from '../container.ts';
 import { echo, NOT_AN_INTEGER, wrongArity, wrongSubcommandCall } from '../errors.ts';
 import { writeLatin1, writeTexts } from '../latin1-replies.ts';
-import { OF_ACL } from './acl-command.ts';
 import { lineOf } from './acl-file.ts';
 import { USER_CHANGES } from './changes.ts';
 import { textOf } from './denial.ts';
 import type { Selector } from './selector.ts';
 import type { LoggedRefusal } from './users.ts';
 
-const FOR_EVERYONE = { ...OF_ACL, flags: ['noscript', 'loading', 'stale'] } as const;
-const OF_ALL_USERS = { ...OF_ACL, arity: 2 } as const;
+const FOR_EVERYONE = { ...OF_ADMIN, flags: ['noscript', 'loading', 'stale'] } as const;
+const OF_ALL_USERS = { ...OF_ADMIN, arity: 2 } as const;
 
 const WHOAMI: ConnectionCommand = {
   ...FOR_EVERYONE,
@@ -42,7 +41,7 @@ const LIST: ConnectionCommand = {
 };
 
 const GETUSER: ConnectionCommand = {
-  ...OF_ACL,
+  ...OF_ADMIN,
   name: 'getuser',
   usage: 'username',
   arity: 3,
@@ -112,7 +111,7 @@ const GENPASS: ConnectionCommand = {
 };
 
 const DRYRUN: ConnectionCommand = {
-  ...OF_ACL,
+  ...OF_ADMIN,
   name: 'dryrun',
   usage: 'username command [arg...]',
   arity: -4,
@@ -131,7 +130,7 @@ const DRYRUN: ConnectionCommand = {
 };
 
 const LOG: ConnectionCommand = {
-  ...OF_ACL,
+  ...OF_ADMIN,
   name: 'log',
   usage: '[count|RESET]',
   arity: -2,

@@ -4,7 +4,7 @@ import type { OrderedKeys } from '../context.ts';
 import { MAX_STRING_BYTES } from '../errors.ts';
 
 /** Shared by the commands on bits. Bit 0 is the most significant one of the first byte. */
-export const OF_BITMAP = { keys: FIRST_ARGUMENT, categories: ['bitmap'], group: 'bitmap', logVersion: 2 } as const;
+export const OF_BITMAP = { keys: FIRST_ARGUMENT, group: 'bitmap', logVersion: 2 } as const;
 
 export const NOT_A_BIT_OFFSET = 'ERR bit offset is not an integer or out of range';
 

@@ -9,7 +9,6 @@ import { isOnMap, type Place } from './places.ts';
 export const OF_GEO = {
   scope: 'ordered-keys',
   keys: FIRST_ARGUMENT,
-  categories: ['geo'],
   group: 'geo',
   logVersion: 2,
 } as const;

@@ -6,7 +6,6 @@ import { HyperLogLog, REGISTERS } from './hyperloglog.ts';
 
 const OF_HYPERLOGLOG = {
   scope: 'ordered-keys',
-  categories: ['hyperloglog'],
   group: 'hyperloglog',
   logVersion: 2,
 } as const;

@@ -19,7 +19,6 @@ import {
 export const OF_STREAM = {
   scope: 'ordered-keys',
   keys: FIRST_ARGUMENT,
-  categories: ['stream'],
   group: 'stream',
   logVersion: 2,
 } as const;
