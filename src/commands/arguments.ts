@@ -13,6 +13,11 @@ export function isWord(argument: Uint8Array, word: string): boolean {
   return true;
 }
 
+/** Whether an argument is this one character, such as `$`. */
+export function isSymbol(argument: Uint8Array, symbol: number): boolean {
+  return argument.length === 1 && argument[0] === symbol;
+}
+
 /**
  * A 64-bit integer in canonical form (Redis's `string2ll`), rounded if it exceeds a double's precision; undefined for
  * anything else.

@@ -1,12 +1,10 @@
 import { awaitElements, type Blocking, lastTimeoutMsOf, timeoutMsOf } from './blocking.ts';
-import { type KeyPositions, NO_KEYS, type OrderedCommand } from './command.ts';
+import { ALL_BUT_LAST, NO_KEYS, type OrderedCommand } from './command.ts';
 import type { OrderedCommandContext } from './context.ts';
 import { type End, endOf, OF_LIST, pop } from './list-ends.ts';
 import { moveElement, OF_MOVE } from './list-moves.ts';
 import { popFromFirst } from './list-pops.ts';
 import { findFirst, parseMultiplePop } from './multiple-pop.ts';
-
-const ALL_BUT_LAST: KeyPositions = { first: 1, last: -2, step: 1 };
 
 const OF_POP = {
   ...OF_LIST,
@@ -43,10 +41,11 @@ function blockingPop(push: string): Blocking {
   };
 }
 
-function popOne({ args, keys, reply }: OrderedCommandContext, end: End): void {
+function popOne(context: OrderedCommandContext, end: End): void {
+  const { args, keys, reply } = context;
   lastTimeoutMsOf(args);
   findFirst(
-    keys,
+    context,
     args.slice(1, -1),
     key => keys.openList(key),
     (key, list) => {
@@ -54,7 +53,6 @@ function popOne({ args, keys, reply }: OrderedCommandContext, end: End): void {
       reply.bulk(key);
       reply.bulk(pop(list, end));
     },
-    () => reply.nullArray(),
   );
 }
 
@@ -105,7 +103,7 @@ const BLMOVE: OrderedCommand = {
   run(context) {
     const ends = endsOf(context.args);
     lastTimeoutMsOf(context.args);
-    moveElement(context, ...ends, () => context.reply.nullBulk());
+    moveElement(context, ...ends);
   },
 };
 
@@ -120,7 +118,7 @@ const BRPOPLPUSH: OrderedCommand = {
   arity: 4,
   run(context) {
     lastTimeoutMsOf(context.args);
-    moveElement(context, 'right', 'left', () => context.reply.nullBulk());
+    moveElement(context, 'right', 'left');
   },
 };
 

@@ -1,11 +1,9 @@
 import { awaitElements, lastTimeoutMsOf, timeoutMsOf } from './blocking.ts';
-import { type KeyPositions, NO_KEYS, type OrderedCommand } from './command.ts';
+import { ALL_BUT_LAST, NO_KEYS, type OrderedCommand } from './command.ts';
 import type { OrderedCommandContext } from './context.ts';
 import { findFirst, parseMultiplePop } from './multiple-pop.ts';
 import { OF_SORTED_SET } from './sorted-set-command.ts';
 import { isMaxOf, popFromFirst, popMembers } from './sorted-set-pops.ts';
-
-const ALL_BUT_LAST: KeyPositions = { first: 1, last: -2, step: 1 };
 
 const OF_POP = {
   ...OF_SORTED_SET,
@@ -45,7 +43,7 @@ function popOne(context: OrderedCommandContext, isMax: boolean): void {
   const { args, keys, reply } = context;
   lastTimeoutMsOf(args);
   findFirst(
-    keys,
+    context,
     args.slice(1, -1),
     key => keys.openSortedSet(key),
     (key, members) =>
@@ -55,7 +53,6 @@ function popOne(context: OrderedCommandContext, isMax: boolean): void {
         reply.bulk(member);
         reply.double(score);
       }),
-    () => reply.nullArray(),
   );
 }
 

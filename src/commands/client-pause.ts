@@ -29,7 +29,7 @@ function pause({ args, reply, server }: CommandContext): void {
 export function parseTimeout(argument: Buffer): number | string {
   const timeoutMs = parseInteger(argument);
   if (timeoutMs === undefined) return 'ERR timeout is not an integer or out of range';
-  return timeoutMs < 0 ? 'ERR timeout is negative' : Number(timeoutMs);
+  return timeoutMs < 0 ? 'ERR timeout is negative' : timeoutMs;
 }
 
 export const UNPAUSE: ConnectionCommand = {

@@ -7,6 +7,7 @@ import type { CommandContext, Connection } from './context.ts';
 import { SYNTAX_ERROR, unfounded } from './errors.ts';
 import { MAX_PATTERN_BYTES } from './glob.ts';
 import { writeLatin1, writeTexts } from './latin1-replies.ts';
+import { replyOutcome } from './replies.ts';
 
 /** How a client wants to hear of the keys in its cache. */
 export interface TrackingOptions {
@@ -69,7 +70,7 @@ function track({ args, connection, reply, server }: CommandContext): void {
   if (overlap !== undefined) return reply.errorBytes(`ERR ${overlap}. Prefixes for a single client must not overlap.`);
   if (server.cluster === undefined) return reply.error(unfounded(server));
   const fill = server.deferReply(connection);
-  server.tracking.begin(connection, options, error => fill(later => (error ? later.error(error) : later.ok())));
+  server.tracking.begin(connection, options, error => fill(later => replyOutcome(later, error)));
 }
 
 function parseOptions(args: readonly Buffer[], tracking: Tracking): Asked {

@@ -40,10 +40,7 @@ const SETNAME: ConnectionCommand = {
   summary: 'Set the current connection name',
   run({ args, connection, reply }) {
     const error = attributeError(CLIENT_NAMES, args[2]!);
-    if (error !== undefined) {
-      reply.error(error);
-      return;
-    }
+    if (error !== undefined) return reply.error(error);
     connection.name = args[2]!.toString('latin1');
     reply.ok();
   },
@@ -61,15 +58,10 @@ const SETINFO: ConnectionCommand = {
   run({ args, connection, reply }) {
     const [, , attribute, value] = args as [Buffer, Buffer, Buffer, Buffer];
     const isName = isWord(attribute, 'lib-name');
-    if (!isName && !isWord(attribute, 'lib-ver')) {
-      reply.errorBytes(`ERR Unrecognized option '${echo(attribute)}'`);
-      return;
-    }
+    if (!isName && !isWord(attribute, 'lib-ver'))
+      return reply.errorBytes(`ERR Unrecognized option '${echo(attribute)}'`);
     const error = attributeError(attribute.toString('latin1'), value);
-    if (error !== undefined) {
-      reply.error(error);
-      return;
-    }
+    if (error !== undefined) return reply.error(error);
     if (isName) connection.libName = value.toString('latin1');
     else connection.libVersion = value.toString('latin1');
     reply.ok();
@@ -161,10 +153,7 @@ const NO_TOUCH: ConnectionCommand = {
 
 function runToggle({ args, reply }: CommandContext, set: (isOn: boolean) => void): void {
   const isOn = isWord(args[2]!, 'on');
-  if (!isOn && !isWord(args[2]!, 'off')) {
-    reply.error(SYNTAX_ERROR);
-    return;
-  }
+  if (!isOn && !isWord(args[2]!, 'off')) return reply.error(SYNTAX_ERROR);
   set(isOn);
   reply.ok();
 }

@@ -1,4 +1,5 @@
 import { ReplyWriter } from '../resp/reply-writer.ts';
+import { type ReplyFields, writeData } from './reply-map.ts';
 import type { ServerNode, ServerSlotRange } from './server.ts';
 
 /**
@@ -38,91 +39,52 @@ export function isLive({ status }: ServerNode): boolean {
 
 /** Each range has its first and last slot, and each node's host, port, id and an empty map (cluster.c, 7.0). */
 export function writeSlots(reply: ReplyWriter, ranges: readonly ServedRange[]): void {
-  const encoded = new EncodedNodes(reply.protocol, writeSlotNode);
+  const writer = new ReplyWriter();
+  writer.protocol = reply.protocol;
+  const encoded = new Map<string, Buffer>();
+  const bytesOf = ({ client, clusterNodeId }: ServerNode): Buffer => {
+    if (!encoded.has(clusterNodeId)) {
+      writeData(writer, [client.host, client.port, clusterNodeId, {}]);
+      encoded.set(clusterNodeId, Buffer.concat(writer.takeSegments()));
+    }
+    return encoded.get(clusterNodeId)!;
+  };
   reply.array(ranges.length);
   for (const { first, last, nodes } of ranges) {
     reply.array(2 + nodes.length);
     reply.integer(first);
     reply.integer(last);
-    for (const node of nodes) reply.raw(encoded.of(node));
+    for (const node of nodes) reply.raw(bytesOf(node));
   }
-}
-
-function writeSlotNode(reply: ReplyWriter, node: ServerNode): void {
-  reply.array(4);
-  reply.bulkString(node.client.host);
-  reply.integer(node.client.port);
-  reply.bulkString(node.clusterNodeId);
-  reply.map(0);
 }
 
 /** All slots with the same list of nodes form a shard, with the first node as the master. */
 export function writeShards(reply: ReplyWriter, ranges: readonly ServedRange[]): void {
-  const shards = new Map<string, ServedRange[]>();
-  for (const range of ranges) {
-    const list = range.nodes.map(({ clusterNodeId }) => clusterNodeId).join();
-    const shard = shards.get(list);
-    if (shard === undefined) shards.set(list, [range]);
-    else shard.push(range);
-  }
-  reply.array(shards.size);
-  for (const shard of shards.values()) {
-    reply.map(2);
-    reply.bulkString('slots');
-    reply.array(shard.length * 2);
-    for (const { first, last } of shard) {
-      reply.integer(first);
-      reply.integer(last);
-    }
-    reply.bulkString('nodes');
-    const { nodes } = shard[0]!;
-    reply.array(nodes.length);
-    for (const [rank, node] of nodes.entries()) writeShardNode(reply, node, rank === 0 ? 'master' : 'replica');
-  }
+  const byNodes = Map.groupBy(ranges, ({ nodes }) => nodes.map(({ clusterNodeId }) => clusterNodeId).join());
+  const shards = Array.from(byNodes.values(), shard => ({
+    slots: shard.flatMap(({ first, last }) => [first, last]),
+    nodes: shard[0]!.nodes.map(shardNode),
+  }));
+  writeData(reply, shards);
 }
 
-function writeShardNode(reply: ReplyWriter, node: ServerNode, role: 'master' | 'replica'): void {
-  const texts = { ip: node.client.host, endpoint: node.client.host, role };
-  reply.map(7);
-  reply.bulkString('id');
-  reply.bulkString(node.clusterNodeId);
-  reply.bulkString('port');
-  reply.integer(node.client.port);
-  for (const [name, text] of Object.entries(texts)) {
-    reply.bulkString(name);
-    reply.bulkString(text);
-  }
-  reply.bulkString('replication-offset');
-  reply.integer(0);
-  reply.bulkString('health');
-  reply.bulkString(healthOf(node));
+function shardNode(node: ServerNode, rank: number): ReplyFields {
+  const { host, port } = node.client;
+  const role = rank === 0 ? 'master' : 'replica';
+  return {
+    id: node.clusterNodeId,
+    port,
+    ip: host,
+    endpoint: host,
+    role,
+    'replication-offset': 0,
+    health: healthOf(node),
+  };
 }
 
 function healthOf(node: ServerNode): string {
   if (!isLive(node)) return 'fail';
   return node.refilling ? 'loading' : 'online';
-}
-
-/** Encodes each node once, when first needed. */
-class EncodedNodes {
-  readonly #writer = new ReplyWriter();
-  readonly #write: (reply: ReplyWriter, node: ServerNode) => void;
-  readonly #bytes = new Map<string, Buffer>();
-
-  constructor(protocol: 2 | 3, write: (reply: ReplyWriter, node: ServerNode) => void) {
-    this.#writer.protocol = protocol;
-    this.#write = write;
-  }
-
-  of(node: ServerNode): Buffer {
-    let bytes = this.#bytes.get(node.clusterNodeId);
-    if (bytes === undefined) {
-      this.#write(this.#writer, node);
-      bytes = Buffer.concat(this.#writer.takeSegments());
-      this.#bytes.set(node.clusterNodeId, bytes);
-    }
-    return bytes;
-  }
 }
 
 function isSameList(a: readonly ServerNode[], b: readonly ServerNode[]): boolean {

@@ -51,6 +51,8 @@ export const FIRST_ARGUMENT: KeyPositions = { first: 1, last: 1, step: 1 };
 export const SECOND_ARGUMENT: KeyPositions = { first: 2, last: 2, step: 1 };
 /** The second argument of a subcommand such as `COTERIE QUARANTINE DROP key`. */
 export const THIRD_ARGUMENT: KeyPositions = { first: 3, last: 3, step: 1 };
+export const TWO_KEYS: KeyPositions = { first: 1, last: 2, step: 1 };
+export const ALL_BUT_LAST: KeyPositions = { first: 1, last: -2, step: 1 };
 export const EVERY_ARGUMENT: KeyPositions = { first: 1, last: -1, step: 1 };
 export const EVERY_OTHER_ARGUMENT: KeyPositions = { first: 1, last: -1, step: 2 };
 

@@ -4,6 +4,7 @@ import { container } from './container.ts';
 import type { CommandContext } from './context.ts';
 import { isGlob, matchesGlob } from './glob.ts';
 import { settingsOf } from './number-settings.ts';
+import { writeData } from './reply-map.ts';
 
 const GET: ConnectionCommand = {
   ...OF_ADMIN,
@@ -23,13 +24,10 @@ const MAX_PATTERN_BYTES = 256;
  */
 function getSettings({ args, reply, server }: CommandContext): void {
   const settings = settingsOf(server);
-  const found = new Map<string, string>();
+  /** By the setting's name: what the reply calls it. */
   const shown = new Map<string, string>();
-  const take = (name: string, as: string) => {
-    const value = settings.get(name);
-    if (value === undefined || found.has(name)) return;
-    found.set(name, value);
-    shown.set(name, as);
+  const take = (name: string, as: string): void => {
+    if (settings.has(name) && !shown.has(name)) shown.set(name, as);
   };
   for (const argument of args.slice(2)) {
     if (argument.length > MAX_PATTERN_BYTES) continue;
@@ -37,11 +35,7 @@ function getSettings({ args, reply, server }: CommandContext): void {
     if (!isGlob(pattern)) take(pattern.toLowerCase(), pattern);
     else for (const name of settings.keys()) if (matchesGlob(name, pattern)) take(name, name);
   }
-  reply.map(found.size);
-  for (const [name, value] of found) {
-    reply.bulkString(shown.get(name)!);
-    reply.bulkString(value);
-  }
+  writeData(reply, Object.fromEntries(Array.from(shown, ([name, as]) => [as, settings.get(name)])));
 }
 
 const RESETSTAT: ConnectionCommand = {

@@ -23,10 +23,7 @@ export const CONSISTENCY: ConnectionCommand = {
       return;
     }
     const settings = parse(context);
-    if (typeof settings === 'string') {
-      reply.error(settings);
-      return;
-    }
+    if (typeof settings === 'string') return reply.error(settings);
     for (const [which, count] of settings) connection.setConsistency(which, count);
     reply.ok();
   },

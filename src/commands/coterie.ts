@@ -13,6 +13,7 @@ import { LINK } from './drills.ts';
 import { SYNTAX_ERROR } from './errors.ts';
 import { NODE } from './node.ts';
 import { QUARANTINE } from './quarantine.ts';
+import { replyOutcome } from './replies.ts';
 import { type ReplyFields, writeData } from './reply-map.ts';
 import type { ReplicaVersion, Server, ServerMoves, ServerNode } from './server.ts';
 import { SESSION } from './session.ts';
@@ -169,9 +170,7 @@ function foundGroup([, , verb, db, force, ...rest]: readonly Buffer[], reply: Re
   const isForced = force !== undefined && isWord(force, 'force');
   if (!isWord(verb!, 'found') || number === undefined || (force !== undefined && !isForced) || rest.length > 0)
     return reply.error(SYNTAX_ERROR);
-  const error = server.foundGroup(number, isForced);
-  if (error === undefined) reply.ok();
-  else reply.error(error);
+  replyOutcome(reply, server.foundGroup(number, isForced));
 }
 
 const KEYSPACES: ConnectionCommand = {

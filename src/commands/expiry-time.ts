@@ -1,3 +1,4 @@
+import { MIN_INT64 } from '../resp/int64.ts';
 /** Returned by `expiryAtMs` for a time beyond the range. */
 export const OUT_OF_RANGE = -1;
 
@@ -14,8 +15,6 @@ export function expiryAtMs(amount: number, unitMs: 1 | 1000, baseMs: number): nu
   const atMs = amount * unitMs + Math.floor(baseMs);
   return atMs <= Number.MAX_SAFE_INTEGER ? Math.max(atMs, EARLIEST_MS) : OUT_OF_RANGE;
 }
-
-const MIN_INT64 = -(2n ** 63n);
 
 /**
  * Whether a valid integer is below all times that Redis accepts: its milliseconds do not fit into 64 bits. The first

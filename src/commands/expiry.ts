@@ -100,15 +100,9 @@ const PEXPIREAT: KeyCommand = {
  */
 function expire({ args, keys, reply }: KeyCommandContext, name: string, unitMs: 1 | 1000, baseMs: number): void {
   const condition = parseExpireCondition(args);
-  if (typeof condition === 'object') {
-    reply.errorBytes(condition.error);
-    return;
-  }
+  if (typeof condition === 'object') return reply.errorBytes(condition.error);
   const amount = parseInteger(args[2]!);
-  if (amount === undefined) {
-    reply.error(NOT_AN_INTEGER);
-    return;
-  }
+  if (amount === undefined) return reply.error(NOT_AN_INTEGER);
   const atMs = expiryAtMs(amount, unitMs, baseMs);
   if (atMs === OUT_OF_RANGE || (amount < 0 && isBeforeAllTimes(args[2]!, unitMs))) reply.error(invalidExpireTime(name));
   else keys.write(args[1]!, { kind: 'expire', atMs, condition }, replyWhetherApplied);

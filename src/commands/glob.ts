@@ -8,8 +8,7 @@ export const MAX_PATTERN_BYTES = 1024;
  * After a mismatch only the last `*` is extended, by one character, so the cost is at most the product of both lengths.
  */
 export function matchesGlob(text: string, pattern: string): boolean {
-  if (pattern.length > MAX_PATTERN_BYTES) return false;
-  return matches(text.toLowerCase(), pattern.toLowerCase(), UNLIMITED);
+  return matchesGlobExactly(text.toLowerCase(), pattern.toLowerCase());
 }
 
 /** How many more steps matching may take. */
@@ -19,17 +18,9 @@ export interface MatchBudget {
 
 const UNLIMITED: MatchBudget = { stepsLeft: Number.POSITIVE_INFINITY };
 
-/**
- * As `matchesGlob`, for keys: bytes as latin1, in which upper and lower case differ. Without steps left it returns
- * false, and the result means nothing.
- */
-export function matchesKeyPattern(key: string, pattern: string, budget: MatchBudget): boolean {
-  return matches(key, pattern, budget);
-}
-
 /** As `matchesGlob`, but upper and lower case differ. */
 export function matchesGlobExactly(text: string, pattern: string): boolean {
-  return pattern.length <= MAX_PATTERN_BYTES && matches(text, pattern, UNLIMITED);
+  return pattern.length <= MAX_PATTERN_BYTES && matchesKeyPattern(text, pattern, UNLIMITED);
 }
 
 /** Whether Redis treats this argument as a pattern and not as a name (config.c, `configGetCommand`). */
@@ -37,7 +28,11 @@ export function isGlob(pattern: string): boolean {
   return /[*?[]/.test(pattern);
 }
 
-function matches(text: string, pattern: string, budget: MatchBudget): boolean {
+/**
+ * As `matchesGlob`, for keys: bytes as latin1, in which upper and lower case differ. Without steps left it returns
+ * false, and the result means nothing.
+ */
+export function matchesKeyPattern(text: string, pattern: string, budget: MatchBudget): boolean {
   // In Redis not even `*` matches the empty text.
   if (text === '') return pattern === '';
   let at = 0;

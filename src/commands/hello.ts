@@ -5,6 +5,7 @@ import type { ConnectionCommand } from './command.ts';
 import type { CommandContext } from './context.ts';
 import { echo } from './errors.ts';
 import { REDIS_MODE, REDIS_VERSION } from './redis-version.ts';
+import { writeData } from './reply-map.ts';
 
 const NOT_AUTHENTICATED =
   'NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time';
@@ -65,20 +66,7 @@ function applyOptions(context: CommandContext): string | undefined {
   return undefined;
 }
 
-function greet({ connection, reply }: CommandContext): void {
-  reply.map(7);
-  reply.bulkString('server');
-  reply.bulkString('redis');
-  reply.bulkString('version');
-  reply.bulkString(REDIS_VERSION);
-  reply.bulkString('proto');
-  reply.integer(connection.protocol);
-  reply.bulkString('id');
-  reply.integer(connection.id);
-  reply.bulkString('mode');
-  reply.bulkString(REDIS_MODE);
-  reply.bulkString('role');
-  reply.bulkString('master');
-  reply.bulkString('modules');
-  reply.array(0);
+function greet({ connection: { protocol, id }, reply }: CommandContext): void {
+  const version = REDIS_VERSION;
+  writeData(reply, { server: 'redis', version, proto: protocol, id, mode: REDIS_MODE, role: 'master', modules: [] });
 }

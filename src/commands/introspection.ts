@@ -1,13 +1,13 @@
-import type { ReplyWriter } from '../resp/reply-writer.ts';
 import { isWord } from './arguments.ts';
 import type { ConnectionCommand } from './command.ts';
-import { categoriesOf, writeCommandDocs, writeCommandInfo, writeKeyFlags } from './command-details.ts';
+import { categoriesOf, commandDocs, commandInfo, setOfNames } from './command-details.ts';
 import type { CommandTable } from './command-table.ts';
 import { helpCommand } from './container.ts';
 import type { CommandContext } from './context.ts';
 import { SYNTAX_ERROR } from './errors.ts';
 import { matchesGlob } from './glob.ts';
 import type { RegisteredCommand } from './registered-command.ts';
+import { writeData } from './reply-map.ts';
 
 /** Shared by the subcommands of COMMAND. */
 const OF_COMMAND = {
@@ -25,7 +25,7 @@ export function commandCommand(table: () => CommandTable): ConnectionCommand {
     arity: -1,
     summary: 'Get array of Redis command details',
     subcommands: [...subcommands(table), { ...helpCommand('command', 'server', HELP), ...OF_COMMAND }],
-    run: ({ reply }) => writeAll(reply, table()),
+    run: ({ reply }) => writeData(reply, table().all.map(commandInfo)),
   };
 }
 
@@ -81,20 +81,11 @@ function subcommands(table: () => CommandTable): ConnectionCommand[] {
   ];
 }
 
-function writeAll(reply: ReplyWriter, table: CommandTable): void {
-  reply.array(table.all.length);
-  for (const command of table.all) writeCommandInfo(reply, command);
-}
-
 /** `COMMAND INFO [name …]`: null for an unknown name. */
 function replyInfo({ args, reply }: CommandContext, table: CommandTable): void {
-  if (args.length === 2) return writeAll(reply, table);
-  reply.array(args.length - 2);
-  for (const name of args.slice(2)) {
-    const command = table.lookupFullName(name);
-    if (command === undefined) reply.nullBulk();
-    else writeCommandInfo(reply, command);
-  }
+  const commands = args.length === 2 ? table.all : args.slice(2).map(name => table.lookupFullName(name));
+  reply.array(commands.length);
+  for (const command of commands) writeData(reply, command === undefined ? null : commandInfo(command));
 }
 
 /** `COMMAND DOCS [name …]`: unknown names are left out. */
@@ -103,7 +94,7 @@ function replyDocs({ args, reply }: CommandContext, table: CommandTable): void {
   reply.map(commands.length);
   for (const command of commands) {
     reply.bulkString(command.fullName);
-    writeCommandDocs(reply, command);
+    writeData(reply, commandDocs(command));
   }
 }
 
@@ -122,7 +113,7 @@ function replyKeys({ args, reply }: CommandContext, table: CommandTable, withFla
   for (const [i, index] of indexes.entries()) {
     if (withFlags) reply.array(2);
     reply.bulkRange(call[index]!, 0, call[index]!.length);
-    if (withFlags) writeKeyFlags(reply, command, call, i);
+    if (withFlags) writeData(reply, setOfNames(command.keyFlags(call, i)));
   }
 }
 
@@ -131,8 +122,7 @@ function replyList({ args, reply }: CommandContext, table: CommandTable): void {
   const wanted = args.length === 2 ? () => true : filterOf(args);
   if (wanted === undefined) return reply.error(SYNTAX_ERROR);
   const names = table.withSubcommands.filter(wanted).map(command => command.fullName);
-  reply.array(names.length);
-  for (const name of names) reply.bulkString(name);
+  writeData(reply, names);
 }
 
 function filterOf(args: readonly Buffer[]): ((command: RegisteredCommand) => boolean) | undefined {

@@ -6,6 +6,7 @@ import { type Command, type ConnectionCommand, OF_ADMIN } from './command.ts';
 import { container } from './container.ts';
 import { echo } from './errors.ts';
 import type { LatencyEvent, LatencySpikes, SpikeHistory } from './latency-spikes.ts';
+import { writeData } from './reply-map.ts';
 
 const LATEST: ConnectionCommand = {
   ...OF_ADMIN,
@@ -16,9 +17,7 @@ const LATEST: ConnectionCommand = {
     reply.array(spikes.byEvent.size);
     for (const [event, history] of spikes.byEvent) {
       const { second, ms } = history.spikes.at(-1)!;
-      reply.array(4);
-      reply.bulkString(event);
-      for (const number of [second, ms, history.maxMs]) reply.integer(number);
+      writeData(reply, [event, second, ms, history.maxMs]);
     }
   },
 };
@@ -32,11 +31,7 @@ const HISTORY: ConnectionCommand = {
   run({ args, reply, server }) {
     const spikes = server.spikes.byEvent.get(parseName(args[2]!))?.spikes ?? [];
     reply.array(spikes.length);
-    for (const { second, ms } of spikes) {
-      reply.array(2);
-      reply.integer(second);
-      reply.integer(ms);
-    }
+    for (const { second, ms } of spikes) writeData(reply, [second, ms]);
   },
 };
 

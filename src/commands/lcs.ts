@@ -1,10 +1,11 @@
 import { isWord } from './arguments.ts';
 import { integerOf } from './checked-arguments.ts';
-import type { OrderedCommand } from './command.ts';
+import { type OrderedCommand, TWO_KEYS } from './command.ts';
 import { CommandError } from './command-error.ts';
 import { CommonSubsequence } from './common-subsequence.ts';
 import type { OrderedCommandContext, OrderedKeys } from './context.ts';
 import { MAX_STRING_BYTES, SYNTAX_ERROR } from './errors.ts';
+import { writeData } from './reply-map.ts';
 
 interface Options {
   readonly wantsLength: boolean;
@@ -20,7 +21,7 @@ export const LCS: OrderedCommand = {
   usage: 'key1 key2 [LEN] [IDX] [MINMATCHLEN len] [WITHMATCHLEN]',
   arity: -3,
   flags: ['readonly'],
-  keys: { first: 1, last: 2, step: 1 },
+  keys: TWO_KEYS,
   keyFlags: ['RO', 'access'],
   group: 'string',
   logVersion: 2,
@@ -76,18 +77,9 @@ function parseOptions(args: readonly Buffer[]): Options {
 function replyWith({ reply }: OrderedCommandContext, common: CommonSubsequence, options: Options): void {
   if (!options.wantsRanges) return reply.bulk(common.bytes);
   const shown = common.ranges.filter(({ length }) => length >= options.leastLength);
-  reply.map(2);
-  reply.bulkString('matches');
-  reply.array(shown.length);
-  for (const { inA, inB, length } of shown) {
-    reply.array(options.withLengths ? 3 : 2);
-    for (const start of [inA, inB]) {
-      reply.array(2);
-      reply.integer(start);
-      reply.integer(start + length - 1);
-    }
-    if (options.withLengths) reply.integer(length);
-  }
-  reply.bulkString('len');
-  reply.integer(common.length);
+  const matches = shown.map(({ inA, inB, length }) => {
+    const places = [inA, inB].map(start => [start, start + length - 1]);
+    return options.withLengths ? [...places, length] : places;
+  });
+  writeData(reply, { matches, len: common.length });
 }

@@ -1,8 +1,6 @@
-import type { KeyPositions, OrderedCommand } from './command.ts';
+import { type OrderedCommand, TWO_KEYS } from './command.ts';
 import type { OrderedCommandContext } from './context.ts';
 import { type End, endOf, OF_LIST, POPPED, PUSHED, pop, push } from './list-ends.ts';
-
-const TWO_KEYS: KeyPositions = { first: 1, last: 2, step: 1 };
 
 export const OF_MOVE = {
   ...OF_LIST,
@@ -20,7 +18,7 @@ const LMOVE: OrderedCommand = {
   summary: 'Pop an element from a list, push it to another list and return it',
   run(context) {
     const [, , , from, to] = context.args;
-    moveElement(context, endOf(from!), endOf(to!), () => context.reply.nullBulk());
+    moveElement(context, endOf(from!), endOf(to!));
   },
 };
 
@@ -30,18 +28,14 @@ const RPOPLPUSH: OrderedCommand = {
   usage: 'source destination',
   arity: 3,
   summary: 'Remove the last element in a list, prepend it to another list and return it',
-  run: context => moveElement(context, 'right', 'left', () => context.reply.nullBulk()),
+  run: context => moveElement(context, 'right', 'left'),
 };
 
-/**
- * Moves an element from the list of the first key to that of the second, and replies with it.
- *
- * @param none is called instead if there is no element.
- */
-export function moveElement({ args, keys, reply }: OrderedCommandContext, from: End, to: End, none: () => void): void {
+/** Moves an element from the list of the first key to that of the second, and replies with it, or with null. */
+export function moveElement({ args, keys, reply }: OrderedCommandContext, from: End, to: End): void {
   const [, source, destination] = args;
   const list = keys.openList(source!);
-  if (list.size === 0) return none();
+  if (list.size === 0) return reply.nullBulk();
   // Redis, too, looks at the destination only now. Nothing may have changed before an error.
   keys.openList(destination!);
   const element = pop(list, from);

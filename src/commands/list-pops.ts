@@ -82,13 +82,7 @@ export function popFromFirst(context: OrderedCommandContext, { names, end, count
     reply.bulk(key);
     popElements(context, key, list, end, count);
   };
-  findFirst(
-    keys,
-    names,
-    key => keys.openList(key),
-    found,
-    () => reply.nullArray(),
-  );
+  findFirst(context, names, key => keys.openList(key), found);
 }
 
 export const LIST_POPS: readonly OrderedCommand[] = [LPOP, RPOP, LMPOP];

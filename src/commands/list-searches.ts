@@ -6,6 +6,7 @@ import { CommandError } from './command-error.ts';
 import type { OrderedKeys } from './context.ts';
 import { SYNTAX_ERROR } from './errors.ts';
 import { type End, OF_LIST } from './list-ends.ts';
+import { eachInPieces } from './pieces.ts';
 
 const LPOS: OrderedCommand = {
   ...OF_LIST,
@@ -31,13 +32,7 @@ const LPOS: OrderedCommand = {
     searchList(keys, list, { element: args[2]!, end, maxLength }, isEnough, () => {
       if (count === undefined && positions.length === 0) return reply.nullBulk();
       if (count !== undefined) reply.array(positions.length);
-      keys.inPieces(
-        positions.length,
-        (from, to) => {
-          for (let i = from; i < to; i++) reply.integer(positions[i]!);
-        },
-        () => {},
-      );
+      eachInPieces(keys, positions.length, i => reply.integer(positions[i]!));
     });
   },
 };

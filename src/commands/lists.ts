@@ -2,7 +2,10 @@ import { integerOf } from './checked-arguments.ts';
 import type { OrderedCommand } from './command.ts';
 import type { OrderedCommandContext } from './context.ts';
 import { type End, OF_LIST, push } from './list-ends.ts';
-import { type Positions, removePositions } from './removed-positions.ts';
+import type { Span } from './member-range.ts';
+import { eachInPieces } from './pieces.ts';
+import { removePositions } from './removed-positions.ts';
+import { replyBulk } from './replies.ts';
 
 const OF_PUSH = {
   ...OF_LIST,
@@ -50,13 +53,8 @@ function pushToExisting(context: OrderedCommandContext, end: End): void {
 
 function pushAll({ args, keys, reply }: OrderedCommandContext, end: End): void {
   const list = keys.openList(args[1]!);
-  keys.inPieces(
-    args.length - 2,
-    (from, to) => {
-      for (let i = from; i < to; i++) push(list, end, args[2 + i]!);
-    },
-    () => reply.integer(list.size),
-  );
+  const add = (i: number) => push(list, end, args[2 + i]!);
+  eachInPieces(keys, args.length - 2, add, () => reply.integer(list.size));
 }
 
 const LLEN: OrderedCommand = {
@@ -80,9 +78,7 @@ const LINDEX: OrderedCommand = {
   summary: 'Get an element from a list by its index',
   run({ args, keys, reply }) {
     const list = keys.openList(args[1]!);
-    const element = list.size === 0 ? undefined : list.at(positionOf(integerOf(args[2]!), list.size));
-    if (element === undefined) reply.nullBulk();
-    else reply.bulk(element);
+    replyBulk(reply, list.size === 0 ? undefined : list.at(positionOf(integerOf(args[2]!), list.size)));
   },
 };
 
@@ -110,7 +106,7 @@ function positionOf(index: number, size: number): number {
 }
 
 /** The positions from one index to another one, which is included, as `[from, to)`. */
-function rangeOf(start: number, stop: number, size: number): Positions {
+function rangeOf(start: number, stop: number, size: number): Span {
   const from = Math.min(Math.max(0, positionOf(start, size)), size);
   const to = Math.min(positionOf(stop, size) + 1, size);
   return { from, to: Math.max(from, to) };
@@ -153,7 +149,7 @@ const LTRIM: OrderedCommand = {
     const { from, to } = rangeOf(start, stop, list.size);
     // As in Redis, also if all elements stay.
     if (list.size > 0) keys.notify(key);
-    const trim = (range: Positions, done: () => void): void => removePositions(keys, key, list, range, done);
+    const trim = (range: Span, done: () => void): void => removePositions(keys, key, list, range, done);
     if (from === to) trim({ from: 0, to: list.size }, () => reply.ok());
     else trim({ from: to, to: list.size }, () => trim({ from: 0, to: from }, () => reply.ok()));
   },

@@ -1,10 +1,11 @@
 import { parseDouble } from '../lib/parse-double.ts';
+import { MINUS, PLUS } from '../resp/ascii.ts';
 import { parseInteger } from './arguments.ts';
 import { integerOf } from './checked-arguments.ts';
 import type { SortedSet } from './collections.ts';
 import { CommandError } from './command-error.ts';
 
-/** Positions of a sorted set, from the first one to that behind the last. `to` may be less than `from` if there are none. */
+/** Positions of a list or sorted set: the first one, and that behind the last. `to` may be less if there are none. */
 export interface Span {
   readonly from: number;
   readonly to: number;
@@ -20,8 +21,6 @@ interface Bound<T> {
 
 const OPEN = 0x28;
 const CLOSED = 0x5b;
-const MINUS = 0x2d;
-const PLUS = 0x2b;
 
 /** @throws CommandError if a bound is no number. */
 export function scoreRange(min: Buffer, max: Buffer): MemberRange {

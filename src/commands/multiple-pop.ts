@@ -1,7 +1,7 @@
 import { isWord } from './arguments.ts';
 import { integerFrom } from './checked-arguments.ts';
 import { CommandError } from './command-error.ts';
-import type { OrderedKeys } from './context.ts';
+import type { OrderedCommandContext } from './context.ts';
 import { SYNTAX_ERROR } from './errors.ts';
 
 /** The arguments of LMPOP, ZMPOP and those that wait: `numkeys key… end [COUNT count]`. */
@@ -33,13 +33,12 @@ export function parseMultiplePop<E>(
   return { names: args.slice(countAt + 1, endAt), end, count };
 }
 
-/** Calls `found` with the first of these keys that has elements, or else `none`. @throws CommandError */
+/** Calls `found` with the first of these keys that has elements, or else replies with null. @throws CommandError */
 export function findFirst<C extends { readonly size: number }>(
-  keys: OrderedKeys,
+  { keys, reply }: OrderedCommandContext,
   names: readonly Buffer[],
   open: (key: Buffer) => C,
   found: (key: Buffer, collection: C) => void,
-  none: () => void,
 ): void {
   let at = 0;
   let collection: C | undefined;
@@ -52,6 +51,6 @@ export function findFirst<C extends { readonly size: number }>(
   };
   keys.searchInPieces(names.length, hasElements, isFound => {
     if (isFound) found(names[at]!, collection!);
-    else none();
+    else reply.nullArray();
   });
 }

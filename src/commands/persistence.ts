@@ -1,6 +1,7 @@
 import { isWord } from './arguments.ts';
 import type { Command, ConnectionCommand } from './command.ts';
 import { NO_DISK, SYNTAX_ERROR } from './errors.ts';
+import { replyOutcome } from './replies.ts';
 
 /** Scripts recognise this text of Redis. */
 const IN_PROGRESS = 'ERR Background save already in progress';
@@ -24,7 +25,7 @@ const SAVE: ConnectionCommand = {
     if (disk === undefined) return reply.error(NO_DISK);
     if (disk.isSaving) return reply.error(IN_PROGRESS);
     const fill = server.deferReply(connection);
-    disk.save(error => fill(later => (error === undefined ? later.ok() : later.error(error))));
+    disk.save(error => fill(later => replyOutcome(later, error)));
   },
 };
 

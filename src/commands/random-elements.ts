@@ -4,6 +4,7 @@ import { isWord, MAX_INTEGER_BYTES } from './arguments.ts';
 import { CommandError } from './command-error.ts';
 import type { OrderedKeys } from './context.ts';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from './errors.ts';
+import { eachInPieces } from './pieces.ts';
 
 /** The most elements of a reply that may have one several times. Redis would run out of memory. */
 const MAX_REPEATED = 10_000_000;
@@ -70,11 +71,5 @@ export function visitRandom(
     );
   const random = (bound: number): number => keys.random(bound);
   const draw = count < 0 ? () => random(size) : distinctDraws(size, visited, random);
-  keys.inPieces(
-    visited,
-    (from, to) => {
-      for (let i = from; i < to; i++) visit(draw(), 1);
-    },
-    () => {},
-  );
+  eachInPieces(keys, visited, () => visit(draw(), 1));
 }

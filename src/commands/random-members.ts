@@ -3,6 +3,7 @@ import type { MemberSet } from './collections.ts';
 import type { OrderedCommand } from './command.ts';
 import type { OrderedCommandContext } from './context.ts';
 import { SYNTAX_ERROR } from './errors.ts';
+import { eachInPieces } from './pieces.ts';
 import { parseRandomCount, visitRandom } from './random-elements.ts';
 import { replyMembers } from './set-selection.ts';
 import { OF_SET } from './sets.ts';
@@ -55,13 +56,7 @@ function popSeveral({ args, keys, reply }: OrderedCommandContext): void {
   }
   const popped = Math.min(count, set.size);
   reply.set(popped);
-  keys.inPieces(
-    popped,
-    (from, to) => {
-      for (let i = from; i < to; i++) reply.bulk(popAny(keys, set));
-    },
-    () => {},
-  );
+  eachInPieces(keys, popped, () => reply.bulk(popAny(keys, set)));
 }
 
 /** Removes a random member. @returns a copy of it. */

@@ -1,15 +1,10 @@
 import type { OrderedKeys } from './context.ts';
+import type { Span } from './member-range.ts';
 
 /** A list or a sorted set. */
 interface Positioned {
   readonly size: number;
   remove(position: number, count: number): void;
-}
-
-/** From one position up to, but not including, another. */
-export interface Positions {
-  readonly from: number;
-  readonly to: number;
 }
 
 /**
@@ -20,7 +15,7 @@ export function removePositions(
   keys: OrderedKeys,
   key: Buffer,
   elements: Positioned,
-  range: Positions,
+  range: Span,
   done: () => void,
 ): void {
   const count = range.to - range.from;

@@ -1,5 +1,6 @@
 import type { ReplyWriter } from '../resp/reply-writer.ts';
 import type { OrderedCommandContext, ReadReply, ReadsReply, WriteReply, WritesReply } from './context.ts';
+import { eachInPieces } from './pieces.ts';
 
 /** Replies that several commands share. The functions capture nothing, so that using them allocates nothing. */
 
@@ -38,34 +39,37 @@ export function replyBulk(reply: ReplyWriter, bytes: Uint8Array | undefined): vo
   else reply.bulk(bytes);
 }
 
+/** `OK`, or the error. */
+export function replyOutcome(reply: ReplyWriter, error: string | undefined): void {
+  if (error === undefined) reply.ok();
+  else reply.error(error);
+}
+
 /** 1 or 0. */
 export function replyTruth(reply: ReplyWriter, isTrue: boolean): void {
   reply.integer(isTrue ? 1 : 0);
 }
 
 /** Does something with each argument behind the key, and replies how often it was true. */
-export function replyHowMany(
-  { args, keys, reply }: OrderedCommandContext,
-  action: (argument: Buffer) => boolean,
+export function replyHowMany(context: OrderedCommandContext, action: (argument: Buffer) => boolean): void {
+  replyCount(context, context.args.length - 2, i => action(context.args[2 + i]!));
+}
+
+/** Does something for each number below `count`, in pieces, and replies how often it was true. */
+export function replyCount(
+  { keys, reply }: OrderedCommandContext,
+  count: number,
+  action: (index: number) => boolean,
 ): void {
-  let count = 0;
-  keys.inPieces(
-    args.length - 2,
-    (from, to) => {
-      for (let i = from; i < to; i++) if (action(args[2 + i]!)) count++;
-    },
-    () => reply.integer(count),
-  );
+  let counted = 0;
+  const each = (index: number): void => {
+    if (action(index)) counted++;
+  };
+  eachInPieces(keys, count, each, () => reply.integer(counted));
 }
 
 /** Replies with one element for each argument behind the key. */
 export function replyForEach({ args, keys, reply }: OrderedCommandContext, write: (argument: Buffer) => void): void {
   reply.array(args.length - 2);
-  keys.inPieces(
-    args.length - 2,
-    (from, to) => {
-      for (let i = from; i < to; i++) write(args[2 + i]!);
-    },
-    () => {},
-  );
+  eachInPieces(keys, args.length - 2, i => write(args[2 + i]!));
 }

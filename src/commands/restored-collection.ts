@@ -6,6 +6,7 @@ import { OUT_OF_MEMORY } from '../store/outcome.ts';
 import { NEVER } from '../store/record.ts';
 import { CommandError } from './command-error.ts';
 import type { KeyCommandContext, OrderedKeys } from './context.ts';
+import { takeInPieces } from './pieces.ts';
 import { Stream } from './streams/stream.ts';
 import { streamFiller } from './streams/stream-copy.ts';
 
@@ -59,10 +60,11 @@ function restoreParts<T>(
     count++;
     bytes += byteLength(part);
   };
-  forEachInPieces(keys, read(), measure, () => {
+  takeInPieces(keys, undamaged(read()), measure, () => {
     if (count === 0) throw new CommandError(BAD_FORMAT);
     refuseWithoutRoom(keys, bytes);
-    if (expiry === NEVER || expiry > server.wallMs()) return forEachInPieces(keys, read(), fill(), () => reply.ok());
+    if (expiry === NEVER || expiry > server.wallMs())
+      return takeInPieces(keys, undamaged(read()), fill(), () => reply.ok());
     keys.remove(args[1]!);
     reply.ok();
   });
@@ -95,21 +97,8 @@ function filler(
   }
 }
 
-function forEachInPieces<T>(
-  keys: OrderedKeys,
-  parts: Iterator<T, void>,
-  each: (part: T) => void,
-  done: () => void,
-): void {
-  const isEnd = (from: number, to: number): boolean => {
-    for (let left = to - from; left > 0; left--) {
-      const next = refusingDamage(() => parts.next());
-      if (next.done) return true;
-      each(next.value);
-    }
-    return false;
-  };
-  keys.searchInPieces(Number.POSITIVE_INFINITY, isEnd, done);
+function undamaged<T>(parts: Iterator<T, void>): Iterator<T, void> {
+  return { next: () => refusingDamage(() => parts.next()) };
 }
 
 /** @throws CommandError if what is read is damaged, or too long. */

@@ -3,6 +3,7 @@ import { isWord, parseInteger } from './arguments.ts';
 import type { KeyspaceAccess, OrderedCommandContext } from './context.ts';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from './errors.ts';
 import { type MatchBudget, matchesKeyPattern } from './glob.ts';
+import { writeData } from './reply-map.ts';
 
 /** What `SCAN` and the scans of collections have in common. */
 
@@ -100,9 +101,5 @@ export function scanCollection<C extends { readonly size: number }>(
   const next = scan(collection, cursor, options.count, found);
   const matched = matching(found, ([name]) => name, options.pattern, keyspace);
   if (matched === undefined) return reply.error(TOO_SLOW);
-  const replied = matched.flat();
-  reply.array(2);
-  reply.bulkString(String(next));
-  reply.array(replied.length);
-  for (const each of replied) reply.bulk(each);
+  writeData(reply, [String(next), matched.flat()]);
 }

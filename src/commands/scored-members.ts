@@ -2,6 +2,7 @@ import { OUT_OF_MEMORY } from '../store/outcome.ts';
 import { CommandError } from './command-error.ts';
 import type { OrderedCommandContext } from './context.ts';
 import { MAX_REPLY_BYTES, replyTooLong } from './errors.ts';
+import { eachInPieces } from './pieces.ts';
 import { sortInPieces } from './sort-in-pieces.ts';
 import { beginMembers, writeMember } from './sorted-set-command.ts';
 import { ValueCopies } from './value-copies.ts';
@@ -58,13 +59,10 @@ export class ScoredMembers {
 
   #replyInOrder({ keys, reply }: OrderedCommandContext, withScores: boolean, placeOf: (rank: number) => number): void {
     beginMembers(reply, this.size, withScores);
-    const piece = (from: number, to: number): void => {
-      for (let rank = from; rank < to; rank++) {
-        const place = placeOf(rank);
-        writeMember(reply, this.#members.at(place)!, this.#scores[place]!, withScores);
-      }
-    };
-    keys.inPieces(this.size, piece, () => {});
+    eachInPieces(keys, this.size, rank => {
+      const place = placeOf(rank);
+      writeMember(reply, this.#members.at(place)!, this.#scores[place]!, withScores);
+    });
   }
 
   /**
@@ -76,10 +74,8 @@ export class ScoredMembers {
     if (!keys.hasRoomFor(this.#members.byteLength + MEMBER_BYTES * this.size))
       throw new CommandError(OUT_OF_MEMORY.error);
     const stored = keys.newSortedSet(key);
-    const piece = (from: number, to: number): void => {
-      for (let i = from; i < to; i++) stored.set(this.#members.at(i)!, this.#scores[i]!);
-    };
-    keys.inPieces(this.size, piece, () => reply.integer(stored.size));
+    const add = (i: number) => stored.set(this.#members.at(i)!, this.#scores[i]!);
+    eachInPieces(keys, this.size, add, () => reply.integer(stored.size));
   }
 
   #isBefore(a: number, b: number): boolean {

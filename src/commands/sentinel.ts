@@ -1,6 +1,6 @@
-import type { ReplyWriter } from '../resp/reply-writer.ts';
 import { type Command, type ConnectionCommand, OF_ADMIN } from './command.ts';
 import { container } from './container.ts';
+import { type ReplyFields, writeData } from './reply-map.ts';
 import type { Server, ServerNode } from './server.ts';
 
 /*
@@ -26,9 +26,7 @@ const GET_MASTER: ConnectionCommand = {
   summary: 'Get port and address of a master instance',
   run({ reply, server }) {
     const { host, port } = server.self.client;
-    reply.array(2);
-    reply.bulkString(host);
-    reply.bulkString(String(port));
+    writeData(reply, [host, String(port)]);
   },
 };
 
@@ -37,10 +35,7 @@ const MASTERS: ConnectionCommand = {
   name: 'masters',
   arity: 2,
   summary: 'List the monitored masters',
-  run({ reply, server }) {
-    reply.array(1);
-    writeMaster(reply, server.self, MASTER_NAME, othersOf(server).length);
-  },
+  run: ({ reply, server }) => writeData(reply, [masterOf(server, MASTER_NAME)]),
 };
 
 const MASTER: ConnectionCommand = {
@@ -49,8 +44,7 @@ const MASTER: ConnectionCommand = {
   usage: 'master-name',
   arity: 3,
   summary: 'Shows the state of a master',
-  run: ({ args, reply, server }) =>
-    writeMaster(reply, server.self, args[2]!.toString('latin1'), othersOf(server).length),
+  run: ({ args, reply, server }) => writeData(reply, masterOf(server, args[2]!.toString('latin1'))),
 };
 
 /** The other nodes, as further sentinels. There are no replicas that a client could read from only. */
@@ -61,9 +55,10 @@ const SENTINELS: ConnectionCommand = {
   arity: 3,
   summary: 'List the Sentinel instances',
   run({ reply, server }) {
-    const others = othersOf(server);
-    reply.array(others.length);
-    for (const node of others) writeInstance(reply, node, `${node.client.host}:${node.client.port}`, 'sentinel', {});
+    const others = othersOf(server).map(node =>
+      instanceOf(node, `${node.client.host}:${node.client.port}`, 'sentinel'),
+    );
+    writeData(reply, others);
   },
 };
 
@@ -80,24 +75,13 @@ function othersOf(server: Server): readonly ServerNode[] {
   return server.nodes(0).filter(({ isSelf, status }) => !isSelf && status === 'alive');
 }
 
-function writeMaster(reply: ReplyWriter, self: ServerNode, name: string, otherSentinels: number): void {
-  const counts = { 'num-slaves': '0', 'num-other-sentinels': String(otherSentinels), quorum: '1' };
-  writeInstance(reply, self, name, 'master', counts);
+function masterOf(server: Server, name: string): ReplyFields {
+  const counts = { 'num-slaves': '0', 'num-other-sentinels': String(othersOf(server).length), quorum: '1' };
+  return { ...instanceOf(server.self, name, 'master'), ...counts };
 }
 
-function writeInstance(
-  reply: ReplyWriter,
-  { client, clusterNodeId }: ServerNode,
-  name: string,
-  flags: string,
-  more: Readonly<Record<string, string>>,
-): void {
-  const fields = { name, ip: client.host, port: String(client.port), runid: clusterNodeId, flags, ...more };
-  reply.map(Object.keys(fields).length);
-  for (const [field, value] of Object.entries(fields)) {
-    reply.bulkString(field);
-    reply.bulkString(value);
-  }
+function instanceOf({ client, clusterNodeId }: ServerNode, name: string, flags: string): ReplyFields {
+  return { name, ip: client.host, port: String(client.port), runid: clusterNodeId, flags };
 }
 
 export const SENTINEL: Command = container(

@@ -4,6 +4,7 @@ import type { Command, PlainCommand } from './command.ts';
 import type { CommandContext } from './context.ts';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from './errors.ts';
 import { REDIS_VERSION } from './redis-version.ts';
+import { writeData } from './reply-map.ts';
 
 const TIME: PlainCommand = {
   name: 'time',
@@ -15,9 +16,7 @@ const TIME: PlainCommand = {
   group: 'server',
   run({ reply, server }) {
     const micros = server.wallMicros();
-    reply.array(2);
-    reply.bulkString(String(Math.floor(micros / 1_000_000)));
-    reply.bulkString(String(micros % 1_000_000));
+    writeData(reply, [String(Math.floor(micros / 1_000_000)), String(micros % 1_000_000)]);
   },
 };
 
@@ -30,12 +29,7 @@ const ROLE: Command = {
   categories: ['admin', 'dangerous'],
   summary: 'Return the role of the instance in the context of replication',
   group: 'server',
-  run({ reply }) {
-    reply.array(3);
-    reply.bulkString('master');
-    reply.integer(0);
-    reply.array(0);
-  },
+  run: ({ reply }) => writeData(reply, ['master', 0, []]),
 };
 
 const LOLWUT: Command = {

@@ -1,6 +1,7 @@
 import type { ConnectionCommand } from './command.ts';
 import { OF_COTERIE } from './coterie-command.ts';
 import { unfounded, wrongArity } from './errors.ts';
+import { replyOutcome } from './replies.ts';
 
 /** `COTERIE SESSION [token]`: hands a session on to another connection, perhaps to another node. */
 export const SESSION: ConnectionCommand = {
@@ -20,8 +21,6 @@ export const SESSION: ConnectionCommand = {
       connection.saveSession(made => fill(writer => writer.bulkString(made)));
       return;
     }
-    const error = connection.restoreSession(token);
-    if (error === undefined) reply.ok();
-    else reply.error(error);
+    replyOutcome(reply, connection.restoreSession(token));
   },
 };

@@ -3,6 +3,7 @@ import type { MemberSet } from './collections.ts';
 import { EVERY_ARGUMENT, NO_KEYS, type OrderedCommand } from './command.ts';
 import type { OrderedCommandContext, OrderedKeys } from './context.ts';
 import { SYNTAX_ERROR } from './errors.ts';
+import { eachInPieces } from './pieces.ts';
 import { addSelection, allOf, replyMembers, replySelection, replySize, type Selection } from './set-selection.ts';
 import { OF_SET } from './sets.ts';
 
@@ -107,13 +108,8 @@ const SDIFFSTORE: OrderedCommand = {
 /** @throws CommandError if one of the keys has a value of another type. */
 function openSets(keys: OrderedKeys, names: readonly Buffer[], done: (sets: readonly MemberSet[]) => void): void {
   const sets: MemberSet[] = [];
-  keys.inPieces(
-    names.length,
-    (from, to) => {
-      for (let i = from; i < to; i++) sets.push(keys.openSet(names[i]!));
-    },
-    () => done(sets),
-  );
+  const open = (i: number) => sets.push(keys.openSet(names[i]!));
+  eachInPieces(keys, names.length, open, () => done(sets));
 }
 
 /** Puts the selection in the place of the first key, which may have been one of the sets, and replies with its size. */

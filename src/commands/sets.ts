@@ -1,4 +1,4 @@
-import { type Command, FIRST_ARGUMENT, type OrderedCommand } from './command.ts';
+import { type Command, FIRST_ARGUMENT, type OrderedCommand, TWO_KEYS } from './command.ts';
 import { replyForEach, replyHowMany, replyTruth } from './replies.ts';
 import { scanCollection } from './scan.ts';
 import { replyMembers } from './set-selection.ts';
@@ -44,7 +44,7 @@ const SMOVE: OrderedCommand = {
   usage: 'source destination member',
   arity: 4,
   flags: ['write', 'fast'],
-  keys: { first: 1, last: 2, step: 1 },
+  keys: TWO_KEYS,
   keyFlags: ['RW', 'access', 'delete'],
   laterKeyFlags: ['RW', 'insert'],
   summary: 'Move a member from one set to another',

@@ -1,14 +1,13 @@
 import { OUT_OF_MEMORY } from '../store/outcome.ts';
 import { NEVER } from '../store/record.ts';
 import { isWord } from './arguments.ts';
-import { EVERY_OTHER_ARGUMENT, type KeyPositions, type OrderedCommand } from './command.ts';
+import { EVERY_OTHER_ARGUMENT, type OrderedCommand, TWO_KEYS } from './command.ts';
 import { parseDatabase } from './database-number.ts';
 import { SYNTAX_ERROR, wrongArity } from './errors.ts';
 
 /** Commands that change several keys in one step. */
 
 const NO_SUCH_KEY = 'ERR no such key';
-const TWO_KEYS: KeyPositions = { first: 1, last: 2, step: 1 };
 const OF_KEYS = {
   scope: 'ordered-keys',
   keys: TWO_KEYS,

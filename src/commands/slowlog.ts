@@ -3,6 +3,7 @@ import type { Command, ConnectionCommand } from './command.ts';
 import { container } from './container.ts';
 import type { CommandContext } from './context.ts';
 import { wrongSubcommandCall } from './errors.ts';
+import { writeData } from './reply-map.ts';
 
 const OF_SLOWLOG = {
   scope: 'connection',
@@ -28,16 +29,8 @@ function get({ args, reply, server }: CommandContext): void {
   if (count === undefined || count < -1) return reply.error('ERR count should be greater than or equal to -1');
   const commands = server.slowCommands.latest(count === -1 ? Number.POSITIVE_INFINITY : count);
   reply.array(commands.length);
-  for (const command of commands) {
-    reply.array(6);
-    reply.integer(command.id);
-    reply.integer(Math.floor(command.wallMs / 1000));
-    reply.integer(command.micros);
-    reply.array(command.args.length);
-    for (const argument of command.args) reply.bulk(argument);
-    reply.bulkString(command.address);
-    reply.bulkString(command.name);
-  }
+  for (const { id, wallMs, micros, args: called, address, name } of commands)
+    writeData(reply, [id, Math.floor(wallMs / 1000), micros, called, address, name]);
 }
 
 const LEN: ConnectionCommand = {

@@ -5,6 +5,8 @@ import { FIRST_ARGUMENT, type OrderedCommand } from './command.ts';
 import { CommandError } from './command-error.ts';
 import type { OrderedCommandContext, OrderedKeys } from './context.ts';
 import { WRONG_TYPE } from './errors.ts';
+import { eachInPieces } from './pieces.ts';
+import { replyBulk } from './replies.ts';
 import { sortInPieces } from './sort-in-pieces.ts';
 import { destinationIndexes, parseSortOptions, patternIndex, type SortOptions } from './sort-options.ts';
 import { namedValue } from './sort-pattern.ts';
@@ -158,10 +160,8 @@ function compareBy(
   } else if (by === undefined) done((a, b) => elements.compare(a, b));
   else {
     const values = new ValueCopies(size);
-    const copyPiece = (from: number, to: number): void => {
-      for (let i = from; i < to; i++) values.add(valueAt(i));
-    };
-    keys.inPieces(size, copyPiece, () => done((a, b) => values.compare(a, b)));
+    const copy = (i: number) => values.add(valueAt(i));
+    eachInPieces(keys, size, copy, () => done((a, b) => values.compare(a, b)));
   }
 }
 
@@ -196,25 +196,16 @@ function getValues(
 ): void {
   const patterns = gets.length > 0 ? gets : (['element'] as const);
   const values = new ValueCopies(selection.size * patterns.length);
-  const getPiece = (from: number, to: number): void => {
-    for (let i = from; i < to; i++) {
-      const element = selection.at(Math.floor(i / patterns.length));
-      values.add(namedValue(keys, patterns[i % patterns.length]!, element));
-    }
+  const get = (i: number): void => {
+    const element = selection.at(Math.floor(i / patterns.length));
+    values.add(namedValue(keys, patterns[i % patterns.length]!, element));
   };
-  keys.inPieces(selection.size * patterns.length, getPiece, () => done(values));
+  eachInPieces(keys, selection.size * patterns.length, get, () => done(values));
 }
 
 function replyValues({ keys, reply }: OrderedCommandContext, values: ValueCopies): void {
   reply.array(values.size);
-  const replyPiece = (from: number, to: number): void => {
-    for (let i = from; i < to; i++) {
-      const value = values.at(i);
-      if (value === undefined) reply.nullBulk();
-      else reply.bulk(value);
-    }
-  };
-  keys.inPieces(values.size, replyPiece, () => {});
+  eachInPieces(keys, values.size, i => replyBulk(reply, values.at(i)));
 }
 
 const NO_BYTES = Buffer.alloc(0);
@@ -222,10 +213,8 @@ const NO_BYTES = Buffer.alloc(0);
 function storeValues({ keys, reply }: OrderedCommandContext, destination: Buffer, values: ValueCopies): void {
   if (!keys.hasRoomFor(values.byteLength)) throw new CommandError(OUT_OF_MEMORY.error);
   const list = keys.newList(destination);
-  const storePiece = (from: number, to: number): void => {
-    for (let i = from; i < to; i++) list.insert(i, values.at(i) ?? NO_BYTES);
-  };
-  keys.inPieces(values.size, storePiece, () => reply.integer(values.size));
+  const add = (i: number) => list.insert(i, values.at(i) ?? NO_BYTES);
+  eachInPieces(keys, values.size, add, () => reply.integer(values.size));
 }
 
 export const SORT_COMMANDS: readonly OrderedCommand[] = [SORT, SORT_RO];

@@ -78,7 +78,6 @@ const ZUNIONSTORE: OrderedCommand = {
   name: 'zunionstore',
   usage: `destination numkeys key... ${OPTIONS}`,
   summary: 'Add multiple sorted sets and store the resulting sorted set in a new key',
-  // Redis forgets an asterisk here.
   run: context => storeResult(context, 'zunionstore', union, WEIGHTED),
 };
 

@@ -100,13 +100,7 @@ export function popFromFirst(context: OrderedCommandContext, { names, end, count
       reply.double(score);
     });
   };
-  findFirst(
-    keys,
-    names,
-    key => keys.openSortedSet(key),
-    found,
-    () => reply.nullArray(),
-  );
+  findFirst(context, names, key => keys.openSortedSet(key), found);
 }
 
 export const SORTED_SET_POPS: readonly OrderedCommand[] = [ZPOPMIN, ZPOPMAX, ZMPOP];

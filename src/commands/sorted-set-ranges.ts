@@ -1,6 +1,6 @@
 import { isWord } from './arguments.ts';
 import { integerOf } from './checked-arguments.ts';
-import type { KeyPositions, OrderedCommand } from './command.ts';
+import { type OrderedCommand, TWO_KEYS } from './command.ts';
 import { CommandError } from './command-error.ts';
 import type { OrderedCommandContext } from './context.ts';
 import { SYNTAX_ERROR } from './errors.ts';
@@ -92,8 +92,6 @@ function replyRange(context: OrderedCommandContext, kind: Kind): void {
   const write = (member: Buffer, score: number): void => writeMember(reply, member, score, withScores);
   visitSpan(keys, members, span, isReversed, write, () => {});
 }
-
-const TWO_KEYS: KeyPositions = { first: 1, last: 2, step: 1 };
 
 const ZRANGESTORE: OrderedCommand = {
   ...OF_SORTED_SET,

@@ -1,6 +1,8 @@
+import type { ReplyWriter } from '../resp/reply-writer.ts';
 import type { OrderedCommand } from './command.ts';
 import type { OrderedCommandContext } from './context.ts';
 import { lexRange, type MemberRange, scoreRange } from './member-range.ts';
+import { replyForEach, replyHowMany } from './replies.ts';
 import { ZADD, ZINCRBY } from './score-changes.ts';
 import { OF_SORTED_SET } from './sorted-set-command.ts';
 
@@ -16,13 +18,9 @@ const ZREM: OrderedCommand = {
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'delete'],
   summary: 'Remove one or more members from a sorted set',
-  run({ args, keys, reply }) {
-    const members = keys.openSortedSet(args[1]!);
-    const before = members.size;
-    const piece = (from: number, to: number): void => {
-      for (let i = from; i < to; i++) members.delete(args[2 + i]!);
-    };
-    keys.inPieces(args.length - 2, piece, () => reply.integer(before - members.size));
+  run(context) {
+    const members = context.keys.openSortedSet(context.args[1]!);
+    replyHowMany(context, member => members.delete(member));
   },
 };
 
@@ -42,11 +40,7 @@ const ZSCORE: OrderedCommand = {
   usage: 'key member',
   arity: 3,
   summary: 'Get the score associated with the given member in a sorted set',
-  run({ args, keys, reply }) {
-    const score = keys.openSortedSet(args[1]!).score(args[2]!);
-    if (score === undefined) reply.nullBulk();
-    else reply.double(score);
-  },
+  run: ({ args, keys, reply }) => replyScore(reply, keys.openSortedSet(args[1]!).score(args[2]!)),
 };
 
 const ZMSCORE: OrderedCommand = {
@@ -55,19 +49,16 @@ const ZMSCORE: OrderedCommand = {
   usage: 'key member...',
   arity: -3,
   summary: 'Get the score associated with the given members in a sorted set',
-  run({ args, keys, reply }) {
-    const members = keys.openSortedSet(args[1]!);
-    reply.array(args.length - 2);
-    const piece = (from: number, to: number): void => {
-      for (let i = from; i < to; i++) {
-        const score = members.score(args[2 + i]!);
-        if (score === undefined) reply.nullBulk();
-        else reply.double(score);
-      }
-    };
-    keys.inPieces(args.length - 2, piece, () => {});
+  run(context) {
+    const members = context.keys.openSortedSet(context.args[1]!);
+    replyForEach(context, member => replyScore(context.reply, members.score(member)));
   },
 };
+
+function replyScore(reply: ReplyWriter, score: number | undefined): void {
+  if (score === undefined) reply.nullBulk();
+  else reply.double(score);
+}
 
 const OF_RANK = { ...OF_READ, usage: 'key member', arity: 3 } as const;
 

@@ -44,10 +44,7 @@ const SET: KeyCommand = {
 function setWithOptions(context: KeyCommandContext): void {
   const { args, keys, reply, server } = context;
   const options = parseSetOptions(args, server.wallMs());
-  if (typeof options === 'string') {
-    reply.error(options);
-    return;
-  }
+  if (typeof options === 'string') return reply.error(options);
   const { expiry, condition, expected, returnBefore } = options;
   if (expected !== undefined) return setIfEqual(context, options, expected);
   const project = returnBefore ? replyValueBefore : replyOkIfApplied;

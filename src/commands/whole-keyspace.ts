@@ -1,9 +1,10 @@
-import type { ReplyWriter } from '../resp/reply-writer.ts';
 import { END_OF_KEYS, FIRST_PLACE, type KeyPage, type KeyPlace } from '../store/key-page.ts';
 import { isWord, parseName } from './arguments.ts';
 import type { AllKeyspacesCommand, Command, KeyspaceCommand } from './command.ts';
 import type { AnyContext, Unavailable } from './context.ts';
 import { SYNTAX_ERROR } from './errors.ts';
+import { replyOutcome } from './replies.ts';
+import { writeData } from './reply-map.ts';
 import { INVALID_CURSOR, matching, parseCursor, parseScanOptions, patternOf, TOO_SLOW } from './scan.ts';
 
 /** Keys that are looked at in one turn of the event loop. */
@@ -36,13 +37,8 @@ const SCAN: KeyspaceCommand = {
     const replyPage = (page: KeyPage | Unavailable): void => {
       if ('unavailable' in page) return fill(later => later.error(`UNAVAILABLE ${page.unavailable}`));
       const keys = matching(page.keys, key => key, pattern, keyspace);
-      fill(later => {
-        if (keys === undefined) return later.error(TOO_SLOW);
-        later.array(2);
-        later.bulkString(String(page.next === END_OF_KEYS ? 0 : page.next));
-        later.array(keys.length);
-        for (const key of keys) later.bulk(key);
-      });
+      const next = String(page.next === END_OF_KEYS ? 0 : page.next);
+      fill(later => (keys === undefined ? later.error(TOO_SLOW) : writeData(later, [next, keys])));
     };
     keyspace.list(Math.min(cursor, END_OF_KEYS), count, replyPage, type && parseName(type).toLowerCase());
   },
@@ -152,7 +148,7 @@ const FLUSHDB: KeyspaceCommand = {
   run(context) {
     if (!isFlush(context)) return;
     const fill = context.keyspace.deferReply();
-    context.keyspace.flush(error => fill(reply => replyFlushed(reply, error)));
+    context.keyspace.flush(error => fill(reply => replyOutcome(reply, error)));
   },
 };
 
@@ -172,7 +168,7 @@ const FLUSHALL: AllKeyspacesCommand = {
       server.flush(db, error => {
         if (error !== undefined) errors.push(error);
         left--;
-        if (left === 0) fill(reply => replyFlushed(reply, errors[0]));
+        if (left === 0) fill(reply => replyOutcome(reply, errors[0]));
       });
   },
 };
@@ -183,11 +179,6 @@ function isFlush({ args, reply }: AnyContext): boolean {
   if (args.length === 1 || hasMode) return true;
   reply.error(SYNTAX_ERROR);
   return false;
-}
-
-function replyFlushed(reply: ReplyWriter, error: string | undefined): void {
-  if (error === undefined) reply.ok();
-  else reply.error(error);
 }
 
 export const WHOLE_KEYSPACE_COMMANDS: readonly Command[] = [SCAN, KEYS, RANDOMKEY, DBSIZE, FLUSHDB, FLUSHALL];

@@ -5,6 +5,7 @@ import type { KeyPositions, OrderedCommand } from '../command.ts';
 import { CommandError } from '../command-error.ts';
 import type { OrderedCommandContext } from '../context.ts';
 import { SYNTAX_ERROR } from '../errors.ts';
+import { eachInPieces } from '../pieces.ts';
 import { BYTES_PER_STEP, OF_BITMAP, stringAt } from './bitmap-command.ts';
 
 const FROM_SECOND: KeyPositions = { first: 2, last: -1, step: 1 };
@@ -31,10 +32,8 @@ export const BITOP: OrderedCommand = {
     if (operation === 'not' && args.length !== 4)
       throw new CommandError('ERR BITOP NOT must be called with a single source key.');
     const sources: Uint8Array[] = [];
-    const find = (from: number, to: number): void => {
-      for (let i = from; i < to; i++) sources.push(stringAt(keys, args[3 + i]!));
-    };
-    keys.inPieces(args.length - 3, find, () => combine(context, operation, sources));
+    const find = (i: number) => sources.push(stringAt(keys, args[3 + i]!));
+    eachInPieces(keys, args.length - 3, find, () => combine(context, operation, sources));
   },
 };
 

@@ -1,3 +1,4 @@
+import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { isWord } from '../arguments.ts';
 import { FIRST_ARGUMENT } from '../command.ts';
 import { CommandError } from '../command-error.ts';
@@ -59,7 +60,13 @@ export function distanceText(distance: number): string {
   return `${text.slice(0, -SHOWN_DIGITS)}.${text.slice(-SHOWN_DIGITS)}`;
 }
 
+export function writePlace(reply: ReplyWriter, { longitude, latitude }: Place): void {
+  reply.array(2);
+  reply.decimal(coordinateText(longitude));
+  reply.decimal(coordinateText(latitude));
+}
+
 /** A coordinate as Redis writes it: up to 17 digits behind the point. */
-export function coordinateText(degrees: number): string {
+function coordinateText(degrees: number): string {
   return degrees.toFixed(17).replace(/\.?0+$/, '');
 }

@@ -5,7 +5,7 @@ import type { OrderedCommandContext } from '../context.ts';
 import { SYNTAX_ERROR } from '../errors.ts';
 import { replyForEach } from '../replies.ts';
 import { setScores } from '../score-changes.ts';
-import { coordinateText, distanceText, OF_GEO, placeFrom, unitFrom } from './geo-command.ts';
+import { distanceText, OF_GEO, placeFrom, unitFrom, writePlace } from './geo-command.ts';
 import { cellAt, distanceBetween, geohashOf, MOST_STEPS, type Place, placeOf, scoreOf } from './places.ts';
 
 const GEOADD: OrderedCommand = {
@@ -49,13 +49,7 @@ const GEOPOS: OrderedCommand = {
   arity: -2,
   summary: 'Returns longitude and latitude of members of a geospatial index',
   run: context =>
-    replyPlaces(context, place => {
-      const { reply } = context;
-      if (place === undefined) return reply.nullArray();
-      reply.array(2);
-      reply.decimal(coordinateText(place.longitude));
-      reply.decimal(coordinateText(place.latitude));
-    }),
+    replyPlaces(context, place => (place === undefined ? context.reply.nullArray() : writePlace(context.reply, place))),
 };
 
 const GEOHASH: OrderedCommand = {

@@ -1,10 +1,11 @@
 import type { SortedSet } from '../collections.ts';
 import type { OrderedCommandContext, OrderedKeys } from '../context.ts';
+import { eachInPieces } from '../pieces.ts';
 import { ScoredMembers } from '../scored-members.ts';
 import { sortInPieces } from '../sort-in-pieces.ts';
 import { ValueCopies } from '../value-copies.ts';
 import { type Area, cellsOf, distanceWithin } from './area.ts';
-import { coordinateText, distanceText } from './geo-command.ts';
+import { distanceText, writePlace } from './geo-command.ts';
 import { placeOf, scoreOf, scoresIn } from './places.ts';
 import { parseSearch, type SearchKind, type SearchOptions } from './search-options.ts';
 
@@ -99,21 +100,14 @@ function replyMembers(
 ): void {
   const details = [withDistance, withScore, withPlace].filter(isWanted => isWanted).length;
   reply.array(shown);
-  const piece = (from: number, to: number): void => {
-    for (let rank = from; rank < to; rank++) {
-      const at = placeOfRank(rank);
-      if (details > 0) reply.array(1 + details);
-      reply.bulk(members.at(at)!);
-      if (withDistance) reply.bulkString(distanceText(distances[at]! / unit));
-      if (withScore) reply.integer(BigInt(Math.trunc(scores[at]!)));
-      if (!withPlace) continue;
-      const { longitude, latitude } = placeOf(scores[at]!);
-      reply.array(2);
-      reply.decimal(coordinateText(longitude));
-      reply.decimal(coordinateText(latitude));
-    }
-  };
-  keys.inPieces(shown, piece, () => {});
+  eachInPieces(keys, shown, rank => {
+    const at = placeOfRank(rank);
+    if (details > 0) reply.array(1 + details);
+    reply.bulk(members.at(at)!);
+    if (withDistance) reply.bulkString(distanceText(distances[at]! / unit));
+    if (withScore) reply.integer(BigInt(Math.trunc(scores[at]!)));
+    if (withPlace) writePlace(reply, placeOf(scores[at]!));
+  });
 }
 
 function storeMembers(
@@ -124,11 +118,9 @@ function storeMembers(
   placeOfRank: (rank: number) => number,
 ): void {
   const stored = new ScoredMembers(shown);
-  const piece = (from: number, to: number): void => {
-    for (let rank = from; rank < to; rank++) {
-      const at = placeOfRank(rank);
-      stored.add(members.at(at)!, storesDistance ? distances[at]! / unit : scores[at]!);
-    }
+  const add = (rank: number): void => {
+    const at = placeOfRank(rank);
+    stored.add(members.at(at)!, storesDistance ? distances[at]! / unit : scores[at]!);
   };
-  context.keys.inPieces(shown, piece, () => stored.store(context, destination!));
+  eachInPieces(context.keys, shown, add, () => stored.store(context, destination!));
 }

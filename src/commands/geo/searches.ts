@@ -1,5 +1,5 @@
 import { isWord } from '../arguments.ts';
-import type { OrderedCommand } from '../command.ts';
+import { type OrderedCommand, TWO_KEYS } from '../command.ts';
 import { OF_GEO } from './geo-command.ts';
 import { searchArea } from './search.ts';
 
@@ -27,17 +27,13 @@ const GEOSEARCHSTORE: OrderedCommand = {
   usage: `destination source ${AREA} [ASC|DESC] [COUNT count [ANY]] [STOREDIST]`,
   arity: -8,
   flags: ['write', 'denyoom'],
-  keys: { first: 1, last: 2, step: 1 },
+  keys: TWO_KEYS,
   keyFlags: ['OW', 'update'],
   laterKeyFlags: ['RO', 'access'],
   summary:
     'Query a sorted set representing a geospatial index to fetch members inside an area of a box or a circle, and store the result in another key.',
   run: context => searchArea(context, { area: 'options', mayStore: true }),
 };
-
-const OF_RADIUS = {
-  ...OF_SEARCH,
-} as const;
 
 const RADIUS_OPTIONS = '[WITHCOORD] [WITHDIST] [WITHHASH] [COUNT count [ANY]] [ASC|DESC]';
 const FROM_PLACE = `key longitude latitude radius ${UNIT} ${RADIUS_OPTIONS}`;
@@ -62,7 +58,7 @@ function storing(from: number) {
 }
 
 const GEORADIUS: OrderedCommand = {
-  ...OF_RADIUS,
+  ...OF_SEARCH,
   ...storing(6),
   name: 'georadius',
   usage: `${FROM_PLACE} [STORE key] [STOREDIST key]`,
@@ -73,7 +69,7 @@ const GEORADIUS: OrderedCommand = {
 };
 
 const GEORADIUS_RO: OrderedCommand = {
-  ...OF_RADIUS,
+  ...OF_SEARCH,
   name: 'georadius_ro',
   usage: FROM_PLACE,
   arity: -6,
@@ -82,7 +78,7 @@ const GEORADIUS_RO: OrderedCommand = {
 };
 
 const GEORADIUSBYMEMBER: OrderedCommand = {
-  ...OF_RADIUS,
+  ...OF_SEARCH,
   ...storing(5),
   name: 'georadiusbymember',
   usage: `${FROM_MEMBER} [STORE key] [STOREDIST key]`,
@@ -93,7 +89,7 @@ const GEORADIUSBYMEMBER: OrderedCommand = {
 };
 
 const GEORADIUSBYMEMBER_RO: OrderedCommand = {
-  ...OF_RADIUS,
+  ...OF_SEARCH,
   name: 'georadiusbymember_ro',
   usage: FROM_MEMBER,
   arity: -5,

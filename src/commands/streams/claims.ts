@@ -4,6 +4,8 @@ import type { OrderedCommand } from '../command.ts';
 import { CommandError } from '../command-error.ts';
 import type { OrderedCommandContext } from '../context.ts';
 import { SYNTAX_ERROR } from '../errors.ts';
+import { eachInPieces } from '../pieces.ts';
+import { replyCount } from '../replies.ts';
 import type { ConsumerGroup } from './consumer-group.ts';
 import type { Stream } from './stream.ts';
 import {
@@ -28,16 +30,11 @@ const XACK: OrderedCommand = {
   keyFlags: ['RW', 'update'],
   summary:
     'Marks a pending message as correctly processed, effectively removing it from the pending entries list of the consumer group. Return value of the command is the number of messages successfully acknowledged, that is, the IDs we were actually able to resolve in the PEL.',
-  run({ args, keys, reply }) {
+  run(context) {
+    const { args, keys, reply } = context;
     const group = openStream(keys, args[1]!).group(args[2]!);
     if (group === undefined) return reply.integer(0);
-    parseIds(keys, args.slice(3), ids => {
-      let count = 0;
-      const piece = (from: number, to: number): void => {
-        for (const id of ids.slice(from, to)) if (group.acknowledge(id)) count++;
-      };
-      keys.inPieces(ids.length, piece, () => reply.integer(count));
-    });
+    parseIds(keys, args.slice(3), ids => replyCount(context, ids.length, i => group.acknowledge(ids[i]!)));
   },
 };
 
@@ -99,12 +96,8 @@ class Claim {
     const { claimed } = this;
     const { keys, reply } = this.#context;
     reply.array(claimed.length);
-    const piece = (from: number, to: number): void => {
-      for (const id of claimed.slice(from, to))
-        if (this.#options.justId) writeId(reply, id);
-        else writeEntryOf(reply, this.#stream, id);
-    };
-    keys.inPieces(claimed.length, piece, done);
+    const write = (id: StreamId) => (this.#options.justId ? writeId(reply, id) : writeEntryOf(reply, this.#stream, id));
+    eachInPieces(keys, claimed.length, i => write(claimed[i]!), done);
   }
 }
 
@@ -134,10 +127,8 @@ const XCLAIM: OrderedCommand = {
       const { lastId, ...options } = parseClaimOptions(args.slice(5 + ids.length), server.wallMs());
       if (lastId > group.state.lastDelivered) group.change({ lastDelivered: lastId });
       const claim = new Claim(context, stream, group, { minIdleMs, ...options });
-      const piece = (from: number, to: number): void => {
-        for (const id of ids.slice(from, to)) claim.add(id);
-      };
-      keys.inPieces(ids.length, piece, () => claim.reply(() => {}));
+      const add = (i: number) => claim.add(ids[i]!);
+      eachInPieces(keys, ids.length, add, () => claim.reply(() => {}));
     });
   },
 };

@@ -1,17 +1,17 @@
-import { isWord } from '../arguments.ts';
+import { STAR } from '../../resp/ascii.ts';
+import { isSymbol, isWord } from '../arguments.ts';
 import { integerOf } from '../checked-arguments.ts';
 import type { OrderedCommand } from '../command.ts';
 import { CommandError } from '../command-error.ts';
 import type { OrderedCommandContext, OrderedKeys } from '../context.ts';
 import { SYNTAX_ERROR, wrongArity } from '../errors.ts';
+import { replyCount } from '../replies.ts';
 import type { Entry, Stream } from './stream.ts';
 import { OF_STREAM, openStream, parseIdRange, parseIds, writeEntries, writeEntry, writeId } from './stream-command.ts';
 import { idAt, LAST_ID, lastOfMillisecond, parseId, parseNewId, type StreamId } from './stream-id.ts';
 import { parseTrimOptions, type Trim, trimmedCount } from './trim-options.ts';
 
 const TRIM_USAGE = '(MAXLEN|MINID) [=|~] threshold [LIMIT count]';
-
-const ASTERISK = 0x2a;
 
 const XADD: OrderedCommand = {
   ...OF_STREAM,
@@ -25,7 +25,7 @@ const XADD: OrderedCommand = {
   run({ args, keys, reply, server }) {
     const { trim, mustExist, end } = parseTrimOptions(args, true);
     // Redis looks at the ID before it counts the arguments.
-    const given = args[end] === undefined || isAutomatic(args[end]) ? undefined : parseNewId(args[end]);
+    const given = args[end] === undefined || isSymbol(args[end], STAR) ? undefined : parseNewId(args[end]);
     const parts = args.slice(end + 1);
     if (parts.length < 2 || parts.length % 2 === 1) return reply.error(wrongArity('xadd'));
     if (given?.hasSequence && given.id === 0n)
@@ -42,10 +42,6 @@ const XADD: OrderedCommand = {
     });
   },
 };
-
-function isAutomatic(argument: Buffer): boolean {
-  return argument.length === 1 && argument[0] === ASTERISK;
-}
 
 /** @throws CommandError */
 function newId(stream: Stream, given: ReturnType<typeof parseNewId> | undefined, nowMs: number): StreamId {
@@ -96,16 +92,11 @@ const XDEL: OrderedCommand = {
   keyFlags: ['RW', 'delete'],
   summary:
     'Removes the specified entries from the stream. Returns the number of items actually deleted, that may be different from the number of IDs passed in case certain IDs do not exist.',
-  run({ args, keys, reply }) {
+  run(context) {
+    const { args, keys, reply } = context;
     const stream = openStream(keys, args[1]!);
     if (!stream.exists) return reply.integer(0);
-    parseIds(keys, args.slice(2), ids => {
-      let count = 0;
-      const piece = (from: number, to: number): void => {
-        for (const id of ids.slice(from, to)) if (stream.delete(id)) count++;
-      };
-      keys.inPieces(ids.length, piece, () => reply.integer(count));
-    });
+    parseIds(keys, args.slice(2), ids => replyCount(context, ids.length, i => stream.delete(ids[i]!)));
   },
 };
 

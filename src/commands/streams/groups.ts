@@ -1,4 +1,5 @@
-import { isWord } from '../arguments.ts';
+import { DOLLAR } from '../../resp/ascii.ts';
+import { isSymbol, isWord } from '../arguments.ts';
 import { integerOf } from '../checked-arguments.ts';
 import { type OrderedCommand, SECOND_ARGUMENT } from '../command.ts';
 import { CommandError } from '../command-error.ts';
@@ -18,8 +19,6 @@ const OF_GROUP = {
   flags: ['write'],
 } as const;
 
-const DOLLAR = 0x24;
-
 const NEEDS_KEY =
   'ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically.';
 
@@ -35,7 +34,7 @@ const CREATE: OrderedCommand = {
     const { entriesRead, mayCreate } = parseOptions(args, true);
     const stream = openStream(keys, args[2]!);
     if (!stream.exists && !mayCreate) return reply.error(NEEDS_KEY);
-    const id = isLast(args[4]!) ? stream.state.lastId : parseId(args[4]!);
+    const id = isSymbol(args[4]!, DOLLAR) ? stream.state.lastId : parseId(args[4]!);
     if (stream.group(args[3]!) !== undefined) return reply.error('BUSYGROUP Consumer Group name already exists');
     stream.createGroup(args[3]!, id, entriesRead);
     reply.ok();
@@ -54,15 +53,11 @@ const SETID: OrderedCommand = {
     const { entriesRead } = parseOptions(args, false);
     const found = findGroup(context);
     if (found === undefined) return;
-    const lastDelivered = isLast(args[4]!) ? found.stream.state.lastId : parseIdOrEnd(args[4]!);
+    const lastDelivered = isSymbol(args[4]!, DOLLAR) ? found.stream.state.lastId : parseIdOrEnd(args[4]!);
     found.group.change({ lastDelivered, entriesRead });
     reply.ok();
   },
 };
-
-function isLast(argument: Buffer): boolean {
-  return argument.length === 1 && argument[0] === DOLLAR;
-}
 
 /** @throws CommandError */
 function parseOptions(

@@ -4,14 +4,15 @@ import { isWord } from '../arguments.ts';
 import { integerOf } from '../checked-arguments.ts';
 import { type OrderedCommand, SECOND_ARGUMENT } from '../command.ts';
 import { container } from '../container.ts';
-import type { OrderedKeys } from '../context.ts';
 import { wrongSubcommandCall } from '../errors.ts';
+import { eachInPieces, takeInPieces } from '../pieces.ts';
+import { type ReplyFields, writeData, writeFields } from '../reply-map.ts';
 import type { Consumer, ConsumerGroup } from './consumer-group.ts';
 import { refuseNamedGroup } from './groups.ts';
 import { lagOf } from './read-counter.ts';
 import { NODE_ENTRIES, type Stream } from './stream.ts';
-import { OF_STREAM, openStream, writeEntry, writeId } from './stream-command.ts';
-import { FIRST_ID } from './stream-id.ts';
+import { OF_STREAM, openStream, writeEntry } from './stream-command.ts';
+import { FIRST_ID, textOfId } from './stream-id.ts';
 import { UNKNOWN } from './stream-values.ts';
 
 const OF_INFO = {
@@ -22,18 +23,6 @@ const OF_INFO = {
 } as const;
 
 const NO_KEY = 'ERR no such key';
-
-/** A field of a reply: its name, and what writes its value. */
-type Field = readonly [name: string, write: () => void];
-
-/** @param more how many fields follow that the caller writes. */
-function writeFields(reply: ReplyWriter, fields: readonly Field[], more = 0): void {
-  reply.map(fields.length + more);
-  for (const [name, write] of fields) {
-    reply.bulkString(name);
-    write();
-  }
-}
 
 const DEFAULT_COUNT = 10;
 
@@ -51,41 +40,38 @@ const STREAM: OrderedCommand = {
     if (isFull && !(isWord(full, 'full') && (args.length === 4 || (args.length === 6 && isWord(count!, 'count')))))
       return reply.errorBytes(wrongSubcommandCall(args));
     const most = given === undefined ? DEFAULT_COUNT : integerOf(given);
-    const state = stateFields(reply, stream);
-    if (!isFull) return writeFields(reply, [...state, ...edgeFields(reply, stream)]);
+
+    if (!isFull) return writeSummary(reply, stream);
     const limit = most < 0 ? DEFAULT_COUNT : most === 0 ? Number.POSITIVE_INFINITY : most;
-    writeFields(reply, state, CONTENT_FIELDS);
-    runInPieces(keys, writeContent(reply, stream, limit));
+    writeFields(reply, stateFields(stream), CONTENT_FIELDS);
+    takeInPieces(keys, writeContent(reply, stream, limit));
   },
 };
 
-function stateFields(reply: ReplyWriter, stream: Stream): readonly Field[] {
+function stateFields(stream: Stream): ReplyFields {
   const { length } = stream;
   const { lastId, maxDeletedId, entriesAdded } = stream.state;
   // What Redis has for a stream that was only appended to.
   const nodes = Math.ceil(length / NODE_ENTRIES);
-  return [
-    ['length', () => reply.integer(length)],
-    ['radix-tree-keys', () => reply.integer(nodes)],
-    ['radix-tree-nodes', () => reply.integer(nodes + 1)],
-    ['last-generated-id', () => writeId(reply, lastId)],
-    ['max-deleted-entry-id', () => writeId(reply, maxDeletedId)],
-    ['entries-added', () => reply.integer(entriesAdded)],
-    ['recorded-first-entry-id', () => writeId(reply, stream.idAt(0) ?? FIRST_ID)],
-  ];
+  return {
+    length,
+    'radix-tree-keys': nodes,
+    'radix-tree-nodes': nodes + 1,
+    'last-generated-id': textOfId(lastId),
+    'max-deleted-entry-id': textOfId(maxDeletedId),
+    'entries-added': entriesAdded,
+    'recorded-first-entry-id': textOfId(stream.idAt(0) ?? FIRST_ID),
+  };
 }
 
-function edgeFields(reply: ReplyWriter, stream: Stream): readonly Field[] {
-  const { length } = stream;
-  const writeAt = (position: number) => (): void => {
-    if (length === 0) reply.nullBulk();
+function writeSummary(reply: ReplyWriter, stream: Stream): void {
+  const ends = Object.entries({ 'first-entry': 0, 'last-entry': stream.length - 1 });
+  writeFields(reply, { ...stateFields(stream), groups: stream.groupCount }, ends.length);
+  for (const [name, position] of ends) {
+    reply.bulkString(name);
+    if (stream.length === 0) reply.nullBulk();
     else stream.visit(position, 1, entry => writeEntry(reply, entry));
-  };
-  return [
-    ['groups', () => reply.integer(stream.groupCount)],
-    ['first-entry', writeAt(0)],
-    ['last-entry', writeAt(length - 1)],
-  ];
+  }
 }
 
 const CONTENT_FIELDS = 2;
@@ -106,39 +92,26 @@ function* writeContent(reply: ReplyWriter, stream: Stream, most: number): Steps<
 }
 
 function* writeGroup(reply: ReplyWriter, stream: Stream, group: ConsumerGroup, most: number): Steps<void> {
-  const fields: readonly Field[] = [
-    ['name', () => reply.bulk(group.name)],
-    ...readFields(reply, stream, group),
-    ['pel-count', () => reply.integer(group.pendingCount())],
-  ];
-  writeFields(reply, fields, 2);
+  writeFields(reply, { name: group.name, ...readFields(stream, group), 'pel-count': group.pendingCount() }, 2);
   yield* writePending(reply, group, most);
   const consumers = group.consumers();
   reply.bulkString('consumers');
   reply.array(consumers.length);
   for (const consumer of consumers) {
-    const fieldsOfConsumer: readonly Field[] = [
-      ['name', () => reply.bulk(consumer.name)],
-      ['seen-time', () => reply.integer(consumer.seenMs)],
-      ['pel-count', () => reply.integer(group.pendingCount(consumer))],
-    ];
-    writeFields(reply, fieldsOfConsumer, 1);
+    const { name, seenMs } = consumer;
+    writeFields(reply, { name, 'seen-time': seenMs, 'pel-count': group.pendingCount(consumer) }, 1);
     yield* writePending(reply, group, most, consumer);
   }
 }
 
 /** How far the group has read. */
-function readFields(reply: ReplyWriter, stream: Stream, group: ConsumerGroup): readonly Field[] {
-  const writeCount = (count: bigint | undefined): void => {
-    if (count === undefined) reply.nullBulk();
-    else reply.integer(count);
-  };
+function readFields(stream: Stream, group: ConsumerGroup): ReplyFields {
   const { lastDelivered, entriesRead } = group.state;
-  return [
-    ['last-delivered-id', () => writeId(reply, lastDelivered)],
-    ['entries-read', () => writeCount(entriesRead === UNKNOWN ? undefined : entriesRead)],
-    ['lag', () => writeCount(lagOf(stream, group))],
-  ];
+  return {
+    'last-delivered-id': textOfId(lastDelivered),
+    'entries-read': entriesRead === UNKNOWN ? null : entriesRead,
+    lag: lagOf(stream, group) ?? null,
+  };
 }
 
 /** The first pending entries of a group, or of one consumer. The latter are not named. */
@@ -150,22 +123,10 @@ function* writePending(reply: ReplyWriter, group: ConsumerGroup, most: number, c
   for (let position = 0; position < count; position++) {
     const id = group.pendingIds(position, 1, consumer)[0]!;
     const pending = group.pending(id)!;
-    reply.array(consumer === undefined ? 4 : 3);
-    writeId(reply, id);
-    if (consumer === undefined) reply.bulk(group.nameOf(pending.consumer));
-    reply.integer(pending.deliveredMs);
-    reply.integer(pending.deliveries);
+    const owner = consumer === undefined ? [group.nameOf(pending.consumer)] : [];
+    writeData(reply, [textOfId(id), ...owner, pending.deliveredMs, pending.deliveries]);
     yield;
   }
-}
-
-/** Takes 1,000 steps in each turn of the event loop. */
-function runInPieces(keys: OrderedKeys, steps: Steps<void>): void {
-  const piece = (from: number, to: number): boolean => {
-    for (let left = to - from; left > 0; left--) if (steps.next().done) return true;
-    return false;
-  };
-  keys.searchInPieces(Number.POSITIVE_INFINITY, piece, () => {});
 }
 
 const GROUPS: OrderedCommand = {
@@ -179,16 +140,11 @@ const GROUPS: OrderedCommand = {
     if (!stream.exists) return reply.error(NO_KEY);
     const groups = stream.groups();
     reply.array(groups.length);
-    const piece = (from: number, to: number): void => {
-      for (const group of groups.slice(from, to))
-        writeFields(reply, [
-          ['name', () => reply.bulk(group.name)],
-          ['consumers', () => reply.integer(group.consumerCount)],
-          ['pending', () => reply.integer(group.pendingCount())],
-          ...readFields(reply, stream, group),
-        ]);
-    };
-    keys.inPieces(groups.length, piece, () => {});
+    eachInPieces(keys, groups.length, i => {
+      const group = groups[i]!;
+      const counts = { consumers: group.consumerCount, pending: group.pendingCount() };
+      writeFields(reply, { name: group.name, ...counts, ...readFields(stream, group) });
+    });
   },
 };
 
@@ -205,15 +161,11 @@ const CONSUMERS: OrderedCommand = {
     if (group === undefined) return refuseNamedGroup(reply, args);
     const consumers = group.consumers();
     reply.array(consumers.length);
-    const piece = (from: number, to: number): void => {
-      for (const consumer of consumers.slice(from, to))
-        writeFields(reply, [
-          ['name', () => reply.bulk(consumer.name)],
-          ['pending', () => reply.integer(group.pendingCount(consumer))],
-          ['idle', () => reply.integer(Math.max(0, server.wallMs() - consumer.seenMs))],
-        ]);
-    };
-    keys.inPieces(consumers.length, piece, () => {});
+    eachInPieces(keys, consumers.length, i => {
+      const consumer = consumers[i]!;
+      const idle = Math.max(0, server.wallMs() - consumer.seenMs);
+      writeFields(reply, { name: consumer.name, pending: group.pendingCount(consumer), idle });
+    });
   },
 };
 

@@ -4,9 +4,11 @@ import type { OrderedCommand } from '../command.ts';
 import { CommandError } from '../command-error.ts';
 import type { OrderedCommandContext } from '../context.ts';
 import { SYNTAX_ERROR } from '../errors.ts';
+import { eachInPieces } from '../pieces.ts';
+import { writeData } from '../reply-map.ts';
 import type { ConsumerGroup } from './consumer-group.ts';
 import { type IdRange, OF_STREAM, openStream, parseIdRange, refuseGroup, writeId } from './stream-command.ts';
-import { LAST_ID, type StreamId } from './stream-id.ts';
+import { LAST_ID, type StreamId, textOfId } from './stream-id.ts';
 
 const XPENDING: OrderedCommand = {
   ...OF_STREAM,
@@ -57,21 +59,12 @@ function replySummary({ keys, reply }: OrderedCommandContext, group: ConsumerGro
   writeId(reply, group.pendingIds(0, 1)[0]!);
   writeId(reply, group.pendingIds(count - 1, 1)[0]!);
   const consumers = group.consumers();
-  const busy: { readonly name: Buffer; readonly pending: number }[] = [];
-  const piece = (from: number, to: number): void => {
-    for (const consumer of consumers.slice(from, to)) {
-      const pending = group.pendingCount(consumer);
-      if (pending > 0) busy.push({ name: consumer.name, pending });
-    }
+  const busy: (readonly [name: Buffer, pending: string])[] = [];
+  const note = (i: number): void => {
+    const pending = group.pendingCount(consumers[i]!);
+    if (pending > 0) busy.push([consumers[i]!.name, String(pending)]);
   };
-  keys.inPieces(consumers.length, piece, () => {
-    reply.array(busy.length);
-    for (const { name, pending } of busy) {
-      reply.array(2);
-      reply.bulk(name);
-      reply.bulkString(String(pending));
-    }
-  });
+  eachInPieces(keys, consumers.length, note, () => writeData(reply, busy));
 }
 
 function replyPending(
@@ -94,23 +87,13 @@ function replyPending(
   };
   keys.searchInPieces(Math.max(0, end - first), isEnough, () => {
     reply.array(found.length);
-    keys.inPieces(
-      found.length,
-      (begin, last) => {
-        for (const id of found.slice(begin, last)) writePending(reply, group, id, nowMs);
-      },
-      () => {},
-    );
+    eachInPieces(keys, found.length, i => writePending(reply, group, found[i]!, nowMs));
   });
 }
 
 function writePending(reply: OrderedCommandContext['reply'], group: ConsumerGroup, id: StreamId, nowMs: number): void {
   const { consumer, deliveredMs, deliveries } = group.pending(id)!;
-  reply.array(4);
-  writeId(reply, id);
-  reply.bulk(group.nameOf(consumer));
-  reply.integer(Math.max(0, nowMs - deliveredMs));
-  reply.integer(deliveries);
+  writeData(reply, [textOfId(id), group.nameOf(consumer), Math.max(0, nowMs - deliveredMs), deliveries]);
 }
 
 export const PENDING_COMMANDS: readonly OrderedCommand[] = [XPENDING];

@@ -1,5 +1,6 @@
-import { isWord, parseInteger } from '../arguments.ts';
+import { isWord } from '../arguments.ts';
 import { integerOf } from '../checked-arguments.ts';
+import { parseTimeout } from '../client-pause.ts';
 import { CommandError } from '../command-error.ts';
 import { SYNTAX_ERROR } from '../errors.ts';
 
@@ -56,8 +57,7 @@ export function parseRead(args: readonly Buffer[], isGroup: boolean, isInScript:
 }
 
 function blockMsOf(argument: Buffer): number {
-  const ms = parseInteger(argument);
-  if (ms === undefined) throw new CommandError('ERR timeout is not an integer or out of range');
-  if (ms < 0) throw new CommandError('ERR timeout is negative');
+  const ms = parseTimeout(argument);
+  if (typeof ms === 'string') throw new CommandError(ms);
   return ms === 0 ? Number.POSITIVE_INFINITY : ms;
 }

@@ -1,5 +1,6 @@
+import { DOLLAR } from '../../resp/ascii.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
-import { isWord } from '../arguments.ts';
+import { isSymbol, isWord } from '../arguments.ts';
 import type { Awaited, Blocking } from '../blocking.ts';
 import { NO_KEYS, type OrderedCommand } from '../command.ts';
 import { CommandError } from '../command-error.ts';
@@ -56,15 +57,10 @@ const XREADGROUP: OrderedCommand = {
   run: context => readStreams(context, parseRead(context.args, true, context.keys.isInScript)),
 };
 
-const DOLLAR = 0x24;
 const GREATER = 0x3e;
 
 /** Stands for `>`: as in Redis the greatest possible ID means the same. */
 const NEW = LAST_ID;
-
-function isSymbol(argument: Buffer, symbol: number): boolean {
-  return argument.length === 1 && argument[0] === symbol;
-}
 
 /** The first half of the arguments behind `STREAMS`. A group or a consumer may have that name, too. */
 function streamIndexes(args: readonly Buffer[]): number[] {

@@ -3,6 +3,7 @@ import { FIRST_ARGUMENT } from '../command.ts';
 import { CommandError } from '../command-error.ts';
 import type { OrderedCommandContext, OrderedKeys } from '../context.ts';
 import { echo } from '../errors.ts';
+import { eachInPieces } from '../pieces.ts';
 import type { Consumer, ConsumerGroup } from './consumer-group.ts';
 import { type Entry, Stream } from './stream.ts';
 import {
@@ -42,10 +43,8 @@ export function seeConsumer(
 /** Parses IDs, of which a command may have a million. @throws CommandError */
 export function parseIds(keys: OrderedKeys, texts: readonly Buffer[], done: (ids: readonly StreamId[]) => void): void {
   const ids: StreamId[] = [];
-  const piece = (from: number, to: number): void => {
-    for (const text of texts.slice(from, to)) ids.push(parseId(text));
-  };
-  keys.inPieces(texts.length, piece, () => done(ids));
+  const parse = (i: number) => ids.push(parseId(texts[i]!));
+  eachInPieces(keys, texts.length, parse, () => done(ids));
 }
 
 export interface IdRange {
