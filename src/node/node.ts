@@ -207,7 +207,6 @@ export class Node {
     this.reports = new Reports(this, options, {
       clock: this.#guard,
       firstId: this.#firstOperationId,
-      timeoutMs: options.replication.requestTimeoutMs,
       peers: () => this.#othersKnowing('reports'),
       send: ({ name }, message) => this.#sendControl(name, { kind: 'report', message }),
     });

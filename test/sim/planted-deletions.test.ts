@@ -39,7 +39,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
   });
 
   test('a collection that waits for one answer more than there are replicas', () => {
-    plant(CollectionBatch.prototype, 'answered', { value: () => false });
+    plant(CollectionBatch.prototype, 'fits', { value: () => false });
     expectCaught('not-collected');
   });
 

@@ -1,6 +1,6 @@
-import { milliseconds } from '../../lib/milliseconds.ts';
 import { SLOT_COUNT } from '../../lib/slots.ts';
 import type { Peer } from '../../placement/peer.ts';
+import { Polls, silenceOf } from '../../placement/polls.ts';
 import type { ConvergenceResult, EngineHost } from '../engine.ts';
 import { firstOperationId } from '../leaderless/keyspace/replication-context.ts';
 import type { Gossip } from './gossip.ts';
@@ -9,14 +9,6 @@ import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import type { SummaryVector } from './summary-vector.ts';
 
 const PATIENCE_MS = 5_000;
-
-interface PendingComparison {
-  readonly untilMs: number;
-  readonly waitsFor: Set<Peer>;
-  readonly words: Uint32Array;
-  readonly differs: Uint8Array;
-  readonly done: (result: ConvergenceResult) => void;
-}
 
 interface PendingSync {
   readonly untilMs: number;
@@ -33,34 +25,33 @@ export class Comparison {
   readonly #host: EngineHost;
   readonly #messages: MirrorMessages;
   readonly #gossip: Gossip;
-  readonly #comparisons = new Map<number, PendingComparison>();
+  readonly #polls: Polls<Uint32Array>;
   #syncs: PendingSync[] = [];
-  #nextId: number;
 
   constructor(keyspace: MirrorKeyspace, host: EngineHost, messages: MirrorMessages, gossip: Gossip) {
     this.#keyspace = keyspace;
     this.#host = host;
     this.#messages = messages;
     this.#gossip = gossip;
-    this.#nextId = firstOperationId({ actors: host.actors, self: host.actors.intern(host.actor) });
+    const firstId = firstOperationId({ actors: host.actors, self: host.actors.intern(host.actor) });
+    this.#polls = new Polls({ clock: host.clock, firstId });
   }
 
   /** Counts the slots in which not all members have the same keys, values and expiries. */
   converged(peers: readonly Peer[], done: (result: ConvergenceResult) => void): void {
-    const others = peers.filter(({ isSelf }) => !isSelf);
-    const id = this.#nextId++;
-    const message = { kind: 'compare', id } as const;
-    const away = others.find(peer => !this.#host.send(peer, this.#messages.encode(this.#keyspace.policy.db, message)));
-    if (away !== undefined) return done({ unavailable: `${away.name} cannot be reached` });
-    const comparison = {
-      untilMs: this.#host.clock.monotonicMs() + PATIENCE_MS,
-      waitsFor: new Set(others),
-      words: this.#digests(),
-      differs: new Uint8Array(SLOT_COUNT),
-      done,
-    };
-    this.#comparisons.set(id, comparison);
-    this.#endIfComplete(id, comparison);
+    const own = this.#digests();
+    const differing = new Set<number>();
+    this.#polls.begin({
+      members: peers.filter(({ isSelf }) => !isSelf),
+      timeoutMs: PATIENCE_MS,
+      needsAllLinks: true,
+      ask: (peer, id) =>
+        this.#host.send(peer, this.#messages.encode(this.#keyspace.policy.db, { kind: 'compare', id })),
+      take: words => {
+        for (let i = 0; i < words.length; i++) if (words[i] !== own[i]) differing.add(i >>> 1);
+      },
+      done: unavailable => done(unavailable === undefined ? { differing: differing.size } : { unavailable }),
+    });
   }
 
   onCompare(from: Peer, id: number): void {
@@ -71,10 +62,7 @@ export class Comparison {
   }
 
   onCompared(from: Peer, id: number, words: Uint32Array): void {
-    const comparison = this.#comparisons.get(id);
-    if (comparison === undefined || !comparison.waitsFor.delete(from)) return;
-    for (let i = 0; i < words.length; i++) if (words[i] !== comparison.words[i]) comparison.differs[i >>> 1] = 1;
-    this.#endIfComplete(id, comparison);
+    this.#polls.answered(from, id, words);
   }
 
   /** Exchanges with every other member, or every one that can be reached, what either lacks. */
@@ -85,11 +73,7 @@ export class Comparison {
 
   tick(peers: readonly Peer[]): void {
     const nowMs = this.#host.clock.monotonicMs();
-    for (const [id, { untilMs, waitsFor, done }] of this.#comparisons) {
-      if (nowMs < untilMs) continue;
-      this.#comparisons.delete(id);
-      done({ unavailable: unanswered([...waitsFor]) });
-    }
+    this.#polls.tick();
     this.#syncs = this.#syncs.filter(sync => !this.#advance(sync, peers, nowMs));
   }
 
@@ -99,18 +83,12 @@ export class Comparison {
     const left = peers.filter(peer => isAwaited(peer) && !this.#gossip.has(peer, summary));
     const [next] = left;
     if (next === undefined) done();
-    else if (nowMs >= untilMs) done(unanswered(left));
+    else if (nowMs >= untilMs) done(silenceOf(left, PATIENCE_MS));
     else {
       this.#gossip.pullFrom(next);
       return false;
     }
     return true;
-  }
-
-  #endIfComplete(id: number, { waitsFor, differs, done }: PendingComparison): void {
-    if (waitsFor.size > 0) return;
-    this.#comparisons.delete(id);
-    done({ differing: differs.reduce((sum, differs) => sum + differs, 0) });
   }
 
   #digests(): Uint32Array {
@@ -121,8 +99,4 @@ export class Comparison {
       if (store.slotRecords(slot) > 0) words.set(store.digestOfLive(slot, wallMs), 2 * slot);
     return words;
   }
-}
-
-function unanswered(peers: readonly Peer[]): string {
-  return `${peers.map(({ name }) => name).join(', ')} did not answer in ${milliseconds(PATIENCE_MS)}`;
 }

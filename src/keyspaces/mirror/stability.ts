@@ -1,5 +1,6 @@
 import { type Stamp, stampAt } from '../../clock/hybrid-clock.ts';
 import type { Peer } from '../../placement/peer.ts';
+import { Polls } from '../../placement/polls.ts';
 import type { EngineHost } from '../engine.ts';
 import { firstOperationId } from '../leaderless/keyspace/replication-context.ts';
 import type { MirrorMessage, MirrorMessages } from './messages.ts';
@@ -15,10 +16,12 @@ const PATIENCE_MS = 4_000;
  */
 const LEAST_AGE_MS = 10_000;
 
+interface Answer {
+  readonly summary: SummaryVector;
+  readonly laterAbove: Stamp;
+}
+
 interface Survey {
-  readonly id: number;
-  readonly untilMs: number;
-  readonly waitsFor: Set<Peer>;
   /** Everything that any member has. */
   readonly all: SummaryVector;
   /** All later writes of all members have greater stamps. */
@@ -41,10 +44,9 @@ export class Stability {
   readonly #keyspace: MirrorKeyspace;
   readonly #host: EngineHost;
   readonly #messages: MirrorMessages;
+  readonly #polls: Polls<Answer>;
   #peers: readonly Peer[];
-  #nextId: number;
   #nextMs = 0;
-  #running: Survey | undefined;
   /** The last survey, until this node has all that the members had. */
   #surveyed: Survey | undefined;
 
@@ -53,23 +55,24 @@ export class Stability {
     this.#host = host;
     this.#messages = messages;
     this.#peers = host.members.peers;
-    this.#nextId = firstOperationId({ actors: host.actors, self: host.actors.intern(host.actor) });
+    const firstId = firstOperationId({ actors: host.actors, self: host.actors.intern(host.actor) });
+    this.#polls = new Polls({ clock: host.clock, firstId });
   }
 
   /** The members have changed, so the answers do not say anything about all of them. */
   setPeers(peers: readonly Peer[]): void {
     this.#peers = peers;
-    this.#running = undefined;
+    this.#polls.giveUp('the members have changed');
     this.#surveyed = undefined;
   }
 
   tick(): void {
     const nowMs = this.#host.clock.monotonicMs();
-    if (this.#running !== undefined && nowMs > this.#running.untilMs) this.#running = undefined;
+    this.#polls.tick();
     this.#raiseBase();
-    if (nowMs < this.#nextMs || this.#running !== undefined) return;
+    if (nowMs < this.#nextMs || this.#polls.size > 0) return;
     this.#nextMs = nowMs + INTERVAL_MS;
-    if (this.#isNeeded && this.#isFirst) this.#begin(nowMs);
+    if (this.#isNeeded && this.#isFirst) this.#begin();
   }
 
   onSurvey(from: Peer, id: number): void {
@@ -79,10 +82,7 @@ export class Stability {
   }
 
   onSurveyed(from: Peer, message: Extract<MirrorMessage, { kind: 'surveyed' }>): void {
-    const survey = this.#running;
-    if (survey?.id !== message.id || !survey.waitsFor.delete(from)) return;
-    this.#count(survey, message);
-    this.#endIfComplete(survey);
+    this.#polls.answered(from, message.id, message);
   }
 
   get #isNeeded(): boolean {
@@ -95,31 +95,31 @@ export class Stability {
     return this.#peers.find(({ isSelf, reachable }) => isSelf || reachable)?.isSelf === true;
   }
 
-  #begin(nowMs: number): void {
+  #begin(): void {
     const own = this.#answer();
     // Members of version 0.1.0 have no mirror keyspaces.
     const others = this.#peers.filter(peer => !peer.isSelf && (!peer.linked || this.#host.supports(peer, 'mirror')));
     if (own === undefined || others.some(({ reachable }) => !reachable)) return;
-    const id = this.#nextId++;
+    const { self } = this.#host;
     const survey: Survey = {
-      id,
-      untilMs: nowMs + PATIENCE_MS,
-      waitsFor: new Set(this.#peers.filter(peer => peer.isSelf || others.includes(peer))),
       all: new SummaryVector(),
       laterAbove: Number.POSITIVE_INFINITY,
       stableUpTo: Number.POSITIVE_INFINITY,
     };
-    this.#running = survey;
-    for (const peer of others) this.#send(peer, { kind: 'survey', id });
-    this.#keyspace.durability.whenDurable(() => {
-      this.#count(survey, own);
-      survey.waitsFor.delete(this.#host.self);
-      if (this.#running === survey) this.#endIfComplete(survey);
+    const id = this.#polls.begin({
+      members: [...others, self],
+      timeoutMs: PATIENCE_MS,
+      ask: (peer, id) => peer === self || this.#send(peer, { kind: 'survey', id }),
+      take: answer => this.#count(survey, answer),
+      done: failure => {
+        if (failure === undefined) this.#conclude(survey);
+      },
     });
+    this.#keyspace.durability.whenDurable(() => this.#polls.answered(self, id, own));
   }
 
   /** What this node has; undefined while it gets all keys from another one, and while its clock may be wrong. */
-  #answer(): { readonly summary: SummaryVector; readonly laterAbove: Stamp } | undefined {
+  #answer(): Answer | undefined {
     const { clock, stamps } = this.#host;
     if (!this.#keyspace.isComplete || clock.cannotTimestampReason !== undefined) return undefined;
     const laterAbove = stampAt(clock.stampMs() - LEAST_AGE_MS);
@@ -128,15 +128,13 @@ export class Stability {
     return { summary: this.#keyspace.summary.copy(), laterAbove };
   }
 
-  #count(survey: Survey, answer: { readonly summary: SummaryVector; readonly laterAbove: Stamp }): void {
+  #count(survey: Survey, answer: Answer): void {
     survey.all.join(answer.summary);
     survey.laterAbove = Math.min(survey.laterAbove, answer.laterAbove);
     survey.stableUpTo = Math.min(survey.stableUpTo, answer.summary.base);
   }
 
-  #endIfComplete(survey: Survey): void {
-    if (survey.waitsFor.size > 0) return;
-    this.#running = undefined;
+  #conclude(survey: Survey): void {
     this.#surveyed = survey;
     this.#keyspace.noteStable(survey.stableUpTo);
     this.#raiseBase();
@@ -148,7 +146,7 @@ export class Stability {
     this.#surveyed = undefined;
   }
 
-  #send(to: Peer, message: Exclude<MirrorMessage, { kind: 'delta' }>): void {
-    this.#host.send(to, this.#messages.encode(this.#keyspace.policy.db, message));
+  #send(to: Peer, message: Exclude<MirrorMessage, { kind: 'delta' }>): boolean {
+    return this.#host.send(to, this.#messages.encode(this.#keyspace.policy.db, message));
   }
 }

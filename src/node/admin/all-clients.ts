@@ -2,11 +2,13 @@ import { answerHere, type ClientAnswer, type ClientQuestion } from '../../comman
 import type { Server } from '../../commands/server.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import { Peer } from '../../placement/peer.ts';
+import { type PollPorts, Polls, withinReach } from '../../placement/polls.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import type { ClientMessage } from './client-messages.ts';
-import { MemberQuestions, type QuestionPorts } from './member-questions.ts';
 
-export interface AllClientsPorts extends QuestionPorts {
+export interface AllClientsPorts extends PollPorts {
+  /** How long to wait when no answer arrives. */
+  readonly timeoutMs: number;
   readonly self: NodeName;
   /** The members of the cluster. None before the cluster is known. */
   peers(): readonly Peer[];
@@ -47,33 +49,39 @@ const TEXTS_A_TURN = 1000;
 export class AllClients {
   readonly #ports: AllClientsPorts;
   readonly #server: Server;
-  readonly #questions: MemberQuestions<ClientAnswer>;
+  readonly #polls: Polls<Extract<ClientMessage, { type: 'answer' }>>;
   readonly #unsent = new Fifo<Unsent>();
   readonly #here: Peer;
 
   constructor(ports: AllClientsPorts, server: Server) {
     this.#ports = ports;
     this.#server = server;
-    this.#questions = new MemberQuestions(ports);
+    this.#polls = new Polls(ports);
     this.#here = new Peer(ports.self, true);
   }
 
   /** As `Server.askAllNodes`. */
   ask(question: ClientQuestion, take: (answer: ClientAnswer) => void, done: (error?: string) => void): void {
-    if (this.#questions.size >= MAX_QUESTIONS) return done(`UNAVAILABLE ${MAX_QUESTIONS} such commands are running`);
+    if (this.#polls.size >= MAX_QUESTIONS) return done(`UNAVAILABLE ${MAX_QUESTIONS} such commands are running`);
     const others = this.#ports.peers().filter(({ isSelf }) => !isSelf);
-    const send = (peer: Peer, id: number): boolean =>
-      (peer.isSelf || this.#ports.canRead(peer)) && this.#send(peer, { type: 'ask', id, question }, false);
-    this.#questions.ask([this.#here, ...others], send, take, () => done());
+    this.#polls.begin({
+      ...withinReach(this.#ports.timeoutMs),
+      members: [this.#here, ...others],
+      ask: (peer, id) =>
+        (peer.isSelf || this.#ports.canRead(peer)) && this.#send(peer, { type: 'ask', id, question }, false),
+      take: ({ answer }) => take(answer),
+      isComplete: ({ isLast }) => isLast,
+      done: () => done(),
+    });
   }
 
   receive(from: Peer, message: ClientMessage): void {
     if (message.type === 'ask') this.#answer(from, message.id, message.question);
-    else this.#questions.answered(from, message.id, message.answer, message.isLast);
+    else this.#polls.answered(from, message.id, message);
   }
 
   tick(): void {
-    this.#questions.tick();
+    this.#polls.tick();
   }
 
   #answer(to: Peer, id: number, question: ClientQuestion): void {

@@ -1,6 +1,6 @@
 import type { Peer } from '../../placement/peer.ts';
+import { type PollPorts, Polls, withinReach } from '../../placement/polls.ts';
 import type { NodeName } from '../../ports/outbox.ts';
-import { MemberQuestions, type QuestionPorts } from '../admin/member-questions.ts';
 import type { Node } from '../node.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { KeyCounts } from './key-counts.ts';
@@ -9,7 +9,7 @@ import { Onsets } from './onsets.ts';
 import { ownReport } from './own-report.ts';
 import type { Report, ReportMessage } from './report-messages.ts';
 
-export interface ReportPorts extends QuestionPorts {
+export interface ReportPorts extends PollPorts {
   /** The other members with a link to this node that understand these messages. */
   peers(): readonly Peer[];
   /** Returns false if the message was certainly not sent. */
@@ -50,7 +50,7 @@ export class Reports {
   readonly #options: NodeOptions;
   readonly #ports: ReportPorts;
   readonly #meter: LoadMeter;
-  readonly #questions: MemberQuestions<undefined>;
+  readonly #polls: Polls<undefined>;
   /** An entry goes with its member. */
   readonly #entries = new WeakMap<Peer, Entry>();
   /** The callers that wait for the answers to the present question. */
@@ -63,7 +63,7 @@ export class Reports {
     this.#options = options;
     this.#ports = ports;
     this.#meter = new LoadMeter(node);
-    this.#questions = new MemberQuestions({ ...ports, timeoutMs: PATIENCE_MS });
+    this.#polls = new Polls(ports);
     this.keyCounts = new KeyCounts(node.server);
   }
 
@@ -83,14 +83,14 @@ export class Reports {
     const able = new Set(this.#ports.peers());
     for (const peer of cluster.peers.filter(({ linked, isSelf }) => linked && !isSelf))
       this.#entries.set(peer, { askedMs: nowMs, ...this.#entries.get(peer), isOutdated: !able.has(peer) });
-    this.#questions.ask(
-      [...able],
-      (peer, id) => this.#ports.send(peer, { type: 'ask', id }),
-      () => {},
-      () => {
+    this.#polls.begin({
+      ...withinReach(PATIENCE_MS),
+      members: [...able],
+      ask: (peer, id) => this.#ports.send(peer, { type: 'ask', id }),
+      done: () => {
         for (const caller of this.#waiting.splice(0)) caller();
       },
-    );
+    });
   }
 
   /** The report of this node itself is made now. */
@@ -108,12 +108,12 @@ export class Reports {
     if (message.type === 'ask') return void this.#ports.send(from, { type: 'answer', id, report: this.#own() });
     // Also if nobody waits for it any more: a busy member is always late.
     this.#entries.set(from, { last: { report: message.report, atMs: this.#ports.clock.monotonicMs() } });
-    this.#questions.answered(from, id, undefined, true);
+    this.#polls.answered(from, id, undefined);
   }
 
   /** Call this every few tens of milliseconds. */
   tick(): void {
-    if (this.#waiting.length > 0) this.#questions.tick();
+    this.#polls.tick();
     const nowMs = this.#ports.clock.monotonicMs();
     if (nowMs < this.#nextSampleMs) return;
     this.#nextSampleMs = nowMs + INTERVAL_MS;

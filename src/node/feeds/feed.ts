@@ -1,8 +1,10 @@
 import type { Peer } from '../../placement/peer.ts';
-import { MemberQuestions, type QuestionPorts } from '../admin/member-questions.ts';
+import { type PollPorts, Polls, withinReach } from '../../placement/polls.ts';
 import type { FeedMessage, FeedName } from './feed-messages.ts';
 
-export interface FeedPorts extends QuestionPorts {
+export interface FeedPorts extends PollPorts {
+  /** How long to wait when no answer arrives. */
+  readonly timeoutMs: number;
   /** The other members with a link to this node that know feeds. */
   peers(): readonly Peer[];
   /** In the order of all that is sent to the peer. Returns false if the message was certainly not sent. */
@@ -45,7 +47,7 @@ export class Feed {
   readonly #name: FeedName;
   readonly #ports: FeedPorts;
   readonly #reader: FeedReader;
-  readonly #questions: MemberQuestions<undefined>;
+  readonly #polls: Polls<undefined>;
   readonly #listeners = new Map<Peer, Listener>();
   #willSend = false;
   #renewMs = 0;
@@ -54,15 +56,15 @@ export class Feed {
     this.#name = name;
     this.#ports = ports;
     this.#reader = reader;
-    this.#questions = new MemberQuestions(ports);
+    this.#polls = new Polls(ports);
   }
 
   /** Calls back when the members that can be reached send their items. */
   listen(done: () => void): void {
-    const { clock, peers, send } = this.#ports;
+    const { clock, peers, send, timeoutMs } = this.#ports;
     this.#renewMs = clock.monotonicMs() + RENEW_MS;
     const ask = (peer: Peer, id: number): boolean => send(peer, { feed: this.#name, type: 'listen', id });
-    this.#questions.ask(peers(), ask, () => {}, done);
+    this.#polls.begin({ ...withinReach(timeoutMs), members: peers(), ask, done: () => done() });
   }
 
   /** Whether other nodes want this node's items. */
@@ -107,7 +109,7 @@ export class Feed {
         this.#renew(from);
         return void this.#ports.send(from, { ...message, type: 'listening' });
       case 'listening':
-        return this.#questions.answered(from, message.id, undefined, true);
+        return this.#polls.answered(from, message.id, undefined);
       case 'items':
         if (message.hasGap) this.#reader.gap();
         for (const item of message.items) this.#reader.take(item);
@@ -130,7 +132,7 @@ export class Feed {
 
   /** Call this every few tens of milliseconds. */
   tick(): void {
-    this.#questions.tick();
+    this.#polls.tick();
     if (!this.hasListeners && !this.#reader.isListening()) return;
     const nowMs = this.#ports.clock.monotonicMs();
     if (this.#reader.isListening() && nowMs >= this.#renewMs) this.listen(() => {});

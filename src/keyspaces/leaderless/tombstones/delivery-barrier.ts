@@ -1,6 +1,6 @@
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
-import { assert } from '../../../lib/assert.ts';
 import type { Peer } from '../../../placement/peer.ts';
+import { type Patience, Polls } from '../../../placement/polls.ts';
 import { BarrierReply, BarrierRequest } from '../../../wire/collection-messages.ts';
 import { firstOperationId, isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
 
@@ -26,21 +26,7 @@ export interface Undelivered {
 /** Gets the least low watermark of all members, or undefined if the barrier was given up. */
 export type BarrierDone = (lowWatermark: Stamp | undefined) => void;
 
-interface RunningBarrier {
-  readonly id: number;
-  readonly upTo: Stamp;
-  readonly startedMs: number;
-  readonly waitsFor: Set<Peer>;
-  readonly done: readonly BarrierDone[];
-  lowWatermark: Stamp;
-  sentMs: number;
-  /** Whether everything that this node had removed when the barrier began is gone from its disk. */
-  isFlushed: boolean;
-}
-
-/** Unanswered requests are sent again after 500 ms; the barrier is given up after 4 s. */
-const ASK_AGAIN_MS = 500;
-const PATIENCE_MS = 4_000;
+const PATIENCE: Patience = { timeoutMs: 4_000, askAgainMs: 500 };
 
 /**
  * Makes sure that nothing old is still on its way to this node.
@@ -64,14 +50,14 @@ const PATIENCE_MS = 4_000;
 export class DeliveryBarrier {
   readonly #context: ReplicationContext;
   readonly #undelivered: Undelivered;
-  #nextId: number;
-  #running: RunningBarrier | undefined;
-  #asked: BarrierDone[] = [];
+  /** The answers are low watermarks. */
+  readonly #polls: Polls<Stamp>;
+  readonly #asked: BarrierDone[] = [];
 
   constructor(context: ReplicationContext, undelivered: Undelivered) {
     this.#context = context;
     this.#undelivered = undelivered;
-    this.#nextId = firstOperationId(context);
+    this.#polls = new Polls({ clock: context.clock, firstId: firstOperationId(context) });
   }
 
   /**
@@ -94,67 +80,40 @@ export class DeliveryBarrier {
   }
 
   onBarrierReply(from: Peer, { id, lowWatermark }: BarrierReply): void {
-    const barrier = this.#running;
-    if (barrier?.id !== id || !barrier.waitsFor.delete(from)) return;
-    barrier.lowWatermark = Math.min(barrier.lowWatermark, lowWatermark);
-    this.#settle(barrier);
+    this.#polls.answered(from, id, lowWatermark);
   }
 
   /** Called when the ring changes or a link breaks: the answers so far no longer cover all members. */
   giveUp(): void {
-    if (this.#running !== undefined) this.#end(this.#running, undefined);
+    this.#polls.giveUp('the members or their links have changed');
   }
 
   tick(): void {
-    const nowMs = this.#context.clock.monotonicMs();
-    const barrier = this.#running;
-    if (barrier === undefined) {
-      if (this.#asked.length > 0) this.#begin(nowMs);
-    } else if (nowMs - barrier.startedMs >= PATIENCE_MS) {
-      this.#end(barrier, undefined);
-    } else if (nowMs - barrier.sentMs >= ASK_AGAIN_MS) {
-      this.#ask(barrier, nowMs);
-    }
+    if (this.#polls.size > 0) this.#polls.tick();
+    else if (this.#asked.length > 0) this.#begin();
   }
 
-  #begin(nowMs: number): void {
-    const { stamps, counters } = this.#context;
+  #begin(): void {
+    const { stamps, counters, peers, here, codec, send } = this.#context;
     counters.fences++;
     const upTo = stamps.last;
     this.#undelivered.confirm(upTo);
-    const barrier: RunningBarrier = {
-      id: this.#nextId++,
-      upTo,
-      startedMs: nowMs,
-      waitsFor: new Set(this.#context.peers.filter(peer => !peer.isSelf)),
-      done: this.#asked,
-      lowWatermark: Math.min(upTo + 1, this.#undelivered.leastStamp()),
-      sentMs: nowMs,
-      isFlushed: false,
-    };
-    this.#asked = [];
-    this.#running = barrier;
-    this.#ask(barrier, nowMs);
-    this.#undelivered.whenFlushed(() => {
-      barrier.isFlushed = true;
-      if (this.#running === barrier) this.#settle(barrier);
+    const own = this.#undelivered.leastStamp();
+    const callers = this.#asked.splice(0);
+    let least = upTo + 1;
+    const id = this.#polls.begin({
+      ...PATIENCE,
+      members: [...peers.filter(peer => peer !== here), here],
+      ask: (peer, id) =>
+        peer === here || send(peer, codec.encode(BarrierRequest, { id, upTo, epoch: this.#context.epoch })),
+      take: lowWatermark => {
+        least = Math.min(least, lowWatermark);
+      },
+      done: failure => {
+        for (const done of callers) done(failure === undefined ? least : undefined);
+      },
     });
-  }
-
-  #ask(barrier: RunningBarrier, nowMs: number): void {
-    barrier.sentMs = nowMs;
-    const { id, upTo } = barrier;
-    const message = this.#context.codec.encode(BarrierRequest, { id, upTo, epoch: this.#context.epoch });
-    for (const peer of barrier.waitsFor) this.#context.send(peer, message);
-  }
-
-  #settle(barrier: RunningBarrier): void {
-    if (barrier.waitsFor.size === 0 && barrier.isFlushed) this.#end(barrier, barrier.lowWatermark);
-  }
-
-  #end(barrier: RunningBarrier, lowWatermark: Stamp | undefined): void {
-    assert(this.#running === barrier, 'Cannot end a delivery barrier: it has ended before');
-    this.#running = undefined;
-    for (const done of barrier.done) done(lowWatermark);
+    // Like the others, this node answers when all that it has removed is gone from its disk.
+    this.#undelivered.whenFlushed(() => this.#polls.answered(here, id, own));
   }
 }

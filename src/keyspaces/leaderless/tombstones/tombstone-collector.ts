@@ -1,5 +1,7 @@
 import type { Peer } from '../../../placement/peer.ts';
+import { Polls } from '../../../placement/polls.ts';
 import { Collection, type CollectionReply } from '../../../wire/collection-messages.ts';
+import type { Keyspace } from '../keyspace/keyspace.ts';
 import { firstOperationId, type ReplicationContext } from '../keyspace/replication-context.ts';
 import type { CollectingReplica } from './collecting-replica.ts';
 import { CollectionBatch } from './collection-batch.ts';
@@ -58,8 +60,8 @@ export class TombstoneCollector {
   readonly #localReplica: CollectingReplica;
   readonly #options: CollectionOptions;
   readonly #walk: TombstoneWalk;
-  readonly #batches = new Map<number, CollectionBatch>();
-  #nextId: number;
+  /** One for each batch, at its present step. */
+  readonly #polls: Polls<CollectionReply>;
   #dueMs: number;
 
   /** @param localReplica this node as one of the replicas. */
@@ -68,34 +70,30 @@ export class TombstoneCollector {
     this.#localReplica = localReplica;
     this.#options = options;
     this.#walk = new TombstoneWalk(context.keyspaces.values());
-    this.#nextId = firstOperationId(context);
+    this.#polls = new Polls({ clock: context.clock, firstId: firstOperationId(context) });
     this.#dueMs = context.clock.monotonicMs() + options.intervalMs;
   }
 
   tick(): void {
     const nowMs = this.#context.clock.monotonicMs();
-    for (const batch of this.#batches.values()) {
-      if (nowMs - batch.startedMs >= PATIENCE_MS) this.#batches.delete(batch.id);
-      else if (nowMs - batch.askedMs >= ASK_AGAIN_MS) this.#ask(batch, nowMs);
-    }
+    this.#polls.tick();
     if (this.#walk.isOver && nowMs >= this.#dueMs) this.#beginRound(nowMs);
-    if (!this.#walk.isOver && this.#batches.size < BATCHES_UNDER_WAY) this.#gather(nowMs);
+    if (!this.#walk.isOver && this.#polls.size < BATCHES_UNDER_WAY) this.#gather(nowMs);
   }
 
   onReply(from: Peer, reply: CollectionReply): void {
-    const batch = this.#batches.get(reply.id);
-    if (batch?.answered(from, reply)) this.#proceed(batch);
+    this.#polls.answered(from, reply.id, reply);
   }
 
   /** The slots may have other replicas now, so all batches are given up. */
   ringChanged(): void {
-    this.#batches.clear();
+    this.#polls.giveUp('the ring has changed');
     this.#walk.stop();
   }
 
   /** The next answers may come from another process of the peer, so batches that involve it are given up. */
   onLinkDown(peer: Peer): void {
-    for (const batch of this.#batches.values()) if (batch.replicas.includes(peer)) this.#batches.delete(batch.id);
+    this.#polls.giveUp('a link has broken', replicas => replicas.includes(peer));
   }
 
   /** No round begins while a member is away or the ring changes: tombstones wait. */
@@ -110,25 +108,28 @@ export class TombstoneCollector {
   #gather(nowMs: number): void {
     const group = this.#walk.next(RECORDS_A_TICK, BATCH_ENTRIES);
     if (group === undefined) return;
-    const batch = new CollectionBatch(this.#nextId++, group.keyspace, group.replicas, group.entries, nowMs);
     this.#context.counters.tombstonesProposed += group.entries.length;
-    this.#batches.set(batch.id, batch);
-    this.#ask(batch, nowMs);
+    this.#ask(group.keyspace, group.replicas, new CollectionBatch(group.entries), nowMs + PATIENCE_MS);
   }
 
-  #proceed(batch: CollectionBatch): void {
-    if (batch.isOver) this.#batches.delete(batch.id);
-    else this.#ask(batch, this.#context.clock.monotonicMs());
-  }
-
-  /** Sends the present step's request to all replicas that have not answered it, to this node last. */
-  #ask(batch: CollectionBatch, nowMs: number): void {
-    batch.askedMs = nowMs;
-    const request = batch.request(this.#context.epoch);
-    const message = this.#context.codec.encode(Collection, request);
-    const self = batch.replicas.find(peer => peer.isSelf)!;
-    const waitsForSelf = batch.waitsFor.has(self);
-    for (const peer of batch.waitsFor) if (!peer.isSelf) this.#context.send(peer, message);
-    if (waitsForSelf) this.#localReplica.performStep(batch.keyspace, request, reply => this.onReply(self, reply));
+  /** Takes the batch through its present step with all replicas, this node last, and then through the others. */
+  #ask(keyspace: Keyspace, replicas: readonly Peer[], batch: CollectionBatch, untilMs: number): void {
+    const { clock, codec, send } = this.#context;
+    this.#polls.begin({
+      members: replicas.toSorted((a, b) => Number(a.isSelf) - Number(b.isSelf)),
+      timeoutMs: untilMs - clock.monotonicMs(),
+      askAgainMs: ASK_AGAIN_MS,
+      ask: (peer, id) => {
+        const request = { id, epoch: this.#context.epoch, db: keyspace.db, ...batch.request };
+        if (!peer.isSelf) return send(peer, codec.encode(Collection, request));
+        this.#localReplica.performStep(keyspace, request, reply => this.onReply(peer, reply));
+        return true;
+      },
+      take: reply => batch.count(reply),
+      isComplete: reply => batch.fits(reply),
+      done: failure => {
+        if (failure === undefined && batch.advance()) this.#ask(keyspace, replicas, batch, untilMs);
+      },
+    });
   }
 }

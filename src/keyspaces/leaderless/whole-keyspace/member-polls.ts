@@ -1,9 +1,9 @@
-import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import type { Peer } from '../../../placement/peer.ts';
+import { Polls } from '../../../placement/polls.ts';
 import { firstOperationId, type ReplicationContext } from '../keyspace/replication-context.ts';
 
 /** A question about all slots of a keyspace. */
-export interface Poll<Answer> {
+export interface SlotPoll<Answer> {
   /** Sends the question. @returns false if it was certainly not sent. */
   ask(peer: Peer, id: number): boolean;
   /** What this node itself answers. */
@@ -14,16 +14,8 @@ export interface Poll<Answer> {
   giveUp(reason: string): void;
 }
 
-interface PendingPoll<Answer> {
-  readonly poll: Poll<Answer>;
-  readonly answers: Map<Peer, Answer>;
-  /** The members that were asked and have not answered. */
-  readonly waitsFor: Set<Peer>;
-  readonly startedMs: number;
-  sentMs: number;
-}
-
 const MAX_PENDING = 1000;
+const RING_CHANGED = 'the ring has changed';
 
 /**
  * Asks all members the same question. A poll is over when all that can be reached have answered, or after
@@ -31,85 +23,53 @@ const MAX_PENDING = 1000;
  */
 export class MemberPolls<Answer> {
   readonly #context: ReplicationContext;
-  readonly #pending: DeadlineQueue<PendingPoll<Answer>>;
+  readonly #polls: Polls<Answer>;
 
   constructor(context: ReplicationContext) {
     this.#context = context;
-    this.#pending = new DeadlineQueue(firstOperationId(context));
+    this.#polls = new Polls({ clock: context.clock, firstId: firstOperationId(context) });
   }
 
   /** Calls `done` or `giveUp` once, perhaps before this call returns. */
-  begin(poll: Poll<Answer>): void {
-    if (this.#pending.size >= MAX_PENDING) return poll.giveUp(`${MAX_PENDING} such commands are running`);
-    const startedMs = this.#context.clock.monotonicMs();
-    const pending: PendingPoll<Answer> = {
-      poll,
-      answers: new Map(),
-      waitsFor: new Set(),
-      startedMs,
-      sentMs: startedMs,
-    };
-    const id = this.#pending.add(pending);
-    pending.answers.set(this.#context.here, poll.answerHere());
-    this.#ask(pending, id);
-    this.#settle(pending, id);
+  begin(poll: SlotPoll<Answer>): void {
+    if (this.#polls.size >= MAX_PENDING) return poll.giveUp(`${MAX_PENDING} such commands are running`);
+    const { here, peers, limits, counters } = this.#context;
+    const answers = new Map([[here, poll.answerHere()]]);
+    const isEnough = (): boolean => poll.lacks(answers) === undefined;
+    this.#polls.begin({
+      members: peers.filter(peer => peer !== here),
+      timeoutMs: limits.requestTimeoutMs,
+      askAgainMs: limits.resendAfterMs,
+      ask: poll.ask,
+      take: (answer, from) => answers.set(from, answer),
+      isOver: (awaited, waitedMs) =>
+        awaited.some(({ reachable }) => reachable)
+          ? waitedMs >= limits.resendAfterMs && isEnough()
+          : !this.#context.peers.some(peer => peer.alive && !answers.has(peer)) || isEnough(),
+      done: failure => {
+        if (failure === RING_CHANGED) return this.begin(poll);
+        const lack = poll.lacks(answers);
+        if (lack === undefined) return poll.done(answers);
+        counters.unavailable++;
+        poll.giveUp(lack);
+      },
+    });
   }
 
   answered(from: Peer, id: number, answer: Answer): void {
-    const pending = this.#pending.get(id);
-    if (pending === undefined) return;
-    pending.answers.set(from, answer);
-    pending.waitsFor.delete(from);
-    this.#settle(pending, id);
+    this.#polls.answered(from, id, answer);
   }
 
   /** Slots may have other owners now, so all questions are asked again, under other numbers. */
   ringChanged(): void {
-    const polls: Poll<Answer>[] = [];
-    this.#pending.forEachOlderThan(Number.POSITIVE_INFINITY, 0, ({ poll }, id) => {
-      this.#pending.remove(id);
-      polls.push(poll);
-    });
-    for (const poll of polls) this.begin(poll);
+    this.#polls.giveUp(RING_CHANGED);
   }
 
   linkDown(): void {
-    this.#pending.forEachOlderThan(Number.POSITIVE_INFINITY, 0, (pending, id) => this.#settle(pending, id));
+    this.#polls.settle();
   }
 
   tick(): void {
-    const { clock, limits } = this.#context;
-    const nowMs = clock.monotonicMs();
-    this.#pending.forEachOlderThan(nowMs, limits.resendAfterMs, (pending, id) => {
-      const lack = pending.poll.lacks(pending.answers);
-      if (lack === undefined) this.#finish(pending, id);
-      else if (nowMs - pending.startedMs >= limits.requestTimeoutMs) this.#giveUp(pending, id, lack);
-      else if (nowMs - pending.sentMs >= limits.resendAfterMs) this.#ask(pending, id);
-    });
-  }
-
-  #ask(pending: PendingPoll<Answer>, id: number): void {
-    pending.sentMs = this.#context.clock.monotonicMs();
-    for (const peer of this.#context.peers)
-      if (!pending.answers.has(peer) && pending.poll.ask(peer, id)) pending.waitsFor.add(peer);
-  }
-
-  #settle(pending: PendingPoll<Answer>, id: number): void {
-    const { poll, answers, waitsFor } = pending;
-    for (const { reachable } of waitsFor) if (reachable) return;
-    const lack = poll.lacks(answers);
-    if (lack === undefined) this.#finish(pending, id);
-    else if (!this.#context.peers.some(peer => peer.alive && !answers.has(peer))) this.#giveUp(pending, id, lack);
-  }
-
-  #finish({ poll, answers }: PendingPoll<Answer>, id: number): void {
-    this.#pending.remove(id);
-    poll.done(answers);
-  }
-
-  #giveUp({ poll }: PendingPoll<Answer>, id: number, reason: string): void {
-    this.#pending.remove(id);
-    this.#context.counters.unavailable++;
-    poll.giveUp(reason);
+    this.#polls.tick();
   }
 }

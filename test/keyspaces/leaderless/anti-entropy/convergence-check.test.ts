@@ -41,7 +41,7 @@ describe('COTERIE CONVERGED', () => {
     network.drop(message => message.type === 'convergenceReply' && message.from === 'n4');
     expect(convergence(network, 'n1', 5_100)).toEqual([{ unavailable: 'n4 did not answer in 5000 ms' }]);
     // The request is sent once, and again every 500 ms.
-    expect(network.sent.filter(between('n1', 'n4', 'convergence'))).toHaveLength(11);
+    expect(network.sent.filter(between('n1', 'n4', 'convergence'))).toHaveLength(10);
     network.cut('n1', 'n3');
     expect(convergence(network)).toEqual([{ unavailable: 'n3 cannot be reached' }]);
   });

@@ -1,0 +1,70 @@
+import { describe, expect, it } from 'vitest';
+import { Peer } from '../../src/placement/peer.ts';
+import { type Poll, Polls, withinReach } from '../../src/placement/polls.ts';
+
+/** A poll of a, b and c with the number 7. Questions to the `unlinked` members cannot be sent. */
+function poll(rules: Partial<Poll<string>>, unlinked: readonly string[] = []) {
+  const [a, b, c] = ['a', 'b', 'c'].map(name => new Peer(name, false)) as [Peer, Peer, Peer];
+  for (const peer of [a, b, c]) peer.linked = !unlinked.includes(peer.name);
+  let nowMs = 0;
+  const polls = new Polls<string>({ clock: { monotonicMs: () => nowMs, wallMs: () => 0 }, firstId: 7 });
+  const asked: string[] = [];
+  const taken: string[] = [];
+  const ends: (string | undefined)[] = [];
+  polls.begin({
+    members: [a, b, c],
+    timeoutMs: 1_000,
+    ask: ({ name, linked }) => linked && asked.push(name) > 0,
+    take: answer => taken.push(answer),
+    done: failure => ends.push(failure),
+    ...rules,
+  });
+  const tickAt = (ms: number): void => {
+    nowMs = ms;
+    polls.tick();
+  };
+  return { polls, a, b, c, asked, taken, ends, tickAt };
+}
+
+describe('A poll', () => {
+  it('ends when each member has answered, and ignores repeated answers, strangers and other numbers', () => {
+    const { polls, a, b, c, taken, ends } = poll({});
+    for (const peer of [a, a, b, new Peer('d', false)]) polls.answered(peer, 7, peer.name);
+    polls.answered(c, 8, 'other');
+    expect(ends).toEqual([]);
+    polls.answered(c, 7, 'c');
+    expect([taken, ends, polls.size]).toEqual([['a', 'b', 'c'], [undefined], 0]);
+  });
+
+  it('asks the silent members again, and names them when its time is over', () => {
+    const { polls, b, asked, ends, tickAt } = poll({ askAgainMs: 600 });
+    polls.answered(b, 7, 'b');
+    for (const ms of [599, 600, 999]) tickAt(ms);
+    expect([asked, ends]).toEqual([['a', 'b', 'c', 'a', 'c'], []]);
+    tickAt(1_000);
+    expect(ends).toEqual(['a, c did not answer in 1000 ms']);
+  });
+
+  it('that needs all links fails at the first member without one', () => {
+    const { asked, ends } = poll({ needsAllLinks: true }, ['b']);
+    expect([asked, ends]).toEqual([['a'], ['b cannot be reached']]);
+  });
+
+  it('is given up once, and only if it is concerned', () => {
+    const { polls, a, b, ends } = poll({});
+    polls.answered(a, 7, 'a');
+    for (const peer of [a, b, b]) polls.giveUp(peer.name, (_, silent) => silent.has(peer));
+    expect(ends).toEqual(['b']);
+  });
+
+  it('within reach waits while pieces arrive, but not for a member that was not asked or has died', () => {
+    const { polls, a, c, ends, tickAt } = poll({ ...withinReach(1_000), isComplete: piece => piece === 'last' }, ['b']);
+    tickAt(900);
+    polls.answered(a, 7, 'first');
+    c.alive = false;
+    tickAt(1_800);
+    expect(ends).toEqual([]);
+    polls.answered(a, 7, 'last');
+    expect(ends).toEqual([undefined]);
+  });
+});
