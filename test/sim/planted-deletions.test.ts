@@ -35,7 +35,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
     });
     // What a fence waits for is what is under way for long.
     const faults = { ...NO_FAULTS, delay: 0.2, reordering: 0.1, duplication: 0.2 };
-    expectCaught('come-back', { seed: 10, workload: 'deletes', keyspaces: [0], faults });
+    expectCaught('come-back', { seed: 6, workload: 'deletes', keyspaces: [0], faults });
   });
 
   test('a collection that waits for one answer more than there are replicas', () => {

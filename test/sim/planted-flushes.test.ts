@@ -26,7 +26,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
       return 'stored';
     };
     plant(RecordStore.prototype, 'merge', { value: forgetful });
-    expectCaught(['come-back', 'stale-read', 'lost-write', 'step-back'], { ...FLUSHES, seed: 2 });
+    expectCaught(['come-back', 'stale-read', 'lost-write', 'step-back'], { ...FLUSHES, seed: 12 });
   });
 
   test('a member that lists a part of its keys and says that these are all', () => {
