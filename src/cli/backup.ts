@@ -1,11 +1,11 @@
 import { Command } from 'commander';
-import { formatAddress, parseAddress } from '../config/address.ts';
+import { parseAddress } from '../config/address.ts';
 import { IDENTIFIER, IDENTIFIER_RULE } from '../lib/identifier.ts';
 import { type Endpoint, loginTo } from './endpoint.ts';
 import { Failure } from './failure.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from './node-address.ts';
-import { listNodes, type NodeEntry } from './node-list.ts';
-import { ask } from './resp-client.ts';
+import { listNodes, type NodeEntry, noAnswer } from './node-list.ts';
+import { accepted, ask } from './resp-client.ts';
 import type { Shell } from './shell.ts';
 
 const LIST_TIMEOUT_MS = 5_000;
@@ -33,12 +33,7 @@ async function backUp(name: string, options: Options, { env, out }: Shell): Prom
   if (!IDENTIFIER.test(name))
     throw new Failure(2, `the name ${JSON.stringify(name)} is not allowed; expected ${IDENTIFIER_RULE}`);
   const { address, password } = nodeOf(options, env);
-  let nodes: NodeEntry[];
-  try {
-    nodes = await listNodes(address, password, LIST_TIMEOUT_MS);
-  } catch (error) {
-    throw new Failure(1, `${formatAddress(address)} does not answer as a node: ${(error as Error).message}`);
-  }
+  const nodes = await listNodes(address, password, LIST_TIMEOUT_MS).catch(error => noAnswer(address, error));
   const asked = nodes.filter(node => options.all === true || isAsked(node));
   const troubles = await Promise.all(
     asked.map(async node => {
@@ -66,8 +61,7 @@ async function copyOf(
   const login = loginTo(address, password);
   try {
     const replies = await ask(address, [...login, ['COTERIE', 'BACKUP', name]], BACKUP_TIMEOUT_MS);
-    const refusal = replies.find(reply => reply instanceof Error);
-    return refusal === undefined ? { path: String(replies.at(-1)) } : { error: refusal.message };
+    return { path: String(accepted(replies).at(-1)) };
   } catch (error) {
     return { error: (error as Error).message };
   }

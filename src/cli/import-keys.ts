@@ -4,7 +4,7 @@ import { RdbFormatError } from '../rdb/rdb-error.ts';
 import { Failure } from './failure.ts';
 import { readValue } from './imported-value.ts';
 import type { Importer } from './importer.ts';
-import type { Reply, Request, RespConnection } from './resp-client.ts';
+import { accepted, type Reply, type Request, type RespConnection } from './resp-client.ts';
 
 const TIMEOUT_MS = 60_000;
 
@@ -77,10 +77,7 @@ async function importSome(
 /** @throws Failure if a request is refused, or the server does not answer. */
 async function ask(source: RespConnection<Buffer>, requests: readonly Request[]): Promise<readonly Reply<Buffer>[]> {
   try {
-    const replies = await source.ask(requests, TIMEOUT_MS);
-    const refusal = replies.find(reply => reply instanceof Error);
-    if (refusal !== undefined) throw refusal;
-    return replies;
+    return accepted(await source.ask(requests, TIMEOUT_MS));
   } catch (error) {
     throw new Failure(1, `the Redis answered: ${(error as Error).message}`);
   }

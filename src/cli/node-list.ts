@@ -1,5 +1,7 @@
+import { formatAddress } from '../config/address.ts';
 import { type Endpoint, loginTo } from './endpoint.ts';
-import { ask, type Reply } from './resp-client.ts';
+import { Failure } from './failure.ts';
+import { accepted, ask, type Reply } from './resp-client.ts';
 
 /** The fields of a node in the reply to `COTERIE NODES`, as text: `name`, `status`, `client` and so on. */
 export type NodeEntry = ReadonlyMap<string, string>;
@@ -11,11 +13,14 @@ export type NodeEntry = ReadonlyMap<string, string>;
  */
 export async function listNodes(address: Endpoint, password: string, timeoutMs: number): Promise<NodeEntry[]> {
   const replies = await ask(address, [...loginTo(address, password), ['COTERIE', 'NODES']], timeoutMs);
-  const refusal = replies.find(reply => reply instanceof Error);
-  if (refusal !== undefined) throw refusal;
-  const list = replies.at(-1);
+  const list = accepted(replies).at(-1);
   if (!Array.isArray(list)) throw new Error('the reply to COTERIE NODES is not a list');
   return list.map(toEntry);
+}
+
+/** Ends a subcommand whose node has not answered its first request. */
+export function noAnswer(address: Endpoint, error: Error): never {
+  throw new Failure(1, `${formatAddress(address)} does not answer as a node: ${error.message}`);
 }
 
 /** Whether the node is alive, in the ring, and its clock is correct, as seen by the node that was asked. */

@@ -15,6 +15,7 @@ interface PendingRequests<Text> {
   readonly replies: Reply<Text>[];
   resolve(replies: readonly Reply<Text>[]): void;
   reject(error: Error): void;
+  readonly deadline: NodeJS.Timeout;
 }
 
 /** A connection to a node, or to a Redis. Requests of one call are sent together; their replies arrive in order. */
@@ -59,22 +60,7 @@ export class RespConnection<Text extends string | Buffer = string> {
     return new Promise((resolve, reject) => {
       if (this.#failure !== undefined) return reject(this.#failure);
       const deadline = setTimeout(() => this.#fail(new Error(`no reply within ${milliseconds(timeoutMs)}`)), timeoutMs);
-      const settled = () => {
-        clearTimeout(deadline);
-        this.#pending = undefined;
-      };
-      this.#pending = {
-        count: requests.length,
-        replies: [],
-        resolve: replies => {
-          settled();
-          resolve(replies);
-        },
-        reject: error => {
-          settled();
-          reject(error);
-        },
-      };
+      this.#pending = { count: requests.length, replies: [], resolve, reject, deadline };
       this.#socket.write(Buffer.concat(requests.map(request => encodeRequest(request))));
     });
   }
@@ -87,13 +73,20 @@ export class RespConnection<Text extends string | Buffer = string> {
     const pending = this.#pending;
     if (pending === undefined)
       return this.#fail(reply instanceof Error ? reply : new Error('an unexpected reply arrived'));
-    if (pending.replies.push(reply) === pending.count) pending.resolve(pending.replies);
+    if (pending.replies.push(reply) === pending.count) this.#takePending()!.resolve(pending.replies);
   }
 
   #fail(error: Error): void {
     this.#failure ??= error;
     this.#socket.destroy();
-    this.#pending?.reject(error);
+    this.#takePending()?.reject(error);
+  }
+
+  #takePending(): PendingRequests<Text> | undefined {
+    const pending = this.#pending;
+    this.#pending = undefined;
+    clearTimeout(pending?.deadline);
+    return pending;
   }
 }
 
@@ -113,4 +106,11 @@ export async function ask(
   } finally {
     connection.close();
   }
+}
+
+/** The replies, if none is an error. @throws the first error */
+export function accepted<Text>(replies: readonly Reply<Text>[]): readonly Reply<Text>[] {
+  const refusal = replies.find(reply => reply instanceof Error);
+  if (refusal !== undefined) throw refusal;
+  return replies;
 }

@@ -3,7 +3,8 @@ import { formatAddress } from '../config/address.ts';
 import { type Endpoint, loginTo } from './endpoint.ts';
 import { Failure } from './failure.ts';
 import { keyspacesIn, type ListedKeyspace } from './keyspace-list.ts';
-import { type Reply, type Request, RespConnection } from './resp-client.ts';
+import { noAnswer } from './node-list.ts';
+import { accepted, type Reply, type Request, RespConnection } from './resp-client.ts';
 
 const TIMEOUT_MS = 60_000;
 /** The most steps and bytes of one batch. A larger step is sent alone. */
@@ -57,12 +58,11 @@ export class RestoreTarget {
     const login = loginTo(address, password);
     try {
       const replies = await connection.ask([...login, ['COTERIE', 'KEYSPACES']], TIMEOUT_MS);
-      const refusal = replies.find(reply => reply instanceof Error);
-      if (refusal !== undefined) throw refusal;
-      return new RestoreTarget(address, connection, keyspacesIn(replies.at(-1)!));
+
+      return new RestoreTarget(address, connection, keyspacesIn(accepted(replies).at(-1)!));
     } catch (error) {
       connection.close();
-      throw new Failure(1, `${formatAddress(address)} does not answer as a node: ${(error as Error).message}`);
+      return noAnswer(address, error as Error);
     }
   }
 

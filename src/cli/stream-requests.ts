@@ -38,12 +38,12 @@ export function createGroup(name: Uint8Array, lastDelivered: StreamId, entriesRe
   return key => ['XGROUP', 'CREATE', key, name, textOfId(lastDelivered), 'ENTRIESREAD', String(entriesRead)];
 }
 
-export function createConsumer(group: Uint8Array, name: Uint8Array): KeyRequest {
+function createConsumer(group: Uint8Array, name: Uint8Array): KeyRequest {
   return key => ['XGROUP', 'CREATECONSUMER', key, group, name];
 }
 
 /** Has no effect if the entry was deleted. */
-export function givePending(
+function givePending(
   group: Uint8Array,
   consumer: Uint8Array,
   id: StreamId,

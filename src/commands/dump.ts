@@ -1,6 +1,5 @@
 import type { Steps } from '../lib/steps.ts';
 import { Payload } from '../rdb/payload.ts';
-import { RdbOutput } from '../rdb/rdb-output.ts';
 import { StreamOutput } from '../rdb/stream-output.ts';
 import {
   type CollectionOutput,
@@ -8,6 +7,7 @@ import {
   IntsetOutput,
   ListOutput,
   ListpackOutput,
+  stringOf,
   TableOutput,
 } from '../rdb/value-output.ts';
 import type { ReplyWriter } from '../resp/reply-writer.ts';
@@ -18,6 +18,7 @@ import { FIRST_ARGUMENT, type KeyCommand } from './command.ts';
 import { isOrdered } from './compare-and-set.ts';
 import type { OrderedKeys } from './context.ts';
 import { MAX_REPLY_BYTES, replyTooLong } from './errors.ts';
+import { visitReversed } from './sorted-set-command.ts';
 import { openStream } from './streams/stream-command.ts';
 import { writeStream } from './streams/stream-copy.ts';
 
@@ -79,9 +80,7 @@ function runSteps(keys: OrderedKeys, steps: Steps<void>, done: () => void): void
 }
 
 function payloadOf(text: Uint8Array): Payload {
-  const output = new RdbOutput();
-  output.string(text);
-  return Payload.of(ENCODING.string, [output.view()]);
+  return Payload.of(ENCODING.string, [stringOf(text)]);
 }
 
 /** The elements of a collection, and what writes them in the encoding that Redis would choose. */
@@ -126,10 +125,7 @@ function sortedSetSource(members: SortedSet, isSmall: boolean): Source {
   }
   const output = new TableOutput(ENCODING.sortedSetTable);
   // Redis begins with the last member.
-  const write = (from: number, count: number): void => {
-    const piece: (readonly [Buffer, number])[] = [];
-    members.visit(size - from - count, count, (member, score) => piece.push([member, score]));
-    for (const [member, score] of piece.reverse()) output.add(member, score);
-  };
+  const write = (from: number, count: number): void =>
+    visitReversed(members, size - from - count, count, (member, score) => output.add(member, score));
   return { size, output, write };
 }

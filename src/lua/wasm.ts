@@ -65,7 +65,6 @@ export interface LuaExports {
   lua_rawgeti(lua: number, index: number, i: number): void;
   lua_rawset(lua: number, index: number): void;
   lua_rawseti(lua: number, index: number, i: number): void;
-  lua_remove(lua: number, index: number): void;
   lua_replace(lua: number, index: number): void;
   lua_resume(lua: number, args: number): number;
   lua_sethook(lua: number, hook: number, mask: number, count: number): number;

@@ -1,6 +1,7 @@
 import { ListpackBuilder } from './listpack-builder.ts';
 import { RdbOutput } from './rdb-output.ts';
 import type { StreamState } from './streams.ts';
+import { countOf } from './value-output.ts';
 
 /** Redis begins another node when one has so many entries, or would have so many bytes. */
 const MAX_NODE_ENTRIES = 100;
@@ -68,9 +69,7 @@ export class StreamOutput {
   }
 
   finish(): readonly Uint8Array[] {
-    const count = new RdbOutput(16);
-    count.count(this.#nodeCount);
-    return [count.view(), this.#nodes.view(), this.#rest.view()];
+    return [countOf(this.#nodeCount), this.#nodes.view(), this.#rest.view()];
   }
 
   #endNode(): void {

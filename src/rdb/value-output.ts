@@ -73,9 +73,7 @@ export class ListpackOutput implements CollectionOutput {
   }
 
   finish(): readonly Uint8Array[] {
-    const output = new RdbOutput();
-    output.string(this.#elements.finish());
-    return [output.view()];
+    return [stringOf(this.#elements.finish())];
   }
 }
 
@@ -94,9 +92,7 @@ export class IntsetOutput implements CollectionOutput {
     output.littleEndian(byteCount, 4);
     output.littleEndian(this.#integers.length, 4);
     for (const integer of BigInt64Array.from(this.#integers).sort()) output.littleEndian(integer, byteCount);
-    const string = new RdbOutput();
-    string.string(output.view());
-    return [string.view()];
+    return [stringOf(output.view())];
   }
 }
 
@@ -122,7 +118,13 @@ export class TableOutput implements CollectionOutput {
   }
 }
 
-function countOf(count: number): Uint8Array {
+export function stringOf(bytes: Uint8Array): Uint8Array {
+  const output = new RdbOutput();
+  output.string(bytes);
+  return output.view();
+}
+
+export function countOf(count: number): Uint8Array {
   const output = new RdbOutput(16);
   output.count(count);
   return output.view();
