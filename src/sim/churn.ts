@@ -3,9 +3,8 @@ import { isMember, type Topology } from '../membership/topology.ts';
 import type { NodeName } from '../ports/outbox.ts';
 import type { Random } from '../ports/random.ts';
 import type { RequestDone } from '../topology/requests.ts';
-import type { Machines } from './machines.ts';
 import { nameOf, type SimProcess } from './sim-process.ts';
-import type { VirtualTime } from './virtual-clock.ts';
+import type { VirtualWorld } from './virtual-world.ts';
 
 /** The number of changes begun, by kind. */
 export interface ChurnCounts {
@@ -19,14 +18,11 @@ export const NO_CHURN: Readonly<ChurnCounts> = { join: 0, leave: 0, forget: 0, r
 
 const CHURN_KINDS = Object.keys(NO_CHURN) as readonly (keyof ChurnCounts)[];
 
-export interface ChurnWorld {
-  readonly time: VirtualTime;
-  readonly machines: Machines;
-  /** The ring never has fewer owners than this. */
-  readonly leastMembers: number;
-  crash(index: number, silently: boolean): void;
-  log(line: string): void;
-}
+/** Kills the process of a machine. @param silently the machine fails too, so that no connection is closed. */
+type Crash = (index: number, silently: boolean) => void;
+
+/** At least N owners, or a slot would have no third replica. */
+const LEAST_MEMBERS = 3;
 
 /** Virtual milliseconds. */
 const REPEAT_MS = 3_000;
@@ -59,14 +55,16 @@ const WHAT = { leave: 'leave', forget: 'be forgotten', replace: 'be replaced' } 
  */
 export class Churn {
   readonly counts: ChurnCounts = { ...NO_CHURN };
-  readonly #world: ChurnWorld;
+  readonly #world: VirtualWorld;
+  readonly #crash: Crash;
   readonly #random: Random;
   #pending: PendingChange[] = [];
   #isGrowing = true;
   #tides = 0;
 
-  constructor(world: ChurnWorld, random: Random) {
+  constructor(world: VirtualWorld, crash: Crash, random: Random) {
     this.#world = world;
+    this.#crash = crash;
     this.#random = random;
   }
 
@@ -92,10 +90,10 @@ export class Churn {
 
   /** Begins a change, or several of one kind. @returns false when none is possible now. */
   beginChange(): boolean {
-    const { machines, leastMembers } = this.#world;
+    const { machines } = this.#world;
     const members = machines.intendedMembers().filter(index => this.#isMember(index));
     const spare = machines.spare().filter(index => !this.#isPending(index));
-    const surplus = Math.max(0, members.length - this.#pending.length - leastMembers);
+    const surplus = Math.max(0, members.length - this.#pending.length - LEAST_MEMBERS);
     const left = this.#isGrowing ? spare.length : surplus;
     if (members.length === 0 || left === 0) return false;
     const mayLoseOne = machines.mayLoseOne() && !this.hasLostMember;
@@ -174,7 +172,7 @@ export class Churn {
   /** Its machine is lost for good, with its data. */
   #lose(index: number): void {
     this.#world.machines.removeMember(index);
-    this.#world.crash(index, true);
+    this.#crash(index, true);
   }
 
   #addPending(kind: PendingChange['kind'], index: number): void {
@@ -200,9 +198,8 @@ export class Churn {
 
   /** Stops a member that has left. It may join again later. */
   #end(index: number): void {
-    const { machines, crash } = this.#world;
-    machines.removeMember(index);
-    crash(index, false);
+    this.#world.machines.removeMember(index);
+    this.#crash(index, false);
   }
 
   /** Whether the newest topology known to any node does not have this member. */
@@ -221,9 +218,9 @@ export class Churn {
   }
 
   #switchPhase(): void {
-    const { machines, leastMembers } = this.#world;
+    const { machines } = this.#world;
     const owners = this.#newest()?.members.length;
-    if (owners === undefined || (this.#isGrowing ? owners < machines.count : owners > leastMembers)) return;
+    if (owners === undefined || (this.#isGrowing ? owners < machines.count : owners > LEAST_MEMBERS)) return;
     this.#isGrowing = !this.#isGrowing;
     this.#tides++;
   }

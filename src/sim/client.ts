@@ -1,23 +1,27 @@
 import RedisParser from 'redis-parser';
+import { assert } from '../lib/assert.ts';
 import { drawFraction, drawOne } from '../lib/draw.ts';
 import type { Random } from '../ports/random.ts';
-import type { History } from './history.ts';
-import { ANY_VALUE, type Operation, valueIdOf } from './operation.ts';
+import type { AvailabilityCheck } from './checkers/availability.ts';
+import type { OperationOutcome } from './operation.ts';
 import type { ServerConnection } from './server-connection.ts';
-import type { SessionHistory } from './session-history.ts';
 import type { SimProcess } from './sim-process.ts';
-import { type Trace, TraceKind } from './trace.ts';
-import type { VirtualTime } from './virtual-clock.ts';
-import { scanFrom, type Workload } from './workload.ts';
+import { TraceKind } from './trace.ts';
+import type { VirtualWorld } from './virtual-world.ts';
+import type { Behaviour, Connection, Pace, Request } from './workload.ts';
 
-/** Interval between two requests of a client: more than ten a second, answered or not. */
-const INTERVAL_MIN_MS = 70;
-const INTERVAL_MAX_MS = 120;
+/** More than ten requests a second, answered or not. */
+export const STEADY_PACE: Pace = {
+  waitsForReplies: false,
+  pauseMs: random => 70 + 50 * drawFraction(random),
+  timeoutMs: () => 3_000,
+};
+
+/** A client's first turn comes within this time. */
+const FIRST_TURN_MS = 120;
 /** Latency between client and node, one way. */
 const LATENCY_MIN_MS = 0.1;
 const LATENCY_JITTER_MS = 0.2;
-/** A client closes its connection when an answer takes longer. */
-const ANSWER_TIMEOUT_MS = 3_000;
 /** How long a client keeps a connection, if it waits for no answer then. */
 const CONNECTION_MIN_MS = 200;
 const CONNECTION_MAX_MS = 2_500;
@@ -25,26 +29,23 @@ const CONNECTION_MAX_MS = 2_500;
 /** A client that hands its session on asks for a token with every third request. */
 const REQUESTS_A_TOKEN = 3;
 
-/** What a client needs from the simulation. */
-export interface ClientWorld {
-  readonly time: VirtualTime;
-  readonly trace: Trace;
-  readonly history: History;
-  readonly sessions: SessionHistory;
-  /** The running processes. */
-  running(): readonly SimProcess[];
+type Answered = (reply: unknown) => void;
+
+const IGNORED: Answered = () => {};
+
+/** A request without an answer. */
+interface Outstanding {
+  readonly request: Request;
+  readonly startMs: number;
 }
 
-interface Connection {
-  readonly name: string;
+interface Link extends Connection {
   readonly process: SimProcess;
-  readonly outstanding: Operation[];
-  /** Takes the next answers, one each. */
-  readonly expected: ((reply: unknown) => void)[];
-  /** Takes the answer to the token that the client presents, if it has one. */
-  readonly restored: ((reply: unknown) => void) | undefined;
+  readonly outstanding: Outstanding[];
+  /** Takes the next replies, one each. */
+  readonly expected: Answered[];
+  readonly timeoutMs: number;
   server: ServerConnection | undefined;
-  open: boolean;
   untilMs: number;
   /** When the last bytes sent arrive, in either direction: bytes arrive in order. */
   toServerMs: number;
@@ -52,18 +53,21 @@ interface Connection {
 }
 
 /**
- * A Redis client. It has one connection to one node, sends requests without waiting for answers, and connects to
- * another node when the connection ends. It never sends a request twice. It may take its session along.
+ * A Redis client. It has one connection to one node, and connects to another node when the connection ends. It never
+ * sends a request twice. It may take its session along.
  */
 export class SimClient {
   readonly #index: number;
-  readonly #db: number;
-  readonly #world: ClientWorld;
+  readonly #world: VirtualWorld;
+  readonly #behaviour: Behaviour;
   readonly #random: Random;
-  readonly #workload: Workload;
-  readonly #parser: RedisParser;
-  #connection: Connection | undefined;
-  readonly #carriesToken: boolean;
+  readonly #availability: AvailabilityCheck | undefined;
+  readonly #parser = new RedisParser({
+    returnBuffers: true,
+    returnReply: reply => this.#answered(reply),
+    returnError: error => this.#answered(error),
+  });
+  #link: Link | undefined;
   #issuing = false;
   #round = 0;
   #connections = 0;
@@ -71,33 +75,25 @@ export class SimClient {
   /** The latest token of `COTERIE SESSION`. */
   #token: string | undefined;
 
-  /** @param carriesToken whether it hands its session on to its next connection. */
-  constructor(
-    index: number,
-    db: number,
-    world: ClientWorld,
-    random: Random,
-    workload: Workload,
-    carriesToken: boolean,
-  ) {
-    this.#carriesToken = carriesToken;
+  /** @param availability counts the client's requests. */
+  constructor(index: number, world: VirtualWorld, behaviour: Behaviour, availability?: AvailabilityCheck) {
     this.#index = index;
-    this.#db = db;
     this.#world = world;
-    this.#random = random;
-    this.#workload = workload;
-    this.#parser = new RedisParser({
-      returnBuffers: true,
-      returnReply: reply => this.#answered(reply),
-      returnError: error => this.#answered(error),
-    });
+    this.#behaviour = behaviour;
+    this.#random = world.root.fork();
+    this.#availability = availability;
+  }
+
+  /** Whether an answer is missing. */
+  get isWaiting(): boolean {
+    return this.#link !== undefined && this.#link.outstanding.length > 0;
   }
 
   /** Starts to send requests. */
   start(): void {
     this.#issuing = true;
     const round = ++this.#round;
-    this.#world.time.in(drawFraction(this.#random) * INTERVAL_MAX_MS, () => this.#issue(round));
+    this.#world.time.in(drawFraction(this.#random) * FIRST_TURN_MS, () => this.#takeTurn(round));
   }
 
   /** Stops sending requests, but still waits for pending answers. */
@@ -105,56 +101,58 @@ export class SimClient {
     this.#issuing = false;
   }
 
+  /** Ends requests that were never answered. */
+  giveUp(): void {
+    if (this.isWaiting) this.#disconnect(this.#link!);
+  }
+
   /** The process has ended, and its machine resets the connections to it. */
   lost(process: SimProcess): void {
-    if (this.#connection?.process === process) this.#disconnect();
+    if (this.#link?.process === process) this.#disconnect(this.#link);
   }
 
-  #issue(round: number): void {
-    const { time } = this.#world;
-    this.#disconnectIfDue();
+  #takeTurn(round: number): void {
+    const { pace } = this.#behaviour;
+    if (this.#link !== undefined && this.#isDue(this.#link)) this.#disconnect(this.#link);
     if (!this.#issuing || round !== this.#round) return;
-    if (this.#connection === undefined) this.#connect();
-    if (this.#connection !== undefined) this.#send(this.#connection);
-    const intervalMs = INTERVAL_MIN_MS + (INTERVAL_MAX_MS - INTERVAL_MIN_MS) * drawFraction(this.#random);
-    time.in(intervalMs, () => this.#issue(round));
+    this.#link ??= this.#connect();
+    if (this.#link !== undefined && !(pace.waitsForReplies && this.isWaiting)) this.#issue(this.#link);
+    this.#world.time.in(pace.pauseMs(this.#random), () => this.#takeTurn(round));
   }
 
-  /** Ends operations that were never answered. */
-  giveUp(): void {
-    if (this.#connection !== undefined && this.#connection.outstanding.length > 0) this.#disconnect();
-  }
-
-  /** Disconnects from a node that does not answer, and from time to time without a reason. */
-  #disconnectIfDue(): void {
-    const connection = this.#connection;
-    if (connection === undefined) return;
+  /** The client disconnects from a node that does not answer, and from time to time without a reason. */
+  #isDue({ outstanding: [oldest], untilMs, timeoutMs }: Link): boolean {
     const { nowMs } = this.#world.time;
-    const oldest = connection.outstanding[0];
-    const isDue = oldest === undefined ? nowMs > connection.untilMs : nowMs - oldest.startMs > ANSWER_TIMEOUT_MS;
-    if (isDue) this.#disconnect();
+    return oldest === undefined ? nowMs > untilMs : nowMs - oldest.startMs > timeoutMs;
   }
 
-  #connect(): void {
-    const process = this.#leastLoaded();
-    if (process === undefined) return;
-    const { time } = this.#world;
-    const name = `c${this.#index}.${++this.#connections}`;
-    const connection: Connection = {
-      name,
+  #connect(): Link | undefined {
+    const { time, machines } = this.#world;
+    const { db, machine, pace, noteSession } = this.#behaviour;
+    const process = machine === undefined ? this.#leastLoaded() : machines.at(machine);
+    if (process === undefined) return undefined;
+    const link: Link = {
+      name: `c${this.#index}.${++this.#connections}`,
+      node: process.name,
+      close: () => this.#disconnect(link),
       process,
       outstanding: [],
       expected: [],
-      restored: this.#token === undefined ? undefined : this.#noteSession(name, [this.#token]),
+      timeoutMs: pace.timeoutMs(this.#random),
       server: undefined,
-      open: true,
       untilMs: time.nowMs + CONNECTION_MIN_MS + (CONNECTION_MAX_MS - CONNECTION_MIN_MS) * drawFraction(this.#random),
       toServerMs: 0,
       toClientMs: 0,
     };
-    this.#connection = connection;
-    connection.toServerMs = time.nowMs + this.#latencyMs();
-    time.at(connection.toServerMs, () => process.enter(() => this.#accepted(connection)));
+    const restored = this.#token === undefined ? IGNORED : noteSession!(link.name, [this.#token]);
+    this.#toServer(link, () =>
+      process.enter(() => {
+        link.server = process.accept(`client:${this.#index}`, replies => this.#reply(link, replies));
+        if (db !== 0) this.#ask(link, toArgs('select', String(db)), IGNORED);
+        if (this.#token !== undefined) this.#ask(link, toArgs('coterie', 'session', this.#token), restored);
+      }),
+    );
+    return link;
   }
 
   /**
@@ -162,7 +160,7 @@ export class SimClient {
    * once.
    */
   #leastLoaded(): SimProcess | undefined {
-    const running = this.#world.running();
+    const running = this.#world.machines.running();
     const least = Math.min(...running.map(({ node }) => node.sessions.size));
     return drawOne(
       this.#random,
@@ -170,105 +168,105 @@ export class SimClient {
     );
   }
 
-  #accepted(connection: Connection): void {
-    const { process } = connection;
-    connection.server = process.accept(`client:${this.#index}`, replies => this.#reply(connection, replies));
-    if (this.#db !== 0) this.#ask(connection, ['select', String(this.#db)], () => {});
-    if (this.#token !== undefined) this.#ask(connection, ['coterie', 'session', this.#token], connection.restored!);
+  #disconnect(link: Link): void {
+    if (link !== this.#link) return;
+    const { process, outstanding } = link;
+    this.#link = undefined;
+    for (const { request } of outstanding) this.#end(request, 'lost', undefined);
+    this.#toServer(link, () => process.enter(() => process.disconnect(link.server!)));
   }
 
-  /** Sends a command that is no operation on keys. Call this within `enter` of the process. */
-  #ask(connection: Connection, words: readonly string[], answered: (reply: unknown) => void): void {
-    connection.expected.push(answered);
-    connection.server!.request(words.map(word => Buffer.from(word)));
+  // Requests
+
+  #issue(link: Link): void {
+    const { nowMs } = this.#world.time;
+    for (const request of this.#behaviour.next(link)) {
+      const { commands } = request;
+      this.#availability?.began(request, nowMs);
+      link.outstanding.push({ request, startMs: nowMs });
+      for (const [i, args] of commands.entries()) this.#send(link, args, i === commands.length - 1);
+    }
   }
 
-  #askForToken(connection: Connection): void {
-    const note = this.#noteSession(connection.name, []);
-    this.#ask(connection, ['coterie', 'session'], reply => {
+  /** @param isLast whether the reply answers the oldest outstanding request. */
+  #send(link: Link, args: readonly Buffer[], isLast: boolean): void {
+    const { time, trace } = this.#world;
+    const { process } = link;
+    this.#toServer(link, () => {
+      if (!process.running) return;
+      trace.note(TraceKind.request, time.nowMs, this.#index, process.index);
+      for (const arg of args) trace.bytes(arg);
+      process.enter(() => {
+        this.#ask(link, args, isLast ? reply => this.#ended(link, reply) : IGNORED);
+        if (isLast) this.#askForTokenIfDue(link);
+      });
+    });
+  }
+
+  #askForTokenIfDue(link: Link): void {
+    const { noteSession } = this.#behaviour;
+    if (noteSession === undefined || ++this.#requests % REQUESTS_A_TOKEN !== 0) return;
+    const note = noteSession(link.name, []);
+    this.#ask(link, toArgs('coterie', 'session'), reply => {
       note(reply);
       if (!(reply instanceof Error)) this.#token = String(reply);
     });
   }
 
-  /** Notes that `COTERIE SESSION` is sent. The returned function notes the reply. */
-  #noteSession(connection: string, token: readonly string[]): (reply: unknown) => void {
-    const { time, sessions } = this.#world;
-    const ended = sessions.begin(this.#db, connection, ['coterie', 'session', ...token], time.nowMs);
-    return reply => ended(reply instanceof Error ? { error: reply.message } : String(reply), time.nowMs);
+  /** Hands a command to the node. Call this within `enter` of the process. */
+  #ask(link: Link, args: readonly Buffer[], answered: Answered): void {
+    link.expected.push(answered);
+    link.server!.request(args);
   }
 
-  #disconnect(): void {
-    const connection = this.#connection!;
-    const { process, outstanding } = connection;
-    this.#connection = undefined;
-    connection.open = false;
-    const { time, history } = this.#world;
-    for (const operation of outstanding) history.end(operation, 'lost', time.nowMs);
-    time.in(this.#latencyMs(), () => process.enter(() => process.disconnect(connection.server!)));
+  /** Runs an action when bytes that are sent now reach the node's machine. */
+  #toServer(link: Link, action: () => void): void {
+    const { time } = this.#world;
+    link.toServerMs = Math.max(link.toServerMs, time.nowMs + this.#latencyMs());
+    time.at(link.toServerMs, action);
   }
 
-  #send(connection: Connection): void {
-    const { time, history } = this.#world;
-    const request = this.#workload.next();
-    this.#request(
-      connection,
-      history.begin(this.#index, connection.process.name, this.#db, request, time.nowMs, connection.name),
-      request.args,
-    );
-  }
-
-  #request(connection: Connection, operation: Operation, args: readonly Buffer[]): void {
-    const { time, trace } = this.#world;
-    const { process } = connection;
-    connection.outstanding.push(operation);
-    connection.toServerMs = Math.max(connection.toServerMs, time.nowMs + this.#latencyMs());
-    time.at(connection.toServerMs, () => {
-      if (!process.running) return;
-      trace.note(TraceKind.request, time.nowMs, this.#index, process.index);
-      for (const arg of args) trace.bytes(arg);
-      process.enter(() => {
-        connection.expected.push(reply => this.#ended(connection, reply));
-        connection.server!.request(args);
-        if (this.#carriesToken && ++this.#requests % REQUESTS_A_TOKEN === 0) this.#askForToken(connection);
-      });
-    });
-  }
+  // Replies
 
   /** Delivers bytes from the node. They may arrive after the process has ended, but not after the connection has. */
-  #reply(connection: Connection, replies: Buffer): void {
+  #reply(link: Link, replies: Buffer): void {
     const { time, trace } = this.#world;
-    connection.toClientMs = Math.max(connection.toClientMs, time.nowMs + this.#latencyMs());
-    time.at(connection.toClientMs, () => {
-      if (!connection.open) return;
-      trace.note(TraceKind.reply, time.nowMs, connection.process.index, this.#index, replies);
+    link.toClientMs = Math.max(link.toClientMs, time.nowMs + this.#latencyMs());
+    time.at(link.toClientMs, () => {
+      if (link !== this.#link) return;
+      trace.note(TraceKind.reply, time.nowMs, link.process.index, this.#index, replies);
       this.#parser.execute(replies);
     });
   }
 
   #answered(reply: unknown): void {
-    this.#connection!.expected.shift()!(reply);
+    const answered = this.#link!.expected.shift();
+    assert(answered !== undefined, 'A node has replied to nothing');
+    answered(reply);
   }
 
-  #ended(connection: Connection, reply: unknown): void {
-    const { time, history } = this.#world;
-    const operation = connection.outstanding.shift()!;
+  #ended(link: Link, reply: unknown): void {
+    const oldest = link.outstanding.shift()!;
+    const { request } = oldest;
     if (reply instanceof Error) {
-      operation.error = reply.message;
-      if (reply.message.startsWith('STALE')) this.#beginAnew(connection);
-      return history.end(operation, reply.message.startsWith('UNAVAILABLE') ? 'unavailable' : 'refused', time.nowMs);
+      if (reply.message.startsWith('STALE')) this.#beginAnew(link);
+      return this.#end(request, reply.message.startsWith('UNAVAILABLE') ? 'unavailable' : 'refused', reply);
     }
-    const cursor =
-      operation.command === 'scan' ? readPage(operation, reply as readonly [Buffer, readonly Buffer[]]) : '0';
-    if (cursor !== '0') return this.#request(connection, operation, scanFrom(cursor));
-    readReply(operation, reply);
-    history.end(operation, 'ok', time.nowMs);
+    const args = request.continuation?.(reply);
+    if (args === undefined) return this.#end(request, 'ok', reply);
+    link.outstanding.push(oldest);
+    this.#send(link, args, true);
+  }
+
+  #end(request: Request, outcome: OperationOutcome, reply: unknown): void {
+    request.ended(outcome, reply);
+    this.#availability?.ended(request, outcome, reply, this.#world.time.nowMs);
   }
 
   /** What the session has seen may be lost for good, so the client begins another one. */
-  #beginAnew(connection: Connection): void {
+  #beginAnew(link: Link): void {
     this.#token = undefined;
-    connection.untilMs = 0;
+    link.untilMs = 0;
   }
 
   #latencyMs(): number {
@@ -276,33 +274,6 @@ export class SimClient {
   }
 }
 
-/** Adds the keys of a page to what a scan has found. @returns the cursor of the next page. */
-function readPage(operation: Operation, [cursor, page]: readonly [Buffer, readonly Buffer[]]): string {
-  const names = new Set(page.map(String));
-  operation.found = operation.keys.map(({ name }, i) => (names.has(name) ? ANY_VALUE : operation.found[i]));
-  return String(cursor);
-}
-
-function readReply(operation: Operation, reply: unknown): void {
-  switch (operation.command) {
-    case 'get':
-      operation.found = [found(reply)];
-      return;
-    case 'mget':
-      operation.found = (reply as unknown[]).map(found);
-      return;
-    case 'nx':
-      operation.applied = reply !== null;
-      return;
-    case 'del':
-    case 'pexpire':
-    case 'persist':
-      operation.applied = reply === 1;
-      return;
-    default:
-  }
-}
-
-function found(reply: unknown): string | undefined {
-  return reply === null ? undefined : valueIdOf(reply as Buffer);
+function toArgs(...words: readonly string[]): readonly Buffer[] {
+  return words.map(word => Buffer.from(word));
 }

@@ -1,6 +1,6 @@
 import { nameOf } from './sim-process.ts';
 import type { SimulatedDrive } from './simulated-drive.ts';
-import type { Victims } from './victims.ts';
+import type { VirtualWorld } from './virtual-world.ts';
 
 /** The share of slow flushes of a slow disk. */
 const SLOW_FLUSHES = 0.5;
@@ -18,24 +18,23 @@ export type DiskEpisode = keyof typeof TOGGLES;
 
 /** Temporary trouble of disks: full, or slow. */
 export class DiskEpisodes {
-  readonly #world: Pick<Victims, 'log' | 'drives'>;
+  readonly #world: VirtualWorld;
   readonly #active = new Set<number>();
 
-  constructor(world: Pick<Victims, 'log' | 'drives'>) {
+  constructor(world: VirtualWorld) {
     this.#world = world;
   }
 
   /** @returns a function that ends the trouble; undefined when the disk already has some. */
   begin(episode: DiskEpisode, index: number): (() => void) | undefined {
     if (this.#active.has(index)) return undefined;
-    const { log, drives } = this.#world;
-    const drive = drives!.at(index);
+    const drive = this.#world.drives!.at(index);
     this.#active.add(index);
-    log(`${episode} begins at ${nameOf(index)}`);
+    this.#world.log(`${episode} begins at ${nameOf(index)}`);
     TOGGLES[episode](drive, true);
     return () => {
       this.#active.delete(index);
-      log(`${episode} ends at ${nameOf(index)}`);
+      this.#world.log(`${episode} ends at ${nameOf(index)}`);
       TOGGLES[episode](drive, false);
     };
   }

@@ -1,6 +1,6 @@
 import { describeOperation, type Operation, type OperationOutcome } from './operation.ts';
 import { keyId } from './stored-key.ts';
-import type { Request } from './workload.ts';
+import type { StringRequest } from './string-requests.ts';
 
 /** Observes operations as they happen. Each call is one point in the order of begins and ends. */
 export interface OperationObserver {
@@ -16,15 +16,9 @@ export class History {
   readonly #observers: readonly OperationObserver[];
   readonly #byKey = new Map<string, Operation[]>();
   #order = 0;
-  #pending = 0;
 
   constructor(observers: readonly OperationObserver[]) {
     this.#observers = observers;
-  }
-
-  /** The number of operations without an outcome. */
-  get pending(): number {
-    return this.#pending;
   }
 
   /** The current position in the order of begins and ends. */
@@ -36,7 +30,7 @@ export class History {
     client: number,
     node: string,
     db: number,
-    request: Request,
+    request: StringRequest,
     nowMs: number,
     connection = String(client),
   ): Operation {
@@ -60,7 +54,6 @@ export class History {
       applied: true,
       error: '',
     };
-    this.#pending++;
     for (const { id } of keys) this.#remember(id, operation);
     for (const observer of this.#observers) observer.began(operation);
     return operation;
@@ -72,7 +65,6 @@ export class History {
     operation.endMs = nowMs;
     const order = ++this.#order;
     if (outcome === 'ok') operation.endOrder = order;
-    this.#pending--;
     for (const observer of this.#observers) observer.ended(operation);
   }
 

@@ -1,6 +1,8 @@
 import { checkOptions, DEFAULT_SIMULATION, type SimulationOptions } from './options.ts';
 import type { SimulationReport } from './report.ts';
 import { Simulation } from './simulation.ts';
+import { StringWorkload } from './string-workload.ts';
+import { VirtualWorld } from './virtual-world.ts';
 
 export type { ChurnCounts } from './churn.ts';
 export {
@@ -30,6 +32,7 @@ export { formatReport, replayCommand, type SimulationReport } from './report.ts'
 export { shrinkFaults } from './shrink.ts';
 export { SimulatedClient, type SimulatedReply } from './simulated-client.ts';
 export { SimulatedCluster, type SimulatedClusterOptions } from './simulated-cluster.ts';
+export { WORKLOADS, type WorkloadName } from './string-requests.ts';
 export {
   DEFAULT_STRONG_FAULTS,
   DURABLE_STRONG_FAULTS,
@@ -39,7 +42,6 @@ export {
   simulateStrong,
 } from './strong/simulate-strong.ts';
 export type { Violation, ViolationKind } from './violation.ts';
-export { WORKLOADS, type WorkloadName } from './workload.ts';
 
 /**
  * Runs a cluster of real nodes in a virtual world, with clients and faults: some ten thousand operations a second of
@@ -50,5 +52,9 @@ export { WORKLOADS, type WorkloadName } from './workload.ts';
 export function simulate(options: Partial<SimulationOptions> = {}): SimulationReport {
   const all = { ...DEFAULT_SIMULATION, ...options };
   checkOptions(all);
-  return new Simulation(all).run();
+  const world = new VirtualWorld(all);
+  const workload = new StringWorkload(world, all);
+  const simulation = new Simulation(world, all, workload);
+  simulation.run();
+  return simulation.report(all, workload.findings());
 }

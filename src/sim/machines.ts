@@ -28,7 +28,7 @@ export class Machines {
     this.#world = world;
     this.clocks = clocks;
     this.#random = random;
-    this.#processes = new Array(world.machines).fill(undefined);
+    this.#processes = new Array(world.machineCount).fill(undefined);
     for (let index = 0; index < world.nodes; index++) this.#intendedMembers.add(index);
   }
 
@@ -70,7 +70,7 @@ export class Machines {
 
   /** @param replaces remembered, and also used when the node is restarted. */
   start(index: number, replaces?: NodeName): void {
-    this.#world.log(nameOf(index), 'starts');
+    this.#world.log(`${nameOf(index)} starts`);
     if (replaces !== undefined) this.#replaces.set(index, replaces);
     const place = this.#replaces.get(index);
     this.#processes[index] = new SimProcess(index, this.#world, this.clocks[index]!, this.#random.fork(), place);
@@ -92,7 +92,7 @@ export class Machines {
 
   #take(index: number, why: string): SimProcess {
     const process = this.#processes[index]!;
-    this.#world.log(process.name, why);
+    this.#world.log(`${process.name} ${why}`);
     this.#processes[index] = undefined;
     addCounters(this.#counters, process);
     return process;
@@ -119,7 +119,7 @@ export class Machines {
         process =>
           !process.isPaused &&
           this.#unseenBy(process).length === 0 &&
-          !distrustsClock(process) &&
+          !distrustsClock(process, this.#world.keyspaces) &&
           isRingStable(process) &&
           !process.node.hasLeft,
       )
@@ -142,7 +142,7 @@ export class Machines {
     if (node.supersededBecause !== undefined) return `${name} has to end: ${node.supersededBecause}`;
     const unseen = this.#unseenBy(process);
     const slots = node.cluster?.rebuildingSlots;
-    const clock = distrustsClock(process) ? ', does not trust its clock' : '';
+    const clock = distrustsClock(process, this.#world.keyspaces) ? ', does not trust its clock' : '';
     if (unseen.length === 0 && slots === 0 && clock === '' && isRingStable(process)) return undefined;
     const data = slots === undefined ? 'no cluster' : `${slots} slots to rebuild`;
     const ring = isRingStable(process) ? '' : `, ${ringOf(process)}`;
@@ -240,7 +240,8 @@ function addCounters(totals: CounterTotals, { node }: SimProcess): void {
   for (const name of Object.keys(totals) as (keyof CounterTotals)[]) totals[name] += node.counters[name];
 }
 
-/** Whether the node refuses to timestamp writes because of its clock. */
-function distrustsClock({ node }: SimProcess): boolean {
-  return leaderlessOf(node)?.context.guard.cannotTimestampReason !== undefined;
+/** Whether the node refuses to timestamp writes because of its clock. Writes of strong keyspaces get no stamps. */
+function distrustsClock({ node }: SimProcess, dbs: readonly number[]): boolean {
+  const isRefusing = leaderlessOf(node)?.context.guard.cannotTimestampReason !== undefined;
+  return isRefusing && dbs.some(db => storedKeyspace(node, db) !== undefined);
 }

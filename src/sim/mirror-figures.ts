@@ -4,8 +4,9 @@ import { drawOne, shuffled } from '../lib/draw.ts';
 import { SeededRandom } from '../lib/seeded-random.ts';
 import { slotOf } from '../lib/slots.ts';
 import { MessageType } from '../wire/message-type.ts';
-import { FaultFreeWorld } from './fault-free-world.ts';
+import { NO_FAULTS } from './faults.ts';
 import type { SimProcess } from './sim-process.ts';
+import { VirtualWorld } from './virtual-world.ts';
 
 const MIRROR_DB = 2;
 const FOUNDING_BOUND_MS = 60_000;
@@ -43,33 +44,18 @@ export interface SpreadFigures {
 /** Writes keys on random nodes of a mirror keyspace, and notes when each key reaches each other node. */
 export function measureSpread(options: SpreadOptions): SpreadFigures {
   const { nodes, down, loss, writesPerSecond, seconds, seed } = options;
-  let thrown: unknown;
-  const world = new FaultFreeWorld({
-    seed,
-    nodes,
-    machines: nodes,
-    disks: false,
-    keyspaces: [MIRROR_DB],
-    loss,
-    threw: error => {
-      thrown ??= error;
-    },
-  });
-  const { time, machines, network } = world;
-  const run = (ms: number): void => {
-    time.run(time.nowMs + ms, () => thrown !== undefined);
-    if (thrown !== undefined) throw thrown;
-  };
-  for (let index = 0; index < nodes; index++) machines.start(index);
+  const world = new VirtualWorld({ seed, nodes, keyspaces: [MIRROR_DB], faults: { ...NO_FAULTS, loss } });
+  const { time, machines } = world;
+  world.startFounders();
   while (!machines.isSettled()) {
     assert(time.nowMs < FOUNDING_BOUND_MS, 'The simulated nodes did not come to be a cluster');
-    run(100);
+    world.advance(100);
   }
   const random = new SeededRandom(seed);
   for (const index of shuffled(random, [...Array(nodes).keys()]).slice(0, down)) machines.crash(index, true);
-  run(DETECTION_MS);
-  const idleBytes = measureIdle(() => network.bytesByType[MessageType.mirror]!, run) / (nodes - down);
-  world.startLoss();
+  world.advance(DETECTION_MS);
+  const idleBytes = measureIdle(world) / (nodes - down);
+  world.messages.begin();
 
   const writtenMs = new Map<string, number>();
   const delaysMs = new Map<string, number[]>();
@@ -96,7 +82,7 @@ export function measureSpread(options: SpreadOptions): SpreadFigures {
       delaysMs.set(key.toString(), []);
     });
   }
-  run(seconds * 1_000 + DELIVERY_MS);
+  world.advance(seconds * 1_000 + DELIVERY_MS);
   const others = living.length - 1;
   const reachedMs = Array.from({ length: others }, (_, rank) =>
     [...delaysMs.values()].map(delays => delays[rank] ?? Number.POSITIVE_INFINITY).sort((a, b) => a - b),
@@ -105,10 +91,11 @@ export function measureSpread(options: SpreadOptions): SpreadFigures {
   return { reachedMs, redundantCopies: redundant / count / others, idleBytes };
 }
 
-function measureIdle(sentBytes: () => number, run: (ms: number) => void): number {
-  run(CALM_MS);
+function measureIdle(world: VirtualWorld): number {
+  const sentBytes = (): number => world.network.bytesByType[MessageType.mirror]!;
+  world.advance(CALM_MS);
   const before = sentBytes();
-  run(IDLE_SECONDS * 1_000);
+  world.advance(IDLE_SECONDS * 1_000);
   return (sentBytes() - before) / IDLE_SECONDS;
 }
 

@@ -2,10 +2,34 @@ import { drawBelow, drawChance, drawFraction, drawOne, shuffled } from '../lib/d
 import { freshClockMs, LAN_TIMINGS } from '../membership/swim/swim-options.ts';
 import type { Random } from '../ports/random.ts';
 import { type DiskEpisode, DiskEpisodes } from './disk-episodes.ts';
-import { EPISODES, type EpisodeKind, type FaultCounts, type FaultRates } from './faults.ts';
+import { EPISODES, type EpisodeKind, type FaultRates } from './faults.ts';
 import { nameOf, type SimProcess } from './sim-process.ts';
 import type { DiskMoment } from './simulated-drive.ts';
-import type { Ending, Victims } from './victims.ts';
+import type { VirtualWorld } from './virtual-world.ts';
+
+/** How a process ends. The last three need a disk. */
+export type Ending = 'crash' | 'restart' | 'torn-batch' | 'lost-tail' | 'damage';
+
+/** What the nemesis leaves to the run, because clients, checks and operators take part. */
+export interface Victims {
+  /** Whether a node may be lost now: see `Machines.mayLoseOne`. */
+  mayLoseOne(): boolean;
+  end(index: number, ending: Ending, silently: boolean): void;
+  /** All running processes are about to end at the same time. */
+  powerIsCut(): void;
+  /** Begins a change of the ring. @returns false when none is possible now. */
+  churn(): boolean;
+}
+
+/** A Raft group. Half of the faults of single nodes hit its leader. It bears longer pauses and wider jumps of clocks. */
+export interface Target {
+  /** The index of the leader's machine, if there is a leader. */
+  leader(): number | undefined;
+  /** Whether the group may lose a process now. */
+  mayLoseOne(): boolean;
+  /** The process of this machine is about to end. */
+  ending(index: number): void;
+}
 
 /**
  * The result of an attempt to begin an episode: it has begun; it is scheduled; it has begun on a machine that runs no
@@ -27,11 +51,13 @@ const DOWN_MIN_MS = 100;
 const DOWN_MAX_MS = 5_000;
 const PAUSE_MIN_MS = 50;
 const PAUSE_MAX_MS = 2_500;
+const TARGET_PAUSE_MAX_MS = 5_000;
 const RETRY_MS = 250;
 const SUSPENDED_MIN_MS = 2_500;
 const SUSPENDED_MAX_MS = 15_000;
 /** A clock is set to an error of up to this, or of up to `skew` if that is more. */
 const JUMP_MS = 500;
+const TARGET_JUMP_MS = 5_000;
 /** The error of a broken clock, and how long it lasts. */
 const BROKEN_BY_MS = 3_600_000;
 const BROKEN_MIN_MS = 500;
@@ -43,7 +69,7 @@ const DISK_MAX_MS = 8_000;
 const INTO_FLUSH_MS = 0.2;
 
 /**
- * Causes the faults of a storm, every requested kind at least once, and ends them.
+ * Causes the faults of a storm, and ends them.
  *
  * A node is lost only while all nodes run and have all their data, whether or not they are partitioned. A quorum of two
  * survives W − 1 = 1 loss, so the next loss must wait until the data of the previous one has been rebuilt. A power cut
@@ -51,11 +77,12 @@ const INTO_FLUSH_MS = 0.2;
  * had their data.
  */
 export class Nemesis {
+  readonly #world: VirtualWorld;
   readonly #victims: Victims;
+  readonly #target: Target | undefined;
   readonly #disks: DiskEpisodes;
   readonly #random: Random;
   readonly #rates: FaultRates;
-  readonly #counts: FaultCounts;
   /** The functions that end the current faults, in the order in which these began. */
   readonly #undo = new Set<() => void>();
   /** The number of the storm. Events scheduled in an earlier storm are dropped. */
@@ -67,19 +94,23 @@ export class Nemesis {
   /** The machine whose clock is an hour off, or was so recently that other nodes may still believe it. */
   #broken: number | undefined;
 
-  constructor(victims: Victims, random: Random, rates: FaultRates, counts: FaultCounts) {
+  constructor(world: VirtualWorld, victims: Victims, rates: FaultRates, target: Target | undefined) {
+    this.#world = world;
     this.#victims = victims;
-    this.#disks = new DiskEpisodes(victims);
-    this.#random = random;
+    this.#target = target;
+    this.#disks = new DiskEpisodes(world);
+    this.#random = world.root.fork();
     this.#rates = rates;
-    this.#counts = counts;
   }
 
-  /** Begins a storm. @param lengthMs its length. Every kind is first attempted in its first half. */
+  /**
+   * Begins a storm. Every kind is first attempted in its first half, except with a target: all kinds within a short
+   * storm would leave a Raft group little time to answer.
+   */
   begin(lengthMs: number): void {
     const storm = ++this.#storm;
-    this.#victims.messages.begin();
-    this.#victims.time.in(SEVERITY_MS * (0.5 + this.#fraction()), () => this.#changeSeverity(storm));
+    this.#world.messages.begin();
+    this.#world.time.in(SEVERITY_MS * (0.5 + this.#fraction()), () => this.#changeSeverity(storm));
     const kinds = shuffled(
       this.#random,
       EPISODES.filter(kind => this.#rates[kind] > 0),
@@ -87,8 +118,9 @@ export class Nemesis {
     this.#due = new Set(kinds);
     this.#isExtended = false;
     for (const [i, kind] of kinds.entries()) {
-      const firstMs = (lengthMs * (i + this.#fraction())) / (2 * kinds.length);
-      this.#victims.time.in(firstMs, () => this.#attempt(storm, kind));
+      const firstMs =
+        this.#target === undefined ? (lengthMs * (i + this.#fraction())) / (2 * kinds.length) : this.#intervalMs(kind);
+      this.#world.time.in(firstMs, () => this.#attempt(storm, kind));
     }
   }
 
@@ -103,7 +135,7 @@ export class Nemesis {
    */
   extend(): void {
     this.#isExtended = true;
-    this.#victims.messages.calm();
+    this.#world.messages.calm();
   }
 
   /**
@@ -112,34 +144,38 @@ export class Nemesis {
    */
   end(): void {
     this.#storm++;
-    this.#victims.messages.calm();
+    this.#world.messages.calm();
     for (const undo of [...this.#undo]) undo();
   }
 
   #changeSeverity(storm: number): void {
     if (storm !== this.#storm) return;
-    if (!this.#isExtended) this.#victims.messages.changeSeverity();
-    this.#victims.time.in(SEVERITY_MS * (0.5 + this.#fraction()), () => this.#changeSeverity(storm));
+    if (!this.#isExtended) this.#world.messages.changeSeverity();
+    this.#world.time.in(SEVERITY_MS * (0.5 + this.#fraction()), () => this.#changeSeverity(storm));
   }
 
   #attempt(storm: number, kind: EpisodeKind): void {
     if (storm !== this.#storm) return;
-    const { time } = this.#victims;
+    const { time } = this.#world;
     const mustWait = this.#isExtended && !this.#due.has(kind);
     const outcome = mustWait ? 'not now' : this.#beginEpisode(kind);
     if (outcome === 'not now') return time.in(RETRY_MS, () => this.#attempt(storm, kind));
     if (outcome === 'begun') this.#noteBegun(kind);
     else if (outcome === 'unseen' && this.#due.has(kind)) return time.in(RETRY_MS, () => this.#attempt(storm, kind));
-    const meanMs = 60_000 / this.#rates[kind];
-    time.in(-Math.log(1 - this.#fraction()) * meanMs, () => this.#attempt(storm, kind));
+    time.in(this.#intervalMs(kind), () => this.#attempt(storm, kind));
+  }
+
+  /** The time until the next episode, in a Poisson process with the kind's rate. */
+  #intervalMs(kind: EpisodeKind): number {
+    return -Math.log(1 - this.#fraction()) * (60_000 / this.#rates[kind]);
   }
 
   #noteBegun(kind: EpisodeKind): void {
-    this.#counts[kind]++;
+    this.#world.faults[kind]++;
     this.#due.delete(kind);
     if (!this.#isExtended || this.#due.size > 0) return;
     this.#isExtended = false;
-    this.#victims.messages.begin();
+    this.#world.messages.begin();
   }
 
   #beginEpisode(kind: EpisodeKind): Outcome {
@@ -187,14 +223,14 @@ export class Nemesis {
    * Ends a node, which comes back empty or with the data on its disk. In most cases another node, the *witness*, has
    * been cut off from all others before. It misses writes, and is the only node that the lost one reaches after its
    * return. The two could form a quorum without the latest writes. Only the knowledge of one of them that its data is
-   * incomplete prevents that.
+   * incomplete prevents that. A Raft group gets no witness: it would only be without a majority for longer.
    */
   #endNode(ending: Ending): Outcome {
-    const { intendedMembers, mayLoseOne } = this.#victims;
-    if (!mayLoseOne()) return 'not now';
-    const index = drawOne(this.#random, intendedMembers())!;
+    if (!this.#victims.mayLoseOne()) return 'not now';
+    const index = this.#drawVictim(this.#runningMembers());
+    if (index === undefined) return 'not now';
     const downMs = this.#mostlyShort(DOWN_MIN_MS, DOWN_MAX_MS);
-    if (this.#rates.partition === 0 || drawChance(this.#random, 0.3)) {
+    if (this.#target !== undefined || this.#rates.partition === 0 || drawChance(this.#random, 0.3)) {
       this.#loseOnceAllowed(ending, index, downMs, () => {});
       return 'staged';
     }
@@ -206,11 +242,11 @@ export class Nemesis {
     const rest = this.#others(index).filter(each => each !== witness);
     const leadMs = this.#between(LEAD_MIN_MS, LEAD_MAX_MS);
     const backMs = this.#between(LEAD_MIN_MS, LEAD_MAX_MS);
-    this.#counts.partition++;
+    this.#world.faults.partition++;
     this.#cut([witness], [index], true, leadMs);
     this.#cut([witness], rest, true, leadMs + downMs + backMs);
     const storm = this.#storm;
-    this.#victims.time.in(leadMs, () => {
+    this.#world.time.in(leadMs, () => {
       if (storm !== this.#storm) return;
       this.#loseOnceAllowed(ending, index, downMs, () => this.#cut([index], rest, true, backMs));
     });
@@ -218,23 +254,25 @@ export class Nemesis {
   }
 
   /**
-   * Ends the node as soon as a node may be lost. If it is no member any more, another one is ended instead.
+   * Ends the node as soon as a node may be lost. If it is no running member any more, another one is ended instead.
    *
    * @param whenBack called when the node is back, unless another one was ended instead.
    */
   #loseOnceAllowed(ending: Ending, index: number, downMs: number, whenBack: () => void): void {
-    const { time, intendedMembers, mayLoseOne } = this.#victims;
+    const { time } = this.#world;
+    const { mayLoseOne } = this.#victims;
     const storm = this.#storm;
     const lose = (index: number, whenBack: () => void): void => {
       if (storm !== this.#storm) return;
-      if (mayLoseOne()) this.#lose(ending, index, downMs, whenBack);
+      if (mayLoseOne() && this.#running().includes(index)) this.#lose(ending, index, downMs, whenBack);
       else time.in(RETRY_MS, attempt);
     };
     const attempt = (): void => {
       if (storm !== this.#storm) return;
-      if (!mayLoseOne()) return time.in(RETRY_MS, attempt);
-      const isMember = intendedMembers().includes(index);
-      const victim = isMember ? index : drawOne(this.#random, intendedMembers())!;
+      const members = this.#runningMembers();
+      if (members.length === 0 || !mayLoseOne()) return time.in(RETRY_MS, attempt);
+      const isMember = members.includes(index);
+      const victim = isMember ? index : this.#drawVictim(members)!;
       const back = isMember ? whenBack : () => {};
       if (ending === 'torn-batch') this.#whileFlushing(victim, () => lose(victim, back));
       else lose(victim, back);
@@ -252,25 +290,25 @@ export class Nemesis {
   #startLater(index: number, downMs: number, whenBack: () => void): void {
     const storm = this.#storm;
     this.#runLater(downMs, () => {
-      if (!this.#victims.intendedMembers().includes(index)) return;
-      this.#victims.start(index);
+      if (!this.#world.machines.intendedMembers().includes(index)) return;
+      this.#world.machines.start(index);
       if (storm === this.#storm) whenBack();
     });
   }
 
   /** Runs an action in the middle of the machine's next flush. */
   #whileFlushing(index: number, action: () => void): void {
-    const { watchers } = this.#victims.drives!.at(index);
+    const { watchers } = this.#world.drives!.at(index);
     const watcher = (moment: DiskMoment): void => {
       if (moment !== 'flush') return;
       watchers.delete(watcher);
-      this.#victims.time.in(INTO_FLUSH_MS, action);
+      this.#world.time.in(INTO_FLUSH_MS, action);
     };
     watchers.add(watcher);
   }
 
   #cutPower(): Outcome {
-    const flushing = drawOne(this.#random, this.#running());
+    const flushing = this.#drawVictim(this.#running());
     if (flushing === undefined) return 'not now';
     const storm = this.#storm;
     this.#whileFlushing(flushing, () => {
@@ -284,7 +322,7 @@ export class Nemesis {
     const order = shuffled(this.#random, this.#running());
     const losses = (['lost-tail', 'damage'] as const).filter(kind => this.#rates[kind] > 0);
     const loss = this.#victims.mayLoseOne() ? drawOne(this.#random, losses) : undefined;
-    this.#victims.log(`the power is cut for ${namesOf(order)}`);
+    this.#world.log(`the power is cut for ${namesOf(order)}`);
     this.#victims.powerIsCut();
     for (const [i, index] of order.entries()) {
       const isTorn = this.#rates['torn-batch'] > 0 && drawChance(this.#random, 0.5);
@@ -297,7 +335,7 @@ export class Nemesis {
   }
 
   #troubleDisk(episode: DiskEpisode): Outcome {
-    const index = drawOne(this.#random, this.#running());
+    const index = this.#drawVictim(this.#running());
     const end = index === undefined ? undefined : this.#disks.begin(episode, index);
     if (end === undefined) return 'not now';
     this.#runLater(this.#between(DISK_MIN_MS, DISK_MAX_MS), end);
@@ -305,7 +343,7 @@ export class Nemesis {
   }
 
   #cut(side: readonly number[], other: readonly number[], bothWays: boolean, ms: number): void {
-    const { network, log } = this.#victims;
+    const { network } = this.#world;
     const each = (change: (from: number, to: number) => void): void => {
       for (const a of side) {
         for (const b of other) {
@@ -315,28 +353,40 @@ export class Nemesis {
       }
     };
     const names = `${namesOf(side)} ${bothWays ? '|' : '→'} ${namesOf(other)}`;
-    log(`cut ${names}`);
+    this.#world.log(`cut ${names}`);
     each((from, to) => network.cut(from, to));
     this.#runLater(ms, () => {
-      log(`repaired ${names}`);
+      this.#world.log(`repaired ${names}`);
       each((from, to) => network.mend(from, to));
     });
   }
 
   #running(): number[] {
-    return this.#victims.running().map(({ index }) => index);
+    return this.#world.machines.running().map(({ index }) => index);
+  }
+
+  #runningMembers(): number[] {
+    const { machines } = this.#world;
+    return machines.intendedMembers().filter(index => machines.at(index) !== undefined);
+  }
+
+  /** Draws one of these machines; half of the time the leader's, if that is among them. */
+  #drawVictim(indexes: readonly number[]): number | undefined {
+    const leader = this.#target?.leader();
+    if (leader !== undefined && indexes.includes(leader) && drawChance(this.#random, 0.5)) return leader;
+    return drawOne(this.#random, indexes);
   }
 
   /** All machines but this one. */
   #others(index: number): number[] {
-    return Array.from({ length: this.#victims.nodes }, (_, i) => i).filter(i => i !== index);
+    return Array.from({ length: this.#world.machineCount }, (_, i) => i).filter(i => i !== index);
   }
 
   #pause(): Outcome {
     const process = this.#drawProcess();
     if (process === undefined) return 'not now';
-    const ms = this.#mostlyShort(PAUSE_MIN_MS, PAUSE_MAX_MS);
-    this.#victims.log(`${process.name} pauses for ${ms.toFixed(0)} ms`);
+    const ms = this.#mostlyShort(PAUSE_MIN_MS, this.#target === undefined ? PAUSE_MAX_MS : TARGET_PAUSE_MAX_MS);
+    this.#world.log(`${process.name} pauses for ${ms.toFixed(0)} ms`);
     process.pause(ms);
     return 'begun';
   }
@@ -347,7 +397,7 @@ export class Nemesis {
     if (process === undefined) return 'not now';
     const { index } = process;
     const ms = this.#mostlyShort(SUSPENDED_MIN_MS, SUSPENDED_MAX_MS);
-    this.#victims.log(`${process.name} is suspended for ${ms.toFixed(0)} ms`);
+    this.#world.log(`${process.name} is suspended for ${ms.toFixed(0)} ms`);
     this.#cut([index], this.#others(index), true, ms);
     process.pause(ms);
     return 'begun';
@@ -355,23 +405,23 @@ export class Nemesis {
 
   /** A running process that is not paused. */
   #drawProcess(): SimProcess | undefined {
-    return drawOne(
-      this.#random,
-      this.#victims.running().filter(({ isPaused }) => !isPaused),
-    );
+    const { machines } = this.#world;
+    const index = this.#drawVictim(this.#running().filter(each => !machines.at(each)!.isPaused));
+    return index === undefined ? undefined : machines.at(index);
   }
 
   /** A node that is down does not see its clock change. A node that is started later does, from its start. */
   #seenAt(index: number): Outcome {
-    return this.#victims.running().some(process => process.index === index) ? 'begun' : 'unseen';
+    return this.#running().includes(index) ? 'begun' : 'unseen';
   }
 
   #setClock(): Outcome {
-    const index = drawOne(this.#random, this.#victims.intendedMembers())!;
+    const index = this.#drawVictim(this.#world.machines.intendedMembers())!;
     if (index === this.#broken) return 'not now';
-    const aheadMs = Math.max(JUMP_MS, this.#rates.skew) * (2 * this.#fraction() - 1);
-    this.#victims.log(`the clock of n${index + 1} is set to be ahead by ${aheadMs.toFixed(0)} ms`);
-    this.#victims.clocks[index]!.set(aheadMs);
+    const jumpMs = this.#target === undefined ? JUMP_MS : TARGET_JUMP_MS;
+    const aheadMs = Math.max(jumpMs, this.#rates.skew) * (2 * this.#fraction() - 1);
+    this.#world.log(`the clock of n${index + 1} is set to be ahead by ${aheadMs.toFixed(0)} ms`);
+    this.#world.machines.clocks[index]!.set(aheadMs);
     return this.#seenAt(index);
   }
 
@@ -381,18 +431,18 @@ export class Nemesis {
    */
   #breakClock(): Outcome {
     if (this.#broken !== undefined) return 'not now';
-    const { time, nodes, intendedMembers, clocks } = this.#victims;
-    const index = drawOne(this.#random, intendedMembers())!;
-    const clock = clocks[index]!;
+    const { time, machines } = this.#world;
+    const index = this.#drawVictim(machines.intendedMembers())!;
+    const clock = machines.clocks[index]!;
     const byMs = drawChance(this.#random, 0.5) ? BROKEN_BY_MS : -BROKEN_BY_MS;
     this.#broken = index;
-    this.#victims.log(`the clock of ${nameOf(index)} is set ${byMs > 0 ? 'an hour ahead' : 'an hour behind'}`);
+    this.#world.log(`the clock of ${nameOf(index)} is set ${byMs > 0 ? 'an hour ahead' : 'an hour behind'}`);
     clock.set(clock.aheadMs + byMs);
     this.#runLater(this.#between(BROKEN_MIN_MS, BROKEN_MAX_MS), () => {
-      time.in(freshClockMs(LAN_TIMINGS, nodes), () => {
+      time.in(freshClockMs(LAN_TIMINGS, machines.count), () => {
         this.#broken = undefined;
       });
-      this.#victims.log(`the clock of ${nameOf(index)} is corrected`);
+      this.#world.log(`the clock of ${nameOf(index)} is corrected`);
       clock.set(clock.aheadMs - byMs);
     });
     return this.#seenAt(index);
@@ -404,7 +454,7 @@ export class Nemesis {
       if (this.#undo.delete(once)) action();
     };
     this.#undo.add(once);
-    this.#victims.time.in(ms, once);
+    this.#world.time.in(ms, once);
   }
 
   #between(leastMs: number, mostMs: number): number {

@@ -1,6 +1,6 @@
 import type { KeyspacePolicy } from '../keyspaces/policy.ts';
 import { DEFAULT_RATES, DISK_KINDS, FAULT_KINDS, type FaultRates, maxRateOf, type OnDisk } from './faults.ts';
-import type { WorkloadName } from './workload.ts';
+import type { WorkloadName } from './string-requests.ts';
 
 /** The options of a simulation. They determine the whole run. */
 export interface SimulationOptions {
@@ -86,7 +86,7 @@ function checkDiskFaults({ keyspaces, faults }: SimulationOptions): void {
 
 /** How much of the data in these keyspaces is on disk when it is acknowledged. */
 export function onDiskOf(keyspaces: readonly number[]): OnDisk {
-  const chosen = SIMULATED_KEYSPACES.filter(({ db }) => keyspaces.includes(db));
+  const chosen = NODE_KEYSPACES.filter(({ db }) => keyspaces.includes(db));
   if (chosen.every(({ durability }) => durability === 'none')) return 'nothing';
   return chosen.every(({ durability }) => durability === 'sync') ? 'all' : 'some';
 }
@@ -122,7 +122,7 @@ export const SIMULATED_KEYSPACES: readonly KeyspacePolicy[] = [
   { ...BATCHED, ...MIRROR, db: 10, name: 'batched-mirror' },
 ];
 
-/** Strong keyspaces, one in memory and one on disk. `Simulation` does not judge them. */
+/** Strong keyspaces, one in memory and one on disk. `simulateStrong` judges them. */
 const STRONG_KEYSPACES: readonly KeyspacePolicy[] = [
   { ...COMMON, db: 3, name: 'strong', policy: 'strong', read: 'quorum', write: 'quorum' },
   { ...SYNC, db: 9, name: 'sync-strong', policy: 'strong', read: 'quorum', write: 'quorum' },

@@ -56,10 +56,10 @@ export interface World {
   readonly drives: Drives | undefined;
   /** The number of founding nodes, and of all machines. */
   readonly nodes: number;
-  readonly machines: number;
+  readonly machineCount: number;
   /** Database numbers. */
   readonly keyspaces: readonly number[];
-  log(who: NodeName, line: string): void;
+  log(line: string): void;
   /** A node has adopted a topology: when it founded or joined the cluster, or at a new epoch. */
   adopted(process: SimProcess, topology: Topology): void;
   /** A node threw: a failed assertion or another bug. */
@@ -235,10 +235,10 @@ export class SimProcess implements Endpoint {
     }
     if (this.#isListening || this.node.isLoading) return;
     this.#isListening = true;
-    const { network, machines } = this.#world;
+    const { network, machineCount } = this.#world;
     network.open(this);
     const outbox = network.outboxOf(this);
-    for (let seed = 0; seed < machines; seed++) outbox.dial(VirtualNetwork.addressOf(seed));
+    for (let seed = 0; seed < machineCount; seed++) outbox.dial(VirtualNetwork.addressOf(seed));
   }
 
   #do(action: () => void): void {
@@ -290,7 +290,7 @@ export class SimProcess implements Endpoint {
     const log = (event: string, fields?: LogFields): void => {
       // A node logs each epoch right after it has adopted it. So this misses none, even if one action adopts several.
       this.#noteTopology();
-      this.#world.log(this.name, fields === undefined ? event : `${event} ${JSON.stringify(fields)}`);
+      this.#world.log(`${this.name} ${event}${fields === undefined ? '' : ` ${JSON.stringify(fields)}`}`);
     };
     return { info: log, warn: log, error: log };
   }

@@ -80,7 +80,7 @@ interface Link {
   connection: ServerConnection | undefined;
 }
 
-function connect(process: SimProcess): Link {
+export function connect(process: SimProcess): Link {
   const replies: (SimulatedReply | Error)[] = [];
   const parser = new RedisParser({
     returnReply: reply => replies.push(reply as SimulatedReply),
@@ -93,7 +93,7 @@ function connect(process: SimProcess): Link {
   return link;
 }
 
-function disconnect(link: Link): void {
+export function disconnect(link: Link): void {
   const { process } = link;
   process.enter(() => {
     if (link.connection !== undefined) process.disconnect(link.connection);

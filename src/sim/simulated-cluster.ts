@@ -1,12 +1,12 @@
 import { assert } from '../lib/assert.ts';
 import { SLOT_COUNT } from '../lib/slots.ts';
-import { FaultFreeWorld } from './fault-free-world.ts';
 import { NODE_KEYSPACES } from './options.ts';
 import { nameOf, type SimProcess } from './sim-process.ts';
 import { SimulatedClient } from './simulated-client.ts';
 import type { SimulatedDrive } from './simulated-drive.ts';
 import { contentOf } from './stored-key.ts';
 import { storedKeyspace } from './stored-keyspace.ts';
+import { VirtualWorld } from './virtual-world.ts';
 
 export interface SimulatedClusterOptions {
   /** 1 to 100; 3 by default. They are named n1, n2 and so on. */
@@ -25,9 +25,8 @@ const SETTLE_BOUND_MS = 60_000;
  * `advance`, `settle` and while a command waits for its reply. Everything random follows from the seed.
  */
 export class SimulatedCluster {
-  readonly #world: FaultFreeWorld;
+  readonly #world: VirtualWorld;
   readonly #names: readonly string[];
-  #thrown: unknown;
 
   /** Starts the nodes, and lets time pass until they have formed a cluster. */
   constructor({ nodes = 3, seed = 1, disks = false }: SimulatedClusterOptions = {}) {
@@ -35,19 +34,10 @@ export class SimulatedCluster {
       throw new RangeError(`Cannot simulate ${nodes} nodes: 1 to 100 are possible`);
     }
     const kept = NODE_KEYSPACES.filter(({ durability }) => disks || durability === 'none');
-    this.#world = new FaultFreeWorld({
-      seed,
-      nodes,
-      machines: nodes,
-      disks,
-      keyspaces: kept.map(({ db }) => db),
-      threw: error => {
-        this.#thrown ??= error;
-      },
-    });
+    this.#world = new VirtualWorld({ seed, nodes, keyspaces: kept.map(({ db }) => db) });
     this.#names = Array.from({ length: nodes }, (_, index) => nameOf(index));
-    for (let index = 0; index < nodes; index++) this.#world.machines.start(index);
-    const isFounded = this.#passUntil(() => this.#world.machines.isSettled(), SETTLE_BOUND_MS);
+    this.#world.startFounders();
+    const isFounded = this.settle();
     assert(isFounded, 'The simulated nodes did not come to be a cluster');
   }
 
@@ -82,8 +72,7 @@ export class SimulatedCluster {
 
   /** Lets `ms` virtual milliseconds pass. */
   advance(ms: number): void {
-    this.#world.time.run(this.#world.time.nowMs + ms, () => this.#thrown !== undefined);
-    if (this.#thrown !== undefined) throw this.#thrown;
+    this.#world.advance(ms);
   }
 
   /** Kills the node. Its memory is lost. */

@@ -1,21 +1,21 @@
-import { AvailabilityCheck } from './checkers/availability.ts';
 import { Convergence } from './checkers/convergence.ts';
 import { CounterSums } from './checkers/counter-sums.ts';
 import { Deletions } from './checkers/deletions.ts';
 import { Dots } from './checkers/dots.ts';
-import { Epochs } from './checkers/epochs.ts';
 import { Flushes } from './checkers/flushes.ts';
 import { LostWrites } from './checkers/lost-writes.ts';
 import { QuorumOrder } from './checkers/quorum-order.ts';
 import { History, type OperationObserver } from './history.ts';
 import type { Machines } from './machines.ts';
-import { isRead, type Operation, type OperationOutcome, valueIdOf, writesValues } from './operation.ts';
+import { isRead, type Operation, valueIdOf, writesValues } from './operation.ts';
 import { SIMULATED_KEYSPACES } from './options.ts';
 import { SessionHistory } from './session-history.ts';
 import type { SimProcess } from './sim-process.ts';
 import { type HeldByReplicas, heldByReplicas, isSameHeld, isSameRecord, type SimKey } from './stored-key.ts';
-import type { Report, Violation } from './violation.ts';
-import { isCounted } from './workload.ts';
+import { isCounted } from './string-requests.ts';
+import type { Report } from './violation.ts';
+import type { TimedLine } from './virtual-world.ts';
+import type { Checker } from './workload.ts';
 
 /** Passes on operations on values. One dot of a counter stands for many sums. */
 class ValuesOnly implements OperationObserver {
@@ -34,8 +34,8 @@ class ValuesOnly implements OperationObserver {
   }
 }
 
-/** Runs all checks. It observes every operation, and inspects the stores. */
-export class Watch implements OperationObserver {
+/** Runs all checks of strings and counters. It observes every operation, and inspects the stores. */
+export class Watch implements Checker, OperationObserver {
   readonly history: History;
   readonly order: QuorumOrder;
   readonly lostWrites: LostWrites;
@@ -44,48 +44,36 @@ export class Watch implements OperationObserver {
   readonly counterSums: CounterSums;
   readonly convergence: Convergence;
   readonly flushes: Flushes;
-  readonly epochs: Epochs;
-  readonly availability = new AvailabilityCheck();
   readonly sessions = new SessionHistory();
-  readonly operations: Record<OperationOutcome, number> = { ok: 0, unavailable: 0, refused: 0, lost: 0 };
   /** The number of acknowledged writes, by keyspace. */
   readonly acknowledged = new Map<number, number>();
   readonly #machines: Machines;
   readonly #keys: readonly SimKey[];
   /** What the replicas held at the last inspection, by the id of the key. */
   readonly #seen = new Map<string, HeldByReplicas>();
-  #violation: Violation | undefined;
+  readonly #report: Report;
 
-  constructor(machines: Machines, dbs: readonly number[], keys: readonly SimKey[]) {
+  constructor(machines: Machines, dbs: readonly number[], keys: readonly SimKey[], report: Report) {
+    this.#report = report;
     this.#machines = machines;
     this.#keys = keys;
     const strict = SIMULATED_KEYSPACES.filter(({ policy, sloppy }) => policy === 'quorum' && !sloppy).map(
       ({ db }) => db,
     );
     const repairing = SIMULATED_KEYSPACES.filter(({ readRepair }) => readRepair === 'blocking').map(({ db }) => db);
-    this.order = new QuorumOrder(new Set(strict), new Set(repairing), this.report);
+    this.order = new QuorumOrder(new Set(strict), new Set(repairing), report);
     const others = dbs.filter(db => !strict.includes(db));
     const isSync = new Set(SIMULATED_KEYSPACES.filter(each => each.durability === 'sync').map(({ db }) => db));
     const promises = new Map(others.map(db => [db, isSync.has(db) ? 'durable' : 'in memory'] as const));
-    this.lostWrites = new LostWrites(promises, () => machines.running(), this.report);
-    this.dots = new Dots(this.report);
-    this.deletions = new Deletions(this.report);
+    this.lostWrites = new LostWrites(promises, () => machines.running(), report);
+    this.dots = new Dots(report);
+    this.deletions = new Deletions(report);
     this.convergence = new Convergence(this.#keys);
-    this.epochs = new Epochs(this.report);
-    this.flushes = new Flushes(() => machines.running(), this.report);
-    this.counterSums = new CounterSums(db => strict.includes(db), this.report);
+    this.flushes = new Flushes(() => machines.running(), report);
+    this.counterSums = new CounterSums(db => strict.includes(db), report);
     const ofValues = new ValuesOnly([this.order, this.lostWrites, this.flushes, this.sessions]);
-    this.history = new History([ofValues, this.availability, this.counterSums, this]);
+    this.history = new History([ofValues, this.counterSums, this]);
   }
-
-  /** The first violation. */
-  get violation(): Violation | undefined {
-    return this.#violation;
-  }
-
-  readonly report: Report = violation => {
-    this.#violation ??= violation;
-  };
 
   /**
    * A process has ended. One that has left the cluster had handed its data over, unless it was removed while it could
@@ -113,7 +101,6 @@ export class Watch implements OperationObserver {
 
   ended(operation: Operation): void {
     const { outcome, db, keys, found } = operation;
-    this.operations[outcome!]++;
     if (outcome === 'ok' && writesValues(operation) && operation.applied) {
       this.acknowledged.set(db, (this.acknowledged.get(db) ?? 0) + 1);
     }
@@ -134,10 +121,18 @@ export class Watch implements OperationObserver {
     for (const key of this.#keys) this.#look(key);
   }
 
+  linesOf(db: number, key: string): readonly TimedLine[] {
+    return this.history.linesOf(db, key);
+  }
+
+  checkAnswers(): void {
+    this.sessions.check(this.#report);
+  }
+
   /** Checks the final state of all keys, as if it were read. All replicas are equal now. */
   checkAgreed(): void {
     const processes = this.#machines.running();
-    this.convergence.checkPlaces(processes, this.report);
+    this.convergence.checkPlaces(processes, this.#report);
     this.lookAround();
     const wallMs = this.#machines.fastestWallMs();
     for (const key of this.#keys) {

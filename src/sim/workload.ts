@@ -1,227 +1,97 @@
-import { drawBelow, drawChance, drawFraction } from '../lib/draw.ts';
+import type { SeededRandom } from '../lib/seeded-random.ts';
 import type { Random } from '../ports/random.ts';
-import { COMMANDS, encodeValue, type OperationCommand } from './operation.ts';
+import type { Target } from './nemesis.ts';
+import type { OperationOutcome } from './operation.ts';
+import type { SimProcess } from './sim-process.ts';
 import type { SimKey } from './stored-key.ts';
+import type { TimedLine } from './virtual-world.ts';
 
-/**
- * The class of a key, which is part of its name and determines the commands on it. Keys that are only written make the
- * strictest check: once a write has been acknowledged, nil is always wrong.
- */
-type KeyClass = 'kept' | 'deleted' | 'expiring' | 'flushed' | 'counted';
-
-/** The classes of successive keys, by turns. */
-const CLASSES_OF = {
-  mixed: ['kept', 'deleted', 'kept', 'expiring'],
-  writes: ['kept'],
-  deletes: ['deleted', 'deleted', 'deleted', 'kept'],
-  expiries: ['expiring', 'expiring', 'expiring', 'kept'],
-  flushes: ['flushed'],
-  counters: ['counted', 'counted', 'counted', 'deleted'],
-} as const satisfies Readonly<Record<string, readonly KeyClass[]>>;
-
-export type WorkloadName = keyof typeof CLASSES_OF;
-
-export const WORKLOADS = Object.keys(CLASSES_OF) as readonly WorkloadName[];
-
-/** The share of each command, in percent. */
-type Mix = readonly (readonly [OperationCommand, number])[];
-
-/** By the class of the first key. */
-const MIX: Readonly<Record<KeyClass, Mix>> = {
-  kept: [
-    ['get', 44],
-    ['set', 36],
-    ['mget', 8],
-    ['mset', 7],
-    ['nx', 5],
-  ],
-  deleted: [
-    ['get', 40],
-    ['set', 24],
-    ['del', 16],
-    ['nx', 10],
-    ['mget', 6],
-    ['mset', 4],
-  ],
-  expiring: [
-    ['get', 40],
-    ['px', 18],
-    ['set', 12],
-    ['pexpire', 12],
-    ['nx', 6],
-    ['persist', 5],
-    ['del', 4],
-    ['mget', 3],
-  ],
-  flushed: [
-    ['get', 40],
-    ['set', 36],
-    ['mget', 8],
-    ['mset', 7],
-    ['scan', 8],
-    ['flushdb', 1],
-  ],
-  counted: [['incrby', 100]],
-};
-
-const MAX_KEYS_AT_ONCE = 4;
-const MOST_ADDED = 9;
-const SHORTEST_TTL_MS = 50;
-const LONGEST_TTL_MS = 4_000;
-/** Keys that one request of a scan looks at. */
-const SCAN_COUNT = 7;
-/** Most values are small. One in 400 is so large that messages carry it by reference. */
-const SMALL_VALUE_BYTES = 64;
-const LONG_VALUE_ONE_IN = 400;
-const LONG_VALUE_BYTES = 17_000;
-
-/** A request that is not assigned to a client yet. */
-export interface Request {
-  readonly command: OperationCommand;
+/** What clients send, and what checks the answers and the final state. The faults and the run are the same for all. */
+export interface Workload {
+  /** The keys whose replicas must hold equal records after each round. */
   readonly keys: readonly SimKey[];
-  readonly values: readonly string[];
-  readonly ttlMs: number;
-  /** Only for `incrby`. */
-  readonly amount?: number;
-  readonly args: readonly Buffer[];
+  /**
+   * Only for a Raft group. Such a workload gets nothing but storms: it promises no availability, which the other
+   * phases of a round measure.
+   */
+  readonly target?: Target;
+  readonly checker: Checker;
+  /** @param index the number of the client, from 0. */
+  behaviourOf(index: number, random: SeededRandom): Behaviour;
 }
 
-/** The names of the keys in every keyspace. A third of them share three hash tags. */
-export function keyNames(count: number, workload: WorkloadName): readonly string[] {
-  const classes = CLASSES_OF[workload];
-  return Array.from({ length: count }, (_, i) => {
-    const name = `${classes[i % classes.length]}:${i}`;
-    return i % 3 === 0 ? `{tag${i % 9}}${name}` : name;
-  });
+/** Reports to `VirtualWorld.report` what must not be. The run calls it at these moments. */
+export interface Checker {
+  /** Four times a virtual second. */
+  lookAround?(): void;
+  /** @param diskLost whether durable data is lost as well. */
+  processEnded?(process: SimProcess, diskLost: boolean): void;
+  /** All running processes are about to end at the same time. */
+  powerIsCut?(): void;
+  /** The clients have stopped, and every request of the round has ended. */
+  checkAnswers?(): void;
+  /** After that: all nodes are up, and the replicas of `Workload.keys` are equal. */
+  checkAgreed(): void;
+  /** The latest operations on a key, for the report of a violation. */
+  linesOf?(db: number, key: string): readonly TimedLine[];
 }
 
-/** Draws the requests of one client. Every value is new. */
-export class Workload {
-  readonly #random: Random;
-  readonly #keys: readonly SimKey[];
-  /** The mix for each key. */
-  readonly #mixes: readonly Mix[];
-  readonly #name: string;
-  readonly #onlyReads: boolean;
-  #values = 0;
-
-  /** @param onlyReads whether this client never writes. Then its commands never wait for an undecided write. */
-  constructor(random: Random, keys: readonly SimKey[], name: string, onlyReads: boolean) {
-    this.#random = random;
-    this.#keys = keys;
-    this.#mixes = keys.map(key => MIX[classOf(key.name)]);
-    this.#name = name;
-    this.#onlyReads = onlyReads;
-  }
-
-  next(): Request {
-    const index = this.#onlyReads ? this.#drawReadable() : this.#drawIndex();
-    const key = this.#keys[index]!;
-    const command = this.#drawCommand(this.#mixes[index]!);
-    switch (command) {
-      case 'get':
-      case 'del':
-      case 'persist':
-        return { command, keys: [key], values: [], ttlMs: 0, args: [WORDS[command], key.bytes] };
-      case 'incrby': {
-        const amount = 1 + drawBelow(this.#random, MOST_ADDED);
-        return { command, keys: [key], values: [], ttlMs: 0, amount, args: [WORDS.incrby, key.bytes, bytesOf(amount)] };
-      }
-      case 'mget': {
-        const keys = this.#drawKeys(key);
-        return { command, keys, values: [], ttlMs: 0, args: [WORDS[command], ...keys.map(({ bytes }) => bytes)] };
-      }
-      case 'scan':
-        return { command, keys: this.#keys, values: [], ttlMs: 0, args: scanFrom('0') };
-      case 'flushdb':
-        return { command, keys: this.#keys, values: [], ttlMs: 0, args: [WORDS.flushdb] };
-      case 'pexpire': {
-        const ttlMs = this.#drawTtlMs();
-        return { command, keys: [key], values: [], ttlMs, args: [WORDS[command], key.bytes, bytesOf(ttlMs)] };
-      }
-      case 'mset': {
-        const keys = this.#drawKeys(key);
-        const values = keys.map(() => this.#newValue());
-        const pairs = keys.flatMap(({ bytes }, i) => [bytes, this.#encode(values[i]!)]);
-        return { command, keys, values, ttlMs: 0, args: [WORDS[command], ...pairs] };
-      }
-      default: {
-        const value = this.#newValue();
-        const ttlMs = command === 'px' ? this.#drawTtlMs() : 0;
-        const args = [WORDS.set, key.bytes, this.#encode(value)];
-        if (command !== 'set') args.push(WORDS[command]);
-        if (command === 'px') args.push(bytesOf(ttlMs));
-        return { command, keys: [key], values: [value], ttlMs, args };
-      }
-    }
-  }
-
-  /** Some keys are hot and most are cold. On a cold key an error is not hidden by the next write. */
-  #drawIndex(): number {
-    return Math.floor(this.#keys.length * drawFraction(this.#random) ** 2);
-  }
-
-  /** What a counter shows in between says little, so clients only add to it. */
-  #drawReadable(): number {
-    for (;;) {
-      const index = this.#drawIndex();
-      if (!isCounted(this.#keys[index]!)) return index;
-    }
-  }
-
-  #drawKeys(first: SimKey): readonly SimKey[] {
-    const keys = [first];
-    const count = 2 + drawBelow(this.#random, MAX_KEYS_AT_ONCE - 1);
-    while (keys.length < count) {
-      const key = this.#keys[this.#drawReadable()]!;
-      if (!keys.includes(key)) keys.push(key);
-    }
-    return keys;
-  }
-
-  #drawCommand(mix: Mix): OperationCommand {
-    if (this.#onlyReads) return drawChance(this.#random, 0.15) ? 'mget' : 'get';
-    let left = drawBelow(this.#random, 100);
-    for (const [command, share] of mix) {
-      if (left < share) return command;
-      left -= share;
-    }
-    return 'get';
-  }
-
-  #drawTtlMs(): number {
-    return Math.floor(SHORTEST_TTL_MS + (LONGEST_TTL_MS - SHORTEST_TTL_MS) * drawFraction(this.#random) ** 2);
-  }
-
-  #newValue(): string {
-    return `${this.#name}.${++this.#values}`;
-  }
-
-  #encode(id: string): Buffer {
-    if (drawChance(this.#random, 1 / LONG_VALUE_ONE_IN)) return encodeValue(id, LONG_VALUE_BYTES);
-    return encodeValue(id, drawBelow(this.#random, SMALL_VALUE_BYTES));
-  }
+/** A workload of `simulate`, whose report says how much was checked. */
+export interface ReportedWorkload extends Workload {
+  findings(): Findings;
 }
 
-function classOf(name: string): KeyClass {
-  return CLASSES.find(each => name.includes(each))!;
+/** See `SimulationReport`. */
+export interface Findings {
+  /** The number of acknowledged writes, by keyspace. */
+  readonly acknowledged: ReadonlyMap<number, number>;
+  readonly answersChecked: number;
+  readonly writesFoundAgain: number;
+  readonly writesSeenInStores: number;
+  readonly collected: number;
 }
 
-const CLASSES = Object.keys(MIX) as readonly KeyClass[];
-
-/** The request for the next keys of a scan. */
-export function scanFrom(cursor: string): readonly Buffer[] {
-  return [WORDS.scan, ...[cursor, 'COUNT', String(SCAN_COUNT)].map(word => Buffer.from(word))];
+/** What one client does. */
+export interface Behaviour {
+  readonly db: number;
+  readonly pace: Pace;
+  /** The index of the only machine to connect to; by default any. */
+  readonly machine?: number;
+  /**
+   * Only for a client that hands its session on to its next connection. Notes that `COTERIE SESSION` is sent, with a
+   * token or without. The returned function notes the reply.
+   */
+  readonly noteSession?: ((connection: string, token: readonly string[]) => (reply: unknown) => void) | undefined;
+  /** The next requests. They are sent at once. */
+  next(connection: Connection): readonly Request[];
 }
 
-/** Whether clients only add to the key. */
-export function isCounted({ name }: SimKey): boolean {
-  return classOf(name) === 'counted';
+/** How fast a client sends, and how long it waits. Times are virtual milliseconds. */
+export interface Pace {
+  /** Whether it sends nothing while a reply is missing. */
+  readonly waitsForReplies: boolean;
+  /** The time until its next turn. */
+  pauseMs(random: Random): number;
+  /** It closes a connection on which an answer takes longer. */
+  timeoutMs(random: Random): number;
 }
 
-/** The commands, and the options of SET, as bytes. */
-const WORDS = Object.fromEntries(COMMANDS.map(word => [word, Buffer.from(word)])) as Record<OperationCommand, Buffer>;
+/** A client's connection to one node. */
+export interface Connection {
+  /** Unique in the run. */
+  readonly name: string;
+  readonly node: string;
+  close(): void;
+}
 
-function bytesOf(ttlMs: number): Buffer {
-  return Buffer.from(String(ttlMs));
+/** One operation. A reply is a `Buffer`, a number, null, an `Error`, or an array of them. */
+export interface Request {
+  /** One command, or several such as `MULTI` … `EXEC`. The reply to the last one is the answer. */
+  readonly commands: readonly (readonly Buffer[])[];
+  /** For an operation in steps, such as a scan: the command that follows this reply, or undefined after the last. */
+  continuation?(reply: unknown): readonly Buffer[] | undefined;
+  /** Called once. @param reply undefined if the outcome is `lost`. */
+  ended(outcome: OperationOutcome, reply: unknown): void;
+  /** The operation and what has come of it, as a line of text. */
+  describe(): string;
 }

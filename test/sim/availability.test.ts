@@ -1,22 +1,20 @@
 import { describe, expect, it } from 'vitest';
 import { AvailabilityCheck } from '../../src/sim/checkers/availability.ts';
-import { History } from '../../src/sim/history.ts';
-import type { Operation, OperationOutcome } from '../../src/sim/operation.ts';
-import { toSimKey } from '../../src/sim/stored-key.ts';
+import type { OperationOutcome } from '../../src/sim/operation.ts';
 import type { Violation } from '../../src/sim/violation.ts';
-
-const GET = { command: 'get', keys: [toSimKey(1, 'k')], values: [], ttlMs: 0, args: [] } as const;
+import type { Request } from '../../src/sim/workload.ts';
 
 class Clients {
   readonly check = new AvailabilityCheck();
-  readonly #history = new History([this.check]);
 
-  begin(atMs: number): Operation {
-    return this.#history.begin(1, 'n1', 1, GET, atMs);
+  begin(atMs: number): Request {
+    const request: Request = { commands: [], ended: () => {}, describe: () => `get k at ${atMs}` };
+    this.check.began(request, atMs);
+    return request;
   }
 
-  end(operation: Operation, atMs: number, outcome: OperationOutcome = 'ok'): void {
-    this.#history.end(operation, outcome, atMs);
+  end(request: Request, atMs: number, outcome: OperationOutcome = 'ok'): void {
+    this.check.ended(request, outcome, undefined, atMs);
   }
 
   /** Operations one after another, each answered after a millisecond. */
@@ -42,7 +40,7 @@ describe('The check of availability', () => {
     const [violation] = clients.violations();
     expect(violation).toMatchObject({ kind: 'unavailable' });
     expect(violation!.what).toContain('2 of 1001 operations failed (fault-free)');
-    expect(violation!.what).toContain('get k → refused');
+    expect(violation!.what).toContain('get k at 1001');
   });
 
   it('counts an error, a lost connection and a late answer as failures, and an answer just in time not', () => {

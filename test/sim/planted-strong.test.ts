@@ -21,7 +21,7 @@ describe('the simulator catches, in strong keyspaces,', () => {
     };
     plant(ReadIndex.prototype, 'takeConfirmed', { value: hasty });
     plant(Replication.prototype, 'checkQuorum', { value: () => true });
-    expectCaught(3, { ...STRINGS, faults: { ...NO_FAULTS, partition: 60 } });
+    expectCaught(7, { ...STRINGS, faults: { ...NO_FAULTS, partition: 60 } });
   });
 
   it("a read before the leader's first own commit", () => {
@@ -30,7 +30,7 @@ describe('the simulator catches, in strong keyspaces,', () => {
       return begin.call(this, commit, true);
     };
     plant(ReadIndex.prototype, 'begin', { value: hasty });
-    expectCaught(26, { ...STRINGS, db: 9, faults: { ...NO_FAULTS, crash: 60, partition: 30, loss: 0.02 } });
+    expectCaught(20, { ...STRINGS, db: 9, faults: { ...NO_FAULTS, crash: 60, partition: 30, loss: 0.02 } });
   });
 
   it('a command that is applied twice after a retry', () => {
@@ -44,6 +44,6 @@ describe('the simulator catches, in strong keyspaces,', () => {
       return snapshotMeta.call(this, Math.max(this.log.snapshot.index, index - 3));
     };
     plant(Raft.prototype, 'snapshotMeta', { value: older });
-    expectCaught(1, STRINGS, 'failed', REPLICAS_DIFFER);
+    expectCaught(3, STRINGS, 'failed', REPLICAS_DIFFER);
   });
 });

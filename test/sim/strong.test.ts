@@ -9,6 +9,9 @@ import {
   simulateStrong,
 } from '../../src/sim/strong/simulate-strong.ts';
 
+/** So that a short run surely loses a node. */
+const LOSING = { ...DEFAULT_STRONG_FAULTS, crash: 20 };
+
 function expectLinearizable(options: Partial<StrongSimulationOptions>): StrongSimulationReport {
   const report = simulateStrong({ durationMs: 12_000, ...options });
   if (report.verdict !== 'linearizable') expect.fail(formatStrongReport(report));
@@ -25,10 +28,10 @@ describe('a strong keyspace is linearizable', () => {
     expect(expectLinearizable(options).trace).toBe(trace);
   });
 
-  test.each([4, 14, 16])('in memory, while nodes and links fail: seed %i', seed => {
-    const { operations, faults } = expectLinearizable({ seed });
+  test.each([4, 15, 16])('in memory, while nodes and links fail: seed %i', seed => {
+    const { operations, faults } = expectLinearizable({ seed, faults: LOSING });
     expect(operations.completed).toBeGreaterThan(100);
-    expect(faults.crash + faults.partition + faults.slow).toBeGreaterThan(0);
+    expect(faults.crash + faults.restart).toBeGreaterThan(0);
   });
 
   test.each([
@@ -41,8 +44,8 @@ describe('a strong keyspace is linearizable', () => {
   });
 
   test.each([
-    { nodes: 4, seed: 2, db: 3, faults: DEFAULT_STRONG_FAULTS },
-    { nodes: 5, seed: 1, db: 3, faults: DEFAULT_STRONG_FAULTS },
+    { nodes: 4, seed: 2, db: 3, faults: LOSING },
+    { nodes: 5, seed: 1, db: 3, faults: LOSING },
     { nodes: 5, seed: 1, db: 9, faults: DURABLE_STRONG_FAULTS },
   ] as const)('while nodes that are no voters take the place of others: $nodes nodes, $db', options => {
     expect(expectLinearizable(options).operations.completed).toBeGreaterThan(100);

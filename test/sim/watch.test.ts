@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import type { Machines } from '../../src/sim/machines.ts';
 import type { OperationCommand } from '../../src/sim/operation.ts';
 import { toSimKey } from '../../src/sim/stored-key.ts';
+import type { Violation } from '../../src/sim/violation.ts';
 import { Watch } from '../../src/sim/watch.ts';
 import { TestProcess } from './test-process.ts';
 
@@ -11,7 +12,8 @@ it('a deleted value that comes back is reported by the read that finds it, howev
   const replicas = () => [new TestProcess(), new TestProcess({ name: 'n2' })];
   let running = replicas();
   const machines = { running: () => running.map(({ process }) => process) } as unknown as Machines;
-  const watch = new Watch(machines, [KEY.db], [KEY]);
+  const violations: Violation[] = [];
+  const watch = new Watch(machines, [KEY.db], [KEY], violation => violations.push(violation));
   const begin = (command: OperationCommand, ...values: string[]) =>
     watch.history.begin(1, 'n1', KEY.db, { command, keys: [KEY], values, ttlMs: 0, args: [] }, 0);
   begin('set', 'a');
@@ -25,13 +27,14 @@ it('a deleted value that comes back is reported by the read that finds it, howev
   get.found = ['a'];
   watch.history.end(get, 'ok', 1);
 
-  expect(watch.violation).toMatchObject({ kind: 'come-back', key: { name: 'k' } });
+  expect(violations[0]).toMatchObject({ kind: 'come-back', key: { name: 'k' } });
 });
 
 it('a node is looked at again when it holds another stamp, or that of another actor', () => {
   const process = new TestProcess({ replicas: ['n1'] }).put(KEY, 'a', 7);
   const machines = { running: () => [process.process] } as unknown as Machines;
-  const watch = new Watch(machines, [KEY.db], [KEY]);
+  const violations: Violation[] = [];
+  const watch = new Watch(machines, [KEY.db], [KEY], violation => violations.push(violation));
   watch.lookAround();
   process.put(KEY, 'b', 8);
   watch.lookAround();
@@ -39,5 +42,5 @@ it('a node is looked at again when it holds another stamp, or that of another ac
 
   process.put(KEY, 'b', 8, 'n2.0b');
   watch.lookAround();
-  expect(watch.violation?.what).toBe('b was stamped by n1.0a and by n2.0b');
+  expect(violations[0]?.what).toBe('b was stamped by n1.0a and by n2.0b');
 });

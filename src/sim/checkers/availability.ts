@@ -1,6 +1,6 @@
-import type { OperationObserver } from '../history.ts';
-import { describeOperation, type Operation } from '../operation.ts';
+import type { OperationOutcome } from '../operation.ts';
 import type { Report } from '../violation.ts';
+import type { Request } from '../workload.ts';
 
 /** The condition of the cluster while operations are counted. */
 export type Condition = 'fault-free' | 'one-down';
@@ -34,15 +34,17 @@ const MAX_FAILURES_SHOWN = 10;
  * **Why correct code cannot trip it.** In a window the network is fast and loses nothing, two of three replicas run,
  * and the nodes know which. So every operation is answered within a few round trips.
  */
-export class AvailabilityCheck implements OperationObserver {
+export class AvailabilityCheck {
+  /** The number of all operations, in windows or not. */
+  readonly operations: Record<OperationOutcome, number> = { ok: 0, unavailable: 0, refused: 0, lost: 0 };
   readonly conditions: Readonly<Record<Condition, Availability>> = {
     'fault-free': { operations: 0, failed: 0 },
     'one-down': { operations: 0, failed: 0 },
   };
   readonly #failures: string[] = [];
   readonly #stale: Record<Condition, number> = { 'fault-free': 0, 'one-down': 0 };
-  /** Unanswered operations of the open window, by `startOrder`. */
-  readonly #unanswered = new Map<number, Operation>();
+  /** Unanswered operations of the open window, with the times at which they began. */
+  readonly #unanswered = new Map<Request, number>();
   #condition: Condition | undefined;
 
   /** Opens a window. */
@@ -53,23 +55,25 @@ export class AvailabilityCheck implements OperationObserver {
   /** Closes the window. */
   close(nowMs: number): void {
     if (this.#condition === undefined) return;
-    for (const operation of this.#unanswered.values()) {
-      if (nowMs - operation.startMs >= MAX_ANSWER_MS) this.#count(this.#condition, operation, false);
+    for (const [request, startMs] of this.#unanswered) {
+      if (nowMs - startMs >= MAX_ANSWER_MS) this.#count(this.#condition, request, false);
     }
     this.#unanswered.clear();
     this.#condition = undefined;
   }
 
-  began(operation: Operation): void {
-    if (this.#condition !== undefined) this.#unanswered.set(operation.startOrder, operation);
+  began(request: Request, nowMs: number): void {
+    if (this.#condition !== undefined) this.#unanswered.set(request, nowMs);
   }
 
-  ended(operation: Operation): void {
-    if (!this.#unanswered.delete(operation.startOrder) || this.#condition === undefined) return;
-    const { startMs, endMs, outcome, error } = operation;
-    const isStale = error.startsWith('STALE');
+  ended(request: Request, outcome: OperationOutcome, reply: unknown, nowMs: number): void {
+    this.operations[outcome]++;
+    const startMs = this.#unanswered.get(request);
+    if (startMs === undefined || this.#condition === undefined) return;
+    this.#unanswered.delete(request);
+    const isStale = reply instanceof Error && reply.message.startsWith('STALE');
     if (isStale) this.#stale[this.#condition]++;
-    this.#count(this.#condition, operation, isStale || (outcome === 'ok' && endMs - startMs < MAX_ANSWER_MS));
+    this.#count(this.#condition, request, isStale || (outcome === 'ok' && nowMs - startMs < MAX_ANSWER_MS));
   }
 
   check(report: Report): void {
@@ -84,11 +88,10 @@ export class AvailabilityCheck implements OperationObserver {
     }
   }
 
-  #count(condition: Condition, operation: Operation, succeeded: boolean): void {
+  #count(condition: Condition, request: Request, succeeded: boolean): void {
     this.conditions[condition].operations++;
     if (succeeded) return;
     this.conditions[condition].failed++;
-    if (this.#failures.length < MAX_FAILURES_SHOWN)
-      this.#failures.push(`${condition}: ${describeOperation(operation)}`);
+    if (this.#failures.length < MAX_FAILURES_SHOWN) this.#failures.push(`${condition}: ${request.describe()}`);
   }
 }

@@ -7,8 +7,13 @@ import type { ClientOperation, Command, Reply } from '../checkers/linearizabilit
 const SHORTENED = /^<[^<>]*~(\d+)>$/;
 const FILLED = /^(<[^<>]*~(\d+)>)\.+$/;
 
-/** An argument as it is sent. */
-export function toBytes(argument: string): Buffer {
+/** A command as it is sent. Commands on all keys name these only for the checker. */
+export function toArgs(command: Command): readonly Buffer[] {
+  const [name] = command;
+  return (name === 'FLUSHDB' || name === 'DBSIZE' ? [name] : command).map(toBytes);
+}
+
+function toBytes(argument: string): Buffer {
   const length = SHORTENED.exec(argument)?.[1];
   return Buffer.from(length === undefined ? argument : argument.padEnd(Number(length), '.'));
 }
@@ -16,7 +21,7 @@ export function toBytes(argument: string): Buffer {
 /** The reply to an operation as the checker has it. @param reply from the parser. */
 export function toReply(reply: unknown, { command, queued }: Pick<ClientOperation, 'command' | 'queued'>): Reply {
   if (reply instanceof Error) return { error: reply.message };
-  if (typeof reply === 'string') return shortened(reply);
+  if (Buffer.isBuffer(reply)) return shortened(reply.toString());
   if (!Array.isArray(reply)) return reply as Reply;
   const replies = reply.map((each, i) => toReply(each, { command: queued[i] ?? [], queued: [] }));
   return inOrder(command, replies);

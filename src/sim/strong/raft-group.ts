@@ -1,8 +1,62 @@
-import RedisParser from 'redis-parser';
-import type { SimProcess } from '../sim-process.ts';
+import type { Target } from '../nemesis.ts';
+import { nameOf, type SimProcess } from '../sim-process.ts';
+import { connect, disconnect } from '../simulated-client.ts';
+import type { VirtualWorld } from '../virtual-world.ts';
+
+/** The number of replicas of a simulated keyspace. */
+const VOTERS = 3;
+
+/** The group of a strong keyspace, as the nemesis sees it. */
+export class RaftTarget implements Target {
+  /** When processes ended that were the leader. */
+  readonly leadersEndedMs: number[] = [];
+  readonly #world: VirtualWorld;
+  /**
+   * Without disks: what all members must have applied before another one may end. Undefined from the end of a process
+   * until all run and there is a leader.
+   */
+  #caughtUpAt: number | undefined = 0;
+
+  constructor(world: VirtualWorld) {
+    this.#world = world;
+  }
+
+  leader(): number | undefined {
+    return latestLeaderView(this.#world.machines.running())?.process.index;
+  }
+
+  /**
+   * Without disks a member of the group ends with its process. So the group must have replaced the last one that has
+   * ended: all its voters run, and have applied more than was committed after that node had come back.
+   */
+  mayLoseOne(): boolean {
+    const { machines, drives } = this.#world;
+    if (drives !== undefined) return true;
+    const view = latestLeaderView(machines.running());
+    if (view === undefined || machines.running().length < machines.count) return false;
+    const { members, commit } = view;
+    this.#caughtUpAt ??= commit;
+    const caughtUpAt = this.#caughtUpAt;
+    return (
+      machines.mayLoseOne() &&
+      members.length === Math.min(VOTERS, machines.count) &&
+      new Set(members.map(({ node }) => node)).size === members.length &&
+      members.every(({ isVoter, applied }) => isVoter && applied > caughtUpAt)
+    );
+  }
+
+  ending(index: number): void {
+    this.#caughtUpAt = undefined;
+    if (this.leader() !== index) return;
+    this.#world.log(`${nameOf(index)} is the leader`);
+    this.leadersEndedMs.push(this.#world.time.nowMs);
+  }
+}
 
 /** A Raft group as `COTERIE GROUPS` shows it. */
-export interface GroupView {
+interface GroupView {
+  /** The process that was asked. */
+  readonly process: SimProcess;
   /** The name of a node; empty if there is no leader. */
   readonly leader: string;
   readonly term: number;
@@ -10,7 +64,7 @@ export interface GroupView {
   readonly members: readonly MemberView[];
 }
 
-export interface MemberView {
+interface MemberView {
   readonly node: string;
   readonly isVoter: boolean;
   readonly applied: number;
@@ -19,7 +73,7 @@ export interface MemberView {
 type Fields = ReadonlyMap<string, unknown>;
 
 /** Asks all nodes for their group. @returns the answer of the latest leader, or undefined when no node leads. */
-export function latestLeaderView(processes: readonly SimProcess[]): GroupView | undefined {
+function latestLeaderView(processes: readonly SimProcess[]): GroupView | undefined {
   const views = processes.flatMap(process => {
     const view = ask(process);
     return view?.leader === process.name ? [view] : [];
@@ -30,21 +84,14 @@ export function latestLeaderView(processes: readonly SimProcess[]): GroupView | 
 /** @returns undefined when the node is paused or has no group. */
 function ask(process: SimProcess): GroupView | undefined {
   if (process.isPaused) return undefined;
-  let groups: unknown;
-  const parser = new RedisParser({
-    returnReply: reply => {
-      groups = reply;
-    },
-    returnError: () => {},
-  });
-  process.enter(() => {
-    const connection = process.accept('observer', replies => parser.execute(replies));
-    connection.request([Buffer.from('COTERIE'), Buffer.from('GROUPS')]);
-    process.disconnect(connection);
-  });
+  const link = connect(process);
+  process.enter(() => link.connection!.request([Buffer.from('COTERIE'), Buffer.from('GROUPS')]));
+  disconnect(link);
+  const [groups] = link.replies;
   if (!Array.isArray(groups) || groups.length === 0) return undefined;
   const group = toFields(groups[0]);
   return {
+    process,
     leader: String(group.get('leader')),
     term: Number(group.get('term')),
     commit: Number(group.get('commit')),

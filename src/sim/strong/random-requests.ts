@@ -1,7 +1,13 @@
 import { drawBelow, drawChance } from '../../lib/draw.ts';
 import type { Random } from '../../ports/random.ts';
+import type { Command } from '../checkers/linearizability.ts';
 import { type CommandOptions, RandomCommands } from './random-commands.ts';
-import type { Request } from './strong-client.ts';
+
+/** One operation: a command, or `EXEC` with the commands since `MULTI`. */
+export interface StrongRequest {
+  readonly command: Command;
+  readonly queued: readonly Command[];
+}
 
 const PIPELINED = 0.15;
 const LONGEST_PIPELINE = 4;
@@ -23,16 +29,16 @@ export class RandomRequests {
     this.#random = random;
     this.#keysNow = keysNow;
     this.#watches = watches;
-    this.#commands = new RandomCommands(random, keysNow(), options);
+    this.#commands = new RandomCommands(random, [], options);
   }
 
-  next(): readonly Request[] {
+  next(): readonly StrongRequest[] {
     if (!this.#isWatching) this.#commands.keys = this.#keysNow();
     if (!drawChance(this.#random, PIPELINED)) return [this.#one()];
     return Array.from({ length: 2 + drawBelow(this.#random, LONGEST_PIPELINE - 1) }, () => this.#one());
   }
 
-  #one(): Request {
+  #one(): StrongRequest {
     if (this.#isWatching || drawChance(this.#random, TRANSACTIONS)) {
       this.#isWatching = false;
       return { command: ['EXEC'], queued: this.#commands.nextTransaction() };

@@ -1,20 +1,10 @@
 import { REPLICAS_DIFFER } from '../../keyspaces/strong/state-digests.ts';
-import { drawChance, drawFraction, drawOne } from '../../lib/draw.ts';
-import { SeededRandom } from '../../lib/seeded-random.ts';
-import { RingCache } from '../../placement/ring-cache.ts';
-import { type ClientOperation, type Command, judgeLinearizability } from '../checkers/linearizability.ts';
+import { type ClientOperation, judgeLinearizability } from '../checkers/linearizability.ts';
 import { isReading, outcomeOf } from '../checkers/linearizability-history.ts';
-import { Drives } from '../drives.ts';
 import { type FaultCounts, type FaultRates, NO_FAULTS } from '../faults.ts';
-import { drawClocks, Machines } from '../machines.ts';
-import { MessageFaults } from '../message-faults.ts';
-import type { SimProcess } from '../sim-process.ts';
-import { Trace } from '../trace.ts';
-import { VirtualTime } from '../virtual-clock.ts';
-import { VirtualNetwork } from '../virtual-network.ts';
-import { RandomRequests } from './random-requests.ts';
-import { type Behaviour, StrongClient } from './strong-client.ts';
-import { StrongFaults } from './strong-faults.ts';
+import { Simulation } from '../simulation.ts';
+import { VirtualWorld } from '../virtual-world.ts';
+import { KEYS_MS, StrongWorkload } from './strong-workload.ts';
 
 /** The options of a simulation of a strong keyspace. They determine the whole run. */
 export interface StrongSimulationOptions {
@@ -35,8 +25,7 @@ export interface StrongSimulationOptions {
   readonly db: 3 | 9;
   /**
    * As for `simulate`, but only these kinds: `crash`, `restart`, `slow`, `partition`, `one-way`, `jumps`, `skew`,
-   * `drift`, those of single messages, and on disk `power-cut`, `full-disk` and `slow-flush`. A crash on disk may lose the
-   * batch that is being flushed.
+   * `drift`, those of single messages, and on disk `torn-batch`, `power-cut`, `full-disk` and `slow-flush`.
    */
   readonly faults: FaultRates;
   /** The number of operations that the checker may try. */
@@ -62,6 +51,8 @@ export const DEFAULT_STRONG_FAULTS: FaultRates = {
 /** The usual faults on disk. */
 export const DURABLE_STRONG_FAULTS: FaultRates = {
   ...DEFAULT_STRONG_FAULTS,
+  crash: 4,
+  'torn-batch': 4,
   'power-cut': 2,
   'full-disk': 2,
   'slow-flush': 2,
@@ -101,20 +92,9 @@ export interface StrongSimulationReport {
   readonly trace: string;
 }
 
-/** The time in which the cluster must serve clients after its start, and after the last fault. */
-const SETTLE_BOUND_MS = 60_000;
-const ANSWER_BOUND_MS = 10_000;
-const RESET_MS = 20;
-/** How long the clients use the same keys. */
-const KEYS_MS = 12_000;
-const POLL_MS = 50;
-/** Commands that give a waiting client what it waits for. */
-const ADDING: readonly string[] = ['LPUSH', 'RPUSH', 'ZADD'];
-/** The share of waiting clients that disconnect then, within so many milliseconds. */
-const LOST_WAITING = 0.3;
-const TAKING_MS = 5;
-/** One of so many clients also waits for elements, and lets keys expire. */
-const TIMED_EVERY = 3;
+/** Kinds of fault that a run leaves out, always or without disks. */
+const LEFT_OUT = { suspend: 0, 'broken-clock': 0, churn: 0, 'lost-tail': 0, damage: 0 } as const;
+const LEFT_OUT_IN_MEMORY = { 'torn-batch': 0, 'full-disk': 0, 'slow-flush': 0 } as const;
 
 /**
  * Runs a cluster with one strong keyspace in a virtual world, with clients and faults, and judges what the clients saw.
@@ -129,217 +109,49 @@ export function simulateStrong(options: Partial<StrongSimulationOptions> = {}): 
   }
   if (all.flushes && all.durationMs > KEYS_MS)
     throw new RangeError(`Cannot flush in a run of ${all.durationMs} ms: ${KEYS_MS} is the most`);
-  return new StrongSimulation(all).run();
+  const faults = { ...all.faults, ...LEFT_OUT, ...(all.db === 3 && LEFT_OUT_IN_MEMORY) };
+  const events: string[] = [];
+  const log = (atMs: number, line: string): void => {
+    events.push(`${atMs.toFixed(2).padStart(9)} ms ${line}`);
+    if (line.includes(REPLICAS_DIFFER)) world.report({ kind: 'divergence', what: line });
+  };
+  const world = new VirtualWorld({ ...all, keyspaces: [all.db], faults, log });
+  const workload = new StrongWorkload(world, all);
+  new Simulation(world, { ...all, faults }, workload).run();
+  return judge(all, world, workload, events);
 }
 
-class StrongSimulation {
-  readonly #options: StrongSimulationOptions;
-  readonly #time = new VirtualTime();
-  readonly #trace = new Trace();
-  readonly #random: SeededRandom;
-  readonly #counts: FaultCounts = { ...NO_FAULTS };
-  readonly #messages: MessageFaults;
-  readonly #network: VirtualNetwork;
-  readonly #drives: Drives | undefined;
-  readonly #machines: Machines;
-  /** The keys that the clients have used, the latest last. */
-  readonly #keys: (readonly string[])[] = [];
-  readonly #history: ClientOperation[] = [];
-  readonly #clients: StrongClient[] = [];
-  readonly #leadersEndedMs: number[] = [];
-  readonly #events: string[] = [];
-  #failure: string | undefined;
-
-  constructor(options: StrongSimulationOptions) {
-    this.#options = options;
-    const { seed, nodes, db, faults } = options;
-    this.#random = new SeededRandom(seed);
-    this.#messages = new MessageFaults(this.#random.fork(), faults, this.#counts);
-    this.#network = new VirtualNetwork(nodes, this.#time, this.#random.fork(), this.#messages, this.#trace);
-    this.#drives = db === 9 ? new Drives(nodes, this.#time, this.#random.fork()) : undefined;
-    const world = {
-      time: this.#time,
-      network: this.#network,
-      trace: this.#trace,
-      rings: new RingCache(),
-      drives: this.#drives,
-      nodes,
-      machines: nodes,
-      keyspaces: [db],
-      log: (who: string, line: string) => {
-        this.#log(`${who} ${line}`);
-        if (line.startsWith(REPLICAS_DIFFER)) this.#failure ??= `${who}: ${line}`;
-      },
-      adopted: () => {},
-      threw: (who: string, error: unknown) => this.#threw(who, error),
-    };
-    this.#machines = new Machines(world, drawClocks(nodes, this.#time, this.#random, faults), this.#random.fork());
-  }
-
-  run(): StrongSimulationReport {
-    const { nodes, clients, durationMs, faults } = this.#options;
-    for (let index = 0; index < nodes; index++) this.#machines.start(index);
-    this.#takeNewKeys();
-    this.#readEverywhere('the start');
-    for (let i = 0; i < clients; i++) this.#clients.push(this.#makeClient(`c${i}`, i % TIMED_EVERY === 0));
-    const storm = new StrongFaults(this.#faultWorld(), this.#random.fork(), faults, this.#counts);
-    const endMs = this.#time.nowMs + durationMs;
-    while (this.#time.nowMs + KEYS_MS < endMs && this.#failure === undefined) {
-      this.#passUntil(() => false, KEYS_MS);
-      this.#takeNewKeys();
-    }
-    this.#passUntil(() => false, endMs - this.#time.nowMs);
-    storm.end();
-    this.#log('the faults are over');
-    for (const client of this.#clients) client.stop();
-    this.#passUntil(() => !this.#clients.some(({ isWaiting }) => isWaiting), ANSWER_BOUND_MS);
-    this.#readEverywhere('the last fault');
-    return this.#report();
-  }
-
-  // Clients
-
-  #takeNewKeys(): void {
-    const { keys } = this.#options;
-    const first = keys * this.#keys.length;
-    this.#keys.push(Array.from({ length: keys }, (_, i) => `k${first + i}`));
-  }
-
-  #makeClient(name: string, isTimed: boolean): StrongClient {
-    const { watches, onlyStrings, flushes } = this.#options;
-    const options = { prefix: `${name}.`, isTimed: isTimed && !onlyStrings, onlyStrings, flushes };
-    const requests = new RandomRequests(this.#random.fork(), () => this.#keys.at(-1)!, watches, options);
-    return this.#connectClient(name, {
-      chooseNode: () => drawOne(this.#random, this.#machines.running()),
-      nextRequests: () => {
-        const next = requests.next();
-        for (const { command } of next) if (ADDING.includes(command[0]!)) this.#loseThoseWaitingFor(command[1]!);
-        return next;
-      },
-      answered: () => {},
-    });
-  }
-
-  /** The key is about to get elements. Some clients that wait for them disconnect, perhaps while the server takes them. */
-  #loseThoseWaitingFor(key: string): void {
-    for (const client of this.#clients) {
-      if (client.waitsFor(key) && drawChance(this.#random, LOST_WAITING))
-        this.#time.in(TAKING_MS * drawFraction(this.#random), () => client.giveUp(key));
-    }
-  }
-
-  #connectClient(name: string, behaviour: Behaviour): StrongClient {
-    const world = { time: this.#time, db: this.#options.db, history: this.#history };
-    return new StrongClient(name, world, this.#random.fork(), behaviour);
-  }
-
-  /** Reads all keys through every node, again and again until each has answered. */
-  #readEverywhere(after: string): void {
-    const missing = new Set(this.#machines.intendedMembers());
-    const readers = [...missing].map(index => {
-      const unread = this.#keys.map(keys => new Set(keys));
-      const reader = this.#connectClient(`reader${index + 1}`, {
-        chooseNode: () => this.#machines.at(index),
-        // A pipeline over the keys of two times would make the checker judge both at once.
-        nextRequests: () => Array.from(unread[0]!, key => ({ command: ['EXEC'], queued: wholeReads(key) })),
-        answered: operation => {
-          if (outcomeOf(operation) === 'completed') unread[0]!.delete(operation.queued[0]![1]!);
-          if (unread[0]!.size === 0) unread.shift();
-          if (unread.length > 0) return;
-          missing.delete(index);
-          reader.stop();
-        },
-      });
-      return reader;
-    });
-    if (this.#passUntil(() => missing.size === 0, SETTLE_BOUND_MS)) return;
-    for (const reader of readers) reader.stop();
-    const names = [...missing].map(index => `n${index + 1}`).join(', ');
-    this.#failure ??= `${SETTLE_BOUND_MS} ms after ${after} no read succeeds through ${names}: ${this.#machines.unsettled()}`;
-  }
-
-  // Faults
-
-  #faultWorld(): ConstructorParameters<typeof StrongFaults>[0] {
-    return {
-      time: this.#time,
-      network: this.#network,
-      messages: this.#messages,
-      machines: this.#machines,
-      drives: this.#drives,
-      ended: (process, wasLeader) => this.#ended(process, wasLeader),
-      log: line => this.#log(line),
-    };
-  }
-
-  #ended(process: SimProcess, wasLeader: boolean): void {
-    if (wasLeader) this.#leadersEndedMs.push(this.#time.nowMs);
-    for (const client of this.#clients) {
-      this.#time.in(RESET_MS * drawFraction(this.#random), () => client.lost(process));
-    }
-  }
-
-  #threw(who: string, error: unknown): void {
-    this.#failure ??= `${who} threw ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`;
-  }
-
-  // Time
-
-  /** @returns false if the condition did not hold within `boundMs`. */
-  #passUntil(holds: () => boolean, boundMs: number): boolean {
-    const endMs = this.#time.nowMs + boundMs;
-    while (!holds() && this.#failure === undefined) {
-      if (this.#time.nowMs >= endMs) return false;
-      this.#time.run(Math.min(endMs, this.#time.nowMs + POLL_MS), () => this.#failure !== undefined);
-    }
-    return true;
-  }
-
-  // Reporting
-
-  #log(line: string): void {
-    this.#events.push(`${this.#time.nowMs.toFixed(2).padStart(9)} ms ${line}`);
-  }
-
-  #report(): StrongSimulationReport {
-    const judgement = judgeLinearizability(this.#history, this.#options.maxSteps, this.#expiresEarlyMs);
-    const isFailed = this.#failure !== undefined && judgement.verdict !== 'not linearizable';
-    const operations = { completed: 0, indeterminate: 0, refused: 0 };
-    for (const operation of this.#history) operations[outcomeOf(operation)]++;
-    return {
-      options: this.#options,
-      verdict: isFailed ? 'failed' : judgement.verdict,
-      explanation: isFailed ? this.#failure! : judgement.explanation,
-      operations,
-      longestOutageMs: Math.max(0, ...this.#leadersEndedMs.map(endedMs => this.#outageAfter(endedMs))),
-      leadersEnded: this.#leadersEndedMs.length,
-      faults: this.#counts,
-      history: this.#history,
-      events: this.#events,
-      trace: this.#trace.hash,
-    };
-  }
-
-  /**
-   * How much too early a key may expire. When all nodes were down, their wall clocks alone tell how much time has passed, and
-   * these may be wrong.
-   */
-  get #expiresEarlyMs(): number | undefined {
-    return this.#drives === undefined ? undefined : Number.POSITIVE_INFINITY;
-  }
-
-  #outageAfter(endedMs: number): number {
-    const repliesMs = this.#history
-      .filter(operation => operation.sentMs >= endedMs && !isReading(operation) && outcomeOf(operation) === 'completed')
-      .map(({ repliedMs }) => repliedMs!);
-    return repliesMs.length === 0 ? 0 : Math.min(...repliesMs) - endedMs;
-  }
+function judge(
+  options: StrongSimulationOptions,
+  { violation, drives, faults, trace }: VirtualWorld,
+  { history, target: { leadersEndedMs } }: StrongWorkload,
+  events: readonly string[],
+): StrongSimulationReport {
+  // When all nodes were down, their wall clocks alone tell how much time has passed, and these may be wrong.
+  const expiresEarlyMs = drives === undefined ? undefined : Number.POSITIVE_INFINITY;
+  const judgement = judgeLinearizability(history, options.maxSteps, expiresEarlyMs);
+  const isFailed = violation !== undefined && judgement.verdict !== 'not linearizable';
+  const operations = { completed: 0, indeterminate: 0, refused: 0 };
+  for (const operation of history) operations[outcomeOf(operation)]++;
+  return {
+    options,
+    verdict: isFailed ? 'failed' : judgement.verdict,
+    explanation: isFailed ? violation.what : judgement.explanation,
+    operations,
+    longestOutageMs: Math.max(0, ...leadersEndedMs.map(endedMs => outageAfter(endedMs, history))),
+    leadersEnded: leadersEndedMs.length,
+    faults,
+    history,
+    events,
+    trace: trace.hash,
+  };
 }
 
-/** Commands that together show everything that the key can hold. Most of them say that it has another type. */
-function wholeReads(key: string): readonly Command[] {
-  const ranges = ['LRANGE', 'ZRANGE'].map(name => [name, key, '0', '-1']);
-  return [['GET', key], ['HGETALL', key], ['SMEMBERS', key], ranges[0]!, [...ranges[1]!, 'WITHSCORES']];
+function outageAfter(endedMs: number, history: readonly ClientOperation[]): number {
+  const repliesMs = history
+    .filter(operation => operation.sentMs >= endedMs && !isReading(operation) && outcomeOf(operation) === 'completed')
+    .map(({ repliedMs }) => repliedMs!);
+  return repliesMs.length === 0 ? 0 : Math.min(...repliesMs) - endedMs;
 }
 
 /** The report as text. */

@@ -1,0 +1,152 @@
+import { drawChance, drawFraction } from '../../lib/draw.ts';
+import type { SeededRandom } from '../../lib/seeded-random.ts';
+import type { ClientOperation, Command } from '../checkers/linearizability.ts';
+import { isBlocking, outcomeOf } from '../checkers/linearizability-history.ts';
+import { SimClient } from '../client.ts';
+import { nameOf } from '../sim-process.ts';
+import type { VirtualWorld } from '../virtual-world.ts';
+import type { Behaviour, Checker, Connection, Pace, Request, Workload } from '../workload.ts';
+import { toArgs, toReply } from './client-replies.ts';
+import { RaftTarget } from './raft-group.ts';
+import { RandomRequests, type StrongRequest } from './random-requests.ts';
+import type { StrongSimulationOptions } from './simulate-strong.ts';
+
+/** How long the clients use the same keys. The search for a linear order needs few keys, and few operations on each. */
+export const KEYS_MS = 12_000;
+
+/**
+ * Most pauses are short, so that operations overlap. A node answers within 4 s, if only with an error; some clients do
+ * not wait that long.
+ */
+const EAGER_PACE: Pace = {
+  waitsForReplies: true,
+  pauseMs: random => 1 + 100 * drawFraction(random) ** 3,
+  timeoutMs: random => 500 + 3_500 * drawFraction(random),
+};
+
+/** The time in which every node must serve clients after the last fault. */
+const READ_BOUND_MS = 60_000;
+/** Commands that give a waiting client what it waits for. */
+const ADDING: readonly string[] = ['LPUSH', 'RPUSH', 'ZADD'];
+/** The share of waiting clients that disconnect then, within so many milliseconds. */
+const LOST_WAITING = 0.3;
+const TAKING_MS = 5;
+/** One of so many clients also waits for elements, and lets keys expire. */
+const TIMED_EVERY = 3;
+
+type Recorded = { -readonly [Field in keyof ClientOperation]: ClientOperation[Field] };
+
+/** All types, transactions and scripts in a strong keyspace. It records what clients see, to be judged after the run. */
+export class StrongWorkload implements Workload {
+  /** Replicas compare their digests themselves. */
+  readonly keys = [];
+  readonly target: RaftTarget;
+  readonly checker: Checker;
+  /** Every operation is added when it is sent, and completed when its reply arrives. */
+  readonly history: ClientOperation[] = [];
+  readonly #world: VirtualWorld;
+  readonly #options: StrongSimulationOptions;
+  /** Commands without a reply that wait for elements. */
+  readonly #blocked = new Map<ClientOperation, Connection>();
+  /** The keys that the clients have used, the latest last. */
+  readonly #keys: (readonly string[])[] = [];
+  #keysUntilMs = 0;
+  /** The number of clients so far, readers included. */
+  #clients: number;
+
+  constructor(world: VirtualWorld, options: StrongSimulationOptions) {
+    this.#world = world;
+    this.#options = options;
+    this.#clients = options.clients;
+    this.target = new RaftTarget(world);
+    this.checker = { checkAgreed: () => this.#readEverywhere() };
+  }
+
+  behaviourOf(index: number, random: SeededRandom): Behaviour {
+    const { db, watches, onlyStrings, flushes } = this.#options;
+    const options = { prefix: `c${index}.`, isTimed: index % TIMED_EVERY === 0 && !onlyStrings, onlyStrings, flushes };
+    const requests = new RandomRequests(random, () => this.#keysNow(), watches, options);
+    return { db, pace: EAGER_PACE, next: connection => requests.next().map(each => this.#begin(connection, each)) };
+  }
+
+  /** A command on all keys depends on all that were ever used, so with flushes they stay the same. */
+  #keysNow(): readonly string[] {
+    const { nowMs } = this.#world.time;
+    const { keys, flushes } = this.#options;
+    if (nowMs >= this.#keysUntilMs) {
+      this.#keysUntilMs = flushes ? Number.POSITIVE_INFINITY : nowMs + KEYS_MS;
+      const first = keys * this.#keys.length;
+      this.#keys.push(Array.from({ length: keys }, (_, i) => `k${first + i}`));
+    }
+    return this.#keys.at(-1)!;
+  }
+
+  #begin(connection: Connection, request: StrongRequest, ended?: (operation: ClientOperation) => void): Request {
+    const { time } = this.#world;
+    const { command, queued } = request;
+    const operation: Recorded = {
+      connection: `${connection.name}@${connection.node}`,
+      command,
+      queued,
+      sentMs: time.nowMs,
+      repliedMs: undefined,
+      reply: undefined,
+    };
+    this.history.push(operation);
+    if (ADDING.includes(command[0]!)) this.#loseThoseWaitingFor(command[1]!);
+    if (isBlocking(command)) this.#blocked.set(operation, connection);
+    return {
+      commands: (command[0] === 'EXEC' ? [['MULTI'], ...queued, command] : [command]).map(toArgs),
+      ended: (outcome, reply) => {
+        this.#blocked.delete(operation);
+        if (outcome === 'lost') return;
+        operation.reply = toReply(reply, request);
+        operation.repliedMs = time.nowMs;
+        ended?.(operation);
+      },
+      describe: () => command.join(' '),
+    };
+  }
+
+  /** The key is about to get elements. Some clients that wait for them disconnect, perhaps while the server takes them. */
+  #loseThoseWaitingFor(key: string): void {
+    const { time, random } = this.#world;
+    for (const [operation, connection] of this.#blocked) {
+      if (!operation.command.includes(key) || !drawChance(random, LOST_WAITING)) continue;
+      time.in(TAKING_MS * drawFraction(random), () => {
+        if (this.#blocked.has(operation)) connection.close();
+      });
+    }
+  }
+
+  /** Reads all keys through every node, again and again until each has answered. */
+  #readEverywhere(): void {
+    const world = this.#world;
+    const unread = world.machines.intendedMembers().map(() => this.#keys.map(keys => new Set(keys)));
+    const readers = unread.map((keys, machine) => new SimClient(this.#clients++, world, this.#reader(machine, keys)));
+    const missing = () => unread.flatMap((keys, machine) => (keys.length > 0 ? nameOf(machine) : []));
+    for (const reader of readers) reader.start();
+    world.passUntil(() => missing().length === 0, READ_BOUND_MS);
+    for (const reader of readers) reader.stop();
+    if (missing().length === 0) return;
+    const what = `${READ_BOUND_MS} ms after the last fault no read succeeds through ${missing().join(', ')}`;
+    world.report({ kind: 'unavailable', what });
+  }
+
+  /** @param unread the keys of each time. A pipeline over those of two times would make the checker judge both at once. */
+  #reader(machine: number, unread: Set<string>[]): Behaviour {
+    const read = (connection: Connection, key: string): Request =>
+      this.#begin(connection, { command: ['EXEC'], queued: wholeReads(key) }, operation => {
+        if (outcomeOf(operation) === 'completed') unread[0]!.delete(key);
+        if (unread[0]!.size === 0) unread.shift();
+      });
+    const next = (connection: Connection) => Array.from(unread[0] ?? [], key => read(connection, key));
+    return { db: this.#options.db, pace: EAGER_PACE, machine, next };
+  }
+}
+
+/** Commands that together show everything that the key can hold. Most of them say that it has another type. */
+function wholeReads(key: string): readonly Command[] {
+  const ranges = ['LRANGE', 'ZRANGE'].map(name => [name, key, '0', '-1']);
+  return [['GET', key], ['HGETALL', key], ['SMEMBERS', key], ranges[0]!, [...ranges[1]!, 'WITHSCORES']];
+}
