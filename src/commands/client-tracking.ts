@@ -68,7 +68,7 @@ function track({ args, connection, reply, server }: CommandContext): void {
   const options = optionsOf(asked, connection.tracking);
   const overlap = overlapIn(asked.prefixes, connection.tracking?.prefixes ?? []);
   if (overlap !== undefined) return reply.errorBytes(`ERR ${overlap}. Prefixes for a single client must not overlap.`);
-  if (server.cluster === undefined) return reply.error(unfounded(server));
+  if (server.membership.cluster === undefined) return reply.error(unfounded(server.membership));
   const fill = server.deferReply(connection);
   server.tracking.begin(connection, options, error => fill(later => replyOutcome(later, error)));
 }

@@ -19,7 +19,7 @@ const MYID: ConnectionCommand = {
   name: 'myid',
   arity: 2,
   summary: 'Return the node id',
-  run: ({ reply, server }) => reply.bulkString(server.self.clusterNodeId),
+  run: ({ reply, server }) => reply.bulkString(server.membership.self.clusterNodeId),
 };
 
 const INFO: ConnectionCommand = {
@@ -37,12 +37,12 @@ const INFO: ConnectionCommand = {
 function clusterInfo(context: CommandContext): Readonly<Record<string, string | number>> {
   const { server, connection } = context;
   const ranges = served(context);
-  const nodes = server.nodes(connection.db);
+  const nodes = server.membership.nodes(connection.db);
   const slots = (counted: (range: ServedRange) => boolean) =>
     ranges.filter(counted).reduce((total, { first, last }) => total + last - first + 1, 0);
-  const epoch = server.cluster?.epoch ?? 0;
+  const epoch = server.membership.cluster?.epoch ?? 0;
   return {
-    cluster_state: server.cluster === undefined ? 'fail' : 'ok',
+    cluster_state: server.membership.cluster === undefined ? 'fail' : 'ok',
     cluster_slots_assigned: slots(() => true),
     cluster_slots_ok: slots(({ nodes }) => nodes[0]!.status === 'alive'),
     cluster_slots_pfail: slots(({ nodes }) => nodes[0]!.status === 'suspect'),
@@ -80,13 +80,13 @@ const NODES: ConnectionCommand = {
   summary: 'Get Cluster config for the node',
   run(context) {
     const { connection, reply, server } = context;
-    const nodes = server.nodes(connection.db);
-    reply.verbatim('txt', clusterNodesText(nodes, served(context), server.cluster?.epoch ?? 0));
+    const nodes = server.membership.nodes(connection.db);
+    reply.verbatim('txt', clusterNodesText(nodes, served(context), server.membership.cluster?.epoch ?? 0));
   },
 };
 
 function served({ connection, server }: CommandContext): ServedRange[] {
-  return servedRanges(server.slotRanges(connection.db));
+  return servedRanges(server.membership.slotRanges(connection.db));
 }
 
 const KEYSLOT: ConnectionCommand = {

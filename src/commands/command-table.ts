@@ -88,8 +88,8 @@ export class CommandTable {
     if (denied !== undefined) return denied;
     const isSubscriber = connection.subscriptions?.isSubscribed === true && connection.protocol === 2;
     if (isSubscriber && !command.allowsSubscriber) return notForSubscribers(command.fullName);
-    if (server.isLoading && !command.has('loading')) return LOADING;
-    if (command.needsCluster && server.cluster === undefined) return unfounded(server);
+    if (server.isLoading() && !command.has('loading')) return LOADING;
+    if (command.needsCluster && server.membership.cluster === undefined) return unfounded(server.membership);
     return hasTooLongKey(command, args) ? KEY_TOO_LONG : undefined;
   }
 }

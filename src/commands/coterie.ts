@@ -32,7 +32,7 @@ const NODES: ConnectionCommand = {
   summary: 'List the members of the cluster as this node sees them',
   complexity: 'O(N) where N is the number of members',
   run: ({ connection, reply, server }) => {
-    const nodes = server.nodes(connection.db);
+    const nodes = server.membership.nodes(connection.db);
     writeData(
       reply,
       nodes.map(node => describeNode(node, server.movesOf(node.name))),
@@ -86,7 +86,7 @@ const RING: ConnectionCommand = {
   complexity: 'O(N) where N is the number of members',
   run(context) {
     const { args, connection, reply, server } = context;
-    const replicas = server.replicasOf(connection.db, slotOf(args[2]!));
+    const replicas = server.membership.replicasOf(connection.db, slotOf(args[2]!));
     writeData(reply, {
       ...placeOf(context),
       replicas: replicas.map(node => ({
@@ -102,7 +102,7 @@ const RING: ConnectionCommand = {
 
 function placeOf({ args, connection, server }: CommandContext): ReplyFields {
   const keyspace = server.keyspaces().find(({ db }) => db === connection.db);
-  return { keyspace: keyspace?.name, slot: slotOf(args[2]!), epoch: server.cluster?.epoch };
+  return { keyspace: keyspace?.name, slot: slotOf(args[2]!), epoch: server.membership.cluster?.epoch };
 }
 
 /** The reply waits for the other replicas, in the connection's reply order. */

@@ -21,7 +21,7 @@ export function drill({ args, connection, reply, server }: CommandContext, about
   const down = isWord(args[2]!, 'down');
   if (!down && !isWord(args[2]!, 'up')) return reply.error(SYNTAX_ERROR);
   if (!server.faultCommands) return reply.error(FAULTS_ARE_OFF);
-  const names = server.nodes(connection.db).map(({ name }) => name);
+  const names = server.membership.nodes(connection.db).map(({ name }) => name);
   const wanted = about.map(parseName);
   const unknown = about.find((_, i) => !names.includes(wanted[i]!));
   if (unknown !== undefined) {

@@ -37,7 +37,7 @@ function clients(of: Server): InfoFields {
   const blocked = connections.flatMap(({ blocked }) => blocked ?? []);
   return {
     connected_clients: connections.length,
-    cluster_connections: of.nodes(0).filter(({ isSelf, linked }) => linked && !isSelf).length,
+    cluster_connections: of.membership.nodes(0).filter(({ isSelf, linked }) => linked && !isSelf).length,
     maxclients: of.settings().get('maxclients') ?? 0,
     blocked_clients: blocked.length,
     tracking_clients: connections.filter(({ tracking }) => tracking !== undefined).length,
@@ -86,7 +86,7 @@ function memory(of: Server): InfoFields {
  */
 function persistence(of: Server): InfoFields {
   const { disk } = of;
-  const loading = of.isLoading || of.cluster === undefined;
+  const loading = of.isLoading() || of.membership.cluster === undefined;
   return {
     loading: loading ? 1 : 0,
     async_loading: 0,
@@ -225,8 +225,8 @@ function cluster(_: Server, { db, initialDb }: Connection): InfoFields {
 
 /** Fields that Redis does not have. */
 function coterie(of: Server): InfoFields {
-  const nodes = of.nodes(0);
-  const { self, cluster } = of;
+  const nodes = of.membership.nodes(0);
+  const { self, cluster } = of.membership;
   const redisNames: readonly string[] = [...REDIS_COUNTERS, ...CPU_FIELDS];
   return {
     node_name: self.name,
@@ -234,7 +234,7 @@ function coterie(of: Server): InfoFields {
     zone: self.zone,
     cluster_id: cluster?.id ?? '',
     ring_epoch: cluster?.epoch ?? 0,
-    founded: cluster === undefined ? of.unfoundedReason : 'yes',
+    founded: cluster === undefined ? of.membership.unfoundedReason : 'yes',
     nodes: nodes.length,
     nodes_alive: nodes.filter(({ status }) => status === 'alive').length,
     nodes_refilling: nodes.filter(({ refilling }) => refilling).length,

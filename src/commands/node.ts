@@ -28,8 +28,8 @@ export const NODE: ConnectionCommand = {
 /** Without a name, this node leaves. */
 function changeRing({ args, connection, reply, server }: CommandContext, change: 'leave' | 'forget'): void {
   const named = args[3];
-  const names = server.nodes(connection.db).map(({ name }) => name);
-  const name = named === undefined ? server.self.name : parseName(named);
+  const names = server.membership.nodes(connection.db).map(({ name }) => name);
+  const name = named === undefined ? server.membership.self.name : parseName(named);
   if (named !== undefined && !names.includes(name))
     return reply.errorBytes(`ERR unknown node '${echo(named)}': the members are ${names.join(', ')}`);
   const fill = server.deferReply(connection);

@@ -25,7 +25,7 @@ const GET_MASTER: ConnectionCommand = {
   arity: 3,
   summary: 'Get port and address of a master instance',
   run({ reply, server }) {
-    const { host, port } = server.self.client;
+    const { host, port } = server.membership.self.client;
     writeData(reply, [host, String(port)]);
   },
 };
@@ -72,12 +72,12 @@ const noReplicas = (name: string): ConnectionCommand => ({
 });
 
 function othersOf(server: Server): readonly ServerNode[] {
-  return server.nodes(0).filter(({ isSelf, status }) => !isSelf && status === 'alive');
+  return server.membership.nodes(0).filter(({ isSelf, status }) => !isSelf && status === 'alive');
 }
 
 function masterOf(server: Server, name: string): ReplyFields {
   const counts = { 'num-slaves': '0', 'num-other-sentinels': String(othersOf(server).length), quorum: '1' };
-  return { ...instanceOf(server.self, name, 'master'), ...counts };
+  return { ...instanceOf(server.membership.self, name, 'master'), ...counts };
 }
 
 function instanceOf({ client, clusterNodeId }: ServerNode, name: string, flags: string): ReplyFields {

@@ -223,6 +223,19 @@ export interface SettingProblem {
 /** Whether to ask for the replica's version only, or also for the versions that lost. */
 export type ExplainWhat = 'version' | 'conflicts';
 
+/** The members and their slots, as this node knows them now. */
+export interface Membership {
+  /** Undefined until the cluster has been founded. */
+  readonly cluster: { readonly id: string; readonly epoch: number; readonly size: number } | undefined;
+  /** Why there is no cluster yet: "2 of 3 members seen". */
+  readonly unfoundedReason: string;
+  readonly self: ServerNode;
+  nodes(db: number): readonly ServerNode[];
+  slotRanges(db: number): readonly ServerSlotRange[];
+  /** The slot's preference list, in ring order. */
+  replicasOf(db: number, slot: number): readonly ServerNode[];
+}
+
 /** The node and its cluster, as commands see them. */
 export interface Server {
   readonly version: string;
@@ -236,7 +249,7 @@ export interface Server {
   wallMicros(): number;
   monotonicMs(): number;
   /** Whether the node is still reading its data from disk. */
-  readonly isLoading: boolean;
+  isLoading(): boolean;
   /** Undefined for a node that keeps everything in memory. */
   readonly disk: ServerDisk | undefined;
   /**
@@ -244,15 +257,7 @@ export interface Server {
    * with an error for clients if it failed.
    */
   backup(name: string, done: (made: MadeBackup) => void): void;
-  /** Undefined until the cluster has been founded. */
-  readonly cluster: { readonly id: string; readonly epoch: number; readonly size: number } | undefined;
-  /** Why there is no cluster yet: "2 of 3 members seen". */
-  readonly unfoundedReason: string;
-  readonly self: ServerNode;
-  nodes(db: number): readonly ServerNode[];
-  slotRanges(db: number): readonly ServerSlotRange[];
-  /** The slot's preference list, in ring order. */
-  replicasOf(db: number, slot: number): readonly ServerNode[];
+  readonly membership: Membership;
   keyspaces(): readonly ServerKeyspace[];
   keysInSlot(db: number, slot: number): number;
   /**

@@ -14,7 +14,7 @@ export const SESSION: ConnectionCommand = {
   complexity: 'O(N) where N is the number of versions that not all replicas have yet',
   run({ args, connection, reply, server }) {
     if (args.length > 3) return reply.error(wrongArity('coterie|session'));
-    if (server.cluster === undefined) return reply.errorBytes(unfounded(server));
+    if (server.membership.cluster === undefined) return reply.errorBytes(unfounded(server.membership));
     const token = args[2]?.toString('latin1');
     if (token === undefined) {
       const fill = server.deferReply(connection);

@@ -32,12 +32,12 @@ const MULTI: ConnectionCommand = {
   summary: 'Mark the start of a transaction block',
   run({ connection, ordered, reply, server }) {
     if (connection.transaction !== undefined) return reply.error('ERR MULTI calls can not be nested');
-    const isFounded = server.cluster !== undefined;
+    const isFounded = server.membership.cluster !== undefined;
     const isAtomic = ordered !== undefined;
     // A client sends the whole transaction without waiting for a reply, so it begins in any case.
     connection.transaction = { commands: [], bytes: 0, isRead: true, mayGrow: false, isAborted: !isFounded, isAtomic };
     if (isFounded) reply.ok();
-    else reply.error(unfounded(server));
+    else reply.error(unfounded(server.membership));
   },
 };
 

@@ -33,7 +33,7 @@ import type { DrillMessage } from './admin/drill-messages.ts';
 import { Drills } from './admin/drills.ts';
 import { Explainer } from './admin/explainer.ts';
 import { MemoryUse } from './admin/memory-use.ts';
-import { ServerView } from './admin/server-view.ts';
+import { serverOf } from './admin/server-view.ts';
 import { Visitors } from './admin/visitors.ts';
 import { Cluster, type NodeHost } from './cluster.ts';
 import { Reports } from './console/reports.ts';
@@ -87,6 +87,8 @@ export class Node {
   readonly monitors: Monitors;
   readonly tracking: KeyTracking;
   readonly actor: string;
+  /** The node and its cluster, as commands see them. */
+  readonly server: Server;
   readonly pubsub: PubSub;
   readonly memoryUse: MemoryUse;
   /** The clients of all nodes. */
@@ -111,7 +113,6 @@ export class Node {
   readonly #links: PeerLinks;
   readonly #sessions = new Map<number, Session>();
   readonly #addresses: PeerAddresses;
-  readonly #view: ServerView;
   readonly #environment: SessionEnvironment;
   readonly #incarnations = new ProcessIncarnations();
   readonly #processes: KnownProcesses;
@@ -189,8 +190,18 @@ export class Node {
       whenDurable: done => (this.storage === undefined ? done() : this.storage.whenDurable(done)),
     });
     this.users = this.#makeUsers();
-    this.#view = new ServerView(this, options, this.#guarded, this.#startedWallMs, drawHex(ports.random, 20));
-    this.memoryUse = new MemoryUse(ports.process, this.#view);
+    const feedPorts: FeedPorts = {
+      clock: this.#guard,
+      firstId: this.#firstOperationId,
+      timeoutMs: options.replication.requestTimeoutMs,
+      peers: () => this.#othersKnowing('feeds'),
+      send: ({ name }, message) => this.#sendControl(name, { kind: 'feed', message }, true),
+      soon: action => ports.soon(action),
+    };
+    this.monitors = new Monitors(feedPorts, this.#sessions);
+    this.tracking = new KeyTracking({ ...feedPorts, cluster: () => this.#cluster }, this.#sessions);
+    this.server = serverOf(this, options, this.#guarded, this.#startedWallMs);
+    this.memoryUse = new MemoryUse(ports.process, this.server);
     this.allClients = new AllClients(
       {
         self: options.name,
@@ -202,7 +213,7 @@ export class Node {
         send: (to, message, isOrdered) => this.#sendControl(to, { kind: 'clients', message }, isOrdered),
         later: action => ports.later(action),
       },
-      this.#view,
+      this.server,
     );
     this.reports = new Reports(this, options, {
       clock: this.#guard,
@@ -210,18 +221,8 @@ export class Node {
       peers: () => this.#othersKnowing('reports'),
       send: ({ name }, message) => this.#sendControl(name, { kind: 'report', message }),
     });
-    const feedPorts: FeedPorts = {
-      clock: this.#guard,
-      firstId: this.#firstOperationId,
-      timeoutMs: options.replication.requestTimeoutMs,
-      peers: () => this.#othersKnowing('feeds'),
-      send: ({ name }, message) => this.#sendControl(name, { kind: 'feed', message }, true),
-      soon: action => ports.soon(action),
-    };
-    this.monitors = new Monitors(feedPorts, this.#sessions);
-    this.tracking = new KeyTracking({ ...feedPorts, cluster: () => this.#cluster }, this.#sessions);
     this.visitors = new Visitors(this.users);
-    this.#environment = makeEnvironment(this, this.#view, this.#guard, options);
+    this.#environment = makeEnvironment(this, this.server, this.#guard, options);
     // No client may log in before the users on disk are known.
     if (this.storage !== undefined) this.pause.begin('all', Number.POSITIVE_INFINITY);
     this.storage?.load(
@@ -229,11 +230,6 @@ export class Node {
       identity => this.#makeCluster(identity),
       (identity, cluster) => this.#onRestored(identity, cluster),
     );
-  }
-
-  /** The node and its cluster, as commands see them. */
-  get server(): Server {
-    return this.#view;
   }
 
   get vitals(): Vitals | undefined {
@@ -668,7 +664,7 @@ export class Node {
       settings: this.settings,
       refusalOfChanges: () =>
         this.#cluster === undefined
-          ? unfounded(this.#view)
+          ? unfounded(this.server.membership)
           : refusalOfUserChanges(this.#cluster.peers, ({ name }) => outbox.supports(name, 'setting')),
       memberCount: () => this.#cluster?.peers.length ?? 1,
       askAboutFiles: (action, done) => {

@@ -4,6 +4,7 @@ import type { Connection } from '../../src/commands/context.ts';
 import { LatencySpikes } from '../../src/commands/latency-spikes.ts';
 import type {
   ExplainWhat,
+  Membership,
   QuarantinedRecord,
   ReplicaVersion,
   Server,
@@ -69,7 +70,8 @@ const KEYSPACE: ServerKeyspace = {
 };
 
 /** A `Server` whose state the tests set. It belongs to a cluster of three nodes. */
-export class FakeServer implements Server {
+export class FakeServer implements Server, Membership {
+  readonly membership: Membership = this;
   readonly channels = new PubSub({
     clock: { wallMs: () => this.wallMs(), monotonicMs: () => this.monotonicMs() },
     log: { info: () => {}, warn: () => {}, error: () => {} },
@@ -78,14 +80,14 @@ export class FakeServer implements Server {
     canSend: () => false,
     send: () => false,
   });
-  isLoading = false;
+  isLoading = (): boolean => false;
   disk: ServerDisk | undefined;
   version = '0.1.0';
   runId = 'a'.repeat(40);
   processId = 4242;
   port = 6379;
   startedWallMs = 1_760_000_000_000;
-  cluster: Server['cluster'] = { id: 'c1', epoch: 1, size: 3 };
+  cluster: Membership['cluster'] = { id: 'c1', epoch: 1, size: 3 };
   unfoundedReason = '2 of 3 members seen';
   members: readonly ServerNode[] = [fakeNode(1), fakeNode(2), fakeNode(3)];
   ranges: readonly ServerSlotRange[] = [];

@@ -98,7 +98,7 @@ describe('a node without a data-dir', () => {
 
 it('a loading node refuses to save, and says when it last did', () => {
   const { session } = sessionWithDisk();
-  session.server.isLoading = true;
+  session.server.isLoading = () => true;
   for (const words of [['SAVE'], ['BGSAVE'], ['COTERIE', 'BACKUP', 'monday']]) {
     expect(session.run(...words)).toBe('-LOADING Redis is loading the dataset in memory\r\n');
   }

@@ -254,23 +254,23 @@ describe('A node', () => {
     const { server } = nodes.nodes
       .get('n1')!
       .openSession({ id: 9, address: '', localAddress: '', queuedBytes: 0, unreadBytes: 0 }, () => {});
-    expect(server.nodes(0).map(({ name, status, isSelf }) => [name, status, isSelf])).toEqual([
+    expect(server.membership.nodes(0).map(({ name, status, isSelf }) => [name, status, isSelf])).toEqual([
       ['n1', 'alive', true],
       ['n2', 'alive', false],
       ['n3', 'alive', false],
     ]);
-    expect(server.nodes(0).reduce((sum, node) => sum + node.primarySlots, 0)).toBe(16_384);
-    expect(server.nodes(0).every(node => node.replicaSlots === 16_384)).toBe(true);
-    expect(new Set(server.nodes(0).map(node => node.clusterNodeId)).size).toBe(3);
-    expect(server.self.clusterNodeId).toMatch(/^[0-9a-f]{40}$/);
-    expect(server.slotRanges(1).reduce((sum, { first, last }) => sum + last - first + 1, 0)).toBe(16_384);
+    expect(server.membership.nodes(0).reduce((sum, node) => sum + node.primarySlots, 0)).toBe(16_384);
+    expect(server.membership.nodes(0).every(node => node.replicaSlots === 16_384)).toBe(true);
+    expect(new Set(server.membership.nodes(0).map(node => node.clusterNodeId)).size).toBe(3);
+    expect(server.membership.self.clusterNodeId).toMatch(/^[0-9a-f]{40}$/);
+    expect(server.membership.slotRanges(1).reduce((sum, { first, last }) => sum + last - first + 1, 0)).toBe(16_384);
     expect(
-      server
+      server.membership
         .replicasOf(1, 77)
         .map(node => node.name)
         .sort(),
     ).toEqual(['n1', 'n2', 'n3']);
-    expect([server.slotRanges(5), server.replicasOf(5, 77)]).toEqual([[], []]);
+    expect([server.membership.slotRanges(5), server.membership.replicasOf(5, 77)]).toEqual([[], []]);
     expect(server.keyspaces()).toMatchObject([
       { db: 0, readNeed: 1, writeNeed: 1, replicas: 3, durability: 'none' },
       { db: 1, readNeed: 2, writeNeed: 2, replicas: 3 },

@@ -50,8 +50,8 @@ async function answerKey({ node: { server }, response, url, admit }: Exchange): 
   const key = parseKey(text);
   if (!visitor.may([...wordsOf('COTERIE EXPLAIN'), key], db))
     return answerLine(response, 403, `This user may not run COTERIE EXPLAIN on this key in database ${db}.`);
-  if (server.cluster === undefined) return answerLine(response, 503, 'This node is not in a cluster yet.');
-  const redisCli = `${redisCliOf(server.self.client, visitor, server)} -n ${db}`;
+  if (server.membership.cluster === undefined) return answerLine(response, 503, 'This node is not in a cluster yet.');
+  const redisCli = `${redisCliOf(server.membership.self.client, visitor, server)} -n ${db}`;
   const versions = await new Promise<readonly ReplicaVersion[]>(resolve => server.explain(db, key, 'version', resolve));
   sendJson(response, keyViewOf(key, versions, server.wallMs(), redisCli));
 }

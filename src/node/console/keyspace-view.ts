@@ -77,7 +77,8 @@ function marginOfReplicas({ server }: Node, keyspace: ServerKeyspace, members: r
     nodes: new Set(living.filter(counts).map(({ view }) => view.name)),
   });
   const owners = members.map(({ view }) => view).filter(({ ring }) => ring !== 'joining');
-  const ranges = policy === 'mirror' ? [{ first: 0, last: SLOT_COUNT - 1, nodes: owners }] : server.slotRanges(db);
+  const ranges =
+    policy === 'mirror' ? [{ first: 0, last: SLOT_COUNT - 1, nodes: owners }] : server.membership.slotRanges(db);
   return marginOf(ranges, quorumOf(readNeed, reads), { ...quorumOf(writeNeed, writes), isSloppy: sloppy });
 }
 

@@ -21,7 +21,7 @@ export interface Member {
 /** Joins what SWIM says about the members with what they say themselves. */
 export function membersOf({ server, reports }: Node): readonly Member[] {
   const nowMs = server.monotonicMs();
-  return server.nodes(server.keyspaces()[0]!.db).map(node => {
+  return server.membership.nodes(server.keyspaces()[0]!.db).map(node => {
     const { name, zone, client, bus, version, ring } = node;
     const heard = reports.heardFrom(name);
     const { report, ageMs } = heard;

@@ -28,7 +28,7 @@ export function overviewOf(node: Node, reader: Reader): Overview {
 
 function clusterViewOf(node: Node, members: readonly Member[]): ClusterView {
   const { server, cluster } = node;
-  const known = { self: server.self.name, outside: outsideOf(node), nodes: members.map(({ view }) => view) };
+  const known = { self: server.membership.self.name, outside: outsideOf(node), nodes: members.map(({ view }) => view) };
   if (cluster === undefined || known.outside !== undefined)
     return { ...known, keyspaces: [], groups: [], ring: undefined };
   const keyspaces = server.keyspaces();
@@ -49,7 +49,7 @@ function clusterViewOf(node: Node, members: readonly Member[]): ClusterView {
 
 function outsideOf({ isLoading, cluster, server, isOutBecause }: Node): ClusterView['outside'] {
   if (isLoading) return { state: 'loading', reason: 'it is reading its disk' };
-  if (cluster === undefined) return { state: 'unfounded', reason: server.unfoundedReason };
+  if (cluster === undefined) return { state: 'unfounded', reason: server.membership.unfoundedReason };
   return isOutBecause === undefined ? undefined : { state: 'out', reason: isOutBecause };
 }
 

@@ -1,0 +1,167 @@
+import type { Membership, ServerNode, ServerSlotRange } from '../../commands/server.ts';
+import type { Database } from '../../keyspaces/engine.ts';
+import { type HashKey, halfSipHash } from '../../lib/half-sip-hash.ts';
+import { allMembers } from '../../membership/topology.ts';
+import type { Peer } from '../../placement/peer.ts';
+import type { NodeName, PeerIdentity } from '../../ports/outbox.ts';
+import type { Cluster } from '../cluster.ts';
+import type { Node } from '../node.ts';
+import type { NodeOptions } from '../node-options.ts';
+
+interface KeyspaceView {
+  readonly version: number;
+  readonly nodes: readonly ServerNode[];
+  ranges: readonly ServerSlotRange[] | undefined;
+}
+
+/** The members and their slots, as commands see them. */
+export class MembershipView implements Membership {
+  readonly #node: Node;
+  readonly #options: NodeOptions;
+  #cluster: Membership['cluster'];
+  /** The last view of each keyspace. It is valid while `Node.viewVersion` stays the same. */
+  readonly #views = new Map<number, KeyspaceView>();
+  /** Ids for Redis Cluster's commands, by node name. */
+  readonly #nodeIds = new Map<NodeName, string>();
+
+  constructor(node: Node, options: NodeOptions) {
+    this.#node = node;
+    this.#options = options;
+  }
+
+  get cluster(): Membership['cluster'] {
+    const cluster = this.#node.cluster;
+    if (cluster === undefined) return undefined;
+    const { epoch, members } = cluster.topology;
+    if (this.#cluster?.epoch !== epoch) this.#cluster = { id: cluster.id, epoch, size: members.length };
+    return this.#cluster;
+  }
+
+  get unfoundedReason(): string {
+    const { candidatesSeen } = this.#node;
+    const { expectNodes } = this.#options;
+    return `${candidatesSeen} of ${expectNodes} members seen${candidatesSeen < expectNodes ? '' : ', looking for more'}`;
+  }
+
+  get self(): ServerNode {
+    const self = this.nodes(this.#options.defaultKeyspace).find(node => node.isSelf);
+    // A node that has left is not on the list, but still answers.
+    return self ?? this.#describe(this.#node.identity(), undefined, 0, 0);
+  }
+
+  nodes(db: number): readonly ServerNode[] {
+    return this.#viewOf(db).nodes;
+  }
+
+  /** Returns the same array until something in it changes, so that the reply made from it can be cached. */
+  slotRanges(db: number): readonly ServerSlotRange[] {
+    const view = this.#viewOf(db);
+    view.ranges ??= this.#rangesOf(db, view.nodes);
+    return view.ranges;
+  }
+
+  replicasOf(db: number, slot: number): readonly ServerNode[] {
+    const nodes = this.nodes(db);
+    const replicas = this.#databaseOf(db)?.replicasOf(slot) ?? [];
+    return replicas.map(peer => nodes.find(({ name }) => name === peer.name)!);
+  }
+
+  /** Undefined until the cluster is known. */
+  #databaseOf(db: number): Database | undefined {
+    return this.#node.cluster?.databases.get(db);
+  }
+
+  #viewOf(db: number): KeyspaceView {
+    const version = this.#node.viewVersion;
+    let view = this.#views.get(db);
+    if (view?.version !== version) {
+      view = { version, nodes: this.#nodesOf(db), ranges: undefined };
+      this.#views.set(db, view);
+    }
+    return view;
+  }
+
+  #nodesOf(db: number): readonly ServerNode[] {
+    const cluster = this.#node.cluster;
+    if (cluster === undefined) return [this.#describe(this.#node.identity(), undefined, 0, 0)];
+    const counts = this.#slotCounts(cluster, db);
+    const places = allMembers(cluster.topology);
+    return cluster.peers.map(peer => {
+      const place = places.find(member => member.name === peer.name)!;
+      const believed = this.#node.memberOf(peer.name)?.identity;
+      const identity = peer.isSelf ? this.#node.identity() : (believed ?? { ...place, actor: '', clusterId: '' });
+      const { primary, replica } = counts.get(peer)!;
+      return this.#describe(identity, peer, primary, replica);
+    });
+  }
+
+  #rangesOf(db: number, nodes: readonly ServerNode[]): readonly ServerSlotRange[] {
+    const cluster = this.#node.cluster;
+    const database = this.#databaseOf(db);
+    if (cluster === undefined || database === undefined) return [];
+    const { owners } = cluster;
+    const byName = new Map(nodes.map(node => [node.name, node]));
+    return cluster.ring.slotRanges(database.replicaCount).map(({ first, last, members }) => {
+      const replicas = members.map(index => byName.get(owners[index]!.name)!);
+      const live = replicas.filter(isUp);
+      return { first, last, nodes: [...live, ...replicas.filter(node => !isUp(node))] };
+    });
+  }
+
+  #describe(identity: PeerIdentity, peer: Peer | undefined, primarySlots: number, replicaSlots: number): ServerNode {
+    const { name, actor, client, bus, zone, weight } = identity;
+    const isSelf = name === this.#options.name;
+    const member = this.#node.memberOf(name);
+    return {
+      name,
+      clusterNodeId: this.#nodeId(name),
+      actor,
+      client,
+      bus,
+      zone,
+      weight,
+      isSelf,
+      status: isSelf ? 'alive' : (member?.status ?? 'unknown'),
+      linked: isSelf || (peer?.linked ?? false),
+      refilling: peer?.rebuilding ?? false,
+      heldDown: this.#node.drills.isDown(name),
+      clockOff: peer?.clockOff ?? false,
+      ring: this.#node.ringChanges?.placeOf(name) ?? 'none',
+      primarySlots,
+      replicaSlots,
+      version: isSelf ? this.#options.version : this.#node.versionOf(name),
+    };
+  }
+
+  #slotCounts(cluster: Cluster, db: number): Map<Peer, { primary: number; replica: number }> {
+    const counts = new Map(cluster.peers.map(peer => [peer, { primary: 0, replica: 0 }]));
+    const replicas = this.#databaseOf(db)?.replicaCount ?? 1;
+    const table = cluster.ring.table(replicas);
+    for (const [list, slots] of table.slotsByList().entries()) {
+      for (const [rank, index] of table.lists[list]!.entries()) {
+        const count = counts.get(cluster.owners[index]!)!;
+        count.replica += slots;
+        if (rank === 0) count.primary += slots;
+      }
+    }
+    return counts;
+  }
+
+  /**
+   * A 160-bit hash of the name. Clients of Redis Cluster identify a node by such an id, and it must survive a restart.
+   */
+  #nodeId(name: NodeName): string {
+    let id = this.#nodeIds.get(name);
+    if (id === undefined) {
+      const bytes = Buffer.from(name);
+      const words = [0, 1, 2, 3, 4].map(word => halfSipHash(bytes, [word, 0x636f7465] satisfies HashKey));
+      id = words.map(word => word.toString(16).padStart(8, '0')).join('');
+      this.#nodeIds.set(name, id);
+    }
+    return id;
+  }
+}
+
+function isUp(node: ServerNode): boolean {
+  return node.status === 'alive' || node.status === 'suspect';
+}
