@@ -1,5 +1,5 @@
 /*
- * The values that have elements, as commands see them. Only strong keyspaces have them.
+ * The values that have elements, as commands see them.
  *
  * Elements come as views of the store's memory, valid until the next change of any key. `ReplyWriter.bulk` takes them as
  * they are: it copies short ones, and long ones never change. What is passed in is copied.
@@ -8,12 +8,17 @@
  * Positions count from 0. `visit` stops at the end of the collection. What it calls must not change a key.
  */
 
+/**
+ * `sum`: the number is the one before plus an amount. Where replicas merge, what others add at the same time counts, too.
+ */
+export type Origin = 'sum';
+
 /** Fields with values, in an order of their own: that in which they came, as long as the hash is small. */
 export interface Hash {
   readonly size: number;
   get(field: Uint8Array): Buffer | undefined;
   /** @returns whether the field is new. */
-  set(field: Uint8Array, value: Uint8Array): boolean;
+  set(field: Uint8Array, value: Uint8Array, origin?: Origin): boolean;
   /** @returns whether the hash had the field. */
   delete(field: Uint8Array): boolean;
   visit(from: number, count: number, each: (field: Buffer, value: Buffer) => void): void;
@@ -53,7 +58,9 @@ export interface SortedSet {
   readonly size: number;
   score(member: Uint8Array): number | undefined;
   /** Adds the member, or gives it another score. @returns whether it is new. */
-  set(member: Uint8Array, score: number): boolean;
+  set(member: Uint8Array, score: number, origin?: Origin): boolean;
+  /** The member was given the score that it has. Where replicas merge, that is a write: it outlives a concurrent removal. */
+  confirm?(member: Uint8Array): void;
   delete(member: Uint8Array): boolean;
   /** Removes the members from a position on. */
   remove(position: number, count: number): void;

@@ -1,3 +1,4 @@
+import { isFieldKey } from '../lib/field-key.ts';
 import { MAX_KEY_BYTES } from '../lib/key-name.ts';
 import { authorize } from './acl/authorization.ts';
 import type { Command } from './command.ts';
@@ -8,6 +9,7 @@ import {
   LOADING,
   NO_AUTH,
   notForSubscribers,
+  RESERVED_KEY,
   unfounded,
   unknownCommand,
   unknownSubcommand,
@@ -90,13 +92,14 @@ export class CommandTable {
     if (isSubscriber && !command.allowsSubscriber) return notForSubscribers(command.fullName);
     if (server.isLoading() && !command.has('loading')) return LOADING;
     if (command.needsCluster && server.membership.cluster === undefined) return unfounded(server.membership);
-    return hasTooLongKey(command, args) ? KEY_TOO_LONG : undefined;
+    return errorInKeys(command, args);
   }
 }
 
-function hasTooLongKey(command: RegisteredCommand, args: readonly Buffer[]): boolean {
+function errorInKeys(command: RegisteredCommand, args: readonly Buffer[]): string | undefined {
   for (const index of command.keyIndexes(args)) {
-    if (args[index]!.length > MAX_KEY_BYTES) return true;
+    if (args[index]!.length > MAX_KEY_BYTES) return KEY_TOO_LONG;
+    if (isFieldKey(args[index]!)) return RESERVED_KEY;
   }
-  return false;
+  return undefined;
 }

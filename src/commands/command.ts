@@ -97,7 +97,10 @@ export interface KeyCommand extends Description {
   run(context: KeyCommandContext): void;
 }
 
-/** A command on keys that only a strong keyspace has, because it needs one order of all commands. */
+/**
+ * A command that reads and writes keys in one step, as the replicas of a strong keyspace can. Other keyspaces have it only
+ * if it is on hashes, sets or sorted sets: there a replica runs it on its own fields (`keyspaces/fields`).
+ */
 export interface OrderedCommand extends Description {
   readonly scope: 'ordered-keys';
   /** Only for a command that waits until there is something to take. */

@@ -38,10 +38,11 @@ function mergeConflicts(versions: readonly ReplicaVersion[]): readonly ReplyFiel
     }
   }
   const latestFirst = [...byDot.values()].sort((a, b) => stampOf(b.conflict) - stampOf(a.conflict));
-  return latestFirst.map(({ conflict: { dot, writtenMs, length, value }, seenBy }) => ({
+  return latestFirst.map(({ conflict: { dot, writtenMs, field, length, value }, seenBy }) => ({
     dot,
     'written-ms': writtenMs,
     status: length === undefined ? 'tombstone' : 'value',
+    field,
     length,
     value,
     'seen-by': seenBy,

@@ -45,8 +45,14 @@ export interface KeyAccess {
   /**
    * Reads a string, and does something with it in pieces, between which others are served. The value stays as it is
    * meanwhile, whatever they write.
+   *
+   * @param forCollection a command for `MergingKeys.call` that takes its place if the key has a collection.
    */
-  readInPieces(key: Buffer, begin: (value: Uint8Array | undefined) => LongRead): void;
+  readInPieces(
+    key: Buffer,
+    begin: (value: Uint8Array | undefined) => LongRead,
+    forCollection?: readonly Buffer[],
+  ): void;
   /** Without `wantsValue` only existence, length and expiry are known. */
   readAll(keys: readonly Buffer[], wantsValue: boolean, project: ReadsReply): void;
   /** A SET without options. */
@@ -57,6 +63,12 @@ export interface KeyAccess {
    * begins, because there may be a million.
    */
   writeAll(keys: readonly Buffer[], mutationOf: (index: number) => Mutation, project: WritesReply): void;
+}
+
+/** The keys of a keyspace whose replicas merge. */
+export interface MergingKeys extends KeyAccess {
+  /** Has replicas of its keys run a command on hashes, sets or sorted sets. */
+  call(args: readonly Buffer[]): void;
 }
 
 /** A transaction between MULTI and EXEC. */
@@ -292,7 +304,7 @@ export interface AnyContext {
 }
 
 export interface KeyCommandContext extends AnyContext {
-  readonly keys: KeyAccess;
+  readonly keys: MergingKeys | OrderedKeys;
 }
 
 export interface OrderedCommandContext extends KeyCommandContext {
@@ -318,6 +330,7 @@ export type ReplicaContext = OrderedCommandContext & KeyspaceContext & Publisher
 
 /** What a command has on the node that the client asks. */
 export interface CommandContext extends KeyCommandContext, KeyspaceContext, PublisherContext {
+  readonly keys: MergingKeys;
   readonly connection: Connection;
   readonly server: Server;
   /** Those of the connection. */

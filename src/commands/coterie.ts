@@ -131,6 +131,7 @@ function describeVersion(version: ReplicaVersion): ReplyFields {
     status: version.status,
     refilling: yesOrNo(version.refilling),
     dot: version.dot,
+    digest: version.digest,
     'written-ms': version.writtenMs,
     type: version.type,
     length: version.length,

@@ -16,7 +16,7 @@ import type { Found } from '../store/outcome.ts';
 import type { SortedSet } from './collections.ts';
 import { FIRST_ARGUMENT, type KeyCommand } from './command.ts';
 import { isOrdered } from './compare-and-set.ts';
-import type { OrderedKeys } from './context.ts';
+import type { LongRead, OrderedKeys } from './context.ts';
 import { MAX_REPLY_BYTES, replyTooLong } from './errors.ts';
 import { visitReversed } from './sorted-set-command.ts';
 import { openStream } from './streams/stream-command.ts';
@@ -36,20 +36,22 @@ export const DUMP: KeyCommand = {
   run({ args, keys, reply }) {
     const key = args[1]!;
     if (isOrdered(keys)) return dumpInPieces(keys, key, reply);
-    keys.readInPieces(key, value => {
-      if (value === undefined) return { steps: 0, run: () => true, reply: later => later.nullBulk() };
-      const payload = payloadOf(value);
-      return {
-        steps: payload.blocks,
-        run(from, to) {
-          payload.addBlocks(from, to);
-          return false;
-        },
-        reply: later => later.bulk(payload.seal()),
-      };
-    });
+    keys.readInPieces(key, dumpString, args);
   },
 };
+
+function dumpString(value: Uint8Array | undefined): LongRead {
+  if (value === undefined) return { steps: 0, run: () => true, reply: later => later.nullBulk() };
+  const payload = payloadOf(value);
+  return {
+    steps: payload.blocks,
+    run(from, to) {
+      payload.addBlocks(from, to);
+      return false;
+    },
+    reply: later => later.bulk(payload.seal()),
+  };
+}
 
 function dumpInPieces(keys: OrderedKeys, key: Buffer, reply: ReplyWriter): void {
   const found = keys.find(key);

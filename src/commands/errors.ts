@@ -2,12 +2,13 @@ import { MAX_KEY_BYTES } from '../lib/key-name.ts';
 import { MAX_PATTERN_BYTES } from './glob.ts';
 
 export { NOT_A_FLOAT, NOT_AN_INTEGER } from '../store/addition.ts';
+export { WRONG_TYPE } from '../store/value-type.ts';
 
 /** In the words of Redis 7. */
 export const SYNTAX_ERROR = 'ERR syntax error';
-export const WRONG_TYPE = 'WRONGTYPE Operation against a key holding the wrong kind of value';
 /** In the words that Redis uses for a value that is too long. */
 export const KEY_TOO_LONG = `ERR key exceeds maximum allowed size (${MAX_KEY_BYTES} bytes)`;
+export const RESERVED_KEY = 'ERR keys that begin with "\\x00coterie" are reserved';
 /** Redis's greatest length of a string, its default `proto-max-bulk-len`. */
 export const MAX_STRING_BYTES = 512 << 20;
 export const STRING_TOO_LONG = 'ERR string exceeds maximum allowed size (proto-max-bulk-len)';

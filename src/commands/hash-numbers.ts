@@ -44,7 +44,7 @@ function addToField({ args, keys, reply }: OrderedCommandContext, isInteger: boo
   const hash = keys.openHash(key!);
   const result = sumWith(hash.get(field!), addition);
   if ('error' in result) return reply.error(OF_HASH_VALUE.get(result.error) ?? result.error);
-  hash.set(field!, Buffer.from(result.sum));
+  hash.set(field!, Buffer.from(result.sum), 'sum');
   if (isInteger) reply.integer(BigInt(result.sum));
   else reply.bulkString(result.sum);
 }

@@ -8,9 +8,10 @@ import {
   type KeyPositions,
   keyIndexes,
   NO_KEYS,
+  type OrderedCommand,
 } from './command.ts';
 import { CommandNames } from './command-names.ts';
-import type { CommandContext, ReplicaContext } from './context.ts';
+import type { CommandContext, OrderedCommandContext, ReplicaContext } from './context.ts';
 import { NEEDS_SCRIPTS, needsOrder } from './errors.ts';
 import { isKeyEvent, type KeyEvent } from './key-events.ts';
 
@@ -120,6 +121,17 @@ export class RegisteredCommand {
     this.#runOnReplica(context);
   }
 
+  /** Whether a replica of a keyspace that merges can run this call on the fields of a key. */
+  mayMerge(args: readonly Buffer[]): boolean {
+    const isOnValues = merges(this.definition) || this.fullName === 'dump' || this.fullName === 'restore';
+    return isOnValues && this.acceptsArgumentCount(args.length);
+  }
+
+  /** Runs a call for which `mayMerge` is true. */
+  runOnFields(context: OrderedCommandContext): void {
+    (this.definition as OrderedCommand).run(context);
+  }
+
   /** How this call uses one of its keys, as Redis's key flags. @param index 0 for the first key. */
   keyFlags(args: readonly Buffer[], index: number): readonly string[] {
     const { keyFlags = [], keyFlagsOf, optionalKeys, laterKeyFlags = optionalKeys?.[0]?.flags } = this.definition;
@@ -165,11 +177,19 @@ function handlerOnReplica(definition: Command): (context: ReplicaContext) => voi
   return () => assert(false, `Cannot run ${name} on a replica: it needs the client's node`);
 }
 
+/** Whether it is a command on hashes, sets or sorted sets that needs no order of all commands. */
+export function merges(definition: Command): boolean {
+  if (definition.scope !== 'ordered-keys' || definition.blocking !== undefined) return false;
+  const { name, group } = definition;
+  return ['hash', 'set', 'sorted-set', 'geo'].includes(group) || ['rename', 'renamenx', 'copy'].includes(name);
+}
+
 /** A node refuses what only the replicas of a strong keyspace can run: the client has selected another one. */
 function handlerOnNode(definition: Command): (context: CommandContext) => void {
   if (definition.scope === 'scripts')
     return definition.runWithoutScripts ?? (({ reply }) => reply.error(NEEDS_SCRIPTS));
   if (definition.scope !== 'ordered-keys') return definition.run;
+  if (merges(definition)) return ({ args, keys }) => keys.call(args);
   const error = needsOrder(definition.name.toUpperCase());
   return ({ reply }) => reply.error(error);
 }

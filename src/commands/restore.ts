@@ -5,7 +5,6 @@ import { FIRST_ARGUMENT, type KeyCommand } from './command.ts';
 import { CommandError, replyingErrors } from './command-error.ts';
 import { isOrdered } from './compare-and-set.ts';
 import type { KeyCommandContext, OrderedKeys } from './context.ts';
-import { needsOrder } from './errors.ts';
 import { parseRestoreOptions, parseTtl, type RestoreOptions, restoredExpiry } from './restore-options.ts';
 import { refuseWithoutRoom, refusingDamage, restoreCollection } from './restored-collection.ts';
 
@@ -33,12 +32,13 @@ export const RESTORE: KeyCommand = {
     replyingErrors(reply, () => {
       const options = parseRestoreOptions(args);
       if (isOrdered(keys)) restoreInPieces(context, keys, options);
-      else restoreString(context, options);
+      else if (args[3]![0] === ENCODING.string) restoreString(context, options);
+      else keys.call(args);
     });
   },
 };
 
-/** In a keyspace that has only strings. */
+/** In a keyspace whose replicas merge. */
 function restoreString({ args, keys, server }: KeyCommandContext, { replaces, isAbsolute }: RestoreOptions): void {
   const [, key, time, serialized] = args;
   try {
@@ -46,8 +46,7 @@ function restoreString({ args, keys, server }: KeyCommandContext, { replaces, is
     if (serialized!.length > MAX_BYTES_AT_ONCE) throw new CommandError(TOO_LONG);
     const payload = new Payload(serialized!);
     payload.addBlocks(0, payload.blocks);
-    const value = refusingDamage(() => stringIn(payload));
-    if (value === undefined) throw new CommandError(needsOrder('RESTORE of such a value'));
+    const value = refusingDamage(() => stringIn(payload))!;
     const expiry = restoredExpiry(ttl, isAbsolute, server.wallMs());
     keys.write(key!, { kind: 'set', value, expiry, condition: replaces ? 'always' : 'absent' }, (reply, { applied }) =>
       applied ? reply.ok() : reply.error(BUSY_KEY),
@@ -59,7 +58,7 @@ function restoreString({ args, keys, server }: KeyCommandContext, { replaces, is
   }
 }
 
-/** In a strong keyspace. */
+/** On a replica. */
 function restoreInPieces(
   context: KeyCommandContext,
   keys: OrderedKeys,

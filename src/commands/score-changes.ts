@@ -88,7 +88,11 @@ export function setScores(
     for (let i = from; i < to; i++) {
       const member = memberAt(i);
       const held = members.score(member);
-      if (held === scores[i] || !allows(options, held, scores[i]!)) continue;
+      if (!allows(options, held, scores[i]!)) continue;
+      if (held === scores[i]) {
+        members.confirm?.(member);
+        continue;
+      }
       members.set(member, scores[i]!);
       if (held === undefined) added++;
       else updated++;
@@ -110,7 +114,7 @@ function increment(
   if (Number.isNaN(score) && !isLeftOut) throw new CommandError('ERR resulting score is not a number (NaN)');
   if (!allows(options, held, score)) return reply.nullBulk();
   if (score !== held) {
-    members.set(member, score);
+    members.set(member, score, 'sum');
     keys.notify(args[1]!, 'zincr');
   }
   reply.double(score);

@@ -76,8 +76,10 @@ export interface ReplicaVersion {
   readonly refilling: boolean;
   /** `dot` is `<actor>@<stamp>`, `writtenMs` is Unix milliseconds. */
   readonly dot?: string | undefined;
+  /** Instead of a dot, for a collection whose fields merge: equal on replicas that have the same fields. */
+  readonly digest?: string | undefined;
   readonly writtenMs?: number | undefined;
-  /** As in the reply to `TYPE`. Only from keyspaces that have several types. */
+  /** As in the reply to `TYPE`. Absent for a string in a keyspace whose replicas merge. */
   readonly type?: string | undefined;
   /** Bytes of a string. */
   readonly length?: number | undefined;
@@ -96,6 +98,8 @@ export interface ReplicaConflict {
   /** `dot` is `<actor>@<stamp>`, `writtenMs` is Unix milliseconds. */
   readonly dot: string;
   readonly writtenMs: number;
+  /** The field or member, if the version was of one. */
+  readonly field?: Uint8Array | undefined;
   /** In bytes; undefined if the version was a deletion. */
   readonly length?: number | undefined;
   /** Omitted if the reply would become too large. */

@@ -31,6 +31,7 @@ import type { ProcessFacts } from '../topology/group-members.ts';
 import type { VoterCandidate } from '../topology/voters.ts';
 import type { Encoded } from '../wire/message-type.ts';
 import type { Durability } from './durability.ts';
+import type { MergingCollections } from './fields/merging-collections.ts';
 import type { KeyspaceEvents } from './keyspace-events.ts';
 import type { OrderedCommands } from './ordered-request.ts';
 import type { DurabilityMode, KeyspacePolicy } from './policy.ts';
@@ -48,6 +49,8 @@ export type Database = KeyedDatabase | OrderedDatabase;
 /** A keyspace that runs operations on single keys. */
 export interface KeyedDatabase extends AnyDatabase {
   readonly commands?: undefined;
+  /** The hashes, sets and sorted sets of which this node is a replica. */
+  readonly collections: MergingCollections;
   /**
    * Makes the memory of a new client session, which the operations below get back. Undefined if no session needs one
    * here, because the keyspace has no session guarantees.
@@ -59,7 +62,7 @@ export interface KeyedDatabase extends AnyDatabase {
    * The fast path of a read. It allocates nothing.
    *
    * @param need R.
-   * @returns the live value, or undefined if there is none; valid until the caller returns.
+   * @returns the live string, or undefined if the key has no value; valid until the caller returns.
    */
   findHere(slot: number, key: Buffer, need: number, memory?: SessionMemory): Found | undefined | typeof ASK_OTHERS;
   /**
@@ -106,7 +109,7 @@ interface AnyDatabase {
    * between `from` and the page's `next` is on the page, once. `done` is called once, now or later.
    *
    * @param limit about how many keys.
-   * @param type leaves out keys of other types. Only for an `OrderedDatabase`: the others have nothing but strings.
+   * @param type leaves out keys of other types.
    */
   listKeys(from: KeyPlace, limit: number, done: (page: KeyPage | Unavailable) => void, type?: string): void;
   /** Counts the keys of the whole keyspace, each once. `done` is called once, now or later. */
@@ -379,16 +382,18 @@ export interface EngineStorage {
   noteCompleteness(isClosing: boolean): void;
 }
 
-/**
- * The answer to an addition while a member runs version 0.1.0, which cannot read its record; undefined if there is none.
- */
-export function refusalOfCounters(
+/** The answer to a write while a member runs a version that cannot read its records; undefined if there is none. */
+export function refusalForOldMembers(
+  operation: KeyOperation,
   peers: readonly Peer[],
   supports: EngineHost['supports'],
 ): Extract<Outcome, { status: 'unavailable' }> | undefined {
-  const old = peers.find(peer => !peer.isSelf && peer.linked && !supports(peer, 'counters'));
+  const isAddition = operation.kind === 'write' && operation.mutation.kind === 'add';
+  if (!isAddition && !(operation.kind === 'call' && operation.isWrite)) return undefined;
+  const old = peers.find(peer => !peer.isSelf && peer.linked && !supports(peer, isAddition ? 'counters' : 'fields'));
   if (old === undefined) return undefined;
-  return { status: 'unavailable', reason: `${old.name} runs a version that cannot count here: upgrade it first` };
+  const what = isAddition ? 'cannot count here' : 'has no hashes, sets and sorted sets here';
+  return { status: 'unavailable', reason: `${old.name} runs a version that ${what}: upgrade it first` };
 }
 
 /** Describes a keyspace of which this node has no data. */

@@ -42,13 +42,24 @@ export class KeyspaceEvents {
 
   /** The sink for the outcome of an operation, which also publishes what that has changed. */
   following(operation: KeyOperation, sink: OutcomeSink, clock: Clock): OutcomeSink {
-    if (!this.followCommands || operation.kind === 'read') return sink;
+    if (!this.followCommands || operation.kind !== 'write') return sink;
     const { db, key, mutation } = operation;
     return {
       complete: outcome => {
         sink.complete(outcome);
         if (outcome.status !== 'written' || !outcome.applied) return;
         for (const event of eventsOf(mutation, clock.wallMs())) this.publish(db, Buffer.from(key), event);
+      },
+    };
+  }
+
+  /** The sink for the outcome of a call, which also publishes the events of its command. */
+  followingCall({ db, key }: KeyOperation, events: readonly KeyEvent[], sink: OutcomeSink): OutcomeSink {
+    if (events.length === 0) return sink;
+    return {
+      complete: outcome => {
+        sink.complete(outcome);
+        if (outcome.status === 'replied') for (const event of events) this.publish(db, Buffer.from(key), event);
       },
     };
   }

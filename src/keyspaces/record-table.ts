@@ -1,8 +1,9 @@
 import type { Actors } from '../clock/actors.ts';
 import { ByteReader } from '../lib/byte-reader.ts';
 import { ByteWriter } from '../lib/byte-writer.ts';
+import { isFieldKey } from '../lib/field-key.ts';
 import type { Disk } from '../ports/disk.ts';
-import type { DiskTable } from '../store/disk-tables.ts';
+import { type DiskTable, FIELDS_SCHEMA } from '../store/disk-tables.ts';
 import type { StoredRecord } from '../store/record.ts';
 import type { RecordJournal } from '../store/record-journal.ts';
 import { MAX_INLINE_VALUE } from '../store/record-layout.ts';
@@ -25,8 +26,8 @@ export interface RecordPlace {
 /** The store and the bus keep such a value by reference, and so does the disk: a copy would take too long. */
 export const LARGE_BYTES = 1 << 20;
 
-/** How changes reach a disk. */
-export type Changes = Pick<Disk, 'put' | 'delete' | 'deleteRange'>;
+/** How changes reach a disk. Only records of fields need a schema. */
+export type Changes = Pick<Disk, 'put' | 'delete' | 'deleteRange'> & Partial<Pick<Disk, 'requireSchema'>>;
 
 /**
  * The records of one keyspace on disk.
@@ -53,6 +54,7 @@ export class RecordTable implements RecordJournal {
   }
 
   recordStored(slot: number, key: Uint8Array, record: StoredRecord): void {
+    if (isFieldKey(key)) this.#disk.requireSchema?.(FIELDS_SCHEMA);
     const out = this.#value;
     out.reset();
     this.#codec.writeVersion(out, record);

@@ -6,7 +6,8 @@ import type { Clock } from '../ports/clock.ts';
 import type { NodeName } from '../ports/outbox.ts';
 import type { ConflictJournal } from '../store/conflict-journal.ts';
 import { NEVER } from '../store/record.ts';
-import type { RecordStore } from '../store/record-store.ts';
+import type { StringsAndCollections } from './fields/all-keys.ts';
+import { fieldIn, pendingExpiryOf, typeOfName } from './fields/field-names.ts';
 
 /** Bytes of values that one replica tells of versions that lost against concurrent ones. */
 const MAX_CONFLICT_BYTES = 1 << 20;
@@ -19,8 +20,7 @@ interface VersionHost {
 
 /** Describes a node's record of a key, for `COTERIE EXPLAIN` and `COTERIE CONFLICTS`. */
 export function describeVersion(
-  store: RecordStore,
-  conflicts: ConflictJournal,
+  { store, collections, conflicts }: StringsAndCollections & { readonly conflicts: ConflictJournal },
   key: Uint8Array,
   what: ExplainWhat,
   { self, clock, actors }: VersionHost,
@@ -28,12 +28,26 @@ export function describeVersion(
   const node = self.name;
   const lost = what === 'conflicts' ? { conflicts: conflictsOf(key, conflicts, actors) } : {};
   const ref = store.find(slotOf(key), store.hashOf(key), key);
+  const isString = ref !== 0 && store.isLive(ref, clock.wallMs());
+  const { tally, shown, nowMs } = collections.stateOf(key, clock.wallMs());
+  if (tally !== undefined && !isString) {
+    const expiryAtMs = pendingExpiryOf(tally, nowMs);
+    return {
+      node,
+      status: shown.type === undefined ? 'tombstone' : 'value',
+      digest: tally.digest.map(word => word.toString(16).padStart(8, '0')).join(''),
+      writtenMs: wallMsOf(tally.newest),
+      ...(shown.type !== undefined && { type: shown.type, elements: shown.size }),
+      ...(expiryAtMs !== NEVER && { expiryAtMs }),
+      ...lost,
+    };
+  }
   if (ref === 0) return { node, status: 'absent', ...lost };
   const { dot, vector } = store.read(ref);
   const expiryAtMs = store.expiryAtMs(ref);
   return {
     node,
-    status: store.isLive(ref, clock.wallMs()) ? 'value' : 'tombstone',
+    status: isString ? 'value' : 'tombstone',
     dot: actors.dotText(dot),
     writtenMs: wallMsOf(dot.stamp),
     length: store.valueLength(ref),
@@ -45,11 +59,12 @@ export function describeVersion(
 
 function conflictsOf(key: Uint8Array, conflicts: ConflictJournal, actors: Actors): readonly ReplicaConflict[] {
   let bytes = 0;
-  return conflicts.of(key).map(({ dot, value }) => {
+  return conflicts.of(key).map(({ name, dot, value }) => {
     bytes += value?.length ?? 0;
     return {
       dot: actors.dotText(dot),
       writtenMs: wallMsOf(dot.stamp),
+      ...(name !== undefined && typeOfName(name) !== undefined && { field: fieldIn(name) }),
       ...(value !== undefined && { length: value.length }),
       ...(value !== undefined && bytes <= MAX_CONFLICT_BYTES && { value }),
     };

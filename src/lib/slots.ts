@@ -1,4 +1,5 @@
 import { crc16 } from './crc16.ts';
+import { clientKeyOf } from './field-key.ts';
 
 /** The number of slots that keys are divided into, as in Redis Cluster. */
 export const SLOT_COUNT = 16_384;
@@ -8,9 +9,10 @@ const CLOSE_BRACE = 0x7d;
 
 /**
  * The slot of a key, 0…16383: the CRC-16 of the key, or of its hash tag, the text between the first `{` and the next
- * `}`, if that is not empty (Redis Cluster specification, "Hash tags").
+ * `}`, if that is not empty (Redis Cluster specification, "Hash tags"). The fields of a key are in its slot.
  */
-export function slotOf(key: Uint8Array): number {
+export function slotOf(recordKey: Uint8Array): number {
+  const key = clientKeyOf(recordKey);
   const length = key.length;
   for (let open = 0; open < length; open++) {
     if (key[open] !== OPEN_BRACE) continue;

@@ -41,6 +41,7 @@ export const BUS_FEATURES = [
   'reports',
   'feeds',
   'joined-writes',
+  'fields',
 ] as const;
 export type BusFeature = (typeof BUS_FEATURES)[number];
 

@@ -2,7 +2,7 @@ import { assert } from '../lib/assert.ts';
 import { drawBelow, drawChance, drawFraction } from '../lib/draw.ts';
 import type { DiskFailure } from '../ports/disk.ts';
 import type { Random } from '../ports/random.ts';
-import { COLLECTIONS_SCHEMA } from '../store/disk-tables.ts';
+import { FIELDS_SCHEMA } from '../store/disk-tables.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
 import type { VirtualTime } from './virtual-clock.ts';
 
@@ -149,8 +149,8 @@ export class SimulatedDrive {
     if (this.#holders.has(name)) return { kind: 'locked', message: `Cannot open ${name}: another process holds it` };
     const store = this.#stores.get(name) ?? this.#make(name);
     if (!(store instanceof SimulatedStore)) return store;
-    if (store.schemaVersion > COLLECTIONS_SCHEMA) {
-      const message = `Cannot open ${name}: its schema version is ${store.schemaVersion}, and this program knows ${COLLECTIONS_SCHEMA} at most`;
+    if (store.schemaVersion > FIELDS_SCHEMA) {
+      const message = `Cannot open ${name}: its schema version is ${store.schemaVersion}, and this program knows ${FIELDS_SCHEMA} at most`;
       return { kind: 'newer-schema', message };
     }
     const disk = new SimulatedDisk(this, name, store, enter);

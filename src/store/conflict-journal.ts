@@ -1,4 +1,5 @@
 import type { Stamp } from '../clock/hybrid-clock.ts';
+import { clientKeyOf, isFieldKey, nameIn } from '../lib/field-key.ts';
 import { keyName } from '../lib/key-name.ts';
 import type { Dot } from './record.ts';
 
@@ -19,7 +20,13 @@ export interface ConflictStore {
   dropped(sequence: number): void;
 }
 
-interface Entry extends LosingVersion {
+/** A losing version of a key, or of one of its fields. */
+export interface Loser extends LosingVersion {
+  /** Only of a field. */
+  readonly name: Uint8Array | undefined;
+}
+
+interface Entry extends Loser {
   readonly key: string;
   readonly bytes: number;
   readonly sequence: number;
@@ -77,21 +84,22 @@ export class ConflictJournal {
 
   /** @param value is kept by reference and must not change afterwards. */
   add(key: Uint8Array, dot: Dot, value: Uint8Array | undefined): void {
-    if (this.#byKey.get(keyName(key))?.has(dotName(dot)) === true) return;
+    if (this.#byKey.get(keyName(clientKeyOf(key)))?.has(dotName(dot)) === true) return;
     this.#noted++;
     this.#keep(this.#nextSequence++, { key, dot, value }, true);
   }
 
   #keep(sequence: number, conflict: KeyedLosingVersion, isNew: boolean): void {
     const { key, dot, value } = conflict;
-    const name = keyName(key);
+    const name = keyName(clientKeyOf(key));
     const ofKey = this.#byKey.get(name) ?? new Map<string, Entry>();
     const bytes = ENTRY_BYTES + key.length + (value?.length ?? 0);
     if (bytes > this.#maxBytes) {
       if (!isNew) this.#store?.dropped(sequence);
       return;
     }
-    const entry: Entry = { key: name, dot, value, bytes, sequence };
+    const fieldName = isFieldKey(key) ? Buffer.from(nameIn(key)) : undefined;
+    const entry: Entry = { key: name, name: fieldName, dot, value, bytes, sequence };
     this.#entries.add(entry);
     this.#byKey.set(name, ofKey.set(dotName(dot), entry));
     this.#byteLength += bytes;
@@ -103,8 +111,8 @@ export class ConflictJournal {
     }
   }
 
-  /** The discarded versions of a key, the latest first. */
-  of(key: Uint8Array): readonly LosingVersion[] {
+  /** The discarded versions of a key and of its fields, the latest first. */
+  of(key: Uint8Array): readonly Loser[] {
     return [...(this.#byKey.get(keyName(key))?.values() ?? [])].reverse();
   }
 

@@ -44,8 +44,8 @@ export interface Counter {
   /**
    * Distinguishes this counter from others in records with the same dot, which may have been merged from different
    * additions. It stands for the value that was added to and for the additions that count. What makes no difference to
-   * the record's value is left out, because a replica that has removed a tombstone does not have it. 0 if no addition
-   * counts.
+   * the record's value is left out, because a replica that has removed a tombstone does not have it. 0 if the record's
+   * dot says all.
    */
   readonly mark: number;
 }
@@ -131,7 +131,9 @@ const REPLACED_TAG = 0x1b56c4e9;
 /** The `mark` of a counter, 53 bits. */
 export function markOf(actors: Actors, { base, isOnValue, totals }: Omit<Counter, 'mark'>): number {
   const pending = totals.filter(isPending);
-  if (pending.length === 0) return 0;
+  // A field was set while another node deleted later additions to it. Then the record's dot does not stand for its value.
+  const isBaseEarlier = isOnValue && base !== undefined && totals.some(({ stamp }) => stamp >= base.stamp);
+  if (pending.length === 0 && !isBaseEarlier) return 0;
   const words = new Uint32Array(2);
   const add = ({ actor, stamp }: Dot, tag: number): void => toggleInto(words, 0, 0, stamp, actors.wordOf(actor) ^ tag);
   if (base !== undefined && isOnValue) add(base, BASE_TAG);

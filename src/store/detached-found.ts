@@ -1,4 +1,5 @@
-import type { Found, ValueSink } from './outcome.ts';
+import { type Found, isCollection, type ValueSink } from './outcome.ts';
+import type { ValueType } from './value-type.ts';
 
 const NO_VALUE = new Uint8Array(0);
 
@@ -6,9 +7,19 @@ const NO_VALUE = new Uint8Array(0);
 export class DetachedFound implements Found {
   readonly length: number;
   readonly expiryAtMs: number;
+  readonly type: ValueType | undefined;
+  readonly encoding: string | undefined;
   readonly #value: Uint8Array;
 
-  constructor(length: number, expiryAtMs: number, value: Uint8Array) {
+  /** @param collection what it is, if it is no string. Then it has no value. */
+  constructor(
+    length: number,
+    expiryAtMs: number,
+    value: Uint8Array = NO_VALUE,
+    collection?: Pick<Found, 'type' | 'encoding'>,
+  ) {
+    this.type = collection?.type;
+    this.encoding = collection?.encoding;
     this.length = length;
     this.expiryAtMs = expiryAtMs;
     this.#value = value;
@@ -16,12 +27,13 @@ export class DetachedFound implements Found {
 
   /** A copy that outlives the store's next change. Without the value if only its length and expiry matter. */
   static copyOf(found: Found, withValue: boolean): DetachedFound {
+    if (isCollection(found)) return new DetachedFound(found.length, found.expiryAtMs, NO_VALUE, found);
     return new DetachedFound(found.length, found.expiryAtMs, withValue ? bytesOf(found) : NO_VALUE);
   }
 
-  /** False if only the value's length and expiry are known. */
+  /** False for a string of which only length and expiry are known. */
   get hasValue(): boolean {
-    return this.#value.length === this.length;
+    return this.#value.length === this.length || isCollection(this);
   }
 
   writeValue(sink: ValueSink): void {

@@ -34,3 +34,6 @@ export const DiskTable = {
  * programs which do not know these can still open the store.
  */
 export const COLLECTIONS_SCHEMA = 3;
+
+/** The schema version of a store with records of fields (`lib/field-key.ts`). It is the newest one. */
+export const FIELDS_SCHEMA = 4;

@@ -1,6 +1,7 @@
 import { type Addition, sumOf } from './addition.ts';
-import type { Found, Outcome } from './outcome.ts';
+import { type Found, isCollection, type Outcome } from './outcome.ts';
 import { NEVER } from './record.ts';
+import { WRONG_TYPE } from './value-type.ts';
 
 /** A change to one key, before a coordinator stamps it. */
 export type Mutation = (
@@ -14,12 +15,14 @@ export type Mutation = (
       readonly isAdmitted?: boolean;
     }
   | { readonly kind: 'delete' }
-  /** `atMs: NEVER` removes the expiry. */
+  /** `atMs: NEVER` removes the expiry, and `DELETED` deletes a field. */
   | { readonly kind: 'expire'; readonly atMs: number; readonly condition: ExpireCondition }
   | Addition
 ) & {
   /** Whether the client wants the previous value. */
   readonly returnBefore?: boolean;
+  /** The time for its stamp, if that is not the present: a field is stamped with the time at which its key was looked at. */
+  readonly madeAtMs?: number;
 };
 
 /** `EXPIRE` without an option, with NX, XX, GT, LT, and with XX and LT. `PERSIST` uses `expiring`. */
@@ -31,11 +34,13 @@ export function needsRead(mutation: Mutation): boolean {
   return mutation.condition !== 'always' || mutation.expiry === 'keep' || mutation.returnBefore === true;
 }
 
-/** The outcome if the mutation cannot be applied to the key's value, because that is no number. */
+/** The outcome if the mutation cannot be applied to the key's value, because that is no string or no number. */
 export function refusalOf(
   mutation: Mutation,
   before: Found | undefined,
 ): Extract<Outcome, { status: 'refused' }> | undefined {
+  const needsString = mutation.kind === 'add' || mutation.returnBefore === true;
+  if (needsString && isCollection(before)) return { status: 'refused', error: WRONG_TYPE };
   const result = mutation.kind === 'add' ? sumOf(before, mutation) : undefined;
   return result !== undefined && 'error' in result ? { status: 'refused', error: result.error } : undefined;
 }

@@ -5,7 +5,7 @@ import { type Mutation, needsRead } from './mutation.ts';
 import type { SeenVersion } from './seen-version.ts';
 
 /** One client operation on one key, with the R and W of its connection. */
-export type KeyOperation = ReadOfKey | WriteOfKey;
+export type KeyOperation = ReadOfKey | WriteOfKey | CallOnKey;
 
 interface OfKey {
   readonly db: number;
@@ -50,12 +50,39 @@ export interface WriteOfKey extends OfKey {
   readonly mutation: Mutation;
 }
 
+/** A command on hashes, sets or sorted sets, as the client has sent it. */
+export interface Call {
+  readonly args: readonly Buffer[];
+  /** The RESP version of the reply. */
+  readonly protocol: 2 | 3;
+}
+
+/** A call that names one key. A replica of the key runs it on its fields, and replies. */
+export interface CallOnKey extends OfKey, Call {
+  readonly kind: 'call';
+  readonly isWrite: boolean;
+  /** W, and R of the read that it begins with. */
+  readonly need: ReplicaCount;
+  readonly readNeed: ReplicaCount;
+}
+
+/** Whether the operation may change its key. */
+export function isWrite(operation: KeyOperation): boolean {
+  return operation.kind === 'write' || (operation.kind === 'call' && operation.isWrite);
+}
+
+/** The bytes that the operation carries besides its key. */
+export function valueBytesOf(operation: KeyOperation): number {
+  if (operation.kind === 'call') return operation.args.reduce((sum, { length }) => sum + length, 0);
+  return operation.kind === 'write' && operation.mutation.kind === 'set' ? operation.mutation.value.length : 0;
+}
+
 /**
  * Whether a node without a copy of the key can coordinate the operation for the replicas. It can if nothing must be
  * read first: a plain SET, and DEL without the previous value.
  */
 export function needsNoReplica(operation: KeyOperation): boolean {
-  if (operation.kind === 'read') return false;
+  if (operation.kind !== 'write') return false;
   const { mutation } = operation;
   return (mutation.kind === 'delete' && mutation.returnBefore !== true) || !needsRead(mutation);
 }

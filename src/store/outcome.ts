@@ -15,8 +15,8 @@ export interface Found {
   readonly length: number;
   /** Unix milliseconds, or `NEVER`. */
   readonly expiryAtMs: number;
-  /** Absent for a string, which is all that most kinds of keyspace have. */
-  readonly type?: ValueType;
+  /** A string may have none. */
+  readonly type?: ValueType | undefined;
   /** How Redis would store it; absent for a string. */
   readonly encoding?: string | undefined;
   /** Not to be called if only length and expiry were asked for. */
@@ -25,11 +25,22 @@ export interface Found {
   valueInPlace(): Uint8Array;
 }
 
+export function isCollection(found: Found | undefined): boolean {
+  return found?.type !== undefined && found.type !== 'string';
+}
+
+/** Whether there is a value, and it has this type if one is given. */
+export function hasType(found: Found | undefined, type: string | undefined): boolean {
+  return found !== undefined && (type === undefined || type === (found.type ?? 'string'));
+}
+
 /** The outcome of an operation on one key. */
 export type Outcome =
   | ({ readonly status: 'read'; readonly found: Found | undefined } & OfSession)
   /** `applied`: the condition held. `before`: the previous live value, if the operation had to read it. */
   | ({ readonly status: 'written'; readonly applied: boolean; readonly before: Found | undefined } & OfSession)
+  /** Of a call: the encoded reply, which may be an error, and the expiry that the key had. */
+  | ({ readonly status: 'replied'; readonly reply: Buffer; readonly expiryAtMs: number } & OfSession)
   /** Too few replicas answered. A write may still take effect later. */
   | { readonly status: 'unavailable'; readonly reason: string }
   /** Nothing was done. `error` is a complete RESP error with its code. */
@@ -41,6 +52,12 @@ interface OfSession {
    * run the operation.
    */
   readonly seen?: { readonly version: SeenVersion | undefined };
+}
+
+export type Failure = Extract<Outcome, { status: 'unavailable' | 'refused' }>;
+
+export function isFailure(outcome: Outcome): outcome is Failure {
+  return outcome.status === 'unavailable' || outcome.status === 'refused';
 }
 
 export const WRITTEN: Outcome = { status: 'written', applied: true, before: undefined };

@@ -204,11 +204,16 @@ export class PackedRecords {
 
   /** A copy of the key. */
   keyOf(ref: RecordRef): Buffer {
+    return Buffer.from(this.keyView(ref));
+  }
+
+  /** The key in place, valid until the store changes. */
+  keyView(ref: RecordRef): Buffer {
     const shape = this.#shapeOf(ref);
-    if (this.#hasLargeKey(ref, shape)) return Buffer.from(this.#large.keyAt(this.#largeIndex(ref))!);
+    if (this.#hasLargeKey(ref, shape)) return this.#large.keyAt(this.#largeIndex(ref))!;
     const page = this.#slab.pageOf(ref);
     const start = byteOffset(ref) + prefixBytes(shape);
-    return Buffer.from(page.bytes.subarray(start, start + (page.words[wordOffset(ref)]! & LENGTH_MASK)));
+    return page.bytes.subarray(start, start + (page.words[wordOffset(ref)]! & LENGTH_MASK));
   }
 
   /** Bytes of the record without its value. */

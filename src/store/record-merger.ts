@@ -1,7 +1,7 @@
 import type { ActorIndex, Actors } from '../clock/actors.ts';
 import type { Stamp } from '../clock/hybrid-clock.ts';
 import type { PackedRecords, RecordRef } from './packed-records.ts';
-import { baseOf, compareBases, counterBehind, isSameDot, mergeRecords, type StoredRecord } from './record.ts';
+import { baseOf, compareBases, counterBehind, DELETED, isSameDot, mergeRecords, type StoredRecord } from './record.ts';
 import { RecordDraft } from './record-draft.ts';
 
 /**
@@ -149,7 +149,9 @@ export class RecordMerger {
     const { dot, expiry, value } = incoming;
     const order = expiry === undefined ? 1 : this.compareToExpiryDot(ref, expiry.dot.stamp, expiry.dot.actor);
     if (order < 0) draft.setExpiry(expiry!.atMs, expiry!.dot.stamp, expiry!.dot.actor);
-    const valueCameBack = draft.value === undefined && value !== undefined;
+    const isDeleted = draft.expires && draft.expiryAtMs === DELETED;
+    if (isDeleted) draft.dropValue();
+    const valueCameBack = draft.value === undefined && value !== undefined && !isDeleted;
     if (valueCameBack) {
       draft.value = value;
       draft.valueInPlace = false;

@@ -5,16 +5,27 @@ import { type Digest, EMPTY_DIGEST } from '../digest/contribution.ts';
 import { LEAF_STEP, leafBitsFor } from '../digest/leaf-digests.ts';
 import type { SlotDigests } from '../digest/slot-digests.ts';
 import { assert } from '../lib/assert.ts';
+import { clientKeyOf, isFieldKey } from '../lib/field-key.ts';
 import { type HashKey, halfSipHash } from '../lib/half-sip-hash.ts';
 import { slotOf } from '../lib/slots.ts';
 import type { ConflictJournal } from './conflict-journal.ts';
 import { type Counter, MAX_TOTALS } from './counter.ts';
 import { DroppedTables } from './dropped-tables.ts';
+import type { FieldObserver } from './field-observer.ts';
 import { KeyIndex } from './key-index.ts';
 import type { KeyWatcher } from './key-watcher.ts';
 import type { ValueSink } from './outcome.ts';
 import { PackedRecords, type RecordRef } from './packed-records.ts';
-import { afterFlush, type Dot, type Expiry, NEVER, type StoredRecord, withAddition } from './record.ts';
+import {
+  afterFlush,
+  DELETED,
+  type Dot,
+  type Expiry,
+  NEVER,
+  type StoredRecord,
+  withAddition,
+  withDeletion,
+} from './record.ts';
 import type { RecordJournal } from './record-journal.ts';
 import { type MergeOutcome, RecordMerger } from './record-merger.ts';
 import { Slab } from './slab.ts';
@@ -37,8 +48,8 @@ export const NO_RECORD: RecordRef = 0;
  * until the next change of the store.
  */
 export class RecordStore {
-  readonly #actors: Actors;
-  readonly #hashKey: HashKey;
+  readonly actors: Actors;
+  readonly hashKey: HashKey;
   readonly #slab = new Slab();
   readonly #records = new PackedRecords(this.#slab);
   readonly #merger: RecordMerger;
@@ -53,11 +64,12 @@ export class RecordStore {
   #journal: RecordJournal | undefined;
   /** Is not told of slots that this node gives up, nor of tombstones that it removes. */
   watcher: KeyWatcher | undefined;
+  fieldObserver: FieldObserver | undefined;
 
   constructor(options: { readonly actors: Actors; readonly hashKey: HashKey; readonly conflicts?: ConflictJournal }) {
     this.#conflicts = options.conflicts;
-    this.#actors = options.actors;
-    this.#hashKey = options.hashKey;
+    this.actors = options.actors;
+    this.hashKey = options.hashKey;
     this.#merger = new RecordMerger(options.actors, this.#records);
     this.#accounts = new SlotAccounts(options.actors, this.#records);
   }
@@ -69,7 +81,7 @@ export class RecordStore {
 
   /** An empty store with the same hash key and actors, and without a journal. */
   createEmpty(): RecordStore {
-    return new RecordStore({ actors: this.#actors, hashKey: this.#hashKey });
+    return new RecordStore({ actors: this.actors, hashKey: this.hashKey });
   }
 
   /** The stamp of the last flush; 0 if there was none. Every record in the store has a greater one. */
@@ -99,7 +111,7 @@ export class RecordStore {
     this.scan(slot, 0, Number.POSITIVE_INFINITY, (ref, hash) => {
       if (this.stampOf(ref) <= stamp) flushed.push({ hash, key: this.keyOf(ref), left: undefined });
       else if (this.counterOf(ref) !== undefined)
-        flushed.push({ hash, key: this.keyOf(ref), left: afterFlush(this.#actors, this.read(ref), stamp) });
+        flushed.push({ hash, key: this.keyOf(ref), left: afterFlush(this.actors, this.read(ref), stamp) });
     });
     for (const { hash, key, left } of flushed) {
       this.remove(slot, hash, key);
@@ -133,9 +145,14 @@ export class RecordStore {
     return this.#accounts.digestOfRange(table, 0, 32, ref => this.isLive(ref, wallMs));
   }
 
+  /** What the record contributes to digests: it stands for the key and its version. */
+  digestOf(hash: number, ref: RecordRef): Digest {
+    return this.#accounts.digestOf(hash, ref);
+  }
+
   /** The hash that orders tables and digests. Nodes with the same `hashKey` agree on it. */
   hashOf(key: Uint8Array): number {
-    return halfSipHash(key, this.#hashKey);
+    return halfSipHash(key, this.hashKey);
   }
 
   /** Records with a value, including expired ones that have not been swept yet. */
@@ -312,6 +329,15 @@ export class RecordStore {
     return this.#records.keyOf(ref);
   }
 
+  /** Bytes of the whole record. */
+  bytesOf(ref: RecordRef): number {
+    return this.#records.lengthWithoutValue(ref) + this.#records.valueLength(ref);
+  }
+
+  isField(ref: RecordRef): boolean {
+    return isFieldKey(this.#records.keyView(ref));
+  }
+
   /** A copy of the record. */
   read(ref: RecordRef): StoredRecord {
     return this.#records.read(ref);
@@ -357,20 +383,26 @@ export class RecordStore {
     const ref = this.find(slot, hash, key);
     const held = ref === NO_RECORD ? undefined : this.read(ref);
     const hasExpired = held?.expiry !== undefined && !this.isLive(ref, wallMs);
-    this.#merger.draft.setVersion(withAddition(this.#actors, held, { dot, units, hasExpired }));
+    this.#merger.draft.setVersion(withAddition(this.actors, held, { dot, units, hasExpired }));
     return this.#supersede(slot, hash, key);
   }
 
-  /** Stores a coordinator's own `EXPIRE`, or `PERSIST` (`NEVER`), stamped above the stored record and its expiry. */
+  /**
+   * Stores a coordinator's own `EXPIRE`, `PERSIST` (`NEVER`) or deletion of a field (`DELETED`), stamped above the stored
+   * record and its expiry.
+   */
   setExpiry(slot: number, hash: number, key: Uint8Array, atMs: number, stamp: Stamp, actor: ActorIndex): RecordRef {
     const cell = this.#index.locate(slot, hash, key);
     assert(cell !== NO_CELL, 'Cannot set an expiry: there is no record');
     const ref = this.#index.refAt(slot, cell);
-    assert(this.#records.hasValue(ref), 'Cannot set an expiry: the record is a tombstone');
+    assert(atMs === DELETED || this.#records.hasValue(ref), 'Cannot set an expiry: the record is a tombstone');
     assert(this.#merger.compareToDot(ref, stamp, actor) < 0, 'Invariant 2: an expiry is stamped above its version');
     assert(this.#merger.compareToExpiryDot(ref, stamp, actor) < 0, 'Invariant 2: the later expiry has the greater dot');
-    this.#merger.load(ref);
-    this.#merger.draft.setExpiry(atMs, stamp, actor);
+    if (atMs === DELETED) this.#merger.draft.setVersion(withDeletion(this.actors, this.read(ref), { actor, stamp }));
+    else {
+      this.#merger.load(ref);
+      this.#merger.draft.setExpiry(atMs, stamp, actor);
+    }
     return this.#storeDraft(slot, hash, key, cell);
   }
 
@@ -381,7 +413,7 @@ export class RecordStore {
   merge(slot: number, hash: number, key: Uint8Array, record: StoredRecord): MergeOutcome {
     if (record.dot.stamp <= this.#flushedUpTo) return 'behind';
     if (record.counter !== undefined && this.#flushedUpTo > NO_STAMP) {
-      const left = afterFlush(this.#actors, record, this.#flushedUpTo);
+      const left = afterFlush(this.actors, record, this.#flushedUpTo);
       if (left !== record) return left === undefined ? 'behind' : this.merge(slot, hash, key, left);
     }
     const cell = this.#index.locate(slot, hash, key);
@@ -389,7 +421,8 @@ export class RecordStore {
     const outcome = this.#merger.merge(ref, record);
     if (this.#merger.isConflict && this.#conflicts !== undefined) {
       const { dot, value } = outcome === 'stored' ? this.read(ref) : record;
-      this.#conflicts.add(key, dot, value === undefined ? undefined : Buffer.from(value));
+      // Nothing is lost if two nodes add the same member to a set, or if one of them has deleted the field since.
+      if (!isFieldKey(key) || value?.length) this.#conflicts.add(key, dot, value && Buffer.from(value));
     }
     if (this.#merger.changed) this.#storeDraft(slot, hash, key, cell);
     this.#merger.draft.value = undefined;
@@ -414,11 +447,14 @@ export class RecordStore {
     const cell = this.#index.locate(slot, hash, key);
     if (cell === NO_CELL) return false;
     const ref = this.#index.refAt(slot, cell);
-    if (this.watcher !== undefined && this.#records.hasValue(ref)) this.watcher.changed(slot, key);
+    if (this.watcher !== undefined && this.#records.hasValue(ref)) this.watcher.changed(slot, clientKeyOf(key));
+    const observer = isFieldKey(key) ? this.fieldObserver : undefined;
+    observer?.willChange(hash, ref);
     this.#accounts.remove(slot, hash, ref);
     this.#records.remove(ref);
     this.#index.remove(slot, cell);
     this.#resizeLeaves(slot);
+    observer?.changed(hash, key, NO_RECORD);
     this.#journal?.recordRemoved(slot, key);
     return true;
   }
@@ -433,6 +469,7 @@ export class RecordStore {
     if (count === 0) return 0;
     this.#accounts.drop(slot);
     this.#dropped.add(this.#index.drop(slot));
+    this.fieldObserver?.slotDropped(slot);
     this.#journal?.slotDropped(slot);
     return count;
   }
@@ -562,6 +599,7 @@ export class RecordStore {
     this.#dropped.clear();
     this.#records.clear();
     this.#accounts.clear();
+    this.fieldObserver?.cleared();
     this.#journal?.cleared();
     this.watcher?.changedAll();
   }
@@ -594,6 +632,7 @@ export class RecordStore {
   #storeDraft(slot: number, hash: number, key: Uint8Array, cell: number): RecordRef {
     const { draft } = this.#merger;
     const { value, valueInPlace } = draft;
+    const observer = isFieldKey(key) ? this.fieldObserver : undefined;
     let ref: RecordRef;
     if (cell === NO_CELL) {
       ref = this.#records.add(key, draft);
@@ -602,13 +641,15 @@ export class RecordStore {
       this.#resizeLeaves(slot);
     } else {
       const held = this.#index.refAt(slot, cell);
+      observer?.willChange(hash, held);
       this.#accounts.remove(slot, hash, held);
       ref = this.#records.replace(held, key, draft);
       if (ref !== held) this.#index.setRef(slot, cell, ref);
       this.#accounts.add(slot, hash, ref);
     }
     draft.value = undefined;
-    this.watcher?.changed(slot, key);
+    observer?.changed(hash, key, ref);
+    this.watcher?.changed(slot, clientKeyOf(key));
     if (this.#journal !== undefined) {
       // If the value was a view into the store, the record may have moved: the journal gets a new view.
       const heldValue = valueInPlace ? this.#records.valueView(ref) : value;

@@ -21,6 +21,12 @@ export interface Expiry {
 
 export const NEVER = 0;
 
+/**
+ * The time of an expiry that deletes a field. Like any expiry it holds only for the version that its node has seen, so a
+ * field that was set meanwhile stays.
+ */
+export const DELETED = -1;
+
 /** One version of a key: a value or a tombstone. */
 export interface StoredRecord {
   readonly dot: Dot;
@@ -68,12 +74,9 @@ export function mergeRecords(actors: Actors, a: StoredRecord, b: StoredRecord): 
   const vector = boundVector(actors, seen, winner.dot.actor);
   if (a.counter !== undefined || b.counter !== undefined)
     return { dot: winner.dot, vector, ...mergeCounters(actors, a, b) };
-  return {
-    dot: winner.dot,
-    value: order === 0 ? (a.value ?? b.value) : winner.value,
-    vector,
-    expiry: order === 0 ? laterExpiry(actors, a.expiry, b.expiry) : winner.expiry,
-  };
+  if (order !== 0) return { dot: winner.dot, value: winner.value, vector, expiry: winner.expiry };
+  const expiry = laterExpiry(actors, a.expiry, b.expiry);
+  return { dot: winner.dot, value: expiry?.atMs === DELETED ? undefined : (a.value ?? b.value), vector, expiry };
 }
 
 /**
@@ -90,16 +93,30 @@ function mergeCounters(
   const totals = joinTotals(actors, a.counter?.totals ?? [], b.counter?.totals ?? []);
   if (order !== 0) {
     const later = order > 0 ? a : b;
-    return { expiry: later.expiry, ...counted(actors, order > 0 ? baseA : baseB, totals, wasDropped(later)) };
+    const expiry = besideCounter(later.expiry);
+    return { expiry, ...counted(actors, order > 0 ? baseA : baseB, totals, wasDropped(later)) };
   }
   const base = { ...baseA, value: baseA.value ?? baseB.value };
-  const expiry = laterExpiry(actors, a.expiry, b.expiry);
+  const expiry = besideCounter(laterExpiry(actors, a.expiry, b.expiry));
   return { expiry, ...counted(actors, base, totals, wasDropped(a) && wasDropped(b)) };
 }
 
-/** Whether the value was dropped after its expiry. A deletion has none. */
-function wasDropped({ value, expiry }: StoredRecord): boolean {
-  return value === undefined && expiry !== undefined;
+/** Whether the value was dropped after its expiry. */
+function wasDropped(record: StoredRecord): boolean {
+  return record.value === undefined && record.expiry !== undefined && !hasDeletedBase(record);
+}
+
+/** Whether the record is of a field whose base was deleted (`withDeletion`). */
+function hasDeletedBase({ expiry, counter }: StoredRecord): boolean {
+  return expiry !== undefined && (expiry.atMs === DELETED || isSameDot(expiry.dot, counter?.expired));
+}
+
+/**
+ * A counter notes a deletion itself, and additions that the deletion has not seen live on. Of the expiry only the dot
+ * remains, which tells this version from the one before.
+ */
+function besideCounter(expiry: Expiry | undefined): Expiry | undefined {
+  return expiry?.atMs === DELETED ? { dot: expiry.dot, atMs: NEVER } : expiry;
 }
 
 /** The value and the counter of a record with this base. A value that was dropped stays away. */
@@ -120,6 +137,7 @@ interface Base extends Pick<Counter, 'base' | 'expired' | 'isOnValue'> {
 
 /** What was written last, without the additions. */
 export function baseOf({ dot, value, expiry, counter }: StoredRecord): Base {
+  if (counter === undefined && expiry?.atMs === DELETED) return { ...NO_BASE, base: dot, expired: expiry.dot };
   if (counter === undefined)
     return { base: dot, expired: undefined, isOnValue: value !== undefined || expiry !== undefined, value };
   const { base, expired, isOnValue, baseValue } = counter;
@@ -156,14 +174,23 @@ function laterExpiry(actors: Actors, a: Expiry | undefined, b: Expiry | undefine
 export function withAddition(
   actors: Actors,
   held: StoredRecord | undefined,
-  { dot, units, hasExpired }: { readonly dot: Dot; readonly units: bigint; readonly hasExpired: boolean },
+  addition: { readonly dot: Dot; readonly units: bigint; readonly hasExpired: boolean },
 ): StoredRecord {
+  const { dot, units } = addition;
+  const hasExpired = addition.hasExpired && !hasDeletedBase(held!);
   const base = held === undefined ? NO_BASE : baseOf(held);
   const before = held?.counter?.totals ?? [];
   const totals = addUnits(actors, hasExpired ? replaceAll(before) : before, dot, units);
-  const expiry = hasExpired ? undefined : held?.expiry;
+  const expiry = hasExpired ? undefined : besideCounter(held?.expiry);
   const left = hasExpired ? { ...NO_BASE, base: base.base, expired: held?.expiry?.dot } : base;
   return { dot, vector: EMPTY_VECTOR, expiry, ...counted(actors, left, totals) };
+}
+
+/** The record of a field after a deletion that has seen it. The deletion takes the base, and the additions so far. */
+export function withDeletion(actors: Actors, held: StoredRecord, dot: Dot): StoredRecord {
+  if (held.counter === undefined) return { ...held, value: undefined, expiry: { dot, atMs: DELETED } };
+  const left = { ...NO_BASE, base: held.counter.base, expired: dot };
+  return { ...held, expiry: { dot, atMs: NEVER }, ...counted(actors, left, replaceAll(held.counter.totals)) };
 }
 
 const NO_BASE: Base = { base: undefined, expired: undefined, isOnValue: false, value: undefined };
@@ -188,13 +215,15 @@ export function afterFlush(actors: Actors, record: StoredRecord, flushedUpTo: St
   const totals = counter.totals.filter(({ since }) => since > flushedUpTo);
   const hasBase = isLater(base);
   if (totals.length === counter.totals.length && (hasBase || base === undefined)) return record;
-  const [dot] = [...totals, base, expired].filter(isLater).sort((a, b) => compareDots(actors, b, a));
+  const isDeleted = hasDeletedBase(record);
+  const dots = [...totals, base, isDeleted ? undefined : expired];
+  const [dot] = dots.filter(isLater).sort((a, b) => compareDots(actors, b, a));
   if (dot === undefined) return undefined;
   const left = hasBase ? baseOf(record) : { ...NO_BASE, expired: isLater(expired) ? expired : undefined };
   return {
     dot: { actor: dot.actor, stamp: dot.stamp },
     vector: record.vector,
-    expiry: hasBase ? record.expiry : undefined,
+    expiry: hasBase || isDeleted ? record.expiry : undefined,
     ...counted(actors, left, totals, hasBase && wasDropped(record)),
   };
 }

@@ -117,6 +117,12 @@ export class SlotAccounts {
     return this.#leavesOf(table, fromHash, fromHash + 2 ** rangeBits - 1, 0, counts).of(0, 32)!;
   }
 
+  digestOf(hash: number, ref: RecordRef): Digest {
+    const leaf = new LeafDigests(0);
+    this.#toggleLeaf(leaf, hash, ref);
+    return leaf.of(0, 32)!;
+  }
+
   #leavesOf(
     table: SlotTable,
     fromHash: number,

@@ -6,8 +6,9 @@ import type { ReplicaCount } from '../lib/replica-count.ts';
 import { slotOf } from '../lib/slots.ts';
 import { DetachedFound } from '../store/detached-found.ts';
 import type { ExpireCondition, Mutation } from '../store/mutation.ts';
-import type { KeyOperation } from '../store/operation.ts';
+import type { CallOnKey, KeyOperation } from '../store/operation.ts';
 import type { Found, Outcome } from '../store/outcome.ts';
+import { MERGING_TYPES, type MergingType } from '../store/value-type.ts';
 import type { ActorCodec } from './actor-codec.ts';
 import { naturalOf, readNatural, readWord } from './checked-reads.ts';
 import { BODY_THRESHOLD_BYTES, type Encoded, LONG_MESSAGE_BYTES, MessageType } from './message-type.ts';
@@ -62,6 +63,10 @@ const SET = 1;
 const DELETE = 2;
 const EXPIRE = 3;
 const ADD = 4;
+const CALL = 5;
+
+/** What was found: nothing, a string, or from this number on one of `MERGING_TYPES`. */
+const [NOTHING, STRING, COLLECTION] = [0, 1, 2];
 
 const SET_CONDITIONS = ['always', 'absent', 'present'] as const;
 const EXPIRE_CONDITIONS = ['always', 'not-expiring', 'expiring', 'later', 'sooner', 'expiring-sooner'] as const;
@@ -71,7 +76,7 @@ const KEEP_EXPIRY = -1;
 const RETURN_BEFORE = 1;
 const ADMITTED = 2;
 
-const OUTCOMES = ['read', 'written', 'unavailable', 'refused', 'declined', 'moved'] as const;
+const OUTCOMES = ['read', 'written', 'unavailable', 'refused', 'declined', 'moved', 'replied'] as const;
 
 /** Encodes and decodes forwarded operations and their outcomes. Decoders start after the type byte. */
 export class ForwardMessages {
@@ -110,6 +115,7 @@ export class ForwardMessages {
       out.u32(operation.maxValueBytes);
       return this.#end(undefined);
     }
+    if (operation.kind === 'call') return this.#endCall(operation);
     out.u8(mutationCode(operation.mutation));
     out.u8(countCode(operation.readNeed));
     return this.#endMutation(operation.mutation);
@@ -140,6 +146,10 @@ export class ForwardMessages {
       return { id, actor, epoch, operation, isLong };
     }
     const readNeed = countOf(input.u8());
+    if (code === CALL) {
+      const operation = { kind: 'call', db, slot, key, need, readNeed, ...readCall(input) } as const;
+      return { id, actor, epoch, operation, isLong };
+    }
     const mutation = readMutation(code, input);
     return { id, actor, epoch, operation: { kind: 'write', db, slot, key, need, readNeed, mutation }, isLong };
   }
@@ -159,6 +169,9 @@ export class ForwardMessages {
       case 'written':
         out.u8(outcome.applied ? 1 : 0);
         return this.#endFound(outcome.before, maxValueBytes);
+      case 'replied':
+        out.f64(outcome.expiryAtMs);
+        return this.#end(outcome.reply);
       case 'unavailable':
       case 'declined':
       case 'moved':
@@ -175,7 +188,7 @@ export class ForwardMessages {
     const version = this.#seen.readOptional(input);
     input.u8();
     const { id, outcome } = this.decodeReply(input);
-    const isSeen = outcome.status === 'read' || outcome.status === 'written';
+    const isSeen = outcome.status === 'read' || outcome.status === 'written' || outcome.status === 'replied';
     return { id, outcome: isSeen ? { ...outcome, seen: { version } } : outcome };
   }
 
@@ -188,6 +201,8 @@ export class ForwardMessages {
         const applied = input.u8() === 1;
         return { id, outcome: { status: 'written', applied, before: readFound(input) } };
       }
+      case 'replied':
+        return { id, outcome: { status: 'replied', expiryAtMs: readNatural(input, 'a time'), reply: input.rest() } };
       case 'unavailable':
         return { id, outcome: { status: 'unavailable', reason: input.text() } };
       case 'refused':
@@ -203,6 +218,17 @@ export class ForwardMessages {
     this.#out.u8(type);
     this.#out.f64(id);
     return this.#out;
+  }
+
+  #endCall({ readNeed, isWrite, protocol, args }: CallOnKey): Encoded {
+    const out = this.#out;
+    out.u8(CALL);
+    out.u8(countCode(readNeed));
+    out.u8(isWrite ? 1 : 0);
+    out.u8(protocol);
+    out.u32(args.length);
+    for (const argument of args) out.bytes(argument);
+    return { head: out.view(), body: undefined, feature: 'fields' };
   }
 
   #endMutation(mutation: Mutation): Encoded {
@@ -228,10 +254,12 @@ export class ForwardMessages {
 
   #endFound(found: Found | undefined, maxValueBytes: number): Encoded {
     const out = this.#out;
-    out.u8(found === undefined ? 0 : 1);
+    const type = MERGING_TYPES.indexOf(found?.type as MergingType);
+    out.u8(found === undefined ? NOTHING : type < 0 ? STRING : COLLECTION + type);
     if (found === undefined) return this.#end(undefined);
     out.f64(found.length);
     out.f64(found.expiryAtMs);
+    if (type >= 0) return this.#end(Buffer.from(found.encoding ?? ''));
     if (found.length > maxValueBytes) return this.#end(undefined);
     let body: Uint8Array | undefined;
     found.writeValue({
@@ -298,9 +326,20 @@ function readNumber(input: ByteReader): string {
   return text;
 }
 
+function readCall(input: ByteReader): Pick<CallOnKey, 'isWrite' | 'protocol' | 'args'> {
+  const isWrite = input.u8() === 1;
+  const protocol = input.u8() === 3 ? 3 : 2;
+  const args = Array.from({ length: input.count(4) }, () => input.bytes());
+  if (args.length === 0) throw new MalformedMessageError('Cannot read a call: it has no command');
+  return { isWrite, protocol, args };
+}
+
 function readFound(input: ByteReader): Found | undefined {
-  if (input.u8() === 0) return undefined;
+  const code = input.u8();
+  if (code === NOTHING) return undefined;
   const length = readNatural(input, 'a length');
   const expiryAtMs = readNatural(input, 'a time');
-  return new DetachedFound(length, expiryAtMs, input.rest());
+  const type = MERGING_TYPES[code - COLLECTION];
+  if (type === undefined) return new DetachedFound(length, expiryAtMs, input.rest());
+  return new DetachedFound(length, expiryAtMs, undefined, { type, encoding: input.rest().toString('latin1') });
 }

@@ -3,6 +3,8 @@ import { bytes, type Field, natural, struct, u8, u32, type ValueOf } from './fie
 import { layout } from './layout.ts';
 import { BODY_THRESHOLD_BYTES, MessageType } from './message-type.ts';
 
+const key: Field<Uint8Array> = { write: ({ out, records }, value) => records.writeKey(out, value), read: bytes.read };
+
 /** A record whose value is the rest of the message. */
 const record: Field<StoredRecord> = {
   write(draft, stored) {
@@ -16,7 +18,7 @@ const record: Field<StoredRecord> = {
 };
 
 /** Hands a record to the replica that could not be reached when it was written. Answered with `Hinted`. */
-export const HintHandover = layout(MessageType.hint, struct({ id: natural, epoch: u32, db: u8, key: bytes, record }));
+export const HintHandover = layout(MessageType.hint, struct({ id: natural, epoch: u32, db: u8, key, record }));
 export type HintHandover = ValueOf<typeof HintHandover>;
 
 /** Confirms that this node holds the record that was sent under this id, or a newer one. */
@@ -28,6 +30,6 @@ export const Hinted = layout(MessageType.hinted, natural);
  */
 export const FallbackRequest = layout(
   MessageType.fallback,
-  struct({ id: natural, replicas: u32, epoch: u32, db: u8, key: bytes, record }),
+  struct({ id: natural, replicas: u32, epoch: u32, db: u8, key, record }),
 );
 export type FallbackRequest = ValueOf<typeof FallbackRequest>;

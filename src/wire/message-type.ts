@@ -40,6 +40,8 @@ export const MessageType = {
   strong: 40,
   mirror: 41,
   joinedWrites: 42,
+  compareFields: 43,
+  differingFields: 44,
   publish: 50,
   interest: 51,
   interestReply: 52,

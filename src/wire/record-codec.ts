@@ -3,10 +3,11 @@ import type { Stamp } from '../clock/hybrid-clock.ts';
 import { EMPTY_VECTOR, type VersionVector } from '../clock/version-vector.ts';
 import { type ByteReader, MalformedMessageError } from '../lib/byte-reader.ts';
 import type { ByteWriter } from '../lib/byte-writer.ts';
-import type { Dot, Expiry, StoredRecord } from '../store/record.ts';
+import { isFieldKey } from '../lib/field-key.ts';
+import { DELETED, type Dot, type Expiry, type StoredRecord } from '../store/record.ts';
 import type { KnownVersion } from '../store/versions.ts';
 import { ActorCodec } from './actor-codec.ts';
-import { readNatural, readStamp } from './checked-reads.ts';
+import { naturalOf, readNatural, readStamp } from './checked-reads.ts';
 import { CounterCodec } from './counter-codec.ts';
 import type { Encoded } from './message-type.ts';
 
@@ -30,19 +31,26 @@ const MARK = 4;
 export class RecordCodec {
   readonly actors: ActorCodec;
   readonly #counters: CounterCodec;
-  /** Whether a counter was written since the last message ended. */
-  #hasCounter = false;
+  /** What a node must know to read what was written since the last message ended. Who knows fields knows counters. */
+  #feature: 'counters' | 'fields' | undefined;
 
   constructor(actors: Actors) {
     this.actors = new ActorCodec(actors);
     this.#counters = new CounterCodec(actors, this);
   }
 
-  /** Ends a message. If it has a counter in it, it says so. */
+  /** Ends a message. If it has a counter or a field in it, it says so. */
   encoded(out: ByteWriter, body?: Uint8Array): Encoded {
-    if (!this.#hasCounter) return { head: out.view(), body };
-    this.#hasCounter = false;
-    return { head: out.view(), body, feature: 'counters' };
+    const feature = this.#feature;
+    if (feature === undefined) return { head: out.view(), body };
+    this.#feature = undefined;
+    return { head: out.view(), body, feature };
+  }
+
+  /** Writes the key of a record behind its length (u32). */
+  writeKey(out: ByteWriter, key: Uint8Array): void {
+    if (isFieldKey(key)) this.#feature = 'fields';
+    out.bytes(key);
   }
 
   /** Writes everything of a record except its value. */
@@ -67,7 +75,7 @@ export class RecordCodec {
     }
     if (counter !== undefined) {
       this.#counters.write(out, counter);
-      this.#hasCounter = true;
+      this.#feature ??= 'counters';
     }
   }
 
@@ -105,7 +113,7 @@ export class RecordCodec {
     if (expiryDot !== undefined) this.writeDot(out, expiryDot.actor, expiryDot.stamp);
     if (mark === 0) return;
     out.f64(mark);
-    this.#hasCounter = true;
+    this.#feature ??= 'counters';
   }
 
   readDots(input: ByteReader): KnownVersion | undefined {
@@ -129,7 +137,8 @@ export class RecordCodec {
     const dot = this.readDot(input);
     let expiry: Expiry | undefined;
     if (flags & EXPIRY) {
-      const atMs = readNatural(input, 'a time');
+      const time = input.f64();
+      const atMs = time === DELETED ? DELETED : naturalOf(time, 'a time');
       expiry = { atMs, dot: flags & EXPIRY_OF_VALUE ? dot : this.readDot(input) };
     }
     const vector = flags & VECTOR ? this.#readVector(input) : EMPTY_VECTOR;

@@ -1,7 +1,9 @@
 import type { Stamp } from '../clock/hybrid-clock.ts';
+import type { Digest } from '../digest/contribution.ts';
 import type { ByteReader } from '../lib/byte-reader.ts';
 import { ByteWriter } from '../lib/byte-writer.ts';
 import type { StoredRecord } from '../store/record.ts';
+import { MERGING_TYPES, type MergingType } from '../store/value-type.ts';
 import type { KnownVersion } from '../store/versions.ts';
 import { readNatural, readStamp, readWord } from './checked-reads.ts';
 import { BODY_THRESHOLD_BYTES, type Encoded, MessageType } from './message-type.ts';
@@ -48,6 +50,16 @@ export interface ReplicaReadReply {
   readonly rebuilding: boolean;
   readonly status: 'same' | 'absent' | 'record';
   readonly record: StoredRecord | undefined;
+  /** Only if the replica has live fields of the key, and the coordinator knows what these are. */
+  readonly fields?: FieldsSummary | undefined;
+}
+
+/** What a replica has of a collection. */
+export interface FieldsSummary {
+  /** Of its live fields and its expiry. */
+  readonly digest: Digest;
+  /** Undefined if no field is shown, because all have expired. */
+  readonly type: MergingType | undefined;
 }
 
 /**
@@ -65,6 +77,10 @@ const ANSWERED = ['read', 'forward', 'page'] as const;
 const REPLICATED_STATUSES = ['stored', 'behind', 'rebuilding', 'overtaken'] as const;
 const READ_STATUSES = ['same', 'absent', 'record'] as const;
 
+/** Flags of the reply to a read. */
+const REBUILDING = 1;
+const HAS_FIELDS = 2;
+
 /** Encodes and decodes the messages between coordinators and replicas. Decoders start after the type byte. */
 export class ReplicaMessages {
   readonly #records: RecordCodec;
@@ -78,7 +94,7 @@ export class ReplicaMessages {
     const out = this.#begin(MessageType.replicate, id);
     out.u32(epoch);
     out.u8(db);
-    out.bytes(key);
+    this.#records.writeKey(out, key);
     this.#records.writeVersion(out, record);
     return this.#endWithValue(record.value);
   }
@@ -108,7 +124,7 @@ export class ReplicaMessages {
     const out = this.#begin(MessageType.read, id);
     out.u32(epoch);
     out.u8(db);
-    out.bytes(key);
+    this.#records.writeKey(out, key);
     this.#records.writeDots(out, known);
     return this.#endWithValue(undefined);
   }
@@ -121,10 +137,14 @@ export class ReplicaMessages {
     return { id, epoch, db, key, known: this.#records.readDots(input) };
   }
 
-  encodeReadReply({ id, rebuilding, status, record }: ReplicaReadReply): Encoded {
+  encodeReadReply({ id, rebuilding, status, record, fields }: ReplicaReadReply): Encoded {
     const out = this.#begin(MessageType.readReply, id);
-    out.u8(rebuilding ? 1 : 0);
+    out.u8((rebuilding ? REBUILDING : 0) | (fields === undefined ? 0 : HAS_FIELDS));
     out.u8(READ_STATUSES.indexOf(status));
+    if (fields !== undefined) {
+      for (const word of fields.digest) out.u32(word);
+      out.u8(fields.type === undefined ? MERGING_TYPES.length : MERGING_TYPES.indexOf(fields.type));
+    }
     if (record === undefined) return this.#endWithValue(undefined);
     this.#records.writeVersion(out, record);
     return this.#endWithValue(record.value);
@@ -132,9 +152,12 @@ export class ReplicaMessages {
 
   decodeReadReply(input: ByteReader): ReplicaReadReply {
     const id = readNatural(input, 'an operation number');
-    const rebuilding = input.u8() === 1;
+    const flags = input.u8();
     const status = readWord(input, READ_STATUSES, 'a status');
-    return { id, rebuilding, status, record: status === 'record' ? this.#records.readToEnd(input) : undefined };
+    const fields: FieldsSummary | undefined =
+      flags & HAS_FIELDS ? { digest: [input.u32(), input.u32()], type: MERGING_TYPES[input.u8()] } : undefined;
+    const record = status === 'record' ? this.#records.readToEnd(input) : undefined;
+    return { id, rebuilding: (flags & REBUILDING) !== 0, status, record, fields };
   }
 
   encodeLargeValueNotice({ answers, id, bytes }: LargeValueNotice): Encoded {

@@ -136,7 +136,7 @@ const keyedRecords: Field<readonly KeyedRecord[]> = {
     const { out, records } = draft;
     out.u32(keyed.length);
     for (const { key, record } of keyed) {
-      out.bytes(key);
+      records.writeKey(out, key);
       records.writeVersion(out, record);
       out.u32(record.value?.length ?? 0);
       if (record === keyed.at(-1)!.record) draft.body = record.value;

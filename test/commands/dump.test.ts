@@ -191,17 +191,14 @@ describe.runIf(hasRedis())('DUMP and RESTORE', () => {
       for (const { args, redis, coterie } of await comparison.run(commands, db, '2'))
         if (args[0] === 'PTTL') expect(Number(textOf(coterie))).toBeGreaterThan(90_000);
         else expect([args, coterie]).toEqual([args, redis]);
-    const [inStrong, expired, gone] = await comparison.run(
-      [
-        ['RESTORE', 'k', '0', hash],
-        ['RESTORE', 'k', '1', hash, 'ABSTTL', 'REPLACE'],
-        ['EXISTS', 'k'],
-      ],
-      3,
-      '2',
-    );
-    expect([inStrong!.coterie, expired!.coterie, gone!.coterie]).toEqual(['+OK\r\n', '+OK\r\n', ':0\r\n']);
-    const [elsewhere] = await comparison.run([['RESTORE', 'k', '0', hash]], 0, '2');
-    expect(elsewhere!.coterie).toMatch(/^-ERR .* needs a strong keyspace/);
+    const ofHash = [
+      ['RESTORE', 'k', '0', hash],
+      ['RESTORE', 'k', '1', hash, 'ABSTTL', 'REPLACE'],
+      ['EXISTS', 'k'],
+    ];
+    for (const db of [0, 2, 3]) {
+      const exchanges = await comparison.run(ofHash, db, '2');
+      expect(exchanges.map(({ coterie }) => coterie)).toEqual(['+OK\r\n', '+OK\r\n', ':0\r\n']);
+    }
   });
 });

@@ -1,6 +1,6 @@
 import type {
-  KeyAccess,
   LongRead,
+  MergingKeys,
   ReadReply,
   ReadsReply,
   Wanted,
@@ -26,12 +26,16 @@ export type Schedule = (write: (reply: ReplyWriter) => void) => void;
  * The keys of one keyspace in a Map. Operations take effect at once; the schedule decides when their replies are
  * written.
  */
-export class MemoryKeys implements KeyAccess {
+export class MemoryKeys implements MergingKeys {
   readonly held = new Map<string, Held>();
   /** The operations that commands have requested. */
   readonly calls: string[] = [];
   readonly #schedule: Schedule;
   readonly #wallMs: () => number;
+
+  call(args: readonly Buffer[]): void {
+    throw new Error(`These keys have only strings, and no ${args[0]}`);
+  }
 
   constructor(schedule: Schedule, wallMs: () => number) {
     this.#schedule = schedule;

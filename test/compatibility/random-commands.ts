@@ -1,5 +1,5 @@
 import { createCommandTable } from '../../src/commands/all-commands.ts';
-import type { RegisteredCommand } from '../../src/commands/registered-command.ts';
+import { merges, type RegisteredCommand } from '../../src/commands/registered-command.ts';
 import { parseUsage, type UsageArgument } from '../../src/commands/usage.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { ANY_ARGUMENT, argumentsNamed } from './odd-arguments.ts';
@@ -36,8 +36,8 @@ const COMMANDS = createCommandTable()
   .filter(({ fullName }) => !LEFT_OUT.test(fullName));
 
 /** Whether only strong keyspaces have the command. */
-function needsOrder({ definition: { scope, group } }: RegisteredCommand): boolean {
-  return scope === 'ordered-keys' || group === 'scripting';
+function needsOrder({ definition }: RegisteredCommand): boolean {
+  return (definition.scope === 'ordered-keys' && !merges(definition)) || definition.group === 'scripting';
 }
 
 /** Makes sequences of commands from one seed, each argument as latin1. */
@@ -53,11 +53,11 @@ export class RandomCommands {
   /** @param group makes most commands be of this group. */
   constructor(seed: number, db: number, isStrong: boolean, group?: string) {
     this.#random = new SeededRandom(seed);
-    this.#ofGroup = COMMANDS.filter(({ definition }) => definition.group === group);
     this.#db = db;
     this.#isStrong = isStrong;
     this.#ofStreams = group === 'stream';
     const known = COMMANDS.filter(command => isStrong || !needsOrder(command));
+    this.#ofGroup = known.filter(({ definition }) => definition.group === group);
     this.#onData = known.filter(({ isReplicable }) => isReplicable);
     this.#others = known.filter(({ isReplicable }) => !isReplicable);
   }

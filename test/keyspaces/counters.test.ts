@@ -1,16 +1,14 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Actors } from '../../src/clock/actors.ts';
 import { MirrorDatabase } from '../../src/keyspaces/mirror/mirror-database.ts';
-import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
 import { slotOf } from '../../src/lib/slots.ts';
 import type { Node } from '../../src/node/node.ts';
 import type { NodeOptions } from '../../src/node/node-options.ts';
 import { leaderlessOf } from '../../src/sim/leaderless-of.ts';
 import type { RecordStore } from '../../src/store/record-store.ts';
 import { client, linkAll, type Nodes, three } from '../node/test-nodes.ts';
-import { EVENTUAL, QUORUM } from './leaderless/test-network.ts';
+import { EVENTUAL, MIRROR, QUORUM } from './leaderless/test-network.ts';
 
-const MIRROR: KeyspacePolicy = { ...EVENTUAL, db: 2, name: 'mirror', policy: 'mirror', replicas: 'all' };
 const ALL: Partial<NodeOptions> = { keyspaces: [EVENTUAL, QUORUM, MIRROR] };
 const NAMES = ['n1', 'n2', 'n3'];
 

@@ -1,3 +1,4 @@
+import { Actors } from '../../src/clock/actors.ts';
 import type { ReplicaVersion, ServerKeyspace } from '../../src/commands/server.ts';
 import { IN_MEMORY } from '../../src/keyspaces/durability.ts';
 import {
@@ -8,21 +9,28 @@ import {
   type KeyedDatabase,
   NO_GAUGES,
 } from '../../src/keyspaces/engine.ts';
+import { MergingCollections } from '../../src/keyspaces/fields/merging-collections.ts';
 import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
 import { slotOf } from '../../src/lib/slots.ts';
 import type { Steps } from '../../src/lib/steps.ts';
 import type { Peer } from '../../src/placement/peer.ts';
+import { ConflictJournal } from '../../src/store/conflict-journal.ts';
 import { DetachedFound } from '../../src/store/detached-found.ts';
 import { END_OF_KEYS, type KeyPage } from '../../src/store/key-page.ts';
 import type { KeyOperation } from '../../src/store/operation.ts';
 import { type Found, type OutcomeSink, WRITTEN } from '../../src/store/outcome.ts';
 import { NEVER } from '../../src/store/record.ts';
+import { RecordStore } from '../../src/store/record-store.ts';
 
 /** A keyspace that is a map in the memory of one node and replicates nothing. It supports `SET` and `DEL`. */
 class MapDatabase implements KeyedDatabase {
   readonly policy: KeyspacePolicy;
   readonly durability = IN_MEMORY;
   readonly replicaCount = 1;
+  readonly collections = new MergingCollections(
+    new RecordStore({ actors: new Actors(), hashKey: [1, 2] }),
+    new ConflictJournal(0),
+  );
   readonly #self: Peer;
   readonly #values = new Map<string, Buffer>();
 
@@ -53,9 +61,9 @@ class MapDatabase implements KeyedDatabase {
     const { slot, key } = operation;
     const found = this.findHere(slot, key);
     if (operation.kind === 'read') return sink.complete({ status: 'read', found });
-    const { mutation } = operation;
-    if (mutation.kind === 'set') this.setHere(slot, key, Buffer.from(mutation.value));
-    else if (mutation.kind === 'delete') this.#values.delete(Buffer.from(key).toString('latin1'));
+    const mutation = operation.kind === 'write' ? operation.mutation : undefined;
+    if (mutation?.kind === 'set') this.setHere(slot, key, Buffer.from(mutation.value));
+    else if (mutation?.kind === 'delete') this.#values.delete(Buffer.from(key).toString('latin1'));
     else return sink.complete({ status: 'refused', error: 'ERR a map cannot do that' });
     sink.complete({ status: 'written', applied: mutation.kind === 'set' || found !== undefined, before: undefined });
   }

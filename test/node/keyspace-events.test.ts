@@ -1,13 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { KeyspaceEvents } from '../../src/keyspaces/keyspace-events.ts';
-import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
 import type { Node } from '../../src/node/node.ts';
-import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
+import { EVENTUAL, MIRROR, QUORUM } from '../keyspaces/leaderless/test-network.ts';
 import { groupSeenBy, ON_DISK, STRONG } from '../keyspaces/strong/strong-nodes.ts';
 import { plant } from '../plant.ts';
 import { client, linkAll, Nodes } from './test-nodes.ts';
 
-const MIRROR: KeyspacePolicy = { ...EVENTUAL, db: 2, name: 'mirror', policy: 'mirror', replicas: 'all' };
 const KEYSPACES = [EVENTUAL, QUORUM, MIRROR, STRONG];
 
 /** Three nodes with a client on each. */

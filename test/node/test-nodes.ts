@@ -17,7 +17,15 @@ import { nodeOptions } from '../node-options.ts';
 export const STORE = 'data';
 
 /** What version 0.2.0 does not know. */
-const NEW_FEATURES: readonly BusFeature[] = ['commands-2', 'clients', 'setting', 'reports', 'feeds', 'joined-writes'];
+const NEW_FEATURES: readonly BusFeature[] = [
+  'commands-2',
+  'clients',
+  'setting',
+  'reports',
+  'feeds',
+  'joined-writes',
+  'fields',
+];
 
 export interface Letter {
   readonly from: string;

@@ -20,7 +20,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
 
 /** Sessions remember their writes only. */
 function plantForgottenReads(): void {
-  const { mayRead, noteHere, noteElsewhere } = LeaderlessMemory.prototype;
+  const { mayRead, noteHere, noteKeyHere, noteElsewhere } = LeaderlessMemory.prototype;
   const { complete } = RememberedOutcome.prototype;
   /** Whether the next version to be noted was read. */
   let isRead = false;
@@ -30,6 +30,7 @@ function plantForgottenReads(): void {
       isRead = false;
     };
   plant(LeaderlessMemory.prototype, 'noteHere', { value: unlessRead(noteHere) });
+  plant(LeaderlessMemory.prototype, 'noteKeyHere', { value: unlessRead(noteKeyHere) });
   plant(LeaderlessMemory.prototype, 'noteElsewhere', { value: unlessRead(noteElsewhere) });
   const reading: typeof mayRead = function (this: LeaderlessMemory, store, slot, hash, ref) {
     isRead = true;

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { ClassicLevel } from 'classic-level';
 import { type DiskFailure, RESERVED_FIRST_BYTE } from '../../ports/disk.ts';
-import { COLLECTIONS_SCHEMA } from '../../store/disk-tables.ts';
+import { FIELDS_SCHEMA } from '../../store/disk-tables.ts';
 import { CHECKSUM_BYTES, type FilledBlock, readBlock, withChecksumSpace } from './batch-block.ts';
 import { type DeletedRange, DeletedRanges } from './deleted-ranges.ts';
 import { failureOf } from './level-failure.ts';
@@ -29,7 +29,7 @@ import { runsOf, TableScan } from './table-scan.ts';
  * log (`LoggedStore`), and a higher one when it needs it (`requireSchema`). A store above the newest one is refused.
  */
 const FIRST_SCHEMA = 2;
-const NEWEST_SCHEMA = COLLECTIONS_SCHEMA;
+const NEWEST_SCHEMA = FIELDS_SCHEMA;
 
 const SCHEMA_KEY = Buffer.from([RESERVED_FIRST_BYTE, ...Buffer.from('schema')]);
 const SEGMENT_KEY = Buffer.from([RESERVED_FIRST_BYTE, ...Buffer.from('segment')]);

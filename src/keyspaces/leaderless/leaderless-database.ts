@@ -11,17 +11,21 @@ import { NEVER } from '../../store/record.ts';
 import { StoredFound } from '../../store/stored-found.ts';
 import type { Durability } from '../durability.ts';
 import { ASK_OTHERS, type ConvergenceResult, describeEmpty, type KeyedDatabase, type Unavailable } from '../engine.ts';
+import { keysInSlot, sizesOf } from '../fields/all-keys.ts';
+import type { MergingCollections } from '../fields/merging-collections.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import { describeVersion } from '../stored-version.ts';
 import type { Keyspace } from './keyspace/keyspace.ts';
 import type { LeaderlessEngine } from './leaderless-engine.ts';
 import { LeaderlessMemory } from './sessions/leaderless-memory.ts';
 import { RememberedOutcome } from './sessions/remembered-outcome.ts';
+import { keepLiveKeys } from './whole-keyspace/doubtful-keys.ts';
 
 /** An `eventual` or `quorum` keyspace as clients see it. */
 export class LeaderlessDatabase implements KeyedDatabase {
   readonly policy: KeyspacePolicy;
   readonly durability: Durability;
+  readonly collections: MergingCollections;
   readonly #keyspace: Keyspace;
   readonly #engine: LeaderlessEngine;
   readonly #clock: Clock;
@@ -30,6 +34,7 @@ export class LeaderlessDatabase implements KeyedDatabase {
   constructor(keyspace: Keyspace, engine: LeaderlessEngine) {
     this.policy = keyspace.policy;
     this.durability = keyspace.durability;
+    this.collections = keyspace.collections;
     this.#keyspace = keyspace;
     this.#engine = engine;
     this.#clock = engine.context.clock;
@@ -60,10 +65,12 @@ export class LeaderlessDatabase implements KeyedDatabase {
     const { store } = keyspace;
     const hash = store.hashOf(key);
     const ref = store.find(slot, hash, key);
-    if (memory !== undefined && !memory.mayRead(store, slot, hash, ref)) return ASK_OTHERS;
     // The time matters only to a record that expires.
     const wallMs = ref !== 0 && store.expiryAtMs(ref) !== NEVER ? this.#clock.wallMs() : 0;
-    if (ref !== 0 && store.isLive(ref, wallMs)) return this.#found.at(store, ref);
+    const isLive = ref !== 0 && store.isLive(ref, wallMs);
+    if (!isLive && keyspace.collections.has(slot, key)) return ASK_OTHERS;
+    if (memory !== undefined && !memory.mayRead(store, slot, hash, ref)) return ASK_OTHERS;
+    if (isLive) return this.#found.at(store, ref);
     // A miss is answered only after the other replicas were asked, but for a tombstone and where there are none.
     const isKnown = ref !== 0 && !store.isPrematurelyExpired(ref, wallMs);
     return isKnown || keyspace.isSoleReplica ? undefined : ASK_OTHERS;
@@ -73,7 +80,7 @@ export class LeaderlessDatabase implements KeyedDatabase {
     const keyspace = this.#keyspace;
     const { context, coordinator } = this.#engine;
     if (need !== 1 || !keyspace.acknowledgesAlone(slot) || !keyspace.hasRoomFor(value.length)) return false;
-    if (!keyspace.hasRoomElsewhereFor(value.length)) return false;
+    if (!keyspace.hasRoomElsewhereFor(value.length) || keyspace.collections.has(slot, key)) return false;
     if (context.guard.cannotTimestampReason !== undefined) return false;
     const hash = keyspace.store.hashOf(key);
     coordinator.writes.setHere(keyspace, slot, hash, key, value);
@@ -115,18 +122,14 @@ export class LeaderlessDatabase implements KeyedDatabase {
   }
 
   describe(): ServerKeyspace {
-    const { placement, store, readNeed, writeNeed, rebuild } = this.#keyspace;
+    const { placement, readNeed, writeNeed, rebuild } = this.#keyspace;
     return {
       ...describeEmpty(this.policy),
       replicas: placement.replicaCount,
       readNeed,
       writeNeed,
       durability: this.durability.mode,
-      keys: store.keyCount,
-      tombstones: store.tombstoneCount,
-      expiring: store.expiringCount,
-      usedBytes: store.usedBytes,
-      reservedBytes: store.reservedBytes,
+      ...sizesOf(this.#keyspace),
       rebuildingSlots: rebuild.slotsLeft,
     };
   }
@@ -136,11 +139,17 @@ export class LeaderlessDatabase implements KeyedDatabase {
   }
 
   keysInSlot(slot: number): number {
-    return this.#keyspace.store.slotCount(slot);
+    return keysInSlot(this.#keyspace, slot);
   }
 
-  listKeys(from: KeyPlace, limit: number, done: (page: KeyPage | Unavailable) => void): void {
-    this.#engine.lister.list(this.#keyspace, from, limit, done);
+  listKeys(from: KeyPlace, limit: number, done: (page: KeyPage | Unavailable) => void, type?: string): void {
+    const engine = this.#engine;
+    engine.lister.list(this.#keyspace, from, limit, page => {
+      if (type === undefined || 'unavailable' in page) return done(page);
+      const conclude = (kept: Pick<KeyPage, 'keys'> | Unavailable): void =>
+        done('unavailable' in kept ? kept : { ...page, ...kept });
+      keepLiveKeys(this.#keyspace, page.keys, engine.run.bind(engine), conclude, type);
+    });
   }
 
   countKeys(done: (result: { readonly count: number } | Unavailable) => void): void {
@@ -152,12 +161,12 @@ export class LeaderlessDatabase implements KeyedDatabase {
   }
 
   versionHere(key: Uint8Array, what: ExplainWhat): ReplicaVersion {
-    const { store, conflicts, rebuild } = this.#keyspace;
+    const { store, rebuild } = this.#keyspace;
     const { context, hints } = this.#engine;
     const slot = slotOf(key);
     const owed = hints.peersOwed(this.#keyspace, slot, store.hashOf(key));
     return {
-      ...describeVersion(store, conflicts, key, what, { ...context, self: context.here }),
+      ...describeVersion(this.#keyspace, key, what, { ...context, self: context.here }),
       refilling: rebuild.isPending(slot),
       ...(owed.length > 0 && { hintsFor: owed }),
     };

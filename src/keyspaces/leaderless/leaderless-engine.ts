@@ -6,7 +6,7 @@ import type { Topology } from '../../membership/topology.ts';
 import type { Peer } from '../../placement/peer.ts';
 import { Placement } from '../../placement/placement.ts';
 import type { NodeName } from '../../ports/outbox.ts';
-import type { KeyOperation } from '../../store/operation.ts';
+import { isWrite, type KeyOperation } from '../../store/operation.ts';
 import type { OutcomeSink } from '../../store/outcome.ts';
 import { MessageType } from '../../wire/message-type.ts';
 import { RecordCodec } from '../../wire/record-codec.ts';
@@ -17,13 +17,14 @@ import {
   type EngineStorage,
   type NextEpoch,
   type ReplicationLag,
-  refusalOfCounters,
+  refusalForOldMembers,
   type StoragePorts,
   type TransferProgress,
 } from '../engine.ts';
 import { AntiEntropy, type AntiEntropyOptions } from './anti-entropy/anti-entropy.ts';
 import { ConvergenceCheck } from './anti-entropy/convergence-check.ts';
 import { OwnershipHandoff } from './anti-entropy/ownership-handoff.ts';
+import { CollectionSweeper } from './coordinator/collection-sweeper.ts';
 import { Coordinator } from './coordinator/coordinator.ts';
 import { Forwarder } from './coordinator/forwarder.ts';
 import { PrematurelyExpired } from './coordinator/prematurely-expired.ts';
@@ -117,7 +118,8 @@ export class LeaderlessEngine implements Engine {
     this.#housekeepers = keyspaces.map(keyspace => {
       const replicasOf = (slot: number): readonly Peer[] => keyspace.placement.replicasOf(slot);
       const publisher = () => host.keyspaceEvents.publisherOfExpired(keyspace.policy.db, replicasOf);
-      return new Housekeeper(keyspace, clock, publisher);
+      const sweeper = new CollectionSweeper(this.context, keyspace, this.coordinator);
+      return new Housekeeper(keyspace, clock, publisher, key => sweeper.sweep(key));
     });
     this.#prematurelyExpired = keyspaces.map(
       keyspace => new PrematurelyExpired(this.context, keyspace, this.coordinator.reads),
@@ -179,9 +181,8 @@ export class LeaderlessEngine implements Engine {
     // A write is refused by the node that the client has asked, even if another replica could take it: an operator has
     // to look at this node.
     const { refusal } = keyspace.durability;
-    const isAddition = operation.kind === 'write' && operation.mutation.kind === 'add';
-    const declined = isAddition ? refusalOfCounters(this.context.peers, this.context.supports) : undefined;
-    if (operation.kind === 'write' && refusal !== undefined) sink.complete({ status: 'refused', error: refusal });
+    const declined = refusalForOldMembers(operation, this.context.peers, this.context.supports);
+    if (isWrite(operation) && refusal !== undefined) sink.complete({ status: 'refused', error: refusal });
     else if (declined !== undefined) sink.complete(declined);
     else if (this.#shouldCoordinate(keyspace, operation)) this.coordinator.run(keyspace, operation, sink);
     else this.forwarder.forward(keyspace, operation, sink);
@@ -192,12 +193,13 @@ export class LeaderlessEngine implements Engine {
    * the slot, its record may be older than a write that it acknowledged before it lost its data. While its clock is
    * off, it stamps no writes. In these cases it coordinates only if no other replica is in a better state.
    */
-  #shouldCoordinate(keyspace: Keyspace, { kind, slot }: KeyOperation): boolean {
-    const cannotTimestamp = kind === 'write' && this.context.guard.cannotTimestampReason !== undefined;
+  #shouldCoordinate(keyspace: Keyspace, operation: KeyOperation): boolean {
+    const { slot } = operation;
+    const cannotTimestamp = isWrite(operation) && this.context.guard.cannotTimestampReason !== undefined;
     if (keyspace.answersAlone(slot) && !cannotTimestamp) return true;
     if (!keyspace.placement.isHeldHere(slot)) return false;
     const isBetter = (peer: Peer): boolean =>
-      !peer.isSelf && peer.reachable && !peer.rebuilding && !(kind === 'write' && peer.clockOff);
+      !peer.isSelf && peer.reachable && !peer.rebuilding && !(isWrite(operation) && peer.clockOff);
     return !keyspace.placement.replicasOf(slot).some(isBetter);
   }
 
@@ -398,7 +400,7 @@ export class LeaderlessEngine implements Engine {
       conflicts: journals.reduce((sum, { addedCount }) => sum + addedCount, 0),
       conflictsKept: journals.reduce((sum, { size }) => sum + size, 0),
       conflictsBytes: journals.reduce((sum, { byteLength }) => sum + byteLength, 0),
-      expiredKeys: keyspaces.reduce((sum, { store }) => sum + store.expiredCount, 0),
+      expiredKeys: this.#housekeepers.reduce((sum, { expiredCount }) => sum + expiredCount, 0),
     };
   }
 
@@ -450,6 +452,7 @@ export class LeaderlessEngine implements Engine {
       limits: options.replication,
       quarantine: new Quarantine(host.clock),
       counters,
+      keyspaceEvents: host.keyspaceEvents,
       soon: action => host.soon(action),
       sawEpoch: (from, epoch) => host.sawEpoch(from, epoch),
       supports: (peer, feature) => host.supports(peer, feature),

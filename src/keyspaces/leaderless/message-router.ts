@@ -10,6 +10,7 @@ import {
   CollectionReply,
 } from '../../wire/collection-messages.ts';
 import { ConvergenceReply, ConvergenceRequest } from '../../wire/convergence-messages.ts';
+import { CompareFields, DifferingFields } from '../../wire/field-messages.ts';
 import { Flushed, LatestStampReply, LatestStampRequest } from '../../wire/flush-messages.ts';
 import { ForwardMessages } from '../../wire/forward-messages.ts';
 import { FallbackRequest, Hinted, HintHandover } from '../../wire/hint-messages.ts';
@@ -112,6 +113,10 @@ export class MessageRouter {
         return to.replica.onJoinedRead(from, this.#codecs.joined.decodeRead(input));
       case MessageType.joinedReadReply:
         return to.coordinator.reads.joined.onReply(from, this.#codecs.joined.decodeReadReply(input));
+      case MessageType.compareFields:
+        return to.coordinator.reads.comparisons.onCompare(from, layouts.decode(CompareFields, input));
+      case MessageType.differingFields:
+        return to.coordinator.reads.comparisons.onDiffering(from, layouts.decode(DifferingFields, input));
       case MessageType.forward:
         return to.forwarder.onForward(from, this.#codecs.forward.decodeForward(input));
       case MessageType.forwardReply:

@@ -182,7 +182,7 @@ export class DeltaPart {
   add(key: Uint8Array, record: StoredRecord): void {
     const out = this.#out;
     out.u8(CHANGE);
-    out.bytes(key);
+    this.#records.writeKey(out, key);
     this.#records.writeVersion(out, record);
     const { value } = record;
     out.u32(value?.length ?? 0);
@@ -205,6 +205,6 @@ export class DeltaPart {
   }
 
   encoded(): Encoded {
-    return { head: this.#out.view(), body: this.#body };
+    return this.#records.encoded(this.#out, this.#body);
   }
 }

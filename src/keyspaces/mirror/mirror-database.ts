@@ -1,13 +1,15 @@
+import { stampAt, wallMsOf } from '../../clock/hybrid-clock.ts';
 import type { ExplainWhat, ReplicaVersion, ServerKeyspace } from '../../commands/server.ts';
-import { SLOT_COUNT } from '../../lib/slots.ts';
+import { SLOT_COUNT, slotOf } from '../../lib/slots.ts';
 import { targetOf } from '../../membership/topology.ts';
 import type { Peer } from '../../placement/peer.ts';
-import { type KeyPage, type KeyPlace, pageOf } from '../../store/key-page.ts';
+import type { KeyPage, KeyPlace } from '../../store/key-page.ts';
 import type { KeyWatcher } from '../../store/key-watcher.ts';
 import type { Mutation } from '../../store/mutation.ts';
-import type { KeyOperation } from '../../store/operation.ts';
+import { type CallOnKey, isWrite, type KeyOperation } from '../../store/operation.ts';
 import {
   type Found,
+  hasType,
   OUT_OF_MEMORY,
   type Outcome,
   type OutcomeSink,
@@ -22,9 +24,12 @@ import {
   type EngineHost,
   type KeyedDatabase,
   type NextEpoch,
-  refusalOfCounters,
+  refusalForOldMembers,
   type Unavailable,
 } from '../engine.ts';
+import { keysInSlot, pageOfKeys, sizesOf } from '../fields/all-keys.ts';
+import type { MergingCollections } from '../fields/merging-collections.ts';
+import { bytesAddedBy } from '../fields/record-changes.ts';
 import { Housekeeper } from '../leaderless/keyspace/housekeeper.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import { describeVersion } from '../stored-version.ts';
@@ -59,13 +64,14 @@ export class MirrorDatabase implements KeyedDatabase {
   readonly policy: KeyspacePolicy;
   readonly durability: Durability;
   readonly keyspace: MirrorKeyspace;
+  readonly collections: MergingCollections;
   readonly gossip: Gossip;
   readonly #host: EngineHost;
   readonly #messages: MirrorMessages;
   readonly #stability: Stability;
   readonly #comparison: Comparison;
   readonly #tombstones: StableTombstones;
-  readonly #housekeeper: Housekeeper;
+  readonly housekeeper: Housekeeper;
   readonly #waiting: WaitingOperations;
   readonly #leavingWrites: LeavingWrites;
   readonly #tokens: WaitingTokens;
@@ -85,15 +91,19 @@ export class MirrorDatabase implements KeyedDatabase {
     this.#stability = new Stability(this.keyspace, host, messages);
     this.#comparison = new Comparison(this.keyspace, host, messages, this.gossip);
     this.#tombstones = new StableTombstones(this.keyspace, host.clock);
-    const { store, durability } = this.keyspace;
+    const { store, collections, durability } = this.keyspace;
+    this.collections = collections;
     const isAlone = (): boolean => this.#peers.length === 1;
     const placement = {
       get isAlone(): boolean {
         return isAlone();
       },
     };
-    this.#housekeeper = new Housekeeper({ store, durability, placement }, host.clock, () =>
-      host.keyspaceEvents.publisherOfExpired(policy.db, () => this.#peers),
+    this.housekeeper = new Housekeeper(
+      { store, collections, durability, placement },
+      host.clock,
+      () => host.keyspaceEvents.publisherOfExpired(policy.db, () => this.#peers),
+      key => this.#sweep(key),
     );
     this.#leavingWrites = new LeavingWrites(this.keyspace, this.gossip, options.requestTimeoutMs);
     this.#tokens = new WaitingTokens(this.gossip, host.clock, options.sessionTimeoutMs);
@@ -131,7 +141,7 @@ export class MirrorDatabase implements KeyedDatabase {
     this.#stability.tick();
     this.#comparison.tick(this.#peers);
     this.#tombstones.tick();
-    this.#housekeeper.tick();
+    this.housekeeper.tick();
     this.#advanceWaiting();
     this.#tokens.tick();
     this.#leavingWrites.tick(this.#host.clock.monotonicMs());
@@ -160,7 +170,7 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   findHere(slot: number, key: Buffer, _need: number, memory?: MirrorMemory): Found | undefined | typeof ASK_OTHERS {
-    return this.#mustWait(memory) ? ASK_OTHERS : this.keyspace.find(slot, key);
+    return this.#mustWait(memory) || this.collections.has(slot, key) ? ASK_OTHERS : this.keyspace.findString(slot, key);
   }
 
   setHere(slot: number, key: Buffer, value: Buffer, _need: number, memory?: MirrorMemory): boolean {
@@ -169,7 +179,8 @@ export class MirrorDatabase implements KeyedDatabase {
       this.gossip.lacksTooMuch ||
       this.#mustWait(memory) ||
       this.#declineReason() !== undefined ||
-      this.#lackOfRoomFor(value.length)
+      this.#lackOfRoomFor(value.length) ||
+      this.collections.has(slot, key)
     )
       return false;
     this.keyspace.set(slot, key, value);
@@ -186,31 +197,60 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   run(operation: KeyOperation, sink: OutcomeSink, memory?: MirrorMemory): void {
-    if (this.#mustWait(memory) || (operation.kind !== 'read' && this.gossip.lacksTooMuch))
+    if (this.#mustWait(memory) || (isWrite(operation) && this.gossip.lacksTooMuch))
       return this.#waiting.add(operation, sink, memory, this.#host.clock.monotonicMs());
     const { slot, key } = operation;
-    if (operation.kind === 'read') return sink.complete({ status: 'read', found: this.keyspace.find(slot, key) });
-    const { mutation } = operation;
-    const refusal = this.#refusalOf(mutation);
-    if (refusal !== undefined) return sink.complete(refusal);
-    const outcome = this.keyspace.change(slot, key, mutation);
+    if (operation.kind === 'read')
+      return sink.complete({ status: 'read', found: this.keyspace.find(slot, key, operation.maxValueBytes > 0) });
+    const refusal = isWrite(operation) ? this.#refusalOf(operation) : undefined;
+    if (refusal !== undefined) sink.complete(refusal);
+    else if (operation.kind === 'call') this.#call(operation, sink);
+    else this.#acknowledge(this.keyspace.change(slot, key, operation.mutation), sink);
+  }
+
+  #call(operation: CallOnKey, sink: OutcomeSink): void {
+    const { outcome, changes, events } = this.keyspace.call(operation);
+    if (changes.length === 0) return sink.complete(outcome);
+    const bytes = bytesAddedBy(changes);
+    const refusal = bytes === undefined ? undefined : this.#lackOfRoomFor(bytes);
+    if (refusal !== undefined) {
+      this.collections.refused(operation.key);
+      return sink.complete(refusal);
+    }
+    this.keyspace.applyAll(operation.slot, changes);
+    this.#acknowledge(outcome, this.#host.keyspaceEvents.followingCall(operation, events, sink));
+  }
+
+  /**
+   * The first member deletes what an expired collection has left, when it has every write up to the expiry. Other nodes get
+   * its writes in their order, so the record of the expiry can follow the fields at once.
+   */
+  #sweep(key: Buffer): void {
+    const { keyspace } = this;
+    if (!this.#peers[0]!.isSelf || this.#isLeaving || !keyspace.isComplete || this.#declineReason() !== undefined)
+      return;
+    this.#stability.reach(stampAt(this.#host.clock.wallMs()));
+    for (let isOver = false; !isOver; ) {
+      const { changes, isLast } = this.collections.sweep(key, wallMsOf(keyspace.stableUpTo));
+      keyspace.applyAll(slotOf(key), changes);
+      isOver = isLast || changes.length === 0;
+    }
+  }
+
+  #acknowledge(outcome: Outcome, sink: OutcomeSink): void {
     if (this.#isLeaving) this.#leavingWrites.add(outcome, sink, this.#host.clock.monotonicMs());
     else this.durability.conclude(outcome, sink);
   }
 
   describe(): ServerKeyspace {
-    const { store, isComplete } = this.keyspace;
+    const { isComplete } = this.keyspace;
     return {
       ...describeEmpty(this.policy),
       replicas: this.#peers.length,
       readNeed: 1,
       writeNeed: 1,
       durability: this.durability.mode,
-      keys: store.keyCount,
-      tombstones: store.tombstoneCount,
-      expiring: store.expiringCount,
-      usedBytes: store.usedBytes,
-      reservedBytes: store.reservedBytes,
+      ...sizesOf(this.keyspace),
       rebuildingSlots: isComplete ? 0 : SLOT_COUNT,
     };
   }
@@ -220,17 +260,21 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   keysInSlot(slot: number): number {
-    return this.keyspace.store.slotCount(slot);
+    return keysInSlot(this.keyspace, slot);
   }
 
-  listKeys(from: KeyPlace, limit: number, done: (page: KeyPage | Unavailable) => void): void {
-    const { store, isComplete } = this.keyspace;
-    const wallMs = this.#host.clock.wallMs();
-    done(isComplete ? pageOf(store, from, limit, ref => store.isLive(ref, wallMs)) : INCOMPLETE);
+  listKeys(from: KeyPlace, limit: number, done: (page: KeyPage | Unavailable) => void, type?: string): void {
+    const { keyspace } = this;
+    if (!keyspace.isComplete) return done(INCOMPLETE);
+    const { keys, next } = pageOfKeys(keyspace, from, limit, this.#host.clock.wallMs());
+    done({
+      keys: type === undefined ? keys : keys.filter(key => hasType(keyspace.find(slotOf(key), key), type)),
+      next,
+    });
   }
 
   countKeys(done: (result: { readonly count: number } | Unavailable) => void): void {
-    done(this.keyspace.isComplete ? { count: this.keyspace.store.keyCount } : INCOMPLETE);
+    done(this.keyspace.isComplete ? { count: sizesOf(this.keyspace).keys } : INCOMPLETE);
   }
 
   /** All members that can be reached know the flush before the client does, so that a write on any of them is later. */
@@ -244,8 +288,7 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   versionHere(key: Uint8Array, what: ExplainWhat): ReplicaVersion {
-    const { store, conflicts, isComplete } = this.keyspace;
-    return { ...describeVersion(store, conflicts, key, what, this.#host), refilling: !isComplete };
+    return { ...describeVersion(this.keyspace, key, what, this.#host), refilling: !this.keyspace.isComplete };
   }
 
   converged(done: (result: ConvergenceResult) => void): void {
@@ -257,11 +300,10 @@ export class MirrorDatabase implements KeyedDatabase {
     this.#comparison.sync(done);
   }
 
-  #refusalOf(mutation: Mutation): Outcome | undefined {
-    const isAddition = mutation.kind === 'add';
-    const declined =
-      this.#declineReason() ?? (isAddition ? refusalOfCounters(this.#peers, this.#host.supports) : undefined);
-    if (declined !== undefined || mutation.kind === 'delete') return declined;
+  #refusalOf(operation: KeyOperation): Outcome | undefined {
+    const declined = this.#declineReason() ?? refusalForOldMembers(operation, this.#peers, this.#host.supports);
+    if (declined !== undefined || operation.kind !== 'write' || operation.mutation.kind === 'delete') return declined;
+    const { mutation } = operation;
     if (mutation.kind === 'set' && mutation.isAdmitted !== true) return this.#lackOfRoomFor(mutation.value.length);
     return this.keyspace.store.hasRoom ? undefined : OUT_OF_MEMORY;
   }
@@ -282,7 +324,11 @@ export class MirrorDatabase implements KeyedDatabase {
   #lackOfRoomFor(valueBytes: number): Extract<Outcome, { status: 'refused' }> | undefined {
     const { store } = this.keyspace;
     const { maxMemoryBytes } = this.policy;
-    if (!store.hasRoom || (maxMemoryBytes > 0 && store.usedBytes + valueBytes >= maxMemoryBytes)) return OUT_OF_MEMORY;
+    if (
+      !store.hasRoom ||
+      (maxMemoryBytes > 0 && store.usedBytes + this.collections.usedBytes + valueBytes >= maxMemoryBytes)
+    )
+      return OUT_OF_MEMORY;
     if (valueBytes < this.#leastRoomElsewhere) return undefined;
     const full = this.#peers.filter(peer => !peer.isSelf && peer.lacksRoomFor(this.policy.db, valueBytes));
     return full.length === 0 ? undefined : outOfMemoryOn(full.map(({ name }) => name));

@@ -119,8 +119,8 @@ export class MirrorEngine implements Engine {
 
   gauges(): EngineGauges {
     const gauges = { ...NO_GAUGES };
-    for (const { keyspace } of this.databases.values()) {
-      gauges.expiredKeys += keyspace.store.expiredCount;
+    for (const { keyspace, housekeeper } of this.databases.values()) {
+      gauges.expiredKeys += housekeeper.expiredCount;
       gauges.conflicts += keyspace.conflicts.addedCount;
       gauges.conflictsKept += keyspace.conflicts.size;
       gauges.conflictsBytes += keyspace.conflicts.byteLength;

@@ -7,6 +7,7 @@ import { ConflictJournal } from '../../store/conflict-journal.ts';
 import { DetachedFound } from '../../store/detached-found.ts';
 import { placeOf } from '../../store/key-page.ts';
 import { conditionHolds, type Mutation, refusalOf, resolveExpiry } from '../../store/mutation.ts';
+import type { CallOnKey } from '../../store/operation.ts';
 import type { Found, Outcome } from '../../store/outcome.ts';
 import { type Dot, dotsOf, NEVER } from '../../store/record.ts';
 import { MAX_INLINE_VALUE } from '../../store/record-layout.ts';
@@ -15,6 +16,8 @@ import { StoredFound } from '../../store/stored-found.ts';
 import { stampOf } from '../../store/versions.ts';
 import type { Durability } from '../durability.ts';
 import type { EngineHost } from '../engine.ts';
+import { collectionTime, type Effect, MergingCollections } from '../fields/merging-collections.ts';
+import type { RecordChange } from '../fields/record-changes.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import { hasTooManyTombstones } from '../tombstone-limit.ts';
 import { ChangeLog, type LoggedWrite } from './change-log.ts';
@@ -31,6 +34,7 @@ export class MirrorKeyspace {
   readonly policy: KeyspacePolicy;
   readonly durability: Durability;
   readonly store: RecordStore;
+  readonly collections: MergingCollections;
   readonly conflicts: ConflictJournal;
   readonly log = new ChangeLog();
   /** See `MirrorLag`. */
@@ -51,6 +55,7 @@ export class MirrorKeyspace {
     this.durability = host.durabilityOf(policy.durability);
     this.conflicts = new ConflictJournal(conflictJournalBytes);
     this.store = new RecordStore({ actors: host.actors, hashKey: host.hashKey, conflicts: this.conflicts });
+    this.collections = new MergingCollections(this.store, this.conflicts);
   }
 
   /** Which writes this node has. */
@@ -117,7 +122,13 @@ export class MirrorKeyspace {
   }
 
   /** The key's live value. Valid until the store changes. */
-  find(slot: number, key: Uint8Array): Found | undefined {
+  find(slot: number, key: Uint8Array, wantsEncoding = false): Found | undefined {
+    const string = this.findString(slot, key);
+    if (string !== undefined || !this.collections.has(slot, key)) return string;
+    return this.collections.find(key, this.#collectionTime, wantsEncoding);
+  }
+
+  findString(slot: number, key: Uint8Array): Found | undefined {
     const ref = this.store.find(slot, this.store.hashOf(key), key);
     return ref !== NO_RECORD && this.store.isLive(ref, this.#host.clock.wallMs())
       ? this.#found.at(this.store, ref)
@@ -133,15 +144,34 @@ export class MirrorKeyspace {
       return TOO_MANY_HAVE_ADDED;
     const applied = conditionHolds(mutation, found);
     const before = found && DetachedFound.copyOf(found, mutation.returnBefore === true);
-    if (applied) this.#apply(slot, key, resolveExpiry(mutation, found));
+    const resolved = resolveExpiry(mutation, found);
+    // DEL also takes fields that have expired here, and that another node keeps.
+    if (this.collections.has(slot, key) && (applied || mutation.kind === 'delete'))
+      this.applyAll(slot, this.collections.changesFor(key, resolved, found, this.#collectionTime));
+    else if (applied) this.#apply(slot, key, resolved);
     return { status: 'written', applied, before };
   }
 
+  /** Runs a command on a hash, set or sorted set. It changes nothing yet. */
+  call(operation: CallOnKey): Effect {
+    const string = this.findString(operation.slot, operation.key);
+    const { followCommands } = this.#host.keyspaceEvents;
+    return this.collections.call(operation, string, this.#collectionTime, this.#self, followCommands);
+  }
+
+  applyAll(slot: number, changes: readonly RecordChange[]): void {
+    for (const { key, mutation } of changes) this.#apply(slot, key, mutation);
+  }
+
+  get #collectionTime(): number {
+    return collectionTime(this.#host.clock, this.#host.stamps);
+  }
+
   /** Stores a value. */
-  set(slot: number, key: Uint8Array, value: Uint8Array, expiryAtMs = NEVER): void {
+  set(slot: number, key: Uint8Array, value: Uint8Array): void {
     const hash = this.store.hashOf(key);
     const stamp = this.#nextStamp();
-    this.store.putValue(slot, hash, key, value, stamp, this.#self, expiryAtMs);
+    this.store.putValue(slot, hash, key, value, stamp, this.#self, NEVER);
     this.#noteOwn(stamp, slot, hash);
   }
 
@@ -205,10 +235,11 @@ export class MirrorKeyspace {
   }
 
   #apply(slot: number, key: Uint8Array, mutation: Mutation): void {
-    if (mutation.kind === 'set') return this.set(slot, key, mutation.value, mutation.expiry as number);
     const hash = this.store.hashOf(key);
-    const stamp = this.#nextStamp();
-    if (mutation.kind === 'delete') this.store.putValue(slot, hash, key, undefined, stamp, this.#self, NEVER);
+    const stamp = this.#nextStamp(mutation.madeAtMs);
+    if (mutation.kind === 'set')
+      this.store.putValue(slot, hash, key, mutation.value, stamp, this.#self, mutation.expiry as number);
+    else if (mutation.kind === 'delete') this.store.putValue(slot, hash, key, undefined, stamp, this.#self, NEVER);
     else if (mutation.kind === 'add') {
       const dot = { actor: this.#self, stamp };
       this.store.addUnits(slot, hash, key, unitsOf(mutation), dot, this.#host.clock.wallMs());
@@ -231,8 +262,8 @@ export class MirrorKeyspace {
     this.#journal?.summaryChanged(this.#summary, this.#isComplete);
   }
 
-  #nextStamp(): Stamp {
-    return this.#host.stamps.next(this.#host.clock.stampMs());
+  #nextStamp(atMs = this.#host.clock.stampMs()): Stamp {
+    return this.#host.stamps.next(atMs);
   }
 
   #noteOwn(stamp: Stamp, slot: number, hash: number): void {

@@ -47,6 +47,7 @@ export class Stability {
   readonly #polls: Polls<Answer>;
   #peers: readonly Peer[];
   #nextMs = 0;
+  #awaited: Stamp = 0;
   /** The last survey, until this node has all that the members had. */
   #surveyed: Survey | undefined;
 
@@ -64,6 +65,11 @@ export class Stability {
     this.#peers = peers;
     this.#polls.giveUp('the members have changed');
     this.#surveyed = undefined;
+  }
+
+  /** Surveys go on until this stamp is stable, even if nobody writes. */
+  reach(stamp: Stamp): void {
+    this.#awaited = Math.max(this.#awaited, stamp);
   }
 
   tick(): void {
@@ -87,7 +93,7 @@ export class Stability {
 
   get #isNeeded(): boolean {
     const { summary, stableUpTo } = this.#keyspace;
-    return summary.entries.size > 0 || stableUpTo < summary.base;
+    return summary.entries.size > 0 || stableUpTo < Math.max(summary.base, this.#awaited);
   }
 
   /** Whether this node is the first living member, which is the one to ask. */

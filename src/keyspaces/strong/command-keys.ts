@@ -260,7 +260,7 @@ export class CommandKeys extends ReplicaKeys implements OrderedKeys {
 
   write(key: Buffer, mutation: Mutation, project: WriteReply): void {
     const needsString = mutation.kind === 'add' || mutation.returnBefore === true;
-    const refusal = refusalOf(mutation, needsString ? this.findString(key) : undefined);
+    const refusal = refusalOf(mutation, needsString ? this.find(key) : undefined);
     if (refusal !== undefined) this.reply.error(refusal.error);
     else project(this.reply, this.#change(key, mutation));
   }

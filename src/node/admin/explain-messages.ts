@@ -15,6 +15,7 @@ const conflict: z.ZodType<ReplicaConflict> = z.object({
   dot: text,
   writtenMs: integer,
   length: detail(integer),
+  field: detail(bytes),
   value: detail(bytes),
 });
 
@@ -23,6 +24,7 @@ const version: z.ZodType<ReplicaVersion> = z.object({
   status: z.enum(['value', 'tombstone', 'absent']),
   refilling: z.boolean().catch(false),
   dot: detail(text),
+  digest: detail(text),
   writtenMs: detail(integer),
   type: detail(text),
   length: detail(integer),

@@ -4,7 +4,6 @@ import type { Server } from '../../commands/server.ts';
 import { type Database, describeEmpty, type Engine, type EngineGauges, NO_GAUGES } from '../../keyspaces/engine.ts';
 import { drawBelow, drawHex } from '../../lib/draw.ts';
 import { KEYSPACE_EVENTS, shownEventSelection } from '../../lib/event-selection.ts';
-import { END_OF_KEYS } from '../../store/key-page.ts';
 import type { Outcome } from '../../store/outcome.ts';
 import type { Node } from '../node.ts';
 import type { NodeOptions, NodePorts } from '../node-options.ts';
@@ -53,11 +52,8 @@ export function serverOf(node: Node, options: NodeOptions, ports: NodePorts, sta
     keysInSlot: (db, slot) => databaseOf(db)?.keysInSlot(slot) ?? 0,
     listKeys(db, from, limit, done, type) {
       const unavailable = node.isOutBecause;
-      if (unavailable !== undefined) return done({ unavailable });
-      const database = databaseOf(db)!;
-      const mayHaveType = type === undefined || type === 'string' || database.commands !== undefined;
-      if (mayHaveType) database.listKeys(from, limit, done, type);
-      else done({ keys: [], next: END_OF_KEYS });
+      if (unavailable === undefined) databaseOf(db)!.listKeys(from, limit, done, type);
+      else done({ unavailable });
     },
     countKeys(db, done) {
       const unavailable = node.isOutBecause;

@@ -1,3 +1,4 @@
+import { stampAt } from '../../clock/hybrid-clock.ts';
 import type { ReplicaVersion } from '../../commands/server.ts';
 import { slotOf } from '../../lib/slots.ts';
 import { splitInlineArguments } from '../../resp/inline-arguments.ts';
@@ -51,7 +52,8 @@ function compareDots(a: ReplicaVersion, b: ReplicaVersion): number {
   return stampA - stampB || (actorA < actorB ? -1 : actorA > actorB ? 1 : 0);
 }
 
-function partsOf({ dot = '@-1' }: ReplicaVersion): readonly [actor: string, stamp: number] {
+function partsOf({ dot = '@-1', digest, writtenMs = 0 }: ReplicaVersion): readonly [actor: string, stamp: number] {
+  if (digest !== undefined) return [digest, stampAt(writtenMs)];
   const at = dot.lastIndexOf('@');
   return [dot.slice(0, at), Number(dot.slice(at + 1))];
 }
@@ -62,6 +64,8 @@ function standingOf(version: ReplicaVersion, newest: ReplicaVersion): ReplicaVie
   // A strong keyspace keeps no tombstones, so the voter without the key may have run a later deletion.
   const isStrong = newest.writtenMs === undefined;
   if (version.dot !== newest.dot) return isStrong && version.status === 'absent' ? 'differs' : 'older';
+  // Each of two replicas may have fields that the other lacks.
+  if (version.digest !== newest.digest) return 'differs';
   // Voters turn an expiry into wall time by their own clocks.
   const isEqual = version.length === newest.length && (isStrong || version.expiryAtMs === newest.expiryAtMs);
   return isEqual ? 'newest' : 'differs';

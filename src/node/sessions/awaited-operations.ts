@@ -1,5 +1,8 @@
 import type { ReadReply, WriteReply } from '../../commands/context.ts';
-import type { Outcome, OutcomeSink } from '../../store/outcome.ts';
+import { MINUS } from '../../resp/ascii.ts';
+import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import { isCollection, type Outcome, type OutcomeSink } from '../../store/outcome.ts';
+import { WRONG_TYPE } from '../../store/value-type.ts';
 import type { ClientCounters } from './client-counters.ts';
 import type { PendingReply } from './reply-queue.ts';
 import type { SlotCounts } from './slot-counts.ts';
@@ -35,8 +38,10 @@ export class AwaitedRead implements OutcomeSink {
   readonly #pending: PendingReply;
   readonly #project: ReadReply;
   readonly #counters: ClientCounters;
+  readonly #needsString: boolean;
 
-  constructor(pending: PendingReply, project: ReadReply, counters: ClientCounters) {
+  constructor(pending: PendingReply, project: ReadReply, counters: ClientCounters, needsString: boolean) {
+    this.#needsString = needsString;
     this.#pending = pending;
     this.#project = project;
     this.#counters = counters;
@@ -46,7 +51,8 @@ export class AwaitedRead implements OutcomeSink {
     const reply = this.#pending.open();
     if (outcome.status === 'read') {
       this.#counters.countRead(outcome.found);
-      this.#project(reply, outcome.found);
+      if (this.#needsString && isCollection(outcome.found)) reply.error(WRONG_TYPE);
+      else this.#project(reply, outcome.found);
     } else {
       reply.error(errorOf(outcome));
     }
@@ -96,6 +102,15 @@ export class DurableSet implements OutcomeSink {
     this.#pending.close();
     this.#onProgress();
   }
+}
+
+/** Writes a reply that a replica has encoded. */
+export function writeReply(reply: ReplyWriter, bytes: Buffer): void {
+  // Errors are counted.
+  if (bytes[0] === MINUS) reply.errorBytes(bytes.toString('latin1', 1, bytes.length - 2));
+  // A client that reads slowly must not keep the replies of the whole batch in memory.
+  else if (bytes.length < bytes.buffer.byteLength / 2) reply.copy(bytes);
+  else reply.raw(bytes);
 }
 
 /** The RESP error for an operation that failed. */

@@ -1,6 +1,6 @@
 import type { LongRead } from '../../commands/context.ts';
 import { bytesOf } from '../../store/detached-found.ts';
-import type { Outcome, OutcomeSink } from '../../store/outcome.ts';
+import { isCollection, type Outcome, type OutcomeSink } from '../../store/outcome.ts';
 import { errorOf } from './awaited-operations.ts';
 import type { ClientCounters } from './client-counters.ts';
 import type { PendingReply } from './reply-queue.ts';
@@ -18,6 +18,8 @@ export class AwaitedLongRead implements OutcomeSink, PausedCommand {
   readonly #begin: (value: Uint8Array | undefined) => LongRead;
   readonly #counters: ClientCounters;
   readonly #pause: (command: PausedCommand) => void;
+  /** Replies instead if the key has no string. */
+  readonly #onCollection: () => void;
   #read: LongRead | undefined;
   #nextStep = 0;
 
@@ -26,7 +28,9 @@ export class AwaitedLongRead implements OutcomeSink, PausedCommand {
     begin: (value: Uint8Array | undefined) => LongRead,
     counters: ClientCounters,
     pause: (command: PausedCommand) => void,
+    onCollection: () => void,
   ) {
+    this.#onCollection = onCollection;
     this.#pending = pending;
     this.#begin = begin;
     this.#counters = counters;
@@ -37,6 +41,7 @@ export class AwaitedLongRead implements OutcomeSink, PausedCommand {
     if (outcome.status !== 'read') return this.#pending.fill(reply => reply.error(errorOf(outcome)));
     const { found } = outcome;
     this.#counters.countRead(found);
+    if (isCollection(found)) return this.#onCollection();
     this.#read = this.#begin(found && bytesOf(found));
     this.resume();
   }

@@ -1,8 +1,8 @@
 import { replyTooLong } from '../../commands/errors.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import { DetachedFound } from '../../store/detached-found.ts';
-import type { KeyOperation } from '../../store/operation.ts';
-import type { Outcome, OutcomeSink } from '../../store/outcome.ts';
+import { type KeyOperation, valueBytesOf } from '../../store/operation.ts';
+import { isCollection, type Outcome, type OutcomeSink, READ_NOTHING } from '../../store/outcome.ts';
 import type { SlotCounts } from './slot-counts.ts';
 
 /** What a command needs from its connection. */
@@ -117,6 +117,8 @@ export class MultiKeyCommand {
   #detach(outcome: Outcome, operation: KeyOperation): Outcome {
     if (outcome.status !== 'read' || outcome.found === undefined) return outcome;
     const wantsValue = operation.kind === 'read' && operation.maxValueBytes > 0;
+    // Like Redis, MGET shows nothing for other types.
+    if (wantsValue && isCollection(outcome.found)) return READ_NOTHING;
     if (wantsValue) this.#foundBytes += outcome.found.length;
     if (this.#foundBytes > this.#host.maxReplyBytes) return this.#refuse();
     return { status: 'read', found: DetachedFound.copyOf(outcome.found, wantsValue) };
@@ -166,8 +168,7 @@ class Part implements OutcomeSink {
 
 /** The most bytes that an operation sends to other nodes or receives from them, without its metadata. */
 function bytesOf(operation: KeyOperation): number {
-  if (operation.kind === 'read') return operation.key.length + operation.maxValueBytes;
-  return operation.key.length + (operation.mutation.kind === 'set' ? operation.mutation.value.length : 0);
+  return operation.key.length + (operation.kind === 'read' ? operation.maxValueBytes : valueBytesOf(operation));
 }
 
 /**

@@ -7,6 +7,7 @@ import type { Caller, OrderedRequest, Request, WatchedKey } from '../../keyspace
 import { Fifo } from '../../lib/fifo.ts';
 import { MINUS } from '../../resp/ascii.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import { writeReply } from './awaited-operations.ts';
 import type { ClientConnection } from './client-connection.ts';
 import type { PendingReply, ReplyQueue } from './reply-queue.ts';
 
@@ -209,14 +210,6 @@ function addTo(watched: Watched, key: Buffer, version: number): void {
   watched.names.add(name);
   watched.keys.push({ key: Buffer.from(key), version });
   watched.bytes += key.length + WATCHED_KEY_BYTES;
-}
-
-function writeReply(reply: ReplyWriter, bytes: Buffer): void {
-  // Errors are counted.
-  if (bytes[0] === MINUS) reply.errorBytes(bytes.toString('latin1', 1, bytes.length - 2));
-  // A client that reads slowly must not keep the replies of the whole batch in memory.
-  else if (bytes.length < bytes.buffer.byteLength / 2) reply.copy(bytes);
-  else reply.raw(bytes);
 }
 
 /** The integers in an encoded array of integers. */

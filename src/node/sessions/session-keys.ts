@@ -1,6 +1,7 @@
+import type { CommandTable } from '../../commands/command-table.ts';
 import type {
-  KeyAccess,
   LongRead,
+  MergingKeys,
   ReadReply,
   ReadsReply,
   Wanted,
@@ -9,20 +10,25 @@ import type {
   Written,
 } from '../../commands/context.ts';
 import { ASK_OTHERS, type KeyedDatabase } from '../../keyspaces/engine.ts';
+import { MAX_KEYS_OF_COMMAND, TOO_MANY_KEYS } from '../../keyspaces/fields/limits.ts';
 import type { SessionMemory } from '../../keyspaces/session-memory.ts';
 import { Fifo } from '../../lib/fifo.ts';
+import { keyName } from '../../lib/key-name.ts';
 import { slotOf } from '../../lib/slots.ts';
+import type { Clock } from '../../ports/clock.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { Mutation } from '../../store/mutation.ts';
-import { ANY_LENGTH, type KeyOperation } from '../../store/operation.ts';
-import { type Outcome, type OutcomeSink, WRITTEN } from '../../store/outcome.ts';
+import { ANY_LENGTH, type Call, type KeyOperation } from '../../store/operation.ts';
+import { isFailure, type Outcome, type OutcomeSink, WRITTEN } from '../../store/outcome.ts';
 import { NEVER } from '../../store/record.ts';
-import { AwaitedRead, AwaitedWrite, DurableSet, errorOf, RunningOperation } from './awaited-operations.ts';
+import { WRONG_TYPE } from '../../store/value-type.ts';
+import { AwaitedRead, AwaitedWrite, DurableSet, errorOf, RunningOperation, writeReply } from './awaited-operations.ts';
 import type { ClientConnection } from './client-connection.ts';
 import type { ClientCounters } from './client-counters.ts';
 import { AwaitedLongRead, type PausedCommand } from './long-read.ts';
 import { firstReadMaxBytes, MultiKeyCommand, type MultiKeyHost } from './multi-key-command.ts';
 import type { PendingReply, ReplyQueue } from './reply-queue.ts';
+import { type CollectionsHost, callOnSeveral } from './several-collections.ts';
 import { SlotCounts } from './slot-counts.ts';
 
 /** Runs operations on keys, on this node or another. */
@@ -45,6 +51,8 @@ export interface OperationRunner {
 /** What all sessions of a node share for access to keys. */
 export interface KeysEnvironment {
   readonly runner: OperationRunner;
+  readonly table: CommandTable;
+  readonly clock: Clock;
   readonly counters: ClientCounters;
   /** Bytes of values in one reply. */
   readonly maxReplyBytes: number;
@@ -54,10 +62,12 @@ export interface KeysEnvironment {
  * A connection's access to its keys. If this node can answer from its own store, it does so before the call returns and
  * creates no object. Everything else takes a place in the reply queue.
  */
-export class SessionKeys implements KeyAccess {
+export class SessionKeys implements MergingKeys {
   readonly #connection: ClientConnection;
   readonly #replies: ReplyQueue;
   readonly #runner: OperationRunner;
+  readonly #table: CommandTable;
+  readonly #clock: Clock;
   readonly #counters: ClientCounters;
   readonly #maxReplyBytes: number;
   /** The operations of this connection that are not decided yet, by slot. */
@@ -69,12 +79,14 @@ export class SessionKeys implements KeyAccess {
   constructor(
     connection: ClientConnection,
     replies: ReplyQueue,
-    { runner, counters, maxReplyBytes }: KeysEnvironment,
+    { runner, table, clock, counters, maxReplyBytes }: KeysEnvironment,
     onProgress: () => void,
   ) {
     this.#connection = connection;
     this.#replies = replies;
     this.#runner = runner;
+    this.#table = table;
+    this.#clock = clock;
     this.#counters = counters;
     this.#maxReplyBytes = maxReplyBytes;
     this.#onProgress = onProgress;
@@ -122,12 +134,20 @@ export class SessionKeys implements KeyAccess {
     }
     const wantsValue = wanted === 'value' || wanted === 'object';
     const operation = readOf(this.#connection, slot, key, wantsValue ? ANY_LENGTH : 0);
-    this.#run(operation, new AwaitedRead(this.#replies.defer(), project, this.#counters));
+    const needsString = wanted === 'value' || wanted === 'length';
+    this.#run(operation, new AwaitedRead(this.#replies.defer(), project, this.#counters, needsString));
   }
 
-  readInPieces(key: Buffer, begin: (value: Uint8Array | undefined) => LongRead): void {
+  readInPieces(
+    key: Buffer,
+    begin: (value: Uint8Array | undefined) => LongRead,
+    forCollection?: readonly Buffer[],
+  ): void {
+    const pending = this.#replies.defer();
     const pause = (command: PausedCommand): void => this.pause(command);
-    const read = new AwaitedLongRead(this.#replies.defer(), begin, this.#counters, pause);
+    const call = forCollection && this.#callOf(forCollection, pending);
+    const onCollection = call ?? (() => pending.fill(reply => reply.error(WRONG_TYPE)));
+    const read = new AwaitedLongRead(pending, begin, this.#counters, pause, onCollection);
     this.#run(readOf(this.#connection, slotOf(key), key, ANY_LENGTH), read);
     if (!this.#paused.isEmpty) this.#onProgress();
   }
@@ -171,6 +191,48 @@ export class SessionKeys implements KeyAccess {
     this.#runAll(slots, operationOf, (reply, outcomes) => project(reply, outcomes as readonly Written[]));
   }
 
+  call(args: readonly Buffer[]): void {
+    this.#callOf(args, this.#replies.defer())();
+  }
+
+  /** Returns what runs the command, now or later, with the settings that the connection has now. */
+  #callOf(args: readonly Buffer[], pending: PendingReply): () => void {
+    const command = this.#table.lookupCall(args)!;
+    const call = { args, protocol: this.#connection.protocol };
+    const host = this.#collectionsHost();
+    const named = command.keyIndexes(args).map(index => args[index]!);
+    const keys = named.length === 1 ? named : [...new Map(named.map(key => [keyName(key), key])).values()];
+    if (keys.length > MAX_KEYS_OF_COMMAND) return () => pending.fill(reply => reply.error(TOO_MANY_KEYS));
+    let reportsProgress = false;
+    const complete = (outcome: Outcome): void => {
+      for (const key of keys) this.#undecided.remove(slotOf(key));
+      pending.fill(reply =>
+        outcome.status === 'replied' ? writeReply(reply, outcome.reply) : reply.error(errorOf(outcome)),
+      );
+      if (reportsProgress) this.#onProgress();
+    };
+    return () => {
+      for (const key of keys) this.#undecided.add(slotOf(key));
+      if (keys.length === 1) host.run(keys[0]!, call, command.isWrite, { complete });
+      else callOnSeveral(host, call, keys, { complete });
+      reportsProgress = true;
+    };
+  }
+
+  #collectionsHost(): CollectionsHost {
+    const database = this.#connection.keyed!;
+    const { memory } = this.#connection;
+    const settings = this.#settings();
+    return {
+      collections: database.collections,
+      wallMs: () => Math.floor(this.#clock.wallMs()),
+      run: (key, call, isWrite, sink) => {
+        const operation = call ? callOf(settings, key, call, isWrite) : writeOf(settings, key, { kind: 'delete' });
+        this.#runner.run(database, operation, sink, memory);
+      },
+    };
+  }
+
   /** For operations that are created later: the connection may have selected another keyspace by then. */
   #settings(): OperationSettings {
     const { db, readCount, writeCount } = this.#connection;
@@ -210,7 +272,7 @@ export class SessionKeys implements KeyAccess {
     outcomes: Outcome[],
     project: (reply: ReplyWriter, outcomes: Outcome[]) => void,
   ): void {
-    const failed = outcomes.find(each => each.status === 'unavailable' || each.status === 'refused');
+    const failed = outcomes.find(isFailure);
     pending.fill(reply => {
       if (failed === undefined) project(reply, outcomes);
       else reply.error(errorOf(failed));
@@ -227,6 +289,16 @@ function readOf({ db, readCount }: OperationSettings, slot: number, key: Buffer,
 
 function writeOf({ db, readCount, writeCount }: OperationSettings, key: Buffer, mutation: Mutation): KeyOperation {
   return { kind: 'write', db, slot: slotOf(key), key, mutation, need: writeCount, readNeed: readCount };
+}
+
+function callOf(
+  { db, readCount, writeCount }: OperationSettings,
+  key: Buffer,
+  call: Call,
+  isWrite: boolean,
+): KeyOperation {
+  const { args, protocol } = call;
+  return { kind: 'call', db, slot: slotOf(key), key, args, protocol, isWrite, need: writeCount, readNeed: readCount };
 }
 
 /** A loop, because `Uint16Array.from` takes ten times as long. */

@@ -1,6 +1,5 @@
 import { authorize } from '../../commands/acl/authorization.ts';
 import { isWord } from '../../commands/arguments.ts';
-import type { CommandTable } from '../../commands/command-table.ts';
 import type { CommandContext, KeyspaceAccess } from '../../commands/context.ts';
 import { keyspaceOf } from '../../commands/keyspace-of-connection.ts';
 import type { LatencySpikes } from '../../commands/latency-spikes.ts';
@@ -8,7 +7,6 @@ import { redacted } from '../../commands/redaction.ts';
 import type { RegisteredCommand } from '../../commands/registered-command.ts';
 import type { Server } from '../../commands/server.ts';
 import type { Channels } from '../../commands/subscriptions.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type { BlockPool } from '../../resp/block-pool.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { KeyTracking } from '../feeds/key-tracking.ts';
@@ -27,8 +25,6 @@ import type { SlowLog } from './slow-log.ts';
 /** What all sessions of a node share. */
 export interface SessionEnvironment extends KeysEnvironment {
   readonly runner: KeysEnvironment['runner'] & OrderedRunner;
-  readonly clock: Clock;
-  readonly table: CommandTable;
   readonly server: Server;
   readonly keyspaces: KeyspaceDirectory;
   readonly pubsub: PubSub;

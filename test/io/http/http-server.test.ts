@@ -6,9 +6,9 @@ import { DEFAULT_HTTP_LIMITS, type HttpLimits, HttpServer } from '../../../src/i
 import { whyNotReady } from '../../../src/io/http/readiness.ts';
 import type { Routes } from '../../../src/io/http/route.ts';
 import type { Node } from '../../../src/node/node.ts';
-import { QUORUM } from '../../keyspaces/leaderless/test-network.ts';
+import { MIRROR, QUORUM } from '../../keyspaces/leaderless/test-network.ts';
 import { STRONG } from '../../keyspaces/strong/strong-nodes.ts';
-import { FOUR_KEYSPACES, MIRROR } from '../../node/metrics/scraped.ts';
+import { FOUR_KEYSPACES } from '../../node/metrics/scraped.ts';
 import { alone, restart, run } from '../../node/nodes-with-disks.ts';
 import { Nodes, three } from '../../node/test-nodes.ts';
 import { until } from '../../until.ts';

@@ -58,6 +58,8 @@ export const QUORUM: KeyspacePolicy = {
 /** R=2 and W=2 of three replicas, with fallback replicas. */
 export const SLOPPY: KeyspacePolicy = { ...QUORUM, db: 4, name: 'sloppy', sloppy: true };
 
+export const MIRROR: KeyspacePolicy = { ...EVENTUAL, db: 2, name: 'mirror', policy: 'mirror', replicas: 'all' };
+
 export const LIMITS = { requestTimeoutMs: 500, sessionTimeoutMs: 1000, resendAfterMs: 100, maxPendingOperations: 1000 };
 export const ANTI_ENTROPY = {
   intervalMs: 10_000,
@@ -547,6 +549,7 @@ function tell(outcome: Outcome, wantsValue: boolean): Told {
       ? { status: 'read', value }
       : { status: 'read', value, expiryAtMs: found.expiryAtMs };
   }
+  if (outcome.status === 'replied') return { status: 'read', value: outcome.reply.toString() };
   if (outcome.status !== 'written') return outcome;
   const { applied, before } = outcome;
   const kept = before !== undefined && wantsValue ? Buffer.from(bytesOf(before)).toString() : undefined;

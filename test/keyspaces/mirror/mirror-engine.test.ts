@@ -2,13 +2,11 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { stampAt } from '../../../src/clock/hybrid-clock.ts';
 import { MirrorEngine } from '../../../src/keyspaces/mirror/mirror-engine.ts';
 import type { MirrorKeyspace } from '../../../src/keyspaces/mirror/mirror-keyspace.ts';
-import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
 import type { NodeOptions } from '../../../src/node/node-options.ts';
 import { MessageType } from '../../../src/wire/message-type.ts';
 import { client, type Letter, linkAll, type Nodes, three } from '../../node/test-nodes.ts';
-import { EVENTUAL } from '../leaderless/test-network.ts';
+import { EVENTUAL, MIRROR } from '../leaderless/test-network.ts';
 
-const MIRROR: KeyspacePolicy = { ...EVENTUAL, db: 2, name: 'mirror', policy: 'mirror', replicas: 'all' };
 const WITH_MIRROR: Partial<NodeOptions> = { keyspaces: [EVENTUAL, MIRROR] };
 
 /** Sends commands to database 2 of a node, and returns what has been answered since the last call. */

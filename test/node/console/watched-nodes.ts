@@ -4,11 +4,9 @@ import type { Overview } from '../../../src/node/console/views.ts';
 import type { Node } from '../../../src/node/node.ts';
 import type { NodeOptions } from '../../../src/node/node-options.ts';
 import type { Backups } from '../../../src/ports/disk.ts';
-import { EVENTUAL, QUORUM } from '../../keyspaces/leaderless/test-network.ts';
+import { EVENTUAL, MIRROR, QUORUM } from '../../keyspaces/leaderless/test-network.ts';
 import { STRONG } from '../../keyspaces/strong/strong-nodes.ts';
 import { client, Nodes } from '../test-nodes.ts';
-
-const MIRROR: KeyspacePolicy = { ...EVENTUAL, db: 2, name: 'mirror', policy: 'mirror', replicas: 'all' };
 
 /** The default keyspaces without a data directory, and with one. */
 export const IN_MEMORY: readonly KeyspacePolicy[] = [EVENTUAL, { ...QUORUM, readRepair: 'blocking' }, MIRROR, STRONG];

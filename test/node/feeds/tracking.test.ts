@@ -2,12 +2,11 @@ import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { KeyTracking } from '../../../src/node/feeds/key-tracking.ts';
 import { Session } from '../../../src/node/sessions/session.ts';
-import { EVENTUAL, QUORUM } from '../../keyspaces/leaderless/test-network.ts';
+import { EVENTUAL, MIRROR, QUORUM } from '../../keyspaces/leaderless/test-network.ts';
 import { STRONG } from '../../keyspaces/strong/strong-nodes.ts';
 import { plant } from '../../plant.ts';
 import { type Client, LinkedNodes } from '../linked-nodes.ts';
 
-const MIRROR = { ...EVENTUAL, db: 2, name: 'mirror', policy: 'mirror', replicas: 'all' } as const;
 const DATABASES = [0, 1, 2, 3];
 const ALL = '>2 $10 invalidate _';
 

@@ -1,10 +1,8 @@
-import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
 import { exposition } from '../../../src/node/metrics/exposition.ts';
 import type { Node } from '../../../src/node/node.ts';
-import { EVENTUAL, QUORUM } from '../../keyspaces/leaderless/test-network.ts';
+import { EVENTUAL, MIRROR, QUORUM } from '../../keyspaces/leaderless/test-network.ts';
 import { STRONG } from '../../keyspaces/strong/strong-nodes.ts';
 
-export const MIRROR: KeyspacePolicy = { ...EVENTUAL, db: 2, name: 'mirror', policy: 'mirror', replicas: 'all' };
 export const FOUR_KEYSPACES = [EVENTUAL, QUORUM, MIRROR, STRONG];
 
 /** The values in an answer of `/metrics`, by series: `coterie_hints{peer="n2"}`. */

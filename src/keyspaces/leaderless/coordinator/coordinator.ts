@@ -2,11 +2,19 @@ import { nodeOfActor } from '../../../clock/actors.ts';
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
 import { TOO_MANY_HAVE_ADDED } from '../../../store/addition.ts';
 import { DetachedFound } from '../../../store/detached-found.ts';
-import { conditionHolds, needsRead, refusalOf, resolveExpiry } from '../../../store/mutation.ts';
-import { type KeyOperation, needsNoReplica, type WriteOfKey } from '../../../store/operation.ts';
-import { type OutcomeSink, WRITTEN } from '../../../store/outcome.ts';
+import { conditionHolds, type Mutation, needsRead, refusalOf, resolveExpiry } from '../../../store/mutation.ts';
+import {
+  type CallOnKey,
+  isWrite,
+  type KeyOperation,
+  needsNoReplica,
+  type WriteOfKey,
+} from '../../../store/operation.ts';
+import { type Found, type Outcome, type OutcomeSink, WRITTEN } from '../../../store/outcome.ts';
+import { NEVER } from '../../../store/record.ts';
 import { NO_RECORD } from '../../../store/record-store.ts';
 import type { JoinedMessages } from '../../../wire/joined-messages.ts';
+import { collectionTime } from '../../fields/merging-collections.ts';
 import { FallbackRequests } from '../hinted-handoff/fallback-requests.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
@@ -42,7 +50,7 @@ export class Coordinator {
   }
 
   run(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink): void {
-    if (operation.kind === 'write') this.#riseAbove(operation);
+    if (isWrite(operation)) this.#riseAbove(operation);
     const reason = this.declineReason(keyspace, operation);
     if (reason !== undefined) {
       this.#context.counters.unavailable++;
@@ -51,24 +59,63 @@ export class Coordinator {
       this.#coordinateAsFallback(keyspace, operation, sink);
     } else if (operation.kind === 'read') {
       this.reads.readFor(keyspace, operation, sink, () => this.#forward(keyspace, operation, sink));
+    } else if (operation.kind === 'call') {
+      this.#call(keyspace, operation, sink);
     } else if (needsRead(operation.mutation)) {
       this.#readThenWrite(keyspace, operation, sink);
     } else {
-      const { slot, key, mutation, need } = operation;
-      this.writes.write(keyspace, slot, key, mutation, need, WRITTEN, sink);
+      this.#write(keyspace, operation, operation.mutation, undefined, WRITTEN, sink);
     }
   }
 
+  /** Reads the key with its connection's R, and then runs the command on this node's fields without interruption. */
+  #call(keyspace: Keyspace, operation: CallOnKey, sink: OutcomeSink): void {
+    const { slot, key, need, readNeed, session } = operation;
+    this.reads.read(keyspace, { slot, key, need: readNeed, session, fields: operation }, 'value', result => {
+      if (!keyspace.placement.isHeldHere(slot)) return this.#forward(keyspace, operation, sink);
+      if (result.status !== 'found') return sink.complete(failureOf(result));
+      const { clock, stamps, self, keyspaceEvents } = this.#context;
+      const { collections } = keyspace;
+      const string = this.reads.liveHere(keyspace, slot, key);
+      const nowMs = collectionTime(clock, stamps);
+      const { outcome, changes, events } = collections.call(
+        operation,
+        string,
+        nowMs,
+        self,
+        keyspaceEvents.followCommands,
+      );
+      const publishing = keyspaceEvents.followingCall(operation, events, sink);
+      this.writes.writeAll(keyspace, slot, changes, need, outcome, publishing, () => collections.refused(key));
+    });
+  }
+
+  /** Writes a mutation whose condition has been checked. @param before what clients see of the key, if it was read. */
+  #write(
+    keyspace: Keyspace,
+    { slot, key, need }: WriteOfKey,
+    mutation: Mutation,
+    before: Found | undefined,
+    outcome: Outcome,
+    sink: OutcomeSink,
+  ): void {
+    const { collections } = keyspace;
+    if (!collections.has(slot, key)) return this.writes.write(keyspace, slot, key, mutation, need, outcome, sink);
+    const { clock, stamps } = this.#context;
+    const changes = collections.changesFor(key, mutation, before, collectionTime(clock, stamps));
+    this.writes.writeAll(keyspace, slot, changes, need, outcome, sink);
+  }
+
   /** A write supersedes everything that its client has seen (invariant 2). */
-  #riseAbove({ session }: WriteOfKey): void {
+  #riseAbove({ session }: KeyOperation): void {
     const { guard, stamps } = this.#context;
     if (session !== undefined && !guard.isTooFarAhead(session.above)) stamps.observe(session.above);
   }
 
   /** Why this node cannot coordinate the operation now, so that another one has to; undefined if it can. */
-  declineReason({ durability }: Keyspace, { kind }: KeyOperation): string | undefined {
+  declineReason({ durability }: Keyspace, operation: KeyOperation): string | undefined {
     const { guard, actors, self } = this.#context;
-    if (kind === 'read') return undefined;
+    if (!isWrite(operation)) return undefined;
     if (durability.refusal !== undefined) return `the disk of ${nodeOfActor(actors.nameOf(self))} refuses writes`;
     if (guard.cannotTimestampReason === undefined) return undefined;
     return `the clock of ${nodeOfActor(actors.nameOf(self))} ${guard.cannotTimestampReason}`;
@@ -85,7 +132,7 @@ export class Coordinator {
 
   /** Coordinates while no replica can be reached. This node knows only the records that it keeps for them. */
   #coordinateAsFallback(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink): void {
-    if (operation.kind === 'read' || !needsNoReplica(operation)) {
+    if (operation.kind !== 'write' || !needsNoReplica(operation)) {
       return sink.complete({ status: 'unavailable', reason: 'no replica is reachable to look at the key' });
     }
     const { slot, key, mutation, need } = operation;
@@ -111,12 +158,16 @@ export class Coordinator {
   #readThenWrite(keyspace: Keyspace, operation: WriteOfKey, sink: OutcomeSink): void {
     const { slot, key, mutation, readNeed, session } = operation;
     const purpose = mutation.kind === 'delete' ? 'removal' : 'value';
-    this.reads.read(keyspace, { slot, key, need: readNeed, session }, purpose, result => {
+    // EXPIRE with a time in the past deletes, too.
+    const keepsFields =
+      mutation.kind === 'expire' && (mutation.atMs === NEVER || mutation.atMs > this.#context.clock.wallMs());
+    const fields = keepsFields ? undefined : 'all';
+    this.reads.read(keyspace, { slot, key, need: readNeed, session, fields }, purpose, result => {
       // The slot may have moved away during the read or its blocking repair. Then this node's record may be outdated.
       if (!keyspace.placement.isHeldHere(slot)) return this.#forward(keyspace, operation, sink);
       const goesOn = result.status === 'found' || (keyspace.policy.sloppy && needsNoReplica(operation));
       if (!goesOn) return sink.complete(failureOf(result));
-      const before = this.reads.liveHere(keyspace, slot, key);
+      const before = this.reads.liveHere(keyspace, slot, key) ?? this.reads.collectionHere(keyspace, key);
       const refusal = refusalOf(mutation, before);
       if (refusal !== undefined) return sink.complete(refusal);
       const { store } = keyspace;
@@ -126,7 +177,7 @@ export class Coordinator {
       const kept = before && DetachedFound.copyOf(before, mutation.returnBefore === true);
       const outcome = { status: 'written', applied, before: kept } as const;
       if (!applied && !this.#mustLeaveTombstone(keyspace, operation, result)) return sink.complete(outcome);
-      this.writes.write(keyspace, slot, key, resolveExpiry(mutation, before), operation.need, outcome, sink);
+      this.#write(keyspace, operation, resolveExpiry(mutation, before), before, outcome, sink);
     });
   }
 
@@ -139,7 +190,7 @@ export class Coordinator {
   #mustLeaveTombstone(keyspace: Keyspace, { slot, key, mutation }: WriteOfKey, result: ReadResult): boolean {
     if (mutation.kind !== 'delete') return false;
     const { policy, store, placement, mayHaveUnownedRecords } = keyspace;
-    if (policy.sloppy || !result.everyReplicaAnswered) return true;
+    if (policy.sloppy || !result.everyReplicaAnswered || keyspace.collections.has(slot, key)) return true;
     const isOwnedByAll = this.#context.peers.length === placement.replicaCount;
     return (mayHaveUnownedRecords.has(slot) && !isOwnedByAll) || store.find(slot, store.hashOf(key), key) !== NO_RECORD;
   }

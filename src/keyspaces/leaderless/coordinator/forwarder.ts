@@ -3,14 +3,14 @@ import { milliseconds } from '../../../lib/milliseconds.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
 import { LEAST_PATIENCE_MS } from '../../../placement/latency.ts';
 import type { Peer } from '../../../placement/peer.ts';
-import { ANY_LENGTH, type KeyOperation, needsNoReplica } from '../../../store/operation.ts';
-import { OUT_OF_MEMORY, type Outcome, type OutcomeSink, outOfMemoryOn } from '../../../store/outcome.ts';
-import { seenIn } from '../../../store/seen-version.ts';
+import { ANY_LENGTH, isWrite, type KeyOperation, needsNoReplica, valueBytesOf } from '../../../store/operation.ts';
+import { isFailure, OUT_OF_MEMORY, type Outcome, type OutcomeSink, outOfMemoryOn } from '../../../store/outcome.ts';
 import type { Declined, Forward, ForwardMessages, ForwardReply } from '../../../wire/forward-messages.ts';
 import { MessageType } from '../../../wire/message-type.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { firstOperationId, type ReplicationContext } from '../keyspace/replication-context.ts';
 import { announceLargeValue } from '../keyspace/transfer-time.ts';
+import { versionSeenHere } from '../sessions/seen-here.ts';
 import type { Coordinator } from './coordinator.ts';
 import { ReplayWindow } from './replay-window.ts';
 import { UnsentReplies } from './unsent-replies.ts';
@@ -135,9 +135,8 @@ export class Forwarder {
   /** Tells what the session of another node's client has seen now: this node's version, or a newer one. */
   #withSeen({ db, slot, key }: KeyOperation, outcome: Outcome): Outcome {
     const keyspace = this.#context.keyspaces.get(db);
-    if ((outcome.status !== 'read' && outcome.status !== 'written') || outcome.seen !== undefined) return outcome;
-    const store = keyspace!.storeOf(slot);
-    const version = seenIn(store, store.find(slot, store.hashOf(key), key)) ?? keyspace!.lastFlush.seen;
+    if (isFailure(outcome) || outcome.seen !== undefined) return outcome;
+    const version = versionSeenHere(this.#context, keyspace!, slot, key) ?? keyspace!.lastFlush.seen;
     // What all owners have need not be remembered.
     const isAgreed = version !== undefined && version.expiryStamp <= keyspace!.agreement.upTo;
     return { ...outcome, seen: { version: isAgreed ? undefined : version } };
@@ -152,7 +151,7 @@ export class Forwarder {
     const pending = this.#pending.get(id);
     if (pending === undefined) return;
     // A read may have been given to several coordinators, and any answer will do.
-    if (pending.operation.kind === 'write' && pending.coordinator !== from) return;
+    if (isWrite(pending.operation) && pending.coordinator !== from) return;
     if (outcome.status === 'refused' && outcome.error === OUT_OF_MEMORY.error)
       return this.#complete(id, pending, outOfMemoryOn([from.name]));
     if (outcome.status !== 'declined' && outcome.status !== 'moved') return this.#complete(id, pending, outcome);
@@ -178,7 +177,7 @@ export class Forwarder {
     for (const [pending, id] of waiting) {
       // It was forwarded while this epoch was being adopted, so a present owner has it already.
       if (pending.epoch === this.#context.epoch) continue;
-      if (pending.operation.kind === 'read' || pending.isDeclinedByAll) this.#restart(pending, id);
+      if (!isWrite(pending.operation) || pending.isDeclinedByAll) this.#restart(pending, id);
     }
   }
 
@@ -203,7 +202,7 @@ export class Forwarder {
 
   /** Whether an operation that may have reached one coordinator can be given to another. */
   mayHaveSecondCoordinator(operation: KeyOperation): boolean {
-    return operation.kind === 'read';
+    return !isWrite(operation);
   }
 
   /**
@@ -259,7 +258,7 @@ export class Forwarder {
     const nowMs = this.#context.clock.monotonicMs();
     pending.lastSentMs = nowMs;
     const candidates = candidatesFor(keyspace, operation);
-    const next = (): number => bestOf(candidates, replicas.length, operation.kind === 'write', pending.tried, nowMs);
+    const next = (): number => bestOf(candidates, replicas.length, isWrite(operation), pending.tried, nowMs);
     for (let index = next(); index >= 0; index = next()) {
       pending.tried |= 1 << index;
       const candidate = candidates[index]!;
@@ -268,14 +267,14 @@ export class Forwarder {
       const message = this.#messages.encodeForward(id, self, epoch, operation, isForSession);
       if (this.#context.send(candidate, message)) {
         pending.coordinator = candidate;
-        if (operation.kind === 'read') candidate.latency.asked(MessageType.forward, id, nowMs);
+        if (!isWrite(operation)) candidate.latency.asked(MessageType.forward, id, nowMs);
         return;
       }
       pending.notRun |= 1 << index;
     }
     // A read that was sent somewhere may still be answered.
     const asked = pending.tried & ~pending.notRun;
-    if (operation.kind === 'read' && replicas.some((peer, i) => asked & (1 << i) && peer.linked)) return;
+    if (!isWrite(operation) && replicas.some((peer, i) => asked & (1 << i) && peer.linked)) return;
     pending.isDeclinedByAll = pending.hasMoved;
     if (pending.isDeclinedByAll) return;
     const reason = pending.declined ?? `0 of ${replicas.length} replicas are reachable`;
@@ -295,7 +294,7 @@ export class Forwarder {
   }
 
   #fateUnknown(pending: PendingForward, what: string): Outcome {
-    const reason = pending.operation.kind === 'write' ? `${what}; the write may yet appear` : what;
+    const reason = isWrite(pending.operation) ? `${what}; the write may yet appear` : what;
     return { status: 'unavailable', reason };
   }
 
@@ -341,7 +340,7 @@ function candidatesFor({ placement, policy }: Keyspace, operation: KeyOperation)
 function bestOf(
   candidates: readonly Peer[],
   replicaCount: number,
-  isWrite: boolean,
+  writes: boolean,
   tried: number,
   nowMs: number,
 ): number {
@@ -350,8 +349,8 @@ function bestOf(
   for (let i = 0; i < candidates.length; i++) {
     if ((tried & (1 << i)) !== 0) continue;
     const candidate = candidates[i]!;
-    const score = scoreOf(candidate, i >= replicaCount, isWrite);
-    const isFaster = !isWrite && candidates[best]?.latency.isFarAbove(candidate.latency, nowMs) === true;
+    const score = scoreOf(candidate, i >= replicaCount, writes);
+    const isFaster = !writes && candidates[best]?.latency.isFarAbove(candidate.latency, nowMs) === true;
     if (score < bestScore || (score === bestScore && !isFaster)) continue;
     best = i;
     bestScore = score;
@@ -369,12 +368,8 @@ function scoreOf(peer: Peer, isFallback: boolean, needsClock: boolean): number {
   return (peer.reachable ? 2 : 0) + (peer.linked && !peer.rebuilding ? 1 : 0);
 }
 
-/** Bytes of the value that the operation carries. */
-function valueBytesOf(operation: KeyOperation): number {
-  return operation.kind === 'write' && operation.mutation.kind === 'set' ? operation.mutation.value.length : 0;
-}
-
 function lengthOf(outcome: Outcome): number {
+  if (outcome.status === 'replied') return outcome.reply.length;
   if (outcome.status === 'read') return outcome.found?.length ?? 0;
   return outcome.status === 'written' ? (outcome.before?.length ?? 0) : 0;
 }
@@ -382,5 +377,5 @@ function lengthOf(outcome: Outcome): number {
 /** The longest value that the reply is to contain. */
 function maxReplyBytesOf(operation: KeyOperation): number {
   if (operation.kind === 'read') return operation.maxValueBytes;
-  return operation.mutation.returnBefore === true ? ANY_LENGTH : 0;
+  return operation.kind === 'call' || operation.mutation.returnBefore === true ? ANY_LENGTH : 0;
 }

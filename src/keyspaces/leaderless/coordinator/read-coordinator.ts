@@ -1,5 +1,7 @@
 import { type ActorIndex, nodeOfActor } from '../../../clock/actors.ts';
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
+import type { Digest } from '../../../digest/contribution.ts';
+import { forEachAtOnce } from '../../../lib/at-once.ts';
 import { bitsIn } from '../../../lib/bits.ts';
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { milliseconds } from '../../../lib/milliseconds.ts';
@@ -12,16 +14,18 @@ import type { ReadOfKey, SessionNeed } from '../../../store/operation.ts';
 import type { Found, Outcome, OutcomeSink } from '../../../store/outcome.ts';
 import { READ_NOTHING, staleWithout } from '../../../store/outcome.ts';
 import type { RecordRef } from '../../../store/record-store.ts';
-import { holdsAtLeast, seenIn } from '../../../store/seen-version.ts';
+import { holdsAtLeast, type SeenVersion, seenIn } from '../../../store/seen-version.ts';
 import { StoredFound } from '../../../store/stored-found.ts';
 import { isSameVersion, type KnownVersion, versionHeld, versionOf } from '../../../store/versions.ts';
 import type { JoinedMessages } from '../../../wire/joined-messages.ts';
 import { MessageType } from '../../../wire/message-type.ts';
-import type { ReplicaReadReply } from '../../../wire/replica-messages.ts';
+import type { FieldsSummary, ReplicaReadReply } from '../../../wire/replica-messages.ts';
+import { collectionTime } from '../../fields/merging-collections.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { ReadQuorum } from '../keyspace/quorum.ts';
 import { applyForReader, firstOperationId, type ReplicationContext } from '../keyspace/replication-context.ts';
 import { bestToAsk } from './best-to-ask.ts';
+import { FieldComparisons, type FieldsWanted, isSameDigest, type OtherFields, summaryOf } from './field-comparisons.ts';
 import { type ClientRead, JoinedReads } from './joined-reads.ts';
 import { remedyFor } from './remedy.ts';
 import { NEWER_ELSEWHERE, type WriteCoordinator } from './write-coordinator.ts';
@@ -33,8 +37,9 @@ import { NEWER_ELSEWHERE, type WriteCoordinator } from './write-coordinator.ts';
  *   (`RecordStore.isPrematurelyExpired`), it asks all replicas before it answers nil.
  * - `removal`: R, and then all, until one has a live value. A DEL may skip its tombstone only if no replica has
  *   anything.
+ * - `newest`: all that can be reached, because one of them is known to have another version.
  */
-export type ReadPurpose = 'value' | 'removal';
+export type ReadPurpose = 'value' | 'removal' | 'newest';
 
 /**
  * The result of a read. `found`: the newest version, if there is any, is in this node's store. `moved`: this node no
@@ -45,6 +50,8 @@ export interface ReadResult {
   readonly reason: string;
   /** Whether every replica of the key has answered, this node included. */
   readonly everyReplicaAnswered: boolean;
+  /** Whether a replica has answered with other fields of the key than this node had. */
+  readonly didFieldsDiffer?: boolean;
   /** After a blocking repair: the version that R replicas hold. This node's store may have a newer one by now. */
   readonly repaired?: { readonly found: Found | undefined };
 }
@@ -52,7 +59,7 @@ export interface ReadResult {
 export type ReadContinuation = (result: ReadResult) => void;
 
 /** What to read, and with which R. */
-export type KeyRead = Pick<ReadOfKey, 'slot' | 'key' | 'need' | 'session'>;
+export type KeyRead = Pick<ReadOfKey, 'slot' | 'key' | 'need' | 'session'> & { readonly fields?: FieldsWanted };
 
 interface PendingRead {
   readonly keyspace: Keyspace;
@@ -64,6 +71,10 @@ interface PendingRead {
   readonly purpose: ReadPurpose;
   /** What the client's session needs. */
   readonly session: SessionNeed | undefined;
+  readonly fields: FieldsWanted;
+  /** The digest of the key's fields on this node when the read began, and the owners that have answered with others. */
+  readonly knownFields: Digest | undefined;
+  otherFields: readonly OtherFields[];
   readonly done: ReadContinuation;
   readonly startedMs: number;
   /** R as the client asked for it. */
@@ -86,6 +97,10 @@ interface PendingRead {
   lacksRoom: boolean;
 }
 
+const NO_OTHERS: readonly OtherFields[] = [];
+/** The most fields of a key that are read at a time. */
+const MAX_FIELD_READS = 1_000;
+
 const FOUND_BY_ALL: ReadResult = { status: 'found', reason: '', everyReplicaAnswered: true };
 const FOUND: ReadResult = { status: 'found', reason: '', everyReplicaAnswered: false };
 const MOVED: ReadResult = { status: 'moved', reason: 'the slot has moved', everyReplicaAnswered: false };
@@ -98,6 +113,9 @@ const MOVED: ReadResult = { status: 'moved', reason: 'the slot has moved', every
  * It asks only as many replicas as it needs, and passes slow ones over. When an answer is later than usual, it asks the
  * others, too: a speculative retry.
  *
+ * Answers also have a digest of the key's fields. If that differs from this node's, the fields that differ are read, too,
+ * each like a key of its own.
+ *
  * With `read-repair: blocking`, a read at R≥2 is answered only when R replicas hold what it found. While the slot
  * moves, that means R in each replica set, because reads will soon go to the other one. Otherwise a read could return a
  * write that was never acknowledged, and the next read, at other replicas, could miss it.
@@ -108,10 +126,12 @@ export class ReadCoordinator {
   readonly #found = new StoredFound();
   readonly #writes: WriteCoordinator;
   readonly joined: JoinedReads;
+  readonly comparisons: FieldComparisons;
 
   constructor(context: ReplicationContext, writes: WriteCoordinator, joinedMessages: JoinedMessages) {
     this.#context = context;
     this.#writes = writes;
+    this.comparisons = new FieldComparisons(context);
     this.joined = new JoinedReads(context, joinedMessages.records, (read, startedMs) =>
       this.#readAlone(read, startedMs),
     );
@@ -119,7 +139,7 @@ export class ReadCoordinator {
   }
 
   get pendingCount(): number {
-    return this.#pending.size + this.joined.size;
+    return this.#pending.size + this.joined.size + this.comparisons.size;
   }
 
   /** Reads for a client. @param moved is called instead of the sink if another node has to read. */
@@ -141,13 +161,20 @@ export class ReadCoordinator {
     const done: ReadContinuation = result => {
       if (result.status === 'moved') return moved();
       if (result.status !== 'found') return sink.complete(failureOf(result));
-      const found = result.repaired === undefined ? this.liveHere(keyspace, slot, key) : result.repaired.found;
+      const string = result.repaired === undefined ? this.liveHere(keyspace, slot, key) : result.repaired.found;
+      const found = string ?? this.collectionHere(keyspace, key, operation.maxValueBytes > 0);
       sink.complete(found === undefined ? READ_NOTHING : { status: 'read', found });
     };
     this.#read(keyspace, operation, 'value', done, startedMs);
   }
 
-  /** The key's live value in this node's store. The next call reuses the returned object. */
+  /** The key's collection in this node's store, if it has no live string. */
+  collectionHere({ collections }: Keyspace, key: Uint8Array, wantsEncoding = false): Found | undefined {
+    const { clock, stamps } = this.#context;
+    return collections.find(key, collectionTime(clock, stamps), wantsEncoding);
+  }
+
+  /** The key's live string in this node's store. The next call reuses the returned object. */
   liveHere(keyspace: Keyspace, slot: number, key: Uint8Array): StoredFound | undefined {
     const store = keyspace.storeOf(slot);
     const ref = store.find(slot, store.hashOf(key), key);
@@ -161,7 +188,7 @@ export class ReadCoordinator {
   }
 
   #read(keyspace: Keyspace, operation: KeyRead, purpose: ReadPurpose, done: ReadContinuation, startedMs: number): void {
-    const { slot, key, need: count, session } = operation;
+    const { slot, key, need: count, session, fields } = operation;
     const { limits, counters } = this.#context;
     const replicas = keyspace.placement.replicasOf(slot);
     const need = resolveCount(count, replicas.length);
@@ -176,6 +203,9 @@ export class ReadCoordinator {
       known: this.#isPrematurelyExpired(keyspace, ref) ? undefined : versionHeld(keyspace.store, ref),
       purpose,
       session,
+      fields,
+      knownFields: summaryOf(this.#context, keyspace, slot, key)?.digest,
+      otherFields: NO_OTHERS,
       done,
       startedMs,
       count,
@@ -223,11 +253,19 @@ export class ReadCoordinator {
       }
       applyForReader(this.#context, from, keyspace, slot, key, reply.record);
     }
+    this.#noteFields(read, from, reply.fields);
     read.answered |= bit;
     if (reply.rebuilding) read.rebuilding |= bit;
     read.quorum.add(reply.rebuilding);
     read.held[index] = reply.status === 'same' ? read.known : reply.record && versionOf(reply.record);
     this.#settle(read, reply.id);
+  }
+
+  #noteFields(read: PendingRead, peer: Peer, summary: FieldsSummary | undefined): void {
+    const { keyspace, slot, key, knownFields } = read;
+    if (isSameDigest(summary?.digest, knownFields) || !this.#context.supports(peer, 'fields')) return;
+    if (isSameDigest(summary?.digest, summaryOf(this.#context, keyspace, slot, key)?.digest)) return;
+    read.otherFields = [...read.otherFields.filter(other => other.peer !== peer), { peer, summary }];
   }
 
   /** Asks the new owners of slots that have moved. If this node no longer owns the slot, another one has to read. */
@@ -242,6 +280,7 @@ export class ReadCoordinator {
       }
       read.owners = now;
       read.held = new Array(now.length);
+      read.otherFields = NO_OTHERS;
       read.asked = 0;
       read.answered = 0;
       read.rebuilding = 0;
@@ -295,6 +334,7 @@ export class ReadCoordinator {
       if (read.asked !== asked) counters.resends++;
     });
     this.joined.tick();
+    this.comparisons.tick();
   }
 
   #answerHere(read: PendingRead): void {
@@ -353,13 +393,33 @@ export class ReadCoordinator {
   }
 
   /** Whether this node's store alone shows that the session has seen nothing newer. */
-  #isNewEnough({ store }: Keyspace, slot: number, key: Uint8Array, session: SessionNeed | undefined): boolean {
+  #isNewEnough(keyspace: Keyspace, slot: number, key: Uint8Array, session: SessionNeed | undefined): boolean {
     const { actors, clock, self } = this.#context;
     if (session === undefined) return true;
     const { atLeast, holders } = session;
     if (atLeast === undefined) return holders.every(holder => holder === self);
+    const { store, collections } = keyspace;
     const held = seenIn(store, store.find(slot, store.hashOf(key), key));
-    return holdsAtLeast(store, actors, held, atLeast, clock.wallMs());
+    const isHeld = holdsAtLeast(store, actors, held, atLeast, clock.wallMs());
+    if (!collections.has(slot, key) || atLeast.stamp <= store.flushedUpTo) return isHeld;
+    const hasRecord = held !== undefined && isHeld;
+    return (
+      (hasRecord && this.liveHere(keyspace, slot, key) !== undefined) ||
+      this.#hasFieldsSeen(keyspace, slot, key, atLeast, hasRecord)
+    );
+  }
+
+  /**
+   * Only the process that the session has seen them on can tell whether this node lacks fields. If that is dead, a field or
+   * a record that is as new has to do.
+   */
+  #hasFieldsSeen(keyspace: Keyspace, slot: number, key: Uint8Array, seen: SeenVersion, hasRecord: boolean): boolean {
+    const { actors, processes, self } = this.#context;
+    if (seen.actor === self) return true;
+    if (!hasRecord && keyspace.collections.records.index!.tallyOf(key)!.newest < seen.stamp) return false;
+    const actor = actors.nameOf(seen.actor);
+    const owner = keyspace.placement.replicasOf(slot).find(({ name }) => name === nodeOfActor(actor));
+    return seen.stamp <= keyspace.agreement.upTo || owner?.isAwaited !== true || processes.isGone(actor);
   }
 
   /** A process that may have what the session has seen, and has not answered. One that does not own the key has nothing. */
@@ -385,10 +445,15 @@ export class ReadCoordinator {
     // Only rebuilding replicas have answered, so every reachable one has to.
     if ((read.answered & ~read.rebuilding) === 0) return this.#allReachableAnswered(read);
     if (read.purpose === 'removal') {
-      if (this.liveHere(keyspace, slot, key) !== undefined) return true;
-    } else {
+      if ((this.liveHere(keyspace, slot, key) ?? this.collectionHere(keyspace, key)) !== undefined) return true;
+    } else if (read.purpose === 'value') {
       const ref = keyspace.store.find(slot, hash, key);
-      if (ref === 0 ? read.quorum.need > 1 : !this.#isPrematurelyExpired(keyspace, ref)) return true;
+      if (
+        ref === 0
+          ? read.quorum.need > 1 || keyspace.collections.has(slot, key)
+          : !this.#isPrematurelyExpired(keyspace, ref)
+      )
+        return true;
     }
     return this.#allReachableAnswered(read);
   }
@@ -402,6 +467,11 @@ export class ReadCoordinator {
   }
 
   #finish(read: PendingRead): void {
+    if (read.otherFields.length > 0) {
+      const done: ReadContinuation = result =>
+        result.status === 'found' ? this.#readFields(read, result) : read.done(result);
+      return this.#finish({ ...read, otherFields: NO_OTHERS, done });
+    }
     if (read.quorum.need > 1) read.keyspace.reads.note(read.slot);
     if (this.#mustRepairFirst(read)) return this.#repairFirst(read);
     const stale = this.#staleReplicas(read);
@@ -409,6 +479,25 @@ export class ReadCoordinator {
     read.done(this.#everyReplicaAnswered(read) ? FOUND_BY_ALL : FOUND);
     // If the caller has written the key by now, the replicas have already been sent that write.
     if (newest !== undefined && newest === this.#newestHere(read)) this.#repair(read, stale);
+  }
+
+  /** Reads the fields in which other replicas differ. @param result that of the key itself. */
+  #readFields(read: PendingRead, result: ReadResult): void {
+    const { keyspace, slot, key, count, quorum, fields, otherFields, done } = read;
+    this.comparisons.find(keyspace, key, fields, otherFields, fieldKeys => {
+      if (typeof fieldKeys === 'string') return this.#readAgain(read, fieldKeys);
+      const purpose = quorum.need === 1 ? 'newest' : 'value';
+      let failure: ReadResult | undefined;
+      const readOne = (fieldKey: Buffer, next: () => void): void => {
+        if (!keyspace.placement.isHeldHere(slot)) failure ??= MOVED;
+        if (failure !== undefined) return next();
+        this.read(keyspace, { slot, key: fieldKey, need: count }, purpose, ofField => {
+          if (ofField.status !== 'found') failure ??= ofField;
+          next();
+        });
+      };
+      forEachAtOnce(fieldKeys, MAX_FIELD_READS, readOne, () => done(failure ?? { ...result, didFieldsDiffer: true }));
+    });
   }
 
   #mustRepairFirst(read: PendingRead): boolean {
@@ -427,7 +516,7 @@ export class ReadCoordinator {
     const waitedMs = this.#context.clock.monotonicMs() - startedMs;
     this.#writes.ensureHeld(keyspace, slot, key, count, this.#holdersOf(read), waitedMs, {
       complete: outcome => {
-        if (outcome === NEWER_ELSEWHERE) return this.#readAgain(read);
+        if (outcome === NEWER_ELSEWHERE) return this.#readAgain(read, 'the key changes faster than replicas can agree');
         const everyReplicaAnswered = this.#everyReplicaAnswered(read);
         if (outcome.status === 'written') return read.done({ ...FOUND, everyReplicaAnswered, repaired });
         const reason = outcome.status === 'unavailable' ? outcome.reason : 'the disk of a replica refuses writes';
@@ -436,14 +525,13 @@ export class ReadCoordinator {
     });
   }
 
-  /** What was found is not the newest version any more. */
-  #readAgain(read: PendingRead): void {
-    const { keyspace, slot, key, count, session, purpose, done, startedMs } = read;
+  /** @param reason for the client, if there is no time left. */
+  #readAgain(read: PendingRead, reason: string): void {
+    const { keyspace, slot, key, count, session, fields, purpose, done, startedMs } = read;
     const { clock, limits } = this.#context;
     if (!keyspace.placement.isHeldHere(slot)) return done(MOVED);
-    if (clock.monotonicMs() - startedMs >= limits.requestTimeoutMs)
-      return this.#giveUp(read, 'the key changes faster than replicas can agree');
-    this.#read(keyspace, { slot, key, need: count, session }, purpose, done, startedMs);
+    if (clock.monotonicMs() - startedMs >= limits.requestTimeoutMs) return this.#giveUp(read, reason);
+    this.#read(keyspace, { slot, key, need: count, session, fields }, purpose, done, startedMs);
   }
 
   /** Bit i: owner i, another node, has all its data and has reported the version that is the newest now. */

@@ -7,10 +7,18 @@ import { transferMs } from '../../../lib/transfer-ms.ts';
 import type { Peer } from '../../../placement/peer.ts';
 import { unitsOf } from '../../../store/addition.ts';
 import { type Mutation, toleratesLaterWrites } from '../../../store/mutation.ts';
-import { OUT_OF_MEMORY, type Outcome, type OutcomeSink, outOfMemoryOn, WRITTEN } from '../../../store/outcome.ts';
+import {
+  isFailure,
+  OUT_OF_MEMORY,
+  type Outcome,
+  type OutcomeSink,
+  outOfMemoryOn,
+  WRITTEN,
+} from '../../../store/outcome.ts';
 import { NEVER, type StoredRecord } from '../../../store/record.ts';
 import { isVersion, stampOf, versionHeld } from '../../../store/versions.ts';
 import type { Replicated } from '../../../wire/replica-messages.ts';
+import { bytesAddedBy, type RecordChange } from '../../fields/record-changes.ts';
 import { type FallbackRequests, unacknowledged } from '../hinted-handoff/fallback-requests.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
@@ -112,8 +120,56 @@ export class WriteCoordinator {
     outcome: Outcome,
     sink: OutcomeSink,
   ): void {
-    const refusal = this.#refusal(keyspace, slot, key, mutation, need);
-    if (refusal !== undefined) return sink.complete(refusal);
+    const bytes = mutation.kind === 'set' && mutation.isAdmitted !== true ? mutation.value.length : undefined;
+    const refusal = this.#lackOfRoom(keyspace, slot, bytes) ?? this.#refusal(keyspace, slot, key, mutation, need, 1);
+    if (refusal !== undefined) sink.complete(refusal);
+    else this.#write(keyspace, slot, key, mutation, need, outcome, sink);
+  }
+
+  /**
+   * Writes the records that one command changes, all or none. Each is replicated like a key of its own. The sink gets
+   * `outcome` when `need` replicas have each of them, or else the first failure.
+   *
+   * @param refused is called before the sink if none is written.
+   */
+  writeAll(
+    keyspace: Keyspace,
+    slot: number,
+    changes: readonly RecordChange[],
+    need: ReplicaCount,
+    outcome: Outcome,
+    sink: OutcomeSink,
+    refused?: () => void,
+  ): void {
+    const last = changes.at(-1);
+    if (last === undefined) return sink.complete(outcome);
+    const refusal =
+      this.#lackOfRoom(keyspace, slot, bytesAddedBy(changes)) ??
+      this.#refusal(keyspace, slot, last.key, last.mutation, need, changes.length);
+    if (refusal !== undefined) {
+      refused?.();
+      return sink.complete(refusal);
+    }
+    let left = changes.length;
+    let failure: Outcome | undefined;
+    const each: OutcomeSink = {
+      complete: written => {
+        if (isFailure(written)) failure ??= written;
+        if (--left === 0) sink.complete(failure ?? outcome);
+      },
+    };
+    for (const { key, mutation } of changes) this.#write(keyspace, slot, key, mutation, need, WRITTEN, each);
+  }
+
+  #write(
+    keyspace: Keyspace,
+    slot: number,
+    key: Uint8Array,
+    mutation: Mutation,
+    need: ReplicaCount,
+    outcome: Outcome,
+    sink: OutcomeSink,
+  ): void {
     const hash = keyspace.store.hashOf(key);
     if (keyspace.placement.isAlone) {
       if (mutation.kind === 'delete') keyspace.store.remove(slot, hash, key);
@@ -368,33 +424,35 @@ export class WriteCoordinator {
     if (fallback >= 0) quorum.add(fallback, false);
   }
 
+  /** @param bytes undefined for a write that the memory limit does not stop. */
+  #lackOfRoom(keyspace: Keyspace, slot: number, bytes: number | undefined): Outcome | undefined {
+    if (bytes === undefined) return undefined;
+    if (!keyspace.hasRoomFor(bytes)) return this.#outOfMemory(keyspace);
+    if (keyspace.hasRoomElsewhereFor(bytes)) return undefined;
+    const full = keyspace.placement.writersOf(slot).filter(peer => peer.lacksRoomFor(keyspace.db, bytes));
+    return full.length === 0 ? undefined : outOfMemoryOn(full.map(({ name }) => name));
+  }
+
+  /** @param records how many are written together with this one, itself included. */
   #refusal(
     keyspace: Keyspace,
     slot: number,
     key: Uint8Array,
     mutation: Mutation,
     count: ReplicaCount,
+    records: number,
   ): Outcome | undefined {
     const { limits, counters } = this.#context;
     const { placement, durability } = keyspace;
-    const { kind } = mutation;
-    if (kind === 'set' && mutation.isAdmitted !== true) {
-      const { length } = mutation.value;
-      if (!keyspace.hasRoomFor(length)) return this.#outOfMemory(keyspace);
-      const full = keyspace.hasRoomElsewhereFor(length)
-        ? []
-        : placement.writersOf(slot).filter(peer => peer.lacksRoomFor(keyspace.db, length));
-      if (full.length > 0) return outOfMemoryOn(full.map(({ name }) => name));
-    }
     // An expiry makes the record longer.
-    if (kind !== 'delete' && !keyspace.store.hasRoom) return this.#outOfMemory(keyspace);
+    if (mutation.kind !== 'delete' && !keyspace.store.hasRoom) return this.#outOfMemory(keyspace);
     if (durability.refusal !== undefined) return durability.refused;
     if (!placement.isHeldHere(slot)) {
       const value = mutation.kind === 'set' ? mutation.value : undefined;
       if (!this.#hints.hasRoomFor(keyspace, key, value)) return { status: 'unavailable', reason: NO_ROOM_FOR_HINTS };
     }
     if (placement.isAlone) return undefined;
-    const isFull = this.#pending.size >= limits.maxPendingOperations;
+    const isFull = this.#pending.size > 0 && this.#pending.size + records > limits.maxPendingOperations;
     if (!isFull && placement.writersOf(slot).every(({ alive }) => alive)) return undefined;
     const possible = keyspace.writeQuorum(slot, count);
     if (possible.need === 1 && !placement.isMoving(slot) && !durability.acknowledgesAfterFlush) return undefined;
@@ -425,7 +483,7 @@ export class WriteCoordinator {
   #stampHere(keyspace: Keyspace, slot: number, hash: number, key: Uint8Array, mutation: Mutation): StoredRecord {
     const { guard, stamps } = this.#context;
     const { placement } = keyspace;
-    const stamp = stamps.next(guard.stampMs());
+    const stamp = stamps.next(mutation.madeAtMs ?? guard.stampMs());
     const record = this.#put(keyspace, slot, hash, key, mutation, stamp);
     if (!placement.isWrittenHere(slot)) this.#hints.keep(keyspace, slot, hash, stamp, placement.writersOf(slot));
     return record;

@@ -1,6 +1,7 @@
 import type { ClockGuard } from '../../../clock/clock-guard.ts';
-import type { RecordStore } from '../../../store/record-store.ts';
 import type { Durability } from '../../durability.ts';
+import type { StringsAndCollections } from '../../fields/all-keys.ts';
+import { ExpiredCollections } from '../../fields/expired-collections.ts';
 
 /** The most records that one kind of work examines in a step: about 0.1 ms. */
 const RECORDS_PER_STEP = 500;
@@ -15,8 +16,7 @@ const BACKLOG_TURN_MS = 5;
 const BACKLOG = RECORDS_PER_STEP / 10;
 
 /** What the housekeeper needs to know of a keyspace. */
-export interface Housekept {
-  readonly store: RecordStore;
+export interface Housekept extends StringsAndCollections {
   readonly durability: Durability;
   /** `isAlone`: no other node can have an older version of any key. */
   readonly placement: { readonly isAlone: boolean };
@@ -29,24 +29,33 @@ export class Housekeeper {
   readonly #keyspace: Housekept;
   readonly #clock: HousekeepersClock;
   readonly #publisher: () => ((key: Buffer) => void) | undefined;
+  readonly #collections: ExpiredCollections;
   /** Where the search for tombstones continues. */
   #slot = 0;
   #hash = 0;
 
-  /** @param publisher as `KeyspaceEvents.publisherOfExpired`. */
+  /** @param publisher as `KeyspaceEvents.publisherOfExpired`. @param sweep as for `ExpiredCollections`. */
   constructor(
     keyspace: Housekept,
     clock: HousekeepersClock,
     publisher: () => ((key: Buffer) => void) | undefined = () => undefined,
+    sweep: (key: Buffer) => void = () => {},
   ) {
+    this.#collections = new ExpiredCollections(keyspace, publisher, sweep);
     this.#keyspace = keyspace;
     this.#clock = clock;
     this.#publisher = publisher;
   }
 
+  /** Keys that have expired here since this process began. */
+  get expiredCount(): number {
+    return this.#keyspace.store.expiredCount + this.#collections.count;
+  }
+
   tick(): void {
     const startedMs = this.#clock.monotonicMs();
     const wallMs = this.#clock.wallMs();
+    this.#collections.tick(this.#clock.mayDropExpired ? wallMs : undefined);
     for (let steps = 0; steps < MAX_STEPS; steps++) {
       const { isIdle, expired } = this.#step(wallMs);
       const turnMs = expired > BACKLOG ? BACKLOG_TURN_MS : TURN_MS;

@@ -31,14 +31,11 @@ export class JoinedWrites {
     this.#refused = refused;
   }
 
-  /**
-   * A peer that reads joined writes also reads every kind of record, so the message's own feature is not checked.
-   *
-   * @returns false if the message was certainly not sent.
-   */
+  /** @returns false if the message was certainly not sent. */
   send(to: Peer, message: Encoded): boolean {
     const link = this.#links.get(to) ?? this.#addLink(to);
-    const { head, body } = message;
+    const { head, body, feature } = message;
+    if (feature !== undefined && !this.#host.supports(to, feature)) return false;
     if (link.isOpen && body === undefined && head.length <= MAX_PART_BYTES) {
       link.writer.add(head);
       if (link.writer.byteLength >= MAX_BYTES) this.flush(to);

@@ -11,6 +11,7 @@ import type { RecordStore } from '../../../store/record-store.ts';
 import { SlotSet } from '../../../store/slot-set.ts';
 import { type Durability, IN_MEMORY } from '../../durability.ts';
 import type { Completeness } from '../../engine.ts';
+import { MergingCollections } from '../../fields/merging-collections.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
 import { hasTooManyTombstones } from '../../tombstone-limit.ts';
 import { Agreement } from './agreement.ts';
@@ -27,6 +28,7 @@ export const COLLECTED_REMEMBERED = 65_536;
 export class Keyspace {
   readonly policy: KeyspacePolicy;
   readonly store: RecordStore;
+  readonly collections: MergingCollections;
   /**
    * The slots that this node owns and whose data it has lost. It stores writes to them, but its answers count towards
    * no R.
@@ -99,6 +101,7 @@ export class Keyspace {
     this.conflicts = conflicts;
     this.policy = policy;
     this.store = store;
+    this.collections = new MergingCollections(store, conflicts);
     this.#placement = placement;
     this.#beginPendingSlots();
   }
@@ -243,7 +246,10 @@ export class Keyspace {
   /** Whether more values, of this total length, fit into the policy's memory limit and the store. */
   hasRoomFor(valueBytes: number): boolean {
     const { maxMemoryBytes } = this.policy;
-    return this.store.hasRoom && (maxMemoryBytes === 0 || this.store.usedBytes + valueBytes < maxMemoryBytes);
+    const { store, collections } = this;
+    return (
+      store.hasRoom && (maxMemoryBytes === 0 || store.usedBytes + collections.usedBytes + valueBytes < maxMemoryBytes)
+    );
   }
 
   /** Whether a value fits into the memory limit of every other member, as far as they have reported. */

@@ -12,6 +12,7 @@ import { Collected } from '../../../wire/collection-messages.ts';
 import type { LayoutCodec } from '../../../wire/layout.ts';
 import type { Encoded } from '../../../wire/message-type.ts';
 import type { ReplicaMessages } from '../../../wire/replica-messages.ts';
+import type { KeyspaceEvents } from '../../keyspace-events.ts';
 import type { ReplicationCounters } from './counters.ts';
 import type { Keyspace } from './keyspace.ts';
 import type { Quarantine } from './quarantine.ts';
@@ -54,6 +55,7 @@ export interface ReplicationContext {
   readonly guard: ClockGuard;
   readonly quarantine: Quarantine;
   readonly counters: ReplicationCounters;
+  readonly keyspaceEvents: KeyspaceEvents;
   /** Runs the action at the end of this turn of the event loop. */
   soon(action: () => void): void;
   /** Reports a message of another epoch, so that the node that is behind learns of the later one. */

@@ -7,6 +7,7 @@ import { isSameVersion, isVersion, type KnownVersion, stampOf, versionHeld } fro
 import { Hinted, type HintHandover } from '../../../wire/hint-messages.ts';
 import type { JoinedMessages, JoinedRead } from '../../../wire/joined-messages.ts';
 import type { ReplicaRead, ReplicaReadReply, Replicate, Replicated } from '../../../wire/replica-messages.ts';
+import { summaryOf } from '../coordinator/field-comparisons.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { applyRemoteRecord, passesQuarantine, type ReplicationContext } from '../keyspace/replication-context.ts';
 import { announceLargeValue } from '../keyspace/transfer-time.ts';
@@ -91,7 +92,9 @@ export class Replica {
     const rebuilding = keyspace.rebuild.isPending(slot);
     const { id } = message;
     const record = status === 'record' ? (flushed ?? this.#withoutExpired(store.read(ref))) : undefined;
-    const reply = { id, rebuilding, status, record } as const;
+    const summary = summaryOf(this.#context, keyspace, slot, message.key);
+    const fields = summary !== undefined && this.#context.supports(from, 'fields') ? summary : undefined;
+    const reply = { id, rebuilding, status, record, fields } as const;
     // With blocking read repair the answer also acknowledges that this node holds the version.
     if (keyspace.policy.readRepair === 'async' || keyspace.durability.mayAcknowledge) this.#reply(from, reply);
     else keyspace.durability.whenMayAcknowledge(() => this.#reply(from, reply));

@@ -7,6 +7,7 @@ import { holdsAtLeast, isAtLeast, type SeenVersion, seenIn } from '../../../stor
 import type { SessionMemory } from '../../session-memory.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
+import { versionSeenHere } from './seen-here.ts';
 import { SeenVersions } from './seen-versions.ts';
 import type { SessionContext } from './session-context.ts';
 
@@ -69,7 +70,14 @@ export class LeaderlessMemory implements SessionMemory {
     return true;
   }
 
-  /** The session has read or written this record of this node, or found none. */
+  /** The session has read or written this key on this node, or found nothing. */
+  noteKeyHere(slot: number, hash: number, key: Uint8Array): void {
+    if (this.#isHeldHere) return;
+    const version = versionSeenHere(this.#context, this.#keyspace, slot, key) ?? this.#keyspace.lastFlush.seen;
+    if (version !== undefined && this.#mustName(version.expiryStamp)) this.#here.set(slot, hash, version);
+  }
+
+  /** The same for a key without fields, whose record has been found. It allocates nothing if all owners have that. */
   noteHere(store: RecordStore, slot: number, hash: number, ref: RecordRef): void {
     if (this.#isHeldHere) return;
     const stamp = ref === 0 ? store.flushedUpTo : store.newestStampOf(ref);

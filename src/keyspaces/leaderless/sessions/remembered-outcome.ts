@@ -1,5 +1,5 @@
 import type { KeyOperation } from '../../../store/operation.ts';
-import type { Outcome, OutcomeSink } from '../../../store/outcome.ts';
+import { isFailure, type Outcome, type OutcomeSink } from '../../../store/outcome.ts';
 import type { SeenVersion } from '../../../store/seen-version.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { LeaderlessMemory } from './leaderless-memory.ts';
@@ -19,7 +19,7 @@ export class RememberedOutcome implements OutcomeSink {
   }
 
   complete(outcome: Outcome): void {
-    if (outcome.status === 'read' || outcome.status === 'written') this.#note(outcome.seen);
+    if (!isFailure(outcome)) this.#note(outcome.seen);
     this.#sink.complete(outcome);
   }
 
@@ -31,8 +31,7 @@ export class RememberedOutcome implements OutcomeSink {
     // A node of an earlier version does not say what it has answered.
     if (!this.#keyspace.placement.isHeldHere(slot)) return;
     // The store of a replica has what it answered, or something newer.
-    const { store } = this.#keyspace;
     this.#memory.caughtUp(slot, hash);
-    this.#memory.noteHere(store, slot, hash, store.find(slot, hash, key));
+    this.#memory.noteKeyHere(slot, hash, key);
   }
 }

@@ -1,6 +1,7 @@
+import { forEachAtOnce } from '../../../lib/at-once.ts';
 import { slotOf } from '../../../lib/slots.ts';
 import type { KeyOperation } from '../../../store/operation.ts';
-import type { OutcomeSink } from '../../../store/outcome.ts';
+import { hasType, type Outcome, type OutcomeSink } from '../../../store/outcome.ts';
 import type { Unavailable } from '../../engine.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 
@@ -9,40 +10,29 @@ export type FindKey = (keyspace: Keyspace, operation: KeyOperation, sink: Outcom
 
 const MAX_READS = 256;
 
-/** Reads each key as `EXISTS` does, and returns those that have a value. `done` is called once. */
+/**
+ * Reads each key as `EXISTS` does, and returns those that have a value. `done` is called once.
+ *
+ * @param type leaves out keys of other types.
+ */
 export function keepLiveKeys(
   keyspace: Keyspace,
   keys: readonly Buffer[],
   find: FindKey,
   done: (result: { readonly keys: readonly Buffer[] } | Unavailable) => void,
+  type?: string,
 ): void {
   const { db, policy } = keyspace;
   const live: Buffer[] = [];
   let unavailable: string | undefined;
-  let started = 0;
-  let ended = 0;
-  let isStarting = false;
-  const startSome = (): void => {
-    if (isStarting) return;
-    isStarting = true;
-    while (started < keys.length && started - ended < MAX_READS && unavailable === undefined) {
-      const key = keys[started++]!;
-      find(
-        keyspace,
-        { kind: 'read', db, slot: slotOf(key), key, need: policy.read, maxValueBytes: 0 },
-        {
-          complete: outcome => {
-            ended++;
-            if (outcome.status === 'read' && outcome.found !== undefined) live.push(key);
-            if (outcome.status === 'unavailable') unavailable ??= outcome.reason;
-            startSome();
-          },
-        },
-      );
-    }
-    isStarting = false;
-    if (ended < started) return;
-    done(unavailable === undefined ? { keys: live } : { unavailable });
+  const read = (key: Buffer, next: () => void): void => {
+    if (unavailable !== undefined) return next();
+    const complete = (outcome: Outcome): void => {
+      if (outcome.status === 'read' && hasType(outcome.found, type)) live.push(key);
+      if (outcome.status === 'unavailable') unavailable ??= outcome.reason;
+      next();
+    };
+    find(keyspace, { kind: 'read', db, slot: slotOf(key), key, need: policy.read, maxValueBytes: 0 }, { complete });
   };
-  startSome();
+  forEachAtOnce(keys, MAX_READS, read, () => done(unavailable === undefined ? { keys: live } : { unavailable }));
 }

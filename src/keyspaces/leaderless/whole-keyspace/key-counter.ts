@@ -3,6 +3,7 @@ import type { Peer } from '../../../placement/peer.ts';
 import { type KeyPlace, placeOf, slotAt } from '../../../store/key-page.ts';
 import { CountedKeys, CountKeys, emptyCounts } from '../../../wire/key-messages.ts';
 import type { Unavailable } from '../../engine.ts';
+import { keysInSlot } from '../../fields/all-keys.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
 import { lackOfOwners } from './answers.ts';
@@ -135,7 +136,7 @@ function countHere(keyspace: Keyspace): Answer {
   for (const slot of store.slots.toArray()) {
     if (!placement.isHeldHere(slot)) continue;
     answer.digests.set(store.digests.of(slot), 2 * slot);
-    answer.keys[slot] = store.slotCount(slot);
+    answer.keys[slot] = keysInSlot(keyspace, slot);
   }
   if (rebuild.slotsLeft > 0)
     for (let slot = 0; slot < SLOT_COUNT; slot++)

@@ -1,8 +1,9 @@
 import { SLOT_COUNT } from '../../../lib/slots.ts';
 import type { Peer } from '../../../placement/peer.ts';
-import { END_OF_KEYS, type KeyPage, type KeyPlace, pageOf, slotAt } from '../../../store/key-page.ts';
+import { END_OF_KEYS, type KeyPage, type KeyPlace, slotAt } from '../../../store/key-page.ts';
 import { ListedKeys, ListKeys } from '../../../wire/key-messages.ts';
 import type { Unavailable } from '../../engine.ts';
+import { pageOfKeys } from '../../fields/all-keys.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
 import { lackOfOwners } from './answers.ts';
@@ -69,9 +70,9 @@ export class KeyLister {
   }
 
   #answer(keyspace: Keyspace, from: KeyPlace, limit: number): Answer {
-    const { store, placement, rebuild, readNeed } = keyspace;
+    const { placement, rebuild, readNeed } = keyspace;
     const wallMs = this.#context.clock.wallMs();
-    const page = pageOf(store, from, limit, (ref, slot) => placement.isHeldHere(slot) && store.isLive(ref, wallMs));
+    const page = pageOfKeys(keyspace, from, limit, wallMs, slot => placement.isHeldHere(slot));
     const end = Math.min(SLOT_COUNT, slotAt(page.next) + 1);
     let counts = true;
     if (rebuild.slotsLeft > 0)

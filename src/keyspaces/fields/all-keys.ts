@@ -1,0 +1,65 @@
+import { slotOf } from '../../lib/slots.ts';
+import { type KeyPlace, type PlacedKeys, pageOf } from '../../store/key-page.ts';
+import { NO_RECORD, type RecordStore } from '../../store/record-store.ts';
+import type { MergingCollections } from './merging-collections.ts';
+
+/** A keyspace whose store has strings, and fields of collections. */
+export interface StringsAndCollections {
+  readonly store: RecordStore;
+  readonly collections: MergingCollections;
+}
+
+/** The numbers of keys and their memory, as `INFO` shows them. Keys that have expired count until that is noticed. */
+export function sizesOf({ store, collections }: StringsAndCollections): {
+  readonly keys: number;
+  readonly tombstones: number;
+  readonly expiring: number;
+  readonly usedBytes: number;
+  readonly reservedBytes: number;
+} {
+  const { index } = collections.records;
+  return {
+    keys: store.keyCount - (index?.surplus ?? 0),
+    tombstones: store.tombstoneCount,
+    expiring: store.expiringCount + (index?.expiringCount ?? 0),
+    usedBytes: store.usedBytes + collections.usedBytes,
+    reservedBytes: store.reservedBytes + collections.reservedBytes,
+  };
+}
+
+export function keysInSlot({ store, collections }: StringsAndCollections, slot: number): number {
+  return store.slotCount(slot) - (collections.records.index?.surplusIn(slot) ?? 0);
+}
+
+/** As `pageOf`: the live keys from a place on, whatever their type. @param isListed whether the keys of a slot are. */
+export function pageOfKeys(
+  { store, collections }: StringsAndCollections,
+  from: KeyPlace,
+  limit: number,
+  nowMs: number,
+  isListed: (slot: number) => boolean = () => true,
+): PlacedKeys {
+  const entries = collections.records.index?.entries;
+  const strings = pageOf(
+    store,
+    from,
+    limit,
+    (ref, slot) => isListed(slot) && store.isLive(ref, nowMs) && (entries === undefined || !store.isField(ref)),
+  );
+  if (entries === undefined) return strings;
+  const others = pageOf(entries, from, limit, (_, slot) => isListed(slot));
+  const hasString = (key: Buffer): boolean => {
+    const ref = store.find(slotOf(key), store.hashOf(key), key);
+    return ref !== NO_RECORD && store.isLive(ref, nowMs);
+  };
+  const next = Math.min(strings.next, others.next);
+  const placed = [
+    ...placedIn(strings, next),
+    ...placedIn(others, next).filter(({ key }) => !hasString(key) && collections.find(key, nowMs) !== undefined),
+  ].sort((a, b) => a.place - b.place);
+  return { keys: placed.map(({ key }) => key), places: placed.map(({ place }) => place), next };
+}
+
+function placedIn({ keys, places }: PlacedKeys, end: KeyPlace): readonly { key: Buffer; place: KeyPlace }[] {
+  return keys.map((key, i) => ({ key, place: places[i]! })).filter(({ place }) => place < end);
+}

@@ -1,0 +1,80 @@
+import { DOLLAR, MINUS } from '../../resp/ascii.ts';
+import type { Call } from '../../store/operation.ts';
+import type { Outcome } from '../../store/outcome.ts';
+import type { CollectionCache } from './collection-cache.ts';
+import { fieldIn, typeOfName } from './field-names.ts';
+import { MAX_ELEMENTS_OF_COMMAND, TOO_MANY_ELEMENTS } from './limits.ts';
+import type { KeyEdits } from './recording-keys.ts';
+
+/*
+ * The keys of one command may have different replicas. So the client's node gets a copy of each, runs the command on the
+ * copies, and brings its changes to the replicas as commands on single keys. Others may change the keys in between.
+ */
+
+/** The outcome of `dumpOf` for a key. */
+export type Copy = { readonly key: Buffer } & Pick<Extract<Outcome, { status: 'replied' }>, 'reply' | 'expiryAtMs'>;
+
+/** A command on one key. Without arguments it deletes the key. */
+export interface FollowUp {
+  readonly key: Buffer;
+  readonly args: readonly Buffer[] | undefined;
+}
+
+export function dumpOf(key: Buffer): Call {
+  return callOf('dump', key);
+}
+
+/** @returns the encoded reply, and the writes to make before it is sent, one after the other. */
+export function runOnCopies(
+  cache: CollectionCache,
+  call: Call,
+  copies: readonly Copy[],
+  nowMs: number,
+): { readonly reply: Buffer; readonly followUps: readonly FollowUp[] } {
+  for (const { key } of copies) cache.drop(key);
+  const error = restoreAll(cache, copies, nowMs);
+  const { reply, edits } = error === undefined ? cache.run(call, nowMs) : { reply: error, edits: [] };
+  const followUps = edits.flatMap(edited => followUpsOf(cache, edited, nowMs));
+  for (const { key } of copies) cache.drop(key);
+  // What moves from one key to another is added first, so that a failure loses nothing.
+  return { reply, followUps: [...followUps.filter(adds), ...followUps.filter(each => !adds(each))] };
+}
+
+/** @returns an encoded error if there is one. */
+function restoreAll(cache: CollectionCache, copies: readonly Copy[], nowMs: number): Buffer | undefined {
+  let elements = 0;
+  for (const { key, reply, expiryAtMs } of copies) {
+    if (reply[0] === MINUS) return reply;
+    const payload = bulkIn(reply);
+    if (payload !== undefined) cache.run(callOf('restore', key, expiryAtMs, payload, 'absttl'), nowMs);
+    elements += cache.sizeOf(key);
+    if (elements > MAX_ELEMENTS_OF_COMMAND) return Buffer.from(`-${TOO_MANY_ELEMENTS}\r\n`);
+  }
+  return undefined;
+}
+
+function followUpsOf(cache: CollectionCache, { key, isReplaced, fields }: KeyEdits, nowMs: number): FollowUp[] {
+  if (isReplaced) {
+    const expiryAtMs = cache.find(key)?.expiryAtMs;
+    if (expiryAtMs === undefined) return [{ key, args: undefined }];
+    const payload = bulkIn(cache.run(dumpOf(key), nowMs).reply)!;
+    return [{ key, args: callOf('restore', key, expiryAtMs, payload, 'replace', 'absttl').args }];
+  }
+  // Only SMOVE adds to a key without replacing it, and only it and ZMPOP remove.
+  const edits = [...fields.values()];
+  const command = typeOfName(edits[0]!.name) === 'zset' ? 'zrem' : edits[0]!.value === undefined ? 'srem' : 'sadd';
+  return [{ key, args: [...callOf(command, key).args, ...edits.map(({ name }) => fieldIn(name))] }];
+}
+
+function adds({ args }: FollowUp): boolean {
+  return args !== undefined && !args[0]!.toString().endsWith('rem');
+}
+
+function callOf(...args: readonly (string | number | Buffer)[]): Call {
+  return { args: args.map(each => (Buffer.isBuffer(each) ? each : Buffer.from(String(each)))), protocol: 3 };
+}
+
+/** The bytes of an encoded bulk string; undefined for the null of RESP3. */
+function bulkIn(reply: Buffer): Buffer | undefined {
+  return reply[0] === DOLLAR ? reply.subarray(reply.indexOf('\n') + 1, -2) : undefined;
+}

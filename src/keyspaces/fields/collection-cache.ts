@@ -1,0 +1,137 @@
+import type { KeyEvent } from '../../commands/key-events.ts';
+import { BlockPool } from '../../resp/block-pool.ts';
+import { ReplyWriter } from '../../resp/reply-writer.ts';
+import type { Call } from '../../store/operation.ts';
+import type { Found } from '../../store/outcome.ts';
+import { NEVER } from '../../store/record.ts';
+import type { RecordStore } from '../../store/record-store.ts';
+import type { MergingType } from '../../store/value-type.ts';
+import { PageTable } from '../strong/collections/page-table.ts';
+import { CommandEvents } from '../strong/command-events.ts';
+import { PIECE } from '../strong/command-keys.ts';
+import { knownCommand } from '../strong/commands.ts';
+import { fieldIn, NO_VALUE, nameOf, scoreIn, typeOfName, valueOfScore } from './field-names.ts';
+import { MAX_ELEMENTS_OF_COMMAND, TOO_MANY_ELEMENTS } from './limits.ts';
+import { type FieldEdit, type KeyEdits, RecordingKeys } from './recording-keys.ts';
+
+/** A command goes over its elements up to three times: to read, to store and to reply. */
+const MAX_PIECES = (3 * MAX_ELEMENTS_OF_COMMAND) / PIECE;
+
+/** The most that one command may store. It stops `RESTORE` of a payload that inflates. */
+const MAX_BYTES = 1 << 30;
+
+/** What came of a command. */
+export interface Run {
+  /** Encoded. */
+  readonly reply: Buffer;
+  readonly edits: readonly KeyEdits[];
+  readonly events: readonly KeyEvent[];
+}
+
+/**
+ * Collections that commands have used lately, in the form that they have in a strong keyspace. So the same code runs the
+ * commands, with the same replies. The records are the truth: any key may be dropped here, and is filled again from them.
+ */
+export class CollectionCache {
+  readonly #reply = new ReplyWriter(new BlockPool());
+  readonly #keys: RecordingKeys;
+  #events: KeyEvent[] = [];
+  readonly #eventsOfCommand = new CommandEvents((_, event) => this.#events.push(event));
+
+  /** @param store that of the keyspace. */
+  constructor(store: RecordStore) {
+    const { actors, hashKey } = store;
+    this.#keys = new RecordingKeys(store.createEmpty(), new PageTable({ hashKey }), actors, this.#reply);
+    this.#keys.limitBytes = MAX_BYTES;
+  }
+
+  get usedBytes(): number {
+    return this.#keys.usedBytes;
+  }
+
+  get reservedBytes(): number {
+    return this.#keys.reservedBytes;
+  }
+
+  find(key: Buffer): Found | undefined {
+    return this.#keys.find(key);
+  }
+
+  /** The number of the key's elements. */
+  sizeOf(key: Buffer): number {
+    return this.#keys.elementsOf(key)?.size ?? 0;
+  }
+
+  /** The key's fields, as if a command had set each. */
+  fieldsOf(key: Buffer): readonly FieldEdit[] {
+    const type = this.find(key)?.type;
+    const fields: FieldEdit[] = [];
+    const add = (field: Buffer, value: Uint8Array): void =>
+      void fields.push({ name: nameOf(type as MergingType, field), value: Buffer.from(value), origin: undefined });
+    const { collections } = this.#keys;
+    const all = Number.POSITIVE_INFINITY;
+    if (type === 'hash') collections.open(key, type).visit(0, all, add);
+    if (type === 'set') collections.open(key, type).visit(0, all, member => add(member, NO_VALUE));
+    if (type === 'zset') collections.open(key, type).visit(0, all, (member, score) => add(member, valueOfScore(score)));
+    return fields;
+  }
+
+  /** Sets or deletes fields of one type, which must be that of the key if it is here. */
+  put(key: Buffer, fields: readonly { readonly name: Buffer; readonly value: Buffer | undefined }[]): void {
+    const { collections } = this.#keys;
+    for (const { name, value } of fields) {
+      const type = typeOfName(name)!;
+      const field = fieldIn(name);
+      if (value === undefined) collections.open(key, type).delete(field);
+      else if (type === 'hash') collections.open(key, type).set(field, value);
+      else if (type === 'set') collections.open(key, type).add(field);
+      else collections.open(key, type).set(field, scoreIn(value));
+    }
+    collections.commit();
+  }
+
+  putString(key: Buffer, value: Uint8Array): void {
+    this.#keys.put(key, value, NEVER);
+  }
+
+  drop(key: Buffer): void {
+    this.#keys.removeCollection(key);
+  }
+
+  /** Frees memory in small steps. */
+  tidy(): void {
+    this.#keys.tidy();
+  }
+
+  /** Runs a command on hashes, sets or sorted sets to its end. */
+  run({ args, protocol }: Call, nowMs: number, wantsEvents = false): Run {
+    const keys = this.#keys;
+    const reply = this.#reply;
+    const command = knownCommand(args);
+    const server = { wallMs: () => nowMs, wallMicros: () => 1000 * nowMs };
+    const context = { args, reply, keys, server, keyspace: { countSteps: () => {} } };
+    reply.protocol = protocol;
+    keys.time = { ms: nowMs, offsetMs: 0 };
+    keys.events = wantsEvents ? this.#eventsOfCommand : undefined;
+    keys.events?.begin(command?.event, []);
+    keys.beginRequest(true);
+    keys.run(() => {
+      if (command?.mayMerge(args)) command.runOnFields(context);
+      else reply.error('ERR this is no command on hashes, sets or sorted sets');
+    });
+    while (keys.isRunning && keys.pieces < MAX_PIECES) keys.proceed();
+    const isStopped = keys.isRunning;
+    if (isStopped) {
+      keys.abandon();
+      reply.truncate(0);
+      reply.error(TOO_MANY_ELEMENTS);
+    }
+    keys.events = undefined;
+    const run = { reply: Buffer.concat(reply.takeSegments()), edits: keys.takeEdits(), events: this.#events };
+    reply.recycle();
+    this.#events = [];
+    if (!isStopped) return run;
+    for (const { key } of run.edits) this.drop(key);
+    return { reply: run.reply, edits: [], events: [] };
+  }
+}

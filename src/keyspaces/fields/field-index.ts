@@ -1,0 +1,169 @@
+import type { ActorIndex } from '../../clock/actors.ts';
+import { SLOT_COUNT, slotOf } from '../../lib/slots.ts';
+import { NEVER } from '../../store/record.ts';
+import { NO_RECORD, type RecordRef, type RecordStore } from '../../store/record-store.ts';
+import { type CollectionRecords, Collections } from '../strong/collections/collections.ts';
+import type { OpenCollection } from '../strong/collections/open-collection.ts';
+import { PageTable } from '../strong/collections/page-table.ts';
+import { TALLY_BYTES, Tally } from './tally.ts';
+
+const NO_NAMES = Buffer.alloc(0);
+
+/** Pages, and records, in one call of `tidy`: less than a millisecond. */
+const TIDIED_PER_STEP = 500;
+
+/**
+ * Finds the fields of a key. For each key with records of fields it has their `Tally`, the names of those that have a
+ * value, and the time at which somebody should look at the key again. It is this node's own: it is neither replicated nor
+ * written to disk.
+ *
+ * An entry is a record in a store of its own. Its value is the tally and then the names, as a set of a strong keyspace.
+ */
+export class FieldIndex implements CollectionRecords {
+  readonly entries: RecordStore;
+  readonly #names: Collections;
+  readonly #actor: ActorIndex;
+  #version = 0;
+  /** By slot and in all: how many more values the keyspace's store has than there are keys. */
+  readonly #surplusIn = new Int32Array(SLOT_COUNT);
+  #surplus = 0;
+  #expiringCount = 0;
+
+  /** @param store that of the keyspace. */
+  constructor(store: RecordStore) {
+    this.entries = store.createEmpty();
+    this.#names = new Collections(this, new PageTable({ hashKey: store.hashKey }));
+    this.#actor = store.actors.intern('index');
+  }
+
+  get usedBytes(): number {
+    return this.entries.usedBytes + this.#names.pages.usedBytes;
+  }
+
+  get reservedBytes(): number {
+    return this.entries.reservedBytes + this.#names.pages.reservedBytes;
+  }
+
+  get surplus(): number {
+    return this.#surplus;
+  }
+
+  surplusIn(slot: number): number {
+    return this.#surplusIn[slot]!;
+  }
+
+  /** Collections with an expiry that is to come. */
+  get expiringCount(): number {
+    return this.#expiringCount;
+  }
+
+  /** A copy; undefined if the key has no records of fields. */
+  tallyOf(key: Uint8Array): Tally | undefined {
+    const ref = this.#find(key);
+    return ref === NO_RECORD ? undefined : this.#tallyAt(ref);
+  }
+
+  /** Copies of the names of the key's records that have a value. */
+  namesOf(key: Buffer): Buffer[] {
+    const names: Buffer[] = [];
+    this.#names.open(key, 'set').visit(0, Number.POSITIVE_INFINITY, name => names.push(Buffer.from(name)));
+    return names;
+  }
+
+  /** The key must have an entry. */
+  setName(key: Buffer, name: Buffer, hasValue: boolean): void {
+    const names = this.#names.open(key, 'set');
+    if (hasValue) names.add(name);
+    else names.delete(name);
+    this.#names.commit();
+  }
+
+  /**
+   * Stores the tally, or removes the entry if there are no records.
+   *
+   * @param dueAtMs when `findDue` is to return the key, if its expiry is spent. By default that stays as it is.
+   */
+  put(key: Buffer, tally: Tally, dueAtMs?: number): void {
+    const slot = slotOf(key);
+    const hash = this.entries.hashOf(key);
+    let ref = this.entries.find(slot, hash, key);
+    if (ref !== NO_RECORD) this.#count(slot, this.#tallyAt(ref), -1);
+    if (tally.records === 0) return void this.entries.remove(slot, hash, key);
+    this.#count(slot, tally, 1);
+    if (ref === NO_RECORD) ref = this.#putValue(key, Buffer.alloc(TALLY_BYTES), NEVER);
+    tally.write(this.entries.valueInPlace(ref));
+    const heldMs = this.entries.expiryAtMs(ref);
+    const atMs = tally.isSpent ? (dueAtMs ?? Math.max(1, tally.hasPassed ? heldMs : 0)) : tally.atMs;
+    if (atMs !== heldMs) this.entries.setExpiry(slot, hash, key, atMs, ++this.#version, this.#actor);
+  }
+
+  /** Keys whose expiry has come or is spent. @param budget how many entries to look at. */
+  findDue(nowMs: number, budget: number): readonly Buffer[] {
+    return this.entries.findExpired(nowMs, budget);
+  }
+
+  dropSlot(slot: number): void {
+    this.entries.scan(slot, 0, Number.POSITIVE_INFINITY, ref => {
+      this.#count(slot, this.#tallyAt(ref), -1);
+      const names = this.#namesAt(ref);
+      if (names.length > 0) this.#names.replaced(names, undefined);
+    });
+    this.entries.dropSlot(slot);
+  }
+
+  /** Frees memory in small steps. */
+  tidy(): void {
+    this.entries.freeDropped(TIDIED_PER_STEP);
+    this.entries.compact(TIDIED_PER_STEP);
+    this.#names.pages.freeReleased(TIDIED_PER_STEP);
+    this.#names.pages.compact(TIDIED_PER_STEP);
+  }
+
+  // For the sets of names
+
+  valueInPlace(key: Buffer): { readonly type: 'set'; readonly value: Buffer } | undefined {
+    const ref = this.#find(key);
+    const value = ref === NO_RECORD ? NO_NAMES : this.#namesAt(ref);
+    return value.length === 0 ? undefined : { type: 'set', value };
+  }
+
+  putCollection({ key, value }: OpenCollection): void {
+    this.#putNames(key, value);
+  }
+
+  removeCollection(key: Buffer): void {
+    this.#putNames(key, NO_NAMES);
+  }
+
+  visiting(): void {}
+
+  #putNames(key: Buffer, names: Buffer): void {
+    const ref = this.#find(key);
+    const tally = this.entries.valueInPlace(ref).subarray(0, TALLY_BYTES);
+    this.#putValue(key, Buffer.concat([tally, names]), this.entries.expiryAtMs(ref));
+  }
+
+  #putValue(key: Buffer, value: Buffer, dueAtMs: number): RecordRef {
+    const { entries } = this;
+    return entries.putValue(slotOf(key), entries.hashOf(key), key, value, ++this.#version, this.#actor, dueAtMs);
+  }
+
+  #count(slot: number, tally: Tally, change: 1 | -1): void {
+    const surplus = change * (tally.fields + tally.hasExpiry - (tally.isCounted ? 1 : 0));
+    this.#surplusIn[slot]! += surplus;
+    this.#surplus += surplus;
+    if (tally.isExpiring) this.#expiringCount += change;
+  }
+
+  #find(key: Uint8Array): RecordRef {
+    return this.entries.find(slotOf(key), this.entries.hashOf(key), key);
+  }
+
+  #tallyAt(ref: RecordRef): Tally {
+    return Tally.read(this.entries.valueInPlace(ref));
+  }
+
+  #namesAt(ref: RecordRef): Buffer {
+    return this.entries.valueInPlace(ref).subarray(TALLY_BYTES);
+  }
+}

@@ -1,0 +1,155 @@
+import { wallMsOf } from '../../clock/hybrid-clock.ts';
+import { clientKeyOf, fieldKeyOf, nameIn } from '../../lib/field-key.ts';
+import { slotOf } from '../../lib/slots.ts';
+import type { FieldObserver } from '../../store/field-observer.ts';
+import { NO_RECORD, type RecordRef, type RecordStore } from '../../store/record-store.ts';
+import { MERGING_TYPES, type MergingType } from '../../store/value-type.ts';
+import { FieldIndex } from './field-index.ts';
+import { cutOf, typeOfName } from './field-names.ts';
+import { type LiveRecord, Tally } from './tally.ts';
+
+/** A record of a collection that has a value. Valid until the store changes. */
+export interface LiveField {
+  readonly name: Buffer;
+  readonly fieldKey: Buffer;
+  readonly hash: number;
+  readonly ref: RecordRef;
+}
+
+/** What clients see of the records of a key. */
+export interface Shown {
+  /** Undefined if they see no field. */
+  readonly type: MergingType | undefined;
+  readonly size: number;
+  /** Fields that were written before this time have expired. */
+  readonly cutMs: number;
+  /** Whether there are fields that have expired, or are of another type. */
+  readonly hidesFields: boolean;
+}
+
+export const NOTHING_SHOWN: Shown = { type: undefined, size: 0, cutMs: 0, hidesFields: false };
+
+/** Is told of the changes of fields, within the calls that make them. */
+export interface FieldListener {
+  /** @param value undefined if the field has none now. */
+  fieldChanged(key: Buffer, name: Buffer, value: Buffer | undefined): void;
+  /** Any number of fields are gone. */
+  fieldsDropped(): void;
+}
+
+/** The records of fields in a keyspace's store, by the key that they belong to. */
+export class FieldRecords implements FieldObserver {
+  readonly #store: RecordStore;
+  readonly #listener: FieldListener;
+  /** Most keyspaces never have a field. */
+  #index: FieldIndex | undefined;
+  /** The record that is being changed: whether there was one, and what it counted for. */
+  #before: { readonly live: LiveRecord | undefined } | undefined;
+
+  /** @param store must have no fields yet. */
+  constructor(store: RecordStore, listener: FieldListener) {
+    this.#store = store;
+    this.#listener = listener;
+    store.fieldObserver = this;
+  }
+
+  get index(): FieldIndex | undefined {
+    return this.#index;
+  }
+
+  /** The record of a field; `NO_RECORD` if there is none. */
+  find(fieldKey: Uint8Array): RecordRef {
+    return this.#store.find(slotOf(fieldKey), this.#store.hashOf(fieldKey), fieldKey);
+  }
+
+  /** The key's records that have a value, including that of its expiry. */
+  liveOf(key: Buffer): readonly LiveField[] {
+    const slot = slotOf(key);
+    return (this.#index?.namesOf(key) ?? []).map(name => {
+      const fieldKey = fieldKeyOf(key, name);
+      const hash = this.#store.hashOf(fieldKey);
+      return { name, fieldKey, hash, ref: this.#store.find(slot, hash, fieldKey) };
+    });
+  }
+
+  /**
+   * Clients see the fields that have not expired. If these are of several types, because two nodes have created the key at
+   * the same time, they see the type that was written last.
+   */
+  shownOf(key: Buffer, tally: Tally | undefined, nowMs: number): Shown {
+    if (tally === undefined) return NOTHING_SHOWN;
+    const cutMs = cutOf(tally, nowMs);
+    const { fields } = tally;
+    if (fields === 0 || tally.lastWriteMs < cutMs) return { type: undefined, size: 0, cutMs, hidesFields: fields > 0 };
+    if (!tally.isOfOneType || tally.firstWriteMs < cutMs) return this.#searchShown(key, tally, cutMs);
+    return { type: MERGING_TYPES.find(type => tally[type] > 0), size: fields, cutMs, hidesFields: false };
+  }
+
+  #searchShown(key: Buffer, tally: Tally, cutMs: number): Shown {
+    const store = this.#store;
+    const fields = this.liveOf(key).filter(({ name }) => typeOfName(name) !== undefined);
+    const stamps = fields.map(({ ref }) => store.stampOf(ref));
+    // Deletions have left the bounds wide. The next call may need no search.
+    tally.firstWriteMs = wallMsOf(stamps.reduce((a, b) => Math.min(a, b)));
+    tally.lastWriteMs = wallMsOf(stamps.reduce((a, b) => Math.max(a, b)));
+    this.#index!.put(key, tally);
+    const isLater = (a: LiveField, b: LiveField): boolean =>
+      (store.stampOf(a.ref) - store.stampOf(b.ref) || a.name[0]! - b.name[0]!) > 0;
+    const last = fields.reduce((a, b) => (isLater(a, b) ? a : b));
+    const type = tally.lastWriteMs < cutMs ? undefined : typeOfName(last.name);
+    const size = fields.filter(field => this.isShown(field, { type, cutMs })).length;
+    return { type, size, cutMs, hidesFields: size < fields.length };
+  }
+
+  isShown(field: Pick<LiveField, 'name' | 'ref'>, { type, cutMs }: Pick<Shown, 'type' | 'cutMs'>): boolean {
+    return type !== undefined && typeOfName(field.name) === type && !this.hasExpired(field, cutMs);
+  }
+
+  hasExpired({ name, ref }: Pick<LiveField, 'name' | 'ref'>, cutMs: number): boolean {
+    return typeOfName(name) !== undefined && wallMsOf(this.#store.stampOf(ref)) < cutMs;
+  }
+
+  // Changes of the store
+
+  willChange(hash: number, ref: RecordRef): void {
+    this.#before = { live: this.#liveRecordAt(hash, ref) };
+  }
+
+  changed(hash: number, fieldKey: Uint8Array, ref: RecordRef): void {
+    const store = this.#store;
+    const bytes = Buffer.from(fieldKey.buffer, fieldKey.byteOffset, fieldKey.length);
+    const [key, name] = [clientKeyOf(bytes), nameIn(bytes)];
+    const before = this.#before;
+    this.#before = undefined;
+    this.#index ??= new FieldIndex(store);
+    const tally = this.#index.tallyOf(key) ?? new Tally();
+    const live = this.#liveRecordAt(hash, ref);
+    const value = live && store.valueInPlace(ref);
+    tally.records += (ref === NO_RECORD ? 0 : 1) - (before === undefined ? 0 : 1);
+    if (ref !== NO_RECORD) tally.newest = Math.max(tally.newest, store.newestStampOf(ref));
+    if (before?.live !== undefined) tally.remove(name, before.live);
+    if (live !== undefined) tally.add(name, live, store.stampOf(ref), value!);
+    // The names are part of the entry, which comes with the first record and goes with the last.
+    if (live === undefined && before?.live !== undefined) this.#index.setName(key, name, false);
+    this.#index.put(key, tally);
+    if (live !== undefined && before?.live === undefined) this.#index.setName(key, name, true);
+    this.#listener.fieldChanged(key, name, value);
+  }
+
+  slotDropped(slot: number): void {
+    if (!this.#index?.entries.slots.has(slot)) return;
+    this.#index.dropSlot(slot);
+    this.#listener.fieldsDropped();
+  }
+
+  cleared(): void {
+    this.#index = undefined;
+    this.#listener.fieldsDropped();
+  }
+
+  #liveRecordAt(hash: number, ref: RecordRef): LiveRecord | undefined {
+    const store = this.#store;
+    if (ref === NO_RECORD || store.isTombstone(ref)) return undefined;
+    return { digest: store.digestOf(hash, ref), bytes: store.bytesOf(ref) };
+  }
+}

@@ -1,0 +1,18 @@
+import { needsOrder } from '../../commands/errors.ts';
+
+/** A command adds no further field. At this size `DEL`, which writes a tombstone for each, holds up the node noticeably. */
+export const MAX_FIELDS = 10_000;
+/** The record of each field repeats the key. */
+export const MAX_COLLECTION_KEY_BYTES = 1024;
+/** Replicas send each other the names of fields to compare them. */
+export const MAX_FIELD_BYTES = 16 * 1024;
+/** A command runs without a pause. So it may work on only about so many elements, those of all its keys together. */
+export const MAX_ELEMENTS_OF_COMMAND = 100_000;
+/** The client's node gets a copy of each key of a command. */
+export const MAX_KEYS_OF_COMMAND = 100;
+
+export const TOO_MANY_FIELDS = needsOrder(`a collection of more than ${MAX_FIELDS} elements`);
+export const KEY_IS_TOO_LONG = needsOrder(`a collection with a key of more than ${MAX_COLLECTION_KEY_BYTES} bytes`);
+export const FIELD_IS_TOO_LONG = needsOrder(`a field or member of more than ${MAX_FIELD_BYTES} bytes`);
+export const TOO_MANY_ELEMENTS = needsOrder(`a command on more than ${MAX_ELEMENTS_OF_COMMAND} elements`);
+export const TOO_MANY_KEYS = needsOrder(`a command on more than ${MAX_KEYS_OF_COMMAND} collections`);

@@ -1,0 +1,55 @@
+import { textOfUnits } from '../../lib/decimals.ts';
+import { fieldKeyOf, isFieldKey, nameIn } from '../../lib/field-key.ts';
+import { unitsIn } from '../../store/counter.ts';
+import type { Mutation } from '../../store/mutation.ts';
+import { DELETED, NEVER } from '../../store/record.ts';
+import { EXPIRY_NAME, type KeyExpiry, valueOfExpiry } from './field-names.ts';
+
+/** A change of one record: that of a field, of a collection's expiry, or of the key itself. */
+export interface RecordChange {
+  readonly key: Uint8Array;
+  readonly mutation: Mutation;
+}
+
+/** Deletes the version that this node has. */
+export function deletionOf(fieldKey: Uint8Array): RecordChange {
+  return { key: fieldKey, mutation: { kind: 'expire', atMs: DELETED, condition: 'always' } };
+}
+
+/** The caller checks that there is room for all values of the command. */
+export function writeOf(fieldKey: Uint8Array, value: Uint8Array, madeAtMs: number): RecordChange {
+  return {
+    key: fieldKey,
+    mutation: { kind: 'set', value, expiry: NEVER, condition: 'always', isAdmitted: true, madeAtMs },
+  };
+}
+
+/** Adds what takes the field from one number to another. Undefined if one of them is infinite. */
+export function additionOf(
+  fieldKey: Uint8Array,
+  from: Uint8Array | undefined,
+  to: Uint8Array,
+  madeAtMs: number,
+): RecordChange | undefined {
+  const [before, after] = [from === undefined ? 0n : unitsIn(from), unitsIn(to)];
+  if (before === undefined || after === undefined) return undefined;
+  return { key: fieldKey, mutation: { kind: 'add', amount: textOfUnits(after - before), isInteger: false, madeAtMs } };
+}
+
+export function expiryChangeOf(key: Uint8Array, expiry: KeyExpiry, madeAtMs: number): RecordChange {
+  return writeOf(fieldKeyOf(key, EXPIRY_NAME), valueOfExpiry(expiry), madeAtMs);
+}
+
+/** Bytes of the values that the changes store, with their keys. Undefined if they only delete, or change an expiry. */
+export function bytesAddedBy(changes: readonly RecordChange[]): number | undefined {
+  let bytes: number | undefined;
+  for (const { key, mutation } of changes) {
+    if (mutation.kind === 'delete' || mutation.kind === 'expire' || isOfExpiry(key)) continue;
+    bytes = (bytes ?? 0) + key.length + (mutation.kind === 'set' ? mutation.value.length : 0);
+  }
+  return bytes;
+}
+
+function isOfExpiry(key: Uint8Array): boolean {
+  return isFieldKey(key) && EXPIRY_NAME.equals(nameIn(key));
+}

@@ -1,0 +1,41 @@
+/*
+ * In a keyspace whose replicas merge, each field of a hash and each member of a set or a sorted set is a record of its own.
+ * Its key in the store is a *field key*:
+ *
+ *     `PREFIX` · length of the client's key u16 · the client's key · the field's name
+ *
+ * `keyspaces/fields/field-names.ts` says what a name consists of.
+ */
+
+/** No client's key begins so. It is long, so that no random key of an earlier version does. */
+const PREFIX = Buffer.from('\0coterie');
+const KEY_AT = PREFIX.length + 2;
+
+export function isFieldKey(key: Uint8Array): boolean {
+  if (key[0] !== 0 || key.length < KEY_AT) return false;
+  for (let i = 1; i < PREFIX.length; i++) if (key[i] !== PREFIX[i]) return false;
+  return true;
+}
+
+export function fieldKeyOf(key: Uint8Array, name: Uint8Array): Buffer {
+  const fieldKey = Buffer.allocUnsafe(KEY_AT + key.length + name.length);
+  fieldKey.set(PREFIX);
+  fieldKey.writeUInt16BE(key.length, PREFIX.length);
+  fieldKey.set(key, KEY_AT);
+  fieldKey.set(name, KEY_AT + key.length);
+  return fieldKey;
+}
+
+/** The client's key that a record belongs to: a view of a field key, and any other key itself. */
+export function clientKeyOf<K extends Uint8Array>(key: K): K {
+  return isFieldKey(key) ? (key.subarray(KEY_AT, nameAt(key)) as K) : key;
+}
+
+/** A view of the field's name. */
+export function nameIn<K extends Uint8Array>(fieldKey: K): K {
+  return fieldKey.subarray(nameAt(fieldKey)) as K;
+}
+
+function nameAt(fieldKey: Uint8Array): number {
+  return KEY_AT + ((fieldKey[PREFIX.length]! << 8) | fieldKey[PREFIX.length + 1]!);
+}

@@ -1,0 +1,53 @@
+import { type Copy, dumpOf, type FollowUp, runOnCopies } from '../../keyspaces/fields/calls-on-copies.ts';
+import type { MergingCollections } from '../../keyspaces/fields/merging-collections.ts';
+import { MINUS } from '../../resp/ascii.ts';
+import type { Call } from '../../store/operation.ts';
+import { isFailure, type Outcome, type OutcomeSink } from '../../store/outcome.ts';
+import { NEVER } from '../../store/record.ts';
+
+/** What a command on several collections needs from its connection. */
+export interface CollectionsHost {
+  readonly collections: MergingCollections;
+  wallMs(): number;
+  /** Runs a call on one key, or without one deletes the key. */
+  run(key: Buffer, call: Call | undefined, isWrite: boolean, sink: OutcomeSink): void;
+}
+
+/** Runs a command on several collections, or on none, in a keyspace whose replicas merge (`calls-on-copies.ts`). */
+export function callOnSeveral(host: CollectionsHost, call: Call, keys: readonly Buffer[], sink: OutcomeSink): void {
+  const copies: Copy[] = [];
+  let failure: Outcome | undefined;
+  let left = keys.length + 1;
+  const proceed = (): void => {
+    if (--left > 0) return;
+    if (failure !== undefined) return sink.complete(failure);
+    const { reply, followUps } = runOnCopies(host.collections.cache, call, copies, host.wallMs());
+    follow(host, followUps, { status: 'replied', reply, expiryAtMs: NEVER }, sink);
+  };
+  for (const key of keys) {
+    host.run(key, dumpOf(key), false, {
+      complete: outcome => {
+        if (outcome.status === 'replied') copies.push({ key, ...outcome });
+        else failure ??= outcome;
+        proceed();
+      },
+    });
+  }
+  proceed();
+}
+
+/** Makes the writes one after the other, until one fails. */
+function follow(
+  host: CollectionsHost,
+  [first, ...rest]: readonly FollowUp[],
+  outcome: Outcome,
+  sink: OutcomeSink,
+): void {
+  if (first === undefined) return sink.complete(outcome);
+  host.run(first.key, first.args && { args: first.args, protocol: 2 }, true, {
+    complete: written => {
+      if (isFailure(written) || (written.status === 'replied' && written.reply[0] === MINUS)) sink.complete(written);
+      else follow(host, rest, outcome, sink);
+    },
+  });
+}

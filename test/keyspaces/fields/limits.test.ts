@@ -1,0 +1,49 @@
+import { describe, expect, it } from 'vitest';
+import { EVENTUAL, MIRROR } from '../leaderless/test-network.ts';
+import { MergingNodes, pairs } from './merging-nodes.ts';
+
+const SELECT_3 = 'needs a strong keyspace, which has one order of all commands: SELECT 3';
+
+describe('a keyspace whose replicas merge', () => {
+  it('takes 10,000 fields, and no further one', () => {
+    const client = new MergingNodes(1).client('n1', `HSET h ${pairs(9_999)}`);
+    expect(client.call('HSET h a 1 b 2')).toBe(`-ERR a collection of more than 10000 elements ${SELECT_3}`);
+    expect(['HLEN h', 'HSET h a 1', 'HSET h a 2', 'HLEN h'].map(line => client.call(line))).toEqual([
+      ':9999',
+      ':1',
+      ':0',
+      ':10000',
+    ]);
+  });
+
+  it.each([
+    [`HSET h ${pairs(20_000)}`, 'a collection of more than 10000 elements'],
+    [`SADD ${'k'.repeat(1025)} x`, 'a collection with a key of more than 1024 bytes'],
+    [`SADD s ${'x'.repeat(16_385)}`, 'a field or member of more than 16384 bytes'],
+    ['SRANDMEMBER s -10000000', 'a command on more than 100000 elements'],
+    [`SUNION ${pairs(51)}`, 'a command on more than 100 collections'],
+    ['RENAME text other', 'RENAME of a string'],
+    ['RPUSH l x', 'RPUSH'],
+    ['XADD x * f v', 'XADD'],
+    ['BZPOPMIN z 1', 'BZPOPMIN'],
+  ])('refuses case %# and says where it works', (line, what) => {
+    const client = new MergingNodes(1).client('n1', 'SADD s x', 'SET text v');
+    expect(client.call(line)).toBe(`-ERR ${what} ${SELECT_3}`);
+    expect([client.call('DBSIZE'), client.call('SCARD s')]).toEqual([':2', ':1']);
+  });
+
+  it('refuses keys that look like those of fields', () => {
+    const client = new MergingNodes(1).client('n1');
+    expect(client.call('SET "\\x00coterie\\x00\\x01kf" v')).toBe(
+      '-ERR keys that begin with "\\x00coterie" are reserved',
+    );
+    expect(client.call('SET "\\x00coterix\\x00\\x01kf" v')).toBe('+OK');
+  });
+
+  it.each([EVENTUAL, MIRROR])('writes no field of a command above maxmemory, but deletes ($name)', policy => {
+    const nodes = new MergingNodes(1, { keyspaces: [{ ...policy, db: 0, maxMemoryBytes: 20_000 }] });
+    const client = nodes.client('n1', 'HSET h a 1');
+    expect(client.call(`HSET h ${pairs(1_000)}`)).toMatch(/^-OOM /);
+    expect([client.call('HLEN h'), client.call('HDEL h a')]).toEqual([':1', ':1']);
+  });
+});

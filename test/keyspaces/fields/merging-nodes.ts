@@ -1,0 +1,79 @@
+import type { NodeOptions } from '../../../src/node/node-options.ts';
+import { type Client, LinkedNodes } from '../../node/linked-nodes.ts';
+import { EVENTUAL, MIRROR, QUORUM } from '../leaderless/test-network.ts';
+
+const KEYSPACES = [EVENTUAL, QUORUM, MIRROR];
+
+/** Nodes with the keyspaces whose replicas merge. */
+export class MergingNodes extends LinkedNodes {
+  constructor(count = 3, options: Partial<NodeOptions> = {}) {
+    super({ keyspaces: KEYSPACES, alone: count === 1, ...options }, undefined, count);
+  }
+
+  static onDisks(): MergingNodes {
+    return new MergingNodes(3, { keyspaces: KEYSPACES.map(policy => ({ ...policy, durability: 'sync' })) });
+  }
+
+  /** Kills all nodes at once, a second after the last command, and starts them again. */
+  restartAll(): void {
+    const names = [...this.nodes.keys()];
+    this.advance(1_000);
+    for (const name of names) this.kill(name);
+    for (const name of names) this.start(name);
+    this.advance(100);
+    for (const name of names) this.connect(name);
+    this.advance(5_000);
+  }
+
+  /** A new client that has selected the database. */
+  at(name: string, db: number): Client {
+    return this.client(name, `SELECT ${db}`);
+  }
+
+  /** Cuts n3 off, lets a client on each side do something, and heals the cut. */
+  whileCut(db: number, actions: (most: Client, alone: Client) => void): void {
+    this.disconnect('n3');
+    actions(this.at('n1', db), this.at('n3', db));
+    this.connect('n3');
+    this.advance(3_000);
+  }
+
+  /** The replies of all nodes to a command, each of them once, with the lengths of arrays and strings left out. */
+  replies(db: number, line: string): readonly string[] {
+    return [...new Set([...this.nodes.keys()].map(name => plain(this.at(name, db).call(line))))];
+  }
+
+  /** As `replies`, with the words of each reply sorted. */
+  sortedReplies(db: number, line: string): readonly string[] {
+    return [...new Set(this.replies(db, line).map(reply => reply.split(' ').sort().join(' ')))];
+  }
+
+  /** Bytes of the messages that are sent while something happens. */
+  bytesSentBy(action: () => void): number {
+    const { lost } = this;
+    let bytes = 0;
+    this.lost = letter => {
+      // Gossip of the members goes on all the time.
+      if (letter.bytes[0] !== 0) bytes += letter.bytes.length;
+      return lost(letter);
+    };
+    action();
+    this.lost = lost;
+    return bytes;
+  }
+
+  /** The keys and tombstones that all nodes have together. */
+  recordCount(db: number): number {
+    const sizes = [...this.nodes.values()].map(node => node.server.keyspaces().find(each => each.db === db)!);
+    return sizes.reduce((sum, { keys, tombstones }) => sum + keys + tombstones, 0);
+  }
+}
+
+export function plain(reply: string): string {
+  return reply.replaceAll(/[*$]\d+ ?/g, '').trim();
+}
+
+/** `f0 v0 f1 v1 …` */
+export function pairs(count: number, from = 0): string {
+  return Array.from({ length: count }, (_, i) => `f${from + i} v${from + i}`).join(' ');
+}

@@ -1,0 +1,96 @@
+import { describe, expect, it } from 'vitest';
+import type { Client } from '../../node/linked-nodes.ts';
+import { MergingNodes, pairs, plain } from './merging-nodes.ts';
+
+/** Runs commands through n1 while n3 gets no data and no hints. Then n1 falls silent, and n3 has only n2 to ask. */
+function missedByN3(nodes: MergingNodes, ...lines: readonly string[]): Client {
+  nodes.lost = ({ to, bytes }) => to === 'n3' && bytes[0] !== 0;
+  nodes.client('n1', 'SELECT 1', ...lines);
+  nodes.lost = ({ from, to }) => from === 'n1' || to === 'n1';
+  return nodes.at('n3', 1);
+}
+
+describe('at quorums a node that has missed acknowledged writes', () => {
+  it.each([
+    ['HGET h b', '2'],
+    ['HEXISTS h gone', ':0'],
+    ['HLEN h', ':2'],
+    ['HINCRBY h b 1', ':3'],
+    ['HSETNX h b 7', ':0'],
+    ['TTL h', ':100'],
+    ['TYPE s', '+set'],
+    ['EXISTS old s', ':1'],
+    ['SADD s x y', ':1'],
+    ['INCR s', '-WRONGTYPE Operation against a key holding the wrong kind of value'],
+    ['SET s v NX', '$-1'],
+    ['ZADD s 1 x', '-WRONGTYPE Operation against a key holding the wrong kind of value'],
+    ['DEL s', ':1'],
+    ['DBSIZE', ':2'],
+  ])('answers %s as if it had them', (line, reply) => {
+    const nodes = new MergingNodes();
+    nodes.client('n1', 'SELECT 1', 'HSET h a 1 gone 1', 'SADD old x');
+    const client = missedByN3(nodes, 'HSET h b 2', 'HDEL h gone', 'EXPIRE h 100', 'SADD s x', 'DEL old');
+    expect(plain(client.call(line))).toBe(reply);
+  });
+
+  it('deletes them, too, with DEL', () => {
+    const nodes = new MergingNodes();
+    nodes.client('n1', 'SELECT 1', 'HSET h a 1');
+    missedByN3(nodes, 'HSET h b 2').call('DEL h');
+    nodes.lost = () => false;
+    expect(nodes.replies(1, 'EXISTS h')).toEqual([':0']);
+  });
+
+  it('finds one field among thousands without getting them all', () => {
+    const nodes = new MergingNodes();
+    nodes.client('n1', 'SELECT 1', `HSET h ${pairs(3_000)}`);
+    const client = missedByN3(nodes, 'HSET h new 1');
+    expect(nodes.bytesSentBy(() => expect(client.call('HLEN h')).toBe(':3001'))).toBeLessThan(5_000);
+  });
+});
+
+it('a deletion that was not acknowledged needs its quorum again', () => {
+  const nodes = new MergingNodes();
+  const client = nodes.client('n1', 'HSET h a 1 b 1', 'COTERIE CONSISTENCY WRITE all');
+  nodes.lost = ({ to, bytes }) => to === 'n3' && bytes[0] !== 0;
+  for (let attempt = 0; attempt < 2; attempt++) expect(client.call('HDEL h a')).toMatch(/^-UNAVAILABLE 2 of 3/);
+});
+
+describe('a session of database 0', () => {
+  /** A token of a session at n1 whose last writes n3 has missed. */
+  function tokenAfter(nodes: MergingNodes, ...lines: readonly string[]): string {
+    nodes.client('n1', 'HSET h a 1 gone 1');
+    nodes.advance(1_000);
+    const { lost } = nodes;
+    nodes.lost = ({ to, bytes }) => to === 'n3' && bytes[0] !== 0;
+    const token = plain(nodes.client('n1', ...lines).call('COTERIE SESSION'));
+    nodes.lost = lost;
+    return token;
+  }
+
+  it.each([
+    [['HSET h b 2', 'HDEL h gone'], 'a b'],
+    [['DEL h'], ''],
+  ])('finds what %j has done, on a node that has missed it', (lines, fields) => {
+    const nodes = new MergingNodes();
+    const token = tokenAfter(nodes, ...lines);
+    expect(plain(nodes.client('n3').call('HKEYS h'))).toBe('a gone');
+    expect(plain(nodes.client('n3', `COTERIE SESSION ${token}`).call('HKEYS h'))).toBe(fields);
+  });
+
+  it('is told STALE while nobody in reach has its fields', () => {
+    const nodes = new MergingNodes();
+    const token = tokenAfter(nodes, 'HSET h b 2');
+    nodes.disconnect('n3');
+    expect(nodes.client('n3', `COTERIE SESSION ${token}`).call('HKEYS h')).toMatch(/^-STALE /);
+  });
+
+  it('goes on when the node that has answered it dies', () => {
+    const nodes = new MergingNodes(5);
+    const owners = plain(nodes.client('n1').call('COTERIE RING h')).match(/n\d/g)!.slice(0, 3);
+    const client = nodes.client([...nodes.nodes.keys()].find(name => !owners.includes(name))!, 'HSET h a 1');
+    nodes.disconnect(owners[0]!);
+    nodes.kill(owners[0]!);
+    expect(plain(client.call('HGETALL h'))).toBe('a 1');
+  });
+});
