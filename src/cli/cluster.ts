@@ -48,9 +48,9 @@ async function cluster(command: Command, shell: Shell): Promise<void> {
   for (const port of plans.flatMap(portsOf)) await assertFree({ host: HOST, port });
 
   // The nodes write to pipes. Their log format depends on where this process writes.
-  if (config.logFormat === 'auto' && process.stdout.isTTY) shared['log-format'] = 'pretty';
+  if (config['log-format'] === 'auto' && process.stdout.isTTY) shared['log-format'] = 'pretty';
   if (options.config !== undefined) shared['config'] = options.config;
-  const { dataDir } = config;
+  const dataDir = config['data-dir'];
   const settingsFor = (name: string) =>
     dataDir === undefined ? shared : { ...shared, 'data-dir': join(dataDir, name) };
   const output = standardOutput();

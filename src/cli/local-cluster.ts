@@ -147,7 +147,7 @@ export class LocalCluster {
     if (this.#stopping) return;
     this.#stopping = true;
     for (const node of this.#nodes) node.signal('SIGTERM');
-    const timer = setTimeout(() => this.#kill(), this.#config.shutdownTimeoutMs + STOP_GRACE_MS);
+    const timer = setTimeout(() => this.#kill(), this.#config['shutdown-timeout'] + STOP_GRACE_MS);
     timer.unref();
   }
 

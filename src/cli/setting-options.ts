@@ -9,8 +9,8 @@ export function addSettingOptions(command: Command, except: readonly SettingName
   command.addOption(
     new Option('--config <file>', 'a configuration file like config/coterie.yaml (default: COTERIE_CONFIG)'),
   );
-  for (const { title, names } of SECTIONS) {
-    for (const name of names) {
+  for (const [title, section] of Object.entries(SECTIONS)) {
+    for (const name of Object.keys(section) as SettingName[]) {
       if (except.includes(name)) continue;
       const option = optionOf(name);
       if (option !== undefined) command.addOption(option.helpGroup(`${title}:`));

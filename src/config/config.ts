@@ -1,17 +1,28 @@
 import type { BusAddress } from '../ports/outbox.ts';
 import type { KeyspaceConfig } from './keyspace.ts';
 import type { Requirement } from './kinds.ts';
+import type { Settings } from './schema.ts';
+
+/** The settings from which `derive.ts` makes the fields of `Config` below. */
+type Derived =
+  | `${'tls' | 'announce' | 'http'}-${string}`
+  | 'bus-bind'
+  | 'bus-port'
+  | 'expect-nodes'
+  | 'cluster-secret'
+  | 'notify-keyspace-events'
+  | 'conflict-journal-bytes'
+  | 'port'
+  | 'join'
+  | 'keyspaces';
 
 /**
- * The complete, validated configuration of a node. Times are in milliseconds, sizes in bytes. `schema.ts` explains the
- * settings.
+ * The complete, validated configuration of a node. A setting that is used as it was given has the name that it has in
+ * `schema.ts`, which explains it. Times are in milliseconds, sizes in bytes.
  */
-export interface Config {
+export interface Config extends Readonly<Omit<Settings, Derived>> {
   readonly name: string;
-  readonly zone: string;
-  readonly weight: number;
 
-  readonly bind: string;
   /** For clients without TLS. 0 for any free port, undefined for none: then there is a `tlsPort`. */
   readonly port: number | undefined;
   /** For clients with TLS. 0 for any free port, undefined for none. It may be the same as `port`. */
@@ -37,64 +48,15 @@ export interface Config {
   readonly join: readonly BusAddress[];
   /** How many nodes must meet to found the cluster, including this one. */
   readonly expectNodes: number;
-  /** The dead member that this new node replaces. */
-  readonly replace: string | undefined;
-  readonly leaveOnShutdown: boolean;
-  readonly leaveTimeoutMs: number;
   /** Empty for none. */
   readonly clusterSecret: string;
 
   /** Empty for none. */
   readonly password: string;
-  readonly aclFile: string | undefined;
-  readonly maxClients: number;
-  readonly authTimeoutMs: number;
-  readonly requestTimeoutMs: number;
-  readonly sessionTimeoutMs: number;
-  /** 0 if an element that was taken never returns. */
-  readonly redeliveryWindowMs: number;
-  readonly defaultKeyspace: number;
   /** As `parseEventSelection` returns it. */
   readonly notifyKeyspaceEvents: string;
-  readonly routing: 'any';
 
-  readonly protoMaxBulkLenBytes: number;
-  readonly outputBufferLimitBytes: number;
-  readonly queryBufferLimitBytes: number;
-  readonly pendingLimit: number;
-  /** 0 for no limit. */
-  readonly maxMemoryBytes: number;
-  readonly busQueueLimitBytes: number;
-  readonly busQueueHighWaterBytes: number;
-  readonly busQueueLowWaterBytes: number;
-  readonly busStallTimeoutMs: number;
-  readonly shutdownTimeoutMs: number;
-
-  /** Undefined if all data is in memory only. */
-  readonly dataDir: string | undefined;
-  /** Undefined for the default beside `dataDir`. */
-  readonly backupDir: string | undefined;
-  readonly flushIntervalMs: number;
-  readonly diskQueueLimitBytes: number;
-
-  readonly hintMaxBytes: number;
-  readonly hintMaxAgeMs: number;
-  readonly faultCommands: boolean;
   readonly conflictJournalBytes: number;
-  readonly maxClockDriftMs: number;
-  readonly antiEntropyIntervalMs: number;
-  /** Bytes per second. */
-  readonly repairRate: number;
-  /** Bytes per second; 0 for no limit. */
-  readonly transferRate: number;
-  readonly tombstoneCollectionIntervalMs: number;
-  /** 0 if a dead member is never removed. */
-  readonly tombstoneHorizonMs: number;
-  /** Records per second. */
-  readonly hintReplayRate: number;
-
-  readonly logLevel: 'info' | 'warn' | 'error' | 'silent';
-  readonly logFormat: 'auto' | 'json' | 'pretty';
 
   /** At least one, sorted by `db`. Each `db` and each name occurs once. */
   readonly keyspaces: readonly KeyspaceConfig[];

@@ -1,6 +1,6 @@
 import type { z } from 'zod';
 import { keyspaceSchema } from './keyspace.ts';
-import { configSchema, DEFAULT_KEYSPACES, SECTIONS } from './schema.ts';
+import { DEFAULT_KEYSPACES, SECTIONS } from './schema.ts';
 import { type Setting, settings } from './setting.ts';
 
 const WIDTH = 110;
@@ -16,9 +16,9 @@ export function defaultFile(): string {
       .flatMap(line => comment(line))
       .join('\n'),
   ];
-  for (const { title, names } of SECTIONS) {
+  for (const [title, section] of Object.entries(SECTIONS)) {
     parts.push(`# ${`-- ${title} `.padEnd(WIDTH - 2, '-')}`);
-    for (const name of names) parts.push(entry(name, settings.get(configSchema.shape[name])!));
+    for (const [name, schema] of Object.entries(section)) parts.push(entry(name, settings.get(schema)!));
   }
   parts.push(`# ${'-- Keyspaces '.padEnd(WIDTH - 2, '-')}`, keyspaces());
   return `${parts.join('\n\n')}\n`;

@@ -25,61 +25,23 @@ const BUS_PORT_OFFSET = 10_000;
 /** Computes the defaults that depend on other settings, and validates the settings against each other. */
 export function deriveConfig(from: Settings, machine: Machine, report: ReportProblem): Config {
   const addresses = deriveAddresses(from, machine, report);
-  const dataDir = from['data-dir'];
-  const keyspaces = from.keyspaces.map(each => toKeyspaceConfig(each, dataDir !== undefined));
-  checkKeyspaces(keyspaces, from['default-keyspace'], dataDir !== undefined, report);
+  const hasDisk = from['data-dir'] !== undefined;
+  const keyspaces = from.keyspaces.map(each => toKeyspaceConfig(each, hasDisk));
+  checkKeyspaces(keyspaces, from['default-keyspace'], hasDisk, report);
   checkQueues(from, report);
   checkBackupDir(from, report);
   if (from.routing === 'redirect') report(['routing'], 'redirect is not available yet; expected any');
   return {
+    ...from,
     name: deriveName(from, machine, report),
-    zone: from.zone,
-    weight: from.weight,
     ...addresses,
     http: deriveHttp(from, addresses, report),
     tls: deriveTls(from, addresses.tlsPort !== undefined, report),
     ...deriveFounding(from, addresses, machine, report),
-    replace: from.replace,
-    leaveOnShutdown: from['leave-on-shutdown'],
-    leaveTimeoutMs: from['leave-timeout'],
     clusterSecret: from['cluster-secret'] ?? '',
     password: from.password ?? '',
-    aclFile: from.aclfile,
-    maxClients: from.maxclients,
-    authTimeoutMs: from['auth-timeout'],
-    requestTimeoutMs: from['request-timeout'],
-    sessionTimeoutMs: from['session-timeout'],
-    redeliveryWindowMs: from['redelivery-window'],
-    defaultKeyspace: from['default-keyspace'],
     notifyKeyspaceEvents: from['notify-keyspace-events'] ?? '',
-    routing: 'any',
-    protoMaxBulkLenBytes: from['proto-max-bulk-len'],
-    outputBufferLimitBytes: from['output-buffer-limit'],
-    queryBufferLimitBytes: from['query-buffer-limit'],
-    pendingLimit: from['pending-limit'],
-    maxMemoryBytes: from.maxmemory,
-    busQueueLimitBytes: from['bus-queue-limit'],
-    busQueueHighWaterBytes: from['bus-queue-high-water'],
-    busQueueLowWaterBytes: from['bus-queue-low-water'],
-    busStallTimeoutMs: from['bus-stall-timeout'],
-    shutdownTimeoutMs: from['shutdown-timeout'],
-    dataDir,
-    backupDir: from['backup-dir'],
-    flushIntervalMs: from['flush-interval'],
-    diskQueueLimitBytes: from['disk-queue-limit'],
-    hintMaxBytes: from['hint-max-bytes'],
-    hintMaxAgeMs: from['hint-max-age'],
-    faultCommands: from['fault-commands'],
-    maxClockDriftMs: from['max-clock-drift'],
     conflictJournalBytes: Math.min(from['conflict-journal-bytes'], MAX_CONFLICT_BYTES / countConflicting(keyspaces)),
-    antiEntropyIntervalMs: from['anti-entropy-interval'],
-    repairRate: from['repair-rate'],
-    transferRate: from['transfer-rate'],
-    tombstoneCollectionIntervalMs: from['tombstone-collection-interval'],
-    tombstoneHorizonMs: from['tombstone-horizon'],
-    hintReplayRate: from['hint-replay-rate'],
-    logLevel: from['log-level'],
-    logFormat: from['log-format'],
     keyspaces: keyspaces.sort((a, b) => a.db - b.db),
   };
 }
@@ -95,18 +57,7 @@ function deriveName(from: Settings, machine: Machine, report: ReportProblem): st
   return machine.hostname;
 }
 
-type Addresses = Pick<
-  Config,
-  | 'bind'
-  | 'port'
-  | 'tlsPort'
-  | 'busBind'
-  | 'busPort'
-  | 'announceHost'
-  | 'announcePort'
-  | 'announceBusHost'
-  | 'announceBusPort'
->;
+type Addresses = Pick<Config, 'port' | 'tlsPort' | 'busBind' | 'busPort' | Extract<keyof Config, `announce${string}`>>;
 
 function deriveAddresses(from: Settings, machine: Machine, report: ReportProblem): Addresses {
   const { bind } = from;
@@ -131,7 +82,6 @@ function deriveAddresses(from: Settings, machine: Machine, report: ReportProblem
     }
   }
   return {
-    bind,
     port,
     tlsPort,
     busBind,

@@ -31,8 +31,7 @@ export const DEFAULT_KEYSPACES = [
   { db: '3', name: 'strong', policy: 'strong', replicas: '3', read: 'quorum', write: 'quorum' },
 ];
 
-/** All settings with kinds, defaults and help texts. Flags, variables, `--help` and the default file derive from it. */
-export const configSchema = z.strictObject({
+const thisNode = {
   name: derived(
     identifier(),
     "the machine's host name",
@@ -44,7 +43,9 @@ export const configSchema = z.strictObject({
     'The failure domain of this node, such as a rack or a data centre. The replicas of a key are in different zones as far as possible.',
   ),
   weight: setting(ratio(0.1, MAX_WEIGHT), '1', "This node's share of the data relative to the other nodes."),
+};
 
+const listening = {
   bind: setting(
     host(),
     '127.0.0.1',
@@ -83,7 +84,9 @@ export const configSchema = z.strictObject({
     'The port for metrics (/metrics), health (/livez, /readyz) and the console (/). It has the users and the password of the port for clients.',
   ),
   'http-bind': derived(host(), 'bind', 'The address on which the node listens for HTTP.'),
+};
 
+const tls = {
   'tls-port': derived(
     portOrNone(),
     'none',
@@ -124,7 +127,9 @@ export const configSchema = z.strictObject({
   'tls-protocols': setting(tlsVersions(), 'TLSv1.2 TLSv1.3', 'The versions of TLS that the node speaks.'),
   'tls-ciphers': derived(cipherList(), 'those of Node.js', 'The ciphers for TLS 1.2.'),
   'tls-ciphersuites': derived(cipherList(), 'those of Node.js', 'The cipher suites for TLS 1.3.'),
+};
 
+const cluster = {
   join: derived(
     addresses(),
     'none, and the node founds a cluster alone',
@@ -155,7 +160,9 @@ export const configSchema = z.strictObject({
     'none, and any node may join',
     'The secret by which the nodes of a cluster authenticate each other. It must be the same on every node, including any line break at its end.',
   ),
+};
 
+const clients = {
   password: hidden(
     secret(),
     'none, and clients need no password',
@@ -191,18 +198,20 @@ export const configSchema = z.strictObject({
     '0',
     "An element that BRPOP or the like has taken returns to its key if the client's node ends within this time, and before the client has sent its next command. So it may be delivered twice. 0: never, as in Redis.",
   ),
+  'default-keyspace': setting(count(0, MAX_DB), '0', 'The keyspace of a new connection, until it selects another one.'),
   'notify-keyspace-events': derived(
     eventSelection(),
     'none',
     'The keyspace events that the node publishes, as in Redis, until a client changes them for the whole cluster with CONFIG SET. Must be the same on every node.',
   ),
-  'default-keyspace': setting(count(0, MAX_DB), '0', 'The keyspace of a new connection, until it selects another one.'),
   routing: setting(
     choice('any', 'redirect'),
     'any',
     'any: every node serves every key. redirect: a node replies MOVED to commands for the keys of other nodes. redirect is not available yet.',
   ),
+};
 
+const limits = {
   'proto-max-bulk-len': setting(
     size('1mb', '512mb'),
     '512mb',
@@ -253,28 +262,9 @@ export const configSchema = z.strictObject({
     '10s',
     'How long a node that is told to stop may take to finish the commands in progress.',
   ),
+};
 
-  'data-dir': derived(
-    path(),
-    'none, and all data is in memory only',
-    "The directory for this node's data. It is created if it does not exist, and nothing else may use it.",
-  ),
-  'backup-dir': derived(
-    path(),
-    'the path of data-dir with -backups appended',
-    'The directory for backups. It is created if it does not exist. COTERIE BACKUP <backup> writes to <backup>/<node> in it.',
-  ),
-  'flush-interval': setting(
-    duration('10ms', '10m'),
-    '1s',
-    'How long an acknowledged write may take to reach the disk, in keyspaces with durability: batched.',
-  ),
-  'disk-queue-limit': setting(
-    size('32mb', '256mb'),
-    '64mb',
-    'The maximum size of changes that wait for the disk. Clients are slowed down before it is reached. Above it writes to keyspaces on disk fail.',
-  ),
-
+const replication = {
   'max-clock-drift': setting(
     duration('200ms', '10m'),
     '2s',
@@ -325,16 +315,70 @@ export const configSchema = z.strictObject({
     '1h',
     'How long a node must have been down before the others remove it from the cluster to free the memory of deleted and expired keys. They do so only when these take a quarter of maxmemory, or 1 GiB without one. When the node is started again, it sets its data aside and joins with an empty store. 0: never.',
   ),
+};
 
+const durability = {
+  'data-dir': derived(
+    path(),
+    'none, and all data is in memory only',
+    "The directory for this node's data. It is created if it does not exist, and nothing else may use it.",
+  ),
+  'backup-dir': derived(
+    path(),
+    'the path of data-dir with -backups appended',
+    'The directory for backups. It is created if it does not exist. COTERIE BACKUP <backup> writes to <backup>/<node> in it.',
+  ),
+  'flush-interval': setting(
+    duration('10ms', '10m'),
+    '1s',
+    'How long an acknowledged write may take to reach the disk, in keyspaces with durability: batched.',
+  ),
+  'disk-queue-limit': setting(
+    size('32mb', '256mb'),
+    '64mb',
+    'The maximum size of changes that wait for the disk. Clients are slowed down before it is reached. Above it writes to keyspaces on disk fail.',
+  ),
+};
+
+const faults = {
   'fault-commands': setting(
     toggle(),
     'no',
     'Whether COTERIE NODE DOWN and COTERIE LINK DOWN may cut off nodes, for fault injection. Must be the same on every node.',
   ),
+};
 
+const logging = {
   'log-level': setting(choice('info', 'warn', 'error', 'silent'), 'info', 'The least severe messages to log.'),
   'log-format': setting(choice('auto', 'json', 'pretty'), 'auto', 'auto: readable text on a terminal, otherwise JSON.'),
+};
 
+/** The groups of settings in `--help` and the default file, by their titles. */
+export const SECTIONS: Readonly<Record<string, Readonly<Record<string, z.ZodType>>>> = {
+  'This node': thisNode,
+  Addresses: listening,
+  TLS: tls,
+  'The cluster': cluster,
+  Clients: clients,
+  Limits: limits,
+  'Replication and repair': replication,
+  Durability: durability,
+  'Fault injection': faults,
+  Logging: logging,
+};
+
+/** All settings with kinds, defaults and help texts. Flags, variables, `--help` and the default file derive from it. */
+export const configSchema = z.strictObject({
+  ...thisNode,
+  ...listening,
+  ...tls,
+  ...cluster,
+  ...clients,
+  ...limits,
+  ...replication,
+  ...durability,
+  ...faults,
+  ...logging,
   keyspaces: z
     .array(keyspaceSchema)
     .min(1)
@@ -347,92 +391,3 @@ export type SettingName = keyof typeof configSchema.shape;
 
 /** The settings as given, parsed but without derived values. */
 export type Settings = z.output<typeof configSchema>;
-
-/** The groups of settings in `--help` and the default file, in order. */
-export const SECTIONS = [
-  { title: 'This node', names: ['name', 'zone', 'weight'] },
-  {
-    title: 'Addresses',
-    names: [
-      'bind',
-      'port',
-      'bus-bind',
-      'bus-port',
-      'announce-host',
-      'announce-port',
-      'announce-bus-host',
-      'announce-bus-port',
-      'http-port',
-      'http-bind',
-    ],
-  },
-  {
-    title: 'TLS',
-    names: [
-      'tls-port',
-      'tls-cert-file',
-      'tls-key-file',
-      'tls-key-file-pass',
-      'tls-ca-cert-file',
-      'tls-auth-clients',
-      'tls-cluster',
-      'tls-replication',
-      'tls-http',
-      'tls-protocols',
-      'tls-ciphers',
-      'tls-ciphersuites',
-    ],
-  },
-  {
-    title: 'The cluster',
-    names: ['join', 'expect-nodes', 'replace', 'leave-on-shutdown', 'leave-timeout', 'cluster-secret'],
-  },
-  {
-    title: 'Clients',
-    names: [
-      'password',
-      'aclfile',
-      'maxclients',
-      'auth-timeout',
-      'request-timeout',
-      'session-timeout',
-      'redelivery-window',
-      'default-keyspace',
-      'notify-keyspace-events',
-      'routing',
-    ],
-  },
-  {
-    title: 'Limits',
-    names: [
-      'proto-max-bulk-len',
-      'output-buffer-limit',
-      'query-buffer-limit',
-      'pending-limit',
-      'maxmemory',
-      'bus-queue-limit',
-      'bus-queue-high-water',
-      'bus-queue-low-water',
-      'bus-stall-timeout',
-      'shutdown-timeout',
-    ],
-  },
-  {
-    title: 'Replication and repair',
-    names: [
-      'max-clock-drift',
-      'hint-max-bytes',
-      'hint-max-age',
-      'hint-replay-rate',
-      'conflict-journal-bytes',
-      'anti-entropy-interval',
-      'repair-rate',
-      'transfer-rate',
-      'tombstone-collection-interval',
-      'tombstone-horizon',
-    ],
-  },
-  { title: 'Durability', names: ['data-dir', 'backup-dir', 'flush-interval', 'disk-queue-limit'] },
-  { title: 'Fault injection', names: ['fault-commands'] },
-  { title: 'Logging', names: ['log-level', 'log-format'] },
-] as const satisfies readonly { readonly title: string; readonly names: readonly SettingName[] }[];

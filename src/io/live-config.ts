@@ -9,14 +9,8 @@ import { mostClients } from './open-files.ts';
 import { settingsShown } from './settings-shown.ts';
 import type { Certificates } from './tls/certificates.ts';
 
-/** The settings that can change, with their fields of `Config`. */
-const FIELDS = {
-  maxclients: 'maxClients',
-  maxmemory: 'maxMemoryBytes',
-  'repair-rate': 'repairRate',
-  'transfer-rate': 'transferRate',
-  'log-level': 'logLevel',
-} as const;
+/** The settings that can change. */
+const CHANGEABLE = ['maxclients', 'maxmemory', 'repair-rate', 'transfer-rate', 'log-level'] as const;
 
 const TLS_FILES: readonly string[] = ['tls-cert-file', 'tls-key-file', 'tls-ca-cert-file'] satisfies (keyof TlsFiles)[];
 
@@ -69,7 +63,7 @@ export class LiveConfig {
     const reason = name && this.#certificates!.reload(files);
     if (reason) return { name: name!, reason };
     this.#current = { ...next, tls: next.tls && { ...next.tls, files: this.#certificates!.current.files } };
-    this.#log.setLevel?.(next.logLevel);
+    this.#log.setLevel?.(next['log-level']);
     this.#show();
     return undefined;
   }
@@ -86,7 +80,7 @@ export class LiveConfig {
     if (data === undefined) return { name: given, reason: `argument must be ${settings.get(schema)!.allowed}` };
     if (name === 'maxclients' && Number(data) > mostClients())
       return { name, reason: `the process may open only enough files for ${mostClients()} clients (raise ulimit -n)` };
-    return { ...config, [FIELDS[name]]: data };
+    return { ...config, [name]: data };
   }
 
   #show(): void {
@@ -94,6 +88,6 @@ export class LiveConfig {
   }
 }
 
-function isChangeable(name: string): name is keyof typeof FIELDS {
-  return Object.hasOwn(FIELDS, name);
+function isChangeable(name: string): name is (typeof CHANGEABLE)[number] {
+  return CHANGEABLE.some(each => each === name);
 }

@@ -1,27 +1,19 @@
 import { type DestinationStream, pino } from 'pino';
 import { prettyFactory } from 'pino-pretty';
+import type { Config } from '../config/config.ts';
 import type { Log, LogFields } from '../ports/log.ts';
 import { standardOutput } from './text-output.ts';
-
-/** Level and format of the log. `Config` has these fields. */
-export interface LogOptions {
-  /** The node's name; part of every line. */
-  readonly name: string;
-  readonly logLevel: 'info' | 'warn' | 'error' | 'silent';
-  /** `auto`: readable lines when standard output is a terminal, else JSON. */
-  readonly logFormat: 'auto' | 'json' | 'pretty';
-}
 
 /**
  * A log on standard output. pino's own destination does not suit a node: in synchronous mode it blocks while nobody reads
  * a pipe, in asynchronous mode it retries for ever at the exit, even when the reader is gone.
  */
-export function createLog({ name, logLevel, logFormat }: LogOptions): Log {
+export function createLog({ name, 'log-level': level, 'log-format': format }: Config): Log {
   const output = standardOutput();
-  const pretty = logFormat === 'pretty' || (logFormat === 'auto' && process.stdout.isTTY);
+  const pretty = format === 'pretty' || (format === 'auto' && process.stdout.isTTY);
   const logger = pino(
     {
-      level: logLevel,
+      level,
       base: { name },
       timestamp: pino.stdTimeFunctions.isoTime,
       formatters: { level: label => ({ level: label }) },
@@ -33,7 +25,7 @@ export function createLog({ name, logLevel, logFormat }: LogOptions): Log {
     if (lines > 0) logger.error({ lines }, 'lines of the log were lost while standard output could not be written');
     logger[level](fields ?? {}, event);
   };
-  const setLevel = (level: LogOptions['logLevel']): void => {
+  const setLevel = (level: Config['log-level']): void => {
     logger.level = level;
   };
   return { info: logAt('info'), warn: logAt('warn'), error: logAt('error'), setLevel };

@@ -18,39 +18,43 @@ export function nodeOptionsOf(live: LiveConfig, clients: ClientAddresses, bus: B
     replaces: config.replace,
     keyspaces: config.keyspaces.map(keyspace => ({
       ...keyspace,
-      redeliveryWindowMs: config.redeliveryWindowMs,
+      redeliveryWindowMs: config['redelivery-window'],
       get maxMemoryBytes() {
-        return keyspace.maxMemoryBytes || live.current.maxMemoryBytes;
+        return keyspace.maxMemoryBytes || live.current.maxmemory;
       },
     })),
-    defaultKeyspace: config.defaultKeyspace,
+    defaultKeyspace: config['default-keyspace'],
     keyspaceEvents: config.notifyKeyspaceEvents,
     password: config.password,
-    maxPendingReplies: config.pendingLimit,
-    maxReplyBytes: Math.max(config.protoMaxBulkLenBytes, config.outputBufferLimitBytes),
+    maxPendingReplies: config['pending-limit'],
+    maxReplyBytes: Math.max(config['proto-max-bulk-len'], config['output-buffer-limit']),
     replication: {
       ...DEFAULT_REPLICATION_LIMITS,
-      requestTimeoutMs: config.requestTimeoutMs,
-      sessionTimeoutMs: config.sessionTimeoutMs,
+      requestTimeoutMs: config['request-timeout'],
+      sessionTimeoutMs: config['session-timeout'],
     },
     antiEntropy: {
       ...DEFAULT_ANTI_ENTROPY,
-      intervalMs: config.antiEntropyIntervalMs,
+      intervalMs: config['anti-entropy-interval'],
       get bytesPerSecond() {
-        return live.current.repairRate;
+        return live.current['repair-rate'];
       },
       get transferBytesPerSecond() {
-        return live.current.transferRate || Number.POSITIVE_INFINITY;
+        return live.current['transfer-rate'] || Number.POSITIVE_INFINITY;
       },
     },
-    collection: { intervalMs: config.tombstoneCollectionIntervalMs },
-    hints: { maxBytes: config.hintMaxBytes, maxAgeMs: config.hintMaxAgeMs, replayRate: config.hintReplayRate },
-    tombstoneHorizonMs: config.tombstoneHorizonMs,
+    collection: { intervalMs: config['tombstone-collection-interval'] },
+    hints: {
+      maxBytes: config['hint-max-bytes'],
+      maxAgeMs: config['hint-max-age'],
+      replayRate: config['hint-replay-rate'],
+    },
+    tombstoneHorizonMs: config['tombstone-horizon'],
     version: packageVersion(),
     settings: live.shown,
-    faultCommands: config.faultCommands,
-    maxClockDriftMs: config.maxClockDriftMs,
+    faultCommands: config['fault-commands'],
+    maxClockDriftMs: config['max-clock-drift'],
     conflictJournalBytes: config.conflictJournalBytes,
-    disk: { flushIntervalMs: config.flushIntervalMs, maxPendingBytes: config.diskQueueLimitBytes },
+    disk: { flushIntervalMs: config['flush-interval'], maxPendingBytes: config['disk-queue-limit'] },
   };
 }

@@ -15,14 +15,14 @@ export function mostClients(): number {
 
 /** Reduces `maxClients` to that. */
 export function fitToOpenFiles(config: Config, log: Log): Config {
-  const maxClients = Math.min(config.maxClients, mostClients());
-  if (maxClients === config.maxClients) return config;
+  const maxClients = Math.min(config.maxclients, mostClients());
+  if (maxClients === config.maxclients) return config;
   log.warn('fewer clients than maxclients are accepted: the process may not open enough files (raise ulimit -n)', {
-    maxclients: config.maxClients,
+    maxclients: config.maxclients,
     taken: maxClients,
     openFiles: openFilesLimit(),
   });
-  return { ...config, maxClients };
+  return { ...config, maxclients: maxClients };
 }
 
 /**

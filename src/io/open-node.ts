@@ -20,11 +20,11 @@ const EXIT_GRACE_MS = 250;
 export async function openNode(asked: Config, log: Log): Promise<RunningNode> {
   const config = fitToOpenFiles(asked, log);
   const certificates = config.tls && new Certificates(config.tls, log);
-  const isLockedByFile = config.aclFile !== undefined && (await locksDefaultUser(config.aclFile));
+  const isLockedByFile = config.aclfile !== undefined && (await locksDefaultUser(config.aclfile));
   warnOfSecrets(config, isLockedByFile, log);
   warnOfPlainPorts(config, log);
   warnOfPassingName(config, log);
-  const dataDir = config.dataDir === undefined ? undefined : new DataDir(config.dataDir, log);
+  const dataDir = config['data-dir'] === undefined ? undefined : new DataDir(config['data-dir'], log);
   // Loaded while the disk is being opened.
   const { runNode } = await import('./run-node.ts');
   return runNode(config, log, dataDir, certificates);
@@ -50,10 +50,10 @@ export async function stopNode(started: Promise<RunningNode>, config: Config, lo
 }
 
 async function leave(started: Promise<RunningNode>, config: Config, log: Log): Promise<void> {
-  if (!config.leaveOnShutdown) return;
+  if (!config['leave-on-shutdown']) return;
   log.info('leaving the cluster');
   const begun = started.catch((error: unknown) => String(error));
-  const timeIsUp = sleep(config.leaveTimeoutMs, 'the node has not started yet', { ref: false });
+  const timeIsUp = sleep(config['leave-timeout'], 'the node has not started yet', { ref: false });
   const node = await Promise.race([begun, timeIsUp]);
   const trouble = typeof node === 'string' ? node : await node.leave();
   if (trouble !== undefined) log.warn('stopping without having left the cluster', { reason: trouble });
@@ -62,7 +62,7 @@ async function leave(started: Promise<RunningNode>, config: Config, log: Log): P
 async function drain(started: Promise<RunningNode>, config: Config, log: Log): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
   const timeIsUp = new Promise<string>(resolve => {
-    const boundMs = Math.max(0, config.shutdownTimeoutMs - EXIT_GRACE_MS);
+    const boundMs = Math.max(0, config['shutdown-timeout'] - EXIT_GRACE_MS);
     timer = setTimeout(() => resolve('stopped before all commands in progress were finished'), boundMs);
   });
   const drained = started
@@ -74,7 +74,7 @@ async function drain(started: Promise<RunningNode>, config: Config, log: Log): P
   const trouble = await Promise.race([drained, timeIsUp]);
   clearTimeout(timer);
   if (trouble === undefined) log.info('stopped');
-  else log.warn(trouble, { afterMs: config.shutdownTimeoutMs });
+  else log.warn(trouble, { afterMs: config['shutdown-timeout'] });
 }
 
 /** What may be intended, but the operator should know: ports open to all, and a secret that other nodes may lack. */
@@ -107,7 +107,7 @@ function warnOfPlainPorts({ bind, port, tlsPort, busBind, tls }: Config, log: Lo
 const CONTAINER_ID = /^[0-9a-f]{12}$/;
 
 /** The data belongs to a node name for life, and the next container has another host name. */
-function warnOfPassingName({ name, dataDir }: Config, log: Log): void {
+function warnOfPassingName({ name, 'data-dir': dataDir }: Config, log: Log): void {
   if (dataDir === undefined || name !== hostname() || !CONTAINER_ID.test(name)) return;
   log.warn(
     'this node has the name of its container, and a new container could not use its data; set COTERIE_NAME to a name that stays',

@@ -82,14 +82,14 @@ export async function runNode(
         ? { port: tlsPort, certificates: certificates!, authClients: tls.authClients }
         : undefined,
     get maxClients() {
-      return live.current.maxClients;
+      return live.current.maxclients;
     },
     limits: {
-      request: { ...DEFAULT_REQUEST_LIMITS, maxBulkBytes: config.protoMaxBulkLenBytes },
-      outputBufferLimitBytes: config.outputBufferLimitBytes,
-      queryBufferLimitBytes: config.queryBufferLimitBytes,
+      request: { ...DEFAULT_REQUEST_LIMITS, maxBulkBytes: config['proto-max-bulk-len'] },
+      outputBufferLimitBytes: config['output-buffer-limit'],
+      queryBufferLimitBytes: config['query-buffer-limit'],
       unreadTimeoutMs: 60_000,
-      authTimeoutMs: config.authTimeoutMs,
+      authTimeoutMs: config['auth-timeout'],
     },
     log,
   });
@@ -113,10 +113,10 @@ export async function runNode(
           ? { certificates: certificates!, isOptional: tls.cluster === 'optional' }
           : undefined,
       limits: {
-        maxQueueBytes: config.busQueueLimitBytes,
-        highWaterBytes: config.busQueueHighWaterBytes,
-        lowWaterBytes: config.busQueueLowWaterBytes,
-        stallTimeoutMs: config.busStallTimeoutMs,
+        maxQueueBytes: config['bus-queue-limit'],
+        highWaterBytes: config['bus-queue-high-water'],
+        lowWaterBytes: config['bus-queue-low-water'],
+        stallTimeoutMs: config['bus-stall-timeout'],
       },
       random,
       log,
@@ -160,9 +160,9 @@ export async function runNode(
       lua: LUA_MODULE,
       stop: stopAsked.resolve,
       reconfigure: (values: ReadonlyMap<string, string>) => live.change(values),
-      aclFile: config.aclFile === undefined ? undefined : new SystemAclFile(config.aclFile),
+      aclFile: config.aclfile === undefined ? undefined : new SystemAclFile(config.aclfile),
       disk,
-      backups: disk && new BackupDirectory(disk, config.name, dataDir!.path, config.backupDir),
+      backups: disk && new BackupDirectory(disk, config.name, dataDir!.path, config['backup-dir']),
     };
     const made = new Node({ ...nodeOptionsOf(live, clientAddresses, busAddress), alone: join.length === 0 }, ports);
     node = made;
@@ -249,7 +249,7 @@ export async function runNode(
       let reason: string | undefined;
       const check = setInterval(() => {
         if (node.hasLeft) return end(undefined);
-        if (SYSTEM_CLOCK.monotonicMs() - startedMs >= config.leaveTimeoutMs)
+        if (SYSTEM_CLOCK.monotonicMs() - startedMs >= config['leave-timeout'])
           return end(`leave-timeout is over${reason === undefined ? '' : `: ${reason}`}`);
         if (reason !== undefined) ask();
       }, LEAVE_CHECK_MS);
@@ -269,7 +269,7 @@ export async function runNode(
   }
 
   async function drain(): Promise<void> {
-    const deadlineMs = config.shutdownTimeoutMs / 2;
+    const deadlineMs = config['shutdown-timeout'] / 2;
     http?.close();
     await Promise.all([clients.close(deadlineMs), resign(Math.min(RESIGN_TIMEOUT_MS, deadlineMs))]);
     node.leave();

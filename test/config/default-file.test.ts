@@ -16,7 +16,7 @@ it('the default file sets only defaults', () => {
 });
 
 it('every setting belongs to one section', () => {
-  const named = SECTIONS.flatMap(section => [...section.names]);
+  const named = Object.values(SECTIONS).flatMap(section => Object.keys(section));
   expect([...named, 'keyspaces'].sort()).toEqual(Object.keys(configSchema.shape).sort());
 });
 

@@ -43,45 +43,49 @@ describe('defaults', () => {
       join: [],
       expectNodes: 1,
       replace: undefined,
-      leaveOnShutdown: false,
-      leaveTimeoutMs: 600_000,
+      'leave-on-shutdown': false,
+      'leave-timeout': 600_000,
       clusterSecret: '',
       password: '',
-      maxClients: 10_000,
-      authTimeoutMs: 10_000,
-      requestTimeoutMs: 500,
-      redeliveryWindowMs: 0,
-      sessionTimeoutMs: 1000,
-      defaultKeyspace: 0,
+      maxclients: 10_000,
+      'auth-timeout': 10_000,
+      'request-timeout': 500,
+      'redelivery-window': 0,
+      'session-timeout': 1000,
+      'default-keyspace': 0,
       notifyKeyspaceEvents: '',
       routing: 'any',
-      protoMaxBulkLenBytes: 536_870_912,
-      outputBufferLimitBytes: 67_108_864,
-      queryBufferLimitBytes: 1_073_741_824,
-      pendingLimit: 1024,
-      maxMemoryBytes: 0,
-      busQueueLimitBytes: 67_108_864,
-      busQueueHighWaterBytes: 8_388_608,
-      busQueueLowWaterBytes: 2_097_152,
-      busStallTimeoutMs: 10_000,
-      shutdownTimeoutMs: 10_000,
-      dataDir: undefined,
-      flushIntervalMs: 1_000,
-      diskQueueLimitBytes: 64 << 20,
-      backupDir: undefined,
-      hintMaxBytes: 64 << 20,
-      hintMaxAgeMs: 10_800_000,
-      hintReplayRate: 2000,
-      faultCommands: false,
-      maxClockDriftMs: 2_000,
+      'tls-auth-clients': 'yes',
+      'tls-http': false,
+      'tls-protocols': 'TLSv1.2 TLSv1.3',
+      'conflict-journal-bytes': 16 << 20,
+      'proto-max-bulk-len': 536_870_912,
+      'output-buffer-limit': 67_108_864,
+      'query-buffer-limit': 1_073_741_824,
+      'pending-limit': 1024,
+      maxmemory: 0,
+      'bus-queue-limit': 67_108_864,
+      'bus-queue-high-water': 8_388_608,
+      'bus-queue-low-water': 2_097_152,
+      'bus-stall-timeout': 10_000,
+      'shutdown-timeout': 10_000,
+      'data-dir': undefined,
+      'flush-interval': 1_000,
+      'disk-queue-limit': 64 << 20,
+      'backup-dir': undefined,
+      'hint-max-bytes': 64 << 20,
+      'hint-max-age': 10_800_000,
+      'hint-replay-rate': 2000,
+      'fault-commands': false,
+      'max-clock-drift': 2_000,
       conflictJournalBytes: 16 * 1024 * 1024,
-      antiEntropyIntervalMs: 10_000,
-      repairRate: 64 * 1024 * 1024,
-      transferRate: 16 * 1024 * 1024,
-      tombstoneCollectionIntervalMs: 10_000,
-      tombstoneHorizonMs: 3_600_000,
-      logLevel: 'info',
-      logFormat: 'auto',
+      'anti-entropy-interval': 10_000,
+      'repair-rate': 64 * 1024 * 1024,
+      'transfer-rate': 16 * 1024 * 1024,
+      'tombstone-collection-interval': 10_000,
+      'tombstone-horizon': 3_600_000,
+      'log-level': 'info',
+      'log-format': 'auto',
       keyspaces: [
         {
           db: 0,
@@ -208,7 +212,7 @@ describe('precedence', () => {
     const byFlags = accept({ flags: values });
     expect(accept({ env })).toEqual(byFlags);
     expect(accept({ file: stringify(values) })).toEqual(byFlags);
-    expect(byFlags).toMatchObject({ weight: 2.5, requestTimeoutMs: 2000, maxMemoryBytes: 1024 ** 3, expectNodes: 3 });
+    expect(byFlags).toMatchObject({ weight: 2.5, 'request-timeout': 2000, maxmemory: 1024 ** 3, expectNodes: 3 });
   });
 
   it('equals a lookup that tries the sources in turn', () => {
@@ -224,8 +228,8 @@ describe('precedence', () => {
           return flags[name] ?? variables[name] ?? file[name] ?? usual;
         };
         expect(String(config.port)).toBe(expected('port', '6379'));
-        expect(String(config.maxClients)).toBe(expected('maxclients', '10000'));
-        expect(String(config.pendingLimit)).toBe(expected('pending-limit', '1024'));
+        expect(String(config.maxclients)).toBe(expected('maxclients', '10000'));
+        expect(String(config['pending-limit'])).toBe(expected('pending-limit', '1024'));
         expect(config.zone).toBe(expected('zone', 'default'));
       }),
     );
@@ -473,7 +477,7 @@ describe('settings that contradict each other', () => {
   });
 
   it('backups may be in a directory beside the data whose path begins alike', () => {
-    expect(accept({ flags: { 'data-dir': '/d', 'backup-dir': '/d-backups' } }).backupDir).toBe('/d-backups');
+    expect(accept({ flags: { 'data-dir': '/d', 'backup-dir': '/d-backups' } })['backup-dir']).toBe('/d-backups');
   });
 
   it('a machine whose host name is not a valid node name needs an explicit name', () => {
