@@ -1,6 +1,5 @@
 import {
   DEFAULT_ANTI_ENTROPY,
-  DEFAULT_COLLECTION,
   DEFAULT_DISK,
   DEFAULT_HINTS,
   DEFAULT_REPLICATION_LIMITS,
@@ -31,7 +30,7 @@ export function nodeOptions(
     replication: DEFAULT_REPLICATION_LIMITS,
     antiEntropy: DEFAULT_ANTI_ENTROPY,
     hints: DEFAULT_HINTS,
-    collection: DEFAULT_COLLECTION,
+    collection: { intervalMs: 10_000 },
     tombstoneHorizonMs: 3_600_000,
     version: '0',
     settings: new Map(),

@@ -3,7 +3,6 @@ import type { AntiEntropyOptions } from '../keyspaces/leaderless/anti-entropy/an
 import type { HintOptions } from '../keyspaces/leaderless/hinted-handoff/hints.ts';
 import type { ReplicationLimits } from '../keyspaces/leaderless/keyspace/replication-context.ts';
 import type { LeaderlessOptions } from '../keyspaces/leaderless/leaderless-engine.ts';
-import type { CollectionOptions } from '../keyspaces/leaderless/tombstones/tombstone-collector.ts';
 import type { SwimTimings } from '../membership/swim/swim-options.ts';
 import type { RingCache } from '../placement/ring-cache.ts';
 import type { AclFile } from '../ports/acl-file.ts';
@@ -110,7 +109,5 @@ export const DEFAULT_ANTI_ENTROPY: AntiEntropyOptions = {
 };
 
 export const DEFAULT_DISK: NodeDiskOptions = { flushIntervalMs: 1_000, maxPendingBytes: 64 << 20 };
-
-export const DEFAULT_COLLECTION: CollectionOptions = { intervalMs: 10_000 };
 
 export const DEFAULT_HINTS: HintOptions = { maxBytes: 64 << 20, maxAgeMs: 3 * 3_600_000, replayRate: 2000 };

@@ -1,10 +1,9 @@
-import type { Stamp } from '../../clock/hybrid-clock.ts';
-import type { Digest } from '../../digest/contribution.ts';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import { SLOT_COUNT } from '../../lib/slots.ts';
 import type { StoredRecord } from '../../store/record.ts';
 import { readNatural, readStamp } from '../../wire/checked-reads.ts';
+import { digest, type Field, natural, stamp, struct, type ValueOf } from '../../wire/fields.ts';
 import { type Encoded, MessageType } from '../../wire/message-type.ts';
 import type { RecordCodec } from '../../wire/record-codec.ts';
 import { SummaryVector } from './summary-vector.ts';
@@ -15,32 +14,64 @@ export interface Change {
   readonly record: StoredRecord;
 }
 
-/** The messages between two nodes about one keyspace. */
-export type MirrorMessage =
-  /** This is the digest of my summary vector, and all members have every write up to this stamp. */
-  | { readonly kind: 'greeting'; readonly digest: Digest; readonly stableUpTo: Stamp }
-  /** Send me what this vector does not include. */
-  | { readonly kind: 'pull'; readonly id: number; readonly summary: SummaryVector }
-  /** Send me the next part. */
-  | { readonly kind: 'next'; readonly id: number }
-  /** A part of the answer. The last one has the sender's summary vector. */
-  | {
-      readonly kind: 'delta';
-      readonly id: number;
-      readonly changes: readonly Change[];
-      readonly summary: SummaryVector | undefined;
-      /** The length of the large value in the next part; 0 if it has none. */
-      readonly nextBytes: number;
-      /** Whether the sender has all keys, as far as it knows. False while it gets them itself. */
-      readonly isComplete: boolean;
+const summary: Field<SummaryVector> = {
+  write({ out, records }, { base, flushedUpTo, entries }) {
+    out.f64(base);
+    out.f64(flushedUpTo);
+    out.u32(entries.size);
+    for (const [actor, latest] of entries) records.writeDot(out, actor, latest);
+  },
+  read(input, records) {
+    const vector = new SummaryVector(readStamp(input));
+    vector.flush(readStamp(input));
+    for (let left = input.u32(); left > 0; left--) {
+      const dot = records.readDot(input);
+      vector.raise(dot.actor, dot.stamp);
     }
+    return vector;
+  },
+};
+
+/** Two words for each slot. */
+const words: Field<Uint32Array> = {
+  write({ out }, all) {
+    for (const word of all) out.u32(word);
+  },
+  read: input => new Uint32Array(2 * SLOT_COUNT).map(() => input.u32()),
+};
+
+/** The fields of the messages between two nodes about one keyspace, except those of a delta. */
+const FIELDS = {
+  /** This is the digest of my summary vector, and all members have every write up to this stamp. */
+  greeting: struct({ digest, stableUpTo: stamp }),
+  /** Send me what this vector does not include. */
+  pull: struct({ id: natural, summary }),
+  /** Send me the next part. */
+  next: struct({ id: natural }),
   /** What do you have on disk, and above which stamp will all your later writes be? */
-  | { readonly kind: 'survey'; readonly id: number }
-  | { readonly kind: 'surveyed'; readonly id: number; readonly summary: SummaryVector; readonly laterAbove: Stamp }
+  survey: struct({ id: natural }),
+  surveyed: struct({ id: natural, laterAbove: stamp, summary }),
   /** The digests of your slots? */
-  | { readonly kind: 'compare'; readonly id: number }
-  /** Two words for each slot. */
-  | { readonly kind: 'compared'; readonly id: number; readonly words: Uint32Array };
+  compare: struct({ id: natural }),
+  compared: struct({ id: natural, words }),
+};
+type Fields = typeof FIELDS;
+
+/** A part of the answer to a `pull`. The last one has the sender's summary vector. */
+interface Delta {
+  readonly kind: 'delta';
+  readonly id: number;
+  readonly changes: readonly Change[];
+  readonly summary: SummaryVector | undefined;
+  /** The length of the large value in the next part; 0 if it has none. */
+  readonly nextBytes: number;
+  /** Whether the sender has all keys, as far as it knows. False while it gets them itself. */
+  readonly isComplete: boolean;
+}
+
+export type MirrorMessage =
+  | Delta
+  | { [Kind in keyof Fields]: { readonly kind: Kind } & ValueOf<Fields[Kind]> }[keyof Fields];
 
 /** A value of at least this length has a part of its own, is not copied, and is kept as it arrives. */
 export const LARGE_BYTES = 1 << 20;
@@ -62,15 +93,8 @@ export class MirrorMessages {
   /** Any message but a delta. */
   encode(db: number, message: Exclude<MirrorMessage, { kind: 'delta' }>): Encoded {
     const out = this.#begin(db, message.kind);
-    if (message.kind === 'greeting') {
-      for (const word of message.digest) out.u32(word);
-      out.f64(message.stableUpTo);
-    } else {
-      out.f64(message.id);
-      if (message.kind === 'surveyed') out.f64(message.laterAbove);
-      if (message.kind === 'pull' || message.kind === 'surveyed') this.writeSummary(out, message.summary);
-      if (message.kind === 'compared') for (const word of message.words) out.u32(word);
-    }
+    const fields: Field<object> = FIELDS[message.kind];
+    fields.write({ out, records: this.#records, body: undefined }, message);
     return { head: out.view(), body: undefined };
   }
 
@@ -87,24 +111,16 @@ export class MirrorMessages {
     const db = input.u8();
     const kind = KINDS[input.u8()];
     if (kind === undefined) throw new MalformedMessageError('Cannot read a message of a mirror keyspace: unknown kind');
-    return { db, message: this.#read(kind, input) };
+    if (kind === 'delta') return { db, message: this.#readDelta(readNatural(input, 'an id'), input) };
+    return { db, message: { kind, ...FIELDS[kind].read(input, this.#records) } as MirrorMessage };
   }
 
-  writeSummary(out: ByteWriter, summary: SummaryVector): void {
-    out.f64(summary.base);
-    out.f64(summary.flushedUpTo);
-    out.u32(summary.entries.size);
-    for (const [actor, stamp] of summary.entries) this.#records.writeDot(out, actor, stamp);
+  writeSummary(out: ByteWriter, vector: SummaryVector): void {
+    summary.write({ out, records: this.#records, body: undefined }, vector);
   }
 
   readSummary(input: ByteReader): SummaryVector {
-    const summary = new SummaryVector(readStamp(input));
-    summary.flush(readStamp(input));
-    for (let left = input.count(LEAST_DOT_BYTES); left > 0; left--) {
-      const { actor, stamp } = this.#records.readDot(input);
-      summary.raise(actor, stamp);
-    }
-    return summary;
+    return summary.read(input, this.#records);
   }
 
   #begin(db: number, kind: MirrorMessage['kind']): ByteWriter {
@@ -114,26 +130,6 @@ export class MirrorMessages {
     out.u8(db);
     out.u8(KINDS.indexOf(kind));
     return out;
-  }
-
-  #read(kind: MirrorMessage['kind'], input: ByteReader): MirrorMessage {
-    if (kind === 'greeting') return { kind, digest: [input.u32(), input.u32()], stableUpTo: readStamp(input) };
-    const id = readNatural(input, 'an id');
-    switch (kind) {
-      case 'pull':
-        return { kind, id, summary: this.readSummary(input) };
-      case 'surveyed':
-        return { kind, id, laterAbove: readStamp(input), summary: this.readSummary(input) };
-      case 'compared': {
-        const words = new Uint32Array(2 * SLOT_COUNT);
-        for (let i = 0; i < words.length; i++) words[i] = input.u32();
-        return { kind, id, words };
-      }
-      case 'delta':
-        return this.#readDelta(id, input);
-      default:
-        return { kind, id };
-    }
   }
 
   #readDelta(id: number, input: ByteReader): MirrorMessage {
@@ -153,9 +149,6 @@ export class MirrorMessages {
     return { kind: 'delta', id, changes, isComplete, summary, nextBytes };
   }
 }
-
-/** An actor's name has at least one byte, its length another, and a stamp eight. */
-const LEAST_DOT_BYTES = 10;
 
 /** A part of a delta under construction. */
 export class DeltaPart {

@@ -29,10 +29,6 @@ export class Subscriber {
     this.#onMessage = onMessage;
   }
 
-  get hasUnsent(): boolean {
-    return this.#unsentBytes > 0;
-  }
-
   /** The bytes of the messages that wait, and of the memory that keeps them. */
   get unsentBytes(): number {
     return this.#unsentBytes;
