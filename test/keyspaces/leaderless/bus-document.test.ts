@@ -147,7 +147,7 @@ const EXAMPLES: Readonly<Record<string, () => Encoded>> = {
       round: 7,
       epoch: 1,
       db: 0,
-      slot: 12_706,
+      slot,
       fromHash: 0,
       toHash: 0xffff_ffff,
       isOffer: false,
@@ -157,7 +157,7 @@ const EXAMPLES: Readonly<Record<string, () => Encoded>> = {
     layouts.encode(SyncPageReply, {
       round: 7,
       db: 0,
-      slot: 12_706,
+      slot,
       fromHash: 0,
       nextHash: 0x1_0000_0000,
       wanted: [9],
