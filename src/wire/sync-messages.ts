@@ -143,8 +143,12 @@ const keyedRecords: Field<readonly KeyedRecord[]> = {
       else if (record.value !== undefined) out.raw(record.value);
     }
   },
-  read: (input, records) =>
-    Array.from({ length: input.count(14) }, () => ({ key: input.bytes(), record: records.readPrefixed(input) })),
+  read(input, records) {
+    const keyed: KeyedRecord[] = [];
+    for (let left = input.u32(); left > 0; left--)
+      keyed.push({ key: input.bytes(), record: records.readPrefixed(input) });
+    return keyed;
+  },
 };
 
 const pageReply = struct({
