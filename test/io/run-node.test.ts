@@ -1,7 +1,6 @@
-import { subscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { connect, createServer, type Socket } from 'node:net';
+import { connect, createServer, Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -120,10 +119,11 @@ it('a client that connects while the node opens its disk is answered afterwards,
   });
   await new Promise(resolve => client!.write('PING\r\n', resolve));
   const gone = connect({ port: port!, host: '127.0.0.1', allowHalfOpen: true });
-  const accepted: Socket[] = [];
-  subscribe('net.server.socket', message => accepted.push((message as { socket: Socket }).socket));
+  const push = vi.spyOn(Socket.prototype, 'push');
+  onTestFinished(() => push.mockRestore());
+  const hasEnded = (socket: Socket): boolean => socket.localPort === port && socket.readableEnded;
   gone.end();
-  await until('the node sees the end of the connection', () => accepted.some(socket => socket.readableEnded));
+  await until('the node sees the end of the connection', () => (push.mock.contexts as Socket[]).some(hasEnded));
   opening.resolve(disk);
   await until('there is a reply', () => replies.length > 0, 5_000);
   expect(replies[0]).toMatch(/^(-LOADING .*|\+PONG)\r\n$/);

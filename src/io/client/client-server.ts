@@ -10,6 +10,7 @@ import { TlsAcceptor } from '../tls/tls-acceptor.ts';
 import { type ClientLimits, type ClientSocketHost, ClientSocketPump } from './client-socket.ts';
 import { FanOut } from './fan-out.ts';
 import { RareLog } from './rare-log.ts';
+import { withSharedReadBuffer } from './shared-read-buffer.ts';
 
 export interface ClientServerOptions {
   readonly host: string;
@@ -135,7 +136,7 @@ export class ClientServer {
     if (this.#clients.size + this.#early.size + this.#securing.size >= this.#options.maxClients) {
       this.#reject(socket, acceptor?.takesPlain ?? true);
     } else if (acceptor === undefined) {
-      this.#admit(socket);
+      this.#admit(withSharedReadBuffer(socket));
     } else {
       this.#securing.add(socket);
       socket.on('close', () => this.#securing.delete(socket));

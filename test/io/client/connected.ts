@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { expect, onTestFinished, vi } from 'vitest';
 import { type ClientLimits, ClientSocketPump } from '../../../src/io/client/client-socket.ts';
+import { withSharedReadBuffer } from '../../../src/io/client/shared-read-buffer.ts';
 import { BlockPool } from '../../../src/resp/block-pool.ts';
 import { DEFAULT_REQUEST_LIMITS } from '../../../src/resp/request-limits.ts';
 import { TestSession } from '../../node/test-session.ts';
@@ -29,17 +30,19 @@ export async function connected(changes: Partial<ClientLimits> = {}) {
   const server = createServer({ allowHalfOpen: true }).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const client = connect((server.address() as AddressInfo).port, '127.0.0.1');
-  const [socket]: Socket[] = await once(server, 'connection');
+  const socket = await new Promise<Socket>(resolve => {
+    server.once('connection', accepted => resolve(withSharedReadBuffer(accepted)));
+  });
   server.close();
   client.on('error', () => {});
-  const pump = new ClientSocketPump(1, socket!, { ...LIMITS, ...changes }, host);
+  const pump = new ClientSocketPump(1, socket, { ...LIMITS, ...changes }, host);
   pump.open(test.session);
   test.onProgress = () => pump.wake();
   onTestFinished(() => {
     client.destroy();
-    socket!.destroy();
+    socket.destroy();
   });
-  return { client, pump, test, pool, logged, socket: socket! };
+  return { client, pump, test, pool, logged, socket };
 }
 
 /** Lets the client read `bytes` bytes. */
