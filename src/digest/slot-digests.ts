@@ -18,11 +18,13 @@ export class SlotDigests {
   /** The two words of a digest are adjacent, because consecutive writes touch distant slots. */
   readonly #digests = new Uint32Array(2 * SLOT_COUNT);
   readonly #leaves: (LeafDigests | undefined)[] = new Array<undefined>(SLOT_COUNT).fill(undefined);
+  /** Most stores have no slot that large. Then a write need not wait for `#leaves` to come from memory. */
+  #mayHaveLeaves = false;
 
   /** Adds a dot to the slot's digest, or removes it. `actorWord` is `Actors.wordOf`. */
   toggle(slot: number, keyHash: number, stamp: number, actorWord: number): void {
     toggleInto(this.#digests, slot, keyHash, stamp, actorWord);
-    this.#leaves[slot]?.toggle(keyHash, stamp, actorWord);
+    if (this.#mayHaveLeaves) this.#leaves[slot]?.toggle(keyHash, stamp, actorWord);
   }
 
   of(slot: number): Digest {
@@ -57,6 +59,7 @@ export class SlotDigests {
   /** Replaces the slot's leaves. They must cover all records of the slot. */
   setLeaves(slot: number, leaves: LeafDigests | undefined): void {
     this.#leaves[slot] = leaves;
+    if (leaves !== undefined) this.#mayHaveLeaves = true;
   }
 
   /** Resets the digest of a slot without records. */
@@ -68,5 +71,6 @@ export class SlotDigests {
   clear(): void {
     this.#digests.fill(0);
     this.#leaves.fill(undefined);
+    this.#mayHaveLeaves = false;
   }
 }

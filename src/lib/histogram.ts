@@ -6,9 +6,11 @@ export function upperMicrosOf(bucket: number): number {
   return bucket === BUCKETS - 1 ? Number.POSITIVE_INFINITY : 2 ** bucket;
 }
 
+const LAST_BOUND_MICROS = upperMicrosOf(BUCKETS - 2);
+
 function bucketOf(micros: number): number {
   if (micros <= 1) return 0;
-  return micros > 2 ** (BUCKETS - 2) ? BUCKETS - 1 : 32 - Math.clz32(Math.ceil(micros) - 1);
+  return micros > LAST_BOUND_MICROS ? BUCKETS - 1 : 32 - Math.clz32(Math.ceil(micros) - 1);
 }
 
 /** Counts durations in buckets whose bounds are powers of two, as Redis's `LATENCY HISTOGRAM` shows them. */

@@ -6,12 +6,13 @@ import { LEAF_STEP, leafBitsFor } from '../digest/leaf-digests.ts';
 import type { SlotDigests } from '../digest/slot-digests.ts';
 import { assert } from '../lib/assert.ts';
 import { clientKeyOf, isFieldKey } from '../lib/field-key.ts';
-import { type HashKey, halfSipHash } from '../lib/half-sip-hash.ts';
+import type { HashKey } from '../lib/half-sip-hash.ts';
 import { slotOf } from '../lib/slots.ts';
 import type { ConflictJournal } from './conflict-journal.ts';
 import { type Counter, MAX_TOTALS } from './counter.ts';
 import { DroppedTables } from './dropped-tables.ts';
 import type { FieldObserver } from './field-observer.ts';
+import { KeyHasher } from './key-hasher.ts';
 import { KeyIndex } from './key-index.ts';
 import type { KeyWatcher } from './key-watcher.ts';
 import type { ValueSink } from './outcome.ts';
@@ -50,6 +51,7 @@ export const NO_RECORD: RecordRef = 0;
 export class RecordStore {
   readonly actors: Actors;
   readonly hashKey: HashKey;
+  readonly #hasher: KeyHasher;
   readonly #slab = new Slab();
   readonly #records = new PackedRecords(this.#slab);
   readonly #merger: RecordMerger;
@@ -70,6 +72,7 @@ export class RecordStore {
     this.#conflicts = options.conflicts;
     this.actors = options.actors;
     this.hashKey = options.hashKey;
+    this.#hasher = new KeyHasher(options.hashKey);
     this.#merger = new RecordMerger(options.actors, this.#records);
     this.#accounts = new SlotAccounts(options.actors, this.#records);
   }
@@ -152,7 +155,7 @@ export class RecordStore {
 
   /** The hash that orders tables and digests. Nodes with the same `hashKey` agree on it. */
   hashOf(key: Uint8Array): number {
-    return halfSipHash(key, this.hashKey);
+    return this.#hasher.hashOf(key);
   }
 
   /** Records with a value, including expired ones that have not been swept yet. */
@@ -244,9 +247,10 @@ export class RecordStore {
     this.#index.load();
   }
 
-  /** Does both for these keys. */
+  /** Does both for these keys, whose bytes must not change afterwards. */
   lookAhead(keys: readonly (Uint8Array | undefined)[]): void {
-    for (const key of keys) if (key !== undefined) this.expect(slotOf(key), this.hashOf(key));
+    this.#hasher.forget();
+    for (const key of keys) if (key !== undefined) this.expect(slotOf(key), this.#hasher.hashAhead(key));
     this.load();
   }
 

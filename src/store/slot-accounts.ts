@@ -14,6 +14,10 @@ const EXPIRY_TAG = 0x5bd1e995;
 /** Stands for the mark of a counter. */
 const COUNTER_TAG = 0x68e31da4;
 
+/** The places of a slot's two numbers in `#valuesAndNewest`. */
+const valuesAt = (slot: number): number => 2 * slot;
+const newestAt = (slot: number): number => 2 * slot + 1;
+
 /**
  * Counts a keyspace's records, values and expiring values, and keeps each slot's digest. Call `add` after a record is
  * stored, and `remove` before it is replaced or removed.
@@ -26,12 +30,14 @@ export class SlotAccounts {
   readonly tombstoneSlots = new SlotSet();
   readonly #actors: Actors;
   readonly #records: PackedRecords;
-  readonly #valuesIn = new Uint32Array(SLOT_COUNT);
+  /**
+   * For each slot the number of its values, and `newestStampIn`. Every write changes both, so they share a line of the
+   * processor's cache.
+   */
+  readonly #valuesAndNewest = new Float64Array(2 * SLOT_COUNT);
   readonly #expiringIn = new Uint32Array(SLOT_COUNT);
   readonly #tombstonesIn = new Uint32Array(SLOT_COUNT);
   readonly #tombstoneBytesIn = new Uint32Array(SLOT_COUNT);
-  /** No value or deletion in the slot has a greater stamp. */
-  readonly #newestIn = new Float64Array(SLOT_COUNT);
   #recordCount = 0;
   #valueCount = 0;
   #expiringCount = 0;
@@ -68,17 +74,17 @@ export class SlotAccounts {
   }
 
   valuesIn(slot: number): number {
-    return this.#valuesIn[slot]!;
+    return this.#valuesAndNewest[valuesAt(slot)]!;
   }
 
   /** An upper bound for the stamps of the slot's values and deletions. */
   newestStampIn(slot: number): Stamp {
-    return this.#newestIn[slot]!;
+    return this.#valuesAndNewest[newestAt(slot)]!;
   }
 
   add(slot: number, hash: number, ref: RecordRef): void {
     const stamp = this.#records.stampOf(ref);
-    if (stamp > this.#newestIn[slot]!) this.#newestIn[slot] = stamp;
+    if (stamp > this.newestStampIn(slot)) this.#valuesAndNewest[newestAt(slot)] = stamp;
     this.#toggleDigest(slot, hash, ref);
     this.#count(slot, ref, 1);
   }
@@ -90,14 +96,14 @@ export class SlotAccounts {
 
   /** Removes all records of the slot at once. */
   drop(slot: number): void {
-    const values = this.#valuesIn[slot]!;
+    const values = this.valuesIn(slot);
     this.digests.drop(slot);
     this.#recordCount -= values + this.#tombstonesIn[slot]!;
     this.#valueCount -= values;
     this.#expiringCount -= this.#expiringIn[slot]!;
     this.#tombstoneBytes -= this.#tombstoneBytesIn[slot]!;
-    for (const counts of [this.#valuesIn, this.#expiringIn, this.#tombstonesIn, this.#tombstoneBytesIn, this.#newestIn])
-      counts[slot] = 0;
+    this.#valuesAndNewest.fill(0, valuesAt(slot), valuesAt(slot + 1));
+    for (const counts of [this.#expiringIn, this.#tombstonesIn, this.#tombstoneBytesIn]) counts[slot] = 0;
     for (const slots of [this.expiringSlots, this.tombstoneSlots]) slots.delete(slot);
   }
 
@@ -149,11 +155,9 @@ export class SlotAccounts {
 
   clear(): void {
     this.digests.clear();
-    this.#valuesIn.fill(0);
+    this.#valuesAndNewest.fill(0);
     this.#expiringIn.fill(0);
     this.#tombstonesIn.fill(0);
-    this.#tombstoneBytesIn.fill(0);
-    this.#newestIn.fill(0);
     this.#tombstoneBytesIn.fill(0);
     this.expiringSlots.clear();
     this.tombstoneSlots.clear();
@@ -199,7 +203,7 @@ export class SlotAccounts {
       return countIn(this.#tombstonesIn, this.tombstoneSlots, slot, change);
     }
     this.#valueCount += change;
-    this.#valuesIn[slot]! += change;
+    this.#valuesAndNewest[valuesAt(slot)]! += change;
     if (expiryAtMs === NEVER) return;
     if (expiryAtMs < this.earliestExpiryMs) this.earliestExpiryMs = expiryAtMs;
     this.#expiringCount += change;

@@ -72,6 +72,20 @@ describe('ByteReader and ByteWriter', () => {
 });
 
 describe('slots', () => {
+  it('come from the checksum that is computed bit by bit, for any part of a key', () => {
+    fc.assert(
+      fc.property(fc.uint8Array({ maxLength: 30, size: 'max' }), fc.nat(5), fc.nat(5), (bytes, start, cut) => {
+        const end = Math.max(0, bytes.length - cut);
+        let crc = 0;
+        for (const byte of bytes.subarray(start, end)) {
+          crc ^= byte << 8;
+          for (let bit = 0; bit < 8; bit++) crc = (crc & 0x8000 ? (crc << 1) ^ 0x1021 : crc << 1) & 0xffff;
+        }
+        expect(crc16(bytes, start, end)).toBe(crc);
+      }),
+    );
+  });
+
   it('equal those of Redis Cluster, hash tags included', () => {
     expect(crc16(Buffer.from('123456789'))).toBe(0x31c3);
     expect(slotOf(Buffer.from('foo'))).toBe(12_182);
