@@ -12,6 +12,6 @@ export interface LeaderContext {
   readonly limits: RaftLimits;
   readonly snapshots: SnapshotReader;
   /** As `RaftPorts`. */
-  complete?(data: Uint8Array): void;
+  complete(data: Uint8Array): void;
   send(to: MemberId, body: MessageBody): void;
 }

@@ -18,12 +18,7 @@ export interface Position {
  * - `command`: bytes for the state machine.
  * - `configuration`: the members from this entry on.
  */
-export type Entry = Position &
-  (
-    | { readonly kind: 'empty' }
-    | { readonly kind: 'command'; readonly proposal: ProposalId; readonly data: Uint8Array }
-    | { readonly kind: 'configuration'; readonly proposal: ProposalId; readonly configuration: Configuration }
-  );
+export type Entry = Position & EntryBody;
 
 /** An entry without its position. */
 export type EntryBody =

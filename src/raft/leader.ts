@@ -70,7 +70,7 @@ export class Leader {
     const body: EntryBody = { kind: 'command', proposal, data };
     const refusal = this.#refusalOf(entryBytes(body));
     if (refusal !== undefined) return refusal;
-    this.#context.complete?.(data);
+    this.#context.complete(data);
     this.#append(body);
     return undefined;
   }
@@ -208,14 +208,12 @@ export class Leader {
 
   // Commit
 
-  /** @returns whether the commit index has advanced. */
-  advanceCommit(): boolean {
+  advanceCommit(): void {
     const { log } = this.#context;
-    if (!this.replication.advanceCommit()) return false;
+    if (!this.replication.advanceCommit()) return;
     for (const entry of log.slice(this.#countedTo + 1, log.commit)) this.#uncommittedBytes -= entryBytes(entry);
     this.#countedTo = log.commit;
     assert(this.#uncommittedBytes >= 0, `Cannot have ${this.#uncommittedBytes} uncommitted bytes`);
-    return true;
   }
 
   /** Whether this leader's own removal is committed, so that it has to step down (thesis §4.2.2). */

@@ -47,8 +47,6 @@ export class Log {
     this.#base = { index, term };
     this.#snapshot = snapshot;
     this.#entries = [];
-    this.#unpersisted = index + 1;
-    this.#stable = index;
     this.configurations = new ConfigurationHistory(index, configuration);
     for (const entry of entries) this.#push(entry);
     assert(
@@ -155,11 +153,9 @@ export class Log {
   }
 
   /** Appends an entry as the leader of `term`. */
-  append(term: number, body: EntryBody): Entry {
+  append(term: number, body: EntryBody): void {
     assert(term >= this.lastTerm, `Cannot append at term ${term}: the log has got to ${this.lastTerm}`);
-    const entry: Entry = { ...body, index: this.last + 1, term };
-    this.#push(entry);
-    return entry;
+    this.#push({ ...body, index: this.last + 1, term });
   }
 
   /**

@@ -76,17 +76,14 @@ export class Progress {
 
   /**
    * The follower refused an append because its log does not have the entry at `index`. The logs agree up to `hint` at
-   * most.
-   *
-   * @returns false if the reply is outdated.
+   * most. An outdated reply changes nothing.
    */
-  refused(index: number, hint: number): boolean {
-    if (this.#state === 'snapshot' || index <= this.match) return false;
-    if (this.#state === 'probe' && index !== this.next - 1) return false;
+  refused(index: number, hint: number): void {
+    if (this.#state === 'snapshot' || index <= this.match) return;
+    if (this.#state === 'probe' && index !== this.next - 1) return;
     this.#enter('probe');
     this.next = Math.max(Math.min(index, hint + 1), this.match + 1);
     this.isAppendDue = true;
-    return true;
   }
 
   /** The follower's disk has lost the entries after `last`. A late copy of this message only costs time. */

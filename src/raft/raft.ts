@@ -366,7 +366,7 @@ export class Raft {
       log: this.#log,
       limits: this.#limits,
       snapshots: this.#ports.snapshots,
-      ...(this.#ports.complete && { complete: data => this.#ports.complete!(data) }),
+      complete: data => this.#ports.complete?.(data),
       send: (to, body) => this.#send(to, body),
     });
     this.#reads.askAgain();

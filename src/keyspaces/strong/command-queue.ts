@@ -1,7 +1,7 @@
 import { Fifo } from '../../lib/fifo.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { bytesOf, extraMs, type OrderedRequest } from '../ordered-request.ts';
-import type { BatchOutcome } from './group.ts';
+import type { BatchDone, BatchOutcome } from './group.ts';
 
 /** Runs batches of requests on a member of the group: the one on this node, or another node's. */
 export interface BatchRunner {
@@ -11,15 +11,15 @@ export interface BatchRunner {
    * @param done is called once, unless this returns false.
    * @returns false if this is not possible now, and nothing was done.
    */
-  write(requests: readonly OrderedRequest[], done: (outcome: BatchOutcome) => void): boolean;
+  write(requests: readonly OrderedRequest[], done: BatchDone): boolean;
   /** Runs requests that change nothing. Otherwise as `write`. */
-  read(requests: readonly OrderedRequest[], done: (outcome: BatchOutcome) => void): boolean;
+  read(requests: readonly OrderedRequest[], done: BatchDone): boolean;
   /** Nobody waits for the outcome of this write any more: it should not run later than it must. */
-  withdraw(done: (outcome: BatchOutcome) => void): void;
+  withdraw(done: BatchDone): void;
   /** Whether this node's voter runs commands that take long. */
   readonly isBusy: boolean;
   /** Why requests cannot run now, for clients. */
-  readonly missing: string;
+  missing(): string;
 }
 
 interface Waiting {
@@ -52,7 +52,7 @@ class Lane {
   /** The batch under way. */
   #batch: readonly Waiting[] = [];
   /** Gets its outcome. */
-  #done: (outcome: BatchOutcome) => void = () => {};
+  #done: BatchDone = () => {};
   /**
    * A batch that was not applied. It comes before the waiting requests, without those that were answered with an error:
    * these must not run after all.
@@ -224,10 +224,10 @@ export class CommandQueue {
     const nowMs = this.#clock.monotonicMs();
     if (this.#runner.isBusy) this.#busyUntilMs = nowMs + this.#patienceMs;
     const graceMs = nowMs < this.#busyUntilMs ? BUSY_PATIENCE * this.#patienceMs : 0;
-    const unavailable = (): string => `UNAVAILABLE ${this.#runner.missing}`;
+    const unavailable = (): string => `UNAVAILABLE ${this.#runner.missing()}`;
     this.#reads.expire(nowMs, graceMs, unavailable);
     this.#writes.expire(nowMs, graceMs, mayHaveRun =>
-      mayHaveRun ? `INDETERMINATE ${this.#runner.missing}: the command may or may not have run` : unavailable(),
+      mayHaveRun ? `INDETERMINATE ${this.#runner.missing()}: the command may or may not have run` : unavailable(),
     );
     this.#writes.retry();
     this.#reads.retry();

@@ -1,5 +1,5 @@
-import type { Request } from '../ordered-request.ts';
 import type { Group } from './group.ts';
+import { ownRequest } from './own-request.ts';
 
 /** `remove-expired key…`: a command that clients cannot send. */
 export const REMOVE_EXPIRED = 'remove-expired';
@@ -25,8 +25,7 @@ export class Expiry {
     if (!leads || isApplying || this.#isUnderWay || !machine.keys.expireByLog) return;
     const keys = machine.store.findExpired(this.#group.clock.now().ms, LOOKED_AT);
     if (keys.length === 0) return;
-    const commands = [[Buffer.from(REMOVE_EXPIRED), ...keys]];
-    const request: Request = { protocol: 2, isRead: false, commands, watched: undefined };
+    const request = ownRequest('write', [Buffer.from(REMOVE_EXPIRED), ...keys]);
     // The only voter runs it at once.
     this.#isUnderWay = true;
     const hasBegun = this.#group.propose([request], () => {

@@ -56,6 +56,7 @@ export interface GroupPorts extends MemberPorts {
 }
 
 export type BatchOutcome = Outcome<BatchResult>;
+export type BatchDone = (outcome: BatchOutcome) => void;
 
 /**
  * This node's member of the Raft group of a strong keyspace. It runs the log's commands on the state machine. The keys are
@@ -168,17 +169,22 @@ export class Group extends RaftMember<BatchResult> {
   }
 
   /** Proposes requests as one batch. @returns as `proposeBytes`. */
-  propose(requests: readonly Request[], done: (outcome: BatchOutcome) => void): boolean {
+  propose(requests: readonly Request[], done: BatchDone): boolean {
     // The leader sets the terms. In the first version it does not, and entries have the time of whoever proposes them.
     const time = { ms: this.#ports.clock.wallMs(), offsetMs: 0 };
     return this.proposeBytes(encodeBatch({ version: this.commandVersion, time, limitBytes: 0, requests }), done);
   }
 
-  /** Runs requests that change nothing, when `whenUpToDate` has called back. @returns as `StateMachine.read`. */
-  read(requests: readonly Request[]): readonly Buffer[] | undefined {
-    const version = this.commandVersion;
-    const nowMs = version === FIRST_VERSION ? this.#ports.clock.wallMs() : this.clock.readMs();
-    return this.#machine.read(requests, nowMs, version);
+  /** Runs requests that change nothing, without an entry if they need none. @returns as `propose`. */
+  read(requests: readonly Request[], done: BatchDone): boolean {
+    return this.whenUpToDate(isUpToDate => {
+      if (!isUpToDate) return done({ status: 'not-applied' });
+      const version = this.commandVersion;
+      const nowMs = version === FIRST_VERSION ? this.#ports.clock.wallMs() : this.clock.readMs();
+      const replies = this.#machine.read(requests, nowMs, version);
+      if (replies !== undefined) done({ status: 'applied', replies });
+      else if (!this.propose(requests, done)) done({ status: 'not-applied' });
+    });
   }
 
   /**

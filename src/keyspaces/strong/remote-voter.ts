@@ -1,14 +1,14 @@
 import type { Peer } from '../../placement/peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { extraMs, type Request } from '../ordered-request.ts';
-import type { BatchOutcome } from './group.ts';
+import type { BatchDone, BatchOutcome } from './group.ts';
 import type { StrongMessage } from './messages.ts';
 
 interface Asked {
   readonly peer: Peer;
   readonly isRead: boolean;
   readonly deadlineMs: number;
-  readonly done: (outcome: BatchOutcome) => void;
+  readonly done: BatchDone;
 }
 
 /**
@@ -39,19 +39,14 @@ export class RemoteVoter {
    *
    * @returns false if no voter gets them now.
    */
-  run(
-    voters: readonly Peer[],
-    isRead: boolean,
-    requests: readonly Request[],
-    done: (outcome: BatchOutcome) => void,
-  ): boolean {
+  run(voters: readonly Peer[], isRead: boolean, requests: readonly Request[], done: BatchDone): boolean {
     if (voters.some(voter => this.#able.has(voter) && this.#ask(voter, isRead, requests, done))) return true;
     const asked = new Set([...this.#asked.values()].map(({ peer }) => peer));
     for (const voter of voters) if (!asked.has(voter)) this.#ask(voter, true, [], () => {});
     return false;
   }
 
-  #ask(peer: Peer, isRead: boolean, requests: readonly Request[], done: (outcome: BatchOutcome) => void): boolean {
+  #ask(peer: Peer, isRead: boolean, requests: readonly Request[], done: BatchDone): boolean {
     const id = ++this.#lastId;
     if (!this.#send(peer, { type: 'run', actor: this.#actor, id, isRead, requests })) return false;
     const deadlineMs = this.#clock.monotonicMs() + this.#patienceMs + extraMs(requests);

@@ -4,14 +4,12 @@ import type { Clock } from '../../ports/clock.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import type { Message } from '../../raft/messages.ts';
 import { bytesOf, type Request } from '../ordered-request.ts';
-import type { BatchOutcome, Group } from './group.ts';
+import type { BatchRunner } from './command-queue.ts';
+import type { BatchDone, BatchOutcome, Group } from './group.ts';
 import type { Errand, StrongMessage } from './messages.ts';
 import { RemoteVoter } from './remote-voter.ts';
 import { VoterWatch } from './voter-watch.ts';
 import { WritePace } from './write-pace.ts';
-
-type Done = (outcome: BatchOutcome) => void;
-type Run = (requests: readonly Request[], done: Done) => boolean;
 
 export interface RouterPorts {
   /** The actor of this process. */
@@ -19,9 +17,8 @@ export interface RouterPorts {
   readonly clock: Clock;
   /** How long a request may take. */
   readonly patienceMs: number;
-  /** Run requests on this node's voter, as `BatchRunner`. */
-  readonly writeHere: Run;
-  readonly readHere: Run;
+  /** As `BatchRunner.missing`. */
+  missing(): string;
   /** The other nodes with a voter that can be reached. */
   otherVoters(): readonly Peer[];
   peerOf(name: NodeName): Peer | undefined;
@@ -30,7 +27,7 @@ export interface RouterPorts {
 }
 
 /** Decides where requests run: on this node's voter, or on another one if this node has none, or one that cannot serve. */
-export class RequestRouter {
+export class RequestRouter implements BatchRunner {
   readonly #group: Group;
   readonly #ports: RouterPorts;
   readonly #remote: RemoteVoter;
@@ -53,14 +50,24 @@ export class RequestRouter {
     this.#pace = new WritePace(() => group.leads && group.outgrowsCopies);
   }
 
-  /** As `BatchRunner.write`. */
-  write(requests: readonly Request[], done: Done): boolean {
+  write(requests: readonly Request[], done: BatchDone): boolean {
     return this.canRunHere ? this.#writeInPace(requests, done) : this.#runElsewhere(false, requests, done);
   }
 
-  /** As `BatchRunner.read`. */
-  read(requests: readonly Request[], done: Done): boolean {
-    return this.canRunHere ? this.#ports.readHere(requests, done) : this.#runElsewhere(true, requests, done);
+  read(requests: readonly Request[], done: BatchDone): boolean {
+    return this.canRunHere ? this.#group.read(requests, done) : this.#runElsewhere(true, requests, done);
+  }
+
+  withdraw(done: BatchDone): void {
+    this.#group.withdraw(done);
+  }
+
+  get isBusy(): boolean {
+    return this.#group.isApplying;
+  }
+
+  missing(): string {
+    return this.#ports.missing();
   }
 
   /** Whether this node's voter can run requests as well as another one. */
@@ -71,16 +78,16 @@ export class RequestRouter {
     return peer?.isSelf === true || peer?.linked === true;
   }
 
-  #runElsewhere(isRead: boolean, requests: readonly Request[], done: Done): boolean {
+  #runElsewhere(isRead: boolean, requests: readonly Request[], done: BatchDone): boolean {
     return this.#remote.run(this.#ports.otherVoters(), isRead, requests, done);
   }
 
-  #writeInPace(requests: readonly Request[], done: Done): boolean {
+  #writeInPace(requests: readonly Request[], done: BatchDone): boolean {
     const bytes = (): number => requests.reduce((sum, request) => sum + bytesOf(request), 0);
     const isHeld = this.#pace.holds(bytes, () => {
-      if (!this.#ports.writeHere(requests, done)) done({ status: 'not-applied' });
+      if (!this.#group.propose(requests, done)) done({ status: 'not-applied' });
     });
-    return isHeld || this.#ports.writeHere(requests, done);
+    return isHeld || this.#group.propose(requests, done);
   }
 
   /** A follower's commands come to the leader as a message of Raft. */
@@ -97,9 +104,9 @@ export class RequestRouter {
     const last = this.#lastErrands.get(from);
     if (last?.actor === actor && last.id >= id) return;
     this.#lastErrands.set(from, { actor, id });
-    const done: Done = outcome => void this.#ports.send(from, { type: 'ran', id, outcome });
-    const run: Run = (...args) => (isRead ? this.#ports.readHere(...args) : this.#writeInPace(...args));
-    if (!this.canRunHere || !run(requests, done)) done({ status: 'not-applied' });
+    const done: BatchDone = outcome => void this.#ports.send(from, { type: 'ran', id, outcome });
+    const hasBegun = this.canRunHere && (isRead ? this.#group.read(requests, done) : this.#writeInPace(requests, done));
+    if (!hasBegun) done({ status: 'not-applied' });
   }
 
   /** Another node's voter has run what this one had asked for. */

@@ -32,15 +32,16 @@ import type { KeyspacePolicy } from '../policy.ts';
 import { BlockedClients } from './blocking/blocked-clients.ts';
 import { Redelivery } from './blocking/redelivery.ts';
 import { WaitQueue } from './blocking/wait-queue.ts';
-import { type BatchRunner, CommandQueue, errorReply } from './command-queue.ts';
+import { CommandQueue, errorReply } from './command-queue.ts';
 import { type CommandVersion, FIRST_VERSION, NEWEST_VERSION, NEWEST_VERSION_FEATURE } from './command-version.ts';
 import { canHave } from './commands.ts';
 import { Expiry } from './expiry.ts';
-import { type BatchOutcome, Group, type GroupPorts, MAX_REQUEST_BYTES, processOf, TICK_MS } from './group.ts';
+import { Group, type GroupPorts, MAX_REQUEST_BYTES, processOf, TICK_MS } from './group.ts';
 import { GroupNews } from './group-news.ts';
 import { listingCommand, pageIn, unavailableIn } from './key-listing.ts';
 import type { LogLimits } from './log-limits.ts';
 import { encodeStrong, type Report, type StrongMessage } from './messages.ts';
+import { ownRequest } from './own-request.ts';
 import { RequestRouter } from './request-router.ts';
 import { Resignation } from './resignation.ts';
 import { REPLICAS_DIFFER } from './state-digests.ts';
@@ -68,7 +69,7 @@ function mayOvertake(message: StrongMessage): boolean {
 }
 
 /** One strong keyspace on this node: its clients' requests, and if this node has one, its member of the group. */
-export class StrongKeyspace implements OrderedDatabase, BatchRunner, OrderedCommands {
+export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
   readonly policy: KeyspacePolicy;
   readonly durability: Durability;
   readonly group: Group;
@@ -157,15 +158,14 @@ export class StrongKeyspace implements OrderedDatabase, BatchRunner, OrderedComm
       actor: host.actor,
       clock,
       patienceMs,
-      writeHere: (requests, done) => this.#writeHere(requests, done),
-      readHere: (requests, done) => this.#readHere(requests, done),
+      missing: () => this.#missing(),
       otherVoters: () => this.#otherVoters(),
       peerOf: name => host.peerOf(name),
       send: (to, message) => this.#send(to, message),
     });
     this.#resignation = new Resignation(this.group);
     this.#news = new GroupNews(this.group, policy.db, host.log);
-    this.#queue = new CommandQueue(this, clock, patienceMs, host.soon);
+    this.#queue = new CommandQueue(this.#router, clock, patienceMs, host.soon);
   }
 
   // The group
@@ -365,31 +365,6 @@ export class StrongKeyspace implements OrderedDatabase, BatchRunner, OrderedComm
     return { timeoutMs: request.timeoutMs, unblock: () => false, abandon: () => {} };
   }
 
-  write(requests: readonly Request[], done: (outcome: BatchOutcome) => void): boolean {
-    return this.#router.write(requests, done);
-  }
-
-  read(requests: readonly Request[], done: (outcome: BatchOutcome) => void): boolean {
-    return this.#router.read(requests, done);
-  }
-
-  withdraw(done: (outcome: BatchOutcome) => void): void {
-    this.group.withdraw(done);
-  }
-
-  #writeHere(requests: readonly Request[], done: (outcome: BatchOutcome) => void): boolean {
-    return this.group.propose(requests, done);
-  }
-
-  #readHere(requests: readonly Request[], done: (outcome: BatchOutcome) => void): boolean {
-    return this.group.whenUpToDate(isUpToDate => {
-      if (!isUpToDate) return done({ status: 'not-applied' });
-      const replies = this.group.read(requests);
-      if (replies !== undefined) done({ status: 'applied', replies });
-      else if (!this.#writeHere(requests, done)) done({ status: 'not-applied' });
-    });
-  }
-
   #otherVoters(): readonly Peer[] {
     return this.#voters.nodes.flatMap(name => {
       const peer = this.#host.peerOf(name);
@@ -397,11 +372,8 @@ export class StrongKeyspace implements OrderedDatabase, BatchRunner, OrderedComm
     });
   }
 
-  get isBusy(): boolean {
-    return this.group.isApplying;
-  }
-
-  get missing(): string {
+  /** Why requests cannot run now, for clients. */
+  #missing(): string {
     const voters = this.#voters.standing.members.filter(({ isVoter }) => isVoter);
     if (voters.length === 0)
       return `this node knows no voter of the keyspace: if there is none, run COTERIE GROUPS FOUND ${this.policy.db}`;
@@ -478,28 +450,21 @@ export class StrongKeyspace implements OrderedDatabase, BatchRunner, OrderedComm
   }
 
   listKeys(from: KeyPlace, limit: number, done: (page: KeyPage | Unavailable) => void, type?: string): void {
-    this.#read(listingCommand(from, limit, type), reply => done(pageIn(reply)));
+    this.submit(ownRequest('read', listingCommand(from, limit, type), reply => done(pageIn(reply))));
   }
 
   countKeys(done: (result: { readonly count: number } | Unavailable) => void): void {
-    this.#read([DBSIZE], reply => {
-      const unavailable = unavailableIn(reply);
-      done(unavailable ?? { count: Number(reply.toString('latin1', 1)) });
-    });
+    const complete = (reply: Buffer): void =>
+      done(unavailableIn(reply) ?? { count: Number(reply.toString('latin1', 1)) });
+    this.submit(ownRequest('read', [DBSIZE], complete));
   }
 
   flush(sink: OutcomeSink): void {
-    const request = { protocol: 2, isRead: false, commands: [[FLUSHDB]], watched: undefined } as const;
     const complete = (reply: Buffer): void => {
       const error = reply.toString('utf8', 1, reply.length - 2);
       sink.complete(reply[0] === MINUS ? { status: 'refused', error } : WRITTEN);
     };
-    this.submit({ ...request, isAfterWrite: false, mayGrow: false, complete });
-  }
-
-  #read(command: readonly Buffer[], complete: (reply: Buffer) => void): void {
-    const request = { protocol: 2, isRead: true, commands: [command], watched: undefined } as const;
-    this.submit({ ...request, isAfterWrite: false, mayGrow: false, complete });
+    this.submit(ownRequest('write', [FLUSHDB], complete));
   }
 
   versionHere(key: Uint8Array, _what: ExplainWhat): ReplicaVersion {

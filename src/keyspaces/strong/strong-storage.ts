@@ -52,7 +52,10 @@ export class StrongStorage implements EngineStorage {
           reason: restored,
         });
       } else if (restored !== undefined) group.restore(restored);
-      done(undefined, { records: group.machine.store.keyCount, damaged: restoredDamage(restored) });
+      done(undefined, {
+        records: group.machine.store.keyCount,
+        damaged: typeof restored === 'object' ? restored.damaged : 0,
+      });
     });
   }
 
@@ -65,7 +68,3 @@ export class StrongStorage implements EngineStorage {
 }
 
 const NOTHING: Recovered = { records: 0, damaged: 0 };
-
-function restoredDamage(restored: { readonly damaged: number } | string | undefined): number {
-  return typeof restored === 'object' ? restored.damaged : 0;
-}

@@ -2,6 +2,7 @@ import type { Clock } from '../../../ports/clock.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import { MINUS } from '../../../resp/ascii.ts';
 import type { BlockedRequest, BlockingRequest, OrderedRequest } from '../../ordered-request.ts';
+import { ownRequest } from '../own-request.ts';
 import { HAS_ELEMENTS, RESOLVE } from './awaited.ts';
 import { Deliveries } from './deliveries.ts';
 import { HAND_OVER, PUT_BACK } from './delivery-notes.ts';
@@ -64,10 +65,6 @@ export class BlockedClients {
     this.#deliveries = new Deliveries({ ...ports, write: (command, complete) => this.#write(command, complete) });
   }
 
-  get size(): number {
-    return this.#blocked.size;
-  }
-
   wait(request: BlockingRequest): BlockedRequest {
     const id = ++this.#lastId;
     const sinceMs = this.#ports.clock.monotonicMs();
@@ -116,31 +113,24 @@ export class BlockedClients {
     const { request, args } = blocked;
     const isNoted = this.#ports.windowMs > 0 && request.blocking.undo !== undefined;
     const note = isNoted ? this.#deliveries.newNote() : undefined;
-    this.#submit(request, note === undefined ? args : [Buffer.from(HAND_OVER), note, ...args], reply => {
+    const command = note === undefined ? args : [Buffer.from(HAND_OVER), note, ...args];
+    const taking = ownRequest(request.isRead ? 'read' : 'write', command, reply => {
       if (isNothing(reply)) this.#enqueue(blocked);
       else this.#end(blocked, reply, hasElements(reply) ? note : undefined);
     });
+    this.#ports.submit({ ...taking, protocol: request.protocol, mayGrow: request.mayGrow });
   }
 
   #write(command: readonly Buffer[], complete: (reply: Buffer) => void): void {
-    this.#submit({ protocol: 2, isRead: false, mayGrow: false }, command, complete);
-  }
-
-  #submit(
-    { protocol, isRead, mayGrow }: Pick<OrderedRequest, 'protocol' | 'isRead' | 'mayGrow'>,
-    args: readonly Buffer[],
-    complete: (reply: Buffer) => void,
-  ): void {
-    const request = { protocol, isRead, commands: [args], watched: undefined, isAfterWrite: false, mayGrow };
-    this.#ports.submit({ ...request, complete });
+    this.#ports.submit(ownRequest('write', command, complete));
   }
 
   /** Sends one of the commands of `awaited.ts`. The client may go meanwhile, but its time does not end. */
   #read(name: string, blocked: Blocked, complete: (reply: Buffer) => void): void {
-    const request = { protocol: 2, isRead: true, mayGrow: false } as const;
-    this.#submit(request, [Buffer.from(name), ...blocked.args], reply => {
+    const read = ownRequest('read', [Buffer.from(name), ...blocked.args], reply => {
       if (this.#blocked.has(blocked.id)) complete(reply);
     });
+    this.#ports.submit(read);
   }
 
   /** @param note that of the elements in the reply, if they have one. */

@@ -1,6 +1,6 @@
 import type { Hash } from '../../../commands/collections.ts';
 import type { OrderedKeys } from '../../../commands/context.ts';
-import { ByteReader, MalformedMessageError } from '../../../lib/byte-reader.ts';
+import { MalformedMessageError, readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { NOTES_KEY } from '../../../lib/key-name.ts';
 import type { CommandKeys } from '../command-keys.ts';
@@ -77,8 +77,7 @@ function encodeCommand(args: readonly Buffer[]): Buffer {
 }
 
 function decodePush(bytes: Buffer): readonly Buffer[] | undefined {
-  const input = new ByteReader();
-  input.open(bytes);
+  const input = readerOf(bytes);
   const args: Buffer[] = [];
   try {
     while (input.remaining > 0) args.push(input.bytes());

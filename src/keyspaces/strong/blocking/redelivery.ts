@@ -1,5 +1,6 @@
 import type { Clock } from '../../../ports/clock.ts';
 import type { Group } from '../group.ts';
+import { ownRequest } from '../own-request.ts';
 import { notesIn, PUT_BACK, windowMsOf } from './delivery-notes.ts';
 
 /** The time that a node has to delete a note when its window is over. */
@@ -41,7 +42,6 @@ export class Redelivery {
     this.#seenMs = seenMs;
     if (overdue.length === 0) return;
     // If the entry is lost, its notes are seen as new ones.
-    const commands = [[Buffer.from(PUT_BACK), ...overdue]];
-    this.#group.propose([{ protocol: 2, isRead: false, commands, watched: undefined }], () => {});
+    this.#group.propose([ownRequest('write', [Buffer.from(PUT_BACK), ...overdue])], () => {});
   }
 }
