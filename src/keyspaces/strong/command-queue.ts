@@ -36,6 +36,11 @@ interface Waiting {
 const MAX_BATCH_REQUESTS = 4_096;
 const MAX_BATCH_BYTES = 1 << 20;
 
+/** A batch with so many requests waits for no others: it shares its costs well enough. */
+const AMPLE_REQUESTS = 128;
+/** Nor does it after so many turns of the event loop without a request. The first of them sends the last replies. */
+const QUIET_TURNS = 2;
+
 /** Bytes of requests that may wait for their batch. */
 const MAX_WAITING_BYTES = 128 << 20;
 
@@ -43,6 +48,10 @@ const MAX_WAITING_BYTES = 128 << 20;
  * The requests of one kind that this node's clients have sent to a strong keyspace. One batch is under way at a time.
  * All that arrive meanwhile, or in one turn of the event loop, go into the next one. So many clients share one log entry,
  * and the order stays the same, whatever happens to a batch. More batches at a time were not faster.
+ *
+ * A batch costs messages and a flush on every voter, however small it is. Most clients send their next request as soon as
+ * they have a reply. If the next batch began at once, it would miss them, and two halves of the clients would take turns for
+ * ever. So it waits for them, but only as long as requests keep coming.
  */
 class Lane {
   readonly #run: BatchRunner['write'];
@@ -59,8 +68,10 @@ class Lane {
    */
   #again: readonly Waiting[] = [];
   #isStarting = false;
-  /** A start is due at the end of this turn of the event loop. */
+  /** A start is due at the end of a turn of the event loop. */
   #willStart = false;
+  /** How many requests the next batch waits for. */
+  #expected = 0;
   /** The last batch could not run. Nothing else is tried before the next `retry`. */
   #isStalled = false;
   /** The last batch ended early, because its scripts had taken long. */
@@ -79,14 +90,25 @@ class Lane {
     if (this.#waitingBytes >= MAX_WAITING_BYTES) return false;
     this.#waitingBytes += bytesOf(request);
     this.#waiting.put({ request, deadlineMs });
-    if (!this.#willStart) {
-      this.#willStart = true;
-      this.#soon(() => {
-        this.#willStart = false;
-        this.#start();
-      });
-    }
+    this.#startSoon();
     return true;
+  }
+
+  /** @param seen how many requests were waiting at the end of the last turn. */
+  #startSoon(seen = 0, quietTurns = 0): void {
+    if (this.#willStart) return;
+    this.#willStart = true;
+    this.#soon(() => {
+      this.#willStart = false;
+      const { length } = this.#waiting;
+      const quiet = length > seen ? 0 : quietTurns + 1;
+      if (this.#expectsMore && quiet < QUIET_TURNS) this.#startSoon(length, quiet);
+      else this.#start();
+    });
+  }
+
+  get #expectsMore(): boolean {
+    return !this.#waiting.isEmpty && this.#waiting.length < this.#expected;
   }
 
   /** Call this every few tens of milliseconds. */
@@ -108,6 +130,7 @@ class Lane {
     const next = again.length > 0 ? again : this.#takeNext();
     this.#again = [];
     if (next.length === 0) return false;
+    this.#expected = 0;
     this.#batch = next;
     const requests = next.map(({ request }) => request!);
     this.#done = outcome => this.#ended(next, outcome);
@@ -142,6 +165,8 @@ class Lane {
     if (outcome.status === 'not-applied') this.#notApplied(batch);
     else {
       this.#batch = [];
+      // A batch that ends at once has cost neither messages nor a flush.
+      if (!this.#isStarting) this.#expected = Math.min(this.#waiting.length + batch.length, AMPLE_REQUESTS);
       const replies = outcome.status === 'applied' ? outcome.replies : batch.map(() => errorReply(LOST));
       for (const [i, waiting] of batch.entries()) if (replies[i]!.length > 0) answer(waiting, replies[i]!);
       // The first ones have taken long, or have long replies, so the rest has not run. It waits for the next `retry`, so that the voters can do other work.
@@ -149,7 +174,8 @@ class Lane {
       this.#isBusy = rest.length > 0;
       if (this.#isBusy) this.#notApplied(rest);
     }
-    this.#start();
+    if (this.#expectsMore) this.#startSoon();
+    else this.#start();
   }
 
   /**
