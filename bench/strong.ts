@@ -9,6 +9,7 @@ import { commandLine, numberFlag, orRefuse, readFlags } from './harness/flags.ts
 import { runH2load } from './harness/h2load.ts';
 import { describeMachine, machineLine } from './harness/machine.ts';
 import { Noise } from './harness/noise.ts';
+import { processorSeconds } from './harness/proc.ts';
 import { type BenchmarkResult, runRedisBenchmark } from './harness/redis-benchmark.ts';
 import { grouped, markdownTable, percent, writeJson } from './harness/report.ts';
 import type { ServerProcess } from './harness/server-process.ts';
@@ -22,6 +23,8 @@ const VALUE_BYTES = 64;
 const KEYS = 100_000;
 const DB = 3;
 const CALIBRATION_REQUESTS = 2_000;
+/** Each is as long as a round by the rate of the one before. The code that runs once for a batch is compiled late. */
+const WARM_UP_RUNS = 3;
 const OPERATIONS = [
   { name: 'write', ours: 'SET', theirs: 'Put' },
   { name: 'linearizable read', ours: 'GET', theirs: 'Range' },
@@ -41,25 +44,37 @@ const machine = describeMachine();
 const coterie = await startCoterie(3, [], 'sync');
 const etcd = await startEtcd(3);
 const leader = await leaderOf(coterie);
+const pids = [leader.pid, ...coterie.pids.filter(pid => pid !== leader.pid)];
 const rows: string[][] = [];
+const timeRows: string[][] = [];
 const results: Record<string, unknown> = {};
 for (const { name, ours, theirs } of OPERATIONS) {
   const run = { connections: CONNECTIONS, valueBytes: VALUE_BYTES };
   const sides = [
     (requests: number) =>
-      runRedisBenchmark({ ...run, port: leader, db: DB, command: ours, pipeline: 1, keys: KEYS, requests }),
+      runRedisBenchmark({ ...run, port: leader.port, db: DB, command: ours, pipeline: 1, keys: KEYS, requests }),
     (requests: number) => runH2load(etcd.port, theirs, { ...run, requests }),
   ] as const;
   const samples: [BenchmarkResult[], BenchmarkResult[]] = [[], []];
   const noise: number[] = [];
-  const requests: number[] = [];
-  for (const [i, side] of sides.entries())
-    requests[i] = Math.ceil((await side(CALIBRATION_REQUESTS)).requestsPerSecond * seconds);
+  const requests = [CALIBRATION_REQUESTS, CALIBRATION_REQUESTS];
+  const runSide = async (i: 0 | 1): Promise<BenchmarkResult> => {
+    const result = await sides[i](requests[i]!);
+    // Work in the background must not fall into the other side's turn.
+    await [coterie, etcd][i]!.rest();
+    return result;
+  };
+  for (const i of [0, 1] as const)
+    for (let n = 0; n < WARM_UP_RUNS; n++) requests[i] = Math.ceil((await runSide(i)).requestsPerSecond * seconds);
+  const secondsBefore = pids.map(pid => processorSeconds(pid));
   for (let round = 0; round < rounds; round++) {
     const measured = new Noise([...coterie.pids, ...etcd.pids]);
-    for (const i of round % 2 === 0 ? [0, 1] : [1, 0]) samples[i as 0 | 1].push(await sides[i]!(requests[i]!));
+    for (const i of round % 2 === 0 ? ([0, 1] as const) : ([1, 0] as const)) samples[i].push(await runSide(i));
     noise.push(measured.share());
   }
+  const micros = pids.map((pid, i) => ((processorSeconds(pid) - secondsBefore[i]!) * 1e6) / (rounds * requests[0]!));
+  const sum = micros.reduce((a, b) => a + b);
+  timeRows.push([name, ...micros.map(each => `${each.toFixed(0)} µs, ${percent(each / sum)}`)]);
   const rates = samples.map(side => side.map(({ requestsPerSecond }) => requestsPerSecond));
   const p99s = samples.map(side => side.map(({ p99Ms }) => p99Ms));
   const ratio = pairwiseRatio(rates[0]!, rates[1]!);
@@ -72,18 +87,19 @@ for (const { name, ours, theirs } of OPERATIONS) {
     `${median(p99s[1]!).toFixed(1)} ms`,
     percent(median(noise)),
   ]);
-  results[name] = { coterie: samples[0], etcd: samples[1], noise };
+  results[name] = { coterie: samples[0], etcd: samples[1], noise, micros };
 }
 const headings = ['', 'coterie a second', 'etcd a second', 'ratio', 'p99', 'p99 of etcd', 'other programs'];
+const times = markdownTable(['processor time a request', 'leader', 'follower', 'follower'], timeRows);
 process.stdout.write(
-  `\n${markdownTable(headings, rows)}\n\n\`${commandLine('bench:strong')}\`: ${rounds} rounds. ${machineLine(machine)}\n`,
+  `\n${markdownTable(headings, rows)}\n\n${times}\n\n\`${commandLine('bench:strong')}\`: ${rounds} rounds. ${machineLine(machine)}\n`,
 );
 writeJson('strong', flags.json, { command: commandLine('bench:strong'), machine, results });
 await Promise.all([coterie.stop(), etcd.stop()]);
 process.exit(0);
 
-/** The client port of the node that leads the keyspace, as soon as there is one. */
-async function leaderOf({ servers }: Contestant): Promise<number> {
+/** The node that leads the keyspace, as soon as there is one. */
+async function leaderOf({ servers }: Contestant): Promise<ServerProcess> {
   let leader: ServerProcess | undefined;
   await untilReady(servers[0]!, async () => {
     const [group] = (await command(servers[0]!, 'COTERIE', 'GROUPS')) as unknown[][];
@@ -91,5 +107,5 @@ async function leaderOf({ servers }: Contestant): Promise<number> {
     leader = servers.find(server => server.name === `coterie ${name}`);
     return leader !== undefined;
   });
-  return leader!.port;
+  return leader!;
 }
