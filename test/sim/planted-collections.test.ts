@@ -40,13 +40,13 @@ const CRASHES = { faults: { ...NO_FAULTS, crash: 30 } };
 describe('the simulator catches, in collections of strong keyspaces,', () => {
   it('a large list that has lost an element in a copy of the state: the digests of the replicas differ', () => {
     plantInCopies(list => list.remove(0, 1));
-    expectCaught(2, CRASHES, 'failed', REPLICAS_DIFFER);
+    expectCaught(3, CRASHES, 'failed', REPLICAS_DIFFER);
   });
 
   it('a large list that has another element in a copy of the state, also without the digests', () => {
     plantInCopies(list => list.set(0, Buffer.from('other')));
     plant(StateDigests.prototype, 'differFrom', { value: () => false });
-    expectCaught(3, CRASHES);
+    expectCaught(6, CRASHES);
   });
 
   it('a client that waits for elements and is told that there are none, although there are', () => {

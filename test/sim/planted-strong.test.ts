@@ -21,7 +21,7 @@ describe('the simulator catches, in strong keyspaces,', () => {
     };
     plant(ReadIndex.prototype, 'takeConfirmed', { value: hasty });
     plant(Replication.prototype, 'checkQuorum', { value: () => true });
-    expectCaught(7, { ...STRINGS, faults: { ...NO_FAULTS, partition: 60 } });
+    expectCaught(13, { ...STRINGS, faults: { ...NO_FAULTS, partition: 60 } });
   });
 
   it("a read before the leader's first own commit", () => {
@@ -44,6 +44,6 @@ describe('the simulator catches, in strong keyspaces,', () => {
       return snapshotMeta.call(this, Math.max(this.log.snapshot.index, index - 3));
     };
     plant(Raft.prototype, 'snapshotMeta', { value: older });
-    expectCaught(3, STRINGS, 'failed', REPLICAS_DIFFER);
+    expectCaught(1, STRINGS, 'failed', REPLICAS_DIFFER);
   });
 });
