@@ -7,6 +7,8 @@ const COLLECTION_COMMANDS = {
   LPUSH: 'LPUSH bench:list value',
   RPOP: 'RPOP bench:list',
   ZADD: 'ZADD bench:zset __rand_int__ member:__rand_int__',
+  ZINCRBY: 'ZINCRBY bench:zset 1 member:__rand_int__',
+  ZRANGE: 'ZRANGE bench:zset 0 9 REV WITHSCORES',
 } as const;
 
 export type CollectionCommand = keyof typeof COLLECTION_COMMANDS;

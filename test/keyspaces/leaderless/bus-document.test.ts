@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../src/clock/actors.ts';
 import { EMPTY_DIGEST } from '../../../src/digest/contribution.ts';
+import { nameOf } from '../../../src/keyspaces/fields/field-names.ts';
 import { slotOf } from '../../../src/lib/slots.ts';
 import { encodeControl } from '../../../src/node/control-messages.ts';
 import {
@@ -12,6 +13,7 @@ import {
   CollectionReply,
 } from '../../../src/wire/collection-messages.ts';
 import { ConvergenceReply, ConvergenceRequest } from '../../../src/wire/convergence-messages.ts';
+import { CompareFields, DifferingFields } from '../../../src/wire/field-messages.ts';
 import { Flushed, LatestStampReply, LatestStampRequest } from '../../../src/wire/flush-messages.ts';
 import { ForwardMessages } from '../../../src/wire/forward-messages.ts';
 import { FallbackRequest, Hinted, HintHandover } from '../../../src/wire/hint-messages.ts';
@@ -50,6 +52,7 @@ const dot = { actor: n1, stamp: 4096 };
 const record = { dot, value, vector: new Map(), expiry: undefined };
 const entry = { slot: 12_706, hash: 9, dot, expiryDot: undefined };
 const seen = { actor: n1, stamp: 4096, expiryStamp: 4096, goneAtMs: Number.POSITIVE_INFINITY };
+const call = { isWrite: false, protocol: 2, args: [Buffer.from('HLEN'), key] } as const;
 const set = { kind: 'set', value, expiry: 0, condition: 'always', returnBefore: false } as const;
 
 /** The example of each message. An encoder reuses its buffer, so each message is encoded on demand. */
@@ -94,6 +97,21 @@ const EXAMPLES: Readonly<Record<string, () => Encoded>> = {
     }),
   'session reply': () =>
     forward.encodeReply(7, { status: 'written', applied: true, before: undefined, seen: { version: seen } }, 0),
+  'forward of a call': () =>
+    forward.encodeForward(7, n1, 1, { kind: 'call', db: 0, slot, key, need: 1, readNeed: 1, ...call }),
+  'reply to a call': () =>
+    forward.encodeReply(7, { status: 'replied', reply: Buffer.from(':1\r\n'), expiryAtMs: 0 }, 0),
+  'read reply with fields': () =>
+    replica.encodeReadReply({
+      id: 7,
+      rebuilding: false,
+      status: 'absent',
+      record: undefined,
+      fields: { digest: [1, 2], type: 'set' },
+    }),
+  'compare fields': () => layouts.encode(CompareFields, { id: 7, epoch: 1, db: 1, key, digests: [[1, 2]] }),
+  'differing fields': () =>
+    layouts.encode(DifferingFields, { id: 7, buckets: [0], fields: [{ name: nameOf('set', value), digest: [1, 2] }] }),
   largeValueNotice: () => replica.encodeLargeValueNotice({ answers: 'read', id: 7, bytes: 1 << 20 }),
   fallback: () => layouts.encode(FallbackRequest, { id: 7, replicas: 6, epoch: 1, db: 4, key, record }),
   hint: () => layouts.encode(HintHandover, { id: 7, epoch: 1, db: 0, key, record }),
