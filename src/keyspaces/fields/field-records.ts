@@ -1,9 +1,11 @@
 import { wallMsOf } from '../../clock/hybrid-clock.ts';
 import { clientKeyOf, fieldKeyOf, nameIn } from '../../lib/field-key.ts';
+import { keyName } from '../../lib/key-name.ts';
 import { slotOf } from '../../lib/slots.ts';
 import type { FieldObserver } from '../../store/field-observer.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../store/record-store.ts';
 import { MERGING_TYPES, type MergingType } from '../../store/value-type.ts';
+import { FieldBuckets, MOST_BUCKETS } from './field-buckets.ts';
 import { FieldIndex } from './field-index.ts';
 import { cutOf, typeOfName } from './field-names.ts';
 import { type LiveRecord, Tally } from './tally.ts';
@@ -29,6 +31,9 @@ export interface Shown {
 
 export const NOTHING_SHOWN: Shown = { type: undefined, size: 0, cutMs: 0, hidesFields: false };
 
+/** For so many large collections the buckets are kept. Those of 10,000 fields take 3 MB. */
+const MAX_KEPT_BUCKETS = 8;
+
 /** Is told of the changes of fields, within the calls that make them. */
 export interface FieldListener {
   /** @param value undefined if the field has none now. */
@@ -43,6 +48,8 @@ export class FieldRecords implements FieldObserver {
   readonly #listener: FieldListener;
   /** Most keyspaces never have a field. */
   #index: FieldIndex | undefined;
+  /** By `keyName`, the latest last. Replicas compare a collection all the time while several of them write to it. */
+  readonly #buckets = new Map<string, FieldBuckets>();
   /** The record that is being changed: whether there was one, and what it counted for. */
   #before: { readonly live: LiveRecord | undefined } | undefined;
 
@@ -70,6 +77,23 @@ export class FieldRecords implements FieldObserver {
       const hash = this.#store.hashOf(fieldKey);
       return { name, fieldKey, hash, ref: this.#store.find(slot, hash, fieldKey) };
     });
+  }
+
+  /** They may follow later changes. */
+  bucketsOf(key: Buffer, count: number): FieldBuckets {
+    if (count !== MOST_BUCKETS) return this.#makeBuckets(key, count);
+    const text = keyName(key);
+    const buckets = this.#buckets.get(text) ?? this.#makeBuckets(key, count);
+    this.#buckets.delete(text);
+    if (this.#buckets.size === MAX_KEPT_BUCKETS) this.#buckets.delete(this.#buckets.keys().next().value!);
+    this.#buckets.set(text, buckets);
+    return buckets;
+  }
+
+  #makeBuckets(key: Buffer, count: number): FieldBuckets {
+    const buckets = new FieldBuckets(count);
+    for (const { name, hash, ref } of this.liveOf(key)) buckets.set(name, hash, this.#store.digestOf(hash, ref));
+    return buckets;
   }
 
   /**
@@ -133,17 +157,20 @@ export class FieldRecords implements FieldObserver {
     if (live === undefined && before?.live !== undefined) this.#index.setName(key, name, false);
     this.#index.put(key, tally);
     if (live !== undefined && before?.live === undefined) this.#index.setName(key, name, true);
+    if (this.#buckets.size > 0) this.#buckets.get(keyName(key))?.set(name, hash, live?.digest);
     this.#listener.fieldChanged(key, name, value);
   }
 
   slotDropped(slot: number): void {
     if (!this.#index?.entries.slots.has(slot)) return;
     this.#index.dropSlot(slot);
+    this.#buckets.clear();
     this.#listener.fieldsDropped();
   }
 
   cleared(): void {
     this.#index = undefined;
+    this.#buckets.clear();
     this.#listener.fieldsDropped();
   }
 

@@ -46,6 +46,10 @@ describe('at quorums a node that has missed acknowledged writes', () => {
     nodes.client('n1', 'SELECT 1', `HSET h ${pairs(3_000)}`);
     const client = missedByN3(nodes, 'HSET h new 1');
     expect(nodes.bytesSentBy(() => expect(client.call('HLEN h')).toBe(':3001'))).toBeLessThan(5_000);
+    // Both have kept their buckets.
+    const again = missedByN3(nodes, 'HDEL h f7 new', 'HSET h f8 other');
+    expect(nodes.bytesSentBy(() => expect(again.call('HLEN h')).toBe(':2999'))).toBeLessThan(8_000);
+    expect(plain(again.call('HGET h f8'))).toBe('other');
   });
 });
 

@@ -16,6 +16,7 @@ import {
   CollectionReply,
 } from '../../../src/wire/collection-messages.ts';
 import { ConvergenceReply, ConvergenceRequest } from '../../../src/wire/convergence-messages.ts';
+import { CompareFields, DifferingFields } from '../../../src/wire/field-messages.ts';
 import { Flushed, LatestStampReply, LatestStampRequest } from '../../../src/wire/flush-messages.ts';
 import { FallbackRequest, Hinted, HintHandover } from '../../../src/wire/hint-messages.ts';
 import { decodeJoinedWrites, JoinedReadWriter, JoinedWritesWriter } from '../../../src/wire/joined-messages.ts';
@@ -69,6 +70,9 @@ const DECODERS: readonly (readonly [string, Decode])[] = [
   ['latestStamp', input => layouts.into.decode(LatestStampRequest, input)],
   ['latestStampReply', input => layouts.into.decode(LatestStampReply, input)],
   ['flushed', input => layouts.into.decode(Flushed, input)],
+  ['forward of a call', input => forward.into.decodeForward(input)],
+  ['compare fields', input => layouts.into.decode(CompareFields, input)],
+  ['differing fields', input => layouts.into.decode(DifferingFields, input)],
 ];
 
 /** The decoded message or its MalformedMessageError. Any other error is thrown. */
@@ -182,6 +186,9 @@ const samples = (): readonly Buffer[] => {
     () => layouts.out.encode(LatestStampRequest, { id: 1, epoch: 1, db: 1 }),
     () => layouts.out.encode(LatestStampReply, { id: 1, stamp: 7, counts: true }),
     () => layouts.out.encode(Flushed, { db: 1, wantsAnswer: true, flush: RECORD.dot }),
+    () => forward.out.encodeForward(1, 0, 1, { ...set, kind: 'call', isWrite: true, protocol: 3, args: [KEY, KEY] }),
+    () => layouts.out.encode(CompareFields, { id: 1, epoch: 1, db: 1, key: KEY, digests: [[1, 2]] }),
+    () => layouts.out.encode(DifferingFields, { id: 1, buckets: [3], fields: [{ name: KEY, digest: [1, 2] }] }),
   ];
   return copies.map(encode => Buffer.from(encode().head));
 };

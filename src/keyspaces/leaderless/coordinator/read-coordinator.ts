@@ -20,12 +20,13 @@ import { isSameVersion, type KnownVersion, versionHeld, versionOf } from '../../
 import type { JoinedMessages } from '../../../wire/joined-messages.ts';
 import { MessageType } from '../../../wire/message-type.ts';
 import type { FieldsSummary, ReplicaReadReply } from '../../../wire/replica-messages.ts';
+import { isSameDigest } from '../../fields/field-buckets.ts';
 import { collectionTime } from '../../fields/merging-collections.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { ReadQuorum } from '../keyspace/quorum.ts';
 import { applyForReader, firstOperationId, type ReplicationContext } from '../keyspace/replication-context.ts';
 import { bestToAsk } from './best-to-ask.ts';
-import { FieldComparisons, type FieldsWanted, isSameDigest, type OtherFields, summaryOf } from './field-comparisons.ts';
+import { FieldComparisons, type FieldsWanted, type OtherFields, summaryOf } from './field-comparisons.ts';
 import { type ClientRead, JoinedReads } from './joined-reads.ts';
 import { remedyFor } from './remedy.ts';
 import { NEWER_ELSEWHERE, type WriteCoordinator } from './write-coordinator.ts';

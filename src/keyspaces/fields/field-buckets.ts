@@ -1,0 +1,73 @@
+import type { Digest } from '../../digest/contribution.ts';
+import { keyName } from '../../lib/key-name.ts';
+
+/** A field that has a value, and the digest of its version. */
+export interface FieldVersion {
+  readonly name: Uint8Array;
+  readonly digest: Digest;
+}
+
+/** So many buckets has a large collection. */
+export const MOST_BUCKETS = 256;
+
+/** A bucket has at most some 40 fields. */
+export function bucketCountFor(fields: number): number {
+  if (fields <= 32) return 1;
+  return fields <= 512 ? 16 : MOST_BUCKETS;
+}
+
+/** The fields of a collection, divided by their hashes. Two replicas compare the digests of the buckets, and then a few fields. */
+export class FieldBuckets {
+  /** By `keyName` of the fields' names. */
+  readonly #buckets: readonly Map<string, FieldVersion>[];
+  readonly #words: Uint32Array;
+
+  constructor(count: number) {
+    this.#buckets = Array.from({ length: count }, () => new Map());
+    this.#words = new Uint32Array(2 * count);
+  }
+
+  get digests(): readonly Digest[] {
+    return this.#buckets.map((_, bucket) => [this.#words[2 * bucket]!, this.#words[2 * bucket + 1]!]);
+  }
+
+  /** @param hash that of the field's record. @param digest undefined if the field has no value. */
+  set(name: Uint8Array, hash: number, digest: Digest | undefined): void {
+    const bucket = hash % this.#buckets.length;
+    const fields = this.#buckets[bucket]!;
+    const text = keyName(name);
+    for (const toggled of [fields.get(text)?.digest, digest]) {
+      this.#words[2 * bucket]! ^= toggled?.[0] ?? 0;
+      this.#words[2 * bucket + 1]! ^= toggled?.[1] ?? 0;
+    }
+    if (digest === undefined) fields.delete(text);
+    else fields.set(text, { name: Buffer.from(name), digest });
+  }
+
+  /** The buckets for which another replica has other digests, and the fields in them. */
+  differingFrom(digests: readonly Digest[]): Differing {
+    const buckets = this.digests.flatMap((digest, bucket) => (isSameDigest(digest, digests[bucket]) ? [] : bucket));
+    return { buckets, fields: buckets.flatMap(bucket => [...this.#buckets[bucket]!.values()]) };
+  }
+
+  /** The names of the fields that only one of the two replicas has, or that they have in different versions. */
+  unmatchedIn({ buckets, fields }: Differing): readonly Uint8Array[] {
+    const unmatched = new Map(buckets.flatMap(bucket => [...(this.#buckets[bucket] ?? [])]));
+    for (const field of fields) {
+      const text = keyName(field.name);
+      if (isSameDigest(field.digest, unmatched.get(text)?.digest)) unmatched.delete(text);
+      else unmatched.set(text, field);
+    }
+    return [...unmatched.values()].map(({ name }) => name);
+  }
+}
+
+/** What a replica answers to the digests of another. */
+export interface Differing {
+  readonly buckets: readonly number[];
+  readonly fields: readonly FieldVersion[];
+}
+
+export function isSameDigest(a: Digest | undefined, b: Digest | undefined): boolean {
+  return a?.[0] === b?.[0] && a?.[1] === b?.[1];
+}
