@@ -139,8 +139,10 @@ export class FieldIndex implements CollectionRecords {
 
   #putNames(key: Buffer, names: Buffer): void {
     const ref = this.#find(key);
-    const tally = this.entries.valueInPlace(ref).subarray(0, TALLY_BYTES);
-    this.#putValue(key, Buffer.concat([tally, names]), this.entries.expiryAtMs(ref));
+    const held = this.entries.valueInPlace(ref);
+    // The root of a tree stays the same.
+    if (names.compare(held, TALLY_BYTES) === 0) return;
+    this.#putValue(key, Buffer.concat([held.subarray(0, TALLY_BYTES), names]), this.entries.expiryAtMs(ref));
   }
 
   #putValue(key: Buffer, value: Buffer, dueAtMs: number): RecordRef {

@@ -16,6 +16,10 @@ import { MERGING_TYPES, type MergingType } from '../../store/value-type.ts';
 
 export const EXPIRY_NAME = Buffer.of(0);
 
+export function isExpiryName(name: Uint8Array): boolean {
+  return name.length === 1 && name[0] === 0;
+}
+
 export function nameOf(type: MergingType, field: Uint8Array): Buffer {
   const name = Buffer.allocUnsafe(1 + field.length);
   name[0] = 1 + MERGING_TYPES.indexOf(type);

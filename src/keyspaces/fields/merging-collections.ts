@@ -157,6 +157,7 @@ export class MergingCollections implements FieldListener {
     const isOfCollection = mutation.kind === 'expire' && before?.type !== undefined;
     if (isOfCollection && (mutation.atMs === NEVER || mutation.atMs > nowMs))
       return [expiryChangeOf(key, { atMs: mutation.atMs, cutMs: shown.cutMs }, nowMs)];
+    this.#cache?.drop(key);
     const deletions = this.#fieldsOf(key).map(({ fieldKey }) => deletionOf(fieldKey));
     return isOfCollection ? deletions : [{ key, mutation }, ...deletions];
   }

@@ -3,7 +3,7 @@ import { fieldKeyOf, isFieldKey, nameIn } from '../../lib/field-key.ts';
 import { unitsIn } from '../../store/counter.ts';
 import type { Mutation } from '../../store/mutation.ts';
 import { DELETED, NEVER } from '../../store/record.ts';
-import { EXPIRY_NAME, type KeyExpiry, valueOfExpiry } from './field-names.ts';
+import { EXPIRY_NAME, isExpiryName, type KeyExpiry, valueOfExpiry } from './field-names.ts';
 
 /** A change of one record: that of a field, of a collection's expiry, or of the key itself. */
 export interface RecordChange {
@@ -51,5 +51,5 @@ export function bytesAddedBy(changes: readonly RecordChange[]): number | undefin
 }
 
 function isOfExpiry(key: Uint8Array): boolean {
-  return isFieldKey(key) && EXPIRY_NAME.equals(nameIn(key));
+  return isFieldKey(key) && isExpiryName(nameIn(key));
 }

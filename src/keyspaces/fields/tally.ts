@@ -2,7 +2,7 @@ import { type Stamp, wallMsOf } from '../../clock/hybrid-clock.ts';
 import type { Digest } from '../../digest/contribution.ts';
 import { NEVER } from '../../store/record.ts';
 import { MERGING_TYPES } from '../../store/value-type.ts';
-import { EXPIRY_NAME, expiryIn, type KeyExpiry, NO_EXPIRY, typeOfName } from './field-names.ts';
+import { expiryIn, isExpiryName, type KeyExpiry, NO_EXPIRY, typeOfName } from './field-names.ts';
 
 /** A record with a value, as it counts in a tally. */
 export interface LiveRecord {
@@ -10,10 +10,12 @@ export interface LiveRecord {
   readonly bytes: number;
 }
 
-const WORDS = ['records', 'hash', 'set', 'zset', 'digestLow', 'digestHigh', 'hasExpiry', 'hasPassed'] as const;
-const DOUBLES = ['bytes', 'newest', 'firstWriteMs', 'lastWriteMs', 'atMs', 'cutMs'] as const;
+export const TALLY_BYTES = 80;
 
-export const TALLY_BYTES = 4 * WORDS.length + 8 * DOUBLES.length;
+/** The bytes of a tally are not aligned in the store, so they are copied here. */
+const BYTES = Buffer.alloc(TALLY_BYTES);
+const WORDS = new Uint32Array(BYTES.buffer, 0, 8);
+const DOUBLES = new Float64Array(BYTES.buffer, 32, 6);
 
 /** What the records of one collection add up to. With it most questions about the key need no look at its fields. */
 export class Tally implements KeyExpiry {
@@ -39,15 +41,38 @@ export class Tally implements KeyExpiry {
   cutMs = 0;
 
   static read(bytes: Buffer): Tally {
+    bytes.copy(BYTES, 0, 0, TALLY_BYTES);
     const tally = new Tally();
-    for (const [i, name] of WORDS.entries()) tally[name] = bytes.readUInt32LE(4 * i);
-    for (const [i, name] of DOUBLES.entries()) tally[name] = bytes.readDoubleLE(4 * WORDS.length + 8 * i);
+    tally.records = WORDS[0]!;
+    tally.hash = WORDS[1]!;
+    tally.set = WORDS[2]!;
+    tally.zset = WORDS[3]!;
+    tally.digestLow = WORDS[4]!;
+    tally.digestHigh = WORDS[5]!;
+    tally.hasExpiry = WORDS[6]!;
+    tally.hasPassed = WORDS[7]!;
+    tally.bytes = DOUBLES[0]!;
+    tally.newest = DOUBLES[1]!;
+    tally.firstWriteMs = DOUBLES[2]!;
+    tally.lastWriteMs = DOUBLES[3]!;
+    tally.atMs = DOUBLES[4]!;
+    tally.cutMs = DOUBLES[5]!;
     return tally;
   }
 
   write(bytes: Buffer): void {
-    for (const [i, name] of WORDS.entries()) bytes.writeUInt32LE(this[name], 4 * i);
-    for (const [i, name] of DOUBLES.entries()) bytes.writeDoubleLE(this[name], 4 * WORDS.length + 8 * i);
+    WORDS.set([
+      this.records,
+      this.hash,
+      this.set,
+      this.zset,
+      this.digestLow,
+      this.digestHigh,
+      this.hasExpiry,
+      this.hasPassed,
+    ]);
+    DOUBLES.set([this.bytes, this.newest, this.firstWriteMs, this.lastWriteMs, this.atMs, this.cutMs]);
+    bytes.set(BYTES);
   }
 
   get fields(): number {
@@ -79,7 +104,7 @@ export class Tally implements KeyExpiry {
   }
 
   add(name: Uint8Array, record: LiveRecord, stamp: Stamp, value: Buffer): void {
-    if (EXPIRY_NAME.equals(name)) this.#setExpiry(expiryIn(value), 1);
+    if (isExpiryName(name)) this.#setExpiry(expiryIn(value), 1);
     else {
       const writeMs = wallMsOf(stamp);
       this.firstWriteMs = this.fields === 0 ? writeMs : Math.min(this.firstWriteMs, writeMs);
@@ -89,7 +114,7 @@ export class Tally implements KeyExpiry {
   }
 
   remove(name: Uint8Array, record: LiveRecord): void {
-    if (EXPIRY_NAME.equals(name)) this.#setExpiry(NO_EXPIRY, 0);
+    if (isExpiryName(name)) this.#setExpiry(NO_EXPIRY, 0);
     this.#count(name, record, -1);
   }
 
