@@ -28,6 +28,7 @@ export class FieldIndex implements CollectionRecords {
   readonly #surplusIn = new Int32Array(SLOT_COUNT);
   #surplus = 0;
   #expiringCount = 0;
+  #expiredBytes = 0;
 
   /** @param store that of the keyspace. */
   constructor(store: RecordStore) {
@@ -55,6 +56,11 @@ export class FieldIndex implements CollectionRecords {
   /** Collections with an expiry that is to come. */
   get expiringCount(): number {
     return this.#expiringCount;
+  }
+
+  /** Bytes of the records of collections that have expired. */
+  get expiredBytes(): number {
+    return this.#expiredBytes;
   }
 
   /** A copy; undefined if the key has no records of fields. */
@@ -155,6 +161,7 @@ export class FieldIndex implements CollectionRecords {
     this.#surplusIn[slot]! += surplus;
     this.#surplus += surplus;
     if (tally.isExpiring) this.#expiringCount += change;
+    if (tally.hasPassed && !tally.isCounted) this.#expiredBytes += change * tally.bytes;
   }
 
   #find(key: Uint8Array): RecordRef {

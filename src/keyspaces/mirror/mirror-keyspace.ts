@@ -78,7 +78,7 @@ export class MirrorKeyspace {
 
   /** Whether tombstones cost more than a member that is away is worth. */
   get hasTooManyTombstones(): boolean {
-    return hasTooManyTombstones(this.store, this.policy.maxMemoryBytes);
+    return hasTooManyTombstones(this, this.policy.maxMemoryBytes);
   }
 
   /** False while this node gets all keys from another one. */

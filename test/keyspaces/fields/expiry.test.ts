@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { EVENTUAL } from '../leaderless/test-network.ts';
 import { MergingNodes, pairs } from './merging-nodes.ts';
 
 describe.each([0, 2])('the expiry of a collection in database %i', db => {
@@ -73,4 +74,14 @@ describe.each([0, 2])('the expiry of a collection in database %i', db => {
     }
     expect(sums).toContain(':1');
   });
+});
+
+it('expired fields that wait for a member count as tombstones do', () => {
+  const nodes = new MergingNodes(3, { keyspaces: [{ ...EVENTUAL, maxMemoryBytes: 100_000 }] });
+  nodes.client('n1', `HSET h ${pairs(1_000)}`, 'PEXPIRE h 500');
+  nodes.disconnect('n3');
+  const { cluster } = nodes.nodes.get('n1')!;
+  expect(cluster!.hasTooManyTombstones).toBe(false);
+  nodes.advance(1_000);
+  expect(cluster!.hasTooManyTombstones).toBe(true);
 });

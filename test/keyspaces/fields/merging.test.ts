@@ -127,6 +127,19 @@ describe.each([0, 1, 2])('collections in database %i', db => {
     }
   });
 
+  it('have their keyspace events once, and tell a client that caches them', () => {
+    const nodes = new MergingNodes(4);
+    for (const node of nodes.nodes.values()) node.keyspaceEvents.select('Kgh');
+    const subscriber = nodes.client('n2', `SUBSCRIBE __keyspace@${db}__:h`);
+    const writer = nodes.client('n1', `SELECT ${db}`, 'HSET h a 1');
+    nodes.advance(1_000);
+    const reader = nodes.client('n4', `SELECT ${db}`, 'HELLO 3', 'CLIENT TRACKING on', 'HGET h a');
+    writer.call('HDEL h a');
+    nodes.advance(1_000);
+    expect(subscriber.received().match(/\b(?:hset|hdel|del)\b/g)).toEqual(['hset', 'hdel', 'del']);
+    expect(plain(reader.received())).toBe('>2 invalidate h');
+  });
+
   it('leave nothing behind when they are deleted', () => {
     const nodes = new MergingNodes();
     nodes.client('n1', `SELECT ${db}`, `HSET h ${pairs(300)}`, 'HINCRBY h n 1', 'EXPIRE h 100', 'PERSIST h', 'DEL h');

@@ -266,7 +266,7 @@ export class Keyspace {
 
   /** Whether tombstones cost more than a member that is down is worth. */
   get hasTooManyTombstones(): boolean {
-    return hasTooManyTombstones(this.store, this.policy.maxMemoryBytes);
+    return hasTooManyTombstones(this, this.policy.maxMemoryBytes);
   }
 
   /** Whether a record from another replica can be stored. The policy's memory limit does not apply to it. */
