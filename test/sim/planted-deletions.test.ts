@@ -1,6 +1,6 @@
 import { describe, test } from 'vitest';
 import { Coordinator } from '../../src/keyspaces/leaderless/coordinator/coordinator.ts';
-import { type ReadContinuation, ReadCoordinator } from '../../src/keyspaces/leaderless/coordinator/read-coordinator.ts';
+import { ReadCoordinator } from '../../src/keyspaces/leaderless/coordinator/read-coordinator.ts';
 import { FallbackReplica } from '../../src/keyspaces/leaderless/hinted-handoff/fallback-replica.ts';
 import { LeaderlessEngine } from '../../src/keyspaces/leaderless/leaderless-engine.ts';
 import { CollectionBatch } from '../../src/keyspaces/leaderless/tombstones/collection-batch.ts';
@@ -56,10 +56,10 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
 
   test('a DEL that stamps nothing where the key was absent', () => {
     const { read } = ReadCoordinator.prototype;
-    const here: typeof read = function (this: ReadCoordinator, keyspace, operation, purpose, done) {
+    const here: typeof read = function (this: ReadCoordinator, keyspace, operation, purpose, done, startedMs) {
       const isAbsent = purpose === 'removal' && this.liveHere(keyspace, operation.slot, operation.key) === undefined;
-      if (!isAbsent) return read.call(this, keyspace, operation, purpose, done);
-      return (done as ReadContinuation)({ status: 'found', reason: '', everyReplicaAnswered: true });
+      if (!isAbsent) return read.call(this, keyspace, operation, purpose, done, startedMs);
+      return done({ status: 'found', reason: '', everyReplicaAnswered: true });
     };
     plant(ReadCoordinator.prototype, 'read', { value: here });
     expectCaught('stale-read', { seed: 18, workload: 'deletes' });

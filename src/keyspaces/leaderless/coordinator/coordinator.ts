@@ -19,7 +19,8 @@ import { FallbackRequests } from '../hinted-handoff/fallback-requests.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
-import { failureOf, ReadCoordinator, type ReadResult } from './read-coordinator.ts';
+import type { ReadResult } from './pending-read.ts';
+import { failureOf, ReadCoordinator } from './read-coordinator.ts';
 import { WriteCoordinator } from './write-coordinator.ts';
 
 /** Passes an operation that has changed nothing yet to a node that may run it. */

@@ -12,7 +12,7 @@ import { MessageType } from '../../../wire/message-type.ts';
 import type { RecordCodec } from '../../../wire/record-codec.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { firstOperationId, type ReplicationContext } from '../keyspace/replication-context.ts';
-import { bestToAsk, isReady } from './best-to-ask.ts';
+import { isBetterToAsk, isReady } from './best-to-ask.ts';
 
 /** The most reads in a message, and about how many bytes: so it is short and passes large values. */
 const MAX_READS = 512;
@@ -178,8 +178,11 @@ export class JoinedReads {
    */
   #peerFor(owners: readonly Peer[]): Peer | undefined {
     for (const peer of owners) if (this.#next.get(peer)?.batch !== undefined && isReady(peer)) return peer;
-    const peer = owners[bestToAsk(owners, 0, this.#context.clock.monotonicMs())];
-    return peer !== undefined && isReady(peer) && this.#context.supports(peer, 'joined') ? peer : undefined;
+    const nowMs = this.#context.clock.monotonicMs();
+    let best: Peer | undefined;
+    for (const peer of owners)
+      if (!peer.isSelf && (best === undefined || isBetterToAsk(peer, best, nowMs))) best = peer;
+    return best !== undefined && isReady(best) && this.#context.supports(best, 'joined') ? best : undefined;
   }
 
   #join(peer: Peer, read: WaitingRead): void {

@@ -86,31 +86,3 @@ export class WriteQuorum {
     return other === undefined ? 0 : other.need - bitsIn(acknowledged & ~other.onlyOwners);
   }
 }
-
-/**
- * Counts the answers to one read.
- *
- * - A replica that has the record, or says that it has nothing, answers.
- * - A rebuilding replica may have forgotten a write that it acknowledged. Its record is used, but its answer does not
- *   count.
- */
-export class ReadQuorum {
-  readonly need: number;
-  #answered = 0;
-
-  constructor(need: number) {
-    this.need = need;
-  }
-
-  get answered(): number {
-    return this.#answered;
-  }
-
-  get reached(): boolean {
-    return this.#answered >= this.need;
-  }
-
-  add(rebuilding: boolean): void {
-    if (!rebuilding) this.#answered++;
-  }
-}

@@ -1,6 +1,5 @@
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ReadQuorum, WriteQuorum } from '../../../../src/keyspaces/leaderless/keyspace/quorum.ts';
+import { WriteQuorum } from '../../../../src/keyspaces/leaderless/keyspace/quorum.ts';
 import { resolveCount } from '../../../../src/lib/replica-count.ts';
 
 describe('A number of replicas', () => {
@@ -100,19 +99,5 @@ describe('A write quorum', () => {
     quorum.restart();
     quorum.add(1, false);
     expect([quorum.missing, quorum.reached]).toEqual([1, false]);
-  });
-});
-
-describe('A read quorum', () => {
-  it('is reached by R answers of replicas that are not rebuilding, in any order', () => {
-    const pendingSlots = fc.array(fc.boolean(), { maxLength: 8 });
-    fc.assert(
-      fc.property(fc.integer({ min: 1, max: 5 }), pendingSlots, (need, rebuilding) => {
-        const quorum = new ReadQuorum(need);
-        for (const each of rebuilding) quorum.add(each);
-        const whole = rebuilding.filter(each => !each).length;
-        expect([quorum.answered, quorum.reached]).toEqual([whole, whole >= need]);
-      }),
-    );
   });
 });

@@ -1,0 +1,42 @@
+/**
+ * The answer to the read of a key has a digest of the key's fields. If that differs from this node's, the fields that differ
+ * are read, too, each like a key of its own. `FieldComparisons` finds them.
+ */
+import { forEachAtOnce } from '../../../lib/at-once.ts';
+import { isSameDigest } from '../../fields/field-buckets.ts';
+import type { ReplicationContext } from '../keyspace/replication-context.ts';
+import { type OtherFields, summaryOf } from './field-comparisons.ts';
+import { type KeyRead, MOVED, type PendingRead, type ReadContinuation, type ReadResult } from './pending-read.ts';
+import type { ReadPurpose } from './read-quorum.ts';
+
+/** The most fields of a key that are read at a time. */
+const MAX_FIELD_READS = 1_000;
+
+/** Notes an owner whose fields are neither those that this node had when the read began, nor those that it has now. */
+export function noteFields(context: ReplicationContext, read: PendingRead, answer: OtherFields): void {
+  const { keyspace, slot, key } = read.here;
+  const digest = answer.summary?.digest;
+  if (isSameDigest(digest, read.knownFields) || !context.supports(answer.peer, 'fields')) return;
+  if (isSameDigest(digest, summaryOf(context, keyspace, slot, key)?.digest)) return;
+  read.otherFields = [...read.otherFields.filter(({ peer }) => peer !== answer.peer), answer];
+}
+
+/** Reads the fields, and ends the read with the first failure among them, or else with the result of the key itself. */
+export function readFields(
+  { here: { keyspace, slot }, request, quorum, done }: PendingRead,
+  ofKey: ReadResult,
+  fieldKeys: readonly Buffer[],
+  readKey: (request: KeyRead, purpose: ReadPurpose, done: ReadContinuation) => void,
+): void {
+  const purpose = quorum.need === 1 ? 'newest' : 'value';
+  let failure: ReadResult | undefined;
+  const readOne = (key: Buffer, next: () => void): void => {
+    if (!keyspace.placement.isHeldHere(slot)) failure ??= MOVED;
+    if (failure !== undefined) return next();
+    readKey({ slot, key, need: request.need }, purpose, ofField => {
+      if (ofField.status !== 'found') failure ??= ofField;
+      next();
+    });
+  };
+  forEachAtOnce(fieldKeys, MAX_FIELD_READS, readOne, () => done(failure ?? { ...ofKey, didFieldsDiffer: true }));
+}

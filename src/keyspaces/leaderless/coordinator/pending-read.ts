@@ -1,0 +1,106 @@
+import type { Digest } from '../../../digest/contribution.ts';
+import { resolveCount } from '../../../lib/replica-count.ts';
+import type { ReadOfKey } from '../../../store/operation.ts';
+import type { Found } from '../../../store/outcome.ts';
+import { NO_RECORD, type RecordRef } from '../../../store/record-store.ts';
+import { type KnownVersion, versionHeld } from '../../../store/versions.ts';
+import { collectionTime } from '../../fields/merging-collections.ts';
+import type { Keyspace } from '../keyspace/keyspace.ts';
+import type { ReplicationContext } from '../keyspace/replication-context.ts';
+import type { FieldsWanted, OtherFields } from './field-comparisons.ts';
+import { type Merged, type ReadPurpose, ReadQuorum } from './read-quorum.ts';
+
+/** What to read, and with which R. */
+export type KeyRead = Pick<ReadOfKey, 'slot' | 'key' | 'need' | 'session'> & { readonly fields?: FieldsWanted };
+
+/**
+ * The result of a read. `found`: the newest version, if there is any, is in this node's store. `moved`: this node no
+ * longer owns the slot, so another one has to read. `stale`: the client's session has seen a newer one.
+ */
+export interface ReadResult {
+  readonly status: 'found' | 'moved' | 'unavailable' | 'stale';
+  readonly reason: string;
+  /** Whether every replica of the key has answered, this node included. */
+  readonly everyReplicaAnswered: boolean;
+  /** Whether a replica has answered with other fields of the key than this node had. */
+  readonly didFieldsDiffer?: boolean;
+  /** After a blocking repair: the version that R replicas hold. This node's store may have a newer one by now. */
+  readonly repaired?: { readonly found: Found | undefined };
+}
+
+export type ReadContinuation = (result: ReadResult) => void;
+
+export const MOVED: ReadResult = { status: 'moved', reason: 'the slot has moved', everyReplicaAnswered: false };
+
+export interface PendingRead {
+  readonly request: KeyRead;
+  readonly purpose: ReadPurpose;
+  readonly done: ReadContinuation;
+  readonly startedMs: number;
+  readonly here: OwnCopy;
+  /** What this node held when the read began: the version of the record, and the digest of the fields. */
+  readonly known: KnownVersion | undefined;
+  readonly knownFields: Digest | undefined;
+  quorum: ReadQuorum;
+  /** The owners that have answered with other fields. */
+  otherFields: readonly OtherFields[];
+  lastSentMs: number;
+  /** When the answers are later than usual, so that the other owners are asked, too. */
+  lateAtMs: number;
+  /** Extra time for a large value on its way. */
+  transferMs: number;
+  /** Whether a replica has sent a record for which this node has no memory. */
+  lacksRoom: boolean;
+}
+
+/** The quorum of a read on the present ring, with this node's own answer. */
+export function beginQuorum(keyspace: Keyspace, { slot, need }: KeyRead): ReadQuorum {
+  const owners = keyspace.placement.replicasOf(slot);
+  const r = resolveCount(need, owners.length);
+  if (!keyspace.rebuild.isPending(slot)) return new ReadQuorum(owners, r, 'complete');
+  return new ReadQuorum(owners, r, keyspace.countsForRead(slot, r) ? 'missing-tail' : 'rebuilding');
+}
+
+/** One key in this node's store. Each property looks at the store anew. */
+export class OwnCopy implements Merged {
+  readonly keyspace: Keyspace;
+  readonly slot: number;
+  readonly key: Uint8Array;
+  readonly #hash: number;
+  readonly #context: ReplicationContext;
+
+  constructor(context: ReplicationContext, keyspace: Keyspace, { slot, key }: KeyRead) {
+    this.keyspace = keyspace;
+    this.slot = slot;
+    this.key = key;
+    this.#hash = keyspace.store.hashOf(key);
+    this.#context = context;
+  }
+
+  get ref(): RecordRef {
+    return this.keyspace.store.find(this.slot, this.#hash, this.key);
+  }
+
+  get version(): KnownVersion | undefined {
+    return versionHeld(this.keyspace.store, this.ref);
+  }
+
+  get hasString(): boolean {
+    const { ref } = this;
+    return ref !== NO_RECORD && this.keyspace.store.isLive(ref, this.#context.clock.wallMs());
+  }
+
+  get hasValue(): boolean {
+    const { clock, stamps } = this.#context;
+    return this.hasString || this.keyspace.collections.find(this.key, collectionTime(clock, stamps)) !== undefined;
+  }
+
+  get isUnknown(): boolean {
+    return this.ref === NO_RECORD && !this.keyspace.collections.has(this.slot, this.key);
+  }
+
+  get isPrematurelyExpired(): boolean {
+    const { ref } = this;
+    return ref !== NO_RECORD && this.keyspace.store.isPrematurelyExpired(ref, this.#context.clock.wallMs());
+  }
+}

@@ -1,0 +1,125 @@
+import type { Peer } from '../../../placement/peer.ts';
+import { isSameVersion, type KnownVersion } from '../../../store/versions.ts';
+
+/**
+ * What a read is for. That decides when R answers are not enough.
+ *
+ * - `value`: if this node has nothing at R=1, or has dropped the value too early, all owners are asked before the answer
+ *   is nil.
+ * - `removal`: all are asked until one has a live value. A DEL may skip its tombstone only if no owner has anything.
+ * - `newest`: all are asked, because one of them is known to have another version.
+ */
+export type ReadPurpose = 'value' | 'removal' | 'newest';
+
+/**
+ * What an owner has answered. Its record is merged in any case.
+ *
+ * - `complete`: it has all its data. The answer counts towards R.
+ * - `missing-tail`: it lacks the last moments before a crash, and counts nevertheless (`Keyspace.countsForRead`).
+ * - `rebuilding`: it may have forgotten a write that it acknowledged. The answer does not count.
+ */
+export type Answer = 'complete' | 'missing-tail' | 'rebuilding';
+
+/** One owner of the slot in one read. */
+export interface Owner {
+  readonly peer: Peer;
+  isAsked: boolean;
+  /** `was-rebuilding`: it has to answer again, and this read will not take it for complete. */
+  answer: Answer | 'none' | 'was-rebuilding';
+  /** The version that it has reported. */
+  held: KnownVersion | undefined;
+}
+
+/** What the coordinator's store has of the key, with all answers so far merged into it. */
+export interface Merged {
+  /** A live string or a collection. */
+  readonly hasValue: boolean;
+  /** Neither a record nor a field, not even a deleted one. */
+  readonly isUnknown: boolean;
+  /** `RecordStore.isPrematurelyExpired`. */
+  readonly isPrematurelyExpired: boolean;
+}
+
+/**
+ * - `below-quorum`: fewer than R answers count.
+ * - `inconclusive`: an owner that has not answered may have what the others lack.
+ * - `decided`: the coordinator's store has the result.
+ */
+export type ReadDecision = 'below-quorum' | 'inconclusive' | 'decided';
+
+/** The answers to one read, and what follows from them. The coordinator does the asking and the waiting. */
+export class ReadQuorum {
+  /** In the order of the preference list, this node included. */
+  readonly owners: readonly Owner[];
+  /** R. */
+  readonly need: number;
+  #counted = 0;
+
+  /** @param own the answer of this node. */
+  constructor(peers: readonly Peer[], need: number, own: Answer) {
+    this.need = need;
+    this.owners = peers.map(peer => ({ peer, isAsked: peer.isSelf, answer: 'none', held: undefined }));
+    for (const owner of this.owners) if (owner.peer.isSelf) this.add(owner, own, undefined);
+  }
+
+  /** How many answers count towards R. */
+  get counted(): number {
+    return this.#counted;
+  }
+
+  get reached(): boolean {
+    return this.#counted >= this.need;
+  }
+
+  add(owner: Owner, answer: Answer, held: KnownVersion | undefined): void {
+    if (answer !== 'rebuilding') this.#counted++;
+    owner.answer = owner.answer === 'was-rebuilding' ? 'rebuilding' : answer;
+    owner.held = held;
+  }
+
+  decide(purpose: ReadPurpose, merged: Merged): ReadDecision {
+    if (!this.reached) return 'below-quorum';
+    if (this.owners.some(isComplete) && this.#suffices(purpose, merged)) return 'decided';
+    return this.owners.every(owner => hasAnswered(owner) || !owner.peer.reachable) ? 'decided' : 'inconclusive';
+  }
+
+  #suffices(purpose: ReadPurpose, merged: Merged): boolean {
+    switch (purpose) {
+      case 'value':
+        return !merged.isPrematurelyExpired && (this.need > 1 || !merged.isUnknown);
+      case 'removal':
+        return merged.hasValue;
+      case 'newest':
+        return false;
+    }
+  }
+
+  /** The other owners have to answer again. R stays reached. */
+  forgetAnswers(): void {
+    for (const owner of this.owners) {
+      if (owner.peer.isSelf || !hasAnswered(owner)) continue;
+      owner.answer = isComplete(owner) ? 'none' : 'was-rebuilding';
+    }
+  }
+
+  /** The other owners that have reported another version than the newest, or none. */
+  staleOwners(newest: KnownVersion): readonly Owner[] {
+    return this.owners.filter(owner => !owner.peer.isSelf && hasAnswered(owner) && !isSameVersion(newest, owner.held));
+  }
+
+  /** The other owners that are complete and have reported the newest version, as the bits of a `WriteQuorum`. */
+  holdersOf(newest: KnownVersion): number {
+    let holders = 0;
+    for (const [i, owner] of this.owners.entries())
+      if (!owner.peer.isSelf && isComplete(owner) && isSameVersion(newest, owner.held)) holders |= 1 << i;
+    return holders;
+  }
+}
+
+export function hasAnswered({ answer }: Owner): boolean {
+  return answer !== 'none' && answer !== 'was-rebuilding';
+}
+
+export function isComplete({ answer }: Owner): boolean {
+  return answer === 'complete';
+}
