@@ -220,7 +220,8 @@ export class MergingCollections implements FieldListener {
     const written = edits.filter(({ value }) => value !== undefined);
     const error = written.length === 0 ? undefined : this.#exceededLimit(state, written);
     if (error !== undefined) return error;
-    const changes = isReplaced || written.length > 0 ? this.#deletionsBefore(state, isReplaced, written) : [];
+    const hasChanged = isReplaced || written.length > 0 || this.cache.sizeOf(key) < shown.size;
+    const changes = hasChanged ? this.#deletionsBefore(state, isReplaced, written) : [];
     // A key that begins anew does not take over the expiry of the one before.
     if (written.length > 0 && (isReplaced || shown.type === undefined)) {
       const atMs = this.cache.find(key)!.expiryAtMs;

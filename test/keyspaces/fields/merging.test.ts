@@ -76,6 +76,17 @@ describe.each([0, 2])('when both sides of a cut write to database %i', db => {
     expect(plain(client.call('COTERIE CONFLICTS k'))).toContain('field f length :1 value v');
   });
 
+  it('a removal deletes the hidden type, too', () => {
+    const nodes = new MergingNodes();
+    nodes.whileCut(db, (most, alone) => {
+      most.call('HSET k f v');
+      nodes.advance(20);
+      alone.call('SADD k x');
+    });
+    const client = nodes.at('n1', db);
+    expect([client.call('SREM k x'), client.call('TYPE k')]).toEqual([':1', '+none']);
+  });
+
   it('a string hides fields of the same key, and DEL takes both', () => {
     const nodes = new MergingNodes();
     nodes.whileCut(db, (most, alone) => {
