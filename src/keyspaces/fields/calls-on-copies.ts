@@ -18,7 +18,10 @@ export type Copy = { readonly key: Buffer } & Pick<Extract<Outcome, { status: 'r
 export interface FollowUp {
   readonly key: Buffer;
   readonly args: readonly Buffer[] | undefined;
+  readonly adds: boolean;
 }
+
+const REMOVALS = { hash: 'hdel', set: 'srem', zset: 'zrem' } as const;
 
 export function dumpOf(key: Buffer): Call {
   return callOf('dump', key);
@@ -34,10 +37,10 @@ export function runOnCopies(
   for (const { key } of copies) cache.drop(key);
   const error = restoreAll(cache, copies, nowMs);
   const { reply, edits } = error === undefined ? cache.run(call, nowMs) : { reply: error, edits: [] };
-  const followUps = edits.flatMap(edited => followUpsOf(cache, edited, nowMs));
+  const followUps = edits.map(edited => followUpOf(cache, edited, nowMs));
   for (const { key } of copies) cache.drop(key);
   // What moves from one key to another is added first, so that a failure loses nothing.
-  return { reply, followUps: [...followUps.filter(adds), ...followUps.filter(each => !adds(each))] };
+  return { reply, followUps: [...followUps.filter(each => each.adds), ...followUps.filter(each => !each.adds)] };
 }
 
 /** @returns an encoded error if there is one. */
@@ -53,21 +56,18 @@ function restoreAll(cache: CollectionCache, copies: readonly Copy[], nowMs: numb
   return undefined;
 }
 
-function followUpsOf(cache: CollectionCache, { key, isReplaced, fields }: KeyEdits, nowMs: number): FollowUp[] {
+function followUpOf(cache: CollectionCache, { key, isReplaced, fields }: KeyEdits, nowMs: number): FollowUp {
   if (isReplaced) {
     const expiryAtMs = cache.find(key)?.expiryAtMs;
-    if (expiryAtMs === undefined) return [{ key, args: undefined }];
+    if (expiryAtMs === undefined) return { key, args: undefined, adds: false };
     const payload = bulkIn(cache.run(dumpOf(key), nowMs).reply)!;
-    return [{ key, args: callOf('restore', key, expiryAtMs, payload, 'replace', 'absttl').args }];
+    return { key, args: callOf('restore', key, expiryAtMs, payload, 'replace', 'absttl').args, adds: true };
   }
-  // Only SMOVE adds to a key without replacing it, and only it and ZMPOP remove.
+  // Only SMOVE adds to a key without replacing it. No command both adds to a key and removes from it.
   const edits = [...fields.values()];
-  const command = typeOfName(edits[0]!.name) === 'zset' ? 'zrem' : edits[0]!.value === undefined ? 'srem' : 'sadd';
-  return [{ key, args: [...callOf(command, key).args, ...edits.map(({ name }) => fieldIn(name))] }];
-}
-
-function adds({ args }: FollowUp): boolean {
-  return args !== undefined && !args[0]!.toString().endsWith('rem');
+  const adds = edits[0]!.value !== undefined;
+  const command = adds ? 'sadd' : REMOVALS[typeOfName(edits[0]!.name)!];
+  return { key, args: [...callOf(command, key).args, ...edits.map(({ name }) => fieldIn(name))], adds };
 }
 
 function callOf(...args: readonly (string | number | Buffer)[]): Call {

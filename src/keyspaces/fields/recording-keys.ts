@@ -72,9 +72,13 @@ export class RecordingKeys extends CommandKeys {
     return super.remove(this.#replaced(key));
   }
 
+  /** The old name loses the fields that have moved, and no others: its replicas may have more by now. */
   override move(from: Buffer, to: Buffer): void {
     this.#refuseString(from, 'RENAME');
-    super.move(this.#replaced(from), this.#replaced(to));
+    const type = this.find(from)!.type as MergingType;
+    const note = this.#noteOf(from, type);
+    this.collections.open(from, type).visit(0, Number.POSITIVE_INFINITY, field => note(field, undefined));
+    super.move(from, this.#replaced(to));
   }
 
   override copy(from: Buffer, to: Buffer, done: () => void): void {

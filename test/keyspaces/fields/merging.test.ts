@@ -191,6 +191,15 @@ describe.each([0, 1, 2])('collections in database %i', db => {
   });
 });
 
+it('a field that is added during RENAME stays under the old name', () => {
+  const nodes = new MergingNodes();
+  const renamer = nodes.client('n1', 'SELECT 1', 'HSET a old 1');
+  const writer = nodes.at('n2', 1);
+  renamer.send('RENAME a b');
+  expect([writer.call('HSET a new 1'), renamer.received()]).toEqual([':1', '+OK']);
+  expect([nodes.replies(1, 'HKEYS a'), nodes.replies(1, 'HKEYS b')]).toEqual([['new'], ['old']]);
+});
+
 it('COTERIE EXPLAIN shows which replica lacks a field', () => {
   const nodes = new MergingNodes();
   const client = nodes.client('n1', 'HSET h a 1');
