@@ -20,6 +20,9 @@ const MAX_PIECES = (3 * MAX_ELEMENTS_OF_COMMAND) / PIECE;
 /** The most that one command may store. It stops `RESTORE` of a payload that inflates. */
 const MAX_BYTES = 1 << 30;
 
+/** What the cache may hold besides its largest collection, which would otherwise be filled anew for each command. */
+const MAX_CACHED_BYTES = 32 << 20;
+
 /** What came of a command. */
 export interface Run {
   /** Encoded. */
@@ -35,6 +38,8 @@ export interface Run {
 export class CollectionCache {
   readonly #reply = new ReplyWriter(new BlockPool());
   readonly #keys: RecordingKeys;
+  /** The most bytes that one `put` has added. */
+  #largestBytes = 0;
   #events: KeyEvent[] = [];
   readonly #eventsOfCommand = new CommandEvents((_, event) => this.#events.push(event));
 
@@ -45,8 +50,8 @@ export class CollectionCache {
     this.#keys.limitBytes = MAX_BYTES;
   }
 
-  get usedBytes(): number {
-    return this.#keys.usedBytes;
+  get isFull(): boolean {
+    return this.#keys.usedBytes > MAX_CACHED_BYTES + this.#largestBytes;
   }
 
   get reservedBytes(): number {
@@ -78,7 +83,7 @@ export class CollectionCache {
 
   /** Sets or deletes fields of one type, which must be that of the key if it is here. */
   put(key: Buffer, fields: readonly { readonly name: Buffer; readonly value: Buffer | undefined }[]): void {
-    const { collections } = this.#keys;
+    const { collections, usedBytes } = this.#keys;
     for (const { name, value } of fields) {
       const type = typeOfName(name)!;
       const field = fieldIn(name);
@@ -88,6 +93,7 @@ export class CollectionCache {
       else collections.open(key, type).set(field, scoreIn(value));
     }
     collections.commit();
+    this.#largestBytes = Math.max(this.#largestBytes, this.#keys.usedBytes - usedBytes);
   }
 
   putString(key: Buffer, value: Uint8Array): void {

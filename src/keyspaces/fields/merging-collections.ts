@@ -29,9 +29,6 @@ import { additionOf, deletionOf, expiryChangeOf, type RecordChange, writeOf } fr
 import type { FieldEdit, KeyEdits } from './recording-keys.ts';
 import type { Tally } from './tally.ts';
 
-/** Above this the cache begins anew. */
-const MAX_CACHED_BYTES = 32 << 20;
-
 /** Besides two for each field a command has its name, its key and some options. GEOADD has three for each. */
 const MAX_ARGUMENTS = 3 * MAX_FIELDS + 8;
 
@@ -181,6 +178,8 @@ export class MergingCollections implements FieldListener {
   tidy(): void {
     this.records.index?.tidy();
     this.#cache?.tidy();
+    // Writes of other nodes make it grow, too.
+    this.#dropFullCache();
   }
 
   fieldChanged(key: Buffer, name: Buffer, value: Buffer | undefined): void {
@@ -192,9 +191,13 @@ export class MergingCollections implements FieldListener {
     this.#cache = undefined;
   }
 
+  #dropFullCache(): void {
+    if (this.#cache?.isFull) this.#cache = undefined;
+  }
+
   /** Does something while the cache has exactly what clients see of the key. */
   #inCache<T>({ key, shown }: KeyState, string: Found | undefined, action: () => T): T {
-    if (this.cache.usedBytes > MAX_CACHED_BYTES && this.cache.find(key) === undefined) this.#cache = undefined;
+    this.#dropFullCache();
     const { cache } = this;
     const mayStay = string === undefined && !shown.hidesFields;
     if (!mayStay || cache.find(key)?.type !== shown.type) {

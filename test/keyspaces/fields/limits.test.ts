@@ -32,6 +32,18 @@ describe('a keyspace whose replicas merge', () => {
     expect([client.call('DBSIZE'), client.call('SCARD s')]).toEqual([':2', ':1']);
   });
 
+  it('does not keep copies of all collections while they grow', () => {
+    const nodes = new MergingNodes(1);
+    const client = nodes.at('n1', 0);
+    const keys = Array.from({ length: 16 }, (_, i) => `h${i}`);
+    for (const key of keys) client.call(`HSET ${key} f small`);
+    const value = Buffer.alloc(4 << 20);
+    for (const key of keys) client.session.execute([Buffer.from('HSET'), Buffer.from(key), Buffer.from('f'), value]);
+    const { usedBytes, reservedBytes } = nodes.nodes.get('n1')!.server.keyspaces()[0]!;
+    expect(usedBytes).toBeGreaterThan(64 << 20);
+    expect(reservedBytes - usedBytes).toBeLessThan(48 << 20);
+  });
+
   it('refuses keys that look like those of fields', () => {
     const client = new MergingNodes(1).client('n1');
     expect(client.call('SET "\\x00coterie\\x00\\x01kf" v')).toBe(
