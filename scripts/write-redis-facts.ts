@@ -9,6 +9,18 @@ const SOURCE =
 /** The place of the tips in a command's `COMMAND INFO`. */
 const TIPS_AT = 7;
 
+/** A term such as `O(M*log(N))`, or a sum of them. */
+const BOUND = /O\((?:[^()]|\([^()]*\))*\)(?: ?\+ ?O\((?:[^()]|\([^()]*\))*\))*/g;
+
+/**
+ * The fact in Redis's sentences about complexity: their first bound, if they have any. `O(1)` gives way to a later one,
+ * because then it is the cost of one element or of the best case.
+ */
+export function boundIn(complexity: string): string | undefined {
+  const bounds = complexity.match(BOUND);
+  return bounds?.find(bound => bound !== 'O(1)') ?? bounds?.[0];
+}
+
 /** The text of `src/commands/redis-facts.json`: a line for each command that both Coterie and Redis have. */
 export async function redisFacts(redis: RedisProcess): Promise<string> {
   const ask = async (...words: string[]): Promise<string[]> =>
@@ -21,7 +33,8 @@ export async function redisFacts(redis: RedisProcess): Promise<string> {
     const fields = elements(docs).map(textOf);
     const field = (name: string): string | undefined => fields.find((_, i) => i % 2 === 1 && fields[i - 1] === name);
     const tips = elements(elements(info!)[TIPS_AT]!).map(textOf);
-    const facts = { since: field('since'), complexity: field('complexity'), ...(tips.length > 0 && { tips }) };
+    const complexity = boundIn(field('complexity') ?? '');
+    const facts = { since: field('since'), complexity, ...(tips.length > 0 && { tips }) };
     lines.push(`    "${fullName}": ${JSON.stringify(facts)}`);
   }
   return `{\n  "source": "${SOURCE}",\n  "commands": {\n${lines.join(',\n')}\n  }\n}\n`;

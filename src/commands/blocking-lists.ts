@@ -19,7 +19,7 @@ const BLPOP: OrderedCommand = {
   ...OF_POP,
   name: 'blpop',
   event: 'lpop',
-  summary: 'Remove and get the first element in a list, or block until one is available',
+  summary: 'Take the head of the first list that has one, and wait while none has',
   blocking: blockingPop('LPUSH'),
   run: context => popOne(context, 'left'),
 };
@@ -28,7 +28,7 @@ const BRPOP: OrderedCommand = {
   ...OF_POP,
   name: 'brpop',
   event: 'rpop',
-  summary: 'Remove and get the last element in a list, or block until one is available',
+  summary: 'Take the tail of the first list that has one, and wait while none has',
   blocking: blockingPop('RPUSH'),
   run: context => popOne(context, 'right'),
 };
@@ -65,7 +65,7 @@ const BLMPOP: OrderedCommand = {
   keys: NO_KEYS,
   keyCountAt: 2,
   keyFlags: ['RW', 'access', 'delete'],
-  summary: 'Pop elements from a list, or block until one is available',
+  summary: 'Like LMPOP, but wait while all the lists are empty',
   blocking: {
     timeoutMsOf: args => timeoutMsOf(args[1]!),
     awaited: args => awaitElements('list', parseMultiplePop(args, 2, endOf).names),
@@ -84,7 +84,7 @@ const BLMPOP: OrderedCommand = {
 const OF_BLOCKING_MOVE = {
   ...OF_MOVE,
   flags: ['write', 'denyoom', 'noscript', 'blocking'],
-  summary: 'Pop an element from a list, push it to another list and return it; or block until one is available',
+  summary: 'Move an element from one list to another, and wait while there is none',
   blocking: { timeoutMsOf: lastTimeoutMsOf, awaited: args => awaitElements('list', [args[1]!]) },
 } as const satisfies Partial<OrderedCommand>;
 

@@ -25,8 +25,7 @@ const BZPOPMIN: OrderedCommand = {
   ...OF_POP,
   name: 'bzpopmin',
   event: 'zpopmin',
-  summary:
-    'Remove and return the member with the lowest score from one or more sorted sets, or block until one is available',
+  summary: 'Take the bottom member of the first sorted set that has one, and wait while none has',
   run: context => popOne(context, false),
 };
 
@@ -34,8 +33,7 @@ const BZPOPMAX: OrderedCommand = {
   ...OF_POP,
   name: 'bzpopmax',
   event: 'zpopmax',
-  summary:
-    'Remove and return the member with the highest score from one or more sorted sets, or block until one is available',
+  summary: 'Take the top member of the first sorted set that has one, and wait while none has',
   run: context => popOne(context, true),
 };
 
@@ -65,7 +63,7 @@ const BZMPOP: OrderedCommand = {
   keys: NO_KEYS,
   keyCountAt: 2,
   keyFlags: ['RW', 'access', 'delete'],
-  summary: 'Remove and return members with scores in a sorted set or block until one is available',
+  summary: 'Like ZMPOP, but wait while all the sorted sets are empty',
   blocking: {
     timeoutMsOf: args => timeoutMsOf(args[1]!),
     awaited: args => awaitElements('zset', parseMultiplePop(args, 2, isMaxOf).names),

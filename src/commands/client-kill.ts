@@ -15,7 +15,7 @@ export const KILL: ConnectionCommand = {
   usage:
     '(ip:port|[ID client-id] [TYPE (NORMAL|MASTER|REPLICA|PUBSUB)] [USER username] [ADDR ip:port] [LADDR ip:port] [SKIPME (YES|NO)])',
   arity: -3,
-  summary: 'Kill the connection of a client',
+  summary: 'Disconnect the clients that match, on all nodes',
   run: kill,
 };
 
@@ -81,7 +81,7 @@ export const UNBLOCK: ConnectionCommand = {
   name: 'unblock',
   usage: 'client-id [TIMEOUT|ERROR]',
   arity: -3,
-  summary: 'Unblock a client blocked in a blocking command from a different connection',
+  summary: "End a client's wait as if it had timed out, or with an error",
   run(context) {
     const { args, reply } = context;
     const reason = args[3];

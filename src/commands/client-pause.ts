@@ -9,7 +9,7 @@ export const PAUSE: ConnectionCommand = {
   name: 'pause',
   usage: 'timeout [WRITE|ALL]',
   arity: -3,
-  summary: 'Stop processing commands from clients for some time',
+  summary: 'Hold back all commands at this node, or only writes, for so many milliseconds',
   run: pause,
 };
 
@@ -36,7 +36,7 @@ export const UNPAUSE: ConnectionCommand = {
   ...OF_CLIENT_ADMIN,
   name: 'unpause',
   arity: 2,
-  summary: 'Resume processing of clients that were paused',
+  summary: 'End a CLIENT PAUSE before its time',
   run({ reply, server }) {
     server.resumeClients();
     reply.ok();

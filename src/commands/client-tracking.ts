@@ -46,7 +46,7 @@ const TRACKING: ConnectionCommand = {
   usage: '(ON|OFF) [REDIRECT client-id] [PREFIX prefix]... [BCAST] [OPTIN] [OPTOUT] [NOLOOP]',
   arity: -3,
   runsAlone: true,
-  summary: 'Enable or disable server assisted client side caching support',
+  summary: 'Hear when the keys that this connection has read change, at any node',
   run: context => replyingErrors(context.reply, () => track(context)),
 };
 
@@ -132,7 +132,7 @@ const CACHING: ConnectionCommand = {
   name: 'caching',
   usage: '(YES|NO)',
   arity: 3,
-  summary: 'Instruct the server about tracking or not keys in the next request',
+  summary: 'Track the keys of the next command with OPTIN, or do not with OPTOUT',
   run({ args, connection: { tracking }, reply }) {
     const [answer, mode] = isWord(args[2]!, 'yes') ? ['YES', 'optin'] : ['NO', 'optout'];
     if (tracking === undefined) {
@@ -153,7 +153,7 @@ const GETREDIR: ConnectionCommand = {
   ...OF_CLIENT,
   name: 'getredir',
   arity: 2,
-  summary: 'Get tracking notifications redirection client ID if any',
+  summary: 'Tell which client gets the invalidations of this one',
   run: ({ connection, reply }) => reply.integer(connection.tracking?.redirect ?? -1),
 };
 
@@ -161,7 +161,7 @@ const TRACKINGINFO: ConnectionCommand = {
   ...OF_CLIENT,
   name: 'trackinginfo',
   arity: 2,
-  summary: 'Return information about server assisted client side caching for the current connection',
+  summary: 'Show how this connection tracks keys',
   run({ connection: { tracking }, reply }) {
     const flags = tracking === undefined ? ['off'] : flagsOf(tracking);
     reply.map(3);

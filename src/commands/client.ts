@@ -17,7 +17,7 @@ const ID: ConnectionCommand = {
   ...OF_CLIENT,
   name: 'id',
   arity: 2,
-  summary: 'Returns the client ID for the current connection',
+  summary: 'Tell the number that identifies this connection',
   run: ({ connection, reply }) => reply.integer(connection.id),
 };
 
@@ -25,7 +25,7 @@ const GETNAME: ConnectionCommand = {
   ...OF_CLIENT,
   name: 'getname',
   arity: 2,
-  summary: 'Get the current connection name',
+  summary: 'Tell what SETNAME has called this connection',
   run({ connection, reply }) {
     if (connection.name === '') reply.nullBulk();
     else reply.bulkString(connection.name);
@@ -37,7 +37,7 @@ const SETNAME: ConnectionCommand = {
   name: 'setname',
   usage: 'connection-name',
   arity: 3,
-  summary: 'Set the current connection name',
+  summary: 'Give this connection a name for CLIENT LIST',
   run({ args, connection, reply }) {
     const error = attributeError(CLIENT_NAMES, args[2]!);
     if (error !== undefined) return reply.error(error);
@@ -52,7 +52,7 @@ const SETINFO: ConnectionCommand = {
   name: 'setinfo',
   usage: '(LIB-NAME libname|LIB-VER libver)',
   arity: 4,
-  summary: 'Set client or connection specific info',
+  summary: "Note the name or version of the client's library for CLIENT LIST",
   since: '7.2.0',
   complexity: 'O(1)',
   run({ args, connection, reply }) {
@@ -72,7 +72,7 @@ const INFO: ConnectionCommand = {
   ...OF_CLIENT,
   name: 'info',
   arity: 2,
-  summary: 'Returns information about the current client connection.',
+  summary: "Show this connection's line of CLIENT LIST",
   run: ({ connection, reply, server }) => reply.verbatim('txt', clientLine(connection, server.monotonicMs())),
 };
 
@@ -81,7 +81,7 @@ const LIST: ConnectionCommand = {
   name: 'list',
   usage: '[TYPE (NORMAL|MASTER|REPLICA|PUBSUB)|ID client-id...]',
   arity: -2,
-  summary: 'Get the list of client connections',
+  summary: 'Describe the clients of all nodes, one on each line',
   run: list,
 };
 
@@ -129,7 +129,7 @@ const NO_EVICT: ConnectionCommand = {
   name: 'no-evict',
   usage: '(ON|OFF)',
   arity: 3,
-  summary: 'Set client eviction mode for the current connection',
+  summary: 'Set or clear the flag e in CLIENT LIST, which has no other effect',
   run: context =>
     runToggle(context, isOn => {
       context.connection.noEvict = isOn;
@@ -142,7 +142,7 @@ const NO_TOUCH: ConnectionCommand = {
   name: 'no-touch',
   usage: '(ON|OFF)',
   arity: 3,
-  summary: 'Controls whether commands sent by the client will alter the LRU/LFU of the keys they access.',
+  summary: 'Set or clear the flag T in CLIENT LIST, which has no other effect',
   since: '7.2.0',
   complexity: 'O(1)',
   run: context =>
@@ -163,7 +163,7 @@ const REPLY: ConnectionCommand = {
   name: 'reply',
   usage: '(ON|OFF|SKIP)',
   arity: 3,
-  summary: 'Instruct the server whether to reply to commands',
+  summary: 'Turn replies off or on, or leave out the next one',
   run(context) {
     const { args, connection } = context;
     const mode = args[2]!;
@@ -178,61 +178,8 @@ const REPLY: ConnectionCommand = {
 };
 
 /** Redis's text, for the subcommands that exist here. */
-const HELP = [
-  'CACHING (YES|NO)',
-  '    Track the keys of the next command with OPTIN, or do not with OPTOUT.',
-  'GETREDIR',
-  '    Return the ID of the client that gets the invalidations of this one.',
-  'GETNAME',
-  '    Return the name of the current connection.',
-  'ID',
-  '    Return the ID of the current connection.',
-  'INFO',
-  '    Return information about the current client connection.',
-  'KILL <ip:port>',
-  '    Kill connection made from <ip:port>.',
-  'KILL <option> <value> [<option> <value> [...]]',
-  '    Kill connections. Options are:',
-  '    * ADDR (<ip:port>|<unixsocket>:0)',
-  '      Kill connections made from the specified address',
-  '    * LADDR (<ip:port>|<unixsocket>:0)',
-  '      Kill connections made to specified local address',
-  '    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)',
-  '      Kill connections by type.',
-  '    * USER <username>',
-  '      Kill connections authenticated by <username>.',
-  '    * SKIPME (YES|NO)',
-  '      Skip killing current connection (default: yes).',
-  'LIST [options ...]',
-  '    Return information about client connections. Options:',
-  '    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)',
-  '      Return clients of specified type.',
-  'UNPAUSE',
-  '    Stop the current client pause, resuming traffic.',
-  'PAUSE <timeout> [WRITE|ALL]',
-  '    Suspend all, or just write, clients for <timeout> milliseconds.',
-  'REPLY (ON|OFF|SKIP)',
-  '    Control the replies sent to the current connection.',
-  'SETINFO <option> <value>',
-  '    Set client meta attr. Options are:',
-  '    * LIB-NAME: the client lib name.',
-  '    * LIB-VER: the client lib version.',
-  'SETNAME <name>',
-  '    Assign the name <name> to the current connection.',
-  'UNBLOCK <clientid> [TIMEOUT|ERROR]',
-  '    Unblock the specified blocked client.',
-  'TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> [...]] [OPTIN] [OPTOUT] [NOLOOP]',
-  '    Hear when the keys that this connection has read change, at any node.',
-  'TRACKINGINFO',
-  '    Show how this connection tracks keys.',
-  'NO-EVICT (ON|OFF)',
-  '    Protect current client connection from eviction.',
-  'NO-TOUCH (ON|OFF)',
-  '    Will not touch LRU/LFU stats when this mode is on.',
-];
-
 export const CLIENT: Command = container(
-  { name: 'client', summary: 'A container for client connection commands', group: 'connection' },
+  { name: 'client', summary: 'Inspect and control connections', group: 'connection' },
   [
     ID,
     GETNAME,
@@ -249,5 +196,4 @@ export const CLIENT: Command = container(
     UNPAUSE,
     ...TRACKING_COMMANDS,
   ],
-  HELP,
 );

@@ -18,7 +18,7 @@ const MYID: ConnectionCommand = {
   ...OF_CLUSTER,
   name: 'myid',
   arity: 2,
-  summary: 'Return the node id',
+  summary: 'Tell how cluster clients identify this node',
   run: ({ reply, server }) => reply.bulkString(server.membership.self.clusterNodeId),
 };
 
@@ -26,7 +26,7 @@ const INFO: ConnectionCommand = {
   ...OF_CLUSTER,
   name: 'info',
   arity: 2,
-  summary: 'Provides info about Redis Cluster node state',
+  summary: "Sum up the cluster's health, size and epoch",
   run(context) {
     const lines = Object.entries(clusterInfo(context)).map(([field, value]) => `${field}:${value}\r\n`);
     context.reply.verbatim('txt', lines.join(''));
@@ -61,7 +61,7 @@ const SLOTS: ConnectionCommand = {
   ...OF_CLUSTER,
   name: 'slots',
   arity: 2,
-  summary: 'Get array of Cluster slot to node mappings',
+  summary: 'Tell which nodes serve each range of slots',
   run: context => writeSlots(context.reply, served(context)),
 };
 
@@ -69,7 +69,7 @@ const SHARDS: ConnectionCommand = {
   ...OF_CLUSTER,
   name: 'shards',
   arity: 2,
-  summary: 'Get array of cluster slots to node mappings',
+  summary: 'Tell which nodes serve which slots, grouped by node',
   run: context => writeShards(context.reply, served(context)),
 };
 
@@ -77,7 +77,7 @@ const NODES: ConnectionCommand = {
   ...OF_CLUSTER,
   name: 'nodes',
   arity: 2,
-  summary: 'Get Cluster config for the node',
+  summary: 'Describe the members and their slots, one on each line',
   run(context) {
     const { connection, reply, server } = context;
     const nodes = server.membership.nodes(connection.db);
@@ -94,7 +94,7 @@ const KEYSLOT: ConnectionCommand = {
   name: 'keyslot',
   usage: 'key',
   arity: 3,
-  summary: 'Returns the hash slot of the specified key',
+  summary: 'Compute which slot a key belongs to',
   run: ({ args, reply }) => reply.integer(slotOf(args[2]!)),
 };
 
@@ -103,7 +103,7 @@ const COUNTKEYSINSLOT: ConnectionCommand = {
   name: 'countkeysinslot',
   usage: 'slot',
   arity: 3,
-  summary: 'Return the number of local keys in the specified hash slot',
+  summary: 'Tell how many keys of a slot this node stores',
   run({ args, connection, reply, server }) {
     const slot = parseInteger(args[2]!);
     if (slot === undefined) reply.error(NOT_AN_INTEGER);
@@ -112,29 +112,9 @@ const COUNTKEYSINSLOT: ConnectionCommand = {
   },
 };
 
-const HELP = [
-  'COUNTKEYSINSLOT <slot>',
-  '    Return the number of keys in <slot>.',
-  'INFO',
-  '    Return information about the cluster.',
-  'KEYSLOT <key>',
-  '    Return the hash slot for <key>.',
-  'MYID',
-  '    Return the node id.',
-  'NODES',
-  '    Return cluster configuration seen by node. Output format:',
-  '    <id> <ip:port> <flags> <master> <pings> <pongs> <epoch> <link> <slot> ...',
-  'SLOTS',
-  '    Return information about slots range mappings. Each range is made of:',
-  '    start, end, master and replicas IP addresses, ports and ids',
-  'SHARDS',
-  '    Return information about slot range mappings and the nodes associated with them.',
-];
-
 const CLUSTER: Command = container(
-  { name: 'cluster', summary: 'A container for cluster commands', group: 'cluster' },
+  { name: 'cluster', summary: 'Describe the ring to clients of Redis Cluster', group: 'cluster' },
   [MYID, INFO, SLOTS, SHARDS, NODES, KEYSLOT, COUNTKEYSINSLOT],
-  HELP,
 );
 
 /**
@@ -156,15 +136,7 @@ function acknowledged(name: string, summary: string, flags: Command['flags']): C
 
 export const CLUSTER_COMMANDS: readonly Command[] = [
   CLUSTER,
-  acknowledged('readonly', 'Enables read queries for a connection to a cluster replica node', [
-    'loading',
-    'stale',
-    'fast',
-  ]),
-  acknowledged('readwrite', 'Disables read queries for a connection to a cluster replica node', [
-    'loading',
-    'stale',
-    'fast',
-  ]),
-  acknowledged('asking', 'Sent by cluster clients after an -ASK redirect', ['fast']),
+  acknowledged('readonly', 'Reply OK: every node serves reads anyway', ['loading', 'stale', 'fast']),
+  acknowledged('readwrite', 'Reply OK: every node takes writes anyway', ['loading', 'stale', 'fast']),
+  acknowledged('asking', 'Reply OK: every node serves every slot anyway', ['fast']),
 ];

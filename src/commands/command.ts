@@ -142,6 +142,7 @@ export interface ScriptCommand extends Description {
 export interface CommandFacts {
   /** The version of Redis that has brought it. */
   readonly since?: string;
+  /** Absent if it depends on what the command runs, such as a script. */
   readonly complexity?: string;
   /** Hints for proxies and cluster clients ("Command tips" in Redis's documentation). */
   readonly tips?: readonly string[];
@@ -164,7 +165,7 @@ export interface Description extends CommandFacts {
   keyFlagsOf?(args: readonly Buffer[]): readonly string[];
   /** Redis's ACL categories without `@`, except for those that the flags imply. By default that of its group. */
   readonly categories?: readonly string[];
-  /** One sentence, for `COMMAND DOCS`. */
+  /** One short sentence in our own words, for `COMMAND DOCS` and `HELP`. */
   readonly summary: string;
   /** The arguments behind the name, in the notation of `parseUsage`. */
   readonly usage?: string;

@@ -11,7 +11,7 @@ const GET: ConnectionCommand = {
   name: 'get',
   usage: 'parameter...',
   arity: -3,
-  summary: 'Get the values of configuration parameters',
+  summary: 'Show the settings whose names match',
   run: getSettings,
 };
 
@@ -42,7 +42,7 @@ const RESETSTAT: ConnectionCommand = {
   ...OF_ADMIN,
   name: 'resetstat',
   arity: 2,
-  summary: 'Reset the stats returned by INFO',
+  summary: "Let this node's counters in INFO begin again at 0",
   run({ reply, server }) {
     server.resetStatistics();
     reply.ok();
@@ -54,19 +54,12 @@ const SET: ConnectionCommand = {
   name: 'set',
   usage: 'parameter value [parameter value ...]',
   arity: -4,
-  summary: 'Set configuration parameters to the given values',
+  summary: 'Change settings without a restart',
   run: changeSettings,
 };
 
-export const CONFIG: Command = container(
-  { name: 'config', summary: 'A container for server configuration commands', group: 'server' },
-  [GET, SET, RESETSTAT],
-  [
-    'GET <pattern>',
-    '    Return parameters matching the glob-like <pattern> and their values.',
-    'SET <directive> <value>',
-    '    Set the configuration <directive> to <value>.',
-    'RESETSTAT',
-    '    Reset statistics reported by the INFO command.',
-  ],
-);
+export const CONFIG: Command = container({ name: 'config', summary: 'Read and change settings', group: 'server' }, [
+  GET,
+  SET,
+  RESETSTAT,
+]);

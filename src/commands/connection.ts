@@ -15,7 +15,7 @@ const PING: PlainCommand = {
   usage: '[message]',
   arity: -1,
   flags: ['fast'],
-  summary: 'Ping the server',
+  summary: 'Reply PONG, or with the argument',
   group: 'connection',
   run({ args, connection, reply }) {
     const isSubscriber = connection?.subscriptions?.isSubscribed === true && connection.protocol === 2;
@@ -36,7 +36,7 @@ const ECHO: PlainCommand = {
   usage: 'message',
   arity: 2,
   flags: ['loading', 'stale', 'fast'],
-  summary: 'Echo the given string',
+  summary: 'Reply with the argument',
   group: 'connection',
   run: ({ args, reply }) => reply.bulkRange(args[1]!, 0, args[1]!.length),
 };
@@ -47,7 +47,7 @@ const SELECT: Command = {
   usage: 'index',
   arity: 2,
   flags: ['loading', 'stale', 'fast'],
-  summary: 'Change the selected database for the current connection',
+  summary: 'Switch this connection to the keyspace with this number',
   group: 'connection',
   run({ args, connection, reply }) {
     const db = parseDatabase(args[1]!);
@@ -62,7 +62,7 @@ const AUTH: ConnectionCommand = {
   name: 'auth',
   usage: '[username] password',
   arity: -2,
-  summary: 'Authenticate to the server',
+  summary: 'Log in as a user, or as the default user',
   run(context) {
     const { args, reply, server } = context;
     const password = args[args.length - 1]!;
@@ -81,7 +81,7 @@ const QUIT: ConnectionCommand = {
   ...OF_LOGIN,
   name: 'quit',
   arity: -1,
-  summary: 'Close the connection',
+  summary: 'Reply OK and hang up',
   run({ connection, reply }) {
     reply.ok();
     connection.closeAfterReply();
@@ -92,7 +92,7 @@ const RESET: ConnectionCommand = {
   ...OF_LOGIN,
   name: 'reset',
   arity: 1,
-  summary: 'Reset the connection',
+  summary: 'Make this connection as it was when it began',
   run(context) {
     context.server.monitors.end(context.connection);
     context.server.tracking.end(context.connection);

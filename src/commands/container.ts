@@ -7,37 +7,49 @@ type ContainerData = Pick<Command, 'name' | 'summary' | 'since' | 'group'>;
 /**
  * A command that only has subcommands, and `HELP` for them.
  *
- * @param help the lines of `HELP` without its first and its last two.
+ * @param help the lines of `HELP` without its first and its last two, if the summaries say too little.
  */
-export function container(data: ContainerData, subcommands: readonly Command[], help: readonly string[]): Command {
+export function container(
+  data: ContainerData,
+  subcommands: readonly Command[],
+  help = helpLines(subcommands),
+): Command {
   return {
     ...data,
     scope: 'connection',
     arity: -2,
     flags: [],
     categories: [],
-    complexity: 'Depends on subcommand.',
     subcommands: [...subcommands, helpCommand(data.name, data.group, help)],
     run: () => assert(false, `Cannot run ${data.name}: it only holds subcommands`),
   };
 }
 
-/** The `HELP` of a container in Redis's layout (networking.c, `addReplyHelp`). */
+/** Two lines for each subcommand, in the order of their names: how to call it, and its summary. */
+export function helpLines(subcommands: readonly Pick<Command, 'name' | 'usage' | 'summary'>[]): readonly string[] {
+  return subcommands
+    .toSorted((a, b) => (a.name < b.name ? -1 : 1))
+    .flatMap(({ name, usage = '', summary }) => [
+      `${name.toUpperCase()} ${usage.replaceAll(/[a-z][\w:-]*/g, '<$&>')}`.trimEnd(),
+      `    ${summary}.`,
+    ]);
+}
+
+/** The `HELP` of a container: an array of status lines, as in Redis. */
 export function helpCommand(name: string, group: string, help: readonly string[]): ConnectionCommand {
+  const own = { name: 'help', summary: 'List the subcommands and what they do' };
   const lines = [
-    `${name.toUpperCase()} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`,
+    `${name.toUpperCase()} <subcommand> [<argument>...] takes one of these:`,
     ...help,
-    'HELP',
-    '    Prints this help.',
+    ...helpLines([own]),
   ];
   return {
-    name: 'help',
+    ...own,
     scope: 'connection',
     arity: 2,
     flags: ['loading', 'stale'],
     // As in Redis.
     ...(name === 'pubsub' && { categories: [] }),
-    summary: 'Show helpful text about the different subcommands',
     since: '5.0.0',
     group,
     complexity: 'O(1)',

@@ -246,7 +246,7 @@ const HELP = [
 
 /** The commands for replication, which Redis does not have. */
 export const COTERIE: Command = container(
-  { name: 'coterie', summary: 'A container for commands about replication', since: '7.0.0', group: 'coterie' },
+  { name: 'coterie', summary: 'Inspect and control replication', since: '7.0.0', group: 'coterie' },
   [
     BACKUP,
     NODES,

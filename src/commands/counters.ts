@@ -17,7 +17,7 @@ const INCR: KeyCommand = {
   name: 'incr',
   usage: 'key',
   arity: 2,
-  summary: 'Increment the integer value of a key by one',
+  summary: 'Add 1 to a counter',
   run: context => addInteger(context, 1n),
 };
 
@@ -26,7 +26,7 @@ const DECR: KeyCommand = {
   name: 'decr',
   usage: 'key',
   arity: 2,
-  summary: 'Decrement the integer value of a key by one',
+  summary: 'Subtract 1 from a counter',
   run: context => addInteger(context, -1n),
 };
 
@@ -35,7 +35,7 @@ const INCRBY: KeyCommand = {
   name: 'incrby',
   usage: 'key increment',
   arity: 3,
-  summary: 'Increment the integer value of a key by the given amount',
+  summary: 'Add an integer to a counter',
   run(context) {
     const increment = integerIn(context);
     if (increment === undefined) context.reply.error(NOT_AN_INTEGER);
@@ -48,7 +48,7 @@ const DECRBY: KeyCommand = {
   name: 'decrby',
   usage: 'key decrement',
   arity: 3,
-  summary: 'Decrement the integer value of a key by the given number',
+  summary: 'Subtract an integer from a counter',
   run(context) {
     const decrement = integerIn(context);
     if (decrement === undefined) context.reply.error(NOT_AN_INTEGER);
@@ -63,7 +63,7 @@ const INCRBYFLOAT: KeyCommand = {
   name: 'incrbyfloat',
   usage: 'key increment',
   arity: 3,
-  summary: 'Increment the float value of a key by the given amount',
+  summary: 'Add a decimal number to the number in a string',
   run(context) {
     const amount = context.args[2]!;
     add(context, amount.length > MAX_NUMBER_BYTES ? '' : latin1Of(amount), false);

@@ -37,14 +37,4 @@ const ERROR: ConnectionCommand = {
   },
 };
 
-export const DEBUG: Command = container(
-  { name: 'debug', summary: 'A container for debugging commands', group: 'server' },
-  [ERROR, SLEEP],
-  [
-    'ERROR <string>',
-    '    Return a Redis protocol error with <string> as message. Useful for clients',
-    '    unit tests to simulate Redis errors.',
-    'SLEEP <seconds>',
-    '    Stop the server for <seconds>. Decimals allowed.',
-  ],
-);
+export const DEBUG: Command = container({ name: 'debug', summary: 'Inject faults', group: 'server' }, [ERROR, SLEEP]);

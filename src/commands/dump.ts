@@ -30,7 +30,7 @@ export const DUMP: KeyCommand = {
   flags: ['readonly'],
   keys: FIRST_ARGUMENT,
   keyFlags: ['RO', 'access'],
-  summary: 'Return a serialized version of the value stored at the specified key.',
+  summary: "Encode a key's value for RESTORE, in the format of RDB",
   group: 'generic',
   logVersion: 2,
   run({ args, keys, reply }) {

@@ -19,7 +19,7 @@ const TTL: KeyCommand = {
   ...ASKS,
   name: 'ttl',
   usage: 'key',
-  summary: 'Get the time to live for a key in seconds',
+  summary: 'Tell how many seconds a key has left',
   run: context => replyTimeToLive(context, toSeconds),
 };
 
@@ -27,7 +27,7 @@ const PTTL: KeyCommand = {
   ...ASKS,
   name: 'pttl',
   usage: 'key',
-  summary: 'Get the time to live for a key in milliseconds',
+  summary: 'Tell how many milliseconds a key has left',
   run: context => replyTimeToLive(context, leftMs => leftMs),
 };
 
@@ -35,7 +35,7 @@ const EXPIRETIME: KeyCommand = {
   ...ASKS,
   name: 'expiretime',
   usage: 'key',
-  summary: 'Get the expiration Unix timestamp for a key',
+  summary: 'Tell at which second of Unix time a key expires',
   run: context => replyExpiry(context, toSeconds),
 };
 
@@ -43,7 +43,7 @@ const PEXPIRETIME: KeyCommand = {
   ...ASKS,
   name: 'pexpiretime',
   usage: 'key',
-  summary: 'Get the expiration Unix timestamp for a key in milliseconds',
+  summary: 'Tell at which millisecond of Unix time a key expires',
   run: context => replyExpiry(context, atMs => atMs),
 };
 
@@ -66,7 +66,7 @@ const EXPIRE: KeyCommand = {
   ...SETS,
   name: 'expire',
   usage: 'key seconds [NX|XX|GT|LT]',
-  summary: "Set a key's time to live in seconds",
+  summary: 'Let a key expire after so many seconds',
   run: context => expire(context, 'expire', 1000, context.server.wallMs()),
 };
 
@@ -74,7 +74,7 @@ const PEXPIRE: KeyCommand = {
   ...SETS,
   name: 'pexpire',
   usage: 'key milliseconds [NX|XX|GT|LT]',
-  summary: "Set a key's time to live in milliseconds",
+  summary: 'Let a key expire after so many milliseconds',
   run: context => expire(context, 'pexpire', 1, context.server.wallMs()),
 };
 
@@ -82,7 +82,7 @@ const EXPIREAT: KeyCommand = {
   ...SETS,
   name: 'expireat',
   usage: 'key unix-time-seconds [NX|XX|GT|LT]',
-  summary: 'Set the expiration for a key as a UNIX timestamp',
+  summary: 'Let a key expire at a second of Unix time',
   run: context => expire(context, 'expireat', 1000, 0),
 };
 
@@ -90,7 +90,7 @@ const PEXPIREAT: KeyCommand = {
   ...SETS,
   name: 'pexpireat',
   usage: 'key unix-time-milliseconds [NX|XX|GT|LT]',
-  summary: 'Set the expiration for a key as a UNIX timestamp specified in milliseconds',
+  summary: 'Let a key expire at a millisecond of Unix time',
   run: context => expire(context, 'pexpireat', 1, 0),
 };
 
@@ -137,7 +137,7 @@ const PERSIST: KeyCommand = {
   name: 'persist',
   usage: 'key',
   arity: 2,
-  summary: 'Remove the expiration from a key',
+  summary: 'Let a key live without an expiry',
   run: ({ args, keys }) =>
     keys.write(args[1]!, { kind: 'expire', atMs: NEVER, condition: 'expiring' }, replyWhetherApplied),
 };

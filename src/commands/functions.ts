@@ -15,8 +15,8 @@ const FCALL: ScriptCommand = {
   ...OF_FUNCTIONS,
   name: 'fcall',
   usage: 'function numkeys [key...] [arg...]',
-  keyNotes: 'We cannot tell how the keys will be used so we assume the worst, RW and UPDATE',
-  summary: 'Invoke a function',
+  keyNotes: 'The code may read and write any of its keys',
+  summary: 'Run a function of a library as one step of a strong keyspace',
   run: ({ args, functions }) => functions.call(args, false),
 };
 
@@ -24,8 +24,8 @@ const FCALL_RO: ScriptCommand = {
   ...FCALL,
   ...READ_ONLY,
   name: 'fcall_ro',
-  keyNotes: 'We cannot tell how the keys will be used so we assume the worst, RO and ACCESS',
-  summary: 'Invoke a read-only function',
+  keyNotes: 'The code may read any of its keys',
+  summary: 'Like FCALL, for a function with the flag no-writes',
   run: ({ args, functions }) => functions.call(args, true),
 };
 
@@ -36,7 +36,7 @@ const LOAD: ScriptCommand = {
   usage: '[REPLACE] function-code',
   arity: -3,
   flags: ['write', 'denyoom', 'noscript'],
-  summary: 'Create a function with the given arguments (name, code, description)',
+  summary: 'Store a library, and register its functions',
   run({ args, reply, functions }) {
     const options = args.slice(2, -1);
     const unknown = options.find(option => !isWord(option, 'replace'));
@@ -52,7 +52,7 @@ const DELETE: ScriptCommand = {
   usage: 'library-name',
   arity: 3,
   flags: ['write', 'noscript'],
-  summary: 'Delete a function by name',
+  summary: 'Remove one library with its functions',
   run: ({ args, functions }) => functions.delete(args[2]!.toString('latin1')),
 };
 
@@ -63,7 +63,7 @@ const FLUSH: ScriptCommand = {
   usage: '[ASYNC|SYNC]',
   arity: -2,
   flags: ['write', 'noscript'],
-  summary: 'Deleting all functions',
+  summary: 'Remove every library',
   run: context => flush(context, () => context.functions.flush()),
   runWithoutScripts: context => flush(context, () => context.reply.ok()),
 };
@@ -82,7 +82,7 @@ const LIST: ScriptCommand = {
   usage: '[LIBRARYNAME library-name-pattern] [WITHCODE]',
   arity: -2,
   flags: ['noscript'],
-  summary: 'List information about all the functions',
+  summary: 'Describe the libraries and their functions',
   run: context => list(context, listed => context.functions.list(listed)),
   runWithoutScripts: context => list(context, () => context.reply.array(0)),
 };
@@ -113,7 +113,7 @@ const STATS: ScriptCommand = {
   mayWrite: false,
   arity: 2,
   flags: ['noscript', 'allow_busy'],
-  summary: 'Return information about the function currently running (name, description, duration)',
+  summary: 'Count the libraries and functions',
   run: ({ functions }) => functions.stats(),
 };
 
@@ -123,7 +123,7 @@ const DUMP: ScriptCommand = {
   mayWrite: false,
   arity: 2,
   flags: ['noscript'],
-  summary: 'Dump all functions into a serialized binary payload',
+  summary: 'Encode all libraries as one value for RESTORE',
   run: ({ functions }) => functions.dump(),
 };
 
@@ -136,7 +136,7 @@ const RESTORE: ScriptCommand = {
   usage: 'serialized-value [FLUSH|APPEND|REPLACE]',
   arity: -3,
   flags: ['write', 'denyoom', 'noscript'],
-  summary: 'Restore all the functions on the given payload',
+  summary: 'Load the libraries that DUMP has encoded',
   run({ args, reply, functions }) {
     const [, , payload, given] = args;
     const policy = given === undefined ? 'append' : POLICIES.find(each => isWord(given, each));
@@ -148,30 +148,18 @@ const RESTORE: ScriptCommand = {
 
 const KILL: ConnectionCommand = {
   ...KILL_SCRIPT,
-  summary: 'Kill the function currently in execution.',
+  summary: 'Reply NOTBUSY: no function runs between two commands',
 };
 
-const FUNCTION = container(
-  { name: 'function', group: 'scripting', summary: 'A container for function commands' },
-  [LOAD, DELETE, FLUSH, LIST, STATS, DUMP, RESTORE, KILL],
-  [
-    'LOAD [REPLACE] <code>',
-    '    Load a library of functions.',
-    'DELETE <library>',
-    '    Delete a library.',
-    'FLUSH [ASYNC|SYNC]',
-    '    Delete all libraries.',
-    'LIST [LIBRARYNAME <pattern>] [WITHCODE]',
-    '    Describe the libraries and their functions.',
-    'STATS',
-    '    Return the number of libraries and functions.',
-    'DUMP',
-    '    Return all libraries as one value.',
-    'RESTORE <value> [FLUSH|APPEND|REPLACE]',
-    '    Load the libraries that DUMP has returned.',
-    'KILL',
-    '    Return an error: no function runs between two commands.',
-  ],
-);
+const FUNCTION = container({ name: 'function', group: 'scripting', summary: 'Manage libraries of Lua functions' }, [
+  LOAD,
+  DELETE,
+  FLUSH,
+  LIST,
+  STATS,
+  DUMP,
+  RESTORE,
+  KILL,
+]);
 
 export const FUNCTION_COMMANDS: readonly Command[] = [FCALL, FCALL_RO, FUNCTION];

@@ -16,14 +16,14 @@ const OF_NUMBER = {
 const HINCRBY: OrderedCommand = {
   ...OF_NUMBER,
   name: 'hincrby',
-  summary: 'Increment the integer value of a hash field by the given number',
+  summary: 'Add an integer to a field of a hash',
   run: context => addToField(context, true),
 };
 
 const HINCRBYFLOAT: OrderedCommand = {
   ...OF_NUMBER,
   name: 'hincrbyfloat',
-  summary: 'Increment the float value of a hash field by the given amount',
+  summary: 'Add a decimal number to a field of a hash',
   run: context => addToField(context, false),
 };
 

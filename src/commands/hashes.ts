@@ -17,7 +17,7 @@ const HSET: OrderedCommand = {
   arity: -4,
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'update'],
-  summary: 'Set the string value of a hash field',
+  summary: 'Write fields of a hash, and tell how many are new',
   run: context => setFields(context, 'hset', added => context.reply.integer(added)),
 };
 
@@ -25,7 +25,7 @@ const HMSET: OrderedCommand = {
   ...HSET,
   name: 'hmset',
   event: 'hset',
-  summary: 'Set multiple hash fields to multiple values',
+  summary: 'Like HSET, but reply OK',
   run: context => setFields(context, 'hmset', () => context.reply.ok()),
 };
 
@@ -51,7 +51,7 @@ const HSETNX: OrderedCommand = {
   arity: 4,
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'insert'],
-  summary: 'Set the value of a hash field, only if the field does not exist',
+  summary: 'Write a field unless the hash has it already',
   run({ args, keys, reply }) {
     const [, key, field, value] = args;
     const hash = keys.openHash(key!);
@@ -68,7 +68,7 @@ const HDEL: OrderedCommand = {
   arity: -3,
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'delete'],
-  summary: 'Delete one or more hash fields',
+  summary: 'Remove fields from a hash, and tell how many existed',
   run(context) {
     const hash = context.keys.openHash(context.args[1]!);
     replyHowMany(context, field => hash.delete(field));
@@ -82,7 +82,7 @@ const HGET: OrderedCommand = {
   arity: 3,
   flags: ['readonly', 'fast'],
   keyFlags: ['RO', 'access'],
-  summary: 'Get the value of a hash field',
+  summary: 'Read one field of a hash',
   run: ({ args, keys, reply }) => replyBulk(reply, keys.openHash(args[1]!).get(args[2]!)),
 };
 
@@ -91,7 +91,7 @@ const HMGET: OrderedCommand = {
   name: 'hmget',
   usage: 'key field...',
   arity: -3,
-  summary: 'Get the values of all the given hash fields',
+  summary: 'Read several fields of a hash',
   run(context) {
     const hash = context.keys.openHash(context.args[1]!);
     replyForEach(context, field => replyBulk(context.reply, hash.get(field)));
@@ -102,7 +102,7 @@ const HEXISTS: OrderedCommand = {
   ...HGET,
   name: 'hexists',
   keyFlags: ['RO'],
-  summary: 'Determine if a hash field exists',
+  summary: 'Tell whether a hash has a field',
   run: ({ args, keys, reply }) => replyTruth(reply, keys.openHash(args[1]!).get(args[2]!) !== undefined),
 };
 
@@ -110,7 +110,7 @@ const HSTRLEN: OrderedCommand = {
   ...HGET,
   name: 'hstrlen',
   keyFlags: ['RO'],
-  summary: 'Get the length of the value of a hash field',
+  summary: 'Tell how many bytes a field of a hash holds',
   run: ({ args, keys, reply }) => reply.integer(keys.openHash(args[1]!).get(args[2]!)?.length ?? 0),
 };
 
@@ -120,7 +120,7 @@ const HLEN: OrderedCommand = {
   usage: 'key',
   arity: 2,
   keyFlags: ['RO'],
-  summary: 'Get the number of fields in a hash',
+  summary: 'Count the fields of a hash',
   run: ({ args, keys, reply }) => reply.integer(keys.openHash(args[1]!).size),
 };
 

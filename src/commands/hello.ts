@@ -23,7 +23,7 @@ export const HELLO: ConnectionCommand = {
   name: 'hello',
   usage: '[protover [AUTH username password] [SETNAME clientname]]',
   arity: -1,
-  summary: 'Handshake with Redis',
+  summary: 'Choose RESP2 or RESP3, perhaps log in, and learn about the node',
   run(context) {
     const { args, connection } = context;
     const error = args.length > 1 ? (versionError(args[1]!) ?? applyOptions(context)) : undefined;

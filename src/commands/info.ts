@@ -10,7 +10,7 @@ export const INFO: Command = {
   arity: -1,
   flags: ['loading', 'stale'],
   categories: ['dangerous'],
-  summary: 'Get information and statistics about the server',
+  summary: "Report this node's state and counters, in sections",
   group: 'server',
   run({ args, connection, reply, server }) {
     const asked = args.slice(1);

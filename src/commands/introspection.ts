@@ -2,7 +2,7 @@ import { isWord } from './arguments.ts';
 import type { ConnectionCommand } from './command.ts';
 import { categoriesOf, commandDocs, commandInfo, setOfNames } from './command-details.ts';
 import type { CommandTable } from './command-table.ts';
-import { helpCommand } from './container.ts';
+import { helpCommand, helpLines } from './container.ts';
 import type { CommandContext } from './context.ts';
 import { SYNTAX_ERROR } from './errors.ts';
 import { matchesGlob } from './glob.ts';
@@ -19,12 +19,13 @@ const OF_COMMAND = {
 
 /** `COMMAND` and its subcommands. They describe the table that contains them, so they get it only when they run. */
 export function commandCommand(table: () => CommandTable): ConnectionCommand {
+  const others = subcommands(table);
   return {
     ...OF_COMMAND,
     name: 'command',
     arity: -1,
-    summary: 'Get array of Redis command details',
-    subcommands: [...subcommands(table), { ...helpCommand('command', 'server', HELP), ...OF_COMMAND }],
+    summary: 'Describe the arity, flags and keys of every command',
+    subcommands: [...others, { ...helpCommand('command', 'server', helpLines(others)), ...OF_COMMAND }],
     run: ({ reply }) => writeData(reply, table().all.map(commandInfo)),
   };
 }
@@ -35,7 +36,7 @@ function subcommands(table: () => CommandTable): ConnectionCommand[] {
       ...OF_COMMAND,
       name: 'count',
       arity: 2,
-      summary: 'Get total number of Redis commands',
+      summary: 'Tell how many commands this node knows',
       run: ({ reply }) => reply.integer(table().all.length),
     },
     {
@@ -43,7 +44,7 @@ function subcommands(table: () => CommandTable): ConnectionCommand[] {
       name: 'info',
       usage: '[command-name...]',
       arity: -2,
-      summary: 'Get array of specific Redis command details, or all when no argument is given.',
+      summary: 'Describe the arity, flags and keys of these commands, or of all',
       run: context => replyInfo(context, table()),
     },
     {
@@ -51,7 +52,7 @@ function subcommands(table: () => CommandTable): ConnectionCommand[] {
       name: 'docs',
       usage: '[command-name...]',
       arity: -2,
-      summary: 'Get array of specific Redis command documentation',
+      summary: 'Show the summary and the arguments of these commands, or of all',
       run: context => replyDocs(context, table()),
     },
     {
@@ -59,7 +60,7 @@ function subcommands(table: () => CommandTable): ConnectionCommand[] {
       name: 'getkeys',
       usage: 'command [arg...]',
       arity: -4,
-      summary: 'Extract keys given a full Redis command',
+      summary: 'Tell which arguments of a call are keys',
       run: context => replyKeys(context, table(), false),
     },
     {
@@ -67,7 +68,7 @@ function subcommands(table: () => CommandTable): ConnectionCommand[] {
       name: 'getkeysandflags',
       usage: 'command [arg...]',
       arity: -4,
-      summary: 'Extract keys and access flags given a full Redis command',
+      summary: 'Tell which arguments of a call are keys, and how it uses them',
       run: context => replyKeys(context, table(), true),
     },
     {
@@ -75,7 +76,7 @@ function subcommands(table: () => CommandTable): ConnectionCommand[] {
       name: 'list',
       usage: '[FILTERBY (MODULE module-name|ACLCAT category|PATTERN pattern)]',
       arity: -2,
-      summary: 'Get an array of Redis command names',
+      summary: 'Name all commands, or those that pass a filter',
       run: context => replyList(context, table()),
     },
   ];
@@ -137,24 +138,3 @@ function filterOf(args: readonly Buffer[]): ((command: RegisteredCommand) => boo
 
 /** Longer than any pattern that could match a command's name. */
 const MAX_FILTER_BYTES = 2048;
-
-const HELP = [
-  '(no subcommand)',
-  '    Return details about all Redis commands.',
-  'COUNT',
-  '    Return the total number of commands in this Redis server.',
-  'LIST',
-  '    Return a list of all commands in this Redis server.',
-  'INFO [<command-name> ...]',
-  '    Return details about multiple Redis commands.',
-  '    If no command names are given, documentation details for all',
-  '    commands are returned.',
-  'DOCS [<command-name> ...]',
-  '    Return documentation details about multiple Redis commands.',
-  '    If no command names are given, documentation details for all',
-  '    commands are returned.',
-  'GETKEYS <full-command>',
-  '    Return the keys from a full Redis command.',
-  'GETKEYSANDFLAGS <full-command>',
-  '    Return the keys and the access flags from a full Redis command.',
-];

@@ -56,14 +56,14 @@ const replyUntracked =
 const ENCODING: KeyCommand = {
   ...OF_OBJECT,
   name: 'encoding',
-  summary: 'Inspect the internal encoding of a Redis object',
+  summary: 'Name the encoding that Redis would choose for a value',
   run: ({ args, keys }) => keys.read(args[2]!, 'object', replyEncoding),
 };
 
 const REFCOUNT: KeyCommand = {
   ...OF_OBJECT,
   name: 'refcount',
-  summary: 'Get the number of references to the value of the key',
+  summary: 'Tell how many references Redis would count for a value',
   run: ({ args, keys }) => keys.read(args[2]!, 'object', replyReferences),
 };
 
@@ -71,7 +71,7 @@ const REFCOUNT: KeyCommand = {
 const FREQ: KeyCommand = {
   ...OF_OBJECT,
   name: 'freq',
-  summary: 'Get the logarithmic access frequency counter of a Redis object',
+  summary: 'Reply with an error if the key exists: nothing counts accesses',
   run: ({ args, keys }) =>
     keys.read(
       args[2]!,
@@ -85,7 +85,7 @@ const FREQ: KeyCommand = {
 const IDLETIME: KeyCommand = {
   ...OF_OBJECT,
   name: 'idletime',
-  summary: 'Get the time since a Redis object was last accessed',
+  summary: 'Reply with an error if the key exists: nothing notes its last access',
   run: ({ args, keys }) => keys.read(args[2]!, 'key', replyUntracked('ERR the last access of a key is not tracked')),
 };
 
@@ -97,7 +97,7 @@ const USAGE: KeyCommand = {
   flags: ['readonly'],
   keys: SECOND_ARGUMENT,
   keyFlags: ['RO'],
-  summary: 'Estimate the memory usage of a key',
+  summary: 'Tell about how many bytes a key and its value take',
   group: 'server',
   run({ args, keys, reply }) {
     for (let i = 3; i < args.length; i += 2) {
@@ -121,33 +121,13 @@ function memoryOf(key: Buffer, { length, expiryAtMs }: Found): number {
   return block + TABLE_BYTES;
 }
 
-const OBJECT = container(
-  { name: 'object', summary: 'A container for object introspection commands', group: 'generic' },
-  [ENCODING, FREQ, IDLETIME, REFCOUNT],
-  [
-    'ENCODING <key>',
-    '    Return the kind of internal representation used in order to store the value',
-    '    associated with a <key>.',
-    'FREQ <key>',
-    '    Return the access frequency index of the <key>. The returned integer is',
-    '    proportional to the logarithm of the recent access frequency of the key.',
-    'IDLETIME <key>',
-    '    Return the idle time of the <key>, that is the approximated number of',
-    '    seconds elapsed since the last access to the key.',
-    'REFCOUNT <key>',
-    '    Return the number of references of the value associated with the specified',
-    '    <key>.',
-  ],
-);
+const OBJECT = container({ name: 'object', summary: 'Tell how Redis would hold a value', group: 'generic' }, [
+  ENCODING,
+  FREQ,
+  IDLETIME,
+  REFCOUNT,
+]);
 
-const MEMORY = container(
-  { name: 'memory', summary: 'A container for memory diagnostics commands', group: 'server' },
-  [USAGE],
-  [
-    'USAGE <key> [SAMPLES <count>]',
-    '    Return memory in bytes used by <key> and its value. Nested values are',
-    '    sampled up to <count> times (default: 5, 0 means sample all).',
-  ],
-);
+const MEMORY = container({ name: 'memory', summary: 'Show what keys cost in memory', group: 'server' }, [USAGE]);
 
 export const KEY_INTROSPECTION: readonly Command[] = [OBJECT, MEMORY];

@@ -21,7 +21,7 @@ const DEL: KeyCommand = {
   flags: ['write'],
   keys: EVERY_ARGUMENT,
   keyFlags: ['RM', 'delete'],
-  summary: 'Delete a key',
+  summary: 'Remove keys, and tell how many of them existed',
   group: 'generic',
   run: remove,
 };
@@ -31,7 +31,7 @@ const UNLINK: KeyCommand = {
   ...DEL,
   name: 'unlink',
   flags: ['write', 'fast'],
-  summary: 'Delete a key asynchronously in another thread. Otherwise it is just as DEL, but non blocking.',
+  summary: 'Do the same as DEL',
 };
 
 const EXISTS: KeyCommand = {
@@ -42,7 +42,7 @@ const EXISTS: KeyCommand = {
   flags: ['readonly', 'fast'],
   keys: EVERY_ARGUMENT,
   keyFlags: ['RO'],
-  summary: 'Determine if a key exists',
+  summary: 'Count how many of these keys have a value',
   group: 'generic',
   run: countFound,
 };
@@ -51,7 +51,7 @@ const EXISTS: KeyCommand = {
 const TOUCH: KeyCommand = {
   ...EXISTS,
   name: 'touch',
-  summary: 'Alters the last access time of a key(s). Returns the number of existing keys specified.',
+  summary: 'Do the same as EXISTS: nothing notes the last access',
 };
 
 function countFound({ args, keys }: KeyCommandContext): void {
@@ -67,7 +67,7 @@ const TYPE: KeyCommand = {
   flags: ['readonly', 'fast'],
   keys: FIRST_ARGUMENT,
   keyFlags: ['RO'],
-  summary: 'Determine the type stored at key',
+  summary: 'Tell which kind of value a key has',
   group: 'generic',
   run: ({ args, keys }) =>
     keys.read(args[1]!, 'key', (reply, found) => reply.simple(found === undefined ? 'none' : (found.type ?? 'string'))),

@@ -12,7 +12,7 @@ const LATEST: ConnectionCommand = {
   ...OF_ADMIN,
   name: 'latest',
   arity: 2,
-  summary: 'Return the latest latency samples for all events.',
+  summary: 'List the last and the longest spike of each event',
   run({ reply, server: { spikes } }) {
     reply.array(spikes.byEvent.size);
     for (const [event, history] of spikes.byEvent) {
@@ -27,7 +27,7 @@ const HISTORY: ConnectionCommand = {
   name: 'history',
   usage: 'event',
   arity: 3,
-  summary: 'Return timestamp-latency samples for the event.',
+  summary: 'List the spikes of an event: the second, and milliseconds',
   run({ args, reply, server }) {
     const spikes = server.spikes.byEvent.get(parseName(args[2]!))?.spikes ?? [];
     reply.array(spikes.length);
@@ -40,7 +40,7 @@ const RESET: ConnectionCommand = {
   name: 'reset',
   usage: '[event...]',
   arity: -2,
-  summary: 'Reset latency data for one or more events.',
+  summary: 'Forget the spikes of these events, or of all',
   run({ args, reply, server: { spikes } }) {
     const events = args.length === 2 ? [...spikes.byEvent.keys()] : args.slice(2).map(parseName);
     reply.integer(events.filter(event => spikes.byEvent.delete(event)).length);
@@ -52,7 +52,7 @@ const GRAPH: ConnectionCommand = {
   name: 'graph',
   usage: 'event',
   arity: 3,
-  summary: 'Return a latency graph for the event.',
+  summary: 'Draw the spikes of an event: command, fast-command or event-loop',
   run({ args, reply, server }) {
     const event = parseName(args[2]!);
     const history = server.spikes.byEvent.get(event);
@@ -82,7 +82,7 @@ const DOCTOR: ConnectionCommand = {
   ...OF_ADMIN,
   name: 'doctor',
   arity: 2,
-  summary: 'Return a human readable latency analysis report.',
+  summary: 'Say what has taken long on this node, and where to look for the reason',
   run: ({ reply, server }) => reply.verbatim('txt', `${reportOn(server.spikes)}\n`),
 };
 
@@ -110,7 +110,7 @@ const HISTOGRAM: ConnectionCommand = {
   name: 'histogram',
   usage: '[command...]',
   arity: -2,
-  summary: 'Return the cumulative distribution of latencies of a subset of commands or all.',
+  summary: 'Count the calls of these commands, or of all, by how long they took',
   run({ args, reply, server }) {
     const asked = new Set(args.slice(2).map(name => parseName(name).toLowerCase()));
     const isAsked = (name: string): boolean => asked.size === 0 || asked.has(name) || asked.has(name.split('|')[0]!);
@@ -140,20 +140,6 @@ function writeHistogram(reply: ReplyWriter, { counts, count }: Histogram): void 
 }
 
 export const LATENCY: Command = container(
-  { name: 'latency', summary: 'A container for latency diagnostics commands', group: 'server' },
+  { name: 'latency', summary: 'Show what has taken long on this node', group: 'server' },
   [LATEST, HISTORY, RESET, GRAPH, DOCTOR, HISTOGRAM],
-  [
-    'DOCTOR',
-    '    Say what has taken long on this node, and where to look for the reason.',
-    'GRAPH <event>',
-    '    Draw the spikes of an event: command, fast-command or event-loop.',
-    'HISTORY <event>',
-    '    List the spikes of an event: the second, and milliseconds.',
-    'LATEST',
-    '    List the last and the longest spike of each event.',
-    'RESET [<event> ...]',
-    '    Forget the spikes of these events, or of all.',
-    'HISTOGRAM [<command> ...]',
-    '    Count the calls of these commands, or of all, by how long they took.',
-  ],
 );

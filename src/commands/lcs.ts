@@ -25,7 +25,7 @@ export const LCS: OrderedCommand = {
   keyFlags: ['RO', 'access'],
   group: 'string',
   logVersion: 2,
-  summary: 'Find longest common substring',
+  summary: 'Compare two strings for the longest subsequence that they share',
   run(context) {
     const { args, keys, reply, keyspace } = context;
     const [a, b] = [stringAt(keys, args[1]!), stringAt(keys, args[2]!)];

@@ -15,7 +15,7 @@ const LMOVE: OrderedCommand = {
   name: 'lmove',
   usage: 'source destination (LEFT|RIGHT) (LEFT|RIGHT)',
   arity: 5,
-  summary: 'Pop an element from a list, push it to another list and return it',
+  summary: 'Move an element from an end of one list to an end of another',
   run(context) {
     const [, , , from, to] = context.args;
     moveElement(context, endOf(from!), endOf(to!));
@@ -27,7 +27,7 @@ const RPOPLPUSH: OrderedCommand = {
   name: 'rpoplpush',
   usage: 'source destination',
   arity: 3,
-  summary: 'Remove the last element in a list, prepend it to another list and return it',
+  summary: 'Move the tail of one list to the head of another',
   run: context => moveElement(context, 'right', 'left'),
 };
 

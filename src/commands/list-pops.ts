@@ -18,14 +18,14 @@ const OF_POP = {
 const LPOP: OrderedCommand = {
   ...OF_POP,
   name: 'lpop',
-  summary: 'Remove and get the first elements in a list',
+  summary: 'Take elements from the head of a list',
   run: context => popFromKey(context, 'lpop', 'left'),
 };
 
 const RPOP: OrderedCommand = {
   ...OF_POP,
   name: 'rpop',
-  summary: 'Remove and get the last elements in a list',
+  summary: 'Take elements from the tail of a list',
   run: context => popFromKey(context, 'rpop', 'right'),
 };
 
@@ -70,7 +70,7 @@ const LMPOP: OrderedCommand = {
   keys: NO_KEYS,
   keyCountAt: 1,
   keyFlags: ['RW', 'access', 'delete'],
-  summary: 'Pop elements from a list',
+  summary: 'Take elements from an end of the first list that has any',
   run: context => popFromFirst(context, parseMultiplePop(context.args, 1, endOf)),
 };
 

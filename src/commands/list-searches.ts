@@ -15,7 +15,7 @@ const LPOS: OrderedCommand = {
   arity: -3,
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
-  summary: 'Return the index of matching elements on a list',
+  summary: 'Tell where a value occurs in a list',
   run({ args, keys, reply }) {
     const { rank, count, maxLength } = parsePositionOptions(args);
     const list = keys.openList(args[1]!);
@@ -71,7 +71,7 @@ const LREM: OrderedCommand = {
   arity: 4,
   flags: ['write'],
   keyFlags: ['RW', 'delete'],
-  summary: 'Remove elements from a list',
+  summary: 'Delete occurrences of a value in a list',
   run({ args, keys, reply }) {
     const count = integerOf(args[2]!);
     const list = keys.openList(args[1]!);
@@ -107,7 +107,7 @@ const LINSERT: OrderedCommand = {
   arity: 5,
   flags: ['write', 'denyoom'],
   keyFlags: ['RW', 'insert'],
-  summary: 'Insert an element before or after another element in a list',
+  summary: 'Put an element next to a given one in a list',
   run({ args, keys, reply }) {
     const [, key, where, pivot, element] = args;
     const isAfter = isWord(where!, 'after');

@@ -18,14 +18,14 @@ const OF_PUSH = {
 const LPUSH: OrderedCommand = {
   ...OF_PUSH,
   name: 'lpush',
-  summary: 'Prepend one or multiple elements to a list',
+  summary: 'Put elements at the head of a list',
   run: context => pushAll(context, 'left'),
 };
 
 const RPUSH: OrderedCommand = {
   ...OF_PUSH,
   name: 'rpush',
-  summary: 'Append one or multiple elements to a list',
+  summary: 'Put elements at the tail of a list',
   run: context => pushAll(context, 'right'),
 };
 
@@ -33,7 +33,7 @@ const LPUSHX: OrderedCommand = {
   ...OF_PUSH,
   name: 'lpushx',
   event: 'lpush',
-  summary: 'Prepend an element to a list, only if the list exists',
+  summary: 'Like LPUSH, but create no list',
   run: context => pushToExisting(context, 'left'),
 };
 
@@ -41,7 +41,7 @@ const RPUSHX: OrderedCommand = {
   ...OF_PUSH,
   name: 'rpushx',
   event: 'rpush',
-  summary: 'Append an element to a list, only if the list exists',
+  summary: 'Like RPUSH, but create no list',
   run: context => pushToExisting(context, 'right'),
 };
 
@@ -64,7 +64,7 @@ const LLEN: OrderedCommand = {
   arity: 2,
   flags: ['readonly', 'fast'],
   keyFlags: ['RO'],
-  summary: 'Get the length of a list',
+  summary: 'Count the elements of a list',
   run: ({ args, keys, reply }) => reply.integer(keys.openList(args[1]!).size),
 };
 
@@ -75,7 +75,7 @@ const LINDEX: OrderedCommand = {
   arity: 3,
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
-  summary: 'Get an element from a list by its index',
+  summary: 'Read the element at a position of a list',
   run({ args, keys, reply }) {
     const list = keys.openList(args[1]!);
     replyBulk(reply, list.size === 0 ? undefined : list.at(positionOf(integerOf(args[2]!), list.size)));
@@ -89,7 +89,7 @@ const LSET: OrderedCommand = {
   arity: 4,
   flags: ['write', 'denyoom'],
   keyFlags: ['RW', 'update'],
-  summary: 'Set the value of an element in a list by its index',
+  summary: 'Overwrite the element at a position of a list',
   run({ args, keys, reply }) {
     const list = keys.openList(args[1]!);
     if (list.size === 0) return reply.error('ERR no such key');
@@ -119,7 +119,7 @@ const LRANGE: OrderedCommand = {
   arity: 4,
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
-  summary: 'Get a range of elements from a list',
+  summary: 'Read a list between two positions',
   run({ args, keys, reply }) {
     const [start, stop] = [integerOf(args[2]!), integerOf(args[3]!)];
     const list = keys.openList(args[1]!);
@@ -141,7 +141,7 @@ const LTRIM: OrderedCommand = {
   arity: 4,
   flags: ['write'],
   keyFlags: ['RW', 'delete'],
-  summary: 'Trim a list to the specified range',
+  summary: 'Keep only the part of a list between two positions',
   run({ args, keys, reply }) {
     const [start, stop] = [integerOf(args[2]!), integerOf(args[3]!)];
     const key = args[1]!;

@@ -13,7 +13,7 @@ export const MONITOR: ConnectionCommand = {
   name: 'monitor',
   arity: 1,
   runsAlone: true,
-  summary: 'Listen for all requests received by the server in real time',
+  summary: 'Watch the commands that clients send',
   complexity: 'O(N) for each command of any client, where N is the number of monitors',
   run({ connection, isInExec, reply, server }) {
     if (isInExec) return reply.error("ERR MONITOR isn't allowed for DENY BLOCKING client");

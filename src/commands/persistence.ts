@@ -19,7 +19,7 @@ const SAVE: ConnectionCommand = {
   name: 'save',
   arity: 1,
   flags: [...OF_SAVING.flags, 'no_multi'],
-  summary: 'Synchronously save the dataset to disk',
+  summary: 'Reply when all changes of this node are on disk',
   run({ connection, reply, server }) {
     const { disk } = server;
     if (disk === undefined) return reply.error(NO_DISK);
@@ -35,7 +35,7 @@ const BGSAVE: ConnectionCommand = {
   name: 'bgsave',
   usage: '[SCHEDULE]',
   arity: -1,
-  summary: 'Asynchronously save the dataset to disk',
+  summary: "Begin to write this node's changes to disk, and reply at once",
   run({ args, reply, server }) {
     const { disk } = server;
     if (args.length > 2 || (args.length === 2 && !isWord(args[1]!, 'schedule'))) return reply.error(SYNTAX_ERROR);
@@ -53,7 +53,7 @@ const LASTSAVE: Command = {
   arity: 1,
   flags: ['loading', 'stale', 'fast'],
   categories: ['admin', 'dangerous'],
-  summary: 'Get the UNIX time stamp of the last successful save to disk',
+  summary: 'Tell when this node last flushed its changes to disk',
   group: 'server',
   run: ({ reply, server }) => reply.integer(Math.floor((server.disk?.lastFlushWallMs ?? server.startedWallMs) / 1000)),
 };

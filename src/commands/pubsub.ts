@@ -41,7 +41,7 @@ const SUBSCRIBER_COMMANDS: readonly Command[] = [
     channels: EVERY_ARGUMENT,
     usage: 'channel...',
     arity: -2,
-    summary: 'Listen for messages published to the given channels',
+    summary: 'Receive what is published to these channels, at any node',
     run: subscribe('channel'),
   },
   {
@@ -49,7 +49,7 @@ const SUBSCRIBER_COMMANDS: readonly Command[] = [
     name: 'unsubscribe',
     usage: '[channel...]',
     arity: -1,
-    summary: 'Stop listening for messages posted to the given channels',
+    summary: 'End the subscriptions to these channels, or to all',
     run: unsubscribe('channel'),
   },
   {
@@ -58,7 +58,7 @@ const SUBSCRIBER_COMMANDS: readonly Command[] = [
     channels: { ...EVERY_ARGUMENT, arePatterns: true },
     usage: 'pattern...',
     arity: -2,
-    summary: 'Listen for messages published to channels matching the given patterns',
+    summary: 'Receive the messages of every channel whose name matches',
     run: subscribe('pattern'),
   },
   {
@@ -66,7 +66,7 @@ const SUBSCRIBER_COMMANDS: readonly Command[] = [
     name: 'punsubscribe',
     usage: '[pattern...]',
     arity: -1,
-    summary: 'Stop listening for messages posted to channels matching the given patterns',
+    summary: 'End the subscriptions to these patterns, or to all',
     run: unsubscribe('pattern'),
   },
   {
@@ -76,7 +76,7 @@ const SUBSCRIBER_COMMANDS: readonly Command[] = [
     channels: EVERY_ARGUMENT,
     usage: 'shardchannel...',
     arity: -2,
-    summary: 'Listen for messages published to the given shard channels',
+    summary: 'Like SUBSCRIBE, for shard channels',
     run: subscribe('shard'),
   },
   {
@@ -85,7 +85,7 @@ const SUBSCRIBER_COMMANDS: readonly Command[] = [
     name: 'sunsubscribe',
     usage: '[shardchannel...]',
     arity: -1,
-    summary: 'Stop listening for messages posted to the given shard channels',
+    summary: 'Like UNSUBSCRIBE, for shard channels',
     run: unsubscribe('shard'),
   },
 ];
@@ -111,7 +111,7 @@ const PUBLISH: PublisherCommand = {
   ...OF_PUBLISHER,
   name: 'publish',
   usage: 'channel message',
-  summary: 'Post a message to a channel',
+  summary: "Send a message to a channel's subscribers on all nodes",
   run: publish('channel'),
 };
 
@@ -121,7 +121,7 @@ const SPUBLISH: PublisherCommand = {
   name: 'spublish',
   usage: 'shardchannel message',
   keys: FIRST_ARGUMENT,
-  summary: 'Post a message to a shard channel',
+  summary: 'Like PUBLISH, for a shard channel',
   run: publish('shard'),
 };
 
@@ -196,7 +196,7 @@ const SUBCOMMANDS: readonly ConnectionCommand[] = [
     name: 'channels',
     usage: '[pattern]',
     arity: -2,
-    summary: 'List active channels',
+    summary: 'Name the channels that have subscribers, on any node',
     run: activeChannels('channel'),
   },
   {
@@ -204,14 +204,14 @@ const SUBCOMMANDS: readonly ConnectionCommand[] = [
     name: 'numsub',
     usage: '[channel...]',
     arity: -2,
-    summary: 'Get the count of subscribers for channels',
+    summary: 'Tell how many clients of all nodes have subscribed to each channel by name',
     run: subscriberCounts('channel'),
   },
   {
     ...OF_PUBSUB,
     name: 'numpat',
     arity: 2,
-    summary: 'Get the count of unique patterns pattern subscriptions',
+    summary: 'Count the different patterns that have subscribers, on any node',
     run(context) {
       const found = new Set<string>();
       const take = (patterns: readonly string[]): void => {
@@ -225,7 +225,7 @@ const SUBCOMMANDS: readonly ConnectionCommand[] = [
     name: 'shardchannels',
     usage: '[pattern]',
     arity: -2,
-    summary: 'List active shard channels',
+    summary: 'Like CHANNELS, for shard channels',
     run: activeChannels('shard'),
   },
   {
@@ -233,30 +233,15 @@ const SUBCOMMANDS: readonly ConnectionCommand[] = [
     name: 'shardnumsub',
     usage: '[shardchannel...]',
     arity: -2,
-    summary: 'Get the count of subscribers for shard channels',
+    summary: 'Like NUMSUB, for shard channels',
     run: subscriberCounts('shard'),
   },
 ];
 
 /** Redis's text. */
-const HELP = [
-  'CHANNELS [<pattern>]',
-  "    Return the currently active channels matching a <pattern> (default: '*').",
-  'NUMPAT',
-  '    Return number of subscriptions to patterns.',
-  'NUMSUB [<channel> ...]',
-  '    Return the number of subscribers for the specified channels, excluding',
-  '    pattern subscriptions(default: no channels).',
-  'SHARDCHANNELS [<pattern>]',
-  "    Return the currently active shard level channels matching a <pattern> (default: '*').",
-  'SHARDNUMSUB [<shardchannel> ...]',
-  '    Return the number of subscribers for the specified shard level channel(s)',
-];
-
 const PUBSUB: Command = container(
-  { name: 'pubsub', summary: 'A container for Pub/Sub commands', group: 'pubsub' },
+  { name: 'pubsub', summary: 'Show the subscriptions on all nodes', group: 'pubsub' },
   SUBCOMMANDS,
-  HELP,
 );
 
 export const PUBSUB_COMMANDS: readonly Command[] = [...SUBSCRIBER_COMMANDS, PUBLISH, SPUBLISH, PUBSUB];

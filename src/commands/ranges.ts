@@ -10,7 +10,7 @@ const OF_PART = {
   arity: 4,
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
-  summary: 'Get a substring of the string stored at a key',
+  summary: 'Read the bytes of a string between two offsets',
   run({ args, keys, reply }) {
     const [start, end] = [parseInteger(args[2]!), parseInteger(args[3]!)];
     if (start === undefined || end === undefined) return reply.error(NOT_AN_INTEGER);
@@ -41,7 +41,7 @@ const APPEND: OrderedCommand = {
   arity: 3,
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'insert'],
-  summary: 'Append a value to a key',
+  summary: 'Make a string longer by these bytes, and tell its new length',
   run({ args, keys, reply }) {
     const [, key, more] = args;
     const length = keys.findString(key!)?.length ?? 0;
@@ -58,7 +58,7 @@ const SETRANGE: OrderedCommand = {
   arity: 4,
   flags: ['write', 'denyoom'],
   keyFlags: ['RW', 'update'],
-  summary: 'Overwrite part of a string at key starting at the specified offset',
+  summary: 'Write bytes into a string from an offset on',
   run({ args, keys, reply }) {
     const [, key, , piece] = args;
     const offset = parseInteger(args[2]!);

@@ -24,7 +24,7 @@ export const RESTORE: KeyCommand = {
   keys: FIRST_ARGUMENT,
   keyFlags: ['OW', 'update'],
   categories: ['keyspace', 'dangerous'],
-  summary: 'Create a key using the provided serialized value, previously obtained using DUMP.',
+  summary: 'Write a value that DUMP has encoded',
   group: 'generic',
   logVersion: 2,
   run(context) {

@@ -16,7 +16,7 @@ export const ZADD: OrderedCommand = {
   arity: -4,
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'update'],
-  summary: 'Add one or more members to a sorted set, or update its score if it already exists',
+  summary: 'Write members of a sorted set with their scores',
   run: context => changeScores(context, false),
 };
 
@@ -28,7 +28,7 @@ export const ZINCRBY: OrderedCommand = {
   arity: 4,
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'access', 'update'],
-  summary: 'Increment the score of a member in a sorted set',
+  summary: "Add a number to a member's score",
   run: context => changeScores(context, true),
 };
 

@@ -12,14 +12,14 @@ export const EVALUATION = {
   flags: ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys', 'movablekeys'],
   keyCountAt: 2,
   keyFlags: ['RW', 'access', 'update'],
-  summary: 'Execute a Lua script server side',
+  summary: 'Run Lua code as one step of a strong keyspace',
 } as const satisfies Partial<ScriptCommand>;
 
 const EVAL: ScriptCommand = {
   ...EVALUATION,
   name: 'eval',
   usage: 'script numkeys [key...] [arg...]',
-  keyNotes: 'We cannot tell how the keys will be used so we assume the worst, RW and UPDATE',
+  keyNotes: 'The code may read and write any of its keys',
   run: ({ args, scripts }) => scripts.evaluate(args, { isReadOnly: false, isByHash: false }),
 };
 
@@ -34,14 +34,14 @@ export const READ_ONLY = {
   flags: ['readonly', ...EVALUATION.flags],
   keyFlags: ['RO', 'access'],
   mayWrite: false,
-  summary: 'Execute a read-only Lua script server side',
+  summary: 'Run Lua code that may only read',
 } as const satisfies Partial<ScriptCommand>;
 
 const EVAL_RO: ScriptCommand = {
   ...EVAL,
   ...READ_ONLY,
   name: 'eval_ro',
-  keyNotes: 'We cannot tell how the keys will be used so we assume the worst, RO and ACCESS',
+  keyNotes: 'The code may read any of its keys',
   run: ({ args, scripts }) => scripts.evaluate(args, { isReadOnly: true, isByHash: false }),
 };
 
@@ -59,7 +59,7 @@ const LOAD: ScriptCommand = {
   usage: 'script',
   arity: 3,
   flags: ['noscript', 'stale'],
-  summary: 'Load the specified Lua script into the script cache.',
+  summary: 'Store a script for EVALSHA, and tell its SHA-1',
   run: ({ args, scripts }) => scripts.load(args[2]!),
 };
 
@@ -70,7 +70,7 @@ const EXISTS: ScriptCommand = {
   usage: 'sha1...',
   arity: -3,
   flags: ['noscript'],
-  summary: 'Check existence of scripts in the script cache.',
+  summary: 'Tell for each SHA-1 whether its script is stored',
   run: ({ args, scripts }) => scripts.exists(args.slice(2)),
 };
 
@@ -81,7 +81,7 @@ const FLUSH: ScriptCommand = {
   usage: '[ASYNC|SYNC]',
   arity: -2,
   flags: ['noscript'],
-  summary: 'Remove all the scripts from the script cache.',
+  summary: 'Forget all stored scripts',
   run({ args, reply, scripts }) {
     const isValid = args.length === 2 || (args.length === 3 && (isWord(args[2]!, 'sync') || isWord(args[2]!, 'async')));
     if (isValid) scripts.flush();
@@ -96,25 +96,15 @@ export const KILL_SCRIPT: ConnectionCommand = {
   scope: 'connection',
   arity: 2,
   flags: ['noscript', 'allow_busy'],
-  summary: 'Kill the script currently in execution.',
+  summary: 'Reply NOTBUSY: no script runs between two commands',
   run: ({ reply }) => reply.error('NOTBUSY No scripts in execution right now.'),
 };
 
-const SCRIPT_HELP = [
-  'EXISTS <sha1> [<sha1> ...]',
-  '    Return information about the existence of the scripts in the script cache.',
-  'FLUSH [ASYNC|SYNC]',
-  '    Flush the Lua scripts cache.',
-  'KILL',
-  '    Kill the currently executing Lua script.',
-  'LOAD <script>',
-  '    Load a script into the scripts cache without executing it.',
-];
-
-const SCRIPT = container(
-  { name: 'script', group: 'scripting', summary: 'A container for Lua scripts management commands' },
-  [LOAD, EXISTS, FLUSH, KILL_SCRIPT],
-  SCRIPT_HELP,
-);
+const SCRIPT = container({ name: 'script', group: 'scripting', summary: 'Manage stored Lua scripts' }, [
+  LOAD,
+  EXISTS,
+  FLUSH,
+  KILL_SCRIPT,
+]);
 
 export const SCRIPT_COMMANDS: readonly Command[] = [EVAL, EVALSHA, EVAL_RO, EVALSHA_RO, SCRIPT];

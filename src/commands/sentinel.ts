@@ -23,7 +23,7 @@ const GET_MASTER: ConnectionCommand = {
   name: 'get-master-addr-by-name',
   usage: 'master-name',
   arity: 3,
-  summary: 'Get port and address of a master instance',
+  summary: "Reply with this node's host and port, whatever the name",
   run({ reply, server }) {
     const { host, port } = server.membership.self.client;
     writeData(reply, [host, String(port)]);
@@ -34,7 +34,7 @@ const MASTERS: ConnectionCommand = {
   ...OF_SENTINEL,
   name: 'masters',
   arity: 2,
-  summary: 'List the monitored masters',
+  summary: 'Describe this node as the only master',
   run: ({ reply, server }) => writeData(reply, [masterOf(server, MASTER_NAME)]),
 };
 
@@ -43,7 +43,7 @@ const MASTER: ConnectionCommand = {
   name: 'master',
   usage: 'master-name',
   arity: 3,
-  summary: 'Shows the state of a master',
+  summary: 'Describe this node as the master of this name',
   run: ({ args, reply, server }) => writeData(reply, masterOf(server, args[2]!.toString('latin1'))),
 };
 
@@ -53,7 +53,7 @@ const SENTINELS: ConnectionCommand = {
   name: 'sentinels',
   usage: 'master-name',
   arity: 3,
-  summary: 'List the Sentinel instances',
+  summary: 'Describe the other nodes as sentinels',
   run({ reply, server }) {
     const others = othersOf(server).map(node =>
       instanceOf(node, `${node.client.host}:${node.client.port}`, 'sentinel'),
@@ -67,7 +67,7 @@ const noReplicas = (name: string): ConnectionCommand => ({
   name,
   usage: 'master-name',
   arity: 3,
-  summary: 'List the monitored replicas',
+  summary: 'Reply with an empty list: every node is a master',
   run: ({ reply }) => reply.array(0),
 });
 
@@ -85,18 +85,6 @@ function instanceOf({ client, clusterNodeId }: ServerNode, name: string, flags: 
 }
 
 export const SENTINEL: Command = container(
-  { name: 'sentinel', summary: 'A container for Sentinel commands', since: '2.8.4', group: 'sentinel' },
+  { name: 'sentinel', summary: 'Answer clients of Redis Sentinel', since: '2.8.4', group: 'sentinel' },
   [GET_MASTER, MASTERS, MASTER, SENTINELS, noReplicas('replicas'), noReplicas('slaves')],
-  [
-    'GET-MASTER-ADDR-BY-NAME <master-name>',
-    '    Return the ip and port number of the master with that name.',
-    'MASTER <master-name>',
-    '    Show the state and info of the specified master.',
-    'MASTERS',
-    '    Show a list of monitored masters and their state.',
-    'REPLICAS <master-name>',
-    '    Show a list of replicas for this master and their state.',
-    'SENTINELS <master-name>',
-    '    Show a list of Sentinel instances for this master and their state.',
-  ],
 );

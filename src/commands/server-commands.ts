@@ -12,7 +12,7 @@ const TIME: PlainCommand = {
   scope: 'none',
   arity: 1,
   flags: ['loading', 'stale', 'fast'],
-  summary: 'Return the current server time',
+  summary: "Read this node's clock, in seconds and microseconds",
   group: 'server',
   run({ reply, server }) {
     const micros = server.wallMicros();
@@ -27,7 +27,7 @@ const ROLE: Command = {
   arity: 1,
   flags: ['noscript', 'loading', 'stale', 'fast'],
   categories: ['admin', 'dangerous'],
-  summary: 'Return the role of the instance in the context of replication',
+  summary: 'Reply master: every node takes writes',
   group: 'server',
   run: ({ reply }) => writeData(reply, ['master', 0, []]),
 };
@@ -38,7 +38,7 @@ const LOLWUT: Command = {
   usage: '[VERSION version]',
   arity: -1,
   flags: ['readonly', 'fast'],
-  summary: 'Display some computer art and the Redis version',
+  summary: "Show Coterie's version and motto",
   complexity: 'O(1)',
   group: 'server',
   run({ args, reply, server }) {
@@ -59,8 +59,7 @@ const WAIT: Command = {
   arity: 3,
   flags: ['noscript'],
   categories: ['connection'],
-  summary:
-    'Wait for the synchronous replication of all the write commands sent in the context of the current connection',
+  summary: "Tell how many more replicas than one have confirmed this connection's writes",
   group: 'generic',
   waitsForAll: true,
   run({ args, connection, reply }) {
@@ -79,7 +78,7 @@ const SHUTDOWN: Command = {
   usage: '[NOSAVE|SAVE] [NOW] [FORCE] [ABORT]',
   arity: -1,
   flags: ['admin', 'noscript', 'loading', 'stale', 'no_multi', 'allow_busy'],
-  summary: 'Synchronously save the dataset to disk and then shut down the server',
+  summary: 'Stop this node in good order',
   group: 'server',
   run: shutDown,
 };

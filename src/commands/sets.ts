@@ -17,7 +17,7 @@ const SADD: OrderedCommand = {
   arity: -3,
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'insert'],
-  summary: 'Add one or more members to a set',
+  summary: 'Put members into a set, and tell how many are new',
   run(context) {
     const set = context.keys.openSet(context.args[1]!);
     replyHowMany(context, member => set.add(member));
@@ -31,7 +31,7 @@ const SREM: OrderedCommand = {
   arity: -3,
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'delete'],
-  summary: 'Remove one or more members from a set',
+  summary: 'Take members out of a set, and tell how many it had',
   run(context) {
     const set = context.keys.openSet(context.args[1]!);
     replyHowMany(context, member => set.delete(member));
@@ -47,7 +47,7 @@ const SMOVE: OrderedCommand = {
   keys: TWO_KEYS,
   keyFlags: ['RW', 'access', 'delete'],
   laterKeyFlags: ['RW', 'insert'],
-  summary: 'Move a member from one set to another',
+  summary: 'Take a member out of a set and put it into another, in one step',
   run({ args, keys, reply }) {
     const [, from, to, member] = args;
     const source = keys.openSet(from!);
@@ -71,7 +71,7 @@ const SISMEMBER: OrderedCommand = {
   arity: 3,
   flags: ['readonly', 'fast'],
   keyFlags: ['RO'],
-  summary: 'Determine if a given value is a member of a set',
+  summary: 'Tell whether a set has a member',
   run: ({ args, keys, reply }) => replyTruth(reply, keys.openSet(args[1]!).has(args[2]!)),
 };
 
@@ -82,7 +82,7 @@ const SMISMEMBER: OrderedCommand = {
   arity: -3,
   flags: ['readonly', 'fast'],
   keyFlags: ['RO', 'access'],
-  summary: 'Returns the membership associated with the given elements for a set',
+  summary: 'Tell for each of these members whether a set has it',
   run(context) {
     const set = context.keys.openSet(context.args[1]!);
     replyForEach(context, member => replyTruth(context.reply, set.has(member)));
@@ -96,7 +96,7 @@ const SCARD: OrderedCommand = {
   arity: 2,
   flags: ['readonly', 'fast'],
   keyFlags: ['RO'],
-  summary: 'Get the number of members in a set',
+  summary: 'Count the members of a set',
   run: ({ args, keys, reply }) => reply.integer(keys.openSet(args[1]!).size),
 };
 
@@ -107,7 +107,7 @@ const SMEMBERS: OrderedCommand = {
   arity: 2,
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
-  summary: 'Get all the members in a set',
+  summary: 'Read a whole set',
   run: ({ args, keys, reply }) => replyMembers(keys, reply, keys.openSet(args[1]!)),
 };
 
@@ -118,7 +118,7 @@ const SSCAN: OrderedCommand = {
   arity: -3,
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
-  summary: 'Incrementally iterate Set elements',
+  summary: 'Read a set page by page',
   run: context =>
     scanCollection(
       context,

@@ -22,9 +22,7 @@ const RENAME: OrderedCommand = {
   arity: 3,
   flags: ['write'],
   keyFlags: ['RW', 'access', 'delete'],
-  summary: 'Rename a key',
-  complexity:
-    'O(1) when the new key does not exist. Otherwise, when it already contains a very large value it may require more time.',
+  summary: 'Move a value to another key, and overwrite what is there',
   run({ args, keys, reply }) {
     const [, from, to] = args;
     if (keys.find(from!) === undefined) return reply.error(NO_SUCH_KEY);
@@ -41,7 +39,7 @@ const RENAMENX: OrderedCommand = {
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'access', 'delete'],
   laterKeyFlags: ['OW', 'insert'],
-  summary: 'Rename a key, only if the new key does not exist',
+  summary: 'Move a value to another key unless that exists',
   run({ args, keys, reply }) {
     const [, from, to] = args;
     if (keys.find(from!) === undefined) return reply.error(NO_SUCH_KEY);
@@ -59,7 +57,7 @@ const COPY: OrderedCommand = {
   arity: -3,
   flags: ['write', 'denyoom'],
   keyFlags: ['RO', 'access'],
-  summary: 'Copy a key',
+  summary: 'Give another key the same value and expiry',
   run({ args, keys, reply }) {
     const [, from, to, ...options] = args;
     const error = errorInCopy(options);
@@ -95,7 +93,7 @@ const MSETNX: OrderedCommand = {
   flags: ['write', 'denyoom'],
   keys: EVERY_OTHER_ARGUMENT,
   keyFlags: ['OW', 'insert'],
-  summary: 'Set multiple keys to multiple values, only if none of the keys exist',
+  summary: 'Write several strings, or none if one of the keys exists',
   // One node sets all keys or none, so a cluster client must not split it.
   tips: [],
   group: 'string',

@@ -18,7 +18,7 @@ const GET: ConnectionCommand = {
   name: 'get',
   usage: '[count]',
   arity: -2,
-  summary: "Get the slow log's entries",
+  summary: 'Show the latest slow commands: 10 by default, all for -1',
   run: get,
 };
 
@@ -37,7 +37,7 @@ const LEN: ConnectionCommand = {
   ...OF_SLOWLOG,
   name: 'len',
   arity: 2,
-  summary: "Get the slow log's length",
+  summary: 'Count the slow commands that this node remembers',
   run: ({ reply, server }) => reply.integer(server.slowCommands.length),
 };
 
@@ -45,7 +45,7 @@ const RESET: ConnectionCommand = {
   ...OF_SLOWLOG,
   name: 'reset',
   arity: 2,
-  summary: 'Clear all entries from the slow log',
+  summary: 'Forget the slow commands',
   run({ reply, server }) {
     server.slowCommands.clear();
     reply.ok();
@@ -53,17 +53,6 @@ const RESET: ConnectionCommand = {
 };
 
 export const SLOWLOG: Command = container(
-  { name: 'slowlog', summary: 'A container for slow log commands', group: 'server' },
+  { name: 'slowlog', summary: "Show this node's slow commands", group: 'server' },
   [GET, LEN, RESET],
-  [
-    'GET [<count>]',
-    '    Return top <count> entries from the slowlog (default: 10, -1 mean all).',
-    '    Entries are made of:',
-    '    id, timestamp, time in microseconds, arguments array, client IP and port,',
-    '    client name',
-    'LEN',
-    '    Return the length of the slowlog.',
-    'RESET',
-    '    Reset the slowlog.',
-  ],
 );

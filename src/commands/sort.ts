@@ -13,8 +13,7 @@ import { namedValue } from './sort-pattern.ts';
 import { ValueCopies } from './value-copies.ts';
 
 const VALUES_OF_ELEMENTS = {
-  notes:
-    "For the optional BY/GET keyword. It is marked 'unknown' because the key names derive from the content of the key we sort",
+  notes: 'BY and GET make the names of keys from the elements',
   flags: ['RO', 'access'],
 };
 
@@ -39,13 +38,12 @@ const SORT: OrderedCommand = {
   unknownKeys: [
     VALUES_OF_ELEMENTS,
     {
-      notes:
-        "For the optional STORE keyword. It is marked 'unknown' because the keyword can appear anywhere in the argument array",
+      notes: 'The key behind STORE, which has no fixed position',
       flags: ['OW', 'update'],
     },
   ],
   optionalKeyIndexes: destinationIndexes,
-  summary: 'Sort the elements in a list, set or sorted set',
+  summary: 'Read or store a collection in order, by its elements or by other keys',
   run: context => sort(context, parseSortOptions(context.args, true)),
 };
 
@@ -55,7 +53,7 @@ const SORT_RO: OrderedCommand = {
   usage: 'key [BY pattern] [LIMIT (offset count)] [GET pattern]... [ASC|DESC] [ALPHA]',
   flags: ['readonly', 'movablekeys'],
   unknownKeys: [VALUES_OF_ELEMENTS],
-  summary: 'Sort the elements in a list, set or sorted set. Read-only variant of SORT.',
+  summary: 'Like SORT, without STORE',
   run: context => sort(context, parseSortOptions(context.args, false)),
 };
 

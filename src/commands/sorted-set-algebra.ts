@@ -29,7 +29,7 @@ const ZUNION: OrderedCommand = {
   ...OF_READ,
   name: 'zunion',
   usage: `numkeys key... ${OPTIONS} [WITHSCORES]`,
-  summary: 'Add multiple sorted sets',
+  summary: 'List the members that any of these sorted sets has, with combined scores',
   run: context => replyResult(context, 'zunion', union, [...WEIGHTED, 'withscores']),
 };
 
@@ -37,7 +37,7 @@ const ZINTER: OrderedCommand = {
   ...OF_READ,
   name: 'zinter',
   usage: `numkeys key... ${OPTIONS} [WITHSCORES]`,
-  summary: 'Intersect multiple sorted sets',
+  summary: 'List the members that all these sorted sets have, with combined scores',
   run: context => replyResult(context, 'zinter', intersection, [...WEIGHTED, 'withscores']),
 };
 
@@ -45,7 +45,7 @@ const ZDIFF: OrderedCommand = {
   ...OF_READ,
   name: 'zdiff',
   usage: 'numkeys key... [WITHSCORES]',
-  summary: 'Subtract multiple sorted sets',
+  summary: 'List the members of the first sorted set that none of the others has',
   run: context => replyResult(context, 'zdiff', difference, ['withscores']),
 };
 
@@ -65,7 +65,7 @@ const ZINTERCARD: OrderedCommand = {
   ...OF_READ,
   name: 'zintercard',
   usage: 'numkeys key... [LIMIT limit]',
-  summary: 'Intersect multiple sorted sets and return the cardinality of the result',
+  summary: 'Count the members that all these sorted sets have',
   run({ args, keys, reply }) {
     openSets(keys, args.slice(1), 'zintercard', ['limit'], query =>
       countCommon(keys, query, count => reply.integer(count)),
@@ -77,7 +77,7 @@ const ZUNIONSTORE: OrderedCommand = {
   ...OF_STORE,
   name: 'zunionstore',
   usage: `destination numkeys key... ${OPTIONS}`,
-  summary: 'Add multiple sorted sets and store the resulting sorted set in a new key',
+  summary: 'Like ZUNION, but write the result to a key',
   run: context => storeResult(context, 'zunionstore', union, WEIGHTED),
 };
 
@@ -85,7 +85,7 @@ const ZINTERSTORE: OrderedCommand = {
   ...OF_STORE,
   name: 'zinterstore',
   usage: `destination numkeys key... ${OPTIONS}`,
-  summary: 'Intersect multiple sorted sets and store the resulting sorted set in a new key',
+  summary: 'Like ZINTER, but write the result to a key',
   run: context => storeResult(context, 'zinterstore', intersection, WEIGHTED),
 };
 
@@ -93,7 +93,7 @@ const ZDIFFSTORE: OrderedCommand = {
   ...OF_STORE,
   name: 'zdiffstore',
   usage: 'destination numkeys key...',
-  summary: 'Subtract multiple sorted sets and store the resulting sorted set in a new key',
+  summary: 'Like ZDIFF, but write the result to a key',
   run: context => storeResult(context, 'zdiffstore', difference, []),
 };
 

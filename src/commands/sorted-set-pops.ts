@@ -19,14 +19,14 @@ const OF_POP = {
 const ZPOPMIN: OrderedCommand = {
   ...OF_POP,
   name: 'zpopmin',
-  summary: 'Remove and return members with the lowest scores in a sorted set',
+  summary: 'Take members from the bottom of a sorted set',
   run: context => popFromKey(context, false),
 };
 
 const ZPOPMAX: OrderedCommand = {
   ...OF_POP,
   name: 'zpopmax',
-  summary: 'Remove and return members with the highest scores in a sorted set',
+  summary: 'Take members from the top of a sorted set',
   run: context => popFromKey(context, true),
 };
 
@@ -74,7 +74,7 @@ const ZMPOP: OrderedCommand = {
   keys: NO_KEYS,
   keyCountAt: 1,
   keyFlags: ['RW', 'access', 'delete'],
-  summary: 'Remove and return members with scores in a sorted set',
+  summary: 'Take members from an end of the first sorted set that has any',
   run: context => popFromFirst(context, parseMultiplePop(context.args, 1, isMaxOf)),
 };
 

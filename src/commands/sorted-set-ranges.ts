@@ -39,7 +39,7 @@ const ZRANGE: OrderedCommand = {
   ...OF_RANGE,
   name: 'zrange',
   usage: 'key start stop [BYSCORE|BYLEX] [REV] [LIMIT (offset count)] [WITHSCORES]',
-  summary: 'Return a range of members in a sorted set',
+  summary: 'Read a sorted set between two ranks, scores or names',
   run: context => replyRange(context, {}),
 };
 
@@ -47,7 +47,7 @@ const ZREVRANGE: OrderedCommand = {
   ...OF_RANGE,
   name: 'zrevrange',
   usage: 'key start stop [WITHSCORES]',
-  summary: 'Return a range of members in a sorted set, by index, with scores ordered from high to low',
+  summary: 'Read a sorted set downwards between two ranks',
   run: context => replyRange(context, { order: 'rank', isReversed: true }),
 };
 
@@ -55,7 +55,7 @@ const ZRANGEBYSCORE: OrderedCommand = {
   ...OF_RANGE,
   name: 'zrangebyscore',
   usage: 'key min max [WITHSCORES] [LIMIT (offset count)]',
-  summary: 'Return a range of members in a sorted set, by score',
+  summary: 'Read a sorted set upwards between two scores',
   run: context => replyRange(context, { order: 'score', isReversed: false }),
 };
 
@@ -63,7 +63,7 @@ const ZREVRANGEBYSCORE: OrderedCommand = {
   ...OF_RANGE,
   name: 'zrevrangebyscore',
   usage: 'key max min [WITHSCORES] [LIMIT (offset count)]',
-  summary: 'Return a range of members in a sorted set, by score, with scores ordered from high to low',
+  summary: 'Read a sorted set downwards between two scores',
   run: context => replyRange(context, { order: 'score', isReversed: true }),
 };
 
@@ -71,7 +71,7 @@ const ZRANGEBYLEX: OrderedCommand = {
   ...OF_RANGE,
   name: 'zrangebylex',
   usage: 'key min max [LIMIT (offset count)]',
-  summary: 'Return a range of members in a sorted set, by lexicographical range',
+  summary: 'Read a sorted set upwards between two names',
   run: context => replyRange(context, { order: 'lex', isReversed: false }),
 };
 
@@ -79,7 +79,7 @@ const ZREVRANGEBYLEX: OrderedCommand = {
   ...OF_RANGE,
   name: 'zrevrangebylex',
   usage: 'key max min [LIMIT (offset count)]',
-  summary: 'Return a range of members in a sorted set, by lexicographical range, ordered from higher to lower strings.',
+  summary: 'Read a sorted set downwards between two names',
   run: context => replyRange(context, { order: 'lex', isReversed: true }),
 };
 
@@ -102,7 +102,7 @@ const ZRANGESTORE: OrderedCommand = {
   keys: TWO_KEYS,
   keyFlags: ['OW', 'update'],
   laterKeyFlags: ['RO', 'access'],
-  summary: 'Store a range of members from sorted set into another key',
+  summary: 'Like ZRANGE, but write the result to a key',
   run(context) {
     const { args, keys } = context;
     const { range, isReversed, offset, count } = parseQuery(args.slice(3), { isStored: true });
@@ -158,7 +158,7 @@ const ZREMRANGEBYRANK: OrderedCommand = {
   ...OF_REMOVAL,
   name: 'zremrangebyrank',
   usage: 'key start stop',
-  summary: 'Remove all members in a sorted set within the given indexes',
+  summary: 'Delete the members between two ranks',
   run: context => removeRange(context, 'rank'),
 };
 
@@ -166,7 +166,7 @@ const ZREMRANGEBYSCORE: OrderedCommand = {
   ...OF_REMOVAL,
   name: 'zremrangebyscore',
   usage: 'key min max',
-  summary: 'Remove all members in a sorted set within the given scores',
+  summary: 'Delete the members between two scores',
   run: context => removeRange(context, 'score'),
 };
 
@@ -174,7 +174,7 @@ const ZREMRANGEBYLEX: OrderedCommand = {
   ...OF_REMOVAL,
   name: 'zremrangebylex',
   usage: 'key min max',
-  summary: 'Remove all members in a sorted set between the given lexicographical range',
+  summary: 'Delete the members between two names',
   run: context => removeRange(context, 'lex'),
 };
 

@@ -12,7 +12,7 @@ const ZRANDMEMBER: OrderedCommand = {
   arity: -2,
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
-  summary: 'Get one or multiple random elements from a sorted set',
+  summary: 'Draw members of a sorted set by chance',
   run({ args, keys, reply }) {
     const options = args.length === 2 ? undefined : parseRandomPairs(args.slice(2), 'withscores');
     const members = keys.openSortedSet(args[1]!);
@@ -39,7 +39,7 @@ const ZSCAN: OrderedCommand = {
   arity: -3,
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
-  summary: 'Incrementally iterate sorted sets elements and associated scores',
+  summary: 'Read a sorted set page by page',
   run(context) {
     const { args, keys } = context;
     const isCompact = keys.find(args[1]!)?.encoding === 'listpack';

@@ -17,7 +17,7 @@ const ZREM: OrderedCommand = {
   arity: -3,
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'delete'],
-  summary: 'Remove one or more members from a sorted set',
+  summary: 'Take members out of a sorted set, and tell how many it had',
   run(context) {
     const members = context.keys.openSortedSet(context.args[1]!);
     replyHowMany(context, member => members.delete(member));
@@ -30,7 +30,7 @@ const ZCARD: OrderedCommand = {
   usage: 'key',
   arity: 2,
   keyFlags: ['RO'],
-  summary: 'Get the number of members in a sorted set',
+  summary: 'Tell how large a sorted set is',
   run: ({ args, keys, reply }) => reply.integer(keys.openSortedSet(args[1]!).size),
 };
 
@@ -39,7 +39,7 @@ const ZSCORE: OrderedCommand = {
   name: 'zscore',
   usage: 'key member',
   arity: 3,
-  summary: 'Get the score associated with the given member in a sorted set',
+  summary: 'Read the score of one member',
   run: ({ args, keys, reply }) => replyScore(reply, keys.openSortedSet(args[1]!).score(args[2]!)),
 };
 
@@ -48,7 +48,7 @@ const ZMSCORE: OrderedCommand = {
   name: 'zmscore',
   usage: 'key member...',
   arity: -3,
-  summary: 'Get the score associated with the given members in a sorted set',
+  summary: 'Read the scores of several members',
   run(context) {
     const members = context.keys.openSortedSet(context.args[1]!);
     replyForEach(context, member => replyScore(context.reply, members.score(member)));
@@ -65,14 +65,14 @@ const OF_RANK = { ...OF_READ, usage: 'key member', arity: 3 } as const;
 const ZRANK: OrderedCommand = {
   ...OF_RANK,
   name: 'zrank',
-  summary: 'Determine the index of a member in a sorted set',
+  summary: 'Tell how many members come before this one',
   run: context => replyRank(context, rank => rank),
 };
 
 const ZREVRANK: OrderedCommand = {
   ...OF_RANK,
   name: 'zrevrank',
-  summary: 'Determine the index of a member in a sorted set, with scores ordered from high to low',
+  summary: 'Tell how many members come after this one',
   run: context => replyRank(context, (rank, size) => size - 1 - rank),
 };
 
@@ -92,14 +92,14 @@ const OF_COUNT = {
 const ZCOUNT: OrderedCommand = {
   ...OF_COUNT,
   name: 'zcount',
-  summary: 'Count the members in a sorted set with scores within the given values',
+  summary: 'Tell how many members lie between two scores',
   run: context => replyCount(context, scoreRange(context.args[2]!, context.args[3]!)),
 };
 
 const ZLEXCOUNT: OrderedCommand = {
   ...OF_COUNT,
   name: 'zlexcount',
-  summary: 'Count the number of members in a sorted set between a given lexicographical range',
+  summary: 'Tell how many members lie between two names',
   run: context => replyCount(context, lexRange(context.args[2]!, context.args[3]!)),
 };
 

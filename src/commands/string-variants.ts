@@ -16,7 +16,7 @@ const SETEX: KeyCommand = {
   arity: 4,
   flags: ['write', 'denyoom'],
   keyFlags: ['OW', 'update'],
-  summary: 'Set the value and expiration of a key',
+  summary: 'Write a string that expires after so many seconds',
   run: context => setExpiring(context, 'setex', 1000),
 };
 
@@ -27,7 +27,7 @@ const PSETEX: KeyCommand = {
   arity: 4,
   flags: ['write', 'denyoom'],
   keyFlags: ['OW', 'update'],
-  summary: 'Set the value and expiration in milliseconds of a key',
+  summary: 'Write a string that expires after so many milliseconds',
   run: context => setExpiring(context, 'psetex', 1),
 };
 
@@ -44,7 +44,7 @@ const SETNX: KeyCommand = {
   arity: 3,
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['OW', 'insert'],
-  summary: 'Set the value of a key, only if the key does not exist',
+  summary: 'Write a string unless the key exists',
   run: ({ args, keys }) =>
     keys.write(args[1]!, { kind: 'set', value: args[2]!, expiry: NEVER, condition: 'absent' }, replyWhetherApplied),
 };
@@ -56,7 +56,7 @@ const GETSET: KeyCommand = {
   arity: 3,
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'access', 'update'],
-  summary: 'Set the string value of a key and return its old value',
+  summary: 'Write a string, and reply with the one that it replaces',
   run: ({ args, keys }) => {
     const set = { kind: 'set', value: args[2]!, expiry: NEVER, condition: 'always', returnBefore: true } as const;
     keys.write(args[1]!, set, replyValueBefore);
@@ -70,7 +70,7 @@ const GETDEL: KeyCommand = {
   arity: 2,
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'access', 'delete'],
-  summary: 'Get the value of a key and delete the key',
+  summary: 'Read a string and remove its key',
   run: ({ args, keys }) => keys.write(args[1]!, { kind: 'delete', returnBefore: true }, replyValueBefore),
 };
 
@@ -81,8 +81,8 @@ const GETEX: KeyCommand = {
   arity: -2,
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'access', 'update'],
-  keyNotes: 'RW and UPDATE because it changes the TTL',
-  summary: 'Get the value of a key and optionally set its expiration',
+  keyNotes: 'An option can change the expiry',
+  summary: 'Read a string, and change when it expires',
   run: getAndExpire,
 };
 

@@ -18,7 +18,7 @@ const GET: KeyCommand = {
   arity: 2,
   flags: ['readonly', 'fast'],
   keyFlags: ['RO', 'access'],
-  summary: 'Get the value of a key',
+  summary: 'Read a string',
   run: context => context.keys.read(context.args[1]!, 'value', replyValue),
 };
 
@@ -30,10 +30,10 @@ const SET: KeyCommand = {
   arity: -3,
   flags: ['write', 'denyoom'],
   keyFlags: ['RW', 'access', 'update', 'variable_flags'],
-  keyNotes: 'RW and ACCESS due to the optional `GET` argument',
+  keyNotes: 'With GET it also reads the old value',
   keyFlagsOf: args =>
     args.some((option, i) => i >= 3 && isWord(option, 'get')) ? ['RW', 'access', 'update'] : ['OW', 'update'],
-  summary: 'Set the string value of a key',
+  summary: 'Write a string, perhaps with an expiry or under a condition',
   run(context) {
     const { args, keys } = context;
     if (args.length === 3) keys.set(args[1]!, args[2]!);
@@ -59,7 +59,7 @@ const MGET: KeyCommand = {
   flags: ['readonly', 'fast'],
   keys: EVERY_ARGUMENT,
   keyFlags: ['RO', 'access'],
-  summary: 'Get the values of all the given keys',
+  summary: 'Read several strings',
   run: ({ args, keys }) => keys.readAll(args.slice(1), true, replyValues),
 };
 
@@ -72,7 +72,7 @@ const MSET: KeyCommand = {
   flags: ['write', 'denyoom'],
   keys: EVERY_OTHER_ARGUMENT,
   keyFlags: ['OW', 'update'],
-  summary: 'Set multiple keys to multiple values',
+  summary: 'Write several strings',
   run({ args, keys, reply }) {
     if (args.length % 2 === 0) reply.error(wrongArity('mset'));
     else if (args.length === 3) keys.set(args[1]!, args[2]!);
@@ -98,7 +98,7 @@ const STRLEN: KeyCommand = {
   arity: 2,
   flags: ['readonly', 'fast'],
   keyFlags: ['RO'],
-  summary: 'Get the length of the value stored in a key',
+  summary: 'Tell how many bytes a string has',
   run: ({ args, keys }) =>
     keys.read(args[1]!, 'length', (reply, found) => reply.integer(found === undefined ? 0 : found.length)),
 };

@@ -29,7 +29,7 @@ const MULTI: ConnectionCommand = {
   ...OF_TRANSACTION,
   name: 'multi',
   arity: 1,
-  summary: 'Mark the start of a transaction block',
+  summary: 'Begin a transaction: queue commands until EXEC',
   run({ connection, ordered, reply, server }) {
     if (connection.transaction !== undefined) return reply.error('ERR MULTI calls can not be nested');
     const isFounded = server.membership.cluster !== undefined;
@@ -46,7 +46,7 @@ const EXEC: ConnectionCommand = {
   flags: ['noscript', 'loading', 'stale', 'skip_slowlog'],
   name: 'exec',
   arity: 1,
-  summary: 'Execute all commands issued after MULTI',
+  summary: 'Run the commands that the transaction has queued',
   run(context) {
     const { connection, ordered, reply } = context;
     const { transaction } = connection;
@@ -66,7 +66,7 @@ const DISCARD: ConnectionCommand = {
   ...OF_TRANSACTION,
   name: 'discard',
   arity: 1,
-  summary: 'Discard all commands issued after MULTI',
+  summary: 'Leave a transaction without running its commands',
   run({ connection, ordered, reply }) {
     if (connection.transaction === undefined) return reply.error('ERR DISCARD without MULTI');
     connection.transaction = undefined;
@@ -82,7 +82,7 @@ const WATCH: ConnectionCommand = {
   arity: -2,
   keys: EVERY_ARGUMENT,
   keyFlags: ['RO'],
-  summary: 'Watch the given keys to determine execution of the MULTI/EXEC block',
+  summary: 'Let the next EXEC fail if one of these keys changes before it',
   run({ args, connection, ordered, reply }) {
     if (connection.transaction !== undefined) reply.error('ERR WATCH inside MULTI is not allowed');
     else if (ordered !== undefined) ordered.watch(args.slice(1));
@@ -96,7 +96,7 @@ const UNWATCH: PlainCommand = {
   scope: 'none',
   logVersion: 2,
   arity: 1,
-  summary: 'Forget about all watched keys',
+  summary: 'Let the next EXEC run whatever has changed',
   run({ ordered, reply }) {
     ordered?.unwatch();
     reply.ok();

@@ -17,7 +17,7 @@ const OF_FIELDS = {
 const HGETALL: OrderedCommand = {
   ...OF_FIELDS,
   name: 'hgetall',
-  summary: 'Get all the fields and values in a hash',
+  summary: 'Read a whole hash',
   run(context) {
     const { reply } = context;
     replyFields(
@@ -34,7 +34,7 @@ const HGETALL: OrderedCommand = {
 const HKEYS: OrderedCommand = {
   ...OF_FIELDS,
   name: 'hkeys',
-  summary: 'Get all the fields in a hash',
+  summary: 'Name the fields of a hash',
   run(context) {
     const { reply } = context;
     replyFields(
@@ -48,7 +48,7 @@ const HKEYS: OrderedCommand = {
 const HVALS: OrderedCommand = {
   ...OF_FIELDS,
   name: 'hvals',
-  summary: 'Get all the values in a hash',
+  summary: 'Read a hash without the names of its fields',
   run(context) {
     const { reply } = context;
     replyFields(
@@ -78,7 +78,7 @@ const HRANDFIELD: OrderedCommand = {
   name: 'hrandfield',
   usage: 'key [count [WITHVALUES]]',
   arity: -2,
-  summary: 'Get one or multiple random fields from a hash',
+  summary: 'Draw fields of a hash by chance',
   run({ args, keys, reply }) {
     if (args.length === 2) {
       const hash = keys.openHash(args[1]!);
@@ -109,7 +109,7 @@ const HSCAN: OrderedCommand = {
   name: 'hscan',
   usage: 'key cursor [MATCH pattern] [COUNT count]',
   arity: -3,
-  summary: 'Incrementally iterate hash fields and associated values',
+  summary: 'Read a hash page by page',
   run: context =>
     scanCollection(
       context,

@@ -25,7 +25,7 @@ const SCAN: KeyspaceCommand = {
   logVersion: 2,
   usage: 'cursor [MATCH pattern] [COUNT count] [TYPE type]',
   arity: -2,
-  summary: 'Incrementally iterate the keys space',
+  summary: 'Name the keys of the whole keyspace page by page',
   tips: ['nondeterministic_output'],
   run({ args, reply, keyspace }) {
     const cursor = parseCursor(args[1]!);
@@ -52,7 +52,7 @@ const KEYS: KeyspaceCommand = {
   usage: 'pattern',
   arity: 2,
   categories: ['keyspace', 'dangerous'],
-  summary: 'Find all keys matching the given pattern',
+  summary: 'Name the keys of the whole keyspace that match, in one reply',
   tips: ['nondeterministic_output_order'],
   run({ args, keyspace }) {
     const pattern = patternOf(args[1]!);
@@ -90,7 +90,7 @@ const RANDOMKEY: KeyspaceCommand = {
   name: 'randomkey',
   logVersion: 2,
   arity: 1,
-  summary: 'Return a random key from the keyspace',
+  summary: 'Draw one key of the keyspace by chance',
   tips: ['nondeterministic_output'],
   run({ keyspace }) {
     const fill = keyspace.deferReply();
@@ -114,7 +114,7 @@ const DBSIZE: KeyspaceCommand = {
   name: 'dbsize',
   arity: 1,
   flags: ['readonly', 'fast'],
-  summary: 'Return the number of keys in the selected database',
+  summary: 'Count the keys of this keyspace in the whole cluster',
   tips: [],
   group: 'server',
   run({ keyspace }) {
@@ -144,7 +144,7 @@ const FLUSHDB: KeyspaceCommand = {
   ...OF_FLUSH,
   name: 'flushdb',
   scope: 'keyspace',
-  summary: 'Remove all keys from the current database',
+  summary: 'Empty the selected keyspace, on all nodes',
   run(context) {
     if (!isFlush(context)) return;
     const fill = context.keyspace.deferReply();
@@ -156,7 +156,7 @@ const FLUSHALL: AllKeyspacesCommand = {
   ...OF_FLUSH,
   name: 'flushall',
   scope: 'all-keyspaces',
-  summary: 'Remove all keys from all databases',
+  summary: 'Empty every keyspace, on all nodes',
   run(context) {
     if (!isFlush(context)) return;
     const { connection, server } = context;

@@ -140,6 +140,6 @@ describe('the other commands of cluster clients', () => {
     expect(session.run('CLUSTER', 'COUNTKEYSINSLOT', '16384')).toBe('-ERR Invalid slot\r\n');
     expect(session.run('CLUSTER', 'COUNTKEYSINSLOT', 'x')).toBe('-ERR value is not an integer or out of range\r\n');
     for (const name of ['READONLY', 'READWRITE', 'ASKING']) expect(session.run(name)).toBe('+OK\r\n');
-    expect(session.run('CLUSTER', 'HELP')).toMatch(/^\*\d+\r\n\+CLUSTER <subcommand> \[<arg> /);
+    expect(session.run('CLUSTER', 'HELP')).toMatch(/^\*\d+\r\n\+CLUSTER <subcommand> \[<argument>/);
   });
 });

@@ -73,16 +73,16 @@ describe('the command table', () => {
     }
   });
 
-  it('has key flags for every command with keys, and a summary, a version and a complexity for every command', () => {
+  it('has key flags for every command with keys, and a summary, a version and, unless it runs others, a complexity', () => {
     for (const command of table.all.flatMap(each => [each, ...(each.subcommands?.all ?? [])])) {
       const { keyCountAt, keysBehind } = command.definition;
       const hasKeys = command.keys.first > 0 || keyCountAt !== undefined || keysBehind !== undefined;
       expect(command.definition.keyFlags !== undefined, command.fullName).toBe(hasKeys);
       expect(command.definition.summary, command.fullName).not.toBe('');
-      expect(factsOf(command), command.fullName).toMatchObject({
-        since: expect.any(String),
-        complexity: expect.any(String),
-      });
+      const { since, complexity } = factsOf(command);
+      const runsOthers = /^(?:eval|fcall|exec)/.test(command.fullName) || command.subcommands !== undefined;
+      expect(since, command.fullName).toBeDefined();
+      if (!runsOthers) expect(complexity, command.fullName).toMatch(/^O\(/);
       expect(Math.abs(command.definition.arity), command.fullName).toBeGreaterThan(0);
     }
   });

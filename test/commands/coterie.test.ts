@@ -201,8 +201,8 @@ describe('COTERIE', () => {
 
   it('prints help in Redis’s layout', () => {
     const lines = new FakeSession().run('COTERIE', 'help').split('\r\n');
-    expect(lines[1]).toBe('+COTERIE <subcommand> [<arg> [value] [opt] ...]. Subcommands are:');
-    expect(lines.slice(-3)).toEqual(['+HELP', '+    Prints this help.', '']);
+    expect(lines[1]).toBe('+COTERIE <subcommand> [<argument>...] takes one of these:');
+    expect(lines.slice(-3)).toEqual(['+HELP', '+    List the subcommands and what they do.', '']);
     expect(new FakeSession().run('COTERIE', 'FOO')).toBe("-ERR unknown subcommand 'FOO'. Try COTERIE HELP.\r\n");
   });
 });

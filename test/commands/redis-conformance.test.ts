@@ -1,10 +1,13 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { redisFacts } from '../../scripts/write-redis-facts.ts';
+import { createCommandTable } from '../../src/commands/all-commands.ts';
 import { splitInlineArguments } from '../../src/resp/inline-arguments.ts';
+import { elements, textOf } from '../compatibility/replies.ts';
 import { readFile } from '../read-file.ts';
 import { FakeSession } from './fake-session.ts';
 import { GROUPS, LONG } from './redis-lines.ts';
 import { hasRedis, RedisProcess } from './redis-process.ts';
+import { factsIn } from './reply-facts.ts';
 
 const SETTINGS = { maxmemory: '0', maxclients: '100', save: '', appendonly: 'no' };
 
@@ -22,6 +25,14 @@ function sessionLike(redisId: number): FakeSession {
   return session;
 }
 
+/** The summaries in a reply to `COMMAND DOCS` in RESP2, also those of subcommands. */
+function summariesIn(docs: string): string[] {
+  if (!docs.startsWith('*')) return [];
+  return elements(docs).flatMap((part, i, all) =>
+    textOf(all[i - 1] ?? '') === 'summary' ? [textOf(part)] : summariesIn(part),
+  );
+}
+
 describe.runIf(hasRedis())('a session replies like Redis 7.0', () => {
   let redis: RedisProcess;
   let redisId: number;
@@ -37,6 +48,14 @@ describe.runIf(hasRedis())('a session replies like Redis 7.0', () => {
     expect(readFile('src/commands/redis-facts.json')).toBe(await redisFacts(redis));
   });
 
+  it('but describes no command with a summary of Redis', async () => {
+    const wordsOf = (text: string): string => text.toLowerCase().replaceAll(/\W+/g, ' ').trim();
+    const theirs = new Set(summariesIn(await redis.run(argumentsOf('COMMAND DOCS'))).map(wordsOf));
+    const copied = createCommandTable().withSubcommands.filter(each => theirs.has(wordsOf(each.definition.summary)));
+    expect(theirs.size).toBeGreaterThan(300);
+    expect(copied.map(({ fullName }) => fullName)).toEqual([]);
+  });
+
   for (const protocol of ['2', '3']) {
     it.each(Object.entries(GROUPS))(`in RESP${protocol} %s`, async (_, lines) => {
       const ours = sessionLike(redisId);
@@ -45,7 +64,7 @@ describe.runIf(hasRedis())('a session replies like Redis 7.0', () => {
       for (const line of lines) {
         const args = argumentsOf(line);
         const theirs = await redis.run(args);
-        expect(`${line} -> ${ours.run(...args)}`).toBe(`${line} -> ${theirs}`);
+        expect(`${line} -> ${factsIn(line, ours.run(...args))}`).toBe(`${line} -> ${factsIn(line, theirs)}`);
       }
     });
   }

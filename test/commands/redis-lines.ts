@@ -1,7 +1,7 @@
 /**
  * Command lines whose replies must equal those of Redis 7.0 byte for byte, in groups that each begin without keys.
  * Written as one types them: blanks between arguments, and `"` around an argument with blanks or escapes. `%name`
- * stands for a long argument.
+ * stands for a long argument. Only the sentences that describe commands may differ (`reply-facts.ts`).
  */
 export const LONG: Readonly<Record<string, string>> = {
   '%127': 'x'.repeat(127),

@@ -39,6 +39,11 @@ describe('The usage of a command', () => {
     }
   });
 
+  it('is in HELP, above the summary', () => {
+    const lines = '+GET [<count>]\r\n+    Show the latest slow commands: 10 by default, all for -1.\r\n+LEN\r\n';
+    expect(new FakeSession().run('SLOWLOG', 'HELP')).toContain(lines);
+  });
+
   it('is in COMMAND DOCS in the format of Redis', () => {
     const reply = new FakeSession().run('COMMAND', 'DOCS', 'get');
     const key = '*6\r\n$4\r\nname\r\n$3\r\nkey\r\n$4\r\ntype\r\n$3\r\nkey\r\n$14\r\nkey_spec_index\r\n:0\r\n';

@@ -22,7 +22,7 @@ const SETUSER: ConnectionCommand = {
   name: 'setuser',
   usage: 'username [rule...]',
   arity: -3,
-  summary: 'Modify or create the rules for a specific ACL user',
+  summary: 'Create or change a user on all nodes',
   run(context) {
     const { args, reply, server } = context;
     const name = parseName(args[2]!);
@@ -43,7 +43,7 @@ const DELUSER: ConnectionCommand = {
   name: 'deluser',
   usage: 'username...',
   arity: -3,
-  summary: 'Remove the specified ACL users and the associated rules',
+  summary: 'Delete users on all nodes, and disconnect their clients',
   run(context) {
     const { args, reply, server } = context;
     const names = args.slice(2).map(parseName);
@@ -62,14 +62,14 @@ const OF_FILE = { ...OF_CHANGE, arity: 2 } as const;
 const LOAD: ConnectionCommand = {
   ...OF_FILE,
   name: 'load',
-  summary: 'Reload the ACLs from the configured ACL file',
+  summary: 'Have all nodes read their aclfile, and forget the changes by SETUSER and DELUSER',
   run: context => replyWhenDone(context, (users, done) => users.load(done)),
 };
 
 const SAVE: ConnectionCommand = {
   ...OF_FILE,
   name: 'save',
-  summary: 'Save the current ACL rules in the configured ACL file',
+  summary: 'Have all nodes write the users to their aclfile',
   run: context => replyWhenDone(context, (users, done) => users.save(done)),
 };
 

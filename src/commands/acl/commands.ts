@@ -18,14 +18,14 @@ const WHOAMI: ConnectionCommand = {
   ...FOR_EVERYONE,
   name: 'whoami',
   arity: 2,
-  summary: 'Return the name of the user associated to the current connection',
+  summary: 'Tell as which user this connection is logged in',
   run: ({ connection, reply }) => writeLatin1(reply, connection.user.name),
 };
 
 const USERS: ConnectionCommand = {
   ...OF_ALL_USERS,
   name: 'users',
-  summary: 'List the username of all the configured ACL rules',
+  summary: 'Name all users',
   run: ({ reply, server }) =>
     writeTexts(
       reply,
@@ -36,7 +36,7 @@ const USERS: ConnectionCommand = {
 const LIST: ConnectionCommand = {
   ...OF_ALL_USERS,
   name: 'list',
-  summary: 'List the current ACL rules in ACL config file format',
+  summary: 'Show all users as lines of an aclfile',
   run: ({ reply, server }) => writeTexts(reply, server.users.all().map(lineOf)),
 };
 
@@ -45,7 +45,7 @@ const GETUSER: ConnectionCommand = {
   name: 'getuser',
   usage: 'username',
   arity: 3,
-  summary: 'Get the rules for a specific ACL user',
+  summary: 'Show the passwords and rights of a user',
   run({ args, reply, server }) {
     const rules = server.users.get(parseName(args[2]!))?.rules;
     if (rules === undefined) return reply.nullBulk();
@@ -76,7 +76,7 @@ const CAT: ConnectionCommand = {
   name: 'cat',
   usage: '[categoryname]',
   arity: -2,
-  summary: 'List the ACL categories or the commands inside a category',
+  summary: 'Name the categories, or the commands that belong to one',
   run({ args, reply, server }) {
     if (args.length > 3) return reply.errorBytes(wrongSubcommandCall(args));
     if (args.length === 2) return writeTexts(reply, CATEGORIES);
@@ -97,7 +97,7 @@ const GENPASS: ConnectionCommand = {
   name: 'genpass',
   usage: '[bits]',
   arity: -2,
-  summary: 'Generate a pseudorandom secure password to use for ACL users',
+  summary: 'Make a random password, by default of 256 bits',
   run({ args, reply, server }) {
     if (args.length > 3) return reply.errorBytes(wrongSubcommandCall(args));
     const bits = args.length === 2 ? 256 : parseInteger(args[2]!);
@@ -115,7 +115,7 @@ const DRYRUN: ConnectionCommand = {
   name: 'dryrun',
   usage: 'username command [arg...]',
   arity: -4,
-  summary: 'Returns whether the user can execute the given command without executing the command.',
+  summary: 'Tell whether a user may run a command in the selected database',
   run({ args, connection, reply, server: { users } }) {
     const user = users.get(parseName(args[2]!));
     const call = args.slice(3);
@@ -134,7 +134,7 @@ const LOG: ConnectionCommand = {
   name: 'log',
   usage: '[count|RESET]',
   arity: -2,
-  summary: 'List latest events denied because of ACLs in place',
+  summary: 'Show what this node has refused, or forget it',
   run({ args, reply, server }) {
     const { log } = server.users;
     if (args.length > 3) return reply.errorBytes(wrongSubcommandCall(args));
@@ -160,33 +160,14 @@ function writeEntry(reply: ReplyWriter, entry: LoggedRefusal, nowMs: number): vo
   writeLatin1(reply, 'client-info', clientInfo);
 }
 
-export const ACL: Command = container(
-  { name: 'acl', summary: 'A container for Access List Control commands ', group: 'server' },
-  [WHOAMI, USERS, LIST, GETUSER, CAT, GENPASS, DRYRUN, LOG, ...USER_CHANGES],
-  [
-    'CAT [<category>]',
-    '    List the categories, or the commands of one.',
-    'DELUSER <username> [<username> ...]',
-    '    Delete users on all nodes, and disconnect their clients.',
-    'DRYRUN <username> <command> [<arg> ...]',
-    '    Tell whether the user may run the command in the selected database.',
-    'GETUSER <username>',
-    '    Show the passwords and rights of a user.',
-    'GENPASS [<bits>]',
-    '    Make a random password, by default of 256 bits.',
-    'LIST',
-    '    Show all users as lines of an aclfile.',
-    'LOAD',
-    '    Have all nodes read their aclfile, and forget the changes by SETUSER and DELUSER.',
-    'LOG [<count> | RESET]',
-    '    Show what this node has refused, or forget it.',
-    'SAVE',
-    '    Have all nodes write the users to their aclfile.',
-    'SETUSER <username> <rule> [<rule> ...]',
-    '    Create or change a user on all nodes.',
-    'USERS',
-    '    List the names of all users.',
-    'WHOAMI',
-    '    Return the user of this connection.',
-  ],
-);
+export const ACL: Command = container({ name: 'acl', summary: 'Manage users and their rights', group: 'server' }, [
+  WHOAMI,
+  USERS,
+  LIST,
+  GETUSER,
+  CAT,
+  GENPASS,
+  DRYRUN,
+  LOG,
+  ...USER_CHANGES,
+]);

@@ -20,8 +20,8 @@ export const BITFIELD: OrderedCommand = {
     const isRead = typeof operations !== 'string' && operations.every(({ kind }) => kind === 'get');
     return isRead ? ['RO', 'access'] : ['RW', 'access', 'update'];
   },
-  keyNotes: 'This command allows both access and modification of the key',
-  summary: 'Perform arbitrary bitfield integer operations on strings',
+  keyNotes: 'The operations may read the string and change it',
+  summary: 'Read, write and add to integers of any width inside a string',
   run(context) {
     const { args, keys, reply } = context;
     const operations = parseBitFields(args.slice(2));
@@ -77,7 +77,7 @@ export const BITFIELD_RO: KeyCommand = {
   usage: 'key [GET (encoding offset)]...',
   flags: ['readonly', 'fast'],
   keyFlags: ['RO', 'access'],
-  summary: 'Perform arbitrary bitfield integer operations on strings. Read-only variant of BITFIELD',
+  summary: 'Read integers of any width inside a string',
   run({ args, keys, reply }) {
     const operations = parseBitFields(args.slice(2));
     if (typeof operations === 'string') return reply.error(operations);

@@ -24,7 +24,7 @@ export const BITOP: OrderedCommand = {
   keyFlags: ['OW', 'update'],
   laterKeyFlags: ['RO', 'access'],
   event: 'set',
-  summary: 'Perform bitwise operations between strings',
+  summary: 'Combine strings bit by bit into another key',
   run(context) {
     const { args, keys } = context;
     const operation = OPERATIONS.find(word => isWord(args[1]!, word));

@@ -11,7 +11,7 @@ export const GETBIT: KeyCommand = {
   arity: 3,
   flags: ['readonly', 'fast'],
   keyFlags: ['RO', 'access'],
-  summary: 'Returns the bit value at offset in the string value stored at key',
+  summary: 'Read one bit of a string',
   run({ args, keys, reply }) {
     const offset = parseBitOffset(args[2]!);
     if (offset === undefined) return reply.error(NOT_A_BIT_OFFSET);
@@ -29,7 +29,7 @@ export const SETBIT: OrderedCommand = {
   arity: 4,
   flags: ['write', 'denyoom'],
   keyFlags: ['RW', 'access', 'update'],
-  summary: 'Sets or clears the bit at offset in the string value stored at key',
+  summary: 'Write one bit of a string, and tell what it was',
   run({ args, keys, reply }) {
     const key = args[1]!;
     const offset = parseBitOffset(args[2]!);

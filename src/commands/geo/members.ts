@@ -16,7 +16,7 @@ const GEOADD: OrderedCommand = {
   flags: ['write', 'denyoom'],
   keyFlags: ['RW', 'update'],
   event: 'zadd',
-  summary: 'Add one or more geospatial items in the geospatial index represented using a sorted set',
+  summary: 'Store places by longitude and latitude in a sorted set',
   run(context) {
     const { args, keys } = context;
     const options = new Set<'nx' | 'xx' | 'ch'>();
@@ -47,7 +47,7 @@ const GEOPOS: OrderedCommand = {
   name: 'geopos',
   usage: 'key member...',
   arity: -2,
-  summary: 'Returns longitude and latitude of members of a geospatial index',
+  summary: 'Tell the coordinates of places',
   run: context =>
     replyPlaces(context, place => (place === undefined ? context.reply.nullArray() : writePlace(context.reply, place))),
 };
@@ -57,7 +57,7 @@ const GEOHASH: OrderedCommand = {
   name: 'geohash',
   usage: 'key member...',
   arity: -2,
-  summary: 'Returns members of a geospatial index as standard geohash strings',
+  summary: 'Spell the positions of places as geohashes',
   run: context =>
     replyPlaces(context, place => {
       if (place === undefined) context.reply.nullBulk();
@@ -78,7 +78,7 @@ const GEODIST: OrderedCommand = {
   name: 'geodist',
   usage: 'key member1 member2 [M|KM|FT|MI]',
   arity: -4,
-  summary: 'Returns the distance between two members of a geospatial index',
+  summary: 'Measure how far apart two places are',
   run({ args, keys, reply }) {
     if (args.length > 5) throw new CommandError(SYNTAX_ERROR);
     const unit = args.length === 5 ? unitFrom(args[4]!) : 1;

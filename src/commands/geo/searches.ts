@@ -17,7 +17,7 @@ const GEOSEARCH: OrderedCommand = {
   name: 'geosearch',
   usage: `key ${AREA} [ASC|DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]`,
   arity: -7,
-  summary: 'Query a sorted set representing a geospatial index to fetch members inside an area of a box or a circle.',
+  summary: 'Find the places in a circle or a rectangle',
   run: context => searchArea(context, { area: 'options', mayStore: false }),
 };
 
@@ -30,8 +30,7 @@ const GEOSEARCHSTORE: OrderedCommand = {
   keys: TWO_KEYS,
   keyFlags: ['OW', 'update'],
   laterKeyFlags: ['RO', 'access'],
-  summary:
-    'Query a sorted set representing a geospatial index to fetch members inside an area of a box or a circle, and store the result in another key.',
+  summary: 'Like GEOSEARCH, but write what it finds to another key',
   run: context => searchArea(context, { area: 'options', mayStore: true }),
 };
 
@@ -63,8 +62,7 @@ const GEORADIUS: OrderedCommand = {
   name: 'georadius',
   usage: `${FROM_PLACE} [STORE key] [STOREDIST key]`,
   arity: -6,
-  summary:
-    'Query a sorted set representing a geospatial index to fetch members matching a given maximum distance from a point',
+  summary: 'Find or store the places in a circle around coordinates',
   run: context => searchArea(context, { area: 'place', mayStore: true }),
 };
 
@@ -73,7 +71,7 @@ const GEORADIUS_RO: OrderedCommand = {
   name: 'georadius_ro',
   usage: FROM_PLACE,
   arity: -6,
-  summary: 'A read-only variant for GEORADIUS',
+  summary: 'Find the places in a circle around coordinates',
   run: context => searchArea(context, { area: 'place', mayStore: false }),
 };
 
@@ -83,8 +81,7 @@ const GEORADIUSBYMEMBER: OrderedCommand = {
   name: 'georadiusbymember',
   usage: `${FROM_MEMBER} [STORE key] [STOREDIST key]`,
   arity: -5,
-  summary:
-    'Query a sorted set representing a geospatial index to fetch members matching a given maximum distance from a member',
+  summary: 'Find or store the places in a circle around another place',
   run: context => searchArea(context, { area: 'member', mayStore: true }),
 };
 
@@ -93,7 +90,7 @@ const GEORADIUSBYMEMBER_RO: OrderedCommand = {
   name: 'georadiusbymember_ro',
   usage: FROM_MEMBER,
   arity: -5,
-  summary: 'A read-only variant for GEORADIUSBYMEMBER',
+  summary: 'Find the places in a circle around another place',
   run: context => searchArea(context, { area: 'member', mayStore: false }),
 };
 

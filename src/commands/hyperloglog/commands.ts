@@ -18,7 +18,7 @@ const PFADD: OrderedCommand = {
   flags: ['write', 'denyoom', 'fast'],
   keys: FIRST_ARGUMENT,
   keyFlags: ['RW', 'insert'],
-  summary: 'Adds the specified elements to the specified HyperLogLog.',
+  summary: 'Let a HyperLogLog count these elements',
   run({ args, keys, reply, keyspace }) {
     const key = args[1]!;
     const held = copyAt(keys, key);
@@ -48,8 +48,8 @@ const PFCOUNT: OrderedCommand = {
   flags: ['readonly'],
   keys: EVERY_ARGUMENT,
   keyFlags: ['RW', 'access'],
-  keyNotes: 'RW because it may change the internal representation of the key, and propagate to replicas',
-  summary: 'Return the approximated cardinality of the set(s) observed by the HyperLogLog at key(s).',
+  keyNotes: 'Flagged RW as in Redis, although here it only reads',
+  summary: 'Estimate how many different elements these HyperLogLogs have seen together',
   run(context) {
     const { args, keys, reply } = context;
     const value = args.length === 2 ? keys.findString(args[1]!)?.valueInPlace() : undefined;
@@ -69,7 +69,7 @@ const PFMERGE: OrderedCommand = {
   keyFlags: ['RW', 'access', 'insert'],
   laterKeyFlags: ['RO', 'access'],
   event: 'pfadd',
-  summary: 'Merge N different HyperLogLogs into a single one.',
+  summary: 'Let a HyperLogLog also count what others have seen',
   run(context) {
     const { args, keys, reply, keyspace } = context;
     const key = args[1]!;

@@ -28,8 +28,7 @@ const XACK: OrderedCommand = {
   arity: -4,
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'update'],
-  summary:
-    'Marks a pending message as correctly processed, effectively removing it from the pending entries list of the consumer group. Return value of the command is the number of messages successfully acknowledged, that is, the IDs we were actually able to resolve in the PEL.',
+  summary: 'Confirm entries, so that they are no longer pending in a group',
   run(context) {
     const { args, keys, reply } = context;
     const group = openStream(keys, args[1]!).group(args[2]!);
@@ -109,8 +108,7 @@ const XCLAIM: OrderedCommand = {
   arity: -6,
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'update'],
-  summary:
-    'Changes (or acquires) ownership of a message in a consumer group, as if the message was delivered to the specified consumer.',
+  summary: 'Hand these pending entries to a consumer if they have been idle long enough',
   run(context) {
     const { args, keys, reply, server } = context;
     const stream = openStream(keys, args[1]!);
@@ -194,8 +192,7 @@ const XAUTOCLAIM: OrderedCommand = {
   arity: -6,
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'delete'],
-  summary:
-    'Changes (or acquires) ownership of messages in a consumer group, as if the messages were delivered to the specified consumer.',
+  summary: 'Seek entries that have been pending too long, and hand them to a consumer',
   run(context) {
     const { args, keys, reply, server } = context;
     const minIdleMs = Math.max(0, integerOf(args[4]!, 'ERR Invalid min-idle-time argument for XAUTOCLAIM'));

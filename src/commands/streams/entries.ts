@@ -20,8 +20,8 @@ const XADD: OrderedCommand = {
   arity: -5,
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'update'],
-  keyNotes: 'UPDATE instead of INSERT because of the optional trimming feature',
-  summary: 'Appends a new entry to a stream',
+  keyNotes: 'MAXLEN and MINID can also remove entries',
+  summary: 'Put an entry at the end of a stream, and perhaps trim it',
   run({ args, keys, reply, server }) {
     const { trim, mustExist, end } = parseTrimOptions(args, true);
     // Redis looks at the ID before it counts the arguments.
@@ -74,7 +74,7 @@ const XTRIM: OrderedCommand = {
   arity: -4,
   flags: ['write'],
   keyFlags: ['RW', 'delete'],
-  summary: "Trims the stream to (approximately if '~' is passed) a certain size",
+  summary: 'Drop the oldest entries of a stream, by length or by ID',
   run({ args, keys, reply }) {
     const { trim } = parseTrimOptions(args, false);
     const stream = openStream(keys, args[1]!);
@@ -90,8 +90,7 @@ const XDEL: OrderedCommand = {
   arity: -3,
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'delete'],
-  summary:
-    'Removes the specified entries from the stream. Returns the number of items actually deleted, that may be different from the number of IDs passed in case certain IDs do not exist.',
+  summary: 'Delete entries of a stream by their IDs',
   run(context) {
     const { args, keys, reply } = context;
     const stream = openStream(keys, args[1]!);
@@ -107,7 +106,7 @@ const XLEN: OrderedCommand = {
   arity: 2,
   flags: ['readonly', 'fast'],
   keyFlags: ['RO'],
-  summary: 'Return the number of entries in a stream',
+  summary: 'Count the entries of a stream',
   run: ({ args, keys, reply }) => reply.integer(openStream(keys, args[1]!).length),
 };
 
@@ -122,7 +121,7 @@ const XRANGE: OrderedCommand = {
   ...OF_RANGE,
   name: 'xrange',
   usage: 'key start end [COUNT count]',
-  summary: 'Return a range of elements in a stream, with IDs matching the specified IDs interval',
+  summary: 'Read a stream between two IDs, the oldest entry first',
   run: context => replyRange(context, false),
 };
 
@@ -130,8 +129,7 @@ const XREVRANGE: OrderedCommand = {
   ...OF_RANGE,
   name: 'xrevrange',
   usage: 'key end start [COUNT count]',
-  summary:
-    'Return a range of elements in a stream, with IDs matching the specified IDs interval, in reverse order (from greater to smaller IDs) compared to XRANGE',
+  summary: 'Read a stream between two IDs, the newest entry first',
   run: context => replyRange(context, true),
 };
 
@@ -171,7 +169,7 @@ const XSETID: OrderedCommand = {
   arity: -3,
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'update'],
-  summary: 'An internal command for replicating stream values',
+  summary: "Overwrite a stream's last ID and its counters",
   run({ args, keys, reply }) {
     const id = parseId(args[2]!);
     const { entriesAdded, maxDeletedId } = parseCounters(args, id);

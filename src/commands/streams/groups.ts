@@ -29,7 +29,7 @@ const CREATE: OrderedCommand = {
   arity: -5,
   flags: ['write', 'denyoom'],
   keyFlags: ['RW', 'insert'],
-  summary: 'Create a consumer group.',
+  summary: 'Begin a group that reads the entries behind an ID',
   run({ args, keys, reply }) {
     const { entriesRead, mayCreate } = parseOptions(args, true);
     const stream = openStream(keys, args[2]!);
@@ -47,7 +47,7 @@ const SETID: OrderedCommand = {
   usage: 'key groupname (ID|$) [ENTRIESREAD entries_read]',
   arity: -5,
   keyFlags: ['RW', 'update'],
-  summary: 'Set a consumer group to an arbitrary last delivered ID value.',
+  summary: 'Let a group go on reading behind another ID',
   run(context) {
     const { args, reply } = context;
     const { entriesRead } = parseOptions(args, false);
@@ -83,7 +83,7 @@ const DESTROY: OrderedCommand = {
   usage: 'key groupname',
   arity: 4,
   keyFlags: ['RW', 'delete'],
-  summary: 'Destroy a consumer group.',
+  summary: 'Remove a group with its consumers and what is pending',
   run({ args, keys, reply }) {
     const stream = openStream(keys, args[2]!);
     if (!stream.exists) return reply.error(NEEDS_KEY);
@@ -112,7 +112,7 @@ const CREATECONSUMER: OrderedCommand = {
   arity: 5,
   flags: ['write', 'denyoom'],
   keyFlags: ['RW', 'insert'],
-  summary: 'Create a consumer in a consumer group.',
+  summary: 'Add a consumer to a group before it reads',
   run(context) {
     const { args, reply, server } = context;
     const group = findGroup(context)?.group;
@@ -129,7 +129,7 @@ const DELCONSUMER: OrderedCommand = {
   usage: 'key groupname consumername',
   arity: 5,
   keyFlags: ['RW', 'delete'],
-  summary: 'Delete a consumer from a consumer group.',
+  summary: 'Remove a consumer and what is pending for it',
   run(context) {
     const { args, keys, reply } = context;
     const group = findGroup(context)?.group;
@@ -170,22 +170,6 @@ export function refuseNamedGroup(reply: OrderedCommandContext['reply'], [, , key
 }
 
 export const XGROUP = container(
-  { name: 'xgroup', summary: 'A container for consumer groups commands', group: 'stream' },
+  { name: 'xgroup', summary: 'Manage the consumer groups of a stream', group: 'stream' },
   [CREATE, SETID, DESTROY, CREATECONSUMER, DELCONSUMER],
-  [
-    'CREATE <key> <groupname> <id|$> [option]',
-    '    Create a new consumer group. Options are:',
-    '    * MKSTREAM',
-    '      Create the empty stream if it does not exist.',
-    '    * ENTRIESREAD entries_read',
-    "      Set the group's entries_read counter (internal use).",
-    'CREATECONSUMER <key> <groupname> <consumer>',
-    '    Create a new consumer in the specified group.',
-    'DELCONSUMER <key> <groupname> <consumer>',
-    '    Remove the specified consumer.',
-    'DESTROY <key> <groupname>',
-    '    Remove the specified group.',
-    'SETID <key> <groupname> <id|$> [ENTRIESREAD entries_read]',
-    '    Set the current group ID and entries_read counter.',
-  ],
 );

@@ -31,7 +31,7 @@ const STREAM: OrderedCommand = {
   name: 'stream',
   usage: 'key [FULL [COUNT count]]',
   arity: -3,
-  summary: 'Get information about a stream',
+  summary: 'Describe a stream, with FULL also its entries and groups',
   run({ args, keys, reply }) {
     const stream = openStream(keys, args[2]!);
     if (!stream.exists) return reply.error(NO_KEY);
@@ -134,7 +134,7 @@ const GROUPS: OrderedCommand = {
   name: 'groups',
   usage: 'key',
   arity: 3,
-  summary: 'List the consumer groups of a stream',
+  summary: 'Show how far each group of a stream has read',
   run({ args, keys, reply }) {
     const stream = openStream(keys, args[2]!);
     if (!stream.exists) return reply.error(NO_KEY);
@@ -153,7 +153,7 @@ const CONSUMERS: OrderedCommand = {
   name: 'consumers',
   usage: 'key groupname',
   arity: 4,
-  summary: 'List the consumers in a consumer group',
+  summary: 'Show what is pending for each consumer of a group, and how long it has been idle',
   run({ args, keys, reply, server }) {
     const stream = openStream(keys, args[2]!);
     if (!stream.exists) return reply.error(NO_KEY);
@@ -169,15 +169,8 @@ const CONSUMERS: OrderedCommand = {
   },
 };
 
-export const XINFO = container(
-  { name: 'xinfo', summary: 'A container for stream introspection commands', group: 'stream' },
-  [STREAM, GROUPS, CONSUMERS],
-  [
-    'CONSUMERS <key> <groupname>',
-    '    Show consumers of <groupname>.',
-    'GROUPS <key>',
-    '    Show the stream consumer groups.',
-    'STREAM <key> [FULL [COUNT <count>]',
-    '    Show information about the stream.',
-  ],
-);
+export const XINFO = container({ name: 'xinfo', summary: 'Describe streams, groups and consumers', group: 'stream' }, [
+  STREAM,
+  GROUPS,
+  CONSUMERS,
+]);

@@ -17,8 +17,7 @@ const XPENDING: OrderedCommand = {
   arity: -3,
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
-  summary:
-    'Return information and entries from a stream consumer group pending entries list, that are messages fetched but never acknowledged.',
+  summary: 'Show the entries that a group has got and not yet confirmed',
   run(context) {
     const { args, keys, reply } = context;
     const filter = parseFilter(args);

@@ -34,8 +34,7 @@ const XREAD: OrderedCommand = {
   arity: -4,
   flags: ['readonly', 'blocking', 'movablekeys'],
   keysBehind: { word: 'STREAMS', from: 1 },
-  summary:
-    'Return never seen elements in multiple streams, with IDs greater than the ones reported by the caller for each stream. Can block.',
+  summary: 'Read streams behind these IDs, and with BLOCK wait for new entries',
   blocking: {
     ...blockingRead(false),
     beginsNow: args => parseRead(args, false, false).ids.some(id => isSymbol(id, DOLLAR)),
@@ -51,8 +50,7 @@ const XREADGROUP: OrderedCommand = {
   arity: -7,
   flags: ['write', 'blocking', 'movablekeys'],
   keysBehind: { word: 'STREAMS', from: 4 },
-  summary:
-    'Return new entries from a stream using a consumer group, or access the history of the pending entries for a given consumer. Can block.',
+  summary: 'Read streams as a consumer of a group, which gives each entry to one consumer',
   blocking: blockingRead(true),
   run: context => readStreams(context, parseRead(context.args, true, context.keys.isInScript)),
 };

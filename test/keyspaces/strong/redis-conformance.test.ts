@@ -3,6 +3,7 @@ import { createCommandTable } from '../../../src/commands/all-commands.ts';
 import { splitInlineArguments } from '../../../src/resp/inline-arguments.ts';
 import { GROUPS, LONG } from '../../commands/redis-lines.ts';
 import { hasRedis, RedisProcess } from '../../commands/redis-process.ts';
+import { factsIn } from '../../commands/reply-facts.ts';
 import { Nodes } from '../../node/test-nodes.ts';
 import { FUNCTION_GROUPS } from './function-lines.ts';
 import { HASH_AND_SET_GROUPS } from './hash-and-set-lines.ts';
@@ -54,7 +55,7 @@ describe.runIf(hasRedis())('a strong keyspace replies like Redis 7.0', () => {
         const theirs = await redis.run(args);
         nodes.wallOffsetsMs.set('n1', Date.now() - 1_800_000_000_000 - nodes.nowMs);
         ours.session.execute(args);
-        expect(`${line} -> ${ours.replies()}`).toBe(`${line} -> ${theirs}`);
+        expect(`${line} -> ${factsIn(line, ours.replies())}`).toBe(`${line} -> ${factsIn(line, theirs)}`);
       }
     });
   }

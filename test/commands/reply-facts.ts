@@ -1,0 +1,26 @@
+import { boundIn } from '../../scripts/write-redis-facts.ts';
+import { elements, textOf } from '../compatibility/replies.ts';
+
+/** What the reply to a line must share with that of Redis: everything but the sentences that describe commands. */
+export function factsIn(line: string, reply: string): string {
+  if (/^COMMAND (?:DOCS|INFO) /.test(line)) return withoutSentences(reply);
+  if (/^\w+ HELP$/.test(line)) return subcommandsIn(reply);
+  return reply;
+}
+
+/** Of `summary` and `notes` only the field's name stays, and of `complexity` the bound. */
+function withoutSentences(reply: string): string {
+  if (!/^[*%~]/.test(reply)) return reply;
+  const parts = elements(reply).map((part, i, all) => {
+    const field = textOf(all[i - 1] ?? '');
+    if (field === 'summary' || field === 'notes' || textOf(part) === 'complexity') return '';
+    return field === 'complexity' ? (boundIn(part) ?? '') : withoutSentences(part);
+  });
+  return `${reply[0]}[${parts.join('')}]`;
+}
+
+/** The first word of each status line of a `HELP` that is not indented. Anything but a status line stays whole. */
+function subcommandsIn(help: string): string {
+  const words = elements(help).flatMap(line => (line.startsWith('+') ? (line.match(/^\+[A-Z]+/) ?? []) : [line]));
+  return `${help[0]}${words.toSorted().join(' ')}`;
+}
