@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Node } from '../../src/node/node.ts';
-import { client, linkAll, type Nodes, three } from './test-nodes.ts';
+import { client, type Letter, linkAll, type Nodes, three } from './test-nodes.ts';
 
 function say(nodes: Nodes, node: Node, line: string): string {
   const session = client(node);
@@ -54,6 +54,37 @@ describe('A process whose node was removed from the ring', () => {
     nodes.advance(30_000);
     const reason = 'it was started while it was leaving the cluster: start it again to join anew';
     expect([later.hasLeft, later.ringChanges!.droppedBecause]).toEqual([true, isAsked ? undefined : reason]);
+  });
+
+  it('stays out if it was told to leave while it joined, even if all that it had sent arrives once more', () => {
+    const nodes = three();
+    const n1 = nodes.nodes.get('n1')!;
+    const sent: Letter[] = [];
+    nodes.lost = letter => {
+      if (letter.from === 'n4') sent.push(letter);
+      return false;
+    };
+    nodes.areSlow = true;
+    const left = nodes.add('n4');
+    for (const name of ['n1', 'n2', 'n3']) {
+      nodes.nodes.get(name)!.heard(left.identity());
+      nodes.link('n4', name);
+    }
+    while (n1.ringChanges!.placeOf('n4') !== 'joining') nodes.advance(20);
+    const whileJoining = [...sent];
+    expect(say(nodes, n1, 'COTERIE NODE LEAVE n4')).toBe('+OK\r\n');
+    nodes.advance(20_000);
+    expect([left.hasLeft, n1.ringChanges!.placeOf('n4')]).toEqual([true, 'none']);
+
+    // The members hang up, and what they had not read yet arrives then.
+    for (const name of ['n1', 'n2', 'n3']) {
+      expect(nodes.dialled.get(name)).not.toContain(left.identity().bus.host);
+      nodes.nodes.get(name)!.linkDown('n4');
+    }
+    const { epoch } = n1.ringChanges!.agent.topology;
+    for (const { from, to, bytes } of whileJoining) nodes.nodes.get(to)!.receive(from, bytes);
+    nodes.advance(5_000);
+    expect([n1.ringChanges!.placeOf('n4'), n1.ringChanges!.agent.topology.epoch]).toEqual(['none', epoch]);
   });
 
   it('adopts no later changes of the ring', () => {

@@ -244,6 +244,13 @@ describe('merge answers', () => {
     expect(store.vectorOf(find('k'))).toEqual(new Map([[PEER, 3]]));
   });
 
+  test('`same` to a value that was dropped after an expiry that its sender does not know: it is no news', () => {
+    merge(version(ME, 5, { dot: { actor: PEER, stamp: 6 }, atMs: 500 }));
+    store.sweepExpired(500, 10);
+    expect(merge(version(ME, 5))).toBe('same');
+    expect(store.isLive(find('k'), 500)).toBe(false);
+  });
+
   test('`stored` if a later expiry restores a dropped value', () => {
     const dot = { actor: ME, stamp: 5 };
     merge(version(ME, 5, { dot, atMs: 500 }));

@@ -25,6 +25,23 @@ describe('A node that is to own slots', () => {
     expect(network.node('n4').counters.slotsArrived).toBe(cluster.progress().all);
   });
 
+  it('does not wait for a value that has expired, and that the owners have dropped', () => {
+    const { network, merge } = joining();
+    network.adopt(merge);
+    const { key, stays } = movingKey(network);
+    network.hold(about('n4'));
+    network.set(stays[0], key, 'v');
+    network.settle();
+    const atMs = network.node(stays[0]).engine.context.clock.wallMs() + 1_000;
+    network.write(stays[0], key, { kind: 'expire', atMs, condition: 'always' });
+    network.advance(3_000);
+    for (const name of stays) expect(network.valueAt(name, key)).toBeNull();
+    network.release();
+    network.advance(5_000);
+    expect(network.node('n4').cluster.progress().left).toBe(0);
+    expect(network.valueAt('n4', key)).not.toBe('v');
+  });
+
   it('gets what W of the owners hold even if one of them is stale', () => {
     const { network, merge } = joining();
     network.adopt(merge);
