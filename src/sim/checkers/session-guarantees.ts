@@ -151,22 +151,18 @@ class SessionGuarantees {
 
 /** Adds what a token stands for. */
 function takeOver(session: SessionState, token: SessionState | undefined): void {
-  for (const [key, last] of token?.last ?? []) if (!session.last.has(key)) session.last.set(key, last);
-  for (const versions of token?.seen.values() ?? [])
-    for (const [version, by] of versions) session.seen = withSeen(session.seen, undefined, version, by, 'beside');
+  if (token === undefined) return;
+  for (const [key, last] of token.last) if (!session.last.has(key)) session.last.set(key, last);
+  const seen = new Map(session.seen);
+  for (const [key, versions] of token.seen) {
+    const known = seen.get(key);
+    seen.set(key, known === undefined ? versions : new Map([...known, ...versions]));
+  }
+  session.seen = seen;
 }
 
-/**
- * @param causes what the writer of the version had seen.
- * @param place whether the version replaces what was seen of its key, which is older, or stands beside it.
- */
-function withSeen(
-  before: Seen,
-  causes: Seen | undefined,
-  version: Version,
-  by: ClientOperation,
-  place: 'instead' | 'beside' = 'instead',
-): Seen {
+/** The version replaces what was seen of its key, which is older. @param causes what its writer had seen. */
+function withSeen(before: Seen, causes: Seen | undefined, version: Version, by: ClientOperation): Seen {
   const seen = new Map(before);
   for (const [key, versions] of causes ?? []) {
     const known = seen.get(key);
@@ -176,8 +172,7 @@ function withSeen(
     const kept = [...(known ?? [])].filter(([each]) => !isReplaced(each, versions));
     seen.set(key, new Map([...kept, ...missing.map(each => [each, by] as const)]));
   }
-  const beside = place === 'beside' ? (seen.get(version.key) ?? []) : [];
-  seen.set(version.key, new Map([...beside, [version, by]]));
+  seen.set(version.key, new Map([[version, by]]));
   return seen;
 }
 
