@@ -6,28 +6,29 @@ import { Log } from '../../src/raft/log.ts';
 import { Raft } from '../../src/raft/raft.ts';
 import { ReadIndex } from '../../src/raft/read-index.ts';
 import { Replication } from '../../src/raft/replication.ts';
+import { expectSomeSeed } from '../catching.ts';
 import { plant } from '../plant.ts';
 import { type Property, PropertyViolated } from './properties.ts';
 import { RandomRun } from './random-run.ts';
 
-/** Runs seeds 1 to 50 until one violates one of these properties, or fails an assertion in the Raft core. */
-function expectCaught(...properties: (Property | 'assertion')[]): void {
-  for (let seed = 1; seed <= 50; seed++) {
+/** Runs seeds, the known one first, until one violates one of these properties, or fails an assertion in the Raft core. */
+function expectCaught(known: number, ...properties: (Property | 'assertion')[]): void {
+  expectSomeSeed(known, seed => {
     try {
       new RandomRun(seed).run(3_000);
+      return false;
     } catch (error) {
       const caught = error instanceof PropertyViolated ? error.property : 'assertion';
       expect(properties, (error as Error).message).toContain(caught);
-      return;
+      return true;
     }
-  }
-  expect.fail('none of 50 seeds caught it');
+  });
 }
 
 describe('Random runs catch within 50 seeds', { timeout: 600_000 }, () => {
   test('an entry of an earlier term that is committed by counting replicas (figure 8)', () => {
     plant(Replication.prototype, 'isOwnTerm', { value: () => true });
-    expectCaught('commit-rule', 'state-machine-safety', 'leader-completeness');
+    expectCaught(7, 'commit-rule', 'state-machine-safety', 'leader-completeness');
   });
 
   test('a vote that is not persisted', () => {
@@ -39,12 +40,12 @@ describe('Random runs catch within 50 seeds', { timeout: 600_000 }, () => {
       return effects;
     };
     plant(Raft.prototype, 'takeEffects', { value: forgetful });
-    expectCaught('election-safety', 'log-matching');
+    expectCaught(34, 'election-safety', 'log-matching');
   });
 
   test('a vote for a candidate whose log lacks entries', () => {
     plant(Log.prototype, 'isUpToDate', { value: () => true });
-    expectCaught('leader-completeness', 'state-machine-safety', 'assertion');
+    expectCaught(2, 'leader-completeness', 'state-machine-safety', 'assertion');
   });
 
   test('a majority that is only half of the voters', () => {
@@ -53,7 +54,7 @@ describe('Random runs catch within 50 seeds', { timeout: 600_000 }, () => {
         return Math.ceil(this.voters.length / 2);
       },
     });
-    expectCaught('election-safety', 'state-machine-safety', 'leader-completeness', 'reads', 'assertion');
+    expectCaught(1, 'election-safety', 'state-machine-safety', 'leader-completeness', 'reads', 'assertion');
   });
 
   test('a read before the leader has committed an entry of its own term', () => {
@@ -63,7 +64,7 @@ describe('Random runs catch within 50 seeds', { timeout: 600_000 }, () => {
         return begin.call(this, commit, true);
       },
     });
-    expectCaught('reads');
+    expectCaught(3, 'reads');
   });
 
   test('a read that no majority has confirmed', () => {
@@ -74,16 +75,16 @@ describe('Random runs catch within 50 seeds', { timeout: 600_000 }, () => {
         return takeConfirmed.call(this, everybodyAgrees);
       },
     });
-    expectCaught('reads');
+    expectCaught(4, 'reads');
   });
 
   test('a change of members before the previous one is committed', () => {
     plant(ConfigurationHistory.prototype, 'hasUncommitted', { value: () => false });
-    expectCaught('election-safety', 'state-machine-safety', 'leader-completeness', 'assertion');
+    expectCaught(11, 'election-safety', 'state-machine-safety', 'leader-completeness', 'assertion');
   });
 
   test('a forwarded command that is appended each time it arrives', () => {
     plant(ForwardedCommands.prototype, 'outcomeOf', { value: () => undefined });
-    expectCaught('decisions');
+    expectCaught(1, 'decisions');
   });
 });

@@ -52,6 +52,8 @@ describe('coterie simulate', () => {
       '1',
       '--seeds',
       '2',
+      '--jobs',
+      '1',
       '--json',
     );
     expect(status).toBe(0);

@@ -97,6 +97,7 @@ function plantCollectionByAge(): void {
 function sweepByForgetting(this: RecordStore, wallMs: number): number {
   let forgotten = 0;
   for (let slot = 0; slot < SLOT_COUNT && this.expiringCount > 0; slot++) {
+    if (this.slotRecords(slot) === 0) continue;
     const dead: { hash: number; key: Buffer }[] = [];
     this.scan(slot, 0, Number.POSITIVE_INFINITY, (ref, hash) => {
       const isExpired = !this.isTombstone(ref) && !this.isLive(ref, wallMs);

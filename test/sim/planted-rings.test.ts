@@ -51,7 +51,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
     plant(Keyspace.prototype, 'hasTransferred', { value: once });
     plantMergeFromLastOwner();
     plantSlowRepair();
-    expectCaught(['stale-read', 'come-back'], { ...CHURNING, seed: 14, keys: 1_500 });
+    expectCaught(['stale-read', 'come-back'], { ...CHURNING, seed: 5, keys: 1_500 });
   });
 
   test('a former owner that keeps what it has handed over', () => {

@@ -2,6 +2,7 @@ import { describe, test } from 'vitest';
 import { Actors } from '../../src/clock/actors.ts';
 import { ClockGuard } from '../../src/clock/clock-guard.ts';
 import { HybridClock } from '../../src/clock/hybrid-clock.ts';
+import { NO_FAULTS } from '../../src/sim/index.ts';
 import { RecordStore } from '../../src/store/record-store.ts';
 import { plant } from '../plant.ts';
 import { expectCaught } from './planting.ts';
@@ -33,7 +34,10 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
       judged.call(this, believed, lastStamp);
     };
     plant(ClockGuard.prototype, 'judged', { value: trusting });
-    expectCaught(['divergence', 'stale-read', 'not-settled'], { seed: 2 });
+    // Replicas that never become equal keep anti-entropy busy for a minute, so the cluster is small.
+    const small = { nodes: 3, keyspaces: [1], clients: 6, keys: 8, durationMs: 10_000 };
+    const faults = { ...NO_FAULTS, 'broken-clock': 20 };
+    expectCaught(['divergence', 'stale-read', 'not-settled'], { ...small, faults, seed: 4 });
   });
 
   test('a node that stamps before another clock has agreed with its own', () => {

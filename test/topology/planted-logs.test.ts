@@ -4,21 +4,22 @@ import { Log } from '../../src/raft/log.ts';
 import { SimulatedDisk } from '../../src/sim/simulated-disk.ts';
 import { SimulatedStore } from '../../src/sim/simulated-drive.ts';
 import { GroupLog } from '../../src/topology/group-log.ts';
+import { expectSomeSeed } from '../catching.ts';
 import { plant } from '../plant.ts';
 import { PropertyViolated } from '../raft/properties.ts';
 import { DurableRun, LostForNothing, NoPeace, TwoRings, TwoVotes } from './durable-run.ts';
 
-/** Runs seeds 1 to 50 until one fails with one of these errors. */
-function expectCaught(...kinds: (new (...args: never[]) => Error)[]): void {
-  for (let seed = 1; seed <= 50; seed++) {
+/** Runs seeds, the known one first, until one fails with one of these errors. */
+function expectCaught(known: number, ...kinds: (new (...args: never[]) => Error)[]): void {
+  expectSomeSeed(known, seed => {
     try {
       new DurableRun(seed).run(60_000);
+      return false;
     } catch (error) {
       expect(kinds, (error as Error).message).toContain((error as Error).constructor);
-      return;
+      return true;
     }
-  }
-  expect.fail('none of 50 seeds caught it');
+  });
 }
 
 describe('Random runs of durable groups catch within 50 seeds', { timeout: 300_000 }, () => {
@@ -29,7 +30,7 @@ describe('Random runs of durable groups catch within 50 seeds', { timeout: 300_0
       put.call(this, { hardState: term, entries }, snapshot);
     };
     plant(GroupLog.prototype, 'put', { value: forgetful });
-    expectCaught(TwoVotes, PropertyViolated);
+    expectCaught(1, TwoVotes, PropertyViolated);
   });
 
   test('a message that is sent before the flush', () => {
@@ -41,7 +42,7 @@ describe('Random runs of durable groups catch within 50 seeds', { timeout: 300_0
     plant(GroupLog.prototype, 'put', { value: hasty });
     plant(GroupLog.prototype, 'isDirty', { get: () => false });
     // A learner may be promoted for entries that it then forgets. As a voter it never answers again.
-    expectCaught(TwoVotes, TwoRings, PropertyViolated, NoPeace);
+    expectCaught(16, TwoVotes, TwoRings, PropertyViolated, NoPeace);
   });
 
   test('old entries that stay behind the new ones that replace them', () => {
@@ -51,7 +52,7 @@ describe('Random runs of durable groups catch within 50 seeds', { timeout: 300_0
       if (from.length < 8 || from.at(-1) === 0) deleteRange.call(this, from, to);
     };
     plant(SimulatedDisk.prototype, 'deleteRange', { value: lazy });
-    expectCaught(LostForNothing);
+    expectCaught(2, LostForNothing);
   });
 
   test('a log that is taken for complete although its disk has lost something', () => {
@@ -63,6 +64,6 @@ describe('Random runs of durable groups catch within 50 seeds', { timeout: 300_0
       return count;
     };
     plant(SimulatedStore.prototype, 'loseTail', { value: silent });
-    expectCaught(TwoVotes, TwoRings, PropertyViolated);
+    expectCaught(5, TwoVotes, TwoRings, PropertyViolated);
   });
 });

@@ -132,8 +132,9 @@ describe.runIf(CHROMIUM)('The console in a browser', () => {
 
     await page.locator('#ring h2').selectText();
     const age = page.locator('#age');
-    await age.getByText(/1\ss ago/).waitFor();
-    await age.getByText(/0\ss ago/).waitFor();
+    // Playwright's own waiting looks only twice a second after a while, and misses so short a text again and again.
+    for (const text of [/1\ss ago/, /0\ss ago/])
+      await until(`${text}`, async () => text.test((await age.textContent())!));
     expect(await page.evaluate('getSelection().toString()')).toBe('Ring');
     expect(await page.getByLabel('Database', { exact: true }).inputValue()).toBe('3');
   });
