@@ -3,8 +3,14 @@ import { fileURLToPath } from 'node:url';
 import { configDefaults, defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
-/** Folders whose tests have real processes, sockets or disks. Each of their files gets a process of its own. */
-const ISOLATED = 'test/{cli,disk,e2e,io}/**/*.test.ts';
+/** Folders whose tests have real processes, sockets or disks. No bug is planted in the processes that run them. */
+const REAL = 'test/{cli,disk,e2e,io}/**/*.test.ts';
+
+/** This test watches the priorities of its process's threads, which stay low once a disk has lowered them. */
+const ALONE = 'test/disk/low-priority.test.ts';
+
+/** The files of a project share three processes, and what these have loaded and compiled. */
+const SHARING = { isolate: false, restoreMocks: true } as const;
 
 /** Tests that need packages of their own. `npm run test:programs` and `npm run test:clients` name one of them. */
 const NAMED = ['programs', 'clients'];
@@ -19,13 +25,15 @@ const NEEDED_BYTES = 4 << 30;
 const NODE_COMPILE_CACHE = fileURLToPath(new URL('node_modules/.cache/compiled', import.meta.url));
 
 /**
- * Vitest begins with the largest files. The simulator's are small and take longest, so they come first among those that
- * share processes: otherwise the last one runs alone.
+ * Processes are shared only by files of one project that follow each other. Vitest begins with the largest files. The
+ * simulator's are small and take longest, so they come first in their project: otherwise the last one runs alone.
  */
+const ORDER = ['alone', 'real', 'simulator', 'shared'];
+
 class SimulatorFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const rankOf = ({ moduleId, project }: TestSpecification) =>
-      project.name === 'isolated' ? 0 : moduleId.includes('/test/sim/') ? 1 : 2;
+      ORDER.indexOf(moduleId.includes('/test/sim/') ? 'simulator' : project.name);
     return (await super.sort(files)).toSorted((a, b) => rankOf(a) - rankOf(b));
   }
 }
@@ -47,16 +55,24 @@ export default defineConfig({
         extends: true as const,
         test: { name, include: [testsOf(name)], globalSetup: 'test/program.ts' },
       })),
-      { extends: true, test: { name: 'isolated', include: [ISOLATED], globalSetup: 'test/program.ts' } },
+      { extends: true, test: { name: 'alone', include: [ALONE] } },
+      {
+        extends: true,
+        test: {
+          name: 'real',
+          include: [REAL],
+          exclude: [...configDefaults.exclude, ALONE],
+          globalSetup: 'test/program.ts',
+          ...SHARING,
+        },
+      },
       {
         extends: true,
         test: {
           name: 'shared',
           include: ['test/**/*.test.ts'],
-          exclude: [...configDefaults.exclude, ISOLATED, ...NAMED.map(testsOf)],
-          // The other files share three processes, and what these have compiled.
-          isolate: false,
-          restoreMocks: true,
+          exclude: [...configDefaults.exclude, REAL, ...NAMED.map(testsOf)],
+          ...SHARING,
         },
       },
     ],
