@@ -1,3 +1,4 @@
+import { FieldWorkload } from './fields/field-workload.ts';
 import { checkOptions, DEFAULT_SIMULATION, type SimulationOptions } from './options.ts';
 import type { SimulationReport } from './report.ts';
 import { Simulation } from './simulation.ts';
@@ -53,7 +54,7 @@ export function simulate(options: Partial<SimulationOptions> = {}): SimulationRe
   const all = { ...DEFAULT_SIMULATION, ...options };
   checkOptions(all);
   const world = new VirtualWorld(all);
-  const workload = new StringWorkload(world, all);
+  const workload = all.workload === 'fields' ? new FieldWorkload(world, all) : new StringWorkload(world, all);
   const simulation = new Simulation(world, all, workload);
   simulation.run();
   return simulation.report(all, workload.findings());

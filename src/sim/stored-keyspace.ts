@@ -1,3 +1,4 @@
+import type { MergingCollections } from '../keyspaces/fields/merging-collections.ts';
 import { MirrorEngine } from '../keyspaces/mirror/mirror-engine.ts';
 import type { Node } from '../node/node.ts';
 import type { Peer } from '../placement/peer.ts';
@@ -7,6 +8,7 @@ import { leaderlessOf } from './leaderless-of.ts';
 /** A node's copy of a keyspace whose records have dots, for checkers that look into its store. */
 export interface StoredKeyspace {
   readonly store: RecordStore;
+  readonly collections: MergingCollections;
   readonly placement: {
     readonly replicaCount: number;
     isHeldHere(slot: number): boolean;
@@ -26,5 +28,5 @@ function mirrorOf({ cluster }: Node, db: number): StoredKeyspace | undefined {
   if (database === undefined) return undefined;
   const { peers } = cluster!;
   const placement = { replicaCount: peers.length, isHeldHere: () => true, replicasOf: () => peers };
-  return { store: database.keyspace.store, placement };
+  return { store: database.keyspace.store, collections: database.collections, placement };
 }

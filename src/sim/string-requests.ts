@@ -1,3 +1,4 @@
+import { assert } from '../lib/assert.ts';
 import { drawBelow, drawChance, drawFraction } from '../lib/draw.ts';
 import type { Random } from '../ports/random.ts';
 import { COMMANDS, encodeValue, type OperationCommand } from './operation.ts';
@@ -19,9 +20,10 @@ const CLASSES_OF = {
   counters: ['counted', 'counted', 'counted', 'deleted'],
 } as const satisfies Readonly<Record<string, readonly KeyClass[]>>;
 
-export type WorkloadName = keyof typeof CLASSES_OF;
+/** `fields` is the workload of hashes, sets and sorted sets (`fields/field-workload.ts`). */
+export type WorkloadName = keyof typeof CLASSES_OF | 'fields';
 
-export const WORKLOADS = Object.keys(CLASSES_OF) as readonly WorkloadName[];
+export const WORKLOADS = [...Object.keys(CLASSES_OF), 'fields'] as readonly WorkloadName[];
 
 /** The share of each command, in percent. */
 type Mix = readonly (readonly [OperationCommand, number])[];
@@ -88,6 +90,7 @@ export interface StringRequest {
 
 /** The names of the keys in every keyspace. A third of them share three hash tags. */
 export function keyNames(count: number, workload: WorkloadName): readonly string[] {
+  assert(workload !== 'fields', 'The workload of fields has no strings');
   const classes = CLASSES_OF[workload];
   return Array.from({ length: count }, (_, i) => {
     const name = `${classes[i % classes.length]}:${i}`;

@@ -15,7 +15,7 @@ interface LastFlush {
  * The most that the stamps of two nodes can differ from their order in time, and a second more. A clock that is off by
  * more than 2 s stamps nothing.
  */
-const CLOCKS_MS = 5_000;
+export const CLOCKS_MS = 5_000;
 
 /**
  * What was written before a flush does not come back, whichever nodes were down or cut off meanwhile. At the end of a

@@ -1,0 +1,169 @@
+import type { KeyspacePolicy } from '../../keyspaces/policy.ts';
+import { CLOCKS_MS } from '../checkers/flushes.ts';
+import type { Report, ViolationKind } from '../violation.ts';
+import {
+  CONTESTED,
+  type Collection,
+  describeOperation,
+  type Field,
+  type FieldOperation,
+  SUM,
+} from './field-history.ts';
+
+/** The fields of a collection with their values or scores. Members of a set have the empty string. */
+export type Contents = ReadonlyMap<string, string>;
+
+/** What a session knows: for each of its connections, the acknowledged operations that began there up to this time. */
+type Session = Map<string, number>;
+
+/** A look at a collection: a client's read, or the final state of the replicas. */
+interface Look {
+  readonly collection: Collection;
+  /** Undefined for the final state. */
+  readonly read: FieldOperation | undefined;
+  /** The operations that may have taken any field. */
+  readonly removals: readonly FieldOperation[];
+}
+
+/**
+ * Judges what is found in the collections of one keyspace, field by field. A value needs a write that explains it, and
+ * a missing field a removal. An operation explains nothing if it *precedes* one that the reader *must know*.
+ *
+ * |                     | with overlapping quorums               | otherwise                                       |
+ * | ------------------- | -------------------------------------- | ----------------------------------------------- |
+ * | a read must know    | all that was acknowledged before it    | what its session has written, unless it is lost |
+ * | the end must know   | all that was acknowledged              | the same, unless it is lost                     |
+ * | a precedes b        | a was acknowledged before b began      | the same, and b has seen a, or is 5 s later     |
+ *
+ * **Why correct code cannot trip it.** For quorums `QuorumOrder` has the argument: each field is a record like a key.
+ * Elsewhere a write or a flush wins by its stamp, and clocks differ by less than 5 s. A deletion takes only what its
+ * node has, however late it is. It has seen what its session wrote, and the only write of a field that it reports as
+ * removed. An operation without an acknowledgement precedes nothing, and nobody must know it.
+ */
+export class FieldOrder {
+  readonly #hasQuorums: boolean;
+  readonly #hasSessions: boolean;
+  readonly #report: Report;
+  /** By connection, and by token. */
+  readonly #sessions = new Map<string, Session>();
+
+  constructor({ policy, sloppy }: KeyspacePolicy, report: Report) {
+    this.#hasQuorums = policy === 'quorum' && !sloppy;
+    this.#hasSessions = !sloppy;
+    this.#report = report;
+  }
+
+  /** Replies on a connection come in the order of the requests. */
+  acknowledged({ connection, startMs }: FieldOperation): void {
+    this.#sessions.set(connection, (this.#sessions.get(connection) ?? new Map()).set(connection, startMs));
+  }
+
+  /** @param token with the number of its client: two clients can have equal ones. */
+  tokenMade(connection: string, token: string): void {
+    this.#sessions.set(token, new Map(this.#sessions.get(connection)));
+  }
+
+  tokenTaken(connection: string, token: string): void {
+    this.#sessions.set(connection, new Map(this.#sessions.get(token)));
+  }
+
+  checkRead(collection: Collection, read: FieldOperation, found: Contents): void {
+    this.#check({ collection, read, removals: collection.removals }, found);
+  }
+
+  /** A clock that is far ahead may hide fields from a read. But an expiry deletes nothing before its time. */
+  checkFinal(collection: Collection, held: Contents, nowMs: number): void {
+    const removals = collection.removals.filter(each => each.command !== 'expire' || each.number < nowMs + CLOCKS_MS);
+    this.#check({ collection, read: undefined, removals }, held);
+  }
+
+  #check(look: Look, found: Contents): void {
+    const { collection } = look;
+    // A field that nobody has written gets a history, too, in which nothing explains it.
+    for (const name of found.keys()) collection.field(name);
+    for (const field of collection.fields.values()) {
+      if (CONTESTED.some(name => name === field.name)) continue;
+      const value = found.get(field.name);
+      if (field.name === SUM) this.#checkSum(look, field, Number(value ?? 0));
+      else if (value === undefined) this.#checkMissing(look, field);
+      else this.#checkValue(look, field, value);
+    }
+  }
+
+  #checkMissing(look: Look, field: Field): void {
+    const known = field.writes.filter(write => this.#mustKnow(look, field, write));
+    const explains = (removal: FieldOperation): boolean => !known.some(write => this.#precedes(field, removal, write));
+    if (known.length === 0 || field.removals.some(explains) || look.removals.findLast(explains) !== undefined) return;
+    this.#fail(look, field, 'lost-write', `is missing after ${describeOperation(known.at(-1)!)}`);
+  }
+
+  #checkValue(look: Look, field: Field, value: string): void {
+    const writes = field.writes.filter(({ number }) => look.collection.type === 'set' || String(number) === value);
+    if (writes.length === 0) return this.#fail(look, field, 'invented-value', `is ${value}, which nobody wrote there`);
+    const successors = writes.map(write => this.#successorOf(look, field, write));
+    if (successors.includes(undefined)) return;
+    const successor = successors.at(-1)!;
+    const kind = successor.command === 'write' ? 'lost-write' : 'come-back';
+    this.#fail(look, field, kind, `is still ${value || 'there'} after ${describeOperation(successor)}`);
+  }
+
+  /** All amounts are positive. A flush may also take later additions, if they continue those that it has deleted. */
+  #checkSum(look: Look, field: Field, sum: number): void {
+    let [least, most] = [0, 0];
+    for (const addition of field.writes) {
+      const spares = (removal: FieldOperation): boolean =>
+        removal.command !== 'flush' && this.#precedes(field, removal, addition);
+      if (this.#mustKnow(look, field, addition) && look.removals.every(spares)) least += addition.number;
+      if (!look.removals.some(each => this.#replaces(look, field, each, addition))) most += addition.number;
+    }
+    if (!(sum >= least && sum <= most)) this.#fail(look, field, 'wrong-sum', `is ${sum}, not ${least} to ${most}`);
+  }
+
+  #successorOf(look: Look, field: Field, write: FieldOperation): FieldOperation | undefined {
+    const replaces = (later: FieldOperation): boolean => this.#replaces(look, field, later, write);
+    return field.writes.find(replaces) ?? field.removals.find(replaces) ?? look.removals.find(replaces);
+  }
+
+  /** Whether the reader must not find this write any more. An expiry may be put off, and so proves nothing. */
+  #replaces(look: Look, field: Field, later: FieldOperation, write: FieldOperation): boolean {
+    if (later.command === 'expire' || !this.#precedes(field, write, later)) return false;
+    // A field that has expired by one clock is not removed, and may still exist by another.
+    const mayBeHidden = later.command === 'remove' && !hasRemovedAll(later);
+    if (mayBeHidden && look.collection.removals.some(({ command }) => command === 'expire')) return false;
+    return this.#mustKnow(look, field, later);
+  }
+
+  #mustKnow({ read }: Look, field: Field, operation: FieldOperation): boolean {
+    if (operation.acknowledgedMs >= (read?.startMs ?? Number.POSITIVE_INFINITY)) return false;
+    if (this.#hasQuorums) return true;
+    return read === undefined ? operation.startMs > field.lostUpToMs : this.#isInSession(field, operation, read);
+  }
+
+  #precedes(field: Field, a: FieldOperation, b: FieldOperation): boolean {
+    if (a.acknowledgedMs >= b.startMs) return false;
+    if (a.command === 'expire') return a.number + CLOCKS_MS < b.startMs;
+    if (this.#hasQuorums || (b.command !== 'flush' && this.#isInSession(field, a, b))) return true;
+    if (b.command === 'remove') return hasRemovedAll(b) && (field.writes[1]?.startMs ?? Infinity) > b.acknowledgedMs;
+    return b.command !== 'delete' && a.acknowledgedMs + CLOCKS_MS < b.startMs;
+  }
+
+  /** Sessions promise nothing of flushes and additions that another node has run (`docs/sessions.md`). */
+  #isInSession(field: Field, earlier: FieldOperation, { connection }: FieldOperation): boolean {
+    const { command, startMs } = earlier;
+    if (!this.#hasSessions || command === 'flush' || command === 'add') return false;
+    if (startMs <= Math.max(field.lostUpToMs, field.collection.unaskedUpToMs)) return false;
+    return startMs <= (this.#sessions.get(connection)?.get(earlier.connection) ?? 0);
+  }
+
+  #fail({ read, collection }: Look, { record }: Field, kind: ViolationKind, what: string): void {
+    const { db } = collection.key;
+    const where = read === undefined ? 'in the end' : `for ${describeOperation(read)}`;
+    const ofRead = this.#hasQuorums ? 'stale-read' : 'step-back';
+    const isOrder = read !== undefined && (kind === 'lost-write' || kind === 'come-back');
+    this.#report({ kind: isOrder ? ofRead : kind, what: `${record.name} in db ${db} ${what}, ${where}`, key: record });
+  }
+}
+
+function hasRemovedAll({ fields, reply }: FieldOperation): boolean {
+  return reply === fields.length;
+}

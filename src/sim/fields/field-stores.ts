@@ -1,0 +1,200 @@
+import { wallMsOf } from '../../clock/hybrid-clock.ts';
+import { cutOf, EXPIRY_NAME, expiryIn, fieldIn, typeOfName } from '../../keyspaces/fields/field-names.ts';
+import type { KeyspacePolicy } from '../../keyspaces/policy.ts';
+import { clientKeyOf, isFieldKey, nameIn } from '../../lib/field-key.ts';
+import { latin1Of } from '../../store/counter.ts';
+import { CLOCKS_MS } from '../checkers/flushes.ts';
+import { SIMULATED_KEYSPACES } from '../options.ts';
+import type { SimProcess } from '../sim-process.ts';
+import { heldByReplicas, type SimKey } from '../stored-key.ts';
+import { storedKeyspace } from '../stored-keyspace.ts';
+import type { ViolationKind } from '../violation.ts';
+import type { VirtualWorld } from '../virtual-world.ts';
+import type { Collection } from './field-history.ts';
+import type { Contents } from './field-order.ts';
+
+/** The time in which expired fields must be deleted: the longest short expiry, and some attempts. */
+const SWEEP_BOUND_MS = 60_000;
+
+/** A record of a collection that has a value. */
+interface LiveRecord {
+  readonly name: Buffer;
+  readonly value: Uint8Array | undefined;
+  readonly writtenMs: number;
+}
+
+/** The checks of collections that look into the stores. They go through the records, and do not trust the index. */
+export class FieldStores {
+  readonly #world: VirtualWorld;
+  readonly #collections: readonly Collection[];
+  /** The processes that owned each collection at the last look. */
+  readonly #views = new Map<Collection, string>();
+  /** The number of records with a value that were inspected. */
+  recordsSeen = 0;
+
+  constructor(world: VirtualWorld, collections: readonly Collection[]) {
+    this.#world = world;
+    this.#collections = collections;
+  }
+
+  /**
+   * Notes what may be lost with a process: each record that no remaining owner has in the same version, and everything if
+   * it alone knew a flush. Where acknowledged data is durable, nothing is lost, or with the disk everything.
+   */
+  processEnded(process: SimProcess, diskLost: boolean): void {
+    const { machines, time } = this.#world;
+    const { node, index } = process;
+    const isRemoved = node.ringChanges?.droppedBecause !== undefined;
+    const isDiskGone = diskLost || !(node.hasLeft || machines.intendedMembers().includes(index));
+    const others = machines.running().filter(other => !other.node.hasLeft);
+    for (const collection of this.#collections) {
+      const { db } = collection.key;
+      if (storedKeyspace(node, db) === undefined) continue;
+      this.#checkIndex(process, collection);
+      const isDurable = policyOf(db).durability === 'sync';
+      const knowsFlush = (other: SimProcess): boolean => flushOf(other, db) >= flushOf(process, db);
+      const isAllLost = isRemoved || (isDurable ? isDiskGone : !others.some(knowsFlush));
+      for (const field of collection.fields.values()) {
+        if (isAllLost || (!isDurable && isOnlyAt(process, others, field.record))) field.lostUpToMs = time.nowMs;
+      }
+    }
+  }
+
+  /**
+   * In an `eventual` keyspace a session relies on the process that has answered it (`docs/sessions.md`). Notes when that
+   * may be one that has ended, is no owner any more, or is taken for dead by another owner.
+   */
+  lookAtOwners(collection: Collection): void {
+    const { db, slot } = collection.key;
+    if (policyOf(db).policy !== 'eventual') return;
+    const owners = this.#ownersOf(collection);
+    const awaited = owners.map(({ node }) =>
+      storedKeyspace(node, db)!
+        .placement.replicasOf(slot)
+        .flatMap(peer => (peer.isSelf || peer.isAwaited ? peer.name : [])),
+    );
+    const view = String(owners.map(({ node }) => node.actor));
+    const agree = awaited.every(
+      names => names.length === owners.length && owners.every(({ name }) => names.includes(name)),
+    );
+    if (!agree || owners.length !== policyOf(db).replicas || view !== this.#views.get(collection))
+      collection.unaskedUpToMs = this.#world.time.nowMs;
+    this.#views.set(collection, view);
+  }
+
+  /** What the replicas of a collection hold, which are equal now. Checks that no other node has any of it. */
+  agreed(collection: Collection): Contents {
+    for (const process of this.#world.machines.running()) {
+      this.#checkIndex(process, collection);
+      if (!isOwner(process, collection.key) && recordsOf(process, collection.key).length > 0)
+        this.#fail('misplaced', collection, `has fields on ${process.name}`);
+    }
+    return contentsOf(recordsOf(this.#ownersOf(collection)[0]!, collection.key));
+  }
+
+  /**
+   * Lets time pass until the expiries that are near have come. Nobody writes now, and the replicas are equal. So each
+   * must lose exactly the fields that were written before the expiry, and then the record of the expiry.
+   */
+  awaitSweeps(): void {
+    const world = this.#world;
+    const soonMs = world.machines.fastestWallMs() + CLOCKS_MS;
+    const due = this.#collections.flatMap(collection => {
+      const records = recordsOf(this.#ownersOf(collection)[0]!, collection.key);
+      const record = records.find(isExpiry);
+      const expiry = record && expiryIn(Buffer.from(record.value!));
+      if (expiry === undefined || expiry.atMs > soonMs) return [];
+      const cutMs = cutOf(expiry, soonMs);
+      return { collection, left: contentsOf(records.filter(({ writtenMs }) => writtenMs >= cutMs)) };
+    });
+    for (const { collection, left } of due) {
+      const expiry = collection.recordOf(EXPIRY_NAME, '(expiry)');
+      const isSwept = (): boolean =>
+        !heldByReplicas(world.machines.running(), expiry).held.some(({ hasValue }) => hasValue);
+      if (world.passUntil(isSwept, SWEEP_BOUND_MS) === undefined)
+        return this.#fail('not-collected', collection, `still has its expiry after ${SWEEP_BOUND_MS} ms`);
+      for (const owner of this.#ownersOf(collection)) {
+        const contents = contentsOf(recordsOf(owner, collection.key));
+        if (textOf(contents) === textOf(left)) continue;
+        const kind = contents.size < left.size ? 'lost-write' : 'come-back';
+        this.#fail(kind, collection, `has [${textOf(contents)}] after its expiry, not [${textOf(left)}]`);
+      }
+    }
+  }
+
+  /** Commands see the index and the cache. Both must say what the records say. */
+  #checkIndex(process: SimProcess, collection: Collection): void {
+    const { key, type } = collection;
+    const { records, cache } = storedKeyspace(process.node, key.db)!.collections;
+    const live = recordsOf(process, key);
+    const held = contentsOf(live);
+    this.recordsSeen += live.length;
+    const compare = (what: string, told: unknown, truth: unknown): void => {
+      if (told === truth) return;
+      this.#fail('divergence', collection, `has [${truth}] on ${process.name}, but its ${what} has [${told}]`);
+    };
+    const names = (list: readonly { name: Buffer }[]): string => String(list.map(({ name }) => String(name)).sort());
+    compare('index', names(records.liveOf(key.bytes)), names(live));
+    compare('tally', records.index?.tallyOf(key.bytes)?.[type] ?? 0, held.size);
+    if (cache.find(key.bytes) !== undefined)
+      compare('cache', textOf(contentsOf(cache.fieldsOf(key.bytes))), textOf(held));
+  }
+
+  #ownersOf({ key }: Collection): readonly SimProcess[] {
+    return this.#world.machines.running().filter(process => isOwner(process, key));
+  }
+
+  #fail(kind: ViolationKind, { key }: Collection, what: string): void {
+    this.#world.report({ kind, what: `${key.name} in db ${key.db} ${what}`, key });
+  }
+}
+
+function recordsOf({ node }: SimProcess, { db, slot, bytes }: SimKey): LiveRecord[] {
+  const { store } = storedKeyspace(node, db)!;
+  const records: LiveRecord[] = [];
+  store.scan(slot, 0, Number.POSITIVE_INFINITY, ref => {
+    const key = store.keyOf(ref);
+    if (store.isTombstone(ref) || !isFieldKey(key) || !bytes.equals(clientKeyOf(key))) return;
+    records.push({ name: nameIn(key), value: store.valueOf(ref), writtenMs: wallMsOf(store.stampOf(ref)) });
+  });
+  return records;
+}
+
+function contentsOf(records: readonly Pick<LiveRecord, 'name' | 'value'>[]): Contents {
+  const fields = records.filter(({ name }) => typeOfName(name) !== undefined);
+  return new Map(fields.map(({ name, value }) => [String(fieldIn(name)), latin1Of(value!)]));
+}
+
+function textOf(contents: Contents): string {
+  return String([...contents].map(([name, value]) => `${name}=${value}`).sort());
+}
+
+function policyOf(db: number): KeyspacePolicy {
+  return SIMULATED_KEYSPACES.find(policy => policy.db === db)!;
+}
+
+function isExpiry({ name }: LiveRecord): boolean {
+  return EXPIRY_NAME.equals(name);
+}
+
+function isOwner({ node }: SimProcess, { db, slot }: SimKey): boolean {
+  return storedKeyspace(node, db)?.placement.isHeldHere(slot) === true;
+}
+
+function flushOf({ node }: SimProcess, db: number): number {
+  return storedKeyspace(node, db)?.store.flushedUpTo ?? 0;
+}
+
+/** Whether the process has a version of the record that no other owner has. */
+function isOnlyAt(process: SimProcess, others: readonly SimProcess[], record: SimKey): boolean {
+  const version = versionAt(process, record);
+  if (version === undefined) return false;
+  return !heldByReplicas(others, record).held.some(other => versionAt(other.process, record) === version);
+}
+
+function versionAt({ node }: SimProcess, { db, slot, bytes }: SimKey): string | undefined {
+  const { store } = storedKeyspace(node, db)!;
+  const hash = store.hashOf(bytes);
+  const ref = store.find(slot, hash, bytes);
+  return ref === 0 ? undefined : String(store.digestOf(hash, ref));
+}

@@ -1,0 +1,147 @@
+import { EXPIRY_NAME } from '../../keyspaces/fields/field-names.ts';
+import { drawFraction } from '../../lib/draw.ts';
+import type { SeededRandom } from '../../lib/seeded-random.ts';
+import { STEADY_PACE } from '../client.ts';
+import { SIMULATED_KEYSPACES, type SimulationOptions } from '../options.ts';
+import type { SimProcess } from '../sim-process.ts';
+import type { SimKey } from '../stored-key.ts';
+import type { TimedLine, VirtualWorld } from '../virtual-world.ts';
+import type { Behaviour, Checker, Connection, Findings, ReportedWorkload, Request } from '../workload.ts';
+import { type Collection, describeOperation, type FieldOperation } from './field-history.ts';
+import { type Contents, FieldOrder } from './field-order.ts';
+import { collectionsOf, type FieldRequest, FieldRequests } from './field-requests.ts';
+import { FieldStores } from './field-stores.ts';
+
+/** Only every fourth seed has flushes, because after one without an answer no field has to be there. */
+const FLUSHING_SEEDS = 4;
+
+/** Hashes, sets and sorted sets in keyspaces without a leader. */
+export class FieldWorkload implements ReportedWorkload, Checker {
+  readonly checker: Checker = this;
+  readonly #world: VirtualWorld;
+  readonly #collections: readonly Collection[];
+  readonly #requests: FieldRequests;
+  readonly #stores: FieldStores;
+  /** By keyspace. */
+  readonly #orders: ReadonlyMap<number, FieldOrder>;
+  readonly #acknowledged = new Map<number, number>();
+  readonly #counts = { answersChecked: 0, writesFoundAgain: 0, collected: 0 };
+
+  constructor(world: VirtualWorld, { seed, keys }: SimulationOptions) {
+    this.#world = world;
+    this.#collections = [...new Set(world.keyspaces)].flatMap(db => collectionsOf(db, keys));
+    this.#requests = new FieldRequests(world.time, seed % FLUSHING_SEEDS === 0);
+    this.#stores = new FieldStores(world, this.#collections);
+    this.#orders = new Map(SIMULATED_KEYSPACES.map(policy => [policy.db, new FieldOrder(policy, world.report)]));
+  }
+
+  /** All records that clients may have written so far. The latest come first: they are the last to become equal. */
+  get keys(): readonly SimKey[] {
+    const fields = this.#collections.flatMap(collection => [...collection.fields.values()]);
+    fields.sort((a, b) => (b.writes[0]?.startMs ?? 0) - (a.writes[0]?.startMs ?? 0));
+    const others = this.#collections.flatMap(each => [each.key, each.recordOf(EXPIRY_NAME, '(expiry)')]);
+    return [...others, ...fields.map(({ record }) => record)];
+  }
+
+  /** Clients take the keyspaces by turns. In each, half of them carry their session. Some keys are hot, most are cold. */
+  behaviourOf(index: number, random: SeededRandom): Behaviour {
+    const { keyspaces } = this.#world;
+    const db = keyspaces[index % keyspaces.length]!;
+    const carriesSession = Math.floor(index / keyspaces.length) % 2 === 1;
+    const all = this.#collections.filter(({ key }) => key.db === db);
+    return {
+      db,
+      pace: STEADY_PACE,
+      noteSession: carriesSession
+        ? (connection, [token]) => this.#noteSession(index, db, connection, token)
+        : undefined,
+      next: connection => {
+        const collection = all[Math.floor(all.length * drawFraction(random) ** 3)]!;
+        const request = this.#requests.next(random, collection);
+        return [this.#begin(request, connection, request.command === 'flush' ? all : [collection])];
+      },
+    };
+  }
+
+  findings(): Findings {
+    return { ...this.#counts, acknowledged: this.#acknowledged, writesSeenInStores: this.#stores.recordsSeen };
+  }
+
+  lookAround(): void {
+    for (const collection of this.#collections) this.#stores.lookAtOwners(collection);
+  }
+
+  processEnded(process: SimProcess, diskLost: boolean): void {
+    this.#stores.processEnded(process, diskLost);
+  }
+
+  checkAgreed(): void {
+    Object.assign(this.#counts, { writesFoundAgain: 0, collected: 0 });
+    for (const collection of this.#collections) {
+      const held = this.#stores.agreed(collection);
+      this.#orders.get(collection.key.db)!.checkFinal(collection, held, this.#world.time.nowMs);
+      this.#counts.writesFoundAgain += held.size;
+      this.#counts.collected += collection.fields.size - held.size;
+    }
+    this.#stores.awaitSweeps();
+  }
+
+  /** @param name that of a collection, or of one of its records. */
+  linesOf(db: number, name: string): readonly TimedLine[] {
+    const [keyName, fieldName] = name.split(' ');
+    const { operations, fields } = this.#collections.find(({ key }) => key.db === db && key.name === keyName)!;
+    const field = fields.get(fieldName ?? '');
+    const matters = (each: FieldOperation): boolean =>
+      field === undefined || each.fields.includes(field) || (each.fields.length === 0 && each.command !== 'read');
+    return operations.filter(matters).map(operation => [operation.startMs, describeOperation(operation)]);
+  }
+
+  #begin(request: FieldRequest, { name, node }: Connection, collections: readonly Collection[]): Request {
+    const { time } = this.#world;
+    const operation: FieldOperation = {
+      ...request,
+      connection: name,
+      node,
+      startMs: time.nowMs,
+      acknowledgedMs: Number.POSITIVE_INFINITY,
+      outcome: undefined,
+      reply: undefined,
+    };
+    for (const collection of collections) collection.began(operation);
+    return {
+      commands: [request.words.map(word => Buffer.from(word))],
+      ended: (outcome, reply) => {
+        operation.outcome = outcome;
+        operation.reply = Array.isArray(reply) ? `${reply.length} words` : reply;
+        if (outcome === 'ok') this.#acknowledge(collections[0]!, operation, reply);
+      },
+      describe: () => describeOperation(operation),
+    };
+  }
+
+  #acknowledge(collection: Collection, operation: FieldOperation, reply: unknown): void {
+    const { db } = collection.key;
+    operation.acknowledgedMs = this.#world.time.nowMs;
+    const order = this.#orders.get(db)!;
+    order.acknowledged(operation);
+    this.#stores.lookAtOwners(collection);
+    if (operation.command === 'write') this.#acknowledged.set(db, (this.#acknowledged.get(db) ?? 0) + 1);
+    if (operation.command !== 'read') return;
+    this.#counts.answersChecked++;
+    order.checkRead(collection, operation, contentsIn(collection, (reply as Buffer[]).map(String)));
+  }
+
+  #noteSession(client: number, db: number, connection: string, token: string | undefined): (reply: unknown) => void {
+    const order = this.#orders.get(db)!;
+    return reply => {
+      if (reply instanceof Error) return;
+      if (token === undefined) order.tokenMade(connection, `${client} ${reply}`);
+      else order.tokenTaken(connection, `${client} ${token}`);
+    };
+  }
+}
+
+function contentsIn({ type }: Collection, words: readonly string[]): Contents {
+  if (type === 'set') return new Map(words.map(member => [member, '']));
+  return new Map(Array.from({ length: words.length / 2 }, (_, i) => [words[2 * i]!, words[2 * i + 1]!]));
+}

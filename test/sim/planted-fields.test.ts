@@ -1,0 +1,99 @@
+import { describe, test } from 'vitest';
+import { EXPIRY_NAME } from '../../src/keyspaces/fields/field-names.ts';
+import { FieldRecords } from '../../src/keyspaces/fields/field-records.ts';
+import { MergingCollections } from '../../src/keyspaces/fields/merging-collections.ts';
+import { deletionOf } from '../../src/keyspaces/fields/record-changes.ts';
+import { CollectionBatch } from '../../src/keyspaces/leaderless/tombstones/collection-batch.ts';
+import { fieldKeyOf, isFieldKey } from '../../src/lib/field-key.ts';
+import { type FaultRates, NO_FAULTS, type SimulationOptions } from '../../src/sim/index.ts';
+import { DELETED } from '../../src/store/record.ts';
+import { NO_RECORD, RecordStore } from '../../src/store/record-store.ts';
+import { plant } from '../plant.ts';
+import { fieldsIn } from './field-runs.ts';
+import { expectCaught } from './planting.ts';
+
+const { merge } = RecordStore.prototype;
+
+/** Five seconds in one keyspace, with only the faults that a bug needs. */
+function briefly(db: number, seed: number, faults: Partial<FaultRates> = {}): Partial<SimulationOptions> {
+  return { ...fieldsIn(db), seed, nodes: 3, durationMs: 5_000, faults: { ...NO_FAULTS, ...faults } };
+}
+
+describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
+  test('a deletion of a field that loses against the version that it has seen', () => {
+    const reviving: typeof merge = function (this: RecordStore, slot, hash, key, record) {
+      const ref = this.find(slot, hash, key);
+      const isOfDeleted =
+        ref !== NO_RECORD && this.expiryAtMs(ref) === DELETED && this.stampOf(ref) === record.dot.stamp;
+      if (isOfDeleted && record.value !== undefined) this.remove(slot, hash, key);
+      else if (ref !== NO_RECORD && record.expiry?.atMs === DELETED) return 'same';
+      return merge.call(this, slot, hash, key, record);
+    };
+    plant(RecordStore.prototype, 'merge', { value: reviving });
+    expectCaught(['come-back', 'step-back'], briefly(0, 1));
+  });
+
+  test('a deletion of a field that takes a later write', () => {
+    const greedy: typeof merge = function (this: RecordStore, slot, hash, key, record) {
+      const ref = this.find(slot, hash, key);
+      if (ref === NO_RECORD || this.expiryAtMs(ref) !== DELETED || record.counter !== undefined)
+        return merge.call(this, slot, hash, key, record);
+      const expiry = { dot: { ...record.dot, stamp: record.dot.stamp + 1 }, atMs: DELETED };
+      return merge.call(this, slot, hash, key, { ...record, value: undefined, expiry: record.expiry ?? expiry });
+    };
+    plant(RecordStore.prototype, 'merge', { value: greedy });
+    expectCaught('stale-read', briefly(1, 1));
+  });
+
+  test('a merge that keeps the additions of only one side', () => {
+    const replacing: typeof merge = function (this: RecordStore, slot, hash, key, record) {
+      const ref = this.find(slot, hash, key);
+      if (ref === NO_RECORD || record.counter === undefined) return merge.call(this, slot, hash, key, record);
+      if (this.stampOf(ref) >= record.dot.stamp) return 'same';
+      this.remove(slot, hash, key);
+      return merge.call(this, slot, hash, key, record);
+    };
+    plant(RecordStore.prototype, 'merge', { value: replacing });
+    expectCaught('wrong-sum', briefly(1, 1, { partition: 40 }));
+  });
+
+  test('a tombstone of a field that is collected although a replica lacks it', () => {
+    const { count } = CollectionBatch.prototype;
+    const trusting: typeof count = function (this: CollectionBatch, reply) {
+      count.call(this, { ...reply, held: reply.held.map(() => 1) });
+    };
+    plant(CollectionBatch.prototype, 'count', { value: trusting });
+    expectCaught(['come-back', 'step-back'], briefly(0, 1, { loss: 0.2 }));
+  });
+
+  test('a sweep that deletes the expiry and leaves the fields', () => {
+    const { sweep } = MergingCollections.prototype;
+    const hasty: typeof sweep = function (this: MergingCollections, key, knownUpToMs) {
+      const step = sweep.call(this, key, knownUpToMs);
+      return step.changes.length === 0 ? step : { changes: [deletionOf(fieldKeyOf(key, EXPIRY_NAME))], isLast: true };
+    };
+    plant(MergingCollections.prototype, 'sweep', { value: hasty });
+    expectCaught('come-back', briefly(2, 5));
+  });
+
+  test('a flush that leaves the fields', () => {
+    const { flush } = RecordStore.prototype;
+    const sparing: typeof flush = function (this: RecordStore, stamp) {
+      const kept: Parameters<RecordStore['put']>[] = [];
+      for (const slot of this.slots.toArray()) {
+        this.scan(slot, 0, Number.POSITIVE_INFINITY, (ref, hash) => {
+          if (isFieldKey(this.keyOf(ref))) kept.push([slot, hash, this.keyOf(ref), this.read(ref)]);
+        });
+      }
+      flush.call(this, stamp);
+      for (const each of kept) this.put(...each);
+    };
+    plant(RecordStore.prototype, 'flush', { value: sparing });
+    expectCaught(['stale-read', 'wrong-sum'], briefly(1, 4));
+  });
+
+  test('a flush that the index of fields does not hear of', () => {
+    plant(FieldRecords.prototype, 'cleared', { value: () => {} });
+    expectCaught(['stale-read', 'wrong-sum', 'exception'], briefly(1, 4));
+  });
+});
