@@ -1,7 +1,8 @@
 /**
- * Storage engines under the access pattern of a node, for docs/decisions/0017.
+ * Storage engines under the access pattern of a node, for docs/decisions/0017 and 0030.
  *
- *     npm run bench:disk [-- --rounds 5 --seconds 1 --records 1000000 --only lmdb,log --dir DIR]
+ *     npm run bench:disk [-- --rounds 5 --seconds 1 --records 1000000 --only 'lmdb;log' --dir DIR]
+ *     npm run bench:disk -- --phases compaction --only 'coterie;own log'
  *
  * Keys have 25 bytes and values 120. Every second write overwrites an earlier record. Each measurement has a process of
  * its own, engines take turns, and the result is the median of all rounds.
@@ -11,6 +12,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
+import { overwriteAndRestart } from './harness/disk-compaction.ts';
 import { ENGINES, type Engine } from './harness/disk-contestants.ts';
 import { numberFlag, orRefuse, readFlags } from './harness/flags.ts';
 import { describeMachine, machineLine } from './harness/machine.ts';
@@ -70,6 +72,7 @@ async function measure(name: string, phase: string, dir: string): Promise<Figure
   const engine = await open(path);
   if (phase === 'batched') return await flushEachSecond(engine);
   if (phase === 'fill') return await fillAndReplay(engine, dir, () => open(path));
+  if (phase === 'compaction') return await overwriteAndRestart(engine, records, dir, () => open(path));
   return await flushEvery(engine, Number(phase));
 }
 

@@ -4,6 +4,9 @@ import { Worker } from 'node:worker_threads';
 import { ClassicLevel } from 'classic-level';
 import { open, type RootDatabase } from 'lmdb';
 import { BlockWriter, type FilledBlock, readBlock } from '../../src/io/disk/batch-block.ts';
+import { LevelDisk } from '../../src/io/disk/level-disk.ts';
+import type { DiskDone } from '../../src/ports/disk.ts';
+import { OwnLog } from '../own-log/own-log.ts';
 
 export interface Engine {
   put(key: Buffer, value: Buffer): void;
@@ -23,7 +26,35 @@ export const ENGINES: Readonly<Record<string, (path: string) => Promise<Engine>>
   'classic-level, worker': async path => new InWorker(path, 'level'),
   'lmdb, worker': async path => new InWorker(path, 'lmdb'),
   log: async path => new Log(path),
+  coterie: openLevelDisk,
+  'own log': OwnLog.open,
 };
+
+/** The disk of a node: a log, and LevelDB behind it. */
+async function openLevelDisk(path: string): Promise<Engine> {
+  const disk = await LevelDisk.open(path);
+  if (!(disk instanceof LevelDisk)) throw new Error(disk.message);
+  const orThrow =
+    (done: () => void): DiskDone =>
+    failure => {
+      if (failure !== undefined) throw new Error(failure.message);
+      done();
+    };
+  return {
+    put: (key, value) => disk.put(key, value),
+    flush: done => disk.flush(orThrow(done), true),
+    scan: visit =>
+      new Promise(resolve => {
+        disk.scan(Buffer.of(1), Buffer.of(255), {
+          entry: ({ key, value }) => visit(key, value),
+          damaged: () => {},
+          end: orThrow(resolve),
+        });
+      }),
+    backup: to => new Promise(resolve => disk.backup(to, orThrow(resolve))),
+    close: () => new Promise(resolve => disk.close(orThrow(resolve))),
+  };
+}
 
 /**
  * Used as documented: the binding's own thread writes puts, with one commit a turn; `flushed` resolves when they are
