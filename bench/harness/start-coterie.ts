@@ -15,6 +15,14 @@ const ASK_TIMEOUT_MS = 2000;
 process.env['MALLOC_MMAP_THRESHOLD_'] ??= '1048576';
 const NODE_FLAGS = ['--max-semi-space-size=16', '--v8-pool-size=0'];
 
+/** How a cluster differs from the usual one. */
+export interface Variant {
+  /** The program that runs the nodes instead of Node.js, such as Bun. */
+  readonly runtime?: string | undefined;
+  /** More flags for the node with this client port. */
+  flags?(port: number): readonly string[];
+}
+
 /**
  * Starts a cluster with the sources of this checkout, as `npm start` does, and waits until every node sees all nodes
  * alive.
@@ -26,6 +34,7 @@ export async function startCoterie(
   nodes: number,
   nodeArgs: readonly string[] = [],
   durability: 'none' | 'batched' | 'sync' = 'none',
+  variant: Variant = {},
 ): Promise<Contestant> {
   const directory = durability === 'none' ? undefined : temporaryDirectory();
   const ports = await freePorts(2 * nodes);
@@ -37,8 +46,9 @@ export async function startCoterie(
       flags.push('--join', busPorts.map(port => `127.0.0.1:${port}`).join(','), '--expect-nodes', String(nodes));
     }
     if (directory !== undefined) flags.push(...diskFlags(directory, name, durability));
-    const args = [...NODE_FLAGS, ...nodeArgs, MAIN, 'start', ...flags, '--log-format', 'json'];
-    return new ServerProcess(`coterie ${name}`, ports[index]!, process.execPath, args);
+    flags.push(...(variant.flags?.(ports[index]!) ?? []), '--log-format', 'json');
+    const args = [...(variant.runtime === undefined ? NODE_FLAGS : []), ...nodeArgs, MAIN, 'start', ...flags];
+    return new ServerProcess(`coterie ${name}`, ports[index]!, variant.runtime ?? process.execPath, args);
   });
   for (const server of servers) {
     await untilReady(server, async () => {

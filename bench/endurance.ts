@@ -1,0 +1,78 @@
+/**
+ * The memory of three nodes over a long time, for docs/decisions/0029. The nodes have disks, and TLS for clients and
+ * between them. The load is light and overwrites the same keys, so memory should stop growing after the first minutes.
+ *
+ *     npm run bench:endurance -- [--minutes 60] [--pause-ms 5000] [--runtime PATH]
+ *
+ * `--runtime` names a program that runs the nodes instead of Node.js. Needs `openssl`.
+ */
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Redis } from 'ioredis';
+import { numberFlag, orRefuse, readFlags } from './harness/flags.ts';
+import { memoryOf } from './harness/proc.ts';
+import { mib } from './harness/report.ts';
+import { startCoterie } from './harness/start-coterie.ts';
+import { temporaryDirectory } from './harness/temporary-directory.ts';
+
+const KEYS = 2_000;
+const KEYS_A_ROUND = 50;
+const KEYSPACES = [0, 1, 3];
+const VALUE = 'v'.repeat(200);
+const LARGE_VALUE = 'v'.repeat(100_000);
+const SCRIPT = `redis.call('HSET', KEYS[1], ARGV[1], cjson.encode({ ARGV[1] })) return redis.call('HLEN', KEYS[1])`;
+
+const flags = readFlags({
+  minutes: { type: 'string', default: '60' },
+  'pause-ms': { type: 'string', default: '5000' },
+  runtime: { type: 'string' },
+});
+const minutes = orRefuse(() => numberFlag('minutes', flags.minutes, 1, 100_000));
+const pauseMs = orRefuse(() => numberFlag('pause-ms', flags['pause-ms'], 0, 60_000));
+
+const directory = temporaryDirectory();
+const [cert, key] = [join(directory, 'node.crt'), join(directory, 'node.key')];
+const request = 'req -x509 -newkey rsa:2048 -nodes -subj /CN=node -days 90 -addext subjectAltName=IP:127.0.0.1';
+execFileSync('openssl', [...request.split(' '), '-keyout', key, '-out', cert], { stdio: 'pipe' });
+const tlsFiles = ['--tls-cert-file', cert, '--tls-key-file', key, '--tls-ca-cert-file', cert];
+const tls = { ca: readFileSync(cert), cert: readFileSync(cert), key: readFileSync(key) };
+
+const cluster = await startCoterie(3, [], 'batched', {
+  runtime: flags.runtime,
+  flags: port => ['--tls-port', String(port), '--tls-cluster', 'yes', ...tlsFiles],
+});
+
+/** A new connection to the next node, which writes and reads in each keyspace and runs a script. */
+async function runRound(round: number): Promise<Error[]> {
+  const { port } = cluster.servers[round % cluster.servers.length]!;
+  const client = new Redis({ host: '127.0.0.1', port, tls, retryStrategy: null });
+  const pipeline = client.pipeline();
+  for (const keyspace of KEYSPACES) {
+    pipeline.select(keyspace).set('large', LARGE_VALUE);
+    for (let i = 0; i < KEYS_A_ROUND; i++) {
+      const name = `key:${(round * KEYS_A_ROUND + i) % KEYS}`;
+      pipeline.set(name, VALUE).get(name);
+    }
+  }
+  for (let i = 0; i < 5; i++) pipeline.eval(SCRIPT, 1, `hash:${i}`, round % 200);
+  const replies = (await pipeline.exec()) ?? [];
+  client.disconnect();
+  return replies.flatMap(([error]) => error ?? []);
+}
+
+const startMs = performance.now();
+let round = 0;
+for (let minute = 1; minute <= minutes; minute++) {
+  const errors: Error[] = [];
+  while (performance.now() - startMs < minute * 60_000) {
+    errors.push(...(await runRound(round++)));
+    await sleep(pauseMs);
+  }
+  const resident = cluster.pids.map(pid => mib(memoryOf(pid).residentBytes)).join(', ');
+  const time = `${round} rounds and ${cluster.processorSeconds().toFixed(0)} s of processor time so far`;
+  const failures = errors.length === 0 ? 'no errors' : `${errors.length} errors, first "${errors[0]!.message}"`;
+  process.stdout.write(`minute ${minute}: ${resident}; ${time}; ${failures}\n`);
+}
+await cluster.stop();
