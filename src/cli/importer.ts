@@ -1,7 +1,9 @@
 import { BrokenCollectionError } from '../io/backup/stored-collection.ts';
+import { isFieldKey } from '../lib/field-key.ts';
 import { MAX_KEY_BYTES } from '../lib/key-name.ts';
 import { Failure } from './failure.ts';
 import type { ForeignValue } from './imported-value.ts';
+import { Omissions } from './omissions.ts';
 import type { RestoreTarget } from './restore-target.ts';
 import type { PartedValue } from './value-parts.ts';
 import { NO_ELEMENTS, ValueRestorer } from './value-restorer.ts';
@@ -15,21 +17,13 @@ export interface SourceKey {
   readonly expiryAtMs: number | undefined;
 }
 
-interface Omission {
-  count: number;
-  readonly example: string;
-}
-
-const MAX_SHOWN_BYTES = 60;
-
 /** Brings keys of a Redis into a cluster, and takes down what it cannot bring. */
 export class Importer {
   readonly #target: RestoreTarget;
   readonly #values: ValueRestorer;
   /** Which database of the cluster takes the keys of which one of the Redis. */
   readonly databases: ReadonlyMap<number, number>;
-  /** By what they are. */
-  readonly #omissions = new Map<string, Omission>();
+  readonly #omissions = new Omissions();
   /** How many keys have expired meanwhile. */
   expired = 0;
   /** How many collections have no elements: Redis ignores them, too. */
@@ -49,26 +43,26 @@ export class Importer {
     this.seen++;
     if ('foreign' in value) return this.omit(value.foreign, key);
     const isExpired = expiryAtMs !== undefined && expiryAtMs <= Date.now();
-    const obstacle = isExpired ? undefined : await this.#obstacleTo(source, value);
+    const obstacle = isExpired ? undefined : await this.#obstacleTo(source);
     if (isExpired) this.expired++;
     else if (obstacle !== undefined) this.omit(obstacle, key);
     else {
-      const damage = await this.#values.restore(key, value, expiryAtMs);
-      if (damage === NO_ELEMENTS) this.empty++;
-      else if (damage !== undefined) this.omit(damage, key);
+      const reason = (await this.#values.restore(key, value, expiryAtMs))?.reason;
+      if (reason === NO_ELEMENTS) this.empty++;
+      else if (reason !== undefined) this.omit(reason, key);
       return;
     }
     if ('parts' in value) await readOver(value.parts);
   }
 
   /** Selects the key's database. @returns why the cluster cannot have the key. */
-  async #obstacleTo({ db, key }: SourceKey, value: Uint8Array | PartedValue): Promise<string | undefined> {
+  async #obstacleTo({ db, key }: SourceKey): Promise<string | undefined> {
     const to = this.databases.get(db);
     if (to === undefined) return `keys of database ${db} (see --map)`;
     if (key.length > MAX_KEY_BYTES) return `keys with a name of more than ${MAX_KEY_BYTES >> 10} KiB`;
+    if (isFieldKey(key)) return 'keys with a reserved name';
     await this.#target.select(to);
-    const isForeign = 'parts' in value && !this.#target.keyspace.isStrong;
-    return isForeign ? `hashes, lists, sets and streams for database ${to}, which has only strings` : undefined;
+    return undefined;
   }
 
   /** Libraries of functions belong to all databases of a Redis, and here to one. @throws Failure */
@@ -86,16 +80,12 @@ export class Importer {
   }
 
   omit(what: string, example: Buffer): void {
-    const omission = this.#omissions.get(what);
-    if (omission !== undefined) omission.count++;
-    else this.#omissions.set(what, { count: 1, example: JSON.stringify(example.toString('utf8', 0, MAX_SHOWN_BYTES)) });
+    this.#omissions.add(what, example);
   }
 
   /** What was not imported, a line for each reason. */
   get omissions(): readonly string[] {
-    return [...this.#omissions].map(
-      ([what, { count, example }]) => `not imported: ${count} ${what}, such as ${example}`,
-    );
+    return this.#omissions.lines('imported');
   }
 
   /** Says how far it got. */

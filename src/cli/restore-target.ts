@@ -66,6 +66,11 @@ export class RestoreTarget {
     }
   }
 
+  /** The number of the chosen keyspace. */
+  get db(): number {
+    return this.#db;
+  }
+
   /** The chosen keyspace. */
   get keyspace(): ListedKeyspace {
     return this.keyspaces.get(this.#db)!;

@@ -1,10 +1,13 @@
 import { Command } from 'commander';
 import { Backup, BackupError } from '../io/backup/backup.ts';
+import type { BackupKey } from '../io/backup/backup-key.ts';
+import { MergedKeys } from '../io/backup/merged-keys.ts';
 import { MergedRecords } from '../io/backup/merged-records.ts';
-import { type StrongRecord, StrongRecords } from '../io/backup/strong-records.ts';
+import { StrongRecords } from '../io/backup/strong-records.ts';
 import { NEVER } from '../store/record.ts';
 import { Failure } from './failure.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from './node-address.ts';
+import { Omissions } from './omissions.ts';
 import { RestoreTarget } from './restore-target.ts';
 import type { Shell } from './shell.ts';
 import { storedValue } from './value-parts.ts';
@@ -20,6 +23,8 @@ interface SkippedKeys {
   expired: number;
   /** Collections that lack pages. */
   damaged: number;
+  /** Collections that only a strong keyspace takes. */
+  readonly unfit: Omissions;
 }
 
 /** `coterie restore`: sets the keys of backups in a running cluster of any size. */
@@ -28,7 +33,7 @@ export function restoreCommand(shell: Shell): Command {
     .summary('set the keys of backups in a running cluster')
     .description(
       'Reads backups of one cluster and sets their keys in a running cluster of any size, as a client of one node. If several backups have a key, the ' +
-        'newest version counts; a strong keyspace comes whole from the backup that has run most of its log. Deleted and expired keys are not restored. Existing keys are overwritten. Exits with 1 if not everything was restored.',
+        'newest version counts, and of a collection that of each field; a strong keyspace comes whole from the backup that has run most of its log. Deleted and expired keys are not restored. Existing keys are overwritten. Exits with 1 if not everything was restored.',
     )
     .requiredOption('--from <dir...>', 'one or more directories created by COTERIE BACKUP');
   return addNodeOptions(command).action((options: Options) => restore(options, shell));
@@ -74,10 +79,10 @@ async function refuseOtherKeyspaces(backups: readonly Backup[], { keyspaces }: R
 async function restoreAll(backups: readonly Backup[], target: RestoreTarget, { out }: Shell): Promise<void> {
   const records = new MergedRecords(backups);
   const strong = new StrongRecords(backups);
-  const skipped: SkippedKeys = { deleted: 0, expired: 0, damaged: 0 };
+  const skipped: SkippedKeys = { deleted: 0, expired: 0, damaged: 0, unfit: new Omissions() };
   try {
     await loadAll(strong, target);
-    await setAll(records.read(), target, skipped);
+    await setAll(new MergedKeys(records).read(), target, skipped);
     await setAll(strong.read(), target, skipped);
     await target.finish();
   } catch (error) {
@@ -87,7 +92,9 @@ async function restoreAll(backups: readonly Backup[], target: RestoreTarget, { o
   }
   for (const line of target.report) out(`${line}\n`);
   out(`left out: ${skipped.deleted} deleted, ${skipped.expired} expired\n`);
-  await failIfDamaged(backups, records.damaged + strong.damaged + skipped.damaged);
+  const damage = await damageIn(backups, records.damaged + strong.damaged + skipped.damaged);
+  const losses = [...skipped.unfit.lines('restored'), ...damage];
+  if (losses.length > 0) throw new Failure(1, ...losses);
 }
 
 /** Libraries come before the keys: one may have a function that another library in the cluster has, too. */
@@ -98,28 +105,24 @@ async function loadAll(strong: StrongRecords, target: RestoreTarget): Promise<vo
   }
 }
 
-async function setAll(
-  records: AsyncIterable<StrongRecord>,
-  target: RestoreTarget,
-  skipped: SkippedKeys,
-): Promise<void> {
+async function setAll(keys: AsyncIterable<BackupKey>, target: RestoreTarget, skipped: SkippedKeys): Promise<void> {
   const values = new ValueRestorer(target);
-  for await (const { db, key, record, collection } of records) {
-    const atMs = record.expiry?.atMs ?? NEVER;
-    const expiryAtMs = atMs === NEVER ? undefined : atMs;
-    if (record.value === undefined) skipped.deleted++;
-    else if (expiryAtMs !== undefined && expiryAtMs <= Date.now()) skipped.expired++;
-    else {
-      await target.select(db);
-      const value = collection === undefined ? record.value : storedValue(collection);
-      const damage = await values.restore(key, value, expiryAtMs);
-      if (damage !== undefined) skipped.damaged++;
+  for await (const found of keys) {
+    if (found.state !== 'live') {
+      skipped[found.state]++;
+      continue;
     }
+    const { db, key, expiryAtMs } = found;
+    const value = found.value instanceof Uint8Array ? found.value : storedValue(found.value);
+    await target.select(db);
+    const obstacle = await values.restore(key, value, expiryAtMs === NEVER ? undefined : expiryAtMs);
+    if (obstacle?.kind === 'broken') skipped.damaged++;
+    if (obstacle?.kind === 'unfit') skipped.unfit.add(obstacle.reason, key);
   }
 }
 
-/** Reports entries that were in the backups and could not be restored. @throws Failure if there are any */
-async function failIfDamaged(backups: readonly Backup[], damaged: number): Promise<void> {
+/** Lines about entries that were in the backups and could not be read. */
+async function damageIn(backups: readonly Backup[], damaged: number): Promise<readonly string[]> {
   const lines: string[] = [];
   if (damaged > 0) lines.push(`not restored because they are damaged: ${damaged} entries`);
   for (const backup of backups) {
@@ -127,5 +130,5 @@ async function failIfDamaged(backups: readonly Backup[], damaged: number): Promi
     if (missing === undefined) lines.push(`${backup.path} no longer says how many entries it should have`);
     else if (missing > 0) lines.push(`${backup.path} is damaged: ${missing} entries are missing`);
   }
-  if (lines.length > 0) throw new Failure(1, ...lines);
+  return lines;
 }

@@ -8,7 +8,7 @@ import {
   type StreamState,
   stateIn,
 } from '../commands/streams/stream-values.ts';
-import { BrokenCollectionError, type StoredCollection } from '../io/backup/stored-collection.ts';
+import { type BackupCollection, BrokenCollectionError } from '../io/backup/stored-collection.ts';
 import type { StreamPart } from '../rdb/streams.ts';
 import type { Request } from './resp-client.ts';
 
@@ -75,7 +75,7 @@ const NO_NAME: Buffer = Buffer.alloc(0);
  *
  * @throws BrokenCollectionError
  */
-export function* streamRequests(stored: StoredCollection): Generator<KeyRequest> {
+export function* streamRequests(stored: BackupCollection): Generator<KeyRequest> {
   yield* entryRequests(stored);
   const groups = new Map<number, Buffer>();
   const consumers = new Map<string, Buffer>();
@@ -97,7 +97,7 @@ export function* streamRequests(stored: StoredCollection): Generator<KeyRequest>
   }
 }
 
-function* entryRequests(stored: StoredCollection): Generator<KeyRequest> {
+function* entryRequests(stored: BackupCollection): Generator<KeyRequest> {
   let last = 0n;
   for (const [name, value] of elementsOf(stored)) {
     const parsed = parseStreamKey(name);
@@ -111,7 +111,7 @@ function* entryRequests(stored: StoredCollection): Generator<KeyRequest> {
   if (last === 0n) yield CREATE_EMPTY;
 }
 
-function* elementsOf(stored: StoredCollection): Generator<readonly [Buffer, Buffer]> {
+function* elementsOf(stored: BackupCollection): Generator<readonly [Buffer, Buffer]> {
   for (const [key, value] of stored.read()) yield [key as Buffer, value as Buffer];
 }
 

@@ -1,4 +1,4 @@
-import type { ElementWords, StoredCollection } from '../io/backup/stored-collection.ts';
+import type { BackupCollection, ElementWords } from '../io/backup/stored-collection.ts';
 import type { ValueType } from '../store/value-type.ts';
 import { addsEntry, type KeyRequest, streamRequests } from './stream-requests.ts';
 
@@ -15,6 +15,8 @@ const ADD = { hash: 'HSET', list: 'RPUSH', set: 'SADD', zset: 'ZADD' } as const;
 export interface ValuePart {
   readonly requests: readonly KeyRequest[];
   readonly elements: number;
+  /** Bytes of the longest field, member or item. */
+  readonly longestName?: number;
 }
 
 /** A value that is read part by part, because it may be larger than the memory. */
@@ -52,7 +54,8 @@ export class Batch<T> {
 }
 
 export function collectionPart(type: keyof typeof ADD, elements: readonly ElementWords[]): ValuePart {
-  return { requests: [key => [ADD[type], key, ...elements.flat()]], elements: elements.length };
+  const longestName = Math.max(...elements.map(words => words[type === 'zset' ? 1 : 0]!.length));
+  return { requests: [key => [ADD[type], key, ...elements.flat()]], elements: elements.length, longestName };
 }
 
 export function streamPart(requests: readonly KeyRequest[]): ValuePart {
@@ -60,11 +63,11 @@ export function streamPart(requests: readonly KeyRequest[]): ValuePart {
 }
 
 /** @throws BrokenCollectionError while the parts are read. */
-export function storedValue(stored: StoredCollection): PartedValue {
+export function storedValue(stored: BackupCollection): PartedValue {
   return { type: stored.type, parts: partsOf(stored) };
 }
 
-function* partsOf(stored: StoredCollection): Generator<ValuePart> {
+function* partsOf(stored: BackupCollection): Generator<ValuePart> {
   const { type } = stored;
   if (type === 'stream')
     for (const requests of batchesOf(streamRequests(stored), lengthOfRequest)) yield streamPart(requests);

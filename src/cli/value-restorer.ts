@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { BrokenCollectionError } from '../io/backup/stored-collection.ts';
 import type { ValueType } from '../store/value-type.ts';
+import { partsWithinLimits } from './merging-limits.ts';
 import type { Request } from './resp-client.ts';
 import { type RestoreTarget, transaction } from './restore-target.ts';
 import { longString, MAX_WORD_BYTES, type PartedValue, type ValuePart } from './value-parts.ts';
@@ -20,9 +21,17 @@ const COUNT: Readonly<Record<ValueType, string>> = {
 /** Why a collection cannot be restored that has no elements. */
 export const NO_ELEMENTS = 'it has no elements';
 
+/** Why a value was not set. The key is as it was. */
+export interface Obstacle {
+  /** `broken` if reading the value has thrown a `BrokenCollectionError`, `unfit` if only a strong keyspace takes it. */
+  readonly kind: 'broken' | 'unfit';
+  readonly reason: string;
+}
+
 /**
- * Sets values, which may be too large for one command. Clients never see a part of one under its key: what
- * fits into a transaction is set by it. A larger value grows under a temporary key, which is renamed at the end.
+ * Sets values, which may be too large for one command. In a strong keyspace clients never see a part of one under its
+ * key: what fits into a transaction is set by it. A larger value grows under a temporary key, which is renamed at the end.
+ * In other keyspaces neither is atomic, so a collection grows in its place.
  */
 export class ValueRestorer {
   readonly #target: RestoreTarget;
@@ -37,47 +46,62 @@ export class ValueRestorer {
 
   /**
    * @param expiryAtMs Unix milliseconds; undefined for a key without expiry.
-   * @returns why the value cannot be restored, if reading it has thrown a `BrokenCollectionError`. The key is then as
-   *   it was.
    * @throws Failure
    */
   async restore(
     key: Uint8Array,
     value: Uint8Array | PartedValue,
     expiryAtMs: number | undefined,
-  ): Promise<string | undefined> {
-    if (!(value instanceof Uint8Array)) return this.#restoreParts(key, value, expiryAtMs);
-    if (value.length > MAX_WORD_BYTES && this.#target.keyspace.isStrong)
-      return this.#restoreParts(key, longString(value), expiryAtMs);
-    await this.#target.setString(key, value, expiryAtMs);
+  ): Promise<Obstacle | undefined> {
+    const { isStrong } = this.#target.keyspace;
+    if (value instanceof Uint8Array && !(isStrong && value.length > MAX_WORD_BYTES)) {
+      await this.#target.setString(key, value, expiryAtMs);
+      return undefined;
+    }
+    const parted = value instanceof Uint8Array ? longString(value) : value;
+    const expiry: Request[] = expiryAtMs === undefined ? [] : [['PEXPIREAT', key, String(expiryAtMs)]];
+    try {
+      if (!isStrong) return await this.#restoreInPlace(key, parted, expiry);
+      await this.#restoreAtomically(key, parted, expiry);
+      return undefined;
+    } catch (error) {
+      if (!(error instanceof BrokenCollectionError)) throw error;
+      if (isStrong) await this.#target.addInOrder({ requests: [['DEL', this.#temporary]], completesKey: false });
+      return { kind: 'broken', reason: error.message };
+    }
+  }
+
+  /** Each part brings the expiry: the key may expire between two parts, and this process may be stopped there. */
+  async #restoreInPlace(
+    key: Uint8Array,
+    value: PartedValue,
+    expiry: readonly Request[],
+  ): Promise<Obstacle | undefined> {
+    const parts = await partsWithinLimits(key, value);
+    if (typeof parts === 'string')
+      return { kind: 'unfit', reason: `${parts} for keyspace ${this.#target.db}, which is not strong` };
+    if (parts.length === 0) throw new BrokenCollectionError(NO_ELEMENTS);
+    for (const [i, part] of parts.entries()) {
+      const deletion: Request[] = i === 0 ? [['DEL', key]] : [];
+      const requests = transaction(...deletion, ...part.requests.map(request => request(key)), ...expiry);
+      const step = { requests, completesKey: i === parts.length - 1 };
+      await (parts.length === 1 ? this.#target.add(step) : this.#target.addInOrder(step));
+    }
     return undefined;
   }
 
-  async #restoreParts(
-    key: Uint8Array,
-    { type, parts }: PartedValue,
-    expiryAtMs: number | undefined,
-  ): Promise<string | undefined> {
-    const expiry: Request[] = expiryAtMs === undefined ? [] : [['PEXPIREAT', key, String(expiryAtMs)]];
+  async #restoreAtomically(key: Uint8Array, { type, parts }: PartedValue, expiry: readonly Request[]): Promise<void> {
     this.#count = 0;
     this.#hasGrown = false;
-    try {
-      const last = await this.#growAllButLast(parts);
-      if (!this.#hasGrown) {
-        const requests = transaction(['DEL', key], ...last.requests.map(request => request(key)), ...expiry);
-        await this.#target.add({ requests, completesKey: true });
-        return undefined;
-      }
-      await this.#grow(last);
-      await this.#checkCount(type);
-    } catch (error) {
-      if (!(error instanceof BrokenCollectionError)) throw error;
-      await this.#target.addInOrder({ requests: [['DEL', this.#temporary]], completesKey: false });
-      return error.message;
+    const last = await this.#growAllButLast(parts);
+    if (!this.#hasGrown) {
+      const requests = transaction(['DEL', key], ...last.requests.map(request => request(key)), ...expiry);
+      return this.#target.add({ requests, completesKey: true });
     }
+    await this.#grow(last);
+    await this.#checkCount(type);
     const requests = transaction(['RENAME', this.#temporary, key], ['PERSIST', key], ...expiry);
     await this.#target.addInOrder({ requests, completesKey: true });
-    return undefined;
   }
 
   /** Adds the elements to the temporary key, as long as more follow. @returns the last ones. */

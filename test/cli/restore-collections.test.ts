@@ -16,7 +16,7 @@ let refused: ReadonlySet<number>;
 
 beforeEach(async () => {
   cluster = await FakeCluster.start();
-  cluster.keyspaces = [fields({ db: '3', name: 'strong' })];
+  cluster.keyspaces = [fields({ db: '3', name: 'strong', policy: 'strong' })];
   lists = new Map([['list', ['before']]]);
   run = [];
   refused = new Set();

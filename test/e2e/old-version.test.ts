@@ -55,7 +55,7 @@ async function schemaOf(path: string): Promise<number> {
   return store.schema;
 }
 
-it('a node goes on with the data directory of 0.2.0, which keeps its schema version until there is a collection', async () => {
+it('a node goes on with the data directory of 0.2.0, which keeps its schema version until there is a collection, and a field', async () => {
   const options = ['--data-dir', join(directory, 'data')];
   const store = join(directory, 'data', 'store');
   cluster = await TestCluster.start(1, options);
@@ -63,6 +63,10 @@ it('a node goes on with the data directory of 0.2.0, which keeps its schema vers
   expect(await cluster.client(0, 1).get('quorum')).toBe('yes');
   expect(await cluster.client(0).get('eventual')).toBe('yes');
   await cluster.client(0, 3).set('plain', STRINGS['plain']!);
+  // These write no field.
+  expect([await cluster.client(0).hgetall('hash'), await cluster.client(0).hdel('hash', 'field')]).toEqual([{}, 0]);
+  await cluster.client(0).del('hash');
+  await cluster.client(0).save();
   await cluster.stop();
   expect(await schemaOf(store)).toBe(2);
 
@@ -76,6 +80,11 @@ it('a node goes on with the data directory of 0.2.0, which keeps its schema vers
   expect(await cluster.client(0, 3).lrange('list', 0, -1)).toEqual(['a', 'b']);
   await cluster.client(0, 3).del('list');
   await expectStrings(cluster.client(0, 3));
+
+  await cluster.client(0).hset('hash', 'field', 'value');
+  const backup = (await cluster.client(0).call('COTERIE', 'BACKUP', 'fields')) as string;
+  await cluster.stop();
+  expect([await schemaOf(store), await schemaOf(backup)]).toEqual([4, 4]);
 });
 
 it('a backup of 0.2.0 is restored', async () => {

@@ -1,7 +1,9 @@
 import { existsSync } from 'node:fs';
 import { Actors } from '../../clock/actors.ts';
-import type { Stamp } from '../../clock/hybrid-clock.ts';
+import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
 import { readFlush } from '../../keyspaces/leaderless/storage/flush-table.ts';
+import { readStoredSummary } from '../../keyspaces/mirror/mirror-storage.ts';
+import type { RecordPlace } from '../../keyspaces/record-table.ts';
 import { decodeState, librariesKey, STRONG_RECORDS, type StoredState } from '../../keyspaces/strong/replica-disk.ts';
 import { keysOfPage, pageAfter } from '../../keyspaces/strong/stored-pages.ts';
 import { IDENTITY_KEY, parseIdentity } from '../../node/storage/node-table.ts';
@@ -95,7 +97,25 @@ export class Backup {
         flushes.set(db, flush.stamp);
       }
     }
+    for await (const entries of this.#readTable(DiskTable.mirrorSummary)) {
+      for (const [key, value] of entries) {
+        if (value === undefined) continue;
+        const { flushedUpTo } = readStoredSummary(codec, Buffer.from(value)).summary;
+        if (flushedUpTo > (flushes.get(key[1]!) ?? NO_STAMP)) flushes.set(key[1]!, flushedUpTo);
+      }
+    }
     return flushes;
+  }
+
+  /** The intact entries that the tables of records have for one key. @throws BackupError */
+  versionsAt({ db, slot, key }: RecordPlace): readonly Uint8Array[] {
+    try {
+      return RECORD_TABLES.map(table =>
+        this.#store.get(Buffer.concat([Uint8Array.of(table, db, slot >> 8, slot & 0xff), key])),
+      ).filter(value => value instanceof Uint8Array);
+    } catch (error) {
+      throw new BackupError(failureOf(error, `read ${this.path}`).message);
+    }
   }
 
   /** The keys of a strong keyspace, as `entries`. @throws BackupError */

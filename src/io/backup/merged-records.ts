@@ -2,10 +2,10 @@ import { Actors } from '../../clock/actors.ts';
 import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
 import { type RecordPlace, RecordReader } from '../../keyspaces/record-table.ts';
 import { MalformedMessageError } from '../../lib/byte-reader.ts';
-import { mergeRecords, type StoredRecord } from '../../store/record.ts';
+import { afterFlush, mergeRecords, type StoredRecord } from '../../store/record.ts';
 import { type Backup, type BackupEntry, RECORD_TABLES } from './backup.ts';
 
-/** A key, and the merge of its versions in all backups. */
+/** A key or a field, and the merge of its versions in all backups. */
 export interface MergedRecord extends RecordPlace {
   readonly record: StoredRecord;
 }
@@ -18,10 +18,12 @@ export interface MergedRecord extends RecordPlace {
  * memory, however large the backups are.
  */
 export class MergedRecords {
-  readonly #actors = new Actors();
-  readonly #reader = new RecordReader(this.#actors);
+  readonly actors = new Actors();
+  readonly #reader = new RecordReader(this.actors);
   readonly #backups: readonly Backup[];
   readonly #cursors: readonly Cursor[];
+  /** By database number. */
+  #flushes: ReadonlyMap<number, Stamp> = new Map();
   #malformed = 0;
 
   constructor(backups: readonly Backup[]) {
@@ -36,25 +38,39 @@ export class MergedRecords {
 
   /** @throws BackupError */
   async *read(): AsyncGenerator<MergedRecord> {
-    const flushes = await this.#lastFlushes();
+    this.#flushes = await this.#lastFlushes();
     for (const cursor of this.#cursors) await cursor.advance();
     for (;;) {
       const key = this.#leastKey();
       if (key === undefined) return;
-      let merged: StoredRecord | undefined;
+      const versions: StoredRecord[] = [];
       for (const cursor of this.#cursors) {
         const entry = cursor.entry;
         if (entry === undefined || comparePlaces(entry[0], key) !== 0) continue;
-        const record = this.#decode(entry);
-        if (record !== undefined) merged = merged === undefined ? record : mergeRecords(this.#actors, merged, record);
+        const record = this.#decode(entry[1]);
+        if (record === undefined) this.#malformed++;
+        else versions.push(record);
         // The next chunk is read asynchronously.
         if (!cursor.step()) await cursor.advance();
       }
-      if (merged === undefined) continue;
+      if (versions.length === 0) continue;
       const place = this.#reader.place(key);
-      const isFlushed = merged.dot.stamp <= (flushes.get(place.db) ?? NO_STAMP);
-      yield { ...place, record: isFlushed ? { ...merged, value: undefined, expiry: undefined } : merged };
+      yield { ...place, record: this.#merge(place.db, versions) };
     }
+  }
+
+  /** The record that `read` has given or will give for one key. Call this while reading. @throws BackupError */
+  find(place: RecordPlace): StoredRecord | undefined {
+    const values = this.#backups.flatMap(backup => backup.versionsAt(place));
+    const versions = values.flatMap(value => this.#decode(value) ?? []);
+    return versions.length === 0 ? undefined : this.#merge(place.db, versions);
+  }
+
+  /** What a flush has deleted becomes a tombstone. */
+  #merge(db: number, versions: readonly StoredRecord[]): StoredRecord {
+    const merged = versions.reduce((a, b) => mergeRecords(this.actors, a, b));
+    const left = afterFlush(this.actors, merged, this.#flushes.get(db) ?? NO_STAMP);
+    return left ?? { dot: merged.dot, vector: merged.vector, value: undefined, expiry: undefined };
   }
 
   /** By database number. A node that was down has not heard of a flush that another one knows. */
@@ -72,12 +88,12 @@ export class MergedRecords {
     return least && Buffer.from(least.buffer, least.byteOffset, least.length);
   }
 
-  #decode([, value]: IntactEntry): StoredRecord | undefined {
+  /** Undefined if the value is malformed. */
+  #decode(value: Uint8Array): StoredRecord | undefined {
     try {
       return this.#reader.record(Buffer.from(value.buffer, value.byteOffset, value.length));
     } catch (error) {
       if (!(error instanceof MalformedMessageError)) throw error;
-      this.#malformed++;
       return undefined;
     }
   }

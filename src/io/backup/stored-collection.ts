@@ -28,6 +28,13 @@ import { MalformedMessageError } from '../../lib/byte-reader.ts';
  */
 export type ElementWords = readonly (string | Uint8Array)[];
 
+/** A hash, list, set, sorted set or stream in backups. */
+export interface BackupCollection {
+  readonly type: CollectionType;
+  /** @throws BrokenCollectionError */
+  read(): Iterable<ElementWords>;
+}
+
 /** Reads a page of the keyspace; undefined if it is damaged or missing. */
 export type PageSource = (page: PageNumber) => Uint8Array | undefined;
 
@@ -49,8 +56,8 @@ const TREES: Readonly<Record<CollectionType, readonly [root: number, layout: Lay
 /** First byte of a page with one large key or value. */
 const LARGE_TAG = 0;
 
-/** A hash, list, set, sorted set or stream in a backup. */
-export class StoredCollection {
+/** A collection as a strong keyspace stores it. */
+export class StoredCollection implements BackupCollection {
   readonly type: CollectionType;
   readonly #value: Buffer;
   readonly #pageAt: PageSource;
@@ -125,7 +132,8 @@ function packedElements(type: CollectionType, value: Buffer): readonly ElementWo
   return elements;
 }
 
-function scoreText(score: number): string {
+/** As `ZADD` takes it. */
+export function scoreText(score: number): string {
   return Number.isFinite(score) ? String(score) : score > 0 ? 'inf' : '-inf';
 }
 

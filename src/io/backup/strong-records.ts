@@ -4,16 +4,10 @@ import { ValueTypes } from '../../keyspaces/strong/collections/value-types.ts';
 import { readLibrary } from '../../keyspaces/strong/functions/libraries.ts';
 import type { StoredState } from '../../keyspaces/strong/replica-disk.ts';
 import { MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
-import { NEVER } from '../../store/record.ts';
+import { NEVER, type StoredRecord } from '../../store/record.ts';
 import type { Backup } from './backup.ts';
-import type { MergedRecord } from './merged-records.ts';
+import { type BackupKey, keyOfRecord } from './backup-key.ts';
 import { StoredCollection } from './stored-collection.ts';
-
-/** A key of a strong keyspace. */
-export interface StrongRecord extends MergedRecord {
-  /** The key's value, if it is no string. */
-  readonly collection?: StoredCollection;
-}
 
 /** What one backup has of a strong keyspace. */
 interface Source {
@@ -60,26 +54,26 @@ export class StrongRecords {
   }
 
   /** @throws BackupError */
-  async *read(): AsyncGenerator<StrongRecord> {
+  async *read(): AsyncGenerator<BackupKey> {
     for (const [db, source] of await this.#latest())
       for await (const entries of source.backup.strongEntries(db, source.state))
         for (const [key, value] of entries) {
-          const record = this.#decode(source, key, value);
-          if (record === undefined) this.damaged++;
-          else yield record;
+          const found = this.#decode(source, key, value);
+          if (found === undefined) this.damaged++;
+          else yield found;
         }
   }
 
-  #decode({ backup, state }: Source, key: Uint8Array, value: Uint8Array | undefined): StrongRecord | undefined {
+  #decode({ backup, state }: Source, key: Uint8Array, value: Uint8Array | undefined): BackupKey | undefined {
     if (value === undefined) return undefined;
     try {
       const place = this.#reader.place(Buffer.from(key));
       const record = this.#reader.record(Buffer.from(value));
-      const merged = inUnixTime({ ...place, record }, state);
+      const found = keyOfRecord(place, inUnixTime(record, state), Date.now());
       const type = this.#types.typeOf(record.dot.actor);
-      if (type === 'string' || record.value === undefined) return merged;
+      if (type === 'string' || found.state !== 'live') return found;
       const pageAt = (page: number) => backup.strongPage(place.db, state, page);
-      return { ...merged, collection: new StoredCollection(type, Buffer.from(record.value), pageAt) };
+      return { ...found, value: new StoredCollection(type, Buffer.from(record.value!), pageAt) };
     } catch (error) {
       if (error instanceof MalformedMessageError) return undefined;
       throw error;
@@ -97,8 +91,7 @@ function codeIn(value: Uint8Array): Buffer | undefined {
 }
 
 /** Strong keyspaces have the times of their log. */
-function inUnixTime(merged: MergedRecord, { time }: StoredState): MergedRecord {
-  const { record } = merged;
-  if (record.expiry === undefined || record.expiry.atMs === NEVER) return merged;
-  return { ...merged, record: { ...record, expiry: { ...record.expiry, atMs: record.expiry.atMs + time.offsetMs } } };
+function inUnixTime(record: StoredRecord, { time }: StoredState): StoredRecord {
+  if (record.expiry === undefined || record.expiry.atMs === NEVER) return record;
+  return { ...record, expiry: { ...record.expiry, atMs: record.expiry.atMs + time.offsetMs } };
 }

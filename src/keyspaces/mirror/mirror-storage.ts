@@ -81,13 +81,12 @@ export class MirrorStorage implements EngineStorage {
   }
 
   #readSummary(db: number, done: (failure: DiskFailure | undefined, stored: StoredSummary | undefined) => void): void {
-    const messages = new MirrorMessages(new RecordCodec(this.#host.actors));
+    const codec = new RecordCodec(this.#host.actors);
     const key = summaryKey(db);
     let stored: StoredSummary | undefined;
     this.#ports.disk.scan(key, summaryKey(db + 1), {
       entry: ({ value }) => {
-        const input = readerOf(value);
-        stored = { isComplete: input.u8() === 1, actor: input.text(), summary: messages.readSummary(input) };
+        stored = readStoredSummary(codec, value);
       },
       // Without it nobody knows what is missing, so the node gets all keys again.
       damaged: () => this.#ports.disk.delete(key),
@@ -163,6 +162,12 @@ class SummaryTable implements SummaryJournal {
     this.#messages.writeSummary(out, summary);
     this.#ports.disk.put(this.#key, out.view());
   }
+}
+
+/** Decodes a value of `SummaryTable`. @throws MalformedMessageError */
+export function readStoredSummary(codec: RecordCodec, value: Buffer): StoredSummary {
+  const input = readerOf(value);
+  return { isComplete: input.u8() === 1, actor: input.text(), summary: new MirrorMessages(codec).readSummary(input) };
 }
 
 function summaryKey(db: number): Uint8Array {

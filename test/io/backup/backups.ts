@@ -10,12 +10,14 @@ import { RecordTable } from '../../../src/keyspaces/record-table.ts';
 import type { CommandKeys } from '../../../src/keyspaces/strong/command-keys.ts';
 import { FIRST_GENERATION } from '../../../src/keyspaces/strong/generation.ts';
 import { ReplicaDisk } from '../../../src/keyspaces/strong/replica-disk.ts';
+import { fieldKeyOf } from '../../../src/lib/field-key.ts';
 import { slotOf } from '../../../src/lib/slots.ts';
 import { foundingTopology } from '../../../src/membership/topology.ts';
 import { NodeTable } from '../../../src/node/storage/node-table.ts';
 import type { Disk } from '../../../src/ports/disk.ts';
+import { unitsIn } from '../../../src/store/counter.ts';
 import { DiskTable } from '../../../src/store/disk-tables.ts';
-import type { StoredRecord } from '../../../src/store/record.ts';
+import { type StoredRecord, withAddition } from '../../../src/store/record.ts';
 import { testMachine } from '../../keyspaces/strong/test-machine.ts';
 
 /** A version of a key as a node has it on disk. */
@@ -27,8 +29,12 @@ export interface Version {
   /** Undefined for a tombstone. */
   readonly value?: string;
   readonly expiryAtMs?: number;
+  /** What the write has added to the key, instead of setting a value. */
+  readonly adds?: number;
   /** Whether the node holds it as a fallback replica. */
   readonly kept?: boolean;
+  /** If it is the record of a field: its name (`keyspaces/fields/field-names.ts`). */
+  readonly name?: Buffer;
 }
 
 const NO_BYTES = Buffer.alloc(0);
@@ -72,7 +78,8 @@ export class BackupMaker {
         version.db,
         actors,
       );
-      const key = Buffer.from(version.key, 'latin1');
+      const own = Buffer.from(version.key, 'latin1');
+      const key = version.name === undefined ? own : fieldKeyOf(own, version.name);
       table.recordStored(slotOf(key), key, recordOf(actors, version));
     }
     for (const [db, stamp] of Object.entries(flushes))
@@ -94,8 +101,10 @@ function writeStrong(disk: Disk, actors: Actors, fill: (keys: CommandKeys) => vo
   replica.putState(1, keys, FIRST_GENERATION);
 }
 
-export function recordOf(actors: Actors, { stamp, actor = 'n1.00', value, expiryAtMs }: Version): StoredRecord {
+export function recordOf(actors: Actors, { stamp, actor = 'n1.00', value, expiryAtMs, adds }: Version): StoredRecord {
   const dot = { actor: actors.intern(actor), stamp };
+  if (adds !== undefined)
+    return withAddition(actors, undefined, { dot, units: unitsIn(Buffer.from(String(adds)))!, hasExpired: false });
   return {
     dot,
     value: value === undefined ? undefined : Buffer.from(value, 'latin1'),

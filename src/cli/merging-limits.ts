@@ -1,0 +1,33 @@
+import { MAX_COLLECTION_KEY_BYTES, MAX_FIELD_BYTES, MAX_FIELDS } from '../keyspaces/fields/limits.ts';
+import { MERGING_TYPES, type ValueType } from '../store/value-type.ts';
+import type { PartedValue, ValuePart } from './value-parts.ts';
+
+/**
+ * Reads a collection to its end, for a keyspace whose replicas merge. Such a keyspace would refuse a collection above its
+ * limits only in the middle, so all parts are checked before the first is sent.
+ *
+ * @returns the parts, or which kind of collection it is that the keyspace does not take.
+ */
+export async function partsWithinLimits(key: Uint8Array, value: PartedValue): Promise<readonly ValuePart[] | string> {
+  const parts: ValuePart[] = [];
+  let elements = 0;
+  let excess = excessOfKey(key, value.type);
+  for await (const part of value.parts) {
+    elements += part.elements;
+    excess ??= excessOfElements(elements, part);
+    if (excess === undefined) parts.push(part);
+  }
+  return excess ?? parts;
+}
+
+function excessOfKey(key: Uint8Array, type: ValueType): string | undefined {
+  if (!MERGING_TYPES.some(each => each === type)) return 'lists and streams';
+  if (key.length <= MAX_COLLECTION_KEY_BYTES) return undefined;
+  return `collections with a key of more than ${MAX_COLLECTION_KEY_BYTES} bytes`;
+}
+
+function excessOfElements(count: number, { longestName = 0 }: ValuePart): string | undefined {
+  if (count > MAX_FIELDS) return `collections of more than ${MAX_FIELDS} elements`;
+  if (longestName <= MAX_FIELD_BYTES) return undefined;
+  return `collections with a field or member of more than ${MAX_FIELD_BYTES} bytes`;
+}

@@ -1,0 +1,26 @@
+const MAX_SHOWN_BYTES = 60;
+
+interface Omission {
+  count: number;
+  readonly example: string;
+}
+
+/** Counts what a cluster cannot be given, and keeps an example of each kind. */
+export class Omissions {
+  /** By what they are. */
+  readonly #omissions = new Map<string, Omission>();
+
+  /** @param what in the plural, such as `lists and streams`. */
+  add(what: string, example: Buffer): void {
+    const omission = this.#omissions.get(what);
+    if (omission !== undefined) omission.count++;
+    else this.#omissions.set(what, { count: 1, example: JSON.stringify(example.toString('utf8', 0, MAX_SHOWN_BYTES)) });
+  }
+
+  /** A line for each kind. */
+  lines(verb: 'imported' | 'restored'): readonly string[] {
+    return [...this.#omissions].map(
+      ([what, { count, example }]) => `not ${verb}: ${count} ${what}, such as ${example}`,
+    );
+  }
+}

@@ -1,0 +1,21 @@
+import type { RecordPlace } from '../../keyspaces/record-table.ts';
+import { NEVER, type StoredRecord } from '../../store/record.ts';
+import type { BackupCollection } from './stored-collection.ts';
+
+/** A key in backups, as a client would find it now. */
+export type BackupKey = Pick<RecordPlace, 'db' | 'key'> & (LiveValue | { readonly state: 'deleted' | 'expired' });
+
+interface LiveValue {
+  readonly state: 'live';
+  readonly value: Uint8Array | BackupCollection;
+  /** Unix milliseconds, or `NEVER`. */
+  readonly expiryAtMs: number;
+}
+
+/** The key that a record stands for, if its value is a string. */
+export function keyOfRecord({ db, key }: RecordPlace, { value, expiry }: StoredRecord, nowMs: number): BackupKey {
+  const expiryAtMs = expiry?.atMs ?? NEVER;
+  if (value === undefined) return { db, key, state: 'deleted' };
+  if (expiryAtMs !== NEVER && expiryAtMs <= nowMs) return { db, key, state: 'expired' };
+  return { db, key, state: 'live', value, expiryAtMs };
+}

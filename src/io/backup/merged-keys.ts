@@ -1,0 +1,83 @@
+import { fieldIn, pendingExpiryOf, scoreIn } from '../../keyspaces/fields/field-names.ts';
+import { MergingCollections } from '../../keyspaces/fields/merging-collections.ts';
+import type { RecordPlace } from '../../keyspaces/record-table.ts';
+import { clientKeyOf, isFieldKey } from '../../lib/field-key.ts';
+import { ConflictJournal } from '../../store/conflict-journal.ts';
+import { RecordStore } from '../../store/record-store.ts';
+import type { MergingType } from '../../store/value-type.ts';
+import { type BackupKey, keyOfRecord } from './backup-key.ts';
+import type { MergedRecord, MergedRecords } from './merged-records.ts';
+import { type ElementWords, scoreText } from './stored-collection.ts';
+
+/**
+ * The keys that clients would see on a replica with the merged records of several backups.
+ *
+ * The fields of a collection are neighbours on disk. They go into a store, where the rules of a replica decide which of
+ * them are shown, and leave it before the next key. So one collection is in memory at a time.
+ */
+export class MergedKeys {
+  readonly #records: MergedRecords;
+  readonly #store: RecordStore;
+  readonly #collections: MergingCollections;
+
+  constructor(records: MergedRecords) {
+    this.#records = records;
+    this.#store = new RecordStore({ actors: records.actors, hashKey: [0, 0] });
+    this.#collections = new MergingCollections(this.#store, new ConflictJournal(0));
+  }
+
+  /** @throws BackupError */
+  async *read(): AsyncGenerator<BackupKey> {
+    /** The key whose fields are in the store. */
+    let open: RecordPlace | undefined;
+    for await (const merged of this.#records.read()) {
+      if (open !== undefined && !isFieldOf(open, merged)) {
+        yield* this.#take(open);
+        open = undefined;
+      }
+      const { db, slot, key, record } = merged;
+      if (isFieldKey(key)) {
+        open ??= { db, slot, key: clientKeyOf(key) };
+        if (record.value !== undefined) this.#store.merge(slot, this.#store.hashOf(key), key, record);
+      } else yield keyOfRecord(merged, record, Date.now());
+    }
+    if (open !== undefined) yield* this.#take(open);
+  }
+
+  /** Empties the store. @returns the key, unless its own record stands for it. */
+  #take(place: RecordPlace): readonly BackupKey[] {
+    const nowMs = Date.now();
+    const collection = this.#collectionAt(place, nowMs);
+    for (const { hash, fieldKey } of this.#collections.records.liveOf(place.key))
+      this.#store.remove(place.slot, hash, fieldKey);
+    this.#collections.tidy();
+
+    const own = this.#records.find(place);
+    if (own === undefined) return [collection];
+    // A live string hides the fields. And a key that is gone counts once.
+    const hasString = keyOfRecord(place, own, nowMs).state === 'live';
+    return hasString || collection.state !== 'live' ? [] : [collection];
+  }
+
+  #collectionAt({ db, key }: RecordPlace, nowMs: number): BackupKey {
+    const { records } = this.#collections;
+    const { tally, shown } = this.#collections.stateOf(key, nowMs);
+    const { type } = shown;
+    if (type === undefined) return { db, key, state: shown.hidesFields ? 'expired' : 'deleted' };
+    const elements = records
+      .liveOf(key)
+      .filter(field => records.isShown(field, shown))
+      .map(({ name, ref }) => wordsOf(type, fieldIn(name), this.#store.valueOf(ref)!));
+    const value = { type, read: () => elements };
+    return { db, key, state: 'live', value, expiryAtMs: pendingExpiryOf(tally!, nowMs) };
+  }
+}
+
+function isFieldOf(collection: RecordPlace, { db, key }: MergedRecord): boolean {
+  return db === collection.db && isFieldKey(key) && clientKeyOf(key).equals(collection.key);
+}
+
+function wordsOf(type: MergingType, field: Buffer, value: Uint8Array): ElementWords {
+  if (type === 'hash') return [field, value];
+  return type === 'zset' ? [scoreText(scoreIn(value)), field] : [field];
+}

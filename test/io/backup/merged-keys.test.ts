@@ -1,0 +1,130 @@
+import { describe, expect, it } from 'vitest';
+import { stampAt } from '../../../src/clock/hybrid-clock.ts';
+import { Backup } from '../../../src/io/backup/backup.ts';
+import { MergedKeys } from '../../../src/io/backup/merged-keys.ts';
+import { MergedRecords } from '../../../src/io/backup/merged-records.ts';
+import { EXPIRY_NAME, nameOf, valueOfExpiry } from '../../../src/keyspaces/fields/field-names.ts';
+import { DELETED, NEVER } from '../../../src/store/record.ts';
+import type { MergingType } from '../../../src/store/value-type.ts';
+import { backupMaker, type Version } from './backups.ts';
+
+const maker = backupMaker();
+
+const PAST_MS = Date.now() - 60_000;
+const FAR_MS = Date.now() + 3_600_000;
+
+/** The stamp of a write that was made so many milliseconds after `PAST_MS`. */
+const at = (ms: number): number => stampAt(PAST_MS + ms);
+
+/** A field of the key `k`. */
+function field(type: MergingType, name: string, ms: number, rest: Partial<Version> = {}): Version {
+  return { db: 0, key: 'k', name: nameOf(type, Buffer.from(name)), stamp: at(ms), value: '', ...rest };
+}
+
+function deletionOf({ value: _, ...version }: Version): Version {
+  return { ...version, expiryAtMs: DELETED };
+}
+
+function expiry(ms: number, atMs: number, cutMs = 0): Version {
+  return {
+    db: 0,
+    key: 'k',
+    name: EXPIRY_NAME,
+    stamp: at(ms),
+    value: valueOfExpiry({ atMs, cutMs }).toString('latin1'),
+  };
+}
+
+/** A line for each key, sorted. */
+async function read(...paths: readonly string[]): Promise<readonly string[]> {
+  const backups = await Promise.all(paths.map(path => Backup.open(path)));
+  const lines: string[] = [];
+  for await (const found of new MergedKeys(new MergedRecords(backups)).read()) {
+    const place = `${found.db}/${found.key}`;
+    if (found.state !== 'live') lines.push(`${place} ${found.state}`);
+    else {
+      const { value, expiryAtMs } = found;
+      const words =
+        value instanceof Uint8Array ? ['string', value] : [value.type, ...[...value.read()].map(String).sort()];
+      lines.push([place, ...words, ...(expiryAtMs === NEVER ? [] : ['until', expiryAtMs])].join(' '));
+    }
+  }
+  await Promise.all(backups.map(backup => backup.close()));
+  return lines.sort();
+}
+
+/** The keys of backups with these versions. */
+async function keysOf(...backups: readonly (readonly Version[])[]): Promise<readonly string[]> {
+  const paths: string[] = [];
+  for (const versions of backups) paths.push(await maker.make(versions));
+  return read(...paths);
+}
+
+describe('a collection in several backups', () => {
+  it('has the fields of all, the later value of each, and no field that one has deleted', async () => {
+    const gone = field('hash', 'gone', 1);
+    const one = [field('hash', 'a', 1, { value: '1' }), field('hash', 'both', 1, { value: 'old' }), gone];
+    const two = [field('hash', 'b', 1, { value: '2', kept: true }), field('hash', 'both', 2, { value: 'new' })];
+    expect(await keysOf(one, two, [deletionOf(gone)])).toEqual(['0/k hash a,1 b,2 both,new']);
+  });
+
+  it('has the additions of all, and scores that ZADD takes', async () => {
+    const one = [field('zset', 'sum', 1, { adds: 1.5 }), field('zset', 'top', 1, { value: 'Infinity' })];
+    const two = [field('zset', 'sum', 2, { adds: 2, actor: 'n2.00' })];
+    expect(await keysOf(one, two)).toEqual(['0/k zset 3.5,sum inf,top']);
+  });
+
+  it('is of the type that was written last', async () => {
+    expect(await keysOf([field('hash', 'a', 2)], [field('set', 'b', 1), field('set', 'c', 3)])).toEqual([
+      '0/k set b c',
+    ]);
+  });
+
+  it('has its last expiry, and no field that was written before an expiry came', async () => {
+    const fields = [field('set', 'early', 1), field('set', 'late', 20)];
+    expect(await keysOf([...fields, expiry(2, PAST_MS + 10)], [expiry(3, FAR_MS)])).toEqual([
+      `0/k set early late until ${FAR_MS}`,
+    ]);
+    expect(await keysOf(fields, [expiry(2, PAST_MS + 10)])).toEqual(['0/k set late']);
+    expect(await keysOf(fields, [expiry(21, FAR_MS, PAST_MS + 10)])).toEqual([`0/k set late until ${FAR_MS}`]);
+    expect(await keysOf(fields, [expiry(21, PAST_MS + 30)])).toEqual(['0/k expired']);
+  });
+
+  // On disk the first of these keys comes before its fields, and the second one after them.
+  it.each(['\0', 'k'])('is hidden by a live string %j only', async key => {
+    const fields = [field('set', 'a', 2, { key })];
+    const own = { db: 0, key, stamp: at(1) };
+    expect(await keysOf(fields, [{ ...own, value: 'text', kept: true }])).toEqual([`0/${key} string text`]);
+    expect(await keysOf(fields, [own])).toContain(`0/${key} set a`);
+    expect(await keysOf(fields, [{ ...own, value: 'text', expiryAtMs: PAST_MS }])).toContain(`0/${key} set a`);
+  });
+
+  it('counts as one deleted key when all its fields are deleted', async () => {
+    const deletions = [field('set', 'a', 1), field('set', 'b', 1)].map(deletionOf);
+    expect(await keysOf(deletions)).toEqual(['0/k deleted']);
+    expect(await keysOf([...deletions, { db: 0, key: 'k', stamp: at(2) }])).toEqual(['0/k deleted']);
+  });
+
+  it('has no field, addition, string or expiry from before the last flush', async () => {
+    const wasDown = await maker.make([
+      field('hash', 'old', 1),
+      field('hash', 'sum', 1, { adds: 100 }),
+      expiry(1, FAR_MS),
+      { db: 0, key: 'k', stamp: at(2), value: 'text' },
+    ]);
+    const knows = await maker.make([field('hash', 'sum', 6, { adds: 1, actor: 'n2.00' })], undefined, { 0: at(5) });
+    expect(await read(wasDown, knows)).toEqual(['0/k deleted', '0/k hash sum,1']);
+  });
+
+  it('is apart from its neighbours, in its slot and in other keyspaces', async () => {
+    const members = ['{k}', '{k}a', '{k}b'].map(key => field('set', key, 1, { key }));
+    const others = [1, 2].map(db => field('set', `in ${db}`, 1, { db }));
+    expect(await keysOf([...members, ...others])).toEqual([
+      '0/{k} set {k}',
+      '0/{k}a set {k}a',
+      '0/{k}b set {k}b',
+      '1/k set in 1',
+      '2/k set in 2',
+    ]);
+  });
+});
