@@ -1,52 +1,101 @@
+import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RedisProcess } from '../commands/redis-process.ts';
 import { freePorts, TestCluster } from '../e2e/test-cluster.ts';
-import { RunningApplication } from './application.ts';
-import { APPLICATIONS } from './applications.ts';
+import { until } from '../until.ts';
+import { type Application, RunningApplication } from './application.ts';
+import { APPLICATIONS, ON_DATABASE_0, ON_REDIS } from './applications.ts';
 import { leaderOf } from './leader-of.ts';
 import { PATIENT } from './patient.ts';
 import { RedisSentinel } from './redis-sentinel.ts';
 
-const NAMES = Object.keys(APPLICATIONS);
+/** By the name of each application. */
+type Answers = ReadonlyMap<string, unknown>;
 
-/** Runs all applications at once. `midway` is called when each has done half of its work. */
-async function runAll(sentinels: readonly string[], midway: () => Promise<unknown>): Promise<Map<string, unknown>> {
-  const ports = await freePorts(NAMES.length);
-  const running = NAMES.map((name, i) => new RunningApplication(APPLICATIONS[name]!, sentinels, ports[i]!));
+/** Starts all applications at once, and lets each do half of its work. @returns what does the other half. */
+async function doHalf(
+  applications: Readonly<Record<string, Application>>,
+  sentinels: readonly string[],
+): Promise<() => Promise<Answers>> {
+  const names = Object.keys(applications);
+  const ports = await freePorts(names.length);
+  const running = names.map((name, i) => new RunningApplication(applications[name]!, sentinels, ports[i]!));
   await Promise.allSettled(running.map(each => each.untilReady()));
   await Promise.allSettled(running.map(each => each.doHalf()));
-  const answers = running.map(async (each, i) => {
-    const answered = await each.finish().catch((error: unknown) => String(error));
-    await each.stop();
-    return [NAMES[i]!, answered] as const;
-  });
-  await midway();
-  return new Map(await Promise.all(answers));
+  return async () => {
+    const answers = running.map(async (each, i) => {
+      const answered = await each.finish().catch((error: unknown) => String(error));
+      await each.stop();
+      return [names[i]!, answered] as const;
+    });
+    return new Map(await Promise.all(answers));
+  };
+}
+
+/** The keys of the shops, each with its elements and whether it expires. */
+async function shopsAt(port: number): Promise<ReadonlyMap<string, unknown>> {
+  const client = new Redis(port, '127.0.0.1');
+  const content = new Map<string, unknown>();
+  for (const key of await client.keys('shop:*'))
+    content.set(key, [await elementsOf(client, key), (await client.ttl(key)) > 0]);
+  client.disconnect();
+  return content;
+}
+
+async function elementsOf(client: Redis, key: string): Promise<unknown> {
+  const type = await client.type(key);
+  if (type === 'hash') return client.hgetall(key);
+  return type === 'set' ? new Set(await client.smembers(key)) : client.zrange(key, '0', '-1', 'WITHSCORES');
 }
 
 describe('Applications that are configured for Redis Sentinel', () => {
   let redis: RedisProcess;
   let sentinel: RedisSentinel;
   let cluster: TestCluster;
-  let expected: Map<string, unknown>;
-  let answers: Map<string, unknown>;
+  let expected: Answers;
+  let expectedShops: ReadonlyMap<string, unknown>;
+  let answers: Answers;
+  let answersOf0: Answers;
 
   beforeAll(async () => {
     const [port] = await freePorts(1);
     redis = await RedisProcess.start('--port', String(port));
     sentinel = await RedisSentinel.start(port!);
-    expected = await runAll([sentinel.address], async () => {});
+    const finishOnRedis = await doHalf(ON_REDIS, [sentinel.address]);
+    expected = await finishOnRedis();
+    expectedShops = await shopsAt(port!);
 
     cluster = await TestCluster.start(3, PATIENT);
     const leader = await leaderOf(cluster.nodes[0]!.port);
     // All of them begin at the leader.
     const nodes = cluster.nodes.toSorted((a, b) => Number(b.name === leader) - Number(a.name === leader));
     const addresses = nodes.map(node => `127.0.0.1:${node.port}`);
-    answers = await runAll(addresses, () => nodes[0]!.end('SIGKILL'));
+    const [finish, finishOn0] = await Promise.all([doHalf(APPLICATIONS, addresses), doHalf(ON_DATABASE_0, addresses)]);
+    // Database 0 may lose a write that only the dying node has. So its applications rest until that node is dead.
+    const observer = cluster.client(0);
+    await until('the replicas are equal', async () => (await observer.call('COTERIE', 'CONVERGED', 0)) === 0);
+    [answers, answersOf0] = await Promise.all([finish(), nodes[0]!.end('SIGKILL').then(finishOn0)]);
   }, 600_000);
   afterAll(() => Promise.all([redis.stop(), sentinel.stop(), cluster.stop()]));
 
-  it.each(NAMES)('%s does on database 3 what it does on Redis, while the leader dies', name => {
+  it.each(Object.keys(APPLICATIONS))('%s does on database 3 what it does on Redis, while the leader dies', name => {
     expect(answers.get(name)).toEqual(expected.get(name));
+  });
+
+  it.each(Object.keys(ON_DATABASE_0))('%s does on database 0 what it does on Redis, though its node dies', name => {
+    // A failure is a text, and might be the same on both.
+    expect(answersOf0.get(name)).toBeInstanceOf(Array);
+    expect(answersOf0.get(name)).toEqual(expected.get(name));
+  });
+
+  it('leave on both survivors all that the shops have written through any node', async () => {
+    expect(expectedShops.size).toBeGreaterThan(0);
+    for (const { port } of cluster.nodes.filter(({ isRunning }) => isRunning))
+      await expect.poll(() => shopsAt(port), { timeout: 30_000 }).toEqual(expectedShops);
+  });
+
+  it('leave in database 0 the session under its last id only', async () => {
+    const survivor = cluster.client(cluster.nodes.findIndex(({ isRunning }) => isRunning));
+    await expect.poll(() => survivor.keys('spring:session:*'), { timeout: 30_000 }).toHaveLength(1);
   });
 });

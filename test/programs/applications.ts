@@ -5,9 +5,9 @@ const python = (name: string): string => fileURLToPath(new URL(`.venv/bin/${name
 
 /** A quick start matters more here than quick code. */
 const JAVA = ['java', '-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-cp', 'target/dependency/*'];
-const springSession = (repository: string): Application => ({
+const springSession = (repository: string, ...options: readonly string[]): Application => ({
   folder: 'spring-session',
-  main: [...JAVA, 'Sessions.java', `--spring.session.data.redis.repository-type=${repository}`],
+  main: [...JAVA, 'Sessions.java', `--spring.session.data.redis.repository-type=${repository}`, ...options],
 });
 
 /** By name: what people run on Redis in processes of its own. */
@@ -62,6 +62,20 @@ export const APPLICATIONS: Readonly<Record<string, Application>> = {
   },
   'Spring Session': springSession('default'),
   'Spring Session with its index': springSession('indexed'),
+};
+
+const SHOPS: Readonly<Record<string, Application>> = {
+  'A shop with ioredis': { folder: 'node', main: [process.execPath, 'shop.ts'] },
+  'A shop with redis-py': { folder: 'python', main: [python('python'), 'shop.py'] },
+};
+
+/** By name: what runs on Redis, for comparison. */
+export const ON_REDIS: Readonly<Record<string, Application>> = { ...APPLICATIONS, ...SHOPS };
+
+/** By name: what needs no more than database 0 has. */
+export const ON_DATABASE_0: Readonly<Record<string, Application>> = {
+  ...SHOPS,
+  'Spring Session': springSession('default', '--spring.data.redis.database=0'),
 };
 
 /** Queues that get so many jobs at once. */

@@ -1,3 +1,4 @@
+import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpSession;
 import java.io.PrintStream;
 import java.net.CookieManager;
@@ -26,7 +27,7 @@ import org.springframework.web.bind.annotation.PathVariable;
 import org.springframework.web.bind.annotation.RestController;
 import tools.jackson.databind.json.JsonMapper;
 
-/** A web server that remembers in a visitor's session which pages it has seen. Spring Session keeps it in database 3. */
+/** A web server that remembers in a visitor's session which pages it has seen. Spring Session stores the session. */
 @RestController
 @EnableAutoConfiguration
 public class Sessions {
@@ -52,6 +53,13 @@ public class Sessions {
     return seen;
   }
 
+  /** A login gives the session a new id, so Spring Session renames its key. */
+  @GetMapping("/login")
+  boolean login(HttpServletRequest request) {
+    String before = request.getSession().getId();
+    return !request.changeSessionId().equals(before);
+  }
+
   @GetMapping("/leave")
   void leave(HttpSession session) {
     session.setMaxInactiveInterval(1);
@@ -72,9 +80,12 @@ public class Sessions {
       ANSWERS.println("ready");
       input.nextLine();
       for (int page = 0; page < 3; page++) answers.add(load(browser, site + page));
+      answers.add(load(browser, site + "login"));
       ANSWERS.println("half");
       input.nextLine();
       for (int page = 3; page < 10; page++) answers.add(load(browser, site + page));
+      answers.add(load(browser, site + "login"));
+      answers.add(load(browser, site + 10));
       if (index != null) {
         answers.add(index.findByPrincipalName("ann").size());
         load(browser, site + "leave");
