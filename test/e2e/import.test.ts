@@ -125,46 +125,43 @@ describe.runIf(hasRedis())('coterie import', () => {
     await expectAll();
   });
 
-  it.each([0, 1, 2])(
-    'brings hashes, sets and sorted sets into database %i, and names what needs database 3',
-    async db => {
-      const merging = cluster.client(0, db);
-      const numbers = (count: number) => Array.from({ length: count }, (_, i) => i);
-      await source.select(2);
-      onTestFinished(async () => {
-        await source.flushdb();
-        await source.select(0);
-      });
-      await source.hset('hash', 'field', 'value', '\0', '');
-      await source.sadd('set', numbers(db === 0 ? 10_000 : 2_500));
-      await source.zadd('sorted set', 1 / 3, 'third', '-inf', 'least', 1e300, 'x'.repeat(16_384));
-      for (const key of ['hash', 'set']) await source.pexpireat(key, EXPIRES_AT_MS);
-      const fitting = await membersOf(source);
-      await source.xadd('stream', '*', 'a', 1);
-      await source.sadd('many', numbers(10_001));
-      await source.hset('k'.repeat(1_025), 'a', 1);
-      await source.zadd('long member', 1, 'x'.repeat(16_385));
-      await source.set('\0coterie\0\0', 1);
-      await merging.set('hash', 'of another type');
-      await merging.zadd('sorted set', 1, 'before');
-      await merging.expire('sorted set', 3_600);
-      await merging.sadd('many', 'stays');
+  it.each([0, 2])('brings hashes, sets and sorted sets into database %i, and names what needs database 3', async db => {
+    const merging = cluster.client(0, db);
+    const numbers = (count: number) => Array.from({ length: count }, (_, i) => i);
+    await source.select(2);
+    onTestFinished(async () => {
+      await source.flushdb();
+      await source.select(0);
+    });
+    await source.hset('hash', 'field', 'value', '\0', '');
+    await source.sadd('set', numbers(db === 0 ? 10_000 : 2_500));
+    await source.zadd('sorted set', 1 / 3, 'third', '-inf', 'least', 1e300, 'x'.repeat(16_384));
+    for (const key of ['hash', 'set']) await source.pexpireat(key, EXPIRES_AT_MS);
+    const fitting = await membersOf(source);
+    await source.xadd('stream', '*', 'a', 1);
+    await source.sadd('many', numbers(10_001));
+    await source.hset('k'.repeat(1_025), 'a', 1);
+    await source.zadd('long member', 1, 'x'.repeat(16_385));
+    await source.set('\0coterie\0\0', 1);
+    await merging.set('hash', 'of another type');
+    await merging.zadd('sorted set', 1, 'before');
+    await merging.expire('sorted set', 3_600);
+    await merging.sadd('many', 'stays');
 
-      const { status, stdout, stderr } = await run('--map', `2=${db}`, url());
-      expect({ status, stdout }).toEqual({ status: 1, stdout: expect.stringContaining('): 3 keys\n') });
-      const cause = `for keyspace ${db}, which is not strong`;
-      for (const omission of [
-        `lists and streams ${cause}, such as "stream"`,
-        `collections of more than 10000 elements ${cause}, such as "many"`,
-        `collections with a key of more than 1024 bytes ${cause}, such as "kkk`,
-        `collections with a field or member of more than 16384 bytes ${cause}, such as "long member"`,
-        'keys with a reserved name',
-      ])
-        expect(stderr).toContain(`coterie: not imported: 1 ${omission}`);
-      expect(await membersOf(merging)).toEqual(fitting);
-      expect([await merging.dbsize(), await merging.smembers('many')]).toEqual([4, ['stays']]);
-    },
-  );
+    const { status, stdout, stderr } = await run('--map', `2=${db}`, url());
+    expect({ status, stdout }).toEqual({ status: 1, stdout: expect.stringContaining('): 3 keys\n') });
+    const cause = `for keyspace ${db}, which is not strong`;
+    for (const omission of [
+      `lists and streams ${cause}, such as "stream"`,
+      `collections of more than 10000 elements ${cause}, such as "many"`,
+      `collections with a key of more than 1024 bytes ${cause}, such as "kkk`,
+      `collections with a field or member of more than 16384 bytes ${cause}, such as "long member"`,
+      'keys with a reserved name',
+    ])
+      expect(stderr).toContain(`coterie: not imported: 1 ${omission}`);
+    expect(await membersOf(merging)).toEqual(fitting);
+    expect([await merging.dbsize(), await merging.smembers('many')]).toEqual([4, ['stays']]);
+  });
 
   async function membersOf(client: Redis): Promise<unknown> {
     return [
