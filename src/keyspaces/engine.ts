@@ -3,13 +3,7 @@ import type { ClockGuard } from '../clock/clock-guard.ts';
 import type { HybridClock } from '../clock/hybrid-clock.ts';
 import type { Refusal } from '../commands/acl/users.ts';
 import type { RegisteredCommand } from '../commands/registered-command.ts';
-import type {
-  ExplainWhat,
-  QuarantinedRecord,
-  ReplicaVersion,
-  ServerGroup,
-  ServerKeyspace,
-} from '../commands/server.ts';
+import type { ExplainWhat, ReplicaVersion, ServerKeyspace } from '../commands/server.ts';
 import type { ChannelSpace } from '../lib/channel-space.ts';
 import type { HashKey } from '../lib/half-sip-hash.ts';
 import type { Histogram } from '../lib/histogram.ts';
@@ -55,7 +49,7 @@ export interface KeyedDatabase extends AnyDatabase {
    * Makes the memory of a new client session, which the operations below get back. Undefined if no session needs one
    * here, because the keyspace has no session guarantees.
    */
-  newMemory(): SessionMemory | undefined;
+  newMemory?(): SessionMemory | undefined;
   /** The next commands are on these keys. Loads what it will need of them into the processor's cache. */
   lookAhead?(keys: readonly (Buffer | undefined)[]): void;
   /**
@@ -72,14 +66,14 @@ export interface KeyedDatabase extends AnyDatabase {
    *
    * @param need W.
    */
-  setHere(slot: number, key: Buffer, value: Buffer, need: number, memory?: SessionMemory): boolean;
+  setHere?(slot: number, key: Buffer, value: Buffer, need: number, memory?: SessionMemory): boolean;
   /**
    * Returns an error for clients if the values of one command, together, do not fit into the memory limit of a node that
    * will hold them.
    *
    * @param mutationOf gets the index of a slot.
    */
-  lackOfRoom(slots: Uint16Array, mutationOf: (index: number) => Mutation): string | undefined;
+  lackOfRoom?(slots: Uint16Array, mutationOf: (index: number) => Mutation): string | undefined;
   /** Runs any operation. The sink gets the outcome once, now or later. */
   run(operation: KeyOperation, sink: OutcomeSink, memory?: SessionMemory): void;
 }
@@ -101,7 +95,9 @@ interface AnyDatabase {
   readonly replicaCount: number;
   /** The first N of the slot's preference list. */
   replicasOf(slot: number): readonly Peer[];
-  describe(): ServerKeyspace;
+
+  // For commands on the whole keyspace
+
   /** The keys with a live value that this node has in the slot. */
   keysInSlot(slot: number): number;
   /**
@@ -121,12 +117,16 @@ interface AnyDatabase {
   flush(sink: OutcomeSink): void;
   /** From now on the watcher is told of the changes of this node's replica; nobody if it is undefined. */
   watch(watcher: KeyWatcher | undefined): void;
+
+  // For operators
+
+  describe(): ServerKeyspace;
   /** This node's version of a key, for `COTERIE EXPLAIN`. */
   versionHere(key: Uint8Array, what: ExplainWhat): ReplicaVersion;
-  /** Counts the slots whose replicas differ now. `done` is called once. */
-  converged(done: (result: ConvergenceResult) => void): void;
+  /** Counts the slots whose replicas differ now. `done` is called once. Left out if replicas need no anti-entropy. */
+  converged?(done: (result: ConvergenceResult) => void): void;
   /** Runs one round of anti-entropy with each other replica. `done` is called once, with a reason if it failed. */
-  sync(done: (unavailable?: string) => void): void;
+  sync?(done: (unavailable?: string) => void): void;
 }
 
 /** The reason why there is no result, for the client. */
@@ -159,7 +159,7 @@ export interface TransferProgress {
   readonly bytes: number;
 }
 
-/** Gauges for `INFO`. An engine that has no such thing reports 0. */
+/** Gauges for `INFO`, which shows the sums over all engines. */
 export interface EngineGauges {
   readonly hintsPending: number;
   readonly hintsBytes: number;
@@ -217,50 +217,42 @@ export interface MirrorLag {
 
 /**
  * All keyspaces of one kind on this node. An engine is synchronous: the node passes messages and ticks to it, and the
- * engine acts through its `EngineHost`.
+ * engine acts through its `EngineHost`. It leaves out the optional members for which it has nothing to do or to report.
  */
 export interface Engine {
-  /** This node has founded the cluster with the others. Called once, right after that. */
-  founded(founders: readonly VoterCandidate[]): void;
-
   /** By database number. */
   readonly databases: ReadonlyMap<number, Database>;
+
+  // For the bus and the timer
+
   /** The first bytes of the data messages that are for this engine (`wire/message-type.ts`). */
   readonly messageTypes: readonly number[];
+  /** Receives a data message. @throws MalformedMessageError if it cannot be decoded. */
+  receive(from: Peer, message: Buffer): void;
+  /** The link to the peer is down: it will not answer any pending request. */
+  linkDown(peer: Peer): void;
+  /** The peer can be reached again and may have missed writes. */
+  peerReturned?(peer: Peer): void;
+  /** Call this every few tens of milliseconds. */
+  tick(): void;
 
+  // For changes of the members and the ring
+
+  /** This node has founded the cluster with the others. Called once, right after that. */
+  founded?(founders: readonly VoterCandidate[]): void;
   /**
    * Computes what `adopt` needs for the next epoch. It yields between steps, because it takes too long for one turn of
    * the event loop.
    */
-  prepare(next: NextEpoch): Steps<void>;
+  prepare?(next: NextEpoch): Steps<void>;
   /** Adopts an epoch for which `prepare` has finished. */
   adopt(next: NextEpoch): void;
-  progress(): TransferProgress;
+  /** @param isLeaving whether this node is no member of the ring to which the cluster changes. */
+  progress?(isLeaving: boolean): Partial<TransferProgress>;
   /** The members that have to merge slots before the ring change may proceed. */
-  receivers(): ReadonlySet<NodeName>;
+  receivers?(): ReadonlySet<NodeName>;
   /** Whether the ring change may end when these members have adopted the new owners. */
-  mayEnd(adopted: ReadonlySet<NodeName>): boolean;
-
-  /** Receives a data message. @throws MalformedMessageError if it cannot be decoded. */
-  receive(from: Peer, message: Buffer): void;
-  /** The peer can be reached again and may have missed writes. */
-  peerReturned(peer: Peer): void;
-  /** The link to the peer is down: it will not answer any pending request. */
-  linkDown(peer: Peer): void;
-  /** Call this every few tens of milliseconds. */
-  tick(): void;
-
-  /**
-   * Only for an engine that elects leaders. This process is about to end, so another one should lead.
-   *
-   * @returns whether that is under way: call this again a few milliseconds later.
-   */
-  resign?(): boolean;
-
-  /** This node was a member before and has come back without its data. */
-  beginRebuild(): void;
-  /** Slots that this node owns, but has not merged from the other replicas since it lost its data. */
-  readonly rebuildingSlots: number;
+  mayEnd?(adopted: ReadonlySet<NodeName>): boolean;
   /** Whether other nodes have everything that this node has, as far as it knows. */
   readonly isHeldByOthers: boolean;
   /**
@@ -269,18 +261,21 @@ export interface Engine {
    */
   isHeldWithout(lost: Peer): boolean;
   /** Whether tombstones, which wait for every member, take too much memory. */
-  readonly hasTooManyTombstones: boolean;
-  /** Returns the engine's part of the node's storage. Called once, and only if the node has a disk. */
-  openStorage(ports: StoragePorts): EngineStorage;
+  readonly hasTooManyTombstones?: boolean;
 
-  /** The Raft groups of its keyspaces, if they have any. */
-  groups(): readonly ServerGroup[];
-  gauges(): EngineGauges;
+  // For a restart
+
+  /** Returns the engine's part of the node's storage. Called once, and only if the node has a disk. */
+  openStorage?(ports: StoragePorts): EngineStorage;
+  /** This node was a member before and has come back without its data. */
+  beginRebuild?(): void;
+  /** Slots that this node owns, but has not merged from the other replicas since it lost its data. */
+  readonly rebuildingSlots?: number;
+
+  // For `INFO` and metrics
+
+  gauges?(): Partial<EngineGauges>;
   lag?(): ReplicationLag;
-  /** Records that are neither served nor acknowledged, because their stamps are too far in the future. */
-  quarantined(): readonly QuarantinedRecord[];
-  /** Deletes the quarantined record of one key, or all of them. @returns how many there were. */
-  dropQuarantined(of: { readonly db: number; readonly key: Buffer } | 'all'): number;
 }
 
 /** What the node provides for its engines. */
@@ -373,13 +368,13 @@ export interface EngineStorage {
   /**
    * Called when everything has been read. @param isOwner whether this node owns slots on the ring that the disk has.
    */
-  resume(isOwner: boolean): void;
+  resume?(isOwner: boolean): void;
   /** Called when this process has founded or joined a cluster, and its disk was empty. */
   begin(): void;
   /**
    * Notes on disk where the completeness of a keyspace has changed. @param isClosing whether this is an orderly stop.
    */
-  noteCompleteness(isClosing: boolean): void;
+  noteCompleteness?(isClosing: boolean): void;
 }
 
 /** The answer to a write while a member runs a version that cannot read its records; undefined if there is none. */

@@ -1,5 +1,6 @@
 import { isWord } from '../commands/arguments.ts';
 import type { Blocking } from '../commands/blocking.ts';
+import type { ServerGroup } from '../commands/server.ts';
 import { transferMs } from '../lib/transfer-ms.ts';
 
 /** A key that a client watches, with its version at the time of `WATCH`; 0 if the key did not exist. */
@@ -89,6 +90,13 @@ export interface OrderedCommands {
    * @returns an error for clients if that is not necessary, or may lose writes.
    */
   beginAnew(isForced: boolean): string | undefined;
+  /**
+   * This process is about to end, so another one should lead.
+   *
+   * @returns whether that is under way: call this again a few milliseconds later.
+   */
+  resign(): boolean;
+  describeGroup(): ServerGroup;
 }
 
 /** Whether it runs, loads or asks for scripts or functions. */

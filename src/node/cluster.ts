@@ -1,9 +1,17 @@
-import type { Database, Engine, EngineHost, NextEpoch, TransferProgress } from '../keyspaces/engine.ts';
+import {
+  type Database,
+  type Engine,
+  type EngineGauges,
+  type EngineHost,
+  type NextEpoch,
+  NO_GAUGES,
+  type TransferProgress,
+} from '../keyspaces/engine.ts';
 import { assert } from '../lib/assert.ts';
 import { MalformedMessageError } from '../lib/byte-reader.ts';
 import { runAllSteps, type Steps } from '../lib/steps.ts';
 import type { ClusterIdentity } from '../membership/cluster.ts';
-import { isSameRing, type Topology } from '../membership/topology.ts';
+import { isSameRing, type Topology, targetOf } from '../membership/topology.ts';
 import { Members } from '../placement/members.ts';
 import { Peer } from '../placement/peer.ts';
 import type { RingCache } from '../placement/ring-cache.ts';
@@ -166,7 +174,7 @@ export class Cluster {
 
   /** The peer can be reached again and may have missed writes. */
   peerReturned(peer: Peer): void {
-    for (const engine of this.engines) engine.peerReturned(peer);
+    for (const engine of this.engines) engine.peerReturned?.(peer);
   }
 
   // Ring changes
@@ -183,7 +191,7 @@ export class Cluster {
       hasSameRing: topology.epoch === this.#topology.epoch + 1 && isSameRing(topology, this.#topology),
     };
     const follows = this.#topology;
-    for (const engine of this.engines) yield* engine.prepare(next);
+    for (const engine of this.engines) yield* engine.prepare?.(next) ?? [];
     this.#prepared = { next, follows };
   }
 
@@ -210,25 +218,19 @@ export class Cluster {
 
   /** How much of the ring change this node still has to do, over all keyspaces. */
   progress(): TransferProgress {
-    const sum = { left: 0, all: 0, leftovers: 0, bytes: 0 };
-    for (const engine of this.engines) {
-      const { left, all, leftovers, bytes } = engine.progress();
-      sum.left += left;
-      sum.all += all;
-      sum.leftovers += leftovers;
-      sum.bytes += bytes;
-    }
-    return sum;
+    const isLeaving = !targetOf(this.#topology).some(({ name }) => name === this.self.name);
+    const parts = this.engines.map(engine => engine.progress?.(isLeaving));
+    return sumOf({ left: 0, all: 0, leftovers: 0, bytes: 0 }, parts);
   }
 
   /** The names of the members that have to merge slots before the ring change may proceed. */
   receivers(): ReadonlySet<NodeName> {
-    return new Set(this.engines.flatMap(engine => [...engine.receivers()]));
+    return new Set(this.engines.flatMap(engine => [...(engine.receivers?.() ?? [])]));
   }
 
   /** Whether the ring change may end when these members have adopted the new owners. */
   mayEnd(adopted: ReadonlySet<NodeName>): boolean {
-    return this.engines.every(engine => engine.mayEnd(adopted));
+    return this.engines.every(engine => engine.mayEnd?.(adopted) ?? true);
   }
 
   // Rebuild
@@ -238,12 +240,12 @@ export class Cluster {
    * replicas.
    */
   beginRebuild(): void {
-    for (const engine of this.engines) engine.beginRebuild();
+    for (const engine of this.engines) engine.beginRebuild?.();
   }
 
   /** Slots that this node still has to rebuild, over all keyspaces. */
   get rebuildingSlots(): number {
-    return this.engines.reduce((sum, { rebuildingSlots }) => sum + rebuildingSlots, 0);
+    return this.engines.reduce((sum, { rebuildingSlots = 0 }) => sum + rebuildingSlots, 0);
   }
 
   /** Whether other nodes have everything that this node has, as far as it knows. */
@@ -261,7 +263,19 @@ export class Cluster {
     return this.engines.some(({ hasTooManyTombstones }) => hasTooManyTombstones);
   }
 
+  gauges(): EngineGauges {
+    const parts = this.engines.map(engine => engine.gauges?.());
+    return sumOf(NO_GAUGES, parts);
+  }
+
   tick(): void {
     for (const engine of this.engines) engine.tick();
   }
+}
+
+/** Adds up the figures of engines. One that is left out counts as 0. */
+function sumOf<T extends Record<keyof T, number>>(zero: T, parts: readonly (Partial<T> | undefined)[]): T {
+  const sum: Record<keyof T, number> = { ...zero };
+  for (const part of parts) for (const name in part) sum[name as keyof T] += part[name as keyof T] ?? 0;
+  return sum as T;
 }

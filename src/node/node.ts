@@ -440,9 +440,10 @@ export class Node {
     this.spikes.add('event-loop', ms, this.#guard.wallMs());
   }
 
-  /** Call this before `leave`. @returns as `Engine.resign`. */
+  /** Call this before `leave`. @returns as `OrderedCommands.resign`. */
   resign(): boolean {
-    return this.#cluster?.engines.some(engine => engine.resign?.()) === true;
+    const databases = [...(this.#cluster?.databases.values() ?? [])];
+    return databases.map(({ commands }) => commands?.resign()).includes(true);
   }
 
   /** Tells the other nodes that this process is about to end. */
@@ -477,7 +478,7 @@ export class Node {
     memory: SessionMemory | undefined,
   ): boolean {
     const mayWrite = !this.hasLeft && this.supersededBecause === undefined && !this.keyspaceEvents.followCommands;
-    return mayWrite && database.setHere(slot, key, value, need, memory);
+    return mayWrite && database.setHere?.(slot, key, value, need, memory) === true;
   }
 
   #receiveControl(from: NodeName, bytes: Buffer): void {

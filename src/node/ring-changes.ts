@@ -132,7 +132,7 @@ export class RingChanges {
     const zones = new Map(this.agent.topology.members.map(({ name, zone }) => [name, zone]));
     const candidates = founders.map(([name, actor]) => ({ name, id: actor, zone: zones.get(name) ?? '' }));
     this.agent.foundGroup(candidates);
-    for (const engine of this.#cluster.engines) engine.founded(candidates);
+    for (const engine of this.#cluster.engines) engine.founded?.(candidates);
   }
 
   /** The node's place in the ring at the present epoch. */
@@ -278,7 +278,7 @@ export class RingChanges {
 
   /** The hints say what this node could not pass on. The cluster still has them at the epoch before the removal. */
   #logLostChanges(): void {
-    const changes = this.#cluster.engines.reduce((sum, engine) => sum + engine.gauges().hintsPending, 0);
+    const changes = this.#cluster.gauges().hintsPending;
     if (changes === 0) return;
     this.#ports.log.error(
       'the cluster does not have the changes that this node could not pass on before its removal: with a data-dir they are in the store that the next start sets aside',

@@ -211,7 +211,7 @@ export class Simulation {
       let result: ConvergenceResult | undefined;
       const ask = (): void => {
         result = undefined;
-        cluster.databases.get(db)!.converged(each => {
+        cluster.databases.get(db)!.converged!(each => {
           result = each;
         });
       };

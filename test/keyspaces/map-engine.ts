@@ -7,12 +7,10 @@ import {
   type Engine,
   type EngineHost,
   type KeyedDatabase,
-  NO_GAUGES,
 } from '../../src/keyspaces/engine.ts';
 import { MergingCollections } from '../../src/keyspaces/fields/merging-collections.ts';
 import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
 import { slotOf } from '../../src/lib/slots.ts';
-import type { Steps } from '../../src/lib/steps.ts';
 import type { Peer } from '../../src/placement/peer.ts';
 import { ConflictJournal } from '../../src/store/conflict-journal.ts';
 import { DetachedFound } from '../../src/store/detached-found.ts';
@@ -43,8 +41,6 @@ class MapDatabase implements KeyedDatabase {
     return [this.#self];
   }
 
-  newMemory(): undefined {}
-
   findHere(_slot: number, key: Uint8Array): Found | undefined {
     const value = this.#values.get(Buffer.from(key).toString('latin1'));
     return value && new DetachedFound(value.length, NEVER, value);
@@ -54,8 +50,6 @@ class MapDatabase implements KeyedDatabase {
     this.#values.set(Buffer.from(key).toString('latin1'), Buffer.from(value));
     return true;
   }
-
-  lackOfRoom(): undefined {}
 
   run(operation: KeyOperation, sink: OutcomeSink): void {
     const { slot, key } = operation;
@@ -95,49 +89,21 @@ class MapDatabase implements KeyedDatabase {
     const found = this.findHere(0, key);
     return { node: this.#self.name, status: found === undefined ? 'absent' : 'value', refilling: false };
   }
-
-  converged(done: (result: { differing: number }) => void): void {
-    done({ differing: 0 });
-  }
-
-  sync(done: () => void): void {
-    done();
-  }
 }
 
 /** The smallest engine: it has no peers, no disk and no part in ring changes. */
 export class MapEngine implements Engine {
   readonly databases: ReadonlyMap<number, Database>;
   readonly messageTypes = [];
-  readonly rebuildingSlots = 0;
   readonly isHeldByOthers = false;
-  readonly hasTooManyTombstones = false;
 
   constructor(policies: readonly KeyspacePolicy[], host: EngineHost) {
     this.databases = new Map(policies.map(policy => [policy.db, new MapDatabase(policy, host.self)]));
   }
 
-  founded(): void {}
-  *prepare(): Steps<void> {}
   adopt(): void {}
-  progress = () => ({ left: 0, all: 0, leftovers: 0, bytes: 0 });
-  receivers = () => new Set<string>();
-  mayEnd = () => true;
   isHeldWithout = () => false;
   receive(): void {}
-  peerReturned(): void {}
   linkDown(): void {}
   tick(): void {}
-  beginRebuild(): void {}
-  openStorage = () => ({
-    restore: (_: unknown, __: unknown, done: (failure: undefined, recovered: { records: 0; damaged: 0 }) => void) =>
-      done(undefined, { records: 0, damaged: 0 }),
-    resume: () => {},
-    begin: () => {},
-    noteCompleteness: () => {},
-  });
-  groups = () => [];
-  gauges = () => NO_GAUGES;
-  quarantined = () => [];
-  dropQuarantined = () => 0;
 }

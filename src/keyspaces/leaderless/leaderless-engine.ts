@@ -172,9 +172,6 @@ export class LeaderlessEngine implements Engine {
     this.databases = new Map(keyspaces.map(keyspace => [keyspace.db, new LeaderlessDatabase(keyspace, this)]));
   }
 
-  /** The ring decides which nodes are replicas. */
-  founded(): void {}
-
   // Clients' operations
 
   run(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink): void {
@@ -384,10 +381,6 @@ export class LeaderlessEngine implements Engine {
 
   // For operators
 
-  groups(): readonly [] {
-    return [];
-  }
-
   gauges(): EngineGauges {
     const { quarantine } = this.context;
     const keyspaces = [...this.keyspaces.values()];
@@ -408,6 +401,7 @@ export class LeaderlessEngine implements Engine {
     return { hints: this.#hintReplay.backlogs(), antiEntropy: this.antiEntropy.ages() };
   }
 
+  /** Records that are neither served nor acknowledged, because their stamps are too far in the future. */
   quarantined(): readonly QuarantinedRecord[] {
     const { quarantine, actors, guard } = this.context;
     return [...quarantine.list()].map(({ from, keyspace, key, record }) => ({
@@ -419,6 +413,7 @@ export class LeaderlessEngine implements Engine {
     }));
   }
 
+  /** Deletes the quarantined record of one key, or all of them. @returns how many there were. */
   dropQuarantined(of: { readonly db: number; readonly key: Buffer } | 'all'): number {
     const { quarantine } = this.context;
     if (of !== 'all') return quarantine.drop(of.db, of.key) ? 1 : 0;

@@ -1,22 +1,17 @@
-import type { QuarantinedRecord } from '../../commands/server.ts';
 import { MalformedMessageError } from '../../lib/byte-reader.ts';
-import type { Steps } from '../../lib/steps.ts';
-import { type Topology, targetOf } from '../../membership/topology.ts';
 import type { Peer } from '../../placement/peer.ts';
-import type { NodeName } from '../../ports/outbox.ts';
 import type { VoterCandidate } from '../../topology/voters.ts';
 import { MessageType } from '../../wire/message-type.ts';
 import { RecordCodec } from '../../wire/record-codec.ts';
-import {
-  type Engine,
-  type EngineGauges,
-  type EngineHost,
-  type EngineStorage,
-  type NextEpoch,
-  NO_GAUGES,
-  type ReplicationLag,
-  type StoragePorts,
-  type TransferProgress,
+import type {
+  Engine,
+  EngineGauges,
+  EngineHost,
+  EngineStorage,
+  NextEpoch,
+  ReplicationLag,
+  StoragePorts,
+  TransferProgress,
 } from '../engine.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import { MirrorMessages } from './messages.ts';
@@ -29,11 +24,9 @@ export class MirrorEngine implements Engine {
   readonly databases: ReadonlyMap<number, MirrorDatabase>;
   readonly #host: EngineHost;
   readonly #messages: MirrorMessages;
-  #topology: Topology;
 
   constructor(policies: readonly KeyspacePolicy[], host: EngineHost, options: MirrorOptions) {
     this.#host = host;
-    this.#topology = host.topology;
     this.#messages = new MirrorMessages(new RecordCodec(host.actors));
     const make = (policy: KeyspacePolicy) => new MirrorDatabase(policy, host, this.#messages, options);
     this.databases = new Map(policies.map(policy => [policy.db, make(policy)]));
@@ -52,9 +45,6 @@ export class MirrorEngine implements Engine {
     database.receive(from, message, bytes.length);
   }
 
-  /** Gossip finds out what the peer has missed. */
-  peerReturned(): void {}
-
   linkDown(peer: Peer): void {
     for (const { gossip } of this.databases.values()) gossip.linkDown(peer);
   }
@@ -63,25 +53,13 @@ export class MirrorEngine implements Engine {
     for (const database of this.databases.values()) database.tick();
   }
 
-  *prepare(): Steps<void> {}
-
   adopt(next: NextEpoch): void {
-    this.#topology = next.topology;
     for (const database of this.databases.values()) database.adopt(next);
   }
 
   /** A member that leaves the cluster stays until another one has all that it has. */
-  progress(): TransferProgress {
-    const stays = targetOf(this.#topology).some(({ name }) => name === this.#host.self.name);
-    return { left: 0, all: 0, leftovers: stays || this.isHeldByOthers ? 0 : 1, bytes: 0 };
-  }
-
-  receivers(): ReadonlySet<NodeName> {
-    return new Set();
-  }
-
-  mayEnd(): boolean {
-    return true;
+  progress(isLeaving: boolean): Partial<TransferProgress> {
+    return { leftovers: isLeaving && !this.isHeldByOthers ? 1 : 0 };
   }
 
   beginRebuild(): void {
@@ -113,12 +91,8 @@ export class MirrorEngine implements Engine {
     );
   }
 
-  groups(): readonly [] {
-    return [];
-  }
-
-  gauges(): EngineGauges {
-    const gauges = { ...NO_GAUGES };
+  gauges(): Partial<EngineGauges> {
+    const gauges = { expiredKeys: 0, conflicts: 0, conflictsKept: 0, conflictsBytes: 0 };
     for (const { keyspace, housekeeper } of this.databases.values()) {
       gauges.expiredKeys += housekeeper.expiredCount;
       gauges.conflicts += keyspace.conflicts.addedCount;
@@ -135,13 +109,5 @@ export class MirrorEngine implements Engine {
       ageMs: gossip.sinceCaughtUpMs,
     });
     return { mirrors: [...this.databases.values()].map(lagOf) };
-  }
-
-  quarantined(): readonly QuarantinedRecord[] {
-    return [];
-  }
-
-  dropQuarantined(): number {
-    return 0;
   }
 }

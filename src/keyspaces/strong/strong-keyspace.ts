@@ -12,13 +12,7 @@ import { OUT_OF_MEMORY, type OutcomeSink, outOfMemoryOn, WRITTEN } from '../../s
 import { NEVER } from '../../store/record.ts';
 import { chooseVoters, type VoterCandidate } from '../../topology/voters.ts';
 import type { Durability } from '../durability.ts';
-import {
-  type ConvergenceResult,
-  describeEmpty,
-  type EngineHost,
-  type OrderedDatabase,
-  type Unavailable,
-} from '../engine.ts';
+import { describeEmpty, type EngineHost, type OrderedDatabase, type Unavailable } from '../engine.ts';
 import {
   type BlockedRequest,
   type BlockingRequest,
@@ -267,7 +261,6 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
     this.#queue.tick();
   }
 
-  /** This process is about to end. @returns as `Engine.resign`. */
   resign(): boolean {
     const { members } = this.#voters.standing;
     return this.#resignation.proceed(
@@ -526,14 +519,5 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
   /** Whether this node is a member that the others still count on. */
   get isMember(): boolean {
     return this.group.raft !== undefined;
-  }
-
-  /** Replicas differ only by how far they are in the log. */
-  converged(done: (result: ConvergenceResult) => void): void {
-    done({ differing: 0 });
-  }
-
-  sync(done: (unavailable?: string) => void): void {
-    done();
   }
 }

@@ -62,9 +62,6 @@ export class StrongStorage implements EngineStorage {
   #diskOf(db: number): ReplicaDisk {
     return new ReplicaDisk(this.#ports.disk, db, this.#host.actors);
   }
-
-  resume(): void {}
-  noteCompleteness(): void {}
 }
 
 const NOTHING: Recovered = { records: 0, damaged: 0 };

@@ -1,7 +1,8 @@
 import { changeOfImmutable } from '../../commands/config-set.ts';
 import { NO_DISK } from '../../commands/errors.ts';
 import type { Server } from '../../commands/server.ts';
-import { type Database, describeEmpty, type Engine, type EngineGauges, NO_GAUGES } from '../../keyspaces/engine.ts';
+import { type Database, describeEmpty, NO_GAUGES } from '../../keyspaces/engine.ts';
+import { LeaderlessEngine } from '../../keyspaces/leaderless/leaderless-engine.ts';
 import { drawBelow, drawHex } from '../../lib/draw.ts';
 import { KEYSPACE_EVENTS, shownEventSelection } from '../../lib/event-selection.ts';
 import type { Outcome } from '../../store/outcome.ts';
@@ -10,14 +11,13 @@ import type { NodeOptions, NodePorts } from '../node-options.ts';
 import { errorOf } from '../sessions/awaited-operations.ts';
 import { MembershipView } from './membership-view.ts';
 
-const GAUGES = Object.keys(NO_GAUGES) as (keyof EngineGauges)[];
-
 /** The node and its cluster, as commands see them. The object has no getter: V8 would keep it as a hash table. */
 export function serverOf(node: Node, options: NodeOptions, ports: NodePorts, startedWallMs: number): Server {
   const { clock } = ports;
   const { storage } = node;
   const membership = new MembershipView(node, options);
-  const engines = (): readonly Engine[] => node.cluster?.engines ?? [];
+  /** Only its keyspaces have a quarantine. */
+  const leaderless = () => node.cluster?.engines.find(engine => engine instanceof LeaderlessEngine);
   /** Undefined until the cluster is known. */
   const databaseOf = (db: number): Database | undefined => node.cluster?.databases.get(db);
   return {
@@ -74,20 +74,22 @@ export function serverOf(node: Node, options: NodeOptions, ports: NodePorts, sta
     converged(db, done) {
       const database = databaseOf(db);
       if (database === undefined) done({ unavailable: membership.unfoundedReason });
+      else if (database.converged === undefined) done({ differing: 0 });
       else database.converged(done);
     },
     sync(db, done) {
       const database = databaseOf(db);
       if (database === undefined) done(membership.unfoundedReason);
+      else if (database.sync === undefined) done();
       else database.sync(done);
     },
-    groups: () => engines().flatMap(engine => engine.groups()),
+    groups: () => options.keyspaces.flatMap(({ db }) => databaseOf(db)?.commands?.describeGroup() ?? []),
     foundGroup(db, isForced) {
       const commands = databaseOf(db)?.commands;
       return commands === undefined ? `ERR there is no strong keyspace ${db}` : commands.beginAnew(isForced);
     },
-    quarantined: () => engines().flatMap(engine => engine.quarantined()),
-    dropQuarantined: of => engines().reduce((sum, engine) => sum + engine.dropQuarantined(of), 0),
+    quarantined: () => leaderless()?.quarantined() ?? [],
+    dropQuarantined: of => leaderless()?.dropQuarantined(of) ?? 0,
 
     // The clients
     users: node.users,
@@ -126,7 +128,7 @@ export function serverOf(node: Node, options: NodeOptions, ports: NodePorts, sta
     latencyByCommand: () => node.latencies.byCommand,
     errorsByCode: () => node.clientCounters.errorsByCode,
     memory: () => node.memoryUse.measure(),
-    statistics: () => statisticsOf(node, engines(), ports),
+    statistics: () => statisticsOf(node, ports),
     resetStatistics() {
       node.clientCounters.reset();
       node.clientRates.reset();
@@ -137,18 +139,13 @@ export function serverOf(node: Node, options: NodeOptions, ports: NodePorts, sta
 }
 
 /** `INFO` shows `hintsPending` as `hints_pending`. */
-function statisticsOf(node: Node, engines: readonly Engine[], ports: NodePorts): Record<string, string | number> {
-  const gauges: Record<keyof EngineGauges, number> = { ...NO_GAUGES };
-  for (const engine of engines) {
-    const own = engine.gauges();
-    for (const name of GAUGES) gauges[name] += own[name];
-  }
+function statisticsOf(node: Node, ports: NodePorts): Record<string, string | number> {
   const denied = node.users.log.counts;
   const { clients } = node.tracking;
   const cpu = ports.process.cpuSeconds();
   return {
     ...node.counters,
-    ...gauges,
+    ...(node.cluster?.gauges() ?? NO_GAUGES),
     ...node.clientCounters,
     ...node.clientRates.perSecond(),
     // As Redis 7.2 and Valkey name them.

@@ -4,7 +4,6 @@ import type { LoadMeter } from './load-meter.ts';
 import type { Onsets } from './onsets.ts';
 import { type GroupReport, type Health, REPORT_LIMITS, type Report } from './report-messages.ts';
 import { slowCallsOf } from './slow-calls.ts';
-import { sum } from './sums.ts';
 
 /** What this node says about itself, within `REPORT_LIMITS`. */
 export function ownReport(node: Node, meter: LoadMeter, onsets: Onsets): Report {
@@ -24,7 +23,7 @@ export function ownReport(node: Node, meter: LoadMeter, onsets: Onsets): Report 
 
 function healthOf(node: Node, meter: LoadMeter, onsets: Onsets): Health {
   const { server, vitals, cluster, clockVerdict } = node;
-  const gauges = cluster?.engines.map(engine => engine.gauges()) ?? [];
+  const gauges = cluster?.gauges();
   const unlinked = cluster?.peers.filter(({ alive, suspect, linked }) => alive && !suspect && !linked) ?? [];
   const [certificate] = vitals?.certificates().toSorted((a, b) => a.expiresMs - b.expiresMs) ?? [];
   const error = server.disk?.refusal;
@@ -44,8 +43,8 @@ function healthOf(node: Node, meter: LoadMeter, onsets: Onsets): Health {
         ? undefined
         : { error: shortened(error), forMs: onsets.msSince('disk', server.monotonicMs()) },
     clockOffsetMs: ['ok', 'off'].includes(clockVerdict.state) ? clockVerdict.offsetMs : undefined,
-    hints: sum(gauges.map(({ hintsPending }) => hintsPending)),
-    quarantined: sum(gauges.map(({ quarantined }) => quarantined)),
+    hints: gauges?.hintsPending ?? 0,
+    quarantined: gauges?.quarantined ?? 0,
     certificate: certificate && { setting: certificate.setting, leftMs: certificate.expiresMs - server.wallMs() },
     unlinked: unlinked.slice(0, REPORT_LIMITS.names).map(({ name }) => name),
   };

@@ -185,7 +185,7 @@ export class SessionKeys implements MergingKeys {
   writeAll(keys: readonly Buffer[], mutationOf: (index: number) => Mutation, project: WritesReply): void {
     const settings = this.#settings();
     const slots = slotsOf(keys);
-    const error = this.#connection.keyed!.lackOfRoom(slots, mutationOf);
+    const error = this.#connection.keyed!.lackOfRoom?.(slots, mutationOf);
     if (error !== undefined) return this.#replies.defer().fill(reply => reply.error(error));
     const operationOf = (i: number): KeyOperation => writeOf(settings, keys[i]!, mutationOf(i));
     this.#runAll(slots, operationOf, (reply, outcomes) => project(reply, outcomes as readonly Written[]));

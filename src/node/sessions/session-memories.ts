@@ -18,7 +18,7 @@ export class SessionMemories {
 
   of(database: Database): SessionMemory | undefined {
     const { db } = database.policy;
-    this.#memories[db] ??= database.commands === undefined ? database.newMemory() : undefined;
+    this.#memories[db] ??= database.commands === undefined ? database.newMemory?.() : undefined;
     return this.#memories[db];
   }
 

@@ -351,7 +351,7 @@ export class NodeStorage {
     cluster.stamps.observe(stored.lastStamp);
     this.#claimDisk(stored.cluster, cluster);
     const isOwnerNow = isOwner(stored.cluster.topology, this.#name);
-    for (const engine of this.#engines) engine.resume(isOwnerNow);
+    for (const engine of this.#engines) engine.resume?.(isOwnerNow);
     this.#noteCompleteness();
   }
 
@@ -362,7 +362,7 @@ export class NodeStorage {
       setCompleteness: (db: number, completeness: Completeness | undefined) =>
         this.#table.setCompleteness(db, completeness),
     };
-    this.#engines = cluster.engines.map(engine => engine.openStorage(ports));
+    this.#engines = cluster.engines.flatMap(engine => engine.openStorage?.(ports) ?? []);
   }
 
   /** Reads the data of one engine after the other. */
@@ -395,7 +395,7 @@ export class NodeStorage {
   /** Has each engine note how complete its keyspaces are on disk. */
   #noteCompleteness(): void {
     if (this.#cluster === undefined) return;
-    for (const engine of this.#engines) engine.noteCompleteness(this.#isClosing);
+    for (const engine of this.#engines) engine.noteCompleteness?.(this.#isClosing);
   }
 
   #logRecovered({ records, damaged }: Recovered, ms: number): void {

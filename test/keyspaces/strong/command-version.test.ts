@@ -114,7 +114,7 @@ describe('During a rolling upgrade', () => {
     nodes.advance(10_000);
     nodes.kill('n3');
     nodes.advance(30_000);
-    const [group] = nodes.nodes.get('n1')!.cluster!.engines.flatMap(engine => engine.groups());
+    const [group] = nodes.nodes.get('n1')!.server.groups();
     expect(group!.members.map(({ node }) => node)).not.toContain('n4');
     expect(runsNewest(nodes, 'n2')).toBe(true);
   });

@@ -13,7 +13,7 @@ const SHA = sha1Hex(Buffer.from(COUNT));
 const ENDLESS = 'while true do end';
 
 function commitOf(nodes: Nodes): number {
-  return nodes.nodes.get('n1')!.cluster!.engines.flatMap(engine => engine.groups())[0]!.commit;
+  return nodes.nodes.get('n1')!.server.groups()[0]!.commit;
 }
 
 /** What a subscriber has got since the last call. */

@@ -27,7 +27,7 @@ export function threeStrong(policy = STRONG): Nodes {
 
 /** The group of the strong keyspace, as a node knows it. */
 export function groupSeenBy(nodes: Nodes, name: string): ServerGroup {
-  const [group] = nodes.nodes.get(name)!.cluster!.engines.flatMap(engine => engine.groups());
+  const [group] = nodes.nodes.get(name)!.server.groups();
   return group!;
 }
 
