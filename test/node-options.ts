@@ -30,7 +30,7 @@ export function nodeOptions(
     replication: DEFAULT_REPLICATION_LIMITS,
     antiEntropy: DEFAULT_ANTI_ENTROPY,
     hints: DEFAULT_HINTS,
-    collection: { intervalMs: 10_000 },
+    collector: { intervalMs: 10_000 },
     tombstoneHorizonMs: 3_600_000,
     version: '0',
     settings: new Map(),

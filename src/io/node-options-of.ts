@@ -43,7 +43,7 @@ export function nodeOptionsOf(live: LiveConfig, clients: ClientAddresses, bus: B
         return live.current['transfer-rate'] || Number.POSITIVE_INFINITY;
       },
     },
-    collection: { intervalMs: config['tombstone-collection-interval'] },
+    collector: { intervalMs: config['tombstone-collection-interval'] },
     hints: {
       maxBytes: config['hint-max-bytes'],
       maxAgeMs: config['hint-max-age'],

@@ -27,14 +27,14 @@ export interface FlushPort {
  */
 export class Durability {
   /** Whether acknowledgements wait for the disk. */
-  readonly acknowledgesAfterFlush: boolean;
+  readonly waitsForDisk: boolean;
   readonly mode: DurabilityMode;
   readonly #disk: FlushPort | undefined;
 
   /** @param disk undefined if `mode` is `none`. */
   constructor(mode: DurabilityMode, disk: FlushPort | undefined) {
     this.mode = mode;
-    this.acknowledgesAfterFlush = mode === 'sync';
+    this.waitsForDisk = mode === 'sync';
     this.#disk = mode === 'none' ? undefined : disk;
   }
 
@@ -61,7 +61,7 @@ export class Durability {
 
   /** Whether what this node has now may be acknowledged at once. */
   get mayAcknowledge(): boolean {
-    return !this.acknowledgesAfterFlush || this.#disk!.isClean;
+    return !this.waitsForDisk || this.#disk!.isClean;
   }
 
   /**
@@ -86,7 +86,7 @@ export class Durability {
   }
 
   /**
-   * Only if `acknowledgesAfterFlush`: calls back with true when everything that the node has now is durable, or with
+   * Only if `waitsForDisk`: calls back with true when everything that the node has now is durable, or with
    * false if that fails for now.
    */
   flush(done: (isDurable: boolean) => void): void {

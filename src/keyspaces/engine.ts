@@ -62,7 +62,7 @@ export interface KeyedDatabase extends AnyDatabase {
   /**
    * The fast path of a `SET` without options. If this node's acknowledgement alone is enough, it stores the value and
    * returns true; otherwise it does nothing and returns false. The caller sends the reply. If
-   * `durability.acknowledgesAfterFlush`, the reply has to go through `durability.conclude`.
+   * `durability.waitsForDisk`, the reply has to go through `durability.conclude`.
    *
    * @param need W.
    */

@@ -1,5 +1,5 @@
 import type { HintOptions } from '../keyspaces/leaderless/hinted-handoff/hints.ts';
-import type { CollectionOptions } from '../keyspaces/leaderless/tombstones/tombstone-collector.ts';
+import type { CollectorOptions } from '../keyspaces/leaderless/tombstones/tombstone-collector.ts';
 import { assert } from '../lib/assert.ts';
 import type { Topology } from '../membership/topology.ts';
 import { Node } from '../node/node.ts';
@@ -32,7 +32,7 @@ const REPORTED_LAG_MS = 100;
 const TURN_MS = 5;
 
 /** More often than by default, so that the collection of tombstones and faults coincide. */
-const COLLECTION: CollectionOptions = { intervalMs: 1_000 };
+const COLLECTOR: CollectorOptions = { intervalMs: 1_000 };
 
 /**
  * A member that is down for long is removed where tombstones take too much memory. Simulated ones never do, unless a
@@ -323,7 +323,7 @@ function optionsOf(index: number, { nodes, keyspaces: dbs }: World, replaces: No
     replication: DEFAULT_REPLICATION_LIMITS,
     antiEntropy: DEFAULT_ANTI_ENTROPY,
     hints: index % 3 === 2 && !keyspaces.some(({ sloppy }) => sloppy) ? SCARCE_HINTS : DEFAULT_HINTS,
-    collection: COLLECTION,
+    collector: COLLECTOR,
     tombstoneHorizonMs: HORIZON_MS,
     version: 'simulated',
     faultCommands: true,

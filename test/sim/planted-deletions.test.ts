@@ -3,8 +3,8 @@ import { Coordinator } from '../../src/keyspaces/leaderless/coordinator/coordina
 import { ReadCoordinator } from '../../src/keyspaces/leaderless/coordinator/read-coordinator.ts';
 import { FallbackReplica } from '../../src/keyspaces/leaderless/hinted-handoff/fallback-replica.ts';
 import { LeaderlessEngine } from '../../src/keyspaces/leaderless/leaderless-engine.ts';
-import { CollectionBatch } from '../../src/keyspaces/leaderless/tombstones/collection-batch.ts';
 import { type BarrierDone, DeliveryBarrier } from '../../src/keyspaces/leaderless/tombstones/delivery-barrier.ts';
+import { TombstoneBatch } from '../../src/keyspaces/leaderless/tombstones/tombstone-batch.ts';
 import { collectTombstone, tombstonesFrom } from '../../src/keyspaces/leaderless/tombstones/tombstones.ts';
 import { SLOT_COUNT } from '../../src/lib/slots.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
@@ -39,7 +39,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
   });
 
   test('a collection that waits for one answer more than there are replicas', () => {
-    plant(CollectionBatch.prototype, 'fits', { value: () => false });
+    plant(TombstoneBatch.prototype, 'fits', { value: () => false });
     expectCaught('not-collected');
   });
 

@@ -3,7 +3,6 @@ import { describe, expect, it } from 'vitest';
 import { EMPTY_DIGEST } from '../../src/digest/contribution.ts';
 import { slotOf } from '../../src/lib/slots.ts';
 import { ANY_LENGTH } from '../../src/store/operation.ts';
-import { BarrierReply, BarrierRequest, Collection, CollectionReply } from '../../src/wire/collection-messages.ts';
 import { ConvergenceReply, ConvergenceRequest } from '../../src/wire/convergence-messages.ts';
 import { Flushed, LatestStampReply, LatestStampRequest } from '../../src/wire/flush-messages.ts';
 import { FallbackRequest, Hinted, HintHandover } from '../../src/wire/hint-messages.ts';
@@ -18,6 +17,7 @@ import {
   SyncPageReply,
   SyncRoot,
 } from '../../src/wire/sync-messages.ts';
+import { BarrierReply, BarrierRequest, CollectReply, CollectRequest } from '../../src/wire/tombstone-messages.ts';
 import {
   ACTORS,
   aKey,
@@ -111,7 +111,7 @@ describe('A message is decoded as it was encoded:', () => {
     );
   });
 
-  it('every step of a collection, with any tombstones, and delivery barriers', () => {
+  it('every step of collecting tombstones, with any tombstones, and delivery barriers', () => {
     const anEntry = fc.record({ slot: fc.nat(16_383), hash: u32, version: aVersion });
     const aStep = fc.constantFrom('propose', 'settle', 'remove');
     const aWatermark = fc.oneof(fc.constant(Number.POSITIVE_INFINITY), fc.nat());
@@ -126,10 +126,10 @@ describe('A message is decoded as it was encoded:', () => {
           expiryDot: movedDot(each.expiryDot),
         }));
         const request = { id, epoch, db, step, lowWatermark } as const;
-        const decoded = into.decode(Collection, onTheWire(out.encode(Collection, { ...request, entries })));
+        const decoded = into.decode(CollectRequest, onTheWire(out.encode(CollectRequest, { ...request, entries })));
         expect(decoded).toEqual({ ...request, entries: expected });
         const reply = { id, step, lowWatermark, held: Buffer.from(entries.map(({ hash }) => hash & 1)) } as const;
-        expect(into.decode(CollectionReply, onTheWire(out.encode(CollectionReply, reply)))).toEqual(reply);
+        expect(into.decode(CollectReply, onTheWire(out.encode(CollectReply, reply)))).toEqual(reply);
         expect(into.decode(BarrierReply, onTheWire(out.encode(BarrierReply, { id, lowWatermark })))).toEqual({
           id,
           lowWatermark,

@@ -153,7 +153,7 @@ export class LeaderlessDatabase implements KeyedDatabase {
   }
 
   countKeys(done: (result: { readonly count: number } | Unavailable) => void): void {
-    this.#engine.counter.count(this.#keyspace, done);
+    this.#engine.keyCounter.count(this.#keyspace, done);
   }
 
   flush(sink: OutcomeSink): void {

@@ -47,7 +47,7 @@ import type { SessionContext } from './sessions/session-context.ts';
 import { LeaderlessStorage } from './storage/leaderless-storage.ts';
 import { CollectingReplica } from './tombstones/collecting-replica.ts';
 import { DeliveryBarrier } from './tombstones/delivery-barrier.ts';
-import { type CollectionOptions, TombstoneCollector } from './tombstones/tombstone-collector.ts';
+import { type CollectorOptions, TombstoneCollector } from './tombstones/tombstone-collector.ts';
 import { Flushes } from './whole-keyspace/flushes.ts';
 import { KeyCounter } from './whole-keyspace/key-counter.ts';
 import { KeyLister } from './whole-keyspace/key-lister.ts';
@@ -57,7 +57,7 @@ export interface LeaderlessOptions extends KeyspacesOptions {
   readonly replication: ReplicationLimits;
   readonly antiEntropy: AntiEntropyOptions;
   readonly hints: HintOptions;
-  readonly collection: CollectionOptions;
+  readonly collector: CollectorOptions;
 }
 
 /**
@@ -82,7 +82,7 @@ export class LeaderlessEngine implements Engine {
   readonly collector: TombstoneCollector;
   readonly convergence: ConvergenceCheck;
   readonly lister: KeyLister;
-  readonly counter: KeyCounter;
+  readonly keyCounter: KeyCounter;
   readonly flushes: Flushes;
   readonly #polls: readonly Pick<MemberPolls<unknown>, 'tick' | 'ringChanged' | 'linkDown'>[];
   readonly #barrier: DeliveryBarrier;
@@ -137,9 +137,9 @@ export class LeaderlessEngine implements Engine {
     this.handoff = new OwnershipHandoff(this.context, this.antiEntropy);
     this.convergence = new ConvergenceCheck(this.context);
     this.lister = new KeyLister(this.context, (keyspace, operation, sink) => this.run(keyspace, operation, sink));
-    this.counter = new KeyCounter(this.context, this.lister);
+    this.keyCounter = new KeyCounter(this.context, this.lister);
     this.flushes = new Flushes(this.context, this.hints);
-    this.#polls = [this.lister.polls, this.counter.polls, this.flushes.polls];
+    this.#polls = [this.lister.polls, this.keyCounter.polls, this.flushes.polls];
     this.#barrier = new DeliveryBarrier(this.context, {
       leastStamp: () =>
         this.handoff.any
@@ -149,12 +149,12 @@ export class LeaderlessEngine implements Engine {
         this.fallback.confirm(upTo);
         this.#futureEpoch.confirm(upTo);
       },
-      whenFlushed: done => host.whenDurable(done),
+      whenDurable: done => host.whenDurable(done),
     });
     const collectingReplica = new CollectingReplica(this.context, this.#barrier);
-    this.collector = new TombstoneCollector(this.context, collectingReplica, options.collection);
+    this.collector = new TombstoneCollector(this.context, collectingReplica, options.collector);
     const replica = new Replica(this.context, codecs.joined);
-    const { coordinator, forwarder, antiEntropy, fallback, collector, convergence, lister, counter, flushes } = this;
+    const { coordinator, forwarder, antiEntropy, fallback, collector, convergence, lister, keyCounter, flushes } = this;
     const own = { replica, hintReplay: this.#hintReplay, barrier: this.#barrier, collectingReplica };
     const receivers = {
       ...own,
@@ -165,7 +165,7 @@ export class LeaderlessEngine implements Engine {
       collector,
       convergence,
       lister,
-      counter,
+      keyCounter,
       flushes,
     };
     this.#router = new MessageRouter(codecs, receivers, this.#futureEpoch);

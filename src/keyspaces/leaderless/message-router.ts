@@ -2,13 +2,6 @@ import { MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { slotOf } from '../../lib/slots.ts';
 import type { Peer } from '../../placement/peer.ts';
 import { MAX_EXPECTED } from '../../store/record-store.ts';
-import {
-  BarrierReply,
-  BarrierRequest,
-  Collected,
-  Collection,
-  CollectionReply,
-} from '../../wire/collection-messages.ts';
 import { ConvergenceReply, ConvergenceRequest } from '../../wire/convergence-messages.ts';
 import { CompareFields, DifferingFields } from '../../wire/field-messages.ts';
 import { Flushed, LatestStampReply, LatestStampRequest } from '../../wire/flush-messages.ts';
@@ -22,6 +15,13 @@ import type { RecordCodec } from '../../wire/record-codec.ts';
 import { ReplicaMessages, type Replicate } from '../../wire/replica-messages.ts';
 import { SeenCodec } from '../../wire/seen-codec.ts';
 import { SyncCompare, SyncDiffering, SyncOpen, SyncPage, SyncPageReply, SyncRoot } from '../../wire/sync-messages.ts';
+import {
+  BarrierReply,
+  BarrierRequest,
+  Collected,
+  CollectReply,
+  CollectRequest,
+} from '../../wire/tombstone-messages.ts';
 import type { AntiEntropy } from './anti-entropy/anti-entropy.ts';
 import type { ConvergenceCheck } from './anti-entropy/convergence-check.ts';
 import type { Coordinator } from './coordinator/coordinator.ts';
@@ -67,7 +67,7 @@ export interface Receivers {
   readonly collector: TombstoneCollector;
   readonly convergence: ConvergenceCheck;
   readonly lister: KeyLister;
-  readonly counter: KeyCounter;
+  readonly keyCounter: KeyCounter;
   readonly flushes: Flushes;
 }
 
@@ -157,10 +157,10 @@ export class MessageRouter {
         return to.barrier.onBarrier(from, layouts.decode(BarrierRequest, input));
       case MessageType.barrierReply:
         return to.barrier.onBarrierReply(from, layouts.decode(BarrierReply, input));
-      case MessageType.collection:
-        return to.collectingReplica.onCollection(from, layouts.decode(Collection, input));
-      case MessageType.collectionReply:
-        return to.collector.onReply(from, layouts.decode(CollectionReply, input));
+      case MessageType.collect:
+        return to.collectingReplica.onRequest(from, layouts.decode(CollectRequest, input));
+      case MessageType.collectReply:
+        return to.collector.onReply(from, layouts.decode(CollectReply, input));
       case MessageType.collected:
         return to.collectingReplica.onCollected(from, layouts.decode(Collected, input));
       case MessageType.convergence:
@@ -172,9 +172,9 @@ export class MessageRouter {
       case MessageType.listedKeys:
         return to.lister.onListed(from, layouts.decode(ListedKeys, input));
       case MessageType.countKeys:
-        return to.counter.onCount(from, layouts.decode(CountKeys, input));
+        return to.keyCounter.onCount(from, layouts.decode(CountKeys, input));
       case MessageType.countedKeys:
-        return to.counter.onCounted(from, layouts.decode(CountedKeys, input));
+        return to.keyCounter.onCounted(from, layouts.decode(CountedKeys, input));
       case MessageType.latestStamp:
         return to.flushes.onRequest(from, layouts.decode(LatestStampRequest, input));
       case MessageType.latestStampReply:

@@ -169,7 +169,7 @@ export class SessionKeys implements MergingKeys {
     if (this.#runner.setHere(database, slotOf(key), key, value, writeNeed, memory)) {
       const { durability } = database;
       // Later commands of this connection find the value already, so they need not wait.
-      if (durability.acknowledgesAfterFlush)
+      if (durability.waitsForDisk)
         durability.conclude(WRITTEN, new DurableSet(this.#replies.defer(), this.#onProgress));
       else this.#replies.current.ok();
       return;

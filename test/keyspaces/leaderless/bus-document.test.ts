@@ -5,13 +5,6 @@ import { EMPTY_DIGEST } from '../../../src/digest/contribution.ts';
 import { nameOf } from '../../../src/keyspaces/fields/field-names.ts';
 import { slotOf } from '../../../src/lib/slots.ts';
 import { encodeControl } from '../../../src/node/control-messages.ts';
-import {
-  BarrierReply,
-  BarrierRequest,
-  Collected,
-  Collection,
-  CollectionReply,
-} from '../../../src/wire/collection-messages.ts';
 import { ConvergenceReply, ConvergenceRequest } from '../../../src/wire/convergence-messages.ts';
 import { CompareFields, DifferingFields } from '../../../src/wire/field-messages.ts';
 import { Flushed, LatestStampReply, LatestStampRequest } from '../../../src/wire/flush-messages.ts';
@@ -32,6 +25,13 @@ import {
   SyncPageReply,
   SyncRoot,
 } from '../../../src/wire/sync-messages.ts';
+import {
+  BarrierReply,
+  BarrierRequest,
+  Collected,
+  CollectReply,
+  CollectRequest,
+} from '../../../src/wire/tombstone-messages.ts';
 
 /** The examples of docs/bus.md, without line breaks and spaces. */
 const DOCUMENT = readFileSync(new URL('../../../docs/bus.md', import.meta.url), 'utf8').replaceAll(/\s+/g, '');
@@ -118,10 +118,10 @@ const EXAMPLES: Readonly<Record<string, () => Encoded>> = {
   hinted: () => layouts.encode(Hinted, 7),
   barrier: () => layouts.encode(BarrierRequest, { id: 7, epoch: 1, upTo: 4096 }),
   barrierReply: () => layouts.encode(BarrierReply, { id: 7, lowWatermark: 4096 }),
-  collection: () =>
-    layouts.encode(Collection, { id: 7, epoch: 1, db: 0, step: 'remove', lowWatermark: 8192, entries: [entry] }),
-  'collection reply': () =>
-    layouts.encode(CollectionReply, {
+  collect: () =>
+    layouts.encode(CollectRequest, { id: 7, epoch: 1, db: 0, step: 'remove', lowWatermark: 8192, entries: [entry] }),
+  'collect reply': () =>
+    layouts.encode(CollectReply, {
       id: 7,
       step: 'propose',
       lowWatermark: Number.POSITIVE_INFINITY,

@@ -8,13 +8,6 @@ import { DetachedFound } from '../../../src/store/detached-found.ts';
 import type { KeyOperation } from '../../../src/store/operation.ts';
 import { ANY_LENGTH } from '../../../src/store/operation.ts';
 import { NEVER, type StoredRecord } from '../../../src/store/record.ts';
-import {
-  BarrierReply,
-  BarrierRequest,
-  Collected,
-  Collection,
-  CollectionReply,
-} from '../../../src/wire/collection-messages.ts';
 import { ConvergenceReply, ConvergenceRequest } from '../../../src/wire/convergence-messages.ts';
 import { CompareFields, DifferingFields } from '../../../src/wire/field-messages.ts';
 import { Flushed, LatestStampReply, LatestStampRequest } from '../../../src/wire/flush-messages.ts';
@@ -32,6 +25,13 @@ import {
   SyncPageReply,
   SyncRoot,
 } from '../../../src/wire/sync-messages.ts';
+import {
+  BarrierReply,
+  BarrierRequest,
+  Collected,
+  CollectReply,
+  CollectRequest,
+} from '../../../src/wire/tombstone-messages.ts';
 import { LINK, u8 } from './wire.ts';
 
 type Decode = (input: ByteReader) => unknown;
@@ -60,8 +60,8 @@ const DECODERS: readonly (readonly [string, Decode])[] = [
   ['hinted', input => layouts.into.decode(Hinted, input)],
   ['barrier', input => layouts.into.decode(BarrierRequest, input)],
   ['barrierReply', input => layouts.into.decode(BarrierReply, input)],
-  ['collection', input => layouts.into.decode(Collection, input)],
-  ['collection reply', input => layouts.into.decode(CollectionReply, input)],
+  ['collect', input => layouts.into.decode(CollectRequest, input)],
+  ['collect reply', input => layouts.into.decode(CollectReply, input)],
   ['collected', input => layouts.into.decode(Collected, input)],
   ['listKeys', input => layouts.into.decode(ListKeys, input)],
   ['listedKeys', input => layouts.into.decode(ListedKeys, input)],
@@ -176,8 +176,15 @@ const samples = (): readonly Buffer[] => {
     () => layouts.out.encode(BarrierRequest, { id: 1, epoch: 1, upTo: 7 }),
     () => layouts.out.encode(BarrierReply, { id: 1, lowWatermark: 7 }),
     () =>
-      layouts.out.encode(Collection, { id: 1, epoch: 1, db: 1, step: 'propose', lowWatermark: 7, entries: [ENTRY] }),
-    () => layouts.out.encode(CollectionReply, { id: 1, step: 'settle', lowWatermark: 7, held: new Uint8Array(0) }),
+      layouts.out.encode(CollectRequest, {
+        id: 1,
+        epoch: 1,
+        db: 1,
+        step: 'propose',
+        lowWatermark: 7,
+        entries: [ENTRY],
+      }),
+    () => layouts.out.encode(CollectReply, { id: 1, step: 'settle', lowWatermark: 7, held: new Uint8Array(0) }),
     () => layouts.out.encode(Collected, { epoch: 1, db: 1, entry: ENTRY }),
     () => layouts.out.encode(ListKeys, { id: 1, epoch: 1, db: 1, from: 7, limit: 9 }),
     () => layouts.out.encode(ListedKeys, { id: 1, next: 7, counts: true, keys: [KEY, KEY], places: [5, 6] }),

@@ -68,7 +68,7 @@ export const ANTI_ENTROPY = {
   transferBytesPerSecond: 64 << 20,
 };
 export const HINTS = { maxBytes: 1 << 20, maxAgeMs: 60_000, replayRate: 1000 };
-export const COLLECTION = { intervalMs: 10_000 };
+export const COLLECTOR = { intervalMs: 10_000 };
 const TICK_MS = 20;
 
 /** A message between two nodes. */
@@ -454,7 +454,7 @@ export class TestNetwork {
       keyspaces,
       replication: { ...LIMITS, ...limits },
       antiEntropy: { ...ANTI_ENTROPY, ...antiEntropy },
-      collection: COLLECTION,
+      collector: COLLECTOR,
       hints: { ...HINTS, ...hints },
     });
     const founders = Array.from({ length: this.#options.nodes }, (_, i) => this.member(`n${i + 1}`));

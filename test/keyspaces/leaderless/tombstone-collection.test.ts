@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { COLLECTED_REMEMBERED } from '../../../src/keyspaces/leaderless/keyspace/keyspace.ts';
 import { slotOf } from '../../../src/lib/slots.ts';
-import type { CollectionStep } from '../../../src/wire/collection-messages.ts';
-import { COLLECTION, type Envelope, type NetworkOptions, ofType, TestNetwork, type Told } from './test-network.ts';
+import type { CollectStep } from '../../../src/wire/tombstone-messages.ts';
+import { COLLECTOR, type Envelope, type NetworkOptions, ofType, TestNetwork, type Told } from './test-network.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 /** The time for a round and the three steps of its batches. */
-const ROUND_MS = COLLECTION.intervalMs + 1_000;
+const ROUND_MS = COLLECTOR.intervalMs + 1_000;
 const NO_SYNC = { antiEntropy: { intervalMs: 3_600_000 } };
 
 /** Three replicas that hold the tombstone of `k`. */
@@ -25,9 +25,9 @@ function held(network: TestNetwork): (string | null | undefined)[] {
   return NAMES.map(name => network.valueAt(name, 'k'));
 }
 
-/** Whether a message asks a replica for this step of a collection. */
-function isStep(message: Envelope, step: CollectionStep): boolean {
-  return message.type === 'collection' && message.bytes[14] === STEPS.indexOf(step);
+/** Whether a message asks a replica for this step of collecting tombstones. */
+function isStep(message: Envelope, step: CollectStep): boolean {
+  return message.type === 'collect' && message.bytes[14] === STEPS.indexOf(step);
 }
 
 /** Two keys in adjacent slots, both with the same replicas as `k` in the same order. */
@@ -53,7 +53,7 @@ function undecidedExpire(network: TestNetwork, name: string, key: string): Told[
   return told;
 }
 
-const STEPS: readonly CollectionStep[] = ['propose', 'settle', 'remove'];
+const STEPS: readonly CollectStep[] = ['propose', 'settle', 'remove'];
 
 describe('A tombstone', () => {
   it('is collected when every replica holds it and every member has answered the barrier', () => {
@@ -190,7 +190,7 @@ describe('A tombstone', () => {
   it('that is superseded between the steps does not return, and the later write stays', () => {
     const network = deleted();
     const [first] = network.replicasOf('k');
-    network.hold(message => message.type === 'collection' && network.node(first!).counters.fences > 0);
+    network.hold(message => message.type === 'collect' && network.node(first!).counters.fences > 0);
     network.advance(ROUND_MS);
     network.set('n1', 'k', 'new');
     network.settle();
@@ -228,7 +228,7 @@ describe('A tombstone', () => {
     const network = deleted({});
     const [first, second, third] = network.replicasOf('k');
     network.drop(message => message.type === 'collected' || (message.to === third && isStep(message, 'remove')));
-    network.advance(COLLECTION.intervalMs + 200);
+    network.advance(COLLECTOR.intervalMs + 200);
     for (const name of [first!, second!]) {
       const { collected } = network.keyspace(name);
       const other = { dot: { actor: 0, stamp: 1 }, expiryDot: undefined };
@@ -249,6 +249,6 @@ describe('A tombstone', () => {
     expect(network.keyspace('n2').store.tombstoneCount).toBe(3_000);
     network.advance(2 * ROUND_MS);
     for (const name of NAMES) expect(network.keyspace(name).store.tombstoneCount).toBe(0);
-    expect(network.sent.filter(ofType('collection')).length).toBeLessThan(100);
+    expect(network.sent.filter(ofType('collect')).length).toBeLessThan(100);
   });
 });

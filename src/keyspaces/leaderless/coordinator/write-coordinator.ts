@@ -455,7 +455,7 @@ export class WriteCoordinator {
     const isFull = this.#pending.size > 0 && this.#pending.size + records > limits.maxPendingOperations;
     if (!isFull && placement.writersOf(slot).every(({ alive }) => alive)) return undefined;
     const possible = keyspace.writeQuorum(slot, count);
-    if (possible.need === 1 && !placement.isMoving(slot) && !durability.acknowledgesAfterFlush) return undefined;
+    if (possible.need === 1 && !placement.isMoving(slot) && !durability.waitsForDisk) return undefined;
     if (isFull) {
       return { status: 'unavailable', reason: `${this.#pending.size} writes are waiting for replicas` };
     }

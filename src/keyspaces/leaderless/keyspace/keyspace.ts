@@ -312,8 +312,8 @@ export class Keyspace {
   acknowledgesAlone(slot: number): boolean {
     const { placement } = this;
     const mayNeedMore = placement.otherCount > placement.replicaCount;
-    const { acknowledgesAfterFlush, refusal } = this.durability;
-    if (refusal !== undefined || (acknowledgesAfterFlush && !placement.isAlone)) return false;
+    const { waitsForDisk, refusal } = this.durability;
+    if (refusal !== undefined || (waitsForDisk && !placement.isAlone)) return false;
     return placement.isInBothSets(slot) && !mayNeedMore && !this.rebuild.isPending(slot);
   }
 

@@ -20,7 +20,7 @@ const MAX_BYTES = 4 << 20;
  * this node processes the queue before it asks or answers a barrier at the next epoch. But the peer may restart and
  * come back at this epoch, without knowing what it has sent. So this node reports the least stamp in the queue itself.
  */
-export class FutureEpochQueue implements Omit<Undelivered, 'whenFlushed'> {
+export class FutureEpochQueue implements Omit<Undelivered, 'whenDurable'> {
   #messages: FutureEpochMessage[] = [];
   #byteLength = 0;
   #confirmedStamp: Stamp = NO_STAMP;

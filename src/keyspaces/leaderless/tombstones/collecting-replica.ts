@@ -3,16 +3,16 @@ import type { Peer } from '../../../placement/peer.ts';
 import { newestStampOf } from '../../../store/versions.ts';
 import {
   type Collected,
-  type Collection,
-  CollectionReply,
-  type CollectionStep,
-} from '../../../wire/collection-messages.ts';
+  CollectReply,
+  type CollectRequest,
+  type CollectStep,
+} from '../../../wire/tombstone-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
 import type { DeliveryBarrier } from './delivery-barrier.ts';
 import { collectTombstone, holdsTombstone } from './tombstones.ts';
 
-/** A replica's part in each step of a collection (`tombstone-collector.ts`). It keeps no state between steps. */
+/** A replica's part in each step of collecting tombstones (`tombstone-collector.ts`). It keeps no state between steps. */
 export class CollectingReplica {
   readonly #context: ReplicationContext;
   readonly #barrier: DeliveryBarrier;
@@ -22,11 +22,11 @@ export class CollectingReplica {
     this.#barrier = barrier;
   }
 
-  onCollection(from: Peer, request: Collection): void {
+  onRequest(from: Peer, request: CollectRequest): void {
     const keyspace = this.#context.keyspaces.get(request.db);
     if (keyspace === undefined || !isOfThisEpoch(this.#context, from, request.epoch)) return;
     this.performStep(keyspace, request, reply => {
-      this.#context.send(from, this.#context.codec.encode(CollectionReply, reply));
+      this.#context.send(from, this.#context.codec.encode(CollectReply, reply));
     });
   }
 
@@ -41,7 +41,7 @@ export class CollectingReplica {
   }
 
   /** @param answer may be called later, and is not called when the barrier of `settle` is given up. */
-  performStep(keyspace: Keyspace, request: Collection, answer: (reply: CollectionReply) => void): void {
+  performStep(keyspace: Keyspace, request: CollectRequest, answer: (reply: CollectReply) => void): void {
     const { id, step, entries, lowWatermark } = request;
     switch (step) {
       case 'propose': {
@@ -93,6 +93,6 @@ export class CollectingReplica {
 
 const NOTHING = new Uint8Array(0);
 
-function reply(id: number, step: CollectionStep, lowWatermark: number, held: Uint8Array): CollectionReply {
+function reply(id: number, step: CollectStep, lowWatermark: number, held: Uint8Array): CollectReply {
   return { id, step, lowWatermark, held };
 }

@@ -1,7 +1,7 @@
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
 import type { Peer } from '../../../placement/peer.ts';
 import { type Patience, Polls } from '../../../placement/polls.ts';
-import { BarrierReply, BarrierRequest } from '../../../wire/collection-messages.ts';
+import { BarrierReply, BarrierRequest } from '../../../wire/tombstone-messages.ts';
 import { firstOperationId, isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
 
 /** The records that this node may still send and that are not in its store, as far as a barrier is concerned. */
@@ -20,7 +20,7 @@ export interface Undelivered {
    * Calls back once everything removed before this call is gone from disk, too: at once without a disk, never while the
    * disk fails.
    */
-  whenFlushed(done: () => void): void;
+  whenDurable(done: () => void): void;
 }
 
 /** Gets the least low watermark of all members, or undefined if the barrier was given up. */
@@ -73,7 +73,7 @@ export class DeliveryBarrier {
     this.#undelivered.confirm(upTo);
     // Determined before the flush: a record that is removed during the flush may still be on disk afterwards.
     const lowWatermark = this.#undelivered.leastStamp();
-    this.#undelivered.whenFlushed(() => {
+    this.#undelivered.whenDurable(() => {
       if (isOfThisEpoch(this.#context, from, epoch))
         this.#context.sendOrdered(from, this.#context.codec.encode(BarrierReply, { id, lowWatermark }));
     });
@@ -114,6 +114,6 @@ export class DeliveryBarrier {
       },
     });
     // Like the others, this node answers when all that it has removed is gone from its disk.
-    this.#undelivered.whenFlushed(() => this.#polls.answered(here, id, own));
+    this.#undelivered.whenDurable(() => this.#polls.answered(here, id, own));
   }
 }

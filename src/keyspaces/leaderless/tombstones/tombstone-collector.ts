@@ -1,13 +1,13 @@
 import type { Peer } from '../../../placement/peer.ts';
 import { Polls } from '../../../placement/polls.ts';
-import { Collection, type CollectionReply } from '../../../wire/collection-messages.ts';
+import { type CollectReply, CollectRequest } from '../../../wire/tombstone-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { firstOperationId, type ReplicationContext } from '../keyspace/replication-context.ts';
 import type { CollectingReplica } from './collecting-replica.ts';
-import { CollectionBatch } from './collection-batch.ts';
+import { TombstoneBatch } from './tombstone-batch.ts';
 import { TombstoneWalk } from './tombstone-walk.ts';
 
-export interface CollectionOptions {
+export interface CollectorOptions {
   /** Time between two rounds over all tombstones. */
   readonly intervalMs: number;
 }
@@ -58,14 +58,14 @@ const ASK_AGAIN_MS = 1_000;
 export class TombstoneCollector {
   readonly #context: ReplicationContext;
   readonly #localReplica: CollectingReplica;
-  readonly #options: CollectionOptions;
+  readonly #options: CollectorOptions;
   readonly #walk: TombstoneWalk;
   /** One for each batch, at its present step. */
-  readonly #polls: Polls<CollectionReply>;
+  readonly #polls: Polls<CollectReply>;
   #dueMs: number;
 
   /** @param localReplica this node as one of the replicas. */
-  constructor(context: ReplicationContext, localReplica: CollectingReplica, options: CollectionOptions) {
+  constructor(context: ReplicationContext, localReplica: CollectingReplica, options: CollectorOptions) {
     this.#context = context;
     this.#localReplica = localReplica;
     this.#options = options;
@@ -81,7 +81,7 @@ export class TombstoneCollector {
     if (!this.#walk.isOver && this.#polls.size < BATCHES_UNDER_WAY) this.#gather(nowMs);
   }
 
-  onReply(from: Peer, reply: CollectionReply): void {
+  onReply(from: Peer, reply: CollectReply): void {
     this.#polls.answered(from, reply.id, reply);
   }
 
@@ -109,11 +109,11 @@ export class TombstoneCollector {
     const group = this.#walk.next(RECORDS_A_TICK, BATCH_ENTRIES);
     if (group === undefined) return;
     this.#context.counters.tombstonesProposed += group.entries.length;
-    this.#ask(group.keyspace, group.replicas, new CollectionBatch(group.entries), nowMs + PATIENCE_MS);
+    this.#ask(group.keyspace, group.replicas, new TombstoneBatch(group.entries), nowMs + PATIENCE_MS);
   }
 
   /** Takes the batch through its present step with all replicas, this node last, and then through the others. */
-  #ask(keyspace: Keyspace, replicas: readonly Peer[], batch: CollectionBatch, untilMs: number): void {
+  #ask(keyspace: Keyspace, replicas: readonly Peer[], batch: TombstoneBatch, untilMs: number): void {
     const { clock, codec, send } = this.#context;
     this.#polls.begin({
       members: replicas.toSorted((a, b) => Number(a.isSelf) - Number(b.isSelf)),
@@ -121,7 +121,7 @@ export class TombstoneCollector {
       askAgainMs: ASK_AGAIN_MS,
       ask: (peer, id) => {
         const request = { id, epoch: this.#context.epoch, db: keyspace.db, ...batch.request };
-        if (!peer.isSelf) return send(peer, codec.encode(Collection, request));
+        if (!peer.isSelf) return send(peer, codec.encode(CollectRequest, request));
         this.#localReplica.performStep(keyspace, request, reply => this.onReply(peer, reply));
         return true;
       },

@@ -1,5 +1,5 @@
 import type { Peer } from '../../../placement/peer.ts';
-import type { TombstoneEntry } from '../../../wire/collection-messages.ts';
+import type { TombstoneEntry } from '../../../wire/tombstone-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { tombstonesFrom } from './tombstones.ts';
 

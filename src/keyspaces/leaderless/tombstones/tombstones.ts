@@ -1,6 +1,6 @@
 import type { RecordRef, RecordStore } from '../../../store/record-store.ts';
 import { isSameVersion, versionHeld } from '../../../store/versions.ts';
-import type { TombstoneEntry } from '../../../wire/collection-messages.ts';
+import type { TombstoneEntry } from '../../../wire/tombstone-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 
 /** Some tombstones of one slot. */

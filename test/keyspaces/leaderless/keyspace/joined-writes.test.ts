@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { JoinedWrites } from '../../../../src/keyspaces/leaderless/keyspace/joined-writes.ts';
-import { BarrierReply } from '../../../../src/wire/collection-messages.ts';
+import { BarrierReply } from '../../../../src/wire/tombstone-messages.ts';
 import { plant } from '../../../plant.ts';
 import { between, EVENTUAL, ofType, only, TestNetwork, WRITTEN } from '../test-network.ts';
 

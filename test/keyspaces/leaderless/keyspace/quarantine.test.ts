@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { COLLECTION, EVENTUAL, ofType, QUORUM, read, SLOPPY, TestNetwork } from '../test-network.ts';
+import { COLLECTOR, EVENTUAL, ofType, QUORUM, read, SLOPPY, TestNetwork } from '../test-network.ts';
 
 const OK = { state: 'ok', offsetMs: 0, latestMs: 0 } as const;
 
@@ -65,7 +65,7 @@ describe('The quarantine', () => {
     nodes.kill('n3');
     nodes.restartEmpty('n3');
     const held3 = () => ['n1', 'n2', 'n3'].map(name => nodes.valueAt(name, 'k', 0));
-    nodes.advance(2 * COLLECTION.intervalMs);
+    nodes.advance(2 * COLLECTOR.intervalMs);
     expect(held3()).toEqual([undefined, undefined, undefined]);
     nodes.advance(60_000);
     expect(held(nodes, 'n1').size).toBe(0);
@@ -130,7 +130,7 @@ describe('The quarantine', () => {
     for (const name of others) nodes.node(name).engine.context.guard.judged(OK, 0);
     nodes.node(first).wallOffsetMs = 3_600_000;
     nodes.set(first, 'another', 'ahead');
-    nodes.advance(COLLECTION.intervalMs + 1_000);
+    nodes.advance(COLLECTOR.intervalMs + 1_000);
     expect(nodes.sent.filter(ofType('barrier')).length).toBeGreaterThan(0);
     for (const name of others) {
       const { guard, stamps } = nodes.node(name).engine.context;

@@ -4,9 +4,9 @@ import { FutureEpochQueue } from '../../../../src/keyspaces/leaderless/replica/f
 import { ByteReader } from '../../../../src/lib/byte-reader.ts';
 import { advanced, withoutMember } from '../../../../src/membership/topology.ts';
 import { Peer } from '../../../../src/placement/peer.ts';
-import { BarrierReply, BarrierRequest } from '../../../../src/wire/collection-messages.ts';
 import { LayoutCodec } from '../../../../src/wire/layout.ts';
 import { RecordCodec } from '../../../../src/wire/record-codec.ts';
+import { BarrierReply, BarrierRequest } from '../../../../src/wire/tombstone-messages.ts';
 import { movingKey } from '../joining.ts';
 import { between, only, read, TestNetwork, WRITTEN } from '../test-network.ts';
 

@@ -3,7 +3,7 @@ import { CollectingReplica } from '../../../../src/keyspaces/leaderless/tombston
 import type { DeliveryBarrier } from '../../../../src/keyspaces/leaderless/tombstones/delivery-barrier.ts';
 import { slotOf } from '../../../../src/lib/slots.ts';
 import { versionHeld } from '../../../../src/store/versions.ts';
-import type { CollectionStep } from '../../../../src/wire/collection-messages.ts';
+import type { CollectStep } from '../../../../src/wire/tombstone-messages.ts';
 import { TestNetwork } from '../test-network.ts';
 
 /** n1 holds the tombstone of `k`, and n2 asks it about tombstones. */
@@ -22,7 +22,7 @@ function holder() {
     send: (_: unknown, reply: unknown) => sent.push(reply),
   });
   const replica = new CollectingReplica(context, {} as DeliveryBarrier);
-  const ask = (step: CollectionStep, changes: object = {}) => {
+  const ask = (step: CollectStep, changes: object = {}) => {
     const request = {
       id: 7,
       epoch: 1,
@@ -31,7 +31,7 @@ function holder() {
       lowWatermark: version.dot.stamp + 1,
       entries: [{ slot, hash, ...version }],
     };
-    replica.onCollection(cluster.peerOf('n2')!, { ...request, ...changes });
+    replica.onRequest(cluster.peerOf('n2')!, { ...request, ...changes });
   };
   return { network, replica, ask, sent, counters, version };
 }

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { ReplicationContext } from '../../../../src/keyspaces/leaderless/keyspace/replication-context.ts';
 import { DeliveryBarrier } from '../../../../src/keyspaces/leaderless/tombstones/delivery-barrier.ts';
 import { Peer } from '../../../../src/placement/peer.ts';
-import { BarrierReply } from '../../../../src/wire/collection-messages.ts';
+import { BarrierReply } from '../../../../src/wire/tombstone-messages.ts';
 
 /**
  * A barrier on node n1 with one peer, n2. Its disk has flushed when `follow` is called, and it may still send records
@@ -35,7 +35,7 @@ function barrierOnDisk(leastStamp = 9) {
   const barrier = new DeliveryBarrier(context as unknown as ReplicationContext, {
     leastStamp: () => leastStamp,
     confirm: upTo => void confirmed.push(upTo),
-    whenFlushed: done => void waiting.push(done),
+    whenDurable: done => void waiting.push(done),
   });
   /** Sets the least stamp that the node may still send. */
   const holdFrom = (stamp: number): void => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { COLLECTION, ofType, TestNetwork } from '../test-network.ts';
+import { COLLECTOR, ofType, TestNetwork } from '../test-network.ts';
 
 /**
  * A cluster in which time passes only for the first replica of a deleted key, and the number of tombstone requests that
@@ -18,16 +18,16 @@ function collecting(nodes = 3) {
     network.nowMs += ms;
     engine.collector.tick();
     network.settle();
-    return network.sent.filter(ofType('collection')).length;
+    return network.sent.filter(ofType('collect')).length;
   };
-  const untilDueMs = COLLECTION.intervalMs - network.nowMs;
+  const untilDueMs = COLLECTOR.intervalMs - network.nowMs;
   return { network, first, counters, askedAfter, untilDueMs };
 }
 
 describe('The collector of tombstones', () => {
   it('asks both other replicas in each round, repeats that every second, and gives up when the next round begins', () => {
     const { network, counters, askedAfter, untilDueMs } = collecting();
-    network.drop(ofType('collectionReply'));
+    network.drop(ofType('collectReply'));
     expect([untilDueMs - 1, 1].map(askedAfter)).toEqual([0, 2]);
     expect([999, 1, 999, 1].map(askedAfter)).toEqual([0, 2, 0, 2]);
     expect([askedAfter(7_999), counters.tombstonesProposed]).toEqual([2, 1]);
@@ -38,14 +38,14 @@ describe('The collector of tombstones', () => {
     const { network, first, askedAfter, untilDueMs } = collecting(4);
     const [, second] = network.replicasOf('k') as [string, string];
     const [outsider] = network.othersThan('k') as [string];
-    network.drop(ofType('collectionReply'));
+    network.drop(ofType('collectReply'));
     expect(askedAfter(untilDueMs)).toBe(2);
     const breakLink = (name: string) => {
       network.cut(first, name);
       network.heal(first, name);
       return askedAfter(1_000);
     };
-    expect([breakLink(outsider), breakLink(second), askedAfter(COLLECTION.intervalMs - 2_000)]).toEqual([2, 0, 2]);
+    expect([breakLink(outsider), breakLink(second), askedAfter(COLLECTOR.intervalMs - 2_000)]).toEqual([2, 0, 2]);
   });
 
   it('begins no round while a member is away', () => {
@@ -54,6 +54,6 @@ describe('The collector of tombstones', () => {
     network.cut(first, second);
     expect(askedAfter(untilDueMs)).toBe(0);
     network.heal(first, second);
-    expect([askedAfter(COLLECTION.intervalMs - 1), askedAfter(1)]).toEqual([0, 4]);
+    expect([askedAfter(COLLECTOR.intervalMs - 1), askedAfter(1)]).toEqual([0, 4]);
   });
 });

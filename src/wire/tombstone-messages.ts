@@ -41,28 +41,25 @@ const entry: Field<TombstoneEntry> = {
 };
 
 /**
- * The steps of a collection (`tombstone-collector.ts`).
+ * The steps of collecting tombstones (`tombstone-collector.ts`).
  *
  * - `propose`: which of these exact versions do you hold as tombstones?
  * - `settle`: run a delivery barrier and report its low watermark.
  * - `remove`: remove the tombstones whose stamps are below `lowWatermark`.
  */
 const step = word(['propose', 'settle', 'remove']);
-export type CollectionStep = ValueOf<typeof step>;
+export type CollectStep = ValueOf<typeof step>;
 
 /** Collector to replica. Each step carries all that it needs, so a replica keeps no state between steps. */
-export const Collection = layout(
-  MessageType.collection,
+export const CollectRequest = layout(
+  MessageType.collect,
   struct({ id: natural, epoch: u32, db: u8, step, lowWatermark, entries: list(u32, entry) }),
 );
-export type Collection = ValueOf<typeof Collection>;
+export type CollectRequest = ValueOf<typeof CollectRequest>;
 
 /** `lowWatermark` answers `settle`. `held` answers `propose`: one byte for each entry, 1 where the replica holds it. */
-export const CollectionReply = layout(
-  MessageType.collectionReply,
-  struct({ id: natural, step, lowWatermark, held: rest }),
-);
-export type CollectionReply = ValueOf<typeof CollectionReply>;
+export const CollectReply = layout(MessageType.collectReply, struct({ id: natural, step, lowWatermark, held: rest }));
+export type CollectReply = ValueOf<typeof CollectReply>;
 
 /** Answers a tombstone that this replica has already collected: the receiver may remove its copy, too. */
 export const Collected = layout(MessageType.collected, struct({ epoch: u32, db: u8, entry }));

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { CollectedTombstones } from '../../../../src/keyspaces/leaderless/keyspace/collected-tombstones.ts';
-import { CollectionBatch } from '../../../../src/keyspaces/leaderless/tombstones/collection-batch.ts';
-import type { CollectionReply } from '../../../../src/wire/collection-messages.ts';
+import { TombstoneBatch } from '../../../../src/keyspaces/leaderless/tombstones/tombstone-batch.ts';
+import type { CollectReply } from '../../../../src/wire/tombstone-messages.ts';
 
 const NONE = new Uint8Array(0);
 
@@ -11,10 +11,10 @@ function entry(stamp: number) {
 
 /** A batch of two tombstones. */
 function batch() {
-  const made = new CollectionBatch([entry(1), entry(2)]);
+  const made = new TombstoneBatch([entry(1), entry(2)]);
   /** Counts a reply, and returns whether it was an answer. */
-  const answer = (fields: Partial<CollectionReply>): boolean => {
-    const reply: CollectionReply = { id: 7, step: 'propose', lowWatermark: 0, held: NONE, ...fields };
+  const answer = (fields: Partial<CollectReply>): boolean => {
+    const reply: CollectReply = { id: 7, step: 'propose', lowWatermark: 0, held: NONE, ...fields };
     made.count(reply);
     return made.fits(reply);
   };

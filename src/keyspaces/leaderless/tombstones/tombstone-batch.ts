@@ -1,13 +1,13 @@
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
-import type { Collection, CollectionReply, CollectionStep, TombstoneEntry } from '../../../wire/collection-messages.ts';
+import type { CollectReply, CollectRequest, CollectStep, TombstoneEntry } from '../../../wire/tombstone-messages.ts';
 
 /**
- * Tombstones of slots with the same replicas, on their way through the three steps of a collection
+ * Tombstones of slots with the same replicas, on their way through the three steps of the collector
  * (`tombstone-collector.ts`).
  */
-export class CollectionBatch {
+export class TombstoneBatch {
   #entries: readonly TombstoneEntry[];
-  #step: CollectionStep = 'propose';
+  #step: CollectStep = 'propose';
   #lowWatermark: Stamp = Number.POSITIVE_INFINITY;
   /** For each entry 1 while every replica that has answered `propose` holds it. */
   readonly #held: Uint8Array;
@@ -18,17 +18,17 @@ export class CollectionBatch {
   }
 
   /** What the present step asks. */
-  get request(): Pick<Collection, 'step' | 'lowWatermark' | 'entries'> {
+  get request(): Pick<CollectRequest, 'step' | 'lowWatermark' | 'entries'> {
     const entries = this.#step === 'settle' ? [] : this.#entries;
     return { step: this.#step, lowWatermark: this.#lowWatermark, entries };
   }
 
   /** Whether this is an answer to the present step. */
-  fits({ step, held }: CollectionReply): boolean {
+  fits({ step, held }: CollectReply): boolean {
     return step === this.#step && (step !== 'propose' || held.length === this.#held.length);
   }
 
-  count(reply: CollectionReply): void {
+  count(reply: CollectReply): void {
     if (!this.fits(reply)) return;
     const { step, lowWatermark, held } = reply;
     if (step === 'propose') for (let i = 0; i < held.length; i++) this.#held[i]! &= held[i]!;
