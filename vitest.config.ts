@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { configDefaults, defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
-/** Folders whose tests have real processes, sockets or disks. No bug is planted in the processes that run them. */
+/** Folders whose tests have real processes, sockets or disks. */
 const REAL = 'test/{cli,disk,e2e,io}/**/*.test.ts';
 
 /** This test watches the priorities of its process's threads, which stay low once a disk has lowered them. */
