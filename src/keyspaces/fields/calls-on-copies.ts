@@ -49,7 +49,8 @@ function restoreAll(cache: CollectionCache, copies: readonly Copy[], nowMs: numb
   for (const { key, reply, expiryAtMs } of copies) {
     if (reply[0] === MINUS) return reply;
     const payload = bulkIn(reply);
-    if (payload !== undefined) cache.run(callOf('restore', key, expiryAtMs, payload, 'absttl'), nowMs);
+    const restored = payload && cache.run(callOf('restore', key, expiryAtMs, payload, 'absttl'), nowMs).reply;
+    if (restored?.[0] === MINUS) return restored;
     elements += cache.sizeOf(key);
     if (elements > MAX_ELEMENTS_OF_COMMAND) return Buffer.from(`-${TOO_MANY_ELEMENTS}\r\n`);
   }

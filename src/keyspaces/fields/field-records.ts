@@ -79,6 +79,18 @@ export class FieldRecords implements FieldObserver {
     });
   }
 
+  /** The keys of the tombstones of the key's fields. The index has no names of them, so this searches the slot. */
+  deletedOf(key: Uint8Array): readonly Buffer[] {
+    const store = this.#store;
+    const tally = this.#index?.tallyOf(key);
+    const fieldKeys: Buffer[] = [];
+    if (tally === undefined || tally.records === tally.fields + tally.hasExpiry) return fieldKeys;
+    store.scan(slotOf(key), 0, Number.POSITIVE_INFINITY, ref => {
+      if (store.isTombstone(ref) && store.isField(ref)) fieldKeys.push(store.keyOf(ref));
+    });
+    return fieldKeys.filter(fieldKey => clientKeyOf(fieldKey).equals(key));
+  }
+
   /** They may follow later changes. */
   bucketsOf(key: Buffer, count: number): FieldBuckets {
     if (count !== MOST_BUCKETS) return this.#makeBuckets(key, count);

@@ -41,6 +41,23 @@ describe('at quorums a node that has missed acknowledged writes', () => {
     expect(nodes.replies(1, 'EXISTS h')).toEqual([':0']);
   });
 
+  it('keeps the time to live when it learns that its only field was deleted', () => {
+    const nodes = new MergingNodes();
+    nodes.client('n1', 'SELECT 1', 'HSET h a 1', 'EXPIRE h 100');
+    const client = missedByN3(nodes, 'HSET h b 2', 'HDEL h a');
+    expect([client.call('HSET h a 3'), client.call('TTL h')]).toEqual([':1', ':100']);
+  });
+
+  it('deletes them with an expiry that passes during the read', () => {
+    const nodes = new MergingNodes();
+    nodes.client('n1', 'SELECT 1', 'HSET h a 1');
+    missedByN3(nodes, 'HSET h b 2').send('PEXPIRE h 1');
+    nodes.nowMs += 2;
+    nodes.advance(1_000);
+    nodes.lost = () => false;
+    expect(nodes.replies(1, 'EXISTS h')).toEqual([':0']);
+  });
+
   it('finds one field among thousands without getting them all', () => {
     const nodes = new MergingNodes();
     nodes.client('n1', 'SELECT 1', `HSET h ${pairs(3_000)}`);
@@ -53,11 +70,13 @@ describe('at quorums a node that has missed acknowledged writes', () => {
   });
 });
 
-it('a deletion that was not acknowledged needs its quorum again', () => {
+it.each(['HDEL h a', 'DEL h'])('%s needs its quorum again if it was not acknowledged', deletion => {
   const nodes = new MergingNodes();
   const client = nodes.client('n1', 'HSET h a 1 b 1', 'COTERIE CONSISTENCY WRITE all');
   nodes.lost = ({ to, bytes }) => to === 'n3' && bytes[0] !== 0;
-  for (let attempt = 0; attempt < 2; attempt++) expect(client.call('HDEL h a')).toMatch(/^-UNAVAILABLE 2 of 3/);
+  for (let attempt = 0; attempt < 2; attempt++) expect(client.call(deletion)).toMatch(/^-UNAVAILABLE 2 of 3/);
+  nodes.lost = () => false;
+  expect([client.call(deletion), nodes.client('n3').call('HEXISTS h a')]).toEqual([':0', ':0']);
 });
 
 describe('a session of database 0', () => {

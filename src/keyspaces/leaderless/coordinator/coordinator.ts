@@ -1,5 +1,6 @@
 import { nodeOfActor } from '../../../clock/actors.ts';
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
+import { resolveCount } from '../../../lib/replica-count.ts';
 import { TOO_MANY_HAVE_ADDED } from '../../../store/addition.ts';
 import { DetachedFound } from '../../../store/detached-found.ts';
 import { conditionHolds, type Mutation, needsRead, refusalOf, resolveExpiry } from '../../../store/mutation.ts';
@@ -15,6 +16,7 @@ import { NEVER } from '../../../store/record.ts';
 import { NO_RECORD } from '../../../store/record-store.ts';
 import type { JoinedMessages } from '../../../wire/joined-messages.ts';
 import { collectionTime } from '../../fields/merging-collections.ts';
+import { deletionOf } from '../../fields/record-changes.ts';
 import { FallbackRequests } from '../hinted-handoff/fallback-requests.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
@@ -94,17 +96,19 @@ export class Coordinator {
   /** Writes a mutation whose condition has been checked. @param before what clients see of the key, if it was read. */
   #write(
     keyspace: Keyspace,
-    { slot, key, need }: WriteOfKey,
+    operation: WriteOfKey,
     mutation: Mutation,
     before: Found | undefined,
     outcome: Outcome,
     sink: OutcomeSink,
   ): void {
+    const { slot, key, need } = operation;
     const { collections } = keyspace;
     if (!collections.has(slot, key)) return this.writes.write(keyspace, slot, key, mutation, need, outcome, sink);
     const { clock, stamps } = this.#context;
     const changes = collections.changesFor(key, mutation, before, collectionTime(clock, stamps));
-    this.writes.writeAll(keyspace, slot, changes, need, outcome, sink);
+    const repeated = mustRepeatDeletions(keyspace, operation) ? collections.records.deletedOf(key).map(deletionOf) : [];
+    this.writes.writeAll(keyspace, slot, [...repeated, ...changes], need, outcome, sink);
   }
 
   /** A write supersedes everything that its client has seen (invariant 2). */
@@ -159,9 +163,10 @@ export class Coordinator {
   #readThenWrite(keyspace: Keyspace, operation: WriteOfKey, sink: OutcomeSink): void {
     const { slot, key, mutation, readNeed, session } = operation;
     const purpose = mutation.kind === 'delete' ? 'removal' : 'value';
-    // EXPIRE with a time in the past deletes, too.
-    const keepsFields =
-      mutation.kind === 'expire' && (mutation.atMs === NEVER || mutation.atMs > this.#context.clock.wallMs());
+    // EXPIRE deletes, too, if its time is in the past when the read has ended.
+    const { clock, stamps, limits } = this.#context;
+    const readByMs = collectionTime(clock, stamps) + limits.requestTimeoutMs;
+    const keepsFields = mutation.kind === 'expire' && (mutation.atMs === NEVER || mutation.atMs > readByMs);
     const fields = keepsFields ? undefined : 'all';
     this.reads.read(keyspace, { slot, key, need: readNeed, session, fields }, purpose, result => {
       // The slot may have moved away during the read or its blocking repair. Then this node's record may be outdated.
@@ -195,4 +200,13 @@ export class Coordinator {
     const isOwnedByAll = this.#context.peers.length === placement.replicaCount;
     return (mayHaveUnownedRecords.has(slot) && !isOwnedByAll) || store.find(slot, store.hashOf(key), key) !== NO_RECORD;
   }
+}
+
+/**
+ * Whether a DEL has to delete fields again that are deleted here: too few replicas may have acknowledged that. A blocking
+ * repair at R ≥ W has brought those deletions to enough of them.
+ */
+function mustRepeatDeletions({ policy, placement }: Keyspace, { mutation, need, readNeed }: WriteOfKey): boolean {
+  const repaired = policy.readRepair === 'blocking' ? resolveCount(readNeed, placement.replicaCount) : 1;
+  return mutation.kind === 'delete' && resolveCount(need, placement.replicaCount) > repaired;
 }

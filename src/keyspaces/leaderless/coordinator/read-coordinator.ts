@@ -344,10 +344,19 @@ export class ReadCoordinator {
 
   /** @param result that of the key itself. */
   #readFields(read: PendingRead, result: ReadResult): void {
-    const { keyspace, key } = read.here;
-    this.comparisons.find(keyspace, key, read.request.fields, read.otherFields, fieldKeys => {
-      if (typeof fieldKeys === 'string') this.#readAgain(read, fieldKeys);
-      else readFields(read, result, fieldKeys, (field, purpose, done) => this.read(keyspace, field, purpose, done));
+    const { here, request, otherFields } = read;
+    const { keyspace, slot, key } = here;
+    const done: ReadContinuation = ofFields => {
+      // The named fields, or the expiry, have taken all that this node had. Whether the key exists then depends on the rest.
+      const isInDoubt = ofFields.status === 'found' && request.fields !== 'all' && keyspace.placement.isHeldHere(slot);
+      if (!isInDoubt || this.collectionHere(keyspace, key) !== undefined) return read.done(ofFields);
+      this.#readFields({ ...read, request: { ...request, fields: 'all' } }, result);
+    };
+    this.comparisons.find(keyspace, key, request.fields, otherFields, fieldKeys => {
+      if (typeof fieldKeys === 'string') return this.#readAgain(read, fieldKeys);
+      readFields({ ...read, done }, result, fieldKeys, (field, purpose, next) =>
+        this.read(keyspace, field, purpose, next),
+      );
     });
   }
 
