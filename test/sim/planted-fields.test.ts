@@ -3,7 +3,7 @@ import { EXPIRY_NAME } from '../../src/keyspaces/fields/field-names.ts';
 import { FieldRecords } from '../../src/keyspaces/fields/field-records.ts';
 import { MergingCollections } from '../../src/keyspaces/fields/merging-collections.ts';
 import { deletionOf } from '../../src/keyspaces/fields/record-changes.ts';
-import { CollectionBatch } from '../../src/keyspaces/leaderless/tombstones/collection-batch.ts';
+import { TombstoneBatch } from '../../src/keyspaces/leaderless/tombstones/tombstone-batch.ts';
 import { fieldKeyOf, isFieldKey } from '../../src/lib/field-key.ts';
 import { type FaultRates, NO_FAULTS, type SimulationOptions } from '../../src/sim/index.ts';
 import { DELETED } from '../../src/store/record.ts';
@@ -58,11 +58,11 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
   });
 
   test('a tombstone of a field that is collected although a replica lacks it', () => {
-    const { count } = CollectionBatch.prototype;
-    const trusting: typeof count = function (this: CollectionBatch, reply) {
+    const { count } = TombstoneBatch.prototype;
+    const trusting: typeof count = function (this: TombstoneBatch, reply) {
       count.call(this, { ...reply, held: reply.held.map(() => 1) });
     };
-    plant(CollectionBatch.prototype, 'count', { value: trusting });
+    plant(TombstoneBatch.prototype, 'count', { value: trusting });
     expectCaught(['come-back', 'step-back'], briefly(0, 1, { loss: 0.2 }));
   });
 
