@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { MessageType } from '../../../src/wire/message-type.ts';
 import type { Client } from '../../node/linked-nodes.ts';
 import { MergingNodes, pairs, plain } from './merging-nodes.ts';
 
@@ -101,11 +102,30 @@ describe('a session of database 0', () => {
     expect(plain(nodes.client('n3', `COTERIE SESSION ${token}`).call('HKEYS h'))).toBe(fields);
   });
 
+  it.each(['HSET h c 3', 'HGET h a', 'EXPIRE h 100', 'EXISTS h'])('still finds its field there after %s', line => {
+    const nodes = new MergingNodes();
+    const token = tokenAfter(nodes, 'HSET h b 2');
+    expect(plain(nodes.client('n3', `COTERIE SESSION ${token}`, line).call('HGET h b'))).toBe('2');
+  });
+
   it('is told STALE while nobody in reach has its fields', () => {
     const nodes = new MergingNodes();
     const token = tokenAfter(nodes, 'HSET h b 2');
     nodes.disconnect('n3');
     expect(nodes.client('n3', `COTERIE SESSION ${token}`).call('HKEYS h')).toMatch(/^-STALE /);
+  });
+
+  it('is told STALE if the other nodes fall silent when they have said which fields differ', () => {
+    const nodes = new MergingNodes();
+    const client = nodes.client('n3', `COTERIE SESSION ${tokenAfter(nodes, 'HSET h b 2')}`);
+    let isSilent = false;
+    nodes.lost = ({ to, bytes }) => {
+      if (to !== 'n3' || bytes[0] === 0) return false;
+      if (bytes[0] !== MessageType.differingFields) return isSilent;
+      isSilent = true;
+      return false;
+    };
+    expect(client.call('HKEYS h')).toMatch(/^-STALE /);
   });
 
   it('goes on when the node that has answered it dies', () => {

@@ -3,6 +3,7 @@
  * are read, too, each like a key of its own. `FieldComparisons` finds them.
  */
 import { forEachAtOnce } from '../../../lib/at-once.ts';
+import type { SessionNeed } from '../../../store/operation.ts';
 import { isSameDigest } from '../../fields/field-buckets.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { type OtherFields, summaryOf } from './field-comparisons.ts';
@@ -23,20 +24,37 @@ export function noteFields(context: ReplicationContext, read: PendingRead, answe
 
 /** Reads the fields, and ends the read with the first failure among them, or else with the result of the key itself. */
 export function readFields(
-  { here: { keyspace, slot }, request, quorum, done }: PendingRead,
+  context: ReplicationContext,
+  read: PendingRead,
   ofKey: ReadResult,
   fieldKeys: readonly Buffer[],
   readKey: (request: KeyRead, purpose: ReadPurpose, done: ReadContinuation) => void,
 ): void {
+  const { request, quorum, done } = read;
+  const { keyspace, slot } = read.here;
+  const session = sessionOfFields(context, read);
   const purpose = quorum.need === 1 ? 'newest' : 'value';
   let failure: ReadResult | undefined;
   const readOne = (key: Buffer, next: () => void): void => {
     if (!keyspace.placement.isHeldHere(slot)) failure ??= MOVED;
     if (failure !== undefined) return next();
-    readKey({ slot, key, need: request.need }, purpose, ofField => {
+    readKey({ slot, key, need: request.need, ...(session && { session }) }, purpose, ofField => {
       if (ofField.status !== 'found') failure ??= ofField;
       next();
     });
   };
   forEachAtOnce(fieldKeys, MAX_FIELD_READS, readOne, () => done(failure ?? { ...ofKey, didFieldsDiffer: true }));
+}
+
+/** The processes on which the session has seen the key, and whose fields differ, have to answer for each field, too. */
+function sessionOfFields({ actors, processes }: ReplicationContext, read: PendingRead): SessionNeed | undefined {
+  const { session } = read.request;
+  if (session === undefined) return undefined;
+  const differing = read.otherFields.map(({ peer }) => processes.actorOf(peer.name));
+  const holders = session.atLeast === undefined ? session.holders : [session.atLeast.actor];
+  return {
+    ...session,
+    atLeast: undefined,
+    holders: holders.filter(holder => differing.includes(actors.nameOf(holder))),
+  };
 }

@@ -346,15 +346,17 @@ export class ReadCoordinator {
   #readFields(read: PendingRead, result: ReadResult): void {
     const { here, request, otherFields } = read;
     const { keyspace, slot, key } = here;
+    // From now on the session relies on this node, so this node needs all that the session has seen.
+    const wanted = request.session === undefined ? request.fields : 'all';
     const done: ReadContinuation = ofFields => {
       // The named fields, or the expiry, have taken all that this node had. Whether the key exists then depends on the rest.
-      const isInDoubt = ofFields.status === 'found' && request.fields !== 'all' && keyspace.placement.isHeldHere(slot);
+      const isInDoubt = ofFields.status === 'found' && wanted !== 'all' && keyspace.placement.isHeldHere(slot);
       if (!isInDoubt || this.collectionHere(keyspace, key) !== undefined) return read.done(ofFields);
       this.#readFields({ ...read, request: { ...request, fields: 'all' } }, result);
     };
-    this.comparisons.find(keyspace, key, request.fields, otherFields, fieldKeys => {
+    this.comparisons.find(keyspace, key, wanted, otherFields, fieldKeys => {
       if (typeof fieldKeys === 'string') return this.#readAgain(read, fieldKeys);
-      readFields({ ...read, done }, result, fieldKeys, (field, purpose, next) =>
+      readFields(this.#context, { ...read, done }, result, fieldKeys, (field, purpose, next) =>
         this.read(keyspace, field, purpose, next),
       );
     });
