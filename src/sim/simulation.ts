@@ -207,11 +207,11 @@ export class Simulation {
     const world = this.#world;
     for (const db of world.keyspaces) {
       if (world.isOver) return;
-      const cluster = world.machines.running()[0]!.node.cluster!;
+      const { server } = world.machines.running()[0]!.node;
       let result: ConvergenceResult | undefined;
       const ask = (): void => {
         result = undefined;
-        cluster.databases.get(db)!.converged!(each => {
+        server.converged(db, each => {
           result = each;
         });
       };

@@ -20,7 +20,7 @@ const XADD: OrderedCommand = {
   arity: -5,
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'update'],
-  keyNotes: 'MAXLEN and MINID can also remove entries',
+  keyNotes: 'With MAXLEN or MINID it can also remove entries',
   summary: 'Put an entry at the end of a stream, and perhaps trim it',
   run({ args, keys, reply, server }) {
     const { trim, mustExist, end } = parseTrimOptions(args, true);
