@@ -11,6 +11,11 @@ export const MAX_ELEMENTS_OF_COMMAND = 100_000;
 /** The client's node gets a copy of each key of a command. */
 export const MAX_KEYS_OF_COMMAND = 100;
 
+/** How much longer than for one record replicas may take to store so many fields, and to say so. */
+export function fieldsMs(count: number): number {
+  return Math.floor(count / 10);
+}
+
 export const TOO_MANY_FIELDS = needsOrder(`a collection of more than ${MAX_FIELDS} elements`);
 export const KEY_IS_TOO_LONG = needsOrder(`a collection with a key of more than ${MAX_COLLECTION_KEY_BYTES} bytes`);
 export const FIELD_IS_TOO_LONG = needsOrder(`a field or member of more than ${MAX_FIELD_BYTES} bytes`);

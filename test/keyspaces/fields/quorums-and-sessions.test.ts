@@ -80,6 +80,15 @@ it.each(['HDEL h a', 'DEL h'])('%s needs its quorum again if it was not acknowle
   expect([client.call(deletion), nodes.client('n3').call('HEXISTS h a')]).toEqual([':0', ':0']);
 });
 
+it('a command on thousands of fields waits longer for its quorum than request-timeout', () => {
+  const nodes = new MergingNodes();
+  const client = nodes.client('n1', 'SELECT 1', 'HSET h a 1');
+  const untilMs = nodes.nowMs + 550;
+  const writes: readonly number[] = [MessageType.replicate, MessageType.joinedWrites];
+  nodes.lost = ({ bytes }) => nodes.nowMs < untilMs && writes.includes(bytes[0]!);
+  expect(client.call(`HSET h ${pairs(2_000)}`)).toBe(':2000');
+});
+
 describe('a session of database 0', () => {
   /** A token of a session at n1 whose last writes n3 has missed. */
   function tokenAfter(nodes: MergingNodes, ...lines: readonly string[]): string {

@@ -7,6 +7,7 @@ import { ANY_LENGTH, isWrite, type KeyOperation, needsNoReplica, valueBytesOf } 
 import { isFailure, OUT_OF_MEMORY, type Outcome, type OutcomeSink, outOfMemoryOn } from '../../../store/outcome.ts';
 import type { Declined, Forward, ForwardMessages, ForwardReply } from '../../../wire/forward-messages.ts';
 import { MessageType } from '../../../wire/message-type.ts';
+import { fieldsMs } from '../../fields/limits.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { firstOperationId, type ReplicationContext } from '../keyspace/replication-context.ts';
 import { announceLargeValue } from '../keyspace/transfer-time.ts';
@@ -98,7 +99,7 @@ export class Forwarder {
       tried: 0,
       notRun: 0,
       lastSentMs: startedMs,
-      transferMs: transferMs(valueBytesOf(operation) * replicas.length),
+      transferMs: transferMs(valueBytesOf(operation) * replicas.length) + fieldsMs(argumentCountOf(operation)),
       declined: undefined,
       hasMoved: false,
       isDeclinedByAll: false,
@@ -366,6 +367,10 @@ function scoreOf(peer: Peer, isFallback: boolean, needsClock: boolean): number {
   if (needsClock && peer.clockOff) return isFallback ? -1 : 0;
   if (isFallback) return peer.reachable ? 1.5 : -1;
   return (peer.reachable ? 2 : 0) + (peer.linked && !peer.rebuilding ? 1 : 0);
+}
+
+function argumentCountOf(operation: KeyOperation): number {
+  return operation.kind === 'call' ? operation.args.length : 0;
 }
 
 function lengthOf(outcome: Outcome): number {

@@ -18,6 +18,7 @@ import {
 import { NEVER, type StoredRecord } from '../../../store/record.ts';
 import { isVersion, stampOf, versionHeld } from '../../../store/versions.ts';
 import type { Replicated } from '../../../wire/replica-messages.ts';
+import { fieldsMs } from '../../fields/limits.ts';
 import { bytesAddedBy, type RecordChange } from '../../fields/record-changes.ts';
 import { type FallbackRequests, unacknowledged } from '../hinted-handoff/fallback-requests.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
@@ -46,7 +47,7 @@ interface PendingWrite {
   quorum: WriteQuorum;
   /** The slot's writers, to which it is sent. */
   writers: readonly Peer[];
-  /** Extra time for a large value. */
+  /** Extra time for a large value, or for many fields. */
   readonly transferMs: number;
   readonly patienceMs: number;
   /** The version that is being replicated, a new one after each restamp. */
@@ -158,9 +159,11 @@ export class WriteCoordinator {
         if (--left === 0) sink.complete(failure ?? outcome);
       },
     };
-    for (const { key, mutation } of changes) this.#write(keyspace, slot, key, mutation, need, WRITTEN, each);
+    const extraMs = fieldsMs(changes.length);
+    for (const { key, mutation } of changes) this.#write(keyspace, slot, key, mutation, need, WRITTEN, each, extraMs);
   }
 
+  /** @param extraMs for the records that are written together with this one. */
   #write(
     keyspace: Keyspace,
     slot: number,
@@ -169,6 +172,7 @@ export class WriteCoordinator {
     need: ReplicaCount,
     outcome: Outcome,
     sink: OutcomeSink,
+    extraMs = 0,
   ): void {
     const hash = keyspace.store.hashOf(key);
     if (keyspace.placement.isAlone) {
@@ -188,6 +192,7 @@ export class WriteCoordinator {
     this.#begin(
       { keyspace, slot, hash, key, mutation, need, outcome, sink, quorum, record, answered: 0, fallbacks },
       0,
+      extraMs,
     );
   }
 
@@ -376,12 +381,13 @@ export class WriteCoordinator {
       | 'stampedAtRead'
     >,
     waitedMs: number,
+    extraMs = 0,
   ): void {
     const { clock, limits } = this.#context;
     const { keyspace, slot, key, record, answered } = begun;
     const nowMs = clock.monotonicMs();
     const writers = keyspace.placement.writersOf(slot);
-    const carryMs = transferMs((record.value?.length ?? 0) * (writers.length - 1));
+    const carryMs = transferMs((record.value?.length ?? 0) * (writers.length - 1)) + extraMs;
     const patienceMs = Math.max(0, limits.requestTimeoutMs + carryMs - waitedMs);
     const write: PendingWrite = {
       ...begun,
