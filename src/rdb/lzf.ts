@@ -13,7 +13,7 @@ const MAX_DISTANCE = 1 << 13;
 const MAX_MATCH = 264;
 
 /** A piece of 3 bytes stands for 264 at most. */
-const MAX_RATIO = 88;
+export const MAX_RATIO = 88;
 
 /** @param length of the result. @throws RdbFormatError */
 export function decompress(input: Uint8Array, length: number): Buffer {

@@ -1,4 +1,4 @@
-import { decompress } from './lzf.ts';
+import { decompress, MAX_RATIO } from './lzf.ts';
 import { MissingBytesError, RdbFormatError, StringTooLongError } from './rdb-error.ts';
 
 /** The longest string of Redis. */
@@ -111,12 +111,14 @@ export class RdbInput {
   #compressed(): Buffer {
     this.at++;
     const compressedLength = this.#stringLength();
-    const length = this.#stringLength();
+    const length = this.#stringLength(MAX_RATIO);
     return decompress(this.raw(compressedLength), length);
   }
 
-  #stringLength(): number {
+  /** @param ratio for how many bytes of the string a byte of the input can stand. */
+  #stringLength(ratio = 1): number {
     const length = this.length();
+    if (!this.#mayGrow && length > this.remaining * ratio) throw new RdbFormatError('it ends too early');
     const most = this.#mayGrow ? MAX_STRING_BYTES : MAX_PAYLOAD_STRING_BYTES;
     if (length <= most) return length;
     throw new StringTooLongError(`a string has at most ${most >> 20} MiB, and not ${length} bytes`);

@@ -128,6 +128,19 @@ it('RESTORE refuses a compressed string that would keep the voters busy', () => 
   );
 });
 
+it.each([false, true])(
+  'RESTORE takes a length that its payload cannot hold for damage (compressed: %s)',
+  isCompressed => {
+    const output = new RdbOutput();
+    if (isCompressed) output.raw(Buffer.from([0xc3, 2]));
+    output.count(17 << 20);
+    output.raw(Buffer.from([0, 0]));
+    const payload = Payload.of(ENCODING.string, [output.view()]);
+    payload.addBlocks(0, payload.blocks);
+    expect(new Replica().run('RESTORE', 'k', '0', payload.seal()).toString()).toBe('-ERR Bad data format\r\n');
+  },
+);
+
 it('a large value is dumped and restored in pieces', () => {
   const replica = new Replica();
   for (let from = 0; from < 30_000; from += 1_000)
