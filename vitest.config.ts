@@ -49,6 +49,7 @@ export default defineConfig({
     env: { NODE_COMPILE_CACHE, ...(hasRoom(IN_MEMORY) && { TMPDIR: IN_MEMORY }) },
     // Node.js runs the sources itself, as it does in production: no test mocks a module.
     experimental: { viteModuleRunner: false, nodeLoader: false },
+    setupFiles: 'test/seed-properties.ts',
     sequence: { sequencer: SimulatorFirst },
     projects: [
       ...named.map(name => ({
