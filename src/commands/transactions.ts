@@ -16,6 +16,9 @@ const ABORTED = 'EXECABORT Transaction discarded because of previous errors.';
 /** Memory that a queued argument takes besides its bytes. */
 const ARGUMENT_BYTES = 100;
 
+/** So many commands of a transaction are queued as they arrive. Most have no more, and to copy takes time. */
+const UNCOPIED_COMMANDS = 100;
+
 /** Commands that run at once between MULTI and EXEC. */
 const NOT_QUEUED: ReadonlySet<string> = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset']);
 
@@ -117,7 +120,9 @@ export function queueCommand(context: CommandContext, command: RegisteredCommand
   if (NOT_QUEUED.has(command.fullName)) return false;
   const { args, connection, reply, server } = context;
   const transaction = connection.transaction!;
-  for (const { length } of args) transaction.bytes += ARGUMENT_BYTES + length;
+  let bytes = 0;
+  for (const { length } of args) bytes += ARGUMENT_BYTES + length;
+  transaction.bytes += bytes;
   const error = refusalOf(command, context);
   if (error !== undefined || transaction.bytes > server.maxReplyBytes) {
     transaction.isAborted = true;
@@ -125,12 +130,24 @@ export function queueCommand(context: CommandContext, command: RegisteredCommand
     reply.error(error ?? `ERR the commands of a transaction have at most ${server.maxReplyBytes} bytes`);
     return true;
   }
-  if (!transaction.isAborted) transaction.commands.push(args);
+  // Arguments are views. Each command may keep another block in memory, which the requests of other clients fill.
+  const wastesMemory = transaction.commands.length >= UNCOPIED_COMMANDS && args.at(-1)!.buffer.byteLength > 2 * bytes;
+  if (!transaction.isAborted) transaction.commands.push(wastesMemory ? copyOf(args) : args);
   // A read may run twice, which would publish twice.
   transaction.isRead &&= !command.isWrite && !command.isPublication;
   transaction.mayGrow ||= command.has('denyoom');
   reply.simple('QUEUED');
   return true;
+}
+
+/** The same arguments in one piece of memory that holds nothing else. */
+function copyOf(args: readonly Buffer[]): readonly Buffer[] {
+  const memory = Buffer.allocUnsafeSlow(args.reduce((sum, { length }) => sum + length, 0));
+  let end = 0;
+  return args.map(argument => {
+    end += argument.copy(memory, end);
+    return memory.subarray(end - argument.length, end);
+  });
 }
 
 function refusalOf(command: RegisteredCommand, { args, connection, server }: CommandContext): string | undefined {

@@ -1,6 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { FakeSession } from './fake-session.ts';
 
+const partOfBlock = (text: string): Buffer => Buffer.alloc(8192, text).subarray(0, text.length);
+
 describe('A transaction outside of a strong keyspace', () => {
   it('watches no keys, and the error names the database that does', () => {
     expect(new FakeSession().run('WATCH', 'k')).toBe(
@@ -36,6 +38,17 @@ describe('A transaction outside of a strong keyspace', () => {
     );
     expect(client.run('EXEC')).toMatch(/^-EXECABORT /);
     expect(client.run('GET', 'k')).toBe('$-1\r\n');
+  });
+
+  it('does not keep a block of requests in memory for each short command', () => {
+    const client = new FakeSession();
+    client.run('MULTI');
+    const keys = Array.from({ length: 1000 }, (_, i) => `k${i}`);
+    for (const key of keys) client.run('SET', partOfBlock(key), partOfBlock('v'));
+    const { commands } = client.connection.transaction!;
+    expect(commands.map(args => args.join(' '))).toEqual(keys.map(key => `SET ${key} v`));
+    const blocks = new Set(commands.map(([, key]) => key!.buffer));
+    expect([...blocks].reduce((sum, { byteLength }) => sum + byteLength, 0)).toBeLessThan(1 << 20);
   });
 
   it('shows in CLIENT LIST', () => {
