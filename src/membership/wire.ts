@@ -26,7 +26,10 @@ export const bytes: z.ZodType<Uint8Array> = z.instanceof(Uint8Array);
 export type Parsed<Schema extends z.ZodType> = Readonly<z.output<Schema>>;
 
 export function list<T>(element: z.ZodType<T>, maxLength?: number): z.ZodType<readonly T[]> {
-  return maxLength === undefined ? z.array(element) : z.array(element).max(maxLength);
+  const array = z.array(element);
+  if (maxLength !== undefined) return array.max(maxLength);
+  // A parser describes each malformed element, which takes seconds for a million. `validate` stops at the first.
+  return z.custom(value => z.validate(array, value)).pipe(array);
 }
 
 /** A field that may be missing or null. Both become undefined. */
