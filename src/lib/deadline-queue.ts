@@ -42,6 +42,13 @@ export class DeadlineQueue<T extends Waiting> {
     return offset + this.#firstId;
   }
 
+  /** A number for an operation that does not wait here. */
+  takeId(): number {
+    if (this.#next - this.#oldest === this.#ring.length) this.#makeRoom();
+    if (this.#oldest === this.#next) this.#oldest++;
+    return this.#next++ + this.#firstId;
+  }
+
   get(id: number): T | undefined {
     return this.#at(id - this.#firstId);
   }

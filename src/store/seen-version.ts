@@ -1,5 +1,6 @@
 import type { ActorIndex, Actors } from '../clock/actors.ts';
 import type { Stamp } from '../clock/hybrid-clock.ts';
+import type { Digest } from '../digest/contribution.ts';
 import { NEVER } from './record.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from './record-store.ts';
 
@@ -14,6 +15,19 @@ export interface SeenVersion {
    * the expiry of a value, or +Infinity.
    */
   readonly goneAtMs: number;
+  /**
+   * Only for a collection. No single dot stands for all its fields, so `stamp` is their greatest stamp, and `actor` the
+   * process that has answered the session.
+   */
+  readonly fields?: SeenFields;
+}
+
+/** What tells whether a replica has all the fields that a session has seen (decision 0031). */
+export interface SeenFields {
+  /** Of the records of the process that has answered. Undefined if the session has joined what several have answered. */
+  readonly digest: Digest | undefined;
+  /** Whether two owners had each of these records. */
+  readonly isShared: boolean;
 }
 
 /** The version that a store holds of a key; undefined without a record. */

@@ -4,7 +4,7 @@ import { ByteWriter } from '../lib/byte-writer.ts';
 import { SLOT_COUNT } from '../lib/slots.ts';
 import type { SessionNeed } from '../store/operation.ts';
 import { NEVER } from '../store/record.ts';
-import type { SeenVersion } from '../store/seen-version.ts';
+import type { SeenFields, SeenVersion } from '../store/seen-version.ts';
 import type { ActorCodec } from './actor-codec.ts';
 import { readNatural, readStamp } from './checked-reads.ts';
 
@@ -27,6 +27,9 @@ const TOMBSTONE = 0x4000;
 const EXPIRY = 0x8000;
 /** In place of a version: there is none. */
 const NOTHING = TOMBSTONE | EXPIRY;
+/** A version of fields. Where `NOTHING` may stand there is no slot, and the lowest bit tells them apart. */
+const FIELDS = TOMBSTONE | EXPIRY;
+const OPTIONAL_FIELDS = FIELDS | 1;
 
 /** Encodes versions that sessions have seen, for tokens and for operations that another node runs. */
 export class SeenCodec {
@@ -37,17 +40,20 @@ export class SeenCodec {
     this.#actors = actors;
   }
 
-  /** Flags (u16), then without `NOTHING` the actor (u8 length), the stamp, and with `EXPIRY` its stamp and time (f64). */
+  /**
+   * Flags (u16), then without `NOTHING` the actor (u8 length) and the stamp. With `EXPIRY` its stamp and time (f64) follow,
+   * and with `FIELDS` whether they are shared (u8), and whether a digest follows (u8).
+   */
   writeOptional(out: ByteWriter, version: SeenVersion | undefined): void {
-    out.u16(version === undefined ? NOTHING : flagsOf(version));
-    if (version === undefined) return;
+    if (version === undefined) return out.u16(NOTHING);
+    out.u16(version.fields === undefined ? flagsOf(version) : OPTIONAL_FIELDS);
     this.#writeActor(out, version.actor);
     writeStamps(out, version);
   }
 
   readOptional(input: ByteReader): SeenVersion | undefined {
     const flags = input.u16();
-    if ((flags & NOTHING) === NOTHING) return undefined;
+    if (flags === NOTHING) return undefined;
     return readStamps(input, flags, this.#actors.read(input, input.u8()));
   }
 
@@ -113,13 +119,15 @@ export class SeenCodec {
   }
 }
 
-function flagsOf({ stamp, expiryStamp, goneAtMs }: SeenVersion): number {
+function flagsOf({ stamp, expiryStamp, goneAtMs, fields }: SeenVersion): number {
+  if (fields !== undefined) return FIELDS;
   if (goneAtMs === 0) return TOMBSTONE;
   return goneAtMs === Number.POSITIVE_INFINITY && expiryStamp === stamp ? 0 : EXPIRY;
 }
 
 function writeStamps(out: ByteWriter, version: SeenVersion): void {
   out.f64(version.stamp);
+  if (version.fields !== undefined) return writeFields(out, version.fields);
   if (flagsOf(version) !== EXPIRY) return;
   out.f64(version.expiryStamp);
   out.f64(version.goneAtMs === Number.POSITIVE_INFINITY ? NEVER : version.goneAtMs);
@@ -127,8 +135,21 @@ function writeStamps(out: ByteWriter, version: SeenVersion): void {
 
 function readStamps(input: ByteReader, flags: number, actor: ActorIndex): SeenVersion {
   const stamp = readStamp(input);
+  if ((flags & FIELDS) === FIELDS)
+    return { stamp, actor, expiryStamp: stamp, goneAtMs: Number.POSITIVE_INFINITY, fields: readFields(input) };
   if ((flags & EXPIRY) === 0)
     return { stamp, actor, expiryStamp: stamp, goneAtMs: (flags & TOMBSTONE) === 0 ? Number.POSITIVE_INFINITY : 0 };
   const expiryStamp = readStamp(input);
   return { stamp, actor, expiryStamp, goneAtMs: readNatural(input, 'a time') || Number.POSITIVE_INFINITY };
+}
+
+function writeFields(out: ByteWriter, { digest, isShared }: SeenFields): void {
+  out.u8(isShared ? 1 : 0);
+  out.u8(digest === undefined ? 0 : 1);
+  for (const word of digest ?? []) out.u32(word);
+}
+
+function readFields(input: ByteReader): SeenFields {
+  const isShared = input.u8() === 1;
+  return { isShared, digest: input.u8() === 0 ? undefined : [input.u32(), input.u32()] };
 }

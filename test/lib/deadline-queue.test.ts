@@ -51,6 +51,7 @@ test('a deadline queue equals a list, while some operations wait much longer tha
     { weight: 3, arbitrary: fc.record({ add: fc.integer({ min: 1, max: 40 }) }) },
     { weight: 2, arbitrary: fc.record({ removeNewest: fc.integer({ min: 1, max: 40 }) }) },
     { weight: 1, arbitrary: fc.record({ remove: fc.nat() }) },
+    { weight: 1, arbitrary: fc.record({ take: fc.integer({ min: 1, max: 40 }) }) },
   );
   fc.assert(
     fc.property(fc.array(aStep, { maxLength: 200 }), steps => {
@@ -59,6 +60,7 @@ test('a deadline queue equals a list, while some operations wait much longer tha
       let nowMs = 0;
       for (const step of steps) {
         if ('add' in step) for (let i = 0; i < step.add; i++) waiting.push(queue.add(startedAt(nowMs++)));
+        else if ('take' in step) for (let i = 0; i < step.take; i++) expect(queue.takeId()).toBe(5 + nowMs++);
         else if ('remove' in step)
           for (const id of waiting.splice(step.remove % (waiting.length + 1), 1)) queue.remove(id);
         else for (const id of waiting.splice(-step.removeNewest)) queue.remove(id);

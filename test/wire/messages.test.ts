@@ -195,7 +195,7 @@ describe('A message is decoded as it was encoded:', () => {
 
   it('forward for a session, with what it needs, and the reply with what it has seen', () => {
     const anActor = fc.nat(ACTORS.length - 1);
-    const aSeenVersion = fc
+    const aSeenString = fc
       .tuple(aStamp, anActor, aStamp, fc.constantFrom(0, 1_800_000_000_000, Number.POSITIVE_INFINITY))
       .map(([stamp, actor, later, goneAtMs]) => ({
         stamp,
@@ -203,6 +203,16 @@ describe('A message is decoded as it was encoded:', () => {
         expiryStamp: goneAtMs === 0 ? stamp : Math.max(stamp, later),
         goneAtMs,
       }));
+    const aSeenCollection = fc
+      .tuple(aStamp, anActor, optional(fc.tuple(u32, u32)), fc.boolean())
+      .map(([stamp, actor, digest, isShared]) => ({
+        stamp,
+        actor,
+        expiryStamp: stamp,
+        goneAtMs: Number.POSITIVE_INFINITY,
+        fields: { digest, isShared },
+      }));
+    const aSeenVersion = fc.oneof(aSeenString, aSeenCollection);
     const aNeed = fc.record({
       above: aStamp,
       holders: fc.array(anActor, { maxLength: 3 }),

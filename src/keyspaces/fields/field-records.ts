@@ -1,4 +1,5 @@
 import { wallMsOf } from '../../clock/hybrid-clock.ts';
+import type { Digest } from '../../digest/contribution.ts';
 import { clientKeyOf, fieldKeyOf, nameIn } from '../../lib/field-key.ts';
 import { keyName } from '../../lib/key-name.ts';
 import { slotOf } from '../../lib/slots.ts';
@@ -51,7 +52,7 @@ export class FieldRecords implements FieldObserver {
   /** By `keyName`, the latest last. Replicas compare a collection all the time while several of them write to it. */
   readonly #buckets = new Map<string, FieldBuckets>();
   /** The record that is being changed: whether there was one, and what it counted for. */
-  #before: { readonly live: LiveRecord | undefined } | undefined;
+  #before: { readonly live: LiveRecord | undefined; readonly deleted: Digest | undefined } | undefined;
 
   /** @param store must have no fields yet. */
   constructor(store: RecordStore, listener: FieldListener) {
@@ -148,7 +149,7 @@ export class FieldRecords implements FieldObserver {
   // Changes of the store
 
   willChange(hash: number, ref: RecordRef): void {
-    this.#before = { live: this.#liveRecordAt(hash, ref) };
+    this.#before = { live: this.#liveRecordAt(hash, ref), deleted: this.#tombstoneAt(hash, ref) };
   }
 
   changed(hash: number, fieldKey: Uint8Array, ref: RecordRef): void {
@@ -165,6 +166,8 @@ export class FieldRecords implements FieldObserver {
     if (ref !== NO_RECORD) tally.newest = Math.max(tally.newest, store.newestStampOf(ref));
     if (before?.live !== undefined) tally.remove(name, before.live);
     if (live !== undefined) tally.add(name, live, store.stampOf(ref), value!);
+    for (const deleted of [before?.deleted, this.#tombstoneAt(hash, ref)])
+      if (deleted !== undefined) tally.toggleDeleted(deleted);
     // The names are part of the entry, which comes with the first record and goes with the last.
     if (live === undefined && before?.live !== undefined) this.#index.setName(key, name, false);
     this.#index.put(key, tally);
@@ -184,6 +187,10 @@ export class FieldRecords implements FieldObserver {
     this.#index = undefined;
     this.#buckets.clear();
     this.#listener.fieldsDropped();
+  }
+
+  #tombstoneAt(hash: number, ref: RecordRef): Digest | undefined {
+    return ref !== NO_RECORD && this.#store.isTombstone(ref) ? this.#store.digestOf(hash, ref) : undefined;
   }
 
   #liveRecordAt(hash: number, ref: RecordRef): LiveRecord | undefined {

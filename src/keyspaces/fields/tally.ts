@@ -27,6 +27,8 @@ export class Tally implements KeyExpiry {
   zset = 0;
   digestLow = 0;
   digestHigh = 0;
+  /** One word of the digests of the tombstones. */
+  deletedWord = 0;
   /** 1 if the record of the expiry has a value. */
   hasExpiry = 0;
   /** 1 if this node has noticed that `atMs` has come. */
@@ -49,8 +51,9 @@ export class Tally implements KeyExpiry {
     tally.zset = WORDS[3]!;
     tally.digestLow = WORDS[4]!;
     tally.digestHigh = WORDS[5]!;
-    tally.hasExpiry = WORDS[6]!;
-    tally.hasPassed = WORDS[7]!;
+    tally.deletedWord = WORDS[6]!;
+    tally.hasExpiry = WORDS[7]! & 1;
+    tally.hasPassed = WORDS[7]! >> 1;
     tally.bytes = DOUBLES[0]!;
     tally.newest = DOUBLES[1]!;
     tally.firstWriteMs = DOUBLES[2]!;
@@ -68,8 +71,8 @@ export class Tally implements KeyExpiry {
       this.zset,
       this.digestLow,
       this.digestHigh,
-      this.hasExpiry,
-      this.hasPassed,
+      this.deletedWord,
+      this.hasExpiry | (this.hasPassed << 1),
     ]);
     DOUBLES.set([this.bytes, this.newest, this.firstWriteMs, this.lastWriteMs, this.atMs, this.cutMs]);
     bytes.set(BYTES);
@@ -82,6 +85,11 @@ export class Tally implements KeyExpiry {
   /** Of the records with a value. Replicas with the same digest show the same. */
   get digest(): Digest {
     return [this.digestLow, this.digestHigh];
+  }
+
+  /** Including tombstones. It also tells a replica that has deleted a field from one that has never had it. */
+  get digestOfAll(): Digest {
+    return [this.digestLow, (this.digestHigh ^ this.deletedWord) >>> 0];
   }
 
   /** Whether the key counts for `DBSIZE`. Like a string it does until this node has noticed its expiry. */
@@ -116,6 +124,11 @@ export class Tally implements KeyExpiry {
   remove(name: Uint8Array, record: LiveRecord): void {
     if (isExpiryName(name)) this.#setExpiry(NO_EXPIRY, 0);
     this.#count(name, record, -1);
+  }
+
+  /** Adds or removes a tombstone. */
+  toggleDeleted(digest: Digest): void {
+    this.deletedWord = (this.deletedWord ^ digest[0]) >>> 0;
   }
 
   #setExpiry({ atMs, cutMs }: KeyExpiry, hasExpiry: 0 | 1): void {

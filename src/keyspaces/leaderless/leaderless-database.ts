@@ -49,10 +49,7 @@ export class LeaderlessDatabase implements KeyedDatabase {
   }
 
   newMemory(): LeaderlessMemory | undefined {
-    const { policy, session } = this.policy;
-    return policy === 'eventual' && session
-      ? new LeaderlessMemory(this.#keyspace, this.#engine.sessionContext)
-      : undefined;
+    return this.#keyspace.hasSessions ? new LeaderlessMemory(this.#keyspace, this.#engine.sessionContext) : undefined;
   }
 
   lookAhead(keys: readonly (Buffer | undefined)[]): void {

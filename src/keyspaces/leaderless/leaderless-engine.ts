@@ -132,6 +132,7 @@ export class LeaderlessEngine implements Engine {
     this.sessionContext = {
       replication: this.context,
       seen: codecs.seen,
+      copies: this.coordinator.writes.copies,
       agree: (keyspace, upTo, done) => this.#agreements.add(keyspace, upTo, done),
     };
     this.handoff = new OwnershipHandoff(this.context, this.antiEntropy);

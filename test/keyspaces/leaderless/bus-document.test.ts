@@ -97,6 +97,10 @@ const EXAMPLES: Readonly<Record<string, () => Encoded>> = {
     }),
   'session reply': () =>
     forward.encodeReply(7, { status: 'written', applied: true, before: undefined, seen: { version: seen } }, 0),
+  'session reply with fields': () => {
+    const version = { ...seen, fields: { digest: [1, 2], isShared: true } } as const;
+    return forward.encodeReply(7, { status: 'written', applied: true, before: undefined, seen: { version } }, 0);
+  },
   'forward of a call': () =>
     forward.encodeForward(7, n1, 1, { kind: 'call', db: 0, slot, key, need: 1, readNeed: 1, ...call }),
   'reply to a call': () =>

@@ -2,6 +2,7 @@
  * The answer to the read of a key has a digest of the key's fields. If that differs from this node's, the fields that differ
  * are read, too, each like a key of its own. `FieldComparisons` finds them.
  */
+import { nodeOfActor } from '../../../clock/actors.ts';
 import { forEachAtOnce } from '../../../lib/at-once.ts';
 import type { SessionNeed } from '../../../store/operation.ts';
 import { isSameDigest } from '../../fields/field-buckets.ts';
@@ -9,6 +10,7 @@ import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { type OtherFields, summaryOf } from './field-comparisons.ts';
 import { type KeyRead, MOVED, type PendingRead, type ReadContinuation, type ReadResult } from './pending-read.ts';
 import type { ReadPurpose } from './read-quorum.ts';
+import { witnessesOf } from './session-rule.ts';
 
 /** The most fields of a key that are read at a time. */
 const MAX_FIELD_READS = 1_000;
@@ -22,17 +24,20 @@ export function noteFields(context: ReplicationContext, read: PendingRead, answe
   read.otherFields = [...read.otherFields.filter(({ peer }) => peer !== answer.peer), answer];
 }
 
-/** Reads the fields, and ends the read with the first failure among them, or else with the result of the key itself. */
+/**
+ * Reads the fields, and ends the read with the first failure among them, or else with the result of the key itself.
+ *
+ * @param session from `sessionOfFields`.
+ */
 export function readFields(
-  context: ReplicationContext,
   read: PendingRead,
+  session: SessionNeed | undefined,
   ofKey: ReadResult,
   fieldKeys: readonly Buffer[],
   readKey: (request: KeyRead, purpose: ReadPurpose, done: ReadContinuation) => void,
 ): void {
   const { request, quorum, done } = read;
   const { keyspace, slot } = read.here;
-  const session = sessionOfFields(context, read);
   const purpose = quorum.need === 1 ? 'newest' : 'value';
   let failure: ReadResult | undefined;
   const readOne = (key: Buffer, next: () => void): void => {
@@ -46,15 +51,16 @@ export function readFields(
   forEachAtOnce(fieldKeys, MAX_FIELD_READS, readOne, () => done(failure ?? { ...ofKey, didFieldsDiffer: true }));
 }
 
-/** The processes on which the session has seen the key, and whose fields differ, have to answer for each field, too. */
-function sessionOfFields({ actors, processes }: ReplicationContext, read: PendingRead): SessionNeed | undefined {
+/** The processes on whose answers the session relies, and whose fields differ, have to answer for each field, too. */
+export function sessionOfFields(context: ReplicationContext, read: PendingRead): SessionNeed | undefined {
   const { session } = read.request;
   if (session === undefined) return undefined;
-  const differing = read.otherFields.map(({ peer }) => processes.actorOf(peer.name));
-  const holders = session.atLeast === undefined ? session.holders : [session.atLeast.actor];
-  return {
-    ...session,
-    atLeast: undefined,
-    holders: holders.filter(holder => differing.includes(actors.nameOf(holder))),
-  };
+  const { atLeast, holders } = session;
+  const differing = read.otherFields.map(({ peer }) => peer.name);
+  const witnesses = witnessesOf(context, read).filter(
+    actor =>
+      differing.includes(nodeOfActor(context.actors.nameOf(actor))) &&
+      (atLeast !== undefined || holders.includes(actor)),
+  );
+  return { ...session, atLeast: undefined, holders: witnesses };
 }

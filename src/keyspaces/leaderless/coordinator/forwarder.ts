@@ -5,6 +5,7 @@ import { LEAST_PATIENCE_MS } from '../../../placement/latency.ts';
 import type { Peer } from '../../../placement/peer.ts';
 import { ANY_LENGTH, isWrite, type KeyOperation, needsNoReplica, valueBytesOf } from '../../../store/operation.ts';
 import { isFailure, OUT_OF_MEMORY, type Outcome, type OutcomeSink, outOfMemoryOn } from '../../../store/outcome.ts';
+import type { SeenVersion } from '../../../store/seen-version.ts';
 import type { Declined, Forward, ForwardMessages, ForwardReply } from '../../../wire/forward-messages.ts';
 import { MessageType } from '../../../wire/message-type.ts';
 import { fieldsMs } from '../../fields/limits.ts';
@@ -115,12 +116,15 @@ export class Forwarder {
       return;
     }
     const maxValueBytes = maxReplyBytesOf(operation);
-    const complete = (result: Outcome): void => {
-      const outcome = operation.session === undefined ? result : this.#withSeen(operation, result);
+    const reply = (outcome: Outcome): void => {
       const length = lengthOf(outcome);
       announceLargeValue(this.#context, from, 'forward', id, length <= maxValueBytes ? length : 0);
       this.#replies.send(from, this.#messages.encodeReply(id, outcome, maxValueBytes));
     };
+    const complete =
+      operation.session === undefined
+        ? reply
+        : (outcome: Outcome) => this.#replyWithSeen(from, operation, outcome, reply);
     const keyspace = this.#context.keyspaces.get(operation.db);
     if (message.epoch !== this.#context.epoch) this.#context.sawEpoch(from, message.epoch);
     if (keyspace === undefined || !mayCoordinate(keyspace, operation)) {
@@ -133,14 +137,29 @@ export class Forwarder {
     else this.#decline(from, id, { status: 'declined', reason });
   }
 
-  /** Tells what the session of another node's client has seen now: this node's version, or a newer one. */
-  #withSeen({ db, slot, key }: KeyOperation, outcome: Outcome): Outcome {
-    const keyspace = this.#context.keyspaces.get(db);
-    if (isFailure(outcome) || outcome.seen !== undefined) return outcome;
-    const version = versionSeenHere(this.#context, keyspace!, slot, key) ?? keyspace!.lastFlush.seen;
+  /**
+   * Tells what the session of another node's client has seen now: this node's version, or a newer one. An answer on fields
+   * waits until a second owner has them, so that the session can go on if this node dies.
+   */
+  #replyWithSeen(to: Peer, { db, slot, key }: KeyOperation, outcome: Outcome, reply: (outcome: Outcome) => void): void {
+    if (isFailure(outcome) || outcome.seen !== undefined) return reply(outcome);
+    const keyspace = this.#context.keyspaces.get(db)!;
+    const version = versionSeenHere(this.#context, keyspace, slot, key) ?? keyspace.lastFlush.seen;
     // What all owners have need not be remembered.
-    const isAgreed = version !== undefined && version.expiryStamp <= keyspace!.agreement.upTo;
-    return { ...outcome, seen: { version: isAgreed ? undefined : version } };
+    const isAgreed = version !== undefined && version.expiryStamp <= keyspace.agreement.upTo;
+    if (isAgreed || version?.fields === undefined)
+      return reply({ ...outcome, seen: { version: isAgreed ? undefined : version } });
+    if (!this.#understands(to, version)) return reply(outcome);
+    const { copies } = this.#coordinator.writes;
+    const confirm = (): void => reply({ ...outcome, seen: { version: copies.confirm(keyspace, slot, version) } });
+    // A string that has hidden the fields may have expired since the read. Its value is valid only during this call.
+    if (outcome.status === 'read' && outcome.found !== undefined && outcome.found.type === undefined) confirm();
+    else copies.whenAnswered(keyspace, slot, confirm);
+  }
+
+  /** Whether the peer can read what a session has seen. */
+  #understands(peer: Peer, seen: SeenVersion | undefined): boolean {
+    return this.#context.supports(peer, seen?.fields === undefined ? 'sessions' : 'fields');
   }
 
   #decline(from: Peer, id: number, declined: Declined): void {
@@ -255,7 +274,7 @@ export class Forwarder {
     if (pending.epoch !== this.#context.epoch) return this.#restart(pending, id);
     const { keyspace, operation } = pending;
     const replicas = keyspace.placement.replicasOf(operation.slot);
-    const { self, epoch, supports } = this.#context;
+    const { self, epoch } = this.#context;
     const nowMs = this.#context.clock.monotonicMs();
     pending.lastSentMs = nowMs;
     const candidates = candidatesFor(keyspace, operation);
@@ -264,7 +283,7 @@ export class Forwarder {
       pending.tried |= 1 << index;
       const candidate = candidates[index]!;
       if (candidate.isSelf) return this.#runHere(pending, id);
-      const isForSession = operation.session !== undefined && supports(candidate, 'sessions');
+      const isForSession = operation.session !== undefined && this.#understands(candidate, operation.session.atLeast);
       const message = this.#messages.encodeForward(id, self, epoch, operation, isForSession);
       if (this.#context.send(candidate, message)) {
         pending.coordinator = candidate;

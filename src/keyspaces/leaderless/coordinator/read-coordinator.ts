@@ -17,7 +17,7 @@ import type { Keyspace } from '../keyspace/keyspace.ts';
 import { applyForReader, firstOperationId, type ReplicationContext } from '../keyspace/replication-context.ts';
 import { isBetterToAsk } from './best-to-ask.ts';
 import { FieldComparisons, type OtherFields, summaryOf } from './field-comparisons.ts';
-import { noteFields, readFields } from './field-reads.ts';
+import { noteFields, readFields, sessionOfFields } from './field-reads.ts';
 import { type ClientRead, JoinedReads } from './joined-reads.ts';
 import {
   beginQuorum,
@@ -347,7 +347,8 @@ export class ReadCoordinator {
     const { here, request, otherFields } = read;
     const { keyspace, slot, key } = here;
     // From now on the session relies on this node, so this node needs all that the session has seen.
-    const wanted = request.session === undefined ? request.fields : 'all';
+    const session = sessionOfFields(this.#context, read);
+    const wanted = session === undefined ? request.fields : 'all';
     const done: ReadContinuation = ofFields => {
       // The named fields, or the expiry, have taken all that this node had. Whether the key exists then depends on the rest.
       const isInDoubt = ofFields.status === 'found' && wanted !== 'all' && keyspace.placement.isHeldHere(slot);
@@ -356,7 +357,7 @@ export class ReadCoordinator {
     };
     this.comparisons.find(keyspace, key, wanted, otherFields, fieldKeys => {
       if (typeof fieldKeys === 'string') return this.#readAgain(read, fieldKeys);
-      readFields(this.#context, { ...read, done }, result, fieldKeys, (field, purpose, next) =>
+      readFields({ ...read, done }, session, result, fieldKeys, (field, purpose, next) =>
         this.read(keyspace, field, purpose, next),
       );
     });

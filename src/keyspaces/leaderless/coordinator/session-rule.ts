@@ -1,5 +1,6 @@
 import { type ActorIndex, nodeOfActor } from '../../../clock/actors.ts';
-import { holdsAtLeast, type SeenVersion, seenIn } from '../../../store/seen-version.ts';
+import { holdsAtLeast, type SeenFields, seenIn } from '../../../store/seen-version.ts';
+import { isSameDigest } from '../../fields/field-buckets.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { type KeyRead, OwnCopy, type PendingRead } from './pending-read.ts';
@@ -8,6 +9,14 @@ import { hasAnswered, isComplete, type Owner } from './read-quorum.ts';
 /**
  * When a read may answer a client's session, which must never see anything older than before (invariant 7). Either this
  * node's store has what the session has seen, or the processes on which it has seen that have answered.
+ *
+ * A collection has no version that could be compared. This node has all the fields that the session has seen
+ *
+ * - if its records have the same digest;
+ * - if it merges those of the process that has answered the session;
+ * - if they were shared (`SecondCopies`), and it merges those of all owners but one;
+ * - if it merges those of all owners, and no former owner may have more. What is missing then was lost with a node's
+ *   memory or disk, and waiting would not bring it back.
  */
 export class SessionRule {
   readonly #context: ReplicationContext;
@@ -25,16 +34,22 @@ export class SessionRule {
     const { store, collections } = keyspace;
     const here = new OwnCopy(this.#context, keyspace, request);
     const held = seenIn(store, here.ref);
-    const isHeld = holdsAtLeast(store, actors, held, atLeast, clock.wallMs());
-    if (!collections.has(here.slot, here.key) || atLeast.stamp <= store.flushedUpTo) return isHeld;
-    const hasRecord = held !== undefined && isHeld;
-    return (hasRecord && here.hasString) || this.#hasFieldsSeen(here, atLeast, hasRecord);
+    const { fields } = atLeast;
+    // A live string hides all fields.
+    if (fields === undefined || here.hasString) return holdsAtLeast(store, actors, held, atLeast, clock.wallMs());
+    if (atLeast.stamp <= store.flushedUpTo) return true;
+    if (fields.digest === undefined) return false;
+    return (
+      atLeast.actor === self || isSameDigest(fields.digest, collections.records.index?.tallyOf(here.key)?.digestOfAll)
+    );
   }
 
   /** The process whose answer the read lacks; undefined if the session may be answered. */
   awaitedBy(read: PendingRead): ActorIndex | undefined {
     if (this.isMetHere(read.here.keyspace, read.request)) return undefined;
     const { atLeast, holders } = read.request.session!;
+    if (atLeast?.fields !== undefined)
+      return this.#haveFields(read, atLeast.actor, atLeast.fields) ? undefined : atLeast.actor;
     // The process that wrote the version has kept it, or something newer. If it holds nothing, the key was deleted, and
     // the tombstone was collected since.
     if (atLeast !== undefined) return this.#hasAnswered(read, atLeast.actor) ? undefined : atLeast.actor;
@@ -53,22 +68,23 @@ export class SessionRule {
   /** For the client: why the read cannot answer. */
   reasonOf(read: PendingRead): string {
     const node = nodeOfActor(this.#context.actors.nameOf(this.awaitedBy(read)!));
-    return read.request.session!.atLeast === undefined
+    const { atLeast } = read.request.session!;
+    if (atLeast?.fields !== undefined)
+      return `this session has seen fields of the key on ${node}, and the replicas in reach may lack some`;
+    return atLeast === undefined
       ? `this session may have seen a newer version of the key on ${node}, which does not answer`
       : `this session has seen a newer version of the key: ${node} wrote it, and no replica in reach has it`;
   }
 
-  /**
-   * Only the process that the session has seen them on can tell whether this node lacks fields. If that is dead, a field or
-   * a record that is as new has to do.
-   */
-  #hasFieldsSeen({ keyspace, slot, key }: OwnCopy, seen: SeenVersion, hasRecord: boolean): boolean {
-    const { actors, processes, self } = this.#context;
-    if (seen.actor === self) return true;
-    if (!hasRecord && keyspace.collections.records.index!.tallyOf(key)!.newest < seen.stamp) return false;
-    const actor = actors.nameOf(seen.actor);
-    const owner = keyspace.placement.replicasOf(slot).find(({ name }) => name === nodeOfActor(actor));
-    return seen.stamp <= keyspace.agreement.upTo || owner?.isAwaited !== true || processes.isGone(actor);
+  /** Whether the owners that have answered have, together, all the fields that the session has seen on `actor`. */
+  #haveFields(read: PendingRead, actor: ActorIndex, { digest, isShared }: SeenFields): boolean {
+    const isOfOneOwner = digest !== undefined && this.#ownerOf(read, actor) !== undefined;
+    if (isOfOneOwner && this.#hasAnswered(read, actor)) return true;
+    const { keyspace, slot, hasString } = read.here;
+    const missing = read.quorum.owners.length - witnessesOf(this.#context, read).length;
+    // The deletion of a string that hides the fields here need not have been shared.
+    if (isShared && !hasString) return missing <= 1;
+    return missing === 0 && (isOfOneOwner || !keyspace.mayHaveUnownedRecords.has(slot));
   }
 
   /** Whether exactly this process has answered with all its data. */
@@ -82,4 +98,10 @@ export class SessionRule {
     const node = nodeOfActor(this.#context.actors.nameOf(actor));
     return quorum.owners.find(({ peer }) => peer.name === node);
   }
+}
+
+/** The living processes that have answered the read with all their data, this one included. */
+export function witnessesOf({ actors, processes }: ReplicationContext, { quorum }: PendingRead): readonly ActorIndex[] {
+  const names = quorum.owners.filter(isComplete).flatMap(({ peer }) => processes.actorOf(peer.name) ?? []);
+  return names.map(name => actors.intern(name));
 }

@@ -1,6 +1,7 @@
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
 import { assert } from '../../../lib/assert.ts';
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
+import { isFieldKey } from '../../../lib/field-key.ts';
 import { milliseconds } from '../../../lib/milliseconds.ts';
 import type { ReplicaCount } from '../../../lib/replica-count.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
@@ -27,6 +28,7 @@ import type { WriteQuorum } from '../keyspace/quorum.ts';
 import { firstOperationId, type ReplicationContext } from '../keyspace/replication-context.ts';
 import { decideContested } from './contested-write.ts';
 import { remedyFor } from './remedy.ts';
+import { SecondCopies } from './second-copies.ts';
 
 /** A write that W replicas have not acknowledged yet. */
 interface PendingWrite {
@@ -79,6 +81,7 @@ const DISK_PATIENCE_MS = 5_000;
  * began, the later one wins, whatever the clocks say.
  */
 export class WriteCoordinator {
+  readonly copies: SecondCopies;
   readonly #context: ReplicationContext;
   readonly #hints: Hints;
   readonly #fallbacks: FallbackRequests;
@@ -88,6 +91,7 @@ export class WriteCoordinator {
     this.#context = context;
     this.#hints = hints;
     this.#fallbacks = fallbacks;
+    this.copies = new SecondCopies(context);
     this.#pending = new DeadlineQueue(firstOperationId(context));
   }
 
@@ -183,17 +187,22 @@ export class WriteCoordinator {
     const record = this.#stampHere(keyspace, slot, hash, key, mutation);
     const quorum = keyspace.writeQuorum(slot, need);
     if (keyspace.durability.mayAcknowledge) this.#addOwn(quorum, keyspace, slot);
+    // Sessions have to know whether a second owner has a field, even if the client does not wait for that.
+    const wantsCopy = isFieldKey(key) && keyspace.hasSessions;
     if (quorum.reached) {
-      this.#replicate(keyspace, slot, key, record, 0, 0);
+      const id = wantsCopy ? this.#pending.takeId() : 0;
+      this.#replicate(keyspace, slot, key, record, id, 0);
+      if (wantsCopy) this.copies.expect(id, keyspace, slot, stampOf(record));
       return sink.complete(outcome);
     }
     this.#context.counters.quorumWrites++;
     const fallbacks = this.#fallbacks.missing(keyspace, slot, quorum.need);
-    this.#begin(
+    const id = this.#begin(
       { keyspace, slot, hash, key, mutation, need, outcome, sink, quorum, record, answered: 0, fallbacks },
       0,
       extraMs,
     );
+    if (wantsCopy) this.copies.expect(id, keyspace, slot, stampOf(record));
   }
 
   /** The quorum that is reached if this node and the `holders` hold the version: `need` replicas in each set. */
@@ -246,6 +255,7 @@ export class WriteCoordinator {
   }
 
   onReplicated(from: Peer, message: Replicated): void {
+    this.copies.acknowledged(from, message.id);
     const write = this.#pending.get(message.id);
     if (this.#context.guard.isTooFarAhead(message.stamp)) return;
     this.#context.stamps.observe(message.stamp);
@@ -344,6 +354,7 @@ export class WriteCoordinator {
         this.#sendAgain(write, id);
       }
     });
+    this.copies.tick();
   }
 
   #acknowledge(write: PendingWrite, id: number): void {
@@ -365,7 +376,7 @@ export class WriteCoordinator {
     this.#fallbacks.ask(write, id);
   }
 
-  /** Sends the version and starts waiting for acknowledgements. */
+  /** Sends the version and starts waiting for acknowledgements. @returns the number of the write. */
   #begin(
     begun: Omit<
       PendingWrite,
@@ -382,7 +393,7 @@ export class WriteCoordinator {
     >,
     waitedMs: number,
     extraMs = 0,
-  ): void {
+  ): number {
     const { clock, limits } = this.#context;
     const { keyspace, slot, key, record, answered } = begun;
     const nowMs = clock.monotonicMs();
@@ -406,6 +417,7 @@ export class WriteCoordinator {
     write.sent = this.#replicate(keyspace, slot, key, record, id, answered);
     this.#fallbacks.ask(write, id);
     this.#awaitDisk(write, id);
+    return id;
   }
 
   /** With `durability: sync` this node's own acknowledgement waits for its disk. */
@@ -525,6 +537,8 @@ export class WriteCoordinator {
     const before = stampOf(write.record);
     write.record = this.#stampHere(keyspace, slot, hash, key, mutation);
     assert(stampOf(write.record) > before, 'Cannot restamp: the clock did not rise (invariant 2)');
+    // `copies` has taken the answers to the former stamp.
+    if (isFieldKey(key)) keyspace.unshared.add(slot, stampOf(write.record));
     write.answered = 0;
     write.behind = 0;
     write.overtaken = 0;

@@ -20,6 +20,7 @@ import { LastFlush } from './last-flush.ts';
 import { type OtherReplicaSet, WriteQuorum } from './quorum.ts';
 import { type Merged, SlotMerges } from './slot-merges.ts';
 import { SlotReads } from './slot-reads.ts';
+import { UnsharedSlots } from './unshared-slots.ts';
 
 /** How many collected tombstones are remembered. They take a few MB at most. */
 export const COLLECTED_REMEMBERED = 65_536;
@@ -76,6 +77,7 @@ export class Keyspace {
   readonly reads = new SlotReads();
   /** Up to which stamp the other owners have what this node has. */
   readonly agreement = new Agreement<object>();
+  readonly unshared = new UnsharedSlots(this.agreement);
   /** The versions that lost against concurrent ones. */
   readonly conflicts: ConflictJournal;
   readonly collected = new CollectedTombstones(COLLECTED_REMEMBERED);
@@ -112,6 +114,11 @@ export class Keyspace {
 
   get placement(): Placement {
     return this.#placement;
+  }
+
+  /** Whether sessions remember what they have seen. In a `quorum` keyspace they need not. */
+  get hasSessions(): boolean {
+    return this.policy.policy === 'eventual' && this.policy.session;
   }
 
   /** R and W of the policy as numbers of owners. */

@@ -1,6 +1,7 @@
 import type { ActorIndex, Actors } from '../../../clock/actors.ts';
 import type { ClockGuard } from '../../../clock/clock-guard.ts';
 import type { HybridClock } from '../../../clock/hybrid-clock.ts';
+import { isFieldKey } from '../../../lib/field-key.ts';
 import type { Peer } from '../../../placement/peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { BusFeature } from '../../../ports/outbox.ts';
@@ -137,7 +138,11 @@ export function applyForReader(
     return 'same';
   }
   const outcome = keyspace.storeOf(slot).merge(slot, hash, key, record);
-  if (outcome === 'stored') keyspace.agreement.arrived(record.dot.stamp);
+  if (outcome !== 'stored') return outcome;
+  keyspace.agreement.arrived(record.dot.stamp);
+  // A former owner hands its records over to one owner, and drops them.
+  if (isFieldKey(key) && !keyspace.placement.writersOf(slot).includes(from))
+    keyspace.unshared.add(slot, stampOf(record));
   return outcome;
 }
 

@@ -1,19 +1,21 @@
 import { type ActorIndex, nodeOfActor } from '../../../clock/actors.ts';
 import { NO_STAMP, type Stamp } from '../../../clock/hybrid-clock.ts';
+import { forEachAtOnce } from '../../../lib/at-once.ts';
 import { readerOf } from '../../../lib/byte-reader.ts';
 import type { SessionNeed } from '../../../store/operation.ts';
 import type { RecordRef, RecordStore } from '../../../store/record-store.ts';
-import { holdsAtLeast, isAtLeast, type SeenVersion, seenIn } from '../../../store/seen-version.ts';
+import { holdsAtLeast, type SeenVersion, seenIn } from '../../../store/seen-version.ts';
 import type { SessionMemory } from '../../session-memory.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
+import { joinSeen } from './join-seen.ts';
 import { versionSeenHere } from './seen-here.ts';
 import { SeenVersions } from './seen-versions.ts';
 import type { SessionContext } from './session-context.ts';
 
-/** So many versions fit into 400 bytes. */
+/** So many versions of strings fit into 400 bytes. */
 const MAX_HERE = 12;
-/** At most 12 KB, and only for a session that has come from another node, or whose keys other nodes own. */
+/** At most 12 KB for strings, and only for a session that has come from another node, or whose keys other nodes own. */
 const MAX_ELSEWHERE = 384;
 const MAX_HOLDERS = 16;
 
@@ -53,9 +55,17 @@ export class LeaderlessMemory implements SessionMemory {
   /** What an operation on this key must not miss. */
   needOf(slot: number, hash: number): SessionNeed {
     this.#settleHolders();
-    // Another node may own the slot by now.
-    const atLeast = this.#elsewhere?.get(slot, hash) ?? this.#here.get(slot, hash);
-    return { atLeast, holders: this.#holders, above: this.#context.stamps.last };
+    return { atLeast: this.#versionOf(slot, hash), holders: this.#holders, above: this.#context.stamps.last };
+  }
+
+  /** What the session has seen here matters if another node runs the operation: it may own the slot by now. */
+  #versionOf(slot: number, hash: number): SeenVersion | undefined {
+    const { actors, clock, guard } = this.#context;
+    const [elsewhere, here] = [this.#elsewhere?.get(slot, hash), this.#here.get(slot, hash)];
+    if (here?.fields === undefined) return elsewhere ?? here;
+    if (this.#keyspace.answersAlone(slot) && guard.cannotTimestampReason === undefined) return elsewhere ?? here;
+    const confirmed = this.#tools.copies.confirm(this.#keyspace, slot, here);
+    return elsewhere === undefined ? confirmed : joinSeen(actors, confirmed, elsewhere, clock.wallMs());
   }
 
   /**
@@ -120,6 +130,11 @@ export class LeaderlessMemory implements SessionMemory {
     this.#elsewhere.set(slot, hash, version);
   }
 
+  /** Another node has answered with all the fields of this key that the session has seen here. */
+  handedOn(slot: number, hash: number): void {
+    if (this.#here.get(slot, hash)?.fields !== undefined) this.#here.forget(slot, hash);
+  }
+
   /** This node has everything that the session has seen of this key. */
   caughtUp(slot: number, hash: number): void {
     this.#elsewhere?.forget(slot, hash);
@@ -132,6 +147,7 @@ export class LeaderlessMemory implements SessionMemory {
       this.#settleHolders();
       return this.#holders.every(holder => holder === self);
     }
+    if (seen.fields !== undefined) return false;
     if (!holdsAtLeast(store, actors, seenIn(store, ref), seen, clock.wallMs())) return false;
     this.caughtUp(slot, hash);
     return true;
@@ -155,8 +171,15 @@ export class LeaderlessMemory implements SessionMemory {
       this.#isHeldHere = false;
       this.#forgotten = this.#context.stamps.last;
     }
-    if (this.#forgotten <= this.#keyspace.agreement.upTo) done(this.#part());
-    else this.#tools.agree(this.#keyspace, this.#forgotten, () => done(this.#part()));
+    const end = (): void => this.#awaitCopies(() => done(this.#part()));
+    if (this.#forgotten <= this.#keyspace.agreement.upTo) end();
+    else this.#tools.agree(this.#keyspace, this.#forgotten, end);
+  }
+
+  #awaitCopies(done: () => void): void {
+    const { copies } = this.#tools;
+    const collections = [...this.#here.entries()].filter(({ version }) => version.fields !== undefined);
+    forEachAtOnce(collections, MAX_HERE, ({ slot }, next) => copies.whenAnswered(this.#keyspace, slot, next), done);
   }
 
   #part(): Uint8Array | undefined {
@@ -164,7 +187,11 @@ export class LeaderlessMemory implements SessionMemory {
     const { self } = this.#context;
     this.#settleHolders();
     this.#forgetAgreed();
-    const keys = [...this.#here.entries(), ...(this.#elsewhere?.entries() ?? [])];
+    const here = [...this.#here.entries()].map(key => ({
+      ...key,
+      version: this.#tools.copies.confirm(this.#keyspace, key.slot, key.version),
+    }));
+    const keys = [...here, ...(this.#elsewhere?.entries() ?? [])];
     const isAgreed = !this.#isHeldHere && this.#forgotten <= upTo;
     const holders = isAgreed ? this.#holders : [...new Set([...this.#holders, self])];
     return keys.length + holders.length === 0
@@ -179,8 +206,7 @@ export class LeaderlessMemory implements SessionMemory {
     if (holders.length > 0) this.#holdersKnownAt = stamps.last;
     for (const { slot, hash, version } of keys) {
       const known = this.#elsewhere?.get(slot, hash);
-      if (known === undefined || isAtLeast(actors, version, known, clock.wallMs()))
-        this.noteElsewhere(slot, hash, version);
+      this.noteElsewhere(slot, hash, known === undefined ? version : joinSeen(actors, version, known, clock.wallMs()));
     }
   }
 

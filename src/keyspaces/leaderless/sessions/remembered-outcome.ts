@@ -27,7 +27,10 @@ export class RememberedOutcome implements OutcomeSink {
   #note(elsewhere: { readonly version: SeenVersion | undefined } | undefined): void {
     const { slot, key } = this.#operation;
     const hash = this.#keyspace.store.hashOf(key);
-    if (elsewhere !== undefined) return this.#memory.noteElsewhere(slot, hash, elsewhere.version);
+    if (elsewhere !== undefined) {
+      this.#memory.handedOn(slot, hash);
+      return this.#memory.noteElsewhere(slot, hash, elsewhere.version);
+    }
     // A node of an earlier version does not say what it has answered.
     if (!this.#keyspace.placement.isHeldHere(slot)) return;
     // The store of a replica has what it answered, or something newer.

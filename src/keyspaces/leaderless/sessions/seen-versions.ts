@@ -1,7 +1,7 @@
 import type { ActorIndex } from '../../../clock/actors.ts';
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
 import { NO_STAMP } from '../../../clock/hybrid-clock.ts';
-import type { SeenVersion } from '../../../store/seen-version.ts';
+import type { SeenFields, SeenVersion } from '../../../store/seen-version.ts';
 
 /** Each entry has three numbers: its key, a stamp, and what belongs to it. */
 const NUMBERS = 3;
@@ -19,6 +19,8 @@ export class SeenVersions {
   #numbers = new Float64Array(LEAST_CAPACITY * NUMBERS);
   #size = 0;
   #hasExpiries = false;
+  /** For the entries of collections, by their keys. */
+  #fields: Map<number, SeenFields> | undefined;
 
   get size(): number {
     return this.#size;
@@ -35,8 +37,10 @@ export class SeenVersions {
   }
 
   /** Remembers this version instead of the one before. */
-  set(slot: number, hash: number, { stamp, actor, expiryStamp, goneAtMs }: SeenVersion): void {
+  set(slot: number, hash: number, { stamp, actor, expiryStamp, goneAtMs, fields }: SeenVersion): void {
     const key = keyOf(slot, hash);
+    if (fields === undefined) this.#fields?.delete(key);
+    else this.#fields = (this.#fields ?? new Map()).set(key, fields);
     const isTombstone = goneAtMs === 0;
     this.#put(key, hash, stamp, actor * 2 + (isTombstone ? 1 : 0));
     if (!isTombstone && (goneAtMs !== Number.POSITIVE_INFINITY || expiryStamp !== stamp)) {
@@ -49,6 +53,7 @@ export class SeenVersions {
   setValue(slot: number, hash: number, stamp: Stamp, actor: ActorIndex): void {
     const key = keyOf(slot, hash);
     this.#put(key, hash, stamp, actor * 2);
+    this.#fields?.delete(key);
     if (this.#hasExpiries) this.#forget(key + EXPIRY, hash);
   }
 
@@ -67,6 +72,7 @@ export class SeenVersions {
     this.#numbers.fill(0);
     this.#size = 0;
     this.#hasExpiries = false;
+    this.#fields = undefined;
   }
 
   *entries(): IterableIterator<{ readonly slot: number; readonly hash: number; readonly version: SeenVersion }> {
@@ -91,6 +97,8 @@ export class SeenVersions {
     const actor = Math.floor(rest / 2);
     if (rest % 2 === 1) return { stamp, actor, expiryStamp: stamp, goneAtMs: 0 };
     const key = this.#numbers[at]! - 1;
+    const fields = this.#fields?.get(key);
+    if (fields !== undefined) return { stamp, actor, expiryStamp: stamp, goneAtMs: Number.POSITIVE_INFINITY, fields };
     const expiry = this.#hasExpiries ? this.#locate(key + EXPIRY, Math.floor(key / SLOTS)) : -1;
     const expiryStamp = this.#numbers[expiry + 1]!;
     if (expiry < 0 || expiryStamp === NO_STAMP)

@@ -1,9 +1,11 @@
 import type { Actors } from '../../../clock/actors.ts';
 import { MalformedMessageError } from '../../../lib/byte-reader.ts';
+import { isFieldKey } from '../../../lib/field-key.ts';
 import type { Peer } from '../../../placement/peer.ts';
 import type { Disk, DiskEntry, DiskFailure } from '../../../ports/disk.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import { DiskTable } from '../../../store/disk-tables.ts';
+import { stampOf } from '../../../store/versions.ts';
 import { RecordCodec } from '../../../wire/record-codec.ts';
 import type { Recovered } from '../../engine.ts';
 import { RecordReader, RecordTable, type RecordTableNumber } from '../../record-table.ts';
@@ -139,6 +141,8 @@ export class Recovery {
     const record = this.#reader.recordToStore(found.bytes, found.valueAt, found.end);
     this.#observe(record.dot.stamp, record.expiry?.dot.stamp);
     keyspace.store.merge(slot, keyspace.store.hashOf(key), key, record);
+    // The former process may not have brought it to another owner.
+    if (isFieldKey(key)) keyspace.unshared.add(slot, stampOf(record));
     this.#records++;
   }
 

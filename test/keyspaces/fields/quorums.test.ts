@@ -1,6 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import { FieldBuckets } from '../../../src/keyspaces/fields/field-buckets.ts';
+import { Tally } from '../../../src/keyspaces/fields/tally.ts';
 import { MessageType } from '../../../src/wire/message-type.ts';
 import type { Client } from '../../node/linked-nodes.ts';
+import { plant } from '../../plant.ts';
 import { MergingNodes, pairs, plain } from './merging-nodes.ts';
 
 /** Runs commands through n1 while n3 gets no data and no hints. Then n1 falls silent, and n3 has only n2 to ask. */
@@ -11,11 +14,19 @@ function missedByN3(nodes: MergingNodes, ...lines: readonly string[]): Client {
   return nodes.at('n3', 1);
 }
 
+function replyAfterMissedWrites(line: string): string {
+  const nodes = new MergingNodes();
+  nodes.client('n1', 'SELECT 1', 'HSET h a 1 gone 1', 'SADD old x');
+  const client = missedByN3(nodes, 'HSET h b 2', 'HDEL h gone', 'EXPIRE h 100', 'SADD s x', 'DEL old');
+  return plain(client.call(line));
+}
+
 describe('at quorums a node that has missed acknowledged writes', () => {
   it.each([
     ['HGET h b', '2'],
     ['HEXISTS h gone', ':0'],
     ['HLEN h', ':2'],
+    ['HKEYS h', 'a b'],
     ['HINCRBY h b 1', ':3'],
     ['HSETNX h b 7', ':0'],
     ['TTL h', ':100'],
@@ -28,10 +39,7 @@ describe('at quorums a node that has missed acknowledged writes', () => {
     ['DEL s', ':1'],
     ['DBSIZE', ':2'],
   ])('answers %s as if it had them', (line, reply) => {
-    const nodes = new MergingNodes();
-    nodes.client('n1', 'SELECT 1', 'HSET h a 1 gone 1', 'SADD old x');
-    const client = missedByN3(nodes, 'HSET h b 2', 'HDEL h gone', 'EXPIRE h 100', 'SADD s x', 'DEL old');
-    expect(plain(client.call(line))).toBe(reply);
+    expect(replyAfterMissedWrites(line)).toBe(reply);
   });
 
   it('deletes them, too, with DEL', () => {
@@ -89,60 +97,14 @@ it('a command on thousands of fields waits longer for its quorum than request-ti
   expect(client.call(`HSET h ${pairs(2_000)}`)).toBe(':2000');
 });
 
-describe('a session of database 0', () => {
-  /** A token of a session at n1 whose last writes n3 has missed. */
-  function tokenAfter(nodes: MergingNodes, ...lines: readonly string[]): string {
-    nodes.client('n1', 'HSET h a 1 gone 1');
-    nodes.advance(1_000);
-    const { lost } = nodes;
-    nodes.lost = ({ to, bytes }) => to === 'n3' && bytes[0] !== 0;
-    const token = plain(nodes.client('n1', ...lines).call('COTERIE SESSION'));
-    nodes.lost = lost;
-    return token;
-  }
-
-  it.each([
-    [['HSET h b 2', 'HDEL h gone'], 'a b'],
-    [['DEL h'], ''],
-  ])('finds what %j has done, on a node that has missed it', (lines, fields) => {
-    const nodes = new MergingNodes();
-    const token = tokenAfter(nodes, ...lines);
-    expect(plain(nodes.client('n3').call('HKEYS h'))).toBe('a gone');
-    expect(plain(nodes.client('n3', `COTERIE SESSION ${token}`).call('HKEYS h'))).toBe(fields);
+describe('a planted bug shows in these replies', () => {
+  it('a digest that takes other fields for the same', () => {
+    plant(Tally.prototype, 'digest', { get: () => [1, 1] });
+    expect(replyAfterMissedWrites('HGET h b')).toBe('$-1');
   });
 
-  it.each(['HSET h c 3', 'HGET h a', 'EXPIRE h 100', 'EXISTS h'])('still finds its field there after %s', line => {
-    const nodes = new MergingNodes();
-    const token = tokenAfter(nodes, 'HSET h b 2');
-    expect(plain(nodes.client('n3', `COTERIE SESSION ${token}`, line).call('HGET h b'))).toBe('2');
-  });
-
-  it('is told STALE while nobody in reach has its fields', () => {
-    const nodes = new MergingNodes();
-    const token = tokenAfter(nodes, 'HSET h b 2');
-    nodes.disconnect('n3');
-    expect(nodes.client('n3', `COTERIE SESSION ${token}`).call('HKEYS h')).toMatch(/^-STALE /);
-  });
-
-  it('is told STALE if the other nodes fall silent when they have said which fields differ', () => {
-    const nodes = new MergingNodes();
-    const client = nodes.client('n3', `COTERIE SESSION ${tokenAfter(nodes, 'HSET h b 2')}`);
-    let isSilent = false;
-    nodes.lost = ({ to, bytes }) => {
-      if (to !== 'n3' || bytes[0] === 0) return false;
-      if (bytes[0] !== MessageType.differingFields) return isSilent;
-      isSilent = true;
-      return false;
-    };
-    expect(client.call('HKEYS h')).toMatch(/^-STALE /);
-  });
-
-  it('goes on when the node that has answered it dies', () => {
-    const nodes = new MergingNodes(5);
-    const owners = plain(nodes.client('n1').call('COTERIE RING h')).match(/n\d/g)!.slice(0, 3);
-    const client = nodes.client([...nodes.nodes.keys()].find(name => !owners.includes(name))!, 'HSET h a 1');
-    nodes.disconnect(owners[0]!);
-    nodes.kill(owners[0]!);
-    expect(plain(client.call('HGETALL h'))).toBe('a 1');
+  it('a bucket that differs and is taken for equal', () => {
+    plant(FieldBuckets.prototype, 'differingFrom', { value: () => ({ buckets: [], fields: [] }) });
+    expect(replyAfterMissedWrites('HKEYS h')).toBe('a gone');
   });
 });

@@ -1,0 +1,107 @@
+import type { Stamp } from '../../../clock/hybrid-clock.ts';
+import { SLOT_COUNT } from '../../../lib/slots.ts';
+import type { Peer } from '../../../placement/peer.ts';
+import type { SeenVersion } from '../../../store/seen-version.ts';
+import type { Keyspace } from '../keyspace/keyspace.ts';
+import type { WriteQuorum } from '../keyspace/quorum.ts';
+import type { ReplicationContext } from '../keyspace/replication-context.ts';
+
+/** A write of a field that no second owner has acknowledged yet. */
+interface AwaitedCopy {
+  readonly keyspace: Keyspace;
+  readonly slot: number;
+  readonly stamp: Stamp;
+  readonly startedMs: number;
+  readonly writers: readonly Peer[];
+  readonly quorum: WriteQuorum;
+  /** Called when it is acknowledged or given up. */
+  readonly waiting: (() => void)[];
+}
+
+/** The awaited writes of one slot, oldest first. */
+interface OfSlot {
+  readonly copies: Set<AwaitedCopy>;
+  readonly latest: AwaitedCopy;
+}
+
+/**
+ * Finds out whether the fields that this node writes have reached a second owner. They are *shared* then: the other owners
+ * together have them, whichever one is lost, also while the ring changes (invariant 4 with W = 2). A session that has seen
+ * only shared fields can go on without this node (`SessionRule`).
+ *
+ * A field that another owner has sent is shared from the start. Nothing is sent again from here: a write without an answer
+ * goes to `Keyspace.unshared`, and hints or anti-entropy bring it to the others.
+ */
+export class SecondCopies {
+  readonly #context: ReplicationContext;
+  /** By the numbers of the writes, oldest first. */
+  readonly #awaited = new Map<number, AwaitedCopy>();
+  /** By `idOf`. */
+  readonly #slots = new Map<number, OfSlot>();
+
+  constructor(context: ReplicationContext) {
+    this.#context = context;
+  }
+
+  /** This node has stored a write, and sent it to the other writers with this number. */
+  expect(id: number, keyspace: Keyspace, slot: number, stamp: Stamp): void {
+    const { clock, here } = this.#context;
+    const writers = keyspace.placement.writersOf(slot);
+    const quorum = keyspace.writeQuorum(slot, 2);
+    if (writers.includes(here)) quorum.add(writers.indexOf(here), false);
+    if (quorum.reached) return;
+    const reachable = writers.reduce((bits, peer, i) => (peer.reachable ? bits | (1 << i) : bits), 0);
+    if (!quorum.wouldSuffice(reachable)) return keyspace.unshared.add(slot, stamp);
+    const copy: AwaitedCopy = { keyspace, slot, stamp, startedMs: clock.monotonicMs(), writers, quorum, waiting: [] };
+    this.#awaited.set(id, copy);
+    const copies = this.#slots.get(idOf(keyspace, slot))?.copies ?? new Set();
+    this.#slots.set(idOf(keyspace, slot), { copies: copies.add(copy), latest: copy });
+  }
+
+  /** The peer holds the write with this number, or a newer version. */
+  acknowledged(from: Peer, id: number): void {
+    const copy = this.#awaited.size === 0 ? undefined : this.#awaited.get(id);
+    if (copy === undefined || !copy.writers.includes(from)) return;
+    copy.quorum.add(copy.writers.indexOf(from), false);
+    if (copy.quorum.reached) this.#end(id, copy);
+  }
+
+  /** Calls back when the slot's latest write is shared or given up. Replicas answer in order, so the others mostly are, too. */
+  whenAnswered(keyspace: Keyspace, slot: number, done: () => void): void {
+    const ofSlot = this.#slots.get(idOf(keyspace, slot));
+    if (ofSlot?.copies.has(ofSlot.latest)) ofSlot.latest.waiting.push(done);
+    else done();
+  }
+
+  /** A version that a session has seen on this node. If it is one of fields, it now says whether they are shared. */
+  confirm(keyspace: Keyspace, slot: number, seen: SeenVersion): SeenVersion {
+    if (seen.fields === undefined) return seen;
+    const [oldest] = this.#slots.get(idOf(keyspace, slot))?.copies ?? [];
+    const isShared = (oldest === undefined || oldest.stamp > seen.stamp) && !keyspace.unshared.has(slot);
+    return { ...seen, fields: { ...seen.fields, isShared } };
+  }
+
+  /** Gives up writes after half of `request-timeout`: a node that has forwarded a command still waits then. */
+  tick(): void {
+    const { clock, limits } = this.#context;
+    const overdueMs = clock.monotonicMs() - limits.requestTimeoutMs / 2;
+    for (const [id, copy] of this.#awaited) {
+      if (copy.startedMs > overdueMs) return;
+      copy.keyspace.unshared.add(copy.slot, copy.stamp);
+      this.#end(id, copy);
+    }
+  }
+
+  #end(id: number, copy: AwaitedCopy): void {
+    this.#awaited.delete(id);
+    const slotId = idOf(copy.keyspace, copy.slot);
+    const { copies } = this.#slots.get(slotId)!;
+    copies.delete(copy);
+    if (copies.size === 0) this.#slots.delete(slotId);
+    for (const done of copy.waiting) done();
+  }
+}
+
+function idOf({ db }: Keyspace, slot: number): number {
+  return db * SLOT_COUNT + slot;
+}

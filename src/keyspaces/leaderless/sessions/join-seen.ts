@@ -1,0 +1,20 @@
+import type { Actors } from '../../../clock/actors.ts';
+import { isAtLeast, type SeenVersion } from '../../../store/seen-version.ts';
+import { isSameDigest } from '../../fields/field-buckets.ts';
+
+/**
+ * One version for a session that has seen two of a key. Of two strings that is the later one. But two replicas may each
+ * have fields that the other lacks, and then no digest and no process stands for both.
+ */
+export function joinSeen(actors: Actors, a: SeenVersion, b: SeenVersion, wallMs: number): SeenVersion {
+  const [later, earlier] = isAtLeast(actors, a, b, wallMs) ? [a, b] : [b, a];
+  // A live string hides all fields.
+  if (later.fields === undefined && (earlier.fields === undefined || later.goneAtMs > wallMs)) return later;
+  const [digest, earlierDigest] = [later.fields?.digest, earlier.fields?.digest];
+  const hasGrown = later.actor === earlier.actor && later.stamp > earlier.stamp;
+  if (digest !== undefined && earlierDigest !== undefined && (hasGrown || isSameDigest(digest, earlierDigest)))
+    return later;
+  const stamp = Math.max(a.expiryStamp, b.expiryStamp);
+  const fields = { digest: undefined, isShared: a.fields?.isShared === true && b.fields?.isShared === true };
+  return { stamp, actor: later.actor, expiryStamp: stamp, goneAtMs: Number.POSITIVE_INFINITY, fields };
+}
