@@ -43,6 +43,8 @@ export interface Field {
   readonly removals: FieldOperation[];
   /** What began up to this time may have been lost with the only node that had it. */
   lostUpToMs: number;
+  /** The same for sessions, which are told `STALE` while that node is down and still a member. */
+  givenUpToMs: number;
 }
 
 /** A key of the workload, with all that clients have done to it. */
@@ -53,8 +55,6 @@ export class Collection {
   readonly operations: FieldOperation[] = [];
   /** The operations that may take any field. */
   readonly removals: FieldOperation[] = [];
-  /** A session may miss what began up to this time, because the node that answered it could not be asked. */
-  unaskedUpToMs = 0;
 
   constructor(key: SimKey, type: MergingType) {
     this.key = key;
@@ -65,7 +65,7 @@ export class Collection {
     let field = this.fields.get(name);
     if (field === undefined) {
       const record = this.recordOf(nameOf(this.type, Buffer.from(name)), name);
-      field = { name, collection: this, record, writes: [], removals: [], lostUpToMs: 0 };
+      field = { name, collection: this, record, writes: [], removals: [], lostUpToMs: 0, givenUpToMs: 0 };
       this.fields.set(name, field);
     }
     return field;

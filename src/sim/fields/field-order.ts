@@ -13,8 +13,13 @@ import {
 /** The fields of a collection with their values or scores. Members of a set have the empty string. */
 export type Contents = ReadonlyMap<string, string>;
 
-/** What a session knows: for each of its connections, the acknowledged operations that began there up to this time. */
-type Session = Map<string, number>;
+/** What a session knows. */
+interface Session {
+  /** For each of its connections: the acknowledged operations that began there up to this time. */
+  readonly upToMs: Map<string, number>;
+  /** The write of each field that it has found last, and when it was first told of it. */
+  readonly found: Map<Field, { readonly write: FieldOperation; readonly atMs: number }>;
+}
 
 /** A look at a collection: a client's read, or the final state of the replicas. */
 interface Look {
@@ -31,13 +36,13 @@ interface Look {
  *
  * |                     | with overlapping quorums               | otherwise                                       |
  * | ------------------- | -------------------------------------- | ----------------------------------------------- |
- * | a read must know    | all that was acknowledged before it    | what its session has written, unless it is lost |
+ * | a read must know    | all that was acknowledged before it    | what its session wrote or read, unless lost     |
  * | the end must know   | all that was acknowledged              | the same, unless it is lost                     |
  * | a precedes b        | a was acknowledged before b began      | the same, and b has seen a, or is 5 s later     |
  *
  * **Why correct code cannot trip it.** For quorums `QuorumOrder` has the argument: each field is a record like a key.
  * Elsewhere a write or a flush wins by its stamp, and clocks differ by less than 5 s. A deletion takes only what its
- * node has, however late it is. It has seen what its session wrote, and the only write of a field that it reports as
+ * node has, however late it is. It has seen what its session knows, and the only write of a field that it reports as
  * removed. An operation without an acknowledgement precedes nothing, and nobody must know it.
  */
 export class FieldOrder {
@@ -55,16 +60,17 @@ export class FieldOrder {
 
   /** Replies on a connection come in the order of the requests. */
   acknowledged({ connection, startMs }: FieldOperation): void {
-    this.#sessions.set(connection, (this.#sessions.get(connection) ?? new Map()).set(connection, startMs));
+    if (!this.#sessions.has(connection)) this.#sessions.set(connection, copyOf(undefined));
+    this.#sessions.get(connection)!.upToMs.set(connection, startMs);
   }
 
   /** @param token with the number of its client: two clients can have equal ones. */
   tokenMade(connection: string, token: string): void {
-    this.#sessions.set(token, new Map(this.#sessions.get(connection)));
+    this.#sessions.set(token, copyOf(this.#sessions.get(connection)));
   }
 
   tokenTaken(connection: string, token: string): void {
-    this.#sessions.set(connection, new Map(this.#sessions.get(token)));
+    this.#sessions.set(connection, copyOf(this.#sessions.get(token)));
   }
 
   checkRead(collection: Collection, read: FieldOperation, found: Contents): void {
@@ -100,11 +106,17 @@ export class FieldOrder {
   #checkValue(look: Look, field: Field, value: string): void {
     const writes = field.writes.filter(({ number }) => look.collection.type === 'set' || String(number) === value);
     if (writes.length === 0) return this.#fail(look, field, 'invented-value', `is ${value}, which nobody wrote there`);
+    if (look.read !== undefined && writes.length === 1) this.#noteFound(look.read, field, writes[0]!);
     const successors = writes.map(write => this.#successorOf(look, field, write));
     if (successors.includes(undefined)) return;
     const successor = successors.at(-1)!;
     const kind = successor.command === 'write' ? 'lost-write' : 'come-back';
     this.#fail(look, field, kind, `is still ${value || 'there'} after ${describeOperation(successor)}`);
+  }
+
+  #noteFound(read: FieldOperation, field: Field, write: FieldOperation): void {
+    const { found } = this.#sessions.get(read.connection)!;
+    if (found.get(field)?.write !== write) found.set(field, { write, atMs: read.acknowledgedMs });
   }
 
   /** All amounts are positive. A flush may also take later additions, if they continue those that it has deleted. */
@@ -148,11 +160,14 @@ export class FieldOrder {
   }
 
   /** Sessions promise nothing of flushes and additions that another node has run (`docs/sessions.md`). */
-  #isInSession(field: Field, earlier: FieldOperation, { connection }: FieldOperation): boolean {
+  #isInSession(field: Field, earlier: FieldOperation, later: FieldOperation): boolean {
     const { command, startMs } = earlier;
     if (!this.#hasSessions || command === 'flush' || command === 'add') return false;
-    if (startMs <= Math.max(field.lostUpToMs, field.collection.unaskedUpToMs)) return false;
-    return startMs <= (this.#sessions.get(connection)?.get(earlier.connection) ?? 0);
+    const session = this.#sessions.get(later.connection);
+    if (session === undefined || startMs <= field.givenUpToMs) return false;
+    const found = session.found.get(field);
+    const wasFound = found?.write === earlier && found.atMs <= later.startMs;
+    return wasFound || startMs <= (session.upToMs.get(earlier.connection) ?? 0);
   }
 
   #fail({ read, collection }: Look, { record }: Field, kind: ViolationKind, what: string): void {
@@ -162,6 +177,10 @@ export class FieldOrder {
     const isOrder = read !== undefined && (kind === 'lost-write' || kind === 'come-back');
     this.#report({ kind: isOrder ? ofRead : kind, what: `${record.name} in db ${db} ${what}, ${where}`, key: record });
   }
+}
+
+function copyOf(session: Session | undefined): Session {
+  return { upToMs: new Map(session?.upToMs), found: new Map(session?.found) };
 }
 
 function hasRemovedAll({ fields, reply }: FieldOperation): boolean {

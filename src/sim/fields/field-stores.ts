@@ -10,7 +10,7 @@ import { heldByReplicas, type SimKey } from '../stored-key.ts';
 import { storedKeyspace } from '../stored-keyspace.ts';
 import type { ViolationKind } from '../violation.ts';
 import type { VirtualWorld } from '../virtual-world.ts';
-import type { Collection } from './field-history.ts';
+import type { Collection, Field } from './field-history.ts';
 import type { Contents } from './field-order.ts';
 
 /** The time in which expired fields must be deleted: the longest short expiry, and some attempts. */
@@ -23,12 +23,18 @@ interface LiveRecord {
   readonly writtenMs: number;
 }
 
+/** A version of a field that only the process on this machine had when it ended. */
+interface Loss {
+  readonly field: Field;
+  readonly index: number;
+  readonly atMs: number;
+}
+
 /** The checks of collections that look into the stores. They go through the records, and do not trust the index. */
 export class FieldStores {
   readonly #world: VirtualWorld;
   readonly #collections: readonly Collection[];
-  /** The processes that owned each collection at the last look. */
-  readonly #views = new Map<Collection, string>();
+  #awaitedLosses: Loss[] = [];
   /** The number of records with a value that were inspected. */
   recordsSeen = 0;
 
@@ -55,31 +61,22 @@ export class FieldStores {
       const knowsFlush = (other: SimProcess): boolean => flushOf(other, db) >= flushOf(process, db);
       const isAllLost = isRemoved || (isDurable ? isDiskGone : !others.some(knowsFlush));
       for (const field of collection.fields.values()) {
-        if (isAllLost || (!isDurable && isOnlyAt(process, others, field.record))) field.lostUpToMs = time.nowMs;
+        if (!isAllLost && (isDurable || !isOnlyAt(process, others, field.record))) continue;
+        field.lostUpToMs = time.nowMs;
+        if (policyOf(db).policy === 'eventual') this.#awaitedLosses.push({ field, index, atMs: time.nowMs });
+        else field.givenUpToMs = time.nowMs;
       }
     }
   }
 
-  /**
-   * In an `eventual` keyspace a session relies on the process that has answered it (`docs/sessions.md`). Notes when that
-   * may be one that has ended, is no owner any more, or is taken for dead by another owner.
-   */
-  lookAtOwners(collection: Collection): void {
-    const { db, slot } = collection.key;
-    if (policyOf(db).policy !== 'eventual') return;
-    const owners = this.#ownersOf(collection);
-    const awaited = owners.map(({ node }) =>
-      storedKeyspace(node, db)!
-        .placement.replicasOf(slot)
-        .flatMap(peer => (peer.isSelf || peer.isAwaited ? peer.name : [])),
-    );
-    const view = String(owners.map(({ node }) => node.actor));
-    const agree = awaited.every(
-      names => names.length === owners.length && owners.every(({ name }) => names.includes(name)),
-    );
-    if (!agree || owners.length !== policyOf(db).replicas || view !== this.#views.get(collection))
-      collection.unaskedUpToMs = this.#world.time.nowMs;
-    this.#views.set(collection, view);
+  /** Sessions wait for what was lost with a node until it runs again, or is removed (`docs/sessions.md`). */
+  giveUpLosses(): void {
+    const { machines } = this.#world;
+    const isDown = ({ index }: Loss): boolean =>
+      machines.at(index) === undefined && machines.intendedMembers().includes(index);
+    for (const { field, atMs } of this.#awaitedLosses.filter(loss => !isDown(loss)))
+      field.givenUpToMs = Math.max(field.givenUpToMs, atMs);
+    this.#awaitedLosses = this.#awaitedLosses.filter(isDown);
   }
 
   /** What the replicas of a collection hold, which are equal now. Checks that no other node has any of it. */

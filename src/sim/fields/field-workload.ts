@@ -68,7 +68,7 @@ export class FieldWorkload implements ReportedWorkload, Checker {
   }
 
   lookAround(): void {
-    for (const collection of this.#collections) this.#stores.lookAtOwners(collection);
+    this.#stores.giveUpLosses();
   }
 
   processEnded(process: SimProcess, diskLost: boolean): void {
@@ -124,7 +124,7 @@ export class FieldWorkload implements ReportedWorkload, Checker {
     operation.acknowledgedMs = this.#world.time.nowMs;
     const order = this.#orders.get(db)!;
     order.acknowledged(operation);
-    this.#stores.lookAtOwners(collection);
+    this.#stores.giveUpLosses();
     if (operation.command === 'write') this.#acknowledged.set(db, (this.#acknowledged.get(db) ?? 0) + 1);
     if (operation.command !== 'read') return;
     this.#counts.answersChecked++;
