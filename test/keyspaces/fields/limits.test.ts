@@ -1,19 +1,30 @@
 import { describe, expect, it } from 'vitest';
+import { CollectionCache } from '../../../src/keyspaces/fields/collection-cache.ts';
+import { plant } from '../../plant.ts';
 import { EVENTUAL, MIRROR } from '../leaderless/test-network.ts';
 import { MergingNodes, pairs } from './merging-nodes.ts';
 
 const SELECT_3 = 'needs a strong keyspace, which has one order of all commands: SELECT 3';
 
+/** The replies to commands on a hash that has room for one more field. */
+function repliesAtLimit(): readonly string[] {
+  const client = new MergingNodes(1).client('n1', `HSET h ${pairs(9_999)}`);
+  return ['HSET h a 1 b 2', 'HLEN h', 'HSET h a 1', 'HSET h a 2', 'HLEN h'].map(line => client.call(line));
+}
+
 describe('a keyspace whose replicas merge', () => {
   it('takes 10,000 fields, and no further one', () => {
-    const client = new MergingNodes(1).client('n1', `HSET h ${pairs(9_999)}`);
-    expect(client.call('HSET h a 1 b 2')).toBe(`-ERR a collection of more than 10000 elements ${SELECT_3}`);
-    expect(['HLEN h', 'HSET h a 1', 'HSET h a 2', 'HLEN h'].map(line => client.call(line))).toEqual([
-      ':9999',
-      ':1',
-      ':0',
-      ':10000',
-    ]);
+    const refusal = `-ERR a collection of more than 10000 elements ${SELECT_3}`;
+    expect(repliesAtLimit()).toEqual([refusal, ':9999', ':1', ':0', ':10000']);
+  });
+
+  it('takes a further one with a planted bug that counts one field too few', () => {
+    const { sizeOf } = CollectionCache.prototype;
+    const short: typeof sizeOf = function (this: CollectionCache, key) {
+      return sizeOf.call(this, key) - 1;
+    };
+    plant(CollectionCache.prototype, 'sizeOf', { value: short });
+    expect(repliesAtLimit()).toEqual([':2', ':10001', ':0', ':0', ':10001']);
   });
 
   it.each([
