@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { allFaults } from '../../src/sim/index.ts';
 import { isLong } from '../long.ts';
 import { fieldsIn } from './field-runs.ts';
 import { expectSound } from './seeds.ts';
@@ -14,6 +13,5 @@ test.each(seedsUpTo(isLong ? 200 : 1))('fields keep every promise under all faul
 
 test.runIf(isLong).each(seedsUpTo(4))('fields on disks keep every promise: seed %i', LONG, seed => {
   expectSound(seed, fieldsIn(6, 8));
-  // A mirror does not get a damaged entry back before its next write (docs/mirror.md).
-  expectSound(seed, { ...fieldsIn(10), faults: { ...allFaults('some'), damage: 0 } });
+  expectSound(seed, fieldsIn(10));
 });

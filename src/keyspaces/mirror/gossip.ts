@@ -206,6 +206,7 @@ export class Gossip {
     const left = this.#peers.filter(mayHaveKeys);
     if (left.length === 0) {
       this.#askedForAll.clear();
+      if (this.#keyspace.isRepairing) return this.#keyspace.endRepair();
       if (this.#former === undefined) return this.#keyspace.declareComplete();
       // Who had it is dead. What the others have must do.
       this.#former = undefined;
@@ -284,7 +285,12 @@ export class Gossip {
   #load(from: Peer, changes: readonly Change[], summary: SummaryVector | undefined, isComplete: boolean): void {
     this.#keyspace.load(changes);
     if (summary === undefined) return this.#askForNext(this.#pull!);
-    if (isComplete && (this.#former === undefined || summary.includes(this.#former))) {
+    if (this.#keyspace.isRepairing) {
+      this.#pull = undefined;
+      this.#askedForAll.add(from);
+      if (isComplete) this.#keyspace.noteRepaired(summary);
+      if (this.#keyspace.isComplete) this.#askedForAll.clear();
+    } else if (isComplete && (this.#former === undefined || summary.includes(this.#former))) {
       this.#pull = undefined;
       this.#former = undefined;
       this.#askedForAll.clear();
@@ -296,11 +302,14 @@ export class Gossip {
     }
   }
 
-  /** Ends a pull without an answer. What a loading node got so far is of no use: it may lack later deletions. */
+  /**
+   * Ends a pull without an answer. What a loading node got so far is of no use: it may lack later deletions. In a repair it
+   * stays: this node has not reported those as stable, so the others keep their tombstones.
+   */
   #endPull(): void {
     this.#pull = undefined;
     if (this.#keyspace.isComplete) this.#pullFromNext();
-    else this.#keyspace.beginAnew();
+    else if (!this.#keyspace.isRepairing) this.#keyspace.beginAnew();
   }
 
   /** A write from the future would win over all later ones. Nothing that its node sends is taken until its time comes. */

@@ -24,9 +24,13 @@ import { ChangeLog, type LoggedWrite } from './change-log.ts';
 import { type Change, LARGE_BYTES } from './messages.ts';
 import { SummaryVector } from './summary-vector.ts';
 
+/** How much a node has of what its summary vector says: a part that is of no use, all, or all but damaged entries. */
+export const COVERAGES = ['partial', 'complete', 'damaged'] as const;
+export type Coverage = (typeof COVERAGES)[number];
+
 /** Writes down what this node has, besides the records themselves. */
 export interface SummaryJournal {
-  summaryChanged(summary: SummaryVector, isComplete: boolean): void;
+  summaryChanged(summary: SummaryVector, coverage: Coverage): void;
 }
 
 /** This node's copy of a mirror keyspace: all keys, and a summary of the writes that they include. */
@@ -46,7 +50,9 @@ export class MirrorKeyspace {
   #journal: SummaryJournal | undefined;
   #stableUpTo: Stamp = NO_STAMP;
   #redundantCopies = 0;
-  #isComplete = false;
+  #coverage: Coverage = 'partial';
+  /** During a repair: what this node had before its disk damaged an entry. */
+  #beforeRepair: SummaryVector | undefined;
 
   constructor(policy: KeyspacePolicy, host: EngineHost, conflictJournalBytes: number) {
     this.policy = policy;
@@ -83,7 +89,11 @@ export class MirrorKeyspace {
 
   /** False while this node gets all keys from another one. */
   get isComplete(): boolean {
-    return this.#isComplete;
+    return this.#coverage !== 'partial' && !this.isRepairing;
+  }
+
+  get isRepairing(): boolean {
+    return this.#beforeRepair !== undefined;
   }
 
   /** Writes the summary down now, and whenever more has arrived from other nodes. */
@@ -94,7 +104,8 @@ export class MirrorKeyspace {
 
   /** This node has lost its keys, or lacks so many that it gets all of them anew. */
   beginAnew(): void {
-    this.#isComplete = false;
+    this.#coverage = 'partial';
+    this.#beforeRepair = undefined;
     this.store.clear();
     this.#summary = new SummaryVector();
     this.log.reset(NO_STAMP);
@@ -103,7 +114,7 @@ export class MirrorKeyspace {
 
   /** There is no other node to get keys from. */
   declareComplete(): void {
-    this.#isComplete = true;
+    this.#coverage = 'complete';
     this.#noteSummary();
   }
 
@@ -204,16 +215,46 @@ export class MirrorKeyspace {
 
   /** Stores keys while this node gets all of them, from another node or from its disk. */
   load(changes: readonly Change[]): void {
-    for (const change of changes) this.#mergeOne(change);
+    for (const change of changes) {
+      this.#mergeOne(change);
+      // The log does not list it. After a repair the summary vector may not include it either.
+      this.log.forget(stampOf(change.record));
+    }
   }
 
   /** This node has all keys now. @param summary which writes they include. */
-  endLoading(summary: SummaryVector): void {
+  endLoading(summary: SummaryVector, coverage: Coverage = 'complete'): void {
     this.#summary = summary;
+    this.#coverage = coverage;
+    this.#beforeRepair = undefined;
     this.#flushStore();
-    this.log.reset(summary.greatest);
-    this.#isComplete = true;
+    this.log.forget(summary.greatest);
     this.#noteSummary();
+  }
+
+  /**
+   * The disk has damaged an entry, and nobody knows which write that was. So this node claims none, and gets all keys
+   * again. It merges them into its own, because it may have writes that no other node has.
+   *
+   * @param summary what it had.
+   */
+  beginRepair(summary: SummaryVector): void {
+    this.#coverage = 'damaged';
+    this.#beforeRepair = summary;
+  }
+
+  /** This node has loaded all that another one has. @param summary which writes that includes. */
+  noteRepaired(summary: SummaryVector): void {
+    this.#summary.join(summary);
+    if (this.#summary.includes(this.#beforeRepair!)) this.endRepair();
+  }
+
+  /** If the others lacked something that this node had, the entry may still be missing. Then the next start asks again. */
+  endRepair(): void {
+    const before = this.#beforeRepair!;
+    const coverage = this.#summary.includes(before) ? 'complete' : 'damaged';
+    this.#summary.join(before);
+    this.endLoading(this.#summary, coverage);
   }
 
   /** @returns whether the record has changed this node's. */
@@ -259,7 +300,7 @@ export class MirrorKeyspace {
     // The others believe that they have every write up to the base. So this node's next one has to be later, even if its
     // clock is behind.
     this.#host.stamps.observe(this.#summary.base);
-    this.#journal?.summaryChanged(this.#summary, this.#isComplete);
+    this.#journal?.summaryChanged(this.#beforeRepair ?? this.#summary, this.#coverage);
   }
 
   #nextStamp(atMs = this.#host.clock.stampMs()): Stamp {

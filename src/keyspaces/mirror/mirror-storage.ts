@@ -7,15 +7,22 @@ import { RecordCodec } from '../../wire/record-codec.ts';
 import type { Completeness, EngineHost, EngineStorage, Recovered, StoragePorts } from '../engine.ts';
 import { RecordReader, RecordTable } from '../record-table.ts';
 import { type Change, MirrorMessages } from './messages.ts';
-import type { MirrorKeyspace, SummaryJournal } from './mirror-keyspace.ts';
-import type { SummaryVector } from './summary-vector.ts';
+import { COVERAGES, type Coverage, type MirrorKeyspace, type SummaryJournal } from './mirror-keyspace.ts';
+import { SummaryVector } from './summary-vector.ts';
 
 /** What the disk says about a keyspace besides its records. */
 interface StoredSummary {
   readonly summary: SummaryVector;
-  /** The process that wrote it. Its writes after that are in the records only. */
-  readonly actor: string;
-  readonly isComplete: boolean;
+  /** The process that wrote it. Its writes after that are in the records only. Undefined: so are those of all. */
+  readonly actor: string | undefined;
+  readonly coverage: Coverage;
+}
+
+/** What was found of one keyspace. */
+interface Found {
+  records: number;
+  /** Their keys on disk. */
+  readonly damaged: Uint8Array[];
 }
 
 /** The mirror keyspaces on the node's disk: their records, and the summary vector that belongs to them. */
@@ -43,9 +50,14 @@ export class MirrorStorage implements EngineStorage {
     const next = (index: number): void => {
       const keyspace = this.#keyspaces[index];
       if (keyspace === undefined) return done(undefined, sum);
-      this.#restoreOne(keyspace, sum, failure => {
+      const found: Found = { records: 0, damaged: [] };
+      this.#restoreOne(keyspace, found, failure => {
         if (failure !== undefined) return done(failure, sum);
         this.#follow(keyspace);
+        // Only now does the summary on disk say that something is missing.
+        for (const key of found.damaged) this.#ports.disk.delete(key);
+        sum.records += found.records;
+        sum.damaged += found.damaged.length;
         next(index + 1);
       });
     };
@@ -67,56 +79,50 @@ export class MirrorStorage implements EngineStorage {
     keyspace.setJournal(new SummaryTable(this.#ports, db, this.#host));
   }
 
-  #restoreOne(
-    keyspace: MirrorKeyspace,
-    sum: { records: number; damaged: number },
-    done: (failure: DiskFailure | undefined) => void,
-  ): void {
+  #restoreOne(keyspace: MirrorKeyspace, found: Found, done: (failure: DiskFailure | undefined) => void): void {
     if (!keyspace.durability.isOnDisk) return done(undefined);
     this.#readSummary(keyspace.policy.db, (failure, stored) => {
       // Nothing, or a part of what another node was sending.
-      if (failure !== undefined || stored?.isComplete !== true) return done(failure);
-      this.#readRecords(keyspace, stored, sum, done);
+      if (failure !== undefined || stored === undefined || stored.coverage === 'partial') return done(failure);
+      this.#readRecords(keyspace, stored, found, done);
     });
   }
 
   #readSummary(db: number, done: (failure: DiskFailure | undefined, stored: StoredSummary | undefined) => void): void {
     const codec = new RecordCodec(this.#host.actors);
-    const key = summaryKey(db);
     let stored: StoredSummary | undefined;
-    this.#ports.disk.scan(key, summaryKey(db + 1), {
+    this.#ports.disk.scan(summaryKey(db), summaryKey(db + 1), {
       entry: ({ value }) => {
         stored = readStoredSummary(codec, value);
       },
-      // Without it nobody knows what is missing, so the node gets all keys again.
-      damaged: () => this.#ports.disk.delete(key),
+      damaged: () => {
+        stored = { summary: new SummaryVector(), actor: undefined, coverage: 'damaged' };
+      },
       end: failure => done(failure, stored),
     });
   }
 
   #readRecords(
     keyspace: MirrorKeyspace,
-    { summary, actor }: StoredSummary,
-    sum: { records: number; damaged: number },
+    { summary, actor, coverage }: StoredSummary,
+    found: Found,
     done: (failure: DiskFailure | undefined) => void,
   ): void {
     const { disk } = this.#ports;
     const { actors } = this.#host;
     const { db } = keyspace.policy;
     const reader = new RecordReader(actors);
-    const former = actors.intern(actor);
-    const drop = (key: Uint8Array): void => {
-      sum.damaged++;
-      disk.delete(key);
-    };
+    const former = actor === undefined ? undefined : actors.intern(actor);
+    const drop = (key: Uint8Array): void => void found.damaged.push(Uint8Array.from(key));
     disk.scan(Uint8Array.of(DiskTable.mirrorRecord, db), Uint8Array.of(DiskTable.mirrorRecord, db + 1), {
       entry: ({ bytes, keyAt, valueAt, end, key: diskKey }) => {
         try {
           const { key } = reader.place(bytes, keyAt, valueAt);
           const change: Change = { key, record: reader.recordToStore(bytes, valueAt, end) };
-          for (const { actor, stamp } of dotsOf(change.record)) if (actor === former) summary.raise(actor, stamp);
+          for (const { actor, stamp } of dotsOf(change.record))
+            if (former === undefined || actor === former) summary.raise(actor, stamp);
           keyspace.load([change]);
-          sum.records++;
+          found.records++;
         } catch (error) {
           if (!(error instanceof MalformedMessageError)) throw error;
           drop(diskKey);
@@ -124,8 +130,10 @@ export class MirrorStorage implements EngineStorage {
       },
       damaged: drop,
       end: failure => {
-        if (failure === undefined) keyspace.endLoading(summary);
-        done(failure);
+        if (failure !== undefined) return done(failure);
+        if (coverage === 'damaged' || found.damaged.length > 0) keyspace.beginRepair(summary);
+        else keyspace.endLoading(summary);
+        done(undefined);
       },
     });
   }
@@ -135,7 +143,9 @@ export class MirrorStorage implements EngineStorage {
  * The summary vector of one keyspace on disk.
  *
  *     key    table u8 · db u8
- *     value  1 if all keys are there, or 0 · the process (u16 length, UTF-8) · summary vector as on the bus
+ *     value  coverage u8 · the process (u16 length, UTF-8) · summary vector as on the bus
+ *
+ * The coverage is its index in `COVERAGES`. Version 0.2.0 takes `damaged` for `partial`, and gets all keys anew.
  *
  * It is written after the records that it covers, and the disk loses only the end of what was written. So it never
  * claims more than there is. This process' own writes do not change it on disk: the records show them.
@@ -154,10 +164,10 @@ class SummaryTable implements SummaryJournal {
     this.#actor = actor;
   }
 
-  summaryChanged(summary: SummaryVector, isComplete: boolean): void {
+  summaryChanged(summary: SummaryVector, coverage: Coverage): void {
     const out = this.#out;
     out.reset();
-    out.u8(isComplete ? 1 : 0);
+    out.u8(COVERAGES.indexOf(coverage));
     out.text(this.#actor);
     this.#messages.writeSummary(out, summary);
     this.#ports.disk.put(this.#key, out.view());
@@ -167,7 +177,8 @@ class SummaryTable implements SummaryJournal {
 /** Decodes a value of `SummaryTable`. @throws MalformedMessageError */
 export function readStoredSummary(codec: RecordCodec, value: Buffer): StoredSummary {
   const input = readerOf(value);
-  return { isComplete: input.u8() === 1, actor: input.text(), summary: new MirrorMessages(codec).readSummary(input) };
+  const coverage = COVERAGES[input.u8()] ?? 'partial';
+  return { coverage, actor: input.text(), summary: new MirrorMessages(codec).readSummary(input) };
 }
 
 function summaryKey(db: number): Uint8Array {

@@ -1,0 +1,116 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+import { MirrorKeyspace } from '../../../src/keyspaces/mirror/mirror-keyspace.ts';
+import { DiskTable } from '../../../src/store/disk-tables.ts';
+import { MessageType } from '../../../src/wire/message-type.ts';
+import { Client } from '../../node/linked-nodes.ts';
+import { type Letter, type Nodes, STORE, three } from '../../node/test-nodes.ts';
+import { plant } from '../../plant.ts';
+import { EVENTUAL, MIRROR } from '../leaderless/test-network.ts';
+
+const ON_DISK = { keyspaces: [EVENTUAL, { ...MIRROR, durability: 'sync' as const }] };
+const SUMMARY = String.fromCharCode(DiskTable.mirrorSummary, MIRROR.db);
+const NAMES = ['n1', 'n2', 'n3'];
+
+let nodes: Nodes;
+
+function call(name: string, line: string): string {
+  const client = new Client(nodes, name);
+  client.call('SELECT 2');
+  return client.call(line);
+}
+
+const onAll = (line: string): string[] => NAMES.map(name => call(name, line));
+
+const isOfMirror = ({ bytes }: Letter): boolean => bytes[0] === MessageType.mirror;
+
+/** Kills n1 and starts it again. @param damaged how the key of an entry ends that is damaged in between. */
+function restart(damaged?: string): void {
+  nodes.kill('n1');
+  const store = nodes.drives.get('n1')!.store(STORE);
+  if (damaged !== undefined) store.damage([...store.entries.keys()].findLast(key => key.endsWith(damaged))!);
+  nodes.advance(1_000);
+  nodes.add('n1', ON_DISK);
+  for (const name of nodes.nodes.keys()) if (name !== 'n1') nodes.link('n1', name);
+  nodes.advance(1_000);
+}
+
+function heal(): void {
+  nodes.lost = () => false;
+  nodes.advance(10_000);
+}
+
+describe('A node of a mirror keyspace whose disk has damaged an entry', () => {
+  beforeEach(() => {
+    nodes = three(ON_DISK);
+    call('n1', 'HSET cart pears 2 plums 3');
+    nodes.advance(1_000);
+  });
+
+  it('gets it back from another node, and keeps it', () => {
+    restart('plums');
+    expect(call('n1', 'HMGET cart pears plums')).toBe('*2 $1 2 $1 3');
+    nodes.lost = isOfMirror;
+    restart();
+    expect(call('n1', 'HMGET cart pears plums')).toBe('*2 $1 2 $1 3');
+  });
+
+  it('would lack it if it believed its summary vector (planted bug)', () => {
+    plant(MirrorKeyspace.prototype, 'beginRepair', { value: MirrorKeyspace.prototype.endLoading });
+    restart('plums');
+    expect(call('n1', 'HMGET cart pears plums')).toBe('*2 $1 2 $-1');
+  });
+
+  it('answers LOADING until then, also after another restart', () => {
+    nodes.lost = isOfMirror;
+    restart('plums');
+    expect(call('n1', 'HGET cart plums')).toMatch(/^-LOADING/);
+    restart();
+    expect(call('n1', 'HGET cart plums')).toMatch(/^-LOADING/);
+    heal();
+    expect(call('n1', 'HGET cart plums')).toBe('$1 3');
+  });
+
+  it.each([
+    ['a record', 'plums'],
+    ['its summary vector', SUMMARY],
+  ])('keeps the writes that only it had, and sends them, if that was %s', (_, damaged) => {
+    nodes.lost = isOfMirror;
+    call('n1', 'HSET cart figs 4');
+    call('n1', 'HDEL cart pears');
+    restart(damaged);
+    restart();
+    heal();
+    expect(onAll('HMGET cart pears plums figs')).toEqual(Array(3).fill('*3 $-1 $1 3 $1 4'));
+  });
+
+  it('gets it from the only node that has it', () => {
+    nodes.lost = letter => isOfMirror(letter) && [letter.from, letter.to].includes('n3');
+    call('n1', 'HSET cart figs 4');
+    nodes.advance(1_000);
+    nodes.lost = letter => isOfMirror(letter) && [letter.from, letter.to].includes('n2');
+    restart('figs');
+    nodes.advance(3_000);
+    heal();
+    expect(onAll('HGET cart figs')).toEqual(Array(3).fill('$1 4'));
+  });
+
+  it('agrees with the others on the version before, if nobody else had it', () => {
+    nodes.lost = isOfMirror;
+    call('n1', 'HSET cart plums 5');
+    restart('plums');
+    heal();
+    expect(onAll('HGET cart plums')).toEqual(Array(3).fill('$1 3'));
+  });
+
+  it('goes on without it if all others are dead, and gets it at its next start', () => {
+    nodes.kill('n2');
+    nodes.kill('n3');
+    restart('plums');
+    nodes.advance(30_000);
+    expect(call('n1', 'HMGET cart pears plums')).toBe('*2 $1 2 $-1');
+    nodes.add('n2', ON_DISK);
+    restart();
+    nodes.advance(30_000);
+    expect(call('n1', 'HGET cart plums')).toBe('$1 3');
+  });
+});
