@@ -8,12 +8,7 @@ import { LevelStore } from '../../src/io/disk/level-store.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { TestCluster } from './test-cluster.ts';
 
-/**
- * The data directory and a backup of one node, as version 0.2.0 (commit e1e7a1d) has left them. Some strings look like
- * hashes and lists of later versions.
- */
-const ARCHIVE = join(import.meta.dirname, 'version-0.2.0.tar.gz');
-
+/** Some look like hashes and lists of later versions. */
 const STRINGS: Readonly<Record<string, string>> = {
   plain: 'a string and more',
   number: '42',
@@ -31,12 +26,16 @@ let directory: string;
 let cluster: TestCluster | undefined;
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'coterie-old-'));
-  execFileSync('tar', ['-xzf', ARCHIVE, '-C', directory]);
 });
 afterEach(async () => {
   await cluster?.stop();
   rmSync(directory, { recursive: true, force: true });
 });
+
+/** Unpacks the data directory and a backup of one node, as that version (commit 466073c or e1e7a1d) has left them. */
+function unpack(version: '0.1.0' | '0.2.0'): void {
+  execFileSync('tar', ['-xzf', join(import.meta.dirname, `version-${version}.tar.gz`), '-C', directory]);
+}
 
 async function expectStrings(client: Redis): Promise<void> {
   const keys = await client.keysBuffer('*');
@@ -55,7 +54,16 @@ async function schemaOf(path: string): Promise<number> {
   return store.schema;
 }
 
+it('a node goes on with the data directory of 0.1.0, and gets the keyspaces that came later', async () => {
+  unpack('0.1.0');
+  cluster = await TestCluster.start(1, ['--data-dir', join(directory, 'data')]);
+  for (const db of [0, 1]) await expectStrings(cluster.client(0, db));
+  expect(await cluster.client(0).call('COTERIE', 'GROUPS', 'FOUND', '3')).toBe('OK');
+  for (const db of [0, 1, 2, 3]) expect(await cluster.client(0, db).hset('hash', 'field', 'value')).toBe(1);
+});
+
 it('a node goes on with the data directory of 0.2.0, which keeps its schema version until there is a collection, and a field', async () => {
+  unpack('0.2.0');
   const options = ['--data-dir', join(directory, 'data')];
   const store = join(directory, 'data', 'store');
   cluster = await TestCluster.start(1, options);
@@ -87,11 +95,15 @@ it('a node goes on with the data directory of 0.2.0, which keeps its schema vers
   expect([await schemaOf(store), await schemaOf(backup)]).toEqual([4, 4]);
 });
 
-it('a backup of 0.2.0 is restored', async () => {
+it.each([
+  ['0.1.0', 1, 'quorum'],
+  ['0.2.0', 3, 'strong'],
+] as const)('a backup of %s is restored', async (version, db, name) => {
+  unpack(version);
   cluster = await TestCluster.start(1);
   const port = String(cluster.nodes[0]!.port);
   const { status, stdout, stderr } = await coterie(['restore', '-p', port, '--from', join(directory, 'backup')]);
   expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
-  expect(stdout).toContain(`keyspace 3 (strong): ${Object.keys(STRINGS).length} keys\n`);
-  await expectStrings(cluster.client(0, 3));
+  expect(stdout).toContain(`keyspace ${db} (${name}): ${Object.keys(STRINGS).length} keys\n`);
+  await expectStrings(cluster.client(0, db));
 });
