@@ -94,17 +94,18 @@ export const SETTINGS: readonly Setting[] = [
 
 /** Targets by `setting command pipeline`. */
 const TARGETS: ReadonlyMap<string, number> = new Map([
-  ['one SET 1', 0.95],
-  ['one SET 16', 0.5],
-  ['one SET 100', 0.45],
-  ['one GET 1', 0.95],
-  ['one GET 16', 0.5],
-  ['one GET 100', 0.45],
+  ['one SET 1', 1],
+  ['one SET 16', 0.9],
+  ['one SET 100', 0.9],
+  ['one GET 1', 1],
+  ['one GET 16', 0.9],
+  ['one GET 100', 0.9],
   ['one-sync SET 1', 0.8],
   ['one-batched SET 16', 0.5],
   ['three-eventual SET 16', 0.5],
   ['three-quorum SET 1', 0.5],
-  ['three-quorum SET 16', 0.35],
+  ['three-quorum SET 16', 0.45],
+  ['three-quorum GET 16', 0.45],
   ['three-strong SET 16', 0.33],
 ]);
 
