@@ -312,11 +312,11 @@ describe('max-clock-drift', () => {
 });
 
 describe('A record that was stamped an hour ahead', () => {
-  function ahead(): Nodes {
+  function ahead(write = 'SET k ahead'): Nodes {
     const nodes = judged();
     blind(nodes, 'n2');
     nodes.wallOffsetsMs.set('n2', HOUR_MS);
-    run(nodes, 'n2', 'SET k ahead');
+    run(nodes, 'n2', write);
     return nodes;
   }
 
@@ -337,6 +337,13 @@ describe('A record that was stamped an hour ahead', () => {
     expect(listed).toMatch(/\$3\r\nkey\r\n\$1\r\nk\r\n[\s\S]*ahead-ms\r\n:36\d{5}\r\n\$4\r\nfrom\r\n\$2\r\nn2\r\n/);
     expect(run(nodes, 'n1', 'INFO')).toContain('quarantined:1\r\n');
     expect(run(nodes, 'n1', 'COTERIE QUARANTINE DROP k', 'COTERIE QUARANTINE LIST')).toBe(':1\r\n*0\r\n');
+  });
+
+  it('is listed and deleted by the key of its collection, if it is a field', () => {
+    const nodes = ahead('HSET k a 1 b 2');
+    expect(run(nodes, 'n1', 'COTERIE QUARANTINE LIST').match(/key\r\n\$1\r\nk\r\n/g)).toHaveLength(2);
+    const drops = ['COTERIE QUARANTINE DROP a', 'COTERIE QUARANTINE DROP k'];
+    expect(run(nodes, 'n1', ...drops, 'COTERIE QUARANTINE LIST')).toBe(':0\r\n:2\r\n*0\r\n');
   });
 
   it('is not acknowledged in a quorum keyspace', () => {

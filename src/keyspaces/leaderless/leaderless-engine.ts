@@ -1,6 +1,7 @@
 import { NO_STAMP } from '../../clock/hybrid-clock.ts';
 import type { QuarantinedRecord } from '../../commands/server.ts';
 import { assert } from '../../lib/assert.ts';
+import { clientKeyOf } from '../../lib/field-key.ts';
 import type { Steps } from '../../lib/steps.ts';
 import type { Topology } from '../../membership/topology.ts';
 import type { Peer } from '../../placement/peer.ts';
@@ -407,17 +408,17 @@ export class LeaderlessEngine implements Engine {
     const { quarantine, actors, guard } = this.context;
     return [...quarantine.list()].map(({ from, keyspace, key, record }) => ({
       db: keyspace.db,
-      key,
+      key: clientKeyOf(key),
       dot: actors.dotText(record.dot),
       aheadMs: guard.aheadMs(record.dot.stamp),
       from: from.name,
     }));
   }
 
-  /** Deletes the quarantined record of one key, or all of them. @returns how many there were. */
+  /** Deletes the quarantined records of one key, or all of them. @returns how many there were. */
   dropQuarantined(of: { readonly db: number; readonly key: Buffer } | 'all'): number {
     const { quarantine } = this.context;
-    if (of !== 'all') return quarantine.drop(of.db, of.key) ? 1 : 0;
+    if (of !== 'all') return quarantine.drop(of.db, of.key);
     const { size } = quarantine;
     quarantine.clear();
     return size;

@@ -1,4 +1,5 @@
 import type { ClockGuard } from '../../../clock/clock-guard.ts';
+import { clientKeyOf } from '../../../lib/field-key.ts';
 import { keyName } from '../../../lib/key-name.ts';
 import type { Peer } from '../../../placement/peer.ts';
 import type { StoredRecord } from '../../../store/record.ts';
@@ -75,9 +76,12 @@ export class Quarantine {
     return this.#held.values();
   }
 
-  /** @returns whether a record of the key was quarantined. */
-  drop(db: number, key: Uint8Array): boolean {
-    return this.#remove(idOf(db, key));
+  /** Deletes the records of a client's key, also those of its fields. @returns how many there were. */
+  drop(db: number, key: Uint8Array): number {
+    const { size } = this.#held;
+    for (const [id, held] of this.#held)
+      if (held.keyspace.db === db && clientKeyOf(held.key).equals(key)) this.#remove(id);
+    return size - this.#held.size;
   }
 
   clear(): void {
@@ -100,12 +104,11 @@ export class Quarantine {
     }
   }
 
-  #remove(id: string): boolean {
+  #remove(id: string): void {
     const held = this.#held.get(id);
-    if (held === undefined) return false;
+    if (held === undefined) return;
     this.#held.delete(id);
     this.#byteLength -= sizeOf(held);
-    return true;
   }
 }
 
