@@ -214,8 +214,9 @@ export function afterFlush(actors: Actors, record: StoredRecord, flushedUpTo: St
   const isLater = (dot: Dot | undefined): dot is Dot => dot !== undefined && dot.stamp > flushedUpTo;
   const totals = counter.totals.filter(({ since }) => since > flushedUpTo);
   const hasBase = isLater(base);
-  if (totals.length === counter.totals.length && (hasBase || base === undefined)) return record;
-  const isDeleted = hasDeletedBase(record);
+  const keepsBase = hasBase || (base === undefined && (expired === undefined || isLater(expired)));
+  if (totals.length === counter.totals.length && keepsBase) return record;
+  const isDeleted = hasDeletedBase(record) && isLater(expired);
   const dots = [...totals, base, isDeleted ? undefined : expired];
   const [dot] = dots.filter(isLater).sort((a, b) => compareDots(actors, b, a));
   if (dot === undefined) return undefined;

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { afterFlush, mergeRecords, type StoredRecord } from '../../src/store/record.ts';
+import { afterFlush, dotsOf, mergeRecords, type StoredRecord } from '../../src/store/record.ts';
 import { RecordStore } from '../../src/store/record-store.ts';
 import { isVersion, versionHeld } from '../../src/store/versions.ts';
 import { isLong } from '../long.ts';
-import { anExpiryStep, aStep, REPLICAS, run } from './counter-replicas.ts';
+import { aFieldDeletion, anExpiryStep, aStep, REPLICAS, run } from './counter-replicas.ts';
 import { plain } from './records.ts';
 
 const shown = (record: StoredRecord) => ({ ...plain(record), counter: record.counter });
@@ -88,5 +88,26 @@ test('a flush deletes what was begun before it, whether it comes before or after
       expect(content(flush(mergeRecords(actors, a, b)))).toEqual(content(merged));
     }),
     { numRuns: isLong ? 1000 : 400 },
+  );
+});
+
+test('what a flush leaves of a deleted field does not depend on the flushes before', () => {
+  const isOnField = ([kind]: readonly [string, number, number]): boolean =>
+    kind === 'add' || kind === 'set' || kind === 'merge';
+  const steps = fc.array(fc.oneof({ weight: 4, arbitrary: aStep.filter(isOnField) }, aFieldDeletion), {
+    maxLength: 30,
+    size: 'max',
+  });
+  fc.assert(
+    fc.property(steps, fc.nat(15), fc.nat(15), (all, first, gap) => {
+      const { actors, records } = run(all);
+      const flush = (record: StoredRecord | undefined, upTo: number) => record && afterFlush(actors, record, upTo);
+      for (const record of records) {
+        const [once, twice] = [record, flush(record, first)].map(each => flush(each, first + gap));
+        expect(twice && shown(twice)).toEqual(once && shown(once));
+        for (const { stamp } of once === undefined ? [] : dotsOf(once)) expect(stamp).toBeGreaterThan(first + gap);
+      }
+    }),
+    { numRuns: isLong ? 20000 : 1000 },
   );
 });

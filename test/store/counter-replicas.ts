@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect } from 'vitest';
 import { EMPTY_VECTOR } from '../../src/clock/version-vector.ts';
 import { parseUnits } from '../../src/lib/decimals.ts';
-import { counterBehind, mergeRecords, type StoredRecord, withAddition } from '../../src/store/record.ts';
+import { counterBehind, mergeRecords, type StoredRecord, withAddition, withDeletion } from '../../src/store/record.ts';
 import { someActors } from './records.ts';
 
 export const REPLICAS = 4;
@@ -73,6 +73,14 @@ export class Replicas {
     else this.records[at] = { ...held, value: undefined, counter };
   }
 
+  /** An `HDEL`, if the record is that of a field. Of the value by its definition nothing is known from then on. */
+  deleteField(at: number): void {
+    const held = this.records[at];
+    if (held?.value === undefined) return;
+    this.records[at] = withDeletion(this.actors, held, { actor: at, stamp: ++this.#stamp });
+    this.hasExpiries = true;
+  }
+
   merge(to: number, from: number): void {
     this.writes[to] = new Set([...this.writes[to]!, ...this.writes[from]!]);
     const [held, incoming] = [this.records[to], this.records[from]];
@@ -115,10 +123,11 @@ export const anExpiryStep = fc.oneof(
   fc.tuple(fc.constant('pass' as const), aPlace, fc.nat(1)),
 );
 
-type Step = typeof aStep extends fc.Arbitrary<infer T> ? T : never;
-type ExpiryStep = typeof anExpiryStep extends fc.Arbitrary<infer T> ? T : never;
+export const aFieldDeletion = fc.tuple(fc.constant('delete-field' as const), aPlace, fc.constant(0));
 
-export function run(steps: readonly (Step | ExpiryStep)[]): Replicas {
+type Step = typeof aStep | typeof anExpiryStep | typeof aFieldDeletion extends fc.Arbitrary<infer T> ? T : never;
+
+export function run(steps: readonly Step[]): Replicas {
   const replicas = new Replicas();
   for (const [kind, at, other] of steps) {
     if (kind === 'merge') replicas.merge(at, other);
@@ -128,6 +137,7 @@ export function run(steps: readonly (Step | ExpiryStep)[]): Replicas {
         replicas.merge(to, (to + 1) % REPLICAS);
       replicas.beginCollection();
     } else if (kind === 'expire') replicas.expire(at);
+    else if (kind === 'delete-field') replicas.deleteField(at);
     else if (kind === 'pass') replicas.pass(at, other % 2 === 0);
     else replicas.write(at, kind, other);
     replicas.check(at);
