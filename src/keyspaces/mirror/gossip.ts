@@ -158,7 +158,9 @@ export class Gossip {
   pullFrom(peer: Peer): void {
     if (this.#pull !== undefined) return void this.#next.add(peer);
     const isRefused = this.#host.clock.monotonicMs() < (this.#refusedUntilMs.get(peer) ?? 0);
-    if (isRefused || !this.#keyspace.durability.hasRoom) return;
+    // Waiting clients would have it asked again at once, and `#getAllKeys` would never find the pulls at an end.
+    const wasAsked = !this.#keyspace.isComplete && this.#askedForAll.has(peer);
+    if (isRefused || wasAsked || !this.#keyspace.durability.hasRoom) return;
     const id = this.#nextId++;
     const { summary } = this.#keyspace;
     if (!this.#send(peer, { kind: 'pull', id, summary })) return;

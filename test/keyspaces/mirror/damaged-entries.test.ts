@@ -24,14 +24,14 @@ const onAll = (line: string): string[] => NAMES.map(name => call(name, line));
 const isOfMirror = ({ bytes }: Letter): boolean => bytes[0] === MessageType.mirror;
 
 /** Kills n1 and starts it again. @param damaged how the key of an entry ends that is damaged in between. */
-function restart(damaged?: string): void {
+function restart(damaged?: string, waitMs = 1_000): void {
   nodes.kill('n1');
   const store = nodes.drives.get('n1')!.store(STORE);
   if (damaged !== undefined) store.damage([...store.entries.keys()].findLast(key => key.endsWith(damaged))!);
   nodes.advance(1_000);
   nodes.add('n1', ON_DISK);
   for (const name of nodes.nodes.keys()) if (name !== 'n1') nodes.link('n1', name);
-  nodes.advance(1_000);
+  nodes.advance(waitMs);
 }
 
 function heal(): void {
@@ -81,6 +81,15 @@ describe('A node of a mirror keyspace whose disk has damaged an entry', () => {
     restart();
     heal();
     expect(onAll('HMGET cart pears plums figs')).toEqual(Array(3).fill('*3 $-1 $1 3 $1 4'));
+  });
+
+  it('stops asking when all have answered, although a client waits', () => {
+    nodes.lost = isOfMirror;
+    call('n1', 'HSET cart figs 4');
+    restart('plums', 20);
+    nodes.lost = () => false;
+    nodes.areSlow = true;
+    expect(call('n1', 'HGET cart plums')).toBe('$1 3');
   });
 
   it('gets it from the only node that has it', () => {
