@@ -1,4 +1,5 @@
 import { assert } from '../lib/assert.ts';
+import { adopt } from '../lib/own-bytes.ts';
 import { ConfigurationHistory } from './configuration-history.ts';
 import { type Entry, type EntryBody, entryBytes, type Position } from './entry.ts';
 import type { SnapshotMeta } from './snapshot.ts';
@@ -263,7 +264,7 @@ export class Log {
 
   #push(entry: Entry): void {
     assert(entry.index === this.last + 1, `Cannot append ${entry.index}: the log ends at ${this.last}`);
-    this.#entries.push(entry);
+    this.#entries.push(entry.kind === 'command' ? { ...entry, data: adopt(entry.data) } : entry);
     this.#bytes += entryBytes(entry);
     this.configurations.append(entry);
   }

@@ -1,6 +1,7 @@
 import type { Stamp } from '../clock/hybrid-clock.ts';
 import { clientKeyOf, isFieldKey, nameIn } from '../lib/field-key.ts';
 import { keyName } from '../lib/key-name.ts';
+import { ownCopy } from '../lib/own-bytes.ts';
 import type { Dot } from './record.ts';
 
 /** A version that lost to a concurrent one: neither writer had seen the other's version, and the later stamp won. */
@@ -82,7 +83,7 @@ export class ConflictJournal {
     this.#keep(sequence, conflict, false);
   }
 
-  /** @param value is kept by reference and must not change afterwards. */
+  /** Copies the key and the value. */
   add(key: Uint8Array, dot: Dot, value: Uint8Array | undefined): void {
     if (this.#byKey.get(keyName(clientKeyOf(key)))?.has(dotName(dot)) === true) return;
     this.#noted++;
@@ -98,8 +99,8 @@ export class ConflictJournal {
       if (!isNew) this.#store?.dropped(sequence);
       return;
     }
-    const fieldName = isFieldKey(key) ? Buffer.from(nameIn(key)) : undefined;
-    const entry: Entry = { key: name, name: fieldName, dot, value, bytes, sequence };
+    const fieldName = isFieldKey(key) ? ownCopy(nameIn(key)) : undefined;
+    const entry: Entry = { key: name, name: fieldName, dot, value: value && ownCopy(value), bytes, sequence };
     this.#entries.add(entry);
     this.#byKey.set(name, ofKey.set(dotName(dot), entry));
     this.#byteLength += bytes;

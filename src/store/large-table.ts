@@ -1,3 +1,4 @@
+import { adopt, ownCopy } from '../lib/own-bytes.ts';
 import type { Counter } from './counter.ts';
 
 /** The parts of a record that are outside the slab. A part is undefined if it is inline or absent. */
@@ -6,9 +7,6 @@ interface LargeEntry {
   readonly value: Buffer | undefined;
   readonly counter: Counter | undefined;
 }
-
-/** A value is kept by reference if its Buffer's memory exceeds its length by at most this share. */
-const MAX_WASTE = 0.25;
 
 /** Estimated memory of a counter, and of each of its totals. */
 const COUNTER_BYTES = 180;
@@ -33,7 +31,7 @@ export class LargeTable {
   /** Copies the key, and the value only if keeping it by reference would waste memory. @returns the entry's index. */
   add(key: Uint8Array | undefined, value: Uint8Array | undefined, counter: Counter | undefined): number {
     const entry = {
-      key: key === undefined ? undefined : copyOf(key),
+      key: key === undefined ? undefined : ownCopy(key),
       value: value === undefined ? undefined : adopt(value),
       counter: counter?.baseValue === undefined ? counter : { ...counter, baseValue: adopt(counter.baseValue) },
     };
@@ -70,18 +68,6 @@ export class LargeTable {
     this.#bytes = 0;
     this.counterCount = 0;
   }
-}
-
-/** Returns the same Buffer, or a copy if it is a small part of a larger block of memory. */
-export function adopt(bytes: Uint8Array): Buffer {
-  if (bytes.buffer.byteLength - bytes.length > MAX_WASTE * bytes.length) return copyOf(bytes);
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-}
-
-function copyOf(bytes: Uint8Array): Buffer {
-  const copy = Buffer.allocUnsafeSlow(bytes.length);
-  copy.set(bytes);
-  return copy;
 }
 
 function pinnedBytes({ key, value, counter }: LargeEntry): number {

@@ -426,7 +426,7 @@ export class RecordStore {
     if (this.#merger.isConflict && this.#conflicts !== undefined) {
       const { dot, value } = outcome === 'stored' ? this.read(ref) : record;
       // Nothing is lost if two nodes add the same member to a set, or if one of them has deleted the field since.
-      if (!isFieldKey(key) || value?.length) this.#conflicts.add(key, dot, value && Buffer.from(value));
+      if (!isFieldKey(key) || value?.length) this.#conflicts.add(key, dot, value);
     }
     if (this.#merger.changed) this.#storeDraft(slot, hash, key, cell);
     this.#merger.draft.value = undefined;

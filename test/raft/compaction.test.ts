@@ -34,6 +34,18 @@ describe('Compaction (§7)', () => {
     expect(group.raft('b').log.bytes).toBeLessThan(bytes);
   });
 
+  it('keeps no more memory alive than the commands take, also when they arrive as views of a large block', () => {
+    const group = behind();
+    group.raft('a').propose(Buffer.alloc(65_536).subarray(0, 100));
+    group.work(group.peer('a'));
+    group.settle();
+    for (const name of ['a', 'b']) {
+      const { log } = group.raft(name);
+      const [entry] = log.slice(log.last, log.last);
+      expect(entry?.kind === 'command' && entry.data.buffer.byteLength).toBe(100);
+    }
+  });
+
   it('throws for an index that is not applied yet', () => {
     const group = behind();
     const { raft } = group.peer('a');

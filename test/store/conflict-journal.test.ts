@@ -52,6 +52,12 @@ describe('The conflict journal', () => {
     expect(heapBytes() - before).toBeLessThan(journal.byteLength * 1.2);
   });
 
+  it('does not keep the block of memory alive in which a value has arrived', () => {
+    const journal = new ConflictJournal(10_000);
+    journal.add(K, dot(1), Buffer.alloc(65_536).subarray(0, 100));
+    expect(journal.of(K)[0]!.value!.buffer.byteLength).toBe(100);
+  });
+
   it('returns of one key the versions that are left within the bound', () => {
     const journal = new ConflictJournal(2 * 603);
     for (let i = 1; i <= 4; i++) journal.add(K, dot(i), value('vv'));

@@ -1,4 +1,5 @@
 import type { ChannelSpace } from '../../lib/channel-space.ts';
+import { ownCopy } from '../../lib/own-bytes.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 
 /** Memory that a waiting message takes besides its bytes. */
@@ -59,10 +60,4 @@ export class PatternMessage {
     reply.bulk(this.#message.channel);
     reply.bulk(this.#message.payload);
   }
-}
-
-function ownCopy(bytes: Buffer): Buffer {
-  const copy = Buffer.allocUnsafeSlow(bytes.length);
-  copy.set(bytes);
-  return copy;
 }

@@ -58,3 +58,10 @@ it('neither kind of script fills the memory', () => {
   expect(loaded.filter(Boolean)).toHaveLength(16);
   expect([...cache.all()]).toHaveLength(20);
 });
+
+it('a script keeps no more memory alive than its source takes', () => {
+  const cache = new ScriptCache();
+  cache.load('a', sourceOf('a'));
+  cache.add('b', sourceOf('b'));
+  expect(Array.from(cache.all(), ([, { source }]) => source.buffer.byteLength)).toEqual([10, 10]);
+});

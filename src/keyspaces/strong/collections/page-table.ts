@@ -2,7 +2,7 @@ import { assert } from '../../../lib/assert.ts';
 import { readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { type HashKey, halfSipHash } from '../../../lib/half-sip-hash.ts';
-import { adopt } from '../../../store/large-table.ts';
+import { adopt } from '../../../lib/own-bytes.ts';
 import { InnerNode } from './inner-node.ts';
 import { wordOfKey } from './key-words.ts';
 import { LAYOUTS, type Layout, SORTED_KEYS } from './layout.ts';

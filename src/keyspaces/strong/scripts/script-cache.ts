@@ -1,5 +1,6 @@
 import type { ByteReader } from '../../../lib/byte-reader.ts';
 import type { ByteWriter } from '../../../lib/byte-writer.ts';
+import { ownCopy } from '../../../lib/own-bytes.ts';
 
 /** A script in the cache. */
 export interface CachedScript {
@@ -73,7 +74,7 @@ export class ScriptCache {
     if (this.#loaded.has(sha)) return true;
     if (this.#loadedBytes + source.length > MAX_LOADED_BYTES) return false;
     this.#forgetRecent(sha);
-    this.restore(sha, { source: Buffer.from(source), number: this.#newest + 1, isLoaded: true });
+    this.restore(sha, { source: ownCopy(source), number: this.#newest + 1, isLoaded: true });
     this.unsaved.add(sha);
     return true;
   }
@@ -103,7 +104,7 @@ export class ScriptCache {
     if (source.length > MAX_RECENT_BYTES) return;
     this.#forgetRecent(sha);
     // The source is a part of a log entry, which must not stay in memory.
-    this.restore(sha, { source: Buffer.from(source), number: this.#newest + 1, isLoaded: false });
+    this.restore(sha, { source: ownCopy(source), number: this.#newest + 1, isLoaded: false });
     this.unsaved.add(sha);
     while (this.#recent.size > MAX_RECENT || this.#recentBytes > MAX_RECENT_BYTES)
       this.#forgetRecent(this.#recent.keys().next().value!);
