@@ -348,7 +348,8 @@ export class Group extends RaftMember<BatchResult> {
    */
   protected takeSnapshot(raft: RaftView): Compaction | undefined {
     const { log } = raft;
-    const isDue = log.grownBytes >= this.#logLimits.compactAfter;
+    const { compactAfter, compactAfterEntries } = this.#logLimits;
+    const isDue = log.grownBytes >= compactAfter || log.applied - log.snapshot.index >= compactAfterEntries;
     if ((!isDue && !this.#copies.areWanted) || this.#applier.isBusy) return undefined;
     const meta = raft.snapshotMeta();
     this.#copies.begin(meta.index);

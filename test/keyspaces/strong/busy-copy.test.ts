@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { DEFAULT_LOG_LIMITS } from '../../../src/keyspaces/strong/log-limits.ts';
 import { StrongEngine } from '../../../src/keyspaces/strong/strong-engine.ts';
 import { type EngineFactory, makeEngines } from '../../../src/node/make-engines.ts';
 import { linkAll, Nodes } from '../../node/test-nodes.ts';
@@ -6,7 +7,7 @@ import { EVENTUAL } from '../leaderless/test-network.ts';
 import { groupSeenBy, STRONG, StrongClient } from './strong-nodes.ts';
 
 /** Short enough that a copy of 40 MiB takes longer than the log lasts. */
-const LOG_LIMITS = { compactAfter: 1 << 20, most: 2 << 20 };
+const LOG_LIMITS = { ...DEFAULT_LOG_LIMITS, compactAfter: 1 << 20, most: 2 << 20 };
 
 const withShortLogs: EngineFactory = (options, host, counters) => {
   const others = options.keyspaces.filter(({ policy }) => policy !== 'strong');
