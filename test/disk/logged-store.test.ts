@@ -1,9 +1,10 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { ClassicLevel } from 'classic-level';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { BlockWriter } from '../../src/io/disk/batch-block.ts';
-import { LevelStore } from '../../src/io/disk/level-store.ts';
+import { LevelStore, MAX_REUSED_BYTES } from '../../src/io/disk/level-store.ts';
 import { LoggedStore, type LogPart } from '../../src/io/disk/logged-store.ts';
 import { StoreNotes } from '../../src/io/disk/store-notes.ts';
 import { segmentsIn } from '../../src/io/disk/wal-segment.ts';
@@ -137,5 +138,48 @@ describe('A LevelDB that could not follow its log', () => {
       },
     });
     expect(await store.retry()).toMatchObject({ kind: 'io', message: expect.stringContaining('another process') });
+  });
+});
+
+describe('A LevelDB that follows its log', () => {
+  /** Follows one segment for each length of a value. @returns how many of each thing it has left or made. */
+  async function follow(lengths: readonly number[]): Promise<Record<string, number>> {
+    const path = mkdtempSync(join(tmpdir(), 'logged-store-'));
+    const store = await LoggedStore.open(path);
+    if (!(store instanceof LoggedStore)) throw new Error(store.message);
+    const log = new WalWriter(path, store.next);
+    const newBatch = vi.spyOn(ClassicLevel.prototype, 'batch');
+    const write = vi.spyOn(LevelStore.prototype, 'write');
+    onTestFinished(async () => {
+      vi.restoreAllMocks();
+      log.close();
+      await store.close();
+      rmSync(path, { recursive: true });
+    });
+    for (const length of lengths) {
+      const batch = new BlockWriter();
+      batch.add('deleteRange', Buffer.from('a'), Buffer.from('z'));
+      batch.add('put', Buffer.from(`key ${length}`), Buffer.alloc(length));
+      log.append(batch.take());
+      log.noteDurable();
+      const part = { segment: log.segment, end: log.durableEnd, isSealed: true };
+      log.next();
+      await store.follow(part);
+    }
+    expect([...(await contentsOf(store.complete)).keys()]).toEqual([`key ${lengths.at(-1)}`]);
+    const batches: unknown[][] = newBatch.mock.calls;
+    return {
+      keptSegments: write.mock.calls.filter(([{ block }]) => block.buffer.byteLength > 0).length,
+      chainedBatches: batches.filter(args => args.length === 0).length,
+      arrayBatches: batches.filter(args => args.length > 0).length,
+    };
+  }
+
+  it('leaves neither the segments nor its batches to the garbage collector', async () => {
+    expect(await follow([100, 200, 300])).toEqual({ keptSegments: 0, chainedBatches: 0, arrayBatches: 0 });
+  });
+
+  it('writes a very long segment with a batch that is freed at once', async () => {
+    expect(await follow([100, MAX_REUSED_BYTES])).toEqual({ keptSegments: 0, chainedBatches: 0, arrayBatches: 1 });
   });
 });

@@ -4,8 +4,9 @@ import { crc32 } from 'node:zlib';
 import { ClassicLevel } from 'classic-level';
 import { type DiskFailure, RESERVED_FIRST_BYTE } from '../../ports/disk.ts';
 import { FIELDS_SCHEMA } from '../../store/disk-tables.ts';
-import { CHECKSUM_BYTES, type FilledBlock, readBlock, withChecksumSpace } from './batch-block.ts';
+import { BlockReader, CHECKSUM_BYTES, type FilledBlock, readBlock, withChecksumSpace } from './batch-block.ts';
 import { type DeletedRange, DeletedRanges } from './deleted-ranges.ts';
+import { ArrayBatch, type LevelBatch, ReusedBatch } from './level-batch.ts';
 import { failureOf } from './level-failure.ts';
 import { crashesOnOpen } from './level-trial.ts';
 import { type Findings, findingsIn } from './store-check.ts';
@@ -37,6 +38,8 @@ const SEGMENT_NUMBER_BYTES = 6;
 const AFTER_RESERVED = Buffer.of(RESERVED_FIRST_BYTE + 1);
 /** Maximal number of deletions in one batch when ranges are deleted: a batch is in memory. */
 const MAX_DELETED_AT_ONCE = 20_000;
+/** A longer block does not go through the reused batch, which would keep that much memory. */
+export const MAX_REUSED_BYTES = 16 << 20;
 /**
  * LevelDB lists its tables in one string, with two keys of each table in up to four times the length that they have in
  * the manifest.
@@ -78,6 +81,7 @@ type Bytes = Uint8Array;
 export class LevelStore {
   readonly #path: string;
   readonly #db: ClassicLevel<Bytes, Bytes>;
+  readonly #reusedBatch: ReusedBatch;
   readonly #directory: number;
   #directoryChangedMs = 0;
   #isInTables = true;
@@ -92,6 +96,7 @@ export class LevelStore {
   private constructor(path: string, db: ClassicLevel<Bytes, Bytes>, notes: StoreNotes, torn: string | undefined) {
     this.#path = path;
     this.#db = db;
+    this.#reusedBatch = new ReusedBatch(db);
     this.#directory = openSync(path, 'r');
     this.lost = notes.unsettled.lost;
     this.torn = torn;
@@ -196,51 +201,43 @@ export class LevelStore {
 
   /**
    * Applies a batch and makes it durable. A batch that deletes ranges is written in pieces, with the puts in the last
-   * one. It is not atomic: the write-ahead log has the batch, and applies it again after a crash.
+   * one. It is not atomic: the write-ahead log has the batch, and applies it again after a crash. Only one
+   * write may be under way.
    *
    * @param segment the segment of the write-ahead log that is complete with this batch, if any.
    */
   async write(filled: FilledBlock, segment?: number): Promise<void> {
     if (filled.length > 0) this.#isInTables = false;
-    const ranges: DeletedRange[] = [];
-    let at = 0;
-    let batch = this.#db.batch();
-    readBlock(filled, (operation, key, value) => {
-      if (operation === 'deleteRange') ranges.push({ at, from: key, to: value });
-      else if (ranges.length === 0) add(batch, operation, key, value);
-      at++;
-    });
-    if (ranges.length > 0) {
-      await batch.close();
-      batch = await this.#withRanges(filled, new DeletedRanges(ranges));
-    }
-    if (segment !== undefined) batch.put(SEGMENT_KEY, signed(SEGMENT_KEY, bytesOf(segment)));
-    if (batch.length === 0) return batch.close();
-    await batch.write({ sync: true });
-    this.#syncNames();
-  }
-
-  /**
-   * LevelDB cannot delete ranges. So this first deletes each stored key in the ranges, and then omits those changes of
-   * the batch that a later range of the same batch covers. @returns the rest of the batch, still to be written.
-   */
-  async #withRanges(filled: FilledBlock, ranges: DeletedRanges): Promise<Batch> {
-    let batch = this.#db.batch();
-    for (const [gte, lt] of ranges.union()) {
-      const stored = this.#db.keys({ gte, lt, fillCache: false } as object);
-      for await (const keys of piecesOf<Bytes>(stored)) {
-        for (const key of keys) batch.del(key);
-        if (batch.length < MAX_DELETED_AT_ONCE) continue;
-        await batch.write({ sync: true });
-        batch = this.#db.batch();
-      }
-    }
+    const batch = filled.length > MAX_REUSED_BYTES ? new ArrayBatch(this.#db) : this.#reusedBatch;
+    const ranges = new DeletedRanges(rangesIn(filled));
+    await this.#deleteStoredKeys(ranges, batch);
     let at = 0;
     readBlock(filled, (operation, key, value) => {
+      // A change is omitted if a later range of the same batch covers it.
       if (operation !== 'deleteRange' && ranges.lastOver(key) < at) add(batch, operation, key, value);
       at++;
     });
-    return batch;
+    if (segment !== undefined) batch.put(SEGMENT_KEY, signed(SEGMENT_KEY, bytesOf(segment)));
+    if (batch.length === 0) return;
+    await batch.write();
+    this.#syncNames();
+  }
+
+  /** LevelDB cannot delete ranges, so this deletes each stored key in them. The last deletions stay in the batch. */
+  async #deleteStoredKeys(ranges: DeletedRanges, batch: LevelBatch): Promise<void> {
+    let bytes = 0;
+    for (const [gte, lt] of ranges.union()) {
+      const stored = this.#db.keys({ gte, lt, fillCache: false } as object);
+      for await (const keys of piecesOf<Bytes>(stored)) {
+        for (const key of keys) {
+          batch.delete(key);
+          bytes += key.length;
+        }
+        if (batch.length < MAX_DELETED_AT_ONCE && bytes < MAX_REUSED_BYTES) continue;
+        await batch.write();
+        bytes = 0;
+      }
+    }
   }
 
   /** Whether no entries have been written since the store was opened. Then LevelDB has everything in tables. */
@@ -356,11 +353,17 @@ function bytesOf(segment: number): Buffer {
   return bytes;
 }
 
-type Batch = ReturnType<ClassicLevel<Bytes, Bytes>['batch']>;
+function rangesIn(filled: FilledBlock): DeletedRange[] {
+  const ranges: DeletedRange[] = [];
+  const reader = new BlockReader(filled);
+  for (let at = 0; reader.next(); at++)
+    if (reader.operation === 'deleteRange') ranges.push({ at, from: reader.key, to: reader.value });
+  return ranges;
+}
 
-function add(batch: Batch, operation: string, key: Bytes, value: Bytes): void {
+function add(batch: LevelBatch, operation: string, key: Bytes, value: Bytes): void {
   if (operation === 'delete') {
-    batch.del(key);
+    batch.delete(key);
     return;
   }
   const stored = withChecksumSpace(value);

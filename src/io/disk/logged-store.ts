@@ -90,6 +90,7 @@ export class LoggedStore {
       // This makes the name of the next segment durable.
       if (isSealed) syncDirectory(this.#path);
       await this.#write(store, read.batches, isSealed ? segment.number : undefined);
+      free(read.batches);
       this.#end = isSealed ? 0 : end;
       if (isSealed) {
         this.#last = segment.number;
@@ -167,6 +168,12 @@ export class LoggedStore {
   async close(): Promise<void> {
     await this.#store?.close();
   }
+}
+
+/** Frees a segment's memory by detaching it. The garbage collector would wait until some 64 MiB have gathered. */
+function free({ block: { buffer } }: FilledBlock): void {
+  const isPooled = buffer.byteLength <= Buffer.poolSize;
+  if (!isPooled) buffer.transfer(0);
 }
 
 /** Applies the segments that the previous process has left. @returns the segment in which the log continues. */
