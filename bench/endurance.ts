@@ -1,9 +1,10 @@
 /**
  * The memory of three nodes over a long time, for docs/decisions/0029. The nodes have disks, and TLS for clients and
- * between them. The load is light and overwrites the same keys, so memory should stop growing after the first minutes.
+ * between them. The load is light and overwrites the same keys, so memory stops growing when the buffers are full.
  *
- *     npm run bench:endurance -- [--minutes 60] [--pause-ms 5000] [--runtime PATH]
+ *     npm run bench:endurance -- [--minutes 60] [--pause-ms 5000] [--short-writes] [--runtime PATH]
  *
+ * `--short-writes` chooses another load, which fills the Raft log with short entries.
  * `--runtime` names a program that runs the nodes instead of Node.js. Needs `openssl`.
  */
 import { execFileSync } from 'node:child_process';
@@ -27,6 +28,7 @@ const SCRIPT = `redis.call('HSET', KEYS[1], ARGV[1], cjson.encode({ ARGV[1] })) 
 const flags = readFlags({
   minutes: { type: 'string', default: '60' },
   'pause-ms': { type: 'string', default: '5000' },
+  'short-writes': { type: 'boolean', default: false },
   runtime: { type: 'string' },
 });
 const minutes = orRefuse(() => numberFlag('minutes', flags.minutes, 1, 100_000));
@@ -44,10 +46,15 @@ const cluster = await startCoterie(3, [], 'batched', {
   flags: port => ['--tls-port', String(port), '--tls-cluster', 'yes', ...tlsFiles],
 });
 
-/** A new connection to the next node, which writes and reads in each keyspace and runs a script. */
-async function runRound(round: number): Promise<Error[]> {
+/** A new connection to the round's node. */
+function connect(round: number): Redis {
   const { port } = cluster.servers[round % cluster.servers.length]!;
-  const client = new Redis({ host: '127.0.0.1', port, tls, retryStrategy: null });
+  return new Redis({ host: '127.0.0.1', port, tls, retryStrategy: null });
+}
+
+/** Writes and reads in each keyspace and runs a script. */
+async function runMixedRound(round: number): Promise<Error[]> {
+  const client = connect(round);
   const pipeline = client.pipeline();
   for (const keyspace of KEYSPACES) {
     pipeline.select(keyspace).set('large', LARGE_VALUE);
@@ -62,6 +69,17 @@ async function runRound(round: number): Promise<Error[]> {
   return replies.flatMap(([error]) => error ?? []);
 }
 
+/** Writes short values to keyspace 3, one after the other, so that each is an entry of the log. */
+async function runShortWrites(round: number): Promise<Error[]> {
+  const client = connect(round);
+  const errors: Error[] = [];
+  await client.select(3);
+  for (let i = 0; i < KEYS_A_ROUND; i++) await client.set(`key:${i}`, round).catch(error => errors.push(error));
+  client.disconnect();
+  return errors;
+}
+
+const runRound = flags['short-writes'] ? runShortWrites : runMixedRound;
 const startMs = performance.now();
 let round = 0;
 for (let minute = 1; minute <= minutes; minute++) {
