@@ -159,10 +159,10 @@ export class FieldOrder {
     return b.command !== 'delete' && a.acknowledgedMs + CLOCKS_MS < b.startMs;
   }
 
-  /** Sessions promise nothing of flushes and additions that another node has run (`docs/sessions.md`). */
+  /** Sessions promise nothing of flushes that another node has run (`docs/sessions.md`). */
   #isInSession(field: Field, earlier: FieldOperation, later: FieldOperation): boolean {
     const { command, startMs } = earlier;
-    if (!this.#hasSessions || command === 'flush' || command === 'add') return false;
+    if (!this.#hasSessions || command === 'flush') return false;
     const session = this.#sessions.get(later.connection);
     if (session === undefined || startMs <= field.givenUpToMs) return false;
     const found = session.found.get(field);
