@@ -48,10 +48,7 @@ describe('The quarantine', () => {
     nodes.settle();
     const records = [...held(nodes, 'n1').list()].map(({ key, record }) => `${key} ${record.value}`);
     expect(records).toEqual(['k c', 'q d']);
-    expect([held(nodes, 'n1').drop(0, Buffer.from('k')), held(nodes, 'n1').drop(0, Buffer.from('k'))]).toEqual([
-      true,
-      false,
-    ]);
+    expect([held(nodes, 'n1').drop(0, Buffer.from('k')), held(nodes, 'n1').drop(0, Buffer.from('k'))]).toEqual([1, 0]);
     held(nodes, 'n1').clear();
     expect(held(nodes, 'n1').size).toBe(0);
   });
