@@ -13,6 +13,7 @@ import type {
 import { MAX_REPLY_BYTES, needsOrder, replyTooLong } from '../commands/core/errors.ts';
 import { eventsOf, type KeyEvent } from '../commands/core/key-events.ts';
 import { SeededRandom } from '../lib/seeded-random.ts';
+import { parseShortInteger } from '../resp/int64.ts';
 import type { ReplyWriter } from '../resp/reply-writer.ts';
 import { bytesOf, DetachedFound } from '../store/detached-found.ts';
 import { type Increment, valueAfter } from '../store/increment.ts';
@@ -215,6 +216,17 @@ export class Executor implements OrderedKeys {
     const existed = this.#events !== undefined && this.dataset.has(key);
     this.dataset.put(key, value, expiry);
     this.#events?.addValue(key, { existed, exists: this.dataset.has(key) });
+  }
+
+  addShort(key: Buffer, amount: number): number | undefined {
+    const found = this.dataset.valueInPlace(key);
+    if (found !== undefined && found.type !== 'string') return undefined;
+    const before = found === undefined ? 0 : parseShortInteger(found.value);
+    if (before === undefined) return undefined;
+    this.dataset.put(key, Buffer.from(`${before + amount}`, 'latin1'), 'keep');
+    if (found === undefined) this.#events?.add(key, 'new');
+    this.#events?.add(key, 'incrby');
+    return before + amount;
   }
 
   writeInto(key: Buffer, offset: number, bytes: Uint8Array): number {

@@ -1,3 +1,5 @@
+import { MINUS, ZERO } from './ascii.ts';
+
 const CANONICAL = /^(?:0|-?[1-9][0-9]{0,18})$/;
 export const MAX_INT64 = 2n ** 63n - 1n;
 export const MIN_INT64 = -(2n ** 63n);
@@ -13,6 +15,23 @@ export function parseInt64(text: string): number | undefined {
   if (text.length < 19) return Number(text);
   const exact = parseExactInt64(text);
   return exact === undefined ? undefined : Number(exact);
+}
+
+/** The sum of two integers with this many digits is still exact as a double. */
+const SHORT_DIGITS = 15;
+
+/** Like `parseInt64` for integers of up to 15 digits, without allocating. Undefined for anything else. */
+export function parseShortInteger(bytes: Uint8Array): number | undefined {
+  const { length } = bytes;
+  const first = bytes[0] === MINUS ? 1 : 0;
+  if (length === first || length - first > SHORT_DIGITS || (bytes[first] === ZERO && length > 1)) return undefined;
+  let value = 0;
+  for (let at = first; at < length; at++) {
+    const digit = bytes[at]! - ZERO;
+    if (digit < 0 || digit > 9) return undefined;
+    value = 10 * value + digit;
+  }
+  return first === 0 ? value : -value;
 }
 
 /** Like `parseInt64`, without rounding. */

@@ -1,5 +1,5 @@
 import { MAX_DB } from '../../lib/max-db.ts';
-import { parseInt64 } from '../../resp/int64.ts';
+import { parseInt64, parseShortInteger } from '../../resp/int64.ts';
 import { CommandError } from './command-error.ts';
 import { NOT_AN_INTEGER } from './errors.ts';
 
@@ -23,7 +23,8 @@ export function isSymbol(argument: Uint8Array, symbol: number): boolean {
 
 /** Parses a canonical 64-bit integer (Redis's `string2ll`), rounded to a double; undefined if invalid. */
 export function parseInteger(argument: Buffer): number | undefined {
-  return argument.length > MAX_INTEGER_BYTES ? undefined : parseInt64(argument.toString('latin1'));
+  if (argument.length > MAX_INTEGER_BYTES) return undefined;
+  return parseShortInteger(argument) ?? parseInt64(argument.toString('latin1'));
 }
 
 /** Longer than any name of a user, node or backup. */

@@ -126,6 +126,13 @@ export interface OrderedKeys extends KeyAccess {
    * @param expiry Unix milliseconds, `NEVER`, or `keep` to retain the current expiry.
    */
   put(key: Buffer, value: Uint8Array, expiry: number | 'keep'): void;
+  /**
+   * Increments a counter, unless its value is not a short integer (`parseShortInteger`). This takes half the time of
+   * `write`.
+   *
+   * @returns the sum; undefined if nothing has changed.
+   */
+  addShort(key: Buffer, amount: number): number | undefined;
   /** Overwrites bytes at an offset, padding with zeros if needed. Keeps the expiry. @returns the new length. */
   writeInto(key: Buffer, offset: number, bytes: Uint8Array): number;
   /** @param event defaults to `del`. @returns whether the key had a live value. */

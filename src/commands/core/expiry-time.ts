@@ -1,3 +1,4 @@
+import { MINUS } from '../../resp/ascii.ts';
 import { MIN_INT64 } from '../../resp/int64.ts';
 /** Returned by `expiryAtMs` for a time beyond the range. */
 export const OUT_OF_RANGE = -1;
@@ -21,7 +22,7 @@ export function expiryAtMs(amount: number, unitMs: 1 | 1000, baseMs: number): nu
  * both sides of the limit round to the same double.
  */
 export function underflowsInt64(amount: Buffer, unitMs: 1 | 1000): boolean {
-  return BigInt(amount.toString('latin1')) * BigInt(unitMs) < MIN_INT64;
+  return amount[0] === MINUS && BigInt(amount.toString('latin1')) * BigInt(unitMs) < MIN_INT64;
 }
 
 export function invalidExpireTime(command: string): string {

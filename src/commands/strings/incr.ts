@@ -1,4 +1,4 @@
-import { MIN_INT64, parseExactInt64 } from '../../resp/int64.ts';
+import { MIN_INT64, parseExactInt64, parseShortInteger } from '../../resp/int64.ts';
 import { latin1Of, MAX_NUMBER_BYTES } from '../../store/counter-crdt.ts';
 import { type Increment, sumOf } from '../../store/increment.ts';
 import type { KeyCommand } from '../core/command.ts';
@@ -14,7 +14,7 @@ const INCR: KeyCommand = {
   usage: 'key',
   arity: 2,
   summary: 'Increment a counter by 1',
-  run: context => addInteger(context, 1n),
+  run: context => addInteger(context, 1),
 };
 
 const DECR: KeyCommand = {
@@ -23,7 +23,7 @@ const DECR: KeyCommand = {
   usage: 'key',
   arity: 2,
   summary: 'Decrement a counter by 1',
-  run: context => addInteger(context, -1n),
+  run: context => addInteger(context, -1),
 };
 
 const INCRBY: KeyCommand = {
@@ -66,12 +66,15 @@ const INCRBYFLOAT: KeyCommand = {
   },
 };
 
-function integerIn({ args }: KeyCommandContext): bigint | undefined {
-  return parseExactInt64(latin1Of(args[2]!));
+function integerIn({ args }: KeyCommandContext): number | bigint | undefined {
+  return parseShortInteger(args[2]!) ?? parseExactInt64(latin1Of(args[2]!));
 }
 
-function addInteger(context: KeyCommandContext, increment: bigint): void {
-  add(context, String(increment), true);
+function addInteger(context: KeyCommandContext, increment: number | bigint): void {
+  const { args, keys, reply } = context;
+  const sum = typeof increment === 'number' && 'addShort' in keys ? keys.addShort(args[1]!, increment) : undefined;
+  if (sum === undefined) add(context, String(increment), true);
+  else reply.integer(sum);
 }
 
 /** Replies with the sum, computed from the previous value that the coordinator returns. */
