@@ -139,9 +139,13 @@ export function extraMs(requests: readonly Request[]): number {
   let count = 0;
   for (const request of requests) {
     bytes += bytesOf(request);
-    for (const { length } of request.commands) count += length;
+    count += argumentsIn(request);
   }
-  return 3 * transferMs(bytes) + Math.floor(count / ARGUMENTS_PER_MS);
+  return extraMsFor(bytes, count);
+}
+
+export function extraMsFor(bytes: number, argumentCount: number): number {
+  return 3 * transferMs(bytes) + Math.floor(argumentCount / ARGUMENTS_PER_MS);
 }
 
 /** The total length of the request's arguments, watched keys and permissions. */
@@ -150,4 +154,10 @@ export function bytesOf({ commands, watched, caller }: Request): number {
   if (watched !== undefined) for (const { key } of watched) bytes += key.length;
   for (const args of commands) for (const argument of args) bytes += argument.length;
   return bytes;
+}
+
+export function argumentsIn({ commands }: Request): number {
+  let count = 0;
+  for (const { length } of commands) count += length;
+  return count;
 }

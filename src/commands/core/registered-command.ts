@@ -37,6 +37,8 @@ export class RegisteredCommand implements CommandSpec {
   readonly isBarrier: boolean;
   readonly blocking: Blocking | undefined;
   readonly isWrite: boolean;
+  /** Whether the command is refused above `maxmemory`. */
+  readonly mayGrow: boolean;
   readonly isPublication: boolean;
   readonly isAdmin: boolean;
   /** Whether operators use the command to inspect or repair a node. */
@@ -77,6 +79,7 @@ export class RegisteredCommand implements CommandSpec {
     this.isBarrier =
       definition.isBarrier === true || isOnAllKeys || flags.includes('pubsub') || this.blocking !== undefined;
     this.isWrite = this.has('write') || (scope === 'scripts' && definition.mayWrite);
+    this.mayGrow = this.has('denyoom');
     this.isPublication = scope === 'channels';
     this.isAdmin = this.has('admin');
     this.isOperational = this.isAdmin || container === 'coterie';

@@ -149,7 +149,7 @@ export function queueCommand(
   if (!transaction.isAborted) transaction.commands.push(wastesMemory ? copyOf(args) : args);
   // A read-only request may be retried, which would publish twice.
   transaction.isRead &&= !command.isWrite && !command.isPublication;
-  transaction.mayGrow ||= command.has('denyoom');
+  transaction.mayGrow ||= command.mayGrow;
   reply.simple('QUEUED');
   return true;
 }

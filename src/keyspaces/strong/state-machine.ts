@@ -342,7 +342,7 @@ export class StateMachine {
 
   /** The limit comes from the entry, so all replicas reject the same commands. */
   #hasMemoryFor(command: RegisteredCommand, args: readonly Buffer[]): boolean {
-    if (this.#shared.context.limitBytes === 0 || !command.has('denyoom')) return true;
+    if (this.#shared.context.limitBytes === 0 || !command.mayGrow) return true;
     return this.#shared.hasMemoryFor(args.reduce((bytes, { length }) => bytes + length, 0));
   }
 

@@ -17,14 +17,15 @@ export interface OrderedRunner {
   submit(database: OrderedDatabase, request: OrderedRequest): void;
 }
 
-interface Held {
+type WriteReply = (reply: ReplyWriter, bytes: Buffer) => void;
+
+/** One object serves the session and the keyspace. Copying it with a spread cost a seventh of the time of a `SET`. */
+interface SessionRequest extends OrderedRequest {
+  isAfterWrite: boolean;
   readonly database: OrderedDatabase;
-  readonly request: Request;
-  readonly mayGrow: boolean;
   /** Set for a transaction after `WATCH`. It waits for all earlier replies, which carry the watched versions. */
-  readonly watched: Watched | undefined;
+  readonly guard: Watched | undefined;
   readonly pending: PendingReply;
-  readonly write: (reply: ReplyWriter, bytes: Buffer) => void;
 }
 
 interface Watched {
@@ -59,7 +60,7 @@ export class OrderedSession implements OrderedAccess {
   #reads = 0;
   #writes = 0;
   /** Requests that wait for earlier ones. */
-  readonly #held = new Fifo<Held>();
+  readonly #held = new Fifo<SessionRequest>();
   #watched: Watched | undefined;
   /** Confirms the last elements delivered to the client; see `BlockingRequest.complete`. */
   #confirm: (() => void) | undefined;
@@ -78,7 +79,7 @@ export class OrderedSession implements OrderedAccess {
     if (timeoutMs !== undefined) return this.#block(args, command, timeoutMs);
     const caller = this.#callerOf(command.definition.scope === 'scripts');
     const request = { protocol, isRead: !command.isWrite, commands: [args], watched: undefined, caller, selection };
-    this.#submit({ request, mayGrow: command.has('denyoom'), watched: undefined, write: writeReply });
+    this.#submit(request, command.mayGrow, writeReply);
   }
 
   /** @param hasCommands whether the request contains nested commands, whose permissions only the replicas can check. */
@@ -110,7 +111,7 @@ export class OrderedSession implements OrderedAccess {
       blocking: command.blocking!,
       timeoutMs,
       isRead: !command.isWrite,
-      mayGrow: command.has('denyoom'),
+      mayGrow: command.mayGrow,
       complete,
     };
     const blocked = ordered!.commands.wait(request);
@@ -145,12 +146,12 @@ export class OrderedSession implements OrderedAccess {
       selection,
     };
     const selectsOther = db !== this.#connection.db;
-    const write: Held['write'] = (reply, bytes) => {
+    const write: WriteReply = (reply, bytes) => {
       const hasRun = bytes[0] === STAR && bytes[1] !== MINUS;
       if (hasRun && selectsOther) this.#connection.select(db);
       writeReply(reply, bytes);
     };
-    this.#submit({ request, mayGrow, watched, write });
+    this.#submit(request, mayGrow, write, watched);
   }
 
   watch(keys: readonly Buffer[]): void {
@@ -161,7 +162,7 @@ export class OrderedSession implements OrderedAccess {
     const { selection } = this.#connection;
     const dbIndex = selection?.dbIndex ?? 0;
     const request: Request = { protocol: 2, isRead: true, commands: [[WATCH, ...keys]], watched: undefined, selection };
-    const write: Held['write'] = (reply, bytes) => {
+    const write: WriteReply = (reply, bytes) => {
       const isError = bytes[0] === MINUS;
       watched.hasFailed ||= isError || watched.bytes >= MAX_WATCHED_BYTES;
       if (isError) return writeReply(reply, bytes);
@@ -169,43 +170,62 @@ export class OrderedSession implements OrderedAccess {
       for (const [i, version] of versionsIn(bytes).entries()) addTo(watched, dbIndex, keys[i]!, version);
       reply.ok();
     };
-    this.#submit({ request, mayGrow: false, watched: undefined, write });
+    this.#submit(request, false, write);
   }
 
   unwatch(): void {
     this.#watched = undefined;
   }
 
-  #submit(held: Omit<Held, 'database' | 'pending'>): void {
-    this.#held.put({ ...held, database: this.#connection.ordered!, pending: this.#replies.defer() });
+  #submit(request: Request, mayGrow: boolean, write: WriteReply, guard?: Watched): void {
+    const { protocol, isRead, commands, watched, caller, selection } = request;
+    const pending = this.#replies.defer();
+    const complete = (bytes: Buffer): void => {
+      this.#count(own, -1);
+      pending.fillWith(write, bytes);
+      this.#runHeld();
+      this.#onProgress();
+    };
+    const database = this.#connection.ordered!;
+    const own: SessionRequest = {
+      protocol,
+      isRead,
+      commands,
+      watched,
+      caller,
+      selection,
+      isAfterWrite: false,
+      mayGrow,
+      complete,
+      database,
+      guard,
+      pending,
+    };
+    this.#held.put(own);
     this.#runHeld();
   }
 
   #runHeld(): void {
     for (let held = this.#held.peek(); held !== undefined && !this.#mustWait(held); held = this.#held.peek()) {
       this.#held.drop();
-      if (held.watched?.hasFailed) held.pending.fill(reply => reply.error(UNGUARDED));
+      if (held.guard?.hasFailed) held.pending.fill(reply => reply.error(UNGUARDED));
       else this.#run(held);
     }
   }
 
-  #mustWait({ request, watched }: Held): boolean {
-    return watched !== undefined ? this.#reads + this.#writes > 0 : !request.isRead && this.#reads > 0;
+  #mustWait({ isRead, guard }: SessionRequest): boolean {
+    return guard !== undefined ? this.#reads + this.#writes > 0 : !isRead && this.#reads > 0;
   }
 
-  #run({ database, request, mayGrow, pending, write }: Held): void {
-    const isAfterWrite = this.#writes > 0;
-    const isLogged = !request.isRead || isAfterWrite;
-    const complete = (bytes: Buffer): void => {
-      if (isLogged) this.#writes--;
-      else this.#reads--;
-      pending.fill(reply => write(reply, bytes));
-      this.#runHeld();
-      this.#onProgress();
-    };
-    if (isLogged) this.#writes++;
-    else this.#reads++;
-    this.#runner.submit(database, { ...request, isAfterWrite, mayGrow, complete });
+  #run(request: SessionRequest): void {
+    request.isAfterWrite = this.#writes > 0;
+    this.#count(request, 1);
+    this.#runner.submit(request.database, request);
+  }
+
+  #count({ isRead, isAfterWrite }: SessionRequest, change: 1 | -1): void {
+    if (isRead && !isAfterWrite) this.#reads += change;
+    else this.#writes += change;
   }
 }
 

@@ -56,13 +56,18 @@ export class PendingReply {
 
   /** Writes the reply. A second call has no effect: the command may have failed meanwhile. */
   fill(write: (reply: ReplyWriter) => void): void {
+    this.fillWith(write, undefined);
+  }
+
+  /** Like `fill`, for callers that would otherwise need a closure. */
+  fillWith<T>(write: (reply: ReplyWriter, value: T) => void, value: T): void {
     if (this.#filled) return;
     this.#filled = true;
     const reply = this.#queue.writerFor(this);
     const start = reply.byteLength;
     const errorsBefore = this.#timer?.errorReplies;
     try {
-      write(reply);
+      write(reply, value);
     } catch (error) {
       if (this.#timer === undefined) throw error;
       reply.truncate(start);

@@ -165,7 +165,7 @@ export class CommandCalls implements ScriptHost {
     if (!command.isWrite && !command.has('pubsub')) return undefined;
     if (!this.#policy.mayWrite) return 'ERR Write commands are not allowed from read-only scripts.';
     // As in Redis, a script that has already written may continue to write.
-    if (command.has('denyoom') && !this.#policy.mayGrow && !this.#hasWritten) return OUT_OF_MEMORY.error;
+    if (command.mayGrow && !this.#policy.mayGrow && !this.#hasWritten) return OUT_OF_MEMORY.error;
     return this.#executor.dataset.shared.writtenBytes - this.#writtenBytesBefore > MAX_WRITTEN_BYTES
       ? `ERR the script has written more than ${MAX_WRITTEN_BYTES >> 20} MiB`
       : undefined;

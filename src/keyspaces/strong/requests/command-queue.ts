@@ -1,6 +1,6 @@
 import { Fifo } from '../../../lib/fifo.ts';
 import type { Clock } from '../../../ports/clock.ts';
-import { bytesOf, extraMs, type OrderedRequest } from '../../ordered-request.ts';
+import { argumentsIn, bytesOf, extraMsFor, type OrderedRequest } from '../../ordered-request.ts';
 import type { BatchDone, BatchOutcome } from './batch.ts';
 import { errorReply } from './internal-request.ts';
 
@@ -31,6 +31,7 @@ interface Waiting {
   request: OrderedRequest | undefined;
   /** Monotonic time. */
   readonly deadlineMs: number;
+  readonly bytes: number;
 }
 
 /** The limits of one batch. A single request may be larger. */
@@ -89,10 +90,10 @@ class Lane {
   }
 
   /** @returns false if the queue is full. */
-  put(request: OrderedRequest, deadlineMs: number): boolean {
+  put(request: OrderedRequest, bytes: number, deadlineMs: number): boolean {
     if (this.#waitingBytes >= MAX_WAITING_BYTES) return false;
-    this.#waitingBytes += bytesOf(request);
-    this.#waiting.put({ request, deadlineMs });
+    this.#waitingBytes += bytes;
+    this.#waiting.put({ request, deadlineMs, bytes });
     this.#startSoon();
     return true;
   }
@@ -152,11 +153,10 @@ class Lane {
     let bytes = 0;
     while (!this.#waiting.isEmpty && next.length < MAX_BATCH_REQUESTS) {
       const waiting = this.#waiting.peek()!;
-      const length = bytesOf(waiting.request!);
-      bytes += length;
+      bytes += waiting.bytes;
       if (bytes > MAX_BATCH_BYTES && next.length > 0) break;
       this.#waiting.drop();
-      this.#waitingBytes -= length;
+      this.#waitingBytes -= waiting.bytes;
       next.push(waiting);
     }
     return next;
@@ -170,10 +170,13 @@ class Lane {
       // A batch that completed synchronously cost neither messages nor an fsync, so waiting would gain nothing.
       if (!this.#isStarting) this.#expected = Math.min(this.#waiting.length + batch.length, TARGET_BATCH_REQUESTS);
       const replies = outcome.status === 'applied' ? outcome.replies : batch.map(() => errorReply(LOST));
-      for (const [i, waiting] of batch.entries()) if (replies[i]!.length > 0) respond(waiting, replies[i]!);
       // An empty reply means that the request did not run, because earlier ones took too long or had large replies. It
       // waits for the next `retry`, so that the voters can do other work.
-      const rest = batch.filter((_, i) => replies[i]!.length === 0);
+      const rest: Waiting[] = [];
+      for (let i = 0; i < batch.length; i++) {
+        if (replies[i]!.length === 0) rest.push(batch[i]!);
+        else respond(batch[i]!, replies[i]!);
+      }
       this.#isBusy = rest.length > 0;
       if (this.#isBusy) this.#notApplied(rest);
     }
@@ -202,7 +205,7 @@ class Lane {
     for (const waiting of this.#toRetry) expireOne(waiting, false);
     for (let first = this.#waiting.peek(); first !== undefined; first = this.#waiting.peek()) {
       if (first.deadlineMs + graceMs > nowMs) return;
-      this.#waitingBytes -= bytesOf(first.request!);
+      this.#waitingBytes -= first.bytes;
       expireOne(first, false);
       this.#waiting.drop();
     }
@@ -244,9 +247,10 @@ export class CommandQueue {
   }
 
   submit(request: OrderedRequest): void {
-    const deadlineMs = this.#clock.monotonicMs() + this.#timeoutMs + extraMs([request]);
+    const bytes = bytesOf(request);
+    const deadlineMs = this.#clock.monotonicMs() + this.#timeoutMs + extraMsFor(bytes, argumentsIn(request));
     const lane = request.isRead && !request.isAfterWrite ? this.#reads : this.#writes;
-    if (!lane.put(request, deadlineMs)) request.complete(errorReply(OVERLOADED));
+    if (!lane.put(request, bytes, deadlineMs)) request.complete(errorReply(OVERLOADED));
   }
 
   tick(): void {
