@@ -61,6 +61,9 @@ export class Dataset implements CollectionRecords {
   readonly #growing = new GrowingValues();
   readonly #removedAt = new Float64Array(SLOT_COUNT);
   #listeners: readonly ChangeListener[] = [];
+  #focus: Buffer | undefined;
+  #focusSlot = 0;
+  #focusHash = 0;
   #recordBytes = 0;
   #hasHadCollections = false;
 
@@ -106,15 +109,34 @@ export class Dataset implements CollectionRecords {
 
   // Lookups
 
+  /**
+   * Computes the position of a command's first key once, for all of its lookups. The key's bytes must not change until
+   * the next call.
+   */
+  focusOn(key: Buffer | undefined): void {
+    this.#focus = key;
+    if (key === undefined) return;
+    this.#focusSlot = slotOf(key);
+    this.#focusHash = this.#store.hashOf(key);
+  }
+
+  #slotOf(key: Buffer): number {
+    return key === this.#focus ? this.#focusSlot : slotOf(key);
+  }
+
+  #hashOf(key: Buffer): number {
+    return key === this.#focus ? this.#focusHash : this.#store.hashOf(key);
+  }
+
   /** The key's live value. Valid until the next lookup. */
   find(key: Buffer): Found | undefined {
-    const ref = this.#liveRef(slotOf(key), key);
+    const ref = this.#liveRef(this.#slotOf(key), key);
     return ref === NO_RECORD ? undefined : this.#found.at(this.#store, ref);
   }
 
   /** Like `find`, but the result stays valid across other lookups. */
   findStable(key: Buffer): Found | undefined {
-    const ref = this.#liveRef(slotOf(key), key);
+    const ref = this.#liveRef(this.#slotOf(key), key);
     return ref === NO_RECORD ? undefined : new FoundValue(this).at(this.#store, ref);
   }
 
@@ -125,13 +147,13 @@ export class Dataset implements CollectionRecords {
   }
 
   valueInPlace(key: Buffer): { readonly type: ValueType; readonly value: Buffer } | undefined {
-    const ref = this.#liveRef(slotOf(key), key);
+    const ref = this.#liveRef(this.#slotOf(key), key);
     return ref === NO_RECORD ? undefined : { type: this.typeOf(ref), value: this.#store.valueInPlace(ref) };
   }
 
   /** Whether the key is live by the log's time. Does not count as a lookup. */
   has(key: Buffer): boolean {
-    const ref = this.#store.find(slotOf(key), this.#store.hashOf(key), key);
+    const ref = this.#store.find(this.#slotOf(key), this.#hashOf(key), key);
     return ref !== NO_RECORD && this.#store.isLive(ref, this.shared.context.time.ms);
   }
 
@@ -156,7 +178,7 @@ export class Dataset implements CollectionRecords {
 
   #liveRef(slot: number, key: Buffer): RecordRef {
     this.work.spend(1);
-    const ref = this.#store.find(slot, this.#store.hashOf(key), key);
+    const ref = this.#store.find(slot, this.#hashOf(key), key);
     if (ref !== NO_RECORD && this.#isLive(ref)) return ref;
     for (const listener of this.#listeners) listener.missed?.(key);
     return NO_RECORD;
@@ -179,7 +201,7 @@ export class Dataset implements CollectionRecords {
    * `SWAPDB` changes all keys.
    */
   versionOf(key: Buffer): number {
-    const slot = slotOf(key);
+    const slot = this.#slotOf(key);
     const ref = this.#liveRef(slot, key);
     if (ref === NO_RECORD) return -Math.max(this.#removedAt[slot]!, this.swappedAt);
     return Math.max(this.#store.newestStampOf(ref), this.swappedAt);
@@ -248,19 +270,19 @@ export class Dataset implements CollectionRecords {
   }
 
   #put(key: Buffer, value: Uint8Array, expiry: number | 'keep', collection: OpenCollection | undefined): void {
-    const slot = slotOf(key);
+    const slot = this.#slotOf(key);
     const atMs = expiry === 'keep' ? this.#expiryOf(this.#liveRef(slot, key)) : this.#toLogTime(expiry);
     // As in Redis, an expiry time in the past deletes the key.
     if (this.#isPast(atMs)) return void this.remove(key);
-    const hash = this.#store.hashOf(key);
+    const hash = this.#hashOf(key);
     const previous = this.#release(slot, hash, key, collection);
     this.#write({ slot, hash, key, previous, value, collection }, atMs, value.length);
   }
 
   /** Overwrites part of a string, padding it with zeros if necessary. @returns the new length. */
   writeInto(key: Buffer, offset: number, bytes: Uint8Array): number {
-    const slot = slotOf(key);
-    const hash = this.#store.hashOf(key);
+    const slot = this.#slotOf(key);
+    const hash = this.#hashOf(key);
     const ref = this.#liveRef(slot, key);
     const old = ref === NO_RECORD ? NO_BYTES : this.#store.valueOf(ref)!;
     // A large value may be modified in place, so listeners must see it first.
@@ -290,8 +312,8 @@ export class Dataset implements CollectionRecords {
   expireAt(key: Buffer, expiryAtMs: number): void {
     const atMs = this.#toLogTime(expiryAtMs);
     if (this.#isPast(atMs)) return void this.remove(key);
-    const slot = slotOf(key);
-    const hash = this.#store.hashOf(key);
+    const slot = this.#slotOf(key);
+    const hash = this.#hashOf(key);
     const ref = this.#store.find(slot, hash, key);
     for (const listener of this.#listeners) listener.beforeChange?.(slot, hash, ref);
     this.#store.setExpiry(slot, hash, key, atMs, ++this.shared.version, this.#store.actorOf(ref));
@@ -301,8 +323,8 @@ export class Dataset implements CollectionRecords {
 
   /** @returns whether the key was live. */
   remove(key: Buffer): boolean {
-    const slot = slotOf(key);
-    const hash = this.#store.hashOf(key);
+    const slot = this.#slotOf(key);
+    const hash = this.#hashOf(key);
     const wasLive = this.#liveRef(slot, key) !== NO_RECORD;
     const previous = this.#release(slot, hash, key, undefined);
     this.#store.remove(slot, hash, key);
@@ -313,8 +335,8 @@ export class Dataset implements CollectionRecords {
   }
 
   removeExpired(key: Buffer): void {
-    const slot = slotOf(key);
-    const hash = this.#store.hashOf(key);
+    const slot = this.#slotOf(key);
+    const hash = this.#hashOf(key);
     const ref = this.#store.find(slot, hash, key);
     if (ref === NO_RECORD || this.#store.isLive(ref, this.shared.context.time.ms)) return;
     const previous = this.#release(slot, hash, key, undefined);
@@ -415,7 +437,7 @@ export class Dataset implements CollectionRecords {
     }
     // The store keeps a large value by reference, and the disk reuses its read buffers.
     const kept = value.length > MAX_INLINE_VALUE ? ownCopy(value) : value;
-    this.#store.putValue(slot, this.#store.hashOf(key), key, kept, version, this.types.actorOf(type), expiryAtMs);
+    this.#store.putValue(slot, this.#hashOf(key), key, kept, version, this.types.actorOf(type), expiryAtMs);
   }
 }
 

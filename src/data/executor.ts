@@ -103,11 +103,17 @@ export class Executor implements OrderedKeys {
     return this.#slices;
   }
 
-  /** Runs a command's first time slice. */
-  run(command: () => void): void {
+  /** Runs a command's first time slice. @param firstKey for `Dataset.focusOn`. */
+  run(command: () => void, firstKey?: Buffer): void {
+    const { dataset } = this;
+    dataset.focusOn(firstKey);
     this.#replyStart = this.#reply.byteLength;
     this.#slices = 0;
-    this.#runSlice(command);
+    try {
+      this.#runSlice(command);
+    } finally {
+      dataset.focusOn(undefined);
+    }
   }
 
   proceed(): void {

@@ -32,6 +32,14 @@ export type { MergeOutcome } from './record-merger.ts';
 
 export const NO_RECORD: RecordRef = 0;
 
+interface StoreOptions {
+  readonly actors: Actors;
+  readonly hashKey: HashKey;
+  readonly conflicts?: ConflictJournal;
+  /** Whether to maintain `digests`, for anti-entropy. By default it does. */
+  readonly hasDigests?: boolean;
+}
+
 /**
  * The records of one keyspace, off the JavaScript heap: per slot a hash table (`slot-table.ts`) of refs to packed
  * records (`record-layout.ts`) in a slab (`slab.ts`). Every change updates the slot's digest.
@@ -59,13 +67,13 @@ export class RecordStore {
   watcher: KeyWatcher | undefined;
   fieldObserver: FieldObserver | undefined;
 
-  constructor(options: { readonly actors: Actors; readonly hashKey: HashKey; readonly conflicts?: ConflictJournal }) {
+  constructor(options: StoreOptions) {
     this.#conflicts = options.conflicts;
     this.actors = options.actors;
     this.hashKey = options.hashKey;
     this.#hasher = new KeyHasher(options.hashKey);
     this.#merger = new RecordMerger(options.actors, this.#records);
-    this.#accounts = new SlotAccounts(options.actors, this.#records);
+    this.#accounts = new SlotAccounts(options.actors, this.#records, options.hasDigests ?? true);
   }
 
   /** Notifies the journal of every change from now on. */
@@ -75,7 +83,7 @@ export class RecordStore {
 
   /** An empty store with the same hash key and actors, and without a journal. */
   createEmpty(): RecordStore {
-    return new RecordStore({ actors: this.actors, hashKey: this.hashKey });
+    return new RecordStore({ actors: this.actors, hashKey: this.hashKey, hasDigests: this.#accounts.hasDigests });
   }
 
   /** An empty store that takes over the journal and the statistics. This one keeps its records, for reading. */
@@ -667,7 +675,7 @@ export class RecordStore {
   /** Adjusts the number of the slot's Merkle leaves after a record was added or removed. */
   #resizeLeaves(slot: number): void {
     const records = this.#index.countOf(slot);
-    if (records % LEAF_STEP !== 0) return;
+    if (records % LEAF_STEP !== 0 || !this.#accounts.hasDigests) return;
     const held = this.digests.leafBits(slot);
     const bits = leafBitsFor(records, held);
     if (bits !== held) this.#accounts.setLeaves(slot, this.#index.tableOf(slot), bits);

@@ -3,6 +3,7 @@ import type { Stamp } from '../clock/hybrid-clock.ts';
 import type { Digest } from '../digest/contribution.ts';
 import { LeafDigests } from '../digest/merkle-leaves.ts';
 import { SlotDigests } from '../digest/slot-digests.ts';
+import { assert } from '../lib/assert.ts';
 import { SLOT_COUNT } from '../lib/slots.ts';
 import type { PackedRecords, RecordRef } from './packed-records.ts';
 import { NEVER } from './record.ts';
@@ -23,7 +24,8 @@ const newestAt = (slot: number): number => 2 * slot + 1;
  * stored, and `remove` before it is replaced or removed.
  */
 export class SlotAccounts {
-  readonly digests = new SlotDigests();
+  readonly hasDigests: boolean;
+  readonly #digests: SlotDigests | undefined;
   /** The slots that have values with an expiry. */
   readonly expiringSlots = new SlotSet();
   readonly tombstoneSlots = new SlotSet();
@@ -45,9 +47,16 @@ export class SlotAccounts {
   earliestExpiryMs = Number.POSITIVE_INFINITY;
   #droppedUpToMs = NEVER;
 
-  constructor(actors: Actors, records: PackedRecords) {
+  constructor(actors: Actors, records: PackedRecords, hasDigests: boolean) {
+    this.hasDigests = hasDigests;
+    this.#digests = hasDigests ? new SlotDigests() : undefined;
     this.#actors = actors;
     this.#records = records;
+  }
+
+  get digests(): SlotDigests {
+    assert(this.#digests !== undefined, 'Cannot read digests: this store has none');
+    return this.#digests;
   }
 
   get recordCount(): number {
@@ -81,19 +90,19 @@ export class SlotAccounts {
   add(slot: number, hash: number, ref: RecordRef): void {
     const stamp = this.#records.stampOf(ref);
     if (stamp > this.newestStampIn(slot)) this.#valuesAndNewest[newestAt(slot)] = stamp;
-    this.#toggleDigest(slot, hash, ref);
+    if (this.hasDigests) this.#toggleDigest(slot, hash, ref);
     this.#count(slot, ref, 1);
   }
 
   remove(slot: number, hash: number, ref: RecordRef): void {
-    this.#toggleDigest(slot, hash, ref);
+    if (this.hasDigests) this.#toggleDigest(slot, hash, ref);
     this.#count(slot, ref, -1);
   }
 
   /** Removes all records of the slot at once. */
   drop(slot: number): void {
     const values = this.valuesIn(slot);
-    this.digests.drop(slot);
+    this.#digests?.drop(slot);
     this.#recordCount -= values + this.#tombstonesIn[slot]!;
     this.#valueCount -= values;
     this.#expiringCount -= this.#expiringIn[slot]!;
@@ -150,7 +159,7 @@ export class SlotAccounts {
   }
 
   clear(): void {
-    this.digests.clear();
+    this.#digests?.clear();
     this.#valuesAndNewest.fill(0);
     this.#expiringIn.fill(0);
     this.#tombstonesIn.fill(0);

@@ -6,7 +6,7 @@ import type { KeyEvent } from '../../commands/core/key-events.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import type { ChangeListener } from '../../data/changes.ts';
 import { CommandEvents } from '../../data/command-events.ts';
-import { isOnScripts, replicatedCommand } from '../../data/command-lookup.ts';
+import { isOnScripts, knownCommand, replicatedCommand } from '../../data/command-lookup.ts';
 import { type CommandVersion, FIRST_VERSION, higherVersion } from '../../data/command-version.ts';
 import { DatabaseSelection } from '../../data/database-selection.ts';
 import { type Databases, INTERNAL_INDEX } from '../../data/databases.ts';
@@ -25,7 +25,7 @@ import { Execution, type RequestMode } from '../../scripting/scripts/execution.t
 import { Scripts } from '../../scripting/scripts/scripts.ts';
 import type { KeyWatcher } from '../../store/key-watcher.ts';
 import { OUT_OF_MEMORY } from '../../store/outcome.ts';
-import { RecordStore } from '../../store/record-store.ts';
+import { MAX_EXPECTED, RecordStore } from '../../store/record-store.ts';
 import type { NodeHost, ScriptingHost } from '../engine-host.ts';
 import type { Request } from '../ordered-request.ts';
 import { CONFIRM, confirm, HAND_OVER, handOver, PUT_BACK, putBack } from './blocking/in-flight-deliveries.ts';
@@ -83,6 +83,10 @@ function isRead({ definition }: RegisteredCommand): boolean {
   return definition.scope !== 'scripts' && definition.flags.includes('readonly');
 }
 
+function firstKeyOf(args: readonly Buffer[], command = knownCommand(args)): Buffer | undefined {
+  return command?.keys.first === 1 ? args[1] : undefined;
+}
+
 function mayTakeLong({ commands, watched }: Request): boolean {
   const isOnAllKeys = (args: readonly Buffer[]): boolean => replicatedCommand(args)?.definition.scope === 'keyspace';
   return (
@@ -121,7 +125,7 @@ export class StateMachine {
   );
 
   constructor(actors: Actors, hashKey: HashKey, ports: StateMachinePorts) {
-    const replica = new Replica(() => new RecordStore({ actors, hashKey }));
+    const replica = new Replica(() => new RecordStore({ actors, hashKey, hasDigests: false }));
     const { databases } = replica;
     const { shared } = databases;
     const executor = new Executor(databases.at(0), this.#reply);
@@ -261,6 +265,7 @@ export class StateMachine {
     /** The fraction of the entry's step limit that scripts have used. */
     let share = 0;
     for (const request of requests) {
+      if (ends.length % MAX_EXPECTED === 0) this.#prefetch(requests, ends.length);
       if (share < 1 && !(mode.isLocal && this.#reply.byteLength >= MAX_READ_BYTES)) {
         for (const args of this.#begin(request, mode)) {
           // Start on a fresh time slice: such a command sorts its keys without yielding.
@@ -293,6 +298,14 @@ export class StateMachine {
     const all = mode.isReplying ? yield* joined(segments) : undefined;
     this.#reply.recycle();
     return all === undefined ? [] : ends.map((end, i) => all.subarray(ends[i - 1] ?? 0, end));
+  }
+
+  /** Loads the records of the next requests into the CPU cache, which overlaps their cache misses. */
+  #prefetch(requests: readonly Request[], from: number): void {
+    if (requests.length - from < 2) return;
+    const dbIndex = requests[from]!.selection?.dbIndex ?? 0;
+    const keys = requests.slice(from, from + MAX_EXPECTED).map(({ commands: [args] }) => args && firstKeyOf(args));
+    this.databases.forReading(dbIndex).store.lookAhead(keys);
   }
 
   /** @returns as `Dataset.freeOverdue`. */
@@ -396,7 +409,11 @@ export class StateMachine {
         : undefined;
     events?.begin(undefined, []);
     this.#executor.beginRequest({ isLocal: isRead && !isOnScripts(request), events });
-    this.#execution.begin({ ...mode, isOutOfMemory: isOutOfMemory === true });
+    this.#execution.begin({
+      isLocal: mode.isLocal,
+      isReplying: mode.isReplying,
+      isOutOfMemory: isOutOfMemory === true,
+    });
     if (watched === undefined) return commands;
     if (watched.some(({ dbIndex = 0, key, version }) => this.databases.at(dbIndex).versionOf(key) !== version)) {
       this.#reply.nullArray();
@@ -421,7 +438,7 @@ export class StateMachine {
       channels,
     };
     executor.events?.begin(command.event, this.#ports.events!.has('keymiss') ? command.keysRead(args) : []);
-    executor.run(() => command.runOnReplica(context));
+    executor.run(() => command.runOnReplica(context), firstKeyOf(args, command));
   }
 
   /** Runs a command to completion. @returns its reply. */
