@@ -56,13 +56,18 @@ export const OP = {
   br: 0x0c,
   return: 0x0f,
   call: 0x10,
+  localGet: 0x20,
+  localSet: 0x21,
+  localTee: 0x22,
   globalGet: 0x23,
   globalSet: 0x24,
+  i32Store8: 0x3a,
   i32Const: 0x41,
   i32LtS: 0x48,
   i32GtS: 0x4a,
   i32Add: 0x6a,
   i32Sub: 0x6b,
+  i32ShrU: 0x76,
 } as const;
 
 /** Skips what follows an opcode (WebAssembly specification, "Instructions" of the binary format). */

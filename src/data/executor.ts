@@ -129,7 +129,8 @@ export class Executor implements OrderedKeys {
    */
   redirected(reply: ReplyWriter, slice: () => void, chargeScript: (steps: number) => void = NO_SCRIPT): void {
     const { work } = this.dataset;
-    const [outerReply, outerCharge] = [this.#reply, work.chargeScript];
+    const outerReply = this.#reply;
+    const outerCharge = work.chargeScript;
     this.#reply = reply;
     work.chargeScript = chargeScript;
     try {

@@ -1,4 +1,6 @@
+import type { LuaMemory } from './memory-image.ts';
 import { Pauses } from './pauses.ts';
+import { copyOf, readArguments, SHORT_BYTES } from './stack-reader.ts';
 import { type LuaExports, stepsForBytes } from './wasm.ts';
 
 const TYPES = ['nil', 'boolean', 'userdata', 'number', 'string', 'table', 'function', 'userdata', 'thread'] as const;
@@ -11,7 +13,6 @@ const GLOBALS = -10_002;
 const FIRST_UPVALUE = GLOBALS - 1;
 
 const SCRATCH_BYTES = 1_024;
-const SHORT_BYTES = 48;
 
 /**
  * The stack through which a running script and the host exchange values, as in Lua's C API: 1 is the current function's
@@ -28,11 +29,12 @@ export class Lua {
   readonly #exports: LuaExports;
   /** A scratch buffer for passing short strings to Lua. */
   readonly #scratch: number;
-  #memory = Buffer.alloc(0);
+  readonly #memory: LuaMemory;
 
-  constructor(exports: LuaExports) {
+  constructor(exports: LuaExports, memory: LuaMemory) {
+    this.#memory = memory;
     this.#exports = exports;
-    this.pauses = new Pauses(exports);
+    this.pauses = new Pauses(exports, memory);
     this.#scratch = exports.malloc(SCRATCH_BYTES);
   }
 
@@ -92,19 +94,14 @@ export class Lua {
     const at = this.#exports.lua_tolstring(this.coroutine, index, 0);
     const length = this.#exports.lua_objlen(this.coroutine, index);
     this.burn(stepsForBytes(length));
-    const memory = this.#view();
-    const bytes = Buffer.allocUnsafe(length);
-    // Most strings are short, and for those a loop is faster than a runtime call.
-    if (length > SHORT_BYTES) memory.copy(bytes, 0, at, at + length);
-    else for (let i = 0; i < length; i++) bytes[i] = memory[at + i]!;
-    return bytes;
+    return copyOf(this.#memory.bytes, at, length);
   }
 
   text(index: number): string {
     const at = this.#exports.lua_tolstring(this.coroutine, index, 0);
     const length = this.#exports.lua_objlen(this.coroutine, index);
     this.burn(stepsForBytes(length));
-    return this.#view().toString('latin1', at, at + length);
+    return this.#memory.bytes.toString('latin1', at, at + length);
   }
 
   /** The length of a string, or of a table by `#`. */
@@ -120,6 +117,15 @@ export class Lua {
   /** Raises an error if an argument is neither a string nor a number. */
   checkString(index: number): void {
     this.#exports.luaL_checklstring(this.coroutine, index, 0);
+  }
+
+  /**
+   * Copies all values of the stack, if they are numbers and short strings. This takes no steps.
+   *
+   * @returns undefined otherwise, or if there are none.
+   */
+  shortArguments(): (Buffer | number)[] | undefined {
+    return readArguments(this.#memory, this.coroutine);
   }
 
   // Writing
@@ -141,30 +147,36 @@ export class Lua {
     this.#exports.lua_pushlightuserdata(this.coroutine, 0);
   }
 
-  pushBytes(bytes: Uint8Array): void {
-    this.#pushString(bytes.length, (memory, at) => memory.set(bytes, at));
+  /** Pushes `bytes[from, to)`. */
+  pushBytes(bytes: Uint8Array, from = 0, to = bytes.length): void {
+    const length = to - from;
+    const at = this.#allocate(length);
+    const memory = this.#memory.bytes;
+    if (length > SHORT_BYTES) memory.set(length === bytes.length ? bytes : bytes.subarray(from, to), at);
+    else for (let i = 0; i < length; i++) memory[at + i] = bytes[from + i]!;
+    this.#pushString(at, length);
   }
 
   pushText(latin1: string): void {
-    this.#pushString(latin1.length, (memory, at) => memory.write(latin1, at, 'latin1'));
-  }
-
-  #pushString(length: number, write: (memory: Buffer, at: number) => void): void {
-    this.burn(stepsForBytes(length));
+    const { length } = latin1;
     const at = this.#allocate(length);
-    write(this.#view(), at);
-    this.#exports.lua_pushlstring(this.coroutine, at, length);
-    this.#free(at);
+    const memory = this.#memory.bytes;
+    if (length > SHORT_BYTES) memory.write(latin1, at, 'latin1');
+    else for (let i = 0; i < length; i++) memory[at + i] = latin1.charCodeAt(i);
+    this.#pushString(at, length);
   }
 
+  /** Memory for passing a string to `#pushString`. */
   #allocate(bytes: number): number {
-    if (bytes <= SCRATCH_BYTES) return this.#scratch;
-    const at = this.#exports.malloc(bytes);
+    this.burn(stepsForBytes(bytes));
+    const at = bytes <= SCRATCH_BYTES ? this.#scratch : this.#exports.malloc(bytes);
     if (at === 0) this.fail('not enough memory');
+    this.#memory.mark(at, bytes);
     return at;
   }
 
-  #free(at: number): void {
+  #pushString(at: number, length: number): void {
+    this.#exports.lua_pushlstring(this.coroutine, at, length);
     if (at !== this.#scratch) this.#exports.free(at);
   }
 
@@ -244,7 +256,8 @@ export class Lua {
     if (source[0] === 0x1b) return 'bytecode is not allowed';
     const at = this.#exports.malloc(source.length + name.length + 1);
     if (at === 0) this.fail('not enough memory');
-    const memory = this.#view();
+    const memory = this.#memory.bytes;
+    this.#memory.mark(at, source.length + name.length + 1);
     memory.set(source, at);
     memory.write(`${name}\0`, at + source.length, 'latin1');
     const status = this.#exports.luaL_loadbuffer(this.coroutine, at, source.length, at + source.length);
@@ -344,12 +357,6 @@ export class Lua {
   /** The id of the running host function. */
   get hostFunction(): number {
     return this.number(FIRST_UPVALUE);
-  }
-
-  #view(): Buffer {
-    // Growing the memory detaches the old view.
-    if (this.#memory.length === 0) this.#memory = Buffer.from(this.#exports.memory.buffer);
-    return this.#memory;
   }
 }
 

@@ -1,7 +1,8 @@
 import { assert } from '../lib/assert.ts';
 import { Lua } from './lua.ts';
+import { type Image, type LuaMemory, PAGE_BYTES } from './memory-image.ts';
 import { LIBRARIES_PAUSE_VERSION } from './pauses.ts';
-import { instantiateLua, isTrap, type LuaExports, PAGE_BYTES } from './wasm.ts';
+import { instantiateLua, isTrap, type LuaExports } from './wasm.ts';
 
 /** Takes its arguments from the stack. @returns the number of results pushed. */
 export type HostFunction = (lua: Lua) => number;
@@ -55,15 +56,6 @@ const MAX_IMAGE_BYTES = 2 << 20;
 /** Scripts are compiled only in an instance with at most this much heap, since all of it becomes part of the image. */
 const MAX_HEAP_BEFORE_BYTES = 4 * PAGE_BYTES;
 
-/**
- * A memory snapshot without the C stack, which lies between the static data and the heap. Whatever a later script
- * leaves on that stack or beyond the heap is harmless: neither Lua nor its allocator reads uninitialized memory.
- */
-interface Image {
-  readonly data: Uint8Array;
-  readonly heap: Uint8Array;
-}
-
 /** The memory right after a script was compiled. */
 interface CompiledImage extends Image {
   readonly source: Buffer;
@@ -77,7 +69,7 @@ interface Instance {
   readonly exports: LuaExports;
   /** The function table index of the hook that pauses a script. */
   readonly hookAt: number;
-  readonly dataEnd: number;
+  readonly memory: LuaMemory;
   readonly heapAt: number;
   readonly lua: Lua;
   /** The main coroutine. Its stack holds the function that runs tasks, then the compiled script. */
@@ -109,6 +101,7 @@ export class LuaMachine {
   /** An LRU cache of compiled images, most recent last. */
   readonly #images = new Map<string, CompiledImage>();
   #imagesBytes = 0;
+  #newest: CompiledImage | undefined;
   #paused: Paused | undefined;
 
   constructor(module: Uint8Array, setUp: SetUp) {
@@ -208,7 +201,7 @@ export class LuaMachine {
   }
 
   #ended(steps: number, error: string | undefined): ScriptOutcome {
-    if (this.#instance!.exports.memory.buffer.byteLength > MAX_KEPT_BYTES) this.#instance = undefined;
+    if (this.#instance!.memory.bytes.length > MAX_KEPT_BYTES) this.#instance = undefined;
     return { steps, error };
   }
 
@@ -219,24 +212,26 @@ export class LuaMachine {
     const image = known?.source.equals(source) ? known : this.#compile(chunk, steps);
     if ('error' in image) return image;
     if (image.steps > steps) return { steps, error: TOO_LONG };
-    if (image.heap.length <= MAX_IMAGE_BYTES) this.#keep(id, image);
+    if (image !== this.#newest && sizeOf(image) <= MAX_IMAGE_BYTES) this.#keep(id, image);
     return image;
   }
 
   #keep(id: string, image: CompiledImage): void {
     this.#evict(id);
     this.#images.set(id, image);
-    this.#imagesBytes += image.heap.length;
+    this.#imagesBytes += sizeOf(image);
+    this.#newest = image;
     while (this.#imagesBytes > MAX_IMAGES_BYTES) this.#evict(this.#images.keys().next().value!);
   }
 
   #evict(id: string): void {
-    this.#imagesBytes -= this.#images.get(id)?.heap.length ?? 0;
+    const image = this.#images.get(id);
+    if (image !== undefined) this.#imagesBytes -= sizeOf(image);
     this.#images.delete(id);
   }
 
   #compile({ source, load = loadScript }: Chunk, steps: number): CompiledImage | Failure {
-    if (this.#instance && heapOf(this.#instance).length > MAX_HEAP_BEFORE_BYTES) this.#instance = undefined;
+    if (this.#instance && heapBytesOf(this.#instance) > MAX_HEAP_BEFORE_BYTES) this.#instance = undefined;
     const instance = this.#restore(this.#started().first, steps);
     let fault: string | undefined;
     const error = this.#runTask(instance, { args: 0, results: 1 }, lua => {
@@ -245,7 +240,7 @@ export class LuaMachine {
     });
     const taken = steps - Math.max(0, instance.exports.fuel.value);
     if (fault !== undefined || error !== undefined) return { steps: taken, error: fault ?? error! };
-    return { ...imageOf(instance), source: Buffer.from(source), steps: taken };
+    return { ...instance.memory.capture(), source: Buffer.from(source), steps: taken };
   }
 
   /**
@@ -268,15 +263,11 @@ export class LuaMachine {
     }
   }
 
-  #restore({ data, heap }: Image, steps: number): Instance {
+  #restore(image: Image, steps: number): Instance {
     const instance = this.#started();
-    const { exports, heapAt, lua, main, stack, functionCount } = instance;
-    this.#functions.length = functionCount;
-    const missingBytes = heapAt + heap.length - exports.memory.buffer.byteLength;
-    if (missingBytes > 0) exports.memory.grow(Math.ceil(missingBytes / PAGE_BYTES));
-    const memory = new Uint8Array(exports.memory.buffer);
-    memory.set(data);
-    memory.set(heap, heapAt);
+    const { exports, memory, lua, main, stack, functionCount } = instance;
+    if (this.#functions.length > functionCount) this.#functions.length = functionCount;
+    memory.restore(image);
     exports.fuel.value = MAX_STEPS;
     exports.depth.value = 0;
     exports.stackRestore(stack);
@@ -296,6 +287,7 @@ export class LuaMachine {
     functions.length = 0;
     const {
       lua: exports,
+      memory,
       hostAt,
       hookAt,
     } = instantiateLua(this.#module, MAX_MEMORY_BYTES, {
@@ -310,7 +302,7 @@ export class LuaMachine {
     exports.fuel.value = MAX_STEPS;
     exports.__wasm_call_ctors();
     exports.emscripten_stack_init();
-    const lua = new Lua(exports);
+    const lua = new Lua(exports, memory);
     const main = exports.luaL_newstate();
     lua.coroutine = main;
     const push = (f: HostFunction): void => lua.pushHostFunction(hostAt, functions.push(f) - 1);
@@ -318,11 +310,10 @@ export class LuaMachine {
     exports.luaL_openlibs(main);
     this.#setUp(lua, push);
     assert(lua.top === TASK, 'Cannot start Lua: the stack is not empty');
-    const dataEnd = exports.emscripten_stack_get_end();
     const heapAt = exports.emscripten_stack_get_base();
     const stack = exports.stackSave();
-    const first = imageOf({ exports, dataEnd, heapAt });
-    return { exports, hookAt, dataEnd, heapAt, lua, main, stack, first, functionCount: functions.length };
+    const first = memory.captureBase(exports.emscripten_stack_get_end(), heapAt);
+    return { exports, memory, hookAt, heapAt, lua, main, stack, first, functionCount: functions.length };
   }
 }
 
@@ -336,13 +327,10 @@ function reasonOf(error: unknown, { fuel }: LuaExports): string {
   return fuel.value < 0 ? TOO_LONG : TOO_DEEP;
 }
 
-type Memory = Pick<Instance, 'exports' | 'dataEnd' | 'heapAt'>;
-
-function heapOf({ exports, heapAt }: Memory): Uint8Array {
-  return new Uint8Array(exports.memory.buffer, heapAt);
+function heapBytesOf({ memory, heapAt }: Instance): number {
+  return memory.bytes.length - heapAt;
 }
 
-function imageOf(memory: Memory): Image {
-  const data = new Uint8Array(memory.exports.memory.buffer, 0, memory.dataEnd);
-  return { data: data.slice(), heap: heapOf(memory).slice() };
+function sizeOf({ heap }: Image): number {
+  return heap.words.byteLength;
 }

@@ -1,3 +1,4 @@
+import type { LuaMemory } from './memory-image.ts';
 import type { LuaExports } from './wasm.ts';
 
 /** A script pauses after this many steps in one time slice: 3 to 10 ms. */
@@ -38,6 +39,7 @@ export type Work = () => number | undefined;
  */
 export class Pauses {
   readonly #exports: LuaExports;
+  readonly #memory: LuaMemory;
   /** The script's coroutine; 0 if the running script cannot pause. */
   #script = 0;
   /** The steps that were left at the start of this time slice. */
@@ -46,7 +48,8 @@ export class Pauses {
   #results = 0;
   #work: Work | undefined;
 
-  constructor(exports: LuaExports) {
+  constructor(exports: LuaExports, memory: LuaMemory) {
+    this.#memory = memory;
     this.#exports = exports;
   }
 
@@ -58,8 +61,8 @@ export class Pauses {
   /** Whether a host function may `wait`. */
   arePossible(coroutine: number): boolean {
     if (coroutine !== this.#script) return false;
-    const [running, atStart] = new Uint16Array(this.#exports.memory.buffer, coroutine + C_CALLS, 2);
-    return running === atStart;
+    const both = this.#memory.words[(coroutine + C_CALLS) >>> 2]!;
+    return (both & 0xffff) === both >>> 16;
   }
 
   /** The steps used in this time slice. */

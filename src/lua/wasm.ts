@@ -1,7 +1,9 @@
+import { LuaMemory, type WasmMemory } from './memory-image.ts';
+
 /** The parts of the WebAssembly API that this folder uses. TypeScript declares it only with the DOM types. */
 declare const WebAssembly: {
   readonly Module: new (bytes: Uint8Array) => object;
-  readonly Instance: new (module: object, imports: Imports) => { readonly exports: unknown };
+  readonly Instance: new (module: object, imports: Imports) => { readonly exports: object };
   readonly RuntimeError: new () => Error;
 };
 
@@ -14,7 +16,7 @@ interface Global {
 
 /** Functions of Lua's C API (Lua 5.1 reference manual, §3) and of its C library. Pointers are offsets in `memory`. */
 export interface LuaExports {
-  readonly memory: { readonly buffer: ArrayBuffer; grow(pages: number): void };
+  readonly memory: WasmMemory;
   readonly __indirect_function_table: {
     readonly length: number;
     grow(by: number): void;
@@ -93,8 +95,6 @@ const compiled = new WeakMap<Uint8Array, object>();
 /** Thrown by C's `longjmp`, and caught where Lua has called `setjmp`. */
 const JUMP = new Error('Lua has raised an error outside of a protected call');
 
-export const PAGE_BYTES = 65_536;
-
 /** Whether the meter has stopped the module. */
 export function isTrap(error: unknown): boolean {
   return error instanceof WebAssembly.RuntimeError;
@@ -106,21 +106,24 @@ export function isTrap(error: unknown): boolean {
  * @param module the bytes of `lua/lua.wasm`.
  * @param host called when a script calls a host function, with the signature of a `lua_CFunction`.
  * @param hook can be set as Lua's hook.
- * @returns the exports, and the function table indexes of `host` and `hook`.
+ * @returns the exports, the memory, and the function table indexes of `host` and `hook`.
  */
 export function instantiateLua(
   module: Uint8Array,
   maxMemoryBytes: number,
   { host, hook }: { host(lua: number): number; hook(lua: number): void },
-): { lua: LuaExports; hostAt: number; hookAt: number } {
+): { lua: LuaExports; memory: LuaMemory; hostAt: number; hookAt: number } {
   if (!compiled.has(module)) compiled.set(module, new WebAssembly.Module(module));
+  /** A cache, because `WebAssembly.Table.get` is slow. */
+  const tableFunctions = new Map<number, (...args: number[]) => unknown>();
   const env = {
     /** Calls the function at `f`, which may raise an error. */
     invoke_vii(f: number, a: number, b: number): void {
       const stack = lua.stackSave();
       const depth = lua.depth.value;
+      if (!tableFunctions.has(f)) tableFunctions.set(f, lua.__indirect_function_table.get(f));
       try {
-        lua.__indirect_function_table.get(f)(a, b);
+        tableFunctions.get(f)!(a, b);
       } catch (error) {
         if (error !== JUMP) throw error;
         lua.stackRestore(stack);
@@ -134,11 +137,12 @@ export function instantiateLua(
     /** Used only for long copies. */
     emscripten_memcpy_js(to: number, from: number, bytes: number): void {
       lua.fuel.value -= stepsForBytes(bytes);
-      new Uint8Array(lua.memory.buffer).copyWithin(to, from, from + bytes);
+      memory.bytes.copyWithin(to, from, from + bytes);
+      memory.mark(to, bytes);
     },
     emscripten_resize_heap(bytes: number): number {
       if (bytes > maxMemoryBytes) return 0;
-      lua.memory.grow(Math.ceil((bytes - lua.memory.buffer.byteLength) / PAGE_BYTES));
+      memory.growTo(bytes);
       return 1;
     },
   };
@@ -147,8 +151,10 @@ export function instantiateLua(
     env: refusingOthers(env),
     wasi_snapshot_preview1: refusingOthers({ environ_sizes_get: nothing, environ_get: nothing }),
   };
-  const lua = new WebAssembly.Instance(compiled.get(module)!, imports).exports as LuaExports;
-  return { lua, hostAt: addFunction(lua, 'host', host), hookAt: addFunction(lua, 'hook', hook) };
+  // V8 keeps the exports in a hash table, but treats the properties of a prototype as constants.
+  const lua: LuaExports = Object.create(new WebAssembly.Instance(compiled.get(module)!, imports).exports);
+  const memory = new LuaMemory(lua.memory);
+  return { lua, memory, hostAt: addFunction(lua, 'host', host), hookAt: addFunction(lua, 'hook', hook) };
 }
 
 /** @returns the function's index in the table. */

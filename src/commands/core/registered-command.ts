@@ -39,6 +39,8 @@ export class RegisteredCommand implements CommandSpec {
   readonly isWrite: boolean;
   /** Whether the command is refused above `maxmemory`. */
   readonly mayGrow: boolean;
+  readonly isNoScript: boolean;
+  readonly isPubSub: boolean;
   readonly isPublication: boolean;
   readonly isAdmin: boolean;
   /** Whether operators use the command to inspect or repair a node. */
@@ -80,6 +82,8 @@ export class RegisteredCommand implements CommandSpec {
       definition.isBarrier === true || isOnAllKeys || flags.includes('pubsub') || this.blocking !== undefined;
     this.isWrite = this.has('write') || (scope === 'scripts' && definition.mayWrite);
     this.mayGrow = this.has('denyoom');
+    this.isNoScript = this.has('noscript');
+    this.isPubSub = this.has('pubsub');
     this.isPublication = scope === 'channels';
     this.isAdmin = this.has('admin');
     this.isOperational = this.isAdmin || container === 'coterie';

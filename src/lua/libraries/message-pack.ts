@@ -204,12 +204,12 @@ class PackReader {
     if (depth > MAX_DEPTH || !lua.reserve(4))
       lua.fail('too many return values at once; use unpack_one or unpack_limit instead.');
     lua.burn(STEPS_PER_VALUE, 2);
-    const opcode = this.#take(1)[0]!;
+    const opcode = this.#bytes[this.#skip(1)]!;
     if (opcode < 0x80) lua.pushNumber(opcode);
     else if (opcode >= 0xe0) lua.pushNumber(opcode - 256);
     else if (opcode < 0x90) return [this.#pushMap(opcode & 0xf, depth)];
     else if (opcode < 0xa0) return [this.#pushList(opcode & 0xf, depth)];
-    else if (opcode < 0xc0) lua.pushBytes(this.#take(opcode & 0x1f));
+    else if (opcode < 0xc0) lua.pushBytes(this.#bytes, this.#skip(opcode & 0x1f), this.#at);
     else if (opcode === 0xdc || opcode === 0xdd)
       return [this.#pushList(this.#unsigned(opcode === 0xdc ? 2 : 4), depth)];
     else if (opcode === 0xde || opcode === 0xdf) return [this.#pushMap(this.#unsigned(opcode === 0xde ? 2 : 4), depth)];
@@ -272,12 +272,17 @@ class PackReader {
   }
 
   #unsigned(bytes: number): number {
-    return this.#take(bytes).readUIntBE(0, bytes);
+    return this.#bytes.readUIntBE(this.#skip(bytes), bytes);
   }
 
   #take(length: number): Buffer {
+    return this.#bytes.subarray(this.#skip(length), this.#at);
+  }
+
+  /** @returns the previous offset. */
+  #skip(length: number): number {
     if (this.#at + length > this.#bytes.length) this.#lua.fail('Missing bytes in input.');
     this.#at += length;
-    return this.#bytes.subarray(this.#at - length, this.#at);
+    return this.#at - length;
   }
 }

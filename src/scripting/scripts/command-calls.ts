@@ -93,11 +93,16 @@ export class CommandCalls implements ScriptHost {
     const command = knownCommand(args);
     this.#isAtomic = command?.isWrite === true && this.#policy.version >= ATOMIC_CALLS_VERSION;
     this.#runSlice(burn, () => this.#begin(command, args));
+    return this.#executor.isRunning ? this.#continue(burn, mayWait) : this.#takeReply();
+  }
+
+  /** Continues a command that needs more than one time slice. */
+  #continue(burn: CallOptions['burn'], mayWait: boolean): CallResult {
     const next = (): Buffer | undefined => {
       if (this.#executor.isRunning) this.#runSlice(burn, () => this.#executor.proceed());
       return this.#executor.isRunning ? undefined : this.#takeReply();
     };
-    if (mayWait && this.#executor.isRunning) return next;
+    if (mayWait) return next;
     for (;;) {
       const reply = next();
       if (reply !== undefined) return reply;
@@ -155,14 +160,14 @@ export class CommandCalls implements ScriptHost {
     if (!command.acceptsArgumentCountIn(version, args.length))
       return 'ERR Wrong number of args calling Redis command from script';
     const isOld = version === FIRST_VERSION;
-    const isNoScript = command.has('noscript') || (command.definition.formerly?.isNoScript && !isRedis72(version));
+    const isNoScript = command.isNoScript || (command.definition.formerly?.isNoScript && !isRedis72(version));
     if (isNoScript || !command.isReplicableIn(version) || (isOld && NOT_IN_FIRST_VERSION.has(command.name)))
       return 'ERR This Redis command is not allowed from script';
     const denied = this.#ports.permissions.check(command, args, 'lua');
     if (denied !== undefined) return denied;
     if (command.keyIndexes(args).some(index => args[index]!.length > MAX_KEY_BYTES)) return KEY_TOO_LONG;
     // As in Redis, a read-only script may not publish either.
-    if (!command.isWrite && !command.has('pubsub')) return undefined;
+    if (!command.isWrite && !command.isPubSub) return undefined;
     if (!this.#policy.mayWrite) return 'ERR Write commands are not allowed from read-only scripts.';
     // As in Redis, a script that has already written may continue to write.
     if (command.mayGrow && !this.#policy.mayGrow && !this.#hasWritten) return OUT_OF_MEMORY.error;

@@ -6,6 +6,7 @@ import { toInt } from '../../lua/libraries/c-integers.ts';
 import { failArgument, type Library, numberAt, setFields } from '../../lua/libraries/library.ts';
 import type { Lua } from '../../lua/lua.ts';
 import type { HostFunction } from '../../lua/machine.ts';
+import { stepsForBytes } from '../../lua/wasm.ts';
 import { pushReply } from './reply-to-lua.ts';
 
 /** Redis's log levels for `redis.log`. */
@@ -158,12 +159,13 @@ export class RedisLibrary {
   }
 
   #call(lua: Lua, raises: boolean): number {
-    const error = argumentError(lua);
+    const short = lua.shortArguments();
+    const error = short === undefined ? argumentError(lua) : undefined;
     if (error !== undefined) {
       pushError(lua, `ERR ${error}`);
       return raises ? lua.raise() : 1;
     }
-    const args = takeArguments(lua);
+    const args = short === undefined ? takeArguments(lua) : takeShortArguments(lua, short);
     const { coroutine, pauses } = lua;
     const mayWait = pauses.arePossible(coroutine);
     const reply = this.#host!.call(args, this.#protocol, { burn: steps => lua.burn(steps), mayWait });
@@ -244,12 +246,14 @@ function integerAt(lua: Lua, index: number, name: string): number {
   return Number.isFinite(number) ? Math.trunc(number) : 0;
 }
 
-/** Lua itself would round a number to 14 digits. */
 function argumentAt(lua: Lua, index: number): Buffer {
-  if (lua.typeOf(index) !== 'number') return lua.bytes(index);
-  const number = lua.number(index);
+  return lua.typeOf(index) === 'number' ? numberArgument(lua, lua.number(index)) : lua.bytes(index);
+}
+
+/** Lua itself would round a number to 14 digits. */
+function numberArgument({ version }: Lua, number: number): Buffer {
   // Adding 0 turns −0 into 0.
-  return Buffer.from(isRedis72(lua.version) ? shortestDouble(number + 0) : printfG(number, 17, lua.version));
+  return Buffer.from(isRedis72(version) ? shortestDouble(number + 0) : printfG(number, 17, version));
 }
 
 function versionFields(lua: Lua): { readonly REDIS_VERSION_NUM: number; readonly REDIS_VERSION: string } {
@@ -288,6 +292,23 @@ function takeArguments(lua: Lua): readonly Buffer[] {
   const args: Buffer[] = [];
   for (let i = 1, { top } = lua; i <= top; i++) args.push(argumentAt(lua, i));
   lua.burn(STEPS_PER_CALL + STEPS_PER_ARGUMENT * args.length);
+  lua.top = 0;
+  return args;
+}
+
+/**
+ * The fast path of `argumentError` and `takeArguments`. It charges one step for each call of the C API that those make,
+ * because replicas of all versions must stop a script at the same point.
+ */
+function takeShortArguments(lua: Lua, values: readonly (Buffer | number)[]): readonly Buffer[] {
+  let steps = 3 + STEPS_PER_CALL;
+  const args = new Array<Buffer>(values.length);
+  for (let i = 0; i < values.length; i++) {
+    const value = values[i]!;
+    steps += STEPS_PER_ARGUMENT + (typeof value === 'number' ? 5 : 7 + stepsForBytes(value.length));
+    args[i] = typeof value === 'number' ? numberArgument(lua, value) : value;
+  }
+  lua.burn(steps);
   lua.top = 0;
   return args;
 }

@@ -1,5 +1,5 @@
 import type { Lua } from '../../lua/lua.ts';
-import { COLON, CR, DOLLAR, MINUS, ZERO } from '../../resp/ascii.ts';
+import { COLON, CR, DOLLAR, MINUS, STAR, ZERO } from '../../resp/ascii.ts';
 
 const PERCENT = 0x25;
 
@@ -19,12 +19,13 @@ class ReplyReader {
   push(lua: Lua): void {
     if (!lua.reserve(4)) lua.fail('too many values on the stack');
     const type = this.#bytes[this.#at++]!;
-    // Most replies are of these two types.
+    // Most replies are of these three types.
     if (type === DOLLAR || type === COLON) {
       const number = this.#integer();
       if (type === COLON) return lua.pushNumber(number);
-      return number < 0 ? lua.pushBoolean(false) : lua.pushBytes(this.#bulk(number));
+      return number < 0 ? lua.pushBoolean(false) : this.#pushBulk(lua, number);
     }
+    if (type === STAR) return this.#pushArray(lua, this.#integer());
     const head = this.#line();
     switch (String.fromCharCode(type)) {
       case '+':
@@ -35,8 +36,6 @@ class ReplyReader {
         lua.setField(-2, 'err');
         lua.pushBoolean(true);
         return lua.setField(-2, 'ignore_error_stats_update');
-      case '*':
-        return head === '-1' ? lua.pushBoolean(false) : this.#pushArray(lua, Number(head));
       case '_':
         return lua.pushNil();
       case '#':
@@ -58,7 +57,13 @@ class ReplyReader {
     }
   }
 
+  #pushBulk(lua: Lua, length: number): void {
+    lua.pushBytes(this.#bytes, this.#at, this.#at + length);
+    this.#at += length + 2;
+  }
+
   #pushArray(lua: Lua, length: number): void {
+    if (length < 0) return lua.pushBoolean(false);
     lua.newTable(length);
     for (let i = 1; i <= length; i++) {
       this.push(lua);
@@ -109,8 +114,8 @@ class ReplyReader {
 
 function pushFields(lua: Lua, fields: Readonly<Record<string, string>>): void {
   lua.newTable(0, 2);
-  for (const [name, text] of Object.entries(fields)) {
-    lua.pushText(text);
+  for (const name of Object.keys(fields)) {
+    lua.pushText(fields[name]!);
     lua.setField(-2, name);
   }
 }

@@ -193,8 +193,8 @@ function setArguments(lua: Lua, { keys, args }: ScriptCall): void {
 
 function pushList(lua: Lua, list: readonly Buffer[]): void {
   lua.newTable(list.length);
-  for (const [i, each] of list.entries()) {
-    lua.pushBytes(each);
+  for (let i = 0; i < list.length; i++) {
+    lua.pushBytes(list[i]!);
     lua.setElement(-2, i + 1);
   }
 }

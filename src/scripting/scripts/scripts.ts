@@ -58,7 +58,8 @@ export class Scripts implements ScriptAccess {
     if (source === undefined) return reply.error(NO_SCRIPT);
     if (!this.#recordUse(sha, source)) return;
     const shebang = parseShebang(source) as Shebang;
-    this.#execution.run({ sha, source: shebang.source, ...callArguments }, shebang, isReadOnly);
+    const call = { sha, source: shebang.source, keys: callArguments.keys, args: callArguments.args };
+    this.#execution.run(call, shebang, isReadOnly);
   }
 
   /** @returns false if the script cannot run now. */
