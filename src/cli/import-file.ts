@@ -13,6 +13,7 @@ const CHECKSUM_BYTES = 8;
  * Imports an RDB file.
  *
  * @param onAofBase called before the first key if the file is marked as the base of an append-only file.
+ * @returns the database in which the source's replication stream continues.
  * @throws RdbFormatError if it is corrupt.
  * @throws Failure
  */
@@ -20,23 +21,26 @@ export async function importFile(
   reader: RdbReader,
   importer: Importer,
   onAofBase?: () => Promise<void>,
-): Promise<void> {
+): Promise<{ readonly streamDb: number }> {
   const version = await reader.read(readHeader);
   let db = 0;
+  let streamDb = 0;
   for (;;) {
     const item = await reader.read(readItem);
     if (item.kind === 'end') break;
     if (item.kind === 'key') checkValueType(version, item.encoding);
     if (item.kind === 'database') db = item.db;
+    else if (item.kind === 'stream-database') streamDb = item.db;
     else if (item.kind === 'aof-base') await onAofBase?.();
     else if (item.kind === 'library') await importer.addLibrary(item.source);
     else if (item.kind === 'key') await importer.add({ ...item, db }, await readValue(reader, item.encoding));
     else {
       while (await reader.read(skipModulePart));
-      importer.omit('auxiliary records of modules', Buffer.from(item.name));
+      importer.omit('auxiliary records of modules', Buffer.from(item.name), false);
     }
   }
   if (version >= FIRST_WITH_CHECKSUM) await compareChecksum(reader);
+  return { streamDb };
 }
 
 async function compareChecksum(reader: RdbReader): Promise<void> {

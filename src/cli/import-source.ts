@@ -74,7 +74,7 @@ async function importStream(
   { chunks, byteLength }: ReplicaStream,
   importer: Importer,
   shell: Shell,
-  read: (reader: RdbReader) => Promise<void>,
+  read: (reader: RdbReader) => Promise<unknown>,
 ): Promise<void> {
   const reader = new RdbReader(chunks);
   const progress = (): string => {
@@ -100,7 +100,7 @@ function megabytes(bytes: number): number {
 }
 
 /** Prints progress periodically while the action runs. */
-async function reporting(shell: Shell, progress: () => string, action: () => Promise<void>): Promise<void> {
+async function reporting(shell: Shell, progress: () => string, action: () => Promise<unknown>): Promise<void> {
   const timer = setInterval(() => shell.err(`coterie: ${progress()}\n`), REPORT_MS);
   try {
     await action();

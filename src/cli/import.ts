@@ -1,6 +1,8 @@
 import { Command } from 'commander';
 import { MAX_DB } from '../lib/max-db.ts';
+import { parseDatabaseMap } from './database-map.ts';
 import { Failure } from './failure.ts';
+import { finishImport, follow } from './follow/follow.ts';
 import { importPath, importRunning } from './import-source.ts';
 import { Importer } from './importer.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from './node-address.ts';
@@ -11,6 +13,9 @@ import { addTlsOptions, type TlsOptions } from './tls-options.ts';
 
 interface Options extends NodeOptions {
   readonly map?: string;
+  readonly follow?: true;
+  readonly replace?: true;
+  readonly finish?: true;
   readonly sourceCacert?: string;
   readonly sourceCert?: string;
   readonly sourceKey?: string;
@@ -26,28 +31,37 @@ export function importCommand(shell: Shell): Command {
       'Reads an RDB file, an append-only file or a running Redis server, and writes its keys to a running cluster through one node. Existing keys are overwritten. Exits with 1 if not everything was imported.',
     )
     .argument(
-      '<source>',
+      '[source]',
       'an RDB or .aof file, an appendonlydir, or redis://[[user:]password@]host[:port][/database]; rediss:// for TLS',
     )
     .option(
       '--map <from=to,…>',
       'map source databases to cluster databases (default: the database in the URL, or 0, to the first strong keyspace; with preset redis, all to the same numbers)',
-    );
+    )
+    .option('--follow', 'keep applying the writes of a running Redis, as its replica; Ctrl-C cuts over')
+    .option('--replace', 'with --follow: first delete the keys and functions in the target databases')
+    .option('--finish', 'end a paused --follow without its source, and let its keys expire');
   addTlsOptions(addNodeOptions(command), '--source-', "the source's");
-  return command.action((source: string, options: Options) => runImport(source, options, shell));
+  return command.action((source: string | undefined, options: Options) => runImport(source, options, shell));
 }
 
-async function runImport(source: string, options: Options, shell: Shell): Promise<void> {
+async function runImport(source: string | undefined, options: Options, shell: Shell): Promise<void> {
+  checkMode(source, options);
   const { address, password } = nodeOf(options, shell.env);
-  const redis = isRedisUrl(source) ? parseRedisUrl(source, tlsOfSource(options), shell.env) : undefined;
-  const pairs = (options.map?.split(',') ?? []).map(parsePair);
-  const repeated = pairs.find(([from], i) => pairs.findIndex(([other]) => other === from) < i);
-  if (repeated !== undefined)
-    throw new Failure(2, `--map: database ${repeated[0]} is named twice; expected one target for each database`);
+  const redis =
+    source !== undefined && isRedisUrl(source) ? parseRedisUrl(source, tlsOfSource(options), shell.env) : undefined;
+  const pairs = parseDatabaseMap(options.map);
   const target = await RestoreTarget.open(address, password);
   try {
     const importer = new Importer(target, new Map(pairs.length > 0 ? pairs : defaultPairs(redis?.db, target)));
     refuseOtherKeyspaces(importer, target);
+    if (options.follow || source === undefined) {
+      target.close();
+      const cluster = { address, password, keyspaces: target.keyspaces, databases: importer.databases };
+      return await (options.follow
+        ? follow(redis!, cluster, options.replace === true, shell)
+        : finishImport(cluster, shell));
+    }
     try {
       await (redis === undefined ? importPath(source, importer, shell) : importRunning(redis, importer, shell));
       await importer.finish();
@@ -67,11 +81,13 @@ function tlsOfSource({ sourceCacert, sourceCert, sourceKey, sourceSni, sourceIns
 }
 
 /** @throws Failure with status 2 */
-function parsePair(text: string): readonly [from: number, to: number] {
-  const match = /^(\d{1,5})=(\d{1,5})$/.exec(text);
-  if (match === null)
-    throw new Failure(2, `--map: ${JSON.stringify(text)} is not allowed; expected two databases, such as 0=3`);
-  return [Number(match[1]), Number(match[2])];
+function checkMode(source: string | undefined, options: Options): void {
+  if (options.finish && (source !== undefined || options.follow))
+    throw new Failure(2, '--finish: expected neither a source nor --follow');
+  if (!options.finish && source === undefined) throw new Failure(2, "missing required argument 'source'");
+  if (options.follow && !isRedisUrl(source!))
+    throw new Failure(2, '--follow: a file has no later writes; expected redis://host[:port] as the source');
+  if (options.replace && !options.follow) throw new Failure(2, '--replace: has no effect alone; expected --follow too');
 }
 
 /** @param db the database in the URL, if it names one. */

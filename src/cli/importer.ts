@@ -34,6 +34,8 @@ export class Importer {
   empty = 0;
   /** The number of keys examined. */
   seen = 0;
+  /** Whether all keys of the mapped databases, and all functions, have been imported so far. */
+  hasAllKeys = true;
 
   /** @param mapExpiry changes each expiry time, in Unix milliseconds. */
   constructor(target: RestoreTarget, databases: ReadonlyMap<number, number>, mapExpiry = (atMs: number) => atMs) {
@@ -50,11 +52,11 @@ export class Importer {
     const { key } = source;
     const expiryAtMs = source.expiryAtMs === undefined ? undefined : this.#mapExpiry(source.expiryAtMs);
     this.seen++;
-    if ('unsupported' in value) return this.omit(value.unsupported, key);
+    if ('unsupported' in value) return this.omit(value.unsupported, key, this.databases.has(source.db));
     const isExpired = expiryAtMs !== undefined && expiryAtMs <= Date.now();
     const obstacle = isExpired ? undefined : await this.#rejectionReason(source);
     if (isExpired) this.expired++;
-    else if (obstacle !== undefined) this.omit(obstacle, key);
+    else if (obstacle !== undefined) this.omit(obstacle, key, this.databases.has(source.db));
     else {
       const reason = (await this.#values.restore(key, value, expiryAtMs))?.reason;
       if (reason === NO_ELEMENTS) this.empty++;
@@ -97,7 +99,9 @@ export class Importer {
     return this.#target.finish();
   }
 
-  omit(what: string, example: Buffer): void {
+  /** @param isWanted whether it is a function library, or a key of a mapped database. */
+  omit(what: string, example: Buffer, isWanted = true): void {
+    this.hasAllKeys &&= !isWanted;
     this.#omissions.add(what, example);
   }
 

@@ -6,16 +6,17 @@ import { MAX_DB } from '../lib/max-db.ts';
 import { readAofCommand } from '../rdb/aof.ts';
 import { MissingBytesError, RdbFormatError } from '../rdb/rdb-error.ts';
 import { CommandReplay } from './aof/command-replay.ts';
-import { postponed, restoreExpiries } from './aof/postponed-expiry.ts';
+import { postponed, restoreExpiries, type Send } from './aof/postponed-expiry.ts';
 import { Failure } from './failure.ts';
 import { importFile } from './import-file.ts';
 import { Importer } from './importer.ts';
 import { LocalConnection } from './local-connection.ts';
-import type { Connection } from './resp-client.ts';
+import { type Connection, throwOnError } from './resp-client.ts';
 import { RestoreTarget } from './restore-target.ts';
 
 const CHUNK_BYTES = 1 << 20;
 const REPORT_MS = 5_000;
+const TIMEOUT_MS = 60_000;
 const SAME_NUMBERS = new Map(Array.from({ length: MAX_DB + 1 }, (_, db) => [db, db]));
 
 export interface DataFiles {
@@ -75,15 +76,25 @@ export async function loadFiles(
         stream.destroy();
       }
     }
-    if (files.isAppendOnly)
-      await restoreExpiries(connection).catch((error: Error) => {
-        throw new Failure(1, `cannot set the expiry times: ${error.message}`);
-      });
+    if (files.isAppendOnly) await restoreAllExpiries(connection);
     return importer.omissions;
   } finally {
     clearInterval(timer);
     target.close();
     connection.close();
+  }
+}
+
+/** @throws Failure */
+async function restoreAllExpiries(connection: Connection<Buffer>): Promise<void> {
+  const send: Send = async requests => throwOnError(await connection.send(requests, TIMEOUT_MS));
+  try {
+    for (const db of SAME_NUMBERS.keys()) {
+      await send([['SELECT', String(db)]]);
+      await restoreExpiries(send);
+    }
+  } catch (error) {
+    throw new Failure(1, `cannot set the expiry times: ${(error as Error).message}`);
   }
 }
 

@@ -23,7 +23,12 @@ export interface Step {
   readonly requests: readonly Request[];
   /** Whether this step finishes restoring a key. */
   readonly completesKey: boolean;
+  /** Whether the caller needs the reply. Such a step is idempotent, and alone in its batch. */
+  readonly isQuery?: boolean;
 }
+
+/** Sends a batch. @param db the selected database. @returns the outcome of each step. @throws Failure */
+export type StepSender = (steps: readonly Step[], db: number) => Promise<readonly Reply[]>;
 
 export function transaction(...requests: readonly Request[]): readonly Request[] {
   return [['MULTI'], ...requests, ['EXEC']];
@@ -32,7 +37,8 @@ export function transaction(...requests: readonly Request[]): readonly Request[]
 /** Sets keys in a running cluster through one of its nodes. One batch is in flight while the next one is filled. */
 export class RestoreTarget {
   readonly #endpoint: string;
-  readonly #connection: Connection;
+  readonly #sendSteps: StepSender;
+  readonly close: () => void;
   /** By database number. */
   readonly keyspaces: ReadonlyMap<number, ListedKeyspace>;
   /** The number of acknowledged keys, by keyspace. */
@@ -43,10 +49,18 @@ export class RestoreTarget {
   #inFlight: Promise<void> = Promise.resolve();
   #failure: unknown;
 
-  private constructor(endpoint: string, connection: Connection, keyspaces: ReadonlyMap<number, ListedKeyspace>) {
+  /** @param endpoint for messages. */
+  constructor(endpoint: string, keyspaces: ReadonlyMap<number, ListedKeyspace>, send: StepSender, close = () => {}) {
     this.#endpoint = endpoint;
-    this.#connection = connection;
     this.keyspaces = keyspaces;
+    this.#sendSteps = send;
+    this.close = close;
+  }
+
+  /** @param connection needs no authentication. @param name for messages. */
+  static on(connection: Connection, name: string, keyspaces: ReadonlyMap<number, ListedKeyspace>): RestoreTarget {
+    const send: StepSender = steps => sendSteps(connection, name, steps);
+    return new RestoreTarget(name, keyspaces, send, () => connection.close());
   }
 
   /** @throws Failure */
@@ -56,17 +70,17 @@ export class RestoreTarget {
     try {
       const replies = await connection.send([...login, ['COTERIE', 'KEYSPACES']], TIMEOUT_MS);
 
-      return new RestoreTarget(formatAddress(address), connection, keyspacesIn(throwOnError(replies).at(-1)!));
+      return RestoreTarget.on(connection, formatAddress(address), keyspacesIn(throwOnError(replies).at(-1)!));
     } catch (error) {
       connection.close();
       return noResponse(address, error as Error);
     }
   }
 
-  /** @param connection needs no authentication. @param name for messages. */
+  /** Like `on`, with the keyspaces that the node lists. */
   static async over(connection: Connection, name: string): Promise<RestoreTarget> {
     const [list] = throwOnError(await connection.send([['COTERIE', 'KEYSPACES']], TIMEOUT_MS));
-    return new RestoreTarget(name, connection, keyspacesIn(list!));
+    return RestoreTarget.on(connection, name, keyspacesIn(list!));
   }
 
   /** The number of the selected keyspace. */
@@ -88,8 +102,8 @@ export class RestoreTarget {
   async select(db: number): Promise<void> {
     if (db === this.#db) return;
     await this.finish();
-    await this.#runAll([{ requests: [['SELECT', String(db)]], completesKey: false }], () => {});
     this.#db = db;
+    await this.#runAll([{ requests: [['SELECT', String(db)]], completesKey: false }], () => {});
     this.restored.set(db, this.restored.get(db) ?? 0);
   }
 
@@ -117,11 +131,11 @@ export class RestoreTarget {
     await this.#send();
   }
 
-  /** Runs a request after all earlier ones have succeeded. @throws Failure */
+  /** Runs an idempotent request after all earlier ones have succeeded. @throws Failure */
   async request(request: Request): Promise<Reply> {
     await this.finish();
     let result: Reply = null;
-    await this.#runAll([{ requests: [request], completesKey: false }], (_, reply) => {
+    await this.#runAll([{ requests: [request], completesKey: false, isQuery: true }], (_, reply) => {
       result = reply;
     });
     return result;
@@ -131,10 +145,6 @@ export class RestoreTarget {
   async finish(): Promise<void> {
     await this.#send();
     await this.#settle();
-  }
-
-  close(): void {
-    this.#connection.close();
   }
 
   async #send(): Promise<void> {
@@ -159,7 +169,7 @@ export class RestoreTarget {
   async #runAll(steps: readonly Step[], done: (step: Step, reply: Reply) => void): Promise<void> {
     let left = steps;
     for (let tries = 1; ; tries++) {
-      const replies = await this.#sendSteps(left);
+      const replies = await this.#sendSteps(left, this.#db);
       for (const [i, reply] of replies.entries()) if (!(reply instanceof Error)) done(left[i]!, reply);
       const errors = replies.filter(reply => reply instanceof Error);
       if (errors.length === 0) return;
@@ -169,20 +179,19 @@ export class RestoreTarget {
       await wait(RETRY_MS);
     }
   }
+}
 
-  /** The outcome of each step. */
-  async #sendSteps(steps: readonly Step[]): Promise<readonly Reply[]> {
-    try {
-      const requests = steps.flatMap(step => step.requests);
-      const replies = await this.#connection.send(requests, TIMEOUT_MS);
-      let end = 0;
-      return steps.map(({ requests: { length } }) => {
-        end += length;
-        return outcomeOf(replies.slice(end - length, end));
-      });
-    } catch (error) {
-      throw new Failure(1, `${this.#endpoint} stopped responding: ${(error as Error).message}`);
-    }
+async function sendSteps(connection: Connection, name: string, steps: readonly Step[]): Promise<readonly Reply[]> {
+  try {
+    const requests = steps.flatMap(step => step.requests);
+    const replies = await connection.send(requests, TIMEOUT_MS);
+    let end = 0;
+    return steps.map(({ requests: { length } }) => {
+      end += length;
+      return outcomeOf(replies.slice(end - length, end));
+    });
+  } catch (error) {
+    throw new Failure(1, `${name} stopped responding: ${(error as Error).message}`);
   }
 }
 

@@ -12,6 +12,8 @@ export type RdbItem =
   | { readonly kind: 'module'; readonly name: string }
   /** The file is the snapshot of a multi-part append-only file (Redis 7): later writes are in other files. */
   | { readonly kind: 'aof-base' }
+  /** The database in which the replication stream continues after this snapshot. */
+  | { readonly kind: 'stream-database'; readonly db: number }
   /** A key, whose value follows. */
   | RdbKey
   | { readonly kind: 'end' };
@@ -85,6 +87,7 @@ export function readItem(input: RdbInput): RdbItem {
       case AUX: {
         const name = input.string().toString('latin1');
         const value = input.string().toString('latin1');
+        if (name === 'repl-stream-db') return { kind: 'stream-database', db: Math.max(0, Number(value)) };
         if (name === 'aof-base' && value === '1') return { kind: 'aof-base' };
         break;
       }

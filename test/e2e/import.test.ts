@@ -117,9 +117,9 @@ describe.runIf(hasRedis())('coterie import', () => {
     await target.function('FLUSH');
     await source.eval("redis.call('SELECT', 5) redis.call('SET', 'elsewhere', 1)", 0);
     onTestFinished(async () => void (await source.eval("redis.call('SELECT', 5) redis.call('FLUSHDB')", 0)));
-    await source.acl('SETUSER', 'default', '-sync');
+    await source.acl('SETUSER', 'default', '-sync', '-psync');
     const { status, stdout, stderr } = await run(url());
-    await source.acl('SETUSER', 'default', '+sync');
+    await source.acl('SETUSER', 'default', '+sync', '+psync');
     expect({ status, stdout }).toEqual({
       status: 0,
       stdout: `keyspace 3 (strong): ${await source.dbsize()} keys\nleft out: 0 expired, 0 empty\n`,

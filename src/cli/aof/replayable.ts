@@ -20,9 +20,10 @@ const VARIADIC: Readonly<Record<string, readonly [first: number, step: number]>>
 /** Longer than any option. */
 const MAX_WORD_BYTES = 16;
 
-/** The requests that have the effect of a command in an append-only file, and that a client may send. */
+/** The requests that have the effect of a command in an append-only file or a replication stream, and that a client may send. */
 export function replayable(name: string, request: Request): Iterable<Request> {
-  if (name === 'SET') return setInChunks(request);
+  if (name === 'SET' || request[0] === 'SET') return setInChunks(request);
+  if (name === 'MSETEX') return setsOf(request);
   if (name === 'XADD' || name === 'XTRIM') return [withoutLimit(request)];
   const [first, step] = VARIADIC[name] ?? [];
   if (first === undefined) return [request];
@@ -38,6 +39,14 @@ function* setInChunks(request: Request): Generator<Request> {
   yield request.with(2, value.subarray(0, MAX_ARGUMENT_BYTES));
   for (let at = MAX_ARGUMENT_BYTES; at < value.length; at += MAX_ARGUMENT_BYTES)
     yield ['APPEND', key!, value.subarray(at, at + MAX_ARGUMENT_BYTES)];
+}
+
+/** `MSETEX count key value… [options]` of Redis 8.4, whose options are those of `SET`. */
+function* setsOf(request: Request): Generator<Request> {
+  const end = 2 + 2 * Number(wordOf(request[1]));
+  const options = request.slice(end);
+  for (let at = 2; at < Math.min(end, request.length - 1); at += 2)
+    yield* setInChunks(['SET', request[at]!, request[at + 1]!, ...options]);
 }
 
 function* elementsInChunks(request: Request, first: number, step: number): Generator<Request> {
@@ -57,7 +66,9 @@ function* elementsInChunks(request: Request, first: number, step: number): Gener
 function withoutLimit(request: Request): Request {
   for (let at = 2; at < request.length; ) {
     const word = wordOf(request[at]);
-    if (word === 'LIMIT') return request.toSpliced(at, 2);
+    if (word === 'LIMIT') return withoutLimit(request.toSpliced(at, 2));
+    // Redis 8.2 names what earlier versions always do.
+    if (word === 'KEEPREF') return withoutLimit(request.toSpliced(at, 1));
     if (word === 'NOMKSTREAM') at++;
     else if (word === 'MAXLEN' || word === 'MINID') at += /^[=~]$/.test(wordOf(request[at + 1])) ? 3 : 2;
     else break;

@@ -13,8 +13,11 @@ export class RdbReader {
   readonly #checksum = new Crc64();
   /** The offset in the window up to which the checksum is computed. */
   #checked = 0;
+  readonly #hasChunk: () => boolean;
 
-  constructor(chunks: AsyncIterable<Buffer> | Iterable<Buffer>) {
+  /** @param hasChunk for a live stream: whether the next chunk has arrived. Only a needed one is waited for. */
+  constructor(chunks: AsyncIterable<Buffer> | Iterable<Buffer>, hasChunk = () => true) {
+    this.#hasChunk = hasChunk;
     this.#chunks = Symbol.asyncIterator in chunks ? chunks[Symbol.asyncIterator]() : chunks[Symbol.iterator]();
   }
 
@@ -77,7 +80,7 @@ export class RdbReader {
     const rest = this.#window.subarray(this.#input.at);
     const chunks = [rest];
     let got = 0;
-    while (got < Math.max(missing, rest.length)) {
+    while (got < missing || (got < rest.length && this.#hasChunk())) {
       const next = await this.#chunks.next();
       if (next.done) break;
       chunks.push(next.value);

@@ -1,12 +1,25 @@
+// The replica's side of Redis's replication handshake.
+
 import type { Socket } from 'node:net';
 import { encodeRequest } from '../../resp/request-encoder.ts';
 
-/** While Redis generates the RDB file, it sends an empty line every second. */
+/** While Redis generates the RDB file, it sends an empty line every second. Afterwards it sends `PING` every 10 s. */
 const IDLE_TIMEOUT_MS = 60_000;
+const MAX_LINE_BYTES = 64 << 10;
 
-/** The Redis server rejected the login, timed out or disconnected. */
+/** Valkey sends only the value types that a replica of this version can load. */
+const VALKEY_VERSION = '9.0.0';
+
+type Args = readonly (string | Uint8Array)[];
+
+/** The Redis server rejected the login. */
 export class RefusedError extends Error {
-  override readonly name = 'RefusedError';
+  override readonly name: string = 'RefusedError';
+}
+
+/** The Redis server timed out or disconnected. */
+export class DisconnectedError extends RefusedError {
+  override readonly name = 'DisconnectedError';
 }
 
 /** The full sync that Redis sends to a new replica. */
@@ -15,53 +28,99 @@ export interface ReplicaStream {
   readonly chunks: AsyncIterable<Buffer>;
   /** The file's size; undefined for a diskless transfer. */
   readonly byteLength: number | undefined;
+  /** The bytes that follow the file in a diskless transfer. */
+  readonly delimiter?: Buffer;
+}
+
+/** A point in a server's replication stream. */
+export interface ReplicationPosition {
+  readonly replicationId: string;
+  /** The number of bytes before it. */
+  readonly offset: number;
+}
+
+export interface Refusal {
+  /** The server's error reply. */
+  readonly refusal: string;
+}
+
+export type SyncReply =
+  | Refusal
+  /** The stream follows the snapshot, from this position. */
+  | { readonly snapshot: ReplicaStream; readonly position: ReplicationPosition }
+  /** The stream continues at the requested offset. Its ID changes with a failover. */
+  | { readonly continuation: AsyncIterable<Buffer>; readonly replicationId: string };
+
+/**
+ * Requests an RDB file without the stream, as `redis-cli --rdb` does. A user may have permission for only one of
+ * `PSYNC` and `SYNC`.
+ *
+ * @param login commands to send first.
+ * @throws the socket error, or a RefusedError if the server does not respond or rejects a `login` command.
+ */
+export async function requestRdb(socket: Socket, login: readonly Args[]): Promise<ReplicaStream | Refusal> {
+  const handshake = await Handshake.begin(socket, login);
+  // Older servers ignore this option: they send the same file, followed by the replication stream.
+  await handshake.send(['REPLCONF', 'rdb-only', '1']);
+  const first = await handshake.send(['PSYNC', '?', '-1']);
+  const reply = first.startsWith('+FULLRESYNC') ? await handshake.nextLine() : await handshake.send(['SYNC']);
+  if (!reply.startsWith('$')) return { refusal: reply.slice(1) };
+  return handshake.snapshotAfter(reply);
 }
 
 /**
- * Requests an RDB file with `SYNC`, as `redis-cli --rdb` does.
+ * Attaches as a replica with `PSYNC`.
  *
- * @param login commands to send first.
- * @returns the error reply if the server rejects `SYNC`.
- * @throws the socket error, or a RefusedError if the server does not respond or rejects a `login` command.
+ * @param from where to continue; undefined for a full sync.
+ * @throws as `requestRdb`.
  */
-export async function requestRdb(
+export async function requestSync(
   socket: Socket,
-  login: readonly (readonly (string | Uint8Array)[])[],
-): Promise<ReplicaStream | { readonly refusal: string }> {
-  socket.setTimeout(IDLE_TIMEOUT_MS, () =>
-    socket.destroy(new RefusedError(`it has sent nothing for ${IDLE_TIMEOUT_MS / 1_000} s`)),
-  );
-  const lines = new LineReader(socket);
-  const send = (args: readonly (string | Uint8Array)[]): Promise<string> => {
-    socket.write(encodeRequest(args));
-    return lines.next();
-  };
-  for (const args of login) {
-    const reply = await send(args);
-    if (reply.startsWith('-')) throw new RefusedError(reply.slice(1));
-  }
-  // Older servers ignore these options: they send the same file, followed by the replication stream.
-  await send(['REPLCONF', 'capa', 'eof']);
-  await send(['REPLCONF', 'rdb-only', '1']);
-  const reply = await send(['SYNC']);
-  if (!reply.startsWith('$')) return { refusal: reply.slice(1) };
-  // From now on the reader may pause for longer.
-  socket.setTimeout(0).setKeepAlive(true, IDLE_TIMEOUT_MS);
-  const byteLength = reply.startsWith('$EOF:') ? undefined : Number(reply.slice(1));
-  return { chunks: lines.rest(), byteLength };
+  login: readonly Args[],
+  from: ReplicationPosition | undefined,
+): Promise<SyncReply> {
+  const handshake = await Handshake.begin(socket, login);
+  const reply = await handshake.send(['PSYNC', from?.replicationId ?? '?', from ? String(from.offset + 1) : '-1']);
+  const [word, replicationId, offset] = reply.split(' ');
+  if (word === '+CONTINUE' && from !== undefined)
+    return { continuation: handshake.rest(), replicationId: replicationId ?? from.replicationId };
+  if (word !== '+FULLRESYNC' || !/^\d+$/.test(offset ?? '')) return { refusal: reply.slice(1) };
+  const header = await handshake.nextLine();
+  if (!header.startsWith('$')) return { refusal: header.slice(1) };
+  const position = { replicationId: replicationId!, offset: Number(offset) };
+  return { snapshot: handshake.snapshotAfter(header), position };
 }
 
-/** Reads lines, and then whatever follows. */
-class LineReader {
+/** Exchanges commands and one-line replies, and then reads whatever follows. */
+class Handshake {
+  readonly #socket: Socket;
   readonly #chunks: AsyncIterator<Buffer>;
   #left: Buffer = Buffer.alloc(0);
 
-  constructor(chunks: AsyncIterable<Buffer>) {
-    this.#chunks = chunks[Symbol.asyncIterator]();
+  private constructor(socket: Socket) {
+    this.#socket = socket;
+    this.#chunks = socket[Symbol.asyncIterator]();
+  }
+
+  static async begin(socket: Socket, login: readonly Args[]): Promise<Handshake> {
+    const handshake = new Handshake(socket);
+    for (const args of login) {
+      const reply = await handshake.send(args);
+      if (reply.startsWith('-')) throw new RefusedError(reply.slice(1));
+    }
+    // A server rejects the options that it does not know.
+    await handshake.send(['REPLCONF', 'capa', 'eof', 'capa', 'psync2']);
+    await handshake.send(['REPLCONF', 'version', VALKEY_VERSION]);
+    return handshake;
+  }
+
+  send(args: Args): Promise<string> {
+    this.#socket.write(encodeRequest(args));
+    return this.nextLine();
   }
 
   /** The next non-empty line, without its line break. */
-  async next(): Promise<string> {
+  async nextLine(): Promise<string> {
     for (;;) {
       const end = this.#left.indexOf('\n');
       if (end >= 0) {
@@ -69,15 +128,34 @@ class LineReader {
         this.#left = this.#left.subarray(end + 1);
         if (line !== '') return line;
       } else {
-        const next = await this.#chunks.next();
-        if (next.done) throw new RefusedError('the connection was closed');
-        this.#left = Buffer.concat([this.#left, next.value]);
+        if (this.#left.length > MAX_LINE_BYTES) throw new RefusedError('it does not speak the Redis protocol');
+        const chunk = await this.#nextChunk();
+        if (chunk === undefined) throw new DisconnectedError('the connection was closed');
+        this.#left = Buffer.concat([this.#left, chunk]);
       }
     }
   }
 
+  /** @param header `$` and the length, or `$EOF:` and the delimiter. */
+  snapshotAfter(header: string): ReplicaStream {
+    const chunks = this.rest();
+    if (!header.startsWith('$EOF:')) return { chunks, byteLength: Number(header.slice(1)) };
+    return { chunks, byteLength: undefined, delimiter: Buffer.from(header.slice('$EOF:'.length), 'latin1') };
+  }
+
   async *rest(): AsyncGenerator<Buffer> {
-    yield this.#left;
-    for (let next = await this.#chunks.next(); !next.done; next = await this.#chunks.next()) yield next.value;
+    for (let chunk: Buffer | undefined = this.#left; chunk !== undefined; chunk = await this.#nextChunk()) yield chunk;
+  }
+
+  /** Has its own timeout, because the acknowledgements that a replica writes would reset the socket's. */
+  async #nextChunk(): Promise<Buffer | undefined> {
+    const giveUp = () =>
+      this.#socket.destroy(new DisconnectedError(`it has sent nothing for ${IDLE_TIMEOUT_MS / 1_000} s`));
+    const timer = setTimeout(giveUp, IDLE_TIMEOUT_MS);
+    try {
+      return (await this.#chunks.next()).value;
+    } finally {
+      clearTimeout(timer);
+    }
   }
 }

@@ -1,0 +1,160 @@
+import { RdbReader } from '../../io/rdb/rdb-reader.ts';
+import type { Spool } from '../../io/rdb/spool.ts';
+import { readAofCommand } from '../../rdb/aof.ts';
+import type { RdbInput } from '../../rdb/rdb-input.ts';
+import { postponed, setsExpiry } from '../aof/postponed-expiry.ts';
+import { Failure } from '../failure.ts';
+import { importFile } from '../import-file.ts';
+import { Importer } from '../importer.ts';
+import type { ListedKeyspace } from '../keyspace-list.ts';
+import type { Reply, Request } from '../resp-client.ts';
+import { RestoreTarget, type Step } from '../restore-target.ts';
+import type { Checkpoint, StreamPosition } from './checkpoint.ts';
+import { bytesOfRequest, type CheckpointedWriter, MAX_BATCH_BYTES, RejectedError } from './checkpointed-writer.ts';
+import type { History } from './replica-link.ts';
+import { StreamBatcher } from './stream-batcher.ts';
+
+const COMMANDS_PER_BATCH = 2_000;
+const MAX_SHOWN_BYTES = 60;
+
+/** Applies the snapshot and the writes of a source to the cluster, and keeps the checkpoint. */
+export class Applier {
+  readonly #writer: CheckpointedWriter;
+  readonly #keyspaces: ReadonlyMap<number, ListedKeyspace>;
+  readonly #databases: ReadonlyMap<number, number>;
+  /** As stored in the cluster. */
+  checkpoint: Checkpoint;
+  /** Of the last snapshot. */
+  importer: Importer | undefined;
+  /** Counts as `StreamBatcher.writes`. */
+  writes = 0;
+
+  constructor(writer: CheckpointedWriter, keyspaces: ReadonlyMap<number, ListedKeyspace>, checkpoint: Checkpoint) {
+    this.#writer = writer;
+    this.#keyspaces = keyspaces;
+    this.#databases = new Map(checkpoint.databases);
+    this.checkpoint = checkpoint;
+  }
+
+  /** Runs requests that must succeed, and stores a changed checkpoint with them. @throws Failure */
+  async commit(requests: readonly Request[], changes: Partial<Checkpoint>): Promise<void> {
+    const replies = (await this.#commit(requests, changes)) ?? [];
+    const failed = replies.findIndex(reply => reply instanceof Error);
+    if (failed < 0) return;
+    // The rest of the transaction has run, so the position is of no use any more.
+    await this.#commit([], { phase: 'snapshot', position: undefined });
+    throw new Failure(
+      1,
+      `${describe(requests[failed]!, (replies[failed] as Error).message)}. The cluster now differs from the source: the next start loads a new snapshot`,
+    );
+  }
+
+  async #commit(requests: readonly Request[], changes: Partial<Checkpoint>) {
+    const hasExpiries = changes.hasExpiries ?? (this.checkpoint.hasExpiries || requests.some(setsExpiry));
+    const checkpoint = { ...this.checkpoint, ...changes, hasExpiries };
+    try {
+      const replies = await this.#writer.commit(requests, checkpoint);
+      this.checkpoint = checkpoint;
+      return replies;
+    } catch (error) {
+      if (!(error instanceof RejectedError)) throw error;
+      if (error.request === undefined) throw new Failure(1, `the cluster rejects the next writes: ${error.message}`);
+      throw new Failure(1, `${describe(error.request, error.message)}. To get past it, start again with --replace`);
+    }
+  }
+
+  /**
+   * Loads the snapshot of a history, and moves the checkpoint to its start.
+   *
+   * @param flushes whether to delete the keys and functions in the cluster first.
+   * @throws Failure, RdbFormatError or DiscardedError
+   */
+  async load(history: History, snapshot: Spool, flushes: boolean): Promise<void> {
+    const flush = [...this.#databases.values()].flatMap(db => [['SELECT', String(db)], ['FLUSHDB']]);
+    const restart = { phase: 'snapshot', position: undefined, hasExpiries: false } as const;
+    await this.commit(flushes ? [...flush, ['FUNCTION', 'FLUSH']] : [], restart);
+    const target = new RestoreTarget('the cluster', this.#keyspaces, (steps, db) => this.#runSteps(steps, db));
+    const importer = new Importer(target, this.#databases, postponed);
+    this.importer = importer;
+    let streamDb: number;
+    try {
+      ({ streamDb } = await importFile(new RdbReader(snapshot), importer));
+    } finally {
+      // No batch may be in flight when the next history begins.
+      await importer.finish();
+    }
+    if (!importer.hasAllKeys)
+      throw new Failure(
+        1,
+        ...importer.omissions,
+        'the writes to this data cannot be followed: remove it from the source',
+      );
+    const { replicationId, startOffset: offset } = history;
+    await this.commit([], { phase: 'stream', position: { replicationId, offset, db: streamDb, applied: 0 } });
+    history.appliedOffset = offset;
+  }
+
+  /** Runs the steps of a `RestoreTarget` in as few transactions as possible. */
+  async #runSteps(steps: readonly Step[], db: number): Promise<readonly Reply[]> {
+    const select = ['SELECT', String(db)];
+    let requests: Request[] = [select];
+    let bytes = 0;
+    if (steps[0]!.isQuery) {
+      for (;;) {
+        const replies = await this.#commit([select, ...steps[0]!.requests], {});
+        if (replies !== undefined)
+          return replies.slice(1).map(each => (each instanceof Buffer ? `${each}` : each) as Reply);
+      }
+    }
+    for (const step of steps) {
+      const unwrapped = step.requests.length === 1 ? step.requests : step.requests.slice(1, -1);
+      const stepBytes = unwrapped.reduce((sum, request) => sum + bytesOfRequest(request), 0);
+      if (bytes + stepBytes > MAX_BATCH_BYTES) {
+        await this.commit(requests, {});
+        [requests, bytes] = [[select], 0];
+      }
+      for (const request of unwrapped) requests.push(request);
+      bytes += stepBytes;
+    }
+    await this.commit(requests, {});
+    return steps.map(() => 'OK');
+  }
+
+  /**
+   * Applies the writes of a history from the checkpoint on, until its spool is discarded.
+   *
+   * @param onApplied called after each batch.
+   * @throws Failure, RdbFormatError or DiscardedError
+   */
+  async stream(history: History, onApplied: () => void): Promise<never> {
+    const { stream } = history;
+    const reader = new RdbReader(stream, () => stream.byteLength > 0);
+    const batcher = new StreamBatcher(this.#databases, this.checkpoint.position!);
+    const writesBefore = this.writes;
+    for (;;) {
+      for (const { args, byteLength } of await reader.readSome(COMMANDS_PER_BATCH, readCommand))
+        batcher.add(args, byteLength);
+      this.writes = writesBefore + batcher.writes;
+      for (const batch of batcher.take()) {
+        const position: StreamPosition = { ...batch.position, replicationId: history.replicationId };
+        await this.commit(batch.requests, { position });
+        history.appliedOffset = position.offset;
+        onApplied();
+      }
+    }
+  }
+}
+
+/** Annotations occur only in files, and count as a `PING`. */
+function readCommand(input: RdbInput): { readonly args: readonly Buffer[]; readonly byteLength: number } {
+  const start = input.at;
+  const args = readAofCommand(input) ?? [Buffer.from('PING')];
+  return { args, byteLength: input.at - start };
+}
+
+/** Names the command and its first argument, usually the key. Other arguments are user data. */
+function describe([name, key = '']: Request, error: string): string {
+  const shown = (arg: Request[number]) => Buffer.from(arg).toString('utf8', 0, MAX_SHOWN_BYTES);
+  const reason = error.replace(/, with args beginning with.*/s, '');
+  return `the cluster cannot run ${shown(name!).toUpperCase()} ${JSON.stringify(shown(key))}: ${reason}`;
+}

@@ -1,0 +1,112 @@
+/*
+ * Exactly-once writes. Every batch is one transaction that also replaces the checkpoint, guarded by WATCH:
+ *
+ *     WATCH checkpoint, GET checkpoint
+ *     MULTI, DEL checkpoint, the batch, SET checkpoint, EXEC
+ *
+ * If the outcome is unknown, the checkpoint tells whether the batch has run. If it has not, the batch is sent again.
+ * The first copy may still be in flight, but both watch the same version of the key, so only one of them runs. The same
+ * guard stops an importer that another one has replaced. The `DEL` keeps `SWAPDB` from moving the checkpoint.
+ */
+
+import { randomUUID } from 'node:crypto';
+import { Failure } from '../failure.ts';
+import type { Reply, Request } from '../resp-client.ts';
+import { CHECKPOINT_KEY, type Checkpoint, parseCheckpoint } from './checkpoint.ts';
+import type { ClusterConnection } from './cluster-connection.ts';
+
+/** A transaction may have 16 MiB. The rest is for the checkpoint and the user's permissions. */
+export const MAX_BATCH_BYTES = (16 << 20) - (128 << 10);
+
+const WATCH: readonly Request[] = [
+  ['WATCH', CHECKPOINT_KEY],
+  ['GET', CHECKPOINT_KEY],
+];
+
+/** The cluster has rejected a request, and so has run nothing of its batch. */
+export class RejectedError extends Error {
+  override readonly name = 'RejectedError';
+  /** Undefined if the transaction as a whole was rejected. */
+  readonly request: Request | undefined;
+
+  constructor(reply: Error, request: Request | undefined) {
+    super(reply.message);
+    this.request = request;
+  }
+}
+
+export function bytesOfRequest(request: Request): number {
+  return request.reduce((sum, { length }) => sum + length, 0);
+}
+
+export class CheckpointedWriter {
+  readonly #cluster: ClusterConnection;
+  /** The database of the checkpoint, which the connection has selected. */
+  readonly #db: number;
+  /** With the number of the batch, this makes each stored checkpoint unique. */
+  readonly #importer = randomUUID();
+  #batches = 0;
+  /** The value of the key after the last batch. */
+  #stored: string | undefined;
+  /** Whether the connection watches the key, and has seen `#stored` in it. */
+  #isWatching = false;
+
+  constructor(cluster: ClusterConnection, db: number) {
+    this.#cluster = cluster;
+    this.#db = db;
+  }
+
+  /** Reads the checkpoint that the first batch will replace. @throws Failure */
+  async open(): Promise<Checkpoint | undefined> {
+    const [text] = await this.#cluster.repeat([['GET', CHECKPOINT_KEY]]);
+    this.#stored = text?.toString();
+    return this.#stored === undefined ? undefined : parseCheckpoint(this.#stored);
+  }
+
+  /**
+   * Runs the requests exactly once, atomically with storing the checkpoint. Waits for the cluster if necessary.
+   *
+   * @param requests start in the checkpoint's database, and may select others.
+   * @param checkpoint undefined to delete it.
+   * @returns the replies, which may be errors; undefined if they were lost.
+   * @throws RejectedError
+   * @throws Failure
+   */
+  async commit(
+    requests: readonly Request[],
+    checkpoint: Checkpoint | undefined,
+  ): Promise<readonly Reply<Buffer>[] | undefined> {
+    const next = checkpoint && JSON.stringify({ ...checkpoint, importer: this.#importer, batch: ++this.#batches });
+    const store = next === undefined ? [] : [['SET', CHECKPOINT_KEY, next]];
+    const queued = [['DEL', CHECKPOINT_KEY], ...requests, ['SELECT', String(this.#db)], ...store];
+    for (;;) {
+      if (!this.#isWatching && (await this.#hasRun(next))) return undefined;
+      this.#isWatching = false;
+      // Watching for the next batch right away saves it a round trip.
+      const replies = await this.#cluster.attempt([['MULTI'], ...queued, ['EXEC'], ...WATCH]);
+      const results = replies?.at(-3);
+      if (replies === undefined || results === null) continue;
+      if (!Array.isArray(results)) {
+        const first = replies.findIndex(reply => reply instanceof Error);
+        throw new RejectedError(replies[first] as Error, queued[first - 1]);
+      }
+      const last = results.at(-1);
+      if (last instanceof Error) throw new Failure(1, `cannot store the checkpoint: ${last.message}`);
+      this.#stored = next;
+      this.#isWatching = replies.at(-1)?.toString() === next;
+      return results.slice(1, 1 + requests.length);
+    }
+  }
+
+  /** Watches the checkpoint. @returns whether it is already `next`. @throws Failure if this importer did not write it. */
+  async #hasRun(next: string | undefined): Promise<boolean> {
+    const found = (await this.#cluster.repeat([['UNWATCH'], ...WATCH])).at(-1)?.toString();
+    if (found !== next && found !== this.#stored) {
+      const cause = found === undefined ? 'was deleted' : 'belongs to another import now';
+      throw new Failure(1, `the key ${CHECKPOINT_KEY} in database ${this.#db} ${cause}, so this import stops`);
+    }
+    this.#stored = found;
+    this.#isWatching = true;
+    return found === next;
+  }
+}

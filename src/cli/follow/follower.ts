@@ -1,0 +1,142 @@
+import { setTimeout as wait } from 'node:timers/promises';
+import { DiscardedError } from '../../io/rdb/spool.ts';
+import { RdbFormatError } from '../../rdb/rdb-error.ts';
+import { Failure } from '../failure.ts';
+import type { RedisUrl } from '../redis-url.ts';
+import type { Applier } from './applier.ts';
+import { type History, ReplicaLink } from './replica-link.ts';
+
+/** The source counts as idle after this long without a write. */
+const QUIET_MS = 1_000;
+const POLL_MS = 50;
+/** `WAIT` on the source sees a batch after at most this time. */
+const MIN_ACK_MS = 10;
+
+export interface FollowerOptions {
+  readonly source: RedisUrl;
+  /** Whether the cluster's databases hold data that a snapshot has to replace. */
+  readonly hasData: boolean;
+  /** The source of the stored checkpoint, if that was another server. A snapshot must not replace its data. */
+  readonly otherSource: string | undefined;
+  readonly spoolDirectory: string;
+  log(text: string): void;
+}
+
+/** Keeps the cluster's databases equal to those of a source, through full syncs and lost connections. */
+export class Follower {
+  readonly #applier: Applier;
+  readonly #options: FollowerOptions;
+  readonly #link: ReplicaLink;
+  #history: History | undefined;
+  #onHistory: () => void = () => {};
+  #isStopped = false;
+  #ackTimer: NodeJS.Timeout | undefined;
+
+  constructor(applier: Applier, options: FollowerOptions) {
+    const { source, spoolDirectory, log } = options;
+    this.#applier = applier;
+    this.#options = options;
+    this.#link = new ReplicaLink(source, applier.checkpoint.position, spoolDirectory, {
+      log,
+      began: history => {
+        this.#history = history;
+        this.#onHistory();
+      },
+    });
+  }
+
+  /** Undefined until the source has accepted the replica. */
+  get history(): Readonly<History> | undefined {
+    return this.#history;
+  }
+
+  get isConnected(): boolean {
+    return this.#link.isStreaming;
+  }
+
+  /** Runs until `stop`, and then until no batch is in flight. @throws Failure */
+  async run(): Promise<void> {
+    try {
+      await Promise.all([this.#link.run(), this.#applyAll()]);
+    } finally {
+      this.stop();
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    clearTimeout(this.#ackTimer);
+    this.#link.close();
+    this.#onHistory();
+  }
+
+  async #applyAll(): Promise<void> {
+    for (let done: History | undefined; !this.#isStopped; ) {
+      const history = this.#history;
+      if (history === undefined || history === done) {
+        await new Promise<void>(resolve => {
+          this.#onHistory = resolve;
+        });
+        continue;
+      }
+      try {
+        await this.#apply(history, done === undefined);
+      } catch (error) {
+        if (error instanceof RdbFormatError)
+          throw new Failure(1, `the data of ${this.#link.name} cannot be read: ${error.message}`);
+        if (!(error instanceof DiscardedError)) throw error;
+      }
+      done = history;
+    }
+  }
+
+  async #apply(history: History, isFirst: boolean): Promise<void> {
+    const { hasData, otherSource, log } = this.#options;
+    const { name } = this.#link;
+    if (history.snapshot === undefined) await this.#applier.commit([], {});
+    else {
+      if (isFirst && otherSource !== undefined)
+        throw new Failure(
+          1,
+          `the cluster holds an import from ${otherSource}, which ${name} does not continue: use --replace to delete it`,
+        );
+      const flushes = hasData || !isFirst;
+      log(`loading a snapshot of ${name}${flushes ? ', which replaces the data in the cluster' : ''}`);
+      await this.#applier.load(history, history.snapshot, flushes);
+      history.snapshot.discard();
+      const { seen, omissions } = this.#applier.importer!;
+      for (const line of [...omissions, `loaded the snapshot: ${seen} keys`]) log(line);
+    }
+    await this.#applier.stream(history, () => this.#acknowledgeSoon());
+  }
+
+  #acknowledgeSoon(): void {
+    this.#ackTimer ??= setTimeout(() => {
+      this.#ackTimer = undefined;
+      this.#link.acknowledge();
+    }, MIN_ACK_MS);
+  }
+
+  /**
+   * Resolves when the source has had no writes for a while and the cluster has all earlier ones, or after `stop`.
+   * Deletions do not count as writes, because keys keep expiring.
+   */
+  async untilIdle(): Promise<void> {
+    while (!this.#isStopped) {
+      const history = this.#history;
+      const { writes } = this.#applier;
+      const isUnchanged = (): boolean =>
+        !this.#isStopped && this.#history === history && this.isConnected && this.#applier.writes === writes;
+      if (history?.appliedOffset === undefined || !isUnchanged()) {
+        await wait(POLL_MS);
+        continue;
+      }
+      const sourceOffset = await this.#link.probe();
+      await wait(QUIET_MS);
+      if (sourceOffset === undefined) continue;
+      const end = Math.max(sourceOffset, history.receivedOffset);
+      while (isUnchanged() && history.appliedOffset < end) await wait(POLL_MS);
+      if (isUnchanged()) return;
+    }
+  }
+}

@@ -1,0 +1,213 @@
+import type { Socket } from 'node:net';
+import { setTimeout as wait } from 'node:timers/promises';
+import { formatAddress } from '../../config/address.ts';
+import {
+  DisconnectedError,
+  RefusedError,
+  type ReplicaStream,
+  type ReplicationPosition,
+  requestSync,
+} from '../../io/rdb/replica-stream.ts';
+import { Spool, SpoolError } from '../../io/rdb/spool.ts';
+import { encodeRequest } from '../../resp/request-encoder.ts';
+import { connectTo } from '../endpoint.ts';
+import { Failure } from '../failure.ts';
+import type { RedisUrl } from '../redis-url.ts';
+import { sendRequests } from '../resp-client.ts';
+
+const ACK_MS = 1_000;
+const FIRST_RETRY_MS = 50;
+const MAX_RETRY_MS = 2_000;
+const PROBE_TIMEOUT_MS = 5_000;
+
+/** Reading pauses while this much of the stream is unapplied. The source then buffers, and eventually disconnects. */
+const MAX_SPOOLED_BYTES = 16 * 2 ** 30;
+
+/** Errors of a server that is starting, busy, full of clients, or a replica that has lost its master. */
+const TRANSIENT = /^(?:LOADING|NOMASTERLINK|MASTERDOWN|BUSY|ERR max number of clients|ERR BGSAVE failed)/;
+
+/** One unbroken history of the source. It outlasts lost connections, and ends with the next full sync. */
+export interface History {
+  /** Undefined if the stream continues from a checkpoint. */
+  readonly snapshot: Spool | undefined;
+  /** The writes from `startOffset` on. */
+  readonly stream: Spool;
+  readonly startOffset: number;
+  /** A failover of the source changes it. The new one is valid for the earlier offsets too. */
+  replicationId: string;
+  receivedOffset: number;
+  /** The offset up to which the cluster has the data, as acknowledged to the source; undefined during the snapshot. */
+  appliedOffset: number | undefined;
+}
+
+export interface LinkObserver {
+  /** The spools of the previous history have been discarded. */
+  began(history: History): void;
+  log(text: string): void;
+}
+
+/**
+ * Receives the snapshot and the writes of a Redis server as its replica, and reconnects. It reads at the source's pace
+ * into spools, so a slow or unavailable cluster does not overflow the source's output buffer, and a lost connection
+ * needs only a short backlog.
+ */
+export class ReplicaLink {
+  readonly name: string;
+  readonly #source: RedisUrl;
+  readonly #spoolDirectory: string;
+  readonly #observer: LinkObserver;
+  readonly #closing = new AbortController();
+  #history: History | undefined;
+  /** Where the next connection continues; undefined until a snapshot is complete. */
+  #position: ReplicationPosition | undefined;
+  #socket: Socket | undefined;
+  /** Whether the stream of writes is being received. */
+  isStreaming = false;
+
+  /** @param from the position of a checkpoint. */
+  constructor(source: RedisUrl, from: ReplicationPosition | undefined, spoolDirectory: string, observer: LinkObserver) {
+    this.name = formatAddress(source.address);
+    this.#source = source;
+    this.#position = from;
+    this.#spoolDirectory = spoolDirectory;
+    this.#observer = observer;
+  }
+
+  /** Runs until `close`. @throws Failure if the source refuses, or cannot be reached at the start. */
+  async run(): Promise<void> {
+    const { signal } = this.#closing;
+    const timer = setInterval(() => this.acknowledge(), ACK_MS);
+    try {
+      for (let retryMs = FIRST_RETRY_MS, lastReason = ''; !signal.aborted; ) {
+        const reason = await this.#connect().catch((error: unknown) => this.#reasonToRetry(error));
+        if (this.isStreaming) [retryMs, lastReason] = [FIRST_RETRY_MS, ''];
+        this.isStreaming = false;
+        this.#socket?.destroy();
+        if (signal.aborted) return;
+        if (this.#history === undefined) throw new Failure(1, `${this.name}: ${reason}`);
+        if (reason !== lastReason) this.#observer.log(`no connection to ${this.name} (${reason}), reconnecting`);
+        lastReason = reason;
+        await wait(retryMs);
+        retryMs = Math.min(2 * retryMs, MAX_RETRY_MS);
+      }
+    } finally {
+      clearInterval(timer);
+    }
+  }
+
+  #reasonToRetry(error: unknown): string {
+    if (error instanceof SpoolError) throw new Failure(1, `${error.message}; set TMPDIR to a disk with free space`);
+    if (error instanceof DisconnectedError || (error instanceof Error && 'code' in error)) return error.message;
+    if (!(error instanceof RefusedError)) throw error;
+    if (TRANSIENT.test(error.message)) return error.message;
+    throw new Failure(1, `${this.name}: ${error.message}`);
+  }
+
+  /** @returns why the connection ended. */
+  async #connect(): Promise<string> {
+    this.#socket = connectTo(this.#source.address).setNoDelay(true);
+    const from = this.#position;
+    const reply = await requestSync(this.#socket, this.#source.login, from);
+    if ('refusal' in reply) {
+      if (TRANSIENT.test(reply.refusal)) return reply.refusal;
+      const advice = 'use a user with +psync +replconf +ping, or stop the writers and import without --follow';
+      throw new Failure(1, `${this.name} refuses replication (${reply.refusal}): ${advice}`);
+    }
+    if ('snapshot' in reply) {
+      this.#position = undefined;
+      const snapshot = new Spool(this.#spoolDirectory);
+      this.#begin(reply.position, snapshot);
+      await this.#receiveStream(await receiveSnapshot(reply.snapshot, snapshot));
+    } else {
+      if (this.#history === undefined) this.#begin({ ...from!, replicationId: reply.replicationId }, undefined);
+      this.#history!.replicationId = reply.replicationId;
+      this.#observer.log(`${this.name} continues at offset ${from!.offset}`);
+      await this.#receiveStream(reply.continuation);
+    }
+    return 'the connection was closed';
+  }
+
+  #begin({ replicationId, offset }: ReplicationPosition, snapshot: Spool | undefined): void {
+    this.#discard();
+    this.#history = {
+      snapshot,
+      stream: new Spool(this.#spoolDirectory),
+      startOffset: offset,
+      replicationId,
+      receivedOffset: offset,
+      appliedOffset: snapshot === undefined ? offset : undefined,
+    };
+    this.#observer.began(this.#history);
+  }
+
+  async #receiveStream(chunks: AsyncIterable<Buffer>): Promise<void> {
+    const history = this.#history!;
+    this.isStreaming = true;
+    // After a diskless transfer, the source waits for an acknowledgement before it sends writes.
+    this.acknowledge();
+    try {
+      for await (const chunk of chunks) {
+        history.stream.write(chunk);
+        history.receivedOffset += chunk.length;
+        while (history.stream.byteLength > MAX_SPOOLED_BYTES) await wait(ACK_MS);
+      }
+    } finally {
+      this.#position = { replicationId: history.replicationId, offset: history.receivedOffset };
+    }
+  }
+
+  /** Reports the applied offset, so that `WAIT` and `INFO replication` on the source refer to the cluster's data. */
+  acknowledge(): void {
+    if (!this.isStreaming) return;
+    this.#socket!.write(encodeRequest(['REPLCONF', 'ACK', String(this.#history!.appliedOffset ?? 0)]));
+  }
+
+  /**
+   * Checks on a second connection that the source responds: a silent stream may also mean a stalled server.
+   *
+   * @returns the source's offset, or 0 if the user may not run `INFO`; undefined if the source does not respond.
+   */
+  async probe(): Promise<number | undefined> {
+    const { address, login } = this.#source;
+    const requests = [...login, ['PING'], ['INFO', 'replication']];
+    const [pong, info] = (await sendRequests(address, requests, PROBE_TIMEOUT_MS).catch(() => [])).slice(-2);
+    if (pong === undefined || (pong instanceof Error && !pong.message.startsWith('NOPERM'))) return undefined;
+    return Number(/^master_repl_offset:(\d+)/m.exec(String(info))?.[1] ?? 0);
+  }
+
+  close(): void {
+    this.#closing.abort();
+    this.#socket?.destroy();
+    this.#discard();
+  }
+
+  #discard(): void {
+    this.#history?.snapshot?.discard();
+    this.#history?.stream.discard();
+  }
+}
+
+/** Copies the RDB file to the spool. @returns the bytes that follow it. @throws DisconnectedError */
+async function receiveSnapshot(file: ReplicaStream, spool: Spool): Promise<AsyncIterable<Buffer>> {
+  const { delimiter, byteLength = Number.POSITIVE_INFINITY } = file;
+  const chunks = file.chunks[Symbol.asyncIterator]();
+  let tail: Buffer = Buffer.alloc(0);
+  for (let left = byteLength; ; ) {
+    const { done, value: chunk } = await chunks.next();
+    if (done) throw new DisconnectedError('the connection was closed during the snapshot');
+    spool.write(chunk.subarray(0, left));
+    // Nothing follows the delimiter until the replica acknowledges.
+    if (delimiter !== undefined)
+      tail = Buffer.concat([tail, chunk.subarray(-delimiter.length)]).subarray(-delimiter.length);
+    if (delimiter === undefined ? chunk.length >= left : tail.equals(delimiter)) {
+      spool.end();
+      return prepended(chunk.subarray(left), file.chunks);
+    }
+    left -= chunk.length;
+  }
+}
+
+async function* prepended(first: Buffer, rest: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  yield first;
+  yield* rest;
+}

@@ -1,0 +1,79 @@
+import { withPostponedExpiry } from '../aof/postponed-expiry.ts';
+import { replayable } from '../aof/replayable.ts';
+import { Failure } from '../failure.ts';
+import type { Request } from '../resp-client.ts';
+
+/** Commands in the stream that change no key. Scripts arrive as their effects, so their cache is not needed. */
+const IGNORED: ReadonlySet<string> = new Set(['PING', 'REPLCONF', 'SCRIPT']);
+
+/** Sentinels announce themselves on this channel of the servers that they monitor. */
+const SENTINEL_CHANNEL = '__sentinel__:hello';
+
+export interface TargetRequest {
+  /** The cluster's database; undefined if any will do. */
+  readonly db: number | undefined;
+  readonly request: Request;
+}
+
+/**
+ * The requests that have the effect of a command in the replication stream on the mapped databases.
+ *
+ * @param name in upper case; not `SELECT`, `MULTI` or `EXEC`.
+ * @param sourceDb the database that the stream has selected.
+ * @param databases maps source databases to the cluster's.
+ * @throws Failure if the effect depends on a database that is not imported.
+ */
+export function translate(
+  name: string,
+  args: readonly Buffer[],
+  sourceDb: number,
+  databases: ReadonlyMap<number, number>,
+): readonly TargetRequest[] {
+  const db = databases.get(sourceDb);
+  const request: Request = args;
+  const mapped = (index: number) => databases.get(Number(String(args[index])));
+  if (IGNORED.has(name)) return [];
+  switch (name) {
+    case 'PUBLISH':
+    case 'SPUBLISH':
+      return String(args[1]) === SENTINEL_CHANNEL ? [] : [{ db: undefined, request }];
+    case 'FUNCTION':
+      return [{ db: undefined, request: withReplace(args) }];
+    case 'FLUSHALL':
+      return Array.from(databases.values(), each => ({ db: each, request: ['FLUSHDB'] }));
+    case 'SWAPDB': {
+      const [first, second] = [mapped(1), mapped(2)];
+      if (first === undefined && second === undefined) return [];
+      if (first === undefined || second === undefined) return failAcross(name);
+      return [{ db: undefined, request: ['SWAPDB', String(first), String(second)] }];
+    }
+    case 'MOVE':
+    case 'COPY': {
+      const at = name === 'MOVE' ? 2 : args.findLastIndex((arg, i) => i > 2 && /^db$/i.test(String(arg))) + 1;
+      if (at === 0) break;
+      const to = mapped(at);
+      if (to !== undefined) return db === undefined ? failAcross(name) : [{ db, request: request.with(at, `${to}`) }];
+      return db === undefined || name === 'COPY' ? [] : [{ db, request: ['DEL', args[1]!] }];
+    }
+    case 'EVAL':
+    case 'EVALSHA':
+      throw new Failure(
+        1,
+        'the source replicates scripts instead of their effects: run CONFIG SET lua-replicate-commands yes there (Redis 5 or later), and start again with --replace',
+      );
+  }
+  if (db === undefined) return [];
+  return Array.from(replayable(name, withPostponedExpiry(name, args)), each => ({ db, request: each }));
+}
+
+/** The keyspace may have had a library of the same name before the import. */
+function withReplace(args: readonly Buffer[]): Request {
+  return /^load$/i.test(String(args[1])) ? ['FUNCTION', 'LOAD', 'REPLACE', args.at(-1)!] : args;
+}
+
+function failAcross(name: string): never {
+  throw new Failure(
+    1,
+    `the source has run ${name} with a database that is not imported: add that to --map, and start again with --replace`,
+  );
+}
