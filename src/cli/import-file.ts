@@ -33,7 +33,8 @@ export async function importFile(
     else if (item.kind === 'stream-database') streamDb = item.db;
     else if (item.kind === 'aof-base') await onAofBase?.();
     else if (item.kind === 'library') await importer.addLibrary(item.source);
-    else if (item.kind === 'key') await importer.add({ ...item, db }, await readValue(reader, item.encoding));
+    else if (item.kind === 'key')
+      await importer.add({ ...item, db }, await readValue(reader, item.encoding, version, importer.mapFieldExpiry));
     else {
       while (await reader.read(skipModulePart));
       importer.omit('auxiliary records of modules', Buffer.from(item.name), false);

@@ -95,11 +95,14 @@ async function importBatch(
     // The key was deleted or has expired since the scan.
     if (dumped === null) continue;
     bytes += dumped.length;
-    const { value } = new Payload(dumped);
+    const { value, version } = new Payload(dumped);
     const reader = new RdbReader([value]);
     const expiryAtMs = ttlMs < 0 ? undefined : nowMs + ttlMs;
     try {
-      await importer.add({ db, key, expiryAtMs }, await readValue(reader, await reader.read(input => input.u8())));
+      await importer.add(
+        { db, key, expiryAtMs },
+        await readValue(reader, await reader.read(input => input.u8()), version),
+      );
     } catch (error) {
       if (!(error instanceof RdbFormatError)) throw error;
       importer.omit(`values that cannot be read (${error.message})`, key);

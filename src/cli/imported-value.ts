@@ -1,6 +1,7 @@
 import { BrokenCollectionError, type ElementArgs } from '../io/backup/stored-collection.ts';
 import type { RdbReader } from '../io/rdb/rdb-reader.ts';
 import { COLLECTION_ENCODINGS, type CollectionEncoding, type RdbElement } from '../rdb/encodings.ts';
+import { expiringHashEncoding } from '../rdb/expiring-hashes.ts';
 import { RdbFormatError } from '../rdb/rdb-error.ts';
 import type { RdbInput } from '../rdb/rdb-input.ts';
 import {
@@ -12,13 +13,7 @@ import {
   type StreamEntry,
   skipProducers,
 } from '../rdb/streams.ts';
-import {
-  EXPIRING_HASHES,
-  MODULE_VALUE,
-  moduleTypeName,
-  skipExpiringField,
-  skipModulePart,
-} from '../rdb/unsupported-values.ts';
+import { MODULE_VALUE, moduleTypeName, skipModulePart } from '../rdb/unsupported-values.ts';
 import { compactScore, ENCODING } from '../rdb/value-output.ts';
 import { addEntry, CREATE_EMPTY, groupRequests, type KeyRequest, setState } from './stream-requests.ts';
 import {
@@ -47,55 +42,68 @@ export interface Unsupported {
  * Reads an RDB value. A chunked value must be consumed completely before anything else is read.
  *
  * @param encoding the value's type byte.
+ * @param version the RDB version of the file or payload.
+ * @param mapFieldExpiry changes the expiry of each hash field, in Unix milliseconds.
  * @throws RdbFormatError
  */
-export async function readValue(reader: RdbReader, encoding: number): Promise<Uint8Array | ChunkedValue | Unsupported> {
+export async function readValue(
+  reader: RdbReader,
+  encoding: number,
+  version: number,
+  mapFieldExpiry = (atMs: number) => atMs,
+): Promise<Uint8Array | ChunkedValue | Unsupported> {
   if (encoding === ENCODING.string) return reader.read(input => input.string());
-  const collection = COLLECTION_ENCODINGS[encoding];
-  if (collection !== undefined) return { type: collection.type, parts: collectionParts(reader, collection) };
+  const collection = COLLECTION_ENCODINGS[encoding] ?? expiringHashEncoding(encoding, version);
+  if (collection !== undefined)
+    return { type: collection.type, parts: collectionParts(reader, collection, mapFieldExpiry) };
   if (isStream(encoding) || isStreamOfRedis8(encoding)) return { type: 'stream', parts: streamParts(reader, encoding) };
   if (encoding === MODULE_VALUE) {
     const name = moduleTypeName(await reader.read(input => input.uint64()));
     while (await reader.read(skipModulePart));
     return { unsupported: `values of the module type ${name}` };
   }
-  if (EXPIRING_HASHES[encoding] !== undefined) {
-    await skipExpiringHash(reader, EXPIRING_HASHES[encoding]);
-    return { unsupported: 'hashes with field TTLs' };
-  }
   throw new RdbFormatError(`unknown value type ${encoding}`);
 }
 
-async function skipExpiringHash(
-  reader: RdbReader,
-  { hasFirstExpiry, isPacked }: (typeof EXPIRING_HASHES)[number],
-): Promise<void> {
-  if (hasFirstExpiry) await reader.read(input => input.raw(8));
-  if (isPacked) await reader.read(input => input.string());
-  else
-    for (let left = await reader.read(input => input.length()); left > 0; left--) await reader.read(skipExpiringField);
-}
+type MapExpiry = (atMs: number) => number;
 
-function collectionParts(reader: RdbReader, encoding: CollectionEncoding): AsyncGenerator<ValuePart> {
-  return partsOf(elementsOf(reader, encoding), lengthOfArgs, elements => collectionPart(encoding.type, elements));
+function collectionParts(
+  reader: RdbReader,
+  encoding: CollectionEncoding,
+  mapExpiry: MapExpiry,
+): AsyncGenerator<ValuePart> {
+  return partsOf(elementsOf(reader, encoding, mapExpiry), lengthOfArgs, elements =>
+    collectionPart(encoding.type, elements),
+  );
 }
 
 async function* elementsOf(
   reader: RdbReader,
-  { type, isCounted, readPart }: CollectionEncoding,
+  encoding: CollectionEncoding,
+  mapExpiry: MapExpiry,
 ): AsyncGenerator<Iterable<ElementArgs>> {
+  const { type, isCounted, readPart } = encoding.readHeader ? await reader.read(encoding.readHeader) : encoding;
   for (let left = isCounted ? await reader.read(readCount) : 1; left > 0; ) {
     const parts = await reader.readSome(Math.min(left, ELEMENTS_PER_READ), readPart);
     left -= parts.length;
-    yield argsIn(type, parts);
+    yield argsIn(type, parts, mapExpiry);
   }
 }
 
-function* argsIn(type: CollectionEncoding['type'], parts: Iterable<Iterable<RdbElement>>): Generator<ElementArgs> {
-  for (const part of parts) for (const element of part) yield argsOf(type, element);
+function* argsIn(
+  type: CollectionEncoding['type'],
+  parts: Iterable<Iterable<RdbElement>>,
+  mapExpiry: MapExpiry,
+): Generator<ElementArgs> {
+  for (const part of parts) for (const element of part) yield argsOf(type, element, mapExpiry);
 }
 
-function argsOf(type: CollectionEncoding['type'], { item, value, score }: RdbElement): ElementArgs {
+function argsOf(
+  type: CollectionEncoding['type'],
+  { item, value, score, expiryAtMs }: RdbElement,
+  mapExpiry: MapExpiry,
+): ElementArgs {
+  if (expiryAtMs !== undefined) return [item, value!, String(mapExpiry(expiryAtMs))];
   if (type === 'hash') return [item, value!];
   return type === 'zset' ? [compactScore(score!), item] : [item];
 }

@@ -34,6 +34,8 @@ export class Importer {
   empty = 0;
   /** The number of keys examined. */
   seen = 0;
+  /** Whether any hash field had an expiry. */
+  hasFieldExpiries = false;
   /** Whether all keys of the mapped databases, and all functions, have been imported so far. */
   hasAllKeys = true;
 
@@ -46,6 +48,12 @@ export class Importer {
     const targets = [...databases.values()];
     for (const [i, to] of targets.entries()) if (targets.indexOf(to) < i) this.#origins.set(to, new KeyOrigins());
   }
+
+  /** For `readValue`: changes the expiry of a hash field like that of a key. */
+  readonly mapFieldExpiry = (atMs: number): number => {
+    this.hasFieldExpiries = true;
+    return this.#mapExpiry(atMs);
+  };
 
   /** Always consumes the whole value, even if it is skipped. @throws Failure */
   async add(source: SourceKey, value: Uint8Array | ChunkedValue | Unsupported): Promise<void> {

@@ -7,6 +7,7 @@ import { readAofCommand } from '../rdb/aof.ts';
 import { MissingBytesError, RdbFormatError } from '../rdb/rdb-error.ts';
 import { CommandReplay } from './aof/command-replay.ts';
 import { postponed, restoreExpiries, type Send } from './aof/postponed-expiry.ts';
+import { restoreFieldExpiries } from './aof/postponed-fields.ts';
 import { Failure } from './failure.ts';
 import { importFile } from './import-file.ts';
 import { Importer } from './importer.ts';
@@ -59,6 +60,7 @@ export async function loadFiles(
     await target.request(['FLUSHALL']);
     await target.request(['FUNCTION', 'FLUSH']);
     const importer = new Importer(target, SAME_NUMBERS, files.isAppendOnly ? postponed : undefined);
+    const replays = files.paths.map(path => new CommandReplay(path, connection));
     for (const [index, path] of files.paths.entries()) {
       const stream = createReadStream(path, { highWaterMark: CHUNK_BYTES });
       const reader = new RdbReader(stream);
@@ -66,7 +68,7 @@ export async function loadFiles(
       try {
         if (!files.isAppendOnly || (await hasPreamble(reader))) await importFile(reader, importer);
         await importer.finish();
-        if (!files.isAppendOnly || (await replay(path, reader, connection))) continue;
+        if (!files.isAppendOnly || (await replay(reader, replays[index]!))) continue;
         if (!files.allowsTruncation || index < files.paths.length - 1) throw new RdbFormatError('it ends too early');
         observer.warn(`${path} ends in an incomplete command or transaction, which is ignored, as in Redis`);
       } catch (error) {
@@ -76,7 +78,8 @@ export async function loadFiles(
         stream.destroy();
       }
     }
-    if (files.isAppendOnly) await restoreAllExpiries(connection);
+    const hasFields = [importer, ...replays].some(({ hasFieldExpiries }) => hasFieldExpiries);
+    if (files.isAppendOnly) await restoreAllExpiries(connection, hasFields);
     return importer.omissions;
   } finally {
     clearInterval(timer);
@@ -86,12 +89,13 @@ export async function loadFiles(
 }
 
 /** @throws Failure */
-async function restoreAllExpiries(connection: Connection<Buffer>): Promise<void> {
+async function restoreAllExpiries(connection: Connection<Buffer>, hasFields: boolean): Promise<void> {
   const send: Send = async requests => throwOnError(await connection.send(requests, TIMEOUT_MS));
   try {
     for (const db of SAME_NUMBERS.keys()) {
       await send([['SELECT', String(db)]]);
       await restoreExpiries(send);
+      if (hasFields) await restoreFieldExpiries(send);
     }
   } catch (error) {
     throw new Failure(1, `cannot set the expiry times: ${(error as Error).message}`);
@@ -103,8 +107,7 @@ async function hasPreamble(reader: RdbReader): Promise<boolean> {
 }
 
 /** Runs the commands in the rest of the file. @returns false if the file is truncated. */
-async function replay(path: string, reader: RdbReader, connection: Connection<Buffer>): Promise<boolean> {
-  const commands = new CommandReplay(path, connection);
+async function replay(reader: RdbReader, commands: CommandReplay): Promise<boolean> {
   let isComplete = true;
   try {
     while ((await reader.peek(1)).length > 0) {

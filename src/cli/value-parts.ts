@@ -16,6 +16,8 @@ const ADD = { hash: 'HSET', list: 'RPUSH', set: 'SADD', zset: 'ZADD' } as const;
 export interface ValuePart {
   readonly requests: readonly KeyRequest[];
   readonly elements: number;
+  /** How many of the elements are hash fields with an expiry, which may be gone at any time. */
+  readonly expiring?: number;
   /** Bytes of the longest field, member or item. */
   readonly longestName?: number;
 }
@@ -56,7 +58,22 @@ export class Batch<T> {
 
 export function collectionPart(type: keyof typeof ADD, elements: readonly ElementArgs[]): ValuePart {
   const longestName = Math.max(...elements.map(args => args[type === 'zset' ? 1 : 0]!.length));
+  if (type === 'hash' && elements.some(args => args.length > 2)) return { ...expiringHashPart(elements), longestName };
   return { requests: [key => [ADD[type], key, ...elements.flat()]], elements: elements.length, longestName };
+}
+
+/** One `HSETEX` for each run of fields with the same expiry. It drops fields whose time has passed. */
+function expiringHashPart(elements: readonly ElementArgs[]): ValuePart {
+  const runs: ElementArgs[][] = [];
+  for (const [i, args] of elements.entries())
+    if (i > 0 && args[2] === elements[i - 1]![2]) runs.at(-1)!.push(args);
+    else runs.push([args]);
+  const requests = runs.map((run): KeyRequest => {
+    const atMs = run[0]![2];
+    const fields = ['FIELDS', String(run.length), ...run.flatMap(args => args.slice(0, 2))];
+    return key => ['HSETEX', key, ...(atMs === undefined ? [] : ['PXAT', atMs]), ...fields];
+  });
+  return { requests, elements: elements.length, expiring: elements.filter(args => args.length > 2).length };
 }
 
 export function streamPart(requests: readonly KeyRequest[]): ValuePart {

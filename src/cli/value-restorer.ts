@@ -38,6 +38,8 @@ export class ValueRestorer {
   readonly #temporary = `coterie-restore:${randomUUID()}`;
   /** The number of elements added to the temporary key. */
   #count = 0;
+  /** How many of them are hash fields that expire. */
+  #expiring = 0;
   #hasGrown = false;
 
   constructor(target: RestoreTarget) {
@@ -92,6 +94,7 @@ export class ValueRestorer {
 
   async #restoreAtomically(key: Uint8Array, { type, parts }: ChunkedValue, expiry: readonly Request[]): Promise<void> {
     this.#count = 0;
+    this.#expiring = 0;
     this.#hasGrown = false;
     const last = await this.#growAllButLast(parts);
     if (!this.#hasGrown) {
@@ -100,7 +103,8 @@ export class ValueRestorer {
     }
     await this.#grow(last);
     await this.#checkCount(type);
-    const requests = transaction(['RENAME', this.#temporary, key], ['PERSIST', key], ...expiry);
+    const placeholder: Request[] = this.#expiring > 0 ? [['HDEL', key, this.#temporary]] : [];
+    const requests = transaction(['RENAME', this.#temporary, key], ['PERSIST', key], ...placeholder, ...expiry);
     await this.#target.addInOrder({ requests, completesKey: true });
   }
 
@@ -115,17 +119,26 @@ export class ValueRestorer {
     return last;
   }
 
-  async #grow({ requests: added, elements }: ValuePart): Promise<void> {
+  async #grow({ requests: added, elements, expiring = 0 }: ValuePart): Promise<void> {
+    this.#expiring += expiring;
     this.#count += elements;
     this.#hasGrown = true;
     const key = this.#temporary;
-    const requests = transaction(...added.map(request => request(key)), ['PEXPIRE', key, String(LEFTOVER_MS)]);
+    // A placeholder field keeps the key in existence even if all its other fields expire.
+    const placeholder: Request[] = expiring > 0 ? [['HSET', key, key, '']] : [];
+    const requests = transaction(...placeholder, ...added.map(request => request(key)), [
+      'PEXPIRE',
+      key,
+      String(LEFTOVER_MS),
+    ]);
     await this.#target.addInOrder({ requests, completesKey: false });
   }
 
   /** Pages of different ages may repeat elements, and the key expires if this process stalls for too long. */
   async #checkCount(type: ValueType): Promise<void> {
     const found = await this.#target.request([COUNT[type], this.#temporary]);
-    if (found !== this.#count) throw new BrokenCollectionError(`${this.#count} elements make a ${type} of ${found}`);
+    const most = this.#count + Math.sign(this.#expiring);
+    if (typeof found !== 'number' || found > most || found < most - this.#expiring)
+      throw new BrokenCollectionError(`${this.#count} elements make a ${type} of ${found}`);
   }
 }

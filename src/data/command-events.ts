@@ -67,6 +67,11 @@ export class CommandEvents {
     if (event !== undefined) this.#due.push({ db: this.#selectedDb(), key, event });
   }
 
+  /** Adds an event that precedes the command's other ones. */
+  addFirst(key: Buffer, event: KeyEvent): void {
+    this.#due.unshift({ db: this.#selectedDb(), key, event });
+  }
+
   /** Adds the events for a value that replaces the key's old one. */
   addValue(key: Buffer, { existed, exists }: Change): void {
     if (exists && this.#isNew(existed)) this.add(key, 'new');

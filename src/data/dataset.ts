@@ -225,11 +225,13 @@ export class Dataset implements CollectionRecords {
   }
 
   get usedBytes(): number {
-    return this.#store.usedBytes + this.#collections.pages.usedBytes;
+    return this.#store.usedBytes + this.#collections.pages.usedBytes + this.#collections.expiringHashes.usedBytes;
   }
 
   get reservedBytes(): number {
-    return this.#store.reservedBytes + this.#collections.pages.reservedBytes;
+    return (
+      this.#store.reservedBytes + this.#collections.pages.reservedBytes + this.#collections.expiringHashes.reservedBytes
+    );
   }
 
   get hasHadCollections(): boolean {
@@ -240,6 +242,7 @@ export class Dataset implements CollectionRecords {
   compact(): void {
     this.#collections.pages.freeReleased(FREED_PER_STEP);
     this.#collections.pages.compact(MOVED_PER_STEP);
+    this.#collections.expiringHashes.compact(MOVED_PER_STEP);
     this.#store.compact(MOVED_PER_STEP);
   }
 
@@ -385,7 +388,7 @@ export class Dataset implements CollectionRecords {
     if (ref === NO_RECORD) return undefined;
     const type = this.typeOf(ref);
     this.#recordBytes -= KEY_BYTES + key.length + this.#store.valueLength(ref);
-    if (type !== 'string') this.#collections.replaced(this.#store.valueInPlace(ref), successor);
+    if (type !== 'string') this.#collections.replaced(this.#store.valueInPlace(ref), successor, key);
     if (!this.#store.isLive(ref, this.shared.context.time.ms))
       for (const listener of this.#listeners) listener.expired?.(key);
     return type;

@@ -1,4 +1,4 @@
-import type { Hash, List, MemberSet, SortedMap, SortedSet } from '../commands/core/collections.ts';
+import type { ExpiringHash, Hash, List, MemberSet, SortedMap, SortedSet } from '../commands/core/collections.ts';
 import { CommandError, replyingErrors } from '../commands/core/command-error.ts';
 import type {
   LongRead,
@@ -23,6 +23,7 @@ import { NEVER } from '../store/record.ts';
 import type { CrdtType } from '../store/value-type.ts';
 import type { ChangeListener } from './changes.ts';
 import type { Opened } from './collections/collections.ts';
+import { OpenExpiringHash } from './collections/field-expiry/open-expiring-hash.ts';
 import type { CollectionType, OpenCollection } from './collections/open-collection.ts';
 import type { CommandEvents } from './command-events.ts';
 import type { Dataset } from './dataset.ts';
@@ -212,11 +213,14 @@ export class Executor implements OrderedKeys {
     this.#events?.add(key, event);
   }
 
-  #notifyCollection({ key, size, expiry }: OpenCollection): void {
+  #notifyCollection(collection: OpenCollection): void {
+    const { key, size, expiry } = collection;
     const exists = size > 0 && (expiry === 'keep' || expiry === NEVER || expiry > this.dataset.shared.nowMs);
     const change = { existed: this.dataset.has(key), exists };
     if (expiry === 'keep') this.#events!.addCollection(key, change);
     else this.#events!.addValue(key, change);
+    if (collection instanceof OpenExpiringHash && collection.hasReplacedExpired)
+      this.#events!.addFirst(key, 'hexpired');
   }
 
   put(key: Buffer, value: Uint8Array, expiry: number | 'keep'): void {
@@ -275,7 +279,9 @@ export class Executor implements OrderedKeys {
       return done();
     }
     const source = this.dataset.collections.open(from, type);
-    const copy: OpenCollection = this.in(destination, () => this.#create(to, type, expiryAtMs));
+    const copy: OpenCollection = this.in(destination, () =>
+      source instanceof OpenExpiringHash ? this.newExpiringHash(to, expiryAtMs) : this.#create(to, type, expiryAtMs),
+    );
     const commit = (): void => {
       this.#destination = undefined;
       this.in(destination, () => this.#commit());
@@ -289,6 +295,10 @@ export class Executor implements OrderedKeys {
 
   openHash(key: Buffer): Hash {
     return this.#open(key, 'hash');
+  }
+
+  openExpiringHash(key: Buffer): ExpiringHash {
+    return this.dataset.collections.openExpiringHash(key);
   }
 
   openSet(key: Buffer): MemberSet {
@@ -309,6 +319,12 @@ export class Executor implements OrderedKeys {
 
   newHash(key: Buffer, expiryAtMs?: number): Hash {
     return this.#create(key, 'hash', expiryAtMs);
+  }
+
+  newExpiringHash(key: Buffer, expiryAtMs?: number): OpenExpiringHash {
+    this.#requireOrder('a hash with fields that expire');
+    this.#reportReplaced(key);
+    return this.dataset.collections.createExpiringHash(key, expiryAtMs);
   }
 
   newSet(key: Buffer, expiryAtMs?: number): MemberSet {

@@ -7,6 +7,8 @@ export interface RdbElement {
   readonly item: Buffer;
   /** The value of a hash field. */
   readonly value?: Buffer;
+  /** When a hash field expires, in Unix milliseconds. */
+  readonly expiryAtMs?: number;
   /** The score of a sorted set member. */
   readonly score?: number;
 }
@@ -16,6 +18,8 @@ export interface CollectionEncoding {
   readonly type: 'list' | 'set' | 'hash' | 'zset';
   /** Whether the number of parts comes first. Otherwise there is exactly one. */
   readonly isCounted: boolean;
+  /** Reads what precedes the parts and their number, if anything. @returns the encoding of the rest. */
+  readHeader?(input: RdbInput): CollectionEncoding;
   /** Reads a part. Its elements are decoded lazily. */
   readPart(input: RdbInput): Iterable<RdbElement>;
 }
@@ -24,7 +28,7 @@ export interface CollectionEncoding {
 const PLAIN = 1;
 export const PACKED = 2;
 
-/** The encodings of Redis up to 8.0, by type byte. */
+/** The encodings of Redis up to 7.2, by type byte. */
 export const COLLECTION_ENCODINGS: Readonly<Record<number, CollectionEncoding>> = {
   1: { type: 'list', isCounted: true, readPart: input => [{ item: input.string() }] },
   2: { type: 'set', isCounted: true, readPart: input => [{ item: input.string() }] },
@@ -44,7 +48,8 @@ export const COLLECTION_ENCODINGS: Readonly<Record<number, CollectionEncoding>> 
 };
 
 /** All elements of a fully buffered collection. @throws RdbFormatError */
-export function* elementsIn(input: RdbInput, { isCounted, readPart }: CollectionEncoding): Generator<RdbElement> {
+export function* elementsIn(input: RdbInput, encoding: CollectionEncoding): Generator<RdbElement> {
+  const { isCounted, readPart } = encoding.readHeader?.(input) ?? encoding;
   for (let left = isCounted ? input.length() : 1; left > 0; left--) yield* readPart(input);
   if (input.remaining > 0) throw new RdbFormatError('there is more than one value');
 }

@@ -30,7 +30,8 @@ export interface RdbKey {
 const MAGIC = /^(?:REDIS(\d{4})|VALKEY(\d{3}))$/;
 
 /** Valkey 9 numbers its formats from here, and gives the type bytes from `FIRST_FORKED_TYPE` on its own meanings. */
-const FIRST_VALKEY_VERSION = 80;
+export const FIRST_VALKEY_VERSION = 80;
+/** A hash with fields that expire, which is the only one so far. */
 const FIRST_FORKED_TYPE = 22;
 
 /** The opcodes. Any other byte is the type of a key's value. */
@@ -55,10 +56,10 @@ export function readHeader(input: RdbInput): number {
   throw new RdbFormatError(`an RDB file begins with REDIS, but this one with ${JSON.stringify(magic)}`);
 }
 
-/** @throws RdbFormatError if a file of this version means something else by the type byte than Redis does. */
+/** @throws RdbFormatError for a type byte of Valkey's own that is unknown here. */
 export function checkValueType(version: number, encoding: number): void {
-  if (version >= FIRST_VALKEY_VERSION && encoding >= FIRST_FORKED_TYPE)
-    throw new RdbFormatError(`Valkey's value type ${encoding}, such as a hash with field TTLs, is not supported`);
+  if (version >= FIRST_VALKEY_VERSION && encoding > FIRST_FORKED_TYPE)
+    throw new RdbFormatError(`Valkey's value type ${encoding} is not supported`);
 }
 
 /** Reads the next item, skipping metadata that only a Redis server needs. */

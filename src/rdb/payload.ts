@@ -1,4 +1,5 @@
 import { Crc64 } from './crc64.ts';
+import { EXPIRING_HASH, EXPIRING_HASH_VERSION } from './expiring-hashes.ts';
 
 /** The footer of a `DUMP` payload: the RDB version in 2 bytes, and the checksum of everything before it. */
 const FOOTER_BYTES = 10;
@@ -28,12 +29,13 @@ export class Payload {
    * @param value the encoded value, in chunks.
    */
   static of(encoding: number, value: readonly Uint8Array[]): Payload {
-    return Payload.containing([Buffer.of(encoding), ...value]);
+    const version = encoding === EXPIRING_HASH ? EXPIRING_HASH_VERSION : WRITTEN_VERSION;
+    return Payload.containing([Buffer.of(encoding), ...value], version);
   }
 
   /** Like `of`, for any number of values, each preceded by its type byte. */
-  static containing(values: readonly Uint8Array[]): Payload {
-    return new Payload(Buffer.concat([...values, Buffer.of(WRITTEN_VERSION, 0), NO_CHECKSUM]));
+  static containing(values: readonly Uint8Array[], version = WRITTEN_VERSION): Payload {
+    return new Payload(Buffer.concat([...values, Buffer.of(version, 0), NO_CHECKSUM]));
   }
 
   /** The number of blocks that the checksum covers. */
@@ -57,6 +59,12 @@ export class Payload {
     const { length } = this.bytes;
     if (length < FOOTER_BYTES || this.bytes.readUInt16LE(length - FOOTER_BYTES) > NEWEST_VERSION) return false;
     return this.#checksum.value.equals(this.bytes.subarray(this.#end));
+  }
+
+  /** The RDB version in the footer; 0 if there is no footer. */
+  get version(): number {
+    const { length } = this.bytes;
+    return length < FOOTER_BYTES ? 0 : this.bytes.readUInt16LE(length - FOOTER_BYTES);
   }
 
   /** The type byte and the value, without the footer. */

@@ -6,23 +6,6 @@ import type { RdbInput } from './rdb-input.ts';
 /** The type byte of a module value. */
 export const MODULE_VALUE = 7;
 
-/** The encodings of hashes with field TTLs (since Redis 7.4), by type byte. */
-export const EXPIRING_HASHES: Readonly<
-  Record<number, { readonly hasFirstExpiry: boolean; readonly isPacked: boolean }>
-> = {
-  22: { hasFirstExpiry: false, isPacked: false },
-  23: { hasFirstExpiry: false, isPacked: true },
-  24: { hasFirstExpiry: true, isPacked: false },
-  25: { hasFirstExpiry: true, isPacked: true },
-};
-
-/** Skips a TTL, a field and its value. */
-export function skipExpiringField(input: RdbInput): void {
-  input.length();
-  input.string();
-  input.string();
-}
-
 const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
 
 /** The name of a module type: 9 characters of 6 bits each, above a 10-bit version. */

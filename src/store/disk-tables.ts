@@ -38,7 +38,7 @@ export const COLLECTIONS_SCHEMA = 3;
 /** The schema version of a store with field records (`lib/field-key.ts`). */
 export const FIELDS_SCHEMA = 4;
 
-/** The schema version of a store in which a strong keyspace has more than one dataset. */
+/** The schema version of a store in which a strong keyspace has more than one dataset, or hash fields that expire. */
 export const DATABASES_SCHEMA = 5;
 
 export const NEWEST_SCHEMA = DATABASES_SCHEMA;

@@ -73,15 +73,6 @@ function addModuleParts(output: RdbOutput): void {
     output.raw(Buffer.of(...part));
 }
 
-/** A hash whose only field expires, in one of the four ways of Redis 7.4 and 8. */
-function addExpiringHash(output: RdbOutput, encoding: number): void {
-  output.u8(encoding);
-  output.string(Buffer.from(`hash ${encoding}`));
-  if (encoding >= 24) output.littleEndian(1_000, 8);
-  if (encoding % 2 === 0) output.raw(Buffer.of(1, 1));
-  for (const word of encoding % 2 === 0 ? ['field', 'value'] : ['packed']) output.string(Buffer.from(word));
-}
-
 describe('An RDB file', () => {
   it('may contain unsupported data, which is skipped, counted and reported', SLOW, async () => {
     const file = fileOf(output => {
@@ -97,7 +88,6 @@ describe('An RDB file', () => {
         output.count(moduleType('ReJSON-RL'));
         addModuleParts(output);
       }
-      for (const encoding of [22, 23, 24, 25]) addExpiringHash(output, encoding);
       addString(output, 'k'.repeat(600_000), '1');
       addList(output, 'list', Buffer.alloc(16 << 20), Buffer.from('short'));
       addList(output, 'empty');
@@ -114,7 +104,6 @@ describe('An RDB file', () => {
     expect(stderr.split('\n')).toEqual([
       'coterie: not imported: 1 auxiliary records of modules, such as "search-ix"',
       'coterie: not imported: 2 values of the module type ReJSON-RL, such as "doc:1"',
-      'coterie: not imported: 4 hashes with field TTLs, such as "hash 22"',
       `coterie: not imported: 1 keys with a name of more than 512 KiB, such as "${'k'.repeat(60)}"`,
       'coterie: not imported: 1 collections with an element of more than 15 MiB, such as "list"',
       '',
@@ -185,13 +174,13 @@ describe('A file of a later server', () => {
     expect(await importingBytes(fileWith(1))).toMatchObject({ status: 1, stderr: expect.stringContaining('IDMP') });
   });
 
-  it("is read from Valkey 9, up to a type that differs from Redis's", async () => {
+  it('is read from Valkey 9, up to a type that is unknown here', async () => {
     const file = fileOf(output => addString(output, 'a', '1'), 'VALKEY080');
     expect(await importingBytes(file)).toMatchObject({ status: 0, stderr: '' });
     const { status, stderr } = await importingBytes(
-      fileOf(output => output.raw(Buffer.of(22, 1, 104, 0)), 'VALKEY080'),
+      fileOf(output => output.raw(Buffer.of(23, 1, 104, 0)), 'VALKEY080'),
     );
-    expect([status, stderr]).toEqual([1, expect.stringContaining("Valkey's value type 22")]);
+    expect([status, stderr]).toEqual([1, expect.stringContaining("Valkey's value type 23")]);
   });
 });
 

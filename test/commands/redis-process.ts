@@ -54,11 +54,16 @@ export class RedisProcess {
     });
   }
 
-  static async start(...options: readonly string[]): Promise<RedisProcess> {
+  static start(...options: readonly string[]): Promise<RedisProcess> {
+    return RedisProcess.startProgram(SERVER, ...options);
+  }
+
+  /** Starts another version of Redis, or Valkey. */
+  static async startProgram(program: string, ...options: readonly string[]): Promise<RedisProcess> {
     const directory = mkdtempSync(join(tmpdir(), 'coterie-redis-'));
     const path = join(directory, 'socket');
     const own = ['--port', '0', '--unixsocket', path, '--save', '', '--dir', directory];
-    const process = spawn(SERVER, [...own, ...options], { stdio: ['ignore', 'pipe', 'inherit'] });
+    const process = spawn(program, [...own, ...options], { stdio: ['ignore', 'pipe', 'inherit'] });
     await new Promise<void>((resolve, reject) => {
       process.on('exit', code => reject(new Error(`redis-server ended with ${code}`)));
       process.stdout.on('data', (line: Buffer) => {

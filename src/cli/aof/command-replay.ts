@@ -1,6 +1,7 @@
 import { Failure } from '../failure.ts';
 import type { Connection, Request } from '../resp-client.ts';
 import { withPostponedExpiry } from './postponed-expiry.ts';
+import { setsFieldExpiry, withPostponedFields } from './postponed-fields.ts';
 import { replayable } from './replayable.ts';
 
 const TIMEOUT_MS = 60_000;
@@ -25,6 +26,8 @@ export class CommandReplay {
   #batchBytes = 0;
   /** The commands since a `MULTI`. They run only if the file also has their `EXEC`. */
   #transaction: Logged[] | undefined;
+  /** Whether any command has set the expiry of a hash field. */
+  hasFieldExpiries = false;
 
   constructor(path: string, connection: Connection<Buffer>) {
     this.#path = path;
@@ -50,7 +53,9 @@ export class CommandReplay {
   }
 
   async #run(logged: Logged): Promise<void> {
-    for (const request of replayable(logged.name, withPostponedExpiry(logged.name, logged.args))) {
+    const postponed = withPostponedFields(logged.name, withPostponedExpiry(logged.name, logged.args));
+    this.hasFieldExpiries ||= setsFieldExpiry(postponed);
+    for (const request of replayable(logged.name, postponed)) {
       this.#batch.push({ request, logged });
       for (const arg of request) this.#batchBytes += arg.length;
       if (this.#batch.length >= MAX_BATCH || this.#batchBytes >= MAX_BATCH_BYTES) await this.flush();

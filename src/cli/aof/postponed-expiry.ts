@@ -5,7 +5,7 @@
 import type { Reply, Request } from '../resp-client.ts';
 
 /** About 1,100 years. */
-const DELAY_MS = 2 ** 45;
+export const DELAY_MS = 2 ** 45;
 /** Later times, from the year 2527 on, need no postponing. */
 const HORIZON_MS = 2 ** 44;
 
@@ -18,7 +18,7 @@ export function postponed(expiryAtMs: number): number {
   return isPostponed(expiryAtMs) ? DELAY_MS + HORIZON_MS : Math.min(expiryAtMs, Number.MAX_SAFE_INTEGER);
 }
 
-function isPostponed(atMs: number): boolean {
+export function isPostponed(atMs: number): boolean {
   return atMs >= DELAY_MS && atMs < DELAY_MS + HORIZON_MS;
 }
 
@@ -107,6 +107,6 @@ export async function restoreExpiries(send: Send, onKeys?: (count: number) => vo
   } while (cursor !== '0');
 }
 
-async function sendAny(send: Send, requests: readonly Request[]): Promise<readonly Reply<Buffer>[]> {
+export async function sendAny(send: Send, requests: readonly Request[]): Promise<readonly Reply<Buffer>[]> {
   return requests.length === 0 ? [] : send(requests);
 }

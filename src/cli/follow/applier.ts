@@ -3,6 +3,7 @@ import type { Spool } from '../../io/rdb/spool.ts';
 import { readAofCommand } from '../../rdb/aof.ts';
 import type { RdbInput } from '../../rdb/rdb-input.ts';
 import { postponed, setsExpiry } from '../aof/postponed-expiry.ts';
+import { setsFieldExpiry } from '../aof/postponed-fields.ts';
 import { Failure } from '../failure.ts';
 import { importFile } from '../import-file.ts';
 import { Importer } from '../importer.ts';
@@ -51,7 +52,8 @@ export class Applier {
 
   async #commit(requests: readonly Request[], changes: Partial<Checkpoint>) {
     const hasExpiries = changes.hasExpiries ?? (this.checkpoint.hasExpiries || requests.some(setsExpiry));
-    const checkpoint = { ...this.checkpoint, ...changes, hasExpiries };
+    const hasFieldExpiries = this.checkpoint.hasFieldExpiries || requests.some(setsFieldExpiry);
+    const checkpoint = { ...this.checkpoint, ...changes, hasExpiries, hasFieldExpiries };
     try {
       const replies = await this.#writer.commit(requests, checkpoint);
       this.checkpoint = checkpoint;

@@ -26,6 +26,8 @@ const CHECKPOINT = z.object({
   position: STREAM_POSITION.optional(),
   /** Whether any key has got a postponed expiry. */
   hasExpiries: z.boolean(),
+  /** The same for hash fields. */
+  hasFieldExpiries: z.boolean().optional(),
 });
 
 export type StreamPosition = Readonly<z.infer<typeof STREAM_POSITION>>;

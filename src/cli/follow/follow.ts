@@ -1,6 +1,7 @@
 import { tmpdir } from 'node:os';
 import { formatAddress } from '../../config/address.ts';
 import { restoreExpiries } from '../aof/postponed-expiry.ts';
+import { restoreFieldExpiries } from '../aof/postponed-fields.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { Failure } from '../failure.ts';
 import type { ListedKeyspace } from '../keyspace-list.ts';
@@ -138,7 +139,7 @@ async function finish(
 ): Promise<void> {
   // Once keys expire, the stream cannot be resumed.
   await applier.commit([], { phase: 'finish' });
-  const { databases, hasExpiries } = applier.checkpoint;
+  const { databases, hasExpiries, hasFieldExpiries } = applier.checkpoint;
   let keys = 0;
   const timer = setInterval(() => log(`restoring expiry times: ${keys} keys`), REPORT_MS).unref();
   for (const [, db] of hasExpiries ? databases : [])
@@ -146,6 +147,8 @@ async function finish(
       requests => cluster.repeatIn(db, requests),
       count => (keys += count),
     );
+  for (const [, db] of hasFieldExpiries ? databases : [])
+    await restoreFieldExpiries(requests => cluster.repeatIn(db, requests));
   clearInterval(timer);
   await writer.commit([], undefined);
 }

@@ -1,4 +1,5 @@
 import { withPostponedExpiry } from '../aof/postponed-expiry.ts';
+import { withPostponedFields } from '../aof/postponed-fields.ts';
 import { replayable } from '../aof/replayable.ts';
 import { Failure } from '../failure.ts';
 import type { Request } from '../resp-client.ts';
@@ -63,7 +64,8 @@ export function translate(
       );
   }
   if (db === undefined) return [];
-  return Array.from(replayable(name, withPostponedExpiry(name, args)), each => ({ db, request: each }));
+  const postponed = withPostponedFields(name, withPostponedExpiry(name, args));
+  return Array.from(replayable(name, postponed), each => ({ db, request: each }));
 }
 
 /** The keyspace may have had a library of the same name before the import. */

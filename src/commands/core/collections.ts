@@ -29,6 +29,29 @@ export interface Hash {
   scan(cursor: number, count: number, each: (field: Buffer, value: Buffer) => void): number;
 }
 
+/**
+ * A hash in which fields may expire. Times are Unix milliseconds, or `NEVER`. An expired field is missing for `get`,
+ * `set`, `delete`, `visit` and `scan`, but until it is removed it counts towards `size` and has a position. `set` clears
+ * a field's expiry, unless its origin is `sum`.
+ */
+export interface ExpiringHash extends Hash {
+  readonly expiredCount: number;
+  /** The positions of a range of the expired fields, unsorted. */
+  expiredPositions(from: number, count: number): number[];
+  /** Of all fields, expired ones included. */
+  readonly earliestExpiry: number;
+  expiryOf(field: Uint8Array): number;
+  /** The field must exist. */
+  expireAt(field: Uint8Array, atMs: number): void;
+  /** Like `visit`, but includes expired fields. */
+  visitWithExpiry(from: number, count: number, each: (field: Buffer, value: Buffer, atMs: number) => void): void;
+}
+
+/** True for every open hash that has a field with an expiry. */
+export function isExpiring(hash: Hash): hash is ExpiringHash {
+  return 'expiryOf' in hash;
+}
+
 export interface MemberSet {
   readonly size: number;
   has(member: Uint8Array): boolean;

@@ -3,7 +3,7 @@ import type { KeyPage, ScanPosition } from '../../store/key-page.ts';
 import type { Mutation } from '../../store/mutation.ts';
 import type { Found, Outcome } from '../../store/outcome.ts';
 import type { Channels, Subscriptions } from '../pubsub/subscriptions.ts';
-import type { Hash, List, MemberSet, SortedMap, SortedSet } from './collections.ts';
+import type { ExpiringHash, Hash, List, MemberSet, SortedMap, SortedSet } from './collections.ts';
 import type { Connection, Transaction } from './connection.ts';
 import type { KeyEvent } from './key-events.ts';
 import type { ServerBase } from './server.ts';
@@ -88,6 +88,8 @@ export interface OrderedKeys extends KeyAccess {
    * @throws CommandError if the key has another type.
    */
   openHash(key: Buffer): Hash;
+  /** Like `openHash`, for a command that may give fields an expiry. Only in strong keyspaces, from log version 3 on. */
+  openExpiringHash(key: Buffer): ExpiringHash;
   openList(key: Buffer): List;
   openSet(key: Buffer): MemberSet;
   openSortedSet(key: Buffer): SortedSet;
@@ -100,6 +102,7 @@ export interface OrderedKeys extends KeyAccess {
    * @param expiryAtMs a future time in Unix milliseconds, or `NEVER` (the default).
    */
   newHash(key: Buffer, expiryAtMs?: number): Hash;
+  newExpiringHash(key: Buffer, expiryAtMs?: number): ExpiringHash;
   newList(key: Buffer, expiryAtMs?: number): List;
   newSet(key: Buffer, expiryAtMs?: number): MemberSet;
   newSortedSet(key: Buffer, expiryAtMs?: number): SortedSet;

@@ -2,7 +2,7 @@ import type { Mutation } from '../../store/mutation.ts';
 import { NEVER } from '../../store/record.ts';
 
 /**
- * The keyspace events of Redis 7.0 by class, which is the letter that selects them in `notify-keyspace-events`. A command
+ * The keyspace events by class, which is the letter that selects them in `notify-keyspace-events`. A command
  * whose event is missing here publishes none.
  */
 export const EVENTS_OF_CLASS = {
@@ -10,7 +10,7 @@ export const EVENTS_OF_CLASS = {
   $: ['set', 'setrange', 'append', 'incrby', 'incrbyfloat', 'setbit', 'pfadd'],
   l: ['lpush', 'rpush', 'lpop', 'rpop', 'linsert', 'lset', 'lrem', 'ltrim', 'sortstore'],
   s: ['sadd', 'srem', 'spop', 'sinterstore', 'sunionstore', 'sdiffstore'],
-  h: ['hset', 'hincrby', 'hincrbyfloat', 'hdel'],
+  h: ['hset', 'hincrby', 'hincrbyfloat', 'hdel', 'hexpire', 'hpersist', 'hexpired'],
   z: [
     'zadd',
     'zincr',

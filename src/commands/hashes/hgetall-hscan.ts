@@ -3,6 +3,7 @@ import type { OrderedCommandContext } from '../core/context.ts';
 import { parseRandomPairs, visitRandom } from '../core/random-elements.ts';
 import { scanCollection } from '../core/scan-options.ts';
 import { OF_HASH } from './hset-hget.ts';
+import { liveSize, withLiveFields } from './live-fields.ts';
 
 const OF_FIELDS = { ...OF_HASH, usage: 'key', arity: 2, flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;
 
@@ -29,8 +30,8 @@ const HVALS: OrderedCommand = {
 
 function replyFields({ args, keys, reply }: OrderedCommandContext, parts: Record<'fields' | 'values', boolean>): void {
   const hash = keys.openHash(args[1]!);
-  if (parts.fields && parts.values) reply.map(hash.size);
-  else reply.array(hash.size);
+  if (parts.fields && parts.values) reply.map(liveSize(hash));
+  else reply.array(liveSize(hash));
   const write = (field: Buffer, value: Buffer): void => {
     if (parts.fields) reply.bulk(field);
     if (parts.values) reply.bulk(value);
@@ -45,26 +46,26 @@ const HRANDFIELD: OrderedCommand = {
   arity: -2,
   summary: 'Return random fields of a hash',
   run({ args, keys, reply }) {
-    if (args.length === 2) {
-      const hash = keys.openHash(args[1]!);
-      if (hash.size === 0) reply.nullBulk();
-      else hash.visit(keys.random(hash.size), 1, field => reply.bulk(field));
-      return;
-    }
+    if (args.length === 2)
+      return withLiveFields(keys, keys.openHash(args[1]!), hash => {
+        if (hash.size === 0) reply.nullBulk();
+        else hash.visit(keys.random(hash.size), 1, field => reply.bulk(field));
+      });
     const { count, hasPairs } = parseRandomPairs(args.slice(2), 'withvalues');
-    const hash = keys.openHash(args[1]!);
     const areNested = hasPairs && reply.protocol === 3;
-    visitRandom(
-      keys,
-      hash.size,
-      count,
-      visited => reply.array(hasPairs && !areNested ? visited * 2 : visited),
-      (from, visited) =>
-        hash.visit(from, visited, (field, value) => {
-          if (areNested) reply.array(2);
-          reply.bulk(field);
-          if (hasPairs) reply.bulk(value);
-        }),
+    const write = (field: Buffer, value: Buffer): void => {
+      if (areNested) reply.array(2);
+      reply.bulk(field);
+      if (hasPairs) reply.bulk(value);
+    };
+    withLiveFields(keys, keys.openHash(args[1]!), hash =>
+      visitRandom(
+        keys,
+        hash.size,
+        count,
+        visited => reply.array(hasPairs && !areNested ? visited * 2 : visited),
+        (from, visited) => hash.visit(from, visited, write),
+      ),
     );
   },
 };

@@ -2,6 +2,7 @@ import { FIRST_ARGUMENT, type OrderedCommand } from '../core/command.ts';
 import type { OrderedCommandContext } from '../core/context.ts';
 import { wrongArity } from '../core/errors.ts';
 import { replyBoolean, replyBulk, replyCountOfArguments, replyForEach } from '../core/replies.ts';
+import { liveSize } from './live-fields.ts';
 
 export const OF_HASH = {
   scope: 'ordered-keys',
@@ -122,7 +123,7 @@ const HLEN: OrderedCommand = {
   arity: 2,
   keyFlags: ['RO'],
   summary: 'Count the fields of a hash',
-  run: ({ args, keys, reply }) => reply.integer(keys.openHash(args[1]!).size),
+  run: ({ args, keys, reply }) => reply.integer(liveSize(keys.openHash(args[1]!))),
 };
 
 export const HSET_HGET_COMMANDS: readonly OrderedCommand[] = [

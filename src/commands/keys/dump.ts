@@ -1,4 +1,5 @@
 import type { Steps } from '../../lib/steps.ts';
+import { ExpiringHashOutput } from '../../rdb/expiring-hashes.ts';
 import { Payload } from '../../rdb/payload.ts';
 import { StreamOutput } from '../../rdb/stream-output.ts';
 import {
@@ -13,7 +14,7 @@ import {
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { bytesOf } from '../../store/detached-found.ts';
 import type { Found } from '../../store/outcome.ts';
-import type { SortedSet } from '../core/collections.ts';
+import { type ExpiringHash, isExpiring, type SortedSet } from '../core/collections.ts';
 import { FIRST_ARGUMENT, type KeyCommand } from '../core/command.ts';
 import type { LongRead, OrderedKeys } from '../core/context.ts';
 import { MAX_REPLY_BYTES, replyTooLong } from '../core/errors.ts';
@@ -89,7 +90,7 @@ function payloadOf(text: Uint8Array): Payload {
 /** A collection's elements and a writer for the encoding that Redis would choose. */
 interface Source {
   readonly size: number;
-  readonly output: CollectionOutput;
+  readonly output: Omit<CollectionOutput, 'add'>;
   write(from: number, count: number): void;
 }
 
@@ -107,6 +108,7 @@ function sourceOf(keys: OrderedKeys, key: Buffer, { type, encoding }: Found): So
     }
     case 'hash': {
       const hash = keys.openHash(key);
+      if (isExpiring(hash)) return expiringHashSource(hash);
       const output =
         encoding === 'listpack' ? new ListpackOutput(ENCODING.hashListpack) : new TableOutput(ENCODING.hashTable);
       const write = (from: number, count: number): void =>
@@ -116,6 +118,13 @@ function sourceOf(keys: OrderedKeys, key: Buffer, { type, encoding }: Found): So
     default:
       return sortedSetSource(keys.openSortedSet(key), encoding === 'listpack');
   }
+}
+
+function expiringHashSource(hash: ExpiringHash): Source {
+  const output = new ExpiringHashOutput(hash.earliestExpiry);
+  const write = (from: number, count: number): void =>
+    hash.visitWithExpiry(from, count, (field, value, atMs) => output.add(field, value, atMs));
+  return { size: hash.size, output, write };
 }
 
 function sortedSetSource(members: SortedSet, isSmall: boolean): Source {

@@ -1,4 +1,6 @@
 import { COLLECTION_ENCODINGS, type CollectionEncoding, elementsIn, type RdbElement } from '../../rdb/encodings.ts';
+import { expiringHashEncoding } from '../../rdb/expiring-hashes.ts';
+import type { Payload } from '../../rdb/payload.ts';
 import { RdbFormatError, StringTooLongError } from '../../rdb/rdb-error.ts';
 import { RdbInput } from '../../rdb/rdb-input.ts';
 import { isStream, streamParts } from '../../rdb/streams.ts';
@@ -7,6 +9,7 @@ import { NEVER } from '../../store/record.ts';
 import { CommandError } from '../core/command-error.ts';
 import type { KeyCommandContext, OrderedKeys } from '../core/context.ts';
 import { takeInSlices } from '../core/time-slicing.ts';
+import { FIELD_EXPIRY_VERSION } from '../hashes/hexpire-httl.ts';
 import { Stream } from '../streams/stream.ts';
 import { streamFiller } from '../streams/stream-rdb.ts';
 
@@ -15,14 +18,20 @@ const BAD_FORMAT = 'ERR Bad data format';
 /**
  * Restores a collection and replies. A first pass validates all elements before any is stored.
  *
- * @param value the RDB type byte and its payload.
  * @param expiry Unix milliseconds, or `NEVER`.
  * @throws CommandError
  */
-export function restoreCollection(context: KeyCommandContext, keys: OrderedKeys, value: Buffer, expiry: number): void {
+export function restoreCollection(
+  context: KeyCommandContext,
+  keys: OrderedKeys,
+  payload: Payload,
+  expiry: number,
+): void {
+  const { value, version } = payload;
   const encoding = value[0]!;
   const key = context.args[1]!;
   const collection = COLLECTION_ENCODINGS[encoding];
+  const expiring = keys.logVersion >= FIELD_EXPIRY_VERSION ? expiringHashEncoding(encoding, version) : undefined;
   const input = (): RdbInput => new RdbInput(value.subarray(1));
   if (collection !== undefined)
     restoreParts(context, keys, expiry, {
@@ -30,6 +39,7 @@ export function restoreCollection(context: KeyCommandContext, keys: OrderedKeys,
       byteLength: ({ item, value }) => item.length + (value?.length ?? 0),
       fill: () => filler(keys, key, collection, expiry),
     });
+  else if (expiring !== undefined) restoreExpiringHash(context, keys, expiry, () => elementsIn(input(), expiring));
   else if (isStream(encoding))
     restoreParts(context, keys, expiry, {
       read: () => streamParts(input(), encoding),
@@ -37,6 +47,33 @@ export function restoreCollection(context: KeyCommandContext, keys: OrderedKeys,
       fill: () => streamFiller(new Stream(keys.newStream(key, expiry)), keys.logVersion),
     });
   else throw new CommandError(BAD_FORMAT);
+}
+
+/** Fields that have expired are left out. Redis also uses these encodings for a hash whose fields once had an expiry. */
+function restoreExpiringHash(
+  context: KeyCommandContext,
+  keys: OrderedKeys,
+  expiry: number,
+  read: () => Iterator<RdbElement, void>,
+): void {
+  const key = context.args[1]!;
+  let hasExpiry = false;
+  restoreParts(context, keys, expiry, {
+    read,
+    byteLength({ item, value, expiryAtMs }) {
+      hasExpiry ||= expiryAtMs !== undefined;
+      return item.length + value!.length;
+    },
+    fill() {
+      if (!hasExpiry) return filler(keys, key, { type: 'hash' }, expiry);
+      const hash = keys.newExpiringHash(key, expiry);
+      return ({ item, value, expiryAtMs = NEVER }) => {
+        if (expiryAtMs !== NEVER && expiryAtMs <= context.server.wallMs()) return;
+        hash.set(item, value!);
+        hash.expireAt(item, expiryAtMs);
+      };
+    },
+  });
 }
 
 /** A value that is decoded incrementally. */
@@ -73,7 +110,7 @@ function restoreParts<T>(
 function filler(
   keys: OrderedKeys,
   key: Buffer,
-  { type }: CollectionEncoding,
+  { type }: Pick<CollectionEncoding, 'type'>,
   expiry: number,
 ): (element: RdbElement) => void {
   switch (type) {

@@ -73,7 +73,7 @@ function restoreInSlices(
   const restore = (): void => {
     const value = rejectCorrupt(() => stringIn(payload));
     const expiry = restoredExpiry(ttl, isAbsolute, server.wallMs());
-    if (value === undefined) return restoreCollection(context, keys, payload.value, expiry);
+    if (value === undefined) return restoreCollection(context, keys, payload, expiry);
     requireMemory(keys, value.length);
     keys.put(key!, value, expiry);
     reply.ok();

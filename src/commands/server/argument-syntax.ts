@@ -24,6 +24,7 @@ const INTEGERS = [
   'protover',
   'db',
   'numkeys',
+  'numfields',
   'cursor',
   'count',
   'numlocal',

@@ -4,6 +4,7 @@ import { assert } from '../../lib/assert.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { NEVER } from '../../store/record.ts';
 import type { ValueType } from '../../store/value-type.ts';
+import type { SharedState } from '../shared-state.ts';
 import type { WorkBudget } from '../work-budget.ts';
 import {
   HASH_ENCODINGS,
@@ -13,10 +14,15 @@ import {
   SORTED_SET_ENCODINGS,
   type Tree,
 } from './encodings.ts';
+import { ExpiringHashes } from './field-expiry/expiring-hashes.ts';
+import { EXPIRING_HASH_ENCODINGS, OpenExpiringHash } from './field-expiry/open-expiring-hash.ts';
+import { PackedExpiringHash } from './field-expiry/packed-expiring-hash.ts';
+import { TreeExpiringHash } from './field-expiry/tree-expiring-hash.ts';
 import {
   type CollectionHost,
   type CollectionType,
   firstRootIn,
+  hasDeadlines,
   isTree,
   type OpenCollection,
   rootsIn,
@@ -37,6 +43,8 @@ export interface CollectionRecords {
   remove(key: Buffer): void;
   /** Absent if visits are not metered. */
   readonly work?: WorkBudget;
+  /** The clock that hash fields expire by. Absent if none do. */
+  readonly shared?: SharedState;
 }
 
 export interface Opened {
@@ -68,7 +76,7 @@ interface CountedTree {
 
 interface RestoredTree {
   readonly key: Buffer;
-  readonly type: CollectionType;
+  readonly encodings: (typeof ENCODINGS)[CollectionType] | typeof EXPIRING_HASH_ENCODINGS;
   readonly roots: readonly PageNumber[];
 }
 
@@ -77,6 +85,7 @@ interface RestoredTree {
  */
 export class Collections implements CollectionHost {
   readonly pages: PageTable;
+  readonly expiringHashes: ExpiringHashes;
   readonly #records: CollectionRecords;
   /** Usually empty or one collection. */
   #changed: OpenCollection[] = [];
@@ -93,6 +102,7 @@ export class Collections implements CollectionHost {
   constructor(records: CollectionRecords, pages: PageTable) {
     this.#records = records;
     this.pages = pages;
+    this.expiringHashes = new ExpiringHashes(pages.hashKey);
   }
 
   get treeBytes(): number {
@@ -118,6 +128,30 @@ export class Collections implements CollectionHost {
     return created as Opened[T];
   }
 
+  /** Like `open`, for a command that may give fields an expiry. The command must not have changed the key yet. */
+  openExpiringHash(key: Buffer): OpenExpiringHash {
+    const found = this.#records.valueInPlace(key);
+    if (found !== undefined && found.type !== 'hash') throw new CommandError(WRONG_TYPE);
+    return this.#makeExpiring(key, found?.value);
+  }
+
+  /** Like `create`. */
+  createExpiringHash(key: Buffer, expiry = NEVER): OpenExpiringHash {
+    const created = this.#makeExpiring(key, undefined);
+    created.expiry = expiry;
+    this.#changed.push(created);
+    return created;
+  }
+
+  #makeExpiring(key: Buffer, value: Buffer | undefined): OpenExpiringHash {
+    return new OpenExpiringHash(key, value, this, this.#records.shared!);
+  }
+
+  #put(collection: OpenCollection): void {
+    this.#records.putCollection(collection);
+    if (collection instanceof OpenExpiringHash) this.expiringHashes.set(collection.key, collection.earliestDeadline);
+  }
+
   /** Renames a collection. The destination must not exist. */
   move(from: Buffer, to: Buffer, type: CollectionType, expiry: number): void {
     const { value } = this.#records.valueInPlace(from)!;
@@ -128,12 +162,13 @@ export class Collections implements CollectionHost {
     if (held !== undefined) this.#trees.delete(held.tree.roots[0]!);
     this.#records.remove(from);
     if (held !== undefined) this.#trees.set(held.tree.roots[0]!, held);
-    this.#records.putCollection(moved);
+    this.#put(moved);
   }
 
   #make(key: Buffer, type: CollectionType, value: Buffer | undefined): OpenCollection {
     switch (type) {
       case 'hash':
+        if (value !== undefined && hasDeadlines(value)) return this.#makeExpiring(key, value);
         return new OpenHash(key, value, HASH_ENCODINGS, this);
       case 'list':
         return new OpenList(key, value, LIST_ENCODINGS, this);
@@ -202,7 +237,7 @@ export class Collections implements CollectionHost {
     for (const collection of this.#changed) {
       const { tree } = collection;
       if (tree !== undefined) this.#count(tree);
-      if (collection.size > 0) this.#records.putCollection(collection);
+      if (collection.size > 0) this.#put(collection);
       else {
         this.#records.remove(collection.key);
         // The tree may never have been stored, so `remove` has not released it.
@@ -229,7 +264,8 @@ export class Collections implements CollectionHost {
   /**
    * The record's value is about to be overwritten or deleted. Releases its tree, unless the new value is the same tree.
    */
-  replaced(value: Buffer, by: OpenCollection | undefined): void {
+  replaced(value: Buffer, by: OpenCollection | undefined, key: Buffer = NO_KEY): void {
+    if (hasDeadlines(value) && !(by instanceof OpenExpiringHash)) this.expiringHashes.set(key, NEVER);
     if (!isTree(value)) return;
     const root = firstRootIn(value);
     if (by?.tree?.roots[0] !== root) this.#release(root);
@@ -247,12 +283,16 @@ export class Collections implements CollectionHost {
     this.#trees.clear();
     this.#treeBytes = 0;
     this.pages.clear();
+    this.expiringHashes.clear();
     this.wasCleared = true;
   }
 
   /** Registers a record from a snapshot or from disk. If it names a tree, `openRestored` will rebuild that. */
   restored(key: Buffer, type: CollectionType, value: Uint8Array): void {
-    if (isTree(value)) this.#restored.push({ key: Buffer.from(key), type, roots: rootsIn(value) });
+    const encodings = hasDeadlines(value) ? EXPIRING_HASH_ENCODINGS : ENCODINGS[type];
+    if (isTree(value)) this.#restored.push({ key: Buffer.from(key), encodings, roots: rootsIn(value) });
+    else if (hasDeadlines(value))
+      this.expiringHashes.set(key, new PackedExpiringHash(Buffer.from(value)).earliestDeadline);
   }
 
   /** Runs one step of `openRestored` for an installed snapshot. @returns whether it has finished. */
@@ -273,10 +313,12 @@ export class Collections implements CollectionHost {
    */
   *openRestored(): Steps<readonly Buffer[]> {
     const broken: Buffer[] = [];
-    for (const { key, type, roots } of this.#restored.splice(0)) {
-      const { layouts, makeTree } = ENCODINGS[type];
+    for (const { key, encodings, roots } of this.#restored.splice(0)) {
+      const { layouts, makeTree } = encodings;
       try {
-        this.#count(makeTree(this.pages, yield* openTrees(this.pages, layouts, roots)));
+        const tree = makeTree(this.pages, yield* openTrees(this.pages, layouts, roots));
+        this.#count(tree);
+        if (tree instanceof TreeExpiringHash) this.expiringHashes.set(key, tree.earliestDeadline);
       } catch (error) {
         if (!(error instanceof BrokenTreeError)) throw error;
         broken.push(key);

@@ -1,4 +1,5 @@
 import type { Hash, List, MemberSet, SortedMap, SortedSet } from '../../commands/core/collections.ts';
+import { TreeExpiringHash } from './field-expiry/tree-expiring-hash.ts';
 import type { PackedElements } from './packed/packed-elements.ts';
 import { PackedHash } from './packed/packed-hash.ts';
 import { PackedList } from './packed/packed-list.ts';
@@ -9,7 +10,6 @@ import type { PageNumber } from './pages/page-memory.ts';
 import type { PageTable } from './pages/page-table.ts';
 import { FIELDS, ITEMS, type Layout, MEMBERS, RANKING, SCORES, SORTED_KEYS } from './tree/layout.ts';
 import type { PageTree } from './tree/page-tree.ts';
-import { TreeHash } from './tree/tree-hash.ts';
 import { TreeList } from './tree/tree-list.ts';
 import { TreeMemberSet } from './tree/tree-member-set.ts';
 import { TreeSortedMap } from './tree/tree-sorted-map.ts';
@@ -48,7 +48,7 @@ export interface Encodings<F extends Encoding> {
 export const HASH_ENCODINGS: Encodings<Hash> = {
   pack: value => new PackedHash(value),
   layouts: [FIELDS],
-  makeTree: (pages, trees) => new TreeHash(pages, trees),
+  makeTree: (pages, trees) => new TreeExpiringHash(pages, trees),
   copy: (from, to, position, count) => from.visit(position, count, (field, value) => to.set(field, value)),
 };
 

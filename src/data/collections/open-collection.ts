@@ -12,6 +12,8 @@ const MAX_PACKED_BYTES = 4096;
 const IS_TREE = 2;
 /** A flag: the collection has outgrown Redis's listpack or intset. As in Redis, it is never converted back. */
 const IS_CONVERTED = 1;
+/** A flag: the collection is a hash with fields that expire (`field-expiry/`). From log version 3 on. */
+export const HAS_DEADLINES = 4;
 
 /** Takes the fields of an `ElementChange`. */
 export type Report = (element: Uint8Array, value: Uint8Array | number | undefined, origin?: Origin) => void;
@@ -125,6 +127,11 @@ export function isTree(value: Uint8Array): boolean {
   return (value[0]! & IS_TREE) !== 0;
 }
 
+/** Whether a collection's record belongs to a hash with fields that expire. */
+export function hasDeadlines(value: Uint8Array): boolean {
+  return (value[0]! & HAS_DEADLINES) !== 0;
+}
+
 /** The first root identifies the collection. */
 export function firstRootIn(value: Uint8Array): PageNumber {
   return rootIn(value, ROOTS_AT);
@@ -143,7 +150,7 @@ export function encodingOf(type: CollectionType, value: Buffer): string {
   const isConverted = (value[0]! & IS_CONVERTED) !== 0;
   if (type === 'list') return 'quicklist';
   if (type === 'stream') return 'stream';
-  if (type === 'hash') return isConverted ? 'hashtable' : 'listpack';
+  if (type === 'hash') return isConverted ? 'hashtable' : hasDeadlines(value) ? 'listpackex' : 'listpack';
   if (type === 'set') return isConverted ? 'hashtable' : 'intset';
   return isConverted ? 'skiplist' : 'listpack';
 }

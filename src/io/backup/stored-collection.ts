@@ -1,4 +1,5 @@
-import { type CollectionType, isTree, rootsIn } from '../../data/collections/open-collection.ts';
+import { PackedExpiringHash } from '../../data/collections/field-expiry/packed-expiring-hash.ts';
+import { type CollectionType, hasDeadlines, isTree, rootsIn } from '../../data/collections/open-collection.ts';
 import { PackedHash } from '../../data/collections/packed/packed-hash.ts';
 import { PackedList } from '../../data/collections/packed/packed-list.ts';
 import { PackedMemberSet } from '../../data/collections/packed/packed-member-set.ts';
@@ -11,12 +12,22 @@ import {
   type StoredLeaf,
   type StoredPart,
 } from '../../data/collections/pages/stored-leaf.ts';
-import { FIELDS, ITEMS, type Layout, MEMBERS, RANKING, SORTED_KEYS } from '../../data/collections/tree/layout.ts';
+import {
+  FIELDS,
+  ITEMS,
+  type Layout,
+  MEMBERS,
+  RANKING,
+  SCORES,
+  SORTED_KEYS,
+} from '../../data/collections/tree/layout.ts';
 import { scoreOf } from '../../data/collections/tree/score-words.ts';
 import { MalformedMessageError } from '../../lib/byte-reader.ts';
+import { NEVER } from '../../store/record.ts';
 
 /**
- * An element as command arguments: a list item, a set member, field and value, or score and member. A stream element is
+ * An element as command arguments: a list item, a set member, field and value, or score and member. A field that
+ * expires has a third argument: the time in Unix milliseconds. A stream element is
  * a key and value of the stream's sorted map (`commands/streams/stream-keys.ts`).
  */
 export type ElementArgs = readonly (string | Uint8Array)[];
@@ -54,9 +65,14 @@ export class StoredCollection implements BackupCollection {
   readonly type: CollectionType;
   readonly #value: Buffer;
   readonly #pageAt: PageSource;
+  readonly #offsetMs: number;
 
-  /** @param value the value of the key's record. */
-  constructor(type: CollectionType, value: Buffer, pageAt: PageSource) {
+  /**
+   * @param value the value of the key's record.
+   * @param offsetMs what turns a time on the log's clock into Unix time.
+   */
+  constructor(type: CollectionType, value: Buffer, pageAt: PageSource, offsetMs = 0) {
+    this.#offsetMs = offsetMs;
     this.type = type;
     this.#value = value;
     this.#pageAt = pageAt;
@@ -68,15 +84,42 @@ export class StoredCollection implements BackupCollection {
    * @throws BrokenCollectionError
    */
   *read(): Generator<ElementArgs> {
+    if (hasDeadlines(this.#value)) return yield* this.#expiringFields();
     if (!isTree(this.#value)) return yield* packedElements(this.type, this.#value);
-    const [root, layout] = TREES[this.type];
+    for (const element of this.#elementsOf(...TREES[this.type])) yield this.#argsOf(element);
+  }
+
+  /** In a large hash, the tree of deadlines has the order of the tree of fields, so the two are merged. */
+  *#expiringFields(): Generator<ElementArgs> {
+    const timed = (args: ElementArgs, deadline: number): ElementArgs =>
+      deadline === NEVER ? args : [...args, String(deadline + this.#offsetMs)];
+    if (!isTree(this.#value)) {
+      const hash = new PackedExpiringHash(this.#value);
+      const fields: ElementArgs[] = [];
+      hash.visit(0, hash.size, (name, value, deadline) => fields.push(timed([name, value], deadline)));
+      return yield* fields;
+    }
+    const deadlines = this.#elementsOf(1, SCORES);
+    let next = deadlines.next();
+    for (const element of this.#elementsOf(0, FIELDS)) {
+      const args = this.#argsOf(element);
+      if (next.done || !this.#bytesOf(next.value.key).equals(args[0] as Buffer)) yield args;
+      else {
+        yield timed(args, scoreOf(next.value.words.at(-2)!, next.value.words.at(-1)!));
+        next = deadlines.next();
+      }
+    }
+    if (!next.done) throw new BrokenCollectionError('it has an expiry for a field that is missing');
+  }
+
+  *#elementsOf(root: number, layout: Layout): Generator<StoredElement, void> {
     const seen = new CycleDetector();
     let page = rootsIn(this.#value)[root] ?? NO_PAGE;
     do {
       const leaf = this.#leafAt(page);
       if (leaf.layout !== layout || leaf.elements.length === 0 || seen.hasCycle(page))
         throw new BrokenCollectionError(`page ${page} belongs to another collection`);
-      for (const element of leaf.elements) yield this.#argsOf(element);
+      yield* leaf.elements;
       page = leaf.next;
     } while (page !== NO_PAGE);
   }

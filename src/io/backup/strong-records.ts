@@ -82,7 +82,7 @@ export class StrongRecords {
       const type = this.#types.typeOf(record.dot.actor);
       if (type === 'string' || found.state !== 'live') return found;
       const pageAt = (page: number) => backup.strongPage(id, state, page);
-      return { ...found, value: new StoredCollection(type, Buffer.from(record.value!), pageAt) };
+      return { ...found, value: new StoredCollection(type, Buffer.from(record.value!), pageAt, state.time.offsetMs) };
     } catch (error) {
       if (error instanceof MalformedMessageError) return undefined;
       throw error;

@@ -31,6 +31,7 @@ import type { Request } from '../ordered-request.ts';
 import { CONFIRM, confirm, HAND_OVER, handOver, PUT_BACK, putBack } from './blocking/in-flight-deliveries.ts';
 import { HAS_ELEMENTS, RESOLVE, replyHasElements, replyResolved } from './blocking/readiness.ts';
 import { UNDO_POP, UNDOABLE_POP, undoablePop, undoPop } from './blocking/undoable-pops.ts';
+import { REMOVE_EXPIRED_FIELDS, removeExpiredFields } from './remove-expired-fields.ts';
 import { Replica } from './replica.ts';
 import type { Batch } from './requests/batch.ts';
 import { CallerPermissions } from './requests/caller-permissions.ts';
@@ -457,6 +458,7 @@ export class StateMachine {
     const run = (command: readonly Buffer[]): Steps<Buffer> => this.#runInner(command);
     if (name === 'watch') this.#replyVersions(args);
     else if (name === REMOVE_EXPIRED) this.#removeExpired(args);
+    else if (name === REMOVE_EXPIRED_FIELDS) yield* removeExpiredFields(this.#executor, args.slice(1));
     else if (name === COUNT_ALL) this.#executor.reply.integer(this.databases.keyCount);
     else if (name === HAS_ELEMENTS) replyHasElements(this.#executor, args.slice(1));
     else if (name === RESOLVE) replyingErrors(this.#executor.reply, () => replyResolved(this.#executor, args.slice(1)));

@@ -45,7 +45,7 @@ export class PageTable {
   readonly leafBytes: number;
   readonly fanOut: number;
   readonly #hash: (bytes: Uint8Array, key: HashKey) => number;
-  readonly #hashKey: HashKey;
+  readonly hashKey: HashKey;
   readonly #leaves: readonly Leaf[];
   readonly #inner: InnerNode;
   readonly #cursors: readonly Cursor[];
@@ -62,7 +62,7 @@ export class PageTable {
   constructor({ hashKey, hash = halfSipHash, leafBytes = 1024, fanOut = 64 }: PageTableOptions) {
     assert(leafBytes <= 4096, 'Cannot create a table of pages: two of the largest entries must fit into a block');
     assert(fanOut >= 4 && fanOut <= 1024, 'Cannot create a table of pages: inner nodes have 4 to 1,024 children');
-    this.#hashKey = hashKey;
+    this.hashKey = hashKey;
     this.#hash = hash;
     this.leafBytes = leafBytes;
     this.fanOut = fanOut;
@@ -80,7 +80,7 @@ export class PageTable {
   }
 
   hash(key: Uint8Array): number {
-    return this.#hash(key, this.#hashKey);
+    return this.#hash(key, this.hashKey);
   }
 
   /** The cursor that all trees of this layout share. */

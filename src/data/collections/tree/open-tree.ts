@@ -33,7 +33,8 @@ class Level {
 }
 
 /**
- * Rebuilds the trees of a collection from its restored leaves. All of them must have the same size.
+ * Rebuilds the trees of a collection from its restored leaves. The two trees of a sorted set, which come last, must
+ * have the same size.
  *
  * @param layouts one for each tree.
  * @param roots the first leaf of each.
@@ -47,7 +48,7 @@ export function* openTrees(
   const opened: PageTree[] = [];
   try {
     for (const [i, layout] of layouts.entries()) opened.push(yield* openTree(table, layout, roots[i]!));
-    const sizes = opened.map(({ size }) => size);
+    const sizes = opened.slice(-2).map(({ size }) => size);
     if (sizes.every(size => size === sizes[0])) return opened;
     throw new BrokenTreeError(`Cannot open a collection: its trees have ${sizes.join(' and ')} elements`);
   } catch (error) {

@@ -1,12 +1,16 @@
+import type { OrderedRequest } from '../../ordered-request.ts';
+import { REMOVE_EXPIRED_FIELDS } from '../remove-expired-fields.ts';
 import { internalRequest, REMOVE_EXPIRED } from '../requests/internal-request.ts';
 import type { Group } from './group.ts';
 
 /** How many records the leader examines per tick. */
 const EXAMINED_PER_TICK = 5_000;
+/** How many hashes with expired fields it names per tick. */
+const HASHES_PER_TICK = 2_000;
 
 /**
- * Active expiry. The leader finds expired keys and proposes an entry that names them, so that all replicas have the
- * same keys at each index. That entry also advances the log's clock when no client writes.
+ * Active expiry. The leader finds expired keys and hashes with expired fields, and proposes an entry that names them, so
+ * that all replicas have the same keys at each index. That entry also advances the log's clock when no client writes.
  */
 export class Expiry {
   readonly #group: Group;
@@ -24,6 +28,7 @@ export class Expiry {
       const keys = store.findExpired(this.#group.clock.now().ms, Math.ceil(EXAMINED_PER_TICK / expiring.length));
       return keys.length === 0 ? [] : internalRequest('write', dbIndex, [Buffer.from(REMOVE_EXPIRED), ...keys]);
     });
+    requests.push(...this.#fieldRequests());
     if (requests.length === 0) return;
     // Set first: with a single voter the entry is applied synchronously.
     this.#isInFlight = true;
@@ -31,5 +36,15 @@ export class Expiry {
       this.#isInFlight = false;
     });
     if (!hasBegun) this.#isInFlight = false;
+  }
+
+  /** Fields get an expiry only from log version 3 on, so all replicas know the command. */
+  #fieldRequests(): OrderedRequest[] {
+    const { machine, clock } = this.#group;
+    const expiring = machine.databases.all.filter(({ collections }) => collections.expiringHashes.size > 0);
+    return expiring.flatMap(({ dbIndex, collections }) => {
+      const keys = collections.expiringHashes.due(clock.now().ms, Math.ceil(HASHES_PER_TICK / expiring.length));
+      return keys.length === 0 ? [] : internalRequest('write', dbIndex, [Buffer.from(REMOVE_EXPIRED_FIELDS), ...keys]);
+    });
   }
 }

@@ -176,7 +176,8 @@ export class ReplicaDisk {
   putState(applied: number, replica: Replica, generation: Generation, side = this.#side): void {
     const datasets = replica.databases.all;
     const { version, time, logVersion, digest, placements } = replica.header;
-    if (datasets.length > 1) this.#disk.requireSchema(DATABASES_SCHEMA);
+    if (datasets.length > 1 || datasets[0]!.collections.expiringHashes.size > 0)
+      this.#disk.requireSchema(DATABASES_SCHEMA);
     else if (datasets[0]!.hasHadCollections || replica.libraries.count > 0)
       this.#disk.requireSchema(COLLECTIONS_SCHEMA);
     this.#changes.release();

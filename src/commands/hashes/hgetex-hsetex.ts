@@ -1,0 +1,105 @@
+import { NEVER } from '../../store/record.ts';
+import type { ExpiringHash } from '../core/collections.ts';
+import type { OrderedCommand } from '../core/command.ts';
+import type { OrderedCommandContext } from '../core/context.ts';
+import { replyBulk } from '../core/replies.ts';
+import { eachInSlices } from '../core/time-slicing.ts';
+import { type AccessOptions, parseAccessOptions, parseOnlyFields } from './field-arguments.ts';
+import { OF_FIELD_EXPIRY, replyForFields } from './hexpire-httl.ts';
+
+const TIMES = 'EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds';
+
+const HGETDEL: OrderedCommand = {
+  ...OF_FIELD_EXPIRY,
+  name: 'hgetdel',
+  since: '8.0.0',
+  event: 'hdel',
+  keyFlags: ['RW', 'access', 'delete'],
+  summary: 'Read hash fields and delete them',
+  run(context) {
+    const { args, keys, reply } = context;
+    const hash = keys.openHash(args[1]!);
+    replyForFields(context, parseOnlyFields(args), field => {
+      replyBulk(reply, hash.get(field));
+      hash.delete(field);
+    });
+  },
+};
+
+const HGETEX: OrderedCommand = {
+  ...OF_FIELD_EXPIRY,
+  name: 'hgetex',
+  since: '8.0.0',
+  usage: `key [${TIMES}|PERSIST] FIELDS numfields field...`,
+  keyFlags: ['RW', 'access', 'update'],
+  summary: 'Read hash fields, and set or remove their expiry',
+  run(context) {
+    const { args, keys, reply, server } = context;
+    const hash = keys.openExpiringHash(args[1]!);
+    const options = parseAccessOptions(args, 'hgetex', server.wallMs());
+    const { expiry } = options;
+    const atMs = typeof expiry === 'number' ? expiry : NEVER;
+    const isPast = atMs !== NEVER && atMs <= server.wallMs();
+    let hasChanged = false;
+    const access = (field: Buffer): void => {
+      const value = hash.get(field);
+      replyBulk(reply, value);
+      if (value === undefined || expiry === undefined || (atMs === NEVER && hash.expiryOf(field) === NEVER)) return;
+      hasChanged = true;
+      if (isPast) hash.delete(field);
+      else hash.expireAt(field, atMs);
+    };
+    replyForFields(context, options, access, () => {
+      if (hasChanged) keys.notify(args[1]!, atMs === NEVER ? 'hpersist' : isPast ? 'hdel' : 'hexpire');
+    });
+  },
+};
+
+const HSETEX: OrderedCommand = {
+  ...OF_FIELD_EXPIRY,
+  name: 'hsetex',
+  since: '8.0.0',
+  usage: `key [FNX|FXX] [${TIMES}|KEEPTTL] FIELDS numfields (field value)...`,
+  arity: -6,
+  flags: ['write', 'denyoom', 'fast'],
+  summary: 'Set hash fields with an expiry, optionally only if all or none of them exist',
+  run(context) {
+    const { args, keys, reply, server } = context;
+    const options = parseAccessOptions(args, 'hsetex', server.wallMs());
+    const hash = keys.openExpiringHash(args[1]!);
+    const { first, count, condition } = options;
+    const hasViolation = (from: number, to: number): boolean => {
+      for (let i = from; i < to; i++)
+        if ((hash.get(args[first + 2 * i]!) === undefined) === (condition === 'fxx')) return true;
+      return false;
+    };
+    keys.searchInSlices(condition === undefined ? 0 : count, hasViolation, isViolated =>
+      isViolated ? reply.integer(0) : setFields(context, hash, options),
+    );
+  },
+};
+
+function setFields(context: OrderedCommandContext, hash: ExpiringHash, { first, count, expiry }: AccessOptions): void {
+  const { args, keys, reply, server } = context;
+  const key = args[1]!;
+  const isPast = typeof expiry === 'number' && expiry <= server.wallMs();
+  const isTransient = isPast && hash.size === 0;
+  const set = (i: number): void => {
+    const field = args[first + 2 * i]!;
+    const isKept = expiry === 'keepttl' && hash.get(field) !== undefined;
+    const atMs = isKept ? hash.expiryOf(field) : typeof expiry === 'number' ? expiry : NEVER;
+    hash.set(field, args[first + 2 * i + 1]!);
+    if (isPast) hash.delete(field);
+    else hash.expireAt(field, atMs);
+  };
+  eachInSlices(keys, count, set, () => {
+    // A key that exists neither before nor after the command gets no automatic events.
+    if (isTransient) keys.notify(key, 'new');
+    keys.notify(key, 'hset');
+    if (typeof expiry === 'number') keys.notify(key, isPast ? 'hdel' : 'hexpire');
+    if (isTransient) keys.notify(key, 'del');
+    reply.integer(1);
+  });
+}
+
+export const HGETEX_HSETEX_COMMANDS: readonly OrderedCommand[] = [HGETDEL, HGETEX, HSETEX];

@@ -1,0 +1,13 @@
+import { existsSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+
+/** Where `scripts/install-test-tools.sh` puts Redis 8.8, the reference for hash fields that expire. */
+export const REDIS_8 = join(
+  process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'),
+  'coterie/redis-8.8/bin/redis-server',
+);
+
+export function hasRedis8(): boolean {
+  return existsSync(REDIS_8);
+}

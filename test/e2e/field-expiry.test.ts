@@ -1,0 +1,142 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Redis } from 'ioredis';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { coterie } from '../cli/coterie-process.ts';
+import { hasRedis8, REDIS_8 } from '../commands/redis-8.ts';
+import { RedisProcess } from '../commands/redis-process.ts';
+import { SLOW } from '../support/long.ts';
+import { until } from '../support/until.ts';
+import { TestCluster } from './test-cluster.ts';
+
+const AT_MS = 2_000_000_000_000;
+/** The large hash needs several transactions to be restored. */
+const SIZES = { small: 4, large: 2_500 };
+
+const namesOf = (count: number): string[] => Array.from({ length: count }, (_, i) => `f${i}`);
+
+/** Two of three fields expire, and one value is large. */
+async function fill(client: Redis): Promise<void> {
+  for (const [key, count] of Object.entries(SIZES)) {
+    const pipeline = client.pipeline();
+    for (const [i, name] of namesOf(count).entries()) {
+      const expiry = i % 3 === 0 ? [] : ['PXAT', AT_MS + (i >> 1)];
+      pipeline.call('HSETEX', key, ...expiry, 'FIELDS', 1, name, i === 100 ? 'x'.repeat(200_000) : i);
+    }
+    await pipeline.exec();
+  }
+}
+
+function contentsOf(client: Redis): Promise<unknown> {
+  return Promise.all(
+    Object.entries(SIZES).flatMap(([key, count]) => [
+      client.hlen(key),
+      client.hmget(key, ...namesOf(count)),
+      client.call('HPEXPIRETIME', key, 'FIELDS', count, ...namesOf(count)),
+    ]),
+  );
+}
+
+describe('Hash fields that expire', () => {
+  let directory: string;
+  let cluster: TestCluster;
+  let client: Redis;
+  const run = (command: string, ...args: readonly string[]) =>
+    coterie([command, '-p', `${cluster.nodes[0]!.port}`, ...args]);
+
+  beforeAll(async () => {
+    directory = mkdtempSync(join(tmpdir(), 'coterie-fields-'));
+    cluster = await TestCluster.start(1, ['--data-dir', join(directory, 'n1')]);
+    client = cluster.client(0, 3);
+  });
+  afterAll(async () => {
+    await cluster?.stop();
+    rmSync(directory, { recursive: true, force: true });
+  });
+  beforeEach(() => client.flushall());
+
+  it('take their key with them, without being accessed', async () => {
+    expect(await client.call('HSETEX', 'h', 'PX', 20, 'FIELDS', 1, 'a', 'x'.repeat(1 << 20))).toBe(1);
+    await until('the key is gone', async () => (await client.dbsize()) === 0);
+  });
+
+  it('cannot be restored into a keyspace that is not strong', async () => {
+    await client.call('HSETEX', 'h', 'EX', 1_000, 'FIELDS', 1, 'a', 'v');
+    const restoring = cluster.client(0, 0).restore('h', 0, await client.dumpBuffer('h'));
+    await expect(restoring).rejects.toThrow(/^ERR a hash with fields that expire needs a strong keyspace/);
+  });
+
+  it("are imported from Valkey 9's encoding", SLOW, async () => {
+    // DUMP after HSET h a 1 b 2 and HPEXPIREAT h 2000000000000 FIELDS 1 a, in Valkey 9.1.0.
+    const payload = '16020161c00100204aa9d10100000162c002ffffffffffffffff500079f71a044e8cf9ec';
+    const file = Buffer.concat([
+      Buffer.from('VALKEY080\x16\x01h', 'latin1'),
+      Buffer.from(payload, 'hex').subarray(1, -10),
+      Buffer.of(255, 0, 0, 0, 0, 0, 0, 0, 0),
+    ]);
+    writeFileSync(join(directory, 'valkey.rdb'), file);
+    expect(await run('import', join(directory, 'valkey.rdb'))).toMatchObject({ status: 0 });
+    expect(await client.call('HPEXPIRETIME', 'h', 'FIELDS', 2, 'a', 'b')).toEqual([AT_MS, -1]);
+  });
+
+  it('come back from a backup, except those that have expired since', SLOW, async () => {
+    await fill(client);
+    const before = await contentsOf(client);
+    const brief = namesOf(SIZES.large).flatMap(name => [name, 'v']);
+    await client.call('HSETEX', 'brief', 'PX', 500, 'FIELDS', SIZES.large, ...brief);
+    const path = (await client.call('COTERIE', 'BACKUP', 'fields')) as string;
+    await until('the fields have expired', async () => (await client.exists('brief')) === 0);
+    await client.flushall();
+    expect(await run('restore', '--from', path)).toMatchObject({ status: 0, stderr: '' });
+    expect(await contentsOf(client)).toEqual(before);
+    expect(await client.dbsize()).toBe(2);
+  });
+
+  describe.runIf(hasRedis8())('move between Coterie and Redis 8.8', () => {
+    async function startRedis(...options: readonly string[]): Promise<Redis> {
+      const server = await RedisProcess.startProgram(REDIS_8, '--dir', directory, ...options);
+      const redis = new Redis(server.socketPath);
+      onTestFinished(() => {
+        redis.disconnect();
+        return server.stop();
+      });
+      return redis;
+    }
+
+    it('by DUMP and RESTORE', async () => {
+      const redis = await startRedis('--sanitize-dump-payload', 'yes');
+      await fill(client);
+      for (const key of Object.keys(SIZES)) await redis.restore(key, 0, await client.dumpBuffer(key));
+      expect(await contentsOf(redis)).toEqual(await contentsOf(client));
+    });
+
+    it('in an RDB file, but only into a strong keyspace', SLOW, async () => {
+      const redis = await startRedis();
+      await fill(redis);
+      await redis.save();
+      const file = join(directory, 'dump.rdb');
+      expect(await run('import', file)).toMatchObject({ status: 0 });
+      expect(await contentsOf(client)).toEqual(await contentsOf(redis));
+      const { stderr } = await run('import', '--map', '0=1', file);
+      expect(stderr).toContain('not imported: 2 hashes with fields that expire for keyspace 1, which is not strong');
+      rmSync(file);
+    });
+
+    it('in an append-only file, whose later commands may save a field whose time has passed', SLOW, async () => {
+      const redis = await startRedis('--appendonly', 'yes', '--appendfsync', 'always');
+      const briefly = (...names: readonly string[]) =>
+        redis.call('HSETEX', 'saved', 'PX', 500, 'FIELDS', names.length, ...names.flatMap(name => [name, 'v']));
+      await fill(redis);
+      await briefly('in base', 'lost');
+      await redis.bgrewriteaof();
+      await briefly('in log');
+      await redis.call('HPERSIST', 'saved', 'FIELDS', 2, 'in base', 'in log');
+      await until('the file is rewritten', async () => /aof_rewrite_in_progress:0/.test(await redis.info()));
+      await until('a field has expired', async () => (await redis.hexists('saved', 'lost')) === 0);
+      expect(await run('import', join(directory, 'appendonlydir'))).toMatchObject({ status: 0 });
+      expect(await contentsOf(client)).toEqual(await contentsOf(redis));
+      expect(await client.hgetall('saved')).toEqual(await redis.hgetall('saved'));
+    });
+  });
+});
