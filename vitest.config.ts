@@ -12,8 +12,8 @@ const ALONE = 'test/disk/low-priority.test.ts';
 /** The files of a project share three processes, and what these have loaded and compiled. */
 const SHARING = { isolate: false, restoreMocks: true } as const;
 
-/** Tests that need packages of their own, or the history of the repository. `npm run test:<name>` runs one of them. */
-const NAMED = ['programs', 'applications', 'clients', 'upgrade'];
+/** Tests that need packages of their own, the history of the repository, or minutes. `npm run test:<name>` runs one of them. */
+const NAMED = ['programs', 'applications', 'clients', 'upgrade', 'migration'];
 const named = NAMED.filter(name => name === process.env['NAMED_TESTS']);
 const testsOf = (name: string): string => `test/${name}/**/*.test.ts`;
 

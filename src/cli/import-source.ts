@@ -10,12 +10,12 @@ import { Failure } from './failure.ts';
 import { importFile } from './import-file.ts';
 import { importKeys, unmappedDatabases } from './import-keys.ts';
 import type { Importer } from './importer.ts';
+import { megabytes, reporting } from './progress.ts';
 import type { RedisUrl } from './redis-url.ts';
 import { RespConnection } from './resp-client.ts';
 import type { Shell } from './shell.ts';
 
 const CHUNK_BYTES = 1 << 20;
-const REPORT_MS = 10_000;
 
 /** Imports an RDB file or an append-only file. @throws Failure */
 export async function importPath(path: string, importer: Importer, shell: Shell): Promise<void> {
@@ -93,18 +93,4 @@ async function importStream(
 function failureOf(error: unknown, name: string): unknown {
   const isOutside = error instanceof RefusedError || (error instanceof Error && 'code' in error);
   return isOutside ? new Failure(1, `${name}: ${error.message}`) : error;
-}
-
-function megabytes(bytes: number): number {
-  return Math.round(bytes / 1e6);
-}
-
-/** Prints progress periodically while the action runs. */
-async function reporting(shell: Shell, progress: () => string, action: () => Promise<unknown>): Promise<void> {
-  const timer = setInterval(() => shell.err(`coterie: ${progress()}\n`), REPORT_MS);
-  try {
-    await action();
-  } finally {
-    clearInterval(timer);
-  }
 }

@@ -1,6 +1,5 @@
 import { Command } from 'commander';
-import { MAX_DB } from '../lib/max-db.ts';
-import { parseDatabaseMap } from './database-map.ts';
+import { defaultDatabaseMap, parseDatabaseMap } from './database-map.ts';
 import { Failure } from './failure.ts';
 import { finishImport, follow } from './follow/follow.ts';
 import { importPath, importRunning } from './import-source.ts';
@@ -53,7 +52,10 @@ async function runImport(source: string | undefined, options: Options, shell: Sh
   const pairs = parseDatabaseMap(options.map);
   const target = await RestoreTarget.open(address, password);
   try {
-    const importer = new Importer(target, new Map(pairs.length > 0 ? pairs : defaultPairs(redis?.db, target)));
+    const importer = new Importer(
+      target,
+      new Map(pairs.length > 0 ? pairs : defaultDatabaseMap(redis?.db, target.keyspaces)),
+    );
     refuseOtherKeyspaces(importer, target);
     if (options.follow || source === undefined) {
       target.close();
@@ -88,21 +90,6 @@ function checkMode(source: string | undefined, options: Options): void {
   if (options.follow && !isRedisUrl(source!))
     throw new Failure(2, '--follow: a file has no later writes; expected redis://host[:port] as the source');
   if (options.replace && !options.follow) throw new Failure(2, '--replace: has no effect alone; expected --follow too');
-}
-
-/** @param db the database in the URL, if it names one. */
-function defaultPairs(db: number | undefined, target: RestoreTarget): (readonly [from: number, to: number])[] {
-  const all = Array.from({ length: MAX_DB + 1 }, (_, each) => each);
-  const isLikeRedis = all.every(each => target.keyspaces.get(each)?.isStrong);
-  if (!isLikeRedis) return [[db ?? 0, firstStrong(target)]];
-  return (db === undefined ? all : [db]).map(each => [each, each]);
-}
-
-/** Only strong keyspaces support all Redis types. */
-function firstStrong({ keyspaces }: RestoreTarget): number {
-  const strong = [...keyspaces].filter(([, { isStrong }]) => isStrong).map(([db]) => db);
-  if (strong.length === 0) throw new Failure(1, 'the cluster has no strong keyspace: choose a database with --map');
-  return Math.min(...strong);
 }
 
 function refuseOtherKeyspaces({ databases }: Importer, { keyspaces }: RestoreTarget): void {

@@ -120,7 +120,11 @@ export class Importer {
 
   /** What was not imported, one line per reason. */
   get omissions(): readonly string[] {
-    return [...this.#omissions.lines('imported'), ...this.#otherOmissions];
+    return this.omissionsOf('imported');
+  }
+
+  omissionsOf(verb: 'imported' | 'exported'): readonly string[] {
+    return [...this.#omissions.lines(verb), ...this.#otherOmissions];
   }
 
   /** A failure that also reports the progress so far. */

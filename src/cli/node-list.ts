@@ -1,7 +1,9 @@
-import { formatAddress } from '../config/address.ts';
+import { formatAddress, parseAddress } from '../config/address.ts';
 import { authRequests, type Endpoint } from './endpoint.ts';
 import { Failure } from './failure.ts';
 import { type Reply, sendRequests, throwOnError } from './resp-client.ts';
+
+const DISCOVERY_TIMEOUT_MS = 5_000;
 
 /** The fields of a node in the reply to `COTERIE NODES`, as text: `name`, `status`, `client` and so on. */
 export type NodeEntry = ReadonlyMap<string, string>;
@@ -12,6 +14,15 @@ export async function listNodes(address: Endpoint, password: string, timeoutMs: 
   const list = throwOnError(replies).at(-1);
   if (!Array.isArray(list)) throw new Error('the reply to COTERIE NODES is not a list');
   return list.map(toEntry);
+}
+
+/** The addresses that the other nodes announce, with the same TLS options and user. None if the query fails. */
+export async function otherNodes(given: Endpoint, password: string): Promise<Endpoint[]> {
+  const nodes = await listNodes(given, password, DISCOVERY_TIMEOUT_MS).catch(() => []);
+  return nodes
+    .flatMap(node => parseAddress(node.get('client') ?? '') ?? [])
+    .filter(address => formatAddress(address) !== formatAddress(given))
+    .map(address => ({ ...given, ...address }));
 }
 
 /** Fails a subcommand whose node did not reply to the first request. */

@@ -18,7 +18,7 @@ export class Omissions {
   }
 
   /** One line per kind. */
-  lines(verb: 'imported' | 'restored'): readonly string[] {
+  lines(verb: 'imported' | 'exported' | 'restored'): readonly string[] {
     return [...this.#omissions].map(
       ([what, { count, example }]) => `not ${verb}: ${count} ${what}, such as ${example}`,
     );

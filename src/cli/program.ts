@@ -19,6 +19,7 @@ const COMMANDS = new Map<string, () => Promise<(shell: Shell) => Command>>([
   ['backup', async () => (await import('./backup.ts')).backupCommand],
   ['restore', async () => (await import('./restore.ts')).restoreCommand],
   ['import', async () => (await import('./import.ts')).importCommand],
+  ['export', async () => (await import('./export.ts')).exportCommand],
   ['simulate', async () => (await import('./simulate.ts')).simulateCommand],
 ]);
 

@@ -20,8 +20,13 @@ export function isRedisUrl(text: string): boolean {
   return /^rediss?:\/\//i.test(text);
 }
 
-/** @throws Failure with status 2 */
-export function parseRedisUrl(text: string, tlsOptions: TlsOptions, env: Shell['env']): RedisUrl {
+/** @param prefix that of the TLS options. @throws Failure with status 2 */
+export function parseRedisUrl(
+  text: string,
+  tlsOptions: TlsOptions,
+  env: Shell['env'],
+  prefix: '--source-' | '--target-' = '--source-',
+): RedisUrl {
   const url = URL.parse(text);
   const host = parseHost(url?.hostname.replace(/^\[|\]$/g, '') ?? '');
   const database = /^\/?(\d*)$/.exec(url?.pathname ?? '')?.[1];
@@ -33,10 +38,8 @@ export function parseRedisUrl(text: string, tlsOptions: TlsOptions, env: Shell['
     password === '' ? [user || (env['REDISCLI_AUTH'] ?? '')] : [user, password].filter(arg => arg !== '');
   const hasTls = /^rediss:$/i.test(url.protocol);
   const unused = hasTls ? undefined : anyTlsOption(tlsOptions);
-  if (unused !== undefined) throw new Failure(2, `--source-${unused}: has no effect without TLS; expected rediss://`);
-  const tls = hasTls
-    ? readTlsOptions(tlsOptions, '--source-', env['COTERIE_TLS_KEY_FILE_PASS'] || undefined)
-    : undefined;
+  if (unused !== undefined) throw new Failure(2, `${prefix}${unused}: has no effect without TLS; expected rediss://`);
+  const tls = hasTls ? readTlsOptions(tlsOptions, prefix, env['COTERIE_TLS_KEY_FILE_PASS'] || undefined) : undefined;
   return {
     address: { host, port: Number(url.port || DEFAULT_PORT), tls },
     db: database === '' ? undefined : Number(database),

@@ -13,8 +13,8 @@ export interface TlsOptions {
   readonly insecure?: true | undefined;
 }
 
-/** The option prefix: `--cacert` is for the node, `--source-cacert` for the source of an import. */
-type Prefix = '--' | '--source-';
+/** The option prefix: `--cacert` is for the node, `--source-cacert` for the source of an import, `--target-cacert` for the target of an export. */
+type Prefix = '--' | '--source-' | '--target-';
 
 export function addTlsOptions(command: Command, prefix: Prefix, whose: string): Command {
   return command

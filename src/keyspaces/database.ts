@@ -10,6 +10,7 @@ import type { KeyOperation } from '../store/operation.ts';
 import type { Found, OutcomeSink } from '../store/outcome.ts';
 import type { CrdtCollections } from './crdt/crdt-collections.ts';
 import type { Durability } from './durability.ts';
+import type { KeyspaceCopy } from './keyspace-copy.ts';
 import type { OrderedCommands } from './ordered-request.ts';
 import type { KeyspacePolicy } from './policy.ts';
 import type { SessionState } from './session-state.ts';
@@ -62,6 +63,11 @@ export interface OrderedDatabase extends AnyDatabase, Pick<DatabaseKeys, 'countK
   readonly commands: OrderedCommands;
   /** @param db the number of one of the keyspace's databases. */
   keysOf(db: number): DatabaseKeys;
+  /**
+   * Starts a copy of this node's replica that has all acknowledged writes. Calls `done` once, now or later; with
+   * undefined if that is not possible at present.
+   */
+  copy(done: (copy: KeyspaceCopy | undefined) => void): void;
 }
 
 interface AnyDatabase {

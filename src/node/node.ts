@@ -36,6 +36,7 @@ import { serverOf } from './admin/server-view.ts';
 import { Cluster } from './cluster.ts';
 import { Reports } from './console/reports.ts';
 import { type ControlMessage, decodeControl, encodeControl } from './control-messages.ts';
+import { RdbExports } from './export/rdb-exports.ts';
 import type { TrackingPorts } from './feeds/key-tracking.ts';
 import { FreeMemoryReports } from './free-memory-reports.ts';
 import { InitialLoad } from './initial-load.ts';
@@ -75,6 +76,7 @@ const SETTING_TIMEOUT_FACTOR = 5;
 export class Node implements NodeStatus {
   readonly counters = new ReplicationCounters();
   readonly clients: Clients;
+  readonly rdbExports: RdbExports;
   readonly runner: SessionEnvironment['runner'];
   readonly actor: string;
   /** The node and its cluster, as commands see them. */
@@ -194,6 +196,7 @@ export class Node implements NodeStatus {
       soon: action => ports.soon(action),
     };
     this.clients = new Clients(feedPorts, ports.log);
+    this.rdbExports = new RdbExports(this, ports);
     this.runner = requestGate(this, this.keyspaceEvents, this.#guard);
     this.sentinel = new NodeSentinel(options, {
       clock: ports.clock,
@@ -396,6 +399,7 @@ export class Node implements NodeStatus {
     this.memoryUsage.tick(nowMs);
     if (this.#cluster !== undefined && !reachesMajority(this.#cluster.peers)) this.#cutOffMs = nowMs;
     this.clients.tick(nowMs);
+    this.rdbExports.tick(nowMs);
     if (nowMs >= this.#nextMembershipTickMs) {
       this.#nextMembershipTickMs = nowMs + MEMBERSHIP_TICK_MS;
       this.#bootstrap.tick(nowMs);

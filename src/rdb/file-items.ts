@@ -43,10 +43,10 @@ const IDLE_TIME = 248;
 const FREQUENCY = 249;
 const AUX = 250;
 const RESIZE_DB = 251;
-const EXPIRY_MS = 252;
+export const EXPIRY_MS = 252;
 const EXPIRY_SECONDS = 253;
-const DATABASE = 254;
-const END = 255;
+export const DATABASE = 254;
+export const END = 255;
 
 /** Reads the file header. @returns the RDB version. */
 export function readHeader(input: RdbInput): number {

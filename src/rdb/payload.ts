@@ -6,7 +6,7 @@ const FOOTER_BYTES = 10;
 const CHECKSUM_BYTES = 8;
 
 /** The RDB version of Redis 7.0. */
-const WRITTEN_VERSION = 10;
+export const WRITTEN_VERSION = 10;
 /** The RDB version of Redis 8.0. Later versions may give the same type bytes a different meaning. */
 const NEWEST_VERSION = 12;
 

@@ -244,6 +244,10 @@ export class FakeServer implements Server, Membership {
     done(this.ringError);
   }
 
+  sendRdb(): string {
+    return 'ERR this server has no keys to send';
+  }
+
   backupMember(member: string, name: string, done: (made: BackupResult) => void): void {
     this.backup(`${name} of ${member}`, done);
   }

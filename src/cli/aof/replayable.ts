@@ -23,6 +23,8 @@ const MAX_WORD_BYTES = 16;
 /** The requests that have the effect of a command in an append-only file or a replication stream, and that a client may send. */
 export function replayable(name: string, request: Request): Iterable<Request> {
   if (name === 'SET' || request[0] === 'SET') return setInChunks(request);
+  if (name === 'XCLAIM' && isDelivery(request))
+    return [request, ['XGROUP', 'SETID', request[1]!, request[2]!, request[5]!]];
   if (name === 'MSETEX') return setsOf(request);
   if (name === 'XADD' || name === 'XTRIM') return [withoutLimit(request)];
   const [first, step] = VARIADIC[name] ?? [];
@@ -30,6 +32,18 @@ export function replayable(name: string, request: Request): Iterable<Request> {
   const flags =
     name === 'ZADD' ? request.slice(2, 8).findIndex(arg => !/^(NX|XX|GT|LT|CH|INCR)$/.test(wordOf(arg))) : 0;
   return elementsInChunks(request, first + Math.max(0, flags), step!);
+}
+
+/**
+ * Redis passes on a read of a consumer group as `XCLAIM key group consumer 0 id … LASTID id`, which leaves the group's
+ * count of read entries behind, and so its `lag` too high for good. `XGROUP SETID` marks the count as unknown, until the
+ * group reaches the end of the stream. Recent versions send the right count afterwards.
+ */
+function isDelivery(request: Request): boolean {
+  const isFirst = wordOf(request[8]) === 'RETRYCOUNT' && wordOf(request[9]) === '1';
+  return (
+    isFirst && wordOf(request.at(-2)) === 'LASTID' && Buffer.from(request[5]!).equals(Buffer.from(request.at(-1)!))
+  );
 }
 
 /** Splits a `SET` whose value is too long for one command. Only a `SET` that took effect is logged. */

@@ -1,8 +1,8 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { formatAddress, parseAddress } from '../../config/address.ts';
+import { formatAddress } from '../../config/address.ts';
 import { authRequests, connectTo, type Endpoint } from '../endpoint.ts';
 import { Failure } from '../failure.ts';
-import { listNodes } from '../node-list.ts';
+import { otherNodes } from '../node-list.ts';
 import { type Reply, type Request, RespConnection, throwOnError } from '../resp-client.ts';
 
 const LOGIN_TIMEOUT_MS = 5_000;
@@ -34,12 +34,7 @@ export class ClusterConnection {
 
   /** Learns the addresses that the other nodes announce. Without permission for that, only the given node is used. */
   async discoverNodes(): Promise<void> {
-    const [given] = this.#nodes as [Endpoint];
-    for (const node of await listNodes(given, this.#password, LOGIN_TIMEOUT_MS).catch(() => [])) {
-      const address = parseAddress(node.get('client') ?? '');
-      if (address !== undefined && formatAddress(address) !== formatAddress(given))
-        this.#nodes.push({ ...given, ...address });
-    }
+    this.#nodes.push(...(await otherNodes(this.#nodes[0]!, this.#password)));
   }
 
   /**

@@ -1,13 +1,7 @@
 import type { Socket } from 'node:net';
 import { setTimeout as wait } from 'node:timers/promises';
 import { formatAddress } from '../../config/address.ts';
-import {
-  DisconnectedError,
-  RefusedError,
-  type ReplicaStream,
-  type ReplicationPosition,
-  requestSync,
-} from '../../io/rdb/replica-stream.ts';
+import { DisconnectedError, RefusedError, type ReplicationPosition, requestSync } from '../../io/rdb/replica-stream.ts';
 import { Spool, SpoolError } from '../../io/rdb/spool.ts';
 import { encodeRequest } from '../../resp/request-encoder.ts';
 import { connectTo } from '../endpoint.ts';
@@ -117,7 +111,9 @@ export class ReplicaLink {
       this.#position = undefined;
       const snapshot = new Spool(this.#spoolDirectory);
       this.#begin(reply.position, snapshot);
-      await this.#receiveStream(await receiveSnapshot(reply.snapshot, snapshot));
+      for await (const chunk of reply.snapshot.chunks) snapshot.write(chunk);
+      snapshot.end();
+      await this.#receiveStream(reply.continuation);
     } else {
       if (this.#history === undefined) this.#begin({ ...from!, replicationId: reply.replicationId }, undefined);
       this.#history!.replicationId = reply.replicationId;
@@ -185,29 +181,4 @@ export class ReplicaLink {
     this.#history?.snapshot?.discard();
     this.#history?.stream.discard();
   }
-}
-
-/** Copies the RDB file to the spool. @returns the bytes that follow it. @throws DisconnectedError */
-async function receiveSnapshot(file: ReplicaStream, spool: Spool): Promise<AsyncIterable<Buffer>> {
-  const { delimiter, byteLength = Number.POSITIVE_INFINITY } = file;
-  const chunks = file.chunks[Symbol.asyncIterator]();
-  let tail: Buffer = Buffer.alloc(0);
-  for (let left = byteLength; ; ) {
-    const { done, value: chunk } = await chunks.next();
-    if (done) throw new DisconnectedError('the connection was closed during the snapshot');
-    spool.write(chunk.subarray(0, left));
-    // Nothing follows the delimiter until the replica acknowledges.
-    if (delimiter !== undefined)
-      tail = Buffer.concat([tail, chunk.subarray(-delimiter.length)]).subarray(-delimiter.length);
-    if (delimiter === undefined ? chunk.length >= left : tail.equals(delimiter)) {
-      spool.end();
-      return prepended(chunk.subarray(left), file.chunks);
-    }
-    left -= chunk.length;
-  }
-}
-
-async function* prepended(first: Buffer, rest: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  yield first;
-  yield* rest;
 }

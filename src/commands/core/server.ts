@@ -3,6 +3,7 @@ import type { ClientsPort } from '../server-ports/clients.ts';
 import type { ClusterPort } from '../server-ports/cluster.ts';
 import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
 import type { ProcessPort } from '../server-ports/process.ts';
+import type { RdbExportPort } from '../server-ports/rdb-export.ts';
 import type { ReplicationPort } from '../server-ports/replication.ts';
 import type { SentinelPort } from '../server-ports/sentinel.ts';
 import type { SettingsPort } from '../server-ports/settings.ts';
@@ -31,6 +32,7 @@ export interface Server
   extends ServerBase,
     ProcessPort,
     StoragePort,
+    RdbExportPort,
     ClusterPort,
     KeyspacesPort,
     ReplicationPort,

@@ -59,23 +59,34 @@ function dumpInSlices(keys: OrderedKeys, key: Buffer, reply: ReplyWriter): void 
   const found = keys.find(key);
   if (found === undefined) return reply.nullBulk();
   if (found.length > MAX_REPLY_BYTES) return reply.error(replyTooLong(MAX_REPLY_BYTES, found.length));
-  const replySealed = (payload: Payload): void =>
+  encodeValue(keys, key, found, (encoding, parts) => {
+    const payload = Payload.of(encoding, parts);
     keys.inSlices(
       payload.blocks,
       (from, to) => payload.addBlocks(from, to),
       () => reply.bulk(payload.seal()),
     );
-  if (found.type === 'string') return replySealed(payloadOf(bytesOf(found)));
+  });
+}
+
+/** Encodes a key's value in time slices. @param done gets the RDB type byte and what follows it. */
+export function encodeValue(
+  keys: OrderedKeys,
+  key: Buffer,
+  found: Found,
+  done: (encoding: number, parts: readonly Uint8Array[]) => void,
+): void {
+  if (found.type === 'string') return done(ENCODING.string, [stringOf(bytesOf(found))]);
   if (found.type === 'stream') {
     const output = new StreamOutput();
     const steps = writeStream(openStream(keys, key), output);
-    return runSteps(keys, steps, () => replySealed(Payload.of(ENCODING.stream, output.finish())));
+    return runSteps(keys, steps, () => done(ENCODING.stream, output.finish()));
   }
   const { size, output, write } = sourceOf(keys, key, found);
   keys.inSlices(
     size,
     (from, to) => write(from, to - from),
-    () => replySealed(Payload.of(output.encoding, output.finish())),
+    () => done(output.encoding, output.finish()),
   );
 }
 

@@ -7,6 +7,7 @@ import { MODULE } from './module.ts';
 import { MONITOR } from './monitor.ts';
 import { SAVE_COMMANDS } from './save.ts';
 import { SLOWLOG } from './slowlog.ts';
+import { SYNC_COMMANDS } from './sync.ts';
 import { TIME_SHUTDOWN_COMMANDS } from './time-shutdown.ts';
 import { WAIT_COMMANDS } from './wait.ts';
 
@@ -21,4 +22,5 @@ export const SERVER_COMMANDS: readonly Command[] = [
   MONITOR,
   DEBUG,
   ...SAVE_COMMANDS,
+  ...SYNC_COMMANDS,
 ];

@@ -24,12 +24,10 @@ export class DisconnectedError extends RefusedError {
 
 /** The full sync that Redis sends to a new replica. */
 export interface ReplicaStream {
-  /** An RDB file. More may follow it. */
+  /** An RDB file. Throws a `DisconnectedError` if the transfer is incomplete. */
   readonly chunks: AsyncIterable<Buffer>;
   /** The file's size; undefined for a diskless transfer. */
   readonly byteLength: number | undefined;
-  /** The bytes that follow the file in a diskless transfer. */
-  readonly delimiter?: Buffer;
 }
 
 /** A point in a server's replication stream. */
@@ -47,7 +45,11 @@ export interface Refusal {
 export type SyncReply =
   | Refusal
   /** The stream follows the snapshot, from this position. */
-  | { readonly snapshot: ReplicaStream; readonly position: ReplicationPosition }
+  | {
+      readonly snapshot: ReplicaStream;
+      readonly continuation: AsyncIterable<Buffer>;
+      readonly position: ReplicationPosition;
+    }
   /** The stream continues at the requested offset. Its ID changes with a failover. */
   | { readonly continuation: AsyncIterable<Buffer>; readonly replicationId: string };
 
@@ -88,7 +90,7 @@ export async function requestSync(
   const header = await handshake.nextLine();
   if (!header.startsWith('$')) return { refusal: header.slice(1) };
   const position = { replicationId: replicationId!, offset: Number(offset) };
-  return { snapshot: handshake.snapshotAfter(header), position };
+  return { snapshot: handshake.snapshotAfter(header), continuation: handshake.rest(), position };
 }
 
 /** Exchanges commands and one-line replies, and then reads whatever follows. */
@@ -138,9 +140,39 @@ class Handshake {
 
   /** @param header `$` and the length, or `$EOF:` and the delimiter. */
   snapshotAfter(header: string): ReplicaStream {
-    const chunks = this.rest();
-    if (!header.startsWith('$EOF:')) return { chunks, byteLength: Number(header.slice(1)) };
-    return { chunks, byteLength: undefined, delimiter: Buffer.from(header.slice('$EOF:'.length), 'latin1') };
+    if (header.startsWith('$EOF:'))
+      return { chunks: this.#until(Buffer.from(header.slice('$EOF:'.length), 'latin1')), byteLength: undefined };
+    const byteLength = Number(header.slice(1));
+    return { chunks: this.#take(byteLength), byteLength };
+  }
+
+  async *#take(byteLength: number): AsyncGenerator<Buffer> {
+    for (let left = byteLength; left > 0; ) {
+      if (this.#left.length === 0) this.#left = await this.#nextOfFile();
+      const chunk = this.#left.subarray(0, left);
+      this.#left = this.#left.subarray(chunk.length);
+      left -= chunk.length;
+      yield chunk;
+    }
+  }
+
+  /** Nothing follows the delimiter until the replica acknowledges, so only the last bytes need comparing. */
+  async *#until(delimiter: Buffer): AsyncGenerator<Buffer> {
+    for (;;) {
+      const end = Math.max(0, this.#left.length - delimiter.length);
+      const [chunk, tail] = [this.#left.subarray(0, end), this.#left.subarray(end)];
+      const isLast = tail.equals(delimiter);
+      this.#left = Buffer.alloc(0);
+      yield chunk;
+      if (isLast) return;
+      this.#left = Buffer.concat([tail, await this.#nextOfFile()]);
+    }
+  }
+
+  async #nextOfFile(): Promise<Buffer> {
+    const chunk = await this.#nextChunk();
+    if (chunk === undefined) throw new DisconnectedError('the connection was closed before the end of the RDB file');
+    return chunk;
   }
 
   async *rest(): AsyncGenerator<Buffer> {

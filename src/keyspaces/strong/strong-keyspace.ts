@@ -45,6 +45,7 @@ import { CommandQueue } from './requests/command-queue.ts';
 import { COUNT_ALL, errorReply, internalRequest } from './requests/internal-request.ts';
 import { RequestRouter } from './requests/request-router.ts';
 import { VersionGate } from './requests/version-gate.ts';
+import { ReplicaCopy } from './snapshot/replica-copy.ts';
 import { REPLICAS_DIFFER } from './state-digests.ts';
 import { StateMachine } from './state-machine.ts';
 import { type CountDone, countRequest, flushRequest, StrongDatabase } from './strong-database.ts';
@@ -555,6 +556,12 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
       dataset: () => this.group.machine.databases.forReading(dbIndex),
       submit: request => this.submit(request),
     });
+  }
+
+  copy(done: (copy: ReplicaCopy | undefined) => void): void {
+    const begin = (isUpToDate: boolean): void =>
+      done(isUpToDate ? new ReplicaCopy(this.group.machine.replica, this.policy.db) : undefined);
+    if (!this.#router.canRunHere || !this.group.whenUpToDate(begin)) done(undefined);
   }
 
   countKeys(done: CountDone): void {

@@ -10,6 +10,7 @@ import { KEYSPACE_EVENTS, shownEventSelection } from '../../lib/keyspace-event-f
 import { randomBelow, randomHex } from '../../lib/random.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import type { Outcome } from '../../store/outcome.ts';
+import type { RdbExports } from '../export/rdb-exports.ts';
 import type { InitialLoad } from '../initial-load.ts';
 import type { NodeOptions, NodePorts } from '../node-options.ts';
 import type { NodeStatus } from '../node-status.ts';
@@ -34,6 +35,7 @@ interface ServerParts extends NodeStatus {
   readonly counters: ReplicationCounters;
   readonly storage: NodeStorage | undefined;
   readonly remoteBackups: RemoteBackups;
+  readonly rdbExports: RdbExports;
   readonly explainer: Explainer | undefined;
   readonly memoryUsage: MemoryUsage;
   readonly users: ClusterUsers;
@@ -89,6 +91,7 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     disk: storage?.disk,
     backup: (name, done) => (storage === undefined ? done({ error: NO_DISK }) : storage.backup(name, done)),
     backupMember: (member, name, done) => node.remoteBackups.request(member, name, done),
+    sendRdb: (connection, request) => node.rdbExports.begin(connection, request),
 
     // The members
     membership,

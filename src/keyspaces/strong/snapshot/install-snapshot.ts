@@ -4,12 +4,16 @@ import type { Dataset } from '../../../data/dataset.ts';
 import { ByteReader, MalformedMessageError } from '../../../lib/byte-reader.ts';
 import { readLibrary } from '../../../scripting/functions/libraries.ts';
 import { readScript } from '../../../scripting/scripts/script-cache.ts';
+import type { ValueType } from '../../../store/value-type.ts';
 import { ONLY_FIRST_DATABASE, readPlacements } from '../placements.ts';
 import type { Replica } from '../replica.ts';
 import { DATASET, PAGES } from './frames.ts';
 
 /** @param position the dataset's, in `Databases.all`. */
 type OnPage = (position: number, page: PageNumber, content: Uint8Array) => void;
+
+/** The key and the value are valid only during the call. */
+type OnKey = (dataset: Dataset, key: Buffer, record: { readonly type: ValueType; readonly value: Uint8Array }) => void;
 
 /**
  * Snapshot installation (Raft's InstallSnapshot): decodes the chunks of a `SnapshotEncoder` into an empty replica.
@@ -18,6 +22,7 @@ type OnPage = (position: number, page: PageNumber, content: Uint8Array) => void;
 export class SnapshotInstaller {
   readonly #replica: Replica;
   readonly #onPage: OnPage;
+  readonly #onKey: OnKey | undefined;
   /** The bytes of an incomplete frame. */
   #chunks: Uint8Array[] = [];
   #bytes = 0;
@@ -28,7 +33,8 @@ export class SnapshotInstaller {
   #position = 0;
 
   /** @param onPage called for each page of a large collection. */
-  constructor(replica: Replica, onPage: OnPage) {
+  constructor(replica: Replica, onPage: OnPage, onKey?: OnKey) {
+    this.#onKey = onKey;
     this.#replica = replica;
     this.#onPage = onPage;
   }
@@ -68,12 +74,9 @@ export class SnapshotInstaller {
     while (input.remaining > 0) {
       const key = input.bytes();
       const type = this.#dataset.types.typeAt(this.#replica.expiresByLog ? input.u8() : 0);
-      this.#dataset.restore(slot, key, {
-        type,
-        version: input.f64(),
-        expiryAtMs: input.f64(),
-        value: input.bytes(),
-      });
+      const record = { type, version: input.f64(), expiryAtMs: input.f64(), value: input.bytes() };
+      this.#dataset.restore(slot, key, record);
+      this.#onKey?.(this.#dataset, key, record);
     }
   }
 

@@ -27,11 +27,12 @@ export class SnapshotEncoder {
   /** The latest chunks, for retransmission. */
   #recent: readonly (ChunkData & { readonly offset: number })[] = [];
 
-  constructor(index: number, replica: Replica) {
+  /** @param outlivesFlush whether to go on after all keys are deleted, which keeps their memory. */
+  constructor(index: number, replica: Replica, { outlivesFlush = false } = {}) {
     const { databases, header, expiresByLog } = replica;
     const datasets = header.logVersion >= DATABASES_VERSION ? databases.all : [databases.at(0)];
     // If no key is left, a new snapshot is quicker than the rest of this one.
-    const onCleared = (): void => void (databases.isEmpty && this.end());
+    const onCleared = (): void => void (databases.isEmpty && !outlivesFlush && this.end());
     this.index = index;
     this.#datasets = datasets.map(dataset => new DatasetEncoder(dataset, expiresByLog, onCleared));
     this.#current = this.#datasets[0];

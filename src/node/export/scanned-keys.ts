@@ -1,0 +1,111 @@
+import type { KeyedDatabase } from '../../keyspaces/database.ts';
+import { CopyError, type CopyStep } from '../../keyspaces/keyspace-copy.ts';
+import { slotOf } from '../../lib/slots.ts';
+import type { EncodedKey } from '../../rdb/file-output.ts';
+import { Payload } from '../../rdb/payload.ts';
+import { ENCODING, stringOf } from '../../rdb/value-output.ts';
+import { DOLLAR, LF } from '../../resp/ascii.ts';
+import { END_OF_KEYS, FIRST_POSITION } from '../../store/key-page.ts';
+import { ANY_LENGTH } from '../../store/operation.ts';
+import { isCollection, type Outcome } from '../../store/outcome.ts';
+import { NEVER } from '../../store/record.ts';
+import { errorOf } from '../sessions/pending-operations.ts';
+
+const KEYS_PER_PAGE = 200;
+/** The keys of a page are read together up to this length. Longer strings, and collections, are read one by one. */
+const SHORT_BYTES = 64 << 10;
+
+const DUMP = Buffer.from('dump');
+
+/** Asks the caller to resume only after `wake`. */
+export const WAITING: unique symbol = Symbol('waiting');
+
+/** What a read has found: a string, no key, something that needs another read, or an error. */
+type Read = EncodedKey | undefined | 'long' | 'collection' | CopyError;
+
+/**
+ * The keys of a keyspace that is not strong, read as a client would with `SCAN` and `DUMP`. Every key that exists
+ * throughout is included, as it was at some time during the scan.
+ */
+export class ScannedKeys {
+  readonly #database: KeyedDatabase;
+  readonly #wake: () => void;
+
+  constructor(database: KeyedDatabase, wake: () => void) {
+    this.#database = database;
+    this.#wake = wake;
+  }
+
+  /** @throws CopyError */
+  *keys(): Generator<CopyStep | typeof WAITING> {
+    const { db } = this.#database.policy;
+    for (let from = FIRST_POSITION; from !== END_OF_KEYS; yield) {
+      const [page] = yield* this.#all<Parameters<Parameters<KeyedDatabase['listKeys']>[2]>[0]>([
+        done => this.#database.listKeys(from, KEYS_PER_PAGE, done),
+      ]);
+      if ('unavailable' in page!) throw new CopyError(`database ${db} is unavailable: ${page.unavailable}`);
+      const { keys, next } = page!;
+      const reads = yield* this.#all<Read>(keys.map(key => done => this.#read(key, SHORT_BYTES, done)));
+      for (const [i, key] of keys.entries()) {
+        let read = reads[i];
+        if (read === 'long') [read] = yield* this.#all<Read>([done => this.#read(key, ANY_LENGTH, done)]);
+        if (read === 'collection') [read] = yield* this.#all<Read>([done => this.#dump(key, done)]);
+        if (read instanceof CopyError) throw read;
+        if (typeof read === 'object') yield { db, ...read };
+      }
+      from = next;
+    }
+  }
+
+  /** Starts the operations, and waits for their results. */
+  *#all<T>(operations: readonly ((done: (result: T) => void) => void)[]): Generator<typeof WAITING, T[]> {
+    const results: T[] = [];
+    let left = operations.length;
+    let isWaiting = false;
+    for (const [i, start] of operations.entries())
+      start(result => {
+        results[i] = result;
+        if (--left === 0 && isWaiting) this.#wake();
+      });
+    for (isWaiting = true; left > 0; ) yield WAITING;
+    return results;
+  }
+
+  #read(key: Buffer, maxValueBytes: number, done: (read: Read) => void): void {
+    const { db, read: need } = this.#database.policy;
+    const complete = (outcome: Outcome): void => {
+      if (outcome.status !== 'read') return done(this.#failure(errorOf(outcome)));
+      const { found } = outcome;
+      if (found === undefined) return done(undefined);
+      if (isCollection(found)) return done('collection');
+      if (found.length > maxValueBytes) return done('long');
+      const parts = [stringOf(found.valueInPlace())];
+      done({ key, expiryAtMs: expiryOf(found), encoding: ENCODING.string, parts });
+    };
+    this.#database.run({ kind: 'read', db, slot: slotOf(key), key, need, maxValueBytes }, { complete });
+  }
+
+  #dump(key: Buffer, done: (read: Read) => void): void {
+    const { db, read: need } = this.#database.policy;
+    const complete = (outcome: Outcome): void => {
+      if (outcome.status !== 'replied') return done(this.#failure(errorOf(outcome)));
+      const { reply } = outcome;
+      if (reply[0] !== DOLLAR) return done(this.#failure(reply.toString('utf8', 1).trim()));
+      const bulk = reply.subarray(reply.indexOf(LF) + 1, -2);
+      // The key has been deleted since.
+      if (bulk.length === 0) return done(undefined);
+      const { value } = new Payload(Buffer.from(bulk));
+      done({ key, expiryAtMs: expiryOf(outcome), encoding: value[0]!, parts: [value.subarray(1)] });
+    };
+    const call = { kind: 'call', args: [DUMP, key], protocol: 2, isWrite: false } as const;
+    this.#database.run({ ...call, db, slot: slotOf(key), key, need, readNeed: need }, { complete });
+  }
+
+  #failure(error: string): CopyError {
+    return new CopyError(`a key of database ${this.#database.policy.db} cannot be read: ${error}`);
+  }
+}
+
+function expiryOf({ expiryAtMs }: { readonly expiryAtMs: number }): number | undefined {
+  return expiryAtMs === NEVER ? undefined : expiryAtMs;
+}
