@@ -19,10 +19,7 @@ export class RedisServer {
     const [port] = await freePorts(1);
     const own = ['--port', `${port}`, '--bind', '127.0.0.1', '--enable-debug-command', 'yes', '--hz', '200'];
     const start = executable === undefined ? RedisProcess.start : RedisProcess.startProgram.bind(undefined, executable);
-    const server = new RedisServer(
-      port!,
-      await start(...own, '--repl-diskless-sync-delay', '0', ...options),
-    );
+    const server = new RedisServer(port!, await start(...own, '--repl-diskless-sync-delay', '0', ...options));
     await server.client.acl('SETUSER', 'replica', 'on', '>secret', '+psync', '+replconf', '+ping');
     return server;
   }

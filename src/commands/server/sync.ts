@@ -63,6 +63,7 @@ const SYNC: ConnectionCommand<KeyspacesPort & RdbExportPort> = {
   flags: ['admin', 'noscript', 'no_async_loading', 'no_multi'],
   isBarrier: true,
   summary: 'Send all keys and functions as an RDB file, and close the connection',
+  complexity: 'O(N) where N is the number of elements in all keys',
   run({ connection, reply, server }) {
     const { hasEof, isRdbOnly, hasKeys = true, databases } = OPTIONS.get(connection) ?? {};
     // Nothing else may be sent in the middle of the file.
