@@ -268,11 +268,23 @@ query-buffer-limit: 1gb
 # Allowed: a whole number from 1 to 1000000.
 pending-limit: 1024
 
-# The maximum size of the records that this node stores for each keyspace without a maxmemory of its own.
-# Above it, writes to this node's keys fail with OOM on any node. 0 leaves only the fixed limit of 32 GiB,
-# which does not count records above 16 KiB.
+# The maximum size of the records that this node stores for each keyspace without a maxmemory of its own. At
+# this size, maxmemory-policy applies. 0 leaves only the fixed limit of 32 GiB, which does not count records
+# above 16 KiB.
 # Allowed: a size from 1mb to 1000gb, or 0. CONFIG SET can change it.
 maxmemory: 0
+
+# What happens at the memory limit, in each keyspace without a maxmemory-policy of its own. noeviction: writes
+# to this node's keys fail with OOM on any node. allkeys-*: keys are evicted on all replicas. volatile-*: only
+# keys with an expiry are.
+# Allowed: noeviction, allkeys-lru, allkeys-lfu, allkeys-random, volatile-lru, volatile-lfu, volatile-random
+# or volatile-ttl. CONFIG SET can change it.
+maxmemory-policy: noeviction
+
+# The maximum size of the records of all keyspaces together on this node; 0 means no such limit. Keyspaces
+# that evict shrink to make room for the others.
+# Allowed: a size from 1mb to 1000gb, or 0. CONFIG SET can change it.
+maxmemory-total: 0
 
 # The maximum size of the send queue to one peer. Further messages to that node fail.
 # Allowed: a size from 1mb to 16gb.
@@ -408,13 +420,16 @@ log-format: auto
 #   read-repair: async: stale replicas are repaired after the reply. blocking: a read replies only when R
 #     replicas have the version that it returns. The session guarantees of policy quorum need it. Allowed:
 #     async or blocking. Default: blocking for policy quorum with session and without sloppy, otherwise async.
-#   ttl: The default TTL of keys that are written without one; 0 means none. Not available yet. Allowed: a
-#     duration from 1s to 3650d, or 0. Default: 0.
+#   ttl: The default TTL of keys that are written without one; 0 means none. Allowed: a duration from 1s to
+#     3650d, or 0. Default: 0.
 #   durability: none: data is in memory only. batched: a write is on disk within flush-interval after its
 #     acknowledgement. sync: a write is on disk before its acknowledgement. Allowed: none, batched or sync.
 #     Default: with a data-dir sync for policies quorum and strong and batched for the others, otherwise none.
 #   maxmemory: The maximum size of the records that a node stores for this keyspace; 0 means the maxmemory of
 #     the node. Allowed: a size from 1mb to 1000gb, or 0. Default: 0.
+#   maxmemory-policy: What happens when this keyspace reaches its memory limit. Allowed: noeviction,
+#     allkeys-lru, allkeys-lfu, allkeys-random, volatile-lru, volatile-lfu, volatile-random or volatile-ttl.
+#     Default: the maxmemory-policy of the node.
 keyspaces:
   - db: 0
     name: eventual

@@ -1,5 +1,6 @@
 import { formatAddress } from './address.ts';
 import type { Config } from './config.ts';
+import { keyspaceSettingsOf } from './keyspace-settings.ts';
 import { configSchema, type SettingName, type Settings } from './schema.ts';
 import { settings } from './setting.ts';
 
@@ -18,7 +19,12 @@ export function configGet(config: Config, ports: OpenPorts): ReadonlyMap<string,
   const own = Object.entries(configSchema.shape)
     .filter(([, schema]) => !settings.get(schema)?.secret)
     .map(([name]) => [name, values[name]] as const);
-  return new Map([...own, ...Object.entries(redisValues(config))].map(([name, value]) => [name, format(value)]));
+  return new Map(
+    [...own, ...keyspaceSettingsOf(config), ...Object.entries(redisValues(config))].map(([name, value]) => [
+      name,
+      format(value),
+    ]),
+  );
 }
 
 function format(value: unknown): string {
@@ -60,7 +66,6 @@ function effectiveValues(config: Config, ports: OpenPorts): { [Name in SettingNa
 function redisValues(config: Config): Record<string, unknown> {
   return {
     databases: Math.max(...config.keyspaces.map(({ lastDb }) => lastDb)) + 1,
-    'maxmemory-policy': 'noeviction',
     'shutdown-timeout': Math.ceil(config['shutdown-timeout'] / 1000),
     appendonly: config['data-dir'] !== undefined,
     appendfsync: syncsEveryWrite(config) ? 'always' : 'everysec',

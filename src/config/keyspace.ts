@@ -1,7 +1,8 @@
 import { z } from 'zod';
+import type { EvictionPolicy } from '../lib/eviction-policy.ts';
 import { MAX_DB } from '../lib/max-db.ts';
 import { type ReplicaCount, resolveCount } from '../lib/replica-count.ts';
-import { choice, countOr, duration, identifier, range, size, toggle } from './kinds.ts';
+import { choice, countOr, duration, evictionPolicy, identifier, range, size, toggle } from './kinds.ts';
 import { derived, required, setting } from './setting.ts';
 
 /** The highest number of replicas, except for `all`. */
@@ -53,7 +54,7 @@ export const keyspaceSchema = z.strictObject({
   ttl: setting(
     duration('1s', '3650d', true),
     '0',
-    'The default TTL of keys that are written without one; 0 means none. Not available yet.',
+    'The default TTL of keys that are written without one; 0 means none.',
   ),
   durability: derived(
     choice('none', 'batched', 'sync'),
@@ -64,6 +65,11 @@ export const keyspaceSchema = z.strictObject({
     size('1mb', '1000gb', true),
     '0',
     'The maximum size of the records that a node stores for this keyspace; 0 means the maxmemory of the node.',
+  ),
+  'maxmemory-policy': derived(
+    evictionPolicy(),
+    'the maxmemory-policy of the node',
+    'What happens when this keyspace reaches its memory limit.',
   ),
 });
 
@@ -87,6 +93,8 @@ export interface KeyspaceConfig {
   readonly ttlMs: number;
   /** 0 for the node's own `maxmemory`. */
   readonly maxMemoryBytes: number;
+  /** Undefined for the node's own `maxmemory-policy`. */
+  readonly evictionPolicy?: EvictionPolicy | undefined;
 }
 
 /** Fills in the defaults that depend on the policy, and on whether the node has a disk. */
@@ -108,6 +116,7 @@ export function toKeyspaceConfig(from: KeyspaceSettings, hasDisk: boolean): Keys
     durability: from.durability ?? (hasDisk ? onDisk : 'none'),
     ttlMs: from.ttl,
     maxMemoryBytes: from.maxmemory,
+    evictionPolicy: from['maxmemory-policy'],
   };
 }
 
@@ -132,7 +141,6 @@ export function problemOf(keyspace: KeyspaceConfig, hasDisk: boolean): KeyspaceP
       reason: 'a deleted key could come back with 1 replica; expected no, or at least 2 replicas',
     };
   }
-  if (keyspace.ttlMs > 0) return { key: 'ttl', reason: 'a default expiry is not available yet; expected 0' };
   if (policy === 'mirror') return mirrorProblemOf(keyspace);
   for (const [key, requested] of Object.entries({ read, write }) as ['read' | 'write', ReplicaCount][]) {
     if (typeof requested === 'number' && typeof replicas === 'number' && requested > replicas) {

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { EVICTION_POLICIES } from '../lib/eviction-policy.ts';
 import { IDENTIFIER, IDENTIFIER_RULE } from '../lib/identifier.ts';
 import { parseEventSelection } from '../lib/keyspace-event-flags.ts';
 import { parseDuration, parseSize } from '../lib/units.ts';
@@ -144,6 +145,13 @@ export function duration(min: string, max: string, orZero = false) {
 
 export function choice<const T extends string>(...words: readonly T[]) {
   return scalarKind(oneOf(words), words.join('|'), value => words.find(word => word === value));
+}
+
+/** A value of `maxmemory-policy`, in any letter case, as in Redis. */
+export function evictionPolicy() {
+  return scalarKind(oneOf(EVICTION_POLICIES), 'policy', value =>
+    EVICTION_POLICIES.find(word => word === value.toLowerCase()),
+  );
 }
 
 function oneOf(words: readonly string[]): string {

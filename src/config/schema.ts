@@ -9,6 +9,7 @@ import {
   count,
   duration,
   eventSelection,
+  evictionPolicy,
   fileMode,
   host,
   identifier,
@@ -275,7 +276,17 @@ const limits = {
   maxmemory: mutable(
     size('1mb', '1000gb', true),
     '0',
-    "The maximum size of the records that this node stores for each keyspace without a maxmemory of its own. Above it, writes to this node's keys fail with OOM on any node. 0 leaves only the fixed limit of 32 GiB, which does not count records above 16 KiB.",
+    'The maximum size of the records that this node stores for each keyspace without a maxmemory of its own. At this size, maxmemory-policy applies. 0 leaves only the fixed limit of 32 GiB, which does not count records above 16 KiB.',
+  ),
+  'maxmemory-policy': mutable(
+    evictionPolicy(),
+    'noeviction',
+    "What happens at the memory limit, in each keyspace without a maxmemory-policy of its own. noeviction: writes to this node's keys fail with OOM on any node. allkeys-*: keys are evicted on all replicas. volatile-*: only keys with an expiry are.",
+  ),
+  'maxmemory-total': mutable(
+    size('1mb', '1000gb', true),
+    '0',
+    'The maximum size of the records of all keyspaces together on this node; 0 means no such limit. Keyspaces that evict shrink to make room for the others.',
   ),
   'bus-queue-limit': setting(
     size('1mb', '16gb'),

@@ -22,6 +22,9 @@ export const BLOCKING_VERSION: CommandVersion = 2;
 /** The first version in which a keyspace can have several databases. */
 export const DATABASES_VERSION: CommandVersion = 3;
 
+/** The first version with eviction and a default TTL. */
+export const EVICTION_VERSION: CommandVersion = 3;
+
 /** Validates the version of a committed entry or a snapshot. A replica can neither apply nor skip a newer one. */
 export function knownVersion(version: number): CommandVersion {
   assert(

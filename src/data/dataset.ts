@@ -23,7 +23,7 @@ import { ValueTypes } from './value-types.ts';
 import type { WorkBudget } from './work-budget.ts';
 
 /** The per-key overhead in `Dataset.bytes`. */
-const KEY_BYTES = 64;
+export const KEY_BYTES = 64;
 
 /** Pages freed, and pages or records moved, in one call of `compact`: less than a millisecond. */
 const FREED_PER_STEP = 2_000;
@@ -148,7 +148,9 @@ export class Dataset implements CollectionRecords {
 
   valueInPlace(key: Buffer): { readonly type: ValueType; readonly value: Buffer } | undefined {
     const ref = this.#liveRef(this.#slotOf(key), key);
-    return ref === NO_RECORD ? undefined : { type: this.typeOf(ref), value: this.#store.valueInPlace(ref) };
+    if (ref === NO_RECORD) return undefined;
+    this.#store.countHit(ref);
+    return { type: this.typeOf(ref), value: this.#store.valueInPlace(ref) };
   }
 
   /** Whether the key is live by the log's time. Does not count as a lookup. */
@@ -274,7 +276,12 @@ export class Dataset implements CollectionRecords {
 
   #put(key: Buffer, value: Uint8Array, expiry: number | 'keep', collection: OpenCollection | undefined): void {
     const slot = this.#slotOf(key);
-    const atMs = expiry === 'keep' ? this.#expiryOf(this.#liveRef(slot, key)) : this.#toLogTime(expiry);
+    const atMs =
+      expiry === 'keep'
+        ? this.#expiryOf(this.#liveRef(slot, key))
+        : expiry === NEVER
+          ? this.#defaultExpiry
+          : this.#toLogTime(expiry);
     // As in Redis, an expiry time in the past deletes the key.
     if (this.#isPast(atMs)) return void this.remove(key);
     const hash = this.#hashOf(key);
@@ -419,7 +426,12 @@ export class Dataset implements CollectionRecords {
   }
 
   #expiryOf(ref: RecordRef): number {
-    return ref === NO_RECORD ? NEVER : this.#store.expiryAtMs(ref);
+    return ref === NO_RECORD ? this.#defaultExpiry : this.#store.expiryAtMs(ref);
+  }
+
+  get #defaultExpiry(): number {
+    const { defaultTtlMs, context } = this.shared;
+    return defaultTtlMs === 0 ? NEVER : context.time.ms + defaultTtlMs;
   }
 
   #toLogTime(unixMs: number): number {

@@ -191,6 +191,11 @@ export class Executor implements OrderedKeys {
     return this.dataset.work.chargeScript !== NO_SCRIPT;
   }
 
+  /** Hit counters differ between replicas, so a script must not see them. */
+  get showsHits(): boolean {
+    return !this.isInScript && this.dataset.shared.isLfu();
+  }
+
   random(bound: number): number {
     const { version, nowMs } = this.dataset.shared;
     this.#random ??= new SeededRandom(version + nowMs + (this.#isLocal ? this.#localRequests : 0));

@@ -12,6 +12,10 @@ export class SharedState {
   writtenBytes = 0;
   /** Whether a lookup in this context found a key that is live by the log's time but expired by the local clock. */
   hasReadExpiring = false;
+  /** The TTL of keys that the current request writes without one; 0 for none. */
+  defaultTtlMs = 0;
+  /** Whether this node evicts by frequency. It may differ between replicas, so only a reply may depend on it. */
+  isLfu: () => boolean = () => false;
 
   /** @param bytes the size that the memory limit applies to. */
   constructor(bytes: () => number) {

@@ -3,6 +3,7 @@ import { IMMUTABLE } from '../commands/server/config-set.ts';
 import type { SettingProblem } from '../commands/server-ports/settings.ts';
 import type { Config } from '../config/config.ts';
 import { configGet, syncsEveryWrite } from '../config/config-get.ts';
+import { withKeyspaceSetting } from '../config/keyspace-settings.ts';
 import { configSchema } from '../config/schema.ts';
 import { settings } from '../config/setting.ts';
 import type { Log } from '../ports/log.ts';
@@ -73,6 +74,9 @@ export class LiveConfig {
   #with(config: Config, given: string, text: string): Config | SettingProblem {
     if (text === this.shown.get(given)) return config;
     if (PERSISTENCE.get(given)?.test(text) && syncsEveryWrite(config)) return config;
+    const ofKeyspace = withKeyspaceSetting(config, given, text);
+    if (typeof ofKeyspace === 'string') return { name: given, reason: `argument must be ${ofKeyspace}` };
+    if (ofKeyspace !== undefined) return ofKeyspace;
     const [name, value] =
       given === 'loglevel' ? ['log-level', LOG_LEVELS.get(text.toLowerCase()) ?? text] : [given, text];
     const schema = (configSchema.shape as Partial<Record<string, z.ZodType>>)[name];

@@ -17,13 +17,17 @@ export function nodeOptionsOf(live: LiveConfig, clients: ClientAddresses, bus: B
     alone: config.join.length === 0,
     replaces: config.replace,
     preset: config.preset === 'none' ? undefined : config.preset,
-    keyspaces: config.keyspaces.map(keyspace => ({
+    keyspaces: config.keyspaces.map((keyspace, index) => ({
       ...keyspace,
       redeliveryWindowMs: config['redelivery-window'],
       get maxMemoryBytes() {
-        return keyspace.maxMemoryBytes || live.current.maxmemory;
+        return live.current.keyspaces[index]!.maxMemoryBytes || live.current.maxmemory;
+      },
+      get evictionPolicy() {
+        return live.current.keyspaces[index]!.evictionPolicy ?? live.current['maxmemory-policy'];
       },
     })),
+    maxMemoryTotalBytes: () => live.current['maxmemory-total'],
     defaultKeyspace: config['default-keyspace'],
     clusterEnabled: config['cluster-enabled'],
     masterName: config['sentinel-master-name'],

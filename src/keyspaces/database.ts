@@ -11,8 +11,9 @@ import type { Found, OutcomeSink } from '../store/outcome.ts';
 import type { CrdtCollections } from './crdt/crdt-collections.ts';
 import type { Durability } from './durability.ts';
 import type { KeyspaceCopy } from './keyspace-copy.ts';
+import type { Eviction } from './eviction/eviction.ts';
 import type { OrderedCommands } from './ordered-request.ts';
-import type { KeyspacePolicy } from './policy.ts';
+import { evictionPolicyOf, type KeyspacePolicy } from './policy.ts';
 import type { SessionState } from './session-state.ts';
 
 /** `findHere` returns this if the read needs other nodes. The caller then uses `run`. */
@@ -74,6 +75,8 @@ interface AnyDatabase {
   readonly policy: KeyspacePolicy;
   /** Decides when writes may be acknowledged, and supplies the error while the disk is failing. */
   readonly durability: Durability;
+  /** Absent if the engine never evicts. */
+  readonly eviction?: Eviction;
   /**
    * N on the current ring. A connection's R and W are resolved against it, and `CLUSTER SLOTS` lists this many nodes
    * for each range.
@@ -148,6 +151,8 @@ export function describeEmpty(policy: KeyspacePolicy): ServerKeyspace {
     usedBytes: 0,
     reservedBytes: 0,
     maxMemoryBytes: policy.maxMemoryBytes,
+    evictionPolicy: evictionPolicyOf(policy),
+    evictedKeys: 0,
     rebuildingSlots: 0,
   };
 }

@@ -21,7 +21,7 @@ export function databaseOfEventChannel(channel: string): number | undefined {
 export class KeyspaceEvents {
   /** Whether any notification is enabled. Hot paths check this first. */
   areOn = false;
-  /** Whether any notification besides `expired` is enabled. */
+  /** Whether any notification besides `expired` and `evicted` is enabled. */
   hasCommandEvents = false;
   readonly #publish: (space: ChannelSpace, channel: Buffer, payload: Buffer) => void;
   #selection = '';
@@ -45,7 +45,7 @@ export class KeyspaceEvents {
     this.#byKey = selection.includes('K');
     this.#byEvent = selection.includes('E');
     this.areOn = this.#events.size > 0 && (this.#byKey || this.#byEvent);
-    this.hasCommandEvents = this.areOn && !(this.#events.size === 1 && this.#events.has('expired'));
+    this.hasCommandEvents = this.areOn && [...this.#events].some(event => event !== 'expired' && event !== 'evicted');
   }
 
   /** Wraps an operation's sink, so that a successful write publishes its notifications. */

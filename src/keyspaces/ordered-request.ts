@@ -52,6 +52,8 @@ export interface Request {
    * `NOLOOP`.
    */
   readonly caller?: Caller | undefined;
+  /** The TTL of keys that the request writes without one. */
+  readonly ttlMs?: number | undefined;
   /** Without it, the request sees only the keyspace's first database. */
   readonly selection?: Selection | undefined;
 }

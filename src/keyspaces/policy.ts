@@ -1,4 +1,5 @@
 import type { DatabaseRange } from '../lib/database-range.ts';
+import type { EvictionPolicy } from '../lib/eviction-policy.ts';
 import type { ReplicaCount } from '../lib/replica-count.ts';
 
 export type DurabilityMode = 'none' | 'batched' | 'sync';
@@ -23,6 +24,14 @@ export interface KeyspacePolicy extends DatabaseRange {
   readonly durability: DurabilityMode;
   /** The memory limit per node in bytes; 0 means unlimited. */
   readonly maxMemoryBytes: number;
+  /** What happens at the memory limit; `noeviction` if absent. Like the limit, it may change at any time. */
+  readonly evictionPolicy?: EvictionPolicy | undefined;
+  /** The TTL of keys that are written without one. Absent or 0 means none. */
+  readonly ttlMs?: number;
   /** `redelivery-window`, for strong keyspaces. Absent or 0 disables redelivery. */
   readonly redeliveryWindowMs?: number;
+}
+
+export function evictionPolicyOf({ evictionPolicy }: KeyspacePolicy): EvictionPolicy {
+  return evictionPolicy ?? 'noeviction';
 }

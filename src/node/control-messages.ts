@@ -10,6 +10,7 @@ import { parseExplainMessage } from './admin/explain-messages.ts';
 import { parseFaultMessage } from './admin/fault-messages.ts';
 import { parseReportMessage } from './console/report-messages.ts';
 import { parseFeedMessage } from './feeds/feed-messages.ts';
+import { parseHitMessage } from './hit-reports.ts';
 import { parseSettingMessage } from './settings/setting-messages.ts';
 
 /** The parser of each kind, by its name on the wire. It returns undefined if the message is malformed. */
@@ -24,6 +25,7 @@ const PARSERS = {
   topology: parseTopologyMessage,
   setting: parseSettingMessage,
   backup: parseBackupMessage,
+  hits: parseHitMessage,
 };
 type Kind = keyof typeof PARSERS;
 

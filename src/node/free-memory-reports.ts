@@ -54,12 +54,14 @@ export class FreeMemoryReports {
     if (free.size > 0 || this.#hasHadLimit) this.#send(peer, reportOf(free));
   }
 
-  /** The free bytes of each keyspace that has a limit. */
+  /** The free bytes of each keyspace that has a limit. Memory that eviction can free counts as free. */
   #measure(): ReadonlyMap<number, number> {
     const free = new Map<number, number>();
     for (const [db, database] of this.#cluster.databases) {
       const { maxMemoryBytes } = database.policy;
-      if (maxMemoryBytes > 0) free.set(db, Math.max(0, maxMemoryBytes - database.describe().usedBytes));
+      if (maxMemoryBytes === 0) continue;
+      const keptBytes = database.eviction?.canEvict ? 0 : database.describe().usedBytes;
+      free.set(db, Math.max(0, maxMemoryBytes - keptBytes));
     }
     return free;
   }

@@ -33,6 +33,8 @@ export interface NodeOptions extends LeaderlessOptions {
   readonly preset?: string | undefined;
   /** Undefined if this node has no files to load into a new cluster. */
   readonly datasetOffer?: DatasetOffer | undefined;
+  /** The current limit on the records of all keyspaces together. Absent or 0 means unlimited. */
+  readonly maxMemoryTotalBytes?: () => number;
   readonly defaultKeyspace: number;
   /** Whether the node serves the commands of Redis Cluster. */
   readonly clusterEnabled: boolean;

@@ -39,10 +39,12 @@ import { type ControlMessage, decodeControl, encodeControl } from './control-mes
 import { RdbExports } from './export/rdb-exports.ts';
 import type { TrackingPorts } from './feeds/key-tracking.ts';
 import { FreeMemoryReports } from './free-memory-reports.ts';
+import { HitReports } from './hit-reports.ts';
 import { InitialLoad } from './initial-load.ts';
 import { logBootstrap, logClock, logMembership } from './log-events.ts';
 import { type EngineFactory, makeEngines } from './make-engines.ts';
 import { MEMBERSHIP_TICK_MS, makeSwim } from './make-swim.ts';
+import { MemoryBudget } from './memory-budget.ts';
 import type { NodeOptions, NodePorts } from './node-options.ts';
 import type { NodeStatus } from './node-status.ts';
 import { PeerAddresses } from './peer-addresses.ts';
@@ -124,6 +126,10 @@ export class Node implements NodeStatus {
   #explainer: Explainer | undefined;
   #ringChanges: RingChanges | undefined;
   #freeMemoryReports: FreeMemoryReports | undefined;
+  readonly #memoryBudget: MemoryBudget;
+  readonly #hitReports = new HitReports(({ name }, message) => {
+    if (this.#ports.outbox.supports(name, 'eviction')) this.#sendControl(name, { kind: 'hits', message });
+  });
   #viewVersion = 0;
   /** When this node was last unable to reach a majority of the members. */
   #cutOffMs = Number.NEGATIVE_INFINITY;
@@ -136,6 +142,7 @@ export class Node implements NodeStatus {
     this.#makeEngines = engines;
     this.#options = options;
     this.#ports = ports;
+    this.#memoryBudget = new MemoryBudget(options.keyspaces, () => options.maxMemoryTotalBytes?.() ?? 0);
     this.#guard = new ClockGuard(ports.clock, options.maxClockDriftMs, () => this.#checkClock());
     this.actor = `${options.name}.${randomHex(ports.random, 8)}`;
     this.#processes = new ProcessLiveness(this.actor, name => this.memberOf(name));
@@ -413,7 +420,11 @@ export class Node implements NodeStatus {
       this.sentinel.tick();
     }
     this.#ringChanges?.prepareNext();
-    this.#cluster?.tick();
+    if (this.#cluster !== undefined) {
+      this.#memoryBudget.tick(this.#cluster.databases);
+      this.#cluster.tick();
+      this.#hitReports.tick(nowMs, this.#cluster.databases, this.#cluster.peers.length);
+    }
     this.#freeMemoryReports?.tick(nowMs);
     this.pubsub.tick();
     this.settings.tick();
@@ -478,6 +489,8 @@ export class Node implements NodeStatus {
         return this.clientQueries.receive(from, control.message);
       case 'backup':
         return this.remoteBackups.receive(from, control.message);
+      case 'hits':
+        return this.#hitReports.receive(this.#cluster!.databases, control.message);
       case 'report':
         return this.reports.receive(from, control.message);
       case 'feed':
@@ -556,7 +569,11 @@ export class Node implements NodeStatus {
     };
     const ports = { ...this.#guarded, stamps: this.#stamps, storedFeatures: () => this.storage?.features ?? [] };
     return new Cluster(identity, { name, requestTimeoutMs }, ports, clusterHost =>
-      this.#makeEngines(this.#options, { ...host, ...clusterHost }, this.counters),
+      this.#makeEngines(
+        { ...this.#options, keyspaces: this.#memoryBudget.keyspaces },
+        { ...host, ...clusterHost },
+        this.counters,
+      ),
     );
   }
 

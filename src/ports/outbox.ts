@@ -45,6 +45,7 @@ export const BUS_FEATURES = [
   'commands-3',
   'backup',
   'generations',
+  'eviction',
 ] as const;
 export type BusFeature = (typeof BUS_FEATURES)[number];
 

@@ -9,6 +9,7 @@ export class DetachedFound implements Found {
   readonly expiryAtMs: number;
   readonly type: ValueType | undefined;
   readonly encoding: string | undefined;
+  readonly hits: number | undefined;
   readonly #value: Uint8Array;
 
   /** @param collection the type and encoding of a collection, which has no value here. */
@@ -16,9 +17,10 @@ export class DetachedFound implements Found {
     length: number,
     expiryAtMs: number,
     value: Uint8Array = NO_VALUE,
-    collection?: Pick<Found, 'type' | 'encoding'>,
+    collection?: Pick<Found, 'type' | 'encoding' | 'hits'>,
   ) {
     this.type = collection?.type;
+    this.hits = collection?.hits;
     this.encoding = collection?.encoding;
     this.length = length;
     this.expiryAtMs = expiryAtMs;

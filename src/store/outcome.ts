@@ -11,6 +11,8 @@ export interface Found {
   readonly type?: ValueType | undefined;
   /** The Redis encoding; absent for a string. */
   readonly encoding?: string | undefined;
+  /** The key's hit counter on this node; absent if another node has served the key. */
+  readonly hits?: number | undefined;
   /** Must not be called if only length and expiry were requested. */
   writeValue(sink: ValueSink): void;
   /** A temporary view of the value. Must not be called if only length and expiry were requested. */

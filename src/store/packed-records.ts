@@ -4,6 +4,7 @@ import type { Dot } from '../clock/version-vector.ts';
 import { EMPTY_VECTOR, type VersionVector } from '../clock/version-vector.ts';
 import { assert } from '../lib/assert.ts';
 import type { Counter } from './counter-crdt.ts';
+import { HitCounter } from './hit-counter.ts';
 import { LargeTable } from './large-table.ts';
 import { type Expiry, NEVER, type StoredRecord } from './record.ts';
 import type { RecordDraft, VectorDraft } from './record-draft.ts';
@@ -13,6 +14,7 @@ import {
   EXPIRY_DOT,
   expiryActorWord,
   HAS_VALUE,
+  HITS_SHIFT,
   LARGE,
   largeWord,
   MAX_ACTORS,
@@ -39,6 +41,7 @@ const LENGTH_MASK = 0xffff;
 export class PackedRecords {
   readonly #slab: Slab;
   readonly #large = new LargeTable();
+  readonly #hitCounter = new HitCounter();
 
   constructor(slab: Slab) {
     this.#slab = slab;
@@ -47,6 +50,10 @@ export class PackedRecords {
   /** Bytes of keys and values that are not in the slab. */
   get largeBytes(): number {
     return this.#large.bytes;
+  }
+
+  get hasCounters(): boolean {
+    return this.#large.counterCount > 0;
   }
 
   /** Packs the draft into a new block. */
@@ -97,7 +104,23 @@ export class PackedRecords {
   }
 
   actorOf(ref: RecordRef): ActorIndex {
-    return this.#slab.pageOf(ref).words[wordOffset(ref) + 1]! >>> ACTOR_SHIFT;
+    return (this.#slab.pageOf(ref).words[wordOffset(ref) + 1]! >>> ACTOR_SHIFT) & (MAX_ACTORS - 1);
+  }
+
+  hitsOf(ref: RecordRef): number {
+    return this.#slab.pageOf(ref).words[wordOffset(ref) + 1]! >>> HITS_SHIFT;
+  }
+
+  setHits(ref: RecordRef, hits: number): void {
+    const { words } = this.#slab.pageOf(ref);
+    const at = wordOffset(ref) + 1;
+    words[at] = (words[at]! & ((1 << HITS_SHIFT) - 1)) | (hits << HITS_SHIFT);
+  }
+
+  countHit(ref: RecordRef): void {
+    const { words } = this.#slab.pageOf(ref);
+    const at = wordOffset(ref) + 1;
+    if (this.#hitCounter.counts(words[at]! >>> HITS_SHIFT)) words[at]! += 1 << HITS_SHIFT;
   }
 
   dotOf(ref: RecordRef): Dot {
@@ -282,7 +305,7 @@ export class PackedRecords {
     const double = doubleOffset(ref);
     const keyLength = inlineKeyLength(key);
     const valueLength = inlineValueLength(draft.value);
-    assert(draft.actor < MAX_ACTORS, 'Cannot pack a record: more than 2^24 actors are known');
+    assert(draft.actor < MAX_ACTORS, 'Cannot pack a record: more than 2^20 actors are known');
     words[word] = (valueLength << LENGTH_BITS) | keyLength;
     words[word + 1] = (draft.actor << ACTOR_SHIFT) | shape;
     doubles[double + 1] = draft.stamp;

@@ -2,7 +2,7 @@
  * A record packed into a block of the slab:
  *
  *     word 0     lengths: key (16 bits) and value (16 bits above); 0 for what is in the large table
- *     word 1     shape (8 bits) and the actor of the dot (24 bits above)
+ *     word 1     shape (8 bits), the actor of the dot (20 bits above) and the hit counter (4 bits)
  *     double     stamp of the dot
  *     double     time of expiry                    if the shape has EXPIRES
  *     double     stamp of the expiry's dot         if the shape has EXPIRY_DOT
@@ -30,7 +30,9 @@ export const LARGE = 0x80;
 export const SHAPE_MASK = 0xff;
 export const ACTOR_SHIFT = 8;
 /** The limit of distinct actors in the records of one process. */
-export const MAX_ACTORS = 1 << 24;
+export const MAX_ACTORS = 1 << 20;
+/** The hit counter is local to a node. It is neither replicated nor persisted. */
+export const HITS_SHIFT = 28;
 
 /** Longer keys and values are stored outside the slab. */
 export const MAX_INLINE_KEY = 8 * 1024;

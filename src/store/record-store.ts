@@ -12,6 +12,7 @@ import type { ConflictJournal } from './conflict-journal.ts';
 import { type Counter, MAX_TOTALS } from './counter-crdt.ts';
 import { DroppedTables } from './dropped-tables.ts';
 import type { FieldObserver } from './field-observer.ts';
+import type { HitLog } from './hit-log.ts';
 import { KeyHasher } from './key-hasher.ts';
 import { KeyIndex } from './key-index.ts';
 import type { KeyWatcher } from './key-watcher.ts';
@@ -66,6 +67,8 @@ export class RecordStore {
   /** Not notified of dropped slots, nor of removed tombstones. */
   watcher: KeyWatcher | undefined;
   fieldObserver: FieldObserver | undefined;
+  /** Set while other replicas need to know this node's hits. */
+  hitLog: HitLog | undefined;
 
   constructor(options: StoreOptions) {
     this.#conflicts = options.conflicts;
@@ -106,14 +109,17 @@ export class RecordStore {
   flush(stamp: Stamp): void {
     if (stamp <= this.#flushedUpTo) return;
     this.#flushedUpTo = stamp;
-    const slots = this.slots.toArray();
-    const hasLater = (slot: number): boolean => this.#accounts.newestStampIn(slot) > stamp;
-    if (!slots.some(hasLater)) return this.clear();
-    for (const slot of slots) {
-      if (hasLater(slot)) this.#flushSlot(slot, stamp);
+    if (!this.hasRecordsAfter(stamp)) return this.clear();
+    for (const slot of this.slots.toArray()) {
+      if (this.#accounts.newestStampIn(slot) > stamp) this.#flushSlot(slot, stamp);
       else this.dropSlot(slot);
     }
     this.watcher?.changedAll();
+  }
+
+  /** Whether a flush up to this timestamp may leave any record. */
+  hasRecordsAfter(stamp: Stamp): boolean {
+    return this.slots.toArray().some(slot => this.#accounts.newestStampIn(slot) > stamp);
   }
 
   #flushSlot(slot: number, stamp: Stamp): void {
@@ -231,6 +237,15 @@ export class RecordStore {
     return this.#index.slots;
   }
 
+  /** The slots that have values with an expiry. */
+  get expiringSlots(): SlotSet {
+    return this.#accounts.expiringSlots;
+  }
+
+  get hasCounters(): boolean {
+    return this.#records.hasCounters;
+  }
+
   /** Records of one slot, including tombstones. */
   slotRecords(slot: number): number {
     return this.#index.countOf(slot);
@@ -334,6 +349,32 @@ export class RecordStore {
   /** A copy of the key. */
   keyOf(ref: RecordRef): Buffer {
     return this.#records.keyOf(ref);
+  }
+
+  /** The key as a view, valid until the next change of the store. */
+  keyInPlace(ref: RecordRef): Buffer {
+    return this.#records.keyView(ref);
+  }
+
+  /** The record's hit counter (`hit-counter.ts`). Reads and overwrites raise it, and eviction lowers it. */
+  hitsOf(ref: RecordRef): number {
+    return this.#records.hitsOf(ref);
+  }
+
+  setHits(ref: RecordRef, hits: number): void {
+    this.#records.setHits(ref, hits);
+  }
+
+  /** A client uses the record's value. */
+  countHit(ref: RecordRef): void {
+    this.#records.countHit(ref);
+    this.hitLog?.add(this, ref);
+  }
+
+  /** A client of another replica has used the value of a key with this hash. */
+  countRemoteHit(slot: number, hash: number): void {
+    const ref = this.#index.refAt(slot, this.#index.tableOf(slot)?.find(hash) ?? NO_CELL);
+    if (ref !== NO_RECORD && this.#records.hasValue(ref)) this.#records.countHit(ref);
   }
 
   bytesOf(ref: RecordRef): number {
@@ -650,7 +691,11 @@ export class RecordStore {
       const held = this.#index.refAt(slot, cell);
       observer?.willChange(hash, held);
       this.#accounts.remove(slot, hash, held);
+      const isUsed = value !== undefined && this.#records.hasValue(held);
+      const hits = isUsed ? this.#records.hitsOf(held) : 0;
       ref = this.#records.replace(held, key, draft);
+      if (hits > 0) this.#records.setHits(ref, hits);
+      if (isUsed && !valueInPlace) this.#records.countHit(ref);
       if (ref !== held) this.#index.setRef(slot, cell, ref);
       this.#accounts.add(slot, hash, ref);
     }

@@ -31,7 +31,7 @@ export interface Expiry {
 export const NEVER = 0;
 
 /**
- * The expiry time that marks a deleted field. Like any expiry it applies only to the version that its node has
+ * The expiry time that marks a deleted field or an evicted key. Like any expiry it applies only to the version that its node has
  * observed, so a later concurrent write survives (observed remove).
  */
 export const DELETED = -1;

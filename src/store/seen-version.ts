@@ -41,7 +41,7 @@ export function seenIn(store: RecordStore, ref: RecordRef): SeenVersion | undefi
     stamp: store.stampOf(ref),
     actor: store.actorOf(ref),
     expiryStamp: store.newestStampOf(ref),
-    absentAtMs: expiryAtMs !== NEVER ? expiryAtMs : store.isTombstone(ref) ? 0 : Number.POSITIVE_INFINITY,
+    absentAtMs: expiryAtMs > NEVER ? expiryAtMs : store.isTombstone(ref) ? 0 : Number.POSITIVE_INFINITY,
   };
 }
 

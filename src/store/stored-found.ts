@@ -22,11 +22,17 @@ export class StoredFound implements Found {
     return this.#store!.expiryAtMs(this.#ref);
   }
 
+  get hits(): number {
+    return this.#store!.hitsOf(this.#ref);
+  }
+
   writeValue(sink: ValueSink): void {
+    this.#store!.countHit(this.#ref);
     this.#store!.writeValue(this.#ref, sink);
   }
 
   valueInPlace(): Uint8Array {
+    this.#store!.countHit(this.#ref);
     return this.#store!.valueInPlace(this.#ref);
   }
 }

@@ -61,6 +61,8 @@ const KEYSPACE: ServerKeyspace = {
   usedBytes: 0,
   reservedBytes: 0,
   maxMemoryBytes: 0,
+  evictionPolicy: 'noeviction',
+  evictedKeys: 0,
   rebuildingSlots: 0,
 };
 

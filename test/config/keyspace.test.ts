@@ -62,7 +62,6 @@ describe('a keyspace', () => {
       'sloppy: a deleted key could come back with 1 replica; expected no, or at least 2 replicas',
     ],
     [{ 'read-repair': 'never' }, 'read-repair: "never" is not allowed; expected async or blocking'],
-    [{ ttl: '1h' }, 'ttl: a default expiry is not available yet; expected 0'],
     [{ replicas: 2, write: 3 }, 'write: 3 is more than the 2 replicas; expected at most 2'],
     [{ policy: 'strange' }, 'policy: "strange" is not allowed; expected eventual, quorum, mirror or strong'],
     [{ replicas: 9 }, 'replicas: 9 is not allowed; expected a whole number from 1 to 7, or all'],

@@ -73,6 +73,8 @@ describe('defaults', () => {
       'query-buffer-limit': 1_073_741_824,
       'pending-limit': 1024,
       maxmemory: 0,
+      'maxmemory-policy': 'noeviction',
+      'maxmemory-total': 0,
       'bus-queue-limit': 67_108_864,
       'bus-queue-high-water': 8_388_608,
       'bus-queue-low-water': 2_097_152,

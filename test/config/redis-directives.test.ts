@@ -152,11 +152,9 @@ describe('A redis.conf', () => {
     expect(configure(text)).toEqual(new ConfigError([problem]));
   });
 
-  it('is warned of eviction, unless a later line turns it off', () => {
-    expect(warningsOf('maxmemory-policy allkeys-lru')).toEqual([
-      'redis.conf:1: maxmemory-policy: keys are never evicted: writes are refused at maxmemory',
-    ]);
-    expect(warningsOf('maxmemory-policy allkeys-lru\nmaxmemory-policy NoEviction')).toEqual([]);
+  it('sets the eviction policy', () => {
+    expect(accept('maxmemory-policy AllKeys-LRU')).toMatchObject({ 'maxmemory-policy': 'allkeys-lru' });
+    expect(warningsOf('maxmemory-policy allkeys-lru')).toEqual([]);
   });
 });
 

@@ -35,6 +35,8 @@ export type ReadMode = 'value' | 'length' | 'key' | 'object';
  * later, in the connection's reply order: `project` writes the reply on success; otherwise it is an error.
  */
 export interface KeyAccess {
+  /** Whether the keyspace has an LFU policy, and the command may see `Found.hits`. */
+  readonly showsHits?: boolean;
   /** For `length` and `key`, `writeValue` must not be called. */
   read(key: Buffer, wanted: ReadMode, project: ReadReply): void;
   /**

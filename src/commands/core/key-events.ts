@@ -28,8 +28,7 @@ export const EVENTS_OF_CLASS = {
     'georadiusstore',
   ],
   x: ['expired'],
-  /** Nothing is evicted here. */
-  e: [],
+  e: ['evicted'],
   t: [
     'xadd',
     'xtrim',

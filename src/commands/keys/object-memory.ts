@@ -69,19 +69,20 @@ const REFCOUNT: KeyCommand = {
   run: ({ args, keys }) => keys.read(args[2]!, 'object', replyReferences),
 };
 
-/** Replies with Redis's error: no LFU policy exists here either. */
+const replyHits: ReadReply = (reply, found) => {
+  if (found === undefined) reply.nullBulk();
+  else reply.integer(found.hits ?? 0);
+};
+
+const replyNotLfu = replyUntracked(
+  'ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.',
+);
+
 const FREQ: KeyCommand = {
   ...OF_OBJECT,
   name: 'freq',
-  summary: 'Reply with an error if the key exists: access frequency is not tracked',
-  run: ({ args, keys }) =>
-    keys.read(
-      args[2]!,
-      'key',
-      replyUntracked(
-        'ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.',
-      ),
-    ),
+  summary: "Return the key's logarithmic hit counter on this node, under an LFU policy",
+  run: ({ args, keys }) => keys.read(args[2]!, 'key', keys.showsHits ? replyHits : replyNotLfu),
 };
 
 const IDLETIME: KeyCommand = {

@@ -14,7 +14,7 @@ const MAX_UNSLICED_BYTES = 16 << 20;
 const TOO_LONG = `ERR outside of strong keyspaces a payload has at most ${MAX_UNSLICED_BYTES} bytes`;
 const NOT_INTACT = 'ERR DUMP payload version or checksum are wrong';
 
-/** `IDLETIME` and `FREQ` have no effect, because there is no LRU or LFU eviction. */
+/** `IDLETIME` and `FREQ` have no effect, because hit counters are local to each replica. */
 export const RESTORE: KeyCommand = {
   name: 'restore',
   crdt: true,

@@ -21,6 +21,9 @@ export interface ServerKeyspace {
   readonly usedBytes: number;
   readonly reservedBytes: number;
   readonly maxMemoryBytes: number;
+  readonly evictionPolicy: string;
+  /** The keys evicted since this process started. */
+  readonly evictedKeys: number;
   /** Slots that this node owns but has not rebuilt yet. */
   readonly rebuildingSlots: number;
   /** Of a strong keyspace: the databases in which this node has keys. */

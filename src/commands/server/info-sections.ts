@@ -72,7 +72,8 @@ function memory(of: Server): InfoFields {
     number_of_libraries: countOf('libraries'),
     maxmemory: maxBytes,
     maxmemory_human: humanBytes(maxBytes),
-    maxmemory_policy: 'noeviction',
+    maxmemory_policy: of.settings().get('maxmemory-policy') ?? 'noeviction',
+    maxmemory_total: Number(of.settings().get('maxmemory-total') ?? 0),
     mem_fragmentation_ratio: (residentBytes / Math.max(1, usedBytes)).toFixed(2),
     mem_fragmentation_bytes: residentBytes - usedBytes,
     mem_clients_slaves: 0,
@@ -147,12 +148,11 @@ const REDIS_COUNTERS = [
   'acl_access_denied_db',
 ] as const;
 
-/** Always 0: there is no Redis-style replica sync, no eviction and no fork. */
+/** Always 0: there is no Redis-style replica sync, no eviction of clients and no fork. */
 const NEVER_COUNTED = {
   sync_full: 0,
   sync_partial_ok: 0,
   sync_partial_err: 0,
-  evicted_keys: 0,
   evicted_clients: 0,
   latest_fork_usec: 0,
   total_forks: 0,
@@ -161,7 +161,8 @@ const NEVER_COUNTED = {
 function stats(of: Server): InfoFields {
   const { channel, pattern, shard } = of.channels.counts;
   const subscribed = { pubsub_channels: channel, pubsub_patterns: pattern, pubsubshard_channels: shard };
-  const counted: InfoFields = { ...NEVER_COUNTED, ...subscribed, ...statistics(of) };
+  const evicted = of.keyspaces().reduce((sum, { evictedKeys }) => sum + evictedKeys, 0);
+  const counted: InfoFields = { ...NEVER_COUNTED, evicted_keys: evicted, ...subscribed, ...statistics(of) };
   return Object.fromEntries(REDIS_COUNTERS.filter(name => name in counted).map(name => [name, counted[name]!]));
 }
 
@@ -264,7 +265,8 @@ function stoppedKeyspaces(of: Server): string {
 
 function describe(keyspace: ServerKeyspace): string {
   const { name, policy, replicas, readNeed, writeNeed, durability, tombstones, usedBytes, rebuildingSlots } = keyspace;
-  return `name=${name},policy=${policy},n=${replicas},r=${readNeed},w=${writeNeed},durability=${durability},tombstones=${tombstones},used_bytes=${usedBytes},refilling_slots=${rebuildingSlots}`;
+  const eviction = `maxmemory=${keyspace.maxMemoryBytes},maxmemory_policy=${keyspace.evictionPolicy},evicted_keys=${keyspace.evictedKeys}`;
+  return `name=${name},policy=${policy},n=${replicas},r=${readNeed},w=${writeNeed},durability=${durability},tombstones=${tombstones},used_bytes=${usedBytes},refilling_slots=${rebuildingSlots},${eviction}`;
 }
 
 /** The node's counters with names in Redis's style. */

@@ -76,7 +76,14 @@ const SECRETS_AND_PATHS = [
   'tls-ciphersuites',
 ];
 const NUMBERS = ['maxclients', 'maxmemory', 'proto-max-bulk-len', 'timeout', 'tcp-keepalive'];
-const KEYWORDS = ['protected-mode', 'cluster-enabled', 'tls-auth-clients', 'tls-cluster', 'tls-replication'];
+const KEYWORDS = [
+  'maxmemory-policy',
+  'protected-mode',
+  'cluster-enabled',
+  'tls-auth-clients',
+  'tls-cluster',
+  'tls-replication',
+];
 
 /** The directives that have the same effect as in Redis. `include` is expanded by the reader of the files. */
 export const TRANSLATED: Readonly<Record<string, Rule>> = {
@@ -188,7 +195,6 @@ export const UNSUPPORTED: readonly Unsupported[] = [
   refused('tls-auth-clients-user', 'clients must use AUTH instead', OFF),
   refused('unixsocketgroup', "set the setgid bit of the socket's directory instead", /^$/),
   refused('rdma-port import-mode bind-source-addr socket-mark-id', 'not supported', OFF),
-  warned('maxmemory-policy', 'keys are never evicted: writes are refused at maxmemory', /^noeviction$/),
   warned('databases', `only databases 0 to ${MAX_DB} exist`, /^([1-9]|1[0-6])$/),
   warned('min-replicas-to-write min-slaves-to-write', 'a write needs a majority of the replicas instead'),
   warned('maxmemory-clients', 'clients are limited individually'),

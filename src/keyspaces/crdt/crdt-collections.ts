@@ -108,6 +108,8 @@ export function commandTimeOf(clock: Clock, stamps: HybridClock): CommandTime {
  */
 export class CrdtCollections implements FieldListener {
   readonly records: FieldRecords;
+  /** The TTL of collections that are created without one; 0 for none. */
+  defaultTtlMs = 0;
   readonly #store: RecordStore;
   readonly #conflicts: ConflictJournal;
   readonly #failed: CommandFailed;
@@ -163,7 +165,8 @@ export class CrdtCollections implements FieldListener {
     const { type } = state.visible;
     if (type === undefined) return undefined;
     const encoding = wantsEncoding ? this.#loader.encodingOf(this.cache, state) : '';
-    return new DetachedFound(state.tally!.bytes, pendingExpiryOf(state.tally!, nowMs), undefined, { type, encoding });
+    const collection = { type, encoding, hits: this.records.index.hitsOf(key) };
+    return new DetachedFound(state.tally!.bytes, pendingExpiryOf(state.tally!, nowMs), undefined, collection);
   }
 
   /**
@@ -176,6 +179,7 @@ export class CrdtCollections implements FieldListener {
   call(call: KeyCall, string: Found | undefined, time: CommandTime, self: ActorIndex, wantsEvents: boolean): Effect {
     if (call.args.length > MAX_ARGUMENTS && mayGrow(call)) return refusal(TOO_MANY_FIELDS);
     const state = this.stateOf(call.key, time.nowMs);
+    if (state.visible.type !== undefined) this.records.index!.countHit(call.key);
     const effect = this.#run(call, string, state, time.lastStamp, self, wantsEvents);
     const atMs = pendingExpiryOf(state.tally ?? NO_EXPIRY, time.nowMs);
     const isStraddling = atMs !== NEVER && wallMsOf(time.lastStamp + effect.changes.length) >= atMs;
@@ -213,6 +217,11 @@ export class CrdtCollections implements FieldListener {
     if (typeof changes === 'string') return refusal(changes);
     if (edited !== undefined && string !== undefined) changes.push({ key, mutation: { kind: 'delete' } });
     return { outcome: { status: 'replied', reply, expiryAtMs }, changes, events };
+  }
+
+  /** Call before deleting all of the key's records. */
+  uncache(key: Buffer): void {
+    this.#cache?.drop(key);
   }
 
   /** Call if the changes of a command were not all applied. */
@@ -332,7 +341,7 @@ export class CrdtCollections implements FieldListener {
     const changes = hasChanged ? this.#deletionsBefore(state, isReplaced, overwrites(call), written) : [];
     // A recreated key does not inherit its predecessor's TTL.
     if (written.length > 0 && (isReplaced || visible.type === undefined)) {
-      const { expiryAtMs } = this.cache.find(key)!;
+      const expiryAtMs = this.cache.find(key)!.expiryAtMs || (this.defaultTtlMs && nowMs + this.defaultTtlMs);
       // The expiry of `RESTORE` must come after the timestamp of its last field.
       const lastMs = wallMsOf(lastStamp + changes.length + 2 + written.length);
       const atMs = expiryAtMs === NEVER ? NEVER : Math.max(expiryAtMs, lastMs + 1);

@@ -74,6 +74,16 @@ export class FieldIndex implements CollectionRecords {
     return ref === NO_RECORD ? undefined : this.#tallyAt(ref);
   }
 
+  /** The collection's hit counter. The key must have an entry. */
+  hitsOf(key: Uint8Array): number {
+    return this.entries.hitsOf(this.#find(key));
+  }
+
+  /** A client uses the collection. The key must have an entry. */
+  countHit(key: Uint8Array): void {
+    this.entries.countHit(this.#find(key));
+  }
+
   /** Copies up to `count` names of the key's live records, starting at index `first`. */
   namesOf(key: Buffer, first: number, count: number): Buffer[] {
     const names: Buffer[] = [];
@@ -176,7 +186,10 @@ export class FieldIndex implements CollectionRecords {
     const held = this.entries.valueInPlace(ref);
     // A large set is a tree, whose root does not change.
     if (names.compare(held, TALLY_BYTES) === 0) return;
-    this.#putValue(key, Buffer.concat([held.subarray(0, TALLY_BYTES), names]), this.entries.expiryAtMs(ref));
+    const hits = this.entries.hitsOf(ref);
+    const value = Buffer.concat([held.subarray(0, TALLY_BYTES), names]);
+    // A command counts as one hit, however many names it changes.
+    this.entries.setHits(this.#putValue(key, value, this.entries.expiryAtMs(ref)), hits);
   }
 
   #putValue(key: Buffer, value: Buffer, dueAtMs: number): RecordRef {

@@ -15,6 +15,7 @@ import { keysInSlot, sizesOf } from '../crdt/all-keys.ts';
 import type { CrdtCollections } from '../crdt/crdt-collections.ts';
 import { type ConvergenceResult, describeEmpty, type KeyedDatabase, NEEDS_PEERS } from '../database.ts';
 import type { Durability } from '../durability.ts';
+import type { Eviction } from '../eviction/eviction.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import { describeVersion } from '../stored-version.ts';
 import type { Hints } from './hinted-handoff/hints.ts';
@@ -50,6 +51,10 @@ export class LeaderlessDatabase implements KeyedDatabase {
     this.#keyspace = keyspace;
     this.#engine = engine;
     this.#clock = engine.context.clock;
+  }
+
+  get eviction(): Eviction {
+    return this.#keyspace.evictor;
   }
 
   get replicaCount(): number {
@@ -90,7 +95,7 @@ export class LeaderlessDatabase implements KeyedDatabase {
     const { context, coordinator } = this.#engine;
     if (need !== 1 || !keyspace.canAcknowledgeLocally(slot) || !keyspace.hasMemoryFor(value.length)) return false;
     if (!keyspace.peersHaveMemoryFor(value.length) || keyspace.collections.has(slot, key)) return false;
-    if (context.guard.cannotTimestampReason !== undefined) return false;
+    if (context.guard.cannotTimestampReason !== undefined || this.policy.ttlMs) return false;
     const hash = keyspace.store.hashOf(key);
     coordinator.writes.setHere(keyspace, slot, hash, key, value);
     state?.recordWrite(slot, hash, context.stamps.last);
@@ -139,6 +144,7 @@ export class LeaderlessDatabase implements KeyedDatabase {
       writeNeed,
       durability: this.durability.mode,
       ...sizesOf(this.#keyspace),
+      evictedKeys: this.eviction.evictedKeys,
       rebuildingSlots: rebuild.slotsLeft,
     };
   }

@@ -15,6 +15,7 @@ import type { Engine, NextEpoch, ReplicaRepair, Sharding, TransferProgress } fro
 import { type EngineHost, refusalForOldMembers } from '../engine-host.ts';
 import type { EngineGauges, ReplicationLag } from '../engine-stats.ts';
 import type { EngineStorage, StoragePorts } from '../engine-storage.ts';
+import { RecordEvictor } from '../eviction/record-evictor.ts';
 import { StoreMaintenance } from '../store-maintenance.ts';
 import { AntiEntropy, type AntiEntropyOptions } from './anti-entropy/anti-entropy.ts';
 import { ConvergenceCheck } from './anti-entropy/convergence-check.ts';
@@ -163,7 +164,19 @@ export class LeaderlessEngine implements Engine, Sharding, ReplicaRepair {
       flushes,
     };
     this.#router = new MessageRouter(codecs, receivers, this.#futureEpoch);
+    for (const keyspace of keyspaces) keyspace.evictor = this.#makeEvictor(keyspace);
     this.databases = new Map(keyspaces.map(keyspace => [keyspace.db, new LeaderlessDatabase(keyspace, this)]));
+  }
+
+  #makeEvictor(keyspace: Keyspace): RecordEvictor {
+    return new RecordEvictor(keyspace, this.#host, {
+      peers: () => this.context.peers,
+      replicasOf: slot => keyspace.placement.writersOf(slot),
+      mayWrite: () => true,
+      isCollectionBlocked: () => this.collector.isBlocked,
+      expire: (slot, key) => this.coordinator.writes.evict(keyspace, slot, key),
+      flush: upTo => this.flushes.flushUpTo(keyspace, upTo),
+    });
   }
 
   // Client operations
@@ -320,6 +333,7 @@ export class LeaderlessEngine implements Engine, Sharding, ReplicaRepair {
     this.flushes.tick();
     for (const polls of this.#polls) polls.tick();
     for (const maintenance of this.#maintenance) maintenance.tick();
+    for (const { evictor } of this.keyspaces.values()) evictor.tick();
     for (const prematurelyExpired of this.#prematurelyExpired) prematurelyExpired.tick();
   }
 

@@ -21,11 +21,12 @@ import {
 import { keysInSlot, pageOfKeys, sizesOf } from '../crdt/all-keys.ts';
 import type { CrdtCollections, SweepStep } from '../crdt/crdt-collections.ts';
 import type { Sweep } from '../crdt/expired-collections.ts';
-import { bytesAddedBy } from '../crdt/record-changes.ts';
+import { bytesAddedBy, deletionOf } from '../crdt/record-changes.ts';
 import { type ConvergenceResult, describeEmpty, type KeyedDatabase, NEEDS_PEERS } from '../database.ts';
 import type { Durability } from '../durability.ts';
 import type { NextEpoch } from '../engine.ts';
 import { type EngineHost, refusalForOldMembers } from '../engine-host.ts';
+import { RecordEvictor } from '../eviction/record-evictor.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import { StoreMaintenance } from '../store-maintenance.ts';
 import { describeVersion } from '../stored-version.ts';
@@ -59,6 +60,7 @@ export class MirrorDatabase implements KeyedDatabase {
   readonly keyspace: MirrorKeyspace;
   readonly collections: CrdtCollections;
   readonly gossip: Gossip;
+  readonly eviction: RecordEvictor;
   readonly #host: EngineHost;
   readonly #messages: MirrorMessages;
   readonly #stability: Stability;
@@ -98,6 +100,15 @@ export class MirrorDatabase implements KeyedDatabase {
       () => host.keyspaceEvents.publisherOfExpired(policy.db, () => this.#peers),
       key => this.#sweep(key),
     );
+    this.eviction = new RecordEvictor(this.keyspace, host, {
+      peers: () => this.#peers,
+      replicasOf: () => this.#peers,
+      mayWrite: () => this.keyspace.isComplete && !this.#isLeaving && !this.gossip.needsResync,
+      isCollectionBlocked: () => this.#peers.some(({ reachable }) => !reachable),
+      expire: (slot, key) => this.keyspace.applyAll(slot, [deletionOf(key)]),
+      flush: upTo => this.keyspace.flush(upTo),
+    });
+    this.keyspace.evictor = this.eviction;
     this.#leavingWrites = new LeavingWrites(this.keyspace, this.gossip, options.requestTimeoutMs);
     this.#tokens = new WaitingTokens(this.gossip, host.clock, options.sessionTimeoutMs);
     this.#waiting = new WaitingOperations(this.keyspace, options.sessionTimeoutMs);
@@ -135,6 +146,7 @@ export class MirrorDatabase implements KeyedDatabase {
     this.#comparison.tick(this.#peers);
     this.#tombstones.tick();
     this.maintenance.tick();
+    this.eviction.tick();
     this.#advanceWaiting();
     this.#tokens.tick();
     this.#leavingWrites.tick(this.#host.clock.monotonicMs());
@@ -171,6 +183,7 @@ export class MirrorDatabase implements KeyedDatabase {
   setHere(slot: number, key: Buffer, value: Buffer, _need: number, session?: MirrorSession): boolean {
     if (
       this.#isLeaving ||
+      this.policy.ttlMs ||
       this.gossip.needsResync ||
       this.#mustWait(session) ||
       this.#declineReason() !== undefined ||
@@ -251,6 +264,7 @@ export class MirrorDatabase implements KeyedDatabase {
       writeNeed: 1,
       durability: this.durability.mode,
       ...sizesOf(this.keyspace),
+      evictedKeys: this.eviction.evictedKeys,
       rebuildingSlots: isComplete ? 0 : SLOT_COUNT,
     };
   }
@@ -322,13 +336,7 @@ export class MirrorDatabase implements KeyedDatabase {
 
   /** The error if any member lacks memory for the value: all of them must store it. */
   #outOfMemoryError(valueBytes: number): Extract<Outcome, { status: 'refused' }> | undefined {
-    const { store } = this.keyspace;
-    const { maxMemoryBytes } = this.policy;
-    if (
-      !store.hasSpace ||
-      (maxMemoryBytes > 0 && store.usedBytes + this.collections.usedBytes + valueBytes >= maxMemoryBytes)
-    )
-      return OUT_OF_MEMORY;
+    if (!this.keyspace.store.hasSpace || !this.eviction.admits(valueBytes)) return OUT_OF_MEMORY;
     if (valueBytes < this.#minFreeBytesElsewhere) return undefined;
     const full = this.#peers.filter(peer => !peer.isSelf && peer.lacksMemoryFor(this.policy.db, valueBytes));
     return full.length === 0 ? undefined : outOfMemoryOn(full.map(({ name }) => name));

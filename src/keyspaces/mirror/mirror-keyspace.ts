@@ -19,6 +19,8 @@ import { CrdtCollections, collectionTime, commandTimeOf, type Effect } from '../
 import type { RecordChange } from '../crdt/record-changes.ts';
 import type { Durability } from '../durability.ts';
 import type { EngineHost } from '../engine-host.ts';
+import { withDefaultExpiry } from '../eviction/default-ttl.ts';
+import type { RecordEvictor } from '../eviction/record-evictor.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import { hasTooManyTombstones } from '../tombstone-limit.ts';
 import { ChangeLog, type LoggedWrite } from './change-log.ts';
@@ -43,6 +45,8 @@ export class MirrorKeyspace {
   readonly log = new ChangeLog();
   /** See `MirrorLag`. */
   readonly delays = new Histogram();
+  /** `MirrorDatabase` sets it at once. */
+  evictor!: RecordEvictor;
   readonly #host: EngineHost;
   readonly #self: ActorIndex;
   readonly #found = new StoredFound();
@@ -64,6 +68,7 @@ export class MirrorKeyspace {
     this.collections = new CrdtCollections(this.store, this.conflicts, host.commandFailed, () =>
       host.allSupport('generations'),
     );
+    this.collections.defaultTtlMs = policy.ttlMs ?? 0;
   }
 
   /** Which writes this node has. */
@@ -160,9 +165,15 @@ export class MirrorKeyspace {
     const resolved = resolveExpiry(mutation, found);
     // DEL also deletes fields that have expired here but may be live on another node.
     if (this.collections.has(slot, key) && (applied || mutation.kind === 'delete'))
-      this.applyAll(slot, this.collections.changesFor(key, resolved, found, this.#collectionTime));
-    else if (applied) this.#apply(slot, key, resolved);
+      this.#applyWrite(slot, this.collections.changesFor(key, resolved, found, this.#collectionTime), resolved, before);
+    else if (applied) this.#applyWrite(slot, [{ key, mutation: resolved }], resolved, before);
     return { status: 'written', applied, before };
+  }
+
+  #applyWrite(slot: number, changes: readonly RecordChange[], written: Mutation, before: Found | undefined): void {
+    const { ttlMs } = this.policy;
+    if (!ttlMs) return this.applyAll(slot, changes);
+    this.applyAll(slot, withDefaultExpiry(changes, written, before, Math.floor(this.#host.clock.wallMs()) + ttlMs));
   }
 
   /** Runs a command on a hash, set or sorted set, without applying its changes. */
@@ -193,10 +204,10 @@ export class MirrorKeyspace {
     this.#logOwnWrite(stamp, slot, hash);
   }
 
-  /** Deletes all keys. */
-  flush(): void {
+  /** Deletes all keys, or for eviction those up to a timestamp in the past. */
+  flush(upTo?: Stamp): void {
     const stamp = this.#nextStamp();
-    this.#summary.flush(stamp);
+    this.#summary.flush(upTo ?? stamp);
     this.#summary.raise(this.#self, stamp);
     this.#flushStore();
     this.#persistSummary();
@@ -303,7 +314,7 @@ export class MirrorKeyspace {
     const { flushedUpTo } = this.#summary;
     if (flushedUpTo <= this.store.flushedUpTo) return;
     this.#host.stamps.observe(flushedUpTo);
-    this.store.flush(flushedUpTo);
+    this.evictor.applyFlush(flushedUpTo);
     this.conflicts.dropUpTo(flushedUpTo);
   }
 

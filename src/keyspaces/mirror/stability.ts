@@ -8,6 +8,8 @@ import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import { SummaryVector } from './summary-vector.ts';
 
 const INTERVAL_MS = 5_000;
+/** The interval while a cache needs the memory of its tombstones. */
+const URGENT_INTERVAL_MS = 500;
 /** The timeout of a survey. */
 const TIMEOUT_MS = 4_000;
 /**
@@ -86,7 +88,7 @@ export class Stability {
     this.#polls.tick();
     this.#raiseBase();
     if (nowMs < this.#nextMs || this.#polls.size > 0) return;
-    this.#nextMs = nowMs + INTERVAL_MS;
+    this.#nextMs = nowMs + (this.#keyspace.evictor.needsCollection ? URGENT_INTERVAL_MS : INTERVAL_MS);
     if (this.#isNeeded && this.#isFirst) this.#begin();
   }
 

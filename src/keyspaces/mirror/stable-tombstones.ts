@@ -8,6 +8,8 @@ import type { MirrorKeyspace } from './mirror-keyspace.ts';
  */
 const INTERVAL_MS = 5_000;
 const RECORDS_PER_TICK = 2_000;
+/** While a cache needs the memory. */
+const URGENT_RECORDS_PER_TICK = 16_000;
 
 /**
  * Garbage-collects tombstones that all members have. A record from before the deletion is still ignored afterwards,
@@ -41,7 +43,8 @@ export class StableTombstones {
     }
     // Each removal needs a disk write.
     if (durability.refusal !== undefined) return;
-    for (let left = RECORDS_PER_TICK; left > 0 && this.#slot >= 0; ) left -= this.#removeSome(left);
+    const budget = this.#keyspace.evictor.needsCollection ? URGENT_RECORDS_PER_TICK : RECORDS_PER_TICK;
+    for (let left = budget; left > 0 && this.#slot >= 0; ) left -= this.#removeSome(left);
   }
 
   /** @returns the number of records examined, at least 1. */

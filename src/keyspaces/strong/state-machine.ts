@@ -35,6 +35,7 @@ import { REMOVE_EXPIRED_FIELDS, removeExpiredFields } from './remove-expired-fie
 import { Replica } from './replica.ts';
 import type { Batch } from './requests/batch.ts';
 import { CallerPermissions } from './requests/caller-permissions.ts';
+import { EVICT, evict } from './requests/evict-command.ts';
 import { COUNT_ALL, REMOVE_EXPIRED } from './requests/internal-request.ts';
 import { LIST_KEYS, listKeys } from './requests/key-listing.ts';
 
@@ -50,6 +51,10 @@ export interface StateMachinePorts
   readonly firstDb: number;
   /** Wakes blocked clients. */
   listenerOf?(dataset: Dataset): ChangeListener;
+  /** An entry has evicted a key. */
+  evicted?(): void;
+  /** For `OBJECT FREQ`. */
+  readonly isLfu?: () => boolean;
   /** For `ACL LOG`. */
   refused?(refusal: AclLogEvent): void;
   /** For `MONITOR`: a script calls a command. */
@@ -134,6 +139,7 @@ export class StateMachine {
     this.replica = replica;
     this.databases = databases;
     this.#shared = shared;
+    if (ports.isLfu !== undefined) shared.isLfu = ports.isLfu;
     this.#executor = executor;
     this.#selection = selection;
     this.#ports = ports;
@@ -402,6 +408,7 @@ export class StateMachine {
     const { protocol, isRead, isOutOfMemory, commands, watched, caller, selection } = request;
     this.#selection.begin(selection?.dbIndex ?? 0, selection?.count ?? 1, isRead);
     this.#permissions.begin(caller);
+    this.#shared.defaultTtlMs = request.ttlMs ?? 0;
     this.#reply.protocol = protocol;
     this.#isReplying = mode.isReplying;
     const events =
@@ -459,6 +466,7 @@ export class StateMachine {
     if (name === 'watch') this.#replyVersions(args);
     else if (name === REMOVE_EXPIRED) this.#removeExpired(args);
     else if (name === REMOVE_EXPIRED_FIELDS) yield* removeExpiredFields(this.#executor, args.slice(1));
+    else if (name === EVICT) this.#evict(args);
     else if (name === COUNT_ALL) this.#executor.reply.integer(this.databases.keyCount);
     else if (name === HAS_ELEMENTS) replyHasElements(this.#executor, args.slice(1));
     else if (name === RESOLVE) replyingErrors(this.#executor.reply, () => replyResolved(this.#executor, args.slice(1)));
@@ -475,6 +483,16 @@ export class StateMachine {
   #removeExpired([, ...keys]: readonly Buffer[]): void {
     for (const key of keys) this.#executor.dataset.removeExpired(key);
     this.#executor.reply.ok();
+  }
+
+  #evict(args: readonly Buffer[]): void {
+    const { dataset, reply } = this.#executor;
+    const { evicted, events, firstDb } = this.#ports;
+    evict(dataset, args, key => {
+      evicted?.();
+      if (this.#isReplying) events?.publish(firstDb + dataset.dbIndex, key, 'evicted');
+    });
+    reply.ok();
   }
 
   /** For `WATCH`. The session keeps the versions. */

@@ -11,6 +11,7 @@ import {
   NEWEST_VERSION,
 } from '../../data/command-version.ts';
 import { lastDbOf } from '../../lib/database-range.ts';
+import { isLfu } from '../../lib/eviction-policy.ts';
 import { allMembers, BOOTSTRAP_EPOCH, type Topology } from '../../membership/topology.ts';
 import type { Peer } from '../../placement/peer.ts';
 import type { NodeName } from '../../ports/outbox.ts';
@@ -32,6 +33,7 @@ import type { KeyspacePolicy } from '../policy.ts';
 import { BlockedClients } from './blocking/blocked-clients.ts';
 import { Redelivery } from './blocking/redelivery.ts';
 import { WaitQueue } from './blocking/wait-queue.ts';
+import { Evictor } from './group/evictor.ts';
 import { Expiry } from './group/expiry.ts';
 import { Group, type GroupPorts, MAX_REQUEST_BYTES, processOf, TICK_MS } from './group/group.ts';
 import { GroupLogger } from './group/group-logger.ts';
@@ -77,6 +79,7 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
   readonly policy: KeyspacePolicy;
   readonly durability: Durability;
   readonly group: Group;
+  readonly eviction: Evictor;
   readonly #host: EngineHost;
   readonly #replicas: number;
   readonly #queue: CommandQueue;
@@ -137,11 +140,12 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
       submit: request => this.submit(request),
       submitInternal: request => this.#queue.submit(request),
     });
+    const limitBytes = (): number => this.eviction.limitBytes;
     const groupPorts: GroupPorts = {
       clock,
       random,
       get limitBytes() {
-        return policy.maxMemoryBytes;
+        return limitBytes();
       },
       makeMachine: () =>
         new StateMachine(actors, hashKey, {
@@ -150,6 +154,8 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
           publish: (space, channel, payload) => host.publish(space, channel, payload),
           firstDb: policy.db,
           listenerOf: dataset => this.#waits.listenerOf(dataset),
+          evicted: () => this.eviction.evictedKeys++,
+          isLfu: () => isLfu(policy.evictionPolicy),
           commandFailed: host.commandFailed,
           refused: refusal => host.refused(refusal),
           called: (db, command, args) => host.calledByScript(db, command, args),
@@ -161,7 +167,10 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
             publish: (db, key, event) => host.keyspaceEvents.publish(db, key, event),
           },
         }),
-      applied: () => this.#waits.serve(),
+      applied: () => {
+        this.#waits.serve();
+        this.eviction.check();
+      },
       failed: ({ index, args, error }) =>
         host.log.error(ENTRY_FAILED, { db: policy.db, index, ...describeFailure(TABLE, args, error) }),
       later: action => host.later(action),
@@ -171,6 +180,9 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
     };
     this.group = new Group(host.actor, groupPorts, logLimits);
     this.#expiry = new Expiry(this.group);
+    this.eviction = new Evictor(this.group, policy, host, () =>
+      this.#leader === undefined ? undefined : host.peerOf(this.#leader),
+    );
     this.#redelivery = new Redelivery(this.group, clock);
     this.#replicas = policy.replicas === 'all' ? Number.POSITIVE_INFINITY : policy.replicas;
     this.#voters = new Voters(
@@ -322,6 +334,7 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
     }
     this.#watchNewKeys();
     this.#expiry.tick();
+    this.eviction.check();
     this.#redelivery.tick();
     if (this.#servesAsLeader) this.#waits.tick();
     else this.#waits.clear();
@@ -389,7 +402,9 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
     return allMembers(this.#topology).flatMap(({ name }) => (this.#isReachable(name) ? [] : name));
   }
 
-  submit(request: OrderedRequest): void {
+  submit(given: OrderedRequest): void {
+    const { ttlMs } = this.policy;
+    const request = ttlMs && !given.isRead ? { ...given, ttlMs } : given;
     const version = this.group.commandVersion;
     const mayNeedMore =
       version < NEWEST_VERSION &&
@@ -441,7 +456,7 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
   #checkMemory(bytes: number): string | undefined {
     const { maxMemoryBytes, db } = this.policy;
     if (this.group.isVoter && maxMemoryBytes > 0 && this.group.machine.databases.usedBytes + bytes > maxMemoryBytes)
-      return OUT_OF_MEMORY.error;
+      if (bytes > maxMemoryBytes || !this.eviction.canEvict) return OUT_OF_MEMORY.error;
     if (bytes < this.#leastFreeBytes) return undefined;
     const full = this.replicasOf().filter(peer => peer.lacksMemoryFor(db, bytes));
     return full.length === 0 ? undefined : outOfMemoryOn(full.map(({ name }) => name)).error;
@@ -535,6 +550,7 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
       keys: databases.keyCount,
       expiring: databases.sum(({ store }) => store.expiringCount),
       usedBytes: databases.usedBytes,
+      evictedKeys: this.eviction.evictedKeys,
       reservedBytes: databases.sum(({ reservedBytes }) => reservedBytes),
       databases: databases.filled.map(({ dbIndex, store }) => ({
         db: this.policy.db + dbIndex,

@@ -43,8 +43,23 @@ export const KEYSPACE_METRICS: readonly Metric[] = [
     type: 'gauge',
     name: 'keyspace_limit_bytes',
     labels: ['keyspace'],
-    help: 'The maxmemory of the keyspace; 0 for none.',
+    help: 'The memory limit of the keyspace; 0 for none.',
     read: eachKeyspace('maxMemoryBytes'),
+  },
+  {
+    type: 'gauge',
+    name: 'keyspace_evicts',
+    labels: ['keyspace'],
+    help: '1 if the keyspace has an allkeys-* policy, and so is expected to be full.',
+    read: ({ keyspaces }) =>
+      keyspaces.map(({ name, evictionPolicy }) => [Number(evictionPolicy.startsWith('allkeys')), name]),
+  },
+  {
+    type: 'counter',
+    name: 'evicted_keys_total',
+    labels: ['keyspace'],
+    help: 'Keys evicted to stay within the memory limit.',
+    read: eachKeyspace('evictedKeys'),
   },
   {
     type: 'gauge',
@@ -74,7 +89,7 @@ export const KEYSPACE_METRICS: readonly Metric[] = [
 ];
 
 function eachKeyspace(
-  field: 'keys' | 'expiring' | 'tombstones' | 'usedBytes' | 'maxMemoryBytes' | 'rebuildingSlots',
+  field: 'keys' | 'expiring' | 'tombstones' | 'usedBytes' | 'maxMemoryBytes' | 'rebuildingSlots' | 'evictedKeys',
 ): (from: Scrape) => readonly Sample<number>[] {
   return ({ keyspaces }) => keyspaces.map(keyspace => [keyspace[field], keyspace.name]);
 }

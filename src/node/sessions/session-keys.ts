@@ -12,6 +12,7 @@ import type {
 import { MAX_KEYS_OF_COMMAND, TOO_MANY_KEYS } from '../../keyspaces/crdt/limits.ts';
 import { type KeyedDatabase, NEEDS_PEERS } from '../../keyspaces/database.ts';
 import type { SessionState } from '../../keyspaces/session-state.ts';
+import { isLfu } from '../../lib/eviction-policy.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import { keyName } from '../../lib/key-name.ts';
 import { slotOf } from '../../lib/slots.ts';
@@ -90,6 +91,10 @@ export class SessionKeys implements CrdtKeys {
     this.#counters = counters;
     this.#maxReplyBytes = maxReplyBytes;
     this.#onProgress = onProgress;
+  }
+
+  get showsHits(): boolean {
+    return isLfu(this.#connection.keyed!.policy.evictionPolicy);
   }
 
   /** Whether `mustWait` can be true for any key. */

@@ -136,6 +136,11 @@ export class PageTable {
     this.memory.free(page);
   }
 
+  /** Whether `usedBytes` includes trees that are waiting for `freeReleased`. */
+  get hasReleased(): boolean {
+    return this.#released.length > 0;
+  }
+
   /** Queues a tree for `freeReleased`. */
   release(root: PageNumber): void {
     this.#released.push(root);

@@ -17,7 +17,8 @@ import { NO_RECORD } from '../../../store/record-store.ts';
 import type { BatchMessages } from '../../../wire/batch-messages.ts';
 import { collectionTime, commandTimeOf } from '../../crdt/crdt-collections.ts';
 import { forwardedFieldsMs } from '../../crdt/limits.ts';
-import { deletionOf } from '../../crdt/record-changes.ts';
+import { deletionOf, type RecordChange } from '../../crdt/record-changes.ts';
+import { withDefaultExpiry } from '../../eviction/default-ttl.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import { SloppyQuorum } from '../hinted-handoff/sloppy-quorum.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
@@ -146,13 +147,40 @@ export class Coordinator {
   ): void {
     const { slot, key, need } = operation;
     const { collections } = keyspace;
-    if (!collections.has(slot, key)) return this.writes.write(keyspace, slot, key, mutation, need, outcome, sink);
+    if (!collections.has(slot, key)) return this.#writeString(keyspace, operation, mutation, before, outcome, sink);
     const { clock, stamps } = this.#context;
     const changes = collections.changesFor(key, mutation, before, collectionTime(clock, stamps));
     const repeated = mustRepeatDeletions(keyspace, operation)
       ? collections.records.deletedOf(key).map(fieldKey => deletionOf(fieldKey))
       : [];
-    this.writes.writeAll(keyspace, slot, [...repeated, ...changes], need, outcome, sink);
+    const all = this.#withDefaultExpiry(keyspace, [...repeated, ...changes], mutation, before);
+    this.writes.writeAll(keyspace, slot, all, need, outcome, sink);
+  }
+
+  /** Like `#write`, for a key without fields. */
+  #writeString(
+    keyspace: Keyspace,
+    { slot, key, need }: WriteOperation,
+    mutation: Mutation,
+    before: Found | undefined,
+    outcome: Outcome,
+    sink: OutcomeSink,
+  ): void {
+    if (!keyspace.policy.ttlMs) return this.writes.write(keyspace, slot, key, mutation, need, outcome, sink);
+    const changes = this.#withDefaultExpiry(keyspace, [{ key, mutation }], mutation, before);
+    if (changes.length === 1) this.writes.write(keyspace, slot, key, changes[0]!.mutation, need, outcome, sink);
+    else this.writes.writeAll(keyspace, slot, changes, need, outcome, sink);
+  }
+
+  #withDefaultExpiry(
+    { policy: { ttlMs } }: Keyspace,
+    changes: readonly RecordChange[],
+    written: Mutation,
+    before: Found | undefined,
+  ): readonly RecordChange[] {
+    return ttlMs
+      ? withDefaultExpiry(changes, written, before, Math.floor(this.#context.clock.wallMs()) + ttlMs)
+      : changes;
   }
 
   /** Advances the HLC, so that a write supersedes everything that its client has seen (invariant 2). */
@@ -183,9 +211,16 @@ export class Coordinator {
     if (operation.kind !== 'write' || !needsNoReplica(operation)) {
       return sink.complete({ status: 'unavailable', reason: 'no replica is reachable to look at the key' });
     }
-    const { slot, key, mutation, need } = operation;
+    const { slot, key, mutation } = operation;
     const applied = mutation.kind !== 'delete' || this.reads.liveHere(keyspace, slot, key) !== undefined;
-    this.writes.write(keyspace, slot, key, mutation, need, { status: 'written', applied, before: undefined }, sink);
+    this.#writeString(
+      keyspace,
+      operation,
+      mutation,
+      undefined,
+      { status: 'written', applied, before: undefined },
+      sink,
+    );
   }
 
   ringChanged(): void {

@@ -20,7 +20,7 @@ import { NEVER, type StoredRecord } from '../../../store/record.ts';
 import { isVersion, stampOf, storedVersionOf } from '../../../store/versions.ts';
 import type { Replicated } from '../../../wire/replica-messages.ts';
 import { fieldsMs } from '../../crdt/limits.ts';
-import { bytesAddedBy, type RecordChange } from '../../crdt/record-changes.ts';
+import { bytesAddedBy, deletionOf, type RecordChange } from '../../crdt/record-changes.ts';
 import { firstOperationId } from '../../operation-id.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import { type SloppyQuorum, unacknowledged } from '../hinted-handoff/sloppy-quorum.ts';
@@ -254,6 +254,12 @@ export class WriteCoordinator {
     const vector = store.vectorOf(ref);
     const counter = store.counterOf(ref);
     this.#replicate(keyspace, slot, key, { dot, value, vector, expiry: undefined, counter }, 0, 0);
+  }
+
+  /** Evicts a live record. Like a write at W = 1 it is not acknowledged: hints and anti-entropy repair a loss. */
+  evict(keyspace: Keyspace, slot: number, key: Uint8Array): void {
+    const record = this.#storeLocally(keyspace, slot, keyspace.store.hashOf(key), key, deletionOf(key).mutation);
+    this.#replicate(keyspace, slot, key, record, 0, 0);
   }
 
   onReplicated(from: Peer, message: Replicated): void {

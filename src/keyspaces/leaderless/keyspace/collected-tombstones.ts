@@ -12,6 +12,8 @@ export class CollectedTombstones {
   readonly #limit: number;
   /** By slot and hash in one number. Keys with the same hash replace each other, which costs one more collection. */
   readonly #versions = new Map<number, KnownVersion>();
+  /** Kept between calls: a new iterator would first have to skip all the deleted entries. */
+  #oldest: MapIterator<number> | undefined;
 
   constructor(limit: number) {
     this.#limit = limit;
@@ -26,10 +28,8 @@ export class CollectedTombstones {
     this.#versions.delete(id);
     this.#versions.set(id, version);
     if (this.#versions.size <= this.#limit) return;
-    for (const oldest of this.#versions.keys()) {
-      this.#versions.delete(oldest);
-      return;
-    }
+    this.#oldest ??= this.#versions.keys();
+    this.#versions.delete(this.#oldest.next().value!);
   }
 
   has(slot: number, hash: number, version: KnownVersion): boolean {

@@ -14,6 +14,7 @@ import { SlotSet } from '../../../store/slot-set.ts';
 import { CrdtCollections } from '../../crdt/crdt-collections.ts';
 import { type Durability, IN_MEMORY } from '../../durability.ts';
 import type { Completeness } from '../../engine-storage.ts';
+import type { RecordEvictor } from '../../eviction/record-evictor.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
 import { hasTooManyTombstones } from '../../tombstone-limit.ts';
 import { CollectedTombstones } from './collected-tombstones.ts';
@@ -83,6 +84,8 @@ export class Keyspace {
   readonly lastFlush = new LastFlush();
   /** Decides which of this node's responses wait for its disk. */
   readonly durability: Durability;
+  /** The engine sets it at once. */
+  evictor!: RecordEvictor;
   #placement: Placement;
   /** How complete the data of the rebuilding slots was; undefined if more than the tail was missing. */
   #found: Completeness | undefined;
@@ -105,6 +108,7 @@ export class Keyspace {
     this.policy = policy;
     this.store = store;
     this.collections = new CrdtCollections(store, conflicts, commandFailed, mayOpenGeneration);
+    this.collections.defaultTtlMs = policy.ttlMs ?? 0;
     this.#placement = placement;
     this.#beginPendingSlots();
   }
@@ -164,7 +168,7 @@ export class Keyspace {
     if (flush.stamp <= this.store.flushedUpTo) return false;
     this.lastFlush.set(flush);
     this.#flushJournal?.(flush);
-    this.store.flush(flush.stamp);
+    this.evictor.applyFlush(flush.stamp);
     this.#fallbackStore?.flush(flush.stamp);
     this.conflicts.dropUpTo(flush.stamp);
     return true;
@@ -251,13 +255,9 @@ export class Keyspace {
     );
   }
 
-  /** Whether more values, of this total length, fit into the policy's memory limit and the store. */
+  /** Whether more values, of this total length, fit into the store and the memory limit, if necessary by eviction. */
   hasMemoryFor(valueBytes: number): boolean {
-    const { maxMemoryBytes } = this.policy;
-    const { store, collections } = this;
-    return (
-      store.hasSpace && (maxMemoryBytes === 0 || store.usedBytes + collections.usedBytes + valueBytes < maxMemoryBytes)
-    );
+    return this.store.hasSpace && this.evictor.admits(valueBytes);
   }
 
   /** Whether a value fits into the memory limit of every other member, as far as they have reported. */

@@ -17,6 +17,8 @@ const BATCH_ENTRIES = 1000;
 const MAX_BATCHES_IN_FLIGHT = 8;
 /** Records examined in one tick. */
 const RECORDS_PER_TICK = 2000;
+/** While a cache needs the memory, rounds follow each other at once, and a tick examines this many times as much. */
+const URGENT_STEPS = 8;
 /** The timeout of a batch: longer than its barrier and the one before it may take together. */
 const TIMEOUT_MS = 10_000;
 const RESEND_MS = 1_000;
@@ -78,8 +80,16 @@ export class TombstoneCollector {
   tick(): void {
     const nowMs = this.#context.clock.monotonicMs();
     this.#polls.tick();
-    if (this.#scan.isDone && nowMs >= this.#dueMs) this.#beginRound(nowMs);
-    if (!this.#scan.isDone && this.#polls.size < MAX_BATCHES_IN_FLIGHT) this.#gather(nowMs);
+    const isUrgent = [...this.#context.keyspaces.values()].some(({ evictor }) => evictor.needsCollection);
+    if (this.#scan.isDone && (nowMs >= this.#dueMs || (isUrgent && this.#polls.size === 0))) this.#beginRound(nowMs);
+    for (let steps = isUrgent ? URGENT_STEPS : 1; steps > 0; steps--)
+      if (!this.#scan.isDone && this.#polls.size < MAX_BATCHES_IN_FLIGHT) this.#gather(nowMs);
+  }
+
+  /** Whether no round can begin, because a member is down or the ring is changing. */
+  get isBlocked(): boolean {
+    const { peers, isSettled } = this.#context;
+    return !isSettled || !peers.every(peer => peer.isSelf || (peer.linked && peer.alive));
   }
 
   onReply(from: Peer, reply: CollectReply): void {
@@ -97,11 +107,9 @@ export class TombstoneCollector {
     this.#polls.abort('a link has broken', replicas => replicas.includes(peer));
   }
 
-  /** No round begins while a member is down or the ring is changing. */
   #beginRound(nowMs: number): void {
     this.#dueMs = nowMs + this.#options.intervalMs;
-    const { peers, isSettled } = this.#context;
-    if (!isSettled || !peers.every(peer => peer.isSelf || (peer.linked && peer.alive))) return;
+    if (this.isBlocked) return;
     this.#scan.begin();
     this.#localReplica.findUnownedRecords();
   }

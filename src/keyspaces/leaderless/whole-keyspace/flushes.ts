@@ -1,3 +1,4 @@
+import type { Stamp } from '../../../clock/hybrid-clock.ts';
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { SLOT_COUNT } from '../../../lib/slots.ts';
 import type { Peer } from '../../../placement/peer.ts';
@@ -69,6 +70,11 @@ export class Flushes {
       done: replies => this.#begin(keyspace, replies.values(), sink),
       fail,
     });
+  }
+
+  /** For eviction: flushes the records up to a timestamp in the past, without waiting for any member. */
+  flushUpTo(keyspace: Keyspace, stamp: Stamp): void {
+    if (keyspace.flush({ actor: this.#context.self, stamp })) this.#spread(keyspace);
   }
 
   onRequest(from: Peer, { id, epoch, db }: LatestStampRequest): void {

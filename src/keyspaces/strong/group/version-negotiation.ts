@@ -2,6 +2,7 @@ import { knownCommand, TABLE } from '../../../data/command-lookup.ts';
 import {
   type CommandVersion,
   DATABASES_VERSION,
+  EVICTION_VERSION,
   FIRST_VERSION,
   higherVersion,
   NEWEST_VERSION,
@@ -41,6 +42,11 @@ export class VersionNegotiation {
     return this.#ofMembers() > this.known;
   }
 
+  /** Whether all members support this version now, although no entry may have it yet. */
+  canReach(version: CommandVersion): boolean {
+    return this.#ofMembers() >= version;
+  }
+
   /** Records that all members support this version: an entry of it is committed, or the leader says so. */
   learn(version: CommandVersion): void {
     this.#known = higherVersion(this.#known, version);
@@ -78,8 +84,12 @@ const NEW_ACL_RULE =
   /[ (][+-](?:hp?(?:expire(?:at|time)?|ttl)|hpersist|h[gs]etex|hgetdel|move|swapdb|waitaof|module|memory\|stats|cluster\|myshardid)\b/;
 
 /** Whether a log entry of this version can carry the request. */
-export function fitsVersion(version: CommandVersion, { commands, caller, selection, watched }: Request): boolean {
+export function fitsVersion(
+  version: CommandVersion,
+  { commands, caller, selection, watched, ttlMs }: Request,
+): boolean {
   if (version === NEWEST_VERSION) return true;
+  if (ttlMs !== undefined && version < EVICTION_VERSION) return false;
   if (version < DATABASES_VERSION && [selection, ...(watched ?? [])].some(each => each?.dbIndex)) return false;
   if (caller !== undefined && (version === FIRST_VERSION || NEW_ACL_RULE.test(caller.permissions))) return false;
   if (caller?.permissions.split(/[ ()]/).some(rule => namesNewerCommand(version, rule))) return false;

@@ -1,0 +1,41 @@
+import type { Stamp } from '../../clock/hybrid-clock.ts';
+import { clientKeyOf } from '../../lib/field-key.ts';
+import { keyName } from '../../lib/key-name.ts';
+import { SLOT_COUNT } from '../../lib/slots.ts';
+import { afterFlush } from '../../store/record.ts';
+import type { RecordRef, RecordStore } from '../../store/record-store.ts';
+
+const SAMPLED_RECORDS = 1_024;
+/** Coprime to the number of slots, so that the sample visits each at most once and is spread evenly. */
+const SLOT_STRIDE = 6_257;
+
+/** Estimates the timestamp up to which the store's records take this share of its memory. The store must have some. */
+export function stampOfOldest(store: RecordStore, share: number): Stamp {
+  const sample: { readonly stamp: Stamp; readonly bytes: number }[] = [];
+  const perSlot = Math.max(8, Math.ceil(SAMPLED_RECORDS / store.slots.toArray().length));
+  const add = (ref: RecordRef): void => void sample.push({ stamp: store.stampOf(ref), bytes: store.bytesOf(ref) });
+  for (let i = 0; i < SLOT_COUNT && sample.length < SAMPLED_RECORDS; i++)
+    store.scan((i * SLOT_STRIDE) % SLOT_COUNT, 0, perSlot, add);
+  let left = share * sample.reduce((sum, { bytes }) => sum + bytes, 0);
+  for (const { stamp, bytes } of sample.sort((a, b) => a.stamp - b.stamp)) {
+    left -= bytes;
+    if (left <= 0) return stamp;
+  }
+  return sample.at(-1)!.stamp;
+}
+
+/** The clients' keys that lose a value, a field or an increment in a flush. @param wantsStrings false omits plain strings. */
+export function keysCutBy(store: RecordStore, upTo: Stamp, wantsStrings: boolean): readonly Buffer[] {
+  const keys = new Map<string, Buffer>();
+  const visit = (ref: RecordRef): void => {
+    if (store.isTombstone(ref)) return;
+    if (store.counterOf(ref) !== undefined) {
+      const record = store.read(ref);
+      if (afterFlush(store.actors, record, upTo) === record) return;
+    } else if (store.stampOf(ref) > upTo || !(wantsStrings || store.isField(ref))) return;
+    const key = clientKeyOf(store.keyOf(ref));
+    keys.set(keyName(key), key);
+  };
+  for (const slot of store.slots.toArray()) store.scan(slot, 0, Number.POSITIVE_INFINITY, visit);
+  return [...keys.values()];
+}

@@ -1,0 +1,151 @@
+import { type EvictionPolicy, isLfu, isVolatile, usesHits } from '../../lib/eviction-policy.ts';
+import { SLOT_COUNT } from '../../lib/slots.ts';
+import { EXACT_HITS } from '../../store/hit-counter.ts';
+import type { RecordRef, RecordStore } from '../../store/record-store.ts';
+
+/** A store whose records are keys that may be evicted. */
+export interface VictimSource {
+  readonly store: RecordStore;
+  /** Undefined if the record must not be evicted. */
+  candidateAt(slot: number, ref: RecordRef): Candidate | undefined;
+}
+
+export interface Candidate {
+  /** Orders the last writes of all sources' keys. */
+  readonly stamp: number;
+  /** Undefined for a key without an expiry. */
+  readonly expiryAtMs: number | undefined;
+  /** The estimated memory that evicting it frees. */
+  readonly bytes: number;
+}
+
+export interface Victim<Source> {
+  readonly source: Source;
+  readonly slot: number;
+  readonly key: Buffer;
+  /** As in `Candidate`. */
+  readonly bytes: number;
+}
+
+/** How much to evict: `neededBytes`, and then up to `wantedBytes` while there are fewer than `maxVictims`. */
+export interface Demand {
+  readonly neededBytes: number;
+  readonly wantedBytes: number;
+  readonly maxVictims: number;
+}
+
+const SAMPLE_SIZE = 64;
+const RECORDS_PER_SCAN = 16;
+/** A search gives up after this many records, plus some for each victim. The next one continues there. */
+const BASE_VISITS = 20_000;
+const VISITS_PER_VICTIM = 32;
+
+/**
+ * Chooses the keys to evict, by CLOCK with counters (A. J. Smith, "Sequentiality and prefetching in database systems",
+ * 1978). The hand cycles through the keys in slot and hash order, so no queue is needed.
+ *
+ * | Policy | The hand evicts a key if |
+ * | --- | --- |
+ * | `*-lfu` | its hit counter is 0, and otherwise decrements it. It spares the most recently written eighth of the keys |
+ * | `*-lru` | likewise, but counts at most three hits, so a key that is no longer read is gone within four rounds |
+ * | `*-random` | it reaches it |
+ * | `volatile-ttl` | it is among the eighth of the keys that expire first |
+ *
+ * Both eighths are estimated from the last keys that the hand has passed.
+ */
+export class ClockHand {
+  #slot: number;
+  #sourceIndex = 0;
+  #hash = 0;
+  #policy: EvictionPolicy = 'noeviction';
+  /** Timestamps, or expiry times for `volatile-ttl`. */
+  readonly #sample = new Float64Array(SAMPLE_SIZE);
+  #sampled = 0;
+  /** Keys that rank above it are spared. */
+  #threshold = Number.NEGATIVE_INFINITY;
+
+  /** @param slot where to start. Replicas that evict concurrently should not start together. */
+  constructor(slot = 0) {
+    this.#slot = slot;
+  }
+
+  /** Returns distinct keys, fewer than demanded if they are hard to find. Changes nothing but hit counters. */
+  choose<Source extends VictimSource>(
+    sources: readonly Source[],
+    policy: EvictionPolicy,
+    { neededBytes, wantedBytes, maxVictims }: Demand,
+  ): readonly Victim<Source>[] {
+    this.#adopt(policy);
+    const onlyExpiring = isVolatile(policy);
+    const victims: Victim<Source>[] = [];
+    const chosen = sources.map(() => new Set<RecordRef>());
+    let [bytes, visits, laps] = [0, 0, 0];
+    /** The lap in which the hand last passed a candidate that it had not chosen yet. */
+    let fruitfulLap = 0;
+    const isDone = (): boolean => bytes >= neededBytes && (bytes >= wantedBytes || victims.length >= maxVictims);
+    const visit = (ref: RecordRef): void => {
+      visits++;
+      const source = sources[this.#sourceIndex]!;
+      const candidate = source.candidateAt(this.#slot, ref);
+      if (candidate === undefined || (onlyExpiring && candidate.expiryAtMs === undefined)) return;
+      if (chosen[this.#sourceIndex]!.has(ref)) return;
+      fruitfulLap = laps;
+      if (!this.#isVictim(source.store, ref, candidate)) return;
+      chosen[this.#sourceIndex]!.add(ref);
+      victims.push({ source, slot: this.#slot, key: source.store.keyOf(ref), bytes: candidate.bytes });
+      bytes += candidate.bytes;
+    };
+    while (!isDone() && laps < fruitfulLap + 2 && visits < BASE_VISITS + VISITS_PER_VICTIM * victims.length) {
+      const store = sources[this.#sourceIndex]?.store;
+      if (store === undefined) laps += this.#nextSlot(sources, onlyExpiring);
+      else {
+        // Near the end the hand moves one key at a time, so that it evicts no more than it must.
+        const isFarFromDone = bytes > 0 && bytes + (RECORDS_PER_SCAN * bytes) / victims.length < wantedBytes;
+        const next = store.scan(this.#slot, this.#hash, isFarFromDone ? RECORDS_PER_SCAN : 1, visit);
+        this.#hash = Math.max(0, next);
+        if (next < 0) this.#sourceIndex++;
+      }
+    }
+    return victims;
+  }
+
+  #adopt(policy: EvictionPolicy): void {
+    if (policy === this.#policy) return;
+    this.#policy = policy;
+    this.#sampled = 0;
+    this.#threshold = Number.NEGATIVE_INFINITY;
+  }
+
+  /** Moves to the next slot that may have a candidate. @returns 1 if that completes a lap, otherwise 0. */
+  #nextSlot(sources: readonly VictimSource[], onlyExpiring: boolean): number {
+    let next = SLOT_COUNT;
+    for (const { store } of sources) {
+      const slot = (onlyExpiring ? store.expiringSlots : store.slots).firstFrom(this.#slot + 1);
+      if (slot >= 0 && slot < next) next = slot;
+    }
+    this.#slot = next % SLOT_COUNT;
+    this.#sourceIndex = 0;
+    this.#hash = 0;
+    return next === SLOT_COUNT ? 1 : 0;
+  }
+
+  #isVictim(store: RecordStore, ref: RecordRef, { stamp, expiryAtMs }: Candidate): boolean {
+    const policy = this.#policy;
+    if (policy === 'volatile-ttl') return this.#ranksLow(expiryAtMs!, 1 / 8);
+    if (!usesHits(policy)) return true;
+    if (!this.#ranksLow(stamp, 7 / 8)) return false;
+    const hits = store.hitsOf(ref);
+    if (hits > 0) store.setHits(ref, (isLfu(policy) ? hits : Math.min(hits, EXACT_HITS)) - 1);
+    return hits === 0;
+  }
+
+  /** Whether the rank is at most this quantile of the last full sample. */
+  #ranksLow(rank: number, quantile: number): boolean {
+    this.#sample[this.#sampled++] = rank;
+    if (this.#sampled === SAMPLE_SIZE) {
+      this.#threshold = this.#sample.sort()[quantile * SAMPLE_SIZE - 1]!;
+      this.#sampled = 0;
+    }
+    return rank <= this.#threshold;
+  }
+}

@@ -1,0 +1,26 @@
+import type { Mutation } from '../../store/mutation.ts';
+import type { Found } from '../../store/outcome.ts';
+import { NEVER } from '../../store/record.ts';
+import type { RecordChange } from '../crdt/record-changes.ts';
+
+/**
+ * Applies a keyspace's `ttl` to the changes of a write on a string: a `SET` without an expiry gets one, and so does a
+ * counter that an increment creates.
+ *
+ * @param before the key's live value, if the write has read it.
+ * @param atMs the default expiry, in Unix milliseconds.
+ */
+export function withDefaultExpiry(
+  changes: readonly RecordChange[],
+  written: Mutation,
+  before: Found | undefined,
+  atMs: number,
+): readonly RecordChange[] {
+  return changes.flatMap((change): readonly RecordChange[] => {
+    const { key, mutation } = change;
+    if (mutation !== written) return [change];
+    if (mutation.kind === 'set' && mutation.expiry === NEVER) return [{ key, mutation: { ...mutation, expiry: atMs } }];
+    const isNewCounter = mutation.kind === 'add' && before === undefined;
+    return isNewCounter ? [change, { key, mutation: { kind: 'expire', atMs, condition: 'always' } }] : [change];
+  });
+}

@@ -1,0 +1,20 @@
+import type { Peer } from '../../placement/peer.ts';
+import type { RecordStore } from '../../store/record-store.ts';
+
+/** A keyspace's eviction on this node, as the rest of the node sees it. */
+export interface Eviction {
+  /** Whether this node can free memory by evicting. If so, a write is accepted even at the memory limit. */
+  readonly canEvict: boolean;
+  /** The keys that were evicted since this process started. */
+  readonly evictedKeys: number;
+  /** The stores that hold the hit counters. An index has the same meaning on all nodes. */
+  readonly stores: readonly (RecordStore | undefined)[];
+  /** The nodes that may choose victims in the slot, and so need to know its hits. May include this node. */
+  evictorsOf(slot: number): readonly Peer[];
+}
+
+/**
+ * The victims that one step chooses beyond those that offset new writes: a few milliseconds of work. So eviction keeps
+ * pace with any write rate, but works off a lowered limit gradually.
+ */
+export const VICTIMS_PER_STEP = 1_000;

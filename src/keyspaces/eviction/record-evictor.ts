@@ -1,0 +1,215 @@
+import type { Stamp } from '../../clock/hybrid-clock.ts';
+import { isVolatile } from '../../lib/eviction-policy.ts';
+import { SLOT_COUNT, slotOf } from '../../lib/slots.ts';
+import type { Peer } from '../../placement/peer.ts';
+import type { RecordStore } from '../../store/record-store.ts';
+import { type StringsAndCollections, sizesOf } from '../crdt/all-keys.ts';
+import type { Durability } from '../durability.ts';
+import type { EngineHost } from '../engine-host.ts';
+import { evictionPolicyOf, type KeyspacePolicy } from '../policy.ts';
+import { keysCutBy, stampOfOldest } from './age-cutoff.ts';
+import { ClockHand } from './clock-hand.ts';
+import { type Eviction, VICTIMS_PER_STEP } from './eviction.ts';
+import { liveRecordsOf, sourcesOf } from './record-sources.ts';
+
+export interface EvictedKeyspace extends StringsAndCollections {
+  readonly policy: KeyspacePolicy;
+  readonly durability: Durability;
+}
+
+/** What an engine provides for eviction. */
+export interface EvictorPorts {
+  /** All members, including this node. */
+  peers(): readonly Peer[];
+  /** The nodes that store the slot. */
+  replicasOf(slot: number): readonly Peer[];
+  /** Whether this node may write to the keyspace now. */
+  mayWrite(): boolean;
+  /** Whether tombstones cannot be collected now, for example because a member is down. */
+  isCollectionBlocked(): boolean;
+  /** Marks the record's version as deleted, and replicates that. */
+  expire(slot: number, recordKey: Buffer): void;
+  /** Flushes all records up to the timestamp, on all members. */
+  flush(upTo: Stamp): void;
+}
+
+/** Shares of the limit. Live records stay this far below it, which leaves memory for tombstones and new writes. */
+const HEADROOM = 1 / 16;
+/** A step frees this much more than it must, so that steps and their messages are not too small. */
+const BATCH = 1 / 128;
+/** With more tombstones than this, evicting single keys no longer frees memory. */
+const MAX_TOMBSTONES = 1 / 4;
+/** A flush scans all records, so it frees this much more than it must. */
+const FLUSHED = 1 / 16;
+
+const FREED_PER_STEP = 20_000;
+
+/**
+ * Eviction in an `eventual`, `quorum` or `mirror` keyspace (decision 0034). Each replica evicts when it is full itself,
+ * and all replicas of a key follow.
+ *
+ * A replica must not simply drop its record: anti-entropy would bring it back, or an older value from a replica that
+ * has missed the newer one. So an eviction deletes the version that this node has, as `HDEL` does. It leaves a
+ * tombstone, and a concurrent write survives it.
+ *
+ * Tombstones pile up while a member is down, or if writes outrun their collection. `allkeys-*` policies then flush the
+ * keyspace up to a timestamp in the past, which drops the oldest values and tombstones alike, and needs no response
+ * from anyone. `volatile-*` policies cannot do that, and reject writes.
+ *
+ * Writes do not wait for eviction, which runs in the next event-loop iteration.
+ */
+export class RecordEvictor implements Eviction {
+  evictedKeys = 0;
+  readonly #keyspace: EvictedKeyspace;
+  readonly #host: EngineHost;
+  readonly #ports: EvictorPorts;
+  readonly #hand: ClockHand;
+  #isScheduled = false;
+  /** Whether only flushes evict, until tombstones can be collected again. */
+  #evictsByAge = false;
+  /** The live bytes after the last step. Anything above them has been written since. */
+  #liveBytes = Number.POSITIVE_INFINITY;
+
+  constructor(keyspace: EvictedKeyspace, host: EngineHost, ports: EvictorPorts) {
+    this.#keyspace = keyspace;
+    this.#host = host;
+    this.#ports = ports;
+    this.#hand = new ClockHand((keyspace.store.hashOf(Buffer.from(host.actor)) >>> 0) % SLOT_COUNT);
+  }
+
+  get canEvict(): boolean {
+    const { policy, store } = this.#keyspace;
+    const evictionPolicy = evictionPolicyOf(policy);
+    if (evictionPolicy === 'noeviction') return false;
+    if (this.#ports.peers().some(({ features }) => features?.includes('eviction') === false)) return false;
+    if (!isVolatile(evictionPolicy)) return true;
+    return sizesOf(this.#keyspace).expiring > 0 && store.tombstoneBytes < MAX_TOMBSTONES * policy.maxMemoryBytes;
+  }
+
+  get stores(): readonly (RecordStore | undefined)[] {
+    const { store, collections } = this.#keyspace;
+    return [store, collections.records.index?.entries];
+  }
+
+  evictorsOf(slot: number): readonly Peer[] {
+    return this.#ports.replicasOf(slot);
+  }
+
+  /** Whether tombstones should be collected without delay. */
+  get needsCollection(): boolean {
+    const { policy, store } = this.#keyspace;
+    if (policy.maxMemoryBytes === 0 || evictionPolicyOf(policy) === 'noeviction') return false;
+    return store.tombstoneBytes > BATCH * policy.maxMemoryBytes;
+  }
+
+  /** Whether a client may write values of this total length. Schedules eviction if that is needed. */
+  admits(valueBytes: number): boolean {
+    const { policy } = this.#keyspace;
+    const { maxMemoryBytes } = policy;
+    if (maxMemoryBytes === 0) return true;
+    const bytes = this.#usedBytes + valueBytes;
+    if (bytes < (1 - HEADROOM) * maxMemoryBytes) return true;
+    if (valueBytes >= maxMemoryBytes || !this.canEvict) return bytes < maxMemoryBytes;
+    if (!this.#isScheduled) this.#host.later(this.#afterWrites);
+    this.#isScheduled = true;
+    return true;
+  }
+
+  readonly #afterWrites = (): void => {
+    this.#isScheduled = false;
+    this.#step(HEADROOM);
+  };
+
+  /** Replicated writes get less headroom, so that normally only the node that has accepted them evicts. */
+  tick(): void {
+    if (this.#keyspace.policy.maxMemoryBytes > 0) this.#step(HEADROOM / 2);
+  }
+
+  get #usedBytes(): number {
+    return this.#keyspace.store.usedBytes + this.#keyspace.collections.usedBytes;
+  }
+
+  get #mayWrite(): boolean {
+    const canTimestamp = this.#host.clock.cannotTimestampReason === undefined;
+    return canTimestamp && this.#keyspace.durability.refusal === undefined && this.#ports.mayWrite();
+  }
+
+  #step(headroom: number): void {
+    const { policy, store } = this.#keyspace;
+    const limit = policy.maxMemoryBytes;
+    if (limit === 0 || !this.canEvict || !this.#mayWrite) return;
+    // The memory of dropped slots counts as used until it is freed.
+    if (store.freeDropped(FREED_PER_STEP) >= FREED_PER_STEP) return;
+    const mayFlush = !isVolatile(evictionPolicyOf(policy));
+    const hasTooMany = store.tombstoneBytes >= MAX_TOMBSTONES * limit;
+    this.#evictsByAge = mayFlush && (hasTooMany || (this.#evictsByAge && this.#ports.isCollectionBlocked()));
+    const liveBytes = this.#usedBytes - store.tombstoneBytes;
+    const excess = Math.max(liveBytes - (1 - headroom) * limit, this.#usedBytes - limit);
+    if (this.#evictsByAge) this.#evictOldest(limit);
+    else if (excess > 0) {
+      const wantedBytes = excess + BATCH * limit;
+      this.#evictChosen(Math.min(wantedBytes, Math.max(0, liveBytes - this.#liveBytes)), wantedBytes);
+    }
+    this.#liveBytes = this.#usedBytes - store.tombstoneBytes;
+  }
+
+  #evictChosen(neededBytes: number, wantedBytes: number): void {
+    const keyspace = this.#keyspace;
+    const sources = sourcesOf(keyspace, slot => this.#isReplicaOf(slot));
+    const demand = { neededBytes, wantedBytes, maxVictims: VICTIMS_PER_STEP };
+    for (const { slot, key } of this.#hand.choose(sources, evictionPolicyOf(keyspace.policy), demand)) {
+      if (!this.#evict(slot, key)) continue;
+      this.evictedKeys++;
+      if (this.#host.keyspaceEvents.areOn) this.#host.keyspaceEvents.publish(keyspace.policy.db, key, 'evicted');
+    }
+  }
+
+  #isReplicaOf(slot: number): boolean {
+    return this.#ports.replicasOf(slot).includes(this.#host.self);
+  }
+
+  /** @returns whether the key had a live record. */
+  #evict(slot: number, key: Buffer): boolean {
+    const { store, collections } = this.#keyspace;
+    const records = liveRecordsOf(this.#keyspace, key);
+    const isAlone = this.#ports.peers().length === 1;
+    if (collections.has(slot, key)) collections.uncache(key);
+    for (const recordKey of records) {
+      if (isAlone) store.remove(slot, store.hashOf(recordKey), recordKey);
+      else this.#ports.expire(slot, recordKey);
+    }
+    return records.length > 0;
+  }
+
+  #evictOldest(limit: number): void {
+    const { store } = this.#keyspace;
+    const usedBytes = this.#usedBytes;
+    if (usedBytes < (1 - BATCH) * limit || store.slots.isEmpty) return;
+    this.#ports.flush(stampOfOldest(store, 1 - ((1 - FLUSHED) * limit) / usedBytes));
+  }
+
+  /**
+   * Applies a flush from any node to the store. A flush in the past may cut through a collection or a counter. The rest
+   * would be a value that no client has written, and is evicted too.
+   */
+  applyFlush(upTo: Stamp): void {
+    const { policy, store, collections } = this.#keyspace;
+    const evicts = policy.maxMemoryBytes > 0 && evictionPolicyOf(policy).startsWith('allkeys');
+    // `FLUSHDB` leaves nothing, unless a write is concurrent with it.
+    if (!evicts || !store.hasRecordsAfter(upTo)) return store.flush(upTo);
+    const events = this.#host.keyspaceEvents;
+    const publishes = events.areOn && events.has('evicted');
+    const mayBeCut = collections.records.index !== undefined || store.hasCounters;
+    const cut = publishes || mayBeCut ? keysCutBy(store, upTo, publishes) : [];
+    const { keys } = sizesOf(this.#keyspace);
+    store.flush(upTo);
+    const mayWrite = this.#mayWrite;
+    for (const key of cut) {
+      const slot = slotOf(key);
+      if (mayWrite && this.#isReplicaOf(slot)) this.#evict(slot, key);
+      if (publishes && this.#ports.replicasOf(slot).find(({ alive }) => alive)?.isSelf)
+        events.publish(policy.db, key, 'evicted');
+    }
+    this.evictedKeys += keys - sizesOf(this.#keyspace).keys;
+  }
+}

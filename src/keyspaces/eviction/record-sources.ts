@@ -1,0 +1,53 @@
+import { slotOf } from '../../lib/slots.ts';
+import { NEVER } from '../../store/record.ts';
+import { NO_RECORD } from '../../store/record-store.ts';
+import type { StringsAndCollections } from '../crdt/all-keys.ts';
+import { isExpiryName } from '../crdt/field-names.ts';
+import { Tally } from '../crdt/tally.ts';
+import type { VictimSource } from './clock-hand.ts';
+
+/** A record's share of its hash table, and its padding. */
+const RECORD_OVERHEAD_BYTES = 24;
+
+/** The strings and the CRDT collections of a keyspace, in the slots that `isEvictable` accepts. */
+export function sourcesOf(
+  { store, collections }: StringsAndCollections,
+  isEvictable: (slot: number) => boolean,
+): readonly VictimSource[] {
+  const entries = collections.records.index?.entries;
+  const strings: VictimSource = {
+    store,
+    candidateAt(slot, ref) {
+      if (store.isTombstone(ref) || (entries !== undefined && store.isField(ref)) || !isEvictable(slot))
+        return undefined;
+      const atMs = store.expiryAtMs(ref);
+      const bytes = store.bytesOf(ref) + RECORD_OVERHEAD_BYTES;
+      return { stamp: store.stampOf(ref), expiryAtMs: atMs === NEVER ? undefined : atMs, bytes };
+    },
+  };
+  if (entries === undefined) return [strings];
+  const others: VictimSource = {
+    store: entries,
+    candidateAt(slot, ref) {
+      const { fields, expiries, newest, atMs, bytes } = Tally.read(entries.valueInPlace(ref));
+      if (fields + expiries === 0 || !isEvictable(slot)) return undefined;
+      const overhead = entries.bytesOf(ref) + (fields + expiries) * RECORD_OVERHEAD_BYTES;
+      return { stamp: newest, expiryAtMs: atMs === NEVER ? undefined : atMs, bytes: bytes + overhead };
+    },
+  };
+  return [strings, others];
+}
+
+/**
+ * The keys of all live records of a client's key. Fields precede the expiry that may hide them, and the string comes
+ * last, because it hides all fields.
+ */
+export function liveRecordsOf({ store, collections }: StringsAndCollections, key: Buffer): readonly Buffer[] {
+  const slot = slotOf(key);
+  const ref = store.find(slot, store.hashOf(key), key);
+  const string = ref === NO_RECORD || store.isTombstone(ref) ? [] : [key];
+  if (!collections.has(slot, key)) return string;
+  const live = collections.records.liveOf(key);
+  const ordered = live.toSorted((a, b) => Number(isExpiryName(a.name)) - Number(isExpiryName(b.name)));
+  return [...ordered.map(({ fieldKey }) => fieldKey), ...string];
+}

@@ -1,0 +1,160 @@
+import { EVICTION_VERSION } from '../../../data/command-version.ts';
+import { type Dataset, KEY_BYTES } from '../../../data/dataset.ts';
+import { isVolatile } from '../../../lib/eviction-policy.ts';
+import type { Peer } from '../../../placement/peer.ts';
+import { NEVER } from '../../../store/record.ts';
+import type { RecordStore } from '../../../store/record-store.ts';
+import type { NodeHost } from '../../engine-host.ts';
+import { ClockHand, type VictimSource } from '../../eviction/clock-hand.ts';
+import { type Eviction, VICTIMS_PER_STEP } from '../../eviction/eviction.ts';
+import { evictionPolicyOf, type KeyspacePolicy } from '../../policy.ts';
+import { evictCommand } from '../requests/evict-command.ts';
+import { internalRequest } from '../requests/internal-request.ts';
+import { type Group, MAX_REQUEST_BYTES } from './group.ts';
+
+/** Eviction starts and stops at these shares of the limit. The gap lets one log entry serve many writes. */
+const [START_SHARE, STOP_SHARE] = [63 / 64, 31 / 32];
+
+/** A follower evicts only after being over its limit for this long: the leader then has a higher limit, or none. */
+const FOLLOWER_DELAY_MS = 1_000;
+
+/** Bounds the memory that counts beyond the keys' own size, because a snapshot in progress retains deleted pages. */
+const MAX_OVERHEAD = 1.5;
+
+/** Keeps an entry well below the limit of a request, however long the keys are. */
+const MAX_KEY_BYTES_PER_ENTRY = MAX_REQUEST_BYTES / 4;
+
+/**
+ * Eviction in a strong keyspace. The leader chooses the victims among all databases and proposes an entry that names
+ * them, so all replicas have the same keys at each index. Writes do not wait for that entry: the keyspace exceeds its
+ * limit by the batches in flight.
+ */
+export class Evictor implements Eviction {
+  evictedKeys = 0;
+  readonly #group: Group;
+  readonly #policy: KeyspacePolicy;
+  readonly #host: Pick<NodeHost, 'clock' | 'soon'>;
+  readonly #leader: () => Peer | undefined;
+  readonly #hand = new ClockHand();
+  #isScheduled = false;
+  #isInFlight = false;
+  /** Since when the keyspace has needed eviction, on the monotonic clock. */
+  #fullSinceMs: number | undefined;
+  /** The size that the last step aimed for. Anything above it has been written since. */
+  #expectedBytes = Number.POSITIVE_INFINITY;
+
+  constructor(
+    group: Group,
+    policy: KeyspacePolicy,
+    host: Pick<NodeHost, 'clock' | 'soon'>,
+    leader: () => Peer | undefined,
+  ) {
+    this.#group = group;
+    this.#policy = policy;
+    this.#host = host;
+    this.#leader = leader;
+  }
+
+  get canEvict(): boolean {
+    const policy = evictionPolicyOf(this.#policy);
+    if (policy === 'noeviction' || !this.#isSupported) return false;
+    return !isVolatile(policy) || this.#group.machine.databases.sum(({ store }) => store.expiringCount) > 0;
+  }
+
+  /** The leader's next entry has the highest version that all members support. */
+  get #isSupported(): boolean {
+    return this.#group.commandVersion >= EVICTION_VERSION || this.#group.versions.canReach(EVICTION_VERSION);
+  }
+
+  /** The memory limit for the leader's next entry. While keys can be evicted, it only rejects runaway commands. */
+  get limitBytes(): number {
+    const { maxMemoryBytes } = this.#policy;
+    if (maxMemoryBytes === 0 || !this.canEvict) return maxMemoryBytes;
+    const bytes = this.#group.machine.databases.sum(each => each.bytes);
+    return Math.max(bytes, maxMemoryBytes) + Math.max(maxMemoryBytes, MAX_REQUEST_BYTES);
+  }
+
+  get stores(): readonly (RecordStore | undefined)[] {
+    const stores: (RecordStore | undefined)[] = [];
+    for (const { dbIndex, store } of this.#group.machine.databases.filled) stores[dbIndex] = store;
+    return stores;
+  }
+
+  evictorsOf(): readonly Peer[] {
+    const leader = this.#leader();
+    return leader === undefined ? [] : [leader];
+  }
+
+  /** Call this after entries have been applied, and at each tick. */
+  check(): void {
+    if (this.#isScheduled || this.#policy.maxMemoryBytes === 0 || !this.canEvict) return;
+    this.#isScheduled = true;
+    this.#host.soon(() => {
+      this.#isScheduled = false;
+      if (!this.#isInFlight && !this.#group.isApplying) this.#step();
+    });
+  }
+
+  #step(): void {
+    const { maxMemoryBytes } = this.#policy;
+    const { leads, canServe, commandVersion } = this.#group;
+    const bytes = this.#usedBytes();
+    if (bytes <= maxMemoryBytes * (leads ? START_SHARE : 1) || maxMemoryBytes === 0) {
+      this.#fullSinceMs = undefined;
+      this.#expectedBytes = bytes;
+      return;
+    }
+    const nowMs = this.#host.clock.monotonicMs();
+    this.#fullSinceMs ??= nowMs;
+    const isResponsible = leads || nowMs - this.#fullSinceMs >= FOLLOWER_DELAY_MS;
+    if (isResponsible && canServe && commandVersion >= EVICTION_VERSION && this.canEvict) this.#evict(bytes);
+  }
+
+  /** Pages of deleted collections do not count, although they are freed only gradually. */
+  #usedBytes(): number {
+    return this.#group.machine.databases.sum(({ bytes, usedBytes, collections }) =>
+      collections.pages.hasReleased ? bytes : Math.max(bytes, Math.min(usedBytes, MAX_OVERHEAD * bytes)),
+    );
+  }
+
+  #evict(bytes: number): void {
+    const { databases } = this.#group.machine;
+    const wantedBytes = bytes - STOP_SHARE * this.#policy.maxMemoryBytes;
+    const neededBytes = Math.min(wantedBytes, Math.max(0, bytes - this.#expectedBytes));
+    const sources = databases.filled.map(sourceOf);
+    const demand = { neededBytes, wantedBytes, maxVictims: VICTIMS_PER_STEP };
+    const victims = this.#hand.choose(sources, evictionPolicyOf(this.#policy), demand);
+    let keyBytes = 0;
+    const named = victims.filter(({ key }) => {
+      keyBytes += key.length;
+      return keyBytes - key.length < MAX_KEY_BYTES_PER_ENTRY;
+    });
+    const requests = [...Map.groupBy(named, ({ source }) => source.dbIndex)].map(([dbIndex, ofDatabase]) => {
+      const keys = ofDatabase.map(({ key }) => key);
+      return internalRequest('write', dbIndex, evictCommand(databases.shared.version, keys));
+    });
+    if (requests.length === 0) return;
+    this.#expectedBytes = named.reduce((left, victim) => left - victim.bytes, bytes);
+    // Set first: with a single voter the entry is applied synchronously.
+    this.#isInFlight = true;
+    const hasBegun = this.#group.propose(requests, () => {
+      this.#isInFlight = false;
+    });
+    if (!hasBegun) this.#isInFlight = false;
+  }
+}
+
+function sourceOf(dataset: Dataset): VictimSource & { readonly dbIndex: number } {
+  const { store, dbIndex, collections } = dataset;
+  return {
+    store,
+    dbIndex,
+    candidateAt: (_, ref) => ({
+      stamp: store.stampOf(ref),
+      expiryAtMs: store.expiryAtMs(ref) === NEVER ? undefined : store.expiryAtMs(ref),
+      bytes:
+        KEY_BYTES +
+        (dataset.typeOf(ref) === 'string' ? store.bytesOf(ref) : collections.bytesOf(store.valueInPlace(ref))),
+    }),
+  };
+}

@@ -1,0 +1,213 @@
+import { describe, expect, it } from 'vitest';
+import { INTERNAL_INDEX } from '../../../src/data/databases.ts';
+import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
+import type { StrongKeyspace } from '../../../src/keyspaces/strong/strong-keyspace.ts';
+import type { EvictionPolicy } from '../../../src/lib/eviction-policy.ts';
+import { SLOW } from '../../support/long.ts';
+import { CrdtNodes, pairs } from '../crdt/crdt-nodes.ts';
+import { EVENTUAL, QUORUM } from '../leaderless/test-network.ts';
+import { STRONG } from '../strong/strong-nodes.ts';
+
+const MIRROR: KeyspacePolicy = { ...EVENTUAL, db: 2, name: 'mirror', policy: 'mirror', replicas: 'all' };
+const KINDS = [EVENTUAL, QUORUM, MIRROR, STRONG];
+const LIMIT = 100_000;
+const VALUE = 'x'.repeat(1_000);
+
+/** A cluster with one cache, and a client of n1. */
+class Cache {
+  readonly nodes: CrdtNodes;
+  readonly client: ReturnType<CrdtNodes['at']>;
+  readonly #db: number;
+
+  constructor(kind: KeyspacePolicy, evictionPolicy: EvictionPolicy, more: Partial<KeyspacePolicy> = {}, count = 3) {
+    const keyspaces = [{ ...kind, maxMemoryBytes: LIMIT, evictionPolicy, ...more }];
+    this.nodes = new CrdtNodes(count, { keyspaces, defaultKeyspace: kind.db });
+    this.client = this.nodes.at('n1', kind.db);
+    this.#db = kind.db;
+  }
+
+  /** Sends `count` commands, 250 a second, and returns the distinct replies. */
+  run(count: number, lineOf: (i: number) => string, between = (): void => {}): readonly string[] {
+    const replies = new Set<string>();
+    for (let i = 0; i < count; i++) {
+      replies.add(this.client.call(lineOf(i)));
+      if (i % 10 < 9) continue;
+      between();
+      this.nodes.advance(40);
+    }
+    this.nodes.advance(400);
+    return [...replies];
+  }
+
+  fill(count: number, options = ''): readonly string[] {
+    return this.run(count, i => `SET k${i} ${VALUE} ${options}`);
+  }
+
+  at(name: string) {
+    return this.nodes.nodes
+      .get(name)!
+      .server.keyspaces()
+      .find(({ db }) => db === this.#db)!;
+  }
+
+  count(prefix: string, from: number, to: number): number {
+    const keys = Array.from({ length: to - from }, (_, i) => `${prefix}${from + i}`);
+    return Number(this.client.call(`EXISTS ${keys.join(' ')}`).slice(1));
+  }
+}
+
+describe.each(KINDS)('a full $name keyspace', kind => {
+  it('accepts ten times its limit, and all replicas keep the same, most recent keys', () => {
+    const cache = new Cache(kind, 'allkeys-lru');
+    expect(cache.fill(1_000)).toEqual(['+OK']);
+    const sizes = ['n1', 'n2', 'n3'].map(name => cache.at(name));
+    for (const { usedBytes } of sizes) expect(usedBytes).toBeLessThanOrEqual(LIMIT);
+    expect(new Set(sizes.map(({ keys }) => keys)).size).toBe(1);
+    expect(sizes[0]!.keys).toBeGreaterThan(55);
+    expect(sizes[0]!.evictedKeys).toBeGreaterThan(500);
+    expect([cache.count('k', 0, 500), cache.count('k', 998, 1_000)]).toEqual([0, 2]);
+    expect(cache.client.call(`SET huge ${'x'.repeat(LIMIT)}`)).toMatch(/^-OOM/);
+  });
+
+  it('keeps the keys that clients read at another node', () => {
+    const cache = new Cache(kind, 'allkeys-lru');
+    const leader = cache.nodes.nodes.get('n1')!.server.groups()[0]?.leader;
+    const reader = cache.nodes.at(leader === 'n3' ? 'n2' : 'n3', kind.db);
+    cache.run(5, i => `SET hot${i} ${VALUE}`);
+    cache.run(
+      250,
+      i => `SET k${i} ${VALUE}`,
+      () => reader.call('MGET hot0 hot1 hot2 hot3 hot4'),
+    );
+    expect(cache.count('hot', 0, 5)).toBe(5);
+  });
+
+  it('evicts only keys with an expiry under a volatile policy, and then refuses writes', SLOW, () => {
+    const cache = new Cache(kind, 'volatile-lru');
+    cache.run(30, i => `SET kept${i} ${VALUE}`);
+    expect(cache.fill(150, 'EX 1000')).toEqual(['+OK']);
+    expect(cache.run(100, i => `SET more${i} ${VALUE}`)).toEqual(['+OK', expect.stringMatching(/^-OOM/)]);
+    expect(cache.count('kept', 0, 30)).toBe(30);
+  });
+
+  it('keeps accepting writes while a node is down, which returns without its old values', SLOW, () => {
+    const cache = new Cache(kind, 'allkeys-lru');
+    cache.run(20, i => `SET old${i} before`);
+    cache.nodes.disconnect('n3');
+    cache.nodes.advance(8_000);
+    cache.run(20, i => `SET old${i} after`);
+    expect(cache.fill(1_500)).toEqual(['+OK']);
+    expect(cache.at('n1').usedBytes).toBeLessThanOrEqual(LIMIT);
+    expect(cache.at('n1').keys).toBeGreaterThan(70);
+    cache.nodes.connect('n3');
+    cache.nodes.advance(12_000);
+    expect(cache.nodes.replies(kind.db, 'MGET old0 old7 old19')).toEqual(['$-1 $-1 $-1']);
+    expect(cache.at('n3').keys).toBe(cache.at('n1').keys);
+  });
+
+  it('publishes each eviction once, and invalidates tracked keys', SLOW, () => {
+    const cache = new Cache(kind, 'allkeys-random');
+    cache.client.call('CONFIG SET notify-keyspace-events Ee');
+    const subscriber = cache.nodes.client('n2', `SUBSCRIBE __keyevent@${kind.db}__:evicted`);
+    cache.client.call(`SET tracked ${VALUE}`);
+    cache.nodes.advance(400);
+    const tracker = cache.nodes.client('n3', 'HELLO 3', 'CLIENT TRACKING ON', 'GET tracked');
+    cache.fill(300);
+    const evicted = subscriber.received().match(/\b(k\d+|tracked)\b/g)!;
+    expect(new Set(evicted).size).toBe(301 - cache.at('n1').keys);
+    // Two replicas may choose the same key before they hear of each other.
+    expect(evicted.length).toBeLessThan(1.05 * new Set(evicted).size);
+    expect(tracker.received()).toContain('invalidate *1 $7 tracked');
+  });
+
+  it('gives keys without an expiry the default TTL', () => {
+    const { client } = new Cache(kind, 'noeviction', { ttlMs: 100_000 });
+    const ttlAfter = (line: string): number => {
+      expect(client.call(line)).not.toMatch(/^-/);
+      return Math.round(Number(client.call(`TTL ${line.split(' ')[1]}`).slice(1)) / 10) * 10 || -1;
+    };
+    const lines = ['SET a 1', 'MSET b 1', 'INCR c', 'HSET d f 1', 'SET e 1 KEEPTTL', 'SET f 1 EX 500', 'INCR f'];
+    expect(lines.map(ttlAfter)).toEqual([100, 100, 100, 100, 100, 500, 500]);
+    expect(['PERSIST c', 'INCR c', 'PERSIST d', 'HSET d g 1'].map(ttlAfter)).toEqual([-1, -1, -1, -1]);
+  });
+});
+
+describe.each([EVENTUAL, MIRROR])('a CRDT collection in a full $name keyspace', kind => {
+  it.each(['up', 'down'])('is evicted whole while all other nodes are %s', SLOW, others => {
+    const cache = new Cache(kind, 'allkeys-lru');
+    if (others === 'down') cache.nodes.disconnect('n3');
+    const lengths = new Set<string>();
+    // Each hash gets its fields in two steps, so a flush by age cuts through some.
+    const lineOf = (i: number): string => (i % 2 === 0 ? `HSET h${i} first ${VALUE}` : `HSET h${i - 21} ${pairs(2)}`);
+    const replies = cache.run(900, lineOf, () => {
+      const { keys } = cache.at('n1');
+      for (let i = 0; keys > 0 && i < 900; i += 30) lengths.add(cache.client.call(`HLEN h${i}`));
+    });
+    expect(replies.toSorted()).toEqual([':1', ':2']);
+    expect(cache.at('n1').evictedKeys).toBeGreaterThan(300);
+    expect(cache.at('n1').usedBytes).toBeLessThanOrEqual(LIMIT);
+    expect([...lengths].toSorted()).toEqual([':0', ':1', ':3']);
+  });
+});
+
+describe('eviction', () => {
+  it('under volatile-ttl takes the keys that expire first', () => {
+    const cache = new Cache(STRONG, 'volatile-ttl', {}, 1);
+    cache.run(40, i => `SET late${i} ${VALUE} EX 9000`);
+    cache.run(300, i => `SET k${i} ${VALUE} EX ${1_000 + i}`);
+    expect([cache.count('late', 0, 40), cache.count('k', 0, 200)]).toEqual([40, 0]);
+  });
+
+  it('takes large collections from all databases of a strong keyspace', () => {
+    const cache = new Cache(STRONG, 'allkeys-lfu', { lastDb: 5 }, 1);
+    const lineOf = (i: number): string =>
+      i % 2 === 0 ? `SELECT ${3 + (i % 3)}` : `RPUSH k${i} ${`${VALUE} `.repeat(8)}`;
+    expect(cache.run(200, lineOf)).toEqual(['+OK', ':8']);
+    expect(cache.at('n1').keys).toBeGreaterThan(4);
+    expect(cache.at('n1').keys).toBeLessThan(13);
+  });
+
+  it('spares the undo records of blocking pops', () => {
+    const cache = new Cache(STRONG, 'allkeys-random', {}, 1);
+    const { machine } = (cache.nodes.nodes.get('n1')!.cluster!.databaseOf(3) as StrongKeyspace).group;
+    const internal = machine.databases.at(INTERNAL_INDEX);
+    internal.put(Buffer.from('undo'), Buffer.from(VALUE), 0);
+    cache.fill(400);
+    expect(internal.store.keyCount).toBe(1);
+  });
+
+  it('is done by a follower if only that has a limit', SLOW, () => {
+    const nodes = new CrdtNodes(3, { keyspaces: [STRONG], defaultKeyspace: 3 });
+    const name = nodes.nodes.get('n1')!.server.groups()[0]!.leader === 'n1' ? 'n2' : 'n1';
+    const { policy } = nodes.nodes.get(name)!.cluster!.databaseOf(3)!;
+    Object.defineProperties(policy, { maxMemoryBytes: { value: LIMIT }, evictionPolicy: { value: 'allkeys-lru' } });
+    const client = nodes.at('n3', 3);
+    for (let i = 0; i < 300; i++) expect(client.call(`SET k${i} ${VALUE}`)).toBe('+OK');
+    nodes.advance(2_000);
+    expect(nodes.nodes.get(name)!.server.keyspaces()[0]!.usedBytes).toBeLessThanOrEqual(LIMIT);
+  });
+
+  it('lets a queue that never evicts grow at the expense of a cache, within maxmemory-total', () => {
+    const keyspaces = [{ ...EVENTUAL, evictionPolicy: 'allkeys-lru' } as const, STRONG];
+    const nodes = new CrdtNodes(1, { keyspaces, maxMemoryTotalBytes: () => 2 * LIMIT });
+    const write = (db: number, count: number): string[] => {
+      const client = nodes.at('n1', db);
+      const replies = Array.from({ length: count }, (_, i) => {
+        nodes.advance(20);
+        return client.call(`SET k${i} ${VALUE}`).split(' ')[0]!;
+      });
+      nodes.advance(100);
+      return [...new Set(replies)];
+    };
+    const used = (): number[] =>
+      nodes.nodes
+        .get('n1')!
+        .server.keyspaces()
+        .map(({ usedBytes }) => usedBytes);
+    expect(write(0, 400)).toEqual(['+OK']);
+    expect(used()[0]).toBeGreaterThan(1.7 * LIMIT);
+    expect(write(3, 130)).toEqual(['+OK']);
+    expect(used()[0]! + used()[1]!).toBeLessThanOrEqual(2 * LIMIT);
+    expect(write(3, 250)).toEqual(['+OK', '-OOM']);
+  });
+});
