@@ -13,6 +13,8 @@ await dispatch(
     memory: { file: 'bench/memory.ts', summary: 'memory per key or element against Redis' },
     endurance: { file: 'bench/endurance.ts', summary: 'memory of three nodes over an hour' },
     expiry: { file: 'bench/expiry.ts', summary: 'memory released when a million keys expire' },
+    cache: { file: 'bench/cache.ts', summary: 'miss ratio and throughput of a full cache against Redis' },
+    'cache-soak': { file: 'bench/cache-soak.ts', summary: 'ten times maxmemory, while a node fails or joins' },
     join: { file: 'bench/join.ts', summary: 'duration and client latency while a node joins' },
     restart: { file: 'bench/restart.ts', summary: 'startup time with a million keys on disk' },
     codec: { file: 'bench/codec.ts', summary: 'the fixed message layout against MessagePack' },

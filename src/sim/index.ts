@@ -1,3 +1,4 @@
+import { cacheLimitsOf } from './cache-limits.ts';
 import { FieldWorkload } from './fields/field-workload.ts';
 import { checkOptions, DEFAULT_SIMULATION, type SimulationOptions } from './options.ts';
 import type { SimulationReport } from './report.ts';
@@ -61,7 +62,10 @@ export type { Violation, ViolationKind } from './violation.ts';
 export function simulate(options: Partial<SimulationOptions> = {}): SimulationReport {
   const all = { ...DEFAULT_SIMULATION, ...options };
   checkOptions(all);
-  const world = new VirtualWorld(all);
+  const world = new VirtualWorld({
+    ...all,
+    cache: all.workload === 'cache' ? cacheLimitsOf(all.seed, all.keys) : undefined,
+  });
   const workload = all.workload === 'fields' ? new FieldWorkload(world, all) : new StringWorkload(world, all);
   const simulation = new Simulation(world, all, workload);
   simulation.run();

@@ -8,8 +8,8 @@ import {
   type OnDisk,
 } from './faults/fault-kinds.ts';
 
-const NAMES = ['mixed', 'writes', 'deletes', 'expiries', 'flushes', 'counters', 'fields'] as const;
-/** `fields` exercises hashes, sets and sorted sets; the others exercise strings. */
+const NAMES = ['mixed', 'writes', 'deletes', 'expiries', 'flushes', 'counters', 'fields', 'cache'] as const;
+/** `fields` exercises hashes, sets and sorted sets; the others exercise strings, `cache` with eviction. */
 export const WORKLOADS: readonly WorkloadName[] = NAMES;
 export type WorkloadName = (typeof NAMES)[number];
 

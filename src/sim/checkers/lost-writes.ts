@@ -44,11 +44,19 @@ export class LostWrites implements OperationObserver {
   readonly #dbs: ReadonlyMap<number, AckDurability>;
   readonly #processes: () => readonly SimProcess[];
   readonly #report: Report;
+  /** Whether any key may be gone. An older value is still a violation. */
+  readonly #evicts: boolean;
   readonly #states = new Map<string, KeyState>();
   #checked = 0;
 
   /** @param dbs the keyspaces without overlapping quorums. @param processes returns the running processes. */
-  constructor(dbs: ReadonlyMap<number, AckDurability>, processes: () => readonly SimProcess[], report: Report) {
+  constructor(
+    dbs: ReadonlyMap<number, AckDurability>,
+    processes: () => readonly SimProcess[],
+    report: Report,
+    evicts = false,
+  ) {
+    this.#evicts = evicts;
     this.#dbs = dbs;
     this.#processes = processes;
     this.#report = report;
@@ -111,7 +119,7 @@ export class LostWrites implements OperationObserver {
   #stateOf(key: SimKey): KeyState {
     let state = this.#states.get(key.id);
     if (state === undefined) {
-      state = { key, expected: undefined, mayBeGone: false };
+      state = { key, expected: undefined, mayBeGone: this.#evicts };
       this.#states.set(key.id, state);
     }
     return state;

@@ -66,6 +66,7 @@ export class QuorumOrder implements OperationObserver {
   readonly #strict: ReadonlySet<number>;
   readonly #repairing: ReadonlySet<number>;
   readonly #report: Report;
+  readonly #evicts: boolean;
   readonly #keys = new Map<string, KeyState>();
   /** The lower bounds of pending reads, one for each key, by the `startOrder` of the read. */
   readonly #lowerBounds = new Map<number, readonly number[]>();
@@ -75,8 +76,10 @@ export class QuorumOrder implements OperationObserver {
    * @param strict the keyspaces with overlapping quorums. In others the lower bound stays 0, and any value that was
    * written is accepted.
    * @param repairing those with blocking read repair.
+   * @param evicts whether eviction explains any nil.
    */
-  constructor(strict: ReadonlySet<number>, repairing: ReadonlySet<number>, report: Report) {
+  constructor(strict: ReadonlySet<number>, repairing: ReadonlySet<number>, report: Report, evicts = false) {
+    this.#evicts = evicts;
     this.#strict = strict;
     this.#repairing = repairing;
     this.#report = report;
@@ -153,7 +156,7 @@ export class QuorumOrder implements OperationObserver {
     if (found === undefined) {
       // A DEL in flight can explain nil, but not its own reply.
       const own = by?.command === 'del' ? 1 : 0;
-      if (lowerBound === 0 || state.openRemovals > own || state.removedUntil >= lowerBound) return;
+      if (this.#evicts || lowerBound === 0 || state.openRemovals > own || state.removedUntil >= lowerBound) return;
       const what = `${readerOf(by)} nothing at ${key.name}, but ${describe(state.lowerBoundBy)} was acknowledged or found before`;
       return this.#fail('stale-read', key, what);
     }

@@ -40,10 +40,15 @@ interface Sent {
  * commands. Nil is older than every value of a key that no command can have removed, and proves nothing elsewhere.
  *
  * @param history ordered by request time.
+ * @param evicts whether any key may have been removed.
  * @returns undefined if all guarantees hold, otherwise a description of the violation.
  */
-export function findSessionViolation(history: readonly ClientOperation[], isCausal: boolean): string | undefined {
-  return new SessionGuarantees(history, isCausal).check();
+export function findSessionViolation(
+  history: readonly ClientOperation[],
+  isCausal: boolean,
+  evicts = false,
+): string | undefined {
+  return new SessionGuarantees(history, isCausal, evicts).check();
 }
 
 class SessionGuarantees {
@@ -61,10 +66,10 @@ class SessionGuarantees {
   /** Set if a key that was never removed was read as nil after it had a value. */
   #vanished: string | undefined;
 
-  constructor(history: readonly ClientOperation[], isCausal: boolean) {
+  constructor(history: readonly ClientOperation[], isCausal: boolean, evicts: boolean) {
     this.#history = history;
     this.#isCausal = isCausal;
-    this.#removable = new Set(history.flatMap(({ command }) => removableBy(command)));
+    this.#removable = new Set(history.flatMap(({ command }) => (evicts ? command : removableBy(command))));
   }
 
   check(): string | undefined {

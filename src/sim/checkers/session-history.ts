@@ -14,7 +14,10 @@ export class SessionHistory implements OperationObserver {
   readonly #isCausal = new Map<number, boolean>();
   readonly #replied = new Map<Operation, Replied>();
 
-  constructor() {
+  readonly #evicts: boolean;
+
+  constructor(evicts = false) {
+    this.#evicts = evicts;
     for (const { db, policy, sloppy, readRepair } of SIMULATED_KEYSPACES) {
       if (policy === 'quorum' && (sloppy || readRepair !== 'blocking')) continue;
       this.#histories.set(db, []);
@@ -47,7 +50,7 @@ export class SessionHistory implements OperationObserver {
   /** Checks the round, in which every operation has completed, and starts the next. */
   check(report: Report): void {
     for (const [db, history] of this.#histories) {
-      const seen = findSessionViolation(history, this.#isCausal.get(db)!);
+      const seen = findSessionViolation(history, this.#isCausal.get(db)!, this.#evicts);
       history.length = 0;
       if (seen !== undefined) report({ kind: 'step-back', what: `in db ${db} ${seen}` });
     }

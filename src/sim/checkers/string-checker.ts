@@ -1,3 +1,4 @@
+import { evictedKeysOf } from '../cache-limits.ts';
 import { SIMULATED_KEYSPACES } from '../options.ts';
 import type { Report } from '../violation.ts';
 import { History, type OperationObserver } from '../workloads/history.ts';
@@ -44,7 +45,7 @@ export class StringChecker implements Checker, OperationObserver {
   readonly counterSums: CounterSums;
   readonly convergence: Convergence;
   readonly flushes: Flushes;
-  readonly sessions = new SessionHistory();
+  readonly sessions: SessionHistory;
   /** The number of acknowledged writes, by keyspace. */
   readonly acknowledged = new Map<number, number>();
   readonly #machines: Machines;
@@ -52,8 +53,12 @@ export class StringChecker implements Checker, OperationObserver {
   /** What the replicas held at the last inspection, by the id of the key. */
   readonly #seen = new Map<string, HeldByReplicas>();
   readonly #report: Report;
+  /** The caches that have not evicted yet. */
+  readonly #idleCaches: Set<number>;
 
-  constructor(machines: Machines, dbs: readonly number[], keys: readonly SimKey[], report: Report) {
+  constructor(machines: Machines, dbs: readonly number[], keys: readonly SimKey[], report: Report, evicts = false) {
+    this.#idleCaches = new Set(evicts ? dbs : []);
+    this.sessions = new SessionHistory(evicts);
     this.#report = report;
     this.#machines = machines;
     this.#keys = keys;
@@ -61,12 +66,13 @@ export class StringChecker implements Checker, OperationObserver {
       ({ db }) => db,
     );
     const repairing = SIMULATED_KEYSPACES.filter(({ readRepair }) => readRepair === 'blocking').map(({ db }) => db);
-    this.order = new QuorumOrder(new Set(strict), new Set(repairing), report);
+    this.order = new QuorumOrder(new Set(strict), new Set(repairing), report, evicts);
     const others = dbs.filter(db => !strict.includes(db));
     const isSync = new Set(SIMULATED_KEYSPACES.filter(each => each.durability === 'sync').map(({ db }) => db));
     const promises = new Map(others.map(db => [db, isSync.has(db) ? 'durable' : 'in memory'] as const));
-    this.lostWrites = new LostWrites(promises, () => machines.running(), report);
+    this.lostWrites = new LostWrites(promises, () => machines.running(), report, evicts);
     this.dots = new Dots(report);
+    if (evicts) this.dots.flushed();
     this.deletions = new Deletions(report);
     this.convergence = new Convergence(this.#keys);
     this.flushes = new Flushes(() => machines.running(), report);
@@ -117,6 +123,7 @@ export class StringChecker implements Checker, OperationObserver {
 
   inspect(): void {
     for (const key of this.#keys) this.#inspect(key);
+    for (const db of this.#idleCaches) if (evictedKeysOf(this.#machines, db) > 0) this.#idleCaches.delete(db);
   }
 
   linesOf(db: number, key: string): readonly TimedLine[] {
@@ -132,6 +139,7 @@ export class StringChecker implements Checker, OperationObserver {
     const processes = this.#machines.running();
     this.convergence.checkPlacement(processes, this.#report);
     this.inspect();
+    for (const db of this.#idleCaches) this.#report({ kind: 'idle', what: `nothing was evicted in keyspace ${db}` });
     const wallMs = this.#machines.fastestWallMs();
     for (const key of this.#keys) {
       const agreed = this.convergence.agreed(processes, key, wallMs);

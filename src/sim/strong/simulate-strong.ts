@@ -1,4 +1,5 @@
 import { REPLICAS_DIFFER } from '../../keyspaces/strong/state-digests.ts';
+import type { CacheLimits } from '../cache-limits.ts';
 import { type ClientOperation, checkLinearizability } from '../checkers/linearizability.ts';
 import { isReading, outcomeOf } from '../checkers/linearizability-history.ts';
 import { type FaultCounts, type FaultRates, NO_FAULTS } from '../faults/fault-kinds.ts';
@@ -108,7 +109,10 @@ export function simulateStrong(options: Partial<StrongSimulationOptions> = {}): 
  *
  * @throws a RangeError for a power cut without disks.
  */
-export function strongWorld(options: StrongSimulationOptions): {
+export function strongWorld(
+  options: StrongSimulationOptions,
+  cache?: CacheLimits,
+): {
   world: VirtualWorld;
   faults: FaultRates;
   events: readonly string[];
@@ -122,7 +126,7 @@ export function strongWorld(options: StrongSimulationOptions): {
     events.push(`${atMs.toFixed(2).padStart(9)} ms ${line}`);
     if (line.includes(REPLICAS_DIFFER)) world.report({ kind: 'divergence', what: line });
   };
-  const world = new VirtualWorld({ ...options, keyspaces: [db], faults, log });
+  const world = new VirtualWorld({ ...options, keyspaces: [db], faults, log, cache });
   return { world, faults, events };
 }
 

@@ -38,7 +38,7 @@ export const KEYS_MS = 12_000;
  * Most pauses are short, so that operations overlap. A node replies within 4 s, if only with an error; some clients
  * time out sooner.
  */
-const EAGER_PACE: Pace = {
+export const EAGER_PACE: Pace = {
   waitsForReplies: true,
   pauseMs: random => 1 + 100 * randomFraction(random) ** 3,
   timeoutMs: random => 500 + 3_500 * randomFraction(random),

@@ -1,6 +1,7 @@
 import { assert } from '../../lib/assert.ts';
 import { randomBelow, randomChance, randomFraction } from '../../lib/random.ts';
 import type { Random } from '../../ports/random.ts';
+import { CACHE_VALUE_BYTES } from '../cache-limits.ts';
 import type { SimKey } from '../checkers/stored-key.ts';
 import type { WorkloadName } from '../options.ts';
 import { COMMANDS, encodeValue, type OperationCommand } from './operation.ts';
@@ -19,6 +20,7 @@ const CLASSES_OF = {
   expiries: ['expiring', 'expiring', 'expiring', 'kept'],
   flushes: ['flushed'],
   counters: ['counted', 'counted', 'counted', 'deleted'],
+  cache: ['kept', 'deleted', 'kept', 'expiring'],
 } as const satisfies Readonly<Record<Exclude<WorkloadName, 'fields'>, readonly KeyClass[]>>;
 
 /** The share of each command, in percent. */
@@ -102,10 +104,12 @@ export class StringRequests {
   readonly #mixes: readonly Mix[];
   readonly #name: string;
   readonly #onlyReads: boolean;
+  readonly #isCache: boolean;
   #values = 0;
 
   /** @param onlyReads whether this client never writes, so that its commands never wait for an indeterminate write. */
-  constructor(random: Random, keys: readonly SimKey[], name: string, onlyReads: boolean) {
+  constructor(random: Random, keys: readonly SimKey[], name: string, onlyReads: boolean, isCache = false) {
+    this.#isCache = isCache;
     this.#random = random;
     this.#keys = keys;
     this.#mixes = keys.map(key => MIX[classOf(key.name)]);
@@ -197,6 +201,7 @@ export class StringRequests {
   }
 
   #encode(id: string): Buffer {
+    if (this.#isCache) return encodeValue(id, randomBelow(this.#random, CACHE_VALUE_BYTES));
     if (randomChance(this.#random, 1 / LONG_VALUE_ONE_IN)) return encodeValue(id, LONG_VALUE_BYTES);
     return encodeValue(id, randomBelow(this.#random, SMALL_VALUE_BYTES));
   }

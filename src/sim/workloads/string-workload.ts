@@ -4,6 +4,7 @@ import { StringChecker } from '../checkers/string-checker.ts';
 import type { SimulationOptions } from '../options.ts';
 import type { VirtualWorld } from '../world/virtual-world.ts';
 import { STEADY_PACE } from './client.ts';
+import type { History } from './history.ts';
 import { ANY_VALUE, describeOperation, type Operation, valueIdOf } from './operation.ts';
 import { keyNames, type StringRequest, StringRequests, scanFrom } from './string-requests.ts';
 import type { Behaviour, Connection, Findings, ReportedWorkload, Request } from './workload.ts';
@@ -18,7 +19,7 @@ export class StringWorkload implements ReportedWorkload {
     const names = keyNames(keys, workload);
     this.#world = world;
     this.keys = [...new Set(world.keyspaces)].flatMap(db => names.map(name => toSimKey(db, name)));
-    this.checker = new StringChecker(world.machines, world.keyspaces, this.keys, world.report);
+    this.checker = new StringChecker(world.machines, world.keyspaces, this.keys, world.report, workload === 'cache');
   }
 
   /**
@@ -26,16 +27,16 @@ export class StringWorkload implements ReportedWorkload {
    * connections.
    */
   behaviourOf(index: number, random: SeededRandom): Behaviour {
-    const { keyspaces } = this.#world;
+    const { keyspaces, cache, time } = this.#world;
     const db = keyspaces[index % keyspaces.length]!;
     const rank = Math.floor(index / keyspaces.length);
     const keys = this.keys.filter(key => key.db === db);
-    const requests = new StringRequests(random, keys, `c${index}`, rank % 2 === 1);
+    const requests = new StringRequests(random, keys, `c${index}`, rank % 2 === 1, cache !== undefined);
     return {
       db,
       pace: STEADY_PACE,
       recordSession: rank % 4 < 2 ? undefined : (connection, token) => this.#recordSession(db, connection, token),
-      next: connection => [this.#begin(index, db, connection, requests.next())],
+      next: connection => [beginRequest(this.checker.history, time, { index, db, connection }, requests.next())],
     };
   }
 
@@ -50,27 +51,31 @@ export class StringWorkload implements ReportedWorkload {
     };
   }
 
-  #begin(client: number, db: number, { name, node }: Connection, request: StringRequest): Request {
-    const { time } = this.#world;
-    const { history } = this.checker;
-    const operation = history.begin(client, node, db, request, time.nowMs, name);
-    return {
-      commands: [request.args],
-      continuation: reply => (request.command === 'scan' ? readPage(operation, reply as Page) : undefined),
-      ended: (outcome, reply) => {
-        if (outcome === 'ok') readReply(operation, reply);
-        else if (reply instanceof Error) operation.error = reply.message;
-        history.end(operation, outcome, time.nowMs);
-      },
-      describe: () => describeOperation(operation),
-    };
-  }
-
   #recordSession(db: number, connection: string, token: readonly string[]): (reply: unknown) => void {
     const { time } = this.#world;
     const ended = this.checker.sessions.begin(db, connection, ['coterie', 'session', ...token], time.nowMs);
     return reply => ended(reply instanceof Error ? { error: reply.message } : String(reply), time.nowMs);
   }
+}
+
+/** Records a client's request in the history, and later its reply. */
+export function beginRequest(
+  history: History,
+  time: { readonly nowMs: number },
+  { index, db, connection }: { readonly index: number; readonly db: number; readonly connection: Connection },
+  request: StringRequest,
+): Request {
+  const operation = history.begin(index, connection.node, db, request, time.nowMs, connection.name);
+  return {
+    commands: [request.args],
+    continuation: reply => (request.command === 'scan' ? readPage(operation, reply as Page) : undefined),
+    ended: (outcome, reply) => {
+      if (outcome === 'ok') readReply(operation, reply);
+      else if (reply instanceof Error) operation.error = reply.message;
+      history.end(operation, outcome, time.nowMs);
+    },
+    describe: () => describeOperation(operation),
+  };
 }
 
 type Page = readonly [cursor: Buffer, keys: readonly Buffer[]];

@@ -11,6 +11,7 @@ import type { Disk } from '../../ports/disk.ts';
 import type { Log, LogFields } from '../../ports/log.ts';
 import type { NodeName, PeerIdentity } from '../../ports/outbox.ts';
 import type { Random } from '../../ports/random.ts';
+import type { CacheLimits } from '../cache-limits.ts';
 import type { SimulatedDrive } from '../disk/simulated-drive.ts';
 import { type Drives, STORE } from '../disk/simulated-drive.ts';
 import { NODE_KEYSPACES } from '../options.ts';
@@ -56,6 +57,8 @@ export interface World {
   readonly keyspaces: readonly number[];
   /** The number of databases of a strong keyspace; by default one. */
   readonly databases?: number | undefined;
+  /** Makes every keyspace a cache. */
+  readonly cache?: CacheLimits | undefined;
   log(line: string): void;
   /** A node has adopted a topology: at bootstrap, on joining, or at a new epoch. */
   adopted(process: SimProcess, topology: Topology): void;
@@ -310,12 +313,14 @@ const NEVER_BOOTSTRAPS = 1_000;
 
 function optionsOf(
   index: number,
-  { nodes, keyspaces: dbs, databases = 1 }: World,
+  { nodes, keyspaces: dbs, databases = 1, cache }: World,
   replaces: NodeName | undefined,
 ): NodeOptions {
-  const keyspaces = NODE_KEYSPACES.filter(({ db }) => dbs.includes(db)).map(policy =>
-    policy.policy === 'strong' ? { ...policy, lastDb: policy.db + databases - 1 } : policy,
-  );
+  const keyspaces = NODE_KEYSPACES.filter(({ db }) => dbs.includes(db)).map(policy => ({
+    ...policy,
+    ...cache,
+    ...(policy.policy === 'strong' && { lastDb: policy.db + databases - 1 }),
+  }));
   return {
     ...defaultNodeOptions(),
     name: nameOf(index),

@@ -14,7 +14,7 @@ import { VirtualTime } from './virtual-clock.ts';
 import { VirtualNetwork } from './virtual-network.ts';
 
 export type WorldOptions = Pick<SimulationOptions, 'seed' | 'nodes' | 'keyspaces'> &
-  Pick<World, 'databases'> &
+  Pick<World, 'databases' | 'cache'> &
   Partial<Pick<SimulationOptions, 'machines' | 'faults' | 'log'>>;
 
 export type TimedLine = readonly [atMs: number, line: string];
@@ -38,6 +38,7 @@ export class VirtualWorld implements World {
   readonly machineCount: number;
   readonly keyspaces: readonly number[];
   readonly databases: number | undefined;
+  readonly cache: World['cache'];
   /** Each further component forks its random stream from this one. */
   readonly root: SeededRandom;
   readonly random: SeededRandom;
@@ -54,12 +55,13 @@ export class VirtualWorld implements World {
   #violation: Violation | undefined;
   #thrown: unknown;
 
-  constructor({ seed, nodes, keyspaces, databases, machines = nodes, faults = NO_FAULTS, log }: WorldOptions) {
+  constructor({ seed, nodes, keyspaces, databases, cache, machines = nodes, faults = NO_FAULTS, log }: WorldOptions) {
     const count = faults.churn > 0 ? Math.max(nodes, machines) : nodes;
     this.nodes = nodes;
     this.machineCount = count;
     this.keyspaces = keyspaces;
     this.databases = databases;
+    this.cache = cache;
     this.#log = log;
     this.root = new SeededRandom(seed);
     this.random = this.root.fork();
