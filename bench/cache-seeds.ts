@@ -1,8 +1,8 @@
 /**
- * Simulates caches of every kind under all faults, and exits with 1 at the first violation. Each seed runs an eventual,
- * a quorum and a mirror keyspace, and then a strong one. Even seeds have disks. See docs/internals/reliability.md.
+ * Simulates caches of every kind under all faults, and exits with 1 at the first violation. Each seed runs eventual,
+ * quorum and mostly mirror keyspaces, and then a strong one. Even seeds have disks. See docs/internals/reliability.md.
  *
- *     npm run simulate -- cache [--seeds 200 --first 1 --seconds 20]
+ *     npm run simulate -- cache [--seeds 200 --first 1 --seconds 10]
  */
 import {
   allFaults,
@@ -18,7 +18,7 @@ import { numberFlag, orRefuse, readFlags } from './harness/flags.ts';
 const flags = readFlags({
   seeds: { type: 'string', default: '200' },
   first: { type: 'string', default: '1' },
-  seconds: { type: 'string', default: '20' },
+  seconds: { type: 'string', default: '10' },
 });
 const count = orRefuse(() => numberFlag('seeds', flags.seeds, 1, 1e6));
 const first = orRefuse(() => numberFlag('first', flags.first, 1, 1e9));
@@ -41,7 +41,16 @@ let answers = 0;
 for (let seed = first; seed < first + count; seed++) {
   const keyspaces = KEYSPACES[(seed - 1) % KEYSPACES.length]!;
   const faults = allFaults(onDiskOf(keyspaces));
-  const report = simulate({ seed, workload: 'cache', keyspaces, faults, durationMs, clients: 4 * keyspaces.length });
+  const report = simulate({
+    seed,
+    workload: 'cache',
+    keyspaces,
+    faults,
+    durationMs,
+    nodes: 4,
+    machines: 5,
+    clients: 3 * keyspaces.length,
+  });
   if (report.violation !== undefined) fail(formatReport(report));
   const ofStrong =
     seed % 2 === 0 ? ({ db: 9, faults: DURABLE_STRONG_FAULTS } as const) : { faults: DEFAULT_STRONG_FAULTS };

@@ -1,5 +1,5 @@
 import type { KeyspacePolicy } from '../keyspaces/policy.ts';
-import type { Machines } from './world/machines.ts';
+import type { Node } from '../node/node.ts';
 
 export type CacheLimits = Pick<KeyspacePolicy, 'maxMemoryBytes' | 'evictionPolicy'>;
 
@@ -17,7 +17,7 @@ export function cacheLimitsOf(seed: number, keys: number): CacheLimits {
 }
 
 /** The keys that the running processes have evicted from a keyspace. */
-export function evictedKeysOf(machines: Machines, db: number): number {
+export function evictedKeysOf(machines: { running(): readonly { readonly node: Node }[] }, db: number): number {
   return machines
     .running()
     .reduce((sum, { node }) => sum + (node.cluster?.databaseOf(db)?.eviction?.evictedKeys ?? 0), 0);

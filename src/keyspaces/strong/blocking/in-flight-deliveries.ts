@@ -50,6 +50,8 @@ export function* handOver(keys: Executor, [, record, ...args]: readonly Buffer[]
     return keys.reply.error(`WRONGTYPE redelivery-window needs the key ${REDELIVERY_KEY} for a hash: delete it`);
   const reply = yield* run(args);
   const undo = keys.logVersion < DATABASES_VERSION || isRecordable(reply) ? undoOf(args, reply) : undefined;
+  // The keyspace's default TTL is for clients' keys.
+  keys.dataset.shared.defaultTtlMs = 0;
   if (undo !== undefined) yield* run([HSET, REDELIVERY_KEY, record!, encodeCommand(undo)]);
   keys.reply.raw(reply);
 }
