@@ -11,8 +11,8 @@ import {
   formatReport,
   onDiskOf,
   simulate,
+  simulateStrongCache,
 } from '../src/sim/index.ts';
-import { simulateStrongCache } from '../src/sim/strong/simulate-strong-cache.ts';
 import { numberFlag, orRefuse, readFlags } from './harness/flags.ts';
 
 const flags = readFlags({

@@ -51,6 +51,7 @@ export {
   type StrongSimulationReport,
   simulateStrong,
 } from './strong/simulate-strong.ts';
+export { type StrongCacheReport, simulateStrongCache } from './strong/simulate-strong-cache.ts';
 export type { Violation, ViolationKind } from './violation.ts';
 
 /**
