@@ -4,7 +4,10 @@ import { NO_REPLICA } from '../commands/server-ports/rdb-export.ts';
 import { formatAddress } from '../config/address.ts';
 import { RdbReader } from '../io/rdb/rdb-reader.ts';
 import { RefusedError, type ReplicaStream, requestRdb } from '../io/rdb/replica-stream.ts';
+import { EXPIRING_HASH_VERSION } from '../rdb/expiring-hashes.ts';
+import { readHeader } from '../rdb/file-items.ts';
 import { RdbFormatError } from '../rdb/rdb-error.ts';
+import { RdbInput } from '../rdb/rdb-input.ts';
 import { defaultDatabaseMap, parseDatabaseMap } from './database-map.ts';
 import { authRequests, connectTo, type Endpoint } from './endpoint.ts';
 import { Failure } from './failure.ts';
@@ -20,9 +23,11 @@ import type { Shell } from './shell.ts';
 import { addTlsOptions } from './tls-options.ts';
 
 const TIMEOUT_MS = 60_000;
+const HEADER_BYTES = 9;
 
 interface Options extends NodeOptions {
   readonly map?: string;
+  readonly fieldExpiry: boolean;
   readonly targetCacert?: string;
   readonly targetCert?: string;
   readonly targetKey?: string;
@@ -44,7 +49,8 @@ export function exportCommand(shell: Shell): Command {
     .option(
       '--map <from=to,…>',
       'export only these databases, under these numbers (default: all, with the same numbers; with a database in the URL, the one that import would fill)',
-    );
+    )
+    .option('--no-field-expiry', 'export hash fields as if they never expired, for Redis before 7.4');
   addTlsOptions(addNodeOptions(command), '--target-', "the target's");
   return command.action((target: string, options: Options) => runExport(target, options, shell));
 }
@@ -62,6 +68,7 @@ async function runExport(target: string, options: Options, shell: Shell): Promis
   if (pairs.length === 0) pairs = Array.from(node.keyspaces.keys(), db => [db, db]);
   // Only a node accepts this option. That matters behind NAT, where an announced address may be another server's.
   const replconf = [['REPLCONF', 'rdb-databases', pairs.map(pair => pair.join('=')).join(',')]];
+  if (!options.fieldExpiry) replconf.push(['REPLCONF', 'rdb-field-expiry', '0']);
   const download: Download = () => downloadRdb(address, password, replconf);
   if (redis === undefined) await exportFile(target, download, shell);
   else
@@ -98,10 +105,15 @@ async function* downloadRdb(given: Endpoint, password: string, replconf: readonl
   }
 }
 
+function hasFieldExpiry(header: Buffer): boolean {
+  return readHeader(new RdbInput(header)) >= EXPIRING_HASH_VERSION;
+}
+
 /** The file appears under its name only once it is complete and durable. */
 async function exportFile(path: string, download: Download, shell: Shell): Promise<void> {
   const temporary = `${path}.${process.pid}.tmp`;
   let bytes = 0;
+  let header: Buffer = Buffer.alloc(0);
   try {
     const file = await open(temporary, 'wx', 0o600);
     try {
@@ -111,6 +123,7 @@ async function exportFile(path: string, download: Download, shell: Shell): Promi
         async () => {
           for await (const chunk of download()) {
             await file.writeFile(chunk);
+            if (bytes < HEADER_BYTES) header = Buffer.concat([header, chunk]);
             bytes += chunk.length;
           }
         },
@@ -125,6 +138,8 @@ async function exportFile(path: string, download: Download, shell: Shell): Promi
     throw error instanceof Error && 'code' in error ? new Failure(1, `cannot write ${path}: ${error.message}`) : error;
   }
   shell.out(`${path}: ${bytes} bytes\n`);
+  if (hasFieldExpiry(header))
+    shell.err('coterie: hash fields expire, so this file needs Redis 7.4 or later; see --no-field-expiry\n');
 }
 
 /** @param databases their numbers in the file, and so in Redis. */
@@ -138,18 +153,24 @@ async function exportRunning(
   const connection = new RespConnection(redis.address);
   const chunks = download();
   try {
-    const info = await logIn(connection, redis);
+    const { info, supportsFieldExpiry } = await logIn(connection, redis);
     for (const db of databases.filter(each => info.includes(`\ndb${each}:`)))
       shell.err(`coterie: database ${db} of ${name} has keys already; those that the cluster lacks will stay\n`);
     // Every database of Redis has all types and atomic transactions, as those of a strong keyspace do.
     const keyspaces = new Map(databases.map(db => [db, { name, isStrong: true }]));
     const target = RestoreTarget.on(connection, name, keyspaces);
     const importer = new Importer(target, new Map(databases.map(db => [db, db])));
+    const reader = new RdbReader(chunks);
+    if (hasFieldExpiry(await reader.peek(HEADER_BYTES)) && !supportsFieldExpiry)
+      throw new Failure(
+        1,
+        `hash fields expire, which ${name} does not support: use Redis 7.4, Valkey 9 or --no-field-expiry`,
+      );
     await reporting(
       shell,
       () => `${importer.seen} keys`,
       async () => {
-        await importFile(new RdbReader(chunks), importer);
+        await importFile(reader, importer);
         await importer.finish();
       },
     );
@@ -166,11 +187,16 @@ async function exportRunning(
   }
 }
 
-/** @returns the reply to `INFO keyspace`, which may be an error. @throws Failure */
-async function logIn(connection: RespConnection, { address, login }: RedisUrl): Promise<string> {
+/** @returns among others the reply to `INFO keyspace`, which may be an error. @throws Failure */
+async function logIn(
+  connection: RespConnection,
+  { address, login }: RedisUrl,
+): Promise<{ readonly info: string; readonly supportsFieldExpiry: boolean }> {
   try {
     throwOnError(await connection.send([...login, ['PING']], TIMEOUT_MS));
-    return String(await connection.send([['INFO', 'keyspace']], TIMEOUT_MS));
+    // Without arguments, a command that exists is rejected for those.
+    const [info, probe] = await connection.send([['INFO', 'keyspace'], ['HPEXPIREAT']], TIMEOUT_MS);
+    return { info: String(info), supportsFieldExpiry: !String(probe).includes('unknown command') };
   } catch (error) {
     throw new Failure(1, `${formatAddress(address)}: ${(error as Error).message}`);
   }

@@ -1,5 +1,5 @@
 import type { RdbReader } from '../io/rdb/rdb-reader.ts';
-import { checkValueType, readHeader, readItem } from '../rdb/file-items.ts';
+import { isKnownVersion, KNOWN_VERSIONS, readHeader, readItem } from '../rdb/file-items.ts';
 import { RdbFormatError } from '../rdb/rdb-error.ts';
 import { skipModulePart } from '../rdb/unsupported-values.ts';
 import { readValue } from './imported-value.ts';
@@ -23,12 +23,26 @@ export async function importFile(
   onAofBase?: () => Promise<void>,
 ): Promise<{ readonly streamDb: number }> {
   const version = await reader.read(readHeader);
+  try {
+    return await importItems(reader, version, importer, onAofBase);
+  } catch (error) {
+    // Most of a later version is readable, so it is rejected only now.
+    if (!(error instanceof RdbFormatError) || isKnownVersion(version)) throw error;
+    throw new RdbFormatError(`its RDB version ${version} is unknown (${error.message}); ${KNOWN_VERSIONS}`);
+  }
+}
+
+async function importItems(
+  reader: RdbReader,
+  version: number,
+  importer: Importer,
+  onAofBase: (() => Promise<void>) | undefined,
+): Promise<{ readonly streamDb: number }> {
   let db = 0;
   let streamDb = 0;
   for (;;) {
     const item = await reader.read(readItem);
     if (item.kind === 'end') break;
-    if (item.kind === 'key') checkValueType(version, item.encoding);
     if (item.kind === 'database') db = item.db;
     else if (item.kind === 'stream-database') streamDb = item.db;
     else if (item.kind === 'aof-base') await onAofBase?.();

@@ -1,5 +1,6 @@
 import { RdbReader } from '../io/rdb/rdb-reader.ts';
 import { MAX_DB } from '../lib/max-db.ts';
+import { isKnownVersion, KNOWN_VERSIONS } from '../rdb/file-items.ts';
 import { Payload } from '../rdb/payload.ts';
 import { RdbFormatError } from '../rdb/rdb-error.ts';
 import { Failure } from './failure.ts';
@@ -27,12 +28,14 @@ export async function importKeys(
   importer: Importer,
 ): Promise<void> {
   for (const args of login) await request(source, [args]);
+  let selected = 0;
   for (const db of importer.databases.keys()) {
     const select = ['SELECT', String(db)];
     // Redis Cluster and some managed services have only database 0.
     const isOptional = db > 0 && importer.databases.size > MAX_DB && !(await usedDatabases(source)).includes(db);
     if (isOptional && (await requestIfSupported(source, select)) === undefined) continue;
-    await request(source, [select]);
+    if (db !== selected) await request(source, [select]);
+    selected = db;
     let count = FIRST_KEYS;
     let cursor: Buffer | string = '0';
     do {
@@ -85,13 +88,15 @@ async function importBatch(
   importer: Importer,
 ): Promise<number> {
   const commands = ['PTTL', 'DUMP'].flatMap(command => keys.map(key => [command, key]));
-  const [time, ...replies] = await request(source, [['TIME'], ...commands]);
-  // Expiry times follow the source's clock, as in its RDB files.
-  const [seconds, microseconds] = (time as readonly Buffer[]).map(Number) as [number, number];
-  const nowMs = seconds * 1_000 + Math.floor(microseconds / 1_000);
+  const replies = await source.send([['TIME'], ...commands], TIMEOUT_MS).catch(failure);
+  // Expiry times follow the source's clock, as in its RDB files, unless the user may not read it.
+  const [seconds, microseconds] = Array.isArray(replies[0]) ? replies[0].map(Number) : [Date.now() / 1_000, 0];
+  const nowMs = Math.round(seconds! * 1_000) + Math.floor(microseconds! / 1_000);
+  const error = replies.slice(1).find(reply => reply instanceof Error);
+  if (error !== undefined) failure(error);
   let bytes = 0;
   for (const [i, key] of keys.entries()) {
-    const [ttlMs, dumped] = [replies[i] as number, replies[keys.length + i] as Buffer | null];
+    const [ttlMs, dumped] = [replies[1 + i] as number, replies[1 + keys.length + i] as Buffer | null];
     // The key was deleted or has expired since the scan.
     if (dumped === null) continue;
     bytes += dumped.length;
@@ -105,7 +110,8 @@ async function importBatch(
       );
     } catch (error) {
       if (!(error instanceof RdbFormatError)) throw error;
-      importer.omit(`values that cannot be read (${error.message})`, key);
+      const reason = isKnownVersion(version) ? error.message : `RDB version ${version} is unknown; ${KNOWN_VERSIONS}`;
+      importer.omit(`values that cannot be read (${reason})`, key);
     }
   }
   return bytes;

@@ -2,18 +2,27 @@ import { BrokenCollectionError, type ElementArgs } from '../io/backup/stored-col
 import type { RdbReader } from '../io/rdb/rdb-reader.ts';
 import { COLLECTION_ENCODINGS, type CollectionEncoding, type RdbElement } from '../rdb/encodings.ts';
 import { expiringHashEncoding } from '../rdb/expiring-hashes.ts';
+import { checkValueType } from '../rdb/file-items.ts';
 import { RdbFormatError } from '../rdb/rdb-error.ts';
 import type { RdbInput } from '../rdb/rdb-input.ts';
 import {
   isStream,
   isStreamOfRedis8,
+  OF_REDIS_8,
   readStreamGroup,
   readStreamNode,
   readStreamState,
   type StreamEntry,
   skipProducers,
 } from '../rdb/streams.ts';
-import { MODULE_VALUE, moduleTypeName, skipModulePart } from '../rdb/unsupported-values.ts';
+import {
+  ARRAY,
+  MODULE_VALUE,
+  moduleTypeName,
+  skipArrayElement,
+  skipArrayHeader,
+  skipModulePart,
+} from '../rdb/unsupported-values.ts';
 import { compactScore, ENCODING } from '../rdb/value-output.ts';
 import { addEntry, CREATE_EMPTY, groupRequests, type KeyRequest, setState } from './stream-requests.ts';
 import {
@@ -52,6 +61,7 @@ export async function readValue(
   version: number,
   mapFieldExpiry = (atMs: number) => atMs,
 ): Promise<Uint8Array | ChunkedValue | Unsupported> {
+  checkValueType(version, encoding);
   if (encoding === ENCODING.string) return reader.read(input => input.string());
   const collection = COLLECTION_ENCODINGS[encoding] ?? expiringHashEncoding(encoding, version);
   if (collection !== undefined)
@@ -61,6 +71,11 @@ export async function readValue(
     const name = moduleTypeName(await reader.read(input => input.uint64()));
     while (await reader.read(skipModulePart));
     return { unsupported: `values of the module type ${name}` };
+  }
+  if (encoding === ARRAY) {
+    for (let left = await reader.read(skipArrayHeader); left > 0; )
+      left -= (await reader.readSome(Math.min(left, ELEMENTS_PER_READ), skipArrayElement)).length;
+    return { unsupported: 'arrays' };
   }
   throw new RdbFormatError(`unknown value type ${encoding}`);
 }
@@ -120,9 +135,14 @@ async function* streamRequests(reader: RdbReader, encoding: number): AsyncGenera
   }
   const state = await reader.read(input => readStreamState(input, encoding));
   yield state.length === 0n ? [CREATE_EMPTY, ...setState(state)] : setState(state);
-  for (let left = await reader.read(readCount); left > 0; left--)
-    yield groupRequests(await reader.read(input => readStreamGroup(input, encoding)));
-  if (isStreamOfRedis8(encoding)) await reader.read(skipProducers);
+  let isSupported = true;
+  for (let left = await reader.read(readCount); left > 0; left--) {
+    const group = await reader.read(input => readStreamGroup(input, encoding));
+    if (group === undefined) isSupported = false;
+    else yield groupRequests(group);
+  }
+  if (isStreamOfRedis8(encoding) && (await reader.read(skipProducers))) isSupported = false;
+  if (!isSupported) throw new BrokenCollectionError(OF_REDIS_8);
 }
 
 function* entriesIn(nodes: Iterable<Iterable<StreamEntry>>): Generator<KeyRequest> {

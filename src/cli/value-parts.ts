@@ -62,17 +62,17 @@ export function collectionPart(type: keyof typeof ADD, elements: readonly Elemen
   return { requests: [key => [ADD[type], key, ...elements.flat()]], elements: elements.length, longestName };
 }
 
-/** One `HSETEX` for each run of fields with the same expiry. It drops fields whose time has passed. */
+/** One `HPEXPIREAT` for each run of fields with the same expiry. Redis 7.4 has no `HSETEX`. */
 function expiringHashPart(elements: readonly ElementArgs[]): ValuePart {
   const runs: ElementArgs[][] = [];
   for (const [i, args] of elements.entries())
     if (i > 0 && args[2] === elements[i - 1]![2]) runs.at(-1)!.push(args);
     else runs.push([args]);
-  const requests = runs.map((run): KeyRequest => {
-    const atMs = run[0]![2];
-    const fields = ['FIELDS', String(run.length), ...run.flatMap(args => args.slice(0, 2))];
-    return key => ['HSETEX', key, ...(atMs === undefined ? [] : ['PXAT', atMs]), ...fields];
-  });
+  const requests: KeyRequest[] = [key => ['HSET', key, ...elements.flatMap(args => args.slice(0, 2))]];
+  for (const run of runs) {
+    const [atMs, fields] = [run[0]![2], run.map(args => args[0]!)];
+    if (atMs !== undefined) requests.push(key => ['HPEXPIREAT', key, atMs, 'FIELDS', String(run.length), ...fields]);
+  }
   return { requests, elements: elements.length, expiring: elements.filter(args => args.length > 2).length };
 }
 

@@ -8,12 +8,21 @@ export class CopyError extends Error {
 /** A key and its database's number; or a request to yield to the event loop. */
 export type CopyStep = (EncodedKey & { readonly db: number }) | undefined;
 
+export interface CopyFilter {
+  /** Its keys are the numbers of the wanted databases. */
+  readonly databases: ReadonlyMap<number, unknown>;
+  /** False to copy hash fields without their expiry. */
+  readonly hasFieldExpiry: boolean;
+}
+
 /** The content of a strong keyspace at one point in time, for an RDB file. */
 export interface KeyspaceCopy {
   /** The code of each function library, by name. */
   readonly libraries: ReadonlyMap<string, Buffer>;
-  /** Can be read once. @param isWanted selects databases by number. @throws CopyError */
-  keys(isWanted: (db: number) => boolean): Iterable<CopyStep>;
+  /** The numbers of the databases in which hash fields expire. */
+  readonly withFieldExpiry: readonly number[];
+  /** Can be read once. @throws CopyError */
+  keys(filter: CopyFilter): Iterable<CopyStep>;
   /** Stops copying on write. Call this in any case. */
   end(): void;
 }

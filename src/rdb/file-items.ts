@@ -34,6 +34,16 @@ export const FIRST_VALKEY_VERSION = 80;
 /** A hash with fields that expire, which is the only one so far. */
 const FIRST_FORKED_TYPE = 22;
 
+/** The RDB version of Redis 8.8. */
+const NEWEST_REDIS_VERSION = 14;
+
+/** For messages. */
+export const KNOWN_VERSIONS = `this release reads Redis up to 8.8 (version ${NEWEST_REDIS_VERSION}) and Valkey 9 (${FIRST_VALKEY_VERSION})`;
+
+export function isKnownVersion(version: number): boolean {
+  return version <= NEWEST_REDIS_VERSION || version === FIRST_VALKEY_VERSION;
+}
+
 /** The opcodes. Any other byte is the type of a key's value. */
 const SLOT = 244;
 export const LIBRARY = 245;

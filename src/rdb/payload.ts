@@ -7,8 +7,6 @@ const CHECKSUM_BYTES = 8;
 
 /** The RDB version of Redis 7.0. */
 export const WRITTEN_VERSION = 10;
-/** The RDB version of Redis 8.0. Later versions may give the same type bytes a different meaning. */
-const NEWEST_VERSION = 12;
 
 /** The checksum is computed in blocks, so that it can be time-sliced. */
 const BLOCK_BYTES = 1024;
@@ -54,11 +52,9 @@ export class Payload {
     return this.bytes;
   }
 
-  /** Whether the version is supported and the checksum matches. Valid after all blocks were added. */
-  get isIntact(): boolean {
-    const { length } = this.bytes;
-    if (length < FOOTER_BYTES || this.bytes.readUInt16LE(length - FOOTER_BYTES) > NEWEST_VERSION) return false;
-    return this.#checksum.value.equals(this.bytes.subarray(this.#end));
+  /** Valid after all blocks were added. */
+  get hasValidChecksum(): boolean {
+    return this.bytes.length >= FOOTER_BYTES && this.#checksum.value.equals(this.bytes.subarray(this.#end));
   }
 
   /** The RDB version in the footer; 0 if there is no footer. */

@@ -18,3 +18,8 @@ export class MissingBytesError extends RdbFormatError {
 export class StringTooLongError extends RdbFormatError {
   override readonly name = 'StringTooLongError';
 }
+
+/** The input is valid, but uses a feature that Coterie lacks. */
+export class UnsupportedError extends RdbFormatError {
+  override readonly name = 'UnsupportedError';
+}

@@ -1,5 +1,5 @@
 import { listpackElements } from './packed-collections.ts';
-import { RdbFormatError } from './rdb-error.ts';
+import { RdbFormatError, UnsupportedError } from './rdb-error.ts';
 import type { RdbInput } from './rdb-input.ts';
 
 /**
@@ -41,7 +41,7 @@ export interface PendingEntry {
 const SINCE_5_0 = 15;
 const SINCE_7_0 = 19;
 const SINCE_7_2 = 21;
-/** These add the state of idempotent producers, and entries released by `XNACK`. Only files may contain them. */
+/** These add the state of idempotent producers, and entries released by `XNACK`. */
 const SINCE_8_6 = 26;
 const SINCE_8_8 = 27;
 
@@ -59,21 +59,38 @@ export function isStreamOfRedis8(encoding: number): boolean {
   return encoding === SINCE_8_6 || encoding === SINCE_8_8;
 }
 
-/** Skips what follows the groups since Redis 8.6. @throws RdbFormatError if the stream uses idempotent producers. */
-export function skipProducers(input: RdbInput): void {
+/** Describes the streams that can be read, but not recreated. */
+export const OF_REDIS_8 = 'streams that use IDMP or XNACK';
+
+/** Skips what follows the groups since Redis 8.6. @returns whether the stream has idempotent producers. */
+export function skipProducers(input: RdbInput): boolean {
   // The limits on their age and number come first, and two statistics last.
   input.uint64();
   input.uint64();
-  if (input.length() > 0) throw new RdbFormatError('a stream has idempotent producers (IDMP), which are not supported');
+  const producers = input.length();
+  for (let i = 0; i < producers; i++) {
+    input.string();
+    // Each message has the producer's ID for it, and that of its entry.
+    for (let left = input.length(); left > 0; left--) {
+      input.string();
+      readId(input);
+    }
+  }
   input.uint64();
   input.uint64();
+  return producers > 0;
 }
 
 /** All parts of a fully buffered stream. @throws RdbFormatError */
 export function* streamParts(input: RdbInput, encoding: number): Generator<StreamPart> {
   for (let left = input.length(); left > 0; left--) yield* readStreamNode(input);
   yield readStreamState(input, encoding);
-  for (let left = input.length(); left > 0; left--) yield* readStreamGroup(input, encoding);
+  for (let left = input.length(); left > 0; left--) {
+    const parts = readStreamGroup(input, encoding);
+    if (parts === undefined) throw new UnsupportedError(`${OF_REDIS_8} are not supported`);
+    yield* parts;
+  }
+  if (isStreamOfRedis8(encoding) && skipProducers(input)) throw new UnsupportedError(`${OF_REDIS_8} are not supported`);
   if (input.remaining > 0) throw new RdbFormatError('there is more than one value');
 }
 
@@ -130,8 +147,8 @@ export function readStreamState(input: RdbInput, encoding: number): StreamState 
   return { kind: 'state', length, lastId, maxDeletedId: readId(input), entriesAdded: input.uint64() };
 }
 
-/** Reads a consumer group with its consumers and pending entries. */
-export function readStreamGroup(input: RdbInput, encoding: number): readonly StreamPart[] {
+/** Reads a consumer group with its consumers and pending entries. @returns undefined if `XNACK` has released any. */
+export function readStreamGroup(input: RdbInput, encoding: number): readonly StreamPart[] | undefined {
   const name = input.string();
   const lastId = readId(input);
   const entriesRead = encoding === SINCE_5_0 ? UNKNOWN : BigInt.asIntN(64, input.uint64());
@@ -150,9 +167,9 @@ export function readStreamGroup(input: RdbInput, encoding: number): readonly Str
       parts.push(entry);
     }
   }
-  if (encoding === SINCE_8_8 && input.length() > 0)
-    throw new RdbFormatError('a stream has entries released by XNACK, which is not supported');
-  return parts;
+  const released = encoding === SINCE_8_8 ? input.length() : 0;
+  input.raw(released * ID_BYTES);
+  return released === 0 ? parts : undefined;
 }
 
 function readId(input: RdbInput): bigint {

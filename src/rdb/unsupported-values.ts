@@ -6,6 +6,24 @@ import type { RdbInput } from './rdb-input.ts';
 /** The type byte of a module value. */
 export const MODULE_VALUE = 7;
 
+/** The type byte of a sparse array (since Redis 8.8). */
+export const ARRAY = 28;
+
+/** Skips an array's position for insertions. @returns the number of its elements. */
+export function skipArrayHeader(input: RdbInput): number {
+  const count = input.length();
+  if (input.length() !== 0) input.uint64();
+  return count;
+}
+
+/** Skips an index, and an integer or float (tags 1 and 2) or a string. */
+export function skipArrayElement(input: RdbInput): void {
+  input.uint64();
+  const tag = input.length();
+  if (tag === 1 || tag === 2) input.raw(8);
+  else input.string();
+}
+
 const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
 
 /** The name of a module type: 9 characters of 6 bits each, above a 10-bit version. */

@@ -163,15 +163,31 @@ describe('An RDB file', () => {
 });
 
 describe('A file of a later server', () => {
-  it('is read past a stream of Redis 8.8, unless that has idempotent producers', async () => {
-    const fileWith = (producers: number) =>
+  it('is read past the streams and arrays of Redis 8.8, and reports what Coterie lacks', async () => {
+    const fileWith = (...producers: number[]) =>
       fileOf(output => {
         // The type, the key, no entries, the state, no groups, and the producers between their limits and statistics.
-        output.raw(Buffer.of(27, 1, 120, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 60, 60, producers, 0, 0));
+        output.raw(Buffer.of(27, 1, 120, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 60, 60, ...producers, 0, 0));
+        // An array with a position for insertions, a string and an integer.
+        if (producers[0] !== 0) output.raw(Buffer.of(28, 1, 121, 2, 1, 0, 0, 3, 1, 120, 5, 1, 7, 0, 0, 0, 0, 0, 0, 0));
         addString(output, 'a', '1');
       }, 'REDIS0014');
     expect(await importingBytes(fileWith(0))).toMatchObject({ status: 0, stdout: expect.stringContaining(': 2 keys') });
-    expect(await importingBytes(fileWith(1))).toMatchObject({ status: 1, stderr: expect.stringContaining('IDMP') });
+    // One producer `p` with one message `i` in the entry 5-0.
+    expect(await importingBytes(fileWith(1, 1, 112, 1, 1, 105, 5, 0))).toMatchObject({
+      status: 1,
+      stdout: expect.stringContaining(': 1 keys'),
+      stderr:
+        'coterie: not imported: 1 streams that use IDMP or XNACK, such as "x"\ncoterie: not imported: 1 arrays, such as "y"\n',
+    });
+  });
+
+  it('has its version named if that is unknown and cannot be read', async () => {
+    const { status, stderr } = await importingBytes(fileOf(output => output.raw(Buffer.of(31, 1, 120)), 'REDIS0015'));
+    expect(status).toBe(1);
+    expect(stderr).toContain(
+      'its RDB version 15 is unknown (unknown value type 31); this release reads Redis up to 8.8',
+    );
   });
 
   it('is read from Valkey 9, up to a type that is unknown here', async () => {

@@ -203,7 +203,7 @@ describe.runIf(hasRedis())('coterie import', () => {
     });
     expect(await strings.mget('a', 'b')).toEqual(['1', '2']);
     expect(await target.dbsize()).toBe((await source.dbsize()) + 3);
-    // Coterie sends no files, but has the commands.
+    // Coterie as the source.
     await strings.set('c', 3);
     const { stdout } = await run(`redis://127.0.0.1:${cluster.nodes[0]!.port}`);
     expect(stdout).toContain('keyspace 3 (strong): 3 keys\n');

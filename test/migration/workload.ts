@@ -71,7 +71,7 @@ export class Writer {
       await Promise.all(commands.map(([name, ...args]) => this.#redis.call(String(name), ...args)));
       this.commands += commands.length;
       // A pause that paces the writes: Redis checks the timeout at its next tick.
-      await this.#redis.blpop('never', 0.005);
+      await this.#redis.blpop('never', 0.02);
     }
   }
 

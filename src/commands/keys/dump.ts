@@ -69,12 +69,18 @@ function dumpInSlices(keys: OrderedKeys, key: Buffer, reply: ReplyWriter): void 
   });
 }
 
-/** Encodes a key's value in time slices. @param done gets the RDB type byte and what follows it. */
+/**
+ * Encodes a key's value in time slices.
+ *
+ * @param done gets the RDB type byte and what follows it.
+ * @param keepsFieldExpiry false to encode the live fields of a hash as if they never expired.
+ */
 export function encodeValue(
   keys: OrderedKeys,
   key: Buffer,
   found: Found,
   done: (encoding: number, parts: readonly Uint8Array[]) => void,
+  keepsFieldExpiry = true,
 ): void {
   if (found.type === 'string') return done(ENCODING.string, [stringOf(bytesOf(found))]);
   if (found.type === 'stream') {
@@ -82,7 +88,7 @@ export function encodeValue(
     const steps = writeStream(openStream(keys, key), output);
     return runSteps(keys, steps, () => done(ENCODING.stream, output.finish()));
   }
-  const { size, output, write } = sourceOf(keys, key, found);
+  const { size, output, write } = sourceOf(keys, key, found, keepsFieldExpiry);
   keys.inSlices(
     size,
     (from, to) => write(from, to - from),
@@ -105,7 +111,7 @@ interface Source {
   write(from: number, count: number): void;
 }
 
-function sourceOf(keys: OrderedKeys, key: Buffer, { type, encoding }: Found): Source {
+function sourceOf(keys: OrderedKeys, key: Buffer, { type, encoding }: Found, keepsFieldExpiry: boolean): Source {
   switch (type) {
     case 'list': {
       const list = keys.openList(key);
@@ -119,7 +125,7 @@ function sourceOf(keys: OrderedKeys, key: Buffer, { type, encoding }: Found): So
     }
     case 'hash': {
       const hash = keys.openHash(key);
-      if (isExpiring(hash)) return expiringHashSource(hash);
+      if (isExpiring(hash) && keepsFieldExpiry) return expiringHashSource(hash);
       const output =
         encoding === 'listpack' ? new ListpackOutput(ENCODING.hashListpack) : new TableOutput(ENCODING.hashTable);
       const write = (from: number, count: number): void =>

@@ -1,9 +1,10 @@
 import { COLLECTION_ENCODINGS, type CollectionEncoding, elementsIn, type RdbElement } from '../../rdb/encodings.ts';
 import { expiringHashEncoding } from '../../rdb/expiring-hashes.ts';
+import { FIRST_VALKEY_VERSION } from '../../rdb/file-items.ts';
 import type { Payload } from '../../rdb/payload.ts';
-import { RdbFormatError, StringTooLongError } from '../../rdb/rdb-error.ts';
+import { RdbFormatError, StringTooLongError, UnsupportedError } from '../../rdb/rdb-error.ts';
 import { RdbInput } from '../../rdb/rdb-input.ts';
-import { isStream, streamParts } from '../../rdb/streams.ts';
+import { isStream, isStreamOfRedis8, streamParts } from '../../rdb/streams.ts';
 import { OUT_OF_MEMORY } from '../../store/outcome.ts';
 import { NEVER } from '../../store/record.ts';
 import { CommandError } from '../core/command-error.ts';
@@ -12,6 +13,7 @@ import { takeInSlices } from '../core/time-slicing.ts';
 import { FIELD_EXPIRY_VERSION } from '../hashes/hexpire-httl.ts';
 import { Stream } from '../streams/stream.ts';
 import { streamFiller } from '../streams/stream-rdb.ts';
+import { FORMER_NEWEST_VERSION } from './payload-check.ts';
 
 const BAD_FORMAT = 'ERR Bad data format';
 
@@ -32,6 +34,7 @@ export function restoreCollection(
   const key = context.args[1]!;
   const collection = COLLECTION_ENCODINGS[encoding];
   const expiring = keys.logVersion >= FIELD_EXPIRY_VERSION ? expiringHashEncoding(encoding, version) : undefined;
+  const isLater = version > FORMER_NEWEST_VERSION;
   const input = (): RdbInput => new RdbInput(value.subarray(1));
   if (collection !== undefined)
     restoreParts(context, keys, expiry, {
@@ -40,13 +43,13 @@ export function restoreCollection(
       fill: () => filler(keys, key, collection, expiry),
     });
   else if (expiring !== undefined) restoreExpiringHash(context, keys, expiry, () => elementsIn(input(), expiring));
-  else if (isStream(encoding))
+  else if (isStream(encoding) || (isStreamOfRedis8(encoding) && isLater && version < FIRST_VALKEY_VERSION))
     restoreParts(context, keys, expiry, {
       read: () => streamParts(input(), encoding),
       byteLength: part => (part.kind === 'entry' ? part.pairs.reduce((sum, { length }) => sum + length, 0) : 0),
       fill: () => streamFiller(new Stream(keys.newStream(key, expiry)), keys.logVersion),
     });
-  else throw new CommandError(BAD_FORMAT);
+  else throw new CommandError(isLater ? `${BAD_FORMAT}: value type ${encoding} is not supported` : BAD_FORMAT);
 }
 
 /** Fields that have expired are left out. Redis also uses these encodings for a hash whose fields once had an expiry. */
@@ -143,6 +146,7 @@ export function rejectCorrupt<T>(read: () => T): T {
     return read();
   } catch (error) {
     if (error instanceof StringTooLongError) throw new CommandError(`ERR ${error.message}`);
+    if (error instanceof UnsupportedError) throw new CommandError(`${BAD_FORMAT}: ${error.message}`);
     throw error instanceof RdbFormatError ? new CommandError(BAD_FORMAT) : error;
   }
 }

@@ -5,6 +5,7 @@ import { FIRST_ARGUMENT, type KeyCommand } from '../core/command.ts';
 import { CommandError, replyingErrors } from '../core/command-error.ts';
 import type { KeyCommandContext, OrderedKeys } from '../core/context.ts';
 import { isOrdered } from '../strings/compare-and-set.ts';
+import { checkPayload } from './payload-check.ts';
 import { rejectCorrupt, requireMemory, restoreCollection } from './restore-collection.ts';
 import { parseRestoreOptions, parseTtl, type RestoreOptions, restoredExpiry } from './restore-options.ts';
 
@@ -12,7 +13,6 @@ const BUSY_KEY = 'BUSYKEY Target key name already exists.';
 /** The payload limit in keyspaces that do not time-slice commands. */
 const MAX_UNSLICED_BYTES = 16 << 20;
 const TOO_LONG = `ERR outside of strong keyspaces a payload has at most ${MAX_UNSLICED_BYTES} bytes`;
-const NOT_INTACT = 'ERR DUMP payload version or checksum are wrong';
 
 /** `IDLETIME` and `FREQ` have no effect, because hit counters are local to each replica. */
 export const RESTORE: KeyCommand = {
@@ -71,7 +71,7 @@ function restoreInSlices(
   const ttl = parseTtl(time!);
   const payload = new Payload(serialized!);
   const restore = (): void => {
-    const value = rejectCorrupt(() => stringIn(payload));
+    const value = rejectCorrupt(() => stringIn(payload, keys.logVersion));
     const expiry = restoredExpiry(ttl, isAbsolute, server.wallMs());
     if (value === undefined) return restoreCollection(context, keys, payload, expiry);
     requireMemory(keys, value.length);
@@ -82,8 +82,8 @@ function restoreInSlices(
 }
 
 /** Returns undefined if the payload is not a string. */
-function stringIn(payload: Payload): Buffer | undefined {
-  if (!payload.isIntact) throw new CommandError(NOT_INTACT);
+function stringIn(payload: Payload, logVersion?: number): Buffer | undefined {
+  checkPayload(payload, logVersion);
   const input = new RdbInput(payload.value);
   return input.u8() === ENCODING.string ? input.string() : undefined;
 }

@@ -8,6 +8,8 @@ export interface RdbRequest {
   readonly databases: ReadonlyMap<number, number>;
   /** False for a file with only the functions. */
   readonly hasKeys: boolean;
+  /** False to leave out the expiry of hash fields, which Redis has only since 7.4. */
+  readonly hasFieldExpiry: boolean;
 }
 
 export interface RdbExportPort {

@@ -10,12 +10,13 @@ import type { RdbExportPort } from '../server-ports/rdb-export.ts';
 const ONLY_SNAPSHOTS =
   'ERR this server has no replication stream, and sends only RDB files: use redis-cli --rdb 7.0 or later, or coterie export';
 
-/** What a client has announced with `REPLCONF`. */
+/** What a client has announced with `REPLCONF`. The options `rdb-databases` and `rdb-field-expiry` are Coterie's own. */
 interface SyncOptions {
   /** Whether it accepts a file whose length is not known in advance. */
   hasEof?: boolean;
   isRdbOnly?: boolean;
   hasKeys?: boolean;
+  hasFieldExpiry?: boolean;
   databases?: ReadonlyMap<number, number>;
 }
 
@@ -45,6 +46,9 @@ const REPLCONF: ConnectionCommand<KeyspacesPort> = {
       } else if (name === 'rdb-filter-only') {
         if (value !== 'functions') return reply.error(`ERR Unsupported rdb-filter-only option: ${echo(args[i + 1]!)}`);
         options.hasKeys = false;
+      } else if (name === 'rdb-field-expiry') {
+        if (value !== '0' && value !== '1') return reply.error(NOT_AN_INTEGER);
+        options.hasFieldExpiry = value === '1';
       } else if (name === 'rdb-databases') {
         const databases = parseDatabases(value, allDatabases(server));
         if (typeof databases === 'string') return reply.error(databases);
@@ -65,13 +69,13 @@ const SYNC: ConnectionCommand<KeyspacesPort & RdbExportPort> = {
   summary: 'Send all keys and functions as an RDB file, and close the connection',
   complexity: 'O(N) where N is the number of elements in all keys',
   run({ connection, reply, server }) {
-    const { hasEof, isRdbOnly, hasKeys = true, databases } = OPTIONS.get(connection) ?? {};
+    const { hasEof, isRdbOnly, hasKeys = true, hasFieldExpiry = true, databases } = OPTIONS.get(connection) ?? {};
     // Nothing else may be sent in the middle of the file.
     const getsPushes = connection.isMonitor || connection.subscriptions !== undefined || connection.tracking;
     if (!hasEof || !isRdbOnly) return reply.error(ONLY_SNAPSHOTS);
     if (getsPushes || connection.suppressedReplies > 0) return reply.error('ERR SYNC needs a connection of its own');
-    const request = { databases: databases ?? new Map(allDatabases(server).map(db => [db, db])), hasKeys };
-    const error = server.sendRdb(connection, request);
+    const all = new Map(allDatabases(server).map(db => [db, db]));
+    const error = server.sendRdb(connection, { databases: databases ?? all, hasKeys, hasFieldExpiry });
     if (error !== undefined) reply.error(error);
   },
 };
@@ -82,7 +86,7 @@ function allDatabases(server: KeyspacesPort): number[] {
   return server.keyspaces().flatMap(keyspace => databasesIn(keyspace));
 }
 
-/** Parses Coterie's own option `rdb-databases from=to,…`. @returns an error reply if it is invalid. */
+/** Parses `rdb-databases from=to,…`. @returns an error reply if it is invalid. */
 function parseDatabases(text: string, existing: readonly number[]): ReadonlyMap<number, number> | string {
   const databases = new Map<number, number>();
   for (const pair of text.split(',')) {

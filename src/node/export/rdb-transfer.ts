@@ -3,6 +3,7 @@ import type { Database, OrderedDatabase } from '../../keyspaces/database.ts';
 import { CopyError, type KeyspaceCopy } from '../../keyspaces/keyspace-copy.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
+import { EXPIRING_HASH_VERSION } from '../../rdb/expiring-hashes.ts';
 import { RdbFileOutput } from '../../rdb/file-output.ts';
 import { WRITTEN_VERSION } from '../../rdb/payload.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
@@ -89,16 +90,20 @@ export class RdbTransfer {
 
   /** Yields once per time slice. @throws CopyError */
   *#file(): Generator<Uint8Array | typeof WAITING, void> {
-    const { databases, hasKeys } = this.#request;
+    const { databases, hasKeys, hasFieldExpiry } = this.#request;
     const copies = this.#copies as ReadonlyMap<Database, KeyspaceCopy>;
-    const file = new RdbFileOutput(WRITTEN_VERSION);
+    const expiresFields = [...copies.values()].some(copy => copy.withFieldExpiry.some(db => databases.has(db)));
+    // Redis refuses a later version than its own, so the file claims no more than it needs.
+    const file = new RdbFileOutput(
+      hasKeys && hasFieldExpiry && expiresFields ? EXPIRING_HASH_VERSION : WRITTEN_VERSION,
+    );
     yield Buffer.from(`$EOF:${this.#ports.delimiter}\r\n`);
     for (const code of librariesOf(copies.values())) file.addLibrary(code);
     for (const keyspace of hasKeys ? this.#keyspaces : []) {
       const steps =
         keyspace.commands === undefined
           ? new ScannedKeys(keyspace, () => this.#schedule()).keys()
-          : copies.get(keyspace)!.keys(db => databases.has(db));
+          : copies.get(keyspace)!.keys(this.#request);
       for (const step of steps) {
         if (step === WAITING) yield WAITING;
         else if (step === undefined) yield file.take();

@@ -125,7 +125,7 @@ export class Functions implements FunctionAccess {
 
   restore(bytes: Buffer, policy: LibraryPolicy): void {
     const payload = new Payload(bytes);
-    this.#check(payload, () => this.#restoreNext(codesIn(payload), new Libraries(), policy));
+    this.#check(payload, () => this.#restoreNext(codesIn(payload, this.#executor.logVersion), new Libraries(), policy));
   }
 
   /** Computes a payload's checksum in time slices. */

@@ -1,4 +1,5 @@
 import { CommandError } from '../../commands/core/command-error.ts';
+import { checkPayload } from '../../commands/keys/payload-check.ts';
 import { LIBRARY } from '../../rdb/file-items.ts';
 import { Payload } from '../../rdb/payload.ts';
 import { RdbFormatError } from '../../rdb/rdb-error.ts';
@@ -17,8 +18,8 @@ export function payloadOf(libraries: readonly Library[]): Payload {
 }
 
 /** The code of each library. @throws CommandError if the payload contains anything else. */
-export function codesIn(payload: Payload): readonly Buffer[] {
-  if (!payload.isIntact) throw new CommandError('ERR DUMP payload version or checksum are wrong');
+export function codesIn(payload: Payload, logVersion: number): readonly Buffer[] {
+  checkPayload(payload, logVersion);
   const input = new RdbInput(payload.value);
   const codes: Buffer[] = [];
   try {

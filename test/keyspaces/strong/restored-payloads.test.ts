@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { NEWEST_VERSION } from '../../../src/data/command-version.ts';
+import { type CommandVersion, NEWEST_VERSION } from '../../../src/data/command-version.ts';
 import { compress } from '../../../src/rdb/lzf.ts';
 import { Payload } from '../../../src/rdb/payload.ts';
 import { RdbOutput } from '../../../src/rdb/rdb-output.ts';
@@ -15,13 +15,14 @@ type Words = readonly (string | Buffer)[];
 class Replica {
   readonly #machine = testMachine();
   #ms = 0;
+  version: CommandVersion = NEWEST_VERSION;
 
   /** Runs a command as an entry of the log. @returns its reply. */
   run(...words: Words): Buffer {
     const commands = [words.map(word => Buffer.from(word))];
     const request = { protocol: 2, isRead: false, commands, watched: undefined } as const;
     const time = { ms: ++this.#ms, offsetMs: 0 };
-    let replies = this.#machine.apply({ version: NEWEST_VERSION, time, limitBytes: 0, requests: [request] }, true);
+    let replies = this.#machine.apply({ version: this.version, time, limitBytes: 0, requests: [request] }, true);
     while (replies === undefined) replies = this.#machine.resume();
     return Buffer.from(replies[0]!);
   }
@@ -93,6 +94,29 @@ it('RESTORE refuses damaged payloads, also with a valid checksum, and the key ke
     }),
     { numRuns: 500 },
   );
+});
+
+it('RESTORE reads the payloads of Redis 8.8 and Valkey 9 from log version 3 on, and names what it does not know', () => {
+  const replica = new Replica();
+  const restore = (hex: string, version: number): string => {
+    const payload = Payload.containing([Buffer.from(hex, 'hex')], version);
+    payload.addBlocks(0, payload.blocks);
+    return replica.run('RESTORE', 'k', '0', payload.seal(), 'REPLACE').toString().trim();
+  };
+  const string = '000176';
+  // What Redis 8.8 dumps after `XADD k 1-1 n 1`.
+  const stream =
+    '1b0110000000000000000100000000000000011c1c0000000a00010100010101816e02000102010001000101010401ff01010101010000010040644064000000';
+  replica.version = 2;
+  expect([restore(string, 14), restore(stream, 12)]).toEqual([
+    '-ERR DUMP payload version or checksum are wrong',
+    '-ERR Bad data format',
+  ]);
+  replica.version = 3;
+  expect([restore(string, 14), restore(string, 80), restore(stream, 14)]).toEqual(['+OK', '+OK', '+OK']);
+  expect(replica.run('XLEN', 'k').toString()).toBe(':1\r\n');
+  expect(restore(string, 15)).toMatch(/^-ERR DUMP payload version or checksum are wrong: RDB version 15 is unknown/);
+  expect(restore(stream, 80)).toBe('-ERR Bad data format: value type 27 is not supported');
 });
 
 it('RESTORE refuses a stream with a time that no reply could have', () => {

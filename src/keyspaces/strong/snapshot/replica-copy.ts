@@ -6,7 +6,7 @@ import { Executor } from '../../../data/executor.ts';
 import type { EncodedKey } from '../../../rdb/file-output.ts';
 import { ReplyWriter } from '../../../resp/reply-writer.ts';
 import { NEVER } from '../../../store/record.ts';
-import { CopyError, type CopyStep, type KeyspaceCopy } from '../../keyspace-copy.ts';
+import { CopyError, type CopyFilter, type CopyStep, type KeyspaceCopy } from '../../keyspace-copy.ts';
 import { Replica } from '../replica.ts';
 import { SnapshotInstaller } from './install-snapshot.ts';
 import { SnapshotEncoder } from './snapshot.ts';
@@ -28,6 +28,7 @@ interface ArrivedKey {
  */
 export class ReplicaCopy implements KeyspaceCopy {
   readonly libraries: ReadonlyMap<string, Buffer>;
+  readonly withFieldExpiry: readonly number[];
   readonly #firstDb: number;
   readonly #snapshot: SnapshotEncoder;
   readonly #scratch: Replica;
@@ -39,13 +40,16 @@ export class ReplicaCopy implements KeyspaceCopy {
   constructor(replica: Replica, firstDb: number) {
     const { store } = replica.databases.at(0);
     this.libraries = new Map(replica.libraries.all().map(({ name, code }) => [name, code]));
+    this.withFieldExpiry = replica.databases.filled
+      .filter(({ collections }) => collections.expiringHashes.size > 0)
+      .map(({ dbIndex }) => firstDb + dbIndex);
     this.#firstDb = firstDb;
     this.#snapshot = new SnapshotEncoder(0, replica, { outlivesFlush: true });
     this.#scratch = new Replica(() => store.createEmpty());
     this.#executor = new Executor(this.#scratch.databases.at(0), this.#reply);
   }
 
-  *keys(isWanted: (db: number) => boolean): Generator<CopyStep> {
+  *keys(filter: CopyFilter): Generator<CopyStep> {
     const small: ArrivedKey[] = [];
     const large: ArrivedKey[] = [];
     const installer = new SnapshotInstaller(
@@ -59,26 +63,29 @@ export class ReplicaCopy implements KeyspaceCopy {
       offset += chunk.data.length;
       isLast = chunk.isLast;
       installer.add(chunk.data);
-      for (const arrived of small.splice(0)) yield* this.#takeOut(arrived, isWanted);
+      for (const arrived of small.splice(0)) yield* this.#takeOut(arrived, filter);
       for (const dataset of this.#scratch.databases.all) dataset.compact();
     }
     this.end();
     for (const { collections } of this.#scratch.databases.all) while (!collections.openSome()) yield;
     for (const arrived of large) {
-      yield* this.#takeOut(arrived, isWanted);
+      yield* this.#takeOut(arrived, filter);
       yield;
     }
   }
 
-  *#takeOut({ dataset, key }: ArrivedKey, isWanted: (db: number) => boolean): Generator<CopyStep> {
+  *#takeOut({ dataset, key }: ArrivedKey, filter: CopyFilter): Generator<CopyStep> {
     const db = this.#firstDb + dataset.dbIndex;
-    const found = dataset.dbIndex !== INTERNAL_INDEX && isWanted(db) ? dataset.find(key) : undefined;
+    const found = dataset.dbIndex !== INTERNAL_INDEX && filter.databases.has(db) ? dataset.find(key) : undefined;
     if (found !== undefined) {
       const expiryAtMs = found.expiryAtMs === NEVER ? undefined : found.expiryAtMs;
       const executor = this.#executor;
       let value: Pick<EncodedKey, 'encoding' | 'parts'> | undefined;
       executor.dataset = dataset;
-      executor.run(() => encodeValue(executor, key, found, (encoding, parts) => (value = { encoding, parts })));
+      const done = (encoding: number, parts: EncodedKey['parts']): void => {
+        value = { encoding, parts };
+      };
+      executor.run(() => encodeValue(executor, key, found, done, filter.hasFieldExpiry));
       for (; executor.isRunning; executor.proceed()) yield;
       if (value === undefined) {
         const error = Buffer.concat(this.#reply.takeSegments()).toString().slice(1).trim();

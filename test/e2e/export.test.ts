@@ -1,0 +1,142 @@
+import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { readdirSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import type { Redis } from 'ioredis';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { requestRdb } from '../../src/io/rdb/replica-stream.ts';
+import { coterie } from '../cli/coterie-process.ts';
+import { run, temporaryDir } from '../cli/server-process.ts';
+import { hasRedis } from '../commands/redis-process.ts';
+import { RedisServer } from '../migration/redis-server.ts';
+import { fill } from '../migration/workload.ts';
+import { until } from '../support/until.ts';
+import { TestCluster } from './test-cluster.ts';
+
+describe.runIf(hasRedis())('An export', () => {
+  let cluster: TestCluster;
+  let strong: Redis;
+  let port: number;
+  /** Gets the same writes as the cluster. */
+  let twin: RedisServer;
+
+  beforeAll(async () => {
+    [cluster, twin] = await Promise.all([TestCluster.start(1), RedisServer.start()]);
+    strong = cluster.client(0, 3);
+    port = cluster.nodes[0]!.port;
+  });
+  afterAll(() => Promise.all([cluster?.stop(), twin?.stop()]));
+  beforeEach(() => Promise.all([strong.flushall(), twin.client.flushall()]));
+
+  async function started(...options: readonly string[]): Promise<RedisServer> {
+    const redis = await RedisServer.start(options);
+    onTestFinished(() => redis.stop());
+    return redis;
+  }
+
+  const exporting = (...args: readonly string[]) => coterie(['export', '-p', `${port}`, ...args]);
+
+  it('has all keyspaces, types, expiries, consumer groups and functions, by each of the three ways', async () => {
+    await fill(twin.client, 120);
+    const map = Array.from({ length: 13 }, (_, db) => `${db}=${db + 3}`).join(',');
+    expect(await coterie(['import', '-p', `${port}`, '--map', map, twin.url])).toMatchObject({ status: 0 });
+    for (let db = 12; db >= 0; db--) await twin.client.swapdb(db, db + 3);
+    const lines = [
+      `SET long ${'x'.repeat(300_000)}`,
+      'SET s 1 EX 3600',
+      'INCR n',
+      'HSET h a 1',
+      'SADD set a',
+      'EXPIRE set 3600',
+      'ZADD z 0.5 a',
+    ];
+    for (const db of [0, 1, 2]) for (const each of [port, twin.port]) await run(each, `SELECT ${db}`, ...lines);
+
+    const [byCli, byExport] = [temporaryDir(), temporaryDir()];
+    await promisify(execFile)('redis-cli', ['-p', `${port}`, '--rdb', join(byCli, 'dump.rdb')]);
+    expect(await exporting(join(byExport, 'dump.rdb'))).toMatchObject({ status: 0, stderr: '' });
+    const copies = [await started('--dir', byCli), await started('--dir', byExport), await started()];
+    expect(await exporting(copies[2]!.url)).toMatchObject({ status: 0, stderr: '' });
+    const details = async (redis: RedisServer) => [
+      await redis.digest(),
+      await run(redis.port, 'SELECT 3', 'XPENDING key:4 readers', 'XINFO GROUPS key:4', 'FUNCTION LIST WITHCODE'),
+      Math.ceil((await redis.client.ttl('set')) / 600),
+    ];
+    for (const copy of copies) expect(await details(copy)).toEqual(await details(twin));
+  });
+
+  it('shows a strong keyspace at one point in time, while its keys change and are flushed', async () => {
+    const write = `
+      for i = 1, 400 do
+        redis.call('SET', 'key ' .. i, ARGV[1] .. i .. ARGV[2])
+        redis.call('RPUSH', 'list', ARGV[1] .. string.rep('x', 50) .. i)
+      end`;
+    // Incompressible, so that the file exceeds the buffers of the node and the socket.
+    const noise = Buffer.from(crypto.getRandomValues(new Uint8Array(60_000)));
+    await strong.eval(write, 0, 'before', noise);
+    await twin.client.select(3);
+    await twin.client.eval(write, 0, 'before', noise);
+    await twin.client.select(0);
+    const socket = connect(port, '127.0.0.1');
+    const file = await requestRdb(socket, []);
+    if ('refusal' in file) throw new Error(file.refusal);
+
+    await strong.eval(write, 0, 'after', '');
+    await strong.flushall();
+    await strong.set('later', 1);
+    expect((await exporting(join(temporaryDir(), 'second.rdb'))).stderr).toContain(
+      'sending an RDB file to another client',
+    );
+    const chunks: Buffer[] = [];
+    for await (const chunk of file.chunks) chunks.push(chunk);
+    const directory = temporaryDir();
+    writeFileSync(join(directory, 'dump.rdb'), Buffer.concat(chunks));
+    expect(await (await started('--dir', directory)).digest()).toBe(await twin.digest());
+    socket.destroy();
+
+    // A client that leaves frees the node for the next one.
+    await strong.eval(write, 0, 'before', noise);
+    const leaving = connect(port, '127.0.0.1');
+    await requestRdb(leaving, []);
+    await once(leaving.resetAndDestroy(), 'close');
+    await until('the node notices', () => cluster.nodes[0]!.output.includes('stopped sending an RDB file'));
+    expect(await exporting('--map', '0=0', join(directory, 'third.rdb'))).toMatchObject({ status: 0 });
+  });
+
+  it('to Redis 7.2 is refused while hash fields expire, unless their expiry is dropped', async () => {
+    await strong.hset('h', 'a', 1, 'b', 2);
+    await strong.call('HEXPIRE', 'h', 3_600, 'FIELDS', 1, 'a');
+    const path = join(temporaryDir(), 'dump.rdb');
+    expect(await exporting(path)).toMatchObject({ status: 0, stderr: expect.stringContaining('needs Redis 7.4') });
+    expect(await coterie(['import', '-p', `${port}`, '--map', '3=4', path])).toMatchObject({ status: 0 });
+    const [, ttls] = await run(port, 'SELECT 4', 'HTTL h FIELDS 2 a b');
+    expect(ttls).toEqual([expect.closeTo(3_600, -3), -1]);
+
+    expect(await exporting(`${twin.url}/0`)).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining('--no-field-expiry'),
+    });
+    expect(await twin.client.dbsize()).toBe(0);
+    expect(await exporting('--no-field-expiry', `${twin.url}/0`)).toMatchObject({ status: 0 });
+    expect(await twin.client.hgetall('h')).toEqual({ a: '1', b: '2' });
+  });
+
+  it('is refused with the reason, and leaves no file', async () => {
+    const directory = temporaryDir();
+    await run(port, 'ACL SETUSER reader on >secret ~* +@all -@dangerous');
+    for (const [args, reason] of [
+      [['--map', '3=0,4=0'], 'two databases cannot both become database 0'],
+      [['--map', '16=0'], 'there is no database 16'],
+      [['--user', 'reader', '-a', 'secret'], 'NOPERM'],
+    ] as const)
+      expect(await exporting(...args, join(directory, 'dump.rdb'))).toMatchObject({
+        status: 1,
+        stderr: expect.stringContaining(reason),
+      });
+    expect(readdirSync(directory)).toEqual([]);
+    expect((await exporting(join(directory, 'absent', 'dump.rdb'))).stderr).toMatch(/^coterie: cannot write .*ENOENT/);
+    expect(await run(port, 'SYNC')).toEqual([expect.stringContaining('-ERR this server has no replication stream')]);
+  });
+});

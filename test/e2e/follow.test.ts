@@ -1,0 +1,227 @@
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import type { Redis } from 'ioredis';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { CHECKPOINT_KEY } from '../../src/cli/follow/checkpoint.ts';
+import { CheckpointedWriter } from '../../src/cli/follow/checkpointed-writer.ts';
+import { ClusterConnection } from '../../src/cli/follow/cluster-connection.ts';
+import { CoterieProcess, coterie } from '../cli/coterie-process.ts';
+import { hasRedis } from '../commands/redis-process.ts';
+import { RedisServer } from '../migration/redis-server.ts';
+import { roundTrip } from '../migration/round-trip.ts';
+import { LIBRARY } from '../migration/workload.ts';
+import { SLOW } from '../support/long.ts';
+import { until } from '../support/until.ts';
+import { TestCluster } from './test-cluster.ts';
+
+let cluster: TestCluster;
+let target: Redis;
+let port: number;
+
+beforeAll(async () => {
+  cluster = await TestCluster.start(1, ['--preset', 'redis']);
+  target = cluster.client(0);
+  port = cluster.nodes[0]!.port;
+});
+afterAll(() => cluster?.stop());
+beforeEach(() => target.flushall());
+
+describe('A batch of an import', () => {
+  const CHECKPOINT = { format: 1, source: 's', databases: [], phase: 'snapshot', hasExpiries: false } as const;
+  const increment = (writer: CheckpointedWriter) => writer.commit([['INCR', 'n']], { ...CHECKPOINT, databases: [] });
+
+  async function writerAt(port: number): Promise<CheckpointedWriter> {
+    const connection = new ClusterConnection({ host: '127.0.0.1', port }, '', 0, () => {});
+    onTestFinished(() => connection.close());
+    const writer = new CheckpointedWriter(connection, 0);
+    await writer.open();
+    return writer;
+  }
+
+  /** A proxy to the node. @param onBatch takes over the forwarding of each transaction. */
+  async function proxy(onBatch: (batch: Buffer, node: Socket, client: Socket) => void): Promise<number> {
+    const server = createServer(client => {
+      const node = connect(port, '127.0.0.1');
+      onTestFinished(() => void node.destroy());
+      node.on('data', reply => client.write(reply));
+      client.on('data', (data: Buffer) => (data.includes('EXEC') ? onBatch(data, node, client) : node.write(data)));
+      client.on('error', () => {});
+    }).listen(0, '127.0.0.1');
+    onTestFinished(() => void server.close());
+    await once(server, 'listening');
+    return (server.address() as AddressInfo).port;
+  }
+
+  it.each(['is lost', 'has run, but its reply is lost', 'is delayed until just before its retry'])(
+    'runs once if it %s',
+    async fault => {
+      let delayed: (() => Promise<unknown>) | undefined;
+      let batches = 0;
+      const writer = await writerAt(
+        await proxy(async (batch, node, client) => {
+          const deliver = async (): Promise<void> => {
+            const before = await target.get('n');
+            node.write(batch);
+            await until('the batch runs', async () => (await target.get('n')) !== before);
+          };
+          if (++batches !== 2) {
+            if (batches === 3) await delayed?.();
+            return void node.write(batch);
+          }
+          node.removeAllListeners('data');
+          if (fault.startsWith('has run')) await deliver();
+          else if (fault.startsWith('is delayed')) delayed = deliver;
+          client.destroy();
+        }),
+      );
+      for (let i = 0; i < 3; i++) await increment(writer);
+      expect(await target.get('n')).toBe('3');
+    },
+  );
+
+  it('does not run after another importer has taken over', async () => {
+    const first = await writerAt(port);
+    await increment(first);
+    await increment(await writerAt(port));
+    await expect(increment(first)).rejects.toThrow('belongs to another import now');
+    expect(await target.get('n')).toBe('2');
+  });
+});
+
+describe.runIf(hasRedis())('coterie import --follow', () => {
+  let source: RedisServer;
+
+  beforeAll(async () => {
+    source = await RedisServer.start(['--repl-backlog-size', '32mb']);
+  });
+  afterAll(() => source?.stop());
+  beforeEach(async () => {
+    await source.client.flushall();
+    await source.client.function('FLUSH');
+  });
+
+  function follow(...args: readonly string[]): CoterieProcess {
+    const importer = new CoterieProcess(['import', '--follow', '-p', `${port}`, ...args, source.replicaUrl]);
+    onTestFinished(async () => {
+      importer.child.kill('SIGKILL');
+      await importer.ended;
+    });
+    return importer;
+  }
+
+  async function write(...lines: readonly string[]): Promise<void> {
+    for (const line of lines) await source.client.call(...(line.split(' ') as [string]));
+  }
+
+  /** `WAIT` on the source returns once the cluster has the writes. */
+  async function caughtUp(importer: CoterieProcess): Promise<void> {
+    await until('the writes are applied', async () => {
+      // Without a replica the offset stands still, so there may be nothing to wait for yet.
+      await write('PUBLISH a b');
+      const isAttached = (await source.acknowledged()) > 0;
+      return importer.child.exitCode !== null || (isAttached && (await source.client.wait(1, 100)) === 1);
+    });
+    expect(importer.child.exitCode, importer.stderr).toBeNull();
+  }
+
+  it('applies every write once across a crash of its own, and lets no key expire before the cut-over', async () => {
+    await write('RPUSH list a', 'SET lease 1 EX 3600', 'SET brief 1');
+    const first = follow();
+    await caughtUp(first);
+    await write('SELECT 5', 'SET moved 1', 'SWAPDB 0 5', 'RPUSH list b');
+    await caughtUp(first);
+    first.child.kill('SIGKILL');
+    await first.ended;
+
+    // These arrive late, and without a SELECT. The lease is renewed in time only at the source.
+    await source.client.function('LOAD', LIBRARY);
+    const [seconds, micros] = (await source.client.time()).map(Number);
+    const soonMs = seconds! * 1_000 + Math.floor(micros! / 1_000) + 100;
+    await source.client.multi().pexpireat('lease', soonMs).incr('lease').expire('lease', 3_600).exec();
+    await source.client.set('large', Buffer.alloc(17 << 20, 'x'));
+    await write('RPUSH list c', 'PEXPIRE brief 1', 'SELECT 0');
+    await until('the first expiry has passed', () => Date.now() > soonMs);
+    const fullSyncs = await source.info('sync_full');
+    const second = follow();
+    await caughtUp(second);
+    second.child.kill('SIGINT');
+    expect(await second.ended, second.stderr).toMatchObject({ status: 0 });
+    expect(second.stdout).toMatch(/^safe to switch: /m);
+    expect(await source.info('sync_full')).toBe(fullSyncs);
+
+    const other = cluster.client(0, 5);
+    expect([await target.keys('*'), (await other.keys('*')).sort()]).toEqual([['moved'], ['large', 'lease', 'list']]);
+    expect([await other.lrange('list', 0, -1), await other.strlen('large')]).toEqual([['a', 'b', 'c'], 17 << 20]);
+    expect(await other.fcall('bump', 1, 'lease')).toBe(3);
+    expect(Math.ceil((await other.ttl('lease')) / 600)).toBe(6);
+
+    // A supervisor that starts it again must not overwrite what clients have written since.
+    const again = await coterie(['import', '--follow', '-p', `${port}`, source.replicaUrl]);
+    expect(again).toMatchObject({ status: 1, stderr: expect.stringContaining('database 0 of the cluster has 1 keys') });
+  });
+
+  it('replaces its data after a full resynchronization, and can be finished without the source', SLOW, async () => {
+    await source.client.config('SET', 'repl-diskless-sync', 'no');
+    await write('SET flushed 1');
+    await target.set('old', 1);
+    const importer = follow('--replace');
+    await caughtUp(importer);
+    await write('FLUSHALL', 'SET deleted 1', 'RPUSH list a');
+    await source.client.function('LOAD', LIBRARY);
+    await caughtUp(importer);
+    expect((await target.keys('*')).sort()).toEqual([CHECKPOINT_KEY, 'deleted', 'list']);
+
+    const breaking = [
+      'DEBUG CHANGE-REPL-ID',
+      'CLIENT KILL TYPE replica',
+      'DEL deleted',
+      'FUNCTION FLUSH',
+      'RPUSH list b',
+    ];
+    await source.client.pipeline([...breaking, 'EXPIRE list 3600'].map(line => ['call', ...line.split(' ')])).exec();
+    await caughtUp(importer);
+    importer.child.kill('SIGTERM');
+    expect(await importer.ended).toMatchObject({ status: 1 });
+    expect(importer.stderr).toContain('coterie: paused');
+    expect(await coterie(['import', '--finish', '-p', `${port}`])).toMatchObject({ status: 0 });
+    expect([await target.keys('*'), await target.lrange('list', 0, -1)]).toEqual([['list'], ['a', 'b']]);
+    expect([await target.function('LIST'), await target.ttl('list')]).toEqual([[], expect.closeTo(3_600, -3)]);
+  });
+
+  it('stops at a write that fails in the cluster, and does not resume after it', SLOW, async () => {
+    const importer = follow();
+    await caughtUp(importer);
+    await target.set('k', 'text');
+    await write('RPUSH k a');
+    expect(await importer.ended).toMatchObject({ status: 1 });
+    expect(importer.stderr).toContain('the cluster cannot run RPUSH "k": WRONGTYPE');
+    await caughtUp(follow());
+    expect(await target.lrange('k', 0, -1)).toEqual(['a']);
+  });
+
+  it('names the permissions if the source refuses replication', SLOW, async () => {
+    await source.client.acl('SETUSER', 'replica', '-psync');
+    onTestFinished(async () => void (await source.client.acl('SETUSER', 'replica', '+psync')));
+    const importer = follow();
+    expect(await importer.ended).toMatchObject({ status: 1 });
+    expect(importer.stderr).toMatch(/^coterie: \S+ refuses replication \(NOPERM .*\+psync \+replconf \+ping.*\n$/);
+  });
+
+  it('is not needed for a replica user, or one that may only scan, to import once', async () => {
+    await write('SET k 1 EX 3600', 'ACL SETUSER scanner on >secret ~* +scan +dump +pttl');
+    for (const user of ['replica', 'scanner']) {
+      await target.flushall();
+      const { status } = await coterie([
+        'import',
+        '-p',
+        `${port}`,
+        `redis://${user}:secret@127.0.0.1:${source.port}/0`,
+      ]);
+      expect([status, await target.ttl('k')]).toEqual([0, expect.closeTo(3_600, -3)]);
+    }
+  });
+
+  it('and coterie export reproduce a Redis through a lost connection and a crash of the leader', SLOW, async () => {
+    await roundTrip({ keys: 300, log: () => {} });
+  });
+});
