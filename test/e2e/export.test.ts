@@ -79,6 +79,13 @@ describe.runIf(hasRedis())('An export', () => {
     await twin.client.select(3);
     await twin.client.eval(write, 0, 'before', noise);
     await twin.client.select(0);
+
+    // A client that leaves frees the node for the next one.
+    const leaving = connect(port, '127.0.0.1');
+    await requestRdb(leaving, []);
+    await once(leaving.resetAndDestroy(), 'close');
+    await until('the node notices', () => cluster.nodes[0]!.output.includes('stopped sending an RDB file'));
+
     const socket = connect(port, '127.0.0.1');
     const file = await requestRdb(socket, []);
     if ('refusal' in file) throw new Error(file.refusal);
@@ -95,14 +102,6 @@ describe.runIf(hasRedis())('An export', () => {
     writeFileSync(join(directory, 'dump.rdb'), Buffer.concat(chunks));
     expect(await (await started('--dir', directory)).digest()).toBe(await twin.digest());
     socket.destroy();
-
-    // A client that leaves frees the node for the next one.
-    await strong.eval(write, 0, 'before', noise);
-    const leaving = connect(port, '127.0.0.1');
-    await requestRdb(leaving, []);
-    await once(leaving.resetAndDestroy(), 'close');
-    await until('the node notices', () => cluster.nodes[0]!.output.includes('stopped sending an RDB file'));
-    expect(await exporting('--map', '0=0', join(directory, 'third.rdb'))).toMatchObject({ status: 0 });
   });
 
   it('to Redis 7.2 is refused while hash fields expire, unless their expiry is dropped', async () => {

@@ -15,7 +15,8 @@ import { ClusterConnection } from './cluster-connection.ts';
 import { reportStatus } from './follow-status.ts';
 import { Follower } from './follower.ts';
 
-const PAUSED = 'paused, and no key expires meanwhile: run the same command to resume, or import --finish to end it';
+const PAUSED = 'paused: run the same command to resume, or import --finish to end the import here';
+const NO_EXPIRY = 'the imported keys do not expire until the import has ended';
 const REPORT_MS = 5_000;
 
 export interface FollowTarget {
@@ -77,6 +78,10 @@ export async function follow(source: RedisUrl, target: FollowTarget, replaces: b
     );
     try {
       await Promise.race([follower.run(), paused.promise]);
+    } catch (error) {
+      const { hasExpiries, hasFieldExpiries } = applier.checkpoint;
+      const isPostponed = error instanceof Failure && (hasExpiries || hasFieldExpiries);
+      throw isPostponed ? new Failure(error.status, ...error.lines, NO_EXPIRY) : error;
     } finally {
       stopReports();
       follower.stop();

@@ -64,8 +64,10 @@ export async function requestRdb(socket: Socket, login: readonly Args[]): Promis
   const handshake = await Handshake.begin(socket, login);
   // Older servers ignore this option: they send the same file, followed by the replication stream.
   await handshake.send(['REPLCONF', 'rdb-only', '1']);
-  const first = await handshake.send(['PSYNC', '?', '-1']);
-  const reply = first.startsWith('+FULLRESYNC') ? await handshake.nextLine() : await handshake.send(['SYNC']);
+  let reply = await handshake.send(['SYNC']);
+  // A server may close the connection after its refusal.
+  const second = reply.startsWith('$') ? '' : await handshake.send(['PSYNC', '?', '-1']).catch(() => '');
+  if (second.startsWith('+FULLRESYNC')) reply = await handshake.nextLine();
   if (!reply.startsWith('$')) return { refusal: reply.slice(1) };
   return handshake.snapshotAfter(reply);
 }
