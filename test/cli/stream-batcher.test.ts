@@ -2,6 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { postponed } from '../../src/cli/aof/postponed-expiry.ts';
 import { bytesOfRequest, MAX_BATCH_BYTES } from '../../src/cli/follow/checkpointed-writer.ts';
 import { type StreamBatch, StreamBatcher } from '../../src/cli/follow/stream-batcher.ts';
+import { ExpiringHashOutput } from '../../src/rdb/expiring-hashes.ts';
+import { Payload } from '../../src/rdb/payload.ts';
 
 const DATABASES = new Map([
   [0, 3],
@@ -71,6 +73,20 @@ describe('The replication stream', () => {
     ['xadd s KEEPREF MAXLEN = 1 1-1 a b', ['3: xadd s MAXLEN = 1 1-1 a b']],
   ])('maps %s', (line, effects) => {
     expect(effectsOf(batchesOf([line]))).toEqual(effects);
+  });
+
+  it('postpones the expiries of the fields in a RESTORE', () => {
+    const hash = new ExpiringHashOutput(5);
+    hash.add(Buffer.from('a'), Buffer.from('1'), 5);
+    const batcher = new StreamBatcher(DATABASES, { offset: 0, db: 0, applied: 0 });
+    const [name, key, atMs, option] = ['RESTORE', 'h', '7', 'ABSTTL'].map(word => Buffer.from(word));
+    batcher.add([name!, key!, atMs!, Payload.of(hash.encoding, hash.finish()).bytes, option!], 1);
+    expect(effectsOf(batcher.take())).toEqual([
+      '3: DEL h',
+      '3: HSET h a 1',
+      `3: HPEXPIREAT h ${postponed(5)} FIELDS 1 a`,
+      `3: PEXPIREAT h ${postponed(7)}`,
+    ]);
   });
 
   it('skips the writes to other databases, and fails if keys come from there', () => {

@@ -97,6 +97,7 @@ export class Writer {
       ['APPEND', `text:${i}`, `${n},`],
       ['BITFIELD', `bits:${i}`, 'INCRBY', 'u8', below(1_000), 1],
       ['PFADD', `visitors:${i}`, n],
+      ['PFCOUNT', `visitors:${below(HOT_KEYS)}`],
       ['GEOADD', `places:${i}`, below(180), below(80), `place ${below(50)}`],
       ['FCALL', 'bump', 1, 'bumped'],
       ['DEL', `key:${1 + below(this.#keys)}`],

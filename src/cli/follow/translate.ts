@@ -1,3 +1,7 @@
+import { elementsIn, type RdbElement } from '../../rdb/encodings.ts';
+import { expiringHashEncoding } from '../../rdb/expiring-hashes.ts';
+import { Payload } from '../../rdb/payload.ts';
+import { RdbInput } from '../../rdb/rdb-input.ts';
 import { withPostponedExpiry } from '../aof/postponed-expiry.ts';
 import { withPostponedFields } from '../aof/postponed-fields.ts';
 import { replayable } from '../aof/replayable.ts';
@@ -9,6 +13,11 @@ const IGNORED: ReadonlySet<string> = new Set(['PING', 'REPLCONF', 'SCRIPT']);
 
 /** Sentinels announce themselves on this channel of the servers that they monitor. */
 const SENTINEL_CHANNEL = '__sentinel__:hello';
+
+/** Redis replicates a `PFCOUNT` that stores its result in the value's header. Here that command only reads. */
+const CACHE_COUNT = `
+local count = redis.call('PFCOUNT', KEYS[1])
+redis.call('SETRANGE', KEYS[1], 8, struct.pack('<I4I4', count % 2^32, math.floor(count / 2^32)))`;
 
 export interface TargetRequest {
   /** The cluster's database; undefined if any will do. */
@@ -64,8 +73,30 @@ export function translate(
       );
   }
   if (db === undefined) return [];
+  if (name === 'PFCOUNT' && args.length === 2) return [{ db, request: ['EVAL', CACHE_COUNT, '1', args[1]!] }];
   const postponed = withPostponedFields(name, withPostponedExpiry(name, args));
-  return Array.from(replayable(name, postponed), each => ({ db, request: each }));
+  const fields = name.startsWith('RESTORE') ? expiringFieldsIn(args[3]!) : undefined;
+  const requests = fields === undefined ? replayable(name, postponed) : restoreByFields(postponed, fields);
+  return Array.from(requests, each => ({ db, request: each }));
+}
+
+/** @returns undefined unless the `DUMP` payload is a hash with fields that expire. */
+function expiringFieldsIn(payload: Buffer): Iterable<RdbElement> | undefined {
+  const { value, version } = new Payload(payload);
+  const encoding = expiringHashEncoding(value[0]!, version);
+  return encoding && elementsIn(new RdbInput(value.subarray(1)), encoding);
+}
+
+/** `RESTORE` would not postpone the expiries of the fields. @param request has an absolute time, or 0. */
+function* restoreByFields(request: Request, fields: Iterable<RdbElement>): Generator<Request> {
+  const [key, keyExpiry] = [request[1]!, String(request[2])];
+  yield ['DEL', key];
+  for (const { item, value, expiryAtMs } of fields) {
+    yield ['HSET', key, item, value!];
+    if (expiryAtMs !== undefined)
+      yield withPostponedFields('HPEXPIREAT', ['HPEXPIREAT', key, Buffer.from(`${expiryAtMs}`), 'FIELDS', '1', item]);
+  }
+  if (keyExpiry !== '0') yield ['PEXPIREAT', key, keyExpiry];
 }
 
 /** The keyspace may have had a library of the same name before the import. */
