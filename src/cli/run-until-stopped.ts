@@ -5,6 +5,7 @@ import type { RunningNode } from '../io/run-node.ts';
 import type { DatasetOffer } from '../membership/bootstrap/initial-dataset.ts';
 import type { Log } from '../ports/log.ts';
 import { Failure } from './failure.ts';
+import { releaseMemoryWhenIdle } from './idle-memory.ts';
 import { explainListenError } from './ports.ts';
 import { onStopSignals } from './signals.ts';
 
@@ -45,6 +46,7 @@ export async function runUntilStopped(config: Config, log: Log, options: RunOpti
     throw error instanceof DataDirError ? new Failure(1, error.message) : explainListenError(error);
   });
   if (running === undefined) return;
+  releaseMemoryWhenIdle();
   running.shutdownRequested.then(() => stop('SHUTDOWN'));
   let failure: unknown;
   Promise.resolve(options.whenListening(running, stopping.signal)).catch((error: unknown) => {

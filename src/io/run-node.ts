@@ -26,6 +26,7 @@ import { needsSeeds, SeedFinder } from './seed-finder.ts';
 import { aclFileOf } from './system-acl-file.ts';
 import { SYSTEM_CLOCK, SYSTEM_PROCESS, SystemRandom } from './system-ports.ts';
 import { SystemVitals } from './system-vitals.ts';
+import { startTicking } from './ticker.ts';
 import type { Certificates } from './tls/certificates.ts';
 
 /** A node with its sockets open. */
@@ -60,12 +61,6 @@ export interface RunningNode {
   drain(): Promise<void>;
 }
 
-const TICK_MS = 20;
-/** The tick interval after `LONG_WAIT_MS` without a cluster: such a node has little to do. */
-const WAITING_TICK_MS = 100;
-const LONG_WAIT_MS = 5_000;
-/** A tick that is this late is reported to the failure detector as event-loop lag. */
-const REPORTED_LAG_MS = 100;
 /** How often to poll whether a leaving node has left. */
 const LEAVE_CHECK_MS = 50;
 /** How long a stopping node waits for `Node.prepareShutdown`. */
@@ -344,25 +339,5 @@ export async function runNode(
       });
     });
     return diskClosed;
-  }
-}
-
-function startTicking(beforeEach: (nowMs: number, lagMs: number) => void, node: Node): { stop(): void } {
-  const startedMs = SYSTEM_CLOCK.monotonicMs();
-  let lastMs = startedMs;
-  let timer = setTimeout(tick, TICK_MS, TICK_MS);
-  return { stop: () => clearTimeout(timer) };
-
-  function tick(intervalMs: number): void {
-    const nowMs = SYSTEM_CLOCK.monotonicMs();
-    const isWaiting = node.cluster === undefined && nowMs - startedMs >= LONG_WAIT_MS;
-    const nextMs = isWaiting ? WAITING_TICK_MS : TICK_MS;
-    timer = setTimeout(tick, nextMs, nextMs);
-    const lagMs = nowMs - lastMs - intervalMs;
-    lastMs = nowMs;
-    if (lagMs >= REPORTED_LAG_MS) node.observeLag(lagMs);
-    beforeEach(nowMs, lagMs);
-    // Deferred past socket I/O, so that responses received during a stall are read before the tick checks timeouts.
-    setImmediate(() => node.tick());
   }
 }

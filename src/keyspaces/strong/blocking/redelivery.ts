@@ -17,6 +17,8 @@ export class Redelivery {
   /** When this leader first saw each record, by its name in latin1. */
   #seenMs = new Map<string, number>();
   #nextScanMs = 0;
+  /** The version of the keys at the last scan, if that found no record. An idle leader then looks up no keys. */
+  #emptyAt: number | undefined;
 
   constructor(group: Group, clock: Clock) {
     this.#group = group;
@@ -30,6 +32,8 @@ export class Redelivery {
     if (!leads) this.#seenMs.clear();
     if (!leads || isApplying || nowMs < this.#nextScanMs) return;
     this.#nextScanMs = nowMs + SCAN_INTERVAL_MS;
+    const { version } = machine.databases.shared;
+    if (version === this.#emptyAt) return;
     const seenMs = new Map<string, number>();
     const requests = machine.databases.filled.flatMap(({ dbIndex }) => {
       const overdue: Buffer[] = [];
@@ -42,6 +46,7 @@ export class Redelivery {
       return overdue.length === 0 ? [] : internalRequest('write', dbIndex, [Buffer.from(PUT_BACK), ...overdue]);
     });
     this.#seenMs = seenMs;
+    this.#emptyAt = seenMs.size + requests.length === 0 ? version : undefined;
     // If the entry is lost, the records' timers restart.
     if (requests.length > 0) this.#group.propose(requests, () => {});
   }
