@@ -34,6 +34,7 @@ import { BlockedClients } from './blocking/blocked-clients.ts';
 import { Redelivery } from './blocking/redelivery.ts';
 import { WaitQueue } from './blocking/wait-queue.ts';
 import { Evictor } from './group/evictor.ts';
+import { WaitReports } from './blocking/wait-reports.ts';
 import { Expiry } from './group/expiry.ts';
 import { Group, type GroupPorts, MAX_REQUEST_BYTES, processOf, TICK_MS } from './group/group.ts';
 import { GroupLogger } from './group/group-logger.ts';
@@ -121,6 +122,11 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
       keysAt: dbIndex => this.group.machine.keysAt(dbIndex),
       wake: (to, ids) => this.#deliver(to, { type: 'call', ids }),
     });
+    const reports = new WaitReports({
+      soon: host.soon,
+      wait: (clients, areAll) => this.#sendToLeader({ type: 'wait', actor: host.actor, areAll, clients }),
+      leave: ids => this.#sendToLeader({ type: 'leave', actor: host.actor, ids }),
+    });
     this.#blocked = new BlockedClients({
       clock,
       actor: host.actor,
@@ -135,8 +141,8 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
           reason,
         }),
       admit: (request, done) => this.#admit(request, done),
-      wait: (clients, areAll) => this.#sendToLeader({ type: 'wait', actor: host.actor, areAll, clients }),
-      leave: ids => this.#sendToLeader({ type: 'leave', actor: host.actor, ids }),
+      wait: (clients, areAll) => reports.wait(clients, areAll),
+      leave: ids => reports.leave(ids),
       submit: request => this.submit(request),
       submitInternal: request => this.#queue.submit(request),
     });

@@ -3,7 +3,7 @@ import { knownCommand } from '../../../data/command-lookup.ts';
 import { MalformedMessageError, readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import type { Steps } from '../../../lib/steps.ts';
-import { CR, DOLLAR, LF, MINUS } from '../../../resp/ascii.ts';
+import { CR, DOLLAR, MINUS } from '../../../resp/ascii.ts';
 
 /** Runs a command in time slices, and returns its reply. */
 export type RunCommand = (args: readonly Buffer[]) => Steps<Buffer>;
@@ -32,6 +32,7 @@ const MAX_RECORDED_STRINGS = 20_001;
 /** Whether a pop is small enough for the replicas to record, which they do without yielding. */
 export function isRecordable(reply: Buffer): boolean {
   if (reply.length > MAX_RECORDED_BYTES) return false;
+  if (reply.length <= MAX_RECORDED_STRINGS) return true;
   let count = 0;
   for (const _ of stringsIn(reply)) if (++count > MAX_RECORDED_STRINGS) return false;
   return true;
@@ -64,21 +65,23 @@ export function* splitUndo(
 /** The bulk strings and doubles of a reply, flattened. */
 export function* stringsIn(reply: Buffer): Generator<Buffer> {
   for (let at = 0; at < reply.length; ) {
-    const type = reply[at];
-    const end = reply.indexOf(CR, at);
-    const head = reply.subarray(at + 1, end);
-    at = reply.indexOf(LF, end) + 1;
-    if (type === COMMA) yield head;
-    if (type !== DOLLAR) continue;
-    const length = Number(head.toString('latin1'));
+    const head = at;
+    while (at < reply.length && reply[at] !== CR) at++;
+    const end = at;
+    at += 2;
+    if (reply[head] === COMMA) yield reply.subarray(head + 1, end);
+    if (reply[head] !== DOLLAR) continue;
+    const length = Number(reply.toString('latin1', head + 1, end));
     yield reply.subarray(at, at + length);
     at += length + 2;
   }
 }
 
+const out = new ByteWriter();
+
 /** Each argument is prefixed with its length (u32). */
 export function encodeCommand(args: readonly Buffer[]): Buffer {
-  const out = new ByteWriter();
+  out.reset();
   for (const argument of args) out.bytes(argument);
   return Buffer.from(out.view());
 }
