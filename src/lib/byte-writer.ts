@@ -77,9 +77,12 @@ export class ByteWriter {
     const length = end - start;
     this.#reserve(length);
     const target = this.#bytes;
-    if (length <= 32) for (let i = 0; i < length; i++) target[this.#length + i] = bytes[start + i]!;
-    else target.set(length === bytes.length ? bytes : bytes.subarray(start, end), this.#length);
-    this.#length += length;
+    const at = this.#length;
+    const isWhole = length === bytes.length;
+    if (length <= (isWhole ? LOOP_WHOLE_BYTES : LOOP_PART_BYTES))
+      for (let i = 0; i < length; i++) target[at + i] = bytes[start + i]!;
+    else target.set(isWhole ? bytes : bytes.subarray(start, end), at);
+    this.#length = at + length;
   }
 
   /** Writes a 32-bit length, then the bytes. */
@@ -110,6 +113,10 @@ export class ByteWriter {
     this.#views = noViews();
   }
 }
+
+/** Up to these sizes a loop is faster than `TypedArray.set`, which needs a view for a part of the source. */
+const LOOP_WHOLE_BYTES = 12;
+const LOOP_PART_BYTES = 32;
 
 /** A larger buffer is released at the next `reset`. */
 const MAX_IDLE_BYTES = 4 << 20;

@@ -216,9 +216,9 @@ export abstract class RaftMember<Result> {
     return this.#proposals.size + this.#reads.size > 0;
   }
 
-  /** Whether the proposal is this member's, and its result is still wanted. */
-  protected awaits({ origin, number }: ProposalId): boolean {
-    return origin === this.#origin && this.#proposals.has(number);
+  /** Undefined unless the proposal is this member's, and its result is still wanted. */
+  protected callbackOf({ origin, number }: ProposalId): ((outcome: Outcome<Result>) => void) | undefined {
+    return origin === this.#origin ? this.#proposals.get(number) : undefined;
   }
 
   /** Fails all pending reads. */

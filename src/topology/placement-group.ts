@@ -143,7 +143,7 @@ export class PlacementGroup extends RaftMember<StepResult> {
     for (const entry of entries) {
       if (entry.kind === 'command') {
         const error = this.#runCommand(entry.data);
-        if (this.awaits(entry.proposal)) results.set(entry.proposal.number, { error });
+        if (this.callbackOf(entry.proposal) !== undefined) results.set(entry.proposal.number, { error });
       }
       this.lastApplied = entry.index;
     }

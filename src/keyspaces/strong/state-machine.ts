@@ -94,10 +94,11 @@ function firstKeyOf(args: readonly Buffer[], command = knownCommand(args)): Buff
 }
 
 function mayTakeLong({ commands, watched }: Request): boolean {
-  const isOnAllKeys = (args: readonly Buffer[]): boolean => replicatedCommand(args)?.definition.scope === 'keyspace';
-  return (
-    commands.some(({ length }) => length > MAX_LOCAL_READ) || (watched !== undefined && commands.some(isOnAllKeys))
-  );
+  for (const args of commands) {
+    if (args.length > MAX_LOCAL_READ) return true;
+    if (watched !== undefined && replicatedCommand(args)?.definition.scope === 'keyspace') return true;
+  }
+  return false;
 }
 
 /**
@@ -271,10 +272,14 @@ export class StateMachine {
     const ends: number[] = [];
     /** The fraction of the entry's step limit that scripts have used. */
     let share = 0;
-    for (const request of requests) {
-      if (ends.length % MAX_EXPECTED === 0) this.#prefetch(requests, ends.length);
+    // Indexes, because V8 allocates an iterator for each `for…of` in a generator.
+    for (let r = 0; r < requests.length; r++) {
+      const request = requests[r]!;
+      if (r % MAX_EXPECTED === 0) this.#prefetch(requests, r);
       if (share < 1 && !(mode.isLocal && this.#reply.byteLength >= MAX_READ_BYTES)) {
-        for (const args of this.#begin(request, mode)) {
+        const commands = this.#begin(request, mode);
+        for (let c = 0; c < commands.length; c++) {
+          const args = commands[c]!;
           // Start on a fresh time slice: such a command sorts its keys without yielding.
           if (args.length > MAX_LOCAL_READ && !mode.isLocal) yield;
           const command = replicatedCommand(args);
@@ -304,14 +309,16 @@ export class StateMachine {
     const segments = this.#reply.takeSegments();
     const all = mode.isReplying ? yield* joined(segments) : undefined;
     this.#reply.recycle();
-    return all === undefined ? [] : ends.map((end, i) => all.subarray(ends[i - 1] ?? 0, end));
+    return all === undefined ? [] : ends.map((end, i) => all.subarray(i === 0 ? 0 : ends[i - 1], end));
   }
 
   /** Loads the records of the next requests into the CPU cache, which overlaps their cache misses. */
   #prefetch(requests: readonly Request[], from: number): void {
     if (requests.length - from < 2) return;
     const dbIndex = requests[from]!.selection?.dbIndex ?? 0;
-    const keys = requests.slice(from, from + MAX_EXPECTED).map(({ commands: [args] }) => args && firstKeyOf(args));
+    const keys = requests
+      .slice(from, from + MAX_EXPECTED)
+      .map(({ commands }) => commands[0] && firstKeyOf(commands[0]));
     this.databases.forReading(dbIndex).store.lookAhead(keys);
   }
 

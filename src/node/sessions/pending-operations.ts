@@ -1,5 +1,6 @@
 import type { ReadReply, WriteReply } from '../../commands/core/context.ts';
 import { MINUS } from '../../resp/ascii.ts';
+import { BY_REFERENCE_BYTES } from '../../resp/reply-buffer.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { isCollection, type Outcome, type OutcomeSink } from '../../store/outcome.ts';
 import { WRONG_TYPE } from '../../store/value-type.ts';
@@ -109,7 +110,7 @@ export function writeReply(reply: ReplyWriter, bytes: Buffer): void {
   // Errors go through the writer so that they are counted.
   if (bytes[0] === MINUS) reply.errorBytes(bytes.toString('latin1', 1, bytes.length - 2));
   // Copy, so that a slow client does not retain the replies of the whole batch.
-  else if (bytes.length < bytes.buffer.byteLength / 2) reply.copy(bytes);
+  else if (bytes.length <= BY_REFERENCE_BYTES || bytes.length < bytes.buffer.byteLength / 2) reply.copy(bytes);
   else reply.raw(bytes);
 }
 

@@ -68,8 +68,8 @@ function truncate(args: readonly Buffer[]): readonly Buffer[] {
   const isLong = args.length > MAX_ARGUMENTS;
   const shown = args.slice(0, isLong ? MAX_ARGUMENTS - 1 : MAX_ARGUMENTS).map(argument => {
     const left = argument.length - MAX_ARGUMENT_BYTES;
-    const start = Buffer.from(argument.subarray(0, MAX_ARGUMENT_BYTES));
-    return left > 0 ? Buffer.concat([start, Buffer.from(`... (${left} more bytes)`)]) : start;
+    if (left <= 0) return Buffer.from(argument);
+    return Buffer.concat([argument.subarray(0, MAX_ARGUMENT_BYTES), Buffer.from(`... (${left} more bytes)`)]);
   });
   if (isLong) shown.push(Buffer.from(`... (${args.length - shown.length} more arguments)`));
   return shown;

@@ -1,5 +1,6 @@
 import type { Entry } from '../../../raft/entry.ts';
 import type { Results } from '../../../raft-host/raft-member.ts';
+import type { Request } from '../../ordered-request.ts';
 import { type BatchResult, decodeBatch } from '../requests/batch.ts';
 import type { StateMachine } from '../state-machine.ts';
 
@@ -15,6 +16,8 @@ export interface ApplierPorts {
   machine(): StateMachine;
   /** Whether this node proposed the entry, and so needs its replies. */
   isOwn(entry: CommandEntry): boolean;
+  /** The entry's requests, if this node has proposed it and still has them. */
+  takeRequests(entry: CommandEntry): readonly Request[] | undefined;
   /** The entry at this index has been applied. */
   ran(index: number): void;
   /** An entry has thrown. The applier stays busy, and applies nothing more unless `finish` is called. */
@@ -122,7 +125,7 @@ export class Applier {
 
   *#runOne(machine: StateMachine, entry: CommandEntry, results: Map<number, BatchResult>): Generator<Pause, void> {
     const { buffer, byteOffset, length } = entry.data;
-    const decoding = decodeBatch(Buffer.from(buffer, byteOffset, length));
+    const decoding = decodeBatch(Buffer.from(buffer, byteOffset, length), this.#ports.takeRequests(entry));
     let decoded = decoding.next();
     for (; !decoded.done; decoded = decoding.next()) yield 'soon';
     let replies = machine.apply(decoded.value, this.#ports.isOwn(entry));

@@ -85,6 +85,8 @@ export class Group extends RaftMember<BatchResult> {
   #received: { readonly meta: SnapshotMeta; readonly machine: StateMachine } | undefined;
   /** How many member ids this process has retired. */
   #endedMembers = 0;
+  /** The requests of this member's proposals, until they are applied. Decoding them again cost a tenth of a `SET`. */
+  readonly #proposed = new WeakMap<BatchDone, readonly Request[]>();
   readonly #applier: Applier;
   #failedIndex = 0;
   /** Readers that wait for the applier. */
@@ -105,7 +107,13 @@ export class Group extends RaftMember<BatchResult> {
     this.clock = new LogClock(ports.clock);
     this.#applier = new Applier({
       machine: () => this.#machine,
-      isOwn: ({ proposal }) => this.awaits(proposal),
+      isOwn: ({ proposal }) => this.callbackOf(proposal) !== undefined,
+      takeRequests: ({ proposal }) => {
+        const done = this.callbackOf(proposal);
+        const requests = done && this.#proposed.get(done);
+        if (done !== undefined) this.#proposed.delete(done);
+        return requests;
+      },
       ran: index => {
         const { replica } = this.#machine;
         if (replica.expiresByLog) this.digests.ran(index, replica.header.digest);
@@ -202,6 +210,12 @@ export class Group extends RaftMember<BatchResult> {
     // The leader overwrites this header. In log version 1 it does not, and entries keep the proposer's time.
     const time = { ms: this.#ports.clock.wallMs(), offsetMs: 0 };
     return this.proposeBytes(encodeBatch({ version, time, limitBytes: 0, requests }), done);
+  }
+
+  /** Like `propose`, for requests whose bytes never change. This member then applies them without decoding the entry. */
+  proposeImmutable(requests: readonly Request[], done: BatchDone): boolean {
+    this.#proposed.set(done, requests);
+    return this.propose(requests, done);
   }
 
   /** Runs read-only requests with ReadIndex, or through the log if they need that. @returns as `propose`. */

@@ -54,14 +54,19 @@ export function encodeBatch({ version, time, limitBytes, requests }: Batch): Buf
 
 const ARGUMENTS_PER_STEP = 20_000;
 
-/** Decodes a batch, yielding inside long commands. @throws MalformedMessageError */
-export function* decodeBatch(bytes: Buffer): Steps<Batch> {
+/**
+ * Decodes a batch, yielding inside long commands.
+ *
+ * @param known the batch's requests, if this node has encoded them. Only the header is read then.
+ * @throws MalformedMessageError
+ */
+export function* decodeBatch(bytes: Buffer, known?: readonly Request[]): Steps<Batch> {
   const input = new ByteReader();
   input.open(bytes);
   const version = knownVersion(input.u8());
   const ms = input.f64();
   const [offsetMs, limitBytes] = version === FIRST_VERSION ? [0, 0] : [input.f64(), input.f64()];
-  return { version, time: { ms, offsetMs }, limitBytes, requests: yield* decodeRequests(input) };
+  return { version, time: { ms, offsetMs }, limitBytes, requests: known ?? (yield* decodeRequests(input)) };
 }
 
 /** Writes the leader's header into an encoded batch. A batch of log version 1 keeps its proposer's. */
@@ -123,14 +128,14 @@ function* decodeRequests(input: ByteReader): Steps<readonly Request[]> {
     const caller = flags & CALLER ? readCaller(input) : undefined;
     const selection = flags & SELECTION ? { dbIndex: readDbIndex(input), count: input.u8() } : undefined;
     const watched = flags & TRANSACTION ? readWatched(input, selection !== undefined) : undefined;
-    const commands: (readonly Buffer[])[] = [];
-    for (let commandsLeft = input.count(4); commandsLeft > 0; commandsLeft--) {
-      const args: Buffer[] = [];
-      for (let argsLeft = input.count(4); argsLeft > 0; argsLeft--) {
-        args.push(input.bytes());
-        if (args.length % ARGUMENTS_PER_STEP === 0) yield;
+    const commands = new Array<readonly Buffer[]>(input.count(4));
+    for (let c = 0; c < commands.length; c++) {
+      const args = new Array<Buffer>(input.count(4));
+      for (let i = 0; i < args.length; i++) {
+        args[i] = input.bytes();
+        if ((i + 1) % ARGUMENTS_PER_STEP === 0) yield;
       }
-      commands.push(args);
+      commands[c] = args;
     }
     requests.push({
       protocol: flags & RESP3 ? 3 : 2,

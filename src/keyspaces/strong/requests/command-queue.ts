@@ -171,7 +171,7 @@ class Lane {
       if (!this.#isStarting) this.#expected = Math.min(this.#waiting.length + batch.length, TARGET_BATCH_REQUESTS);
       const replies = outcome.status === 'applied' ? outcome.replies : batch.map(() => errorReply(LOST));
       // An empty reply means that the request did not run, because earlier ones took too long or had large replies. It
-      // waits for the next `retry`, so that the voters can do other work.
+      // waits for the next event-loop iteration, so that this node can do other work.
       const rest: Waiting[] = [];
       for (let i = 0; i < batch.length; i++) {
         if (replies[i]!.length === 0) rest.push(batch[i]!);
@@ -179,6 +179,7 @@ class Lane {
       }
       this.#isBusy = rest.length > 0;
       if (this.#isBusy) this.#notApplied(rest);
+      if (this.#isBusy && rest.length < batch.length) this.#soon(() => this.retry());
     }
     if (this.#expectsMore) this.#startSoon();
     else this.#start();

@@ -88,9 +88,9 @@ export class RequestRouter implements BatchRunner {
   #writeThrottled(requests: readonly Request[], done: BatchDone): boolean {
     const bytes = (): number => requests.reduce((sum, request) => sum + bytesOf(request), 0);
     const isHeld = this.#throttle.holds(bytes, () => {
-      if (!this.#group.propose(requests, done)) done({ status: 'not-applied' });
+      if (!this.#group.proposeImmutable(requests, done)) done({ status: 'not-applied' });
     });
-    return isHeld || this.#group.propose(requests, done);
+    return isHeld || this.#group.proposeImmutable(requests, done);
   }
 
   /** Followers forward their writes to the leader in Raft messages, so these are throttled too. */

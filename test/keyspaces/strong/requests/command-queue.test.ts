@@ -8,13 +8,15 @@ const OK = Buffer.from('+OK\r\n');
 class Driven {
   /** The number of requests in each batch that has begun. */
   readonly batches: number[] = [];
-  endBatch = (): void => {};
+  /** @param ran how many of its requests have run; by default all. */
+  endBatch: (ran?: number) => void = () => {};
   readonly #actions: (() => void)[] = [];
   readonly #queue = new CommandQueue(
     {
       write: (requests, done) => {
         this.batches.push(requests.length);
-        this.endBatch = () => done({ status: 'applied', replies: requests.map(() => OK) });
+        this.endBatch = (ran = requests.length) =>
+          done({ status: 'applied', replies: requests.map((_, i) => (i < ran ? OK : Buffer.alloc(0))) });
         return true;
       },
       read: () => false,
@@ -61,6 +63,16 @@ describe('The next batch of a strong keyspace', () => {
 
   it('does not wait if it is large', () => {
     expect(afterFirstBatch(20, 128).batches).toEqual([20, 128]);
+  });
+
+  it('has the rest of an entry that used up its steps, and starts without waiting for a tick', () => {
+    const queue = new Driven();
+    queue.turn(30);
+    queue.turn(5);
+    queue.endBatch(10);
+    expect(queue.batches).toEqual([30]);
+    queue.turn();
+    expect(queue.batches).toEqual([30, 20]);
   });
 
   it('does not delay the only client', () => {
