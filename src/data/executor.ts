@@ -442,6 +442,12 @@ export class Executor implements OrderedKeys {
   }
 
   inSlices(count: number, slice: (from: number, to: number) => void, done = () => {}): void {
+    // Nearly all commands take one slice, and need no continuation.
+    if (count <= SLICE_SIZE) {
+      slice(0, count);
+      this.#refuseLongReply();
+      return done();
+    }
     const neverFound = (from: number, to: number): boolean => {
       slice(from, to);
       return false;

@@ -72,6 +72,8 @@ export interface List {
   insert(position: number, value: Uint8Array): void;
   remove(position: number, count: number): void;
   visit(from: number, count: number, each: (value: Buffer) => void): void;
+  /** The positions in a range at which the value occurs, ascending. */
+  positionsOf(value: Uint8Array, from: number, count: number): number[];
 }
 
 /** Members ordered by score, and by their bytes among equal scores. */

@@ -18,6 +18,7 @@ const MAX_KEYS = 2 ** 21;
  */
 export function lastOccurrences(args: readonly Buffer[], step: 1 | 2): number[] {
   const count = Math.ceil((args.length - 1) / step);
+  if (count === 1) return [1];
   assert(count <= MAX_KEYS, `Cannot sort ${count} keys: the limit is ${MAX_KEYS}`);
   const entries = new Float64Array(count);
   for (let i = 0; i < count; i++) entries[i] = (halfSipHash(args[1 + i * step]!, ANY_KEY) >>> 0) * MAX_KEYS + i;

@@ -1,4 +1,5 @@
 import { isInfinite } from '../../lib/decimals.ts';
+import { parseShortInteger } from '../../resp/int64.ts';
 import { latin1Of, MAX_NUMBER_BYTES } from '../../store/counter-crdt.ts';
 import { type Increment, NOT_A_FLOAT, NOT_AN_INTEGER, sumWith } from '../../store/increment.ts';
 import type { OrderedCommand } from '../core/command.ts';
@@ -17,7 +18,7 @@ const HINCRBY: OrderedCommand = {
   ...OF_NUMBER,
   name: 'hincrby',
   summary: 'Increment a hash field by an integer',
-  run: context => addToField(context, true),
+  run: context => void (addShort(context) || addToField(context, true)),
 };
 
 const HINCRBYFLOAT: OrderedCommand = {
@@ -32,6 +33,19 @@ const OF_HASH_VALUE = new Map([
   [NOT_AN_INTEGER, 'ERR hash value is not an integer'],
   [NOT_A_FLOAT, 'ERR hash value is not a float'],
 ]);
+
+/** The common case, without BigInt. @returns false if a number is not a short integer; nothing has changed then. */
+function addShort({ args, keys, reply }: OrderedCommandContext): boolean {
+  const amount = parseShortInteger(args[3]!);
+  if (amount === undefined) return false;
+  const hash = keys.openHash(args[1]!);
+  const stored = hash.get(args[2]!);
+  const before = stored === undefined ? 0 : parseShortInteger(stored);
+  if (before === undefined) return false;
+  hash.set(args[2]!, Buffer.from(`${before + amount}`, 'latin1'), 'sum');
+  reply.integer(before + amount);
+  return true;
+}
 
 function addToField({ args, keys, reply }: OrderedCommandContext, isInteger: boolean): void {
   const [, key, field, increment] = args;

@@ -139,9 +139,16 @@ interface Search {
 }
 
 /**
+ * A match is usually near the end at which the search starts, so the search begins with a short range and doubles it.
+ * In earlier log versions it visits whole slices, and scripts are charged for those.
+ */
+const FIRST_RANGE = 8;
+const EARLY_EXIT_VERSION = 3;
+
+/**
  * Finds the elements of a list that equal `element`.
  *
- * @param isEnough receives the matches of each slice in search order, and may remove them.
+ * @param isEnough receives the matches of each range in search order, and may remove them.
  */
 function searchList(
   keys: OrderedKeys,
@@ -151,15 +158,20 @@ function searchList(
   done: () => void,
 ): void {
   const { size } = list;
-  const searchSlice = (from: number, to: number): boolean => {
-    // When searching from the left, all removed elements preceded this slice.
-    let position = end === 'left' ? from - (size - list.size) : size - to;
-    const positions: number[] = [];
-    list.visit(position, to - from, value => {
-      if (value.length === element.length && value.equals(element)) positions.push(position);
-      position++;
-    });
+  const searchRange = (from: number, to: number): boolean => {
+    // When searching from the left, all removed elements preceded this range.
+    const first = end === 'left' ? from - (size - list.size) : size - to;
+    const positions = list.positionsOf(element, first, to - from);
     return isEnough(end === 'left' ? positions : positions.reverse());
+  };
+  const searchSlice = (from: number, to: number): boolean => {
+    const firstEnd = keys.logVersion >= EARLY_EXIT_VERSION ? FIRST_RANGE : to;
+    for (let start = from; start < to; ) {
+      const rangeEnd = Math.min(to, Math.max(firstEnd, 2 * start));
+      if (searchRange(start, rangeEnd)) return true;
+      start = rangeEnd;
+    }
+    return false;
   };
   keys.searchInSlices(Math.min(size, maxLength), searchSlice, done);
 }

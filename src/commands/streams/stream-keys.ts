@@ -82,7 +82,7 @@ function prefixOf(kind: number, ...numbers: readonly number[]): Buffer {
 /** Appends an encoded ID to a prefix. */
 export function keyWithId(prefix: Buffer, id: StreamId): Buffer {
   const key = Buffer.allocUnsafe(prefix.length + MAX_ID_BYTES);
-  prefix.copy(key);
+  key.set(prefix);
   const sequenceAt = writeNumber(key, prefix.length, id >> 64n);
   return key.subarray(0, writeNumber(key, sequenceAt, id & MAX_NUMBER));
 }

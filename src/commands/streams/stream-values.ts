@@ -18,7 +18,7 @@ export interface StreamState {
 }
 
 export function stateBytes({ lastId, maxDeletedId, entriesAdded, lastGroup }: StreamState): Buffer {
-  return wordBytes(...wordsOfId(lastId), ...wordsOfId(maxDeletedId), entriesAdded, BigInt(lastGroup));
+  return wordBytes(lastId >> 64n, lastId, maxDeletedId >> 64n, maxDeletedId, entriesAdded, BigInt(lastGroup));
 }
 
 export function stateIn(bytes: Buffer): StreamState {
@@ -44,7 +44,13 @@ export interface GroupState {
 export const UNKNOWN = -1n;
 
 export function groupBytes({ number, lastConsumer, lastDelivered, entriesRead }: GroupState): Buffer {
-  return wordBytes(BigInt(number), BigInt(lastConsumer), ...wordsOfId(lastDelivered), BigInt.asUintN(64, entriesRead));
+  return wordBytes(
+    BigInt(number),
+    BigInt(lastConsumer),
+    lastDelivered >> 64n,
+    lastDelivered,
+    BigInt.asUintN(64, entriesRead),
+  );
 }
 
 export function groupIn(bytes: Buffer): GroupState {
@@ -101,16 +107,22 @@ export function pendingIn(bytes: Buffer): Pending {
   return { consumer: numberAt(words, 0), deliveredMs: numberAt(words, 1), deliveries: wordAt(words, 2) };
 }
 
+/** A `DataView` is much faster than the methods of `Buffer`, but slow to create. So values pass through this one. */
+const scratch = new Uint8Array(6 * 8);
+const scratchWords = new DataView(scratch.buffer);
+
+/** Writes the low 64 bits of each value. */
 function wordBytes(...values: readonly bigint[]): Buffer {
   const bytes = Buffer.allocUnsafe(8 * values.length);
-  const words = viewOf(bytes);
-  for (let i = 0; i < values.length; i++) words.setBigUint64(8 * i, values[i]!);
+  for (let i = 0; i < values.length; i++) scratchWords.setBigUint64(8 * i, values[i]!);
+  for (let i = 0; i < bytes.length; i++) bytes[i] = scratch[i]!;
   return bytes;
 }
 
-/** A `DataView` is much faster than the methods of `Buffer`. */
+/** Valid until the next call of this function or of `wordBytes`. */
 function viewOf(bytes: Buffer): DataView {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  scratch.set(bytes);
+  return scratchWords;
 }
 
 function wordAt(words: DataView, index: number): bigint {
@@ -119,10 +131,6 @@ function wordAt(words: DataView, index: number): bigint {
 
 function numberAt(words: DataView, index: number): number {
   return Number(wordAt(words, index));
-}
-
-function wordsOfId(id: StreamId): readonly [bigint, bigint] {
-  return [id >> 64n, BigInt.asUintN(64, id)];
 }
 
 function idAt(words: DataView, index: number): StreamId {

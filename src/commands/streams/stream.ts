@@ -38,8 +38,12 @@ export class Stream {
   }
 
   change(state: Partial<StreamState>): void {
-    this.#state = { ...this.#state, ...state };
-    this.#map.set(STATE_KEY, stateBytes(this.#state));
+    this.#store({ ...this.#state, ...state });
+  }
+
+  #store(state: StreamState): void {
+    this.#state = state;
+    this.#map.set(STATE_KEY, stateBytes(state));
   }
 
   // Entries
@@ -87,7 +91,8 @@ export class Stream {
   /** Appends an entry, whose ID must exceed the last one. @param parts alternating fields and values. */
   append(id: StreamId, parts: readonly Uint8Array[]): void {
     this.#map.set(keyWithId(ENTRIES, id), entryBytes(parts));
-    this.change({ lastId: id, entriesAdded: this.#state.entriesAdded + 1n });
+    const { maxDeletedId, entriesAdded, lastGroup } = this.#state;
+    this.#store({ lastId: id, maxDeletedId, entriesAdded: entriesAdded + 1n, lastGroup });
   }
 
   /** @returns whether there was such an entry. */

@@ -223,6 +223,7 @@ export class Collections implements CollectionHost {
    * `create` are dropped.
    */
   abandon(): void {
+    if (!this.hasChanges) return this.commit();
     const isNew = ({ expiry }: OpenCollection): boolean => expiry !== 'keep';
     const created = this.#changed.filter(isNew);
     for (const { tree } of created) tree?.release();
@@ -244,7 +245,8 @@ export class Collections implements CollectionHost {
         if (tree !== undefined) this.#release(tree.roots[0]!);
       }
     }
-    this.#changed.length = 0;
+    // `length = 0` is a call into the runtime.
+    this.#changed = [];
   }
 
   #count(tree: Tree): void {

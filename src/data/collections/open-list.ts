@@ -31,4 +31,9 @@ export class OpenList extends OpenCollection<List> implements List {
     this.willVisit(from, count);
     this.encoded.visit(from, count, each);
   }
+
+  positionsOf(value: Uint8Array, from: number, count: number): number[] {
+    this.willVisit(from, count);
+    return this.encoded.positionsOf(value, from, count);
+  }
 }

@@ -90,7 +90,7 @@ export class PackedElements {
    */
   find(element: Uint8Array, step: 1 | 2 = 1): number {
     for (let at = FIRST_AT; at < this.#end; at = step === 1 ? this.next(at) : this.next(this.next(at)))
-      if (this.#equals(at, element)) return at;
+      if (this.equals(at, element)) return at;
     return -1;
   }
 
@@ -135,7 +135,7 @@ export class PackedElements {
     return length < LONG ? length : this.#bytes[at + 1]! | (this.#bytes[at + 2]! << 8);
   }
 
-  #equals(at: number, element: Uint8Array): boolean {
+  equals(at: number, element: Uint8Array): boolean {
     const bytes = this.#bytes;
     const { length } = element;
     if (length < LONG ? bytes[at] !== length : this.#lengthAt(at) !== length) return false;

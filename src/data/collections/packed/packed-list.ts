@@ -40,4 +40,15 @@ export class PackedList implements List {
       at = elements.next(at);
     }
   }
+
+  positionsOf(value: Uint8Array, from: number, count: number): number[] {
+    const { elements } = this;
+    const positions: number[] = [];
+    let at = elements.offsetOf(Math.min(from, this.size));
+    for (let position = from; position < from + count && elements.has(at); position++) {
+      if (elements.equals(at, value)) positions.push(position);
+      at = elements.next(at);
+    }
+    return positions;
+  }
 }

@@ -78,6 +78,6 @@ function writePart(to: Buffer, at: number, part: Uint8Array, page: PageNumber): 
 
 /** For short ranges, which are the common case, a loop is faster than a native call. */
 export function copyBytes(from: Uint8Array, start: number, to: Uint8Array, at: number, length: number): void {
-  if (length > 48) to.set(from.subarray(start, start + length), at);
+  if (length > 48) to.set(length === from.length ? from : from.subarray(start, start + length), at);
   else for (let i = 0; i < length; i++) to[at + i] = from[start + i]!;
 }

@@ -37,4 +37,14 @@ export class TreeList extends SingleTree implements List {
   visit(from: number, count: number, each: (value: Buffer) => void): void {
     this.tree.visit(from, count, (leaf, slot) => each(leaf.keyAt(slot)));
   }
+
+  positionsOf(value: Uint8Array, from: number, count: number): number[] {
+    const positions: number[] = [];
+    let position = from;
+    this.tree.visit(from, count, (leaf, slot) => {
+      if (leaf.hasKey(slot, value)) positions.push(position);
+      position++;
+    });
+    return positions;
+  }
 }
