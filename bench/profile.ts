@@ -12,8 +12,9 @@ import { fileURLToPath } from 'node:url';
 import { type Case, chooseCases } from './harness/cases.ts';
 import { type CpuProfile, selfTimes } from './harness/cpu-profile.ts';
 import { duel, KEYS, VALUE_BYTES } from './harness/duel.ts';
-import { benchmarkKey, fill } from './harness/fill.ts';
+import { benchmarkKey, fill, loadScript } from './harness/fill.ts';
 import { numberFlag, orRefuse, readFlags } from './harness/flags.ts';
+import { RATE_LIMITER } from './harness/redis-benchmark.ts';
 import { grouped, markdownTable, percent } from './harness/report.ts';
 import { startCoterie } from './harness/start-coterie.ts';
 import { requireRedis } from './harness/start-redis.ts';
@@ -46,6 +47,7 @@ async function profile(each: Case): Promise<void> {
     valueBytes: VALUE_BYTES,
     keyOf: benchmarkKey,
   });
+  if (command === 'EVALSHA') await loadScript(coterie.port, setting.keyspace, RATE_LIMITER);
   await coterie.rest();
   const fromMs = performance.timeOrigin + performance.now();
   const [samples] = await duel(each, [coterie], { rounds: 1, seconds, requests: undefined });

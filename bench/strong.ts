@@ -4,7 +4,6 @@
  *
  *     npm run bench -- strong [--rounds 5 --seconds 3] [--json FILE]
  */
-import { type Contestant, command, untilReady } from './harness/contestant.ts';
 import { commandLine, numberFlag, orRefuse, readFlags } from './harness/flags.ts';
 import { runH2load } from './harness/h2load.ts';
 import { describeMachine, machineLine } from './harness/machine.ts';
@@ -12,8 +11,7 @@ import { Noise } from './harness/noise.ts';
 import { cpuSeconds } from './harness/proc.ts';
 import { type BenchmarkResult, runRedisBenchmark } from './harness/redis-benchmark.ts';
 import { grouped, markdownTable, percent, writeJson } from './harness/report.ts';
-import type { ServerProcess } from './harness/server-process.ts';
-import { startCoterie } from './harness/start-coterie.ts';
+import { leaderOf, startCoterie } from './harness/start-coterie.ts';
 import { requireEtcd, startEtcd } from './harness/start-etcd.ts';
 import { requireRedis } from './harness/start-redis.ts';
 import { median, pairwiseRatio } from './harness/statistics.ts';
@@ -97,15 +95,3 @@ process.stdout.write(
 writeJson('strong', flags.json, { command: commandLine('bench -- strong'), machine, results });
 await Promise.all([coterie.stop(), etcd.stop()]);
 process.exit(0);
-
-/** Waits for the keyspace to have a leader, and returns it. */
-async function leaderOf({ servers }: Contestant): Promise<ServerProcess> {
-  let leader: ServerProcess | undefined;
-  await untilReady(servers[0]!, async () => {
-    const [group] = (await command(servers[0]!, 'COTERIE', 'GROUPS')) as unknown[][];
-    const name = String(group![group!.findIndex(field => String(field) === 'leader') + 1]);
-    leader = servers.find(server => server.name === `coterie ${name}`);
-    return leader !== undefined;
-  });
-  return leader!;
-}

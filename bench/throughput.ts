@@ -2,7 +2,7 @@
  * Coterie and Redis under `redis-benchmark`, in alternating rounds: see docs/operating/benchmarks.md.
  *
  *     npm run bench                             everything, about fifteen minutes; longer while others use the machine
- *     npm run bench -- --only one,set,p16       a setting (one, one-sync, one-batched, three-eventual, three-quorum, three-strong), a command, a pipeline
+ *     npm run bench -- --only one,set,p16       a setting (one, one-sync, one-batched, one-strong, three-eventual, three-quorum, three-strong), a command, a pipeline
  *     npm run bench -- --only bullmq            jobs per second
  *     npm run bench -- --rounds 9 --seconds 1   more and shorter rounds; or --requests 200000
  *     npm run bench -- --json FILE              where the result goes, instead of bench/out/throughput.json
@@ -11,10 +11,10 @@ import { installBullmq } from './harness/bullmq.ts';
 import { type Case, chooseCases, SETTINGS, type Setting } from './harness/cases.ts';
 import type { Contestant } from './harness/contestant.ts';
 import { duel, KEYS, type Length, VALUE_BYTES } from './harness/duel.ts';
-import { benchmarkKey, digitsOf, fill } from './harness/fill.ts';
+import { benchmarkKey, digitsOf, fill, loadScript } from './harness/fill.ts';
 import { commandLine, numberFlag, orRefuse, readFlags } from './harness/flags.ts';
 import { describeMachine, machineLine } from './harness/machine.ts';
-import { ErrorReply } from './harness/redis-benchmark.ts';
+import { ErrorReply, RATE_LIMITER } from './harness/redis-benchmark.ts';
 import { writeJson } from './harness/report.ts';
 import { startCoterie, startPlain } from './harness/start-coterie.ts';
 import { requireRedis, startRedis } from './harness/start-redis.ts';
@@ -107,5 +107,6 @@ async function preload(contestant: Contestant, setting: Setting, chosen: readonl
   if (needs('HSET', 'HGET')) await fill({ ...filling, collection: 'hash', keyOf: index => `field:${digitsOf(index)}` });
   if (needs('LPUSH', 'RPOP')) await fill({ ...filling, collection: 'list', keyOf: digitsOf });
   if (needs('ZADD')) await fill({ ...filling, collection: 'zset', keyOf: index => `member:${digitsOf(index)}` });
+  if (needs('EVALSHA')) await loadScript(contestant.port, db, RATE_LIMITER);
   await contestant.rest();
 }

@@ -2,7 +2,7 @@ import type { BenchmarkCommand } from './redis-benchmark.ts';
 
 /** The servers that are compared. */
 export interface Setting {
-  readonly id: 'one' | 'one-sync' | 'one-batched' | 'three-eventual' | 'three-quorum' | 'three-strong';
+  readonly id: 'one' | 'one-sync' | 'one-batched' | 'one-strong' | 'three-eventual' | 'three-quorum' | 'three-strong';
   readonly title: string;
   /** The number of Coterie nodes. */
   readonly nodes: number;
@@ -29,10 +29,12 @@ export interface Case {
 export const COMMANDS = ['SET', 'GET'] as const satisfies readonly BenchmarkCommand[];
 export const PIPELINES = [1, 16, 100] as const;
 
-/** Run only on the strong keyspace, ordered so that reads and pops find elements. */
-const ON_COLLECTIONS = ['HSET', 'HGET', 'LPUSH', 'RPOP', 'ZADD'] as const satisfies readonly BenchmarkCommand[];
-const COLLECTION_PIPELINE = 16;
-const COLLECTION_TARGET = 0.35;
+/** Run only on strong keyspaces, at one pipeline depth, and ordered so that reads and pops find elements. */
+const FURTHER_COMMANDS: Partial<Record<Setting['id'], readonly BenchmarkCommand[]>> = {
+  'one-strong': ['INCR', 'HSET', 'LPUSH', 'EVALSHA'],
+  'three-strong': ['HSET', 'HGET', 'LPUSH', 'RPOP', 'ZADD'],
+};
+const FURTHER_PIPELINE = 16;
 
 export const SETTINGS: readonly Setting[] = [
   {
@@ -62,6 +64,15 @@ export const SETTINGS: readonly Setting[] = [
     redisReplicas: 0,
     withPlain: true,
     durability: 'batched',
+  },
+  {
+    id: 'one-strong',
+    title: 'One node, keyspace 3 (strong), against one Redis',
+    nodes: 1,
+    keyspace: 3,
+    redisReplicas: 0,
+    withPlain: false,
+    durability: 'none',
   },
   {
     id: 'three-eventual',
@@ -102,30 +113,35 @@ const TARGETS: ReadonlyMap<string, number> = new Map([
   ['one GET 100', 0.9],
   ['one-sync SET 1', 0.8],
   ['one-batched SET 16', 0.5],
+  ['one-strong SET 16', 0.55],
+  ['one-strong GET 16', 0.6],
+  ['one-strong INCR 16', 0.5],
+  ['one-strong HSET 16', 0.4],
+  ['one-strong LPUSH 16', 0.4],
+  ['one-strong EVALSHA 16', 0.4],
   ['three-eventual SET 16', 0.5],
   ['three-quorum SET 1', 0.5],
   ['three-quorum SET 16', 0.45],
   ['three-quorum GET 16', 0.45],
-  ['three-strong SET 16', 0.33],
+  ['three-strong SET 16', 0.5],
+  ['three-strong HSET 16', 0.35],
+  ['three-strong HGET 16', 0.35],
+  ['three-strong LPUSH 16', 0.35],
+  ['three-strong RPOP 16', 0.35],
+  ['three-strong ZADD 16', 0.35],
+  ['three-strong BULLMQ 1', 0.3],
 ]);
 
-const ALL_CASES: readonly Case[] = SETTINGS.flatMap(setting => [
-  ...COMMANDS.flatMap(command =>
-    PIPELINES.map(pipeline => ({
-      setting,
-      command,
-      pipeline,
-      target: TARGETS.get(`${setting.id} ${command} ${pipeline}`),
-    })),
-  ),
-  ...(setting.id === 'three-strong' ? ON_COLLECTIONS : []).map(command => ({
-    setting,
-    command,
-    pipeline: COLLECTION_PIPELINE,
-    target: COLLECTION_TARGET,
-  })),
-  ...(setting.id === 'three-strong' ? [{ setting, command: 'BULLMQ', pipeline: 1, target: undefined } as const] : []),
-]);
+const ALL_CASES: readonly Case[] = SETTINGS.flatMap(setting => {
+  const caseOf = (command: Case['command'], pipeline: number): Case => {
+    return { setting, command, pipeline, target: TARGETS.get(`${setting.id} ${command} ${pipeline}`) };
+  };
+  return [
+    ...COMMANDS.flatMap(command => PIPELINES.map(pipeline => caseOf(command, pipeline))),
+    ...(FURTHER_COMMANDS[setting.id] ?? []).map(command => caseOf(command, FURTHER_PIPELINE)),
+    ...(setting.id === 'three-strong' ? [caseOf('BULLMQ', 1)] : []),
+  ];
+});
 
 /** Extracts a case's setting, command and pipeline as `--only` spells them. */
 const WORD_OF: ReadonlyArray<(each: Case) => string> = [

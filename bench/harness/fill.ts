@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import RedisParser from 'redis-parser';
+import { sendRequests } from '../../src/cli/resp-client.ts';
 import { encodeRequest } from '../../src/resp/request-encoder.ts';
 
 export interface Filling {
@@ -87,4 +88,14 @@ export async function fill(filling: Filling): Promise<void> {
   } finally {
     socket.destroy();
   }
+}
+
+const LOAD_TIMEOUT_MS = 10_000;
+
+export async function loadScript(port: number, db: number, source: string): Promise<void> {
+  const requests = [
+    ['SELECT', String(db)],
+    ['SCRIPT', 'LOAD', source],
+  ];
+  await sendRequests({ host: '127.0.0.1', port }, requests, LOAD_TIMEOUT_MS);
 }

@@ -1,4 +1,11 @@
 import { execFile } from 'node:child_process';
+import { sha1Hex } from '../../src/lib/sha1.ts';
+
+/** The script of the case `EVALSHA`: a fixed-window rate limiter. */
+export const RATE_LIMITER = `
+  local count = redis.call('incr', KEYS[1])
+  if count == 1 then redis.call('pexpire', KEYS[1], ARGV[1]) end
+  return {count, redis.call('pttl', KEYS[1])}`;
 
 /** redis-benchmark replaces `__rand_int__` by a number below `keys`, and this `value` by one of `valueBytes`. */
 const COLLECTION_COMMANDS = {
@@ -11,8 +18,14 @@ const COLLECTION_COMMANDS = {
   ZRANGE: 'ZRANGE bench:zset 0 9 REV WITHSCORES',
 } as const;
 
+const CUSTOM_COMMANDS = {
+  ...COLLECTION_COMMANDS,
+  INCR: 'INCR counter:__rand_int__',
+  EVALSHA: `EVALSHA ${sha1Hex(Buffer.from(RATE_LIMITER))} 1 limit:__rand_int__ 3600000`,
+} as const;
+
 export type CollectionCommand = keyof typeof COLLECTION_COMMANDS;
-export type BenchmarkCommand = 'GET' | 'SET' | CollectionCommand;
+export type BenchmarkCommand = 'GET' | 'SET' | keyof typeof CUSTOM_COMMANDS;
 
 /** One run of `redis-benchmark`. */
 export interface BenchmarkRun {
@@ -61,7 +74,7 @@ export function runRedisBenchmark(run: BenchmarkRun): Promise<BenchmarkResult> {
 /** The command as redis-benchmark gets it: its name alone for a built-in test. */
 function wordsOf({ command, valueBytes }: BenchmarkRun): readonly string[] {
   if (command === 'GET' || command === 'SET') return [command];
-  return COLLECTION_COMMANDS[command].split(' ').map(word => (word === 'value' ? 'x'.repeat(valueBytes) : word));
+  return CUSTOM_COMMANDS[command].split(' ').map(word => (word === 'value' ? 'x'.repeat(valueBytes) : word));
 }
 
 /** Parses the output of `redis-benchmark --csv`. @param command as redis-benchmark prints it. */

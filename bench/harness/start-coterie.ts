@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { isReady, listNodes } from '../../src/cli/node-list.ts';
-import { Contestant, untilReady } from './contestant.ts';
+import { Contestant, command, untilReady } from './contestant.ts';
 import { freePorts } from './free-ports.ts';
 import { ServerProcess } from './server-process.ts';
 import { temporaryDirectory } from './temporary-directory.ts';
@@ -98,4 +98,16 @@ export async function startPlain(appendfsync?: 'always' | 'everysec'): Promise<C
   const server = new ServerProcess('plain server', port!, process.execPath, [PLAIN, String(port), ...file]);
   await untilReady(server, async () => server.lines.includes('listening'));
   return new Contestant('plain', [server]);
+}
+
+/** Waits for the strong keyspace to have a leader, and returns it. */
+export async function leaderOf({ servers }: Contestant): Promise<ServerProcess> {
+  let leader: ServerProcess | undefined;
+  await untilReady(servers[0]!, async () => {
+    const [group] = (await command(servers[0]!, 'COTERIE', 'GROUPS')) as unknown[][];
+    const name = String(group![group!.findIndex(field => String(field) === 'leader') + 1]);
+    leader = servers.find(server => server.name === `coterie ${name}`);
+    return leader !== undefined;
+  });
+  return leader!;
 }

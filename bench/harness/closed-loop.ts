@@ -1,0 +1,58 @@
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import RedisParser from 'redis-parser';
+import { encodeRequest } from '../../src/resp/request-encoder.ts';
+
+export interface ClosedLoop {
+  readonly port: number;
+  readonly db: number;
+  readonly clients: number;
+  readonly seconds: number;
+  /** The commands of the next operation. They are sent together, and it ends with their last reply. */
+  operation(): readonly (readonly string[])[];
+}
+
+export interface LoopResult {
+  readonly perSecond: number;
+  readonly p50Ms: number;
+  readonly p99Ms: number;
+}
+
+/** Runs clients that each have one operation in flight. @throws an error reply as an Error. */
+export async function runClosedLoop(loop: ClosedLoop): Promise<LoopResult> {
+  const startMs = performance.now();
+  const clients = Array.from({ length: loop.clients }, () => runClient(loop, startMs + 1_000 * loop.seconds));
+  const latencies = (await Promise.all(clients)).flat().toSorted((a, b) => a - b);
+  const quantile = (share: number): number => latencies[Math.floor(share * latencies.length)]!;
+  const perSecond = (1_000 * latencies.length) / (performance.now() - startMs);
+  return { perSecond, p50Ms: quantile(0.5), p99Ms: quantile(0.99) };
+}
+
+/** @returns the latencies. */
+async function runClient({ port, db, operation }: ClosedLoop, endMs: number): Promise<number[]> {
+  const socket = connect({ host: '127.0.0.1', port, noDelay: true });
+  await once(socket, 'connect');
+  let awaited = 0;
+  let replied = Promise.withResolvers<void>();
+  const fail = (error: Error): void => replied.reject(error);
+  const returnReply = (): void => void (--awaited === 0 && replied.resolve());
+  const parser = new RedisParser({ returnReply, returnError: fail, returnFatalError: fail });
+  socket.on('data', chunk => parser.execute(chunk)).on('error', fail);
+  const call = (commands: readonly (readonly string[])[]): Promise<void> => {
+    awaited = commands.length;
+    replied = Promise.withResolvers();
+    socket.write(Buffer.concat(commands.map(command => encodeRequest(command))));
+    return replied.promise;
+  };
+  const latencies: number[] = [];
+  try {
+    await call([['SELECT', String(db)]]);
+    for (let sentMs = performance.now(); sentMs < endMs; sentMs = performance.now()) {
+      await call(operation());
+      latencies.push(performance.now() - sentMs);
+    }
+  } finally {
+    socket.destroy();
+  }
+  return latencies;
+}
