@@ -1,0 +1,44 @@
+import fc from 'fast-check';
+import { expect, it, vi } from 'vitest';
+import type { CommandVersion } from '../../../src/data/command-version.ts';
+import { Lua } from '../../../src/lua/lua.ts';
+import { LUA_MODULE } from '../../../src/package/lua-module.ts';
+import { ReplyWriter } from '../../../src/resp/reply-writer.ts';
+import { ScriptRunner } from '../../../src/scripting/scripts/script-runner.ts';
+
+const RUNNERS = new Map(([1, 2, 3] as const).map(version => [version, new ScriptRunner(version, LUA_MODULE)]));
+
+const ARGUMENT = fc.oneof(
+  fc.double().map(value => (Number.isFinite(value) ? String(value) : '0/0')),
+  fc.integer().map(String),
+  fc.integer({ min: 0, max: 2_100 }).map(length => `('\\0\\255'):rep(${length})`),
+  fc.constantFrom("''", "'set'", '-0', '1/0', '2^53', "('x'):rep(48)", "('x'):rep(49)"),
+  { arbitrary: fc.constantFrom('nil', 'true', '{}'), weight: 1 },
+);
+
+function outcomeOf(version: CommandVersion, source: string, limit: number): object {
+  const calls: string[][] = [];
+  const call = (args: readonly Buffer[]): Buffer => {
+    calls.push(args.map(argument => argument.toString('hex')));
+    return Buffer.from(':1\r\n');
+  };
+  const reply = new ReplyWriter();
+  const script = { sha: 'sha', source: Buffer.from(source), keys: [], args: [] };
+  const steps = RUNNERS.get(version)!.run(script, limit, { call, allows: () => true, log: () => {} }, reply);
+  return { calls, steps, reply: Buffer.concat(reply.takeSegments()).toString('latin1') };
+}
+
+it("redis.call gets the same arguments and takes the same steps from Lua's memory as through its C API", () => {
+  const direct = vi.spyOn(Lua.prototype, 'shortArguments');
+  const limits = fc.oneof(fc.constant(400_000), fc.integer({ min: 500, max: 6_000 }));
+  fc.assert(
+    fc.property(fc.constantFrom(1, 2, 3), fc.array(ARGUMENT, { maxLength: 5 }), limits, (version, args, limit) => {
+      const source = `return redis.pcall(${args.join(', ')})`;
+      direct.mockReturnValueOnce(undefined);
+      const expected = outcomeOf(version, source, limit);
+      direct.mockReset();
+      expect(outcomeOf(version, source, limit)).toEqual(expected);
+    }),
+    { numRuns: 400 },
+  );
+});

@@ -1,0 +1,50 @@
+import { createHash } from 'node:crypto';
+
+/** A log entry, and what 0.3.0 made of it. */
+export interface RecordedEntry {
+  /** In base64. */
+  readonly entry: string;
+  readonly outcome: EntryOutcome;
+}
+
+export interface EntryOutcome {
+  /** A hash of the replies. */
+  readonly replies: string;
+  /** The replica's digest afterwards. */
+  readonly digest: number;
+  /** The steps of its scripts. */
+  readonly steps: number;
+}
+
+/** Gzipped JSON: a list of logs, each a list of `RecordedEntry` that starts from an empty replica. */
+export const RECORDING = new URL('../keyspaces/strong/logs-0.3.0.json.gz', import.meta.url);
+
+type Run = (...args: never[]) => number | undefined;
+
+interface Machine<Batch> {
+  apply(batch: Batch, wantsReplies: true): readonly Buffer[] | undefined;
+  resume(): readonly Buffer[] | undefined;
+}
+
+/** Applies a batch to a state machine of either version. @param runner the prototype of its `ScriptRunner`. */
+export function applyAndObserve<Batch>(
+  machine: Machine<Batch>,
+  batch: Batch,
+  runner: Record<'run' | 'resume', Run>,
+): Omit<EntryOutcome, 'digest'> {
+  const original = { run: runner.run, resume: runner.resume };
+  let steps = 0;
+  for (const name of ['run', 'resume'] as const)
+    runner[name] = function (this: unknown, ...args) {
+      const taken = original[name].apply(this, args);
+      steps += taken ?? 0;
+      return taken;
+    };
+  try {
+    let replies = machine.apply(batch, true);
+    while (replies === undefined) replies = machine.resume();
+    return { replies: createHash('sha1').update(Buffer.concat(replies)).digest('base64').slice(0, 8), steps };
+  } finally {
+    Object.assign(runner, original);
+  }
+}

@@ -1,0 +1,54 @@
+/** Records the logs that `test/keyspaces/strong/log-replay.test.ts` replays: `node test/upgrade/record-logs.ts`. */
+import { writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import { splitInlineArguments } from '../../src/resp/inline-arguments.ts';
+import { RandomCommands } from '../compatibility/random-commands.ts';
+import { LIST_GROUPS } from '../keyspaces/strong/list-lines.ts';
+import { SCRIPT_GROUPS } from '../keyspaces/strong/script-lines.ts';
+import { STREAM_GROUPS } from '../keyspaces/strong/stream-lines.ts';
+import { applyAndObserve, RECORDING, type RecordedEntry } from './log-recording.ts';
+import { extractOldProgram } from './old-program.ts';
+
+const source = dirname(extractOldProgram());
+const old = (path: string) => import(join(source, path));
+const { Actors } = await old('clock/actors.ts');
+const { encodeBatch } = await old('keyspaces/strong/batch.ts');
+const { replicatedCommand } = await old('keyspaces/strong/commands.ts');
+const { ScriptRunner } = await old('keyspaces/strong/scripts/script-runner.ts');
+const { StateMachine } = await old('keyspaces/strong/state-machine.ts');
+const { LUA_MODULE } = await old('package/lua-module.ts');
+
+/** Scripts whose steps depend on how much of a large collection a command visits. */
+const LARGE_COLLECTIONS = [
+  `EVAL "for i = 1, 3000 do redis.call('rpush', 'l', i % 700) end" 0`,
+  `EVAL "return {redis.call('lrem', 'l', 9, 3), redis.call('lpos', 'l', 5), redis.call('lrem', 'l', -1, 9)}" 0`,
+  `EVAL "return {redis.call('linsert', 'l', 'after', 20, 'x'), redis.call('lrem', 'l', 0, 21)}" 0`,
+  `EVAL "for i = 1, 900 do redis.call('hincrby', 'h', i % 600, -i) redis.call('incrby', 'n', i * 1e11) end" 0`,
+  `EVAL "for i = 1, 500 do redis.call('xadd', 's', 'maxlen', '~', 150, '*', 'f', ('x'):rep(i * 10)) end" 0`,
+];
+
+const lines = [
+  LARGE_COLLECTIONS,
+  ...[SCRIPT_GROUPS, LIST_GROUPS, STREAM_GROUPS].flatMap(Object.values<readonly string[]>),
+];
+const sequences = [
+  ...lines.map(group => group.map(line => splitInlineArguments(Buffer.from(line))!)),
+  ...Array.from({ length: 30 }, (_, seed) =>
+    new RandomCommands(seed, 3, true).sequence().map(words => words.map(word => Buffer.from(word, 'latin1'))),
+  ),
+];
+writeFileSync(RECORDING, gzipSync(JSON.stringify(sequences.map(record))));
+
+function record(commands: readonly (readonly Buffer[])[]): readonly RecordedEntry[] {
+  const log = { info: () => {}, warn: () => {}, error: () => {} };
+  const machine = new StateMachine(new Actors(), [1, 2], { log, lua: LUA_MODULE, publish: () => {} });
+  return commands.flatMap((args, i) => {
+    const command = replicatedCommand(args);
+    if (!command?.acceptsArgumentCount(args.length)) return [];
+    const requests = [{ protocol: 2 + (i % 2), isRead: !command.isWrite, commands: [args], watched: undefined }];
+    const batch = { version: 2, time: { ms: 1_000_000 + 7 * i, offsetMs: 5 }, limitBytes: 0, requests };
+    const outcome = { ...applyAndObserve(machine, batch, ScriptRunner.prototype), digest: machine.keys.digest };
+    return [{ entry: encodeBatch(batch).toString('base64'), outcome }];
+  });
+}
