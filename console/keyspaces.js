@@ -2,7 +2,7 @@
 
 /** @import { KeyspaceView, Margin, Overview } from '../src/node/console/views.ts' */
 import { fill, h } from './dom.js';
-import { bytes, count, counted, ifKnown, latency, rate, span, UNKNOWN } from './format.js';
+import { bytes, count, counted, ifKnown, latency, percent, rate, span, UNKNOWN } from './format.js';
 import { bold, heading, second, state, table } from './widgets.js';
 
 const MINUTES = 60;
@@ -22,7 +22,19 @@ const COLUMNS = [
 
 /** @param {Overview} overview */
 export function showKeyspaces({ cluster }) {
-  fill('keyspaces', heading('Keyspaces'), table('Keyspaces', COLUMNS, cluster.keyspaces.map(rowOf)));
+  fill(
+    'keyspaces',
+    heading('Keyspaces', hitRatioOf(cluster)),
+    table('Keyspaces', COLUMNS, cluster.keyspaces.map(rowOf)),
+  );
+}
+
+/** @param {Overview['cluster']} cluster */
+function hitRatioOf({ nodes }) {
+  const reads = nodes.flatMap(({ health }) => health?.load?.reads ?? []);
+  const hits = reads.reduce((sum, each) => sum + each.hits, 0);
+  const all = reads.reduce((sum, each) => sum + each.misses, hits);
+  return all === 0 ? undefined : `hit ratio ${percent(hits / all)}`;
 }
 
 /** @param {KeyspaceView} keyspace */
@@ -37,7 +49,10 @@ function rowOf({ db, lastDb, name, policy, durability, margin, keys, p50Micros, 
       hourOf(figures.p99MicrosByMinute),
       rate(figures.commandsPerSecond),
       keys === undefined ? UNKNOWN : [count(keys.count), second(`${span(keys.ageMs)} ago`)],
-      bytes(figures.usedBytes),
+      [
+        bytes(figures.usedBytes),
+        figures.evictedKeys === undefined ? undefined : second(`${count(figures.evictedKeys)} evicted`),
+      ],
     ],
   };
 }

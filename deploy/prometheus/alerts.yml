@@ -133,7 +133,7 @@ groups:
           summary: p99 flush latency is {{ $value | humanizeDuration }} on {{ $labels.instance }}
           description: The node needs a faster disk, or fewer writes.
       - alert: CoterieKeyspaceNearlyFull
-        expr: coterie_keyspace_used_bytes / (coterie_keyspace_limit_bytes > 0) > 0.9
+        expr: coterie_keyspace_used_bytes / (coterie_keyspace_limit_bytes > 0) > 0.9 unless coterie_keyspace_evicts == 1
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -6,6 +6,7 @@ import type { DatasetOffer } from '../membership/bootstrap/initial-dataset.ts';
 import type { AclFile } from '../ports/acl-file.ts';
 import type { Log } from '../ports/log.ts';
 import { DataDir } from './data-dir.ts';
+import { warnOfMemoryLimit } from './memory-warning.ts';
 import { fitToOpenFiles } from './open-files.ts';
 import type { RunningNode } from './run-node.ts';
 import { AclFileError, aclFileOf } from './system-acl-file.ts';
@@ -27,6 +28,7 @@ export async function openNode(requested: Config, log: Log, datasetOffer?: Datas
   warnOfSecrets(config, isLockedByFile, log);
   warnOfPlainPorts(config, log);
   warnOfEphemeralName(config, log);
+  warnOfMemoryLimit(config, process.constrainedMemory(), log);
   const dataDir = config['data-dir'] === undefined ? undefined : new DataDir(config['data-dir'], log);
   // Loaded while the disk is being opened.
   const { runNode } = await import('./run-node.ts');

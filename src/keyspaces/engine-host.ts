@@ -75,6 +75,8 @@ export interface ScriptingHost {
   publish(space: ChannelSpace, channel: Buffer, payload: Buffer): void;
   /** For `MONITOR`: a script of one of this node's clients calls a command. */
   calledByScript(db: number, command: RegisteredCommand, args: readonly Buffer[]): void;
+  /** For `INFO`: a command of one of this node's clients has looked up keys. */
+  countReads(hits: number, misses: number): void;
   /** For `ACL LOG`: a command in a script or transaction was denied. */
   refused(refusal: AclLogEvent): void;
 }

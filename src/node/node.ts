@@ -560,6 +560,7 @@ export class Node implements NodeStatus {
       calledByScript: (db, command, args) =>
         this.clients.monitors.isOn && this.clients.monitors.show(db, 'lua', command, args),
       commandFailed: (args, error) => this.clients.failures.report(args, error),
+      countReads: (hits, misses) => this.clients.counters.countReads(hits, misses),
       refused: refusal => this.users.log.add(refusal),
       soon: action => this.#ports.soon(action),
       later: action => this.#ports.later(action),

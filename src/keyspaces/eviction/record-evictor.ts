@@ -45,7 +45,7 @@ const FLUSHED = 1 / 16;
 const FREED_PER_STEP = 20_000;
 
 /**
- * Eviction in an `eventual`, `quorum` or `mirror` keyspace (decision 0034). Each replica evicts when it is full itself,
+ * Eviction in an `eventual`, `quorum` or `mirror` keyspace (decision 0035). Each replica evicts when it is full itself,
  * and all replicas of a key follow.
  *
  * A replica must not simply drop its record: anti-entropy would bring it back, or an older value from a replica that

@@ -51,6 +51,7 @@ export interface StateMachinePorts
   readonly firstDb: number;
   /** Wakes blocked clients. */
   listenerOf?(dataset: Dataset): ChangeListener;
+  countReads?(hits: number, misses: number): void;
   /** An entry has evicted a key. */
   evicted?(): void;
   /** For `OBJECT FREQ`. */
@@ -122,6 +123,8 @@ export class StateMachine {
   #paused: Steps<Replies> | undefined;
   /** Whether this replica replies to the current request. Only that replica may publish. */
   #isReplying = false;
+  /** The lookups of the current command that have found nothing. */
+  #misses = 0;
   #watcher: KeyWatcher | undefined;
   readonly #events: CommandEvents;
   readonly #ports: StateMachinePorts;
@@ -178,7 +181,10 @@ export class StateMachine {
       this.#watcher?.changed(slot, key, this.#permissions.clientId, dataset.dbIndex);
     if (listenerOf !== undefined) dataset.listen(listenerOf(dataset));
     dataset.listen({
-      missed: key => this.#executor.events?.missed(key),
+      missed: key => {
+        this.#misses++;
+        this.#executor.events?.missed(key);
+      },
       expired: key => {
         if (this.replica.expiresByLog && this.#isReplying) events?.publish(firstDb + dataset.dbIndex, key, 'expired');
       },
@@ -453,7 +459,17 @@ export class StateMachine {
       channels,
     };
     executor.events?.begin(command.event, this.#ports.events!.has('keymiss') ? command.keysRead(args) : []);
+    this.#misses = 0;
     executor.run(() => command.runOnReplica(context), firstKeyOf(args, command));
+    if (!command.isWrite && this.#isReplying) this.#countReads(command, args);
+  }
+
+  /** A command may look up a key more than once. One that needs several time slices is not counted. */
+  #countReads(command: RegisteredCommand, args: readonly Buffer[]): void {
+    if (command.definition.scope === 'scripts' || this.#executor.isRunning) return;
+    const keys = command.keyIndexes(args).length;
+    const misses = Math.min(keys, this.#misses);
+    this.#ports.countReads?.(keys - misses, misses);
   }
 
   /** Runs a command to completion. @returns its reply. */

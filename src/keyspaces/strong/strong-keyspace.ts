@@ -33,8 +33,8 @@ import type { KeyspacePolicy } from '../policy.ts';
 import { BlockedClients } from './blocking/blocked-clients.ts';
 import { Redelivery } from './blocking/redelivery.ts';
 import { WaitQueue } from './blocking/wait-queue.ts';
-import { Evictor } from './group/evictor.ts';
 import { WaitReports } from './blocking/wait-reports.ts';
+import { Evictor } from './group/evictor.ts';
 import { Expiry } from './group/expiry.ts';
 import { Group, type GroupPorts, MAX_REQUEST_BYTES, processOf, TICK_MS } from './group/group.ts';
 import { GroupLogger } from './group/group-logger.ts';
@@ -160,6 +160,7 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
           publish: (space, channel, payload) => host.publish(space, channel, payload),
           firstDb: policy.db,
           listenerOf: dataset => this.#waits.listenerOf(dataset),
+          countReads: host.countReads,
           evicted: () => this.eviction.evictedKeys++,
           isLfu: () => isLfu(policy.evictionPolicy),
           commandFailed: host.commandFailed,

@@ -20,6 +20,7 @@ export function keyspaceViewOf(
     const report = reportOn(db, member);
     return report === undefined ? [] : [{ ...report, node: member.view.name }];
   });
+  const evicted = reports.flatMap(({ eviction }) => eviction?.keys ?? []);
   const latencies: number[] = [];
   for (const report of reports) addCounts(latencies, report.latencies);
   return {
@@ -31,8 +32,9 @@ export function keyspaceViewOf(
     margin: policy === 'strong' ? marginOfGroup(group) : marginOfReplicas(node, keyspace, members),
     keys: node.reports.keyCounts.of(db),
     usedBytes: sum(reports.map(({ usedBytes }) => usedBytes)),
+    ...(evicted.length > 0 && { evictedKeys: policy === 'strong' ? Math.max(...evicted) : sum(evicted) }),
     filled: reports
-      .filter(({ maxMemoryBytes }) => maxMemoryBytes > 0)
+      .filter(({ maxMemoryBytes, eviction }) => maxMemoryBytes > 0 && eviction?.mayRefuse !== false)
       .map(report => ({ node: report.node, share: report.usedBytes / report.maxMemoryBytes })),
     commandsPerSecond: sum(reports.map(({ commandsPerSecond }) => commandsPerSecond)),
     p50Micros: quantileMicros(latencies, 0.5),

@@ -14,6 +14,8 @@ interface Sample {
   readonly ms: number;
   readonly busySeconds: number;
   commands: number;
+  readonly hits: number;
+  readonly misses: number;
   /** In the order of `FAILURE_CODES`. */
   readonly failures: readonly number[];
   readonly keyspaces: Map<number, { commands: number; readonly latencies: number[] }>;
@@ -36,6 +38,7 @@ export class LoadMeter {
   /** The counts at the last sample. A reset replaces the histogram objects, so they restart from zero. */
   readonly #counted = new WeakMap<CommandLatency, Float64Array>();
   #last: { readonly atMs: number; readonly busySeconds: number; readonly failures: readonly number[] } | undefined;
+  #reads = { hits: 0, misses: 0 };
   #minuteEndsMs = 0;
 
   constructor(node: Pick<ObservedNode, 'clients' | 'vitals'>) {
@@ -50,12 +53,16 @@ export class LoadMeter {
     const busySeconds = vitals?.busySeconds() ?? 0;
     const failures = FAILURE_CODES.map(code => clientCounters.errorsByCode.get(code) ?? 0);
     this.#last = { atMs: nowMs, busySeconds, failures };
+    const reads = this.#reads;
+    this.#reads = { hits: clientCounters.keyspaceHits, misses: clientCounters.keyspaceMisses };
     if (nowMs >= this.#minuteEndsMs) this.#beginMinute(nowMs);
     if (last === undefined) return;
     const sample: Sample = {
       ms: nowMs - last.atMs,
       busySeconds: busySeconds - last.busySeconds,
       commands: 0,
+      hits: Math.max(0, this.#reads.hits - reads.hits),
+      misses: Math.max(0, this.#reads.misses - reads.misses),
       failures: failures.map((count, i) => (count < last.failures[i]! ? count : count - last.failures[i]!)),
       keyspaces: new Map(),
     };
@@ -100,6 +107,7 @@ export class LoadMeter {
     const failures = FAILURE_CODES.map((code, i) => ({ code, perSecond: this.#rate(each => each.failures[i]!) }));
     return {
       commandsPerSecond: this.#rate(({ commands }) => commands),
+      reads: { hits: this.#rate(({ hits }) => hits), misses: this.#rate(({ misses }) => misses) },
       busyShare:
         this.#node.vitals &&
         Math.min(

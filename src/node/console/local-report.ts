@@ -9,13 +9,18 @@ import { slowReportsOf } from './slow-commands.ts';
 export function localReport(node: ObservedNode, meter: LoadMeter, durations: ProblemDurations): Report {
   return {
     health: healthOf(node, meter, durations),
-    keyspaces: node.server.keyspaces().map(({ db, usedBytes, maxMemoryBytes, rebuildingSlots }) => ({
-      db,
-      usedBytes,
-      maxMemoryBytes,
-      rebuildingSlots,
-      ...meter.loadOf(db),
-    })),
+    keyspaces: node.server
+      .keyspaces()
+      .map(({ db, usedBytes, maxMemoryBytes, rebuildingSlots, evictionPolicy, evictedKeys }) => ({
+        db,
+        usedBytes,
+        maxMemoryBytes,
+        ...(evictionPolicy !== 'noeviction' && {
+          eviction: { keys: evictedKeys, mayRefuse: node.cluster?.databaseOf(db)?.eviction?.canEvict !== true },
+        }),
+        rebuildingSlots,
+        ...meter.loadOf(db),
+      })),
     groups: groupsOf(node),
     slow: slowReportsOf(node.server),
   };

@@ -20,6 +20,8 @@ const db = z.int().min(0).max(MAX_DB);
 /** Averages over the last ten seconds. */
 const load = z.object({
   commandsPerSecond: amount,
+  /** Key lookups per second. Absent before 0.4.0. */
+  reads: z.object({ hits: amount, misses: amount }).optional(),
   /** Event-loop utilization, from 0 to 1. */
   busyShare: amount.optional(),
   failures: z.array(z.object({ code: text, perSecond: amount })).max(FAILURE_CODES.length),
@@ -50,6 +52,8 @@ const keyspace = z.object({
   db,
   usedBytes: amount,
   maxMemoryBytes: amount,
+  /** Only for a keyspace with an eviction policy. `mayRefuse`: nothing can be evicted now. */
+  eviction: z.object({ keys: amount, mayRefuse: z.boolean() }).optional(),
   rebuildingSlots: amount,
   commandsPerSecond: amount,
   /** Over the last ten seconds, in the format of `Histogram.counts`. */

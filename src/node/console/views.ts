@@ -74,7 +74,9 @@ export interface KeyspaceView {
   readonly keys: { readonly count: number; readonly ageMs: number } | undefined;
   /** This and the following fields cover the nodes that report. */
   readonly usedBytes: number;
-  /** The share of `maxmemory` in use, on each node that has the limit. */
+  /** Only with an eviction policy. */
+  readonly evictedKeys?: number;
+  /** The share of `maxmemory` in use, on each node that rejects writes at the limit. */
   readonly filled: readonly { readonly node: string; readonly share: number }[];
   readonly commandsPerSecond: number;
   readonly p50Micros: number | undefined;

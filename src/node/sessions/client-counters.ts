@@ -50,6 +50,11 @@ export class ClientCounters implements ErrorObserver {
     else this.#errorsByCode.set(Buffer.from(counted, 'latin1').toString('latin1'), 1);
   }
 
+  countReads(hits: number, misses: number): void {
+    this.keyspaceHits += hits;
+    this.keyspaceMisses += misses;
+  }
+
   /** @param found undefined if there is no such key. */
   countRead(found: object | undefined): void {
     if (found === undefined) this.keyspaceMisses++;

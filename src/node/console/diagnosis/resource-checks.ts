@@ -60,7 +60,7 @@ export function checkMaxMemory({ keyspaces }: Situation): Problem | undefined {
   const names = new Set(full.flatMap(({ filled }) => filled.filter(({ share }) => share >= limit).map(f => f.node)));
   const nodes = [...names].map(name => ({ name }));
   const where = `${databasesOf(full)} on ${namesOf(nodes)}`;
-  const steps = [{ label: 'Do this', text: 'Delete keys, or raise maxmemory. No key is ever evicted.' }];
+  const steps = [{ label: 'Do this', text: 'Delete keys, or raise maxmemory. For a cache, set maxmemory-policy.' }];
   if (limit === NEARLY_FULL) {
     const affected = 'No client yet. At maxmemory writes fail with OOM.';
     return { ...warning(nodes, 'near maxmemory', `The keys of ${where} are near maxmemory`), affected, steps };
