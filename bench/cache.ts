@@ -28,7 +28,7 @@ const PIPELINE = 50;
 const TIMEOUT_MS = 30_000;
 /** The time for the others to notice that a node is down. */
 const FAILOVER_MS = 5_000;
-const ROUNDS = 5;
+const ROUNDS = 3;
 
 const flags = readFlags({
   databases: { type: 'string', default: '0,3' },
@@ -119,27 +119,27 @@ async function compareMisses(exponent: number, clients: 'all nodes' | 'one node'
   return [`Zipf ${exponent.toFixed(1)}, ${clients}`, ofRedis!.toFixed(3), ...cells];
 }
 
-/** `SET` of new keys and `GET` of present ones in database 0, alternately with free memory and in a full cache. */
-async function compareThroughput(nodes: number): Promise<readonly (readonly string[])[]> {
+/** `SET` of new keys and `GET` of present ones alternately with free memory and in a full cache. */
+async function compareThroughput(nodes: number, db: number): Promise<readonly (readonly string[])[]> {
   const coterie = await startCoterie(nodes);
-  const measure = async (name: 'GET' | 'SET', keys: number) => {
+  const measure = async (name: 'GET' | 'SET', keys: number, requests = 100_000) => {
     const before = coterie.cpuSeconds();
-    const run = { port: coterie.port, db: 0, pipeline: 16, connections: 50, valueBytes: 100, requests: 300_000 };
+    const run = { port: coterie.port, db, pipeline: 16, connections: 50, valueBytes: 100, requests };
     const { requestsPerSecond } = await runRedisBenchmark({ ...run, command: name, keys });
     await coterie.rest();
     return { requestsPerSecond, cpuMicros: (1e6 * (coterie.cpuSeconds() - before)) / run.requests };
   };
   const measureBoth = async (maxMemory: string) => {
     await limit(coterie, maxMemory);
-    throwOnError(await sendRequests({ host: '127.0.0.1', port: coterie.port }, [['FLUSHDB']], TIMEOUT_MS));
+    throwOnError(await sendRequests({ host: '127.0.0.1', port: coterie.port }, [['FLUSHALL']], TIMEOUT_MS));
     await measure('SET', 1e9);
     const SET = await measure('SET', 1e9);
-    await measure('SET', 10_000);
+    await measure('SET', 10_000, 30_000);
     return { SET, GET: await measure('GET', 10_000) };
   };
   const rounds: Record<'free' | 'full', Awaited<ReturnType<typeof measureBoth>>>[] = [];
   for (let round = 0; round < ROUNDS; round++)
-    rounds.push({ free: await measureBoth('4gb'), full: await measureBoth('32mb') });
+    rounds.push({ free: await measureBoth('4gb'), full: await measureBoth('12mb') });
   await coterie.stop();
   return (['SET', 'GET'] as const).map(name => {
     const of = (state: 'free' | 'full', figure: 'requestsPerSecond' | 'cpuMicros'): number =>
@@ -147,7 +147,7 @@ async function compareThroughput(nodes: number): Promise<readonly (readonly stri
     const [free, full] = [of('free', 'requestsPerSecond'), of('full', 'requestsPerSecond')];
     const cpu = [of('free', 'cpuMicros'), of('full', 'cpuMicros')].map(micros => `${micros.toFixed(1)} µs`);
     return [
-      `${name}, ${nodes} ${nodes === 1 ? 'node' : 'nodes'}`,
+      `${name}, ${KINDS[db]}, ${nodes} ${nodes === 1 ? 'node' : 'nodes'}`,
       grouped(free),
       grouped(full),
       (full / free).toFixed(2),
@@ -170,7 +170,7 @@ if (flags.only !== 'throughput') {
 }
 if (flags.only !== 'misses') {
   tables.push({ headings: ['per second', 'not full', 'full', 'ratio', 'CPU, not full', 'CPU, full'], rows: [] });
-  for (const nodes of [1, 3]) add(...(await compareThroughput(nodes)));
+  for (const db of databases) for (const nodes of [1, 3]) add(...(await compareThroughput(nodes, db)));
 }
 const text = tables.map(({ headings, rows }) => markdownTable(headings, rows)).join('\n\n');
 process.stdout.write(`${text}\n\n\`${commandLine('bench -- cache')}\`. ${machineLine(machine)}\n`);

@@ -3,9 +3,9 @@ import { type Reply, sendRequests } from '../../src/cli/resp-client.ts';
 import { cpuSeconds } from './proc.ts';
 import type { ServerProcess } from './server-process.ts';
 
-const READY_TIMEOUT_MS = 20_000;
+const READY_TIMEOUT_MS = 60_000;
 const POLL_INTERVAL_MS = 100;
-const REQUEST_TIMEOUT_MS = 2000;
+const REQUEST_TIMEOUT_MS = 10_000;
 /** The CPU share that an idle server may use for timers, gossip and statistics. */
 const REST_SHARE = 0.1;
 const REST_TIMEOUT_MS = 10_000;

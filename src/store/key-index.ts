@@ -87,6 +87,11 @@ export class KeyIndex {
     return cell;
   }
 
+  firstWithHash(slot: number, hash: number): number {
+    workMeter.units++;
+    return this.#tables[2 * slot] === 0 ? NO_CELL : this.#show(slot, this.#table).find(hash);
+  }
+
   /** Queues a key for prefetching. `load` must follow before the index changes. */
   expect(slot: number, hash: number): void {
     const ref = this.#tables[2 * slot]!;

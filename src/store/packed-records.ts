@@ -34,6 +34,8 @@ export type RecordRef = BlockRef;
 
 /** Up to this many bytes a loop is faster than `TypedArray.set`. */
 const SHORT_COPY = 16;
+/** Up to this many bytes a loop is faster than creating a view and copying that. */
+const SHORT_KEY = 64;
 const LENGTH_BITS = 16;
 const LENGTH_MASK = 0xffff;
 
@@ -227,7 +229,14 @@ export class PackedRecords {
 
   /** A copy of the key. */
   keyOf(ref: RecordRef): Buffer {
-    return Buffer.from(this.keyView(ref));
+    const shape = this.#shapeOf(ref);
+    const { bytes, words } = this.#slab.pageOf(ref);
+    const length = words[wordOffset(ref)]! & LENGTH_MASK;
+    if (shape & LARGE || length > SHORT_KEY) return Buffer.from(this.keyView(ref));
+    const key = Buffer.allocUnsafe(length);
+    const start = byteOffset(ref) + prefixBytes(shape);
+    for (let i = 0; i < length; i++) key[i] = bytes[start + i]!;
+    return key;
   }
 
   /** A view of the key, valid until the store changes. */
@@ -237,6 +246,13 @@ export class PackedRecords {
     const page = this.#slab.pageOf(ref);
     const start = byteOffset(ref) + prefixBytes(shape);
     return page.bytes.subarray(start, start + (page.words[wordOffset(ref)]! & LENGTH_MASK));
+  }
+
+  /** Allocates no view. Arbitrary for an empty key. */
+  firstKeyByte(ref: RecordRef): number | undefined {
+    const shape = this.#shapeOf(ref);
+    if (shape & LARGE) return this.keyView(ref)[0];
+    return this.#slab.pageOf(ref).bytes[byteOffset(ref) + prefixBytes(shape)];
   }
 
   lengthWithoutValue(ref: RecordRef): number {

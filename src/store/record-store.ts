@@ -256,6 +256,11 @@ export class RecordStore {
     return this.#index.refAt(slot, this.#index.locate(slot, hash, key));
   }
 
+  /** The record of some key with this hash, or `NO_RECORD`. There is rarely more than one. */
+  firstWithHash(slot: number, hash: number): RecordRef {
+    return this.#index.refAt(slot, this.#index.firstWithHash(slot, hash));
+  }
+
   /**
    * Queues a key for prefetching into the CPU cache. Call `load` after at most `MAX_EXPECTED` keys, and before the
    * store changes.
@@ -373,7 +378,7 @@ export class RecordStore {
 
   /** A client of another replica has used the value of a key with this hash. */
   countRemoteHit(slot: number, hash: number): void {
-    const ref = this.#index.refAt(slot, this.#index.tableOf(slot)?.find(hash) ?? NO_CELL);
+    const ref = this.firstWithHash(slot, hash);
     if (ref !== NO_RECORD && this.#records.hasValue(ref)) this.#records.countHit(ref);
   }
 
@@ -382,7 +387,7 @@ export class RecordStore {
   }
 
   isField(ref: RecordRef): boolean {
-    return isFieldKey(this.#records.keyView(ref));
+    return this.#records.firstKeyByte(ref) === 0 && isFieldKey(this.#records.keyView(ref));
   }
 
   /** A copy of the record. */
@@ -445,10 +450,12 @@ export class RecordStore {
     assert(atMs === DELETED || this.#records.hasValue(ref), 'Cannot set an expiry: the record is a tombstone');
     assert(this.#merger.compareToDot(ref, stamp, actor) < 0, 'Invariant 2: an expiry is stamped above its version');
     assert(this.#merger.compareToExpiryDot(ref, stamp, actor) < 0, 'Invariant 2: the later expiry has the greater dot');
-    if (atMs === DELETED) this.#merger.draft.setVersion(withDeletion(this.actors, this.read(ref), { actor, stamp }));
+    if (atMs === DELETED && this.counterOf(ref) !== undefined)
+      this.#merger.draft.setVersion(withDeletion(this.actors, this.read(ref), { actor, stamp }));
     else {
       this.#merger.load(ref);
       this.#merger.draft.setExpiry(atMs, stamp, actor);
+      if (atMs === DELETED) this.#merger.draft.dropValue();
     }
     return this.#storeDraft(slot, hash, key, cell);
   }

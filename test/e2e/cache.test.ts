@@ -58,12 +58,12 @@ describe('Three nodes as a cache', { ...SLOW, timeout: 120_000 }, () => {
     for (const client of clients) expect(await fill(client, 0)).toEqual([]);
     await cluster.nodes[2]!.end('SIGKILL');
     await cluster.untilWhole(['n3']);
-    await until(async () => (await clients[3]!.set('elected', '1').catch(() => '')) === 'OK');
+    await until('a leader', async () => (await clients[3]!.set('elected', '1').catch(() => '')) === 'OK');
     for (const client of clients) expect(await fill(client, KEYS)).toEqual([]);
     cluster.nodes[2]!.start();
     await cluster.untilWhole();
     for (const [db, client] of clients.entries()) {
-      await until(async () => (await client.call('COTERIE', 'CONVERGED', db).catch(() => -1)) === 0);
+      await until('convergence', async () => (await client.call('COTERIE', 'CONVERGED', db).catch(() => -1)) === 0);
       const [, used, evicted] = /used_bytes=(\d+).*evicted_keys=(\d+)/.exec(await infoOf(client, `keyspace_${db}`))!;
       expect(Number(used)).toBeLessThanOrEqual(MAX_BYTES);
       expect(Number(evicted)).toBeGreaterThan(KEYS);

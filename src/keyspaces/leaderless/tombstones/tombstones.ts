@@ -1,4 +1,5 @@
-import type { RecordRef, RecordStore } from '../../../store/record-store.ts';
+import { DELETED } from '../../../store/record.ts';
+import { NO_RECORD, type RecordRef, type RecordStore } from '../../../store/record-store.ts';
 import { isSameVersion, storedVersionOf } from '../../../store/versions.ts';
 import type { TombstoneEntry } from '../../../wire/tombstone-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
@@ -28,29 +29,36 @@ export function tombstonesFrom(store: RecordStore, slot: number, fromHash: numbe
  * reports true never sends the value again.
  */
 export function holdsTombstone({ store }: Keyspace, entry: TombstoneEntry, wallMs: number): boolean {
-  const key = keyOf(store, entry);
-  if (key === undefined) return false;
-  store.dropExpiredValue(entry.slot, entry.hash, key, wallMs);
-  return store.isTombstone(store.find(entry.slot, entry.hash, key));
+  const ref = recordOf(store, entry);
+  if (ref === NO_RECORD) return false;
+  return store.isTombstone(ref) || store.dropExpiredValue(entry.slot, entry.hash, store.keyOf(ref), wallMs);
 }
 
 /**
- * Removes the tombstone and remembers it, unless the key has another version by now. @returns whether it was removed.
+ * Removes the tombstone and remembers it, unless the key has another version by now. Evicted keys are too many to be
+ * worth remembering.
+ *
+ * @returns whether it was removed.
  */
 export function collectTombstone({ store, collected }: Keyspace, entry: TombstoneEntry): boolean {
   const { slot, hash } = entry;
-  const key = keyOf(store, entry);
-  if (key === undefined || !store.isTombstone(store.find(slot, hash, key))) return false;
-  store.remove(slot, hash, key);
-  collected.add(slot, hash, entry);
+  const ref = recordOf(store, entry);
+  if (ref === NO_RECORD || !store.isTombstone(ref)) return false;
+  const isEvicted = store.expiryAtMs(ref) === DELETED && !store.isField(ref);
+  store.remove(slot, hash, store.keyOf(ref));
+  if (!isEvicted) collected.add(slot, hash, entry);
   return true;
 }
 
-/** The key that this store holds in this version. */
-function keyOf(store: RecordStore, entry: TombstoneEntry): Buffer | undefined {
-  let found: Buffer | undefined;
-  store.scan(entry.slot, entry.hash, 1, (ref: RecordRef, at: number) => {
-    if (at === entry.hash && isSameVersion(storedVersionOf(store, ref), entry)) found = store.keyOf(ref);
+/** The record that this store holds in this version, or `NO_RECORD`. */
+function recordOf(store: RecordStore, entry: TombstoneEntry): RecordRef {
+  const { slot, hash } = entry;
+  const isWanted = (ref: RecordRef): boolean => isSameVersion(storedVersionOf(store, ref), entry);
+  const first = store.firstWithHash(slot, hash);
+  if (first === NO_RECORD || isWanted(first)) return first;
+  let found = NO_RECORD;
+  store.scan(slot, hash, 1, (ref, at) => {
+    if (at === hash && isWanted(ref)) found = ref;
   });
   return found;
 }
