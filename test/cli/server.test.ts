@@ -37,6 +37,8 @@ describe('coterie server with a redis.conf', () => {
       `${port}`,
       '--maxmemory-policy',
       'allkeys-lru',
+      '--maxmemory-clients',
+      '1gb',
     ]);
     await server.printed(/Ready to accept connections/);
   });
@@ -58,8 +60,12 @@ describe('coterie server with a redis.conf', () => {
   });
 
   it('logs what it does not do', () => {
-    expect(server.stdout).toContain('--maxmemory-policy: keys are never evicted');
+    expect(server.stdout).toContain('--maxmemory-clients: clients are limited individually');
     expect(server.stdout).toContain('"directives":"hz"');
+  });
+
+  it('has the eviction policy that it was given', async () => {
+    expect((await run(port, 'INFO coterie'))[0]).toContain('maxmemory_policy=allkeys-lru');
   });
 
   it('has the settings of included files, and CONFIG SET takes those without effect', async () => {

@@ -28,6 +28,7 @@ const NEW_FEATURES: readonly BusFeature[] = [
   'fields',
   'commands-3',
   'generations',
+  'eviction',
 ];
 
 export interface Envelope {

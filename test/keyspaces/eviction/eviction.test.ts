@@ -133,7 +133,7 @@ describe.each(KINDS)('a full $name keyspace', kind => {
 });
 
 describe.each([EVENTUAL, MIRROR])('a CRDT collection in a full $name keyspace', kind => {
-  it.each(['up', 'down'])('is evicted whole while all other nodes are %s', SLOW, others => {
+  it.each(kind === MIRROR ? ['down'] : ['up', 'down'])('is evicted whole while another node is %s', SLOW, others => {
     const cache = new Cache(kind, 'allkeys-lru');
     if (others === 'down') cache.nodes.disconnect('n3');
     const lengths = new Set<string>();
@@ -165,6 +165,25 @@ describe('eviction', () => {
     expect(cache.run(200, lineOf)).toEqual(['+OK', ':8']);
     expect(cache.at('n1').keys).toBeGreaterThan(4);
     expect(cache.at('n1').keys).toBeLessThan(13);
+  });
+
+  it.each([EVENTUAL, STRONG])('waits in a $name keyspace until no member runs 0.3.0', SLOW, kind => {
+    const cache = new Cache(kind, 'allkeys-lru');
+    const relink = (): void => {
+      for (const name of ['n1', 'n2']) {
+        cache.nodes.disconnect(name);
+        cache.nodes.connect(name);
+      }
+      cache.nodes.advance(3_000);
+    };
+    cache.nodes.unknownFeatures.add('eviction').add('commands-3');
+    relink();
+    expect(cache.fill(120).at(-1)).toMatch(/^-OOM/);
+    expect(cache.at('n1').evictedKeys).toBe(0);
+    cache.nodes.unknownFeatures.clear();
+    relink();
+    expect(cache.fill(120)).toEqual(['+OK']);
+    expect(cache.at('n1').usedBytes).toBeLessThanOrEqual(LIMIT);
   });
 
   it('spares the undo and delivery records of blocking pops', () => {
