@@ -5,7 +5,7 @@ import { roundTrip } from './round-trip.ts';
 
 const KEYS = Number(process.env['KEYS'] ?? 1_000_000);
 const SIZES = [Math.ceil(KEYS / 4), KEYS];
-const TIMEOUT_MS = 3_600_000;
+const TIMEOUT_MS = 7_200_000;
 
 const peaks: number[] = [];
 

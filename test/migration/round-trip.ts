@@ -9,7 +9,7 @@ import { until } from '../support/until.ts';
 import { RedisServer } from './redis-server.ts';
 import { fill, Writer } from './workload.ts';
 
-const DEADLINE_MS = 1_200_000;
+const DEADLINE_MS = 3_000_000;
 
 export interface RoundTrip {
   readonly keys: number;

@@ -1,3 +1,4 @@
+import { megabytes } from '../progress.ts';
 import type { Applier } from './applier.ts';
 import type { Follower } from './follower.ts';
 
@@ -14,7 +15,7 @@ export function reportStatus(
 ): () => void {
   let last = { state: '', samples: 0, writes: 0, receivedOffset: 0, atMs: performance.now() };
   const timer = setInterval(() => {
-    const { history, isConnected } = follower;
+    const { history, isConnected, snapshotBytes } = follower;
     const { writes, importer } = applier;
     const { receivedOffset = 0, appliedOffset } = history ?? {};
     const atMs = performance.now();
@@ -24,7 +25,8 @@ export function reportStatus(
       ? 'waiting for the writes to stop'
       : 'to cut over, stop the writers and press Ctrl-C';
     let [state, details] = ['in sync', `${lag}; ${advice}`];
-    if (history === undefined) [state, details] = ['connecting', 'waiting for the source'];
+    if (snapshotBytes !== undefined) [state, details] = ['receiving', `${megabytes(snapshotBytes)} MB of a snapshot`];
+    else if (history === undefined) [state, details] = ['connecting', 'waiting for the source'];
     else if (appliedOffset === undefined)
       [state, details] = [
         'loading',

@@ -45,9 +45,14 @@ export class Follower {
     });
   }
 
-  /** Undefined until the source has accepted the replica. */
+  /** Undefined until the source has sent a snapshot, or continued its stream. */
   get history(): Readonly<History> | undefined {
     return this.#history;
+  }
+
+  /** The bytes so far, while a snapshot is being received. */
+  get snapshotBytes(): number | undefined {
+    return this.#link.snapshotBytes;
   }
 
   get isConnected(): boolean {

@@ -52,9 +52,12 @@ export class ReplicaLink {
   readonly #observer: LinkObserver;
   readonly #closing = new AbortController();
   #history: History | undefined;
-  /** Where the next connection continues; undefined until a snapshot is complete. */
+  /** Where the next connection continues; undefined for a full sync. */
   #position: ReplicationPosition | undefined;
   #socket: Socket | undefined;
+  #wasAccepted = false;
+  /** The bytes so far, while a snapshot is being received. */
+  snapshotBytes: number | undefined;
   /** Whether the stream of writes is being received. */
   isStreaming = false;
 
@@ -78,7 +81,7 @@ export class ReplicaLink {
         this.isStreaming = false;
         this.#socket?.destroy();
         if (signal.aborted) return;
-        if (this.#history === undefined) throw new Failure(1, `${this.name}: ${reason}`);
+        if (!this.#wasAccepted) throw new Failure(1, `${this.name}: ${reason}`);
         if (reason !== lastReason) this.#observer.log(`no connection to ${this.name} (${reason}), reconnecting`);
         lastReason = reason;
         await wait(retryMs);
@@ -107,12 +110,10 @@ export class ReplicaLink {
       const advice = 'use a user with +psync +replconf +ping, or stop the writers and import without --follow';
       throw new Failure(1, `${this.name} refuses replication (${reply.refusal}): ${advice}`);
     }
+    this.#wasAccepted = true;
     if ('snapshot' in reply) {
-      this.#position = undefined;
-      const snapshot = new Spool(this.#spoolDirectory);
-      this.#begin(reply.position, snapshot);
-      for await (const chunk of reply.snapshot.chunks) snapshot.write(chunk);
-      snapshot.end();
+      // The cluster's data is replaced only once the snapshot is complete: the source may die meanwhile.
+      this.#begin(reply.position, await this.#receiveSnapshot(reply.snapshot.chunks));
       await this.#receiveStream(reply.continuation);
     } else {
       if (this.#history === undefined) this.#begin({ ...from!, replicationId: reply.replicationId }, undefined);
@@ -121,6 +122,23 @@ export class ReplicaLink {
       await this.#receiveStream(reply.continuation);
     }
     return 'the connection was closed';
+  }
+
+  async #receiveSnapshot(chunks: AsyncIterable<Buffer>): Promise<Spool> {
+    const snapshot = new Spool(this.#spoolDirectory);
+    try {
+      for await (const chunk of chunks) {
+        snapshot.write(chunk);
+        this.snapshotBytes = snapshot.byteLength;
+      }
+      snapshot.end();
+      return snapshot;
+    } catch (error) {
+      snapshot.discard();
+      throw error;
+    } finally {
+      this.snapshotBytes = undefined;
+    }
   }
 
   #begin({ replicationId, offset }: ReplicationPosition, snapshot: Spool | undefined): void {

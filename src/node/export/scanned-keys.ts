@@ -12,8 +12,10 @@ import { NEVER } from '../../store/record.ts';
 import { errorOf } from '../sessions/pending-operations.ts';
 
 const KEYS_PER_PAGE = 200;
-/** The keys of a page are read together up to this length. Longer strings, and collections, are read one by one. */
+/** The keys of a page are read together up to this length. Longer strings are read one by one. */
 const SHORT_BYTES = 64 << 10;
+/** The number of collections that are read together. Their sizes are limited, but not known in advance. */
+const COLLECTIONS_AT_ONCE = 16;
 
 const DUMP = Buffer.from('dump');
 
@@ -46,14 +48,25 @@ export class ScannedKeys {
       if ('unavailable' in page!) throw new CopyError(`database ${db} is unavailable: ${page.unavailable}`);
       const { keys, next } = page!;
       const reads = yield* this.#all<Read>(keys.map(key => done => this.#read(key, SHORT_BYTES, done)));
+      const collections: Buffer[] = [];
       for (const [i, key] of keys.entries()) {
         let read = reads[i];
         if (read === 'long') [read] = yield* this.#all<Read>([done => this.#read(key, ANY_LENGTH, done)]);
-        if (read === 'collection') [read] = yield* this.#all<Read>([done => this.#dump(key, done)]);
-        if (read instanceof CopyError) throw read;
-        if (typeof read === 'object') yield { db, ...read };
+        if (read === 'collection') collections.push(key);
+        else yield* this.#found([read]);
+      }
+      while (collections.length > 0) {
+        const some = collections.splice(0, COLLECTIONS_AT_ONCE);
+        yield* this.#found(yield* this.#all<Read>(some.map(key => done => this.#dump(key, done))));
       }
       from = next;
+    }
+  }
+
+  *#found(reads: readonly Read[]): Generator<CopyStep> {
+    for (const read of reads) {
+      if (read instanceof CopyError) throw read;
+      if (typeof read === 'object') yield { db: this.#database.policy.db, ...read };
     }
   }
 
