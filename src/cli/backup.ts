@@ -6,7 +6,7 @@ import type { BackupResult } from '../ports/disk.ts';
 import { authRequests, type Endpoint } from './endpoint.ts';
 import { Failure } from './failure.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from './node-address.ts';
-import { listNodes, type NodeEntry, noResponse } from './node-list.ts';
+import { listNodes, type NodeEntry, noResponse, statusOf } from './node-list.ts';
 import { sendRequests, throwOnError } from './resp-client.ts';
 import type { Shell } from './shell.ts';
 
@@ -56,7 +56,7 @@ const isEntryNode = (node: NodeEntry) => node.get('myself') === 'yes';
  * here, as in a container. That address is the fallback, for nodes before 0.4.0 and for a broken link between the two.
  */
 async function backUpNode(node: NodeEntry, entry: Endpoint, password: string, name: string): Promise<BackupResult> {
-  const status = node.get('status');
+  const status = statusOf(node);
   if (status !== 'alive' && status !== 'suspect') return { error: `no backup was made: the node is ${status}` };
   if (isEntryNode(node)) return request(entry, password, [name]);
   const made = await request(entry, password, [name, 'NODE', node.get('name') ?? '']);

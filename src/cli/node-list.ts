@@ -35,6 +35,25 @@ export function isReady(entry: NodeEntry): boolean {
   return entry.get('status') === 'alive' && entry.get('ring') === 'member' && entry.get('clock-off') === 'no';
 }
 
+/** The failure detector calls a process `left` after a graceful shutdown, although its node is still a member. */
+export function statusOf(node: NodeEntry): string | undefined {
+  return node.get('status') === 'left' ? 'stopped' : node.get('status');
+}
+
+/** One line about the data that the node still has to move for a ring change, if any. */
+export function movesOf(node: NodeEntry): string[] {
+  const number = (field: string) => Number(node.get(field) ?? 0);
+  const [left, all, over] = ['slots-to-merge', 'slots-to-merge-of', 'slots-to-hand-over'].map(number);
+  const parts: string[] = [];
+  if (left! > 0) {
+    const seconds = node.get('seconds-left') ?? '';
+    const time = /^\d+$/.test(seconds) ? `about ${seconds} s left` : 'time left unknown';
+    parts.push(`has merged ${all! - left!} of ${all} slots that it will own, ${time}`);
+  }
+  if (over! > 0) parts.push(`has ${over} slots to hand over`);
+  return parts.length === 0 ? [] : [`${node.get('name')} ${parts.join(', and ')}`];
+}
+
 function toEntry(fields: Reply): NodeEntry {
   const entry = new Map<string, string>();
   if (!Array.isArray(fields)) throw new Error('the reply to COTERIE NODES is not a list of nodes');

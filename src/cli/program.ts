@@ -16,6 +16,7 @@ const COMMANDS = new Map<string, () => Promise<(shell: Shell) => Command>>([
   ['server', async () => () => new Command('server').summary('run a node in place of redis-server')],
   ['cluster', async () => (await import('./cluster.ts')).clusterCommand],
   ['status', async () => (await import('./status.ts')).statusCommand],
+  ['leave', async () => (await import('./leave.ts')).leaveCommand],
   ['backup', async () => (await import('./backup.ts')).backupCommand],
   ['restore', async () => (await import('./restore.ts')).restoreCommand],
   ['import', async () => (await import('./import.ts')).importCommand],

@@ -1,13 +1,36 @@
-import { whyNoKeyspaceResponds } from '../io/readiness-rule.ts';
+import { type ProbedKeyspace, whyNoKeyspaceResponds } from '../io/readiness-rule.ts';
 import { authRequests, type Endpoint } from './endpoint.ts';
 import { keyspacesIn } from './keyspace-list.ts';
 import { RespConnection } from './resp-client.ts';
 
+/** Enough keys to notice, 99 times in 100, that 2 % of the slots are unavailable. */
+const SAMPLE = Array.from({ length: 256 }, (_, i) => `coterie-probe-${i}`);
+
 /** Why clients should not use the node at this address; undefined if they may. */
-export async function whyNotServing(
+export function whyNotServing(address: Endpoint, password: string, timeoutMs: number): Promise<string | undefined> {
+  return probing(address, password, timeoutMs, whyNoKeyspaceResponds);
+}
+
+/** Which keyspace fails some of a sample of reads through this node; undefined if none does. */
+export function whyKeysAreUnavailable(
   address: Endpoint,
   password: string,
   timeoutMs: number,
+): Promise<string | undefined> {
+  return probing(address, password, timeoutMs, async keyspaces => {
+    for (const { name, errorsOf } of keyspaces) {
+      const errors = await errorsOf(SAMPLE);
+      if (errors.length > 0) return `keyspace ${name} fails ${errors.length} of ${SAMPLE.length} reads: ${errors[0]}`;
+    }
+    return undefined;
+  });
+}
+
+async function probing(
+  address: Endpoint,
+  password: string,
+  timeoutMs: number,
+  judge: (keyspaces: readonly ProbedKeyspace[]) => Promise<string | undefined>,
 ): Promise<string | undefined> {
   const connection = new RespConnection(address);
   const errorsOf = async (db: number, keys: readonly string[]): Promise<readonly string[]> => {
@@ -17,9 +40,10 @@ export async function whyNotServing(
   try {
     const login = authRequests(address, password);
     const list = (await connection.send([...login, ['COTERIE', 'KEYSPACES']], timeoutMs)).at(-1)!;
-    return await whyNoKeyspaceResponds(
-      [...keyspacesIn(list)].map(([db, { name }]) => ({ name, errorsOf: keys => errorsOf(db, keys) })),
-    );
+    const databases = [...keyspacesIn(list)];
+    // The databases of one keyspace fail together.
+    const firsts = databases.filter(([, { name }], i) => name !== databases[i - 1]?.[1].name);
+    return await judge(firsts.map(([db, { name }]) => ({ name, errorsOf: keys => errorsOf(db, keys) })));
   } catch (error) {
     return (error as Error).message;
   } finally {

@@ -1,14 +1,17 @@
-import { Command } from 'commander';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Command, InvalidArgumentError } from 'commander';
 import { formatAddress } from '../config/address.ts';
 import { NO_MEMBER } from '../io/readiness-rule.ts';
+import type { Endpoint } from './endpoint.ts';
 import { Failure } from './failure.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from './node-address.ts';
-import { listNodes, type NodeEntry, noResponse } from './node-list.ts';
-import { whyNotServing } from './serving.ts';
+import { listNodes, movesOf, type NodeEntry, noResponse, statusOf } from './node-list.ts';
+import { whyKeysAreUnavailable, whyNotServing } from './serving.ts';
 import type { Shell } from './shell.ts';
 import { formatTable } from './table.ts';
 
 const TIMEOUT_MS = 5000;
+const RETRY_MS = 1000;
 
 const COLUMNS = [
   'name',
@@ -27,6 +30,8 @@ const COLUMNS = [
 interface StatusOptions extends NodeOptions {
   readonly ready?: boolean;
   readonly serving?: boolean;
+  readonly members?: number;
+  readonly wait?: number;
 }
 
 /** `coterie status`: prints a table of the members that one node knows. Takes redis-cli's flags. */
@@ -35,27 +40,74 @@ export function statusCommand(shell: Shell): Command {
     .summary('show the nodes of a cluster')
     .description('Queries one node for the members of its cluster. Exits with 1 if it does not respond.');
   return addNodeOptions(command)
-    .option('--ready', 'also exit with 1 if that node is not a member of a cluster, or does not have all its data yet')
+    .option(
+      '--ready',
+      'also exit with 1 if that node is not a member of a cluster, does not have all its data yet, or cannot read some keys because members are down',
+    )
     .option('--serving', 'also exit with 1 if that node is not a member of a cluster, or cannot serve any keyspace')
+    .option(
+      '--members <count>',
+      'also exit with 1 unless the cluster has exactly this many members, all alive and with their data',
+      wholeNumber,
+    )
+    .option('--wait <seconds>', 'repeat a failed check for this long', wholeNumber)
     .action((options: StatusOptions) => status(options, shell));
 }
 
-async function status(options: StatusOptions, { env, out }: Shell): Promise<void> {
+function wholeNumber(text: string): number {
+  if (!/^\d{1,9}$/.test(text)) throw new InvalidArgumentError('Expected a whole number.');
+  return Number(text);
+}
+
+async function status(options: StatusOptions, { env, out, err }: Shell): Promise<void> {
   const { address, password } = nodeOf(options, env);
-  const nodes = await listNodes(address, password, TIMEOUT_MS).catch(error => noResponse(address, error));
-  const rows = nodes.map(node => COLUMNS.map(column => node.get(column) ?? '-'));
-  out(`${formatTable(COLUMNS, rows)}\n`);
-  for (const line of nodes.flatMap(movesOf)) out(`${line}\n`);
+  const endMs = performance.now() + 1000 * (options.wait ?? 0);
+  for (let reported = ''; ; await sleep(RETRY_MS)) {
+    let nodes: readonly NodeEntry[] | undefined;
+    try {
+      nodes = await listNodes(address, password, TIMEOUT_MS).catch(error => noResponse(address, error));
+      await check(nodes, options, address, password);
+      return out(describe(nodes));
+    } catch (error) {
+      if (!(error instanceof Failure) || performance.now() >= endMs) {
+        if (nodes !== undefined) out(describe(nodes));
+        throw error;
+      }
+      if (error.lines.join() !== reported) err(`coterie: waiting: ${error.lines.join()}\n`);
+      reported = error.lines.join();
+    }
+  }
+}
+
+function describe(nodes: readonly NodeEntry[]): string {
+  const rows = nodes.map(node =>
+    COLUMNS.map(column => (column === 'status' ? statusOf(node) : node.get(column)) ?? '-'),
+  );
+  return `${[formatTable(COLUMNS, rows), ...nodes.flatMap(movesOf)].join('\n')}\n`;
+}
+
+/** @throws Failure for the first check that fails. */
+async function check(
+  nodes: readonly NodeEntry[],
+  options: StatusOptions,
+  address: Endpoint,
+  password: string,
+): Promise<void> {
   const endpoint = formatAddress(address);
   const self = nodes.find(node => node.get('myself') === 'yes');
   const isMember = self?.get('ring') === 'member';
   if (options.ready) {
-    const reason = isMember ? whyIncomplete(self) : NO_MEMBER;
+    const reason = isMember ? (whyIncomplete(self) ?? (await whyUnavailable(nodes, address, password))) : NO_MEMBER;
     if (reason !== undefined) throw new Failure(1, `${endpoint} is not ready: ${reason}`);
   }
   if (options.serving) {
     const reason = isMember ? await whyNotServing(address, password, TIMEOUT_MS) : NO_MEMBER;
     if (reason !== undefined) throw new Failure(1, `${endpoint} does not serve clients: ${reason}`);
+  }
+  if (options.members !== undefined) {
+    const reason = isMember ? whyUnsettled(nodes, options.members) : `${endpoint} is not a member`;
+    if (reason !== undefined)
+      throw new Failure(1, `the cluster does not have ${options.members} healthy members: ${reason}`);
   }
 }
 
@@ -63,16 +115,23 @@ function whyIncomplete(self: NodeEntry): string | undefined {
   return self.get('refilling') === 'no' ? undefined : 'it does not have all its data yet';
 }
 
-/** One line about the data that the node still has to move for a ring change, if any. */
-function movesOf(node: NodeEntry): string[] {
-  const number = (field: string) => Number(node.get(field) ?? 0);
-  const [left, all, over] = ['slots-to-merge', 'slots-to-merge-of', 'slots-to-hand-over'].map(number);
-  const parts: string[] = [];
-  if (left! > 0) {
-    const seconds = node.get('seconds-left') ?? '';
-    const time = /^\d+$/.test(seconds) ? `about ${seconds} s left` : 'time left unknown';
-    parts.push(`has merged ${all! - left!} of ${all} slots that it will own, ${time}`);
-  }
-  if (over! > 0) parts.push(`has ${over} slots to hand over`);
-  return parts.length === 0 ? [] : [`${node.get('name')} ${parts.join(', and ')}`];
+async function whyUnavailable(
+  nodes: readonly NodeEntry[],
+  address: Endpoint,
+  password: string,
+): Promise<string | undefined> {
+  const down = nodes.filter(node => (statusOf(node) ?? 'alive') !== 'alive');
+  const reason = down.length === 0 ? undefined : await whyKeysAreUnavailable(address, password, TIMEOUT_MS);
+  return reason && `${down.map(node => `${node.get('name')} is ${statusOf(node)}`).join(', ')}, and ${reason}`;
+}
+
+function whyUnsettled(nodes: readonly NodeEntry[], count: number): string | undefined {
+  const faults = nodes.flatMap(node => {
+    const [name, ring] = [node.get('name'), node.get('ring')];
+    if (statusOf(node) !== 'alive') return `${name} is ${statusOf(node)}`;
+    if (ring !== 'member') return `${name} is ${ring === 'none' ? 'not in the ring' : ring}`;
+    return node.get('refilling') === 'no' ? movesOf(node) : `${name} does not have all its data yet`;
+  });
+  if (faults.length > 0) return faults.join(', ');
+  return nodes.length === count ? undefined : `it has ${nodes.length}`;
 }

@@ -24,6 +24,7 @@ const array = (items: readonly string[]) => `*${items.length}\r\n${items.join(''
 
 const NODES = array([
   array(['name', 'n1', 'status', 'alive', 'slots', '16384', 'version', '0.3.0'].map(bulk)),
+  array(['name', 'n3', 'status', 'left'].map(bulk)),
   array([...['name', 'n2', 'status', 'dead', 'slots'].map(bulk), ':5461\r\n']),
 ]);
 
@@ -34,6 +35,7 @@ it('prints the reply to COTERIE NODES as a table', async () => {
   expect(stdout.split('\n').map(line => line.split(/\s+/))).toEqual([
     ['name', 'status', 'ring', 'client', 'bus', 'zone', 'weight', 'refilling', 'slots-first', 'slots', 'version'],
     ['n1', 'alive', '-', '-', '-', '-', '-', '-', '-', '16384', '0.3.0'],
+    ['n3', 'stopped', '-', '-', '-', '-', '-', '-', '-', '-', '-'],
     ['n2', 'dead', '-', '-', '-', '-', '-', '-', '-', '5461', '-'],
     [''],
   ]);

@@ -61,7 +61,7 @@ describe.each([
 
   it('reports what it waits for', () => {
     const nodes = withoutThird('batched');
-    const remedy = 'lost data that n3 may have. Start n3, or give that up with COTERIE NODE FORGET';
+    const remedy = 'must still merge data that n3 may have. Start n3, or give that up with COTERIE NODE FORGET';
     for (const command of ['GET k', 'SET k new'])
       expect(run(nodes, nodes.nodes.get('n1')!, command, 0, 1_000)).toMatch(
         new RegExp(`^-UNAVAILABLE [01] of 2 replicas [^:]+: (n1 and )?n2 ${remedy}`),

@@ -14,13 +14,13 @@ export function isPreferredReplica(peer: Peer, earlier: Peer, nowMs: number): bo
 }
 
 /**
- * Advice for the operator, appended to a quorum error; usually empty. Replicas that have lost data do not count until
- * they have rebuilt it from the others. If those are down, they must be started or forgotten.
+ * Advice for the operator, appended to a quorum error; usually empty. Replicas that are new or have lost data do not
+ * count until they have merged it from the others. If those are down, they must be started or forgotten.
  */
 export function rebuildAdvice(replicas: readonly Peer[]): string {
   const incomplete = replicas.filter(({ isAwaited, rebuilding }) => isAwaited && rebuilding);
   const down = replicas.filter(({ isAwaited }) => !isAwaited);
   if (incomplete.length === 0 || down.length === 0) return '';
-  const [lost, missing] = [incomplete, down].map(peers => peers.map(({ name }) => name).join(' and '));
-  return `: ${lost} lost data that ${missing} may have. Start ${missing}, or give that up with COTERIE NODE FORGET`;
+  const [lacking, missing] = [incomplete, down].map(peers => peers.map(({ name }) => name).join(' and '));
+  return `: ${lacking} must still merge data that ${missing} may have. Start ${missing}, or give that up with COTERIE NODE FORGET`;
 }

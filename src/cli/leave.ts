@@ -1,0 +1,89 @@
+import { hostname } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Command } from 'commander';
+import { isRetryable } from '../topology/requests.ts';
+import { authRequests, type Endpoint } from './endpoint.ts';
+import { Failure } from './failure.ts';
+import { addNodeOptions, type NodeOptions, nodeOf } from './node-address.ts';
+import { listNodes, movesOf, noResponse } from './node-list.ts';
+import { type Reply, sendRequests } from './resp-client.ts';
+import type { Shell } from './shell.ts';
+import { isScaledAway } from './stateful-set.ts';
+
+const TIMEOUT_MS = 30_000;
+const POLL_MS = 250;
+const REPORT_MS = 5_000;
+/** Consecutive failed requests, a second apart, after which Kubernetes or the node counts as unreachable. */
+const ATTEMPTS = 10;
+
+interface Options extends NodeOptions {
+  readonly ifScaledDown?: true;
+}
+
+/** `coterie leave`: decommissions a node, and waits until it can be stopped. */
+export function leaveCommand(shell: Shell): Command {
+  const command = new Command('leave')
+    .summary('remove a running node from its cluster')
+    .description(
+      'Makes the node hand off its data and leave the cluster, and waits until it has. It then serves no keys and ' +
+        'should be stopped. Exits with 1 if it cannot leave.',
+    )
+    .option('--if-scaled-down', 'in a Kubernetes pod: only if its StatefulSet no longer has this replica');
+  return addNodeOptions(command).action((options: Options) => leave(options, shell));
+}
+
+async function leave(options: Options, { env, out }: Shell): Promise<void> {
+  const { address, password } = nodeOf(options, env);
+  if (options.ifScaledDown) {
+    const mustLeave = await retrying(() => isScaledAway(hostname(), env)).catch((error: Error) => {
+      throw new Failure(1, `cannot tell whether this pod is scaled away, so its node stays a member: ${error.message}`);
+    });
+    if (!mustLeave) return;
+  }
+  let reportedMs = Number.NEGATIVE_INFINITY;
+  const step = () => advance(address, password);
+  let progress = await step().catch(error => (options.ifScaledDown ? 'waiting for the node' : fail(address, error)));
+  while (progress !== undefined) {
+    if (performance.now() - reportedMs >= REPORT_MS) {
+      out(`${progress}\n`);
+      reportedMs = performance.now();
+    }
+    await sleep(POLL_MS);
+    progress = await retrying(step).catch(error => fail(address, error));
+  }
+  out('the node is not a member of a cluster: it can be stopped\n');
+}
+
+function fail(address: Endpoint, error: Error): never {
+  if (error instanceof Failure) throw error;
+  return noResponse(address, error);
+}
+
+/** Requests the removal if that is still necessary. @returns what the node waits for; undefined once it has left. */
+async function advance(address: Endpoint, password: string): Promise<string | undefined> {
+  const call = async (...request: readonly string[]): Promise<Reply | undefined> =>
+    (await sendRequests(address, [...authRequests(address, password), request], TIMEOUT_MS)).at(-1);
+  // Until it has read its disk, a member does not know that it is one.
+  const read = await call('EXISTS', 'coterie-probe');
+  if (read instanceof Error && read.message.startsWith('LOADING')) return 'the node is loading its data';
+  const nodes = await listNodes(address, password, TIMEOUT_MS);
+  const ring = nodes.find(node => node.get('myself') === 'yes')?.get('ring') ?? 'none';
+  if (ring === 'none') return undefined;
+  if (ring === 'leaving' || ring === 'departing') return [`the node is ${ring}`, ...nodes.flatMap(movesOf)].join('; ');
+  const reply = await call('COTERIE', 'NODE', 'LEAVE');
+  if (!(reply instanceof Error)) return 'the node is leaving';
+  const reason = reply.message.replace(/^ERR /, '');
+  if (isRetryable(reason)) return `waiting: ${reason}`;
+  throw new Failure(1, `the node cannot leave: ${reason}`);
+}
+
+async function retrying<T>(action: () => Promise<T>): Promise<T> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await action();
+    } catch (error) {
+      if (error instanceof Failure || attempt === ATTEMPTS) throw error;
+      await sleep(1_000);
+    }
+  }
+}

@@ -1,0 +1,30 @@
+import { expect, it, onTestFinished } from 'vitest';
+import { coterie } from '../cli/coterie-process.ts';
+import { SLOW } from '../support/long.ts';
+import { until } from '../support/until.ts';
+import { TestCluster } from './test-cluster.ts';
+
+it(
+  'coterie leave returns once the node can be stopped, and status tells that from stopping members',
+  SLOW,
+  async () => {
+    const cluster = await TestCluster.start(4);
+    onTestFinished(() => cluster.stop());
+    const run = (index: number, command: string, ...args: readonly string[]) =>
+      coterie([command, '-p', String(cluster.nodes[index]!.port), ...args]);
+    await cluster.client(0, 1).set('k', 'v');
+
+    expect(await run(3, 'leave')).toMatchObject({ status: 0, stdout: expect.stringMatching(/it can be stopped\n$/) });
+    await cluster.nodes[3]!.end('SIGKILL');
+    expect(await run(0, 'status', '--ready', '--members', '3', '--wait', '60')).toMatchObject({ status: 0 });
+    expect((await run(0, 'status', '--members', '4')).stderr).toContain('does not have 4 healthy members: it has 3');
+    expect(await cluster.client(0, 1).get('k')).toBe('v');
+
+    await Promise.all([1, 2].map(index => cluster.nodes[index]!.end('SIGTERM')));
+    await until('n1 is not ready', async () =>
+      /is not ready: n2 is stopped, n3 is stopped, and keyspace quorum fails 256 of 256 reads/.test(
+        (await run(0, 'status', '--ready')).stderr,
+      ),
+    );
+  },
+);
