@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs redis-cli, redis-benchmark, redis-server, tini, openssl, promtool and Chromium, which some tests and the benchmark need.
 # Does nothing if they are installed. The differential tests need Redis 7.2 and 8.8, which come from conda-forge if
-# micromamba is installed.
+# micromamba is installed, as does Helm for the tests of the chart.
 set -euo pipefail
 cd "$(dirname "$0")"
 
@@ -13,6 +13,11 @@ command -v openssl >/dev/null || missing+=(openssl)
 command -v promtool >/dev/null || missing+=(prometheus)
 command -v chromium >/dev/null || missing+=(chromium)
 ./install-packages.sh "${missing[@]}"
+
+helm="${XDG_CACHE_HOME:-$HOME/.cache}/coterie/helm"
+if [ ! -x "$helm/bin/helm" ] && ! command -v helm >/dev/null && command -v micromamba >/dev/null; then
+  micromamba create --quiet --yes --prefix "$helm" --channel conda-forge kubernetes-helm=4.2
+fi
 
 redis8="${XDG_CACHE_HOME:-$HOME/.cache}/coterie/redis-8.8"
 if [ ! -x "$redis8/bin/redis-server" ] && command -v micromamba >/dev/null; then

@@ -1,95 +1,177 @@
-# Three nodes with volumes. Build the image (docker build -t coterie:0.4.0 .), push it to your registry and name it below.
-# Kubernetes updates the nodes when the name or the tag changes. Then:
+# Three nodes with volumes. Generated from deploy/helm by "npm run manifest:write".
+# Build the image, push it to your registry and name it below. Then:
 #
 #   kubectl create secret generic coterie --from-literal=password=… --from-literal=cluster-secret=…
 #   kubectl apply -f deploy/kubernetes/coterie.yaml
 #   kubectl exec coterie-0 -- coterie status
 #
-# Clients in the cluster use redis://:PASSWORD@coterie:6379. docs/operating/ring.md says how to add, remove and update nodes.
-# Port 8080 of each pod has metrics and the console: docs/operating/monitoring.md.
-
+# Clients in the cluster use redis://:PASSWORD@coterie:6379. See docs/operating/kubernetes.md.
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: coterie
+  labels:
+    app.kubernetes.io/name: coterie
+    app.kubernetes.io/instance: coterie
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app: coterie
+---
+# A stopping pod reads the number of replicas, to tell a scale-down from a restart.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: coterie
+  labels:
+    app.kubernetes.io/name: coterie
+    app.kubernetes.io/instance: coterie
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: coterie
+  labels:
+    app.kubernetes.io/name: coterie
+    app.kubernetes.io/instance: coterie
+data:
+  preset: none
+  # Only the bootstrap uses it. It is here and not in the pod template, so that scaling restarts no pod.
+  expect-nodes: "3"
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: coterie
+  labels:
+    app.kubernetes.io/name: coterie
+    app.kubernetes.io/instance: coterie
+rules:
+  - apiGroups: [apps]
+    resources: [statefulsets/scale]
+    resourceNames: [coterie]
+    verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: coterie
+  labels:
+    app.kubernetes.io/name: coterie
+    app.kubernetes.io/instance: coterie
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: coterie }
+subjects:
+  - { kind: ServiceAccount, name: coterie }
+---
+# The address for clients. It routes only to ready nodes.
+apiVersion: v1
+kind: Service
+metadata:
+  name: coterie
+  labels:
+    app.kubernetes.io/name: coterie
+    app.kubernetes.io/instance: coterie
+spec:
+  type: ClusterIP
+  selector:
+    app: coterie
+  ports:
+    - { name: redis, port: 6379, targetPort: redis }
+---
 # The nodes find each other by this name before any of them is ready.
 apiVersion: v1
 kind: Service
 metadata:
   name: coterie-nodes
-  labels: { app: coterie }
+  labels:
+    app.kubernetes.io/name: coterie
+    app.kubernetes.io/instance: coterie
+    app.kubernetes.io/component: nodes
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: { app: coterie }
+  selector:
+    app: coterie
   ports:
     - { name: redis, port: 6379 }
     - { name: bus, port: 16379 }
     - { name: http, port: 8080 }
 ---
-# The client service, which routes only to ready nodes.
-apiVersion: v1
-kind: Service
-metadata:
-  name: coterie
-  labels: { app: coterie }
-spec:
-  selector: { app: coterie }
-  ports:
-    - { name: redis, port: 6379 }
----
-# Drains evict one pod at a time.
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: coterie
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: { app: coterie }
----
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: coterie
-  labels: { app: coterie }
+  labels:
+    app.kubernetes.io/name: coterie
+    app.kubernetes.io/instance: coterie
 spec:
   serviceName: coterie-nodes
   replicas: 3
-  # Bootstrap needs all three nodes, so no pod may wait until another is ready.
+  # Bootstrap needs all nodes, so no pod may wait until another is ready.
   podManagementPolicy: Parallel
-  # A rolling update proceeds once the previous pod has been ready for this long.
   minReadySeconds: 30
   selector:
-    matchLabels: { app: coterie }
+    matchLabels:
+      app: coterie
   template:
     metadata:
-      labels: { app: coterie }
+      labels:
+        app: coterie
+        app.kubernetes.io/name: coterie
+        app.kubernetes.io/instance: coterie
+      annotations:
+        kubectl.kubernetes.io/default-container: coterie
     spec:
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 15
-      securityContext: { runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000 }
-      # Spreads pods over hosts and zones where possible. DoNotSchedule makes this mandatory.
+      securityContext:
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 1000
+        runAsNonRoot: true
+        runAsUser: 1000
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: coterie
+      terminationGracePeriodSeconds: 3600
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
-            matchLabels: { app: coterie }
+            matchLabels:
+              app: coterie
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
-            matchLabels: { app: coterie }
+            matchLabels:
+              app: coterie
       containers:
         - name: coterie
           image: coterie:0.4.0
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          args: [start]
           ports:
             - { name: redis, containerPort: 6379 }
             - { name: bus, containerPort: 16379 }
             - { name: http, containerPort: 8080 }
           env:
+            - { name: COTERIE_PRESET, value: none }
             - { name: COTERIE_JOIN, value: "coterie-nodes:16379" }
-            - { name: COTERIE_EXPECT_NODES, value: "3" }
             - { name: COTERIE_HTTP_PORT, value: "8080" }
             - { name: COTERIE_DATA_DIR, value: /data/node }
-            - { name: COTERIE_BACKUP_DIR, value: /data/backups }
+            - { name: COTERIE_BACKUP_DIR, value: /backups }
+            - { name: COTERIE_MAXMEMORY_TOTAL, value: "800mb" }
+            - { name: COTERIE_MAXMEMORY_POLICY, value: noeviction }
+            - name: COTERIE_EXPECT_NODES
+              valueFrom:
+                configMapKeyRef: { name: coterie, key: expect-nodes }
             - name: COTERIE_PASSWORD
               valueFrom:
                 secretKeyRef: { name: coterie, key: password }
@@ -101,19 +183,44 @@ spec:
             - name: COTERIE_ZONE
               valueFrom:
                 fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" }
+          resources:
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 500m
+              memory: 2Gi
+          lifecycle:
+            # The pause lets the Service drop the pod first. A pod that is scaled away then hands off its data, and
+            # reports its progress in the node's log.
+            preStop:
+              exec:
+                command: [sh, -c, "sleep 3; exec coterie leave --if-scaled-down >/proc/1/fd/1"]
           readinessProbe:
-            httpGet: { path: /readyz, port: http }
-            periodSeconds: 5
+            httpGet: { path: /readyz, port: http, scheme: HTTP }
+            periodSeconds: 1
             timeoutSeconds: 6
+            failureThreshold: 2
           # Restarts a process that has hung for two minutes. A loading or isolated node still passes.
           livenessProbe:
-            httpGet: { path: /livez, port: http }
+            httpGet: { path: /livez, port: http, scheme: HTTP }
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 12
+            terminationGracePeriodSeconds: 20
           volumeMounts:
             - { name: data, mountPath: /data }
+            - { name: backups, mountPath: /backups }
+            - { name: tmp, mountPath: /tmp }
+      volumes:
+        - { name: tmp, emptyDir: {} }
   volumeClaimTemplates:
+    - metadata:
+        name: backups
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests:
+            storage: 30Gi
     - metadata:
         name: data
       spec:

@@ -1,0 +1,31 @@
+{{- /*
+The pods leave by themselves (preStop). These hooks refuse a scale-down during which they could not, and make Helm wait
+until they have.
+*/ -}}
+{{- $current := dig "spec" "replicas" 0 (lookup "apps/v1" "StatefulSet" .Release.Namespace (include "coterie.name" .)) | int }}
+{{- if gt $current (int .Values.replicas) }}
+{{- $scripts := dict
+  "pre-upgrade" (printf "coterie status $NODE --members %d --wait 30 || { echo 'The scale-down is refused: nodes can hand off their data only in a healthy cluster.'; exit 1; }" $current)
+  "post-upgrade" (printf "coterie status $NODE --members %d --wait %d" (int .Values.replicas) (int .Values.leaveTimeoutSeconds)) }}
+{{- range $hook, $script := $scripts }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ include "coterie.name" $ }}-{{ eq $hook "pre-upgrade" | ternary "all-nodes-healthy" "nodes-have-left" }}
+  labels:
+    {{- include "coterie.labels" $ | nindent 4 }}
+  annotations:
+    helm.sh/hook: {{ $hook }}
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+spec:
+  backoffLimit: 0
+  template:
+    metadata:
+      labels:
+        {{- include "coterie.labels" $ | nindent 8 }}
+    spec:
+      {{- include "coterie.clientPod" (list $ $script) | nindent 6 }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,91 @@
+import { describe, expect, it } from 'vitest';
+import { parse, parseAllDocuments } from 'yaml';
+import { CHART, hasHelm, helm, plainManifest } from '../../scripts/write-manifest.ts';
+import { type Config, ConfigError } from '../../src/config/config.ts';
+import { parseConfig } from '../../src/config/parse-config.ts';
+import { readFile } from '../support/read-file.ts';
+
+const EVERYTHING = [
+  'replicas=5,preset=redis,tls.existingSecret=tls,serviceMonitor.enabled=true,maxmemoryPolicy=allkeys-lru',
+  'backups.schedule=@daily,backups.existingClaim=shared,config.maxclients=1000000,auth.password=secret',
+].join();
+
+interface Variable {
+  readonly name: string;
+  readonly value?: string;
+  readonly valueFrom?: { readonly configMapKeyRef?: { readonly key: string }; readonly secretKeyRef?: object };
+}
+
+function render(values: string) {
+  const documents = parseAllDocuments(helm('template', 'cache', CHART, '--set', values));
+  expect(documents.flatMap(({ errors }) => errors)).toEqual([]);
+  const objects = documents.map(document => document.toJS());
+  return (kind: string) => objects.find(object => object.kind === kind);
+}
+
+/** The settings that the node in the first pod gets. */
+function configOf(find: ReturnType<typeof render>): Config {
+  const { data } = find('ConfigMap');
+  const variables: readonly Variable[] = find('StatefulSet').spec.template.spec.containers[0].env;
+  // A label that the pod lacks is an empty variable.
+  const resolve = ({ value, valueFrom }: Variable): string =>
+    value ?? data[valueFrom?.configMapKeyRef?.key ?? ''] ?? (valueFrom?.secretKeyRef ? 'secret' : '');
+  const env = { ...Object.fromEntries(variables.map(each => [each.name, resolve(each)])), COTERIE_BIND: '0.0.0.0' };
+  const machine = { hostname: 'cache-coterie-0', addresses: ['10.0.0.1'] };
+  const config = parseConfig({ flags: {}, env, program: parse(data['coterie.yaml'] ?? '{}'), machine });
+  if (config instanceof ConfigError) throw new Error(config.problems.join('\n'));
+  return config;
+}
+
+describe.runIf(hasHelm())('The Helm chart', () => {
+  it('passes helm lint', () => {
+    expect(helm('lint', '--strict', CHART, '--set', EVERYTHING)).toContain('0 chart(s) failed');
+  });
+
+  it('renders the plain manifest, which `npm run manifest:write` writes', () => {
+    expect(readFile('deploy/kubernetes/coterie.yaml')).toBe(plainManifest());
+  });
+
+  it('gives the nodes valid settings, with a memory limit below that of their container', () => {
+    const find = render('resources.limits.memory=1.5Gi');
+    const config = configOf(find);
+    expect(config).toMatchObject({
+      zone: 'default',
+      expectNodes: 3,
+      'maxmemory-total': 544 << 20,
+      http: { port: 8080 },
+    });
+    expect(config.join[0]!.host).toBe(find('StatefulSet').spec.serviceName);
+  });
+
+  it('gives them valid settings with every option', () => {
+    const find = render(EVERYTHING);
+    expect(configOf(find)).toMatchObject({
+      expectNodes: 5,
+      preset: 'redis',
+      maxclients: 1_000_000,
+      port: undefined,
+      tlsPort: 6379,
+      busPort: 16379,
+      tls: { cluster: 'yes', http: true },
+    });
+    expect(find('StatefulSet').spec.volumeClaimTemplates).toHaveLength(1);
+    expect(find('ServiceMonitor').spec.endpoints[0].scheme).toBe('https');
+    expect(find('CronJob').spec.schedule).toBe('@daily');
+  });
+
+  it('restarts no pod when only the number of replicas changes', () => {
+    const [three, five] = ['replicas=3', 'replicas=5'].map(values => render(values)('StatefulSet').spec.template);
+    expect(five).toEqual(three);
+  });
+
+  it.each([
+    ['replicas=0', 'replicas'],
+    ['replica=5', 'replica'],
+    ['resources.limits.memory=256Mi', 'a node needs at least 512Mi'],
+    ['config.data-dir=/x', 'config.data-dir is managed by the chart'],
+    ['auth.password=a,auth.existingSecret=b', 'set either it or them'],
+  ])('refuses %s', (values, reason) => {
+    expect(() => render(values)).toThrow(reason);
+  });
+});
