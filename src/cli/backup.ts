@@ -54,13 +54,13 @@ const isEntryNode = (node: NodeEntry) => node.get('myself') === 'yes';
 /**
  * The node at `entry` forwards the request, because the address that a node announces to its clients may not work from
  * here, as in a container. That address is the fallback, for nodes before 0.4.0 and for a broken link between the two.
+ * Every request names its node, because behind a load balancer each connection to `entry` may reach another one.
  */
 async function backUpNode(node: NodeEntry, entry: Endpoint, password: string, name: string): Promise<BackupResult> {
   const status = statusOf(node);
   if (status !== 'alive' && status !== 'suspect') return { error: `no backup was made: the node is ${status}` };
-  if (isEntryNode(node)) return request(entry, password, [name]);
   const made = await request(entry, password, [name, 'NODE', node.get('name') ?? '']);
-  const announced = parseAddress(node.get('client') ?? '');
+  const announced = isEntryNode(node) ? entry : parseAddress(node.get('client') ?? '');
   if ('path' in made || announced === undefined) return made;
   const isUnsent = [NO_REMOTE_BACKUP, 'ERR wrong number of arguments'].some(start => made.error.startsWith(start));
   return isUnsent ? request({ ...entry, ...announced }, password, [name]) : made;

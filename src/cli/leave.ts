@@ -41,7 +41,8 @@ async function leave(options: Options, { env, out }: Shell): Promise<void> {
     if (!mustLeave) return;
   }
   let reportedMs = Number.NEGATIVE_INFINITY;
-  const step = () => advance(address, password);
+  const seen = new Set<string | undefined>();
+  const step = () => advance(address, password, seen);
   let progress = await step().catch(error => (options.ifScaledDown ? 'waiting for the node' : fail(address, error)));
   while (progress !== undefined) {
     if (performance.now() - reportedMs >= REPORT_MS) {
@@ -59,18 +60,33 @@ function fail(address: Endpoint, error: Error): never {
   return noResponse(address, error);
 }
 
-/** Requests the removal if that is still necessary. @returns what the node waits for; undefined once it has left. */
-async function advance(address: Endpoint, password: string): Promise<string | undefined> {
+/**
+ * Requests the removal if that is still necessary.
+ *
+ * @param seen the names under which the node has replied so far.
+ * @returns what the node waits for; undefined once it has left.
+ */
+async function advance(
+  address: Endpoint,
+  password: string,
+  seen: Set<string | undefined>,
+): Promise<string | undefined> {
   const call = async (...request: readonly string[]): Promise<Reply | undefined> =>
     (await sendRequests(address, [...authRequests(address, password), request], TIMEOUT_MS)).at(-1);
   // Until it has read its disk, a member does not know that it is one.
   const read = await call('EXISTS', 'coterie-probe');
   if (read instanceof Error && read.message.startsWith('LOADING')) return 'the node is loading its data';
   const nodes = await listNodes(address, password, TIMEOUT_MS);
-  const ring = nodes.find(node => node.get('myself') === 'yes')?.get('ring') ?? 'none';
+  const self = nodes.find(node => node.get('myself') === 'yes');
+  const [name, ring] = [self?.get('name'), self?.get('ring') ?? 'none'];
   if (ring === 'none') return undefined;
+  if (seen.add(name).size > 1)
+    throw new Failure(
+      1,
+      `this address leads to ${[...seen].join(' and ')}: connect to one node, and check coterie status`,
+    );
   if (ring === 'leaving' || ring === 'departing') return [`the node is ${ring}`, ...nodes.flatMap(movesOf)].join('; ');
-  const reply = await call('COTERIE', 'NODE', 'LEAVE');
+  const reply = await call('COTERIE', 'NODE', 'LEAVE', name!);
   if (!(reply instanceof Error)) return 'the node is leaving';
   const reason = reply.message.replace(/^ERR /, '');
   if (isRetryable(reason)) return `waiting: ${reason}`;

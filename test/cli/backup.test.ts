@@ -34,6 +34,11 @@ it.each([
   other.stop();
 });
 
+it('names the contacted node too, because the next connection through a load balancer may reach another', async () => {
+  await backup('monday', '--all');
+  expect(cluster.requests.at(-1)).toEqual(['COTERIE', 'BACKUP', 'monday', 'NODE', 'n1']);
+});
+
 it('authenticates with the password from the flag, or else from the environment', async () => {
   expect((await backup('monday', '-a', 'flag')).status).toBe(0);
   expect((await coterie(['backup', 'x'], { COTERIE_PORT: cluster.port, COTERIE_PASSWORD: 'env' })).status).toBe(0);
