@@ -14,9 +14,14 @@ const SENT_IN_CONTEXT =
 
 /** Commands that would stop the server or other clients, change what these may do, or end the replies. */
 const DISRUPTIVE =
-  /^(?:shutdown|quit|reset|monitor|wait|debug\|.*|sentinel\|.*|config\|set|client\|(?:kill|pause|reply|unblock|tracking)|acl\|(?:setuser|deluser|load))$/;
+  /^(?:shutdown|quit|reset|monitor|p?sync|replconf|wait|debug\|.*|sentinel\|.*|config\|set|client\|(?:kill|pause|reply|unblock|tracking)|acl\|(?:setuser|deluser|load))$/;
 
-const DRAWN = ALL.filter(({ fullName }) => !SENT_IN_CONTEXT.test(fullName) && !DISRUPTIVE.test(fullName));
+/** Commands that the Redis 7.2 of the comparison lacks. They have a differential test against a later server. */
+const AFTER_REDIS_7_2 = /^(?:hp?(?:expire.*|ttl)|hpersist|h[gs]etex|hgetdel)$/;
+
+const DRAWN = ALL.filter(
+  ({ fullName }) => ![SENT_IN_CONTEXT, DISRUPTIVE, AFTER_REDIS_7_2].some(names => names.test(fullName)),
+);
 
 function isOnData({ definition: { scope } }: RegisteredCommand): boolean {
   return scope === 'keys' || scope === 'ordered-keys' || scope === 'keyspace';
