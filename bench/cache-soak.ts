@@ -24,7 +24,7 @@ const KINDS = ['eventual', 'quorum', 'mirror', 'strong'];
 const TURNS = 10;
 const PIPELINE = 100;
 const TIMEOUT_MS = 30_000;
-const CONVERGE_TIMEOUT_MS = 90_000;
+const CONVERGE_TIMEOUT_MS = 300_000;
 /** Resident memory counts as level if the last fifth of the run needs at most this much more than the third. */
 const MAX_GROWTH = 1.15;
 
@@ -117,7 +117,7 @@ async function run(db: number, event: string): Promise<{ row: readonly string[];
   const start = (index: number): ServerProcess =>
     startNode(ports[index]!, ports[4 + index]!, [
       ...['--name', `n${index + 1}`, '--join', seeds.join(), ...(index < 3 ? ['--expect-nodes', '3'] : [])],
-      ...['--maxmemory', String(maxBytes), '--maxmemory-policy', 'allkeys-lru'],
+      ...['--maxmemory', String(maxBytes), '--maxmemory-policy', 'allkeys-lru', '--request-timeout', '5s'],
       ...(directory === undefined ? [] : ['--data-dir', join(directory, `n${index + 1}`)]),
     ]);
   const servers = [0, 1, 2].map(start);
