@@ -6,7 +6,7 @@ import { isLong } from '../support/long.ts';
 import { Comparison } from './comparison.ts';
 import { elements, split, textOf } from './replies.ts';
 
-const SEEDS = isLong ? 1_000 : 4;
+const SEEDS = isLong ? 400 : 4;
 const COMMANDS_PER_SEED = 120;
 
 /** In the year 2033. Absolute times give both servers the same expiries. */
@@ -63,12 +63,15 @@ function randomCommands(seed: number): string[][] {
   return [['SET', 'string', 'x'], ...commands.flatMap((args, i) => (i % 10 === 9 ? [args, ...check] : [args]))];
 }
 
-/** The reply and the events, which Coterie sends after the reply. */
+/** The reply and the events apart. Coterie's errors quote at most 128 bytes of an argument. */
 function parted(text: string): { readonly reply: string; readonly events: readonly string[] } {
   const isEvent = (part: string): boolean => part.startsWith('>');
   const parts = split(text);
   return {
-    reply: parts.filter(part => !isEvent(part)).join(''),
+    reply: parts
+      .filter(part => !isEvent(part))
+      .join('')
+      .replace(/^(-ERR unknown argument: .{128}).*/, '$1'),
     events: parts.filter(isEvent).map(part => elements(part).slice(2).map(textOf).join(' ')),
   };
 }

@@ -3,7 +3,7 @@
 import { MAX_FIELD_EXPIRY_MS } from '../../rdb/expiring-hashes.ts';
 import { integerFrom, integerOf, isKeyword } from '../core/arguments.ts';
 import { CommandError } from '../core/command-error.ts';
-import { echo } from '../core/errors.ts';
+import { echo, wrongArity } from '../core/errors.ts';
 import { invalidExpireTime } from '../core/expiry-time.ts';
 
 /** Where the fields are among a command's arguments. */
@@ -93,7 +93,7 @@ export function parseAccessOptions(
     const word = keywordIn(args[at]!, ['fields', 'fnx', 'fxx', timeless, ...TIME_OPTIONS]);
     if (word === 'fields') {
       if (fields !== undefined) throw new CommandError(FIELDS_TWICE);
-      if (at + 2 >= args.length) throw new CommandError(WRONG_COUNT);
+      if (at + 1 === args.length) throw new CommandError(wrongArity(command));
       fields = fieldsAt(args, at, step, 'ERR invalid number of fields');
       at += 1 + step * fields.count;
     } else if (word === 'fnx' || word === 'fxx') {
