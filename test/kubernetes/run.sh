@@ -99,7 +99,7 @@ signal_node STOP
 await "coterie-4 counts as dead" sees_it_down
 if upgrade --set replicas=3 >"$work/refusal" 2>&1; then fail "the upgrade succeeded"; fi
 signal_node CONT || true # The liveness probe may have restarted it.
-kube logs job/coterie-all-nodes-healthy | tail -n 2
+kube logs job/coterie-all-nodes-healthy | grep '^coterie: the cluster does not have 5 healthy members: coterie-4 is'
 check 5
 
 step "scale to 3"
