@@ -45,6 +45,18 @@ export class ReplyBuffer {
     return this.#segmentsBytes + this.#end - this.#start;
   }
 
+  /** A pending byte, or undefined beyond the last. Searches from the end. */
+  byteAt(offset: number): number | undefined {
+    if (offset >= this.byteLength) return undefined;
+    let start = this.#segmentsBytes;
+    if (offset >= start) return this.#block[this.#start + offset - start];
+    for (let i = this.#segments.length - 1; ; i--) {
+      const segment = this.#segments[i]!;
+      start -= segment.length;
+      if (offset >= start) return segment[offset - start];
+    }
+  }
+
   /** Returns all pending bytes and lends them to the caller, as described above. Empty if nothing is pending. */
   takeSegments(): Buffer[] {
     if (this.byteLength === 0) return [];

@@ -56,6 +56,11 @@ export class ReplyWriter {
     return this.#buffer.byteLength;
   }
 
+  /** Whether the reply that started at this `byteLength` is an error. */
+  isErrorAt(byteLength: number): boolean {
+    return this.#buffer.byteAt(byteLength) === MINUS;
+  }
+
   /** Discards a partial reply that started at this `byteLength`. */
   truncate(byteLength: number): void {
     this.#buffer.truncate(byteLength);

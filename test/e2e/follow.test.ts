@@ -79,6 +79,25 @@ describe('A batch of an import', () => {
     },
   );
 
+  it.each([
+    [['RPUSH', 'n', 'x']],
+    [['EVAL', 'error(string.rep("x", 40000))', '0']],
+    [['FUNCTION', 'DELETE', 'absent']],
+  ])('leaves no checkpoint if %j fails in it and the reply is lost', async failing => {
+    const writer = await writerAt(
+      await proxy(async (batch, node, client) => {
+        if (!batch.includes(failing[0]!)) return void node.write(batch);
+        node.removeAllListeners('data').write(batch);
+        await until('the batch runs', async () => (await target.get('n')) === '2');
+        client.destroy();
+      }),
+    );
+    await increment(writer);
+    const lost = writer.commit([failing, ['INCR', 'n']], { ...CHECKPOINT, databases: [] });
+    await expect(lost).rejects.toThrow('a write has failed');
+    expect(await target.keys('*')).toEqual(['n']);
+  });
+
   it('does not run after another importer has taken over', async () => {
     const first = await writerAt(port);
     await increment(first);
@@ -195,7 +214,8 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
     await write('RPUSH k a');
     expect(await importer.ended).toMatchObject({ status: 1 });
     expect(importer.stderr).toContain('the cluster cannot run RPUSH "k": WRONGTYPE');
-    await caughtUp(follow());
+    expect(await follow().ended).toMatchObject({ status: 1 });
+    await caughtUp(follow('--replace'));
     expect(await target.lrange('k', 0, -1)).toEqual(['a']);
   });
 

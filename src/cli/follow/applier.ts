@@ -11,7 +11,13 @@ import type { ListedKeyspace } from '../keyspace-list.ts';
 import type { Reply, Request } from '../resp-client.ts';
 import { RestoreTarget, type Step } from '../restore-target.ts';
 import type { Checkpoint, StreamPosition } from './checkpoint.ts';
-import { bytesOfRequest, type CheckpointedWriter, MAX_BATCH_BYTES, RejectedError } from './checkpointed-writer.ts';
+import {
+  bytesOfRequest,
+  type CheckpointedWriter,
+  MAX_BATCH_BYTES,
+  RejectedError,
+  START_AGAIN,
+} from './checkpointed-writer.ts';
 import type { History } from './replica-link.ts';
 import { StreamBatcher } from './stream-batcher.ts';
 
@@ -41,13 +47,7 @@ export class Applier {
   async commit(requests: readonly Request[], changes: Partial<Checkpoint>): Promise<void> {
     const replies = (await this.#commit(requests, changes)) ?? [];
     const failed = replies.findIndex(reply => reply instanceof Error);
-    if (failed < 0) return;
-    // The rest of the transaction has run, so the position is of no use any more.
-    await this.#commit([], { phase: 'snapshot', position: undefined });
-    throw new Failure(
-      1,
-      `${describe(requests[failed]!, (replies[failed] as Error).message)}. The cluster now differs from the source: the next start loads a new snapshot`,
-    );
+    if (failed >= 0) throw new Failure(1, describe(requests[failed]!, (replies[failed] as Error).message), START_AGAIN);
   }
 
   async #commit(requests: readonly Request[], changes: Partial<Checkpoint>) {

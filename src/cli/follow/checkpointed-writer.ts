@@ -2,11 +2,13 @@
  * Exactly-once writes. Every batch is one transaction that also replaces the checkpoint, guarded by WATCH:
  *
  *     WATCH checkpoint, GET checkpoint
- *     MULTI, DEL checkpoint, the batch, SET checkpoint, EXEC
+ *     MULTI, DEL checkpoint, the batch, SET checkpoint, COTERIE DELIFFAILED checkpoint, EXEC
  *
  * If the outcome is unknown, the checkpoint tells whether the batch has run. If it has not, the batch is sent again.
  * The first copy may still be in flight, but both watch the same version of the key, so only one of them runs. The same
  * guard stops an importer that another one has replaced. The `DEL` keeps `SWAPDB` from moving the checkpoint.
+ *
+ * A batch with a failed write leaves no checkpoint, so no import continues after it even if its reply is lost.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -18,10 +20,14 @@ import type { ClusterConnection } from './cluster-connection.ts';
 /** A transaction may have 16 MiB. The rest is for the checkpoint and the user's permissions. */
 export const MAX_BATCH_BYTES = (16 << 20) - (128 << 10);
 
+export const START_AGAIN = 'the cluster now differs from the source: start again with --replace';
+
 const WATCH: readonly Request[] = [
   ['WATCH', CHECKPOINT_KEY],
   ['GET', CHECKPOINT_KEY],
 ];
+
+const DELETE_IF_FAILED: Request = ['COTERIE', 'DELIFFAILED', CHECKPOINT_KEY];
 
 /** The cluster has rejected a request, and so has run nothing of its batch. */
 export class RejectedError extends Error {
@@ -68,7 +74,8 @@ export class CheckpointedWriter {
    *
    * @param requests start in the checkpoint's database, and may select others.
    * @param checkpoint undefined to delete it.
-   * @returns the replies, which may be errors; undefined if they were lost.
+   * @returns the replies; undefined if they were lost, but all writes have succeeded. After a failed write, the
+   * checkpoint is deleted.
    * @throws RejectedError
    * @throws Failure
    */
@@ -77,7 +84,7 @@ export class CheckpointedWriter {
     checkpoint: Checkpoint | undefined,
   ): Promise<readonly Reply<Buffer>[] | undefined> {
     const next = checkpoint && JSON.stringify({ ...checkpoint, importer: this.#importer, batch: ++this.#batches });
-    const store = next === undefined ? [] : [['SET', CHECKPOINT_KEY, next]];
+    const store = next === undefined ? [] : [['SET', CHECKPOINT_KEY, next], DELETE_IF_FAILED];
     const queued = [['DEL', CHECKPOINT_KEY], ...requests, ['SELECT', String(this.#db)], ...store];
     for (;;) {
       if (!this.#isWatching && (await this.#hasRun(next))) return undefined;
@@ -90,10 +97,10 @@ export class CheckpointedWriter {
         const first = replies.findIndex(reply => reply instanceof Error);
         throw new RejectedError(replies[first] as Error, queued[first - 1]);
       }
-      const last = results.at(-1);
-      if (last instanceof Error) throw new Failure(1, `cannot store the checkpoint: ${last.message}`);
-      this.#stored = next;
-      this.#isWatching = replies.at(-1)?.toString() === next;
+      const own = results.slice(1 + requests.length).find(reply => reply instanceof Error);
+      if (own !== undefined) throw new Failure(1, `cannot store the checkpoint: ${own.message}`, START_AGAIN);
+      this.#stored = results.at(-1) === 1 ? undefined : next;
+      this.#isWatching = replies.at(-1)?.toString() === this.#stored;
       return results.slice(1, 1 + requests.length);
     }
   }
@@ -102,8 +109,9 @@ export class CheckpointedWriter {
   async #hasRun(next: string | undefined): Promise<boolean> {
     const found = (await this.#cluster.repeat([['UNWATCH'], ...WATCH])).at(-1)?.toString();
     if (found !== next && found !== this.#stored) {
-      const cause = found === undefined ? 'was deleted' : 'belongs to another import now';
-      throw new Failure(1, `the key ${CHECKPOINT_KEY} in database ${this.#db} ${cause}, so this import stops`);
+      const key = `the key ${CHECKPOINT_KEY} in database ${this.#db}`;
+      if (found !== undefined) throw new Failure(1, `${key} belongs to another import now, so this import stops`);
+      throw new Failure(1, `${key} is gone: a write has failed whose reply was lost, or it was deleted`, START_AGAIN);
     }
     this.#stored = found;
     this.#isWatching = true;

@@ -253,6 +253,8 @@ export interface OrderedCommandContext extends KeyCommandContext {
   readonly keyspace: Pick<KeyspaceAccess, 'countSteps' | 'logVersion'>;
   /** Undefined outside of strong keyspaces. */
   readonly databases?: DatabaseAccess;
+  /** The current transaction or single command. Undefined outside of strong keyspaces. */
+  readonly request?: { readonly hasFailedWrite: boolean } | undefined;
 }
 
 export interface DatabasesContext extends OrderedCommandContext {

@@ -15,6 +15,7 @@ import { BACKUP } from './backup.ts';
 import { CONFLICTS } from './conflicts.ts';
 import { CONSISTENCY } from './consistency.ts';
 import { OF_COTERIE, OF_COTERIE_ADMIN } from './coterie-command.ts';
+import { DEL_IF_FAILED } from './del-if-failed.ts';
 import { LINK } from './fault-injection.ts';
 import { NODE } from './node.ts';
 import { QUARANTINE } from './quarantine.ts';
@@ -224,6 +225,8 @@ const HELP = [
   "    a number, ONE, QUORUM, ALL, or DEFAULT for the keyspace's own.",
   'CONVERGED [<db>]',
   '    Count the slots of a keyspace whose replicas currently differ.',
+  'DELIFFAILED <key>',
+  '    In a transaction of a strong keyspace: delete <key> if an earlier write has failed.',
   'EXPLAIN <key>',
   "    Show each replica's version of <key>, and the nodes for which it holds hints.",
   'GROUPS [BOOTSTRAP <db> [FORCE]]',
@@ -271,6 +274,7 @@ export const COTERIE: Command = container(
     QUARANTINE,
     NODE,
     LINK,
+    DEL_IF_FAILED,
   ],
   HELP,
 );

@@ -115,6 +115,7 @@ export class StateMachine {
   #currentCommand = NO_COMMAND;
   readonly #execution: Execution;
   readonly #reply = new ReplyWriter(new BlockPool());
+  readonly #request = { hasFailedWrite: false };
   /** For replies that an internal command inspects first. */
   readonly #innerReply = new ReplyWriter();
   /** The part of a command's context that never changes. */
@@ -159,6 +160,7 @@ export class StateMachine {
     const { log, lua } = ports;
     this.#execution = new Execution({ executor, permissions: this.#permissions, run, log, lua });
     this.#services = {
+      request: this.#request,
       databases: selection,
       keyspace: new WholeKeyspace(executor),
       scripts: new Scripts(executor, replica.scripts, this.#execution),
@@ -303,6 +305,9 @@ export class StateMachine {
             this.#reply.error(this.#ports.commandFailed(args, error));
           }
           this.#currentCommand = NO_COMMAND;
+          // The errors of reads may differ between replicas.
+          if (c + 1 < commands.length && command !== undefined && !isRead(command))
+            this.#request.hasFailedWrite ||= this.#reply.isErrorAt(replyStart);
           // As in Redis, a script's SELECT ends with the script.
           if (command?.definition.scope === 'scripts') this.#selection.select(selected);
           while (this.#freeOverdue()) if (this.#mustPause) yield* this.#runToEnd();
@@ -421,6 +426,7 @@ export class StateMachine {
     const { protocol, isRead, isOutOfMemory, commands, watched, caller, selection } = request;
     this.#selection.begin(selection?.dbIndex ?? 0, selection?.count ?? 1, isRead);
     this.#permissions.begin(caller);
+    this.#request.hasFailedWrite = false;
     this.#shared.defaultTtlMs = request.ttlMs ?? 0;
     this.#reply.protocol = protocol;
     this.#isReplying = mode.isReplying;
@@ -446,7 +452,7 @@ export class StateMachine {
 
   #run(command: RegisteredCommand, args: readonly Buffer[]): void {
     const executor = this.#executor;
-    const { databases, keyspace, scripts, functions, server, channels } = this.#services;
+    const { databases, keyspace, scripts, functions, server, channels, request } = this.#services;
     const context = {
       args,
       reply: executor.reply,
@@ -457,6 +463,7 @@ export class StateMachine {
       functions,
       server,
       channels,
+      request,
     };
     executor.events?.begin(command.event, this.#ports.events!.has('keymiss') ? command.keysRead(args) : []);
     this.#misses = 0;

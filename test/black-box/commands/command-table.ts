@@ -16,11 +16,11 @@ const SENT_IN_CONTEXT =
 const DISRUPTIVE =
   /^(?:shutdown|quit|reset|monitor|p?sync|replconf|wait|debug\|.*|sentinel\|.*|config\|set|client\|(?:kill|pause|reply|unblock|tracking)|acl\|(?:setuser|deluser|load))$/;
 
-/** Commands that the Redis 7.2 of the comparison lacks. They have a differential test against a later server. */
-const AFTER_REDIS_7_2 = /^(?:hp?(?:expire.*|ttl)|hpersist|h[gs]etex|hgetdel)$/;
+/** Commands on data that the Redis 7.2 of the comparison lacks. They have tests of their own. */
+const NOT_IN_REDIS_7_2 = /^(?:hp?(?:expire.*|ttl)|hpersist|h[gs]etex|hgetdel|coterie\|deliffailed)$/;
 
 const DRAWN = ALL.filter(
-  ({ fullName }) => ![SENT_IN_CONTEXT, DISRUPTIVE, AFTER_REDIS_7_2].some(names => names.test(fullName)),
+  ({ fullName }) => ![SENT_IN_CONTEXT, DISRUPTIVE, NOT_IN_REDIS_7_2].some(names => names.test(fullName)),
 );
 
 function isOnData({ definition: { scope } }: RegisteredCommand): boolean {

@@ -81,7 +81,7 @@ export function versionByFeatures(supports: (feature: BusFeature) => boolean): C
 
 /** An ACL rule for a command that 0.3.0 lacks. A 0.3.0 voter would deny such a user everything, and diverge. */
 const NEW_ACL_RULE =
-  /[ (][+-](?:hp?(?:expire(?:at|time)?|ttl)|hpersist|h[gs]etex|hgetdel|move|swapdb|waitaof|module|memory\|stats|cluster\|myshardid)\b/;
+  /[ (][+-](?:hp?(?:expire(?:at|time)?|ttl)|hpersist|h[gs]etex|hgetdel|move|swapdb|waitaof|module|memory\|stats|cluster\|myshardid|coterie\|deliffailed)\b/;
 
 /** Whether a log entry of this version can carry the request. */
 export function fitsVersion(
