@@ -11,6 +11,7 @@ import { RdbInput } from '../rdb/rdb-input.ts';
 import { defaultDatabaseMap, parseDatabaseMap } from './database-map.ts';
 import { authRequests, connectTo, type Endpoint } from './endpoint.ts';
 import { Failure } from './failure.ts';
+import { refuseUnfinishedImport } from './follow/unfinished-import.ts';
 import { importFile } from './import-file.ts';
 import { Importer } from './importer.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from './node-address.ts';
@@ -66,6 +67,12 @@ async function runExport(target: string, options: Options, shell: Shell): Promis
   if (pairs.length === 0 && redis?.db !== undefined)
     pairs = defaultDatabaseMap(redis.db, node.keyspaces).map(([inRedis, inCluster]) => [inCluster, inRedis]);
   if (pairs.length === 0) pairs = Array.from(node.keyspaces.keys(), db => [db, db]);
+  await refuseUnfinishedImport(
+    address,
+    password,
+    node.keyspaces,
+    pairs.map(([from]) => from),
+  );
   // Only a node accepts this option. That matters behind NAT, where an announced address may be another server's.
   const replconf = [['REPLCONF', 'rdb-databases', pairs.map(pair => pair.join('=')).join(',')]];
   if (!options.fieldExpiry) replconf.push(['REPLCONF', 'rdb-field-expiry', '0']);
@@ -83,6 +90,8 @@ async function runExport(target: string, options: Options, shell: Shell): Promis
 /** Fetches the file from the node, or from another one if that has no replica. @throws Failure */
 async function* downloadRdb(given: Endpoint, password: string, replconf: readonly Request[]): AsyncGenerator<Buffer> {
   const nodes = [given];
+  /** Why each node so far has sent no file. */
+  const reasons: string[] = [];
   for (const [i, node] of nodes.entries()) {
     const socket = connectTo(node);
     let file: ReplicaStream | undefined;
@@ -93,16 +102,17 @@ async function* downloadRdb(given: Endpoint, password: string, replconf: readonl
         return yield* file.chunks;
       }
       if (i === 0 && reply.refusal.startsWith(NO_REPLICA)) nodes.push(...(await otherNodes(given, password)));
-      if (i === nodes.length - 1) throw new RefusedError(reply.refusal);
+      throw new RefusedError(reply.refusal);
     } catch (error) {
       if (!(error instanceof RefusedError || (error instanceof Error && 'code' in error))) throw error;
-      const advice = file === undefined ? '' : "; the node's log has the reason";
-      if (file !== undefined || i === nodes.length - 1)
-        throw new Failure(1, `${formatAddress(node)}: ${error.message}${advice}`);
+      const reason = `${formatAddress(node)}: ${error.message}`;
+      if (file !== undefined) throw new Failure(1, `${reason}; the node's log has the reason`);
+      reasons.push(reason);
     } finally {
       socket.destroy();
     }
   }
+  throw new Failure(1, ...reasons);
 }
 
 function hasFieldExpiry(header: Buffer): boolean {

@@ -38,6 +38,8 @@ export class Importer {
   hasFieldExpiries = false;
   /** Whether all keys of the mapped databases, and all functions, have been imported so far. */
   hasAllKeys = true;
+  /** The source databases that have keys, but are not mapped. */
+  readonly omittedDatabases = new Set<number>();
 
   /** @param mapExpiry changes each expiry time, in Unix milliseconds. */
   constructor(target: RestoreTarget, databases: ReadonlyMap<number, number>, mapExpiry = (atMs: number) => atMs) {
@@ -60,6 +62,7 @@ export class Importer {
     const { key } = source;
     const expiryAtMs = source.expiryAtMs === undefined ? undefined : this.#mapExpiry(source.expiryAtMs);
     this.seen++;
+    if (!this.databases.has(source.db)) this.omittedDatabases.add(source.db);
     if ('unsupported' in value) return this.omit(value.unsupported, key, this.databases.has(source.db));
     const isExpired = expiryAtMs !== undefined && expiryAtMs <= Date.now();
     const obstacle = isExpired ? undefined : await this.#rejectionReason(source);

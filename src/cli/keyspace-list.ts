@@ -4,6 +4,8 @@ import type { Reply } from './resp-client.ts';
 export interface ListedKeyspace {
   readonly name: string;
   readonly isStrong: boolean;
+  /** Whether it evicts keys at its memory limit. */
+  readonly evicts?: boolean;
 }
 
 /** The keyspaces, by database number, in a reply to `COTERIE KEYSPACES`. */
@@ -15,8 +17,10 @@ export function keyspacesIn(reply: Reply): ReadonlyMap<number, ListedKeyspace> {
     const [db, name, policy] = ['db', 'name', 'policy'].map(field => fields[fields.indexOf(field) + 1]);
     // Before 0.4.0 a keyspace has one database.
     const lastDb = fields.includes('last-db') ? fields[fields.indexOf('last-db') + 1] : db;
+    const evicts =
+      fields.includes('maxmemory-policy') && fields[fields.indexOf('maxmemory-policy') + 1] !== 'noeviction';
     for (const each of databasesIn({ db: Number(db), lastDb: Number(lastDb) }))
-      found.set(each, { name: String(name), isStrong: policy === 'strong' });
+      found.set(each, { name: String(name), isStrong: policy === 'strong', evicts });
   }
   return found;
 }

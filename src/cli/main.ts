@@ -27,8 +27,8 @@ process.exit(status);
 
 async function run(): Promise<number> {
   const { runProgram } = await import('./program.ts');
-  // The reader of a pipe may close it early, as `head` does. That is not an error.
-  process.stdout.on('error', () => {});
+  // The reader of a pipe may close it early, as `head` does, and `tee` on Ctrl-C. That is not an error.
+  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
   return runProgram(args, {
     env: process.env,
     out: text => process.stdout.write(text),

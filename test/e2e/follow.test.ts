@@ -1,18 +1,22 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { CHECKPOINT_KEY } from '../../src/cli/follow/checkpoint.ts';
 import { CheckpointedWriter } from '../../src/cli/follow/checkpointed-writer.ts';
 import { ClusterConnection } from '../../src/cli/follow/cluster-connection.ts';
+import { ReplicaLink } from '../../src/cli/follow/replica-link.ts';
+import { parseRedisUrl } from '../../src/cli/redis-url.ts';
 import { CoterieProcess, coterie } from '../cli/coterie-process.ts';
+import { temporaryDir } from '../cli/server-process.ts';
 import { hasRedis } from '../commands/redis-process.ts';
 import { RedisServer } from '../migration/redis-server.ts';
 import { roundTrip } from '../migration/round-trip.ts';
 import { LIBRARY } from '../migration/workload.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { freePorts, TestCluster } from './test-cluster.ts';
 
 let cluster: TestCluster;
 let target: Redis;
@@ -217,6 +221,46 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
     expect(await follow().ended).toMatchObject({ status: 1 });
     await caughtUp(follow('--replace'));
     expect(await target.lrange('k', 0, -1)).toEqual(['a']);
+  });
+
+  it('cuts over although its output is closed, as by the Ctrl-C that ends a tee', SLOW, async () => {
+    await write('SET k 1 EX 3600');
+    const importer = follow();
+    await caughtUp(importer);
+    for (const pipe of [importer.child.stdout!, importer.child.stderr!]) pipe.destroy();
+    importer.child.kill('SIGINT');
+    expect(await importer.ended).toMatchObject({ status: 0 });
+    expect([await target.keys('*'), await target.ttl('k')]).toEqual([['k'], expect.closeTo(3_600, -3)]);
+  });
+
+  it('does not claim the writes to other databases or evicted keys, and is not exported meanwhile', async () => {
+    await target.config('SET', 'maxmemory-policy', 'allkeys-lru');
+    onTestFinished(async () => void (await target.config('SET', 'maxmemory-policy', 'noeviction')));
+    await write('SELECT 6', 'SET early 1', 'SELECT 0');
+    const importer = follow('--map', '0=2,1=4');
+    await caughtUp(importer);
+    await write('SELECT 7', 'SET late 1', 'SELECT 8', 'PUBLISH a b', 'SELECT 0');
+    await caughtUp(importer);
+
+    const exporting = (map: string) => coterie(['export', '-p', `${port}`, '--map', map, join(temporaryDir(), 'f')]);
+    expect(await exporting('4=0')).toMatchObject({ status: 1, stderr: expect.stringContaining('has not ended') });
+    expect(await exporting('3=0')).toMatchObject({ status: 0 });
+
+    importer.child.kill('SIGTERM');
+    await importer.ended;
+    expect(importer.stderr).toMatch(/the keyspace evicts.*not imported: the writes to database 7/s);
+    expect((await coterie(['import', '--finish', '-p', `${port}`, '--map', '0=2,1=4'])).stdout).toMatch(
+      /offset \d+, except to database 6 [^,]+, except to database 7 [^,]+, except what it has evicted/,
+    );
+  });
+
+  it('does not take a replica that has lost its master for idle', async () => {
+    const link = new ReplicaLink(parseRedisUrl(source.url, {}, {}), undefined, '', { began() {}, log() {} });
+    expect(await link.probe()).toBeDefined();
+    const [unused] = await freePorts(1);
+    await write(`REPLICAOF 127.0.0.1 ${unused}`);
+    onTestFinished(() => write('REPLICAOF NO ONE'));
+    expect(await link.probe()).toBeUndefined();
   });
 
   it('names the permissions if the source refuses replication', SLOW, async () => {

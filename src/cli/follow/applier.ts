@@ -35,6 +35,8 @@ export class Applier {
   importer: Importer | undefined;
   /** Counts as `StreamBatcher.writes`. */
   writes = 0;
+  /** Whether all complete commands and transactions that have been read from the spool are applied. */
+  isReading = false;
 
   constructor(writer: CheckpointedWriter, keyspaces: ReadonlyMap<number, ListedKeyspace>, checkpoint: Checkpoint) {
     this.#writer = writer;
@@ -60,8 +62,12 @@ export class Applier {
       return replies;
     } catch (error) {
       if (!(error instanceof RejectedError)) throw error;
-      if (error.request === undefined) throw new Failure(1, `the cluster rejects the next writes: ${error.message}`);
-      throw new Failure(1, `${describe(error.request, error.message)}. To get past it, start again with --replace`);
+      const { request, message } = error;
+      throw new Failure(
+        1,
+        request === undefined ? `the cluster rejects the next writes: ${message}` : describe(request, message),
+        'if that can be fixed in the cluster, the same command resumes; otherwise start again with --replace',
+      );
     }
   }
 
@@ -92,7 +98,8 @@ export class Applier {
         'the writes to this data cannot be followed: remove it from the source',
       );
     const { replicationId, startOffset: offset } = history;
-    await this.commit([], { phase: 'stream', position: { replicationId, offset, db: streamDb, applied: 0 } });
+    const position = { replicationId, offset, db: streamDb, applied: 0 };
+    await this.commit([], { phase: 'stream', position, omittedDatabases: [...importer.omittedDatabases] });
     history.appliedOffset = offset;
   }
 
@@ -126,20 +133,26 @@ export class Applier {
    * Applies the writes of a history from the checkpoint on, until its spool is discarded.
    *
    * @param onApplied called after each batch.
+   * @param onOmitted called at the first write to a database that is not imported.
    * @throws Failure, RdbFormatError or DiscardedError
    */
-  async stream(history: History, onApplied: () => void): Promise<never> {
+  async stream(history: History, onApplied: () => void, onOmitted: (db: number) => void): Promise<never> {
     const { stream } = history;
     const reader = new RdbReader(stream, () => stream.byteLength > 0);
     const batcher = new StreamBatcher(this.#databases, this.checkpoint.position!);
     const writesBefore = this.writes;
     for (;;) {
+      this.isReading = true;
       for (const { args, byteLength } of await reader.readSome(COMMANDS_PER_BATCH, readCommand))
         batcher.add(args, byteLength);
+      this.isReading = false;
       this.writes = writesBefore + batcher.writes;
       for (const batch of batcher.take()) {
         const position: StreamPosition = { ...batch.position, replicationId: history.replicationId };
-        await this.commit(batch.requests, { position });
+        const known = this.checkpoint.omittedDatabases ?? [];
+        const omitted = [...batcher.omittedDatabases].filter(db => !known.includes(db));
+        await this.commit(batch.requests, { position, omittedDatabases: [...known, ...omitted] });
+        for (const db of omitted) onOmitted(db);
         history.appliedOffset = position.offset;
         onApplied();
       }

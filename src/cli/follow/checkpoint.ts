@@ -28,6 +28,8 @@ const CHECKPOINT = z.object({
   hasExpiries: z.boolean(),
   /** The same for hash fields. */
   hasFieldExpiries: z.boolean().optional(),
+  /** The source databases that have had keys or writes, but are not imported. */
+  omittedDatabases: z.array(z.number()).optional(),
 });
 
 export type StreamPosition = Readonly<z.infer<typeof STREAM_POSITION>>;

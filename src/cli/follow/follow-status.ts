@@ -32,6 +32,9 @@ export function reportStatus(
         'loading',
         `${importer?.seen ?? 0} keys, ${receivedOffset - history.startOffset} bytes of later writes`,
       ];
+    // If the source is gone, a pause would lose what has only been received.
+    else if (!isConnected && (history.stream.byteLength > 0 || !applier.isReading))
+      [state, details] = ['draining', `disconnected, ${receivedOffset - appliedOffset} received bytes to apply`];
     else if (!isConnected) [state, details] = ['disconnected', 'the lag is unknown'];
     // In sync means that the cluster has everything that had arrived by the previous sample.
     else if (appliedOffset < last.receivedOffset) [state, details] = ['catching up', lag];

@@ -17,6 +17,8 @@ import { Follower } from './follower.ts';
 
 const PAUSED = 'paused: run the same command to resume, or import --finish to end the import here';
 const NO_EXPIRY = 'the imported keys do not expire until the import has ended';
+const MAY_EVICT =
+  'the keyspace evicts at its memory limit: if evicted_keys in INFO rises, keys are missing or have lost elements';
 const REPORT_MS = 5_000;
 
 export interface FollowTarget {
@@ -52,6 +54,7 @@ export async function follow(source: RedisUrl, target: FollowTarget, replaces: b
     if (resumed !== undefined && String(resumed.databases) !== String(databases))
       throw new Failure(1, 'the cluster holds an import of other databases: repeat its --map, or use --replace');
     if (!replaces && stored === undefined) await refuseData(cluster, target);
+    if (mayEvict(target)) log(MAY_EVICT);
     const fresh = { format: 1, databases, phase: 'snapshot', hasExpiries: false } as const;
     const applier = new Applier(writer, target.keyspaces, { ...(resumed ?? fresh), source: name });
     const follower = new Follower(applier, {
@@ -87,9 +90,7 @@ export async function follow(source: RedisUrl, target: FollowTarget, replaces: b
       follower.stop();
     }
     await Promise.race([finish(applier, cluster, writer, log), paused.promise]);
-    shell.out(
-      `safe to switch: the cluster has all writes of ${name}, up to offset ${applier.checkpoint.position!.offset}\n`,
-    );
+    shell.out(`safe to switch: the cluster has all writes of ${name}, ${extentOf(applier, target)}\n`);
   });
 }
 
@@ -100,9 +101,24 @@ export async function finishImport(target: FollowTarget, shell: Shell): Promise<
     if (stored === undefined) throw new Failure(1, 'these databases hold no import: give the --map that it had');
     if (stored.position === undefined || stored.position.applied > 0)
       throw new Failure(1, `the import from ${stored.source} is incomplete: resume it with --follow`);
-    await finish(new Applier(writer, target.keyspaces, stored), cluster, writer, log);
-    shell.out(`finished: the cluster has the writes of ${stored.source} up to offset ${stored.position.offset}\n`);
+    const applier = new Applier(writer, target.keyspaces, stored);
+    await finish(applier, cluster, writer, log);
+    shell.out(`finished: the cluster has the writes of ${stored.source} ${extentOf(applier, target)}\n`);
   });
+}
+
+function mayEvict({ keyspaces, databases }: FollowTarget): boolean {
+  return [...databases.values()].some(db => keyspaces.get(db)!.evicts);
+}
+
+/** Says which of the source's writes the cluster has. */
+function extentOf({ checkpoint }: Applier, target: FollowTarget): string {
+  const { position, omittedDatabases = [] } = checkpoint;
+  return [
+    `up to offset ${position!.offset}`,
+    ...omittedDatabases.map(db => `except to database ${db} (see --map)`),
+    ...(mayEvict(target) ? ['except what it has evicted (see evicted_keys in INFO)'] : []),
+  ].join(', ');
 }
 
 async function withImport(

@@ -112,7 +112,11 @@ export class Follower {
       const { seen, omissions } = this.#applier.importer!;
       for (const line of [...omissions, `loaded the snapshot: ${seen} keys`]) log(line);
     }
-    await this.#applier.stream(history, () => this.#acknowledgeSoon());
+    await this.#applier.stream(
+      history,
+      () => this.#acknowledgeSoon(),
+      db => log(`not imported: the writes to database ${db} (see --map)`),
+    );
   }
 
   #acknowledgeSoon(): void {

@@ -56,6 +56,8 @@ export class ReplicaLink {
   #position: ReplicationPosition | undefined;
   #socket: Socket | undefined;
   #wasAccepted = false;
+  /** Whether the last probe found a replica without its master. */
+  #isCutOff = false;
   /** The bytes so far, while a snapshot is being received. */
   snapshotBytes: number | undefined;
   /** Whether the stream of writes is being received. */
@@ -179,14 +181,19 @@ export class ReplicaLink {
   /**
    * Checks on a second connection that the source responds: a silent stream may also mean a stalled server.
    *
-   * @returns the source's offset, or 0 if the user may not run `INFO`; undefined if the source does not respond.
+   * @returns the source's offset, or 0 if the user may not run `INFO`; undefined if the source does not respond,
+   * or is a replica that has lost its master.
    */
   async probe(): Promise<number | undefined> {
     const { address, login } = this.#source;
     const requests = [...login, ['PING'], ['INFO', 'replication']];
     const [pong, info] = (await sendRequests(address, requests, PROBE_TIMEOUT_MS).catch(() => [])).slice(-2);
     if (pong === undefined || (pong instanceof Error && !pong.message.startsWith('NOPERM'))) return undefined;
-    return Number(/^master_repl_offset:(\d+)/m.exec(String(info))?.[1] ?? 0);
+    const wasCutOff = this.#isCutOff;
+    this.#isCutOff = /^master_link_status:down/m.test(String(info));
+    if (this.#isCutOff && !wasCutOff)
+      this.#observer.log(`${this.name} has lost its master and may lack writes: wait, or pause and use --finish`);
+    return this.#isCutOff ? undefined : Number(/^master_repl_offset:(\d+)/m.exec(String(info))?.[1] ?? 0);
   }
 
   close(): void {

@@ -1,7 +1,7 @@
 import type { Request } from '../resp-client.ts';
 import type { StreamPosition } from './checkpoint.ts';
 import { bytesOfRequest, MAX_BATCH_BYTES } from './checkpointed-writer.ts';
-import { type TargetRequest, translate } from './translate.ts';
+import { isOnKeys, type TargetRequest, translate } from './translate.ts';
 
 /** A source transaction with more requests than this is split, which bounds the memory of both sides. */
 const MAX_REQUESTS = 100_000;
@@ -41,6 +41,8 @@ export class StreamBatcher {
   #full: StreamBatch[] = [];
   /** The number of commands that changed the mapped databases, apart from deletions. */
   writes = 0;
+  /** The source databases that have had writes, but are not mapped. */
+  readonly omittedDatabases = new Set<number>();
 
   constructor(databases: ReadonlyMap<number, number>, { offset, db, applied }: Position) {
     this.#databases = databases;
@@ -60,6 +62,7 @@ export class StreamBatcher {
       const requests = translate(name, args, this.#db, this.#databases);
       for (const request of requests) this.#addRequest(request);
       if (requests.length > 0 && !BACKGROUND.has(name)) this.writes++;
+      if (!this.#databases.has(this.#db) && isOnKeys(name)) this.omittedDatabases.add(this.#db);
     }
     this.#offset += byteLength;
     if (this.#isInTransaction) return;

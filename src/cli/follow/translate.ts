@@ -25,6 +25,11 @@ export interface TargetRequest {
   readonly request: Request;
 }
 
+/** Whether the command depends on the selected database. @param name as for `translate`. */
+export function isOnKeys(name: string): boolean {
+  return !IGNORED.has(name) && !/^(?:S?PUBLISH|FUNCTION|FLUSHALL|SWAPDB)$/.test(name);
+}
+
 /**
  * The requests that have the effect of a command in the replication stream on the mapped databases.
  *

@@ -210,6 +210,7 @@ const KEYSPACES: ConnectionCommand<KeyspacesPort> = {
       'max-memory-bytes': each.maxMemoryBytes,
       'refilling-slots': each.rebuildingSlots,
       'last-db': each.lastDb,
+      'maxmemory-policy': each.evictionPolicy,
     }));
     writeData(reply, keyspaces);
   },
