@@ -263,7 +263,9 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
       case 'call':
         return this.#blocked.wake(message.ids);
       case 'leave':
-        return this.#waits.leave(message.actor, message.ids);
+        this.#waits.leave(message.actor, message.ids);
+        // Elements that were reserved for these clients are free for others.
+        return this.#waits.serve();
     }
   }
 

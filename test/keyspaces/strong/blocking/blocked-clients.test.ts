@@ -54,6 +54,23 @@ describe('Blocked clients', () => {
     expect(producer.call('LRANGE done 0 -1')).toBe('*1\r\n$1\r\nx\r\n');
   });
 
+  it('are served without a tick if an element arrives while the previous one is being popped', () => {
+    const nodes = threeStrong();
+    const leader = groupSeenBy(nodes, 'n1').leader!;
+    const follower = NAMES.find(name => name !== leader)!;
+    const producer = new StrongClient(nodes, leader);
+    for (let hops = 0; hops < 10; hops++) {
+      const clients = [waiting(nodes, follower, 'BLPOP jobs 0'), waiting(nodes, follower, 'BLPOP jobs 0')];
+      producer.send('RPUSH jobs 1');
+      nodes.areSlow = true;
+      for (let i = 0; i < hops; i++) nodes.settle();
+      nodes.areSlow = false;
+      producer.send('RPUSH jobs 2');
+      nodes.settle();
+      expect(clients.map(client => client.replies())).toEqual([popped('jobs', '1'), popped('jobs', '2')]);
+    }
+  });
+
   it('get several elements at once', () => {
     const nodes = threeStrong();
     const clients = NAMES.map(name => waiting(nodes, name, 'BLPOP jobs 0'));
