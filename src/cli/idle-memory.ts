@@ -1,24 +1,33 @@
-import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { workMeter } from '../lib/work-meter.ts';
 
 const CHECK_INTERVAL_MS = 10_000;
 /** A smaller young generation is not worth a full collection. */
 const MIN_RELEASED_BYTES = 8 << 20;
+/** The collection stops the process for a time that grows with the heap, and must stay below an election timeout. */
+const MAX_HEAP_BYTES = 96 << 20;
+/** The client traffic per interval that health checks may cause. More is load, even if it accesses no key (pub/sub). */
+const MAX_IDLE_CLIENT_BYTES = 64 << 10;
 
 type CollectGarbage = (options: { type: 'major'; execution: 'sync'; flavor: 'last-resort' }) => void;
 
 /**
- * Shrinks V8's young generation whenever the process has accessed no key for a while. Startup and load grow it to 32 MiB,
+ * Shrinks V8's young generation whenever the process has been idle for a while. Startup and load grow it to 32 MiB,
  * and V8 leaves it at that (decision 0014). Only for a process that runs nothing but the node.
+ *
+ * @param clientBytes as `RunningNode.clientBytes`.
  */
-export function releaseMemoryWhenIdle(): void {
+export function releaseMemoryWhenIdle(clientBytes: () => number): void {
   let collect: CollectGarbage | undefined;
   let workUnits = workMeter.units;
+  let bytes = clientBytes();
   setInterval(() => {
-    const isIdle = workMeter.units === workUnits;
+    const isIdle = workMeter.units === workUnits && Math.abs(clientBytes() - bytes) <= MAX_IDLE_CLIENT_BYTES;
     workUnits = workMeter.units;
+    bytes = clientBytes();
     if (!isIdle || youngGenerationBytes() < MIN_RELEASED_BYTES) return;
+    if (getHeapStatistics().used_heap_size > MAX_HEAP_BYTES) return;
     collect ??= garbageCollector();
     collect({ type: 'major', execution: 'sync', flavor: 'last-resort' });
   }, CHECK_INTERVAL_MS).unref();

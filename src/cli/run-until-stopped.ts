@@ -46,7 +46,7 @@ export async function runUntilStopped(config: Config, log: Log, options: RunOpti
     throw error instanceof DataDirError ? new Failure(1, error.message) : explainListenError(error);
   });
   if (running === undefined) return;
-  releaseMemoryWhenIdle();
+  releaseMemoryWhenIdle(running.clientBytes);
   running.shutdownRequested.then(() => stop('SHUTDOWN'));
   let failure: unknown;
   Promise.resolve(options.whenListening(running, stopping.signal)).catch((error: unknown) => {

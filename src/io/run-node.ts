@@ -46,6 +46,8 @@ export interface RunningNode {
   readonly shutdownRequested: Promise<void>;
   readonly initialLoad: InitialLoad;
   hasCluster(): boolean;
+  /** The bytes received from clients and sent to them, since the start or `CONFIG RESETSTAT`. */
+  clientBytes(): number;
   /** @param onProgress see `Session`. */
   openLoaderSession(onProgress: () => void): LoaderSession;
   /** The members of the cluster, as this node sees them. */
@@ -242,6 +244,7 @@ export async function runNode(
     shutdownRequested: shutdownRequested.promise,
     initialLoad: node.initialLoad,
     hasCluster: () => node.cluster !== undefined,
+    clientBytes: () => node.clients.counters.totalNetInputBytes + node.clients.counters.totalNetOutputBytes,
     openLoaderSession: onProgress => openLoaderSession(node, clients.takeId(), onProgress),
     members: () => node.server.membership.nodes(config['default-keyspace']),
     leave,
