@@ -103,32 +103,53 @@ export class RecordStore {
   }
 
   /**
-   * Removes every value and tombstone with a timestamp up to `stamp`, and rejects them from now on. Takes a few ms at
-   * any size: only slots with later writes are scanned.
+   * Removes every value and tombstone with a timestamp up to `stamp`, and rejects them from now on. Only slots that
+   * have both earlier and later writes are scanned.
    */
   flush(stamp: Stamp): void {
     if (stamp <= this.#flushedUpTo) return;
     this.#flushedUpTo = stamp;
     if (!this.hasRecordsAfter(stamp)) return this.clear();
-    for (const slot of this.slots.toArray()) {
-      if (this.#accounts.newestStampIn(slot) > stamp) this.#flushSlot(slot, stamp);
-      else this.dropSlot(slot);
+    let hasDroppedSlot = false;
+    for (const slot of this.slotsFlushedBy(stamp)) {
+      if (this.newestStampIn(slot) > stamp) this.#flushSlot(slot, stamp);
+      else hasDroppedSlot = this.dropSlot(slot) > 0 || hasDroppedSlot;
     }
-    this.watcher?.changedAll();
+    if (hasDroppedSlot) this.watcher?.changedAll();
   }
 
   /** Whether a flush up to this timestamp may leave any record. */
   hasRecordsAfter(stamp: Stamp): boolean {
-    return this.slots.toArray().some(slot => this.#accounts.newestStampIn(slot) > stamp);
+    return this.slots.toArray().some(slot => this.newestStampIn(slot) > stamp);
+  }
+
+  /** The slots that a flush up to this timestamp may change. */
+  slotsFlushedBy(stamp: Stamp): readonly number[] {
+    return this.slots.toArray().filter(slot => this.oldestStampIn(slot) <= stamp);
+  }
+
+  /** A flush up to a lower timestamp changes nothing in the slot, which must have records. */
+  oldestStampIn(slot: number): Stamp {
+    return this.#accounts.oldestStampIn(slot);
+  }
+
+  /** A flush up to this timestamp empties the slot. */
+  newestStampIn(slot: number): Stamp {
+    return this.#accounts.newestStampIn(slot);
   }
 
   #flushSlot(slot: number, stamp: Stamp): void {
     const flushed: { readonly hash: number; readonly key: Buffer; readonly left: StoredRecord | undefined }[] = [];
+    let oldestKept = Number.POSITIVE_INFINITY;
     this.scan(slot, 0, Number.POSITIVE_INFINITY, (ref, hash) => {
-      if (this.stampOf(ref) <= stamp) flushed.push({ hash, key: this.keyOf(ref), left: undefined });
-      else if (this.counterOf(ref) !== undefined)
-        flushed.push({ hash, key: this.keyOf(ref), left: afterFlush(this.actors, this.read(ref), stamp) });
+      const oldest = this.#accounts.oldestStampOf(ref);
+      if (oldest > stamp) oldestKept = Math.min(oldestKept, oldest);
+      else {
+        const left = this.stampOf(ref) <= stamp ? undefined : afterFlush(this.actors, this.read(ref), stamp);
+        flushed.push({ hash, key: this.keyOf(ref), left });
+      }
     });
+    this.#accounts.setOldestStamp(slot, oldestKept);
     for (const { hash, key, left } of flushed) {
       this.remove(slot, hash, key);
       if (left !== undefined) this.merge(slot, hash, key, left);

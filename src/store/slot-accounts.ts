@@ -1,5 +1,5 @@
 import type { Actors } from '../clock/actors.ts';
-import type { Stamp } from '../clock/hybrid-clock.ts';
+import { NO_STAMP, type Stamp } from '../clock/hybrid-clock.ts';
 import type { Digest } from '../digest/contribution.ts';
 import { LeafDigests } from '../digest/merkle-leaves.ts';
 import { SlotDigests } from '../digest/slot-digests.ts';
@@ -15,9 +15,10 @@ const EXPIRY_TAG = 0x5bd1e995;
 /** Distinguishes the contribution of a counter's mark. */
 const COUNTER_TAG = 0x68e31da4;
 
-/** The indexes of a slot's two numbers in `#valuesAndNewest`. */
-const valuesAt = (slot: number): number => 2 * slot;
-const newestAt = (slot: number): number => 2 * slot + 1;
+/** The indexes of a slot's three numbers in `#valuesAndStamps`. */
+const valuesAt = (slot: number): number => 3 * slot;
+const newestAt = (slot: number): number => 3 * slot + 1;
+const oldestAt = (slot: number): number => 3 * slot + 2;
 
 /**
  * Counts a keyspace's records, values and expiring values, and keeps each slot's digest. Call `add` after a record is
@@ -31,8 +32,8 @@ export class SlotAccounts {
   readonly tombstoneSlots = new SlotSet();
   readonly #actors: Actors;
   readonly #records: PackedRecords;
-  /** For each slot, its value count and `newestStampIn`. Every write updates both, so they share a CPU cache line. */
-  readonly #valuesAndNewest = new Float64Array(2 * SLOT_COUNT);
+  /** For each slot, its value count, `newestStampIn` and `oldestStampIn`. Every write uses them, so they are adjacent. */
+  readonly #valuesAndStamps = new Float64Array(3 * SLOT_COUNT);
   readonly #expiringIn = new Uint32Array(SLOT_COUNT);
   readonly #tombstonesIn = new Uint32Array(SLOT_COUNT);
   readonly #tombstoneBytesIn = new Uint32Array(SLOT_COUNT);
@@ -79,17 +80,39 @@ export class SlotAccounts {
   }
 
   valuesIn(slot: number): number {
-    return this.#valuesAndNewest[valuesAt(slot)]!;
+    return this.#valuesAndStamps[valuesAt(slot)]!;
   }
 
   /** An upper bound for the timestamps of the slot's values and tombstones. */
   newestStampIn(slot: number): Stamp {
-    return this.#valuesAndNewest[newestAt(slot)]!;
+    return this.#valuesAndStamps[newestAt(slot)]!;
+  }
+
+  /** A flush up to a lower timestamp changes nothing in the slot, which must have records. */
+  oldestStampIn(slot: number): Stamp {
+    return this.#valuesAndStamps[oldestAt(slot)]!;
+  }
+
+  /** Tightens `oldestStampIn` after a scan of the slot. Removals do not raise it. */
+  setOldestStamp(slot: number, stamp: Stamp): void {
+    this.#valuesAndStamps[oldestAt(slot)] = stamp;
+  }
+
+  /** A flush up to a lower timestamp leaves the record unchanged. */
+  oldestStampOf(ref: RecordRef): Stamp {
+    const stamp = this.#records.stampOf(ref);
+    const counter = this.#records.counterOf(ref);
+    if (counter === undefined) return stamp;
+    let oldest = Math.min(stamp, (counter.base ?? counter.expired)?.stamp ?? stamp);
+    for (const { since } of counter.totals) oldest = Math.min(oldest, since);
+    return oldest;
   }
 
   add(slot: number, hash: number, ref: RecordRef): void {
     const stamp = this.#records.stampOf(ref);
-    if (stamp > this.newestStampIn(slot)) this.#valuesAndNewest[newestAt(slot)] = stamp;
+    const oldest = this.oldestStampOf(ref);
+    if (oldest < this.oldestStampIn(slot) || this.newestStampIn(slot) === NO_STAMP) this.setOldestStamp(slot, oldest);
+    if (stamp > this.newestStampIn(slot)) this.#valuesAndStamps[newestAt(slot)] = stamp;
     if (this.hasDigests) this.#toggleDigest(slot, hash, ref);
     this.#count(slot, ref, 1);
   }
@@ -107,7 +130,7 @@ export class SlotAccounts {
     this.#valueCount -= values;
     this.#expiringCount -= this.#expiringIn[slot]!;
     this.#tombstoneBytes -= this.#tombstoneBytesIn[slot]!;
-    this.#valuesAndNewest.fill(0, valuesAt(slot), valuesAt(slot + 1));
+    this.#valuesAndStamps.fill(0, valuesAt(slot), valuesAt(slot + 1));
     for (const counts of [this.#expiringIn, this.#tombstonesIn, this.#tombstoneBytesIn]) counts[slot] = 0;
     for (const slots of [this.expiringSlots, this.tombstoneSlots]) slots.delete(slot);
   }
@@ -160,7 +183,7 @@ export class SlotAccounts {
 
   clear(): void {
     this.#digests?.clear();
-    this.#valuesAndNewest.fill(0);
+    this.#valuesAndStamps.fill(0);
     this.#expiringIn.fill(0);
     this.#tombstonesIn.fill(0);
     this.#tombstoneBytesIn.fill(0);
@@ -208,7 +231,7 @@ export class SlotAccounts {
       return countIn(this.#tombstonesIn, this.tombstoneSlots, slot, change);
     }
     this.#valueCount += change;
-    this.#valuesAndNewest[valuesAt(slot)]! += change;
+    this.#valuesAndStamps[valuesAt(slot)]! += change;
     if (expiryAtMs === NEVER) return;
     if (expiryAtMs < this.earliestExpiryMs) this.earliestExpiryMs = expiryAtMs;
     this.#expiringCount += change;

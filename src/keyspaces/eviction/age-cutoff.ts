@@ -9,8 +9,30 @@ const SAMPLED_RECORDS = 1_024;
 /** Coprime to the number of slots, so that the sample visits each at most once and is spread evenly. */
 const SLOT_STRIDE = 6_257;
 
-/** Estimates the timestamp up to which the store's records take this share of its memory. The store must have some. */
-export function stampOfOldest(store: RecordStore, share: number): Stamp {
+/** The records that a flush scans, unless it must offset more writes: a few milliseconds of work. */
+const SCANNED_RECORDS = 32_768;
+/** A flush removes about one record for each slot that it scans. With fewer, its messages would not be worth it. */
+const MIN_SCANNED_SLOTS = 256;
+
+/**
+ * The timestamp for a flush that frees this share of the store's memory, or less if that would scan too many records.
+ * The store must have some.
+ *
+ * @param neededBytes the flush scans more slots to free about this much more.
+ */
+export function nextFlushStamp(store: RecordStore, share: number, neededBytes: number): Stamp {
+  const wanted = stampOfOldest(store, share);
+  const slots = store.slots.toArray();
+  const records = store.keyCount + store.tombstoneCount;
+  const affordable = Math.max(MIN_SCANNED_SLOTS, (SCANNED_RECORDS * slots.length) / records);
+  const scanned = Math.ceil(affordable + (neededBytes * records) / store.usedBytes);
+  if (scanned >= slots.length) return wanted;
+  const oldest = new Float64Array(slots.map(slot => store.oldestStampIn(slot))).sort();
+  return Math.min(wanted, Math.max(oldest[scanned - 1]!, store.flushedUpTo + 1));
+}
+
+/** Estimates the timestamp up to which the store's records take this share of its memory. */
+function stampOfOldest(store: RecordStore, share: number): Stamp {
   const sample: { readonly stamp: Stamp; readonly bytes: number }[] = [];
   const perSlot = Math.max(8, Math.ceil(SAMPLED_RECORDS / store.slots.toArray().length));
   const add = (ref: RecordRef): void => void sample.push({ stamp: store.stampOf(ref), bytes: store.bytesOf(ref) });
@@ -24,18 +46,23 @@ export function stampOfOldest(store: RecordStore, share: number): Stamp {
   return sample.at(-1)!.stamp;
 }
 
-/** The clients' keys that lose a value, a field or an increment in a flush. @param wantsStrings false omits plain strings. */
-export function keysCutBy(store: RecordStore, upTo: Stamp, wantsStrings: boolean): readonly Buffer[] {
+/**
+ * The clients' keys that lose a value, a field or an increment in a flush.
+ *
+ * @param wantsAll false may omit keys of which nothing remains.
+ */
+export function keysCutBy(store: RecordStore, upTo: Stamp, wantsAll: boolean): readonly Buffer[] {
   const keys = new Map<string, Buffer>();
   const visit = (ref: RecordRef): void => {
     if (store.isTombstone(ref)) return;
     if (store.counterOf(ref) !== undefined) {
       const record = store.read(ref);
       if (afterFlush(store.actors, record, upTo) === record) return;
-    } else if (store.stampOf(ref) > upTo || !(wantsStrings || store.isField(ref))) return;
+    } else if (store.stampOf(ref) > upTo || !(wantsAll || store.isField(ref))) return;
     const key = clientKeyOf(store.keyOf(ref));
     keys.set(keyName(key), key);
   };
-  for (const slot of store.slots.toArray()) store.scan(slot, 0, Number.POSITIVE_INFINITY, visit);
+  for (const slot of store.slotsFlushedBy(upTo))
+    if (wantsAll || store.newestStampIn(slot) > upTo) store.scan(slot, 0, Number.POSITIVE_INFINITY, visit);
   return [...keys.values()];
 }

@@ -7,7 +7,7 @@ import { type StringsAndCollections, sizesOf } from '../crdt/all-keys.ts';
 import type { Durability } from '../durability.ts';
 import type { EngineHost } from '../engine-host.ts';
 import { evictionPolicyOf, type KeyspacePolicy } from '../policy.ts';
-import { keysCutBy, stampOfOldest } from './age-cutoff.ts';
+import { keysCutBy, nextFlushStamp } from './age-cutoff.ts';
 import { ClockHand } from './clock-hand.ts';
 import { type Eviction, VICTIMS_PER_STEP } from './eviction.ts';
 import { liveRecordsOf, sourcesOf } from './record-sources.ts';
@@ -39,7 +39,7 @@ const HEADROOM = 1 / 16;
 const BATCH = 1 / 128;
 /** With more tombstones than this, evicting single keys no longer frees memory. */
 const MAX_TOMBSTONES = 1 / 4;
-/** A flush scans all records, so it frees this much more than it must. */
+/** A flush involves all members, so it frees up to this much more than it must. */
 const FLUSHED = 1 / 16;
 
 const FREED_PER_STEP = 20_000;
@@ -69,6 +69,9 @@ export class RecordEvictor implements Eviction {
   #evictsByAge = false;
   /** The live bytes after the last step. Anything above them has been written since. */
   #liveBytes = Number.POSITIVE_INFINITY;
+
+  /** The limit, or the lowest usage since that was lowered. Anything above it is due to new writes. */
+  #allowedBytes = Number.POSITIVE_INFINITY;
 
   constructor(keyspace: EvictedKeyspace, host: EngineHost, ports: EvictorPorts) {
     this.#keyspace = keyspace;
@@ -140,6 +143,7 @@ export class RecordEvictor implements Eviction {
     if (limit === 0 || !this.canEvict || !this.#mayWrite) return;
     // The memory of dropped slots counts as used until it is freed.
     if (store.freeDropped(FREED_PER_STEP) >= FREED_PER_STEP) return;
+    this.#allowedBytes = Math.max(limit, Math.min(this.#allowedBytes, this.#usedBytes));
     const mayFlush = !isVolatile(evictionPolicyOf(policy));
     const hasTooMany = store.tombstoneBytes >= MAX_TOMBSTONES * limit;
     this.#evictsByAge = mayFlush && (hasTooMany || (this.#evictsByAge && this.#ports.isCollectionBlocked()));
@@ -185,7 +189,8 @@ export class RecordEvictor implements Eviction {
     const { store } = this.#keyspace;
     const usedBytes = this.#usedBytes;
     if (usedBytes < (1 - BATCH) * limit || store.slots.isEmpty) return;
-    this.#ports.flush(stampOfOldest(store, 1 - ((1 - FLUSHED) * limit) / usedBytes));
+    const share = 1 - ((1 - FLUSHED) * limit) / usedBytes;
+    this.#ports.flush(nextFlushStamp(store, share, Math.max(0, usedBytes - this.#allowedBytes)));
   }
 
   /**

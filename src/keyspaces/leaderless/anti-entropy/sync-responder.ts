@@ -49,7 +49,7 @@ export class SyncResponder {
 
   /** Responds whether the root digests are equal. */
   onOpen(from: Peer, { round, epoch, db, root, owners, offered }: SyncOpen): void {
-    if (!isOfThisEpoch(this.#context, from, epoch) || !this.#mayRespond(from, db)) return;
+    if (!isOfThisEpoch(this.#context, from, epoch)) return;
     if (!this.#context.keyspaces.has(db)) return this.#respondWithoutKeyspace(from, round, db, offered !== undefined);
     if (offered !== undefined) this.#recordOffer(from, round, db, offered);
     const pair = this.#pairFor(from, db, round);
@@ -60,7 +60,7 @@ export class SyncResponder {
     const equal = low === root[0] && high === root[1];
     const rebuilding = keyspace.rebuild.slotsLeft > 0;
     const transferring = keyspace.pendingSlots.slotsLeft > 0;
-    this.#sendDurable(from, pair, () =>
+    this.#respond(from, pair, () =>
       this.#context.codec.encode(SyncRoot, { round, db, rebuilding, transferring, equal }),
     );
   }
@@ -99,16 +99,16 @@ export class SyncResponder {
   /** Responds with the children of each block that differ. */
   onCompare(from: Peer, { round, epoch, db, sequence, blocks }: SyncCompare): void {
     const pair = this.#pairFor(from, db, round);
-    if (pair === undefined || !isOfThisEpoch(this.#context, from, epoch) || !this.#mayRespond(from, db)) return;
+    if (pair === undefined || !isOfThisEpoch(this.#context, from, epoch)) return;
     const children = blocks.map(compared => differingChildren(pair, compared));
-    this.#sendDurable(from, pair, () => this.#context.codec.encode(SyncDiffering, { round, db, sequence, children }));
+    this.#respond(from, pair, () => this.#context.codec.encode(SyncDiffering, { round, db, sequence, children }));
   }
 
   /** Responds with the records that the peer lacks and the hashes that this node lacks. */
   onPage(from: Peer, page: SyncPage): void {
     const keyspace = this.#context.keyspaces.get(page.db);
     if (keyspace === undefined || !isOfThisEpoch(this.#context, from, page.epoch)) return;
-    if (!keyspace.placement.isWrittenHere(page.slot) || !this.#mayRespond(from, page.db)) return;
+    if (!keyspace.placement.isWrittenHere(page.slot)) return;
     const response = respondToPage(keyspace.store, page);
     // While this node's disk rejects writes, the same records would be sent in every round. So it requests a hash that
     // the peer does not have, which only signals that records are missing here.
@@ -117,16 +117,21 @@ export class SyncResponder {
     const valueBytes = reply.records.reduce((sum, { record }) => sum + (record.value?.length ?? 0), 0);
     announceLargeValue(this.#context, from, 'page', page.round, valueBytes);
     for (const record of reply.records) this.#context.counters.syncBytes += sizeOf(record);
-    const send = (): void => void this.#context.send(from, this.#context.codec.encode(SyncPageReply, reply));
-    if (page.isOffer) keyspace.durability.whenDurable(send);
-    else send();
+    this.#respond(from, { keyspace, isOffer: page.isOffer }, () => this.#context.codec.encode(SyncPageReply, reply));
   }
 
-  /** The sender of an offer drops the records that this response confirms, so they must be durable here first. */
-  #sendDurable(to: Peer, { keyspace, isOffer }: SyncPair, encode: () => Encoded): void {
+  /**
+   * A response waits until the peer knows the flush that it reflects. Otherwise a node that restarted empty could
+   * consider its slots complete while it has records from before the flush. Later flushes do not delay it, because a
+   * full cache may flush all the time.
+   *
+   * The sender of an offer drops the records that this response confirms, so they must be durable here first.
+   */
+  #respond(to: Peer, { keyspace, isOffer }: Pick<SyncPair, 'keyspace' | 'isOffer'>, encode: () => Encoded): void {
     const send = (): void => void this.#context.send(to, encode());
-    if (isOffer === true) keyspace.durability.whenDurable(send);
-    else send();
+    const sendDurable = isOffer === true ? (): void => keyspace.durability.whenDurable(send) : send;
+    if (this.#context.supports(to, 'flush')) keyspace.lastFlush.whenKnownTo(to, sendDurable);
+    else sendDurable();
   }
 
   /** Discards all offers, whose slots may have other owners now. */
@@ -140,15 +145,6 @@ export class SyncResponder {
     if (keyspace === undefined || !slots.every(slot => keyspace.placement.ownsSlot(slot))) return;
     const offers = this.#offers.get(db) ?? new Map();
     this.#offers.set(db, offers.set(peer, { round, pair: { keyspace, peer, slots, isOffer: true } }));
-  }
-
-  /**
-   * A peer gets no response until it knows this node's last flush. Otherwise a node that restarted empty could consider
-   * its slots complete while it has records from before the flush.
-   */
-  #mayRespond(peer: Peer, db: number): boolean {
-    const keyspace = this.#context.keyspaces.get(db);
-    return keyspace?.lastFlush.isKnownTo(peer) !== false || !this.#context.supports(peer, 'flush');
   }
 
   #pairFor(peer: Peer, db: number, round: number): SyncPair | undefined {

@@ -1,8 +1,10 @@
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
 import { resolveCount } from '../../../lib/replica-count.ts';
+import type { Steps } from '../../../lib/steps.ts';
 import type { Peer } from '../../../placement/peer.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
+import { NO_RECORD } from '../../../store/record-store.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { recordsUnder } from '../keyspace/slot-pages.ts';
@@ -27,11 +29,12 @@ export interface HintOptions {
 }
 
 /**
- * Limits for one tick: blocks of hints checked or expired, and fallback records reassigned. Together they take a few
- * ms.
+ * Limits for one tick: blocks of hints checked or expired, and fallback records reassigned or checked after a flush.
+ * Together they take a few ms.
  */
 const BLOCKS_PER_TICK = 4;
 const REASSIGNED_PER_TICK = 1_000;
+const SWEPT_PER_TICK = 2_000;
 
 /** Memory of an average record besides its key and value. */
 const RECORD_OVERHEAD_BYTES = 96;
@@ -59,6 +62,9 @@ export class Hints {
   #underReplicated = 0;
   /** The values of `#references` from before ring changes. `tick` reassigns these records to the current writers. */
   readonly #formerReferences: Map<Hint, number>[] = [];
+  /** The keyspaces that were flushed since `#flushSweep` began. */
+  readonly #flushedDbs = new Set<number>();
+  #flushSweep: Steps<void> | undefined;
   #minFallbackStamp: Stamp = Number.POSITIVE_INFINITY;
   /** The peers whose hints were dropped. Each gets an anti-entropy round once its queue is empty. */
   readonly #owedSync = new Set<Peer>();
@@ -187,18 +193,39 @@ export class Hints {
     this.#underReplicated = 0;
   }
 
-  /** Drops the references to fallback records that a flush has removed. Their hints are discarded at replay. */
+  /**
+   * Drops the references to fallback records that a flush has removed, incrementally if there are many. Their hints are
+   * discarded at replay.
+   */
   flushed(keyspace: Keyspace): void {
+    this.#flushedDbs.add(keyspace.db);
+    if (this.#flushSweep === undefined) this.#continueFlushSweep();
+  }
+
+  #continueFlushSweep(): void {
+    if (this.#flushedDbs.size > 0) this.#flushSweep ??= this.#sweepFlushed();
+    if (this.#flushSweep?.next().done === true) this.#flushSweep = undefined;
+  }
+
+  *#sweepFlushed(): Steps<void> {
+    const dbs = new Set(this.#flushedDbs);
+    this.#flushedDbs.clear();
+    let visited = 0;
     for (const references of [this.#references, ...this.#formerReferences]) {
       for (const hint of references.keys()) {
-        const slot = slotOfHint(hint);
-        if (dbOf(hint) !== keyspace.db || recordsUnder(keyspace.fallbackStore, slot, [hashOfHint(hint)]).length > 0)
-          continue;
-        if (references === this.#references) this.#setReferences(hint, 0);
-        else references.delete(hint);
+        if (dbs.has(dbOf(hint)) && !this.#hasFallbackRecord(hint)) {
+          if (references === this.#references) this.#setReferences(hint, 0);
+          else references.delete(hint);
+        }
+        if (++visited % SWEPT_PER_TICK === 0) yield;
       }
     }
     if (!this.holdsFallbackRecords) this.#dropFallbackStores();
+  }
+
+  #hasFallbackRecord(hint: Hint): boolean {
+    const { fallbackStore } = this.#context.keyspaces.get(dbOf(hint))!;
+    return fallbackStore.firstWithHash(slotOfHint(hint), hashOfHint(hint)) !== NO_RECORD;
   }
 
   /** Requeues a hint whose handoff has failed. */
@@ -232,6 +259,7 @@ export class Hints {
   /** Expires old hints, and requests the anti-entropy rounds that replace dropped ones. */
   tick(): void {
     this.#reassignSome();
+    this.#continueFlushSweep();
     let left = BLOCKS_PER_TICK;
     for (const [peer, queue] of this.#queues) {
       while (left > 0 && queue.checkBlock(hint => this.#isWanted(peer, hint))) left--;
