@@ -19,8 +19,12 @@ const DISRUPTIVE =
 /** Commands on data that the Redis 7.2 of the comparison lacks. They have tests of their own. */
 const NOT_IN_REDIS_7_2 = /^(?:hp?(?:expire.*|ttl)|hpersist|h[gs]etex|hgetdel|coterie\|deliffailed)$/;
 
+/** Commands that would move keys into databases that no check reads. */
+const ACROSS_DATABASES = /^(?:move|swapdb)$/;
+
 const DRAWN = ALL.filter(
-  ({ fullName }) => ![SENT_IN_CONTEXT, DISRUPTIVE, NOT_IN_REDIS_7_2].some(names => names.test(fullName)),
+  ({ fullName }) =>
+    ![SENT_IN_CONTEXT, DISRUPTIVE, NOT_IN_REDIS_7_2, ACROSS_DATABASES].some(names => names.test(fullName)),
 );
 
 function isOnData({ definition: { scope } }: RegisteredCommand): boolean {
