@@ -144,6 +144,16 @@ describe('COTERIE BACKUP', () => {
     expect(bench.asked).toEqual([]);
   });
 
+  it('names the shutdown if that cancels it', () => {
+    const node = bench.start();
+    const asking = client(node);
+    asking.execute('COTERIE BACKUP monday');
+    bench.pass();
+    node.storage!.close(() => {});
+    bench.finish!({ error: 'ERR Cannot use the disk: it is closed' });
+    expect(asking.output()).toBe('-ERR this node is being stopped\r\n');
+  });
+
   it('is refused before there is a cluster, and while the node is being stopped', () => {
     expect(ask(bench.start('n1', false), 'COTERIE BACKUP x')).toBe(
       '-ERR this node is of no cluster yet, and has nothing to back up\r\n',

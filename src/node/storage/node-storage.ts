@@ -270,8 +270,9 @@ export class NodeStorage {
       this.#isBackingUp = false;
       const ms = Math.round(this.#clock.monotonicMs() - startedMs);
       if ('path' in made) this.#log.info('made a backup', { path: made.path, ms });
+      else if (this.#isClosing) this.#log.warn('the shutdown has cancelled a backup', { backup: name });
       else this.#log.error('cannot make the backup', { backup: name, reason: made.error });
-      done(made);
+      done('error' in made && this.#isClosing ? { error: `ERR ${STOPPING}` } : made);
     };
     this.disk.save(error => {
       if (error !== undefined) end({ error });
