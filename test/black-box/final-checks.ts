@@ -94,7 +94,7 @@ export async function checkEmptying(stage: Stage, dataset: Dataset, rng: Rng): P
       const isIdle = /connected_clients:1\r.*blocked_clients:0\r/s.test(info) && !info.includes(':keys=');
       return isFree && isIdle
         ? undefined
-        : info.match(/^(?:\w+_clients|used_memory_dataset|keyspace_\d|db\d):.*/gm)!.join(' ');
+        : info.match(/^(?:\w+_clients|used_memory_dataset|keyspace_\d|db\d+):.*/gm)!.join(' ');
     });
     for (const db of DATABASES) {
       const reply = await node.visit(db, connection => insist(stage, connection, ['RANDOMKEY']));
