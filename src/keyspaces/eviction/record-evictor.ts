@@ -8,6 +8,7 @@ import type { Durability } from '../durability.ts';
 import type { EngineHost } from '../engine-host.ts';
 import { evictionPolicyOf, type KeyspacePolicy } from '../policy.ts';
 import { keysCutBy, nextFlushStamp } from './age-cutoff.ts';
+import { CatchUp } from './catch-up.ts';
 import { ClockHand } from './clock-hand.ts';
 import { type Eviction, VICTIMS_PER_STEP } from './eviction.ts';
 import { liveRecordsOf, sourcesOf } from './record-sources.ts';
@@ -25,6 +26,8 @@ export interface EvictorPorts {
   replicasOf(slot: number): readonly Peer[];
   /** Whether this node may write to the keyspace now. */
   mayWrite(): boolean;
+  /** The monotonic time before which this node has the writes of the members that it can reach, if there are any. */
+  caughtUpMs(): number;
   /** Whether tombstones cannot be collected now, for example because a member is down. */
   isCollectionBlocked(): boolean;
   /** Marks the record's version as deleted, and replicates that. */
@@ -64,6 +67,7 @@ export class RecordEvictor implements Eviction {
   readonly #host: EngineHost;
   readonly #ports: EvictorPorts;
   readonly #hand: ClockHand;
+  readonly #catchUp: CatchUp;
   #isScheduled = false;
   /** Whether only flushes evict, until tombstones can be collected again. */
   #evictsByAge = false;
@@ -77,6 +81,7 @@ export class RecordEvictor implements Eviction {
     this.#keyspace = keyspace;
     this.#host = host;
     this.#ports = ports;
+    this.#catchUp = new CatchUp(host.clock.monotonicMs(), () => ports.caughtUpMs());
     this.#hand = new ClockHand((keyspace.store.hashOf(Buffer.from(host.actor)) >>> 0) % SLOT_COUNT);
   }
 
@@ -112,7 +117,7 @@ export class RecordEvictor implements Eviction {
     if (maxMemoryBytes === 0) return true;
     const bytes = this.#usedBytes + valueBytes;
     if (bytes < (1 - HEADROOM) * maxMemoryBytes) return true;
-    if (valueBytes >= maxMemoryBytes || !this.canEvict) return bytes < maxMemoryBytes;
+    if (valueBytes >= maxMemoryBytes || !this.canEvict || this.#mustCatchUp) return bytes < maxMemoryBytes;
     if (!this.#isScheduled) this.#host.later(this.#afterWrites);
     this.#isScheduled = true;
     return true;
@@ -125,7 +130,13 @@ export class RecordEvictor implements Eviction {
 
   /** Replicated writes get less headroom, so that normally only the node that has accepted them evicts. */
   tick(): void {
+    this.#catchUp.tick(this.#host.clock.monotonicMs(), this.#ports.peers());
     if (this.#keyspace.policy.maxMemoryBytes > 0) this.#step(HEADROOM / 2);
+  }
+
+  get #mustCatchUp(): boolean {
+    const isAlone = this.#ports.peers().length === 1;
+    return !isAlone && isVolatile(evictionPolicyOf(this.#keyspace.policy)) && this.#catchUp.isBehind;
   }
 
   get #usedBytes(): number {
@@ -140,7 +151,7 @@ export class RecordEvictor implements Eviction {
   #step(headroom: number): void {
     const { policy, store } = this.#keyspace;
     const limit = policy.maxMemoryBytes;
-    if (limit === 0 || !this.canEvict || !this.#mayWrite) return;
+    if (limit === 0 || !this.canEvict || !this.#mayWrite || this.#mustCatchUp) return;
     // The memory of dropped slots counts as used until it is freed.
     if (store.freeDropped(FREED_PER_STEP) >= FREED_PER_STEP) return;
     this.#allowedBytes = Math.max(limit, Math.min(this.#allowedBytes, this.#usedBytes));

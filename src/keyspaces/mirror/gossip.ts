@@ -103,6 +103,10 @@ export class Gossip {
     return this.#pull !== undefined && this.#pull.stagedBytes > MAX_STAGED_BYTES;
   }
 
+  get caughtUpMs(): number {
+    return this.#caughtUpMs;
+  }
+
   /** See `MirrorLag`. */
   get sinceCaughtUpMs(): number {
     return this.#peers.length === 0 ? 0 : this.#host.clock.monotonicMs() - this.#caughtUpMs;

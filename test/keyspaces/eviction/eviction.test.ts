@@ -132,6 +132,27 @@ describe.each(KINDS)('a full $name keyspace', kind => {
   });
 });
 
+describe.each([EVENTUAL, MIRROR])('a volatile policy in a $name keyspace', kind => {
+  it('spares keys that were persisted while the evicting node was away', () => {
+    const cache = new Cache(kind, 'volatile-lru');
+    cache.run(50, i => `SET kept${i} ${VALUE} EX 1000`);
+    cache.nodes.disconnect('n3');
+    expect(cache.run(50, i => `PERSIST kept${i}`)).toEqual([':1']);
+    // The node that is cut off has clients of its own, and then receives the writes that it has missed.
+    const alone = cache.nodes.at('n3', kind.db);
+    for (let i = 0; i < 60; i++) {
+      alone.call(`SET alone${i} ${VALUE} EX 1000`);
+      cache.nodes.advance(20);
+    }
+    expect(cache.fill(150, 'EX 1000')).toEqual(['+OK']);
+    cache.nodes.connect('n3');
+    cache.nodes.advance(3_000);
+    expect(cache.count('kept', 0, 50)).toBe(50);
+    expect(cache.at('n3').usedBytes).toBeLessThanOrEqual(LIMIT);
+    for (let i = 0; i < 30; i++) expect(alone.call(`SET later${i} ${VALUE} EX 1000`)).toBe('+OK');
+  });
+});
+
 describe.each([EVENTUAL, MIRROR])('a CRDT collection in a full $name keyspace', kind => {
   it.each(kind === MIRROR ? ['down'] : ['up', 'down'])('is evicted whole while another node is %s', SLOW, others => {
     const cache = new Cache(kind, 'allkeys-lru');

@@ -131,6 +131,16 @@ export class AntiEntropy {
       .map(({ keyspace, peer, comparedMs }) => ({ db: keyspace.db, peer: peer.name, ageMs: nowMs - comparedMs }));
   }
 
+  /**
+   * Each reachable replica has been merged since this monotonic time. -Infinity if there are other replicas, but none is
+   * reachable.
+   */
+  caughtUpMs(keyspace: Keyspace): number {
+    const shared = [...this.#scheduler.all].filter(schedule => schedule.keyspace === keyspace && isShared(schedule));
+    const times = shared.filter(({ peer }) => peer.reachable).map(({ comparedMs }) => comparedMs);
+    return times.length === 0 && shared.length > 0 ? Number.NEGATIVE_INFINITY : Math.min(...times);
+  }
+
   /** Offers a peer the records of slots that it owns and this node no longer does. `ended` is called once. */
   offer(keyspace: Keyspace, peer: Peer, slots: Uint16Array, ended: OfferCallback): void {
     this.#scheduler.add(new SyncSchedule(keyspace, peer, slots, ended));
