@@ -179,6 +179,24 @@ describe('eviction', () => {
     expect([cache.count('late', 0, 40), cache.count('k', 0, 200)]).toEqual([40, 0]);
   });
 
+  it('keeps a strong keyspace near its limit under a volatile policy if only a stream of small keys expires', () => {
+    const cache = new Cache(STRONG, 'volatile-lru');
+    const clients = ['n1', 'n2', 'n3'].flatMap(name => [0, 1, 2].map(() => cache.nodes.at(name, STRONG.db)));
+    // Messages take a turn, so new keys with an expiry arrive before the last ones are evicted.
+    cache.nodes.areSlow = true;
+    for (let i = 0; i < 400; i++) {
+      const client = clients[i % clients.length]!;
+      client.session.resume();
+      client.received();
+      client.send(`SET kept${i} ${VALUE}`);
+      client.send(`SET k${i} 1 EX 1000`);
+      if (i % 10 === 0) cache.nodes.advance(20);
+      else cache.nodes.settle();
+    }
+    expect(cache.at('n1').usedBytes).toBeGreaterThan(0.9 * LIMIT);
+    expect(cache.at('n1').usedBytes).toBeLessThan(1.5 * LIMIT);
+  });
+
   it('takes large collections from all databases of a strong keyspace', () => {
     const cache = new Cache(STRONG, 'allkeys-lfu', { lastDb: 5 }, 1);
     const lineOf = (i: number): string =>

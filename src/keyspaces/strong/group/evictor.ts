@@ -43,6 +43,11 @@ export class Evictor implements Eviction {
   #fullSinceMs: number | undefined;
   /** The size that the last step aimed for. Anything above it has been written since. */
   #expectedBytes = Number.POSITIVE_INFINITY;
+  /**
+   * Whether a `volatile-*` policy has failed to offset new writes since the keyspace was last within its limit. A stream
+   * of small keys with an expiry would otherwise let those without one grow forever.
+   */
+  #fallsShort = false;
 
   constructor(
     group: Group,
@@ -70,7 +75,7 @@ export class Evictor implements Eviction {
   /** The memory limit for the leader's next entry. While keys can be evicted, it only rejects runaway commands. */
   get limitBytes(): number {
     const { maxMemoryBytes } = this.#policy;
-    if (maxMemoryBytes === 0 || !this.canEvict) return maxMemoryBytes;
+    if (maxMemoryBytes === 0 || !this.canEvict || this.#fallsShort) return maxMemoryBytes;
     const bytes = this.#group.machine.databases.sum(each => each.bytes);
     return Math.max(bytes, maxMemoryBytes) + Math.max(maxMemoryBytes, MAX_REQUEST_BYTES);
   }
@@ -100,6 +105,7 @@ export class Evictor implements Eviction {
     const { maxMemoryBytes } = this.#policy;
     const { leads, canServe, commandVersion } = this.#group;
     const bytes = this.#usedBytes();
+    this.#fallsShort &&= bytes > maxMemoryBytes && isVolatile(evictionPolicyOf(this.#policy));
     if (bytes <= maxMemoryBytes * (leads ? START_SHARE : 1) || maxMemoryBytes === 0) {
       this.#fullSinceMs = undefined;
       this.#expectedBytes = bytes;
@@ -124,7 +130,9 @@ export class Evictor implements Eviction {
     const neededBytes = Math.min(wantedBytes, Math.max(0, bytes - this.#expectedBytes));
     const sources = databases.filled.map(sourceOf);
     const demand = { neededBytes, wantedBytes, maxVictims: VICTIMS_PER_STEP };
-    const victims = this.#hand.choose(sources, evictionPolicyOf(this.#policy), demand);
+    const policy = evictionPolicyOf(this.#policy);
+    const victims = this.#hand.choose(sources, policy, demand);
+    this.#fallsShort ||= isVolatile(policy) && victims.reduce((sum, victim) => sum + victim.bytes, 0) < neededBytes;
     let keyBytes = 0;
     const named = victims.filter(({ key }) => {
       keyBytes += key.length;
