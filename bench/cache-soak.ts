@@ -3,8 +3,10 @@
  * value, growing resident memory or replicas that differ. See docs/using/eviction.md.
  *
  *     npm run bench -- cache-soak [--databases 0,1,2,3 --events none,kill,join --mib 64 --value-bytes 1000 --disk]
+ *                                 [--lazy-gc]
  *
- * `kill` kills one node half-way and restarts it at the end. `join` adds a fourth node half-way.
+ * `kill` kills one node half-way and restarts it at the end. `join` adds a fourth node half-way. The measured node
+ * collects garbage every few seconds, so that growth means a leak. `--lazy-gc` leaves that to V8, to show the real peak.
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -27,12 +29,14 @@ const TIMEOUT_MS = 30_000;
 const CONVERGE_TIMEOUT_MS = 300_000;
 /** Resident memory counts as level if the last fifth of the run needs at most this much more than the third. */
 const MAX_GROWTH = 1.15;
+const COLLECT_GARBAGE = ['--import', new URL('./harness/collect-garbage.ts', import.meta.url).href];
 
 const flags = readFlags({
   databases: { type: 'string', default: '0,1,2,3' },
   events: { type: 'string', default: 'none,kill,join' },
   mib: { type: 'string', default: '64' },
   'value-bytes': { type: 'string', default: '1000' },
+  'lazy-gc': { type: 'boolean', default: false },
   disk: { type: 'boolean', default: false },
 });
 const databases = flags.databases.split(',').map(text => orRefuse(() => numberFlag('databases', text, 0, 3)));
@@ -61,6 +65,8 @@ async function untilWhole(servers: readonly ServerProcess[]): Promise<void> {
       const nodes = await listNodes({ host: '127.0.0.1', port: server.port }, '', TIMEOUT_MS);
       return nodes.length === servers.length && nodes.every(isReady);
     });
+    // A new node rejects writes until it has compared its clock with another one, which takes seconds under load.
+    await untilReady(server, async () => (await command(server, 'DEL', 'probe')) === 0);
   }
 }
 
@@ -75,6 +81,7 @@ async function writeAll(servers: readonly ServerProcess[], db: number, midway: (
   const connections = await Promise.all(servers.slice(0, 2).map(server => connect(server, db)));
   const errors = { oom: 0, others: 0 };
   const resident: number[] = [];
+  const errorCodes = new Set<string>();
   const startMs = performance.now();
   for (let first = 0; first < writes; first += PIPELINE) {
     if (first >= writes / 2 && first - PIPELINE < writes / 2) await midway();
@@ -83,7 +90,12 @@ async function writeAll(servers: readonly ServerProcess[], db: number, midway: (
       const requests = left.map(write => ['SET', keyOf(write), valueAt(write)]);
       const replies = await connections[(first / PIPELINE) % 2]!.send(requests, TIMEOUT_MS);
       const failed = replies.filter(reply => reply instanceof Error);
-      for (const { message } of failed) errors[message.startsWith('OOM') ? 'oom' : 'others']++;
+      for (const { message } of failed) {
+        const code = message.split(' ')[0]!;
+        errors[code === 'OOM' ? 'oom' : 'others']++;
+        if (!errorCodes.has(code)) process.stderr.write(`write ${grouped(first)}: ${message}\n`);
+        errorCodes.add(code);
+      }
       if (failed.length > 0 && performance.now() > deadlineMs) throw failed[0];
       left = left.filter((_, i) => replies[i] instanceof Error);
       if (left.length > 0) await sleep(20);
@@ -115,11 +127,16 @@ async function run(db: number, event: string): Promise<{ row: readonly string[];
   const directory = flags.disk ? temporaryDirectory() : undefined;
   const seeds = ports.slice(4, 7).map(port => `127.0.0.1:${port}`);
   const start = (index: number): ServerProcess =>
-    startNode(ports[index]!, ports[4 + index]!, [
-      ...['--name', `n${index + 1}`, '--join', seeds.join(), ...(index < 3 ? ['--expect-nodes', '3'] : [])],
-      ...['--maxmemory', String(maxBytes), '--maxmemory-policy', 'allkeys-lru', '--request-timeout', '5s'],
-      ...(directory === undefined ? [] : ['--data-dir', join(directory, `n${index + 1}`)]),
-    ]);
+    startNode(
+      ports[index]!,
+      ports[4 + index]!,
+      [
+        ...['--name', `n${index + 1}`, '--join', seeds.join(), ...(index < 3 ? ['--expect-nodes', '3'] : [])],
+        ...['--maxmemory', String(maxBytes), '--maxmemory-policy', 'allkeys-lru', '--request-timeout', '5s'],
+        ...(directory === undefined ? [] : ['--data-dir', join(directory, `n${index + 1}`)]),
+      ],
+      index === 0 && !flags['lazy-gc'] ? COLLECT_GARBAGE : [],
+    );
   const servers = [0, 1, 2].map(start);
   await untilWhole(servers);
   const { errors, perSecond, middleBytes, endBytes } = await writeAll(servers, db, async () => {
@@ -132,7 +149,8 @@ async function run(db: number, event: string): Promise<{ row: readonly string[];
   const { found, stale } = await readAll(servers.at(-1)!, db);
   const { peakBytes } = memoryOf(servers[0]!.pid);
   await Promise.all(servers.map(server => server.stop()));
-  const hasPassed = errors.oom === 0 && stale === 0 && found > 0 && isConverged && endBytes <= MAX_GROWTH * middleBytes;
+  const isLevel = flags['lazy-gc'] || endBytes <= MAX_GROWTH * middleBytes;
+  const hasPassed = errors.oom === 0 && stale === 0 && found > 0 && isConverged && isLevel;
   const counts = [perSecond, errors.oom, errors.others, found, stale].map(grouped);
   const memory = [middleBytes, endBytes, peakBytes].map(mib);
   const row = [KINDS[db]!, event, ...counts, ...memory, isConverged ? 'yes' : 'no', hasPassed ? 'pass' : 'FAIL'];

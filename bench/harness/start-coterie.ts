@@ -70,10 +70,15 @@ function diskFlags(directory: string, name: string, durability: string): readonl
   return ['--config', config, '--data-dir', join(directory, name)];
 }
 
-/** Starts a single node, and does not wait until it responds. */
-export function startNode(port: number, busPort: number, flags: readonly string[]): ServerProcess {
+/** Starts a single node, and does not wait until it responds. @param nodeArgs for Node.js itself. */
+export function startNode(
+  port: number,
+  busPort: number,
+  flags: readonly string[],
+  nodeArgs: readonly string[] = [],
+): ServerProcess {
   const own = ['--port', String(port), '--bus-port', String(busPort), ...flags, '--log-format', 'json'];
-  return new ServerProcess('coterie', port, process.execPath, [...NODE_FLAGS, MAIN, 'start', ...own]);
+  return new ServerProcess('coterie', port, process.execPath, [...NODE_FLAGS, ...nodeArgs, MAIN, 'start', ...own]);
 }
 
 /** Starts a node that joins the cluster, without waiting for the join. */
