@@ -39,6 +39,11 @@ const RECORDS_PER_SCAN = 16;
 /** A search gives up after this many records, plus some for each victim. The next one continues there. */
 const BASE_VISITS = 20_000;
 const VISITS_PER_VICTIM = 32;
+/**
+ * After this many laps in which all searches gave up, any key is evicted. A lap over the fields of large collections
+ * takes several searches, and clients would otherwise renew the hits between them while memory grows.
+ */
+const MAX_FUTILE_LAPS = 2;
 
 /**
  * Chooses the keys to evict, by CLOCK with counters (A. J. Smith, "Sequentiality and prefetching in database systems",
@@ -63,6 +68,7 @@ export class ClockHand {
   #sampled = 0;
   /** Keys that rank above it are spared. */
   #threshold = Number.NEGATIVE_INFINITY;
+  #futileLaps = 0;
 
   /** @param slot where to start. Replicas that evict concurrently should not start together. */
   constructor(slot = 0) {
@@ -90,7 +96,7 @@ export class ClockHand {
       if (candidate === undefined || (onlyExpiring && candidate.expiryAtMs === undefined)) return;
       if (chosen[this.#sourceIndex]!.has(ref)) return;
       fruitfulLap = laps;
-      if (!this.#isVictim(source.store, ref, candidate)) return;
+      if (this.#futileLaps < MAX_FUTILE_LAPS && !this.#isVictim(source.store, ref, candidate)) return;
       chosen[this.#sourceIndex]!.add(ref);
       victims.push({ source, slot: this.#slot, key: source.store.keyOf(ref), bytes: candidate.bytes });
       bytes += candidate.bytes;
@@ -106,6 +112,7 @@ export class ClockHand {
         if (next < 0) this.#sourceIndex++;
       }
     }
+    this.#futileLaps = isDone() ? 0 : this.#futileLaps + laps;
     return victims;
   }
 

@@ -197,6 +197,17 @@ describe('eviction', () => {
     expect(cache.at('n1').usedBytes).toBeLessThan(1.5 * LIMIT);
   });
 
+  it('takes a CRDT collection that is in constant use if nothing else frees memory', () => {
+    const cache = new Cache(EVENTUAL, 'allkeys-lru', { maxMemoryBytes: 10 * LIMIT }, 1);
+    let peakBytes = 0;
+    for (let i = 0; i < 150; i++) {
+      const fields = Array.from({ length: 100 }, (_, j) => `f${i}.${j} ${'x'.repeat(50)}`);
+      expect(cache.client.call(`HSET hot ${fields.join(' ')}`)).toBe(':100');
+      peakBytes = Math.max(peakBytes, cache.at('n1').usedBytes);
+    }
+    expect(peakBytes).toBeLessThan(12 * LIMIT);
+  });
+
   it('takes large collections from all databases of a strong keyspace', () => {
     const cache = new Cache(STRONG, 'allkeys-lfu', { lastDb: 5 }, 1);
     const lineOf = (i: number): string =>
