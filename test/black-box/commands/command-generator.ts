@@ -15,6 +15,8 @@ const rangeOf = ({ kind }: Key): string =>
 const USAGES: Readonly<Record<string, string | ((key: Key) => string)>> = {
   'command|getkeys': 'command-name key',
   'command|getkeysandflags': 'command-name key',
+  // DB would leave keys in a database that no check reads.
+  copy: 'source destination [REPLACE]',
   setbit: 'key bit-offset bit',
   getbit: 'key bit-offset',
   bitfield:
