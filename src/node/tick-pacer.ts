@@ -46,7 +46,7 @@ export class TickPacer {
     return hasWorked;
   }
 
-  /** Whether no failover or ring change is under way. */
+  /** Whether no failover or ring change is in progress. */
   get #isSettled(): boolean {
     const { cluster } = this.#node;
     if (cluster === undefined || cluster.topology.change !== undefined) return false;
