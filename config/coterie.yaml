@@ -18,8 +18,13 @@ preset: none
 # host name.
 # name:
 
-# The failure domain of this node, such as a rack or a data centre. The replicas of a key are in different
-# zones as far as possible.
+# The data centre of this node. Each region has its own replicas of every key in eventual and quorum
+# keyspaces. It cannot change while the node is a member.
+# Allowed: 1 to 64 letters, digits, ".", "_" or "-", beginning with a letter or digit.
+region: default
+
+# The failure domain of this node within its region, such as a rack or an availability zone. The replicas of a
+# key are in different zones as far as possible.
 # Allowed: 1 to 64 letters, digits, ".", "_" or "-", beginning with a letter or digit.
 zone: default
 

@@ -14,7 +14,7 @@ import { SLOT_COUNT } from '../src/lib/slots.ts';
 import { runAllSteps } from '../src/lib/steps.ts';
 import { finalMix, murmur3 } from '../src/ring/murmur3.ts';
 import { PreferenceTable, slotRanges } from '../src/ring/preference-table.ts';
-import { PreferenceWalk } from '../src/ring/preference-walk.ts';
+import { PreferenceLists, PreferenceWalk } from '../src/ring/preference-walk.ts';
 import { TokenCircle } from '../src/ring/token-circle.ts';
 import { tokensOf } from '../src/ring/tokens.ts';
 import { type Curve, drawBalance } from './ring-balance-plot.ts';
@@ -89,7 +89,7 @@ function measure(names: readonly string[], tokens: number, placement: Placement)
 
 function tabulate(circle: TokenCircle, zones: readonly number[]): PreferenceTable {
   const walk = new PreferenceWalk(circle, zones.map(String));
-  return runAllSteps(PreferenceTable.make(walk, Math.min(REPLICAS, zones.length)));
+  return runAllSteps(PreferenceTable.make(new PreferenceLists([walk], REPLICAS)));
 }
 
 /** Counts the slots for which each member is among the first `ranks` of the preference list. */

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { MAX_DB } from '../lib/max-db.ts';
+import { DEFAULT_REGION } from '../lib/region.ts';
 import { MAX_WEIGHT } from '../ring/tokens.ts';
 import { keyspaceSchema } from './keyspace.ts';
 import {
@@ -45,10 +46,15 @@ const thisNode = {
     "the machine's host name",
     "The unique name of this node. It must never change, because the node's ring tokens and its data-dir depend on it. Set it if the host name can change, as in a container.",
   ),
+  region: setting(
+    identifier(),
+    DEFAULT_REGION,
+    'The data centre of this node. Each region has its own replicas of every key in eventual and quorum keyspaces. It cannot change while the node is a member.',
+  ),
   zone: setting(
     identifier(),
     'default',
-    'The failure domain of this node, such as a rack or a data centre. The replicas of a key are in different zones as far as possible.',
+    'The failure domain of this node within its region, such as a rack or an availability zone. The replicas of a key are in different zones as far as possible.',
   ),
   weight: setting(ratio(0.1, MAX_WEIGHT), '1', "This node's share of the data relative to the other nodes."),
 };

@@ -9,6 +9,7 @@ export function nodeOptionsOf(live: LiveConfig, clients: ClientAddresses, bus: B
   const config = live.current;
   return {
     name: config.name,
+    region: config.region,
     zone: config.zone,
     weight: config.weight,
     client: { host: config.announceHost, port: config.announcePort || ((clients.tls ?? clients.plain)?.port ?? 0) },

@@ -1,7 +1,8 @@
+import { type InRegion, inRegion } from '../lib/region.ts';
 import type { BusAddress, NodeName, PeerIdentity } from '../ports/outbox.ts';
 
 /** An entry of the member list. It determines the node's tokens on the ring, and the addresses to try first. */
-export interface ClusterMember {
+export interface ClusterMember extends InRegion {
   readonly name: NodeName;
   /** The name that the member's tokens are hashed from: its own, or the `place` of the member that it replaced. */
   readonly place: string;
@@ -17,8 +18,8 @@ export interface ClusterMember {
 export const MAX_MEMBERS = 1_024;
 
 export function clusterMember(identity: PeerIdentity): ClusterMember {
-  const { name, zone, weight, bus, client } = identity;
-  return { name, place: name, joinedAt: 1, zone, weight, bus, client };
+  const { name, region, zone, weight, bus, client } = identity;
+  return { name, place: name, joinedAt: 1, ...inRegion(region), zone, weight, bus, client };
 }
 
 export function isSameAddress(a: BusAddress, b: BusAddress): boolean {

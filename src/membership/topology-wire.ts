@@ -10,6 +10,7 @@ export const member: z.ZodType<ClusterMember> = z.object({
   name,
   place: name,
   joinedAt: uint32,
+  region: name.optional(),
   zone,
   weight,
   bus: address,

@@ -1,4 +1,5 @@
 import type { HashKey } from '../lib/half-sip-hash.ts';
+import { inRegion } from '../lib/region.ts';
 import type { NodeName } from '../ports/outbox.ts';
 import type { RingMember } from '../ring/ring.ts';
 import type { InitialDataset } from './bootstrap/initial-dataset.ts';
@@ -191,7 +192,7 @@ export function advanced(topology: Topology): Topology {
 
 /** The members as the ring needs them: named by `place`. */
 export function ringMembers(members: readonly ClusterMember[]): readonly RingMember[] {
-  return members.map(({ place, zone, weight }) => ({ name: place, zone, weight }));
+  return members.map(({ place, region, zone, weight }) => ({ name: place, ...inRegion(region), zone, weight }));
 }
 
 /** Whether both topologies have the same owners, writers and transfers. */
@@ -261,9 +262,10 @@ function freePlace({ members, change }: Topology, { name }: ClusterMember): stri
 function haveSameTokens(a: readonly ClusterMember[], b: readonly ClusterMember[]): boolean {
   return (
     a.length === b.length &&
-    a.every(({ name, place, zone, weight }, i) => {
+    a.every(({ name, place, region, zone, weight }, i) => {
       const other = b[i]!;
-      return name === other.name && place === other.place && zone === other.zone && weight === other.weight;
+      const isSamePlace = place === other.place && region === other.region && zone === other.zone;
+      return name === other.name && isSamePlace && weight === other.weight;
     })
   );
 }

@@ -21,6 +21,7 @@ export function makeSwim(
     latestMs(): number;
     send(to: NodeName, message: SwimMessage): boolean;
     event(event: MembershipEvent): void;
+    roundTrip(name: NodeName, ms: number): void;
   },
 ): Swim {
   const timings = { tickIntervalMs: MEMBERSHIP_TICK_MS, maxClockDriftMs, ...membership };

@@ -18,6 +18,8 @@ import type { Vitals } from './vitals.ts';
 /** A node's settings. Only `CONFIG SET` changes any while the node runs. */
 export interface NodeOptions extends LeaderlessOptions {
   readonly name: NodeName;
+  /** Undefined for the default region. */
+  readonly region?: string | undefined;
   readonly zone: string;
   readonly weight: number;
   /** The announced addresses, at which other nodes and clients reach this node. */

@@ -14,6 +14,7 @@ import { firstOperationId } from '../keyspaces/operation-id.ts';
 import { MalformedMessageError } from '../lib/byte-reader.ts';
 import { KEYSPACE_EVENTS } from '../lib/keyspace-event-flags.ts';
 import { randomHex } from '../lib/random.ts';
+import { inRegion } from '../lib/region.ts';
 import { Bootstrap, type BootstrapEvent } from '../membership/bootstrap/bootstrap.ts';
 import { CLOCK_UNKNOWN, type ClockVerdict } from '../membership/swim/clock-skew.ts';
 import type { MemberState, MembershipEvent } from '../membership/swim/member.ts';
@@ -264,8 +265,9 @@ export class Node implements NodeStatus {
   }
 
   identity(): PeerIdentity {
-    const { name, bus, client, zone, weight, version } = this.#options;
-    return { name, actor: this.actor, clusterId: this.#cluster?.id ?? '', bus, client, zone, weight, version };
+    const { name, bus, client, region, zone, weight, version } = this.#options;
+    const clusterId = this.#cluster?.id ?? '';
+    return { name, actor: this.actor, clusterId, bus, client, ...inRegion(region), zone, weight, version };
   }
 
   #peersSupporting(feature: BusFeature): readonly Peer[] {
@@ -591,6 +593,7 @@ export class Node implements NodeStatus {
       latestMs: () => Math.max(wallMsOf(this.#stamps.last), this.#guard.furthestMs),
       send: (to, message) => this.#sendControl(to, { kind: 'swim', message }),
       event: event => this.#onMembership(event),
+      roundTrip: (name, ms) => cluster.peerOf(name)?.addRoundTrip(ms),
     });
     this.#freeMemoryReports = new FreeMemoryReports(cluster, (to, message) =>
       this.#sendControl(to.name, { kind: 'swim', message }),

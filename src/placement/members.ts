@@ -1,3 +1,4 @@
+import { regionOf } from '../lib/region.ts';
 import type { ClusterMember } from '../membership/cluster.ts';
 import { allMembers, type ClusterIdentity, ringMembers, type Topology } from '../membership/topology.ts';
 import type { NodeName } from '../ports/outbox.ts';
@@ -60,7 +61,8 @@ export class Members {
 
   #membersAt(topology: Topology, known: ReadonlyMap<NodeName, Peer>): EpochMembers {
     const { epoch, members, change } = topology;
-    const peers = allMembers(topology).map(({ name }) => this.#peerFor(name, known));
+    const peers = allMembers(topology).map(member => this.#peerFor(member, known));
+    for (const peer of peers) peer.isRemote = peer.region !== this.#self.region;
     const byName = new Map(peers.map(peer => [peer.name, peer]));
     const ringOf = (list: readonly ClusterMember[]) => this.#ringOf(list, byName);
     const [current, next] = [ringOf(members), change && ringOf(change.members)];
@@ -82,8 +84,11 @@ export class Members {
     return { ring, peers: ring.members.map(member => byName.get(names.get(member.name)!)!) };
   }
 
-  #peerFor(name: NodeName, known: ReadonlyMap<NodeName, Peer>): Peer {
-    if (name === this.#self.name) return this.#self;
-    return known.get(name) ?? new Peer(name, false);
+  #peerFor(member: ClusterMember, known: ReadonlyMap<NodeName, Peer>): Peer {
+    const { name } = member;
+    const peer = name === this.#self.name ? this.#self : (known.get(name) ?? new Peer(name, false));
+    // In epochs that this node has missed, the member may have left and joined in another region.
+    peer.region = regionOf(member);
+    return peer;
   }
 }

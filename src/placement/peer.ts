@@ -1,3 +1,4 @@
+import { DEFAULT_REGION } from '../lib/region.ts';
 import type { BusFeature, NodeName } from '../ports/outbox.ts';
 import { Latency } from './latency.ts';
 
@@ -8,12 +9,23 @@ export interface SwimState {
   readonly clockOff: boolean;
 }
 
+/** The weight of a new sample in the smoothed round-trip time. SWIM takes about one a second. */
+const SAMPLE_WEIGHT = 1 / 4;
+
 export const NO_LIMITS: ReadonlyMap<number, number> = new Map();
 
 /** A member of the cluster as replication sees it. Each member has one object, shared by all preference lists. */
 export class Peer {
   readonly name: NodeName;
   readonly isSelf: boolean;
+  region = DEFAULT_REGION;
+  /** Whether the member is in another region than this node. */
+  isRemote = false;
+  /**
+   * The smoothed round-trip time to a member in another region, by which its resend intervals and timeouts are extended.
+   * 0 within this region, and before the first sample.
+   */
+  roundTripMs = 0;
   /** False once SWIM reports the member dead or left. */
   alive = true;
   /** SWIM suspects the member: requests go to other replicas first. */
@@ -47,6 +59,11 @@ export class Peer {
     this.linked = isSelf;
   }
 
+  addRoundTrip(sampleMs: number): void {
+    if (!this.isRemote) return;
+    this.roundTripMs += (sampleMs - this.roundTripMs) * (this.roundTripMs === 0 ? 1 : SAMPLE_WEIGHT);
+  }
+
   /** Whether the member has reported that a value of this length does not fit. */
   lacksMemoryFor(db: number, valueBytes: number): boolean {
     const freeBytes = this.freeBytes.get(db);
@@ -62,4 +79,11 @@ export class Peer {
   get reachable(): boolean {
     return this.linked && this.alive && !this.suspect;
   }
+}
+
+/** The longest round-trip time to any of these members that is alive; 0 if all are in this region. */
+export function maxRoundTripMs(peers: readonly Peer[]): number {
+  let longest = 0;
+  for (const { alive, roundTripMs } of peers) if (alive && roundTripMs > longest) longest = roundTripMs;
+  return longest;
 }

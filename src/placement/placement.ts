@@ -1,10 +1,11 @@
 import { SLOT_COUNT } from '../lib/slots.ts';
 import { SLOTS_PER_STEP, type Steps } from '../lib/steps.ts';
+import { MAX_MEMBERS } from '../membership/cluster.ts';
 import type { SlotSet } from '../store/slot-set.ts';
 import type { Peer } from './peer.ts';
 import { PlacedSlots, type SlotFacts } from './placed-slots.ts';
 import { BOTH_SETS, MAX_REPLICAS, OWNS, SlotReplicaSets } from './replica-sets.ts';
-import { ownerCounts, type PeeredRing, type Rings } from './rings.ts';
+import { type PeeredRing, type ReplicaCounts, type Rings, replicaCountsOf } from './rings.ts';
 import type { SlotEpochs } from './slot-epochs.ts';
 
 /** The limit on fallback replicas per slot. */
@@ -24,9 +25,13 @@ export class Placement {
   /** The last epoch for which this placement is known to be valid. */
   #epoch: number;
   readonly isSingleNode: boolean;
-  /** min(N, members): the number of owners of each slot, and the size of the other set while the ring changes. */
+  /** The number of owners of each slot, and the size of the other set while the ring changes. */
+  readonly ownerCounts: ReplicaCounts;
+  readonly otherCounts: ReplicaCounts;
+  /** `ownerCounts.all`. */
   readonly replicaCount: number;
-  readonly otherCount: number;
+  /** Whether some writers are in another region than this node. */
+  readonly hasRegions: boolean;
   /** Permanently lost members. */
   readonly lost: ReadonlySet<Peer>;
   /**
@@ -53,10 +58,13 @@ export class Placement {
   readonly #mergeSources = new Map<readonly Peer[], readonly Peer[]>();
   #receivers: ReadonlySet<Peer> | undefined;
 
-  private constructor(rings: Rings, replicas: number | 'all', slots: PlacedSlots) {
+  private constructor(rings: Rings, replicas: number, slots: PlacedSlots) {
     this.#epoch = rings.epoch;
     this.isSingleNode = rings.isSingleNode;
-    [this.replicaCount, this.otherCount] = ownerCounts(rings, replicas);
+    this.ownerCounts = replicaCountsOf(rings.owners, replicas);
+    this.otherCounts = replicaCountsOf(rings.other, replicas);
+    this.replicaCount = this.ownerCounts.all;
+    this.hasRegions = [this.ownerCounts, this.otherCounts].some(({ all, local }) => local < all);
     this.lost = rings.lost;
     this.changedSlots = Uint16Array.from(slots.changed);
     this.gainedSlots = Uint16Array.from(slots.gained);
@@ -71,7 +79,8 @@ export class Placement {
 
   /** @param before the placement that this one follows; undefined for the first. */
   static *make(rings: Rings, replicas: number | 'all', before?: Placement): Steps<Placement> {
-    const replicaSets = yield* SlotReplicaSets.make(rings, ownerCounts(rings, replicas));
+    const n = replicas === 'all' ? MAX_MEMBERS : replicas;
+    const replicaSets = yield* SlotReplicaSets.make(rings, n);
     // A node that has missed epochs does not know what changed in them, so it treats every slot as changed.
     const isNext = before !== undefined && rings.epoch === before.epoch + 1;
     const slots = new PlacedSlots(rings.epoch, replicaSets, before?.slotFacts, isNext);
@@ -79,7 +88,7 @@ export class Placement {
       slots.place(slot);
       if (slot % SLOTS_PER_STEP === SLOTS_PER_STEP - 1) yield;
     }
-    return new Placement(rings, replicas, slots);
+    return new Placement(rings, n, slots);
   }
 
   get epoch(): number {
@@ -111,7 +120,7 @@ export class Placement {
    * The greater size of the two sets. Nodes at the same epoch with the same number here have the same preference lists.
    */
   get maxOwners(): number {
-    return Math.max(this.replicaCount, this.otherCount);
+    return Math.max(this.replicaCount, this.otherCounts.all);
   }
 
   /** The members to which writes are sent: the owners, then those that are in the other set only. */
@@ -135,8 +144,10 @@ export class Placement {
 
   /**
    * The members that follow the slot's writers on the ring, nearest first: its fallback replicas in a sloppy keyspace.
+   * A cluster with several regions has none.
    */
   fallbacksOf(slot: number): readonly Peer[] {
+    if (this.hasRegions) return [];
     let list = this.#fallbacks.get(slot);
     if (list === undefined) {
       const writers = this.writersOf(slot);

@@ -56,9 +56,9 @@ export class SlotReplicaSets {
     this.#isTransfer = isTransfer;
   }
 
-  static *make({ owners, other, phase }: Rings, counts: readonly [number, number]): Steps<SlotReplicaSets> {
-    const ownerLists = new RingLists(owners, yield* owners.ring.prepare(counts[0]));
-    const otherLists = other && new RingLists(other, yield* other.ring.prepare(counts[1]));
+  static *make({ owners, other, phase }: Rings, replicas: number): Steps<SlotReplicaSets> {
+    const ownerLists = new RingLists(owners, yield* owners.ring.prepare(replicas));
+    const otherLists = other && new RingLists(other, yield* other.ring.prepare(replicas));
     return new SlotReplicaSets(ownerLists, otherLists, phase === 'merge');
   }
 

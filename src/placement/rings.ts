@@ -21,8 +21,20 @@ export interface Rings {
   readonly other: PeeredRing | undefined;
 }
 
-/** The sizes of a slot's owners and of its other set: min(N, members), and 0 for a set that does not exist. */
-export function ownerCounts({ owners, other }: Rings, replicas: number | 'all'): readonly [number, number] {
-  const countOf = ({ peers }: PeeredRing) => (replicas === 'all' ? peers.length : Math.min(replicas, peers.length));
-  return [countOf(owners), other === undefined ? 0 : countOf(other)];
+/** The number of replicas of every slot in one ring. */
+export interface ReplicaCounts {
+  readonly all: number;
+  /** Those in this node's region. */
+  readonly local: number;
+}
+
+/** Each region has min(N, its members) replicas. A ring that does not exist has none. */
+export function replicaCountsOf(ring: PeeredRing | undefined, replicas: number): ReplicaCounts {
+  let [all, local] = [0, 0];
+  for (const peers of Map.groupBy(ring?.peers ?? [], ({ region }) => region).values()) {
+    const count = Math.min(replicas, peers.length);
+    all += count;
+    if (!peers[0]!.isRemote) local = count;
+  }
+  return { all, local };
 }

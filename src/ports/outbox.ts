@@ -17,6 +17,8 @@ export interface PeerIdentity {
   readonly bus: BusAddress;
   /** The announced address for clients. */
   readonly client: BusAddress;
+  /** Absent for the default region. SWIM does not gossip it: the member list has each member's region. */
+  readonly region?: string | undefined;
   readonly zone: string;
   readonly weight: number;
   /** The release that the peer runs. Undefined for 0.2.0 and earlier, which do not report it. */
@@ -46,6 +48,7 @@ export const BUS_FEATURES = [
   'backup',
   'generations',
   'eviction',
+  'regions',
 ] as const;
 export type BusFeature = (typeof BUS_FEATURES)[number];
 

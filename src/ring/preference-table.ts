@@ -1,10 +1,10 @@
 import { SLOT_COUNT } from '../lib/slots.ts';
 import { SLOTS_PER_STEP, type Steps } from '../lib/steps.ts';
-import type { PreferenceWalk } from './preference-walk.ts';
+import type { PreferenceLists } from './preference-walk.ts';
 
 /** The preference lists of all slots, computed in advance. Routing reads them for every command. */
 export class PreferenceTable {
-  /** Members in each list: N, or all members if the ring has fewer. */
+  /** Members in each list: N of each region, or all of a region that has fewer. */
   readonly length: number;
   /** The distinct lists. */
   readonly lists: readonly (readonly number[])[];
@@ -17,14 +17,13 @@ export class PreferenceTable {
     this.#listOf = listOf;
   }
 
-  static *make(walk: PreferenceWalk, length: number): Steps<PreferenceTable> {
-    const plan = walk.plan(length);
-    const members = new Uint16Array(length);
+  static *make(preferences: PreferenceLists): Steps<PreferenceTable> {
+    const { length } = preferences;
     const lists: (readonly number[])[] = [];
     const listOf = new Uint16Array(SLOT_COUNT);
     const root = new TrieNode();
     for (let slot = 0; slot < SLOT_COUNT; slot++) {
-      walk.list(slot, plan, members, 0);
+      const members = preferences.of(slot);
       let node = root;
       for (let rank = 0; rank < length; rank++) node = node.next(members[rank]!);
       if (node.list < 0) {

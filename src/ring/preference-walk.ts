@@ -2,7 +2,7 @@ import { assert } from '../lib/assert.ts';
 import type { TokenCircle } from './token-circle.ts';
 
 /**
- * Computes a slot's zone-aware preference list by walking the ring in laps.
+ * Computes a slot's zone-aware preference list in one region by walking the ring in laps.
  *
  * Each lap goes clockwise around the whole ring, from the slot, and takes the first member of each zone that no earlier
  * lap has taken. So the list begins with members of distinct zones, and then starts again with the zones that have
@@ -22,27 +22,33 @@ import type { TokenCircle } from './token-circle.ts';
  */
 export class PreferenceWalk {
   readonly #circle: TokenCircle;
+  /** The number of members in the region. */
+  readonly size: number;
   /** Zone of each member, as a small integer. */
   readonly #zoneOf: Uint16Array;
   readonly #zoneSizes: Uint16Array;
+  /** 1 for each member of another region. */
+  readonly #foreign: Uint8Array;
   readonly #seen: Uint8Array;
   readonly #takenOfZone: Uint16Array;
 
-  /** @param zones the zone of each member, by member index. */
-  constructor(circle: TokenCircle, zones: readonly string[]) {
-    const indexes = new Map<string, number>();
-    for (const zone of zones) if (!indexes.has(zone)) indexes.set(zone, indexes.size);
+  /** @param zones the zone of each member, by member index; undefined for the members of other regions. */
+  constructor(circle: TokenCircle, zones: readonly (string | undefined)[]) {
+    const own = zones.filter(zone => zone !== undefined);
+    const indexes = new Map([...new Set(own)].map((zone, index) => [zone, index]));
+    this.size = own.length;
     this.#circle = circle;
-    this.#zoneOf = Uint16Array.from(zones, zone => indexes.get(zone)!);
+    this.#zoneOf = Uint16Array.from(zones, zone => (zone === undefined ? 0 : indexes.get(zone)!));
     this.#zoneSizes = new Uint16Array(indexes.size);
-    for (const zone of this.#zoneOf) this.#zoneSizes[zone]!++;
+    for (const zone of own) this.#zoneSizes[indexes.get(zone)!]!++;
+    this.#foreign = Uint8Array.from(zones, zone => (zone === undefined ? 1 : 0));
     this.#seen = new Uint8Array(zones.length);
     this.#takenOfZone = new Uint16Array(indexes.size);
   }
 
   /** The layout that all lists of this length share. `length` is at most the number of members. */
   plan(length: number): LapPlan {
-    assert(length <= this.#zoneOf.length, `Cannot list ${length} members: the ring has ${this.#zoneOf.length}`);
+    assert(length <= this.size, `Cannot list ${length} members: the region has ${this.size}`);
     return new LapPlan(this.#zoneSizes, length);
   }
 
@@ -50,7 +56,7 @@ export class PreferenceWalk {
   list(slot: number, plan: LapPlan, out: Uint16Array, at: number): void {
     const owners = this.#circle.owners;
     const ends = plan.begin(at);
-    this.#seen.fill(0);
+    this.#seen.set(this.#foreign);
     this.#takenOfZone.fill(0);
     const first = this.#circle.firstOf(slot);
     let missing = plan.length;
@@ -65,6 +71,29 @@ export class PreferenceWalk {
       out[ends[lap]!++] = member;
       missing--;
     }
+  }
+}
+
+/** Computes the preference lists of one length: the first `n` members of each region, or all if it has fewer. */
+export class PreferenceLists {
+  readonly length: number;
+  readonly #regions: readonly { readonly walk: PreferenceWalk; readonly plan: LapPlan }[];
+  readonly #list: Uint16Array;
+
+  constructor(walks: readonly PreferenceWalk[], n: number) {
+    this.#regions = walks.map(walk => ({ walk, plan: walk.plan(Math.min(n, walk.size)) }));
+    this.length = this.#regions.reduce((sum, { plan }) => sum + plan.length, 0);
+    this.#list = new Uint16Array(this.length);
+  }
+
+  /** The slot's list, as member indexes. The array is reused by the next call. */
+  of(slot: number): Uint16Array {
+    let at = 0;
+    for (const { walk, plan } of this.#regions) {
+      walk.list(slot, plan, this.#list, at);
+      at += plan.length;
+    }
+    return this.#list;
   }
 }
 

@@ -1,15 +1,16 @@
 import { assert } from '../lib/assert.ts';
+import { type InRegion, inRegion, regionOf, regionsOf } from '../lib/region.ts';
 import { SLOT_COUNT } from '../lib/slots.ts';
 import { runAllSteps, type Steps } from '../lib/steps.ts';
 import { PreferenceTable, type SlotRange, slotRanges } from './preference-table.ts';
-import { PreferenceWalk } from './preference-walk.ts';
+import { PreferenceLists, PreferenceWalk } from './preference-walk.ts';
 import { MAX_MEMBERS, TokenCircle } from './token-circle.ts';
 import { DEFAULT_TOKENS, isTokenNumber, MAX_WEIGHT, tokenCount, tokensOf } from './tokens.ts';
 
 /** A member as the ring needs it: without its address or liveness. */
-export interface RingMember {
+export interface RingMember extends InRegion {
   readonly name: string;
-  /** The replicas of a slot are in distinct zones, as long as there are enough. */
+  /** The replicas of a slot in one region are in distinct zones, as long as there are enough. */
   readonly zone: string;
   /** The member's share relative to the others: above 0, at most `MAX_WEIGHT`, usually 1. */
   readonly weight: number;
@@ -25,6 +26,9 @@ export interface RingOptions {
  * does not matter (D. Karger et al., "Consistent Hashing and Random Trees", 1997; virtual nodes and preference lists as
  * in G. DeCandia et al., "Dynamo", 2007, §4.2 and §4.3). A ring is immutable.
  *
+ * Each region has a preference list of its own, so `n` below counts per region. A slot's list is these lists one after
+ * the other, in the order of the regions' names. Adding a region therefore moves nothing within the others.
+ *
  * Members are identified by their index in `members`, which is valid for this ring only. Tables are computed when first
  * used, or in advance by `prepare`.
  */
@@ -33,7 +37,10 @@ export class Ring {
   readonly members: readonly RingMember[];
   readonly #indexes = new Map<string, number>();
   readonly #tokens: number;
-  #walk: PreferenceWalk | undefined;
+  /** The number of members of the largest region. */
+  readonly #maxLength: number;
+  /** One for each region. */
+  #walks: readonly PreferenceWalk[] | undefined;
   readonly #tables = new Map<number, PreferenceTable>();
   /** Tables under construction, by length. Each caller of `prepare` advances the same construction. */
   readonly #building = new Map<number, Steps<PreferenceTable>>();
@@ -41,7 +48,10 @@ export class Ring {
   constructor(members: readonly RingMember[], options: RingOptions = {}) {
     this.#tokens = options.tokens ?? DEFAULT_TOKENS;
     assert(isTokenNumber(this.#tokens), `Cannot build a ring: ${this.#tokens} is not a valid number of tokens`);
-    this.members = members.map(({ name, zone, weight }) => ({ name, zone, weight })).sort(byName);
+    this.members = members
+      .map(({ name, region, zone, weight }) => ({ name, ...inRegion(region), zone, weight }))
+      .sort(byName);
+    this.#maxLength = Math.max(0, ...Array.from(Map.groupBy(members, regionOf).values(), ({ length }) => length));
     const { length } = this.members;
     assert(length <= MAX_MEMBERS, `Cannot build a ring: ${length} members exceed ${MAX_MEMBERS}`);
     for (const [index, { name, weight }] of this.members.entries()) {
@@ -70,11 +80,7 @@ export class Ring {
    */
   replicasOf(slot: number, n: number): Uint16Array {
     assert(Number.isInteger(slot) && slot >= 0 && slot < SLOT_COUNT, `Cannot list replicas: ${slot} is not a slot`);
-    const walk = runAllSteps(this.#prepareWalk());
-    const plan = walk.plan(this.#listLength(n));
-    const list = new Uint16Array(plan.length);
-    walk.list(slot, plan, list, 0);
-    return list;
+    return new PreferenceLists(runAllSteps(this.#prepareWalks()), this.#listLength(n)).of(slot);
   }
 
   /** The first `n` members for every slot, or all if there are fewer. Computed at the first call and kept. */
@@ -96,19 +102,19 @@ export class Ring {
   }
 
   *#build(length: number): Steps<PreferenceTable> {
-    const walk = yield* this.#prepareWalk();
-    const table = yield* PreferenceTable.make(walk, length);
+    const table = yield* PreferenceTable.make(new PreferenceLists(yield* this.#prepareWalks(), length));
     this.#tables.set(length, table);
     this.#building.delete(length);
     return table;
   }
 
-  *#prepareWalk(): Steps<PreferenceWalk> {
-    if (this.#walk !== undefined) return this.#walk;
+  *#prepareWalks(): Steps<readonly PreferenceWalk[]> {
+    if (this.#walks !== undefined) return this.#walks;
     const circle = yield* TokenCircle.make(this.#allTokens());
-    const zones = this.members.map(({ zone }) => zone);
-    this.#walk = new PreferenceWalk(circle, zones);
-    return this.#walk;
+    const zonesIn = (region: string) =>
+      this.members.map(member => (regionOf(member) === region ? member.zone : undefined));
+    this.#walks = regionsOf(this.members).map(region => new PreferenceWalk(circle, zonesIn(region)));
+    return this.#walks;
   }
 
   *#allTokens(): Iterable<Uint32Array> {
@@ -126,7 +132,7 @@ export class Ring {
 
   #listLength(n: number): number {
     assert(Number.isInteger(n) && n >= 0, `Cannot list replicas: ${n} is not a valid number of members`);
-    return Math.min(n, this.members.length);
+    return Math.min(n, this.#maxLength);
   }
 }
 

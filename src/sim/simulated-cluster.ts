@@ -5,6 +5,7 @@ import { storedKeyspace } from './checkers/stored-keyspace.ts';
 import type { SimulatedDrive } from './disk/simulated-drive.ts';
 import { NODE_KEYSPACES } from './options.ts';
 import { SimulatedClient } from './simulated-client.ts';
+import { evenRegions } from './world/regions.ts';
 import { nameOf, type SimProcess } from './world/sim-process.ts';
 import { VirtualWorld } from './world/virtual-world.ts';
 
@@ -15,6 +16,10 @@ export interface SimulatedClusterOptions {
   readonly seed?: number;
   /** Whether nodes have disks, and with them the keyspaces on disk; false by default. */
   readonly disks?: boolean;
+  /** The number of regions, named r1, r2 and so on; 1 by default. Of six nodes in two regions, n1 to n3 are in r1. */
+  readonly regions?: number;
+  /** The round-trip time between regions, in virtual milliseconds; 80 by default. */
+  readonly regionRoundTripMs?: number;
 }
 
 /** The default timeout of `settle`, in virtual milliseconds. */
@@ -29,12 +34,18 @@ export class SimulatedCluster {
   readonly #names: readonly string[];
 
   /** Starts the nodes, and advances time until they have formed a cluster. */
-  constructor({ nodes = 3, seed = 1, disks = false }: SimulatedClusterOptions = {}) {
+  constructor(options: SimulatedClusterOptions = {}) {
+    const { nodes = 3, seed = 1, disks = false, regions = 1, regionRoundTripMs = 80 } = options;
     if (!Number.isInteger(nodes) || nodes < 1 || nodes > 100) {
       throw new RangeError(`Cannot simulate ${nodes} nodes: 1 to 100 are possible`);
     }
     const kept = NODE_KEYSPACES.filter(({ durability }) => disks || durability === 'none');
-    this.#world = new VirtualWorld({ seed, nodes, keyspaces: kept.map(({ db }) => db) });
+    this.#world = new VirtualWorld({
+      seed,
+      nodes,
+      keyspaces: kept.map(({ db }) => db),
+      regions: regions === 1 ? undefined : evenRegions(nodes, regions, regionRoundTripMs),
+    });
     this.#names = Array.from({ length: nodes }, (_, index) => nameOf(index));
     this.#world.startBootstrapMembers();
     const isBootstrapped = this.settle();

@@ -33,8 +33,7 @@ const EPOCHS = (() => {
 })();
 
 function replicaSetsOf(rings: Rings): SlotReplicaSets {
-  const count = (ring: Rings['owners'] | undefined) => Math.min(3, ring?.peers.length ?? 3);
-  return runAllSteps(SlotReplicaSets.make(rings, [count(rings.owners), count(rings.other)]));
+  return runAllSteps(SlotReplicaSets.make(rings, 3));
 }
 
 /** The replica sets of some slots. */

@@ -127,7 +127,7 @@ function plantTransferOf(isCompared: (slot: number) => boolean): void {
   const { sharedSlots } = Placement.prototype;
   const some: typeof sharedSlots = function (this: Placement) {
     const all = sharedSlots.call(this);
-    if (this.otherCount === 0) return all;
+    if (this.otherCounts.all === 0) return all;
     const compared = [...all].map(([peer, slots]) => [peer, slots.filter(isCompared)] as const);
     return new Map(compared.filter(([, slots]) => slots.length > 0));
   };

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { inRegion } from '../../lib/region.ts';
 import type { PeerIdentity } from '../../ports/outbox.ts';
 import { decodePayload, encodePayload } from './payload.ts';
 
@@ -11,8 +12,8 @@ const text = (max: number) =>
 const port = z.int().min(0).max(65_535);
 
 /**
- * The fields of an identity, in wire order. A later version may append fields. Versions up to 0.2.0 omit the last one,
- * the release.
+ * The fields of an identity, in wire order. A later version may append fields. The last two are optional: the release,
+ * which versions up to 0.2.0 omit, and the region, unless it is the default.
  */
 const IdentityFields = z
   .tuple([
@@ -26,21 +27,24 @@ const IdentityFields = z
     text(64),
     z.number().min(0).max(1e6),
     word(64).optional(),
+    word(64).optional(),
   ])
   .rest(z.unknown());
 
 export function encodeIdentity(identity: PeerIdentity): Buffer {
-  const { name, actor, clusterId, bus, client, zone, weight, version } = identity;
+  const { name, actor, clusterId, bus, client, zone, weight, version, region } = identity;
   const fields = [name, actor, clusterId, bus.host, bus.port, client.host, client.port, zone, weight];
-  return encodePayload(version === undefined ? fields : [...fields, version]);
+  if (version === undefined) return encodePayload(fields);
+  return encodePayload(region === undefined ? [...fields, version] : [...fields, version, region]);
 }
 
 /** @returns the identity, or undefined when a field is missing, too long or of the wrong type. */
 export function decodeIdentity(bytes: Buffer): PeerIdentity | undefined {
   const parsed = IdentityFields.safeParse(decodePayload(bytes));
   if (!parsed.success) return undefined;
-  const [name, actor, clusterId, busHost, busPort, clientHost, clientPort, zone, weight, version] = parsed.data;
+  const [name, actor, clusterId, busHost, busPort, clientHost, clientPort, zone, weight, version, region] = parsed.data;
   if (!actor.startsWith(`${name}.`)) return undefined;
   const bus = { host: busHost, port: busPort };
-  return { name, actor, clusterId, bus, client: { host: clientHost, port: clientPort }, zone, weight, version };
+  const client = { host: clientHost, port: clientPort };
+  return { name, actor, clusterId, bus, client, ...inRegion(region), zone, weight, version };
 }

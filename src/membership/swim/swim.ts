@@ -31,6 +31,8 @@ export interface SwimPorts {
   /** @returns false if the message was provably not sent. */
   send(to: NodeName, message: SwimMessage): boolean;
   event(event: MembershipEvent): void;
+  /** A member has acknowledged a direct ping after this time. */
+  roundTrip?(name: NodeName, ms: number): void;
 }
 
 /**
@@ -304,6 +306,7 @@ export class Swim {
   #onAck(from: NodeName, { seq, wallMs, latestMs }: SwimMessage & { type: 'ack' }, nowMs: number): void {
     const sentMs = this.#prober.onAck(from, seq);
     if (sentMs === undefined) return;
+    this.#ports.roundTrip?.(from, nowMs - sentMs);
     if (sentMs > this.#selfChangedMs) this.#informed.add(from);
     if (nowMs - sentMs <= this.#timings.probeTimeoutMs) this.#clocks.addSample(from, wallMs, latestMs, sentMs, nowMs);
   }

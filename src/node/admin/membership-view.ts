@@ -104,8 +104,10 @@ export class MembershipView implements Membership {
     if (cluster === undefined || database === undefined) return [];
     const { owners } = cluster;
     const byName = new Map(nodes.map(node => [node.name, node]));
-    return cluster.ring.slotRanges(database.replicaCount).map(({ first, last, members }) => {
-      const replicas = members.map(index => byName.get(owners[index]!.name)!);
+    return cluster.ring.slotRanges(listLengthOf(database)).map(({ first, last, members }) => {
+      // Clients send commands to the first node of a range, which should be in their region.
+      const peers = members.map(index => owners[index]!).sort((a, b) => Number(a.isRemote) - Number(b.isRemote));
+      const replicas = peers.map(({ name }) => byName.get(name)!);
       const live = replicas.filter(isUp);
       return { first, last, nodes: [...live, ...replicas.filter(node => !isUp(node))] };
     });
@@ -138,8 +140,8 @@ export class MembershipView implements Membership {
 
   #slotCounts(cluster: Cluster, db: number): Map<Peer, { primary: number; replica: number }> {
     const counts = new Map(cluster.peers.map(peer => [peer, { primary: 0, replica: 0 }]));
-    const replicas = this.#databaseOf(db)?.replicaCount ?? 1;
-    const table = cluster.ring.table(replicas);
+    const database = this.#databaseOf(db);
+    const table = cluster.ring.table(database === undefined ? 1 : listLengthOf(database));
     for (const [list, slots] of table.slotsByList().entries()) {
       for (const [rank, index] of table.lists[list]!.entries()) {
         const count = counts.get(cluster.owners[index]!)!;
@@ -165,4 +167,9 @@ export class MembershipView implements Membership {
 
 function isUp(node: ServerNode): boolean {
   return node.status === 'alive' || node.status === 'suspect';
+}
+
+/** The number of nodes of each region that are listed for a slot. */
+function listLengthOf({ policy, replicaCount }: Database): number {
+  return policy.policy === 'strong' || policy.replicas === 'all' ? replicaCount : policy.replicas;
 }

@@ -15,6 +15,7 @@ import type { CacheLimits } from '../cache-limits.ts';
 import type { SimulatedDrive } from '../disk/simulated-drive.ts';
 import { type Drives, STORE } from '../disk/simulated-drive.ts';
 import { NODE_KEYSPACES } from '../options.ts';
+import type { Regions } from './regions.ts';
 import { ServerConnection } from './server-connection.ts';
 import { type Trace, TraceKind } from './trace.ts';
 import type { SkewedClock, VirtualTime } from './virtual-clock.ts';
@@ -59,6 +60,8 @@ export interface World {
   readonly databases?: number | undefined;
   /** Makes every keyspace a cache. */
   readonly cache?: CacheLimits | undefined;
+  /** Undefined if all machines are in the default region. */
+  readonly regions?: Regions | undefined;
   log(line: string): void;
   /** A node has adopted a topology: at bootstrap, on joining, or at a new epoch. */
   adopted(process: SimProcess, topology: Topology): void;
@@ -313,7 +316,7 @@ const NEVER_BOOTSTRAPS = 1_000;
 
 function optionsOf(
   index: number,
-  { nodes, keyspaces: dbs, databases = 1, cache }: World,
+  { nodes, keyspaces: dbs, databases = 1, cache, regions }: World,
   replaces: NodeName | undefined,
 ): NodeOptions {
   const keyspaces = NODE_KEYSPACES.filter(({ db }) => dbs.includes(db)).map(policy => ({
@@ -324,6 +327,7 @@ function optionsOf(
   return {
     ...defaultNodeOptions(),
     name: nameOf(index),
+    region: regions?.ofMachines[index],
     zone: '',
     bus: VirtualNetwork.addressOf(index),
     client: { host: '10.0.0.1', port: 6379 + index },

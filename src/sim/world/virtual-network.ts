@@ -2,6 +2,7 @@ import { randomFraction } from '../../lib/random.ts';
 import type { BusAddress, NodeName, Outbox, PeerIdentity } from '../../ports/outbox.ts';
 import type { Random } from '../../ports/random.ts';
 import type { MessageFaults } from '../faults/message-faults.ts';
+import { distanceMs, type Regions } from './regions.ts';
 import { type Trace, TraceKind } from './trace.ts';
 import type { VirtualTime } from './virtual-clock.ts';
 
@@ -63,6 +64,7 @@ export class VirtualNetwork {
   readonly #faults: MessageFaults;
   readonly #trace: Trace;
   readonly #nodes: number;
+  readonly #regions: Regions | undefined;
   readonly #endpoints: (Endpoint | undefined)[];
   /** Indexed by sender and receiver. */
   readonly #links: (Link | undefined)[];
@@ -78,7 +80,15 @@ export class VirtualNetwork {
   /** Bytes sent, with frame headers, by the first byte of the message. */
   readonly bytesByType = new Float64Array(256);
 
-  constructor(nodes: number, time: VirtualTime, random: Random, faults: MessageFaults, trace: Trace) {
+  constructor(
+    nodes: number,
+    time: VirtualTime,
+    random: Random,
+    faults: MessageFaults,
+    trace: Trace,
+    regions?: Regions,
+  ) {
+    this.#regions = regions;
     this.#nodes = nodes;
     this.#time = time;
     this.#random = random;
@@ -165,7 +175,7 @@ export class VirtualNetwork {
     const receiver = link.peer!;
     const { dial } = link;
     for (let copy = 0; copy < delaysMs.length; copy++) {
-      let arrivalMs = this.#time.nowMs + delaysMs[copy]!;
+      let arrivalMs = this.#time.nowMs + delaysMs[copy]! + distanceMs(this.#regions, from.index, link.to);
       if (isLast) arrivalMs = Math.max(arrivalMs, link.emptyAtMs);
       // Later messages do not wait for duplicates, nor for a message of `sendOrdered`.
       if (inOrder && copy === 0 && !isLast) {
@@ -215,7 +225,7 @@ export class VirtualNetwork {
     link.state = 'dialling';
     const dial = ++this.#dials;
     link.dial = dial;
-    const handshakeMs = 3 * this.#faults.latencyMs();
+    const handshakeMs = 3 * this.#latencyMs(link);
     this.#time.in(handshakeMs, () => this.#greet(link, dial));
     this.#time.in(DIAL_TIMEOUT_MS, () => this.#failed(link, dial));
   }
@@ -230,7 +240,7 @@ export class VirtualNetwork {
       if (link.state !== 'dialling' || link.dial !== dial || !from.running) return;
       if (isRefused(from.identity(), peer.identity())) return this.#failed(link, dial);
       this.#accept(peer, from, dial);
-      this.#time.in(this.#faults.latencyMs(), () => this.#welcome(link, dial, peer));
+      this.#time.in(this.#latencyMs(link), () => this.#welcome(link, dial, peer));
     });
   }
 
@@ -302,6 +312,10 @@ export class VirtualNetwork {
 
   #isCut(from: number, to: number): boolean {
     return this.#cuts[from * this.#nodes + to] !== 0;
+  }
+
+  #latencyMs({ from, to }: Link): number {
+    return this.#faults.latencyMs() + distanceMs(this.#regions, from.index, to);
   }
 
   #stallMs(): number {

@@ -14,7 +14,7 @@ import { VirtualTime } from './virtual-clock.ts';
 import { VirtualNetwork } from './virtual-network.ts';
 
 export type WorldOptions = Pick<SimulationOptions, 'seed' | 'nodes' | 'keyspaces'> &
-  Pick<World, 'databases' | 'cache'> &
+  Pick<World, 'databases' | 'cache' | 'regions'> &
   Partial<Pick<SimulationOptions, 'machines' | 'faults' | 'log'>>;
 
 export type TimedLine = readonly [atMs: number, line: string];
@@ -39,6 +39,7 @@ export class VirtualWorld implements World {
   readonly keyspaces: readonly number[];
   readonly databases: number | undefined;
   readonly cache: World['cache'];
+  readonly regions: World['regions'];
   /** Each further component forks its random stream from this one. */
   readonly root: SeededRandom;
   readonly random: SeededRandom;
@@ -55,19 +56,21 @@ export class VirtualWorld implements World {
   #violation: Violation | undefined;
   #thrown: unknown;
 
-  constructor({ seed, nodes, keyspaces, databases, cache, machines = nodes, faults = NO_FAULTS, log }: WorldOptions) {
+  constructor(options: WorldOptions) {
+    const { seed, nodes, keyspaces, databases, cache, regions, machines = nodes, faults = NO_FAULTS, log } = options;
     const count = faults.churn > 0 ? Math.max(nodes, machines) : nodes;
     this.nodes = nodes;
     this.machineCount = count;
     this.keyspaces = keyspaces;
     this.databases = databases;
     this.cache = cache;
+    this.regions = regions;
     this.#log = log;
     this.root = new SeededRandom(seed);
     this.random = this.root.fork();
     const processRandom = this.root.fork();
     this.messages = new MessageFaults(this.root.fork(), faults, this.faults);
-    this.network = new VirtualNetwork(count, this.time, this.root.fork(), this.messages, this.trace);
+    this.network = new VirtualNetwork(count, this.time, this.root.fork(), this.messages, this.trace, regions);
     if (onDiskOf(keyspaces) !== 'nothing')
       this.drives = new Drives(count, this.time, new SeededRandom(seed + DISK_SALT));
     this.machines = new Machines(this, randomClocks(count, this.time, this.random, faults), processRandom);

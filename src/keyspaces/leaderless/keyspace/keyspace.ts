@@ -236,7 +236,7 @@ export class Keyspace {
    */
   mayEnd(adopted: ReadonlySet<NodeName>): boolean {
     const { placement, policy } = this;
-    const count = placement.otherCount;
+    const count = placement.otherCounts.all;
     const readNeed = resolveCount(policy.read, count);
     if (readNeed + resolveCount(policy.write, count) <= count) return true;
     const leftOf = (owners: readonly Peer[]) => owners.filter(peer => !adopted.has(peer.name)).length;
@@ -320,7 +320,7 @@ export class Keyspace {
    */
   canAcknowledgeLocally(slot: number): boolean {
     const { placement } = this;
-    const mayNeedMore = placement.otherCount > placement.replicaCount;
+    const mayNeedMore = placement.otherCounts.all > placement.replicaCount;
     const { waitsForDisk, refusal } = this.durability;
     if (refusal !== undefined || (waitsForDisk && !placement.isSingleNode)) return false;
     return placement.isInBothSets(slot) && !mayNeedMore && !this.rebuild.isPending(slot);
@@ -349,7 +349,7 @@ export class Keyspace {
     const { placement } = this;
     if (!placement.isMoving(slot)) return undefined;
     return {
-      need: resolveCount(count, placement.otherCount),
+      need: resolveCount(count, placement.otherCounts.all),
       onlyOwners: placement.onlyOwners(slot),
       onlyOthers: placement.onlyOthers(slot),
     };
