@@ -412,12 +412,16 @@ log-format: auto
 #     returns the latest acknowledged write. mirror: every node stores every key, reads locally and
 #     acknowledges writes immediately. strong: commands are linearizable (Raft), and need a majority of the
 #     replicas. Allowed: eventual, quorum, mirror or strong.
-#   replicas: N, the number of nodes that store a key, or all nodes if there are fewer. Must be the same on
-#     every node. Allowed: a whole number from 1 to 7, or all. Default: all for policy mirror, otherwise 3.
-#   read: R, the number of replicas that must respond to a read. Allowed: a whole number from 1 to 7, or one,
-#     quorum or all. Default: one for policies eventual and mirror, otherwise quorum.
+#   replicas: N, the number of nodes in each region that store a key, or all if there are fewer. Must be the
+#     same on every node. Allowed: a whole number from 1 to 7, or all. Default: all for policy mirror,
+#     otherwise 3.
+#   read: R, the number of replicas that must respond to a read. The local levels count only those in the
+#     region of the node that the client is connected to. Allowed: a whole number from 1 to 7, or one, quorum,
+#     all, local-one or local-quorum. Default: local-one for policy eventual, one for mirror, otherwise
+#     quorum.
 #   write: W, the number of replicas that must acknowledge a write. Allowed: a whole number from 1 to 7, or
-#     one, quorum or all. Default: one for policies eventual and mirror, otherwise quorum.
+#     one, quorum, all, local-one or local-quorum. Default: local-one for policy eventual, one for mirror,
+#     otherwise quorum.
 #   session: Whether clients get monotonic reads and read-your-writes on every connection of their session.
 #     Policy strong always guarantees both. Allowed: yes or no. Default: yes.
 #   sloppy: Whether other nodes accept writes for unreachable replicas (sloppy quorum). Writes continue, but
@@ -440,8 +444,8 @@ keyspaces:
     name: eventual
     policy: eventual
     replicas: 3
-    read: one
-    write: one
+    read: local-one
+    write: local-one
   - db: 1
     name: quorum
     policy: quorum

@@ -1,14 +1,14 @@
 import { z } from 'zod';
 import type { EvictionPolicy } from '../lib/eviction-policy.ts';
 import { MAX_DB } from '../lib/max-db.ts';
-import { type ReplicaCount, resolveCount } from '../lib/replica-count.ts';
+import { CONSISTENCY_LEVELS, isLocalLevel, type ReplicaCount, resolveCount } from '../lib/replica-count.ts';
 import { choice, countOr, duration, evictionPolicy, identifier, range, size, toggle } from './kinds.ts';
 import { derived, required, setting } from './setting.ts';
 
 /** The highest number of replicas, except for `all`. */
 export const MAX_REPLICAS = 7;
 
-const level = () => countOr(MAX_REPLICAS, 'one', 'quorum', 'all');
+const level = () => countOr(MAX_REPLICAS, ...CONSISTENCY_LEVELS);
 
 /** One entry of `keyspaces` in the file. */
 export const keyspaceSchema = z.strictObject({
@@ -24,16 +24,16 @@ export const keyspaceSchema = z.strictObject({
   replicas: derived(
     countOr(MAX_REPLICAS, 'all'),
     'all for policy mirror, otherwise 3',
-    'N, the number of nodes that store a key, or all nodes if there are fewer. Must be the same on every node.',
+    'N, the number of nodes in each region that store a key, or all if there are fewer. Must be the same on every node.',
   ),
   read: derived(
     level(),
-    'one for policies eventual and mirror, otherwise quorum',
-    'R, the number of replicas that must respond to a read.',
+    'local-one for policy eventual, one for mirror, otherwise quorum',
+    'R, the number of replicas that must respond to a read. The local levels count only those in the region of the node that the client is connected to.',
   ),
   write: derived(
     level(),
-    'one for policies eventual and mirror, otherwise quorum',
+    'local-one for policy eventual, one for mirror, otherwise quorum',
     'W, the number of replicas that must acknowledge a write.',
   ),
   session: setting(
@@ -97,9 +97,11 @@ export interface KeyspaceConfig {
   readonly evictionPolicy?: EvictionPolicy | undefined;
 }
 
+const DEFAULT_LEVELS = { eventual: 'local-one', mirror: 'one', quorum: 'quorum', strong: 'quorum' } as const;
+
 /** Fills in the defaults that depend on the policy, and on whether the node has a disk. */
 export function toKeyspaceConfig(from: KeyspaceSettings, hasDisk: boolean): KeyspaceConfig {
-  const byPolicy = from.policy === 'eventual' || from.policy === 'mirror' ? 'one' : 'quorum';
+  const byPolicy = DEFAULT_LEVELS[from.policy];
   const onDisk = byPolicy === 'quorum' ? 'sync' : 'batched';
   const needsRepair = from.policy === 'quorum' && from.session && !from.sloppy;
   return {
@@ -181,6 +183,10 @@ function quorumProblemOf(
   read: ReplicaCount,
   write: ReplicaCount,
 ): KeyspaceProblem | undefined {
+  if (isLocalLevel(read) !== isLocalLevel(write) && read !== 'all' && write !== 'all') {
+    const reason = `a read at ${read} can miss a write at ${write} in another region; expected local-quorum for both or for neither`;
+    return { key: 'read', reason };
+  }
   const max = replicas === 'all' ? 2 * MAX_REPLICAS + 1 : replicas;
   for (let n = 1; n <= max; n++) {
     const [r, w] = [resolveCount(read, n), resolveCount(write, n)];

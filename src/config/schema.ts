@@ -29,7 +29,7 @@ import { derived, hidden, mutable, setting } from './setting.ts';
 
 /** The keyspaces of a node without a `keyspaces` setting. */
 export const DEFAULT_KEYSPACES = [
-  { db: '0', name: 'eventual', policy: 'eventual', replicas: '3', read: 'one', write: 'one' },
+  { db: '0', name: 'eventual', policy: 'eventual', replicas: '3', read: 'local-one', write: 'local-one' },
   { db: '1', name: 'quorum', policy: 'quorum', replicas: '3', read: 'quorum', write: 'quorum' },
   { db: '2', name: 'mirror', policy: 'mirror', replicas: 'all', read: 'one', write: 'one' },
   { db: '3-15', name: 'strong', policy: 'strong', replicas: '3', read: 'quorum', write: 'quorum' },

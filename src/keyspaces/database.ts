@@ -2,6 +2,7 @@ import type { Unavailable } from '../commands/core/context.ts';
 import type { ServerKeyspace } from '../commands/server-ports/keyspaces.ts';
 import type { ExplainSubject, ReplicaVersion } from '../commands/server-ports/replication.ts';
 import { lastDbOf } from '../lib/database-range.ts';
+import { globalLevelOf } from '../lib/replica-count.ts';
 import type { Peer } from '../placement/peer.ts';
 import type { KeyPage, ScanPosition } from '../store/key-page.ts';
 import type { KeyWatcher } from '../store/key-watcher.ts';
@@ -82,6 +83,8 @@ interface AnyDatabase {
    * for each range.
    */
   readonly replicaCount: number;
+  /** Those in this node's region. Absent if the engine has no local consistency levels. */
+  readonly localReplicaCount?: number;
   /** The first N nodes of the slot's preference list. */
   replicasOf(slot: number): readonly Peer[];
 
@@ -138,8 +141,8 @@ export function describeEmpty(policy: KeyspacePolicy): ServerKeyspace {
     name: policy.name,
     policy: policy.policy,
     replicas: 0,
-    read: String(policy.read),
-    write: String(policy.write),
+    read: String(globalLevelOf(policy.read)),
+    write: String(globalLevelOf(policy.write)),
     readNeed: 0,
     writeNeed: 0,
     sloppy: policy.sloppy,

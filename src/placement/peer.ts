@@ -12,6 +12,9 @@ export interface SwimState {
 /** The weight of a new sample in the smoothed round-trip time. SWIM takes about one a second. */
 const SAMPLE_WEIGHT = 1 / 4;
 
+/** A response from another region is not late before this many round-trip times. */
+const LATE_ROUND_TRIPS = 1.5;
+
 export const NO_LIMITS: ReadonlyMap<number, number> = new Map();
 
 /** A member of the cluster as replication sees it. Each member has one object, shared by all preference lists. */
@@ -68,6 +71,11 @@ export class Peer {
   lacksMemoryFor(db: number, valueBytes: number): boolean {
     const freeBytes = this.freeBytes.get(db);
     return freeBytes !== undefined && valueBytes >= freeBytes && this.alive;
+  }
+
+  /** The delay after which the member's response to a read counts as late. */
+  get hedgeDelayMs(): number {
+    return Math.max(this.latency.hedgeDelayMs, LATE_ROUND_TRIPS * this.roundTripMs);
   }
 
   /** Whether operations that need this member's response or data wait for it. */

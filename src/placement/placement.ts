@@ -1,3 +1,4 @@
+import { type ReplicaCount, type ReplicaCounts, resolveCount } from '../lib/replica-count.ts';
 import { SLOT_COUNT } from '../lib/slots.ts';
 import { SLOTS_PER_STEP, type Steps } from '../lib/steps.ts';
 import { MAX_MEMBERS } from '../membership/cluster.ts';
@@ -5,7 +6,7 @@ import type { SlotSet } from '../store/slot-set.ts';
 import type { Peer } from './peer.ts';
 import { PlacedSlots, type SlotFacts } from './placed-slots.ts';
 import { BOTH_SETS, MAX_REPLICAS, OWNS, SlotReplicaSets } from './replica-sets.ts';
-import { type PeeredRing, type ReplicaCounts, type Rings, replicaCountsOf } from './rings.ts';
+import { type PeeredRing, type Rings, replicaCountsOf } from './rings.ts';
 import type { SlotEpochs } from './slot-epochs.ts';
 
 /** The limit on fallback replicas per slot. */
@@ -105,6 +106,16 @@ export class Placement {
     return this.#replicaSets.of(slot).owners;
   }
 
+  /** The slot's owners in this node's region. */
+  localReplicasOf(slot: number): readonly Peer[] {
+    return this.#replicaSets.of(slot).localOwners;
+  }
+
+  /** The number of owners that a read or write at this level needs. */
+  needOf(level: ReplicaCount): number {
+    return resolveCount(level, this.replicaCount, this.ownerCounts.local);
+  }
+
   /** The owners from which this node can merge the slot: all but itself and those that are permanently lost. */
   mergeSources(slot: number): readonly Peer[] {
     const owners = this.replicasOf(slot);
@@ -140,6 +151,16 @@ export class Placement {
   /** Bit i: writer i is in the other set and no owner. */
   onlyOthers(slot: number): number {
     return this.#replicaSets.of(slot).onlyOther;
+  }
+
+  /** Bit i: writer i is in another region. */
+  remoteWriters(slot: number): number {
+    return this.hasRegions ? this.#replicaSets.of(slot).remote : 0;
+  }
+
+  /** The slot's writers in each other region. */
+  remoteRegionsOf(slot: number): readonly (readonly Peer[])[] {
+    return this.#replicaSets.of(slot).remoteRegions;
   }
 
   /**
@@ -188,7 +209,16 @@ export class Placement {
   /** During the cutover: the distinct lists of old owners among the slots that move. */
   previousOwnerLists(): (readonly Peer[])[] {
     const moving = this.#replicaSets.distinct().filter(({ isMoving }) => isMoving);
-    return moving.map(({ writers, onlyOwner }) => writers.filter((_, i) => (onlyOwner & (1 << i)) === 0));
+    return moving.map(({ others }) => others);
+  }
+
+  /** Like `previousOwnerLists`, with a list for each region whose owners of the slot change. */
+  previousOwnerListsByRegion(): (readonly Peer[])[] {
+    return this.#replicaSets.distinct().flatMap(({ writers, others, onlyOwner, onlyOther }) => {
+      const moving = writers.filter((_, i) => ((onlyOwner | onlyOther) & (1 << i)) !== 0);
+      const before = others.filter(({ region }) => moving.some(peer => peer.region === region));
+      return [...Map.groupBy(before, ({ region }) => region).values()];
+    });
   }
 
   /**

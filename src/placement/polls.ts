@@ -1,6 +1,6 @@
 import { milliseconds } from '../lib/milliseconds.ts';
 import type { Clock } from '../ports/clock.ts';
-import type { Peer } from './peer.ts';
+import { maxRoundTripMs, type Peer } from './peer.ts';
 
 export interface PollPolicy {
   readonly timeoutMs: number;
@@ -14,7 +14,7 @@ export interface PollPolicy {
    * Whether the poll succeeds without the remaining responses.
    *
    * @param awaited the members that were sent the request and have not responded.
-   * @param waitedMs the age of the poll at the last tick.
+   * @param waitedMs the age of the poll at the last tick, less the round trip to other regions.
    */
   isDone?(awaited: readonly Peer[], waitedMs: number): boolean;
 }
@@ -44,6 +44,8 @@ interface Running<Reply> {
   readonly silent: Set<Peer>;
   /** The members to which the request could not be sent yet. */
   readonly unsent: Set<Peer>;
+  /** The longest round-trip time to another region, by which all times of the policy are extended. */
+  readonly roundTripMs: number;
   readonly startedMs: number;
   sentMs: number;
   untilMs: number;
@@ -71,7 +73,9 @@ export class Polls<Reply> {
   begin(poll: Poll<Reply>): number {
     const id = this.#nextId++;
     const nowMs = this.#clock.monotonicMs();
-    const times = { startedMs: nowMs, sentMs: nowMs, untilMs: nowMs + poll.timeoutMs, waitedMs: 0 };
+    const roundTripMs = maxRoundTripMs(poll.members);
+    const untilMs = nowMs + poll.timeoutMs + roundTripMs;
+    const times = { roundTripMs, startedMs: nowMs, sentMs: nowMs, untilMs, waitedMs: 0 };
     const running: Running<Reply> = { id, poll, silent: new Set(poll.members), unsent: new Set(), ...times };
     this.#running.set(id, running);
     for (const peer of poll.members) {
@@ -87,7 +91,7 @@ export class Polls<Reply> {
     const running = this.#running.get(id);
     if (running === undefined || !running.silent.has(from)) return;
     const { poll } = running;
-    if (poll.isTimeoutRenewed) running.untilMs = this.#clock.monotonicMs() + poll.timeoutMs;
+    if (poll.isTimeoutRenewed) running.untilMs = this.#clock.monotonicMs() + poll.timeoutMs + running.roundTripMs;
     poll.onResponse?.(reply, from);
     if (poll.isComplete?.(reply) === false) return;
     running.silent.delete(from);
@@ -112,11 +116,11 @@ export class Polls<Reply> {
     const nowMs = this.#clock.monotonicMs();
     for (const running of this.#running.values()) {
       const { resendMs = Number.POSITIVE_INFINITY, timeoutMs } = running.poll;
-      running.waitedMs = nowMs - running.startedMs;
+      running.waitedMs = Math.max(0, nowMs - running.startedMs - running.roundTripMs);
       this.#settle(running);
       if (!this.#running.has(running.id)) continue;
       if (nowMs >= running.untilMs) this.#end(running, timeoutErrorOf([...running.silent], timeoutMs));
-      else if (nowMs - running.sentMs >= resendMs) {
+      else if (nowMs - running.sentMs >= resendMs + running.roundTripMs) {
         running.sentMs = nowMs;
         for (const peer of running.silent) if (running.poll.send(peer, running.id)) running.unsent.delete(peer);
       }

@@ -18,6 +18,8 @@ export interface ReplicaSets {
   /** Index among the distinct `ReplicaSets` of one placement. */
   readonly index: number;
   readonly owners: readonly Peer[];
+  /** The owners in this node's region. */
+  readonly localOwners: readonly Peer[];
   /** In a ring change, the set that takes writes but no reads. The owners if the slot does not move. */
   readonly others: readonly Peer[];
   /** The owners, then those that are in the other set only. */
@@ -26,6 +28,10 @@ export interface ReplicaSets {
   /** Bit i: writer i is in only one of the sets. */
   readonly onlyOwner: number;
   readonly onlyOther: number;
+  /** Bit i: writer i is in another region. */
+  readonly remote: number;
+  /** The writers of each other region. */
+  readonly remoteRegions: readonly (readonly Peer[])[];
   /** Bit i: writer i has to merge the slot before the cutover. */
   readonly transferring: number;
   /** This node's role: `OWNS`, `OWNS_IN_OTHER_SET`. */
@@ -168,7 +174,8 @@ function replicaSetsOf(
   assert(writers.length <= MAX_REPLICAS, `Cannot place ${writers.length} replicas: the limit is ${MAX_REPLICAS}`);
   let onlyOwner = 0;
   let onlyOther = 0;
-  let inBoth = 0;
+  let remote = 0;
+  let shrunk = 0;
   let flags = 0;
   let self = 0;
   for (let i = 0; i < writers.length; i++) {
@@ -177,32 +184,44 @@ function replicaSetsOf(
     const isOwner = i < owners.length;
     const isOther = others.includes(peer);
     if (!isOther) onlyOwner |= bit;
-    else if (isOwner) inBoth |= bit;
-    else onlyOther |= bit;
+    else if (!isOwner) onlyOther |= bit;
+    else if (shrinksFor(peer, owners, others)) shrunk |= bit;
+    if (peer.isRemote) remote |= bit;
     if (!peer.isSelf) continue;
     self = bit;
     flags = (isOwner ? OWNS : 0) | (isOther ? OWNS_IN_OTHER_SET : 0);
   }
   const isMoving = onlyOwner !== 0 || onlyOther !== 0;
-  // When the replica set shrinks, W may shrink too, and too few of the W old owners that hold a write may remain. So
-  // the remaining owners must merge the slot as well.
-  const mustMerge = others.length < owners.length ? onlyOther | inBoth : onlyOther;
-  const transferring = isTransfer && isMoving ? mustMerge : 0;
+  const transferring = isTransfer ? onlyOther | shrunk : 0;
   const mustTransfer = (transferring & self) !== 0;
   const syncPeers = syncPeersOf(owners, writers, flags);
+  const remoteWriters = writers.filter(({ isRemote }) => isRemote);
   return {
     index,
     owners,
+    localOwners: remote === 0 ? owners : owners.filter(({ isRemote }) => !isRemote),
     others,
     writers,
     isMoving,
     onlyOwner,
     onlyOther,
+    remote,
+    remoteRegions: [...Map.groupBy(remoteWriters, ({ region }) => region).values()],
     transferring,
     flags,
     mustTransfer,
     syncPeers,
   };
+}
+
+/**
+ * Whether the replica set shrinks, as a whole or in the region of an owner that remains. W may then shrink too, and too
+ * few of the W old owners that hold a write may remain. So the remaining owner must merge the slot as well.
+ */
+function shrinksFor({ region }: Peer, owners: readonly Peer[], others: readonly Peer[]): boolean {
+  if (others === owners) return false;
+  const countIn = (peers: readonly Peer[]): number => peers.filter(peer => peer.region === region).length;
+  return others.length < owners.length || countIn(others) < countIn(owners);
 }
 
 /** Two writers compare a slot if at least one of them owns it. */

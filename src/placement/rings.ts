@@ -1,3 +1,4 @@
+import type { ReplicaCounts } from '../lib/replica-count.ts';
 import type { Ring } from '../ring/ring.ts';
 import type { Peer } from './peer.ts';
 
@@ -19,13 +20,6 @@ export interface Rings {
   readonly owners: PeeredRing;
   /** The other ring during a ring change. Writes follow both. */
   readonly other: PeeredRing | undefined;
-}
-
-/** The number of replicas of every slot in one ring. */
-export interface ReplicaCounts {
-  readonly all: number;
-  /** Those in this node's region. */
-  readonly local: number;
 }
 
 /** Each region has min(N, its members) replicas. A ring that does not exist has none. */

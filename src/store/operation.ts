@@ -1,6 +1,6 @@
 import type { ActorIndex } from '../clock/actors.ts';
 import type { Stamp } from '../clock/hybrid-clock.ts';
-import type { ReplicaCount } from '../lib/replica-count.ts';
+import { isLocalLevel, type ReplicaCount } from '../lib/replica-count.ts';
 import { type Mutation, needsRead } from './mutation.ts';
 import type { SeenVersion } from './seen-version.ts';
 
@@ -87,4 +87,14 @@ export function needsNoReplica(operation: KeyOperation): boolean {
   if (operation.kind !== 'write') return false;
   const { mutation } = operation;
   return (mutation.kind === 'delete' && mutation.returnBefore !== true) || !needsRead(mutation);
+}
+
+/** Whether the operation's levels wait for no other region. */
+export function isAtLocalLevel(operation: KeyOperation): boolean {
+  return isLocalLevel(operation.need) && (operation.kind === 'read' || isLocalLevel(operation.readNeed));
+}
+
+/** Whether only a replica in the client's region can coordinate the operation. */
+export function needsLocalQuorum(operation: KeyOperation): boolean {
+  return operation.need === 'local-quorum' || (operation.kind !== 'read' && operation.readNeed === 'local-quorum');
 }

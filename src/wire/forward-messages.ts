@@ -44,17 +44,32 @@ export type Declined =
 const TYPE_BYTES = 1;
 
 const QUORUM = 0;
+const LOCAL_QUORUM = 253;
+const LOCAL_ONE = 254;
 const ALL = 255;
 
 /** Encodes R or W in one byte. */
-function countCode(count: ReplicaCount): number {
-  if (count === 'quorum') return QUORUM;
-  if (count === 'all') return ALL;
-  return count === 'one' ? 1 : count;
+function countCode(count: ReplicaCount, knowsRegions: boolean): number {
+  switch (count) {
+    case 'one':
+      return 1;
+    case 'quorum':
+      return QUORUM;
+    case 'all':
+      return ALL;
+    case 'local-one':
+      return knowsRegions ? LOCAL_ONE : 1;
+    case 'local-quorum':
+      return knowsRegions ? LOCAL_QUORUM : QUORUM;
+    default:
+      return count;
+  }
 }
 
 function countOf(code: number): ReplicaCount {
   if (code === QUORUM) return 'quorum';
+  if (code === LOCAL_QUORUM) return 'local-quorum';
+  if (code === LOCAL_ONE) return 'local-one';
   return code === ALL ? 'all' : code;
 }
 
@@ -89,13 +104,17 @@ export class ForwardMessages {
     this.#seen = new SeenCodec(actors);
   }
 
-  /** @param isForSession whether the receiver supports sessions. If not, the operation's session is omitted. */
+  /**
+   * @param isForSession whether the receiver supports sessions. If not, the operation's session is omitted.
+   * @param knowsRegions whether it supports local levels. If not, the cluster has one region, where they are not needed.
+   */
   encodeForward(
     id: number,
     actor: ActorIndex,
     epoch: number,
     operation: KeyOperation,
     isForSession = operation.session !== undefined,
+    knowsRegions = true,
   ): Encoded {
     this.#out.reset();
     if (isForSession) {
@@ -109,16 +128,15 @@ export class ForwardMessages {
     out.u32(epoch);
     out.u8(operation.db);
     out.bytes(operation.key);
-    out.u8(countCode(operation.need));
+    out.u8(countCode(operation.need, knowsRegions));
     if (operation.kind === 'read') {
       out.u8(READ);
       out.u32(operation.maxValueBytes);
       return this.#end(undefined);
     }
-    if (operation.kind === 'call') return this.#endCall(operation);
-    out.u8(mutationCode(operation.mutation));
-    out.u8(countCode(operation.readNeed));
-    return this.#endMutation(operation.mutation);
+    out.u8(operation.kind === 'call' ? CALL : mutationCode(operation.mutation));
+    out.u8(countCode(operation.readNeed, knowsRegions));
+    return operation.kind === 'call' ? this.#endCall(operation) : this.#endMutation(operation.mutation);
   }
 
   /** Decodes a message that begins with what the client's session has seen. */
@@ -220,10 +238,8 @@ export class ForwardMessages {
     return this.#out;
   }
 
-  #endCall({ readNeed, isWrite, protocol, args }: KeyCall): Encoded {
+  #endCall({ isWrite, protocol, args }: KeyCall): Encoded {
     const out = this.#out;
-    out.u8(CALL);
-    out.u8(countCode(readNeed));
     out.u8(isWrite ? 1 : 0);
     out.u8(protocol);
     out.u32(args.length);

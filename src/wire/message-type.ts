@@ -42,6 +42,7 @@ export const MessageType = {
   batchedWrites: 42,
   compareFields: 43,
   differingFields: 44,
+  relay: 45,
   publish: 50,
   interest: 51,
   interestReply: 52,

@@ -86,7 +86,15 @@ export class ReplicaMessages {
   }
 
   encodeReplicate(id: number, epoch: number, db: number, key: Uint8Array, record: StoredRecord): Encoded {
-    const out = this.#begin(MessageType.replicate, id);
+    return this.#endWithRecord(this.#begin(MessageType.replicate, id), epoch, db, key, record);
+  }
+
+  /** A `Replicate` without acknowledgement that the receiver passes on to the other writers of its region. */
+  encodeRelay(epoch: number, db: number, key: Uint8Array, record: StoredRecord): Encoded {
+    return this.#endWithRecord(this.#begin(MessageType.relay, 0), epoch, db, key, record);
+  }
+
+  #endWithRecord(out: ByteWriter, epoch: number, db: number, key: Uint8Array, record: StoredRecord): Encoded {
     out.u32(epoch);
     out.u8(db);
     this.#records.writeKey(out, key);

@@ -25,7 +25,7 @@ const eventual = { db: 0, name: 'a', policy: 'eventual' };
 describe('a keyspace', () => {
   it('gets R and W from its policy unless they are set', () => {
     expect(parse(eventual, { db: 1, name: 'b', policy: 'quorum' })).toMatchObject([
-      { replicas: 3, read: 'one', write: 'one' },
+      { replicas: 3, read: 'local-one', write: 'local-one' },
       { replicas: 3, read: 'quorum', write: 'quorum' },
     ]);
     expect(parse(eventual, { db: 2, name: 'm', policy: 'mirror' })[1]).toMatchObject({
@@ -90,9 +90,19 @@ describe('policy: quorum', () => {
     ]);
   });
 
+  it('accepts local-quorum for reads and writes together only', () => {
+    const quorum = { db: 0, name: 'q', policy: 'quorum' };
+    const local = { read: 'local-quorum', write: 'local-quorum' };
+    expect(parse({ ...quorum, ...local })).toMatchObject([local]);
+    expect(parse({ ...quorum, write: 'local-quorum' })).toEqual([
+      'keyspaces[0].read: a read at quorum can miss a write at local-quorum in another region; expected local-quorum for both or for neither',
+    ]);
+  });
+
   it('accepts exactly the R and W for which any two quorums have a replica in common, for every number of replicas', () => {
-    const level = fc.constantFrom<ReplicaCount>('one', 'quorum', 'all', 1, 2, 3, 4, 5);
-    const count = (of: ReplicaCount, n: number) => {
+    type Global = Exclude<ReplicaCount, `local-${string}`>;
+    const level = fc.constantFrom<Global>('one', 'quorum', 'all', 1, 2, 3, 4, 5);
+    const count = (of: Global, n: number) => {
       return of === 'one' ? 1 : of === 'all' ? n : of === 'quorum' ? Math.floor(n / 2) + 1 : Math.min(of, n);
     };
     /** All subsets of n replicas with `size` members, as bit sets. */

@@ -39,6 +39,7 @@ describe('defaults', () => {
       'sentinel-master-name': 'mymaster',
       'cut-off-timeout': 3_000,
       name: 'host-1',
+      region: 'default',
       zone: 'default',
       weight: 1,
       bind: '127.0.0.1',
@@ -104,8 +105,8 @@ describe('defaults', () => {
           name: 'eventual',
           policy: 'eventual',
           replicas: 3,
-          read: 'one',
-          write: 'one',
+          read: 'local-one',
+          write: 'local-one',
           session: true,
           sloppy: false,
           readRepair: 'async',
@@ -301,7 +302,7 @@ describe('an invalid key or value', () => {
   it('is reported inside a keyspace with its path and line', () => {
     const file = 'keyspaces:\n  - db: 0\n    name: a\n    policy: eventual\n    raed: one\n    write: five\n';
     expect(refuse({ file })).toEqual([
-      'c.yaml:6: keyspaces[0].write: "five" is not allowed; expected a whole number from 1 to 7, or one, quorum or all',
+      'c.yaml:6: keyspaces[0].write: "five" is not allowed; expected a whole number from 1 to 7, or one, quorum, all, local-one or local-quorum',
       'c.yaml:5: keyspaces[0].raed: no such setting; did you mean read?',
     ]);
   });

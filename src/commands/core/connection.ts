@@ -1,3 +1,4 @@
+import type { ReplicaCount } from '../../lib/replica-count.ts';
 import type { Login, User } from '../acl/users.ts';
 import type { Subscriptions } from '../pubsub/subscriptions.ts';
 
@@ -65,7 +66,7 @@ export interface Connection {
   reset(): void;
 }
 
-export type Consistency = number | 'one' | 'quorum' | 'all';
+export type Consistency = ReplicaCount;
 
 /** A transaction between MULTI and EXEC. */
 export interface Transaction {

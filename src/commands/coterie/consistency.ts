@@ -1,4 +1,5 @@
 import { keyspaceWith } from '../../lib/database-range.ts';
+import { CONSISTENCY_LEVELS } from '../../lib/replica-count.ts';
 import { isKeyword, parseInteger } from '../core/arguments.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import type { Consistency } from '../core/connection.ts';
@@ -7,8 +8,6 @@ import { SYNTAX_ERROR } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
 import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
 import { OF_COTERIE } from './coterie-command.ts';
-
-const KEYWORDS = ['one', 'quorum', 'all'] as const;
 
 /** `COTERIE CONSISTENCY [READ count] [WRITE count]`: R and W of this connection, until it selects another keyspace. */
 export const CONSISTENCY: ConnectionCommand<KeyspacesPort> = {
@@ -43,7 +42,7 @@ function parse({ args, connection, server }: CommandContext<KeyspacesPort>): rea
     if (which === undefined || i + 1 === args.length) return SYNTAX_ERROR;
     const count = parseCount(args[i + 1]!, replicas);
     if (count === undefined) {
-      return `ERR ${which.toUpperCase()} must be ONE, QUORUM, ALL, DEFAULT or a number from 1 to ${replicas}`;
+      return `ERR ${which.toUpperCase()} must be ONE, QUORUM, ALL, LOCAL-ONE, LOCAL-QUORUM, DEFAULT or a number from 1 to ${replicas}`;
     }
     settings.push([which, count === 'default' ? undefined : count]);
   }
@@ -53,7 +52,7 @@ function parse({ args, connection, server }: CommandContext<KeyspacesPort>): rea
 /** A count above N is rejected, not clamped: a client that asks for five replicas must not silently get three. */
 function parseCount(argument: Buffer, replicas: number): Consistency | 'default' | undefined {
   if (isKeyword(argument, 'default')) return 'default';
-  const keyword = KEYWORDS.find(each => isKeyword(argument, each));
+  const keyword = CONSISTENCY_LEVELS.find(each => isKeyword(argument, each));
   if (keyword !== undefined) return keyword;
   const count = parseInteger(argument);
   return count !== undefined && count >= 1 && count <= replicas ? count : undefined;

@@ -1,7 +1,7 @@
 import type { Peer } from '../../placement/peer.ts';
 
 /**
- * Whether this node may have missed acknowledged writes: from its start, or the loss of most members, until it has
+ * Whether this node may have missed acknowledged writes: from its start, or the loss of most members or of another region, until it has
  * caught up. A `volatile-*` policy must not evict then. A key that still has an expiry here may have been persisted,
  * and the later eviction would delete it on all replicas.
  */
@@ -25,6 +25,13 @@ export class CatchUp {
   tick(nowMs: number, peers: readonly Peer[]): void {
     let connected = 0;
     for (const { linked, alive } of peers) if (linked && alive) connected++;
-    if (2 * connected < peers.length) this.#missedMs = nowMs;
+    if (2 * connected < peers.length || isRegionAway(peers)) this.#missedMs = nowMs;
   }
+}
+
+/** Another region acknowledges writes at the local levels while it is cut off, however small it is. */
+function isRegionAway(peers: readonly Peer[]): boolean {
+  if (!peers.some(({ isRemote }) => isRemote)) return false;
+  const regions = [...Map.groupBy(peers, ({ region }) => region).values()];
+  return regions.some(members => !members.some(({ linked, alive }) => linked && alive));
 }

@@ -61,6 +61,10 @@ export class LeaderlessDatabase implements KeyedDatabase {
     return this.#keyspace.placement.replicaCount;
   }
 
+  get localReplicaCount(): number {
+    return this.#keyspace.placement.ownerCounts.local;
+  }
+
   replicasOf(slot: number): readonly Peer[] {
     return this.#keyspace.placement.replicasOf(slot);
   }
@@ -139,6 +143,7 @@ export class LeaderlessDatabase implements KeyedDatabase {
     const { placement, readNeed, writeNeed, rebuild } = this.#keyspace;
     return {
       ...describeEmpty(this.policy),
+      ...(placement.hasRegions && { read: String(this.policy.read), write: String(this.policy.write) }),
       replicas: placement.replicaCount,
       readNeed,
       writeNeed,

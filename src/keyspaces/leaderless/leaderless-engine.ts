@@ -22,7 +22,7 @@ import { ConvergenceCheck } from './anti-entropy/convergence-check.ts';
 import { OwnershipHandoff } from './anti-entropy/ownership-handoff.ts';
 import { CollectionSweeper } from './coordinator/collection-sweeper.ts';
 import { Coordinator } from './coordinator/coordinator.ts';
-import { Forwarder } from './coordinator/forwarder.ts';
+import { coordinatingReplicasOf, Forwarder } from './coordinator/forwarder.ts';
 import { PrematurelyExpired } from './coordinator/prematurely-expired.ts';
 import { FallbackReplica } from './hinted-handoff/fallback-replica.ts';
 import { HintReplay } from './hinted-handoff/hint-replay.ts';
@@ -148,7 +148,7 @@ export class LeaderlessEngine implements Engine, Sharding, ReplicaRepair {
     });
     const collectingReplica = new CollectingReplica(this.context, this.#barrier);
     this.collector = new TombstoneCollector(this.context, collectingReplica, options.collector);
-    const replica = new Replica(this.context, codecs.batches);
+    const replica = new Replica(this.context, codecs.batches, this.coordinator.writes.relay);
     const { coordinator, forwarder, antiEntropy, fallback, collector, convergence, lister, keyCounter, flushes } = this;
     const own = { replica, hintReplay: this.#hintReplay, barrier: this.#barrier, collectingReplica };
     const receivers = {
@@ -205,7 +205,7 @@ export class LeaderlessEngine implements Engine, Sharding, ReplicaRepair {
     if (!keyspace.placement.ownsSlot(slot)) return false;
     const isBetter = (peer: Peer): boolean =>
       !peer.isSelf && peer.reachable && !peer.rebuilding && !(isWrite(operation) && peer.clockOff);
-    return !keyspace.placement.replicasOf(slot).some(isBetter);
+    return !coordinatingReplicasOf(keyspace, operation).some(isBetter);
   }
 
   // Ring changes
@@ -299,6 +299,9 @@ export class LeaderlessEngine implements Engine, Sharding, ReplicaRepair {
     this.#futureEpoch.discardFrom(peer);
     this.#batchedWrites.linkDown(peer);
     this.antiEntropy.onLinkDown(peer);
+    // The peer may have been the relay for writes that the rest of its region now lacks.
+    for (const other of this.context.peers)
+      if (other.isRemote && other.region === peer.region && other.reachable) this.antiEntropy.syncSoon(other);
     this.#hintReplay.onLinkDown(peer);
     this.forwarder.onLinkDown(peer);
     this.#barrier.abort();

@@ -97,6 +97,12 @@ export class MessageRouter {
     switch (type) {
       case MessageType.replicate:
         return this.#onReplicate(from, this.#codecs.replica.decodeReplicate(input), message);
+      case MessageType.relay: {
+        const write = this.#codecs.replica.decodeReplicate(input);
+        const isTaken = to.replica.onRelay(from, write, slotOf(write.key));
+        if (!isTaken) this.#futureEpoch.keep(from, message, write.record.dot.stamp);
+        return;
+      }
       case MessageType.batchedWrites:
         return this.#onBatchedWrites(from, decodeBatchedWrites(input));
       case MessageType.replicated:

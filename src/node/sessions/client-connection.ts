@@ -5,7 +5,7 @@ import { type BlockedRequest, type Selection, selectionOf } from '../../keyspace
 import type { DurabilityMode } from '../../keyspaces/policy.ts';
 import type { SessionState } from '../../keyspaces/session-state.ts';
 import { assert } from '../../lib/assert.ts';
-import { resolveCount } from '../../lib/replica-count.ts';
+import { globalLevelOf, resolveCount } from '../../lib/replica-count.ts';
 import { type KeyspaceDirectory, ObservedVersions } from './observed-versions.ts';
 import type { ReplyQueue } from './reply-queue.ts';
 import type { SessionSubscriptions } from './session-subscriptions.ts';
@@ -198,7 +198,7 @@ export class ClientConnection implements Connection {
     return this.#observed.restore(token);
   }
 
-  /** This connection's R as a number of replicas. */
+  /** This connection's R as a number of replicas; for `local-quorum`, an upper bound. */
   get readNeed(): number {
     if (this.#replicaCount !== this.database?.replicaCount) this.#resolve();
     return this.#readNeed;
@@ -210,7 +210,11 @@ export class ClientConnection implements Connection {
   }
 
   get consistency(): { readonly read: Consistency; readonly write: Consistency } {
-    return { read: this.readCount, write: this.writeCount };
+    const { replicaCount, localReplicaCount = replicaCount } = this.database ?? {};
+    // With one region, a keyspace's levels are reported as releases without regions did.
+    const shown = (level: Consistency): Consistency =>
+      localReplicaCount === replicaCount ? globalLevelOf(level) : level;
+    return { read: this.#read ?? shown(this.readCount), write: this.#write ?? shown(this.writeCount) };
   }
 
   /** R as set by the client or the keyspace's policy. */
@@ -266,13 +270,15 @@ export class ClientConnection implements Connection {
     if (this.#database === undefined) return;
     this.#keyed = this.#database.commands === undefined ? this.#database : undefined;
     this.#sessionState = this.#observed.of(this.#database);
-    const { policy, replicaCount } = this.#database;
+    const { policy, replicaCount, localReplicaCount } = this.#database;
     this.#selection = selectionOf(policy, this.#db);
     this.#replicaCount = replicaCount;
     this.#readNeed = resolveCount(this.#read ?? policy.read, replicaCount);
     this.#writeNeed = resolveCount(this.#write ?? policy.write, replicaCount);
     // Mirror and strong keyspaces ignore the connection's W.
     const usesWriteQuorum = policy.policy === 'eventual' || policy.policy === 'quorum';
-    this.#copies = usesWriteQuorum ? this.#writeNeed : this.#database.describe().writeNeed;
+    this.#copies = usesWriteQuorum
+      ? resolveCount(this.writeCount, replicaCount, localReplicaCount)
+      : this.#database.describe().writeNeed;
   }
 }

@@ -139,7 +139,8 @@ describe('COTERIE', () => {
   it('sets all given values or none', () => {
     const session = new FakeSession();
     const refused = (...args: string[]) => session.run('COTERIE', 'CONSISTENCY', ...args);
-    const message = (which: string) => `-ERR ${which} must be ONE, QUORUM, ALL, DEFAULT or a number from 1 to 3\r\n`;
+    const message = (which: string) =>
+      `-ERR ${which} must be ONE, QUORUM, ALL, LOCAL-ONE, LOCAL-QUORUM, DEFAULT or a number from 1 to 3\r\n`;
     expect(refused('READ', 'all', 'WRITE', '4')).toBe(message('WRITE'));
     expect(refused('READ', '0')).toBe(message('READ'));
     expect(refused('READ', 'most')).toBe(message('READ'));

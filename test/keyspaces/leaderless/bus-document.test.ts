@@ -62,6 +62,7 @@ const set = { kind: 'set', value, expiry: 0, condition: 'always', returnBefore: 
 const EXAMPLES: Readonly<Record<string, () => Encoded>> = {
   control: () => encodeControl({ kind: 'swim', message: { type: 'nack', seq: 7 } }),
   replicate: () => replica.encodeReplicate(7, 1, 0, key, record),
+  relay: () => replica.encodeRelay(1, 0, key, record),
   replicated: () => replica.encodeReplicated({ id: 7, status: 'behind', stamp: 8192 }),
   read: () => replica.encodeRead(7, 1, 0, key, { dot, expiryDot: undefined }),
   'read reply': () => replica.encodeReadReply({ id: 7, rebuilding: false, status: 'record', record }),

@@ -56,7 +56,10 @@ export function onTheWire({ head, body }: Encoded): ByteReader {
 }
 
 export const bytes = (options: fc.IntArrayConstraints) => fc.uint8Array(options).map(array => Buffer.from(array));
-const aCount = fc.oneof(fc.constantFrom('quorum' as const, 'all' as const), fc.integer({ min: 1, max: 254 }));
+const aCount = fc.oneof(
+  fc.constantFrom(...(['quorum', 'all', 'local-one', 'local-quorum'] as const)),
+  fc.integer({ min: 1, max: 252 }),
+);
 export const aKey = bytes({ maxLength: 40 });
 const largeBody = fc
   .integer({ min: BODY_THRESHOLD_BYTES - 2, max: BODY_THRESHOLD_BYTES + 2 })

@@ -111,7 +111,8 @@ export class AntiEntropy {
     for (const schedule of schedules) if (mustMerge(schedule)) schedule.dueMs = 0;
     const kept = new Set(schedules);
     for (const schedule of this.#scheduler.all) if (!kept.has(schedule)) this.#abort(schedule);
-    this.#scheduler.set(schedules);
+    // Peers in this region come first, so that pending slots are fetched from them if they have the records.
+    this.#scheduler.set(schedules.toSorted((a, b) => Number(a.peer.isRemote) - Number(b.peer.isRemote)));
     for (const keyspace of this.#context.keyspaces.values())
       keyspace.syncWatermark.setOwners(schedules.filter(schedule => schedule.keyspace === keyspace));
     this.#waits.retain(kept);

@@ -1,5 +1,4 @@
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
-import { resolveCount } from '../../../lib/replica-count.ts';
 import { MIN_HEDGE_DELAY_MS } from '../../../placement/latency.ts';
 import type { Peer } from '../../../placement/peer.ts';
 import type { ReadOperation } from '../../../store/operation.ts';
@@ -87,12 +86,11 @@ export class BatchedReads {
     const { keyspace, operation } = read;
     const { slot, key, need, session } = operation;
     const { placement, store, policy, durability } = keyspace;
-    const owners = placement.replicasOf(slot);
-    if (session !== undefined || resolveCount(need, owners.length) !== 2) return false;
+    if (session !== undefined || placement.needOf(need) !== 2) return false;
     if (!keyspace.canReadLocally(slot) || placement.isMoving(slot)) return false;
     // With blocking read repair, this node counts as a holder of what it returns.
     if (policy.readRepair === 'blocking' && !durability.mayAcknowledge) return false;
-    const peer = this.#peerFor(owners);
+    const peer = this.#peerFor(placement.localReplicasOf(slot));
     if (peer === undefined) return false;
     const hash = store.hashOf(key);
     const ref = store.find(slot, hash, key);

@@ -1,6 +1,5 @@
 import { nodeOfActor } from '../../../clock/actors.ts';
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
-import { resolveCount } from '../../../lib/replica-count.ts';
 import { DetachedFound } from '../../../store/detached-found.ts';
 import { TOO_MANY_COUNTER_ACTORS } from '../../../store/increment.ts';
 import { conditionHolds, type Mutation, needsRead, refusalOf, resolveExpiry } from '../../../store/mutation.ts';
@@ -293,6 +292,6 @@ export class Coordinator {
  * has already spread them far enough.
  */
 function mustRepeatDeletions({ policy, placement }: Keyspace, { mutation, need, readNeed }: WriteOperation): boolean {
-  const repaired = policy.readRepair === 'blocking' ? resolveCount(readNeed, placement.replicaCount) : 1;
-  return mutation.kind === 'delete' && resolveCount(need, placement.replicaCount) > repaired;
+  const repaired = policy.readRepair === 'blocking' ? placement.needOf(readNeed) : 1;
+  return mutation.kind === 'delete' && placement.needOf(need) > repaired;
 }

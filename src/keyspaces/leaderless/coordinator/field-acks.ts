@@ -51,7 +51,9 @@ export class FieldAcks {
     if (writers.includes(here)) quorum.add(writers.indexOf(here), false);
     if (quorum.reached) return;
     const reachable = writers.reduce((bits, peer, i) => (peer.reachable ? bits | (1 << i) : bits), 0);
-    if (!quorum.wouldSuffice(reachable)) return keyspace.unshared.add(slot, stamp);
+    // Replies wait for the second copy, and must not wait for another region.
+    if (!quorum.wouldSuffice(reachable & ~keyspace.placement.remoteWriters(slot)))
+      return keyspace.unshared.add(slot, stamp);
     const copy: AwaitedAck = { keyspace, slot, stamp, startedMs: clock.monotonicMs(), writers, quorum, waiting: [] };
     this.#awaited.set(id, copy);
     const copies = this.#slots.get(idOf(keyspace, slot))?.copies ?? new Set();

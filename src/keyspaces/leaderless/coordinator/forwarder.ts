@@ -2,8 +2,16 @@ import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { milliseconds } from '../../../lib/milliseconds.ts';
 import { bytesTransferredIn, transferMs } from '../../../lib/transfer-ms.ts';
 import { MIN_HEDGE_DELAY_MS } from '../../../placement/latency.ts';
-import type { Peer } from '../../../placement/peer.ts';
-import { ANY_LENGTH, isWrite, type KeyOperation, needsNoReplica, valueBytesOf } from '../../../store/operation.ts';
+import { maxRoundTripMs, type Peer } from '../../../placement/peer.ts';
+import {
+  ANY_LENGTH,
+  isAtLocalLevel,
+  isWrite,
+  type KeyOperation,
+  needsLocalQuorum,
+  needsNoReplica,
+  valueBytesOf,
+} from '../../../store/operation.ts';
 import { isFailure, OUT_OF_MEMORY, type Outcome, type OutcomeSink, outOfMemoryOn } from '../../../store/outcome.ts';
 import type { SeenVersion } from '../../../store/seen-version.ts';
 import type { Declined, Forward, ForwardMessages, ForwardReply } from '../../../wire/forward-messages.ts';
@@ -12,7 +20,7 @@ import { forwardedFieldsMs } from '../../crdt/limits.ts';
 import { firstOperationId } from '../../operation-id.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { announceLargeValue } from '../keyspace/large-values.ts';
-import type { ReplicationContext } from '../keyspace/replication-context.ts';
+import { type ReplicationContext, ROUND_TRIPS_PER_STEP } from '../keyspace/replication-context.ts';
 import { versionSeenHere } from '../sessions/seen-here.ts';
 import type { Coordinator } from './coordinator.ts';
 import { ReplayWindow } from './replay-window.ts';
@@ -33,6 +41,8 @@ interface PendingForward {
   lastSentMs: number;
   /** Extra timeout for a large value, in either direction. */
   transferMs: number;
+  /** Extra timeout for the coordinator's round trips to other regions. */
+  readonly remoteMs: number;
   /** The reason that the last declining coordinator gave. */
   declined: string | undefined;
   /** Whether a candidate has responded that it does not own the slot at its epoch. */
@@ -51,6 +61,8 @@ interface PendingForward {
  * gets a second coordinator only if the first provably has not run it: the link rejected the message, or the node
  * declined. Two coordinators would timestamp one write twice, and the second timestamp could overwrite a write that
  * came in between. If the coordinator times out, the client is told that the write may still take effect.
+ *
+ * Replicas in this region come first. At `local-quorum` no other may coordinate, since it would count its own region.
  *
  * In a sloppy keyspace, while no replica is reachable, writes that need no read go to a fallback replica, which may be
  * this node.
@@ -101,6 +113,7 @@ export class Forwarder {
       notRun: 0,
       lastSentMs: startedMs,
       transferMs: transferMs(valueBytesOf(operation) * replicas.length) + forwardedFieldsMs(argumentCountOf(operation)),
+      remoteMs: REMOTE_ROUND_TRIPS * maxRoundTripMs(replicas),
       declined: undefined,
       hasMoved: false,
       isDeclinedByAll: false,
@@ -249,21 +262,23 @@ export class Forwarder {
 
   #retryIfLate(pending: PendingForward, id: number, nowMs: number): void {
     const { limits, counters } = this.#context;
-    const { coordinator, lastSentMs, transferMs } = pending;
+    const { coordinator, operation, lastSentMs, transferMs, remoteMs } = pending;
     // A coordinator that has announced a large value takes longer than usual.
     const usualMs = transferMs > 0 ? Number.POSITIVE_INFINITY : coordinator.latency.hedgeDelayMs;
-    if (nowMs - lastSentMs < Math.min(usualMs, limits.resendAfterMs) + transferMs) return;
+    const distanceMs = coordinator.roundTripMs + (isAtLocalLevel(operation) ? 0 : remoteMs);
+    if (nowMs - lastSentMs < Math.min(usualMs, limits.resendAfterMs) + transferMs + distanceMs) return;
     this.#sendToNext(pending, id);
     if (pending.coordinator !== coordinator) counters.resends++;
   }
 
   /** The timeout. The coordinator may have to wait for a version that the client's session has seen. */
-  #timeoutMsOf({ operation, transferMs }: PendingForward): number {
+  #timeoutMsOf({ operation, coordinator, transferMs, remoteMs }: PendingForward): number {
     const { requestTimeoutMs, resendAfterMs, sessionTimeoutMs } = this.#context.limits;
     const { session } = operation;
     const mayWait = session !== undefined && (session.minimum !== undefined || session.holders.length > 0);
     const sessionMs = mayWait ? sessionTimeoutMs : 0;
-    return Math.max(requestTimeoutMs, sessionMs) + resendAfterMs + transferMs;
+    const distanceMs = coordinator.roundTripMs + (isAtLocalLevel(operation) && !mayWait ? 0 : remoteMs);
+    return Math.max(requestTimeoutMs, sessionMs) + resendAfterMs + transferMs + distanceMs;
   }
 
   /** Sends the operation to the best candidate that has not been tried. */
@@ -271,7 +286,7 @@ export class Forwarder {
     // The bits in `tried` refer to the candidates of an earlier epoch.
     if (pending.epoch !== this.#context.epoch) return this.#restart(pending, id);
     const { keyspace, operation } = pending;
-    const replicas = keyspace.placement.replicasOf(operation.slot);
+    const replicas = coordinatingReplicasOf(keyspace, operation);
     const { self, epoch } = this.#context;
     const nowMs = this.#context.clock.monotonicMs();
     pending.lastSentMs = nowMs;
@@ -282,10 +297,13 @@ export class Forwarder {
       const candidate = candidates[index]!;
       if (candidate.isSelf) return this.#runHere(pending, id);
       const isForSession = operation.session !== undefined && this.#understands(candidate, operation.session.minimum);
-      const message = this.#messages.encodeForward(id, self, epoch, operation, isForSession);
+      const knowsRegions = this.#context.supports(candidate, 'regions');
+      const message = this.#messages.encodeForward(id, self, epoch, operation, isForSession, knowsRegions);
       if (this.#context.send(candidate, message)) {
         pending.coordinator = candidate;
-        if (!isWrite(operation)) candidate.latency.requestSent(MessageType.forward, id, nowMs);
+        // A read that waits for another region says nothing about the candidate's speed.
+        const isSample = !isWrite(operation) && (pending.remoteMs === 0 || isAtLocalLevel(operation));
+        if (isSample) candidate.latency.requestSent(MessageType.forward, id, nowMs);
         return;
       }
       pending.notRun |= 1 << index;
@@ -295,7 +313,8 @@ export class Forwarder {
     if (!isWrite(operation) && replicas.some((peer, i) => mayHaveRun & (1 << i) && peer.linked)) return;
     pending.isDeclinedByAll = pending.hasMoved;
     if (pending.isDeclinedByAll) return;
-    const reason = pending.declined ?? `0 of ${replicas.length} replicas are reachable`;
+    const none = replicas.length === 0 ? NO_LOCAL_REPLICAS : `0 of ${replicas.length} replicas are reachable`;
+    const reason = pending.declined ?? none;
     this.#complete(id, pending, { status: 'unavailable', reason });
   }
 
@@ -340,20 +359,31 @@ const WINDOW_SPAN = 2 ** 17;
 /** Two per actor. Every restart creates a new actor, and the old ones send nothing more. */
 const MAX_WINDOWS = 2048;
 
+/** A coordinator may read, compare fields and read those, and then write. */
+const REMOTE_ROUND_TRIPS = 2 * ROUND_TRIPS_PER_STEP;
+
+const NO_LOCAL_REPLICAS = 'this region has no replicas while it joins or leaves the cluster';
+
 function mayCoordinate({ placement, policy }: Keyspace, operation: KeyOperation): boolean {
   return placement.ownsSlot(operation.slot) || (policy.sloppy && needsNoReplica(operation));
 }
 
+/** The replicas that may coordinate the operation. */
+export function coordinatingReplicasOf({ placement }: Keyspace, operation: KeyOperation): readonly Peer[] {
+  return needsLocalQuorum(operation) ? placement.localReplicasOf(operation.slot) : placement.replicasOf(operation.slot);
+}
+
 /** The nodes that may coordinate the operation: the replicas, then the fallback replicas if they may. */
-function candidatesFor({ placement, policy }: Keyspace, operation: KeyOperation): readonly Peer[] {
-  const replicas = placement.replicasOf(operation.slot);
+function candidatesFor(keyspace: Keyspace, operation: KeyOperation): readonly Peer[] {
+  const { placement, policy } = keyspace;
+  const replicas = coordinatingReplicasOf(keyspace, operation);
   if (!policy.sloppy || !needsNoReplica(operation)) return replicas;
   return [...replicas, ...placement.fallbacksOf(operation.slot)];
 }
 
 /**
- * The index of the best candidate whose bit is not set in `tried`; −1 if none is left. Ties go to the first, so that
- * all writes of a key share a coordinator. A read prefers a much faster one.
+ * The index of the best candidate whose bit is not set in `tried`; −1 if none is left. Ties go to the first in this
+ * region, so that its writes of a key share a coordinator. A read prefers a much faster one.
  */
 function bestOf(
   candidates: readonly Peer[],
@@ -368,12 +398,17 @@ function bestOf(
     if ((tried & (1 << i)) !== 0) continue;
     const candidate = candidates[i]!;
     const score = scoreOf(candidate, i >= replicaCount, writes);
-    const isFaster = !writes && candidates[best]?.latency.isFarAbove(candidate.latency, nowMs) === true;
-    if (score < bestScore || (score === bestScore && !isFaster)) continue;
+    if (score < bestScore || (score === bestScore && !winsTie(candidate, candidates[best], writes, nowMs))) continue;
     best = i;
     bestScore = score;
   }
   return best;
+}
+
+function winsTie(peer: Peer, earlier: Peer | undefined, writes: boolean, nowMs: number): boolean {
+  if (earlier === undefined) return false;
+  if (peer.isRemote !== earlier.isRemote) return earlier.isRemote;
+  return !writes && earlier.latency.isFarAbove(peer.latency, nowMs);
 }
 
 /**

@@ -1,5 +1,4 @@
 import type { Digest } from '../../../digest/contribution.ts';
-import { resolveCount } from '../../../lib/replica-count.ts';
 import type { ReadOperation } from '../../../store/operation.ts';
 import type { Found } from '../../../store/outcome.ts';
 import { NO_RECORD, type RecordRef } from '../../../store/record-store.ts';
@@ -49,6 +48,8 @@ export interface PendingRead {
   lateAtMs: number;
   /** Extra timeout for a large value in flight. */
   transferMs: number;
+  /** The longest round-trip time to an owner that has been queried; 0 within a region. */
+  roundTripMs: number;
   /** Whether a replica has sent a record for which this node has no free memory. */
   lacksMemory: boolean;
 }
@@ -56,9 +57,9 @@ export interface PendingRead {
 /** Creates the quorum of a read on the current ring, with this node's own response counted. */
 export function beginQuorum(keyspace: Keyspace, { slot, need }: KeyRead): ReadQuorum {
   const owners = keyspace.placement.replicasOf(slot);
-  const r = resolveCount(need, owners.length);
-  if (!keyspace.rebuild.isPending(slot)) return new ReadQuorum(owners, r, 'complete');
-  return new ReadQuorum(owners, r, keyspace.countsForRead(slot, r) ? 'missing-tail' : 'rebuilding');
+  const r = keyspace.placement.needOf(need);
+  if (!keyspace.rebuild.isPending(slot)) return new ReadQuorum(owners, r, 'complete', need);
+  return new ReadQuorum(owners, r, keyspace.countsForRead(slot, r) ? 'missing-tail' : 'rebuilding', need);
 }
 
 /** A live view of one key in the local store. Each property does a new lookup. */

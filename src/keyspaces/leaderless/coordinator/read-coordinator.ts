@@ -1,6 +1,5 @@
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { milliseconds } from '../../../lib/milliseconds.ts';
-import { resolveCount } from '../../../lib/replica-count.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
 import { MIN_HEDGE_DELAY_MS } from '../../../placement/latency.ts';
 import type { Peer } from '../../../placement/peer.ts';
@@ -15,7 +14,7 @@ import type { ReplicaReadReply } from '../../../wire/replica-messages.ts';
 import { collectionTime } from '../../crdt/crdt-collections.ts';
 import { firstOperationId } from '../../operation-id.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
-import { applyForReader, type ReplicationContext } from '../keyspace/replication-context.ts';
+import { applyForReader, type ReplicationContext, ROUND_TRIPS_PER_STEP } from '../keyspace/replication-context.ts';
 import { BatchedReads, type ClientRead } from './batched-reads.ts';
 import { FieldComparisons, type OtherFields, summaryOf } from './field-comparisons.ts';
 import { readFields, recordDifferingFields, sessionOfFields } from './field-reads.ts';
@@ -48,7 +47,8 @@ const FOUND: ReadResult = { status: 'found', reason: '', everyReplicaResponded: 
  *
  * It queries only as many replicas as it needs, and skips slow ones. When a response is late, it queries the others too
  * (a hedged request, or speculative retry). `ReadQuorum` decides when the responses suffice, and `SessionGuarantees` when
- * they satisfy the client's session.
+ * they satisfy the client's session. At a local level, other regions are queried only for the session's sake, or at
+ * `local-one` if no owner in this region can respond.
  *
  * With `read-repair: blocking`, a read at R≥2 replies only once R replicas hold its result. While the slot moves, that
  * means R in each replica set, because reads will soon go to the other one. Otherwise a read could return an
@@ -81,7 +81,7 @@ export class ReadCoordinator {
   /** Reads for a client. @param moved is called instead of the sink if the read must be forwarded. */
   readFor(keyspace: Keyspace, operation: ReadOperation, sink: OutcomeSink, moved: () => void): void {
     const { slot, key, need } = operation;
-    if (keyspace.canReadLocally(slot) && resolveCount(need, keyspace.placement.replicaCount) === 1) {
+    if (keyspace.canReadLocally(slot) && keyspace.placement.needOf(need) === 1) {
       // Most reads of an MGET need no more than this node's store.
       const found = this.liveHere(keyspace, slot, key);
       if (found !== undefined && this.#sessions.isSatisfiedLocally(keyspace, operation))
@@ -142,11 +142,13 @@ export class ReadCoordinator {
       lastSentMs: 0,
       lateAtMs: 0,
       transferMs: 0,
+      roundTripMs: 0,
       lacksMemory: false,
     };
-    if (this.#stateOf(read) === 'decided') return this.#finish(read);
+    const state = this.#stateOf(read);
+    if (state === 'decided') return this.#finish(read);
     let possible = quorum.counted;
-    for (const { peer } of quorum.owners) if (!peer.isSelf && peer.alive) possible++;
+    for (const owner of quorum.owners) if (!owner.peer.isSelf && owner.peer.alive && quorum.counts(owner)) possible++;
     if (possible < quorum.need)
       return this.#fail(read, `${possible} of ${quorum.need} replicas can answer${adviceFor(read)}`);
     if (this.pendingCount >= limits.maxPendingOperations) {
@@ -157,7 +159,7 @@ export class ReadCoordinator {
     const id = this.#pending.add(read);
     // For example, after a batched read has timed out.
     const isLate = clock.monotonicMs() - startedMs >= MIN_HEDGE_DELAY_MS;
-    this.#query(read, id, isLate || quorum.reached ? ALL : quorum.need - quorum.counted);
+    this.#query(read, id, isLate || quorum.reached ? ALL : quorum.need - quorum.counted, state);
   }
 
   onReadReply(from: Peer, reply: ReplicaReadReply): void {
@@ -214,12 +216,12 @@ export class ReadCoordinator {
       const state = this.#stateOf(read, true);
       if (state === 'decided' || nowMs - read.startedMs >= this.#timeoutMsOf(read, state))
         return this.#end(read, id, state);
-      if (nowMs - read.lastSentMs < limits.resendAfterMs + read.transferMs) return;
+      if (nowMs - read.lastSentMs < limits.resendAfterMs + read.transferMs + read.roundTripMs) return;
       counters.resends++;
       // The others may have the version by now.
       if (state === 'behind-session') read.quorum.resetResponses();
       for (const owner of read.quorum.owners) owner.isQueried = hasResponded(owner);
-      this.#query(read, id, ALL);
+      this.#query(read, id, ALL, state);
     });
     this.#pending.forEachOlderThan(nowMs, MIN_HEDGE_DELAY_MS, (read, id) => {
       // A replica that has announced a large value is not late.
@@ -239,16 +241,19 @@ export class ReadCoordinator {
 
   #timeoutMsOf(read: PendingRead, state: ReadState): number {
     const { requestTimeoutMs, sessionTimeoutMs } = this.#context.limits;
-    if (state !== 'behind-session') return requestTimeoutMs + read.transferMs;
-    return (this.#sessions.isLost(read) ? 0 : sessionTimeoutMs) + read.transferMs;
+    const remoteMs = ROUND_TRIPS_PER_STEP * read.roundTripMs;
+    if (state !== 'behind-session') return requestTimeoutMs + remoteMs + read.transferMs;
+    return (this.#sessions.isLost(read) ? 0 : sessionTimeoutMs + remoteMs) + read.transferMs;
   }
 
   /** Queries the best `count` owners that have not been queried. @returns the number of requests sent. */
-  #query(read: PendingRead, id: number, count: number): number {
+  #query(read: PendingRead, id: number, count: number, state?: ReadState): number {
     const { messages, epoch, clock } = this.#context;
     const { keyspace, key } = read.here;
     const nowMs = clock.monotonicMs();
-    const unqueried = read.quorum.owners.filter(({ isQueried }) => !isQueried);
+    const unqueried = read.quorum.owners.filter(
+      owner => !owner.isQueried && (state === 'behind-session' || read.quorum.isEligible(owner)),
+    );
     let queried = 0;
     while (queried < count && unqueried.length > 0) {
       const owner = unqueried.reduce((best, each) => (isPreferredReplica(each.peer, best.peer, nowMs) ? each : best));
@@ -258,7 +263,8 @@ export class ReadCoordinator {
       peer.latency.requestSent(MessageType.read, id, nowMs);
       owner.isQueried = true;
       read.lastSentMs = nowMs;
-      read.lateAtMs = Math.max(read.lateAtMs, nowMs + peer.latency.hedgeDelayMs);
+      read.lateAtMs = Math.max(read.lateAtMs, nowMs + peer.hedgeDelayMs);
+      read.roundTripMs = Math.max(read.roundTripMs, peer.roundTripMs);
       queried++;
     }
     return queried;
@@ -268,7 +274,7 @@ export class ReadCoordinator {
   #advance(read: PendingRead, id: number): void {
     const state = this.#stateOf(read);
     if (state === 'decided') this.#end(read, id, state);
-    else if (state !== 'below-quorum') this.#query(read, id, ALL);
+    else if (state !== 'below-quorum') this.#query(read, id, ALL, state);
   }
 
   /** Ends a read that is decided or has timed out. */
@@ -367,7 +373,8 @@ export class ReadCoordinator {
     const { here, request, purpose, done, startedMs } = read;
     const { clock, limits } = this.#context;
     if (!here.keyspace.placement.ownsSlot(here.slot)) return done(MOVED);
-    if (clock.monotonicMs() - startedMs >= limits.requestTimeoutMs) return this.#fail(read, reason);
+    if (clock.monotonicMs() - startedMs >= limits.requestTimeoutMs + ROUND_TRIPS_PER_STEP * read.roundTripMs)
+      return this.#fail(read, reason);
     this.read(here.keyspace, request, purpose, done, startedMs);
   }
 
@@ -378,7 +385,7 @@ export class ReadCoordinator {
 }
 
 function adviceFor({ quorum }: PendingRead): string {
-  return rebuildAdvice(quorum.owners.map(({ peer }) => peer));
+  return rebuildAdvice(quorum.owners.filter(owner => quorum.counts(owner)).map(({ peer }) => peer));
 }
 
 /** The client's outcome for a failed read. */

@@ -1,5 +1,7 @@
+import { isLocalLevel, type ReplicaCount } from '../../../lib/replica-count.ts';
 import type { Peer } from '../../../placement/peer.ts';
 import { isSameVersion, type KnownVersion } from '../../../store/versions.ts';
+import { isReady } from './replica-selection.ts';
 
 /**
  * The purpose of a read, which determines when R responses are not enough.
@@ -8,6 +10,8 @@ import { isSameVersion, type KnownVersion } from '../../../store/versions.ts';
  *   reply is nil.
  * - `removal`: all are queried until one has a live value. A DEL may skip its tombstone only if no owner has anything.
  * - `newest`: all are queried, because one of them is known to have another version.
+ *
+ * At a local level, "all" means the owners in this region.
  */
 export type ReadPurpose = 'value' | 'removal' | 'newest';
 
@@ -53,11 +57,13 @@ export class ReadQuorum {
   readonly owners: readonly Owner[];
   /** R. */
   readonly need: number;
+  readonly #level: ReplicaCount;
   #counted = 0;
 
   /** @param own this node's own state. */
-  constructor(peers: readonly Peer[], need: number, own: ReplicaState) {
+  constructor(peers: readonly Peer[], need: number, own: ReplicaState, level: ReplicaCount = need) {
     this.need = need;
+    this.#level = level;
     this.owners = peers.map(peer => ({ peer, isQueried: peer.isSelf, response: 'none', held: undefined }));
     for (const owner of this.owners) if (owner.peer.isSelf) this.add(owner, own, undefined);
   }
@@ -71,8 +77,24 @@ export class ReadQuorum {
     return this.#counted >= this.need;
   }
 
+  /** Whether the owner's response can count towards R. */
+  counts({ peer }: Owner): boolean {
+    return !peer.isRemote || this.#level !== 'local-quorum';
+  }
+
+  /** Whether the owner may be queried for R. At `local-one`, other regions stand in if this one has no usable owner. */
+  isEligible(owner: Owner): boolean {
+    if (this.#isInScope(owner)) return true;
+    if (this.reached || !this.counts(owner)) return false;
+    return this.owners.every(each => each.peer.isRemote || hasResponded(each) || !isReady(each.peer));
+  }
+
+  #isInScope({ peer }: Owner): boolean {
+    return !peer.isRemote || !isLocalLevel(this.#level);
+  }
+
   add(owner: Owner, response: ReplicaState, held: KnownVersion | undefined): void {
-    if (response !== 'rebuilding') this.#counted++;
+    if (response !== 'rebuilding' && this.counts(owner)) this.#counted++;
     owner.response = owner.response === 'was-rebuilding' ? 'rebuilding' : response;
     owner.held = held;
   }
@@ -80,7 +102,8 @@ export class ReadQuorum {
   decide(purpose: ReadPurpose, merged: Merged): ReadDecision {
     if (!this.reached) return 'below-quorum';
     if (this.owners.some(isComplete) && this.#suffices(purpose, merged)) return 'decided';
-    return this.owners.every(owner => hasResponded(owner) || !owner.peer.reachable) ? 'decided' : 'inconclusive';
+    const isAwaited = this.owners.some(owner => !hasResponded(owner) && owner.peer.reachable && this.#isInScope(owner));
+    return isAwaited ? 'inconclusive' : 'decided';
   }
 
   #suffices(purpose: ReadPurpose, merged: Merged): boolean {

@@ -7,10 +7,11 @@ export function isReady(peer: Peer): boolean {
 
 /**
  * Replica selection for reads: whether to prefer `peer` to one that is earlier in the preference list. Ready replicas
- * come first, in list order, unless a later one is much faster.
+ * come first, in list order, unless a later one is in this region or much faster.
  */
 export function isPreferredReplica(peer: Peer, earlier: Peer, nowMs: number): boolean {
-  return isReady(peer) && (!isReady(earlier) || earlier.latency.isFarAbove(peer.latency, nowMs));
+  if (!isReady(peer) || !isReady(earlier)) return isReady(peer);
+  return peer.isRemote === earlier.isRemote ? earlier.latency.isFarAbove(peer.latency, nowMs) : earlier.isRemote;
 }
 
 /**

@@ -5,7 +5,7 @@ import { isFieldKey } from '../../../lib/field-key.ts';
 import { milliseconds } from '../../../lib/milliseconds.ts';
 import type { ReplicaCount } from '../../../lib/replica-count.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
-import type { Peer } from '../../../placement/peer.ts';
+import { maxRoundTripMs, type Peer } from '../../../placement/peer.ts';
 import { unitsOf } from '../../../store/increment.ts';
 import { type Mutation, toleratesLaterWrites } from '../../../store/mutation.ts';
 import {
@@ -25,8 +25,9 @@ import { firstOperationId } from '../../operation-id.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import { type SloppyQuorum, unacknowledged } from '../hinted-handoff/sloppy-quorum.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
-import type { ReplicationContext } from '../keyspace/replication-context.ts';
+import { type ReplicationContext, ROUND_TRIPS_PER_STEP } from '../keyspace/replication-context.ts';
 import type { WriteQuorum } from '../keyspace/write-quorum.ts';
+import { Relay } from '../replica/relay.ts';
 import { decideContested } from './contested-write.ts';
 import { FieldAcks } from './field-acks.ts';
 import { rebuildAdvice } from './replica-selection.ts';
@@ -51,6 +52,8 @@ interface PendingWrite {
   writers: readonly Peer[];
   /** Extra timeout for a large value, or for many fields. */
   readonly transferMs: number;
+  /** The longest round-trip time to a writer whose acknowledgement counts; 0 within a region. */
+  readonly roundTripMs: number;
   readonly timeoutMs: number;
   /** The version being replicated. Each restamp replaces it. */
   record: StoredRecord;
@@ -81,9 +84,13 @@ const DISK_TIMEOUT_MS = 5_000;
  * A replica that holds a higher timestamp for the key does not acknowledge. If too many do, the coordinator *restamps*:
  * it retries with a timestamp above theirs (`contested-write.ts`). So if one write was acknowledged before another
  * began, the later one wins regardless of clock skew.
+ *
+ * At a local level all this happens within the coordinator's region. The others get the write from `Relay` once it is
+ * acknowledged, or from hints if it fails.
  */
 export class WriteCoordinator {
   readonly fieldAcks: FieldAcks;
+  readonly relay: Relay;
   readonly #context: ReplicationContext;
   readonly #hints: Hints;
   readonly #fallbacks: SloppyQuorum;
@@ -94,6 +101,7 @@ export class WriteCoordinator {
     this.#hints = hints;
     this.#fallbacks = fallbacks;
     this.fieldAcks = new FieldAcks(context);
+    this.relay = new Relay(context, hints);
     this.#pending = new DeadlineQueue(firstOperationId(context));
   }
 
@@ -193,7 +201,7 @@ export class WriteCoordinator {
     const wantsCopy = isFieldKey(key) && keyspace.hasSessions;
     if (quorum.reached) {
       const id = wantsCopy ? this.#pending.takeId() : 0;
-      this.#replicate(keyspace, slot, key, record, id, 0);
+      this.#replicateAcknowledged(keyspace, slot, key, record, id);
       if (wantsCopy) this.fieldAcks.expect(id, keyspace, slot, stampOf(record));
       return sink.complete(outcome);
     }
@@ -253,13 +261,13 @@ export class WriteCoordinator {
     const dot = { actor: self, stamp };
     const vector = store.vectorOf(ref);
     const counter = store.counterOf(ref);
-    this.#replicate(keyspace, slot, key, { dot, value, vector, expiry: undefined, counter }, 0, 0);
+    this.#replicateAcknowledged(keyspace, slot, key, { dot, value, vector, expiry: undefined, counter }, 0);
   }
 
   /** Evicts a live record. Like a write at W = 1 it is not acknowledged: hints and anti-entropy repair a loss. */
   evict(keyspace: Keyspace, slot: number, key: Uint8Array): void {
     const record = this.#storeLocally(keyspace, slot, keyspace.store.hashOf(key), key, deletionOf(key).mutation);
-    this.#replicate(keyspace, slot, key, record, 0, 0);
+    this.#replicateAcknowledged(keyspace, slot, key, record, 0);
   }
 
   onReplicated(from: Peer, message: Replicated): void {
@@ -313,7 +321,7 @@ export class WriteCoordinator {
       0,
     );
     const step = decideContested(quorum, {
-      writers: 2 ** writers.length - 1,
+      writers: (2 ** writers.length - 1) & ~quorum.excluded,
       self: 1 << writers.indexOf(this.#context.here),
       acknowledged: quorum.acknowledged,
       behind: write.behind,
@@ -355,7 +363,7 @@ export class WriteCoordinator {
     this.#pending.forEachOlderThan(nowMs, limits.resendAfterMs, (write, id) => {
       if (nowMs - write.startedMs >= write.timeoutMs + (write.awaitsDisk ? DISK_TIMEOUT_MS : 0)) {
         this.#fail(write, id, write.keyspace.durability.refused ?? withoutQuorum(write));
-      } else if (nowMs - write.lastSentMs >= limits.resendAfterMs + write.transferMs) {
+      } else if (nowMs - write.lastSentMs >= limits.resendAfterMs + write.transferMs + write.roundTripMs) {
         counters.resends++;
         if (this.#mayUseFallbacks(write)) write.fallbacks += write.quorum.missing;
         this.#resend(write, id);
@@ -366,6 +374,9 @@ export class WriteCoordinator {
 
   #acknowledge(write: PendingWrite, id: number): void {
     this.#pending.remove(id);
+    const { keyspace, slot, key, record, mutation, quorum } = write;
+    // Read repair concerns only the region that has read.
+    if (quorum.excluded !== 0 && mutation !== undefined) this.relay.send(keyspace, slot, key, record);
     write.sink.complete(write.outcome);
   }
 
@@ -378,8 +389,8 @@ export class WriteCoordinator {
 
   #resend(write: PendingWrite, id: number): void {
     write.lastSentMs = this.#context.clock.monotonicMs();
-    const { keyspace, slot, key, record, answered, behind, overtaken } = write;
-    write.sent |= this.#replicate(keyspace, slot, key, record, id, answered | behind | overtaken);
+    const { keyspace, slot, key, record, answered, behind, overtaken, quorum } = write;
+    write.sent |= this.#replicate(keyspace, slot, key, record, id, answered | behind | overtaken | quorum.excluded);
     this.#fallbacks.send(write, id);
   }
 
@@ -389,6 +400,7 @@ export class WriteCoordinator {
       PendingWrite,
       | 'writers'
       | 'transferMs'
+      | 'roundTripMs'
       | 'timeoutMs'
       | 'startedMs'
       | 'lastSentMs'
@@ -402,15 +414,17 @@ export class WriteCoordinator {
     extraMs = 0,
   ): number {
     const { clock, limits } = this.#context;
-    const { keyspace, slot, key, record, answered } = begun;
+    const { keyspace, slot, key, record, answered, quorum } = begun;
     const nowMs = clock.monotonicMs();
     const writers = keyspace.placement.writersOf(slot);
     const carryMs = transferMs((record.value?.length ?? 0) * (writers.length - 1)) + extraMs;
-    const timeoutMs = Math.max(0, limits.requestTimeoutMs + carryMs - waitedMs);
+    const roundTripMs = quorum.excluded === 0 ? maxRoundTripMs(writers) : 0;
+    const timeoutMs = Math.max(0, limits.requestTimeoutMs + carryMs + ROUND_TRIPS_PER_STEP * roundTripMs - waitedMs);
     const write: PendingWrite = {
       ...begun,
       writers,
       transferMs: carryMs,
+      roundTripMs,
       timeoutMs,
       startedMs: nowMs,
       lastSentMs: nowMs,
@@ -421,7 +435,7 @@ export class WriteCoordinator {
       stampedAtRead: keyspace.reads.now,
     };
     const id = this.#pending.add(write);
-    write.sent = this.#replicate(keyspace, slot, key, record, id, answered);
+    write.sent = this.#replicate(keyspace, slot, key, record, id, answered | quorum.excluded);
     this.#fallbacks.send(write, id);
     this.#awaitDisk(write, id);
     return id;
@@ -558,6 +572,13 @@ export class WriteCoordinator {
     this.#resend(write, id);
   }
 
+  /** Sends a version that needs no further acknowledgement to the writers of this region, and to the other regions. */
+  #replicateAcknowledged(keyspace: Keyspace, slot: number, key: Uint8Array, record: StoredRecord, id: number): void {
+    const remote = keyspace.placement.remoteWriters(slot);
+    this.#replicate(keyspace, slot, key, record, id, remote);
+    if (remote !== 0) this.relay.send(keyspace, slot, key, record);
+  }
+
   /**
    * Sends a version to the other writers, except those whose bit is set in `answered`. Stores a hint for each writer
    * that the message cannot be sent to, or that is unreachable: its link may break and lose the message.
@@ -640,5 +661,8 @@ const NO_MEMORY_FOR_HINTS = 'no replica is reachable, and hint-max-bytes leaves 
 function withoutQuorum({ quorum, timeoutMs, writers }: PendingWrite): Outcome {
   const { have, need } = quorum.tally;
   const counted = `${have} of ${need} replicas acknowledged in ${milliseconds(timeoutMs)}`;
-  return { status: 'unavailable', reason: counted + rebuildAdvice(writers) };
+  return {
+    status: 'unavailable',
+    reason: counted + rebuildAdvice(writers.filter((_, i) => (quorum.excluded & (1 << i)) === 0)),
+  };
 }

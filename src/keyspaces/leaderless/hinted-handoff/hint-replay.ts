@@ -63,6 +63,7 @@ export class HintReplay {
   readonly #hints: Hints;
   readonly #inFlight: DeadlineQueue<RecordInFlight>;
   readonly #windows = new Map<Peer, Window>();
+  readonly #recordsPerMs: number;
   /** Records that may be sent now. */
   readonly #tokens: TokenBucket;
 
@@ -71,6 +72,7 @@ export class HintReplay {
     this.#context = context;
     this.#hints = hints;
     this.#inFlight = new DeadlineQueue(firstOperationId(context));
+    this.#recordsPerMs = rate / 1000;
     const burst = Math.max(1, (rate * BURST_MS) / 1000);
     this.#tokens = new TokenBucket(rate, burst, 0, context.clock.monotonicMs());
   }
@@ -130,8 +132,10 @@ export class HintReplay {
 
   #handOffTo(peer: Peer, queue: HintQueue, share: number, nowMs: number): void {
     const window = this.#windowOf(peer);
+    // A link to another region must be kept busy for a whole round trip.
+    const maxRecords = WINDOW + this.#recordsPerMs * peer.roundTripMs;
     for (let left = share; left >= 1 && this.#tokens.available >= 1 && queue.size > 0; left--) {
-      if (!queue.isFirstChecked || window.records >= WINDOW || window.bytes >= WINDOW_BYTES) return;
+      if (!queue.isFirstChecked || window.records >= maxRecords || window.bytes >= WINDOW_BYTES) return;
       if (!this.#handOff(peer, queue, nowMs)) return;
     }
   }
@@ -166,7 +170,8 @@ export class HintReplay {
     window.records++;
     window.bytes += bytes;
     const { bytesPerMs } = window;
-    return { handover, bytes, startedMs, timeoutMs: TIMEOUT_MS + window.bytes / bytesPerMs, bytesPerMs };
+    const timeoutMs = TIMEOUT_MS + handover.peer.roundTripMs + window.bytes / bytesPerMs;
+    return { handover, bytes, startedMs, timeoutMs, bytesPerMs };
   }
 
   #requeue(id: number, record: RecordInFlight): void {

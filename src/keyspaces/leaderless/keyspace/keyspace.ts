@@ -1,7 +1,7 @@
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
 import type { Dot } from '../../../clock/version-vector.ts';
 import type { CommandFailed } from '../../../commands/core/command-failures.ts';
-import { type ReplicaCount, resolveCount } from '../../../lib/replica-count.ts';
+import { isLocalLevel, quorumsOverlap, type ReplicaCount, resolveCount } from '../../../lib/replica-count.ts';
 import { SLOT_COUNT } from '../../../lib/slots.ts';
 import type { Peer } from '../../../placement/peer.ts';
 import type { Placement } from '../../../placement/placement.ts';
@@ -46,17 +46,13 @@ export class Keyspace {
    *
    * If only the tail of the WAL is torn (`Completeness`), the disk most likely has everything that this node
    * acknowledged. As a precaution the slot is merged from every reachable owner, without waiting for the rest.
+   *
+   * With several regions the same must hold among the owners of this node's region, for the local levels. If the
+   * keyspace writes at a local level, unreachable owners in other regions are not waited for.
    */
   readonly rebuild = new SlotMerges(
     slot => this.placement.mergeSources(slot),
-    (slot, mergedFrom, { all, complete }) => {
-      const others = this.placement.mergeSources(slot);
-      return (
-        complete >= Math.min(this.#witnesses, this.placement.replicaCount - 1) ||
-        all >= others.length ||
-        (this.#found === 'torn' && others.every(peer => !peer.isAwaited || mergedFrom(peer)))
-      );
-    },
+    (slot, mergedFrom, merged) => this.isRebuilt(slot, mergedFrom, merged),
   );
   /**
    * The slots that this node must merge before the cutover makes it an owner. A slot is done when it has been merged
@@ -64,6 +60,8 @@ export class Keyspace {
    * - from N−W+1 complete owners, counting this node if it is one. At least one of them holds any acknowledged write,
    *   so this node has it too. A write that loses k holders with the change gains k, and stays on W owners.
    * - and from every other live, reachable owner, so that a write which only one owner holds also moves.
+   *
+   * Regions add to this as they do to `rebuild`.
    */
   readonly pendingSlots = new SlotMerges(
     slot => this.placement.mergeSources(slot),
@@ -121,18 +119,26 @@ export class Keyspace {
     return this.#placement;
   }
 
-  /** Whether sessions track the versions that they have seen. In a `quorum` keyspace they need not. */
+  /**
+   * Whether sessions track the versions that they have seen. In a `quorum` keyspace they need to only if there
+   * are several regions, whose local quorums do not intersect.
+   */
   get hasSessions(): boolean {
-    return this.policy.policy === 'eventual' && this.policy.session;
+    return this.policy.session && (this.policy.policy === 'eventual' || this.placement.hasRegions);
   }
 
   /** R and W of the policy as numbers of owners. */
   get readNeed(): number {
-    return resolveCount(this.policy.read, this.placement.replicaCount);
+    return this.placement.needOf(this.policy.read);
   }
 
   get writeNeed(): number {
-    return resolveCount(this.policy.write, this.placement.replicaCount);
+    return this.placement.needOf(this.policy.write);
+  }
+
+  /** The owners that count for a read at the policy's level. */
+  readersOf(slot: number): readonly Peer[] {
+    return isLocalLevel(this.policy.read) ? this.placement.localReplicasOf(slot) : this.placement.replicasOf(slot);
   }
 
   /** The number of slots that this node had to merge when the ring change began. */
@@ -193,7 +199,8 @@ export class Keyspace {
   /** The quorum for a write that needs `count` acknowledgements. */
   writeQuorum(slot: number, count: ReplicaCount): WriteQuorum {
     const { placement } = this;
-    return new WriteQuorum(resolveCount(count, placement.replicaCount), this.#otherReplicaSet(slot, count));
+    const excluded = isLocalLevel(count) ? placement.remoteWriters(slot) : 0;
+    return new WriteQuorum(placement.needOf(count), this.#otherReplicaSet(slot, count), excluded);
   }
 
   /**
@@ -233,26 +240,65 @@ export class Keyspace {
    * Whether the cutover can end, given the members that have adopted it. The remaining old owners must be unable to
    * form a read quorum, so N−R+1 old owners of each moving slot must have adopted it. With R+W ≤ N there is nothing to
    * wait for, because a read may miss a write anyway.
+   *
+   * Nor must they be able to form a local quorum in a region whose owners change. Other regions are not waited for.
    */
   mayEnd(adopted: ReadonlySet<NodeName>): boolean {
     const { placement, policy } = this;
-    const count = placement.otherCounts.all;
-    const readNeed = resolveCount(policy.read, count);
-    if (readNeed + resolveCount(policy.write, count) <= count) return true;
-    const leftOf = (owners: readonly Peer[]) => owners.filter(peer => !adopted.has(peer.name)).length;
-    return placement.previousOwnerLists().every(owners => leftOf(owners) < readNeed);
+    const lackQuorum = (lists: readonly (readonly Peer[])[], level: ReplicaCount): boolean =>
+      lists.every(owners => owners.filter(peer => !adopted.has(peer.name)).length < resolveCount(level, owners.length));
+    if (placement.hasRegions) {
+      const hasLocalQuorums = policy.policy === 'quorum' || policy.read === 'local-quorum';
+      if (hasLocalQuorums && !lackQuorum(placement.previousOwnerListsByRegion(), 'quorum')) return false;
+      if (isLocalLevel(policy.read)) return true;
+    }
+    const mayMiss = !quorumsOverlap(policy.read, policy.write, placement.otherCounts);
+    return mayMiss || lackQuorum(placement.previousOwnerLists(), policy.read);
+  }
+
+  /** Whether a slot has been merged from enough owners to end its `rebuild`. */
+  isRebuilt(slot: number, mergedFrom: (peer: Peer) => boolean, merged: Merged): boolean {
+    const others = this.placement.mergeSources(slot);
+    if (merged.all >= others.length) return true;
+    const hasAwaited = others.every(peer => !peer.isAwaited || mergedFrom(peer));
+    if (hasAwaited && this.#found === 'torn') return true;
+    if (!hasAwaited && this.#writesLocally) return false;
+    return this.#hasWitnesses(others, mergedFrom, merged, true);
   }
 
   /** Whether a slot has been merged from enough owners before the cutover (`pendingSlots`). */
-  hasTransferred(slot: number, mergedFrom: (peer: Peer) => boolean, { all, complete }: Merged): boolean {
+  hasTransferred(slot: number, mergedFrom: (peer: Peer) => boolean, { all, complete, localComplete }: Merged): boolean {
     const others = this.placement.mergeSources(slot);
     if (all >= others.length) return true;
-    const needed = this.quorumsOverlap ? this.#witnesses : Math.min(this.#witnesses, this.placement.replicaCount - 1);
-    const isSelfComplete = this.placement.ownsSlot(slot) && !this.rebuild.isPending(slot);
-    return (
-      complete + (isSelfComplete ? 1 : 0) >= Math.max(1, needed) &&
-      others.every(peer => !peer.isAwaited || mergedFrom(peer))
-    );
+    if (others.some(peer => peer.isAwaited && !mergedFrom(peer))) return false;
+    const own = this.canReadLocally(slot) ? 1 : 0;
+    const withOwn = { all, complete: complete + own, localComplete: localComplete + own };
+    return this.#hasWitnesses(others, mergedFrom, withOwn, !this.quorumsOverlap);
+  }
+
+  /**
+   * Whether the merged owners include one that holds any given acknowledged write: N−W+1 complete ones do.
+   *
+   * @param maySkipOne whether N−1 suffice at W = 1.
+   */
+  #hasWitnesses(
+    others: readonly Peer[],
+    mergedFrom: (peer: Peer) => boolean,
+    { complete, localComplete }: Merged,
+    maySkipOne: boolean,
+  ): boolean {
+    const { placement, writeNeed } = this;
+    const { all, local } = placement.ownerCounts;
+    const witnesses = (n: number, w: number): number => Math.max(1, n - Math.max(w, maySkipOne ? 2 : 1) + 1);
+    if (complete < (this.#writesLocally ? 1 : witnesses(all, writeNeed))) return false;
+    if (!placement.hasRegions || others.every(peer => peer.isRemote || mergedFrom(peer))) return true;
+    // A connection may write at `local-quorum` although the policy's W is greater.
+    return localComplete >= witnesses(local, Math.min(writeNeed, placement.needOf('local-quorum')));
+  }
+
+  /** Whether the policy's W leaves out other regions. */
+  get #writesLocally(): boolean {
+    return this.placement.hasRegions && isLocalLevel(this.policy.write);
   }
 
   /** Whether more values, of this total length, fit into the store and the memory limit, if necessary by eviction. */
@@ -333,23 +379,20 @@ export class Keyspace {
     return ref === 0 ? store.flushedUpTo : store.newestStampOf(ref);
   }
 
-  /** N−W+1: any set of this many owners includes one that holds a given acknowledged write. */
-  get #witnesses(): number {
-    return this.placement.replicaCount - this.writeNeed + 1;
-  }
-
   /**
    * Whether R+W > N, so that read and write quorums intersect. If not, a single owner that is down is not waited for.
    */
   get quorumsOverlap(): boolean {
-    return this.readNeed + this.writeNeed > this.placement.replicaCount;
+    return quorumsOverlap(this.policy.read, this.policy.write, this.placement.ownerCounts);
   }
 
   #otherReplicaSet(slot: number, count: ReplicaCount): OtherReplicaSet | undefined {
     const { placement } = this;
     if (!placement.isMoving(slot)) return undefined;
+    const { all, local } = placement.otherCounts;
     return {
-      need: resolveCount(count, placement.otherCounts.all),
+      // A region that joins or leaves has no replicas in one of the sets.
+      need: local === 0 && isLocalLevel(count) ? 0 : resolveCount(count, all, local),
       onlyOwners: placement.onlyOwners(slot),
       onlyOthers: placement.onlyOthers(slot),
     };

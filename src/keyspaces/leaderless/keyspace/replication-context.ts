@@ -30,6 +30,12 @@ export interface ReplicationLimits {
   readonly maxPendingOperations: number;
 }
 
+/**
+ * If a read or write waits for another region, its timeout grows by this many round-trip times: it may need a
+ * retransmission, a new timestamp or blocking read repair.
+ */
+export const ROUND_TRIPS_PER_STEP = 4;
+
 /** What all components of the engine share. */
 export interface ReplicationContext {
   readonly clock: Clock;

@@ -11,9 +11,11 @@ interface Source {
 export interface Merged {
   readonly all: number;
   readonly complete: number;
+  /** The complete ones in this node's region. */
+  readonly localComplete: number;
 }
 
-const NOTHING: Merged = { all: 0, complete: 0 };
+const NOTHING: Merged = { all: 0, complete: 0, localComplete: 0 };
 
 /**
  * Tracks the slots that this node must still merge from other nodes, to rebuild them or to take them over. The caller's
@@ -101,12 +103,14 @@ export class SlotMerges {
     const eligible = this.#eligiblePeers(slot);
     let all = 0;
     let complete = 0;
+    let localComplete = 0;
     for (const { peer, isComplete } of sources) {
       if (!eligible.includes(peer)) continue;
       all++;
       if (isComplete) complete++;
+      if (isComplete && !peer.isRemote) localComplete++;
     }
-    return { all, complete };
+    return { all, complete, localComplete };
   }
 
   #sourceOf(slot: number, peer: Peer): Source | undefined {

@@ -18,14 +18,18 @@ export interface OtherReplicaSet {
  * - A replica that holds a higher timestamp does not. If too many do, the write must be restamped.
  * - A rebuilding replica stores the write, but may have lost a higher timestamp. It counts only at W = 1, which
  *   promises no order between writes.
+ * - At a local level, replicas in other regions do not count.
  */
 export class WriteQuorum {
   /** W among the owners. */
   readonly need: number;
+  /** Bit i: writer i is in another region, and the level is local. */
+  readonly excluded: number;
   readonly #other: OtherReplicaSet | undefined;
   #acknowledged = 0;
 
-  constructor(need: number, other?: OtherReplicaSet) {
+  constructor(need: number, other?: OtherReplicaSet, excluded = 0) {
+    this.excluded = excluded;
     this.need = need;
     this.#other = other;
   }
@@ -37,7 +41,7 @@ export class WriteQuorum {
 
   /** Whether one acknowledgement suffices in each set, so that a rebuilding replica's counts, too. */
   get countsRebuilding(): boolean {
-    return this.need === 1 && (this.#other?.need ?? 1) === 1;
+    return this.need === 1 && (this.#other?.need ?? 1) <= 1;
   }
 
   get reached(): boolean {
@@ -51,7 +55,7 @@ export class WriteQuorum {
 
   /** Whether the acknowledgements of the nodes with these bits would suffice. */
   wouldSuffice(nodes: number): boolean {
-    return this.#missingAfter(nodes) === 0;
+    return this.#missingAfter(nodes & ~this.excluded) === 0;
   }
 
   /** The acknowledgements received and needed, in the set that lacks more. */
@@ -65,7 +69,7 @@ export class WriteQuorum {
   /** Counts the acknowledgement of the node with this bit. */
   add(index: number, rebuilding: boolean): void {
     assert(index >= 0, 'Cannot count an acknowledgement: its sender is not a writer');
-    if (!rebuilding || this.countsRebuilding) this.#acknowledged |= 1 << index;
+    if (!rebuilding || this.countsRebuilding) this.#acknowledged |= (1 << index) & ~this.excluded;
   }
 
   /** Discards all acknowledgements, because the write has a new timestamp. */

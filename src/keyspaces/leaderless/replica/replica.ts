@@ -11,14 +11,17 @@ import { summaryOf } from '../coordinator/field-comparisons.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { announceLargeValue } from '../keyspace/large-values.ts';
 import { applyRemoteRecord, passesQuarantine, type ReplicationContext } from '../keyspace/replication-context.ts';
+import type { Relay } from './relay.ts';
 
 /** The replica's side of reads and writes: it stores what coordinators send and reports what it holds. */
 export class Replica {
   readonly #context: ReplicationContext;
   readonly #batchMessages: BatchMessages;
+  readonly #relay: Relay;
 
-  constructor(context: ReplicationContext, batchMessages: BatchMessages) {
+  constructor(context: ReplicationContext, batchMessages: BatchMessages, relay: Relay) {
     this.#context = context;
+    this.#relay = relay;
     this.#batchMessages = batchMessages;
   }
 
@@ -31,6 +34,18 @@ export class Replica {
       this.#context.counters.misdirected++;
       this.#supersedeOffered(from, message, slot);
     }
+    return true;
+  }
+
+  /** Stores a write from another region, and passes it on in this one. @returns false as `onReplicate` does. */
+  onRelay(from: Peer, message: Replicate, slot: number): boolean {
+    const { epoch, key, record } = message;
+    const keyspace = this.#keyspaceOf(from, message);
+    if (keyspace?.placement.acceptsWrites(slot, epoch) === true) {
+      if (applyRemoteRecord(this.#context, from, keyspace, slot, key, record) !== 'rejected')
+        this.#relay.passOn(keyspace, slot, key);
+    } else if (this.#isOfFutureEpoch(message)) return false;
+    else this.#context.counters.misdirected++;
     return true;
   }
 

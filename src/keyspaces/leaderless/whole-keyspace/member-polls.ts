@@ -5,6 +5,8 @@ import type { ReplicationContext } from '../keyspace/replication-context.ts';
 
 /** A query about all slots of a keyspace. */
 export interface SlotPoll<Reply> {
+  /** Whether only the members in this region are queried. */
+  readonly isLocal?: boolean;
   /** Sends the request. @returns false if it was certainly not sent. */
   send(peer: Peer, id: number): boolean;
   /** This node's own response. */
@@ -19,7 +21,7 @@ const MAX_PENDING = 1000;
 const RING_CHANGED = 'the ring has changed';
 
 /**
- * Scatter-gather over all members. A poll completes when all reachable members have responded, or after `resendAfterMs`
+ * Scatter-gather over the members. A poll completes when all reachable members have responded, or after `resendAfterMs`
  * if the responses suffice. It fails after `requestTimeoutMs`.
  */
 export class MemberPolls<Reply> {
@@ -37,8 +39,9 @@ export class MemberPolls<Reply> {
     const { here, peers, limits, counters } = this.#context;
     const replies = new Map([[here, poll.localResponse()]]);
     const isEnough = (): boolean => poll.shortfall(replies) === undefined;
+    const members = peers.filter(peer => peer !== here && !(poll.isLocal && peer.isRemote));
     this.#polls.begin({
-      members: peers.filter(peer => peer !== here),
+      members,
       timeoutMs: limits.requestTimeoutMs,
       resendMs: limits.resendAfterMs,
       send: poll.send,
@@ -46,7 +49,7 @@ export class MemberPolls<Reply> {
       isDone: (awaited, waitedMs) =>
         awaited.some(({ reachable }) => reachable)
           ? waitedMs >= limits.resendAfterMs && isEnough()
-          : !this.#context.peers.some(peer => peer.alive && !replies.has(peer)) || isEnough(),
+          : !members.some(peer => peer.alive && !replies.has(peer)) || isEnough(),
       done: failure => {
         if (failure === RING_CHANGED) return this.begin(poll);
         const lack = poll.shortfall(replies);

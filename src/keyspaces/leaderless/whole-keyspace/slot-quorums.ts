@@ -13,10 +13,10 @@ export function missingReadQuorum(
   toSlot: number,
   counts: (peer: Peer, slot: number) => boolean,
 ): string | undefined {
-  const { placement, readNeed } = keyspace;
+  const { readNeed } = keyspace;
   let checked: readonly Peer[] | undefined;
   for (let slot = fromSlot; slot <= toSlot; slot++) {
-    const owners = placement.replicasOf(slot);
+    const owners = keyspace.readersOf(slot);
     // Neighbouring slots mostly share their owners.
     if (owners === checked && keyspace.rebuild.slotsLeft === 0) continue;
     checked = owners;

@@ -1,0 +1,54 @@
+import type { Peer } from '../../../placement/peer.ts';
+import type { StoredRecord } from '../../../store/record.ts';
+import { NO_RECORD } from '../../../store/record-store.ts';
+import type { Hints } from '../hinted-handoff/hints.ts';
+import type { Keyspace } from '../keyspace/keyspace.ts';
+import type { ReplicationContext } from '../keyspace/replication-context.ts';
+
+/**
+ * Carries a write that waits for no other region to each of them once. The coordinator sends it to one writer there,
+ * the *relay*, which merges it and passes it on to the other writers of its region.
+ *
+ * Like replication at W = 1, this is not acknowledged. A writer that cannot be reached gets a hint, and anti-entropy
+ * repairs what is lost with a link or a relay.
+ */
+export class Relay {
+  readonly #context: ReplicationContext;
+  readonly #hints: Hints;
+
+  constructor(context: ReplicationContext, hints: Hints) {
+    this.#context = context;
+    this.#hints = hints;
+  }
+
+  /** Sends a version whose timestamp is final to the other regions. */
+  send(keyspace: Keyspace, slot: number, key: Uint8Array, record: StoredRecord): void {
+    const { messages, epoch, sendBatched } = this.#context;
+    const message = messages.encodeRelay(epoch, keyspace.db, key, record);
+    for (const writers of keyspace.placement.remoteRegionsOf(slot)) {
+      const relay = writers.find(({ reachable }) => reachable);
+      if (relay === undefined || !sendBatched(relay, message)) this.#addHints(writers, keyspace, slot, key);
+    }
+  }
+
+  /**
+   * Passes on a write that this node has merged as the relay. It sends the stored version, not the one that it has
+   * received: a delivery barrier covers the coordinator's link to this node, but not a second hop.
+   */
+  passOn(keyspace: Keyspace, slot: number, key: Uint8Array): void {
+    const { store, placement, db } = keyspace;
+    const ref = store.find(slot, store.hashOf(key), key);
+    if (ref === NO_RECORD) return;
+    const { messages, epoch, sendBatched } = this.#context;
+    const message = messages.encodeReplicate(0, epoch, db, key, store.read(ref));
+    for (const peer of placement.writersOf(slot)) {
+      if (peer.isSelf || peer.isRemote) continue;
+      if (!sendBatched(peer, message) || !peer.reachable) this.#addHints([peer], keyspace, slot, key);
+    }
+  }
+
+  #addHints(peers: readonly Peer[], keyspace: Keyspace, slot: number, key: Uint8Array): void {
+    const hash = keyspace.store.hashOf(key);
+    for (const peer of peers) this.#hints.store(peer, keyspace, slot, hash);
+  }
+}
