@@ -7,6 +7,23 @@ import { aMemberList, aSlot, aTokenNumber, member, namesAt } from './members.ts'
 import { referenceReplicas } from './reference-ring.ts';
 
 describe('a ring', () => {
+  test('lists for each region what a ring of that region alone lists', () => {
+    const aRegion = fc.constantFrom('a', 'b', 'c');
+    fc.assert(
+      fc.property(aMemberList, fc.infiniteStream(aRegion), aSlot, fc.nat(5), (list, regions, slot, n) => {
+        const members = list.map(each => ({ ...each, region: regions.next().value }));
+        const alone = (region: string): Ring =>
+          new Ring(
+            members.filter(each => each.region === region),
+            { tokens: 8 },
+          );
+        const expected = ['a', 'b', 'c'].flatMap(region => namesAt(alone(region), slot, n));
+        expect(namesAt(new Ring(members, { tokens: 8 }), slot, n)).toEqual(expected);
+      }),
+      { numRuns: 30 },
+    );
+  });
+
   test('has the same list as the reference ring for every slot and length', SLOW, () => {
     fc.assert(
       fc.property(aMemberList, aTokenNumber, aSlot, fc.nat(10), (members, tokens, slot, n) => {

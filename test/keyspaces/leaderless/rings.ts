@@ -1,3 +1,4 @@
+import { DEFAULT_REGION } from '../../../src/lib/region.ts';
 import { Peer } from '../../../src/placement/peer.ts';
 import type { PeeredRing, Rings } from '../../../src/placement/rings.ts';
 import { Ring } from '../../../src/ring/ring.ts';
@@ -5,9 +6,11 @@ import { Ring } from '../../../src/ring/ring.ts';
 /** Builds rings of members with weight 1, with peers as seen by one of them. */
 export class TestRings {
   readonly #self: string;
+  readonly #regionOf: (name: string) => string;
   readonly #peers = new Map<string, Peer>();
 
-  constructor(self: string) {
+  constructor(self: string, regionOf = (_: string) => DEFAULT_REGION) {
+    this.#regionOf = regionOf;
     this.#self = self;
   }
 
@@ -15,13 +18,15 @@ export class TestRings {
     let peer = this.#peers.get(name);
     if (peer === undefined) {
       peer = new Peer(name, name === this.#self);
+      peer.region = this.#regionOf(name);
+      peer.isRemote = peer.region !== this.#regionOf(this.#self);
       this.#peers.set(name, peer);
     }
     return peer;
   }
 
   ring(names: readonly string[]): PeeredRing {
-    const ring = new Ring(names.map(name => ({ name, zone: '', weight: 1 })));
+    const ring = new Ring(names.map(name => ({ name, region: this.#regionOf(name), zone: '', weight: 1 })));
     return { ring, peers: ring.members.map(({ name }) => this.peer(name)) };
   }
 

@@ -1,0 +1,17 @@
+import { describe, expect, it } from 'vitest';
+import { CatchUp } from '../../../src/keyspaces/eviction/catch-up.ts';
+import { TestRings } from '../leaderless/rings.ts';
+
+describe('a node that evicts by a volatile policy', () => {
+  it('is behind while another region is away, though not while a part of that is down', () => {
+    const rings = new TestRings('a1', name => name[0]!);
+    const peers = ['a1', 'a2', 'a3', 'b1', 'b2'].map(name => rings.peer(name));
+    const catchUp = new CatchUp(0, () => 1);
+    for (const peer of peers) peer.linked = peer.name !== 'b1';
+    catchUp.tick(2, peers);
+    expect(catchUp.isBehind).toBe(false);
+    rings.peer('b2').linked = false;
+    catchUp.tick(3, peers);
+    expect(catchUp.isBehind).toBe(true);
+  });
+});
