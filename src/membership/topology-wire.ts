@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { DEFAULT_TOKENS, isTokenNumber } from '../ring/tokens.ts';
 import { type ClusterMember, MAX_MEMBERS } from './cluster.ts';
+import type { RegionLimit } from './region-rules.ts';
 import type { ClusterIdentity, Topology } from './topology.ts';
 import { host, list, name, orNothing, parserOf, port, uint32, weight, zone } from './wire.ts';
 
@@ -31,6 +32,8 @@ const topology: z.ZodType<Topology> = z.object({
   change: orNothing(z.object({ phase: z.enum(['merge', 'pass']), members: owners, lost: list(name, MAX_MEMBERS) })),
   departing: members,
 });
+
+export const regionLimit: z.ZodType<RegionLimit> = z.object({ regions: uint32, reason: z.string().max(256) });
 
 export const tokens = z.number().refine(isTokenNumber);
 

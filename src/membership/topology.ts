@@ -1,9 +1,10 @@
 import type { HashKey } from '../lib/half-sip-hash.ts';
-import { inRegion } from '../lib/region.ts';
+import { inRegion, regionOf } from '../lib/region.ts';
 import type { NodeName } from '../ports/outbox.ts';
 import type { RingMember } from '../ring/ring.ts';
 import type { InitialDataset } from './bootstrap/initial-dataset.ts';
 import { type ClusterMember, compareNames, isSameAddress } from './cluster.ts';
+import { changedRegion, type RegionLimit, tooManyRegions } from './region-rules.ts';
 
 /** The parameters that are fixed at bootstrap, and the current topology. */
 export interface ClusterIdentity {
@@ -65,6 +66,11 @@ export interface RingChange {
 /** The reason why a step is rejected. */
 export class TopologyError extends Error {}
 
+/** Rejects the step, if there is a reason. */
+export function reject(reason: string | undefined): void {
+  if (reason !== undefined) throw new TopologyError(reason);
+}
+
 /** The step can be retried shortly. Nodes of all versions compare this text. */
 export const BUSY = 'the last change is about to end: ask again';
 /** A later step has made this one stale. Nodes of all versions compare this text. */
@@ -111,6 +117,7 @@ export function withMember(topology: Topology, member: ClusterMember, requestEpo
   if (topology.departing.some(({ name }) => name === member.name))
     throw new TopologyError(`${member.name} is about to depart: wait until it has`);
   if (known === undefined) checkNotStale(topology, requestEpoch);
+  reject(changedRegion(allMembers(topology), member));
   const place = known?.place ?? freePlace(topology, member);
   const entry: ClusterMember = { ...member, place, joinedAt: known?.joinedAt ?? topology.epoch + 1 };
   if (known !== undefined && isSameMember(known, entry)) return topology;
@@ -128,6 +135,8 @@ export function withReplacement(
   const old = target.find(({ name }) => name === replaced);
   if (old === undefined) throw new TopologyError(`${replaced} is no member`);
   if (isMember(topology, member.name)) throw new TopologyError(`${member.name} is a member already`);
+  if (regionOf(old) !== regionOf(member))
+    reject(`${member.name} cannot replace ${replaced} from another region: start it with --region ${regionOf(old)}`);
   checkNotStale(topology, requestEpoch);
   const entry: ClusterMember = { ...member, place: old.place, joinedAt: topology.epoch + 1 };
   return retarget(
@@ -188,6 +197,19 @@ export function advanced(topology: Topology): Topology {
     change: lost.length === 0 ? undefined : { phase: 'merge', members: remain, lost },
     departing: sorted([...stillDeparting, ...leave]),
   };
+}
+
+/** Why this node, with its region and the limit of its keyspaces, cannot serve in this topology; undefined if it can. */
+export function regionConflictOf(
+  topology: Topology,
+  node: Pick<ClusterMember, 'name' | 'region'>,
+  limit: RegionLimit,
+): string | undefined {
+  return (
+    changedRegion(allMembers(topology), node) ??
+    tooManyRegions(topology.members, limit) ??
+    tooManyRegions(topology.change?.members ?? [], limit)
+  );
 }
 
 /** The members as the ring needs them: named by `place`. */

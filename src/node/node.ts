@@ -147,8 +147,9 @@ export class Node implements NodeStatus {
     this.#guard = new ClockGuard(ports.clock, options.maxClockDriftMs, () => this.#checkClock());
     this.actor = `${options.name}.${randomHex(ports.random, 8)}`;
     this.#processes = new ProcessLiveness(this.actor, name => this.memberOf(name));
-    this.storage =
-      ports.disk && new NodeStorage(ports.disk, { ...options.disk, actor: this.actor, preset: options.preset }, ports);
+    const { preset, region, keyspaces } = options;
+    const storageOptions = { ...options.disk, actor: this.actor, preset, region, keyspaces };
+    this.storage = ports.disk && new NodeStorage(ports.disk, storageOptions, ports);
     this.#guarded = { ...ports, clock: this.#guard };
     this.#startedWallMs = ports.clock.wallMs();
     this.#startedMs = ports.clock.monotonicMs();
@@ -166,7 +167,8 @@ export class Node implements NodeStatus {
         send: (to, message) => this.#sendControl(to, { kind: 'founding', message }),
         dial: address => ports.outbox.dial(address),
         disconnect: address => this.#addresses.disconnectIfUnused(address),
-        join: (peer, replaces) => this.#ringChanges!.requestJoin(peer, replaces),
+        supportsRegions: name => ports.outbox.supports(name, 'regions'),
+        join: (peer, replaces, limit) => this.#ringChanges!.requestJoin(peer, replaces, limit),
         event: event => this.#onBootstrap(event),
       },
     );
@@ -289,8 +291,8 @@ export class Node implements NodeStatus {
   }
 
   /**
-   * Why this process must exit, if a later process with its name has become the member. A superseded process ignores
-   * all messages and ticks.
+   * Why this process must exit, if a later process with its name has become the member, or its settings do not fit the
+   * ring. It then ignores all messages and ticks.
    */
   get supersededBecause(): string | undefined {
     return this.#incarnations.supersededBecause;
@@ -684,6 +686,11 @@ export class Node implements NodeStatus {
       monotonicMs: () => this.#nowMs(),
       groupDisk: this.storage?.groupDisk,
       tombstoneHorizonMs: this.#options.tombstoneHorizonMs,
+      keyspaces: this.#options.keyspaces,
+      halt: (reason, isDataStale) => {
+        if (isDataStale) this.storage?.persistSuperseded();
+        this.#incarnations.halt(reason);
+      },
     });
   }
 

@@ -42,6 +42,11 @@ export class ProcessIncarnations {
     return actor !== undefined && membership?.isSuperseded({ name, actor }) === true;
   }
 
+  /** Stops this process like a superseded one. */
+  halt(reason: string): void {
+    this.#supersededBecause ??= reason;
+  }
+
   superseded({ name, identity: { bus } }: MemberState): void {
     this.#supersededBecause = `another node has been started as ${name}, at ${formatAddress(bus)}, and has taken this one's place`;
   }

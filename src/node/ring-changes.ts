@@ -2,8 +2,25 @@ import type { ServerMoves, ServerNode } from '../commands/server-ports/cluster.t
 import type { Steps } from '../lib/steps.ts';
 import type { NamedActor } from '../membership/bootstrap/bootstrap-messages.ts';
 import { clusterMember } from '../membership/cluster.ts';
+import {
+  type LimitingKeyspace,
+  lacksRegions,
+  type RegionLimit,
+  regionLimitOf,
+  replicaLimitOf,
+  stricterLimit,
+  usesRegions,
+} from '../membership/region-rules.ts';
 import type { MemberState } from '../membership/swim/member.ts';
-import { isMember, isSameMember, STALE, type Topology, targetOf } from '../membership/topology.ts';
+import {
+  allMembers,
+  isMember,
+  isSameMember,
+  regionConflictOf,
+  STALE,
+  type Topology,
+  targetOf,
+} from '../membership/topology.ts';
 import type { Log } from '../ports/log.ts';
 import type { NodeName, PeerIdentity } from '../ports/outbox.ts';
 import type { Random } from '../ports/random.ts';
@@ -25,6 +42,9 @@ export interface RingChangesPorts {
   readonly groupDisk?: GroupDisk | undefined;
   /** See `NodeOptions`. */
   readonly tombstoneHorizonMs: number;
+  readonly keyspaces: readonly LimitingKeyspace[];
+  /** Stops this process. @param isDataStale whether the next process must set the store aside. */
+  halt(reason: string, isDataStale: boolean): void;
   send(to: NodeName, message: TopologyMessage): boolean;
   readonly processes: ProcessFacts;
   /** What SWIM knows about the member. */
@@ -186,22 +206,34 @@ export class RingChanges {
   /**
    * Proposes the node's join to the placement group.
    *
+   * @param limit undefined if the node does not support regions.
    * @returns the reason for rejection, if known. The placement group's decision is returned when the node retries.
    */
-  requestJoin(peer: PeerIdentity, replaces: NodeName | undefined): string | undefined {
+  requestJoin(peer: PeerIdentity, replaces: NodeName | undefined, limit?: RegionLimit): string | undefined {
     const { name, actor } = peer;
     const reason = this.#rejections.get(actor);
     this.#rejections.delete(actor);
     if (replaces !== undefined && this.#ports.processes.actorOf(replaces) !== undefined)
       return `${replaces} is alive, so ${name} cannot take its place`;
+    const obstacle = usesRegions([peer]) ? this.#obstacleToRegions() : undefined;
+    if (obstacle !== undefined) return obstacle;
     if (reason === undefined && !this.#joinRequests.has(name) && this.#joinRequests.size < MAX_JOIN_REQUESTS) {
       this.#joinRequests.add(name);
-      this.agent.request(this.#joinOf(peer, replaces), error => {
+      this.agent.request(this.#joinOf(peer, replaces, limit), error => {
         this.#joinRequests.delete(name);
         if (error !== undefined && error !== STALE) this.#recordRejection(actor, error);
       });
     }
     return reason;
+  }
+
+  /** Why the cluster cannot get its first node outside the default region; undefined if it can, or has one. */
+  #obstacleToRegions(): string | undefined {
+    if (usesRegions(allMembers(this.agent.topology))) return undefined;
+    const member = this.#cluster.peers.find(({ isSelf, features }) => !isSelf && !features?.includes('regions'));
+    if (member === undefined) return undefined;
+    if (member.features !== undefined) return lacksRegions(member.name);
+    return `${member.name} cannot be reached, and may not support regions: start it, or remove it with COTERIE NODE FORGET`;
   }
 
   /** At the limit, the oldest rejection is evicted: its process may never retry. */
@@ -211,17 +243,37 @@ export class RingChanges {
     this.#rejections.set(actor, reason);
   }
 
-  #joinOf(peer: PeerIdentity, replaces: NodeName | undefined): TopologyCommand {
-    return { type: 'join', member: clusterMember(peer), replaces, epoch: this.agent.topology.epoch };
+  #joinOf(peer: PeerIdentity, replaces: NodeName | undefined, limit: RegionLimit | undefined): TopologyCommand {
+    const regionLimit = limit && stricterLimit(limit, regionLimitOf(this.#ports.keyspaces));
+    return { type: 'join', member: clusterMember(peer), replaces, epoch: this.agent.topology.epoch, regionLimit };
   }
 
   /** A node that has left adopts no later epoch: another process with its name may be a member by then. */
   #onLearned(topology: Topology): void {
     if (this.#preparing !== undefined || this.#hasLeft) return;
+    if (this.#hasRejoined(topology))
+      return this.#ports.halt(
+        'it was removed from the ring while it was unreachable, and another node has joined with its name',
+        true,
+      );
+    // Members may disagree on their keyspaces, so the placement group can admit a region that this node cannot place.
+    const conflict = regionConflictOf(topology, this.#self, replicaLimitOf(this.#ports.keyspaces));
+    if (conflict !== undefined) return this.#ports.halt(conflict, false);
     this.#preparing = { topology, steps: this.#cluster.prepare(topology) };
     this.#ports.learned(topology);
     // If the ring is unchanged, this completes the preparation.
     this.#runSteps(1);
+  }
+
+  /**
+   * Whether this node has missed its removal, and a later join under its name. The nodes of a forgotten region confirm
+   * each other's membership until they hear from the cluster, while their replacements may already have joined.
+   */
+  #hasRejoined(next: Topology): boolean {
+    const { topology } = this.#cluster;
+    const [own, later] = [topology, next].map(each => allMembers(each).find(({ name }) => name === this.#self.name));
+    if (own === undefined || later === undefined || next.epoch === topology.epoch + 1) return false;
+    return own.joinedAt !== later.joinedAt && usesRegions([...allMembers(topology), later]);
   }
 
   #runSteps(maxSteps: number): void {
@@ -295,7 +347,7 @@ export class RingChanges {
       return;
     }
     this.#isCorrecting = true;
-    this.agent.request(this.#joinOf(this.#ports.identity(), undefined), () => {
+    this.agent.request(this.#joinOf(this.#ports.identity(), undefined, regionLimitOf(this.#ports.keyspaces)), () => {
       this.#isCorrecting = false;
     });
   }

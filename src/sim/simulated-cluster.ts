@@ -39,7 +39,9 @@ export class SimulatedCluster {
     if (!Number.isInteger(nodes) || nodes < 1 || nodes > 100) {
       throw new RangeError(`Cannot simulate ${nodes} nodes: 1 to 100 are possible`);
     }
-    const kept = NODE_KEYSPACES.filter(({ durability }) => disks || durability === 'none');
+    const kept = NODE_KEYSPACES.filter(
+      ({ durability, sloppy }) => (disks || durability === 'none') && !(sloppy && regions > 1),
+    );
     this.#world = new VirtualWorld({
       seed,
       nodes,

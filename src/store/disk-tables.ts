@@ -41,4 +41,7 @@ export const FIELDS_SCHEMA = 4;
 /** The schema version of a store in which a strong keyspace has more than one dataset, or hash fields that expire. */
 export const DATABASES_SCHEMA = 5;
 
+/** The schema version of a store whose cluster has a member outside the default region. */
+export const REGIONS_SCHEMA = 5;
+
 export const NEWEST_SCHEMA = DATABASES_SCHEMA;

@@ -1,9 +1,12 @@
 import { z } from 'zod';
-import { MAX_MEMBERS } from '../membership/cluster.ts';
+import { type ClusterMember, MAX_MEMBERS } from '../membership/cluster.ts';
+import { type RegionLimit, tooManyRegions, tooOldForRegions, usesRegions } from '../membership/region-rules.ts';
 import {
   advanced,
   allMembers,
   isMember,
+  reject,
+  STALE,
   type Topology,
   TopologyError,
   targetOf,
@@ -12,7 +15,7 @@ import {
   withoutMember,
   withReplacement,
 } from '../membership/topology.ts';
-import { member, parseTopology } from '../membership/topology-wire.ts';
+import { member, parseTopology, regionLimit } from '../membership/topology-wire.ts';
 import { name, orNothing, type Parsed, parserOf, uint32 } from '../membership/wire.ts';
 import type { NodeName } from '../ports/outbox.ts';
 import { pack, unpack } from '../raft-host/packed.ts';
@@ -21,6 +24,7 @@ import { pack, unpack } from '../raft-host/packed.ts';
  * The steps that the placement group commits:
  * - `join`: adds a node, replacing `replaces` if that is a member, or updates a member's zone, weight or addresses.
  *   Otherwise `replaces` is ignored: a restarted node still names the member that it has already replaced.
+ *   `regionLimit` is absent if the node, or the member that it has contacted, does not support regions.
  * - `leave`: the member hands off its records and leaves. `forget`: the member is permanently lost.
  * - `advance`: the ring change moves to its next phase, if `epoch` is still current.
  * - `depart`: the departing member has handed off all its records.
@@ -28,7 +32,13 @@ import { pack, unpack } from '../raft-host/packed.ts';
  * `epoch` is the epoch at which the step was requested. A step that a later one has made stale has no effect.
  */
 export const command = z.discriminatedUnion('type', [
-  z.object({ type: z.literal('join'), member, replaces: orNothing(name), epoch: uint32 }),
+  z.object({
+    type: z.literal('join'),
+    member,
+    replaces: orNothing(name),
+    epoch: uint32,
+    regionLimit: orNothing(regionLimit).optional(),
+  }),
   z.object({ type: z.literal(['leave', 'forget', 'depart']), name, epoch: uint32 }),
   z.object({ type: z.literal('advance'), epoch: uint32 }),
 ]);
@@ -55,11 +65,14 @@ export function applyCommand(topology: Topology, command: TopologyCommand): Appl
 function stepOf(topology: Topology, command: TopologyCommand): Topology {
   switch (command.type) {
     case 'join': {
-      const { member, replaces, epoch } = command;
-      if (replaces !== undefined && targetOf(topology).some(({ name }) => name === replaces))
-        return withReplacement(topology, member, replaces, epoch);
-      checkMemberLimit(topology, member.name);
-      return withMember(topology, member, epoch);
+      const { member, replaces, epoch, regionLimit } = command;
+      const isReplacement = replaces !== undefined && targetOf(topology).some(({ name }) => name === replaces);
+      if (!isReplacement) checkMemberLimit(topology, member.name);
+      const next = isReplacement
+        ? withReplacement(topology, member, replaces, epoch)
+        : withMember(topology, member, epoch);
+      checkRegions(topology, next, member, regionLimit, epoch);
+      return next;
     }
     case 'leave':
       return withoutMember(topology, command.name, false, command.epoch);
@@ -70,6 +83,20 @@ function stepOf(topology: Topology, command: TopologyCommand): Topology {
     case 'advance':
       return command.epoch === topology.epoch ? advanced(topology) : topology;
   }
+}
+
+/** The first region may join only at the epoch in which all members were found to support regions. */
+function checkRegions(
+  before: Topology,
+  after: Topology,
+  { name }: ClusterMember,
+  limit: RegionLimit | undefined,
+  requestEpoch: number,
+): void {
+  if (!usesRegions(allMembers(after))) return;
+  if (limit === undefined) throw new TopologyError(tooOldForRegions(name));
+  if (!usesRegions(allMembers(before)) && requestEpoch !== before.epoch) reject(STALE);
+  reject(tooManyRegions(targetOf(after), limit));
 }
 
 /** Other nodes reject a longer member list. */

@@ -29,6 +29,7 @@ const NEW_FEATURES: readonly BusFeature[] = [
   'commands-3',
   'generations',
   'eviction',
+  'regions',
 ];
 
 export interface Envelope {
@@ -45,6 +46,8 @@ export interface Envelope {
 export class Nodes {
   readonly nodes = new Map<string, Node>();
   readonly logged: string[] = [];
+  /** The `reason` of the last error that each node has logged with one. */
+  readonly reasons = new Map<string, string>();
   /** The hosts that each node keeps links to. */
   readonly dialled = new Map<string, Set<string>>();
   nowMs = 0;
@@ -95,6 +98,7 @@ export class Nodes {
     const say = (event: string) => this.logged.push(`${name}: ${event}`);
     const error = (event: string, fields?: LogFields): void => {
       say(event);
+      if (fields?.['reason'] !== undefined) this.reasons.set(name, String(fields['reason']));
       if (fields?.['stack'] !== undefined && !this.expectsExceptions) throw new Error(String(fields['stack']));
     };
     const nodePorts: NodePorts = {

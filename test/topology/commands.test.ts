@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { MAX_MEMBERS } from '../../src/membership/cluster.ts';
-import { bootstrapTopology, type Topology, targetOf } from '../../src/membership/topology.ts';
+import { bootstrapTopology, STALE, type Topology, targetOf } from '../../src/membership/topology.ts';
 import { applyCommand, decodeTopology, encodeTopology, type TopologyCommand } from '../../src/topology/commands.ts';
 import { member } from './group-network.ts';
 
@@ -60,5 +60,31 @@ describe('A node that replaces another', () => {
 
   it('needs a free member slot in that case', () => {
     expect(applyCommand(full, join('late', 'nobody')).error).toContain('which is the limit');
+  });
+});
+
+describe('A join with regions', () => {
+  const regionLimit = { regions: 2, reason: 'of the replicas' };
+  const joinIn = (region: string | undefined, name: string, replaces?: string) => ({
+    ...join(name, replaces),
+    member: { ...member(name), region },
+    regionLimit,
+  });
+  const one = bootstrapTopology(['n1', 'n2'].map(member));
+  const two = applyCommand(one, joinIn('b', 'n3')).topology;
+
+  it.each([
+    [joinIn('b', 'n1'), 'n1 is a member in region default, and cannot move to b'],
+    [joinIn(undefined, 'n3'), 'n3 is a member in region b, and cannot move to default'],
+    [joinIn('b', 'n4', 'n2'), 'n4 cannot replace n2 from another region: start it with --region default'],
+    [joinIn('c', 'n4'), 'cannot have 3 regions, because of the replicas'],
+    [join('n4'), 'n4 runs a version of Coterie without regions'],
+  ])('is rejected by the placement group: %#', (command, reason) => {
+    expect(applyCommand(two, command)).toEqual({ topology: two, error: expect.stringContaining(reason) });
+  });
+
+  it('is stale for the first region if a member has joined since, whose version is unknown', () => {
+    expect(applyCommand(applyCommand(one, join('old')).topology, joinIn('b', 'n3')).error).toBe(STALE);
+    expect(applyCommand(two, joinIn('b', 'n4')).error).toBeUndefined();
   });
 });

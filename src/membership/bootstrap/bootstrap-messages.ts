@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import type { NodeName } from '../../ports/outbox.ts';
 import { MAX_MEMBERS } from '../cluster.ts';
-import { cluster, tokens } from '../topology-wire.ts';
+import { cluster, regionLimit, tokens } from '../topology-wire.ts';
 import { actor, db, host, list, name, orNothing, type Parsed, parserOf, port, uint32 } from '../wire.ts';
 import type { SharedKeyspace } from './shared-keyspaces.ts';
 
@@ -41,6 +41,7 @@ const body = z.discriminatedUnion('type', [
     /** The member that this node replaces. */
     replaces: orNothing(name).optional(),
     preset: orNothing(name).optional(),
+    regionLimit: orNothing(regionLimit).optional(),
     dataset: orNothing(z.object({ digest: name, token: name })).optional(),
   }),
   z.object({ type: z.literal('propose'), number: uint32, members: namedActors }),

@@ -1,5 +1,6 @@
 import type { BusAddress, NodeName, PeerIdentity } from '../../ports/outbox.ts';
 import type { Random } from '../../ports/random.ts';
+import type { LimitingKeyspace, RegionLimit } from '../region-rules.ts';
 import type { ClusterIdentity } from '../topology.ts';
 import type { BootstrapMessage, NamedActor } from './bootstrap-messages.ts';
 import type { DatasetOffer } from './initial-dataset.ts';
@@ -13,7 +14,7 @@ export interface BootstrapOptions {
   readonly alone: boolean;
   /** The member of an existing cluster that this node replaces. */
   readonly replaces: NodeName | undefined;
-  readonly keyspaces: readonly { readonly db: number; readonly replicas: number | 'all' }[];
+  readonly keyspaces: readonly LimitingKeyspace[];
   /** Undefined for the default configuration. */
   readonly preset?: string | undefined;
   /** Undefined if this node has no files to load into a new cluster. */
@@ -29,6 +30,7 @@ export interface BootstrapOptions {
  * - `refused`: a cluster exists and refuses this node. Emitted once per reason; the node retries every 10 s.
  * - `other-keyspaces`: another candidate has different keyspaces, so the two cannot bootstrap together.
  * - `other-datasets`: these candidates offer different datasets, so this node does not propose a cluster.
+ * - `region-conflict`: a rule for regions keeps this node from forming a cluster with its peers. Emitted once per reason.
  */
 export type BootstrapEvent =
   | {
@@ -46,7 +48,8 @@ export type BootstrapEvent =
   | { readonly type: 'expected'; readonly cluster: ClusterIdentity }
   | { readonly type: 'refused'; readonly by: NodeName; readonly reason: string }
   | { readonly type: 'other-keyspaces'; readonly by: NodeName; readonly difference: string }
-  | { readonly type: 'other-datasets'; readonly nodes: readonly NodeName[] };
+  | { readonly type: 'other-datasets'; readonly nodes: readonly NodeName[] }
+  | { readonly type: 'region-conflict'; readonly reason: string };
 
 export interface BootstrapPorts {
   readonly random: Random;
@@ -56,7 +59,14 @@ export interface BootstrapPorts {
   dial(address: BusAddress): void;
   /** Drops the link to this address, unless a member needs it. */
   disconnect(address: BusAddress): void;
-  /** Submits a join request for `peer` to the placement group. @returns the reason for a refusal, if already known. */
-  join(peer: PeerIdentity, replaces: NodeName | undefined): string | undefined;
+  /** Whether a linked peer has the bus feature `regions`. */
+  supportsRegions(name: NodeName): boolean;
+  /**
+   * Submits a join request for `peer` to the placement group.
+   *
+   * @param limit undefined if the peer does not support regions.
+   * @returns the reason for a refusal, if already known.
+   */
+  join(peer: PeerIdentity, replaces: NodeName | undefined, limit: RegionLimit | undefined): string | undefined;
   event(event: BootstrapEvent): void;
 }

@@ -3,7 +3,24 @@ import { randomHex } from '../../lib/random.ts';
 import type { NodeName, PeerIdentity } from '../../ports/outbox.ts';
 import { BOOTSTRAP_TOKENS, DEFAULT_TOKENS } from '../../ring/tokens.ts';
 import { clusterMember, isSameAddress } from '../cluster.ts';
-import { allMembers, bootstrapTopology, type ClusterIdentity, isMember, isOwner, type Topology } from '../topology.ts';
+import {
+  lacksRegions,
+  type RegionLimit,
+  regionLimitOf,
+  stricterLimit,
+  tooManyRegions,
+  tooOldForRegions,
+  usesRegions,
+} from '../region-rules.ts';
+import {
+  allMembers,
+  bootstrapTopology,
+  type ClusterIdentity,
+  isMember,
+  isOwner,
+  regionConflictOf,
+  type Topology,
+} from '../topology.ts';
 import type { BootstrapBody, BootstrapMessage, NamedActor, ProposalId } from './bootstrap-messages.ts';
 import type { BootstrapOptions, BootstrapPorts } from './bootstrap-ports.ts';
 import { BootstrapVote } from './bootstrap-vote.ts';
@@ -68,13 +85,15 @@ const MAX_PROPOSAL_MS = 60_000;
  *
  * A member responds to `hello` with `welcome` if the sender's *name* is in the member list. Otherwise it submits a join
  * to the placement group and responds `wait`; the `welcome` follows once the name is listed. It responds `refused` if
- * the placement group rejects the join or the sender's keyspaces differ.
+ * the placement group rejects the join or the sender's keyspaces differ, or if the sender breaks a rule in
+ * `region-rules.ts`.
  */
 export class Bootstrap {
   readonly #options: BootstrapOptions;
   readonly #ports: BootstrapPorts;
   readonly #candidates: Candidates;
   readonly #keyspaces: readonly SharedKeyspace[];
+  readonly #regionLimit: RegionLimit;
   #nowMs = 0;
   #cluster: ClusterIdentity | undefined;
   /** The proposal that created the cluster, and the processes that promised it. */
@@ -100,6 +119,7 @@ export class Bootstrap {
     this.#ports = ports;
     this.#candidates = new Candidates(options.self);
     this.#keyspaces = options.keyspaces.map(({ db, replicas }) => [db, replicas]);
+    this.#regionLimit = regionLimitOf(options.keyspaces);
     this.#nonce = randomHex(ports.random, 8);
   }
 
@@ -211,6 +231,11 @@ export class Bootstrap {
     const { listMs, version } = this.#candidates;
     for (const peer of this.#candidates.toGreet(this.#nowMs)) {
       peer.greetedMs = this.#nowMs;
+      // An older release would put this node into the default region.
+      if (usesRegions([this.#options.self]) && !this.#ports.supportsRegions(peer.identity.name)) {
+        this.#reportRegionConflict(lacksRegions(peer.identity.name));
+        continue;
+      }
       const isWhole = peer.listSent === 0 || this.#nowMs - peer.listSentMs >= listMs;
       const candidates = this.#candidates.addresses(isWhole ? 0 : peer.listSent);
       const { replaces, preset, datasetOffer } = this.#options;
@@ -220,6 +245,7 @@ export class Bootstrap {
         keyspaces: this.#keyspaces,
         tokens: BOOTSTRAP_TOKENS,
         replaces,
+        regionLimit: this.#regionLimit,
         ...(preset !== undefined && { preset }),
         ...(datasetOffer && { dataset: datasetOffer }),
       } as const;
@@ -234,6 +260,7 @@ export class Bootstrap {
     peer.lastHelloMs = this.#nowMs;
     peer.tokens = message.tokens;
     peer.datasetOffer = message.dataset;
+    peer.regionLimit = message.regionLimit;
     const difference =
       presetDifference(message.preset, this.#options.preset) ?? differenceOf(message.keyspaces, this.#keyspaces);
     if (difference !== undefined && !peer.hasOtherKeyspaces)
@@ -258,7 +285,22 @@ export class Bootstrap {
     if (!isEligible || this.#nowMs - settling.sinceMs < SETTLE_MS) return;
     const isWithinWait = this.#nowMs - settling.awaitingSinceMs < MAX_WAIT_MS;
     const isAwaiting = others.length === 0 || this.#candidates.awaitsOthers(this.#nowMs);
-    if ((!isWithinWait || !isAwaiting) && this.#agreeOnDataset(others)) this.#propose(others);
+    if (isWithinWait && isAwaiting) return;
+    const conflict = this.#regionConflictAmong(others);
+    if (conflict !== undefined) this.#reportRegionConflict(conflict);
+    else if (this.#agreeOnDataset(others)) this.#propose(others);
+  }
+
+  #regionConflictAmong(others: readonly Candidate[]): string | undefined {
+    const nodes = [this.#options.self, ...others.map(({ identity }) => identity)];
+    if (!usesRegions(nodes)) return undefined;
+    const old = others.find(({ identity }) => !this.#ports.supportsRegions(identity.name));
+    if (old !== undefined) return lacksRegions(old.identity.name);
+    return tooManyRegions(nodes, others.map(({ regionLimit }) => regionLimit).reduce(stricterLimit, this.#regionLimit));
+  }
+
+  #reportRegionConflict(reason: string): void {
+    if (this.#isNewRefusal(reason)) this.#ports.event({ type: 'region-conflict', reason });
   }
 
   #agreeOnDataset(others: readonly Candidate[]): boolean {
@@ -410,17 +452,20 @@ export class Bootstrap {
       const reason = `${name} runs a version of Coterie that is too old for this cluster, whose members have ${tokens} tokens: start it with the version of the others`;
       return void this.#send(name, { type: 'refused', nonce, reason });
     }
+    // An unreachable node could receive neither the response nor its slots. It will resend its `hello`.
+    if (!peer.linked) return;
+    const limit = this.#ports.supportsRegions(name) ? message.regionLimit : undefined;
+    const conflict = regionRefusalOf(topology, peer.identity, limit);
+    if (conflict !== undefined) return void this.#send(name, { type: 'refused', nonce, reason: conflict });
     // An owner is admitted even with different keyspaces: refusing it would take its replicas of all keyspaces offline.
     // With another preset it could serve none of them.
     const difference =
       presetDifference(message.preset, this.#cluster!.preset) ??
       (isOwner(topology, name) ? undefined : differenceOf(keyspaces, this.#keyspaces));
     if (difference === undefined && isMember(topology, name)) return void this.#send(name, this.#welcome(nonce));
-    // An unreachable node could receive neither the response nor its slots. It will resend its `hello`.
-    if (!peer.linked) return;
     const reason =
       difference === undefined
-        ? this.#ports.join(peer.identity, replaces)
+        ? this.#ports.join(peer.identity, replaces, limit)
         : `${name} has other keyspaces than the cluster: ${difference}`;
     peer.waitingNonce = reason === undefined ? nonce : undefined;
     this.#send(name, reason === undefined ? { type: 'wait', nonce } : { type: 'refused', nonce, reason });
@@ -478,6 +523,8 @@ export class Bootstrap {
     const difference = presetDifference(this.#options.preset, cluster.preset);
     if (difference !== undefined)
       return this.#refusedBy(peer, `${name} has other keyspaces than the cluster: ${difference}`);
+    const conflict = regionConflictOf(cluster.topology, this.#options.self, this.#regionLimit);
+    if (conflict !== undefined) return this.#refusedBy(peer, conflict);
     this.#join(cluster, { proposal, founders });
     const returning = !founders.some(member => member[0] === name && member[1] === actor);
     this.#ports.event({ type: 'admitted', cluster, bootstrapMembers: founders, returning });
@@ -486,7 +533,11 @@ export class Bootstrap {
   #onWait(peer: Candidate, { nonce, cluster }: BootstrapMessage & { type: 'wait' }): void {
     peer.hasCluster = true;
     if (this.#cluster !== undefined || nonce !== this.#nonce) return;
-    if (cluster !== undefined) this.#ports.event({ type: 'expected', cluster });
+    if (
+      cluster !== undefined &&
+      regionConflictOf(cluster.topology, this.#options.self, this.#regionLimit) === undefined
+    )
+      this.#ports.event({ type: 'expected', cluster });
     if (this.#isJoining) return;
     this.#isJoining = true;
     this.#ports.event({ type: 'joining', by: peer.identity.name });
@@ -499,9 +550,13 @@ export class Bootstrap {
 
   #refusedBy(peer: Candidate, reason: string): void {
     peer.refused = true;
-    if (this.#refusals.has(reason) || this.#refusals.size >= 64) return;
+    if (this.#isNewRefusal(reason)) this.#ports.event({ type: 'refused', by: peer.identity.name, reason });
+  }
+
+  #isNewRefusal(reason: string): boolean {
+    if (this.#refusals.has(reason) || this.#refusals.size >= 64) return false;
     this.#refusals.add(reason);
-    this.#ports.event({ type: 'refused', by: peer.identity.name, reason });
+    return true;
   }
 
   #join(cluster: ClusterIdentity, origin: { proposal: ProposalId; founders: readonly NamedActor[] }): void {
@@ -511,4 +566,10 @@ export class Bootstrap {
     this.#proposal = undefined;
     this.#vote.release();
   }
+}
+
+/** @param limit undefined if the node does not support regions. */
+function regionRefusalOf(topology: Topology, node: PeerIdentity, limit: RegionLimit | undefined): string | undefined {
+  if (limit !== undefined) return regionConflictOf(topology, node, limit);
+  return usesRegions(allMembers(topology)) ? tooOldForRegions(node.name) : undefined;
 }

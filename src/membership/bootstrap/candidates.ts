@@ -1,5 +1,6 @@
 import type { BusAddress, NodeName, PeerIdentity } from '../../ports/outbox.ts';
 import { compareNames, MAX_MEMBERS } from '../cluster.ts';
+import type { RegionLimit } from '../region-rules.ts';
 import type { CandidateAddress } from './bootstrap-messages.ts';
 import type { DatasetOffer } from './initial-dataset.ts';
 
@@ -18,6 +19,8 @@ export interface Candidate {
   tokens: number | undefined;
   /** The offer in the peer's last `hello`. */
   datasetOffer: DatasetOffer | undefined;
+  /** The limit in the peer's last `hello`. */
+  regionLimit: RegionLimit | undefined;
   hasCluster: boolean;
   /** The peer's cluster has refused to admit this node. */
   refused: boolean;
@@ -121,6 +124,7 @@ export class Candidates {
       hasOtherKeyspaces: false,
       tokens: undefined,
       datasetOffer: undefined,
+      regionLimit: undefined,
       hasCluster: identity.clusterId !== '',
       refused: false,
       waitingNonce: undefined,

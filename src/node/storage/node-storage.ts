@@ -3,9 +3,10 @@ import { Durability, IN_MEMORY } from '../../keyspaces/durability.ts';
 import type { Completeness, EngineStorage, Recovered } from '../../keyspaces/engine-storage.ts';
 import type { DurabilityMode } from '../../keyspaces/policy.ts';
 import { Histogram } from '../../lib/histogram.ts';
+import { type LimitingKeyspace, regionLimitOf } from '../../membership/region-rules.ts';
 import type { MemberState, ProcessIncarnation } from '../../membership/swim/member.ts';
 import { FORMER_ACTORS, firstGeneration, type ProcessStart } from '../../membership/swim/member-table.ts';
-import { type ClusterIdentity, isMember, isOwner, type Topology } from '../../membership/topology.ts';
+import { type ClusterIdentity, isMember, isOwner, regionConflictOf, type Topology } from '../../membership/topology.ts';
 import type { Clock } from '../../ports/clock.ts';
 import {
   type BackupResult,
@@ -35,6 +36,14 @@ export interface DiskProblem {
   readonly formerCluster?: readonly BusAddress[] | undefined;
 }
 
+export interface NodeStorageOptions extends NodeDiskOptions {
+  readonly actor: string;
+  /** The settings that must fit the stored cluster. */
+  readonly preset?: string | undefined;
+  readonly region?: string | undefined;
+  readonly keyspaces?: readonly LimitingKeyspace[];
+}
+
 /** Receives the cluster recovered from disk, with its records loaded. */
 type FoundCluster = (identity: ClusterIdentity, cluster: Cluster) => void;
 
@@ -59,7 +68,7 @@ export class NodeStorage {
   readonly #table: NodeTable;
   readonly #name: NodeName;
   readonly #actor: string;
-  readonly #preset: string | undefined;
+  readonly #options: NodeStorageOptions;
   #start: ProcessStart;
   #identity: ClusterIdentity | undefined;
   #cluster: Cluster | undefined;
@@ -79,7 +88,7 @@ export class NodeStorage {
 
   constructor(
     disk: Disk,
-    options: NodeDiskOptions & { readonly actor: string; readonly preset?: string | undefined },
+    options: NodeStorageOptions,
     ports: { readonly log: Log; readonly clock: Clock; readonly backups?: Backups | undefined },
   ) {
     this.#raw = new TimedDisk(disk, ports.clock, this.flushes);
@@ -88,7 +97,7 @@ export class NodeStorage {
     this.#backups = ports.backups;
     this.#name = nodeOfActor(options.actor);
     this.#actor = options.actor;
-    this.#preset = options.preset;
+    this.#options = options;
     this.#start = { atMs: ports.clock.wallMs(), former: undefined };
     this.disk = new NodeDisk(this.#raw, options, { log: ports.log, wallMs: () => ports.clock.wallMs() });
     this.#table = new NodeTable(disk, this.#name);
@@ -146,10 +155,14 @@ export class NodeStorage {
       if (failure !== undefined) return this.#cannotRead(failure);
       if (stored !== undefined && stored.name !== this.#name)
         return this.#setProblem('unusable', belongsToAnother(stored.name, this.#name));
-      if (stored !== undefined && stored.cluster.preset !== this.#preset)
+      if (stored !== undefined && stored.cluster.preset !== this.#options.preset)
         return this.#setProblem('unusable', hasOtherPreset(stored.cluster.preset));
       const reason = this.#reasonToSetAside(stored, isDamaged);
       if (reason !== undefined) return this.#setProblem('corrupt', reason, this.#formerClusterOf(stored));
+      const { region, keyspaces = [] } = this.#options;
+      const conflict =
+        stored && regionConflictOf(stored.cluster.topology, { name: this.#name, region }, regionLimitOf(keyspaces));
+      if (conflict !== undefined) return this.#setProblem('unusable', conflict);
       const settings = stored?.settings ?? [];
       this.#settings = new Map(settings.map(entry => [entry.name, entry]));
       foundSettings(settings);

@@ -1,15 +1,16 @@
 import { nodeOfActor } from '../../clock/actors.ts';
 import type { Completeness } from '../../keyspaces/engine-storage.ts';
 import { readerOf } from '../../lib/byte-reader.ts';
+import { usesRegions } from '../../membership/region-rules.ts';
 import type { ProcessIncarnation } from '../../membership/swim/member.ts';
 import { FORMER_ACTORS } from '../../membership/swim/member-table.ts';
-import type { ClusterIdentity } from '../../membership/topology.ts';
+import { allMembers, type ClusterIdentity } from '../../membership/topology.ts';
 import { parseCluster } from '../../membership/topology-wire.ts';
 import * as wire from '../../membership/wire.ts';
 import type { Disk, DiskFailure } from '../../ports/disk.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import { DEFAULT_TOKENS } from '../../ring/tokens.ts';
-import { DiskTable } from '../../store/disk-tables.ts';
+import { DiskTable, REGIONS_SCHEMA } from '../../store/disk-tables.ts';
 import { parseSettingEntry, type SettingEntry } from '../settings/setting-messages.ts';
 
 /** The node's own metadata on disk. */
@@ -78,6 +79,7 @@ export class NodeTable {
   }
 
   putCluster(cluster: ClusterIdentity): void {
+    if (usesRegions(allMembers(cluster.topology))) this.#disk.requireSchema(REGIONS_SCHEMA);
     const identity = Buffer.from(JSON.stringify({ ...storedName(this.#name, cluster), ...cluster }));
     this.#disk.put(IDENTITY_KEY, identity);
     this.#disk.put(IDENTITY_AGAIN_KEY, identity);

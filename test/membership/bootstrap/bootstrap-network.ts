@@ -78,6 +78,7 @@ export class BootstrapNetwork {
         send: (to, message) => this.#send(node, core, to, message),
         dial: address => this.#dial(node, core, address),
         disconnect: () => {},
+        supportsRegions: () => true,
         join: () => 'the ring stands still',
         event: event => this.#event(node, event),
       },

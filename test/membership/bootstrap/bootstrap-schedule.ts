@@ -76,6 +76,7 @@ export function runSchedule(options: ScheduleOptions): Outcome {
         },
         dial: () => {},
         disconnect: () => {},
+        supportsRegions: () => true,
         join: () => 'the ring stands still',
         event: event => {
           if (event.type === 'bootstrapped') bootstraps++;

@@ -1,0 +1,128 @@
+import type { Node } from '../../src/node/node.ts';
+import type { NodeOptions } from '../../src/node/node-options.ts';
+import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
+import { Client } from './linked-nodes.ts';
+import { type Envelope, Nodes } from './test-nodes.ts';
+
+/** Nodes that are named after their regions: a1 and a2 are in region a, and x1 is in the default region. */
+export class RegionNodes extends Nodes {
+  /** A multiple of 40 ms. */
+  roundTripMs = 0;
+  /** Sees every message that is not lost. */
+  observe: (envelope: Envelope) => void = () => {};
+  readonly #options: Partial<NodeOptions>;
+  readonly #inFlight: { readonly atMs: number; readonly envelope: Envelope }[] = [];
+
+  /** Starts the named nodes, without letting time pass. */
+  constructor(names: string, options: Partial<NodeOptions> = {}) {
+    super();
+    const first = names.split(' ').filter(Boolean);
+    this.#options = { keyspaces: [EVENTUAL, QUORUM], expectNodes: first.length, ...options };
+    this.lost = envelope => {
+      const { from, to } = envelope;
+      if (this.broken.has(`${from}>${to}`)) return true;
+      this.observe(envelope);
+      if (this.roundTripMs === 0 || from[0] === to[0]) return false;
+      this.#inFlight.push({ atMs: this.nowMs + this.roundTripMs / 2, envelope });
+      return true;
+    };
+    for (const name of first) this.start(name);
+  }
+
+  /** Starts or restarts a node, and links it once it has read its disk. */
+  start(name: string, changes: Partial<NodeOptions> = {}): Node {
+    if (this.nodes.has(name)) this.stop(name);
+    const region = name[0] === 'x' ? undefined : name[0];
+    const node = this.add(name, { ...this.#options, region, ...changes });
+    if (node.isLoading) this.advance(100);
+    if (!node.isLoading) for (const other of this.nodes.keys()) if (other !== name) this.#connect(name, other);
+    return node;
+  }
+
+  stop(...names: readonly string[]): void {
+    for (const name of names) this.kill(name);
+    for (const name of names) for (const node of this.nodes.values()) node.linkDown(name);
+  }
+
+  /** Cuts off the nodes whose names start with `prefix`. */
+  cut(prefix: string): void {
+    for (const [name, other] of this.#pairsAcross(prefix)) {
+      this.broken.add(`${name}>${other}`).add(`${other}>${name}`);
+      this.node(name).linkDown(other);
+      this.node(other).linkDown(name);
+    }
+  }
+
+  heal(prefix: string): void {
+    for (const [name, other] of this.#pairsAcross(prefix))
+      if (this.broken.has(`${name}>${other}`)) this.#connect(name, other);
+  }
+
+  #pairsAcross(prefix: string): (readonly [string, string])[] {
+    const { inside = [], outside = [] } = Object.groupBy(this.nodes.keys(), name =>
+      name.startsWith(prefix) ? 'inside' : 'outside',
+    );
+    return inside.flatMap(name => outside.map(other => [name, other] as const));
+  }
+
+  #connect(a: string, b: string): void {
+    this.broken.delete(`${a}>${b}`);
+    this.broken.delete(`${b}>${a}`);
+    this.node(a).heard(this.node(b).identity());
+    this.node(b).heard(this.node(a).identity());
+    this.link(a, b);
+  }
+
+  override advance(ms: number): void {
+    for (let passed = 0; passed < ms; passed += 20) {
+      super.advance(20);
+      while (this.#inFlight.length > 0 && this.#inFlight[0]!.atMs <= this.nowMs) {
+        const { from, to, bytes } = this.#inFlight.shift()!.envelope;
+        this.nodes.get(to)?.receive(from, bytes);
+      }
+      this.settle();
+    }
+  }
+
+  /** Lets time pass until the condition holds. @throws after a virtual minute. */
+  until(holds: () => boolean): void {
+    for (const endMs = this.nowMs + 60_000; !holds(); this.advance(100))
+      if (this.nowMs > endMs) throw new Error(`never true: ${holds}\n${this.logged.slice(-20).join('\n')}`);
+  }
+
+  /** Lets time pass until these nodes, and no others, are the members of a settled ring, and see each other alive. */
+  form(names = [...this.nodes.keys()].sort().join(' ')): this {
+    const isReady = (name: string): boolean => {
+      const { cluster } = this.node(name);
+      const isSettled = cluster?.topology.change === undefined && cluster?.rebuildingSlots === 0;
+      const seesAll = names.split(' ').every(other => this.node(name).memberOf(other)?.status === 'alive');
+      return isSettled && seesAll && this.members(name) === names;
+    };
+    this.until(() => names.split(' ').every(isReady));
+    return this;
+  }
+
+  node(name: string): Node {
+    return this.nodes.get(name)!;
+  }
+
+  /** All members, as this node knows them. */
+  members(name: string): string {
+    return (this.node(name).cluster?.peers ?? []).map(peer => peer.name).join(' ');
+  }
+
+  /** Runs a command on a new connection, and waits for the reply. */
+  call(name: string, line: string, db = 0): string {
+    const client = new Client(this, name);
+    if (db !== 0) client.call(`SELECT ${db}`);
+    let reply = client.call(line);
+    this.until(() => (reply ||= client.received()) !== '');
+    return reply;
+  }
+
+  /** Lets time pass until the node has logged an error with a reason. @returns the reason. */
+  refusalOf(name: string): string {
+    this.until(() => this.reasons.has(name));
+    return this.reasons.get(name)!;
+  }
+}
