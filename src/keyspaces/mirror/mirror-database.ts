@@ -206,7 +206,7 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   run(operation: KeyOperation, sink: OutcomeSink, session?: MirrorSession): void {
-    if (this.#mustWait(session) || (isWrite(operation) && this.gossip.needsResync))
+    if (this.#isHeldBack(operation, session))
       return this.#waiting.add(operation, sink, session, this.#host.clock.monotonicMs());
     const { slot, key } = operation;
     if (operation.kind === 'read')
@@ -328,6 +328,9 @@ export class MirrorDatabase implements KeyedDatabase {
     return !this.keyspace.isComplete || session?.isSatisfied === false;
   }
 
+  readonly #isHeldBack = (operation: KeyOperation, session: MirrorSession | undefined): boolean =>
+    this.#mustWait(session) || (isWrite(operation) && this.gossip.needsResync);
+
   /** The error if this node currently rejects writes. */
   #declineReason(): Outcome | undefined {
     const { cannotTimestampReason } = this.#host.clock;
@@ -345,7 +348,9 @@ export class MirrorDatabase implements KeyedDatabase {
 
   #advanceWaiting(): void {
     if (this.#waiting.isEmpty) return;
-    this.#waiting.advance(this.#host.clock.monotonicMs(), (operation, sink) => this.run(operation, sink));
+    this.#waiting.advance(this.#host.clock.monotonicMs(), this.#isHeldBack, (operation, sink) =>
+      this.run(operation, sink),
+    );
     if (!this.#waiting.isEmpty) this.gossip.pullFromAny();
   }
 }

@@ -34,19 +34,23 @@ export class WaitingOperations {
   }
 
   /** Runs the operations that are ready, and rejects those that have timed out. */
-  advance(nowMs: number, run: (operation: KeyOperation, sink: OutcomeSink) => void): void {
+  advance(
+    nowMs: number,
+    mustWait: (operation: KeyOperation, session: MirrorSession | undefined) => boolean,
+    run: (operation: KeyOperation, sink: OutcomeSink) => void,
+  ): void {
     const waiting = this.#waiting;
     this.#waiting = [];
     for (const each of waiting) {
       const { operation, sink, session, untilMs } = each;
-      if (this.#keyspace.isComplete && session?.isSatisfied !== false) run(operation, sink);
+      if (!mustWait(operation, session)) run(operation, sink);
       else if (nowMs >= untilMs) sink.complete(this.#rejectionOf(each));
       else this.#waiting.push(each);
     }
   }
 
   #rejectionOf({ session }: Waiting): Outcome {
-    if (this.#keyspace.isComplete && session !== undefined) return staleError(session.missing);
+    if (this.#keyspace.isComplete && session?.isSatisfied === false) return staleError(session.missing);
     const { db } = this.#keyspace.policy;
     return { status: 'refused', error: `LOADING this node is getting the keys of database ${db} from another one` };
   }

@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { stampAt } from '../../../src/clock/hybrid-clock.ts';
+import type { MirrorDatabase } from '../../../src/keyspaces/mirror/mirror-database.ts';
 import { MirrorEngine } from '../../../src/keyspaces/mirror/mirror-engine.ts';
 import type { MirrorKeyspace } from '../../../src/keyspaces/mirror/mirror-keyspace.ts';
 import type { NodeOptions } from '../../../src/node/node-options.ts';
@@ -27,9 +28,13 @@ const DELTA = 3;
 
 let sessions = 0;
 
-function keyspaceOf(nodes: Nodes, name: string): MirrorKeyspace {
+function databaseOf(nodes: Nodes, name: string): MirrorDatabase {
   const engine = nodes.nodes.get(name)!.cluster!.engines.find(engine => engine instanceof MirrorEngine)!;
-  return engine.databases.get(MIRROR.db)!.keyspace;
+  return engine.databases.get(MIRROR.db)!;
+}
+
+function keyspaceOf(nodes: Nodes, name: string): MirrorKeyspace {
+  return databaseOf(nodes, name).keyspace;
 }
 
 /** Loses the messages of mirror keyspaces between some nodes, as `n1n2`. */
@@ -291,6 +296,21 @@ describe('A node of a mirror keyspace that lags far behind', () => {
       return startsResync() || asks[2]!('EXISTS large59').includes(':1');
     });
     expect(startsResync()).toBe(true);
+  });
+
+  it('refuses a write that it has held back for session-timeout', SLOW, () => {
+    nodes.lost = without('n1n3', 'n2n3');
+    writeLarge(60);
+    asks[2]!('SET own v');
+    // n1 never gets that write, so the resync cannot begin.
+    nodes.lost = envelope => without('n2n3')(envelope) || (envelope.from === 'n3' && envelope.bytes[2] === DELTA);
+    const { gossip } = databaseOf(nodes, 'n3');
+    advanceUntil(() => gossip.needsResync);
+    asks[2]!();
+    expect(asks[2]!('SET own later')).toBe('');
+    nodes.advance(1_100);
+    expect(gossip.needsResync).toBe(true);
+    expect(asks[2]!()).toMatch(/^-LOADING /);
   });
 
   it('exposes nothing of a delta whose sender loses its keys meanwhile', () => {
