@@ -4,6 +4,9 @@ import { assertFree } from './ports.ts';
 
 export const HOST = '127.0.0.1';
 export const MAX_NODES = 100;
+/** A key has at most 15 replicas, and by default 3 in each region. */
+export const MAX_REGIONS = 5;
+export const NODES_PER_REGION = 3;
 const BUS_PORT_OFFSET = 10_000;
 const CONSOLE_PORT_OFFSET = 1000;
 const MAX_PORT = 65_535;
@@ -34,11 +37,13 @@ type PerNodeSetting = (typeof PER_NODE_SETTINGS)[number];
 export type NodePlan = Readonly<Record<Exclude<PerNodeSetting, 'replace' | 'http-port' | 'sentinel-port'>, string>> & {
   readonly 'sentinel-port'?: string;
   readonly 'http-port'?: string;
+  readonly region?: string;
 };
 
 /** The options of `coterie cluster`. The ports are those of the first node. */
 export interface PlanOptions {
-  readonly nodes: string;
+  readonly nodes?: string | undefined;
+  readonly regions?: string | undefined;
   readonly port: string;
   readonly tlsPort?: string | undefined;
   readonly httpPort?: string | undefined;
@@ -47,10 +52,13 @@ export interface PlanOptions {
 
 /** Validates the options, and returns the settings of each node. @throws Failure with status 2 */
 export function planNodes(options: PlanOptions): NodePlan[] {
-  const count = /^\d{1,3}$/.test(options.nodes) ? Number(options.nodes) : 0;
-  if (count < 1 || count > MAX_NODES) {
-    throw new Failure(2, `--nodes: "${options.nodes}" is not allowed; expected a whole number from 1 to ${MAX_NODES}`);
-  }
+  const regions = countOf('--regions', options.regions ?? '1', MAX_REGIONS);
+  const count = countOf('--nodes', options.nodes ?? `${NODES_PER_REGION * regions}`, MAX_NODES);
+  if (count < regions)
+    throw new Failure(
+      2,
+      `--nodes: "${count}" is too few for ${regions} regions; expected at least ${regions} in total`,
+    );
   const { port, tlsPort = 'none', httpPort = 'none', sentinelPort = 'none' } = options;
   const hasOnlyTls = port === 'none' && tlsPort !== 'none';
   const belowBus = MAX_PORT - BUS_PORT_OFFSET;
@@ -63,6 +71,7 @@ export function planNodes(options: PlanOptions): NodePlan[] {
   const join = bus.map(each => `${HOST}:${each}`).join(',');
   return bus.map((busPort, index) => ({
     name: `n${index + 1}`,
+    ...(regions > 1 && { region: `r${1 + Math.floor((index * regions) / count)}` }),
     bind: HOST,
     port: String(plain?.[index] ?? 'none'),
     'tls-port': String(tls?.[index] ?? 'none'),
@@ -103,6 +112,13 @@ export function portsOf(plan: NodePlan): number[] {
   return [plan.port, plan['tls-port'], plan['http-port'], plan['sentinel-port'], plan['bus-port']]
     .map(Number)
     .filter(Number.isInteger);
+}
+
+function countOf(option: string, text: string, max: number): number {
+  const count = /^\d{1,3}$/.test(text) ? Number(text) : 0;
+  if (count < 1 || count > max)
+    throw new Failure(2, `${option}: "${text}" is not allowed; expected a whole number from 1 to ${max}`);
+  return count;
 }
 
 /** `count` consecutive ports, none above `maxPort`. */

@@ -9,6 +9,8 @@ import { ChildNode } from './child-node.ts';
 import {
   HOST,
   MAX_NODES,
+  MAX_REGIONS,
+  NODES_PER_REGION,
   type NodePlan,
   PER_NODE_SETTINGS,
   type PlanOptions,
@@ -30,7 +32,14 @@ export function clusterCommand(shell: Shell): Command {
     .description(
       `Runs nodes n1, n2, … on ${HOST}, each in its own process, until SIGTERM or Ctrl-C. With --data-dir, each node gets its own subdirectory.`,
     )
-    .addOption(new Option('--nodes <n>', `the number of nodes (a whole number from 1 to ${MAX_NODES})`).default('3'))
+    .option(
+      '--nodes <n>',
+      `the total number of nodes (a whole number from 1 to ${MAX_NODES}; default: ${NODES_PER_REGION} in each region)`,
+    )
+    .option(
+      '--regions <n>',
+      `divide the nodes into regions r1, r2, … (a whole number from 1 to ${MAX_REGIONS}; default: 1)`,
+    )
     .addOption(
       new Option('--port <port>', 'the port of the first node; the others use the following ports').default('7001'),
     )
@@ -51,6 +60,8 @@ async function cluster(command: Command, shell: Shell): Promise<void> {
   delete shared['http-port'];
   delete shared['sentinel-port'];
   let plans = planNodes(options);
+  if (plans[0]!.region !== undefined && shared['region'] !== undefined)
+    throw new Failure(2, '--region: --regions names the regions r1, r2 and so on; expected only one of the two');
   const env = { ...shell.env };
   for (const name of PER_NODE_SETTINGS) delete env[environmentName(name)];
   // Report invalid settings once, rather than from every node.
@@ -88,7 +99,7 @@ async function cluster(command: Command, shell: Shell): Promise<void> {
   const status = await new LocalCluster(
     nodes,
     config,
-    plans.map(plan => restartWith(plan, settingsFor(plan.name))),
+    plans.map(plan => ({ region: plan.region, restart: restartWith(plan, settingsFor(plan.name)) })),
     printing,
   ).run();
   if (status !== 0) throw new Failure(status);
@@ -101,9 +112,10 @@ function clientAddressOf(plan: NodePlan): BusAddress {
 
 /** The subcommand that restarts this node, omitting settings that have their default values. */
 function restartWith(plan: NodePlan, shared: Readonly<Record<string, string>>): string {
-  const { name, port, join, 'tls-port': tlsPort, 'http-port': httpPort } = plan;
+  const { name, region, port, join, 'tls-port': tlsPort, 'http-port': httpPort } = plan;
   const own = {
     name,
+    ...(region && { region }),
     port,
     join,
     ...(tlsPort !== 'none' && { 'tls-port': tlsPort }),

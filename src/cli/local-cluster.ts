@@ -26,6 +26,13 @@ const MIN_STARTING = 4;
 /** How the user runs this program. */
 const SELF = import.meta.url.endsWith('.ts') ? 'npm run -s coterie --' : 'coterie';
 
+export interface NodeDescription {
+  /** Undefined in a cluster with one region. */
+  readonly region: string | undefined;
+  /** The subcommand that restarts the node. */
+  readonly restart: string;
+}
+
 /**
  * Supervises the nodes of `coterie cluster` until the last one exits. If a node exits before the cluster is ready, all
  * are stopped, because the cluster can no longer become ready. A later exit is reported, and the other nodes keep
@@ -34,17 +41,17 @@ const SELF = import.meta.url.endsWith('.ts') ? 'npm run -s coterie --' : 'coteri
 export class LocalCluster {
   readonly #nodes: readonly ChildNode[];
   readonly #config: Config;
-  readonly #restart: readonly string[];
+  readonly #descriptions: readonly NodeDescription[];
   readonly #shell: Shell;
   #ready = false;
   #stopping = false;
   #status: 0 | 1 = 0;
 
-  /** @param restart for each node the subcommand that restarts it. */
-  constructor(nodes: readonly ChildNode[], config: Config, restart: readonly string[], shell: Shell) {
+  /** @param descriptions one for each node. */
+  constructor(nodes: readonly ChildNode[], config: Config, descriptions: readonly NodeDescription[], shell: Shell) {
     this.#nodes = nodes;
     this.#config = config;
-    this.#restart = restart;
+    this.#descriptions = descriptions;
     this.#shell = shell;
   }
 
@@ -85,7 +92,7 @@ export class LocalCluster {
       return;
     }
     this.#print(`${node.name} ${how}; ${left === 1 ? 'the other keeps' : 'the others keep'} running. To restart it:`);
-    this.#print(`  ${SELF} ${this.#restart[index]}`);
+    this.#print(`  ${SELF} ${this.#descriptions[index]!.restart}`);
   }
 
   #fail(message: string): void {
@@ -114,11 +121,17 @@ export class LocalCluster {
   }
 
   #logReady(): void {
-    const [first, second, third] = [0, 1, 2].map(index => this.#nodes[index % this.#nodes.length]!.client.port);
+    const regions = Map.groupBy(this.#nodes, (_, index) => this.#descriptions[index]!.region);
+    // With several regions, the example reads in the second region what it has written in the first.
+    const examples = regions.size > 1 ? [...regions.values()].map(([node]) => node!) : this.#nodes;
+    const [first, second, third] = [0, 1, 2].map(index => examples[index % examples.length]!.client.port);
     const tls = tlsOptionsFor(this.#config);
     const login = `${tls}${this.#config.password === '' ? '' : ' -a "$COTERIE_PASSWORD"'}`;
     const where = this.#nodes.map(node => `${node.name} on ${formatAddress(node.client)} (pid ${node.pid})`);
     this.#print(`ready: ${where.join(', ')}`);
+    if (regions.size > 1)
+      for (const [region, nodes] of regions)
+        this.#print(`region ${region}: ${nodes.map(({ name }) => name).join(', ')}`);
     this.#print('Try in another terminal:');
     this.#print(`  redis-cli${login} -p ${first} SET k v`);
     this.#print(`  redis-cli${login} -p ${second} GET k`);

@@ -3,9 +3,10 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
+import { planNodes } from '../../src/cli/cluster-plan.ts';
 import { isLong, SLOW } from '../support/long.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
-import { CoterieProcess, freePorts, isFree } from './coterie-process.ts';
+import { CoterieProcess, coterie, freePorts, isFree } from './coterie-process.ts';
 
 const running: CoterieProcess[] = [];
 afterEach(() => {
@@ -60,6 +61,35 @@ it(
     await gone(pids);
   },
 );
+
+it.each([
+  [{}, [undefined, undefined, undefined]],
+  [{ regions: '1' }, [undefined, undefined, undefined]],
+  [{ regions: '2' }, ['r1', 'r1', 'r1', 'r2', 'r2', 'r2']],
+  [{ regions: '3', nodes: '4' }, ['r1', 'r1', 'r2', 'r3']],
+])('with %j the nodes are in the regions %j', (options, regions) => {
+  expect(planNodes({ port: '7001', ...options }).map(({ region }) => region)).toEqual(regions);
+});
+
+it.each([
+  [{ regions: '0' }, '--regions: "0" is not allowed; expected a whole number from 1 to 5'],
+  [{ regions: '6' }, '--regions: "6" is not allowed'],
+  [{ regions: 'eu,us' }, '--regions: "eu,us" is not allowed'],
+  [{ regions: '3', nodes: '2' }, '--nodes: "2" is too few for 3 regions; expected at least 3 in total'],
+])('refuses %j', (options, message) => {
+  expect(() => planNodes({ port: '7001', ...options })).toThrow(message);
+});
+
+it('runs several regions, and prints how to restart a node in its region', SLOW, async () => {
+  const { cluster, port, pids } = await startCluster(2, ['--regions', '2']);
+  expect(cluster.stdout).toContain('coterie | region r1: n1\ncoterie | region r2: n2\n');
+  process.kill(pids[1]!, 'SIGKILL');
+  await cluster.printed(new RegExp(`start --name n2 --region r2 --port ${port + 1} `));
+  expect(await coterie(['cluster', '--regions', '2', '--region', 'eu', '--port', `${port}`])).toMatchObject({
+    status: 2,
+    stderr: 'coterie: --region: --regions names the regions r1, r2 and so on; expected only one of the two\n',
+  });
+});
 
 /** Listens on a port until the test ends. If another process has the port, it is taken as well. */
 function occupy(port: number): Promise<void> {
