@@ -46,6 +46,10 @@ describe.runIf(hasHelm())('The Helm chart', () => {
     expect(readFile('deploy/kubernetes/coterie.yaml')).toBe(plainManifest());
   });
 
+  it('passes a region to the nodes', () => {
+    expect(configOf(render('config.region=eu')).region).toBe('eu');
+  });
+
   it('gives the nodes valid settings, with a memory limit below that of their container', () => {
     const find = render('resources.limits.memory=1.5Gi');
     const config = configOf(find);
