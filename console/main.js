@@ -11,6 +11,7 @@ import { showGroups } from './groups.js';
 import { lookAtKey, showDatabases } from './key.js';
 import { showKeyspaces } from './keyspaces.js';
 import { showNodes, toggleAllNodes } from './nodes.js';
+import { showRegions } from './regions.js';
 import { showRing } from './ring.js';
 import { showSlow } from './slow.js';
 import { copyCommand } from './widgets.js';
@@ -60,7 +61,16 @@ function askForLogin(reason) {
 function show(overview) {
   last = { overview, atMs: Date.now() };
   showAnswer(overview.diagnosis);
-  for (const part of [showFigures, showNodes, showKeyspaces, showRing, showGroups, showSlow, showDatabases])
+  for (const part of [
+    showFigures,
+    showRegions,
+    showNodes,
+    showKeyspaces,
+    showRing,
+    showGroups,
+    showSlow,
+    showDatabases,
+  ])
     part(overview);
   byId('details').hidden = false;
   byId('details').classList.remove('stale');

@@ -38,7 +38,9 @@ export function showNodes({ cluster, diagnosis }) {
   const healthy = nodes.filter(node => problemOf(node) === undefined && changeOf(node) === undefined);
   const others = nodes.filter(node => !healthy.includes(node));
   /** @param {NodeView} node */
-  const row = node => rowOf(node, problemOf(node), node.name === cluster.self);
+  const regionOf = ({ region = 'default' }) => (cluster.regions === undefined ? undefined : region);
+  /** @param {NodeView} node */
+  const row = node => rowOf(node, problemOf(node), node.name === cluster.self, regionOf(node));
   const title = heading('Nodes', `${healthy.length} of ${nodes.length} healthy`);
   const isMany = nodes.length > MANY;
   const rows =
@@ -46,7 +48,7 @@ export function showNodes({ cluster, diagnosis }) {
       ? [...others.map(row), summaryOf(healthy)]
       : [...others, ...healthy].map(row);
   const toggle = h('button', { type: 'button' }, listsAll ? 'List fewer' : `List all ${nodes.length} nodes`);
-  fill('nodes', title, table('Nodes', COLUMNS, rows), isMany ? [mapOf(nodes, others), toggle] : undefined);
+  fill('nodes', title, table('Nodes', COLUMNS, rows), isMany ? [mapOf(nodes, others, regionOf), toggle] : undefined);
 }
 
 /** A change in progress that needs no action. @param {NodeView} node */
@@ -62,9 +64,10 @@ function changeOf({ ring, isRebuilding, contact }) {
  * @param {NodeView} node
  * @param {Problem | undefined} problem
  * @param {boolean} isSelf
+ * @param {string | undefined} region Undefined in a cluster with one region.
  * @returns {Row}
  */
-function rowOf(node, problem, isSelf) {
+function rowOf(node, problem, isSelf, region) {
   const { name, client, zone, version, health, reportAgeMs } = node;
   const change = changeOf(node);
   const condition =
@@ -81,6 +84,7 @@ function rowOf(node, problem, isSelf) {
         h('b', { title: `zone ${zone}` }, name),
         isSelf ? h('span', { class: 'soft' }, ' this page') : undefined,
         second(`${client.host}:${client.port}`),
+        region === undefined ? undefined : second(`region ${region}`),
       ],
       [condition, age],
       now?.load === undefined ? UNKNOWN : gauge(busyShare(node), `${rate(now.load.commandsPerSecond)}/s`),
@@ -128,15 +132,23 @@ function summaryOf(nodes) {
   };
 }
 
-/** Decorative: the table has the same data. @param {readonly NodeView[]} nodes @param {readonly NodeView[]} marked */
-function mapOf(nodes, marked) {
+/**
+ * Decorative: the table has the same data.
+ *
+ * @param {readonly NodeView[]} nodes
+ * @param {readonly NodeView[]} marked
+ * @param {(node: NodeView) => string | undefined} regionOf
+ */
+function mapOf(nodes, marked, regionOf) {
   /** @param {NodeView} node */
   const tile = node => {
     const heat = isReporting(node) ? Math.round((busyShare(node) ?? 0) * 3) : 0;
     return h('li', { 'data-heat': heat, class: marked.includes(node) ? 'trouble' : undefined }, node.name);
   };
-  const zones = [...Map.groupBy(nodes, ({ zone }) => zone)].map(([zone, members]) => [
-    h('p', { class: 'soft' }, `zone ${zone}`),
+  /** @param {NodeView} node */
+  const labelOf = node => [regionOf(node), `zone ${node.zone}`].filter(Boolean).join(', ');
+  const zones = [...Map.groupBy(nodes, labelOf)].map(([label, members]) => [
+    h('p', { class: 'soft' }, label),
     h('ul', {}, members.map(tile)),
   ]);
   const legend = h('p', { class: 'soft' }, 'The stronger the colour, the busier the node.');

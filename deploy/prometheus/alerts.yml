@@ -109,6 +109,23 @@ groups:
           summary: "{{ $labels.instance }} serves keyspace {{ $labels.keyspace }} as it was {{ $value | humanizeDuration }} ago"
           description: It is isolated, or cannot store incoming writes. Its log says which.
 
+  - name: coterie-regions
+    rules:
+      - alert: CoterieRegionAway
+        expr: count by (job, peer_region) (coterie_region_members_reachable == 0)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} nodes cannot reach region {{ $labels.peer_region }}"
+          description: Restore the network or the region. Tombstones use more and more memory meanwhile. If the region is permanently lost, run COTERIE REGION FORGET.
+      - alert: CoterieRegionBehind
+        expr: max by (job, peer_region) (coterie_region_lag_seconds and coterie_region_members_reachable == coterie_region_members) > 60
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Region {{ $labels.peer_region }} may lack writes from {{ $value | humanizeDuration }} ago
+          description: It is reachable, but has not caught up. Check the bandwidth and its disks, or raise hint-replay-rate and repair-rate.
+
   - name: coterie-resources
     rules:
       - alert: CoterieDiskFailing

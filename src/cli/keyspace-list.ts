@@ -6,6 +6,8 @@ export interface ListedKeyspace {
   readonly isStrong: boolean;
   /** Whether it evicts keys at its memory limit. */
   readonly evicts?: boolean;
+  /** Whether one region can serve its reads alone. */
+  readonly readsLocally?: boolean;
 }
 
 /** The keyspaces, by database number, in a reply to `COTERIE KEYSPACES`. */
@@ -14,13 +16,15 @@ export function keyspacesIn(reply: Reply): ReadonlyMap<number, ListedKeyspace> {
   if (!Array.isArray(reply)) throw new Error('the reply to COTERIE KEYSPACES is not a list');
   for (const fields of reply) {
     if (!Array.isArray(fields)) throw new Error('the reply to COTERIE KEYSPACES is not a list of keyspaces');
-    const [db, name, policy] = ['db', 'name', 'policy'].map(field => fields[fields.indexOf(field) + 1]);
+    const [db, name, policy, read] = ['db', 'name', 'policy', 'read'].map(field => fields[fields.indexOf(field) + 1]);
     // Before 0.4.0 a keyspace has one database.
     const lastDb = fields.includes('last-db') ? fields[fields.indexOf('last-db') + 1] : db;
     const evicts =
       fields.includes('maxmemory-policy') && fields[fields.indexOf('maxmemory-policy') + 1] !== 'noeviction';
+    const isStrong = policy === 'strong';
+    const readsLocally = !isStrong && /^(1|one|local-.*)$/.test(String(read));
     for (const each of databasesIn({ db: Number(db), lastDb: Number(lastDb) }))
-      found.set(each, { name: String(name), isStrong: policy === 'strong', evicts });
+      found.set(each, { name: String(name), isStrong, evicts, readsLocally });
   }
   return found;
 }

@@ -1,6 +1,6 @@
 import { type ProbedKeyspace, whyNoKeyspaceResponds } from '../io/readiness-rule.ts';
 import { authRequests, type Endpoint } from './endpoint.ts';
-import { keyspacesIn } from './keyspace-list.ts';
+import { keyspacesIn, type ListedKeyspace } from './keyspace-list.ts';
 import { RespConnection } from './resp-client.ts';
 
 /** Enough keys to notice, 99 times in 100, that 2 % of the slots are unavailable. */
@@ -11,14 +11,20 @@ export function whyNotServing(address: Endpoint, password: string, timeoutMs: nu
   return probing(address, password, timeoutMs, whyNoKeyspaceResponds);
 }
 
-/** Which keyspace fails some of a sample of reads through this node; undefined if none does. */
+/**
+ * Which keyspace fails some of a sample of reads through this node; undefined if none does.
+ *
+ * @param scope `local` skips the keyspaces whose reads may need another region.
+ */
 export function whyKeysAreUnavailable(
   address: Endpoint,
   password: string,
   timeoutMs: number,
+  scope: 'all' | 'local',
 ): Promise<string | undefined> {
   return probing(address, password, timeoutMs, async keyspaces => {
-    for (const { name, errorsOf } of keyspaces) {
+    for (const { name, readsLocally, errorsOf } of keyspaces) {
+      if (scope === 'local' && !readsLocally) continue;
       const errors = await errorsOf(SAMPLE);
       if (errors.length > 0) return `keyspace ${name} fails ${errors.length} of ${SAMPLE.length} reads: ${errors[0]}`;
     }
@@ -30,7 +36,7 @@ async function probing(
   address: Endpoint,
   password: string,
   timeoutMs: number,
-  judge: (keyspaces: readonly ProbedKeyspace[]) => Promise<string | undefined>,
+  judge: (keyspaces: readonly (ProbedKeyspace & ListedKeyspace)[]) => Promise<string | undefined>,
 ): Promise<string | undefined> {
   const connection = new RespConnection(address);
   const errorsOf = async (db: number, keys: readonly string[]): Promise<readonly string[]> => {
@@ -43,7 +49,7 @@ async function probing(
     const databases = [...keyspacesIn(list)];
     // The databases of one keyspace fail together.
     const firsts = databases.filter(([, { name }], i) => name !== databases[i - 1]?.[1].name);
-    return await judge(firsts.map(([db, { name }]) => ({ name, errorsOf: keys => errorsOf(db, keys) })));
+    return await judge(firsts.map(([db, keyspace]) => ({ ...keyspace, errorsOf: keys => errorsOf(db, keys) })));
   } catch (error) {
     return (error as Error).message;
   } finally {

@@ -6,6 +6,7 @@ import type { Endpoint } from './endpoint.ts';
 import { Failure } from './failure.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from './node-address.ts';
 import { listNodes, movesOf, type NodeEntry, noResponse, statusOf } from './node-list.ts';
+import { formatRegions, remoteRegionsIn } from './region-table.ts';
 import { whyKeysAreUnavailable, whyNotServing } from './serving.ts';
 import type { Shell } from './shell.ts';
 import { formatTable } from './table.ts';
@@ -42,7 +43,7 @@ export function statusCommand(shell: Shell): Command {
   return addNodeOptions(command)
     .option(
       '--ready',
-      'also exit with 1 if that node is not a member of a cluster, does not have all its data yet, or cannot read some keys because members are down',
+      'also exit with 1 if that node is not a member of a cluster, does not have all its data yet, or cannot read some keys because members of its region are down',
     )
     .option('--serving', 'also exit with 1 if that node is not a member of a cluster, or cannot serve any keyspace')
     .option(
@@ -80,10 +81,15 @@ async function status(options: StatusOptions, { env, out, err }: Shell): Promise
 }
 
 function describe(nodes: readonly NodeEntry[]): string {
+  const regions = remoteRegionsIn(nodes);
+  // The region comes last, so that scripts find the other columns in the same positions.
+  const columns = regions.length === 0 ? COLUMNS : [...COLUMNS, 'region'];
   const rows = nodes.map(node =>
-    COLUMNS.map(column => (column === 'status' ? statusOf(node) : node.get(column)) ?? '-'),
+    columns.map(column => (column === 'status' ? statusOf(node) : node.get(column)) ?? '-'),
   );
-  return `${[formatTable(COLUMNS, rows), ...nodes.flatMap(movesOf)].join('\n')}\n`;
+  const parts = [formatTable(columns, rows), ...nodes.flatMap(movesOf)];
+  if (regions.length > 0) parts.push('', formatRegions(regions));
+  return `${parts.join('\n')}\n`;
 }
 
 /** @throws Failure for the first check that fails. */
@@ -97,7 +103,9 @@ async function check(
   const self = nodes.find(node => node.get('myself') === 'yes');
   const isMember = self?.get('ring') === 'member';
   if (options.ready) {
-    const reason = isMember ? (whyIncomplete(self) ?? (await whyUnavailable(nodes, address, password))) : NO_MEMBER;
+    const reason = isMember
+      ? (whyIncomplete(self) ?? (await whyUnavailable(self, nodes, address, password)))
+      : NO_MEMBER;
     if (reason !== undefined) throw new Failure(1, `${endpoint} is not ready: ${reason}`);
   }
   if (options.serving) {
@@ -115,13 +123,17 @@ function whyIncomplete(self: NodeEntry): string | undefined {
   return self.get('refilling') === 'no' ? undefined : 'it does not have all its data yet';
 }
 
+/** Judges the node's own region: restarts there must be able to go on while another region is away. */
 async function whyUnavailable(
+  self: NodeEntry,
   nodes: readonly NodeEntry[],
   address: Endpoint,
   password: string,
 ): Promise<string | undefined> {
   const down = nodes.filter(node => (statusOf(node) ?? 'alive') !== 'alive');
-  const reason = down.length === 0 ? undefined : await whyKeysAreUnavailable(address, password, TIMEOUT_MS);
+  if (!down.some(node => node.get('region') === self.get('region'))) return undefined;
+  const scope = remoteRegionsIn(nodes).some(({ reachable }) => reachable === 0) ? 'local' : 'all';
+  const reason = await whyKeysAreUnavailable(address, password, TIMEOUT_MS, scope);
   return reason && `${down.map(node => `${node.get('name')} is ${statusOf(node)}`).join(', ')}, and ${reason}`;
 }
 

@@ -150,6 +150,7 @@ export function describeEmpty(policy: KeyspacePolicy): ServerKeyspace {
     durability: policy.durability,
     keys: 0,
     tombstones: 0,
+    tombstoneBytes: 0,
     expiring: 0,
     usedBytes: 0,
     reservedBytes: 0,

@@ -47,6 +47,8 @@ export interface AntiEntropyAge {
   readonly peer: NodeName;
   /** The time since the start of the last completed round. */
   readonly ageMs: number;
+  /** Whether the peer may have missed writes since then that no hint records. */
+  readonly mayHaveMissed: boolean;
 }
 
 export interface MirrorLag {

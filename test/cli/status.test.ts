@@ -1,6 +1,7 @@
 import { createServer, type Server, type Socket } from 'node:net';
-import { afterEach, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import { coterie } from './coterie-process.ts';
+import { FakeCluster, fields } from './fake-cluster.ts';
 
 const servers: Server[] = [];
 afterEach(() => {
@@ -73,6 +74,48 @@ it.each([
   const { status, stderr } = await coterie(['status', '-p', port, '--ready']);
   expect(status).toBe(expected);
   expect(stderr).toContain(reason);
+});
+
+describe('with another region that is away', () => {
+  const member = { ring: 'member', refilling: 'no' };
+  const away = { ...member, status: 'dead', region: 'us', reachable: 'no', tombstones: '7', 'tombstone-bytes': '560' };
+
+  /** @param failing the databases whose reads fail. */
+  async function ready(neighbour: 'alive' | 'dead', failing: readonly string[]) {
+    const fake = await FakeCluster.start();
+    onTestFinished(() => fake.stop());
+    fake.nodes = [
+      fields({ name: 'n1', ...member, status: 'alive', region: 'eu', myself: 'yes' }),
+      fields({ name: 'n2', ...member, status: neighbour, region: 'eu' }),
+      fields({ name: 'n3', ...away, 'lag-ms': '61500', hints: '10' }),
+      fields({ name: 'n4', ...away, 'lag-ms': '60000', hints: '20' }),
+    ];
+    fake.keyspaces = ['quorum', 'local-quorum'].map((read, db) => fields({ db: `${db}`, name: read, read }));
+    let db = '';
+    fake.answer = ([command, argument]) => {
+      if (command === 'SELECT') db = argument!;
+      return command === 'EXISTS' && failing.includes(db) ? '-UNAVAILABLE too few replicas\r\n' : undefined;
+    };
+    return coterie(['status', '-p', fake.port, '--ready']);
+  }
+
+  it('is ready, and prints the region last and a table of the other regions', async () => {
+    const { status, stdout } = await ready('alive', ['0']);
+    expect(status).toBe(0);
+    const lines = stdout.split('\n');
+    expect(lines.slice(0, 5).map(line => line.split(/ +/)[11])).toEqual(['region', 'eu', 'eu', 'us', 'us']);
+    expect(lines.slice(6)).toEqual([
+      'region  status  reachable  round-trip-ms  lag-seconds  hints  tombstones  tombstone-bytes',
+      'us      away    0/2        -                     61.5     30           7              560',
+      '',
+    ]);
+  });
+
+  it('judges a node that is down in its own region by the keyspaces with local reads', async () => {
+    const [served, failed] = await Promise.all([ready('dead', ['0']), ready('dead', ['0', '1'])]);
+    expect([served.status, failed.status]).toEqual([0, 1]);
+    expect(failed.stderr).toContain('keyspace local-quorum fails 256 of 256 reads');
+  });
 });
 
 it('asks the default port beside a Kubernetes service called coterie, which sets COTERIE_PORT to something else', async () => {

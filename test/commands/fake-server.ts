@@ -10,6 +10,7 @@ import type { ServerMemory } from '../../src/commands/server-ports/process.ts';
 import type { ExplainSubject, QuarantinedRecord, ReplicaVersion } from '../../src/commands/server-ports/replication.ts';
 import type { SettingProblem } from '../../src/commands/server-ports/settings.ts';
 import type { ServerDisk } from '../../src/commands/server-ports/storage.ts';
+import type { RemoteMember } from '../../src/lib/remote-regions.ts';
 import { PubSub } from '../../src/node/pubsub/pubsub.ts';
 import { SlowLog } from '../../src/node/sessions/slow-log.ts';
 import type { BackupResult } from '../../src/ports/disk.ts';
@@ -57,6 +58,7 @@ const KEYSPACE: ServerKeyspace = {
   durability: 'none',
   keys: 0,
   tombstones: 0,
+  tombstoneBytes: 0,
   expiring: 0,
   usedBytes: 0,
   reservedBytes: 0,
@@ -230,6 +232,10 @@ export class FakeServer implements Server, Membership {
   dropQuarantined(of: { readonly db: number; readonly key: Buffer } | 'all'): number {
     this.requests.push(of === 'all' ? 'clear' : `drop ${of.db} ${of.key}`);
     return this.heldBack.length;
+  }
+
+  remoteMembers(): readonly RemoteMember[] {
+    return [];
   }
 
   movesOf(): ServerMoves | undefined {

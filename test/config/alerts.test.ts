@@ -43,6 +43,12 @@ const antiEntropy = (ageSeconds: number, reachable: number): Series => ({
   'coterie_peer_reachable{peer="n3"}': steady(1),
 });
 
+const regionLag = (seconds: number, reachable: number): Series => ({
+  coterie_region_lag_seconds: steady(seconds),
+  coterie_region_members: steady(3),
+  coterie_region_members_reachable: steady(reachable),
+});
+
 /** A gauge that is fine at the second value. */
 const gauge = (name: string, bad: number, good: number, others: Series = {}): readonly Series[] =>
   [bad, good].map(value => ({ ...others, [name]: steady(value) }));
@@ -67,6 +73,8 @@ const CASES: Readonly<Record<string, readonly Series[]>> = {
   CoterieHintsOld: gauge('coterie_hint_age_seconds', 1_000, 300),
   CoterieAntiEntropyStalled: [antiEntropy(1_000, 1), antiEntropy(10, 1), antiEntropy(1_000, 0)],
   CoterieMirrorBehind: gauge('coterie_mirror_sync_age_seconds', 100, 1),
+  CoterieRegionAway: gauge('coterie_region_members_reachable', 0, 1),
+  CoterieRegionBehind: [regionLag(100, 3), regionLag(5, 3), regionLag(100, 2)],
   CoterieDiskFailing: gauge('coterie_disk_failing', 1, 0),
   CoterieDiskNearlyFull: gauge('coterie_disk_free_bytes', 5, 15, { coterie_disk_size_bytes: steady(100) }),
   CoterieDiskSlow: [5, 0].map(slow => durations('coterie_disk_flush_duration_seconds', slow)),

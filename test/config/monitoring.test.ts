@@ -6,6 +6,8 @@ import { hasPromtool, promtool, promtoolOn } from '../support/promtool.ts';
 import { pathOf, readFile } from '../support/read-file.ts';
 
 interface Panel {
+  /** The panels of a collapsed row. */
+  readonly panels?: readonly Panel[];
   readonly targets?: readonly { readonly expr: string; readonly legendFormat: string }[];
 }
 
@@ -17,7 +19,9 @@ interface Service {
 }
 
 const DASHBOARD = JSON.parse(readFile('deploy/grafana/dashboards/coterie.json'));
-const TARGETS = (DASHBOARD.panels as Panel[]).flatMap(({ targets }) => targets ?? []);
+const TARGETS = (DASHBOARD.panels as Panel[])
+  .flatMap(panel => panel.panels ?? panel)
+  .flatMap(({ targets }) => targets ?? []);
 const PROMETHEUS = parse(readFile('deploy/prometheus/prometheus.yml'));
 const SERVICES: Readonly<Record<string, Service>> = parse(readFile('deploy/compose.monitoring.yaml')).services;
 

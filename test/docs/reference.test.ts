@@ -1,6 +1,8 @@
 import { readdirSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { METRICS } from '../../src/node/metrics/exposition.ts';
+import { EVENTUAL } from '../keyspaces/leaderless/test-network.ts';
+import { WatchedNodes } from '../node/console/watched-nodes.ts';
 import { alone, run } from '../node/nodes-with-disks.ts';
 import { Nodes } from '../node/test-nodes.ts';
 import { pathOf, readFile } from '../support/read-file.ts';
@@ -19,15 +21,18 @@ it('docs/operating/monitoring.md has each metric with its type, labels and help,
 });
 
 describe('docs/operating/info.md', () => {
-  /** The INFO lines of a node with a disk, a key and an error, and of a node that waits for bootstrap. */
+  /** The INFO lines of a node with a disk, a key and an error, of a node that waits for bootstrap, and of one with another region. */
   function infoLines(): readonly string[] {
     const nodes = alone();
     const node = nodes.nodes.get('n1')!;
     for (const command of ['SET k v', 'NONSENSE']) run(nodes, node, command);
     const waiting = new Nodes();
-    return [run(nodes, node, 'INFO everything'), run(waiting, waiting.add('n1'), 'INFO everything')].flatMap(reply =>
-      reply.split('\r\n').slice(1),
-    );
+    const regions = new WatchedNodes([EVENTUAL], 2, name => ({ region: name }));
+    return [
+      run(nodes, node, 'INFO everything'),
+      run(waiting, waiting.add('n1'), 'INFO everything'),
+      run(regions, regions.node('n1'), 'INFO coterie'),
+    ].flatMap(reply => reply.split('\r\n').slice(1));
   }
 
   it('has each field of INFO, and no other', () => {

@@ -1,4 +1,6 @@
 import { keyspaceWith } from '../../lib/database-range.ts';
+import { regionOf } from '../../lib/region.ts';
+import type { RemoteMember } from '../../lib/remote-regions.ts';
 import { slotOf } from '../../lib/slots.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { isKeyword, parseInteger } from '../core/arguments.ts';
@@ -37,9 +39,15 @@ const NODES: ConnectionCommand<ClusterPort> = {
   complexity: 'O(N) where N is the number of members',
   run: ({ connection, reply, server }) => {
     const nodes = server.membership.nodes(connection.db);
+    const hasRegions = nodes.some(({ region }) => region !== undefined);
+    const remote = new Map(server.remoteMembers().map(member => [member.name, member]));
     writeData(
       reply,
-      nodes.map(node => describeNode(node, server.movesOf(node.name))),
+      nodes.map(node => ({
+        ...describeNode(node, server.movesOf(node.name)),
+        ...(hasRegions && { region: regionOf(node) }),
+        ...describeRemote(remote.get(node.name)),
+      })),
     );
   },
 };
@@ -79,6 +87,19 @@ function describeMoves(moves: ServerMoves | undefined): ReplyFields {
   };
 }
 
+/** Present only for a member of another region. */
+function describeRemote(member: RemoteMember | undefined): ReplyFields {
+  if (member === undefined) return {};
+  return {
+    reachable: yesOrNo(member.isReachable),
+    'round-trip-ms': member.roundTripMs,
+    'lag-ms': member.lagMs,
+    hints: member.hints,
+    tombstones: member.tombstones,
+    'tombstone-bytes': member.tombstoneBytes,
+  };
+}
+
 const RING: ConnectionCommand<ClusterPort & KeyspacesPort> = {
   ...OF_COTERIE,
   name: 'ring',
@@ -99,6 +120,7 @@ const RING: ConnectionCommand<ClusterPort & KeyspacesPort> = {
         refilling: yesOrNo(node.refilling),
         client: addressOf(node.client),
         zone: node.zone,
+        ...(replicas.some(({ region }) => region !== undefined) && { region: regionOf(node) }),
       })),
     });
   },

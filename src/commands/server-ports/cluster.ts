@@ -1,7 +1,9 @@
+import type { InRegion } from '../../lib/region.ts';
+import type { RemoteMember } from '../../lib/remote-regions.ts';
 import type { BusAddress } from '../../ports/outbox.ts';
 
 /** A node of the cluster, as clients see it. */
-export interface ServerNode {
+export interface ServerNode extends InRegion {
   readonly name: string;
   /** The node's id in `CLUSTER` commands: 40 hexadecimal digits. All nodes agree on it, and it never changes. */
   readonly clusterNodeId: string;
@@ -70,6 +72,8 @@ export interface ClusterPort {
   readonly clusterEnabled: boolean;
   /** The data that a member still has to move for a ring change; undefined if there is none. */
   movesOf(name: string): ServerMoves | undefined;
+  /** The members of other regions than this node's. */
+  remoteMembers(): readonly RemoteMember[];
   /** Removes a member after it has handed off its data. `done` is called once, on commit or with an error. */
   leave(name: string, done: (error: string | undefined) => void): void;
   /** Removes a permanently dead member. `done` is called as for `leave`. */

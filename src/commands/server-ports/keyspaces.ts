@@ -17,6 +17,7 @@ export interface ServerKeyspace {
   readonly durability: string;
   readonly keys: number;
   readonly tombstones: number;
+  readonly tombstoneBytes: number;
   readonly expiring: number;
   readonly usedBytes: number;
   readonly reservedBytes: number;

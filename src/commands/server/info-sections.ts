@@ -1,4 +1,6 @@
 import { quantileMicros } from '../../lib/histogram.ts';
+import { regionOf } from '../../lib/region.ts';
+import { type RemoteRegion, remoteRegionsOf } from '../../lib/remote-regions.ts';
 import type { Connection } from '../core/connection.ts';
 import { REDIS_VERSION, redisMode } from '../core/redis-version.ts';
 import type { Server } from '../core/server.ts';
@@ -242,6 +244,7 @@ function coterie(of: Server): InfoFields {
   return {
     node_name: self.name,
     actor: self.actor,
+    ...regions(of),
     zone: self.zone,
     cluster_id: cluster?.id ?? '',
     ring_epoch: cluster?.epoch ?? 0,
@@ -253,6 +256,23 @@ function coterie(of: Server): InfoFields {
     ...Object.fromEntries(of.keyspaces().map(each => [`keyspace_${each.db}`, describe(each)])),
     ...Object.fromEntries(Object.entries(statistics(of)).filter(([name]) => !redisNames.includes(name))),
   };
+}
+
+/** Absent if all members are in the default region. Other regions are numbered, like Redis's `slave0`. */
+function regions(of: Server): InfoFields {
+  const { self } = of.membership;
+  const others = remoteRegionsOf(of.remoteMembers());
+  if (self.region === undefined && others.length === 0) return {};
+  return {
+    region: regionOf(self),
+    ...Object.fromEntries(others.map((region, i) => [`remote_region_${i}`, describeRegion(region)])),
+  };
+}
+
+/** An unknown time is −1. */
+function describeRegion(region: RemoteRegion): string {
+  const { name, members, reachable, roundTripMs = -1, lagMs = -1, hints, tombstones, tombstoneBytes } = region;
+  return `name=${name},nodes=${members},reachable=${reachable},round_trip_ms=${roundTripMs},lag_ms=${lagMs},hints=${hints},tombstones=${tombstones},tombstone_bytes=${tombstoneBytes}`;
 }
 
 /** For example `db3=1207`, with the index of the log entry that failed. */

@@ -13,6 +13,7 @@ export interface StringsAndCollections {
 export function sizesOf({ store, collections }: StringsAndCollections): {
   readonly keys: number;
   readonly tombstones: number;
+  readonly tombstoneBytes: number;
   readonly expiring: number;
   readonly usedBytes: number;
   readonly reservedBytes: number;
@@ -21,6 +22,7 @@ export function sizesOf({ store, collections }: StringsAndCollections): {
   return {
     keys: store.keyCount - (index?.surplus ?? 0),
     tombstones: store.tombstoneCount,
+    tombstoneBytes: Math.round(store.tombstoneBytes),
     expiring: store.expiringCount + (index?.expiringCount ?? 0),
     usedBytes: store.usedBytes + collections.usedBytes,
     reservedBytes: store.reservedBytes + collections.reservedBytes,

@@ -1,6 +1,7 @@
 import type { Membership, ServerNode, ServerSlotRange } from '../../commands/server-ports/cluster.ts';
 import type { Database } from '../../keyspaces/database.ts';
 import { type HashKey, halfSipHash } from '../../lib/half-sip-hash.ts';
+import { inRegion } from '../../lib/region.ts';
 import { allMembers } from '../../membership/topology.ts';
 import type { Peer } from '../../placement/peer.ts';
 import type { NodeName, PeerIdentity } from '../../ports/outbox.ts';
@@ -123,6 +124,7 @@ export class MembershipView implements Membership {
       actor,
       client,
       bus,
+      ...inRegion(peer === undefined ? identity.region : peer.region),
       zone,
       weight,
       isSelf,

@@ -27,6 +27,7 @@ import type { FaultInjector } from './fault-injection.ts';
 import { MembershipView } from './membership-view.ts';
 import type { MemoryUsage } from './memory-usage.ts';
 import type { RemoteBackups } from './remote-backups.ts';
+import { remoteMembersOf } from './remote-members.ts';
 
 /** The parts of a node that commands reach through the `Server` ports. */
 interface ServerParts extends NodeStatus {
@@ -97,6 +98,7 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     membership,
     clusterEnabled: options.clusterEnabled,
     movesOf: name => node.ringChanges?.movesOf(name),
+    remoteMembers: () => remoteMembersOf(node.cluster),
     leave: (name, done) => (node.ringChanges ? node.ringChanges.leave(name, done) : done(membership.bootstrapStatus)),
     forget: (name, done) => (node.ringChanges ? node.ringChanges.forget(name, done) : done(membership.bootstrapStatus)),
     faultCommands: options.faultCommands,

@@ -75,14 +75,20 @@ function marginOfReplicas({ server }: ConsoleNode, keyspace: ServerKeyspace, mem
     member.current === undefined ? !member.view.isRebuilding : !reportOn(db, member)?.rebuildingSlots;
   const reads = (member: Member): boolean =>
     (readsIncomplete || isComplete(member)) && (!readsNeedDisk || writes(member));
-  const quorumOf = (needed: number, counts: (member: Member) => boolean): Quorum => ({
+  const { region } = server.membership.self;
+  const local = new Set(members.filter(({ view }) => view.region === region).map(({ view }) => view.name));
+  const quorumOf = (level: string, needed: number, counts: (member: Member) => boolean): Quorum => ({
     needed,
+    ...(level === 'local-quorum' && { among: local }),
     nodes: new Set(living.filter(counts).map(({ view }) => view.name)),
   });
   const owners = members.map(({ view }) => view).filter(({ ring }) => ring !== 'joining');
   const ranges =
     policy === 'mirror' ? [{ first: 0, last: SLOT_COUNT - 1, nodes: owners }] : server.membership.slotRanges(db);
-  return marginOf(ranges, quorumOf(readNeed, reads), { ...quorumOf(writeNeed, writes), isSloppy: sloppy });
+  return marginOf(ranges, quorumOf(keyspace.read, readNeed, reads), {
+    ...quorumOf(keyspace.write, writeNeed, writes),
+    isSloppy: sloppy,
+  });
 }
 
 /** The series all end with the current minute, but differ in length. */

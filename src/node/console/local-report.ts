@@ -1,4 +1,5 @@
 import { nodeOfActor } from '../../clock/actors.ts';
+import { remoteRegionsOf } from '../../lib/remote-regions.ts';
 import type { ObservedNode } from '../admin/observed-node.ts';
 import type { LoadMeter } from './load-meter.ts';
 import type { ProblemDurations } from './problem-durations.ts';
@@ -7,6 +8,7 @@ import { slowReportsOf } from './slow-commands.ts';
 
 /** This node's status report, within `REPORT_LIMITS`. */
 export function localReport(node: ObservedNode, meter: LoadMeter, durations: ProblemDurations): Report {
+  const regions = remoteRegionsOf(node.server.remoteMembers()).slice(0, REPORT_LIMITS.regions);
   return {
     health: healthOf(node, meter, durations),
     keyspaces: node.server
@@ -22,6 +24,7 @@ export function localReport(node: ObservedNode, meter: LoadMeter, durations: Pro
         ...meter.loadOf(db),
       })),
     groups: groupsOf(node),
+    ...(regions.length > 0 && { regions }),
     slow: slowReportsOf(node.server),
   };
 }

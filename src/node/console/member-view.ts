@@ -1,4 +1,5 @@
 import type { ServerNode } from '../../commands/server-ports/cluster.ts';
+import { inRegion } from '../../lib/region.ts';
 import { SLOT_COUNT } from '../../lib/slots.ts';
 import type { Report } from './report-messages.ts';
 import type { ConsoleNode, ReportState } from './reports.ts';
@@ -27,6 +28,7 @@ export function membersOf({ server, reports }: ConsoleNode): readonly Member[] {
     const contact = contactOf(node, state);
     const view: NodeView = {
       name,
+      ...inRegion(node.region),
       zone,
       client,
       bus,

@@ -5,6 +5,7 @@ import { escapeBytes } from './escape-bytes.ts';
 import { groupViewOf } from './group-view.ts';
 import { keyspaceViewOf } from './keyspace-view.ts';
 import { type Member, membersOf } from './member-view.ts';
+import { regionsViewOf } from './regions-view.ts';
 import { REPORT_LIMITS } from './report-messages.ts';
 import type { ConsoleNode } from './reports.ts';
 import { redisCliOf } from './shell-commands.ts';
@@ -39,8 +40,10 @@ function clusterViewOf(node: ConsoleNode, members: readonly Member[]): ClusterVi
     groupViewOf(undefined, server.disk !== undefined, members),
   ].filter(group => group !== undefined);
   const groupOf = (db: number) => groups.find(group => group.db === db);
+  const regions = regionsViewOf(node, members);
   return {
     ...known,
+    ...(regions && { regions }),
     keyspaces: keyspaces.map(keyspace => keyspaceViewOf(node, keyspace, members, groupOf(keyspace.db))),
     groups,
     ring: ringViewOf(node, cluster.topology, members),

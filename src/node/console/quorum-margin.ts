@@ -12,6 +12,8 @@ export interface ReplicaRange {
 export interface Quorum {
   readonly needed: number;
   readonly nodes: ReadonlySet<string>;
+  /** If set, other nodes do not count as replicas: they are in other regions. */
+  readonly among?: ReadonlySet<string>;
   /** Whether the nodes also count for slots that they do not own. */
   readonly isSloppy?: boolean;
 }
@@ -21,10 +23,11 @@ export function marginOf(ranges: readonly ReplicaRange[], reads: Quorum, writes:
   let worst = { copies: 0, usable: Number.POSITIVE_INFINITY, needed: 0 };
   let failingSlots = 0;
   let isReadable = true;
-  for (const { first, last, nodes } of ranges) {
+  for (const { first, last, nodes: replicas } of ranges) {
     let fails = false;
     for (const quorum of [reads, writes]) {
-      const { needed } = quorum;
+      const { needed, among } = quorum;
+      const nodes = among === undefined ? replicas : replicas.filter(({ name }) => among.has(name));
       const usable = quorum.isSloppy ? quorum.nodes.size : nodes.filter(({ name }) => quorum.nodes.has(name)).length;
       if (usable - needed < worst.usable - worst.needed)
         worst = { copies: Math.max(usable, nodes.length), usable, needed };

@@ -3,7 +3,7 @@ import { BUCKETS } from '../../lib/histogram.ts';
 import { MAX_DB } from '../../lib/max-db.ts';
 
 /** Size limits of a report. With 16 keyspaces it stays below 32 KiB. */
-export const REPORT_LIMITS = { text: 256, names: 8, slowCommands: 5, minutes: 60 } as const;
+export const REPORT_LIMITS = { text: 256, names: 8, regions: 16, slowCommands: 5, minutes: 60 } as const;
 
 /** Error codes that indicate a server-side failure, not a client error. */
 export const FAILURE_CODES = ['UNAVAILABLE', 'INDETERMINATE', 'STALE', 'CLUSTERDOWN', 'MISCONF', 'OOM'] as const;
@@ -83,10 +83,21 @@ const slowCommand = z.object({
   clientName: text,
 });
 
+/** Replication from the node to another region. */
+const region = z.object({
+  name: text,
+  lagMs: amount.optional(),
+  hints: amount,
+  tombstones: amount,
+  tombstoneBytes: amount,
+});
+
 const report = z.object({
   health,
   keyspaces: z.array(keyspace).max(MAX_DB + 1),
   groups: z.array(group).max(MAX_DB + 2),
+  /** Absent in a cluster with one region. */
+  regions: z.array(region).max(REPORT_LIMITS.regions).optional(),
   slow: z.array(slowCommand).max(REPORT_LIMITS.slowCommands),
 });
 

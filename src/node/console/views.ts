@@ -1,3 +1,5 @@
+import type { InRegion } from '../../lib/region.ts';
+import type { RemoteRegion } from '../../lib/remote-regions.ts';
 import type { Health } from './report-messages.ts';
 
 /** The JSON that the page receives. Its scripts import these types. An unmeasured value is undefined. */
@@ -19,6 +21,15 @@ export interface ClusterView {
   readonly keyspaces: readonly KeyspaceView[];
   readonly groups: readonly GroupView[];
   readonly ring: RingView | undefined;
+  /** Absent in a cluster with one region. */
+  readonly regions?: RegionsView;
+}
+
+export interface RegionsView {
+  /** The region of this node. */
+  readonly own: string;
+  /** Lag, hints and tombstones cover the nodes of this node's region that report. */
+  readonly others: readonly RemoteRegion[];
 }
 
 export interface Address {
@@ -26,7 +37,7 @@ export interface Address {
   readonly port: number;
 }
 
-export interface NodeView {
+export interface NodeView extends InRegion {
   readonly name: string;
   readonly zone: string;
   readonly client: Address;

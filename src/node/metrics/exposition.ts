@@ -4,6 +4,7 @@ import { CLUSTER_METRICS } from './cluster-metrics.ts';
 import { KEYSPACE_METRICS } from './keyspace-metrics.ts';
 import type { Metric, Sample } from './metric.ts';
 import { PROCESS_METRICS } from './process-metrics.ts';
+import { REGION_METRICS } from './region-metrics.ts';
 import { REPLICATION_METRICS } from './replication-metrics.ts';
 import { Scrape, type ScrapedNode } from './scrape.ts';
 
@@ -16,6 +17,7 @@ export const METRICS: readonly Metric[] = [
   ...KEYSPACE_METRICS,
   ...CLUSTER_METRICS,
   ...REPLICATION_METRICS,
+  ...REGION_METRICS,
   ...PROCESS_METRICS,
 ];
 

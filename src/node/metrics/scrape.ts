@@ -4,6 +4,7 @@ import type { ServerGroup } from '../../commands/server-ports/replication.ts';
 import type { EngineGauges, ReplicationLag } from '../../keyspaces/engine-stats.ts';
 import type { ReplicationCounters } from '../../keyspaces/leaderless/keyspace/counters.ts';
 import { keyspaceWith } from '../../lib/database-range.ts';
+import { type RemoteRegion, remoteRegionsOf } from '../../lib/remote-regions.ts';
 import type { ObservedNode } from '../admin/observed-node.ts';
 import type { NodeStorage } from '../storage/node-storage.ts';
 import type { ClusterUsers } from '../users/cluster-users.ts';
@@ -18,6 +19,8 @@ export class Scrape {
   readonly groups: readonly ServerGroup[];
   readonly memory: ServerMemory;
   readonly lag: Required<ReplicationLag>;
+  /** The other regions. */
+  readonly regions: readonly RemoteRegion[];
   readonly #statistics: Readonly<Record<string, string | number>>;
 
   constructor(node: ScrapedNode) {
@@ -26,6 +29,7 @@ export class Scrape {
     this.keyspaces = server.keyspaces();
     this.groups = server.groups();
     this.memory = server.memory();
+    this.regions = remoteRegionsOf(server.remoteMembers());
     this.#statistics = server.statistics();
     const lags = cluster?.engines.flatMap(engine => engine.repair?.lag() ?? []) ?? [];
     this.lag = {

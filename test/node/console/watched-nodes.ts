@@ -20,10 +20,16 @@ const BACKUPS: Backups = { make: (name, done) => done({ path: `/backups/${name}`
 /** Nodes n1, n2, … with an open console. */
 export class WatchedNodes extends Nodes {
   readonly #options: Partial<NodeOptions>;
+  readonly #optionsOf: (name: string) => Partial<NodeOptions>;
   #lastClientId = 0;
 
-  constructor(keyspaces: readonly KeyspacePolicy[] = ON_DISK, size = 3) {
+  constructor(
+    keyspaces: readonly KeyspacePolicy[] = ON_DISK,
+    size = 3,
+    optionsOf = (_name: string): Partial<NodeOptions> => ({}),
+  ) {
     super();
+    this.#optionsOf = optionsOf;
     this.#options = { keyspaces, expectNodes: size };
     this.start(...Array.from({ length: size }, (_, i) => `n${i + 1}`));
     this.advance(3_000);
@@ -35,7 +41,7 @@ export class WatchedNodes extends Nodes {
 
   /** Starts nodes, lets them read their disks, and links them with all others. */
   start(...names: readonly string[]): void {
-    for (const name of names) this.add(name, this.#options, { backups: BACKUPS });
+    for (const name of names) this.add(name, { ...this.#options, ...this.#optionsOf(name) }, { backups: BACKUPS });
     this.advance(20);
     const all = [...this.nodes.keys()];
     for (const a of names) for (const b of all) if (!names.includes(b) || a < b) this.link(a, b);

@@ -127,9 +127,12 @@ export class AntiEntropy {
 
   ages(): readonly AntiEntropyAge[] {
     const nowMs = this.#context.clock.monotonicMs();
-    return [...this.#scheduler.all]
-      .filter(isShared)
-      .map(({ keyspace, peer, comparedMs }) => ({ db: keyspace.db, peer: peer.name, ageMs: nowMs - comparedMs }));
+    return [...this.#scheduler.all].filter(isShared).map(({ keyspace, peer, comparedMs, mayHaveMissed }) => ({
+      db: keyspace.db,
+      peer: peer.name,
+      ageMs: nowMs - comparedMs,
+      mayHaveMissed,
+    }));
   }
 
   /**
@@ -163,7 +166,10 @@ export class AntiEntropy {
    * Requests a round with this peer in every keyspace as soon as possible, for example because its link is up again.
    */
   syncSoon(peer: Peer): void {
-    for (const schedule of this.#scheduler.of(peer)) this.#scheduler.scheduleAt(schedule, 0);
+    for (const schedule of this.#scheduler.of(peer)) {
+      schedule.markLoss();
+      this.#scheduler.scheduleAt(schedule, 0);
+    }
   }
 
   onLinkDown(peer: Peer): void {

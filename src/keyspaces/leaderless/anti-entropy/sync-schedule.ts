@@ -29,6 +29,8 @@ export class SyncSchedule implements SyncPair {
   #completed = 0;
   #failed = 0;
   #failure = '';
+  /** The first round that begins after the last known loss of messages. */
+  #repairing = 1;
 
   constructor(keyspace: Keyspace, peer: Peer, slots: Uint16Array, onOfferEnded?: OfferCallback) {
     this.onOfferEnded = onOfferEnded;
@@ -43,6 +45,16 @@ export class SyncSchedule implements SyncPair {
 
   get next(): number {
     return this.#begun + 1;
+  }
+
+  /** Whether the peer may lack writes that no hint records: no round has completed since the last loss or failure. */
+  get mayHaveMissed(): boolean {
+    return !this.peer.reachable || this.#completed < Math.max(this.#repairing, this.#failed);
+  }
+
+  /** Records that writes to the peer may have been lost. A round in progress may already be past their keys. */
+  markLoss(): void {
+    this.#repairing = this.next;
   }
 
   begin(round: SyncRound): void {

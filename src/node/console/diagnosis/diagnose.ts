@@ -8,6 +8,7 @@ import {
   lostConnectionOf,
 } from './connectivity-checks.ts';
 import { databasesOf, namesOf, verb } from './phrases.ts';
+import { checkRegionLag, checkRegionsAway } from './region-checks.ts';
 import {
   checkClocks,
   checkFailedVoters,
@@ -30,6 +31,7 @@ import { type Check, type RedisCli, type Situation, situationOf } from './situat
 /** Among problems of the same level, the first provides the headline. */
 const CHECKS: readonly Check[] = [
   checkFailedVoters,
+  checkRegionsAway,
   checkDown,
   checkFailingDisks,
   checkRebuilding,
@@ -38,6 +40,7 @@ const CHECKS: readonly Check[] = [
   checkClocks,
   checkUnresponsive,
   checkLinks,
+  checkRegionLag,
   checkPlacementGroup,
   checkCertificates,
   checkDiskSpace,

@@ -8,10 +8,10 @@ const MANY_FAILURES = 0.01;
 
 /** All nodes and disks are healthy, but too many nodes have restarted without their data. */
 export function checkRebuilding(situation: Situation): Problem | undefined {
-  const { nodes, down, reporting } = situation;
+  const { nodes, down, away, reporting } = situation;
   const failing = situation.failing.filter(({ policy }) => policy !== 'strong');
   const rebuilding = nodes.filter(({ isRebuilding }) => isRebuilding);
-  const hasOtherCause = down.length > 0 || reporting.some(({ health }) => health.refusal !== undefined);
+  const hasOtherCause = down.length + away.length > 0 || reporting.some(({ health }) => health.refusal !== undefined);
   if (failing.length === 0 || rebuilding.length === 0 || hasOtherCause) return undefined;
   return {
     ...warning(rebuilding, 'rebuilding', `${namesOf(rebuilding)} ${verb(rebuilding, 'is', 'are')} rebuilding`),

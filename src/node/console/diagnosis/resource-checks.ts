@@ -11,7 +11,7 @@ const DAY_MS = 86_400_000;
 const CERTIFICATE_WARNING_MS = 14 * DAY_MS;
 
 export function checkFailingDisks(situation: Situation): Problem | undefined {
-  const { reporting, keyspaces, failing, down } = situation;
+  const { reporting, keyspaces, failing, down, away } = situation;
   const nodes = reporting.filter(({ health }) => health.refusal !== undefined);
   if (nodes.length === 0) return undefined;
   const names = namesOf(nodes);
@@ -22,7 +22,7 @@ export function checkFailingDisks(situation: Situation): Problem | undefined {
     ? freeSpaceStep(nodes[0]!, 'If the disk is full, free some space. The node retries every second.')
     : { label: 'Do this', text: 'The disk cannot keep up. Reduce the write load, or use a faster disk.' };
   const problem = { ...warning(nodes, 'disk failing', title), noticedAgoMs: forMs, steps: [step] };
-  if (failing.length > 0 && down.length === 0) return { ...problem, ...outage(situation) };
+  if (failing.length > 0 && down.length + away.length === 0) return { ...problem, ...outage(situation) };
   if (refused.length === 0)
     return { ...problem, affected: `No client: the other voters still serve. The error is “${error}”.` };
   return {

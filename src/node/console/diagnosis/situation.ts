@@ -6,7 +6,10 @@ import { capitalize, databasesOf, percent, verb } from './phrases.ts';
 export interface Situation extends ClusterView {
   /** The nodes whose reports are current. */
   readonly reporting: readonly ReportingNode[];
+  /** The nodes that are down, except those of regions that are away. */
   readonly down: readonly NodeView[];
+  /** The nodes of other regions in which all nodes are down. */
+  readonly away: readonly NodeView[];
   /** The keyspaces with too few replicas, and those with just enough. */
   readonly failing: readonly KeyspaceView[];
   readonly fragile: readonly KeyspaceView[];
@@ -25,10 +28,12 @@ export type RedisCli = (node: NodeView) => string;
 export function situationOf(cluster: ClusterView, redisCli: RedisCli): Situation {
   const { nodes, keyspaces, self } = cluster;
   const local = nodes.find(({ name }) => name === self) ?? nodes[0]!;
+  const regionsUp = new Set([local, ...nodes.filter(({ contact }) => contact !== 'down')].map(({ region }) => region));
   return {
     ...cluster,
     reporting: nodes.filter((node): node is ReportingNode => node.contact === 'reports' && node.health !== undefined),
-    down: nodes.filter(({ contact }) => contact === 'down'),
+    down: nodes.filter(({ contact, region }) => contact === 'down' && regionsUp.has(region)),
+    away: nodes.filter(({ region }) => !regionsUp.has(region)),
     failing: keyspaces.filter(({ margin }) => margin.usable < margin.needed),
     fragile: keyspaces.filter(({ margin }) => margin.usable === margin.needed),
     command: (args, to = local) => ({ where: 'anywhere', line: `${redisCli(to)} ${args}` }),
