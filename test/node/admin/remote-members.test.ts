@@ -109,11 +109,13 @@ describe('A region that is away', () => {
   });
 
   it('is an outage in the console for exactly the databases that need it', () => {
-    const nodes = new TwoRegions([EVENTUAL, QUORUM]);
+    const local = { ...QUORUM, db: 2, name: 'local', read: 'local-quorum', write: 'local-quorum' } as const;
+    const nodes = new TwoRegions([EVENTUAL, QUORUM, local]);
     nodes.cut();
     nodes.advance(8_000);
-    const { diagnosis } = nodes.look();
+    const { cluster, diagnosis } = nodes.look();
     expect(diagnosis).toMatchObject({ level: 'bad', headline: 'Database 1 is unavailable' });
+    expect(cluster.keyspaces[2]!.margin).toMatchObject({ copies: 2, usable: 2, needed: 2 });
     expect(nodes.failing()).toEqual([1]);
   });
 });
