@@ -31,6 +31,7 @@ const topology: z.ZodType<Topology> = z.object({
   members: owners,
   change: orNothing(z.object({ phase: z.enum(['merge', 'pass']), members: owners, lost: list(name, MAX_MEMBERS) })),
   departing: members,
+  forced: z.object({ epoch: uint32, by: name, joinedAt: uint32 }).optional(),
 });
 
 export const regionLimit: z.ZodType<RegionLimit> = z.object({ regions: uint32, reason: z.string().max(256) });

@@ -52,6 +52,16 @@ export interface Topology {
   readonly change: RingChange | undefined;
   /** Members that no longer own slots and are handing off their remaining records; sorted by name. */
   readonly departing: readonly ClusterMember[];
+  /** Absent unless the placement group was bootstrapped again after the loss of a region. */
+  readonly forced?: ForcedEpoch | undefined;
+}
+
+/** The first epoch of a placement group that has replaced another one (`topology/forced-removal.ts`). */
+export interface ForcedEpoch {
+  readonly epoch: number;
+  /** The member that bootstrapped the group, and the epoch at which it had joined. */
+  readonly by: NodeName;
+  readonly joinedAt: number;
 }
 
 /** A change of the ring to another member list. */
@@ -171,6 +181,22 @@ export function withoutMember(
   if (left.length === 0) throw new TopologyError(`${name} is the last member`);
   if (isLost && topology.change?.phase === 'pass') return withLostMember(topology, topology.change, name);
   return retarget(withRemoval(topology), left, isLost ? [...lost, name] : lost);
+}
+
+/**
+ * Removes all members of permanently lost regions, in one step.
+ *
+ * @param requestEpoch as for `withMember`.
+ */
+export function withoutRegions(topology: Topology, regions: readonly string[], requestEpoch: number): Topology {
+  const isLost = (member: ClusterMember): boolean => regions.includes(regionOf(member));
+  if (!targetOf(topology).some(member => !isLost(member) && isOwner(topology, member.name)))
+    reject('no other region has the data: the last region cannot be forgotten');
+  const next = allMembers(topology)
+    .filter(isLost)
+    .reduce((rest, { name }) => withoutMember(rest, name, true, requestEpoch), topology);
+  const epoch = topology.epoch + 1;
+  return next === topology ? topology : { ...next, epoch, removedAt: epoch };
 }
 
 /** Drops a departing member that has handed off all its records or never will. */

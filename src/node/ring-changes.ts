@@ -1,4 +1,5 @@
 import type { ServerMoves, ServerNode } from '../commands/server-ports/cluster.ts';
+import { regionOf, regionsOf } from '../lib/region.ts';
 import type { Steps } from '../lib/steps.ts';
 import type { NamedActor } from '../membership/bootstrap/bootstrap-messages.ts';
 import { clusterMember } from '../membership/cluster.ts';
@@ -89,6 +90,7 @@ export class RingChanges {
   /** The epoch being prepared. Once `steps` is undefined, it is ready and the node waits to adopt it. */
   #preparing: { readonly topology: Topology; steps: Steps<void> | undefined } | undefined;
   #hasLeft = false;
+  #hasLoggedSplit = false;
   #droppedBecause: string | undefined;
   /** True if this process started while its name was already being removed, and was not itself asked to leave. */
   #wantsToStay: boolean;
@@ -115,6 +117,7 @@ export class RingChanges {
       progress: () => ({ name: self.name, ...cluster.progress() }),
       learned: topology => this.#onLearned(topology),
       adopted: topology => this.#onAdopted(topology),
+      ignored: topology => this.#logSplit(topology),
       monotonicMs: () => ports.monotonicMs(),
     });
     this.#horizon = new TombstoneHorizon(ports.tombstoneHorizonMs, cluster, {
@@ -196,6 +199,28 @@ export class RingChanges {
     if (this.#ports.processes.actorOf(name) !== undefined)
       return done(`${name} is alive: let it leave, or stop it first`);
     this.#request({ type: 'forget', name, epoch: this.agent.topology.epoch }, done);
+  }
+
+  /** Removes all members of permanently lost regions. @param isForced see `ForcedRemoval`. */
+  forgetRegions(regions: readonly string[], isForced: boolean, done: RequestDone): void {
+    if (this.#hasLeft) return done('this node has left the cluster');
+    this.agent.forgetRegions(regions, isForced, error => {
+      if (error === undefined)
+        this.#ports.log.warn('a client has forgotten a region: the writes that it had not sent are lost', {
+          regions,
+          isForced,
+        });
+      done(error);
+    });
+  }
+
+  #logSplit({ forced }: Topology): void {
+    if (this.#hasLoggedSplit) return;
+    this.#hasLoggedSplit = true;
+    this.#ports.log.error(
+      'two parts of the cluster have forgotten each other, and both are running: stop the nodes of one, and let them join with an empty data-dir',
+      { otherPart: forced!.by },
+    );
   }
 
   #request(command: TopologyCommand, done: RequestDone): void {
@@ -291,7 +316,7 @@ export class RingChanges {
   #onAdopted(topology: Topology): void {
     const { name } = this.#self;
     this.#hasLeft = !isMember(topology, name);
-    if (this.#hasLeft) this.#droppedBecause = this.#dropReason();
+    if (this.#hasLeft) this.#droppedBecause = this.#dropReason(topology);
     if (this.#droppedBecause !== undefined) this.#logLostChanges();
     this.#cluster.adopt(topology);
     for (const peer of this.#cluster.peers) {
@@ -306,8 +331,11 @@ export class RingChanges {
   }
 
   /** Reads the cluster's topology, which is still the one before the removal. */
-  #dropReason(): string | undefined {
+  #dropReason(next: Topology): string | undefined {
     const hasHandedOver = this.#cluster.topology.departing.some(({ name }) => name === this.#self.name);
+    const region = regionOf(this.#self);
+    if (!hasHandedOver && !regionsOf(allMembers(next)).includes(region))
+      return `its region, ${region}, was removed from the cluster while it was unreachable: restart it to rejoin without its data`;
     if (!hasHandedOver) return 'it was removed from the ring while it was unreachable: restart it to rejoin';
     return this.#wantsToStay ? 'it was started while it was leaving the cluster: restart it to rejoin' : undefined;
   }

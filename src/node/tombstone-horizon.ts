@@ -1,4 +1,5 @@
 import type { Peer } from '../placement/peer.ts';
+import { removalCommand } from '../placement/removal-advice.ts';
 import type { Log } from '../ports/log.ts';
 import type { NodeName } from '../ports/outbox.ts';
 import type { RequestDone } from '../topology/requests.ts';
@@ -35,7 +36,8 @@ const STALL_MS = 10_000;
  *
  * **When no member is removed.** While a second member is down, unreachable or missing data, the dead one may hold the
  * only copy of an acknowledged write. The placement group needs a majority, so a minority cannot remove the others. In
- * these cases an operator decides, and the log and the `OOM` error name the members.
+ * these cases an operator decides, and the log and the `OOM` error name the members. Nor is the last member of a region
+ * removed: it alone may hold the writes that the region has acknowledged at local levels.
  *
  * **What counts as downtime.** Only time in which the member is the only one down and could have been removed. A second
  * down member resets the count. Otherwise, when a long partition heals, the last member to reconnect would look like
@@ -83,7 +85,8 @@ export class TombstoneHorizon {
       this.#outage = peer && { peer, countedMs: 0 };
       return undefined;
     }
-    if (!this.#cluster.isHeldWithout(peer)) return undefined;
+    const isLastOfRegion = !this.#cluster.peers.some(other => other !== peer && other.region === peer.region);
+    if (isLastOfRegion || !this.#cluster.isHeldWithout(peer)) return undefined;
     this.#outage.countedMs += elapsedMs;
     return this.#outage.countedMs >= this.#horizonMs ? peer : undefined;
   }
@@ -92,7 +95,7 @@ export class TombstoneHorizon {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
     this.#ports.log.warn(
-      'tombstones are filling the memory until all nodes are back: restart the down nodes, or remove them with COTERIE NODE FORGET',
+      `tombstones are filling the memory until all nodes are back: restart the down nodes, or remove them with ${removalCommand(down, this.#cluster.peers)}`,
       { down: down.map(({ name }) => name) },
     );
   }

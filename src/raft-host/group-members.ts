@@ -96,6 +96,11 @@ export class GroupMembers {
     const report = this.#reports.get(name);
     const actor = this.#facts.actorOf(name);
     if (actor !== undefined && report?.member !== id) return this.#hasReported(name, actor);
-    return !(report?.keepsLog ?? this.#keepsLog) && this.#facts.isGone(id);
+    return !(report?.keepsLog ?? this.#keepsLog) && this.#facts.isGone(processOf(id));
   }
+}
+
+/** The actor of the process that created the member's log. */
+export function processOf(member: MemberId): string {
+  return member.split('~', 1)[0]!;
 }

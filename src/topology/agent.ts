@@ -7,12 +7,13 @@ import type { Random } from '../ports/random.ts';
 import { GroupMembers, type ProcessFacts } from '../raft-host/group-members.ts';
 import { chooseVoters, nextStep, type VoterCandidate, votersWanted } from '../raft-host/voters.ts';
 import { ChangeDriver, type ChangeFacts } from './change-driver.ts';
-import { decodeTopology, encodeTopology, type TopologyCommand } from './commands.ts';
+import { applyCommand, decodeTopology, encodeTopology, type TopologyCommand } from './commands.ts';
 import { EpochBarrier } from './epoch-barrier.ts';
+import { ForcedRemoval, isFromRemovedMember, isOfNewGroup, liveMemberIn } from './forced-removal.ts';
 import { LeadershipTransfer } from './leadership-transfer.ts';
 import type { Progress, Report, TopologyMessage } from './messages.ts';
 import { type GroupDisk, PlacementGroup } from './placement-group.ts';
-import { type RequestDone, Requests } from './requests.ts';
+import { NO_MAJORITY, type RequestDone, Requests } from './requests.ts';
 import { SlowLearners } from './slow-learners.ts';
 
 export interface TopologyPorts extends Omit<ChangeFacts, 'isVoter'>, ProcessFacts {
@@ -27,6 +28,8 @@ export interface TopologyPorts extends Omit<ChangeFacts, 'isVoter'>, ProcessFact
   learned(topology: Topology): void;
   /** This node has adopted a later epoch. */
   adopted(topology: Topology): void;
+  /** This node ignores the topology, which was forced by a member that its own side has removed. */
+  ignored?(topology: Topology): void;
   monotonicMs(): number;
 }
 
@@ -51,12 +54,13 @@ export class TopologyAgent {
   readonly #name: NodeName;
   readonly #ports: TopologyPorts;
   readonly #driver: ChangeDriver;
-  readonly #groupMembers: GroupMembers;
+  #groupMembers: GroupMembers;
   readonly #slowLearners = new SlowLearners();
   /** This node's member of the placement group. */
   readonly group: PlacementGroup;
   #leadershipTransfer: LeadershipTransfer;
   readonly #requests: Requests;
+  readonly #forcedRemoval: ForcedRemoval;
   #topology: Topology;
   /** The latest epoch that this node has heard of, and prepares for. */
   #latest: Topology;
@@ -100,6 +104,16 @@ export class TopologyAgent {
     });
     this.#leadershipTransfer = new LeadershipTransfer(this.group.id);
     this.#requests = new Requests(actor, (id, command) => this.#sendRequest(id, command));
+    this.#forcedRemoval = new ForcedRemoval(this.#name, {
+      latest: () => this.#latest,
+      isAlive: name => this.#isAlive(name),
+      leader: () => (this.#isLeaderStale(ports.monotonicMs()) ? undefined : this.#leader!.name),
+      send: (to, message) => void ports.send(to, message),
+      rebootstrap: forced => {
+        this.learn(forced);
+        this.group.bootstrap([this.group.id], forced);
+      },
+    });
   }
 
   /** The topology that this node uses. */
@@ -145,9 +159,28 @@ export class TopologyAgent {
     this.#requests.add(command, done, this.#ports.monotonicMs());
   }
 
+  /**
+   * Removes all members of dead regions.
+   *
+   * @param isForced whether to replace the placement group if it does not respond.
+   */
+  forgetRegions(regions: readonly string[], isForced: boolean, done: RequestDone): void {
+    const command = { type: 'forget-regions', regions, epoch: this.#topology.epoch } as const;
+    const refusal = applyCommand(this.#topology, command).error ?? this.#liveMemberLostBy(command);
+    if (refusal !== undefined) return done(refusal);
+    this.request(command, error => {
+      if (error !== NO_MAJORITY) done(error);
+      else if (isForced) this.#forcedRemoval.begin(regions, done, this.#ports.monotonicMs());
+      else done(`${error}; if the region is lost for good, add the word FORCE`);
+    });
+  }
+
   /** Learns a committed topology, from any source. */
   learn(topology: Topology): void {
     if (topology.epoch <= this.#latest.epoch) return;
+    if (isFromRemovedMember(topology, this.#latest)) return this.#ports.ignored?.(topology);
+    // After a restart, the log may be of the new group while the stored topology is not.
+    if (isOfNewGroup(topology, this.#latest) && isOfNewGroup(topology, this.group.topology)) this.#leaveReplacedGroup();
     this.#latest = topology;
     this.#respondedMs.clear();
     this.#requests.finishJoins(topology);
@@ -257,6 +290,11 @@ export class TopologyAgent {
         return this.#onRequest(from, message.id, message.command);
       case 'outcome':
         return this.#requests.onOutcome(message.id, message.error);
+      case 'survey':
+        return this.#forcedRemoval.onSurvey(from, message);
+      case 'surveyed':
+        this.#onEpoch(from, message.epoch);
+        return this.#forcedRemoval.onSurveyed(from, message);
     }
   }
 
@@ -273,6 +311,7 @@ export class TopologyAgent {
       this.#sendToRandom(1, { type: 'epoch', epoch: this.#latest.epoch });
     }
     this.#requests.tick(nowMs);
+    this.#forcedRemoval.tick(nowMs);
   }
 
   get #isUnsettled(): boolean {
@@ -341,6 +380,7 @@ export class TopologyAgent {
 
   #onReport(from: NodeName, report: Report): void {
     const { actor, member, keepsLog, progress } = report;
+    if (this.#isOfReplacedGroup(report.epoch)) return;
     this.#hasReports = true;
     this.#areVotersSettled = false;
     this.#groupMembers.reported(from, { actor, member, keepsLog });
@@ -351,7 +391,7 @@ export class TopologyAgent {
   /** The other live members of the current epoch. */
   #liveMembers(): NodeName[] {
     const names = allMembers(this.#topology).map(({ name }) => name);
-    return names.filter(name => name !== this.#name && this.#ports.actorOf(name) !== undefined);
+    return names.filter(name => name !== this.#name && this.#isAlive(name));
   }
 
   #sendToAll(message: TopologyMessage): void {
@@ -376,6 +416,7 @@ export class TopologyAgent {
   // All members
 
   #onPoll(from: NodeName, { term, epoch, progress }: TopologyMessage & { type: 'poll' }): void {
+    if (this.#isOfReplacedGroup(epoch)) return this.#onEpoch(from, epoch);
     if (this.group.isSoleVoter) {
       // A sole voter can tell which group is the right one only after applying its log, which makes it the leader.
       if (!this.group.leads) return;
@@ -398,6 +439,24 @@ export class TopologyAgent {
     this.group.leave();
     this.#leadershipTransfer = new LeadershipTransfer(this.group.id);
     this.#leader = undefined;
+  }
+
+  /** Discards all state of a placement group that a forced removal has replaced. */
+  #leaveReplacedGroup(): void {
+    this.group.retire();
+    this.#stopLeading();
+    this.#groupMembers = new GroupMembers(this.#ports, this.group.isDurable);
+    this.#leadershipTransfer = new LeadershipTransfer(this.group.id);
+    this.#leader = undefined;
+  }
+
+  /** Polls and reports at such an epoch are ignored, so that no leader learns a member id of the other group. */
+  #isOfReplacedGroup(epoch: number): boolean {
+    return epoch < (this.#latest.forced?.epoch ?? 0);
+  }
+
+  #isAlive(name: NodeName): boolean {
+    return this.#ports.actorOf(name) !== undefined;
   }
 
   #isLeaderStale(nowMs: number): boolean {
@@ -430,13 +489,20 @@ export class TopologyAgent {
    * @param done is called when the step is committed or rejected, but not when the request should be retried.
    */
   #propose(command: TopologyCommand, done: RequestDone): void {
-    const gone = lostMemberOf(command);
-    if (gone !== undefined && this.#ports.actorOf(gone) !== undefined)
-      return done(`${gone} is alive: let it leave, or stop it first`);
+    const refusal = this.#liveMemberLostBy(command);
+    if (refusal !== undefined) return done(refusal);
     if (this.#isGroupBehind()) return;
     this.group.propose(command, outcome => {
       if (outcome.status === 'applied') done(outcome.error);
     });
+  }
+
+  /** The refusal of a command that declares a live member lost. */
+  #liveMemberLostBy(command: TopologyCommand): string | undefined {
+    if (command.type === 'forget-regions')
+      return liveMemberIn(this.#latest, command.regions, name => this.#isAlive(name));
+    const gone = lostMemberOf(command);
+    return gone !== undefined && this.#isAlive(gone) ? `${gone} is alive: let it leave, or stop it first` : undefined;
   }
 }
 

@@ -1,3 +1,4 @@
+import { regionOf } from '../lib/region.ts';
 import type { ClusterMember } from '../membership/cluster.ts';
 import { allMembers, type Topology } from '../membership/topology.ts';
 import type { NodeName } from '../ports/outbox.ts';
@@ -79,31 +80,45 @@ export class ChangeDriver {
     return this.#facts.mayEnd(adopted);
   }
 
-  #nextDeparture({ epoch, departing }: Topology, nowMs: number): TopologyCommand | undefined {
+  #nextDeparture(topology: Topology, nowMs: number): TopologyCommand | undefined {
+    const { epoch, departing } = topology;
     for (const member of departing) {
       const { name } = member;
       // A departed node may be shut down at any time, but its vote may be needed to remove it from the placement group.
       if (this.#facts.isVoter(name)) continue;
       const isDone = this.#reportOf(name, epoch)?.progress.leftovers === 0;
-      if (isDone || this.#isDeadFor(member, DEPARTED_AFTER_MS, nowMs)) return { type: 'depart', name, epoch };
+      if (isDone || this.#isDeadFor(member, topology, DEPARTED_AFTER_MS, nowMs)) return { type: 'depart', name, epoch };
     }
     return undefined;
   }
 
-  #abandonedJoin({ epoch, members, change }: Topology, nowMs: number): TopologyCommand | undefined {
+  #abandonedJoin(topology: Topology, nowMs: number): TopologyCommand | undefined {
+    const { epoch, members, change } = topology;
     if (change?.phase !== 'merge') return undefined;
     const owners = new Set(members.map(({ name }) => name));
     const joining = change.members.filter(({ name }) => !owners.has(name));
-    const gone = joining.find(member => this.#isDeadFor(member, JOIN_ABANDONED_AFTER_MS, nowMs));
+    const gone = joining.find(member => this.#isDeadFor(member, topology, JOIN_ABANDONED_AFTER_MS, nowMs));
     return gone && { type: 'leave', name: gone.name, epoch };
   }
 
-  /** Whether the member was dead at every check during the last `ms`. */
-  #isDeadFor({ name, joinedAt }: ClusterMember, ms: number, nowMs: number): boolean {
+  /** Whether the member was dead at every check during the last `ms`, and its region was not away. */
+  #isDeadFor(member: ClusterMember, topology: Topology, ms: number, nowMs: number): boolean {
+    const { name, joinedAt } = member;
     const known = this.#deadSince.get(name);
-    if (this.#facts.actorOf(name) !== undefined) this.#deadSince.delete(name);
+    if (this.#facts.actorOf(name) !== undefined || this.#isAway(regionOf(member), topology))
+      this.#deadSince.delete(name);
     else if (known?.joinedAt !== joinedAt) this.#deadSince.set(name, { joinedAt, sinceMs: nowMs });
     return nowMs - (this.#deadSince.get(name)?.sinceMs ?? nowMs) >= ms;
+  }
+
+  /**
+   * Whether no member of a region with data is alive. They may merely be cut off, and still serve clients. A region
+   * that is only joining has no data of its own, and its absence would block quorum writes.
+   */
+  #isAway(region: string, topology: Topology): boolean {
+    const isThere = (member: ClusterMember): boolean => regionOf(member) === region;
+    if (!topology.members.some(isThere) && !topology.departing.some(isThere)) return false;
+    return allMembers(topology).every(member => !isThere(member) || this.#facts.actorOf(member.name) === undefined);
   }
 
   /** The report of the node's current process about this epoch. */

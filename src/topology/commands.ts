@@ -13,10 +13,11 @@ import {
   withMember,
   withoutDeparting,
   withoutMember,
+  withoutRegions,
   withReplacement,
 } from '../membership/topology.ts';
 import { member, parseTopology, regionLimit } from '../membership/topology-wire.ts';
-import { name, orNothing, type Parsed, parserOf, uint32 } from '../membership/wire.ts';
+import { list, name, orNothing, type Parsed, parserOf, uint32 } from '../membership/wire.ts';
 import type { NodeName } from '../ports/outbox.ts';
 import { pack, unpack } from '../raft-host/packed.ts';
 
@@ -26,6 +27,7 @@ import { pack, unpack } from '../raft-host/packed.ts';
  *   Otherwise `replaces` is ignored: a restarted node still names the member that it has already replaced.
  *   `regionLimit` is absent if the node, or the member that it has contacted, does not support regions.
  * - `leave`: the member hands off its records and leaves. `forget`: the member is permanently lost.
+ * - `forget-regions`: all members of these regions are permanently lost.
  * - `advance`: the ring change moves to its next phase, if `epoch` is still current.
  * - `depart`: the departing member has handed off all its records.
  *
@@ -40,6 +42,7 @@ export const command = z.discriminatedUnion('type', [
     regionLimit: orNothing(regionLimit).optional(),
   }),
   z.object({ type: z.literal(['leave', 'forget', 'depart']), name, epoch: uint32 }),
+  z.object({ type: z.literal('forget-regions'), regions: list(name, MAX_MEMBERS), epoch: uint32 }),
   z.object({ type: z.literal('advance'), epoch: uint32 }),
 ]);
 export type TopologyCommand = Parsed<typeof command>;
@@ -78,6 +81,8 @@ function stepOf(topology: Topology, command: TopologyCommand): Topology {
       return withoutMember(topology, command.name, false, command.epoch);
     case 'forget':
       return withoutMember(topology, command.name, true, command.epoch);
+    case 'forget-regions':
+      return withoutRegions(topology, command.regions, command.epoch);
     case 'depart':
       return command.epoch === topology.epoch ? withoutDeparting(topology, command.name) : topology;
     case 'advance':

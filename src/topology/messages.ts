@@ -40,6 +40,7 @@ export type Report = Parsed<typeof report>;
  * - `poll` → `report`: the leader queries each member's progress, and includes the progress of all.
  * - `request` → `outcome`: a node submits a step to the leader, and retries until it gets an outcome. Steps are
  *   idempotent.
+ * - `survey` → `surveyed`: a node asks whether it may remove regions without the placement group (`ForcedRemoval`).
  */
 const message = z.discriminatedUnion('type', [
   z.object({ type: z.literal('raft'), message: raftMessage }),
@@ -50,6 +51,8 @@ const message = z.discriminatedUnion('type', [
   report.extend({ type: z.literal('report') }),
   z.object({ type: z.literal('request'), id: uint32, command }),
   z.object({ type: z.literal('outcome'), id: uint32, error: orNothing(z.string().max(512)) }),
+  z.object({ type: z.literal('survey'), id: uint32, regions: list(name, MAX_MEMBERS) }),
+  z.object({ type: z.literal('surveyed'), id: uint32, epoch, objection: orNothing(z.string().max(512)) }),
 ]);
 export type TopologyMessage = Parsed<typeof message>;
 

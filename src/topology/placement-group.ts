@@ -61,6 +61,8 @@ export class PlacementGroup extends RaftMember<StepResult> {
   #topology: Topology | undefined;
   #snapshot: GroupSnapshot | undefined;
   #incoming: Uint8Array[] = [];
+  /** How many member ids this process has retired. */
+  #retired = 0;
 
   constructor(actor: string, ports: PlacementGroupPorts) {
     super(actor, ports);
@@ -83,6 +85,12 @@ export class PlacementGroup extends RaftMember<StepResult> {
     this.#topology = undefined;
     this.#log?.delete();
     this.end(this.#actor);
+  }
+
+  /** Like `leave`, but the next member has a new id, so that no message of the former group reaches it. */
+  retire(): void {
+    this.leave();
+    this.end(`${this.#actor}~${++this.#retired}`);
   }
 
   /** Whether this member belongs to the group, according to its own log. */

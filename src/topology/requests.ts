@@ -16,7 +16,7 @@ interface Request {
   wasBusy: boolean;
 }
 
-const NO_MAJORITY = 'the placement group has no majority that can be reached: the ring stands still';
+export const NO_MAJORITY = 'the placement group has no majority that can be reached: the ring stands still';
 
 /** Monotonic milliseconds. */
 const RETRY_MS = 500;

@@ -252,6 +252,11 @@ export class FakeServer implements Server, Membership {
     done(this.ringError);
   }
 
+  forgetRegions(regions: readonly string[], isForced: boolean, done: (error: string | undefined) => void): void {
+    this.requests.push(`forget regions ${regions.join()}${isForced ? ' by force' : ''}`);
+    done(this.ringError);
+  }
+
   sendRdb(): string {
     return 'ERR this server has no keys to send';
   }

@@ -116,7 +116,10 @@ export class RegionNodes extends Nodes {
     const client = new Client(this, name);
     if (db !== 0) client.call(`SELECT ${db}`);
     let reply = client.call(line);
-    this.until(() => (reply ||= client.received()) !== '');
+    this.until(() => {
+      reply ||= client.received();
+      return reply !== '';
+    });
     return reply;
   }
 

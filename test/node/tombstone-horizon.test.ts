@@ -135,7 +135,7 @@ describe('The horizon of a dead member', () => {
     let nowMs = 0;
     const horizon = new TombstoneHorizon(
       HORIZON_MS,
-      { peers: [dead], hasTooManyTombstones: true, isHeldWithout: () => nowMs % 2_000 === 0 },
+      { peers: [new Peer('n1', true), dead], hasTooManyTombstones: true, isHeldWithout: () => nowMs % 2_000 === 0 },
       { log: { info() {}, warn() {}, error() {} }, forget: () => void removedAtMs.push(nowMs) },
     );
     for (; nowMs < 3 * HORIZON_MS; nowMs += 1_000) horizon.tick(nowMs);

@@ -148,3 +148,30 @@ describe('A departing member', () => {
     expect([70_000, 129_999, 130_000].map(ms => core.next(departing, ms))).toEqual([undefined, undefined, gone]);
   });
 });
+
+describe('A member whose region is away', () => {
+  const inB = (name: string) => ({ ...member(name), region: 'b' });
+  const two = bootstrapTopology([member('n1'), inB('n2'), inB('n3')]);
+
+  it.each([
+    ['departing', advanced(advanced(withoutMember(two, 'n3', false))), 'depart', 'n3'],
+    ['joining', withMember(two, inB('n4')), 'leave', 'n4'],
+  ])('is dropped while %s only if it stays dead after the region has returned', (_, topology, type, name) => {
+    const { core, facts } = driver();
+    facts.merging.add('n4');
+    facts.dead = new Set(['n2', 'n3', 'n4']);
+    expect([0, 600_000].map(nowMs => core.next(topology, nowMs))).toEqual([undefined, undefined]);
+    facts.dead = new Set([name]);
+    expect(core.next(topology, 601_000)).toBeUndefined();
+    expect(core.next(topology, 661_000)).toMatchObject({ type, name });
+  });
+
+  it('has its join cancelled if the region has no data yet', () => {
+    const { core, facts } = driver();
+    const topology = withMember(THREE, inB('n4'));
+    facts.merging.add('n4');
+    facts.dead.add('n4');
+    core.next(topology, 0);
+    expect(core.next(topology, 30_000)).toMatchObject({ type: 'leave', name: 'n4' });
+  });
+});

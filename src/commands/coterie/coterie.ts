@@ -21,6 +21,7 @@ import { DEL_IF_FAILED } from './del-if-failed.ts';
 import { LINK } from './fault-injection.ts';
 import { NODE } from './node.ts';
 import { QUARANTINE } from './quarantine.ts';
+import { REGION } from './region.ts';
 import { SESSION } from './session.ts';
 import { CONVERGED, SYNC } from './sync.ts';
 
@@ -270,6 +271,9 @@ const HELP = [
   '    List the members of the cluster as this node sees them.',
   'QUARANTINE LIST | CLEAR | DROP <key>',
   '    List or drop records that this node withholds because their timestamps are in the future.',
+  'REGION FORGET <region> [<region> ...] [FORCE]',
+  '    Remove all nodes of a permanently dead region. Writes that it has not sent are lost.',
+  '    FORCE does so even if the region held the majority of the placement group.',
   'RING <key>',
   '    Show the slot of <key> and its replicas in ring order.',
   'SESSION [<token>]',
@@ -296,6 +300,7 @@ export const COTERIE: Command = container(
     SYNC,
     QUARANTINE,
     NODE,
+    REGION,
     LINK,
     DEL_IF_FAILED,
   ],

@@ -78,6 +78,12 @@ export interface ClusterPort {
   leave(name: string, done: (error: string | undefined) => void): void;
   /** Removes a permanently dead member. `done` is called as for `leave`. */
   forget(name: string, done: (error: string | undefined) => void): void;
+  /**
+   * Removes all members of permanently dead regions. `done` is called as for `leave`.
+   *
+   * @param isForced whether to bootstrap the placement group again if it has no majority.
+   */
+  forgetRegions(regions: readonly string[], isForced: boolean, done: (error: string | undefined) => void): void;
   /** Whether the configuration allows fault injection. */
   readonly faultCommands: boolean;
   /** Isolates one node, or cuts the link between two; with `down: false` undoes that. */

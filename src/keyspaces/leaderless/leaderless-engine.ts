@@ -376,7 +376,8 @@ export class LeaderlessEngine implements Engine, Sharding, ReplicaRepair {
     const others = this.context.peers.filter(peer => peer !== lost && !peer.isSelf);
     if (!this.context.isSettled || this.rebuildingSlots > 0) return false;
     const areComplete = others.every(({ reachable, rebuilding }) => reachable && !rebuilding);
-    return areComplete && [...this.keyspaces.values()].every(({ placement }) => placement.replicaCount > 1);
+    // Replicas in other regions do not count: they may lack the writes of local levels.
+    return areComplete && [...this.keyspaces.values()].every(({ policy }) => policy.replicas !== 1);
   }
 
   get hasTooManyTombstones(): boolean {

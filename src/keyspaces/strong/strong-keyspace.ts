@@ -16,6 +16,7 @@ import { allMembers, BOOTSTRAP_EPOCH, type Topology } from '../../membership/top
 import type { Peer } from '../../placement/peer.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import type { MemberId } from '../../raft/configuration.ts';
+import { processOf } from '../../raft-host/group-members.ts';
 import { chooseVoters, type VoterCandidate } from '../../raft-host/voters.ts';
 import type { KeyWatcher } from '../../store/key-watcher.ts';
 import { OUT_OF_MEMORY, type OutcomeSink, outOfMemoryOn } from '../../store/outcome.ts';
@@ -36,7 +37,7 @@ import { WaitQueue } from './blocking/wait-queue.ts';
 import { WaitReports } from './blocking/wait-reports.ts';
 import { Evictor } from './group/evictor.ts';
 import { Expiry } from './group/expiry.ts';
-import { Group, type GroupPorts, MAX_REQUEST_BYTES, processOf, TICK_MS } from './group/group.ts';
+import { Group, type GroupPorts, MAX_REQUEST_BYTES, TICK_MS } from './group/group.ts';
 import { GroupLogger } from './group/group-logger.ts';
 import { LeaderContact } from './group/leader-contact.ts';
 import { LeadershipTransfer } from './group/leadership-transfer.ts';
@@ -408,7 +409,9 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
     if (left.length * 2 > voters.length) return left.filter(name => name !== this.#host.self.name);
     // The voters may have changed since, and any unreachable node could be one: a leader polls all nodes that it
     // reaches.
-    return allMembers(this.#topology).flatMap(({ name }) => (this.#isReachable(name) ? [] : name));
+    return allMembers(this.#topology).flatMap(({ name }) =>
+      this.#isReachable(name) || this.#isForgotten(name) ? [] : name,
+    );
   }
 
   submit(given: OrderedRequest): void {
@@ -512,7 +515,11 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
    */
   #isLost(id: MemberId): boolean {
     const hasEnded = !this.group.isDurable && this.#host.processes.isGone(processOf(id));
-    return hasEnded || this.#host.peerOf(nodeOfActor(id)) === undefined;
+    return hasEnded || this.#isForgotten(nodeOfActor(id));
+  }
+
+  #isForgotten(name: NodeName): boolean {
+    return this.#host.peerOf(name) === undefined || this.#topology.change?.lost.includes(name) === true;
   }
 
   #isReachable(name: string): boolean {

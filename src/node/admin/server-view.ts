@@ -101,6 +101,8 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     remoteMembers: () => remoteMembersOf(node.cluster),
     leave: (name, done) => (node.ringChanges ? node.ringChanges.leave(name, done) : done(membership.bootstrapStatus)),
     forget: (name, done) => (node.ringChanges ? node.ringChanges.forget(name, done) : done(membership.bootstrapStatus)),
+    forgetRegions: (regions, isForced, done) =>
+      node.ringChanges ? node.ringChanges.forgetRegions(regions, isForced, done) : done(membership.bootstrapStatus),
     faultCommands: options.faultCommands,
     injectFault: (about, down) => node.injectFault(about, down),
 

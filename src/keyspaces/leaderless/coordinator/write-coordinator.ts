@@ -6,6 +6,7 @@ import { milliseconds } from '../../../lib/milliseconds.ts';
 import type { ReplicaCount } from '../../../lib/replica-count.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
 import { maxRoundTripMs, type Peer } from '../../../placement/peer.ts';
+import { removalCommand } from '../../../placement/removal-advice.ts';
 import { unitsOf } from '../../../store/increment.ts';
 import { type Mutation, toleratesLaterWrites } from '../../../store/mutation.ts';
 import {
@@ -515,7 +516,7 @@ export class WriteCoordinator {
     if (unreachablePeers.length === 0 || !hasTooManyTombstones) return OUT_OF_MEMORY;
     const names = unreachablePeers.map(({ name }) => name).join(', ');
     const cause = `${store.tombstoneCount} deleted or expired keys stay in memory until ${names} can be reached`;
-    const advice = 'start what is down, or remove it with COTERIE NODE FORGET';
+    const advice = `start what is down, or remove it with ${removalCommand(unreachablePeers, this.#context.peers)}`;
     return { status: 'refused', error: `${OUT_OF_MEMORY.error} ${cause}: ${advice}` };
   }
 

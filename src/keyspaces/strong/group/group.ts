@@ -454,11 +454,6 @@ export class Group extends RaftMember<BatchResult> {
   }
 }
 
-/** The actor of the process that created the member's log. */
-export function processOf(member: MemberId): string {
-  return member.split('~', 1)[0]!;
-}
-
 function snapshotAt(meta: SnapshotMeta): GroupSnapshot {
   return { meta, bytes: Buffer.alloc(0) };
 }

@@ -6,7 +6,7 @@ import { GroupMembers, type ProcessFacts } from '../../../raft-host/group-member
 import { nextStep, votersWanted } from '../../../raft-host/voters.ts';
 import type { GroupStatus, MemberStatus, Report, StrongMessage } from '../messages.ts';
 import { compareGenerations, FIRST_GENERATION } from './generation.ts';
-import { type Group, processOf } from './group.ts';
+import type { Group } from './group.ts';
 
 const POLL_MS = 500;
 const MAX_UNANSWERED_POLLS = 2;
@@ -53,7 +53,7 @@ export class Voters {
   ) {
     this.#group = group;
     this.#replicas = replicas;
-    this.#facts = { actorOf: name => facts.actorOf(name), isGone: member => facts.isGone(processOf(member)) };
+    this.#facts = facts;
     this.#members = new GroupMembers(this.#facts, group.isDurable);
     this.#send = send;
     this.#transferLeadership = transferLeadership;

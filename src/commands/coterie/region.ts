@@ -1,0 +1,47 @@
+import { regionOf, regionsOf } from '../../lib/region.ts';
+import { isKeyword, parseName } from '../core/arguments.ts';
+import type { ConnectionCommand } from '../core/command.ts';
+import { echo, SYNTAX_ERROR } from '../core/errors.ts';
+import type { ClusterPort } from '../server-ports/cluster.ts';
+import type { ReplicationPort, ServerGroup } from '../server-ports/replication.ts';
+import { OF_COTERIE_ADMIN } from './coterie-command.ts';
+
+const LOST =
+  'writes that they acknowledged at local levels, at ONE or in mirror keyspaces and had not yet sent to another region are lost';
+
+/** `COTERIE REGION FORGET region [region ...] [FORCE]`. Replies once the ring change is committed, with what is lost. */
+export const REGION: ConnectionCommand<ClusterPort & ReplicationPort> = {
+  ...OF_COTERIE_ADMIN,
+  name: 'region',
+  usage: 'FORGET region [region ...] [FORCE]',
+  arity: -4,
+  summary: 'Remove all members of a dead region',
+  complexity: 'O(N) where N is the number of members',
+  run({ args, connection, reply, server }) {
+    if (!isKeyword(args[2]!, 'forget')) return reply.error(SYNTAX_ERROR);
+    const isForced = args.length > 4 && isKeyword(args.at(-1)!, 'force');
+    const named = args.slice(3, isForced ? -1 : undefined);
+    const members = server.membership.nodes(connection.db);
+    const known = regionsOf(members);
+    const unknown = named.find(region => !known.includes(parseName(region)));
+    if (unknown !== undefined)
+      return reply.errorBytes(`ERR unknown region '${echo(unknown)}': the regions are ${known.join(', ')}`);
+    const regions = [...new Set(named.map(region => parseName(region)))];
+    const names = members.filter(member => regions.includes(regionOf(member))).map(({ name }) => name);
+    const fill = server.deferReply(connection);
+    server.forgetRegions(regions, isForced, error => {
+      if (error !== undefined) return fill(later => later.error(`ERR ${error}`));
+      const advice = server.groups().flatMap(group => adviceFor(group, names) ?? []);
+      const text = [`OK ${names.join(', ')} are forgotten: ${LOST}`, ...advice].join('; ');
+      fill(later => later.simple(text));
+    });
+  },
+};
+
+/** What to do about a strong keyspace that has no majority without these members. */
+function adviceFor({ db, members }: ServerGroup, removed: readonly string[]): string | undefined {
+  const voters = members.filter(({ isVoter }) => isVoter);
+  const lost = voters.filter(({ node }) => removed.includes(node));
+  if (lost.length === 0 || 2 * lost.length < voters.length) return undefined;
+  return `database ${db} has lost ${lost.length} of ${voters.length} voters: restart it with COTERIE GROUPS BOOTSTRAP ${db}`;
+}
