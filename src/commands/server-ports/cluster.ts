@@ -25,7 +25,7 @@ export interface ServerNode extends InRegion {
    * hands off its remaining data.
    */
   readonly ring: 'member' | 'joining' | 'leaving' | 'departing' | 'none';
-  /** The numbers of slots in the selected keyspace for which the node is the primary, and any replica. */
+  /** The numbers of slots in the selected keyspace for which the node is its region's primary, and any replica. */
   readonly primarySlots: number;
   readonly replicaSlots: number;
   /** The release of Coterie. Unknown without a link to the node, or if it runs 0.2.0 or earlier. */

@@ -145,10 +145,13 @@ export class MembershipView implements Membership {
     const database = this.#databaseOf(db);
     const table = cluster.ring.table(database === undefined ? 1 : listLengthOf(database));
     for (const [list, slots] of table.slotsByList().entries()) {
-      for (const [rank, index] of table.lists[list]!.entries()) {
-        const count = counts.get(cluster.owners[index]!)!;
+      const owners = table.lists[list]!;
+      for (const [rank, index] of owners.entries()) {
+        const peer = cluster.owners[index]!;
+        const count = counts.get(peer)!;
         count.replica += slots;
-        if (rank === 0) count.primary += slots;
+        // The owners are grouped by region, and each region has its own primary.
+        if (rank === 0 || cluster.owners[owners[rank - 1]!]!.region !== peer.region) count.primary += slots;
       }
     }
     return counts;

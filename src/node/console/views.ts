@@ -56,7 +56,7 @@ export interface NodeView extends InRegion {
   readonly isClockOff: boolean;
   readonly clockOffForMs: number | undefined;
   readonly ring: 'member' | 'joining' | 'leaving' | 'departing' | 'none';
-  /** The share of slots for which it is the first owner. */
+  /** The share of slots for which it is the first owner in its region. */
   readonly primaryShare: number;
   /** From its last report. Current only if `contact` is `reports`. */
   readonly health: Health | undefined;

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
 import { diagnose } from '../../../src/node/console/diagnosis/diagnose.ts';
+import { sum } from '../../../src/node/console/sums.ts';
 import { MessageType } from '../../../src/wire/message-type.ts';
 import { EVENTUAL, QUORUM } from '../../keyspaces/leaderless/test-network.ts';
 import { WatchedNodes } from '../console/watched-nodes.ts';
@@ -116,6 +117,7 @@ describe('A region that is away', () => {
     const { cluster, diagnosis } = nodes.look();
     expect(diagnosis).toMatchObject({ level: 'bad', headline: 'Database 1 is unavailable' });
     expect(cluster.keyspaces[2]!.margin).toMatchObject({ copies: 2, usable: 2, needed: 2 });
+    expect(diagnosis.problems[0]!.steps[1]!.text).toContain('LOCAL-QUORUM');
     expect(nodes.failing()).toEqual([1]);
   });
 });
@@ -130,6 +132,12 @@ it('the console warns of a reachable region that is far behind', () => {
     'The cluster is healthy',
     'Clients are served, but the region us is catching up',
   ]);
+});
+
+it('each region has its own first owner of every slot', () => {
+  const { nodes } = new TwoRegions().look().cluster;
+  const shareOf = (region: string) => sum(nodes.filter(node => node.region === region).map(node => node.primaryShare));
+  expect(['eu', 'us'].map(shareOf)).toEqual([1, 1]);
 });
 
 it('a cluster without regions mentions none', () => {

@@ -7,6 +7,11 @@ import { outage, type Situation, warning } from './situation.ts';
 /** Well above the lag that a reconnection causes, which is one anti-entropy interval. */
 const FAR_BEHIND_MS = 60_000;
 
+const USE_LOCAL_QUORUM: Step = {
+  label: 'Meanwhile',
+  text: 'Clients that use COTERIE CONSISTENCY READ LOCAL-QUORUM WRITE LOCAL-QUORUM need only their own region.',
+};
+
 /** All nodes of another region are down. From here, a partition and the loss of the region look the same. */
 export function checkRegionsAway(situation: Situation): Problem | undefined {
   const { away, failing, command } = situation;
@@ -35,7 +40,7 @@ export function checkRegionsAway(situation: Situation): Problem | undefined {
     noticedAgoMs: away[0]!.awayForMs,
     affected: `Clients here do not see new writes from ${listOf(names)}, whose nodes may still serve their own clients.`,
     ...(failing.length > 0 && outage(situation)),
-    steps: [restore, forget],
+    steps: [restore, ...(failing.some(({ policy }) => policy === 'quorum') ? [USE_LOCAL_QUORUM] : []), forget],
   };
 }
 
