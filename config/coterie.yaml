@@ -223,6 +223,11 @@ session-timeout: 1s
 # Allowed: a duration from 100ms to 1h, or 0.
 redelivery-window: 0
 
+# The region that has the leader of each strong keyspace without a leader-region of its own, while it is
+# reachable. Of two regions it also has the majority of the voters. Set the same one on every node.
+# Allowed: 1 to 64 letters, digits, ".", "_" or "-", beginning with a letter or digit. Default: none.
+# leader-region:
+
 # The keyspace of a new connection, until it selects another one.
 # Allowed: a whole number from 0 to 15.
 default-keyspace: 0
@@ -439,6 +444,9 @@ log-format: auto
 #   maxmemory-policy: What happens when this keyspace reaches its memory limit. Allowed: noeviction,
 #     allkeys-lru, allkeys-lfu, allkeys-random, volatile-lru, volatile-lfu, volatile-random or volatile-ttl.
 #     Default: the maxmemory-policy of the node.
+#   leader-region: For policy strong: the region that has the leader while it is reachable. Set the same one
+#     on every node. Allowed: 1 to 64 letters, digits, ".", "_" or "-", beginning with a letter or digit.
+#     Default: the leader-region of the node.
 keyspaces:
   - db: 0
     name: eventual

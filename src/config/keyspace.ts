@@ -71,6 +71,11 @@ export const keyspaceSchema = z.strictObject({
     'the maxmemory-policy of the node',
     'What happens when this keyspace reaches its memory limit.',
   ),
+  'leader-region': derived(
+    identifier(),
+    'the leader-region of the node',
+    'For policy strong: the region that has the leader while it is reachable. Set the same one on every node.',
+  ),
 });
 
 type KeyspaceSettings = z.output<typeof keyspaceSchema>;
@@ -95,6 +100,8 @@ export interface KeyspaceConfig {
   readonly maxMemoryBytes: number;
   /** Undefined for the node's own `maxmemory-policy`. */
   readonly evictionPolicy?: EvictionPolicy | undefined;
+  /** Undefined for the node's own `leader-region`. */
+  readonly leaderRegion?: string | undefined;
 }
 
 const DEFAULT_LEVELS = { eventual: 'local-one', mirror: 'one', quorum: 'quorum', strong: 'quorum' } as const;
@@ -119,6 +126,7 @@ export function toKeyspaceConfig(from: KeyspaceSettings, hasDisk: boolean): Keys
     ttlMs: from.ttl,
     maxMemoryBytes: from.maxmemory,
     evictionPolicy: from['maxmemory-policy'],
+    leaderRegion: from['leader-region'],
   };
 }
 
@@ -135,6 +143,8 @@ export function problemOf(keyspace: KeyspaceConfig, hasDisk: boolean): KeyspaceP
     return { key: 'durability', reason: `${durability} needs a data-dir; expected none, or a data-dir` };
   if (keyspace.lastDb > keyspace.db && policy !== 'strong')
     return { key: 'db', reason: 'a range needs policy: strong; expected one number' };
+  if (keyspace.leaderRegion !== undefined && policy !== 'strong')
+    return { key: 'leader-region', reason: `policy ${policy} has no leader; expected none, or policy: strong` };
   if (replicas === 'all' && policy !== 'mirror')
     return { key: 'replicas', reason: `all needs policy: mirror; expected 1 to ${MAX_REPLICAS}` };
   if (keyspace.sloppy && replicas === 1) {

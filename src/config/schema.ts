@@ -234,6 +234,11 @@ const clients = {
     '0',
     "An element popped by a blocking command such as BRPOP is restored if the client's node stops within this time and before the client's next command. It may therefore be delivered twice. 0: never, as in Redis.",
   ),
+  'leader-region': derived(
+    identifier(),
+    'none',
+    'The region that has the leader of each strong keyspace without a leader-region of its own, while it is reachable. Of two regions it also has the majority of the voters. Set the same one on every node.',
+  ),
   'default-keyspace': setting(count(0, MAX_DB), '0', 'The keyspace of a new connection, until it selects another one.'),
   'notify-keyspace-events': derived(
     eventSelection(),

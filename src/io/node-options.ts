@@ -21,6 +21,7 @@ export function nodeOptionsOf(live: LiveConfig, clients: ClientAddresses, bus: B
     keyspaces: config.keyspaces.map((keyspace, index) => ({
       ...keyspace,
       redeliveryWindowMs: config['redelivery-window'],
+      leaderRegion: keyspace.policy === 'strong' ? (keyspace.leaderRegion ?? config['leader-region']) : undefined,
       get maxMemoryBytes() {
         return live.current.keyspaces[index]!.maxMemoryBytes || live.current.maxmemory;
       },

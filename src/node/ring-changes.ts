@@ -1,10 +1,10 @@
 import type { ServerMoves, ServerNode } from '../commands/server-ports/cluster.ts';
-import { regionOf, regionsOf } from '../lib/region.ts';
+import type { KeyspacePolicy } from '../keyspaces/policy.ts';
+import { inRegion, regionOf, regionsOf } from '../lib/region.ts';
 import type { Steps } from '../lib/steps.ts';
 import type { NamedActor } from '../membership/bootstrap/bootstrap-messages.ts';
 import { clusterMember } from '../membership/cluster.ts';
 import {
-  type LimitingKeyspace,
   lacksRegions,
   type RegionLimit,
   regionLimitOf,
@@ -43,7 +43,7 @@ export interface RingChangesPorts {
   readonly groupDisk?: GroupDisk | undefined;
   /** See `NodeOptions`. */
   readonly tombstoneHorizonMs: number;
-  readonly keyspaces: readonly LimitingKeyspace[];
+  readonly keyspaces: readonly KeyspacePolicy[];
   /** Stops this process. @param isDataStale whether the next process must set the store aside. */
   halt(reason: string, isDataStale: boolean): void;
   send(to: NodeName, message: TopologyMessage): boolean;
@@ -109,6 +109,7 @@ export class RingChanges {
     this.agent = new TopologyAgent(self.actor, topology, {
       random: ports.random,
       groupDisk: ports.groupDisk,
+      leaderRegion: ports.keyspaces.find(({ leaderRegion }) => leaderRegion !== undefined)?.leaderRegion,
       send: (to, message) => ports.send(to, message),
       actorOf: name => ports.processes.actorOf(name),
       isGone: actor => ports.processes.isGone(actor),
@@ -142,8 +143,11 @@ export class RingChanges {
 
   /** Bootstraps the placement group and the strong keyspaces' Raft groups, where this process is an initial voter. */
   bootstrapGroups(bootstrapMembers: readonly NamedActor[]): void {
-    const zones = new Map(this.agent.topology.members.map(({ name, zone }) => [name, zone]));
-    const candidates = bootstrapMembers.map(([name, actor]) => ({ name, id: actor, zone: zones.get(name) ?? '' }));
+    const members = new Map(this.agent.topology.members.map(member => [member.name, member]));
+    const candidates = bootstrapMembers.map(([name, actor]) => {
+      const { region, zone = '' } = members.get(name) ?? {};
+      return { name, id: actor, ...inRegion(region), zone };
+    });
     this.agent.bootstrapGroup(candidates);
     for (const engine of this.#cluster.engines) engine.bootstrapped?.(candidates);
   }

@@ -1,14 +1,18 @@
 import { nodeOfActor } from '../clock/actors.ts';
+import { inRegion, regionOf, regionsOf } from '../lib/region.ts';
 import { allMembers, isMember, type Topology, targetOf } from '../membership/topology.ts';
 import type { NodeName } from '../ports/outbox.ts';
 import type { Configuration, MemberId } from '../raft/configuration.ts';
-import { type VoterCandidate, type VoterPool, votersWanted } from './voters.ts';
+import { regionQuotas } from './region-quotas.ts';
+import { type VoterCandidate, type VoterPool, type VoterRegions, votersWanted } from './voters.ts';
 
 /** What a process reports about its Raft member. */
 interface MemberReport {
   readonly actor: string;
   readonly member: MemberId;
   readonly keepsLog: boolean;
+  /** The node's `leader-region`, if it has one. */
+  readonly leaderRegion?: string | undefined;
 }
 
 export interface ProcessFacts {
@@ -62,17 +66,45 @@ export class GroupMembers {
    */
   voterPool(topology: Topology, configuration: Configuration, wantedOf = votersWanted): VoterPool {
     const stay = new Set(targetOf(topology).map(({ name }) => name));
+    const staying = topology.members.filter(({ name }) => stay.has(name));
+    // Joining nodes do not count yet: a cluster of two that is waiting for a third would get two voters, and could
+    // lose neither. Leaving nodes count until they have left, so that the group tolerates as many failures as before.
+    const count = wantedOf(topology.members.length);
+    const { wanted, byRegion } = regionQuotas(staying, count, this.leaderRegion(topology));
     return {
-      // Joining nodes do not count yet: a cluster of two that is waiting for a third would get two voters, and could
-      // lose neither. Leaving nodes count until they have left, so that the group tolerates as many failures as before.
-      wanted: wantedOf(topology.members.length),
-      living: topology.members
-        .filter(({ name }) => stay.has(name))
-        .flatMap(({ name, zone }): VoterCandidate[] =>
-          this.#idsOf(name, configuration).map(id => ({ name, zone, id })),
-        ),
+      wanted,
+      living: staying.flatMap(({ name, region, zone }): VoterCandidate[] =>
+        this.#idsOf(name, configuration).map(id => ({ name, ...inRegion(region), zone, id })),
+      ),
       isGone: id => !isMember(topology, nodeOfActor(id)) || this.#isGone(id),
+      regions: byRegion && this.#voterRegions(topology, byRegion),
     };
+  }
+
+  #voterRegions(topology: Topology, quotas: ReadonlyMap<string, number>): VoterRegions {
+    const regions = new Map(allMembers(topology).map(member => [member.name, regionOf(member)]));
+    const isKnown = (name: NodeName): boolean => this.#reports.has(name) || this.#facts.actorOf(name) === undefined;
+    return {
+      quotas,
+      areFinal: topology.members.every(({ name }) => isKnown(name)),
+      regionOf: id => regions.get(nodeOfActor(id)) ?? '',
+    };
+  }
+
+  /** The distinct values of `leader-region` that the members have reported, sorted. */
+  reportedLeaderRegions(): readonly string[] {
+    return [...new Set([...this.#reports.values()].flatMap(({ leaderRegion }) => leaderRegion ?? []))].sort();
+  }
+
+  /**
+   * The region that should have the leader and the most voters. It is undefined unless all members that name a region
+   * name the same, existing one. So every leader comes to the same result, and none undoes the work of the last.
+   */
+  leaderRegion(topology: Topology): string | undefined {
+    const [region, other] = this.reportedLeaderRegions();
+    return region !== undefined && other === undefined && regionsOf(topology.members).includes(region)
+      ? region
+      : undefined;
   }
 
   /** A live process that has not reported is assumed to be its node's existing member, if there is one. */

@@ -20,6 +20,8 @@ export interface TopologyPorts extends Omit<ChangeFacts, 'isVoter'>, ProcessFact
   readonly random: Random;
   /** Where this node's member of the placement group keeps its log; undefined without a disk. */
   readonly groupDisk?: GroupDisk | undefined;
+  /** See `Report`. */
+  readonly leaderRegion?: string | undefined;
   /** Sends to any node, member or not. @returns false if the message was provably not sent. */
   send(to: NodeName, message: TopologyMessage): boolean;
   /** This node's progress in the current ring change. */
@@ -375,15 +377,17 @@ export class TopologyAgent {
   #report(): Report {
     const { id: member, isDurable: keepsLog } = this.group;
     const progress = this.#ports.progress();
-    return { epoch: this.#topology.epoch, actor: this.#actor, member, keepsLog, progress };
+    const { leaderRegion } = this.#ports;
+    const report = { epoch: this.#topology.epoch, actor: this.#actor, member, keepsLog, progress };
+    return leaderRegion === undefined ? report : { ...report, leaderRegion };
   }
 
   #onReport(from: NodeName, report: Report): void {
-    const { actor, member, keepsLog, progress } = report;
+    const { actor, member, keepsLog, leaderRegion, progress } = report;
     if (this.#isOfReplacedGroup(report.epoch)) return;
     this.#hasReports = true;
     this.#areVotersSettled = false;
-    this.#groupMembers.reported(from, { actor, member, keepsLog });
+    this.#groupMembers.reported(from, { actor, member, keepsLog, leaderRegion });
     this.#driver.reported(from, { actor, epoch: report.epoch, progress: { ...progress, name: from } });
     this.#leadershipTransfer.responded(from, this.#ports.monotonicMs());
   }

@@ -26,6 +26,8 @@ const report = z.object({
   member: actor,
   /** Whether that member's log survives a restart of the process. */
   keepsLog: z.boolean(),
+  /** The `leader-region` of the node's first strong keyspace that has one. That region gets the most voters. */
+  leaderRegion: name.optional(),
   progress,
 });
 export type Report = Parsed<typeof report>;

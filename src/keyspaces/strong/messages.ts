@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
-import { actor, list, natural, type Parsed, parserOf } from '../../membership/wire.ts';
+import { actor, list, name, natural, type Parsed, parserOf } from '../../membership/wire.ts';
 import { MAX_MEMBERS } from '../../raft/configuration.ts';
 import type { Message } from '../../raft/messages.ts';
 import { pack, unpack } from '../../raft-host/packed.ts';
@@ -73,6 +73,7 @@ const report = z.object({
   applied: natural,
   /** The member's digest at some index (`state-digests.ts`). */
   checkpoint: z.object({ index: natural, digest: natural }).optional().catch(undefined),
+  leaderRegion: name.optional(),
 });
 export type Report = Parsed<typeof report>;
 

@@ -199,6 +199,7 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
       host.processes,
       (to, message) => void this.#sendTo(to, message),
       () => this.#transferLeadership(),
+      (event, fields) => host.log.warn(event, { db: policy.db, ...fields }),
     );
     this.#router = new RequestRouter(this.group, {
       actor: host.actor,
@@ -370,7 +371,9 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
     const { id, isDurable, raft } = this.group;
     const applied = raft?.log.applied ?? 0;
     const { latest } = this.group.digests;
-    return { type: 'report', actor: this.#host.actor, member: id, keepsLog: isDurable, applied, checkpoint: latest };
+    const { leaderRegion } = this.policy;
+    const member = { member: id, keepsLog: isDurable, ...(leaderRegion !== undefined && { leaderRegion }) };
+    return { type: 'report', actor: this.#host.actor, ...member, applied, checkpoint: latest };
   }
 
   #sendTo(name: string, message: StrongMessage): boolean {

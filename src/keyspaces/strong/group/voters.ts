@@ -1,12 +1,15 @@
 import { nodeOfActor } from '../../../clock/actors.ts';
+import { regionOf, regionsOf } from '../../../lib/region.ts';
 import { allMembers, type Topology } from '../../../membership/topology.ts';
+import type { Log } from '../../../ports/log.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import type { MemberId } from '../../../raft/configuration.ts';
 import { GroupMembers, type ProcessFacts } from '../../../raft-host/group-members.ts';
-import { nextStep, votersWanted } from '../../../raft-host/voters.ts';
+import { nextStep, type VoterCandidate, votersWanted } from '../../../raft-host/voters.ts';
 import type { GroupStatus, MemberStatus, Report, StrongMessage } from '../messages.ts';
 import { compareGenerations, FIRST_GENERATION } from './generation.ts';
 import type { Group } from './group.ts';
+import { LeaderRegion } from './leader-region.ts';
 
 const POLL_MS = 500;
 const MAX_UNANSWERED_POLLS = 2;
@@ -23,7 +26,7 @@ export function replicasWanted(replicas: number, members: number): number {
 /**
  * Membership changes: keeps as many live voters as the keyspace has replicas. The leader polls all nodes for their
  * member ids, and changes one voter at a time. It adds a learner, promotes it, and only then removes the voter that is
- * dead, leaving, or in an overrepresented zone.
+ * dead, leaving, or in an overrepresented region or zone. It also moves the leadership into `leader-region`.
  */
 export class Voters {
   readonly #group: Group;
@@ -35,6 +38,10 @@ export class Voters {
   #term = 0;
   readonly #send: (to: NodeName, message: StrongMessage) => void;
   readonly #transferLeadership: () => boolean;
+  readonly #warn: Log['warn'];
+  #leaderRegion = new LeaderRegion();
+  /** The values of `leader-region` that this node has last warned of. */
+  #warnedOf = '';
   #nextPollMs = 0;
   /** On the leader: the polls since each node's last report. */
   readonly #unanswered = new Map<NodeName, number>();
@@ -50,7 +57,9 @@ export class Voters {
     facts: ProcessFacts,
     send: (to: NodeName, message: StrongMessage) => void,
     transferLeadership: () => boolean,
+    warn: Log['warn'],
   ) {
+    this.#warn = warn;
     this.#group = group;
     this.#replicas = replicas;
     this.#facts = facts;
@@ -95,7 +104,9 @@ export class Voters {
   reported(from: NodeName, report: Report): void {
     this.#unanswered.delete(from);
     this.#members.reported(from, report);
-    if (this.#group.leads) this.#applied.set(report.member, report.applied);
+    if (!this.#group.leads) return;
+    this.#applied.set(report.member, report.applied);
+    this.#leaderRegion.reported(report.member, report.applied);
   }
 
   /** Call this often. It does nothing except on the leader. */
@@ -109,6 +120,7 @@ export class Voters {
       this.#members = new GroupMembers(this.#facts, this.#group.isDurable);
       this.#nextPollMs = nowMs;
       this.#unanswered.clear();
+      this.#leaderRegion = new LeaderRegion();
     }
     const isDue = nowMs >= this.#nextPollMs;
     const unreported = this.#members.takeUnreported(topology);
@@ -123,9 +135,33 @@ export class Voters {
     const members = configuration!.members();
     const living = electorate.living.filter(({ id, name }) => members.includes(id) || this.#group.canAdd(name));
     const step = nextStep(configuration!, { ...electorate, living });
+    if (step === undefined) return this.#moveLeader(living, topology, nowMs);
     // A leader transfers leadership instead of removing itself, which would cost an election timeout.
-    if (step === undefined || (step.member === this.#group.id && this.#transferLeadership())) return;
-    this.#group.changeMembers(step);
+    if (step.member !== this.#group.id || !this.#transferLeadership()) this.#group.changeMembers(step);
+  }
+
+  #moveLeader(living: readonly VoterCandidate[], topology: Topology, nowMs: number): void {
+    const { id, configuration, raft } = this.#group;
+    const votersThere = (): readonly MemberId[] => {
+      const region = this.#checkedLeaderRegion(topology);
+      const there = living.filter(each => regionOf(each) === region && configuration!.isVoter(each.id));
+      return there.some(voter => voter.id === id) ? [] : there.map(voter => voter.id);
+    };
+    const next = this.#leaderRegion.nextLeader(votersThere, raft!.log.commit, nowMs);
+    if (next !== undefined) this.#group.transferLeadership(next);
+  }
+
+  /** Warns once if the setting has no effect. */
+  #checkedLeaderRegion(topology: Topology): string | undefined {
+    const region = this.#members.leaderRegion(topology);
+    const named = region === undefined ? this.#members.reportedLeaderRegions() : [];
+    if (named.length > 0 && named.join() !== this.#warnedOf)
+      this.#warn('leader-region is ignored: set it to the same, existing region on every node', {
+        named,
+        regions: regionsOf(topology.members),
+      });
+    this.#warnedOf = named.join();
+    return region;
   }
 
   #poll(names: readonly NodeName[]): void {
