@@ -14,7 +14,7 @@ import { firstOperationId } from '../keyspaces/operation-id.ts';
 import { MalformedMessageError } from '../lib/byte-reader.ts';
 import { KEYSPACE_EVENTS } from '../lib/keyspace-event-flags.ts';
 import { randomHex } from '../lib/random.ts';
-import { inRegion } from '../lib/region.ts';
+import { inRegion, regionOf } from '../lib/region.ts';
 import { Bootstrap, type BootstrapEvent } from '../membership/bootstrap/bootstrap.ts';
 import { CLOCK_UNKNOWN, type ClockVerdict } from '../membership/swim/clock-skew.ts';
 import type { MemberState, MembershipEvent } from '../membership/swim/member.ts';
@@ -54,6 +54,7 @@ import { ProcessIncarnations } from './process-incarnations.ts';
 import { ProcessLiveness } from './process-liveness.ts';
 import { PubSub } from './pubsub/pubsub.ts';
 import { RingChanges } from './ring-changes.ts';
+import { recordRoundTrip, unmeasured } from './round-trips.ts';
 import { NodeSentinel } from './sentinel/node-sentinel.ts';
 import type { ClientSocket } from './sessions/client-connection.ts';
 import { Clients } from './sessions/clients.ts';
@@ -189,6 +190,7 @@ export class Node implements NodeStatus {
       clock: this.#guard,
       timeoutMs: SETTING_TIMEOUT_FACTOR * options.replication.requestTimeoutMs,
       isAwaited: name => this.#cluster?.peerOf(name)?.alive === true,
+      roundTripMs: name => this.#roundTripMsTo(name),
       overridesConfig: name => name === KEYSPACE_EVENTS || this.users.isConfigured(name),
       send: (to, message) => void this.#sendControl(to, { kind: 'setting', message }),
       changed: entries => this.#onSettings(entries),
@@ -414,7 +416,7 @@ export class Node implements NodeStatus {
     if (nowMs >= this.#nextMembershipTickMs) {
       this.#nextMembershipTickMs = nowMs + MEMBERSHIP_TICK_MS;
       this.#bootstrap.tick(nowMs);
-      if (!this.hasLeft) this.#swim?.tick(nowMs);
+      if (!this.hasLeft) this.#tickSwim(nowMs);
       this.storage?.persistIncarnations(this.#swim?.members() ?? []);
       if (this.storage && this.#cluster) this.storage.features = BUS_FEATURES.filter(f => this.#cluster!.allSupport(f));
       this.#addresses.tick(nowMs);
@@ -439,6 +441,18 @@ export class Node implements NodeStatus {
     this.reports.tick();
     this.clients.monitors.feed.tick();
     this.clients.tracking.tick();
+  }
+
+  #tickSwim(nowMs: number): void {
+    this.#swim?.tick(nowMs);
+    for (const { name } of unmeasured(this.#cluster?.peers ?? NO_PEERS)) this.#swim!.probe(name, nowMs);
+  }
+
+  /** For a peer in another region that is no member yet, or has no estimate, it is assumed to be `request-timeout`. */
+  #roundTripMsTo(name: NodeName): number {
+    const peer = this.#links.linked(name);
+    if (peer === undefined || regionOf(peer) === regionOf(this.#options)) return 0;
+    return this.#cluster?.peerOf(name)?.roundTripMs || this.#options.replication.requestTimeoutMs;
   }
 
   /** Reports that the event loop was blocked for `ms`. */
@@ -595,7 +609,7 @@ export class Node implements NodeStatus {
       latestMs: () => Math.max(wallMsOf(this.#stamps.last), this.#guard.furthestMs),
       send: (to, message) => this.#sendControl(to, { kind: 'swim', message }),
       event: event => this.#onMembership(event),
-      roundTrip: (name, ms) => cluster.peerOf(name)?.addRoundTrip(ms),
+      roundTrip: (name, ms) => recordRoundTrip(cluster.peers, cluster.peerOf(name), ms),
     });
     this.#freeMemoryReports = new FreeMemoryReports(cluster, (to, message) =>
       this.#sendControl(to.name, { kind: 'swim', message }),

@@ -22,6 +22,7 @@ import {
   type Topology,
   targetOf,
 } from '../membership/topology.ts';
+import { maxRoundTripMs } from '../placement/peer.ts';
 import type { Log } from '../ports/log.ts';
 import type { NodeName, PeerIdentity } from '../ports/outbox.ts';
 import type { Random } from '../ports/random.ts';
@@ -118,6 +119,7 @@ export class RingChanges {
       progress: () => ({ name: self.name, ...cluster.progress() }),
       learned: topology => this.#onLearned(topology),
       adopted: topology => this.#onAdopted(topology),
+      roundTripMs: () => maxRoundTripMs(cluster.peers),
       ignored: topology => this.#logSplit(topology),
       monotonicMs: () => ports.monotonicMs(),
     });

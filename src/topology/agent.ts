@@ -32,6 +32,8 @@ export interface TopologyPorts extends Omit<ChangeFacts, 'isVoter'>, ProcessFact
   adopted(topology: Topology): void;
   /** This node ignores the topology, which was forced by a member that its own side has removed. */
   ignored?(topology: Topology): void;
+  /** The longest round-trip time to another region. */
+  roundTripMs?(): number;
   monotonicMs(): number;
 }
 
@@ -105,7 +107,11 @@ export class TopologyAgent {
       decided: decided => this.learn(decided),
     });
     this.#leadershipTransfer = new LeadershipTransfer(this.group.id);
-    this.#requests = new Requests(actor, (id, command) => this.#sendRequest(id, command));
+    this.#requests = new Requests(
+      actor,
+      (id, command) => this.#sendRequest(id, command),
+      () => ports.roundTripMs?.() ?? 0,
+    );
     this.#forcedRemoval = new ForcedRemoval(this.#name, {
       latest: () => this.#latest,
       isAlive: name => this.#isAlive(name),

@@ -24,12 +24,13 @@ const REQUEST_TIMEOUT_MS = 10_000;
 const MAX_REQUESTS = 64;
 
 /**
- * The steps that this node has submitted to the placement group. Each is retried every 500 ms, and times out after 10
- * s.
+ * The steps that this node has submitted to the placement group. Each is retried every 500 ms, plus two round trips
+ * between regions: to the leader, and for the commit. It times out after 10 s.
  */
 export class Requests {
   readonly #self: NodeName;
   readonly #send: (id: number, command: TopologyCommand) => void;
+  readonly #roundTripMs: () => number;
   readonly #pending = new Map<number, Request>();
   /**
    * Below 2^32. Starts from a hash of the actor, so that responses to an earlier process of this node match nothing.
@@ -37,7 +38,8 @@ export class Requests {
   #nextId: number;
 
   /** @param send sends to the leader of the placement group; the message may be lost. */
-  constructor(actor: string, send: (id: number, command: TopologyCommand) => void) {
+  constructor(actor: string, send: (id: number, command: TopologyCommand) => void, roundTripMs: () => number) {
+    this.#roundTripMs = roundTripMs;
     this.#self = nodeOfActor(actor);
     this.#nextId = fnv1a(actor);
     this.#send = send;
@@ -56,7 +58,7 @@ export class Requests {
   tick(nowMs: number): void {
     for (const [id, request] of this.#pending) {
       if (nowMs >= request.untilMs) this.#finish(id, request.wasBusy ? BUSY : NO_MAJORITY);
-      else if (nowMs - request.sentMs >= RETRY_MS) {
+      else if (nowMs - request.sentMs >= RETRY_MS + 2 * this.#roundTripMs()) {
         request.sentMs = nowMs;
         this.#send(id, request.command);
       }

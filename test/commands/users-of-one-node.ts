@@ -9,6 +9,7 @@ export function usersOfOneNode(password = ''): ClusterUsers {
     ...node,
     timeoutMs: 500,
     isAwaited: () => false,
+    roundTripMs: () => 0,
     overridesConfig: () => false,
     send: () => {},
     changed: entries => users.adopt(entries),

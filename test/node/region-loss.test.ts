@@ -12,7 +12,7 @@ const LOCAL: KeyspacePolicy = { ...EVENTUAL, read: 'local-one', write: 'local-on
 const IN_MEMORY: Partial<NodeOptions> = { keyspaces: [LOCAL, QUORUM, MIRROR, STRONG], collector: { intervalMs: 500 } };
 const DURABLE: Partial<NodeOptions> = { ...IN_MEMORY, keyspaces: [{ ...LOCAL, durability: 'sync' }, ON_DISK] };
 const LOST =
-  'are forgotten: writes that they acknowledged at local levels, at ONE or in mirror keyspaces and had not yet sent to another region are lost';
+  'writes that the region acknowledged at local levels, at ONE or in mirror keyspaces and had not yet sent are lost';
 const REMOVED =
   'its region, a, was removed from the cluster while it was unreachable: restart it to rejoin without its data';
 
@@ -78,7 +78,7 @@ describe('COTERIE REGION FORGET', () => {
       "-ERR b1 in region b is alive: let the region's nodes leave, or stop them first",
     ]);
     expect(nodes.call('b1', 'SET k v', 1)).toBe('+OK');
-    expect(cutOff(nodes, 'b').call('a2', 'COTERIE REGION FORGET b FORCE')).toBe(`+OK b1, b2 ${LOST}`);
+    expect(cutOff(nodes, 'b').call('a2', 'COTERIE REGION FORGET b FORCE')).toBe(`+OK removed b1, b2: ${LOST}`);
     expect(nodes.form('a1 a2').node('a1').cluster!.topology).toMatchObject({ removedAt: 2, epoch: 4 });
     expect([nodes.call('a1', 'GET k', 1), nodes.call('a1', 'SET k v', 3)]).toEqual(['$1 v', '+OK']);
   });
@@ -90,7 +90,7 @@ describe('COTERIE REGION FORGET', () => {
     cutOff(nodes, 'a');
     for (const db of [0, 2, 3]) expect(nodes.call('a1', 'SET unsent v', db)).toBe('+OK');
     expect(nodes.call('b1', 'COTERIE REGION FORGET a FORCE')).toBe(
-      `+OK a1, a2 ${LOST}; database 3 has lost 2 of 3 voters: restart it with COTERIE GROUPS BOOTSTRAP 3`,
+      `+OK removed a1, a2: ${LOST}; database 3 has lost 2 of 3 voters: restart it with COTERIE GROUPS BOOTSTRAP 3`,
     );
     expect(nodes.form('b1').call('b1', 'COTERIE GROUPS BOOTSTRAP 3')).toBe('+OK');
     for (const db of [0, 1, 2, 3]) expect(nodes.call('b1', 'DEL deleted', db)).toBe(':1');
@@ -150,7 +150,7 @@ describe('COTERIE REGION FORGET', () => {
     expect(nodes.call('c1', 'COTERIE REGION FORGET a FORCE')).toBe(
       '-ERR region b cannot be reached either: bring it back, or name it in the same command',
     );
-    expect(nodes.call('c1', 'COTERIE REGION FORGET a b FORCE')).toBe(`+OK a1, b1 ${LOST}`);
+    expect(nodes.call('c1', 'COTERIE REGION FORGET a b FORCE')).toBe(`+OK removed a1, b1: ${LOST}`);
     nodes.form('c1');
   });
 

@@ -7,7 +7,7 @@ import type { ReplicationPort, ServerGroup } from '../server-ports/replication.t
 import { OF_COTERIE_ADMIN } from './coterie-command.ts';
 
 const LOST =
-  'writes that they acknowledged at local levels, at ONE or in mirror keyspaces and had not yet sent to another region are lost';
+  'writes that the region acknowledged at local levels, at ONE or in mirror keyspaces and had not yet sent are lost';
 
 /** `COTERIE REGION FORGET region [region ...] [FORCE]`. Replies once the ring change is committed, with what is lost. */
 export const REGION: ConnectionCommand<ClusterPort & ReplicationPort> = {
@@ -32,7 +32,7 @@ export const REGION: ConnectionCommand<ClusterPort & ReplicationPort> = {
     server.forgetRegions(regions, isForced, error => {
       if (error !== undefined) return fill(later => later.error(`ERR ${error}`));
       const advice = server.groups().flatMap(group => adviceFor(group, names) ?? []);
-      const text = [`OK ${names.join(', ')} are forgotten: ${LOST}`, ...advice].join('; ');
+      const text = [`OK removed ${names.join(', ')}: ${LOST}`, ...advice].join('; ');
       fill(later => later.simple(text));
     });
   },

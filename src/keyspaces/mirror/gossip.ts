@@ -1,7 +1,7 @@
 import { NO_STAMP } from '../../clock/hybrid-clock.ts';
 import { randomElement } from '../../lib/random.ts';
 import { transferMs } from '../../lib/transfer-ms.ts';
-import type { Peer } from '../../placement/peer.ts';
+import { maxRoundTripMs, type Peer } from '../../placement/peer.ts';
 import { stampOf } from '../../store/versions.ts';
 import type { EngineHost } from '../engine-host.ts';
 import { firstOperationId } from '../operation-id.ts';
@@ -12,9 +12,11 @@ import type { SummaryVector } from './summary-vector.ts';
 
 /** Each node sends its digest to a random peer ten times a second. */
 const GREETING_INTERVAL_MS = 100;
-/** The timeout of a pull. It doubles after each timeout, until a pull completes. */
+/** The timeout of a pull, beyond the round trip to another region. It doubles after each timeout, until a pull completes. */
 const MIN_PULL_TIMEOUT_MS = 250;
 const MAX_PULL_TIMEOUT_MS = 8_000;
+/** See `remoteDelayMs`. */
+const EXCHANGE_ROUND_TRIPS = 8;
 /** A node that lags by more than this does a full resync, and serves no keys until then. */
 const MAX_STAGED_BYTES = 64 << 20;
 
@@ -112,6 +114,14 @@ export class Gossip {
     return this.#peers.length === 0 ? 0 : this.#host.clock.monotonicMs() - this.#caughtUpMs;
   }
 
+  /**
+   * How much longer an exchange of writes with any member may take because of other regions. A pull waits for those
+   * before it, and so does the peer's; a further pull shows the result.
+   */
+  get remoteDelayMs(): number {
+    return EXCHANGE_ROUND_TRIPS * maxRoundTripMs(this.#peers);
+  }
+
   get hasReachablePeer(): boolean {
     return this.#linkedPeers().length > 0;
   }
@@ -168,7 +178,14 @@ export class Gossip {
     const id = this.#nextId++;
     const { summary } = this.#keyspace;
     if (!this.#send(peer, { kind: 'pull', id, summary })) return;
-    this.#pull = { id, from: peer, untilMs: this.#deadlineMs(0), staged: [], stagedBytes: 0, waitsForDisk: false };
+    this.#pull = {
+      id,
+      from: peer,
+      untilMs: this.#deadlineMs(peer, 0),
+      staged: [],
+      stagedBytes: 0,
+      waitsForDisk: false,
+    };
   }
 
   /** Pulls from a random peer, because clients are waiting for missing writes. */
@@ -187,8 +204,8 @@ export class Gossip {
   }
 
   /** @param bytes the size of an announced large value. */
-  #deadlineMs(bytes: number): number {
-    return this.#host.clock.monotonicMs() + this.#pullTimeoutMs + transferMs(bytes);
+  #deadlineMs({ roundTripMs }: Peer, bytes: number): number {
+    return this.#host.clock.monotonicMs() + this.#pullTimeoutMs + roundTripMs + transferMs(bytes);
   }
 
   #linkedPeers(): readonly Peer[] {
@@ -244,7 +261,7 @@ export class Gossip {
     if (pull?.id !== id || pull.from !== from) return;
     // Only at the end: one slow page discards all earlier ones, so the next attempt needs the longer timeout throughout.
     if (summary !== undefined) this.#pullTimeoutMs = MIN_PULL_TIMEOUT_MS;
-    pull.untilMs = this.#deadlineMs(nextBytes);
+    pull.untilMs = this.#deadlineMs(from, nextBytes);
     if (this.#isFromFuture(from, changes, summary)) return this.#endPull();
     if (!this.#keyspace.isComplete) return this.#load(from, changes, summary, isComplete);
     for (const change of changes) pull.staged.push(change);
@@ -277,7 +294,7 @@ export class Gossip {
   #requestNextPart(pull: Pull): void {
     pull.waitsForDisk = !this.#keyspace.durability.hasBufferSpace;
     if (pull.waitsForDisk) return;
-    pull.untilMs = Math.max(pull.untilMs, this.#deadlineMs(0));
+    pull.untilMs = Math.max(pull.untilMs, this.#deadlineMs(pull.from, 0));
     this.#send(pull.from, { kind: 'next', id: pull.id });
   }
 

@@ -29,7 +29,7 @@ export class LeavingWrites {
 
   add(outcome: Outcome, sink: OutcomeSink, nowMs: number): void {
     const summary = this.#keyspace.summary.copy();
-    this.#waiting.push({ outcome, sink, summary, untilMs: nowMs + this.#timeoutMs });
+    this.#waiting.push({ outcome, sink, summary, untilMs: nowMs + this.#timeoutMs + this.#gossip.remoteDelayMs });
   }
 
   tick(nowMs: number): void {

@@ -112,7 +112,7 @@ export class MirrorDatabase implements KeyedDatabase {
     this.keyspace.evictor = this.eviction;
     this.#leavingWrites = new LeavingWrites(this.keyspace, this.gossip, options.requestTimeoutMs);
     this.#tokens = new WaitingTokens(this.gossip, host.clock, options.sessionTimeoutMs);
-    this.#waiting = new WaitingOperations(this.keyspace, options.sessionTimeoutMs);
+    this.#waiting = new WaitingOperations(this.keyspace, () => options.sessionTimeoutMs + this.gossip.remoteDelayMs);
   }
 
   adopt({ topology, members }: NextEpoch): void {

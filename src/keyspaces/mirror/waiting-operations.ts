@@ -15,12 +15,12 @@ const MAX_WAITING = 10_000;
 /** Client operations that wait briefly for a full resync, or for writes that their session has seen. */
 export class WaitingOperations {
   readonly #keyspace: MirrorKeyspace;
-  readonly #sessionTimeoutMs: number;
+  readonly #timeoutMs: () => number;
   #waiting: Waiting[] = [];
 
-  constructor(keyspace: MirrorKeyspace, sessionTimeoutMs: number) {
+  constructor(keyspace: MirrorKeyspace, timeoutMs: () => number) {
     this.#keyspace = keyspace;
-    this.#sessionTimeoutMs = sessionTimeoutMs;
+    this.#timeoutMs = timeoutMs;
   }
 
   get isEmpty(): boolean {
@@ -28,7 +28,7 @@ export class WaitingOperations {
   }
 
   add(operation: KeyOperation, sink: OutcomeSink, session: MirrorSession | undefined, nowMs: number): void {
-    const waiting = { operation, sink, session, untilMs: nowMs + this.#sessionTimeoutMs };
+    const waiting = { operation, sink, session, untilMs: nowMs + this.#timeoutMs() };
     if (this.#waiting.length < MAX_WAITING) this.#waiting.push(waiting);
     else sink.complete(this.#rejectionOf(waiting));
   }

@@ -27,7 +27,8 @@ export class WaitingTokens {
 
   add(summary: SummaryVector, done: () => void): void {
     if (!this.#gossip.hasReachablePeer || this.#gossip.isHeld(summary)) return done();
-    this.#waiting.push({ summary, untilMs: this.#clock.monotonicMs() + this.#sessionTimeoutMs, done });
+    const untilMs = this.#clock.monotonicMs() + this.#sessionTimeoutMs + this.#gossip.remoteDelayMs;
+    this.#waiting.push({ summary, untilMs, done });
     // A pull announces this node's writes, which makes the peer pull them.
     this.#gossip.pullFromAny();
   }

@@ -218,6 +218,12 @@ export class Swim {
     this.#introduce(peer.name);
   }
 
+  /** Probes a member out of turn, unless too many probes are in flight. */
+  probe(name: NodeName, nowMs: number): void {
+    this.#advance(nowMs);
+    if (this.#table.self.status !== 'left') this.#prober.probe(name, nowMs);
+  }
+
   /** The link to this member broke. It is probed next; the broken link alone proves nothing. */
   linkDown(name: NodeName, nowMs: number): void {
     this.#advance(nowMs);

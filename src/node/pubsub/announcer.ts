@@ -1,10 +1,10 @@
 import { Fifo } from '../../lib/fifo.ts';
-import type { Peer } from '../../placement/peer.ts';
+import { maxRoundTripMs, type Peer } from '../../placement/peer.ts';
 import type { InterestNotice } from '../../wire/pubsub-messages.ts';
 import { SlotCounts } from '../sessions/slot-counts.ts';
 import { Interest } from './interest.ts';
 
-/** An unacknowledged notice is retransmitted after this time. */
+/** An unacknowledged notice is retransmitted after this time, plus the round trip to another region. */
 const RESEND_MS = 100;
 
 /** How long peers keep sending messages that no local client wants any more. Clients often resubscribe. */
@@ -93,7 +93,8 @@ export class Announcer {
       this.#lastId++;
       for (const [peer, state] of this.#members) this.#notify(peer, state, { id: this.#lastId, ...change });
     }
-    this.#waiting.put({ id: this.#lastId, untilMs: this.#host.monotonicMs() + this.#host.timeoutMs, done });
+    const untilMs = this.#host.monotonicMs() + this.#host.timeoutMs + maxRoundTripMs(this.#host.peers());
+    this.#waiting.put({ id: this.#lastId, untilMs, done });
     this.#settle();
   }
 
@@ -126,7 +127,7 @@ export class Announcer {
     const nowMs = this.#host.monotonicMs();
     if (nowMs >= this.#nextPruneMs) this.#prune(nowMs);
     for (const [peer, state] of this.#members) {
-      const isLate = state.confirmedId < state.sentId && nowMs - state.sentMs >= RESEND_MS;
+      const isLate = state.confirmedId < state.sentId && nowMs - state.sentMs >= RESEND_MS + peer.roundTripMs;
       if (isLate && peer.reachable) this.#sendFullInterest(peer, state);
     }
     this.#settle();

@@ -2,7 +2,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import { compareStamps, MAX_ENTRIES_PER_MESSAGE, type SettingEntry, type SettingMessage } from './setting-messages.ts';
 
-/** An unacknowledged message is retransmitted after this time. */
+/** An unacknowledged message is retransmitted after this time, plus the round trip to another region. */
 const RESEND_MS = 100;
 
 /** A message is complete once its values exceed this length. */
@@ -18,6 +18,8 @@ export interface SharedSettingsHost {
   readonly timeoutMs: number;
   /** Whether a change waits for this peer's acknowledgement. */
   isAwaited(peer: NodeName): boolean;
+  /** 0 within this node's region. */
+  roundTripMs(peer: NodeName): number;
   /** Whether dropping this name's empty entry would make the configuration apply again. */
   overridesConfig(name: string): boolean;
   send(to: NodeName, message: SettingMessage): void;
@@ -136,7 +138,7 @@ export class SharedSettings {
   #send(to: NodeName, backlog: Backlog): void {
     if (backlog.names.size === 0) return;
     const atMs = this.#host.clock.monotonicMs();
-    if (backlog.sent !== undefined && atMs - backlog.sent.atMs < RESEND_MS) return;
+    if (backlog.sent !== undefined && atMs - backlog.sent.atMs < RESEND_MS + this.#host.roundTripMs(to)) return;
     // A retry keeps its id: the first acknowledgement may merely be late.
     const { id, entries } = backlog.sent ?? { id: ++this.#lastId, entries: this.#nextEntries(backlog.names) };
     backlog.sent = { id, entries, atMs };

@@ -25,6 +25,7 @@ class Network {
       clock: { wallMs: () => this.nowMs, monotonicMs: () => this.nowMs },
       timeoutMs: 500,
       isAwaited: () => true,
+      roundTripMs: () => 0,
       overridesConfig: () => false,
       send: (to, message) => void (this.#canSend(self, to) && this.envelopes.push({ from: self, to, message })),
       changed: entries => {

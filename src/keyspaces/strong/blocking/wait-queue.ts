@@ -40,6 +40,8 @@ interface Waiting {
 
 /** After this time without a response, a woken client no longer holds up the clients after it. */
 const WAKE_TIMEOUT_MS = 500;
+/** For a client in another region: the wake-up, a batch in flight, the client's own batch, and their commits. */
+const WAKE_ROUND_TRIPS = 5;
 
 /** A process reports its blocked clients every second. After this long a silence they are dropped. */
 const SILENCE_MS = 5_000;
@@ -212,7 +214,10 @@ export class WaitQueue {
         this.#processes.delete(actor);
       }
       for (const client of clients.values())
-        if (client.wokenFor !== undefined && nowMs - client.wokenMs > WAKE_TIMEOUT_MS) {
+        if (
+          client.wokenFor !== undefined &&
+          nowMs - client.wokenMs > WAKE_TIMEOUT_MS + WAKE_ROUND_TRIPS * client.node.roundTripMs
+        ) {
           client.isSilent = true;
           this.#waitsAgain(client);
         }
