@@ -55,6 +55,12 @@ const RESEND_AFTER = 1 / 4;
 const TIMEOUTS_COUNTED = 2;
 const MAX_PAGES_IN_FLIGHT = 3;
 /**
+ * A page covers at most one slot, so three pages per round trip to another region would repair a few dozen slots a second.
+ * There the window grows by one with each small page, up to this size, and shrinks back after a larger one.
+ */
+const MAX_REMOTE_PAGES_IN_FLIGHT = 128;
+const SMALL_PAGE_BYTES = 16 << 10;
+/**
  * After sending this many bytes for one page, the node requests the rest of the page again: backpressure for slow
  * links.
  */
@@ -235,8 +241,12 @@ export class AntiEntropy {
   }
 
   #exchangePage(schedule: SyncSchedule, round: SyncRound, range: HashRange, reply: SyncPageReply): void {
+    const { counters } = this.#context;
+    const bytesBefore = counters.syncBytes + counters.transferBytes;
     this.#applyPage(schedule, reply);
     const nextHash = this.#sendWanted(schedule, round, reply);
+    const isSmall = counters.syncBytes + counters.transferBytes - bytesBefore <= SMALL_PAGE_BYTES;
+    round.smallPages = isSmall ? round.smallPages + 1 : 0;
     // Some records may have been rejected, so the page does not count as merged.
     if (isDiskRefusing(schedule)) return this.#close(schedule, "was not merged: this node's disk refuses writes");
     if (nextHash > range.lastHash) this.#partFinished(schedule, round, reply.slot);
@@ -326,17 +336,16 @@ export class AntiEntropy {
     const waitMs = mustMerge(schedule)
       ? Math.min(REBUILD_INTERVAL_MS, this.#options.intervalMs)
       : this.#options.intervalMs;
-    this.#scheduler.scheduleAt(
-      schedule,
-      this.#waits.hasWaiterFor(schedule) ? 0 : this.#context.clock.monotonicMs() + waitMs,
-    );
+    // Rounds with another region take long enough to overlap the loss that the next one must repair.
+    const isOutdated = failure === undefined && schedule.peer.isRemote && schedule.mayHaveMissed;
+    const isDue = isOutdated || this.#waits.hasWaiterFor(schedule);
+    this.#scheduler.scheduleAt(schedule, isDue ? 0 : this.#context.clock.monotonicMs() + waitMs);
   }
 
   /** Keeps a few pages and one comparison in flight, and ends the round when nothing is left. */
   #pump(schedule: SyncSchedule, round: SyncRound): void {
     const nowMs = this.#context.clock.monotonicMs();
-    // After a large value only one page is sent at a time, or the link's queue would fill up.
-    const pages = !this.#claimMergeSource(schedule, nowMs) ? 0 : round.hasSentLong ? 1 : MAX_PAGES_IN_FLIGHT;
+    const pages = this.#claimMergeSource(schedule, nowMs) ? windowOf(schedule, round) : 0;
     while (round.pagesInFlight < pages && this.#limits.allows(schedule)) {
       const range = round.nextRange();
       if (range === undefined) break;
@@ -480,6 +489,13 @@ export class AntiEntropy {
     if (keyspace.rebuild.merged(slot, peer, peerIsComplete)) this.#context.counters.slotsRefilled++;
     if (keyspace.pendingSlots.merged(slot, peer, peerIsComplete)) this.#context.counters.slotsArrived++;
   }
+}
+
+/** The limit on a round's pages in flight. */
+function windowOf({ peer }: SyncSchedule, { hasSentLong, smallPages }: SyncRound): number {
+  // After a large value only one page is sent at a time, or the link's queue would fill up.
+  const pages = hasSentLong ? 1 : MAX_PAGES_IN_FLIGHT;
+  return peer.isRemote ? Math.min(pages + smallPages, MAX_REMOTE_PAGES_IN_FLIGHT) : pages;
 }
 
 function isShared({ onOfferEnded }: SyncSchedule): boolean {

@@ -43,6 +43,8 @@ export class SyncRound {
   readonly sentSlots = new Set<number>();
   /** Whether this node has sent a message so long that shorter ones may overtake it. */
   hasSentLong = false;
+  /** How many pages in a row have exchanged few bytes. */
+  smallPages = 0;
   /** Blocks that differ and whose children have not been compared; the last one is next. */
   readonly #blocks: MerkleBlock[] = [];
   #comparison: Comparison | undefined;
