@@ -121,7 +121,7 @@ export function decodeBatchedWrites(input: ByteReader): readonly Buffer[] {
   const parts: Buffer[] = [];
   do {
     const part = input.bytes();
-    if (part[0] !== MessageType.replicate && part[0] !== MessageType.replicated)
+    if (part[0] !== MessageType.replicate && part[0] !== MessageType.replicated && part[0] !== MessageType.relay)
       throw new MalformedMessageError('Cannot read a write batch: it contains another message type');
     parts.push(part);
   } while (input.remaining > 0);

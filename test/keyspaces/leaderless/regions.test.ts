@@ -61,6 +61,13 @@ describe('a cluster with two regions', () => {
     expect(regions.cluster.agree(db)).toBe(true);
   });
 
+  it('relays all writes of one event-loop iteration, which share a message', () => {
+    const { cluster } = new TwoRegions(4);
+    cluster.client('n1').call('MSET', ...KEYS.flatMap(key => [key, 'v']));
+    cluster.advance(ROUND_TRIP_MS);
+    expect(cluster.client('n3').call('MGET', ...KEYS)).toEqual(KEYS.map(() => 'v'));
+  });
+
   it('waits for the other region at quorum, without an error or a resend', () => {
     const regions = new TwoRegions(8);
     const client = regions.client('n1', 1, 'quorum');
