@@ -21,6 +21,7 @@ await dispatch(
     restart: { file: 'bench/restart.ts', summary: 'startup time with a million keys on disk' },
     codec: { file: 'bench/codec.ts', summary: 'the fixed message layout against MessagePack' },
     pubsub: { file: 'bench/pubsub.ts', summary: 'the cost of PUBLISH across the cluster' },
+    regions: { file: 'bench/regions.ts', summary: 'latency and traffic between regions, in simulated time' },
     profile: { file: 'bench/profile.ts', summary: 'a CPU profile of a throughput case' },
   },
   'throughput',

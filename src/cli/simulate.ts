@@ -19,6 +19,15 @@ import {
   simulate,
   WORKLOADS,
 } from '../sim/index.ts';
+import { checkOptions } from '../sim/options.ts';
+import {
+  DEFAULT_ROUND_TRIP_MS,
+  hasRegions,
+  MAX_REGIONS,
+  MAX_ROUND_TRIP_MS,
+  nodesIn,
+  type RegionOptions,
+} from '../sim/world/regions.ts';
 import { Failure } from './failure.ts';
 import type { Shell } from './shell.ts';
 import { simulateSeeds, simulateTimed, type TimedReport } from './simulate-seeds.ts';
@@ -27,7 +36,9 @@ const [, MAX_SEED] = LIMITS.seed;
 const MAX_JOBS = 1_000;
 
 interface Flags {
-  readonly nodes: string;
+  readonly nodes?: string;
+  readonly regions?: string;
+  readonly roundTrip?: string;
   readonly machines: string;
   readonly seed: string;
   readonly seeds: string;
@@ -50,7 +61,9 @@ export function simulateCommand(shell: Shell): Command {
       'Runs a cluster of the real node code on a virtual network and clock, with clients and faults, and checks the ' +
         "cluster's guarantees. The same seed always gives the same run. Exits with 1 if a check fails.",
     )
-    .option('--nodes <number>', 'the number of nodes, 3 to 100', String(DEFAULT_SIMULATION.nodes))
+    .option('--nodes <number>', `the number of nodes, 3 to 100 (default: ${DEFAULT_SIMULATION.nodes})`)
+    .option('--regions <list>', `the number of regions, 1 to ${MAX_REGIONS}, or the nodes in each, such as 4,2`)
+    .option('--round-trip <ms>', `the round-trip time between regions (default: ${DEFAULT_ROUND_TRIP_MS})`)
     .option(
       '--machines <number>',
       'the number of machines; with churn, nodes join on free ones and leave',
@@ -80,6 +93,7 @@ export function simulateCommand(shell: Shell): Command {
 
 async function runSimulations(flags: Flags, shell: Shell): Promise<void> {
   const first = toOptions(flags, shell);
+  refuseInvalid(first);
   const seeds = toNumber('--seeds', flags.seeds, 1, Math.min(MAX_SEED, MAX_SEED - first.seed + 1), true);
   const jobs = toNumber('--jobs', flags.jobs, 1, MAX_JOBS, true);
   const startMs = performance.now();
@@ -110,7 +124,7 @@ function explain(report: SimulationReport, flags: Flags, shell: Shell): Failure 
   if (!flags.json) {
     const faults = shrinkFaults(report, simulate);
     shell.out(
-      `code: ${codeVersion()}\nfaults needed to reproduce it: ${formatFaults(faults, onDiskOf(options.keyspaces))}\n`,
+      `code: ${codeVersion()}\nfaults needed to reproduce it: ${formatFaults(faults, onDiskOf(options.keyspaces), hasRegions(options))}\n`,
     );
     shell.out(`replay: ${replayCommand({ ...options, faults })}\n`);
   }
@@ -126,7 +140,8 @@ function toOptions(flags: Flags, shell: Shell): SimulationOptions {
     throw new Failure(2, `--keyspace: ${JSON.stringify(unknown)} is not allowed; expected some of ${dbs.join(', ')}`);
   }
   const keyspaces = dbs.filter(db => requested.includes(String(db)));
-  const faults = parseFaults(flags.faults, onDiskOf(keyspaces));
+  const regions = toRegions(flags);
+  const faults = parseFaults(flags.faults, onDiskOf(keyspaces), hasRegions(regions));
   if (typeof faults === 'string') throw new Failure(2, `--faults: ${faults}`);
   const workload = WORKLOADS.find(name => name === flags.workload);
   if (workload === undefined) {
@@ -135,7 +150,13 @@ function toOptions(flags: Flags, shell: Shell): SimulationOptions {
   const print = flags.json ? shell.err : shell.out;
   return {
     seed: toNumber('--seed', flags.seed, ...LIMITS.seed, true),
-    nodes: toNumber('--nodes', flags.nodes, ...LIMITS.nodes, true),
+    nodes: toNumber(
+      '--nodes',
+      flags.nodes ?? String(nodesIn(regions) ?? DEFAULT_SIMULATION.nodes),
+      ...LIMITS.nodes,
+      true,
+    ),
+    ...regions,
     machines: toNumber('--machines', flags.machines, ...LIMITS.machines, true),
     durationMs: Math.round(toNumber('--minutes', flags.minutes, 0.05, 100_000, false) * 60_000),
     clients: toNumber('--clients', flags.clients, ...LIMITS.clients, true),
@@ -145,6 +166,27 @@ function toOptions(flags: Flags, shell: Shell): SimulationOptions {
     faults,
     log: flags.verbose ? (atMs, line) => print(`${(atMs / 1000).toFixed(4).padStart(10)}  ${line}\n`) : undefined,
   };
+}
+
+function toRegions({ regions, roundTrip }: Flags): RegionOptions {
+  const sizes = regions?.includes(',') ? regions.split(',') : undefined;
+  const options: RegionOptions = {
+    regions:
+      sizes?.map(size => toNumber('--regions', size, 0, LIMITS.nodes[1], true)) ??
+      (regions === undefined ? undefined : toNumber('--regions', regions, 1, MAX_REGIONS, true)),
+  };
+  if (roundTrip === undefined) return options;
+  if (!hasRegions(options)) throw new Failure(2, '--round-trip needs several regions: add --regions 2');
+  return { ...options, regionRoundTripMs: toNumber('--round-trip', roundTrip, 0, MAX_ROUND_TRIP_MS, false) };
+}
+
+/** Refuses flags that are valid one by one, but not together. */
+function refuseInvalid(options: SimulationOptions): void {
+  try {
+    checkOptions(options);
+  } catch (error) {
+    throw error instanceof RangeError ? new Failure(2, error.message) : error;
+  }
 }
 
 function toNumber(flag: string, text: string, min: number, max: number, whole: boolean): number {

@@ -1,9 +1,11 @@
 import { cacheLimitsOf } from './cache-limits.ts';
+import { allFaults, NO_FAULTS } from './faults/fault-kinds.ts';
 import { FieldWorkload } from './fields/field-workload.ts';
 import { checkOptions, DEFAULT_SIMULATION, type SimulationOptions } from './options.ts';
 import type { SimulationReport } from './report.ts';
 import { Simulation } from './simulation.ts';
 import { StringWorkload } from './workloads/string-workload.ts';
+import { hasRegions, nodesIn } from './world/regions.ts';
 import { VirtualWorld } from './world/virtual-world.ts';
 
 export type { ChurnCounts } from './faults/churn.ts';
@@ -17,6 +19,7 @@ export {
   formatFaults,
   NO_FAULTS,
   parseFaults,
+  REGION_KINDS,
 } from './faults/fault-kinds.ts';
 export { shrinkFaults } from './faults/shrink.ts';
 export {
@@ -30,6 +33,7 @@ export {
   watchHealth,
 } from './measurements/failure-detection.ts';
 export { measureSpread, type SpreadFigures, type SpreadOptions } from './measurements/gossip-propagation.ts';
+export { measureRegions, type RegionLatencyFigures, type RegionLatencyOptions } from './measurements/region-latency.ts';
 export {
   DEFAULT_SIMULATION,
   LIMITS,
@@ -53,6 +57,7 @@ export {
 } from './strong/simulate-strong.ts';
 export { type StrongCacheReport, simulateStrongCache } from './strong/simulate-strong-cache.ts';
 export type { Violation, ViolationKind } from './violation.ts';
+export type { RegionOptions } from './world/regions.ts';
 
 /**
  * Runs a deterministic simulation of real nodes with clients and fault injection, at about ten thousand operations per
@@ -61,7 +66,9 @@ export type { Violation, ViolationKind } from './violation.ts';
  * @throws a RangeError for options that are out of range.
  */
 export function simulate(options: Partial<SimulationOptions> = {}): SimulationReport {
-  const all = { ...DEFAULT_SIMULATION, ...options };
+  const { nodes = nodesIn(options) ?? DEFAULT_SIMULATION.nodes, faults = allFaults('nothing', hasRegions(options)) } =
+    options;
+  const all = { ...DEFAULT_SIMULATION, ...options, nodes, faults: { ...NO_FAULTS, ...faults } };
   checkOptions(all);
   const world = new VirtualWorld({
     ...all,

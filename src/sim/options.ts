@@ -6,7 +6,9 @@ import {
   type FaultRates,
   maxRateOf,
   type OnDisk,
+  REGION_KINDS,
 } from './faults/fault-kinds.ts';
+import { checkRegions, hasRegions, type RegionOptions } from './world/regions.ts';
 
 const NAMES = ['mixed', 'writes', 'deletes', 'expiries', 'flushes', 'counters', 'fields', 'cache'] as const;
 /** `fields` exercises hashes, sets and sorted sets; the others exercise strings, `cache` with eviction. */
@@ -14,7 +16,7 @@ export const WORKLOADS: readonly WorkloadName[] = NAMES;
 export type WorkloadName = (typeof NAMES)[number];
 
 /** The options of a simulation. They determine the whole run. */
-export interface SimulationOptions {
+export interface SimulationOptions extends RegionOptions {
   readonly seed: number;
   /** From 3 to 100. */
   readonly nodes: number;
@@ -82,6 +84,17 @@ export function checkOptions(options: SimulationOptions): void {
     throw new RangeError(`Cannot simulate ${kind} at a rate of ${faults[kind]}: expected 0 to ${most}`);
   }
   checkDiskFaults(options);
+  checkRegionOptions(options);
+}
+
+function checkRegionOptions(options: SimulationOptions): void {
+  const { nodes, keyspaces, faults } = options;
+  checkRegions(nodes, options);
+  const impossible = REGION_KINDS.find(kind => faults[kind] > 0 && !hasRegions(options));
+  if (impossible !== undefined) throw new RangeError(`Cannot simulate ${impossible} in one region: choose several`);
+  const sloppy = SIMULATED_KEYSPACES.find(({ db, sloppy }) => sloppy && keyspaces.includes(db));
+  if (sloppy !== undefined && hasRegions(options))
+    throw new RangeError(`Cannot simulate keyspace ${sloppy.db} in several regions: sloppy quorums need a single one`);
 }
 
 function checkDiskFaults({ keyspaces, faults }: SimulationOptions): void {
@@ -113,6 +126,9 @@ const COMMON = {
 
 /** The default of quorum keyspaces. */
 const QUORUM = { policy: 'quorum', read: 'quorum', write: 'quorum', readRepair: 'blocking' } as const;
+/** In a single region, the local levels equal `one` and `quorum`. */
+const EVENTUAL = { policy: 'eventual', read: 'local-one', write: 'local-one' } as const;
+const LOCAL_QUORUM = { ...QUORUM, read: 'local-quorum', write: 'local-quorum' } as const;
 const MIRROR = { policy: 'mirror', replicas: 'all', read: 'one', write: 'one' } as const;
 const SYNC = { ...COMMON, durability: 'sync' } as const;
 const BATCHED = { ...COMMON, durability: 'batched' } as const;
@@ -122,14 +138,14 @@ const BATCHED = { ...COMMON, durability: 'batched' } as const;
  * keyspaces on disk.
  */
 export const SIMULATED_KEYSPACES: readonly KeyspacePolicy[] = [
-  { ...COMMON, db: 0, name: 'eventual', policy: 'eventual', read: 'one', write: 'one' },
+  { ...COMMON, db: 0, name: 'eventual', ...EVENTUAL },
   { ...COMMON, db: 1, name: 'quorum', ...QUORUM },
   { ...COMMON, ...MIRROR, db: 2, name: 'mirror' },
   { ...COMMON, db: 4, name: 'sloppy', ...QUORUM, readRepair: 'async', sloppy: true },
-  { ...COMMON, db: 5, name: 'repairing', ...QUORUM },
-  { ...SYNC, db: 6, name: 'sync', ...QUORUM },
+  { ...COMMON, db: 5, name: 'repairing', ...LOCAL_QUORUM },
+  { ...SYNC, db: 6, name: 'sync', ...LOCAL_QUORUM },
   { ...BATCHED, db: 7, name: 'batched', ...QUORUM },
-  { ...SYNC, db: 8, name: 'sync-eventual', policy: 'eventual', read: 'one', write: 'one' },
+  { ...SYNC, db: 8, name: 'sync-eventual', ...EVENTUAL },
   { ...BATCHED, ...MIRROR, db: 10, name: 'batched-mirror' },
 ];
 
@@ -139,5 +155,21 @@ const STRONG_KEYSPACES: readonly KeyspacePolicy[] = [
   { ...SYNC, db: 9, name: 'sync-strong', policy: 'strong', read: 'quorum', write: 'quorum' },
 ];
 
-/** Everything that a simulated node can have. */
+/** A keyspace so small that a few tombstones exceed the threshold of the tombstone horizon. No workload uses it. */
+export const BALLAST_KEYSPACE: KeyspacePolicy = {
+  ...COMMON,
+  ...MIRROR,
+  db: 11,
+  name: 'ballast',
+  maxMemoryBytes: 4_096,
+};
+
+/** Whether commands in the keyspace need no other region. */
+export function isLocal(db: number): boolean {
+  return LOCAL_DBS.has(db);
+}
+
+const LOCAL_DBS = new Set(SIMULATED_KEYSPACES.filter(({ write }) => write !== 'quorum').map(({ db }) => db));
+
+/** The keyspaces that workloads and clients can use. */
 export const NODE_KEYSPACES: readonly KeyspacePolicy[] = [...SIMULATED_KEYSPACES, ...STRONG_KEYSPACES];

@@ -1,11 +1,19 @@
 import type { Availability, Condition } from './checkers/availability.ts';
-import type { RingSizes } from './checkers/epochs.ts';
+import type { RegionChanges, RingSizes } from './checkers/epochs.ts';
 import type { ChurnCounts } from './faults/churn.ts';
-import { DISK_KINDS, FAULT_KINDS, type FaultCounts, type FaultKind, formatFaults } from './faults/fault-kinds.ts';
+import {
+  DISK_KINDS,
+  FAULT_KINDS,
+  type FaultCounts,
+  type FaultKind,
+  formatFaults,
+  REGION_KINDS,
+} from './faults/fault-kinds.ts';
 import { DEFAULT_SIMULATION, onDiskOf, type SimulationOptions } from './options.ts';
 import type { Violation } from './violation.ts';
 import { type OperationOutcome, OUTCOMES } from './workloads/operation.ts';
 import type { CounterTotals } from './world/machines.ts';
+import { DEFAULT_ROUND_TRIP_MS, hasRegions } from './world/regions.ts';
 
 /** The result of a simulation. Times are virtual milliseconds. */
 export interface SimulationReport {
@@ -36,6 +44,7 @@ export interface SimulationReport {
   readonly tides: number;
   /** The minimum and maximum ring size. */
   readonly owners: RingSizes;
+  readonly regionChanges: RegionChanges;
   /** The last ring epoch. */
   readonly epoch: number;
   readonly counters: Readonly<CounterTotals>;
@@ -53,25 +62,18 @@ export interface SimulationReport {
   readonly rounds: number;
 }
 
-export function replayCommand({
-  seed,
-  nodes,
-  machines,
-  clients,
-  keyspaces,
-  faults,
-  keys,
-  workload,
-  durationMs,
-}: SimulationOptions): string {
+export function replayCommand(options: SimulationOptions): string {
+  const { seed, nodes, machines, clients, keyspaces, faults, keys, workload, durationMs } = options;
+  const { regions, regionRoundTripMs = DEFAULT_ROUND_TRIP_MS } = options;
+  const layout = hasRegions(options) ? ` --regions ${regions} --round-trip ${regionRoundTripMs}` : '';
   const minutes = durationMs / 60_000;
   const isUsual = keyspaces.join() === DEFAULT_SIMULATION.keyspaces.join();
   const keyspace = isUsual ? '' : ` --keyspace ${keyspaces.join()}`;
   const mix = workload === DEFAULT_SIMULATION.workload ? '' : ` --workload ${workload}`;
   const most = faults.churn === 0 || machines === DEFAULT_SIMULATION.machines ? '' : ` --machines ${machines}`;
   return (
-    `npm run -s coterie -- simulate --nodes ${nodes}${most} --seed ${seed} --minutes ${minutes}${keyspace}` +
-    ` --clients ${clients} --keys ${keys}${mix} --faults ${formatFaults(faults, onDiskOf(keyspaces))}`
+    `npm run -s coterie -- simulate --nodes ${nodes}${most} --seed ${seed} --minutes ${minutes}${layout}${keyspace}` +
+    ` --clients ${clients} --keys ${keys}${mix} --faults ${formatFaults(faults, onDiskOf(keyspaces), hasRegions(options))}`
   );
 }
 
@@ -94,13 +96,21 @@ export function formatReport(report: SimulationReport): string {
     `healing        replicas converged after ${seconds(report.convergenceMs)}, nodes rebuilt after ${seconds(report.settlingMs)}, storms extended by ${seconds(report.overtimeMs)}, tombstones collected after ${seconds(report.collectionMs)} (longest)`,
     `trace          ${report.trace} over ${report.events} events, ${report.messages} messages`,
   ];
+  if (hasRegions(options)) lines.splice(-1, 0, regionsLine(report));
   if (violation !== undefined) lines.push('', ...violationLines(report, violation));
   return lines.join('\n');
 }
 
-function kindsOf({ keyspaces }: SimulationOptions): readonly FaultKind[] {
-  if (onDiskOf(keyspaces) !== 'nothing') return FAULT_KINDS;
-  return FAULT_KINDS.filter(kind => !DISK_KINDS.some(each => each === kind));
+function kindsOf(options: SimulationOptions): readonly FaultKind[] {
+  const impossible: readonly FaultKind[] = [
+    ...(onDiskOf(options.keyspaces) === 'nothing' ? DISK_KINDS : []),
+    ...(hasRegions(options) ? [] : REGION_KINDS),
+  ];
+  return FAULT_KINDS.filter(kind => !impossible.includes(kind));
+}
+
+function regionsLine({ availability, regionChanges: { added, removed } }: SimulationReport): string {
+  return `regions        ${added} added, ${removed} removed; ${share('local levels with a region away', availability['region-away'])}`;
 }
 
 function ownersOf({ owners: { least, most }, tides }: SimulationReport): string {

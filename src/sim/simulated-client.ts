@@ -80,11 +80,29 @@ interface Link {
   connection: ServerConnection | undefined;
 }
 
-export function connect(process: SimProcess): Link {
+/** Pipelines commands on a connection of their own, without advancing time. It closes after the last reply. */
+export function sendCommands(
+  process: SimProcess,
+  commands: readonly (readonly string[])[],
+  onError?: (error: Error) => void,
+): void {
+  const link = connect(process, reply => {
+    if (reply instanceof Error) onError?.(reply);
+    if (link.replies.length === commands.length) disconnect(link);
+  });
+  for (const args of commands) process.enter(() => link.connection?.request(args.map(arg => Buffer.from(arg))));
+}
+
+/** @param onReply called after each reply has been added to `replies`. */
+export function connect(process: SimProcess, onReply?: (reply: SimulatedReply | Error) => void): Link {
   const replies: (SimulatedReply | Error)[] = [];
+  const receive = (reply: SimulatedReply | Error): void => {
+    replies.push(reply);
+    onReply?.(reply);
+  };
   const parser = new RedisParser({
-    returnReply: reply => replies.push(reply as SimulatedReply),
-    returnError: error => replies.push(error),
+    returnReply: reply => receive(reply as SimulatedReply),
+    returnError: receive,
   });
   const link: Link = { process, replies, connection: undefined };
   process.enter(() => {

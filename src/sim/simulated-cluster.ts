@@ -4,22 +4,19 @@ import { contentOf } from './checkers/stored-key.ts';
 import { storedKeyspace } from './checkers/stored-keyspace.ts';
 import type { SimulatedDrive } from './disk/simulated-drive.ts';
 import { NODE_KEYSPACES } from './options.ts';
+import { RegionCut } from './regions/region-cut.ts';
 import { SimulatedClient } from './simulated-client.ts';
-import { evenRegions } from './world/regions.ts';
+import { checkRegions, hasRegions, nodesIn, type RegionOptions, regionAt } from './world/regions.ts';
 import { nameOf, type SimProcess } from './world/sim-process.ts';
 import { VirtualWorld } from './world/virtual-world.ts';
 
-export interface SimulatedClusterOptions {
-  /** 1 to 100; 3 by default. They are named n1, n2 and so on. */
+export interface SimulatedClusterOptions extends RegionOptions {
+  /** 1 to 100; by default 3, or the sum of the sizes in `regions`. They are named n1, n2 and so on. */
   readonly nodes?: number;
   /** The random seed: equal seeds give equal runs. */
   readonly seed?: number;
   /** Whether nodes have disks, and with them the keyspaces on disk; false by default. */
   readonly disks?: boolean;
-  /** The number of regions, named r1, r2 and so on; 1 by default. Of six nodes in two regions, n1 to n3 are in r1. */
-  readonly regions?: number;
-  /** The round-trip time between regions, in virtual milliseconds; 80 by default. */
-  readonly regionRoundTripMs?: number;
 }
 
 /** The default timeout of `settle`, in virtual milliseconds. */
@@ -32,21 +29,24 @@ const SETTLE_BOUND_MS = 60_000;
 export class SimulatedCluster {
   readonly #world: VirtualWorld;
   readonly #names: readonly string[];
+  readonly #regionCuts = new Map<string, RegionCut>();
 
   /** Starts the nodes, and advances time until they have formed a cluster. */
   constructor(options: SimulatedClusterOptions = {}) {
-    const { nodes = 3, seed = 1, disks = false, regions = 1, regionRoundTripMs = 80 } = options;
+    const { nodes = nodesIn(options) ?? 3, seed = 1, disks = false, regions, regionRoundTripMs } = options;
     if (!Number.isInteger(nodes) || nodes < 1 || nodes > 100) {
       throw new RangeError(`Cannot simulate ${nodes} nodes: 1 to 100 are possible`);
     }
+    checkRegions(nodes, options);
     const kept = NODE_KEYSPACES.filter(
-      ({ durability, sloppy }) => (disks || durability === 'none') && !(sloppy && regions > 1),
+      ({ durability, sloppy }) => (disks || durability === 'none') && !(sloppy && hasRegions(options)),
     );
     this.#world = new VirtualWorld({
       seed,
       nodes,
       keyspaces: kept.map(({ db }) => db),
-      regions: regions === 1 ? undefined : evenRegions(nodes, regions, regionRoundTripMs),
+      regions,
+      regionRoundTripMs,
     });
     this.#names = Array.from({ length: nodes }, (_, index) => nameOf(index));
     this.#world.startBootstrapMembers();
@@ -125,6 +125,28 @@ export class SimulatedCluster {
   mend(a: string, b: string): void {
     this.#world.network.heal(this.#indexOf(a), this.#indexOf(b));
     this.#world.network.heal(this.#indexOf(b), this.#indexOf(a));
+  }
+
+  /** The names of the nodes in a region, including those that are down. */
+  nodesOf(region: string): readonly string[] {
+    const regions = this.#names.map((_, index) => regionAt(this.#world.regions, index));
+    if (regions.includes(region)) return this.#names.filter((_, index) => regions[index] === region);
+    throw new RangeError(
+      `There is no region ${JSON.stringify(region)}: the regions are ${[...new Set(regions)].join(', ')}`,
+    );
+  }
+
+  /** Partitions a region from all others. */
+  cutRegion(region: string): void {
+    this.nodesOf(region);
+    if (!this.#regionCuts.has(region)) this.#regionCuts.set(region, new RegionCut(this.#world, region));
+  }
+
+  /** Heals a `cutRegion`. */
+  mendRegion(region: string): void {
+    this.nodesOf(region);
+    this.#regionCuts.get(region)?.heal();
+    this.#regionCuts.delete(region);
   }
 
   /**

@@ -1,16 +1,19 @@
 import type { ConvergenceResult } from '../keyspaces/database.ts';
 import { randomElement, randomFraction } from '../lib/random.ts';
 import { SeededRandom } from '../lib/seeded-random.ts';
-import { AvailabilityCheck, type Condition } from './checkers/availability.ts';
+import { AvailabilityCheck, type Condition, type Covers } from './checkers/availability.ts';
 import { Convergence } from './checkers/convergence.ts';
 import { checkActivity } from './checkers/idleness.ts';
+import type { SimKey } from './checkers/stored-key.ts';
 import { STORE } from './disk/simulated-drive.ts';
-import { Churn } from './faults/churn.ts';
+import { Churn, MIN_MEMBERS } from './faults/churn.ts';
 import { type Ending, Nemesis, type Victims } from './faults/nemesis.ts';
-import type { SimulationOptions } from './options.ts';
+import { isLocal, SIMULATED_KEYSPACES, type SimulationOptions } from './options.ts';
+import { RegionPhases } from './regions/region-phases.ts';
 import type { SimulationReport } from './report.ts';
 import { SimClient } from './workloads/client.ts';
 import type { Findings, Workload } from './workloads/workload.ts';
+import { type Regions, regionAt } from './world/regions.ts';
 import type { VirtualWorld } from './world/virtual-world.ts';
 
 type RunOptions = Pick<SimulationOptions, 'seed' | 'durationMs' | 'clients' | 'faults'>;
@@ -35,6 +38,8 @@ const AFTERMATH_MS = 6_000;
 const SETTLE_BOUND_MS = 60_000;
 /** Timeout for convergence after the last write: a few rounds of anti-entropy. */
 const CONVERGE_BOUND_MS = 45_000;
+/** The same without faults in several regions, in addition to the round trips. */
+const RELAY_BOUND_MS = 500;
 /** Timeout for collecting all tombstones: a few rounds of collection. */
 const COLLECT_BOUND_MS = 60_000;
 /** Timeout for the digests of converged replicas to match. */
@@ -45,6 +50,10 @@ const REPLY_BOUND_MS = 5_000;
 const INSPECTION_MS = 250;
 /** Gives ring changes their own random stream, so that runs without them are unaffected. */
 const CHURN_SALT = 0x5eed;
+const REGIONS_SALT = 0x4e61;
+/** How long clients run before a region is lost, and the length of the storm in which it is forgotten. */
+const BEFORE_LOSS_MS = 1_000;
+const AFTER_LOSS_MS = 6_000;
 /** The connections of an exited process are reset within this time. */
 const RESET_MS = 20;
 const MAX_STORY_LINES = 400;
@@ -57,7 +66,8 @@ export class Simulation {
   readonly #churn: Churn;
   readonly #nemesis: Nemesis;
   readonly #clients: readonly SimClient[];
-  readonly #availability = new AvailabilityCheck();
+  readonly #availability: AvailabilityCheck;
+  readonly #regionPhases: RegionPhases;
   #activeMs = 0;
   #convergenceMs = 0;
   #settlingMs = 0;
@@ -73,6 +83,9 @@ export class Simulation {
     this.#workload = workload;
     const crash = (index: number, silently: boolean): void => this.#end(index, 'crash', silently);
     this.#churn = new Churn(world, crash, new SeededRandom(seed + CHURN_SALT));
+    this.#availability = new AvailabilityCheck(world.regions?.roundTripMs);
+    const steps = { measure: this.#measure.bind(this), settle: this.#settle.bind(this) };
+    this.#regionPhases = new RegionPhases(world, steps, this.#churn, new SeededRandom(seed + REGIONS_SALT));
     const victims: Victims = {
       mayLoseOne: () => (target ?? world.machines).mayLoseOne() && !this.#churn.hasLostMember,
       end: (index, ending, silently) => this.#end(index, ending, silently),
@@ -94,6 +107,7 @@ export class Simulation {
     this.#settle('the bootstrap');
     this.#inspect();
     while (this.#activeMs < durationMs && !world.isDone) this.#round(Math.min(ROUND_MS, durationMs - this.#activeMs));
+    if (this.#options.faults['region-loss'] > 0 && !world.isDone) this.#loseRegion();
     this.#availability.check(world.report);
   }
 
@@ -102,7 +116,7 @@ export class Simulation {
   #round(lengthMs: number): void {
     this.#rounds++;
     this.#activeMs += lengthMs;
-    for (const client of this.#clients) client.start();
+    this.#startClients();
     if (this.#workload.target === undefined) this.#allPhases(lengthMs);
     else this.#storm(lengthMs, false);
     this.#heal();
@@ -114,13 +128,38 @@ export class Simulation {
     const downMs = faults.crash > 0 ? lengthMs * ONE_DOWN_SHARE : 0;
     const calmMs = hasFaults ? lengthMs * CALM_SHARE : lengthMs;
     this.#measure('fault-free', calmMs);
+    if (this.#world.regions !== undefined) this.#awaitRelays(this.#world.regions);
+    if (faults['region-outage'] > 0) this.#regionOutage();
     if (downMs > 0) this.#oneDown(downMs);
     if (hasFaults) this.#storm(lengthMs - calmMs - downMs, true);
   }
 
+  /** Without a fault, writes must reach all regions by replication, long before anti-entropy would carry them. */
+  #awaitRelays({ roundTripMs }: Regions): void {
+    this.#stopClients();
+    const isLeaderless = ({ db }: SimKey): boolean =>
+      SIMULATED_KEYSPACES.some(each => each.db === db && each.policy !== 'mirror');
+    this.#awaitConvergence(this.#workload.keys.filter(isLeaderless), RELAY_BOUND_MS + 2 * roundTripMs);
+    this.#startClients();
+  }
+
+  /** The replicas converge before the next crash, which would excuse the loss of writes at W = 1. */
+  #regionOutage(): void {
+    this.#regionPhases.isolate();
+    this.#heal();
+    this.#startClients();
+  }
+
+  #loseRegion(): void {
+    this.#startClients();
+    this.#world.pass(BEFORE_LOSS_MS);
+    if (this.#regionPhases.lose()) this.#storm(AFTER_LOSS_MS, false);
+    this.#heal();
+  }
+
   /** Advances time in a window in which operations must succeed. */
-  #measure(condition: Condition, ms: number): void {
-    this.#availability.open(condition);
+  #measure(condition: Condition, ms: number, covers?: Covers): void {
+    this.#availability.open(condition, covers);
     this.#world.pass(ms);
     this.#availability.close(this.#world.time.nowMs);
   }
@@ -133,9 +172,18 @@ export class Simulation {
     const index = randomElement(world.random, world.machines.intendedMembers())!;
     this.#end(index, 'crash', silently);
     world.pass(graceMs);
-    this.#measure('one-down', ms - graceMs);
+    this.#measure('one-down', ms - graceMs, this.#servedWithout(index));
     world.machines.start(index);
     this.#settle('a restart');
+  }
+
+  /** In a region of two nodes, `local-quorum` needs both. */
+  #servedWithout(down: number): Covers {
+    const { machines, regions } = this.#world;
+    const region = machines.intendedMembers().filter(index => regionAt(regions, index) === regionAt(regions, down));
+    if (regions === undefined || region.length >= MIN_MEMBERS) return () => true;
+    const quorums = SIMULATED_KEYSPACES.filter(({ db, policy }) => policy === 'quorum' && isLocal(db));
+    return ({ db, machine }) => !(region.includes(machine) && quorums.some(each => each.db === db));
   }
 
   /** @param needsEveryKind whether the storm continues until every kind of fault has occurred. */
@@ -160,29 +208,44 @@ export class Simulation {
     this.#world.report({ kind: 'idle', what });
   }
 
+  #startClients(): void {
+    for (const client of this.#clients) client.start();
+  }
+
+  #stopClients(): void {
+    for (const client of this.#clients) client.stop();
+    this.#world.passUntil(() => !this.#clients.some(({ isWaiting }) => isWaiting), REPLY_BOUND_MS);
+    for (const client of this.#clients) client.giveUp();
+  }
+
   /** Stops the clients, and checks that the replicas converge in time. */
   #heal(): void {
-    const world = this.#world;
     const { checker, keys } = this.#workload;
-    const convergence = new Convergence(keys);
-    for (const client of this.#clients) client.stop();
-    world.passUntil(() => !this.#clients.some(({ isWaiting }) => isWaiting), REPLY_BOUND_MS);
-    for (const client of this.#clients) client.giveUp();
+    this.#stopClients();
     checker.checkReplies?.();
-    if (world.isDone) return;
+    if (!this.#awaitConvergence(keys, CONVERGE_BOUND_MS)) return;
+    checker.checkConverged();
+    this.#awaitCollection();
+    this.#awaitConverged();
+  }
+
+  /** @returns false after a violation. */
+  #awaitConvergence(keys: readonly SimKey[], boundMs: number): boolean {
+    const world = this.#world;
+    if (world.isDone) return false;
+    const convergence = new Convergence(keys);
     const processes = world.machines.running();
     const difference = () => convergence.firstDifference(processes, world.machines.fastestWallMs());
-    const tookMs = world.passUntil(() => difference() === undefined, CONVERGE_BOUND_MS);
-    if (world.isDone) return;
+    const tookMs = world.passUntil(() => difference() === undefined, boundMs);
+    if (world.isDone) return false;
     if (tookMs !== undefined) {
       this.#convergenceMs = Math.max(this.#convergenceMs, tookMs);
-      checker.checkConverged();
-      this.#awaitCollection();
-      return this.#awaitConverged();
+      return true;
     }
     const { db, key, held } = difference()!;
-    const what = `replicas of ${key} in db ${db} differ ${CONVERGE_BOUND_MS} ms after the last write: ${held}`;
+    const what = `replicas of ${key} in db ${db} differ ${boundMs} ms after the last write: ${held}`;
     world.report({ kind: 'divergence', what, key: { db, name: key } });
+    return false;
   }
 
   /**
@@ -294,6 +357,7 @@ export class Simulation {
       churn: this.#churn.counts,
       tides: this.#churn.tides,
       owners: epochs.owners,
+      regionChanges: epochs.regionChanges,
       epoch: epochs.latest,
       counters: machines.counters(),
       availability: this.#availability.conditions,

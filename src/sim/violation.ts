@@ -17,6 +17,8 @@
  *   stuck.
  * - `two-rings`: nodes have different rings for one epoch, or return to an earlier epoch (invariant 9).
  * - `unavailable`: too many operations failed while at most one replica was down (invariant 11).
+ * - `crossed`: without a fault, a command at a local level waited for another region.
+ * - `removed`: a member was removed because its region was cut off.
  * - `misplaced`: a node holds a key that it does not own.
  * - `starved`: a client stays blocked although one of its keys has elements.
  * - `moved-expiry`: an expiry time changed, although no client changed it.
@@ -39,6 +41,8 @@ export type ViolationKind =
   | 'not-settled'
   | 'two-rings'
   | 'unavailable'
+  | 'crossed'
+  | 'removed'
   | 'misplaced'
   | 'starved'
   | 'moved-expiry'

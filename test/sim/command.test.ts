@@ -107,6 +107,32 @@ describe('coterie simulate', () => {
     expect(out.trimEnd().split('\n')).toHaveLength(1);
   });
 
+  test('simulates regions, and names them in the replay command', SLOW, async () => {
+    const { out } = await run(
+      '--regions',
+      '2,1',
+      '--round-trip',
+      '120',
+      '--minutes',
+      '0.05',
+      '--faults',
+      'loss=0.000000001',
+    );
+    expect(out).toContain('regions        0 added, 0 removed');
+    expect(out).toContain('simulate --nodes 3 --seed 1 --minutes 0.05 --regions 2,1 --round-trip 120 ');
+  });
+
+  test.each([
+    [
+      ['--regions', '3,3', '--nodes', '5'],
+      'Cannot simulate regions of 3,3 nodes: expected whole numbers that add up to 5',
+    ],
+    [['--round-trip', '80'], '--round-trip needs several regions: add --regions 2'],
+    [['--faults', 'region-cut'], 'Cannot simulate region-cut in one region: choose several'],
+  ])('refuses %j, which do not fit together', async (flags, message) => {
+    expect(await run(...flags)).toEqual({ status: 2, out: '', err: `coterie: ${message}\n` });
+  });
+
   test('names the seed with which the simulator itself fails', () => {
     const log = () => {
       throw new Error('disk full');
@@ -149,6 +175,9 @@ describe('coterie simulate', () => {
     ['--keyspace', '1,x'],
     ['--workload', 'none'],
     ['--faults', 'rain'],
+    ['--regions', '6'],
+    ['--regions', '3,x'],
+    ['--round-trip', '900', '--regions', '2'],
   ])('%s %s is refused in one line', async (...args) => {
     const { status, err } = await run(...args);
     expect(status).toBe(2);

@@ -1,9 +1,25 @@
+import { isLocal } from '../options.ts';
 import type { Report } from '../violation.ts';
 import type { OperationOutcome } from '../workloads/operation.ts';
 import type { Request } from '../workloads/workload.ts';
 
 /** The condition of the cluster while operations are counted. */
-export type Condition = 'fault-free' | 'one-down';
+export type Condition = 'fault-free' | 'one-down' | 'region-away';
+
+/** The circumstances in which a client sent a request. */
+export interface Origin {
+  readonly db: number;
+  /** The index of the machine that the client is connected to. */
+  readonly machine: number;
+  readonly carriesSession: boolean;
+  /** Whether this request, or one in flight before it on the connection, is `Request.isUnbounded`. */
+  readonly mayTakeLong: boolean;
+}
+
+/** Selects the requests that count in a window. */
+export type Covers = (origin: Origin) => boolean;
+
+const EVERY_REQUEST: Covers = () => true;
 
 export interface Availability {
   operations: number;
@@ -16,6 +32,7 @@ const REQUIRED_SHARE = 0.999;
 const MAX_LATENCY_MS = 1_500;
 /** The fraction that may be rejected with `STALE`. */
 const MAX_STALE_SHARE = 0.01;
+const MIN_ROUND_TRIP_MS = 50;
 const MAX_FAILURES_SHOWN = 10;
 
 /**
@@ -29,6 +46,9 @@ const MAX_FAILURES_SHOWN = 10;
  * `STALE` is the correct reply to a client that has seen data held only by the lost node. At W = 1 that is only its
  * last few writes, so such replies are rare.
  *
+ * With several regions, the local levels must also succeed while a region is away. And without a fault they must reply
+ * in less than a round trip to another region, unless the client has brought its session from elsewhere.
+ *
  * **No false positives:** in a window the network is fast and lossless, two of three replicas are up, and the nodes
  * know which. So every operation completes within a few round trips.
  */
@@ -38,14 +58,26 @@ export class AvailabilityCheck {
   readonly conditions: Readonly<Record<Condition, Availability>> = {
     'fault-free': { operations: 0, failed: 0 },
     'one-down': { operations: 0, failed: 0 },
+    'region-away': { operations: 0, failed: 0 },
   };
   readonly #failures: string[] = [];
-  readonly #stale: Record<Condition, number> = { 'fault-free': 0, 'one-down': 0 };
+  readonly #stale: Record<Condition, number> = { 'fault-free': 0, 'one-down': 0, 'region-away': 0 };
   /** Operations in flight in the open window, with their start times. */
   readonly #inFlight = new Map<Request, number>();
+  /** Those of them that must not wait for another region. */
+  readonly #local = new WeakSet<Request>();
+  readonly #roundTripMs: number;
+  #crossed: string | undefined;
   #condition: Condition | undefined;
+  #covers = EVERY_REQUEST;
 
-  open(condition: Condition): void {
+  /** @param roundTripMs between regions. One that is too short to tell from the time for a flush is ignored. */
+  constructor(roundTripMs = 0) {
+    this.#roundTripMs = roundTripMs < MIN_ROUND_TRIP_MS ? Number.POSITIVE_INFINITY : roundTripMs;
+  }
+
+  open(condition: Condition, covers = EVERY_REQUEST): void {
+    this.#covers = covers;
     this.#condition = condition;
   }
 
@@ -58,8 +90,11 @@ export class AvailabilityCheck {
     this.#condition = undefined;
   }
 
-  began(request: Request, nowMs: number): void {
-    if (this.#condition !== undefined) this.#inFlight.set(request, nowMs);
+  began(request: Request, nowMs: number, origin?: Origin): void {
+    if (this.#condition === undefined || (origin !== undefined && !this.#covers(origin))) return;
+    this.#inFlight.set(request, nowMs);
+    if (origin !== undefined && isLocal(origin.db) && !origin.carriesSession && !origin.mayTakeLong)
+      this.#local.add(request);
   }
 
   ended(request: Request, outcome: OperationOutcome, reply: unknown, nowMs: number): void {
@@ -67,6 +102,8 @@ export class AvailabilityCheck {
     const startMs = this.#inFlight.get(request);
     if (startMs === undefined || this.#condition === undefined) return;
     this.#inFlight.delete(request);
+    if (this.#condition === 'fault-free' && nowMs - startMs >= this.#roundTripMs && this.#local.has(request))
+      this.#crossed ??= `an operation at a local level took ${Math.round(nowMs - startMs)} ms: ${request.describe()}`;
     const isStale = reply instanceof Error && reply.message.startsWith('STALE');
     if (isStale) this.#stale[this.#condition]++;
     // Some workloads write one key as several types.
@@ -75,7 +112,8 @@ export class AvailabilityCheck {
   }
 
   check(report: Report): void {
-    for (const condition of ['fault-free', 'one-down'] as const) {
+    if (this.#crossed !== undefined) report({ kind: 'crossed', what: this.#crossed });
+    for (const condition of ['fault-free', 'one-down', 'region-away'] as const) {
       const { operations, failed } = this.conditions[condition];
       const stale = this.#stale[condition];
       if (stale > Math.max(1, operations * MAX_STALE_SHARE))

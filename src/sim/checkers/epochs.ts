@@ -1,3 +1,4 @@
+import { regionsOf } from '../../lib/region.ts';
 import type { Topology } from '../../membership/topology.ts';
 import type { Report } from '../violation.ts';
 import type { SimProcess } from '../world/sim-process.ts';
@@ -6,6 +7,11 @@ import type { SimProcess } from '../world/sim-process.ts';
 export interface RingSizes {
   readonly least: number;
   readonly most: number;
+}
+
+export interface RegionChanges {
+  readonly added: number;
+  readonly removed: number;
 }
 
 /**
@@ -18,6 +24,8 @@ export class Epochs {
   readonly #report: Report;
   readonly #known = new Map<number, { readonly text: string; readonly by: string }>();
   readonly #last = new WeakMap<SimProcess, Topology>();
+  /** The number of regions that own slots, by epoch. */
+  readonly #regions = new Map<number, number>();
   #smallest = Number.POSITIVE_INFINITY;
   #largest = 0;
 
@@ -34,6 +42,13 @@ export class Epochs {
     return { least: Math.min(this.#smallest, this.#largest), most: this.#largest };
   }
 
+  /** How often a region joined the ring, and how often one left or was forgotten. */
+  get regionChanges(): RegionChanges {
+    const counts = [...this.#regions].sort(([a], [b]) => a - b).map(([, count]) => count);
+    const steps = counts.slice(1).map((count, i) => count - counts[i]!);
+    return { added: steps.filter(step => step > 0).length, removed: steps.filter(step => step < 0).length };
+  }
+
   /** The process has adopted a topology. */
   adopted(process: SimProcess, topology: Topology): void {
     const last = this.#last.get(process);
@@ -44,6 +59,7 @@ export class Epochs {
     }
     this.#smallest = Math.min(this.#smallest, topology.members.length);
     this.#largest = Math.max(this.#largest, topology.members.length);
+    this.#regions.set(topology.epoch, regionsOf(topology.members).length);
     this.#compare(process.name, topology);
   }
 

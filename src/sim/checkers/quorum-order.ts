@@ -70,6 +70,8 @@ export class QuorumOrder implements OperationObserver {
   readonly #keys = new Map<string, KeyState>();
   /** The lower bounds of pending reads, one for each key, by the `startOrder` of the read. */
   readonly #lowerBounds = new Map<number, readonly number[]>();
+  /** Writes of other regions. */
+  readonly #remote = new WeakSet<Operation>();
   #checked = 0;
 
   /**
@@ -102,7 +104,14 @@ export class QuorumOrder implements OperationObserver {
       if (mayRemove(operation)) state.openRemovals++;
       if (mayExpire(operation)) state.openExpiries++;
     }
-    if (revealsContent(operation)) this.#lowerBounds.set(operation.startOrder, lowerBounds);
+    if (revealsContent(operation) && !this.#remote.has(operation))
+      this.#lowerBounds.set(operation.startOrder, lowerBounds);
+  }
+
+  /** A write whose quorum need not overlap with the others. It explains what reads find, but supersedes nothing. */
+  beganElsewhere(operation: Operation): void {
+    this.#remote.add(operation);
+    this.began(operation);
   }
 
   ended(operation: Operation): void {
@@ -185,7 +194,7 @@ export class QuorumOrder implements OperationObserver {
   /** With blocking read repair, a value that was read stays, even if its write failed. */
   #raiseToFound(state: KeyState, found: string | undefined): void {
     const write = found === undefined ? undefined : state.writes.get(found);
-    if (write === undefined || write.startOrder <= state.lowerBound) return;
+    if (write === undefined || write.startOrder <= state.lowerBound || this.#remote.has(write)) return;
     state.lowerBound = write.startOrder;
     state.lowerBoundBy = write;
   }
@@ -208,7 +217,8 @@ export class QuorumOrder implements OperationObserver {
     }
     const deletes = command === 'flushdb' || (command === 'del' && (applied || !mayHaveExpired(state)));
     const overwrites = deletes || (writesValues(operation) && applied);
-    if (!overwrites || startOrder <= state.lowerBound || !this.#strict.has(operation.db)) return;
+    const isOrdered = this.#strict.has(operation.db) && !this.#remote.has(operation);
+    if (!overwrites || startOrder <= state.lowerBound || !isOrdered) return;
     state.lowerBound = startOrder;
     state.lowerBoundBy = operation;
   }

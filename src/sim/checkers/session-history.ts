@@ -1,4 +1,4 @@
-import { SIMULATED_KEYSPACES } from '../options.ts';
+import { isLocal, SIMULATED_KEYSPACES } from '../options.ts';
 import type { Report } from '../violation.ts';
 import type { OperationObserver } from '../workloads/history.ts';
 import { isRead, type Operation } from '../workloads/operation.ts';
@@ -16,12 +16,12 @@ export class SessionHistory implements OperationObserver {
 
   readonly #evicts: boolean;
 
-  constructor(evicts = false) {
+  constructor(evicts = false, hasRegions = false) {
     this.#evicts = evicts;
     for (const { db, policy, sloppy, readRepair } of SIMULATED_KEYSPACES) {
       if (policy === 'quorum' && (sloppy || readRepair !== 'blocking')) continue;
       this.#histories.set(db, []);
-      this.#isCausal.set(db, policy !== 'eventual');
+      this.#isCausal.set(db, policy === 'quorum' ? !(hasRegions && isLocal(db)) : policy !== 'eventual');
     }
   }
 

@@ -100,7 +100,8 @@ export function heldByReplicas(processes: readonly SimProcess[], { db, slot, byt
   };
 }
 
-function newestTopology(processes: readonly SimProcess[]): Topology | undefined {
+/** The latest topology that any of these processes has adopted. */
+export function newestTopology(processes: readonly SimProcess[]): Topology | undefined {
   let newest: Topology | undefined;
   for (const { node } of processes) {
     const topology = node.cluster?.topology;

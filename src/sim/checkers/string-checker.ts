@@ -1,5 +1,7 @@
 import { evictedKeysOf } from '../cache-limits.ts';
-import { SIMULATED_KEYSPACES } from '../options.ts';
+import { isLocal, SIMULATED_KEYSPACES } from '../options.ts';
+import { LocalQuorumOrder } from '../regions/local-quorum-order.ts';
+import type { QuorumScopes } from '../regions/quorum-scopes.ts';
 import type { Report } from '../violation.ts';
 import { History, type OperationObserver } from '../workloads/history.ts';
 import { isRead, type Operation, valueIdOf, writesValues } from '../workloads/operation.ts';
@@ -39,6 +41,7 @@ class ValuesOnly implements OperationObserver {
 export class StringChecker implements Checker, OperationObserver {
   readonly history: History;
   readonly order: QuorumOrder;
+  readonly localOrder: LocalQuorumOrder;
   readonly lostWrites: LostWrites;
   readonly dots: Dots;
   readonly deletions: Deletions;
@@ -55,18 +58,35 @@ export class StringChecker implements Checker, OperationObserver {
   readonly #report: Report;
   /** The caches that have not evicted yet. */
   readonly #idleCaches: Set<number>;
+  readonly #scopes: QuorumScopes | undefined;
+  /** Whether the process that ended last may have been the only one with a write acknowledged at `local-quorum`. */
+  #hasLostLocalQuorum = false;
 
-  constructor(machines: Machines, dbs: readonly number[], keys: readonly SimKey[], report: Report, evicts = false) {
+  /** @param scopes undefined in a single region. */
+  constructor(
+    machines: Machines,
+    dbs: readonly number[],
+    keys: readonly SimKey[],
+    report: Report,
+    evicts = false,
+    scopes?: QuorumScopes,
+  ) {
+    this.#scopes = scopes;
     this.#idleCaches = new Set(evicts ? dbs : []);
-    this.sessions = new SessionHistory(evicts);
+    this.sessions = new SessionHistory(evicts, scopes !== undefined);
     this.#report = report;
     this.#machines = machines;
     this.#keys = keys;
-    const strict = SIMULATED_KEYSPACES.filter(({ policy, sloppy }) => policy === 'quorum' && !sloppy).map(
+    const quorums = SIMULATED_KEYSPACES.filter(({ policy, sloppy }) => policy === 'quorum' && !sloppy).map(
       ({ db }) => db,
     );
-    const repairing = SIMULATED_KEYSPACES.filter(({ readRepair }) => readRepair === 'blocking').map(({ db }) => db);
+    const local = scopes === undefined ? [] : quorums.filter(isLocal);
+    const strict = quorums.filter(db => !local.includes(db));
+    const repairing = SIMULATED_KEYSPACES.filter(
+      ({ db, readRepair }) => readRepair === 'blocking' && !local.includes(db),
+    ).map(({ db }) => db);
     this.order = new QuorumOrder(new Set(strict), new Set(repairing), report, evicts);
+    this.localOrder = new LocalQuorumOrder(new Set(local), node => scopes!.at(node), report, evicts);
     const others = dbs.filter(db => !strict.includes(db));
     const isSync = new Set(SIMULATED_KEYSPACES.filter(each => each.durability === 'sync').map(({ db }) => db));
     const promises = new Map(others.map(db => [db, isSync.has(db) ? 'durable' : 'in memory'] as const));
@@ -76,8 +96,11 @@ export class StringChecker implements Checker, OperationObserver {
     this.deletions = new Deletions(report);
     this.convergence = new Convergence(this.#keys);
     this.flushes = new Flushes(() => machines.running(), report);
-    this.counterSums = new CounterSums(db => strict.includes(db), report);
-    const ofValues = new ValuesOnly([this.order, this.lostWrites, this.flushes, this.sessions]);
+    this.counterSums = new CounterSums(
+      db => strict.includes(db) || (local.includes(db) && !this.#hasLostLocalQuorum),
+      report,
+    );
+    const ofValues = new ValuesOnly([this.order, this.localOrder, this.lostWrites, this.flushes, this.sessions]);
     this.history = new History([ofValues, this.counterSums, this]);
   }
 
@@ -86,11 +109,13 @@ export class StringChecker implements Checker, OperationObserver {
    *
    * @param diskLost whether durable data is lost as well.
    */
-  processEnded({ node }: SimProcess, diskLost: boolean): void {
+  processEnded(process: SimProcess, diskLost: boolean): void {
+    const { node, index } = process;
+    this.#hasLostLocalQuorum = this.#scopes?.processEnded(process) === true;
     const isRemoved = node.ringChanges?.droppedBecause !== undefined;
     this.flushes.lost();
     if (node.hasLeft && !isRemoved) return;
-    this.lostWrites.lost(diskLost || isRemoved);
+    this.lostWrites.lost(diskLost || isRemoved || !this.#machines.intendedMembers().includes(index));
     this.counterSums.lost(this.#keys.filter(isCounted));
   }
 
@@ -149,6 +174,7 @@ export class StringChecker implements Checker, OperationObserver {
       }
       const value = agreed?.value && valueIdOf(agreed.value);
       this.order.checkFinal(key, value);
+      this.localOrder.checkFinal(key, value);
       this.flushes.checkFinal(key, value);
       this.lostWrites.checkFinal(key, agreed);
     }

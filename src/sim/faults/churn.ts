@@ -1,9 +1,12 @@
 import { randomBelow, randomElement, shuffled } from '../../lib/random.ts';
-import { isMember, type Topology } from '../../membership/topology.ts';
+import { regionOf } from '../../lib/region.ts';
+import { allMembers, isMember, type Topology } from '../../membership/topology.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import type { Random } from '../../ports/random.ts';
 import type { RequestDone } from '../../topology/requests.ts';
-import { nameOf, type SimProcess } from '../world/sim-process.ts';
+import { sendCommands } from '../simulated-client.ts';
+import { regionAt } from '../world/regions.ts';
+import { indexOf, nameOf, type SimProcess } from '../world/sim-process.ts';
 import type { VirtualWorld } from '../world/virtual-world.ts';
 
 /** The number of ring changes started, by kind. */
@@ -22,7 +25,7 @@ const CHURN_KINDS = Object.keys(NO_CHURN) as readonly (keyof ChurnCounts)[];
 type Crash = (index: number, silently: boolean) => void;
 
 /** At least N owners, or a slot would have no third replica. */
-const MIN_MEMBERS = 3;
+export const MIN_MEMBERS = 3;
 
 /** Virtual milliseconds. */
 const RETRY_MS = 3_000;
@@ -108,8 +111,19 @@ export class Churn {
     if (kind === 'join') for (const index of newcomers.slice(0, this.#isGrowing ? burst : 1)) this.#join(index);
     else if (kind === 'leave') for (const index of victims.slice(0, this.#isGrowing ? 1 : burst)) this.#leave(index);
     else if (kind === 'forget') this.#forget(victims[0]!);
-    else this.#replace(victims[0]!, newcomers[0]!);
+    else return this.#replaceOne(victims, newcomers);
     return true;
+  }
+
+  /** Destroys all machines of a region at once, with their data. An operator then forgets the region. */
+  loseRegion(region: string): void {
+    const { machines, regions } = this.#world;
+    const members = machines.intendedMembers().filter(index => regionAt(regions, index) === region);
+    for (const index of members) machines.removeMember(index);
+    for (const index of members) {
+      this.#crash(index, true);
+      this.#addPending('forget', index);
+    }
   }
 
   /** Call this a few times a second. Retries incomplete changes, and stops nodes that have left. */
@@ -144,6 +158,18 @@ export class Churn {
     const { machines } = this.#world;
     machines.addMember(index);
     machines.start(index, replaces);
+  }
+
+  /** Replaces the first victim that has a spare machine in its region. @returns false if none has. */
+  #replaceOne(victims: readonly number[], spares: readonly number[]): boolean {
+    const { regions } = this.#world;
+    for (const victim of victims) {
+      const spare = spares.find(index => regionAt(regions, index) === regionAt(regions, victim));
+      if (spare === undefined) continue;
+      this.#replace(victim, spare);
+      return true;
+    }
+    return false;
   }
 
   #replace(victim: number, spare: number): void {
@@ -189,7 +215,18 @@ export class Churn {
     const done: RequestDone = error => {
       if (error !== undefined) this.#world.log(`${process.name} rejects the change of ${name}: ${error}`);
     };
+    const region = regionAt(this.#world.regions, index);
+    if (kind !== 'leave' && this.#isRegionLost(region))
+      return sendCommands(process, [['COTERIE', 'REGION', 'FORGET', region]], error => done(error.message));
     process.enter(() => process.node.ringChanges?.[kind === 'leave' ? 'leave' : 'forget'](name, done));
+  }
+
+  /** Whether all members of the region are permanently lost. */
+  #isRegionLost(region: string): boolean {
+    const intended = this.#world.machines.intendedMembers();
+    return allMembers(this.#newest()!).every(
+      member => regionOf(member) !== region || !intended.includes(indexOf(member.name)),
+    );
   }
 
   /** Stops a member that has left. It may join again later. */

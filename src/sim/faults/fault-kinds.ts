@@ -9,6 +9,9 @@ export const DISK_KINDS = [
   'slow-flush',
 ] as const;
 
+/** Faults that require several regions. */
+export const REGION_KINDS = ['region-cut', 'region-outage', 'region-loss'] as const;
+
 /**
  * All kinds of fault. `delay`, `loss`, `duplication` and `reordering` affect single messages. `skew` and `drift` affect
  * clocks from the start. The others are episodes.
@@ -31,6 +34,12 @@ export const DISK_KINDS = [
  * - `lost-tail`: a crash that loses the last flushed batches. `damage`: a crash that corrupts an entry.
  * - `power-cut`: all nodes crash at once and restart.
  * - `full-disk`: a drive rejects writes for a while. `slow-flush`: half of a drive's flushes take up to 5 s.
+ *
+ * With several regions:
+ *
+ * - `region-cut`: a region is cut off from the others, and its links heal at different times.
+ * - `region-outage`: the same for longer than the tombstone horizon, in a phase of its own in each round.
+ * - `region-loss`: a region is destroyed and then forgotten, once, at the end of the run.
  */
 export const FAULT_KINDS = [
   'delay',
@@ -48,11 +57,12 @@ export const FAULT_KINDS = [
   'broken-clock',
   'churn',
   ...DISK_KINDS,
+  ...REGION_KINDS,
 ] as const;
 
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
-/** The kinds that begin and end during a run. */
+/** The kinds that begin and end during a storm. */
 export const EPISODES = FAULT_KINDS.filter(
   kind =>
     kind !== 'delay' &&
@@ -60,7 +70,9 @@ export const EPISODES = FAULT_KINDS.filter(
     kind !== 'duplication' &&
     kind !== 'reordering' &&
     kind !== 'skew' &&
-    kind !== 'drift',
+    kind !== 'drift' &&
+    kind !== 'region-outage' &&
+    kind !== 'region-loss',
 );
 
 export type EpisodeKind = (typeof EPISODES)[number];
@@ -94,12 +106,17 @@ const USUAL_RATES: FaultRates = {
   'power-cut': 4,
   'full-disk': 6,
   'slow-flush': 6,
+  'region-cut': 6,
+  'region-outage': 1,
+  'region-loss': 1,
 };
+
+const NO_REGION_KINDS = { 'region-cut': 0, 'region-outage': 0, 'region-loss': 0 } as const;
 
 const NO_DISK_KINDS = Object.fromEntries(DISK_KINDS.map(kind => [kind, 0])) as Record<(typeof DISK_KINDS)[number], 0>;
 
-/** The rates of `--faults all` where nodes have no disks. */
-export const DEFAULT_RATES: FaultRates = { ...USUAL_RATES, ...NO_DISK_KINDS };
+/** The rates of `--faults all` in one region whose nodes have no disks. */
+export const DEFAULT_RATES: FaultRates = { ...USUAL_RATES, ...NO_DISK_KINDS, ...NO_REGION_KINDS };
 
 /** How much of a run's acknowledged data is on disk when it is acknowledged. */
 export type OnDisk = 'all' | 'some' | 'nothing';
@@ -107,9 +124,10 @@ export type OnDisk = 'all' | 'some' | 'nothing';
 export const NO_FAULTS = Object.fromEntries(FAULT_KINDS.map(kind => [kind, 0])) as FaultRates;
 
 /** The rates of `all`: every applicable kind, except that power cuts and ring changes are mutually exclusive. */
-export function allFaults(onDisk: OnDisk): FaultRates {
-  if (onDisk === 'nothing') return DEFAULT_RATES;
-  return onDisk === 'all' ? { ...USUAL_RATES, churn: 0 } : { ...USUAL_RATES, 'power-cut': 0 };
+export function allFaults(onDisk: OnDisk, hasRegions = false): FaultRates {
+  const rates = hasRegions ? USUAL_RATES : { ...USUAL_RATES, ...NO_REGION_KINDS };
+  if (onDisk === 'nothing') return { ...rates, ...NO_DISK_KINDS };
+  return onDisk === 'all' ? { ...rates, churn: 0, 'region-loss': 0 } : { ...rates, 'power-cut': 0 };
 }
 
 /** The rates of `disk`: crashes and all disk faults. */
@@ -129,10 +147,11 @@ export type FaultCounts = Record<FaultKind, number>;
  *
  * @returns the rates, or an error message.
  */
-export function parseFaults(text: string, onDisk: OnDisk = 'nothing'): FaultRates | string {
+export function parseFaults(text: string, onDisk: OnDisk = 'nothing', hasRegions = false): FaultRates | string {
   if (text === 'none') return NO_FAULTS;
   const parts = text.split(',');
-  const group = parts[0] === 'all' ? allFaults(onDisk) : parts[0] === 'disk' ? diskFaults(onDisk) : undefined;
+  const group =
+    parts[0] === 'all' ? allFaults(onDisk, hasRegions) : parts[0] === 'disk' ? diskFaults(onDisk) : undefined;
   const rates: FaultCounts = { ...(group ?? NO_FAULTS) };
   for (const part of group === undefined ? parts : parts.slice(1)) {
     const [name = '', given] = part.split('=');
@@ -151,12 +170,12 @@ export function parseFaults(text: string, onDisk: OnDisk = 'nothing'): FaultRate
 }
 
 /** The inverse of `parseFaults`. */
-export function formatFaults(rates: FaultRates, onDisk: OnDisk = 'nothing'): string {
+export function formatFaults(rates: FaultRates, onDisk: OnDisk = 'nothing', hasRegions = false): string {
   const kinds = FAULT_KINDS.filter(kind => rates[kind] > 0);
   if (kinds.length === 0) return 'none';
   const unusual = kinds.filter(kind => rates[kind] !== USUAL_RATES[kind]);
   const format = (kind: FaultKind): string => (unusual.includes(kind) ? `${kind}=${rates[kind]}` : kind);
-  const all = allFaults(onDisk);
+  const all = allFaults(onDisk, hasRegions);
   const isAll = FAULT_KINDS.every(kind => rates[kind] > 0 === all[kind] > 0);
   return isAll ? ['all', ...unusual.map(format)].join() : kinds.map(format).join();
 }

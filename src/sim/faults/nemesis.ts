@@ -2,6 +2,7 @@ import { randomBelow, randomChance, randomElement, randomFraction, shuffled } fr
 import { freshClockMs, LAN_TIMINGS } from '../../membership/swim/swim-options.ts';
 import type { Random } from '../../ports/random.ts';
 import type { DiskMoment } from '../disk/simulated-disk.ts';
+import { memberRegions, RegionCut } from '../regions/region-cut.ts';
 import { nameOf, type SimProcess } from '../world/sim-process.ts';
 import type { VirtualWorld } from '../world/virtual-world.ts';
 import { type DiskEpisode, DiskEpisodes } from './disk-episodes.ts';
@@ -200,6 +201,8 @@ export class Nemesis {
         return this.#setClock();
       case 'broken-clock':
         return this.#breakClock();
+      case 'region-cut':
+        return this.#cutRegion();
       case 'churn':
         return this.#victims.churn() ? 'begun' : 'not now';
     }
@@ -213,6 +216,13 @@ export class Nemesis {
     const sides = [order.slice(0, size), order.slice(size)] as const;
     for (const index of this.#others(-1)) if (!order.includes(index)) randomElement(this.#random, sides)!.push(index);
     this.#cut(...sides, bothWays, this.#mostlyShort(CUT_MIN_MS, CUT_MAX_MS));
+    return 'begun';
+  }
+
+  /** While the ring has only one region, the cut separates it from the machines of the others. */
+  #cutRegion(): Outcome {
+    const cut = new RegionCut(this.#world, randomElement(this.#random, memberRegions(this.#world))!);
+    this.#runLater(this.#between(CUT_MIN_MS, CUT_MAX_MS), () => cut.healStaggered(this.#random));
     return 'begun';
   }
 

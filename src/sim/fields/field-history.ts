@@ -2,6 +2,7 @@ import { EXPIRY_NAME, nameOf } from '../../keyspaces/crdt/field-names.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
 import type { CrdtType } from '../../store/value-type.ts';
 import { keyId, type SimKey } from '../checkers/stored-key.ts';
+import type { Scope } from '../regions/quorum-scopes.ts';
 import type { OperationOutcome } from '../workloads/operation.ts';
 
 /**
@@ -32,6 +33,8 @@ export interface FieldOperation {
   readonly args: readonly string[];
   readonly connection: string;
   readonly node: string;
+  /** Only with several regions. */
+  readonly scope?: Scope | undefined;
   readonly startMs: number;
   /** Infinite until a successful reply; without one, the operation may still take effect. */
   acknowledgedMs: number;

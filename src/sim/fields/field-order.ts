@@ -48,6 +48,8 @@ const [NO_EXPIRY, NO_KEY] = [-1, -2];
  * | the end must know   | all that was acknowledged              | the same, unless it is lost                     |
  * | a precedes b        | a was acknowledged before b began      | the same, and b has seen a, or is `clocksMs` later |
  *
+ * At `local-quorum` in several regions, quorums overlap only for operations in the same region.
+ *
  * **Why there are no false positives.** For quorums, see `QuorumOrder`: each field is a record like a key. Otherwise a
  * write or a flush wins by timestamp, and clocks differ by less than `clocksMs`. A deletion, however late, removes only
  * what its node has. It has observed what its session knows, and the only write of a field that it reports as removed.
@@ -55,14 +57,19 @@ const [NO_EXPIRY, NO_KEY] = [-1, -2];
  */
 export class FieldOrder {
   readonly #hasQuorums: boolean;
+  readonly #isRegional: boolean;
   readonly #hasSessions: boolean;
   readonly #clocksMs: number;
   readonly #report: Report;
   /** By connection, and by token. */
   readonly #sessions = new Map<string, Session>();
 
-  /** @param clocksMs the bound on clock skew: how far the timestamps of two nodes can deviate from real-time order. */
-  constructor({ policy, sloppy }: KeyspacePolicy, clocksMs: number, report: Report) {
+  /**
+   * @param clocksMs the bound on clock skew: how far the timestamps of two nodes can deviate from real-time order.
+   * @param isRegional whether quorums count only the owners in one of several regions.
+   */
+  constructor({ policy, sloppy }: KeyspacePolicy, clocksMs: number, report: Report, isRegional = false) {
+    this.#isRegional = isRegional;
     this.#clocksMs = clocksMs;
     this.#hasQuorums = policy === 'quorum' && !sloppy;
     this.#hasSessions = !sloppy;
@@ -228,14 +235,19 @@ export class FieldOrder {
 
   #mustKnow({ read }: Observation, field: Field, operation: FieldOperation): boolean {
     if (operation.acknowledgedMs >= (read?.startMs ?? Number.POSITIVE_INFINITY)) return false;
-    if (this.#hasQuorums) return true;
+    if (this.#overlap(operation, read ?? operation)) return true;
     return read === undefined ? operation.startMs > field.lostUpToMs : this.#isInSession(field, operation, read);
+  }
+
+  /** Whether the quorums of two operations overlap. */
+  #overlap({ scope }: FieldOperation, other: FieldOperation): boolean {
+    return this.#hasQuorums && (!this.#isRegional || (scope === other.scope && scope?.isIntact === true));
   }
 
   #precedes(field: Field, a: FieldOperation, b: FieldOperation): boolean {
     if (a.acknowledgedMs >= b.startMs) return false;
     if (a.command === 'expire') return a.number + this.#clocksMs < b.startMs;
-    if (this.#hasQuorums || (b.command !== 'flush' && this.#isInSession(field, a, b))) return true;
+    if (this.#overlap(a, b) || (b.command !== 'flush' && this.#isInSession(field, a, b))) return true;
     if (b.command === 'remove') return hasRemovedAll(b) && (field.writes[1]?.startMs ?? Infinity) > b.acknowledgedMs;
     return b.command !== 'delete' && a.acknowledgedMs + this.#clocksMs < b.startMs;
   }
@@ -244,7 +256,7 @@ export class FieldOrder {
   #isStampedLater(field: Field, a: FieldOperation, b: FieldOperation): boolean {
     const isOfSameRecord = field.writes.includes(a);
     return (
-      (isOfSameRecord && (this.#hasQuorums || this.#isInSession(field, a, b))) ||
+      (isOfSameRecord && (this.#overlap(a, b) || this.#isInSession(field, a, b))) ||
       a.acknowledgedMs + this.#clocksMs < b.startMs
     );
   }

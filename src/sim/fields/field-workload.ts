@@ -2,7 +2,8 @@ import { randomElement, randomFraction } from '../../lib/random.ts';
 import type { SeededRandom } from '../../lib/seeded-random.ts';
 import { CLOCKS_MS } from '../checkers/flushes.ts';
 import type { SimKey } from '../checkers/stored-key.ts';
-import { SIMULATED_KEYSPACES, type SimulationOptions } from '../options.ts';
+import { isLocal, SIMULATED_KEYSPACES, type SimulationOptions } from '../options.ts';
+import { QuorumScopes } from '../regions/quorum-scopes.ts';
 import { STEADY_PACE } from '../workloads/client.ts';
 import type { Behaviour, Checker, Connection, Findings, ReportedWorkload, Request } from '../workloads/workload.ts';
 import type { SimProcess } from '../world/sim-process.ts';
@@ -31,6 +32,8 @@ export class FieldWorkload implements ReportedWorkload, Checker {
   readonly #stores: FieldStores;
   /** By keyspace. */
   readonly #orders: ReadonlyMap<number, FieldOrder>;
+  /** Undefined in a single region. */
+  readonly #scopes: QuorumScopes | undefined;
   readonly #acknowledged = new Map<number, number>();
   readonly #counts = { answersChecked: 0, writesFoundAgain: 0, collected: 0 };
 
@@ -42,8 +45,13 @@ export class FieldWorkload implements ReportedWorkload, Checker {
     this.#stores = new FieldStores(world, this.#collections);
     const hasWrongClocks = faults.skew + faults.drift + faults.jumps + faults['broken-clock'] > 0;
     const clocksMs = hasWrongClocks ? CLOCKS_MS : CORRECT_CLOCKS_MS;
+    this.#scopes = world.regions && new QuorumScopes(world);
+    const isRegional = (db: number): boolean => world.regions !== undefined && isLocal(db);
     this.#orders = new Map(
-      SIMULATED_KEYSPACES.map(policy => [policy.db, new FieldOrder(policy, clocksMs, world.report)]),
+      SIMULATED_KEYSPACES.map(policy => [
+        policy.db,
+        new FieldOrder(policy, clocksMs, world.report, isRegional(policy.db)),
+      ]),
     );
   }
 
@@ -85,6 +93,7 @@ export class FieldWorkload implements ReportedWorkload, Checker {
   }
 
   processEnded(process: SimProcess, diskLost: boolean): void {
+    this.#scopes?.processEnded(process);
     this.#stores.processEnded(process, diskLost);
   }
 
@@ -118,6 +127,7 @@ export class FieldWorkload implements ReportedWorkload, Checker {
       ...request,
       connection: name,
       node,
+      scope: this.#scopes?.at(node),
       startMs: time.nowMs,
       acknowledgedMs: Number.POSITIVE_INFINITY,
       outcome: undefined,
@@ -126,6 +136,7 @@ export class FieldWorkload implements ReportedWorkload, Checker {
     for (const collection of collections) collection.began(operation);
     return {
       commands: [request.args.map(arg => Buffer.from(arg))],
+      isUnbounded: request.command === 'flush',
       ended: (outcome, reply) => {
         operation.outcome = outcome;
         operation.reply = Array.isArray(reply) ? `${reply.length} words` : reply;

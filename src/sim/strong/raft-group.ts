@@ -1,10 +1,14 @@
 import type { Target } from '../faults/nemesis.ts';
+import { areSpread } from '../regions/voter-spread.ts';
 import { connect, disconnect } from '../simulated-client.ts';
-import { nameOf, type SimProcess } from '../world/sim-process.ts';
+import { regionAt } from '../world/regions.ts';
+import { indexOf, nameOf, type SimProcess } from '../world/sim-process.ts';
 import type { VirtualWorld } from '../world/virtual-world.ts';
 
 /** The number of replicas of a simulated keyspace. */
 const VOTERS = 3;
+/** A voter must have been current for 30 s before the leadership moves to it. */
+const RETURN_BOUND_MS = 90_000;
 
 /** The Raft group of a strong keyspace, as the nemesis sees it. */
 export class RaftTarget implements Target {
@@ -43,6 +47,24 @@ export class RaftTarget implements Target {
       new Set(members.map(({ node }) => node)).size === members.length &&
       members.every(({ isVoter, applied }) => isVoter && applied > caughtUpAt)
     );
+  }
+
+  /** Advances time until the voters are spread over the regions, and the leader is in this one. */
+  awaitLeaderIn(region: string): void {
+    const world = this.#world;
+    let state = 'there is no leader';
+    const hasReturned = (): boolean => {
+      const view = latestLeaderView(world.machines.running());
+      if (view === undefined) return false;
+      const voters = view.members.filter(({ isVoter }) => isVoter).map(({ node }) => node);
+      state = `${view.leader} leads ${voters.join(' ')}`;
+      return regionAt(world.regions, view.process.index) === region && areSpread(world, voters.map(indexOf));
+    };
+    if (world.passUntil(hasReturned, RETURN_BOUND_MS) !== undefined) return;
+    world.report({
+      kind: 'not-settled',
+      what: `${RETURN_BOUND_MS} ms after the faults ${state}; leader-region is ${region}`,
+    });
   }
 
   ending(index: number): void {

@@ -4,18 +4,21 @@ import { type ClientOperation, checkLinearizability } from '../checkers/lineariz
 import { isReading, outcomeOf } from '../checkers/linearizability-history.ts';
 import { type FaultCounts, type FaultRates, NO_FAULTS } from '../faults/fault-kinds.ts';
 import { Simulation } from '../simulation.ts';
+import { checkRegions, nodesIn, type RegionOptions } from '../world/regions.ts';
 import { VirtualWorld } from '../world/virtual-world.ts';
 import { KEYS_MS, StrongWorkload, type StrongWorkloadOptions } from './strong-workload.ts';
 
 /** The options of a simulation of a strong keyspace. They determine the whole run. */
-export interface StrongSimulationOptions extends StrongWorkloadOptions {
+export interface StrongSimulationOptions extends StrongWorkloadOptions, RegionOptions {
+  /** With several regions: the one to which the leader must return after the faults. */
+  readonly leaderRegion?: string | undefined;
   readonly seed: number;
   readonly nodes: number;
   /** How long clients and faults are active, in virtual milliseconds. */
   readonly durationMs: number;
   /**
    * As for `simulate`, but only these kinds: `crash`, `restart`, `slow`, `partition`, `one-way`, `jumps`, `skew`,
-   * `drift`, the message faults, and on disk `torn-batch`, `power-cut`, `full-disk` and `slow-flush`.
+   * `drift`, `region-cut`, the message faults, and on disk `torn-batch`, `power-cut`, `full-disk` and `slow-flush`.
    */
   readonly faults: FaultRates;
   /** The step budget of the linearizability checker. */
@@ -83,7 +86,15 @@ export interface StrongSimulationReport {
 }
 
 /** Kinds of fault that a run leaves out, always or without disks. */
-const EXCLUDED = { suspend: 0, 'broken-clock': 0, churn: 0, 'lost-tail': 0, damage: 0 } as const;
+const EXCLUDED = {
+  suspend: 0,
+  'broken-clock': 0,
+  churn: 0,
+  'lost-tail': 0,
+  damage: 0,
+  'region-outage': 0,
+  'region-loss': 0,
+} as const;
 const EXCLUDED_IN_MEMORY = { 'torn-batch': 0, 'full-disk': 0, 'slow-flush': 0 } as const;
 
 /**
@@ -93,7 +104,7 @@ const EXCLUDED_IN_MEMORY = { 'torn-batch': 0, 'full-disk': 0, 'slow-flush': 0 } 
  * @throws a RangeError for a power cut without disks, which would lose everything, and for flushes or several databases in a long run.
  */
 export function simulateStrong(options: Partial<StrongSimulationOptions> = {}): StrongSimulationReport {
-  const all = { ...DEFAULT_STRONG_SIMULATION, ...options };
+  const all = { ...DEFAULT_STRONG_SIMULATION, nodes: nodesIn(options) ?? DEFAULT_STRONG_SIMULATION.nodes, ...options };
   if (all.flushes && all.durationMs > KEYS_MS)
     throw new RangeError(`Cannot flush in a run of ${all.durationMs} ms: the limit is ${KEYS_MS}`);
   if (all.databases > 1 && all.durationMs > KEYS_MS)
@@ -101,6 +112,7 @@ export function simulateStrong(options: Partial<StrongSimulationOptions> = {}): 
   const { world, faults, events } = strongWorld(all);
   const workload = new StrongWorkload(world, all);
   new Simulation(world, { ...all, faults }, workload).run();
+  if (all.leaderRegion !== undefined) workload.target.awaitLeaderIn(all.leaderRegion);
   return toReport(all, world, workload, events);
 }
 
@@ -118,6 +130,7 @@ export function strongWorld(
   events: readonly string[];
 } {
   const { db } = options;
+  checkRegions(options.nodes, options);
   if (db === 3 && options.faults['power-cut'] > 0)
     throw new RangeError('Cannot cut the power: keyspace 3 is in memory; expected keyspace 9');
   const faults = { ...options.faults, ...EXCLUDED, ...(db === 3 && EXCLUDED_IN_MEMORY) };

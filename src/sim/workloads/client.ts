@@ -179,9 +179,15 @@ export class SimClient {
 
   #issue(link: Link): void {
     const { nowMs } = this.#world.time;
+    const { db, recordSession } = this.#behaviour;
     for (const request of this.#behaviour.next(link)) {
       const { commands } = request;
-      this.#availability?.began(request, nowMs);
+      this.#availability?.began(request, nowMs, {
+        db,
+        machine: link.process.index,
+        carriesSession: recordSession !== undefined,
+        mayTakeLong: request.isUnbounded === true || link.outstanding.some(each => each.request.isUnbounded),
+      });
       link.outstanding.push({ request, startMs: nowMs });
       for (const [i, args] of commands.entries()) this.#send(link, args, i === commands.length - 1);
     }

@@ -102,6 +102,8 @@ export class StringRequests {
   readonly #keys: readonly SimKey[];
   /** The mix for each key. */
   readonly #mixes: readonly Mix[];
+  /** The number of keys that are not counters. */
+  readonly #readable: number;
   readonly #name: string;
   readonly #onlyReads: boolean;
   readonly #isCache: boolean;
@@ -113,6 +115,7 @@ export class StringRequests {
     this.#random = random;
     this.#keys = keys;
     this.#mixes = keys.map(key => MIX[classOf(key.name)]);
+    this.#readable = keys.filter(key => !isCounted(key)).length;
     this.#name = name;
     this.#onlyReads = onlyReads;
   }
@@ -174,7 +177,7 @@ export class StringRequests {
 
   #randomKeys(first: SimKey): readonly SimKey[] {
     const keys = [first];
-    const count = 2 + randomBelow(this.#random, MAX_KEYS_PER_COMMAND - 1);
+    const count = Math.min(this.#readable, 2 + randomBelow(this.#random, MAX_KEYS_PER_COMMAND - 1));
     while (keys.length < count) {
       const key = this.#keys[this.#randomReadable()]!;
       if (!keys.includes(key)) keys.push(key);

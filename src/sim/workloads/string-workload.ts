@@ -2,6 +2,7 @@ import type { SeededRandom } from '../../lib/seeded-random.ts';
 import { type SimKey, toSimKey } from '../checkers/stored-key.ts';
 import { StringChecker } from '../checkers/string-checker.ts';
 import type { SimulationOptions } from '../options.ts';
+import { QuorumScopes } from '../regions/quorum-scopes.ts';
 import type { VirtualWorld } from '../world/virtual-world.ts';
 import { STEADY_PACE } from './client.ts';
 import type { History } from './history.ts';
@@ -19,7 +20,15 @@ export class StringWorkload implements ReportedWorkload {
     const names = keyNames(keys, workload);
     this.#world = world;
     this.keys = [...new Set(world.keyspaces)].flatMap(db => names.map(name => toSimKey(db, name)));
-    this.checker = new StringChecker(world.machines, world.keyspaces, this.keys, world.report, workload === 'cache');
+    const scopes = world.regions && new QuorumScopes(world);
+    this.checker = new StringChecker(
+      world.machines,
+      world.keyspaces,
+      this.keys,
+      world.report,
+      workload === 'cache',
+      scopes,
+    );
   }
 
   /**
@@ -41,10 +50,10 @@ export class StringWorkload implements ReportedWorkload {
   }
 
   findings(): Findings {
-    const { acknowledged, order, lostWrites, dots, deletions } = this.checker;
+    const { acknowledged, order, localOrder, lostWrites, dots, deletions } = this.checker;
     return {
       acknowledged,
-      answersChecked: order.checked,
+      answersChecked: order.checked + localOrder.checked,
       writesFoundAgain: lostWrites.checked,
       writesSeenInStores: dots.writesSeen,
       collected: deletions.collected,
@@ -68,6 +77,7 @@ export function beginRequest(
   const operation = history.begin(index, connection.node, db, request, time.nowMs, connection.name);
   return {
     commands: [request.args],
+    isUnbounded: request.command === 'scan' || request.command === 'flushdb',
     continuation: reply => (request.command === 'scan' ? readPage(operation, reply as Page) : undefined),
     ended: (outcome, reply) => {
       if (outcome === 'ok') readReply(operation, reply);

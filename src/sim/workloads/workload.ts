@@ -91,6 +91,8 @@ export interface Connection {
 export interface Request {
   /** One command, or several such as `MULTI` … `EXEC`. The last reply is the result. */
   readonly commands: readonly (readonly Buffer[])[];
+  /** Whether it may take long even without a fault, because it concerns all keys or very many fields. */
+  readonly isUnbounded?: boolean;
   /** For an operation in steps, such as a scan: the command that follows this reply, or undefined after the last. */
   continuation?(reply: unknown): readonly Buffer[] | undefined;
   /** Called once. @param reply undefined if the outcome is `lost`. */

@@ -14,7 +14,7 @@ import type { Random } from '../../ports/random.ts';
 import type { CacheLimits } from '../cache-limits.ts';
 import type { SimulatedDrive } from '../disk/simulated-drive.ts';
 import { type Drives, STORE } from '../disk/simulated-drive.ts';
-import { NODE_KEYSPACES } from '../options.ts';
+import { BALLAST_KEYSPACE, NODE_KEYSPACES } from '../options.ts';
 import type { Regions } from './regions.ts';
 import { ServerConnection } from './server-connection.ts';
 import { type Trace, TraceKind } from './trace.ts';
@@ -36,6 +36,8 @@ const COLLECTOR: CollectorOptions = { intervalMs: 1_000 };
  * test arranges it.
  */
 const HORIZON_MS = 1_000;
+/** The horizon with `World.hasBallast`: longer than a node needs to reconnect after a region has come back. */
+export const REGION_HORIZON_MS = 7_000;
 
 /**
  * Limits so low that hints expire, and overflow when three peers are down at once. Every third node uses them, except
@@ -62,6 +64,10 @@ export interface World {
   readonly cache?: CacheLimits | undefined;
   /** Undefined if all machines are in the default region. */
   readonly regions?: Regions | undefined;
+  /** The `leader-region` of strong keyspaces. */
+  readonly leaderRegion?: string | undefined;
+  /** Whether nodes also have `BALLAST_KEYSPACE`. */
+  readonly hasBallast?: boolean;
   log(line: string): void;
   /** A node has adopted a topology: at bootstrap, on joining, or at a new epoch. */
   adopted(process: SimProcess, topology: Topology): void;
@@ -311,18 +317,23 @@ export function nameOf(index: number): NodeName {
   return `n${index + 1}`;
 }
 
+/** The inverse of `nameOf`. */
+export function indexOf(name: NodeName): number {
+  return Number(name.slice(1)) - 1;
+}
+
 /** A node that joins later must never bootstrap a cluster: it would have to see this many nodes first. */
 const NEVER_BOOTSTRAPS = 1_000;
 
 function optionsOf(
   index: number,
-  { nodes, keyspaces: dbs, databases = 1, cache, regions }: World,
+  { nodes, keyspaces: dbs, databases = 1, cache, regions, leaderRegion, hasBallast }: World,
   replaces: NodeName | undefined,
 ): NodeOptions {
   const keyspaces = NODE_KEYSPACES.filter(({ db }) => dbs.includes(db)).map(policy => ({
     ...policy,
     ...cache,
-    ...(policy.policy === 'strong' && { lastDb: policy.db + databases - 1 }),
+    ...(policy.policy === 'strong' && { lastDb: policy.db + databases - 1, leaderRegion }),
   }));
   return {
     ...defaultNodeOptions(),
@@ -334,12 +345,12 @@ function optionsOf(
     expectNodes: index < nodes ? nodes : NEVER_BOOTSTRAPS,
     alone: nodes === 1,
     replaces,
-    keyspaces,
+    keyspaces: hasBallast ? [...keyspaces, BALLAST_KEYSPACE] : keyspaces,
     defaultKeyspace: dbs[0]!,
     maxPendingReplies: 1024,
     hints: index % 3 === 2 && !keyspaces.some(({ sloppy }) => sloppy) ? SCARCE_HINTS : DEFAULT_HINTS,
     collector: COLLECTOR,
-    tombstoneHorizonMs: HORIZON_MS,
+    tombstoneHorizonMs: hasBallast ? REGION_HORIZON_MS : HORIZON_MS,
     version: 'simulated',
   };
 }

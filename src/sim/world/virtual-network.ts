@@ -79,6 +79,8 @@ export class VirtualNetwork {
   messages = 0;
   /** Bytes sent, with frame headers, by the first byte of the message. */
   readonly bytesByType = new Float64Array(256);
+  /** Observes every message that is not lost. */
+  onSend: ((from: number, to: number, message: Buffer) => void) | undefined;
 
   constructor(
     nodes: number,
@@ -172,6 +174,7 @@ export class VirtualNetwork {
       return true;
     }
     const message = copyOf(head, body);
+    this.onSend?.(from.index, link.to, message);
     const receiver = link.peer!;
     const { dial } = link;
     for (let copy = 0; copy < delaysMs.length; copy++) {

@@ -8,13 +8,15 @@ import { MessageFaults } from '../faults/message-faults.ts';
 import { onDiskOf, type SimulationOptions } from '../options.ts';
 import type { Report, Violation } from '../violation.ts';
 import { Machines, randomClocks } from './machines.ts';
+import { layOutRegions, type RegionOptions } from './regions.ts';
 import type { SimProcess, World } from './sim-process.ts';
 import { Trace } from './trace.ts';
 import { VirtualTime } from './virtual-clock.ts';
 import { VirtualNetwork } from './virtual-network.ts';
 
 export type WorldOptions = Pick<SimulationOptions, 'seed' | 'nodes' | 'keyspaces'> &
-  Pick<World, 'databases' | 'cache' | 'regions'> &
+  Pick<World, 'databases' | 'cache' | 'leaderRegion'> &
+  RegionOptions &
   Partial<Pick<SimulationOptions, 'machines' | 'faults' | 'log'>>;
 
 export type TimedLine = readonly [atMs: number, line: string];
@@ -40,6 +42,8 @@ export class VirtualWorld implements World {
   readonly databases: number | undefined;
   readonly cache: World['cache'];
   readonly regions: World['regions'];
+  readonly leaderRegion: string | undefined;
+  readonly hasBallast: boolean;
   /** Each further component forks its random stream from this one. */
   readonly root: SeededRandom;
   readonly random: SeededRandom;
@@ -57,20 +61,22 @@ export class VirtualWorld implements World {
   #thrown: unknown;
 
   constructor(options: WorldOptions) {
-    const { seed, nodes, keyspaces, databases, cache, regions, machines = nodes, faults = NO_FAULTS, log } = options;
+    const { seed, nodes, keyspaces, databases, cache, machines = nodes, faults = NO_FAULTS, log } = options;
     const count = faults.churn > 0 ? Math.max(nodes, machines) : nodes;
     this.nodes = nodes;
     this.machineCount = count;
     this.keyspaces = keyspaces;
     this.databases = databases;
     this.cache = cache;
-    this.regions = regions;
+    this.regions = layOutRegions(nodes, count, options);
+    this.leaderRegion = options.leaderRegion;
+    this.hasBallast = faults['region-outage'] > 0;
     this.#log = log;
     this.root = new SeededRandom(seed);
     this.random = this.root.fork();
     const processRandom = this.root.fork();
     this.messages = new MessageFaults(this.root.fork(), faults, this.faults);
-    this.network = new VirtualNetwork(count, this.time, this.root.fork(), this.messages, this.trace, regions);
+    this.network = new VirtualNetwork(count, this.time, this.root.fork(), this.messages, this.trace, this.regions);
     if (onDiskOf(keyspaces) !== 'nothing')
       this.drives = new Drives(count, this.time, new SeededRandom(seed + DISK_SALT));
     this.machines = new Machines(this, randomClocks(count, this.time, this.random, faults), processRandom);

@@ -1,0 +1,59 @@
+import { describe, expect, test } from 'vitest';
+import { findRegionViolation } from '../../bench/harness/region-runs.ts';
+import { NO_FAULTS, SimulatedCluster, simulate } from '../../src/sim/index.ts';
+import { layOutRegions } from '../../src/sim/world/regions.ts';
+import { SLOW } from '../support/long.ts';
+import { rotatingSeeds } from './rotating-seeds.ts';
+
+test.each(rotatingSeeds(200, 1))(
+  'several regions keep every guarantee: seed %i',
+  { ...SLOW, timeout: 600_000 },
+  seed => {
+    expect(findRegionViolation(seed, 10_000).failure).toBeUndefined();
+  },
+);
+
+test('regions are as even as possible unless their sizes are given, and spare machines go to the smallest', () => {
+  expect(layOutRegions(5, 6, { regions: 2 })?.ofMachines.join(' ')).toBe('r1 r1 r1 r2 r2 r2');
+  expect(layOutRegions(3, 6, { regions: [1, 2, 0] })?.ofMachines.join(' ')).toBe('r1 r2 r2 r3 r1 r3');
+  expect(layOutRegions(3, 3, { regions: [3] })).toBeUndefined();
+});
+
+test.each([
+  [{ nodes: 3, regions: 4 }, 'Cannot simulate 3 nodes in 4 regions: expected 1 to 3 regions'],
+  [{ nodes: 9, regions: 1.5 }, 'expected 1 to 5 regions'],
+  [{ nodes: 5, regions: [2, 2] }, 'expected whole numbers that add up to 5'],
+  [{ regions: [4, -1] }, 'expected whole numbers'],
+  [{ regions: 2, regionRoundTripMs: Number.NaN }, 'Cannot simulate a round trip of NaN ms: expected 0 to 400'],
+])('%j is refused', (options, message) => {
+  expect(() => simulate(options)).toThrow(message);
+  expect(() => new SimulatedCluster(options)).toThrow(message);
+});
+
+test('faults of regions need several regions, and sloppy quorums a single one', () => {
+  expect(() => simulate({ faults: { ...NO_FAULTS, 'region-cut': 1 } })).toThrow('region-cut in one region');
+  expect(() => simulate({ regions: 2, keyspaces: [4] })).toThrow('Cannot simulate keyspace 4 in several regions');
+});
+
+describe('SimulatedCluster', () => {
+  test('delays messages between regions, and cuts and mends a region', SLOW, () => {
+    const cluster = new SimulatedCluster({ regions: [2, 1], regionRoundTripMs: 300 });
+    expect([cluster.nodesOf('r1'), cluster.nodesOf('r2')]).toEqual([['n1', 'n2'], ['n3']]);
+    expect(() => cluster.cutRegion('r3')).toThrow('There is no region "r3": the regions are r1, r2');
+    const [near, far] = [cluster.client('n1'), cluster.client('n3')];
+    near.call('INCR', 'visits');
+    cluster.advance(140);
+    expect(far.call('GET', 'visits')).toBeNull();
+    cluster.advance(20);
+    expect(far.call('GET', 'visits')).toBe('1');
+    cluster.cutRegion('r2');
+    cluster.cutRegion('r2');
+    near.call('INCR', 'visits');
+    cluster.advance(1_000);
+    expect(far.call('INCR', 'visits')).toBe(2);
+    cluster.mendRegion('r2');
+    expect(cluster.settle()).toBe(true);
+    cluster.sync('n3');
+    expect(far.call('GET', 'visits')).toBe('3');
+  });
+});
