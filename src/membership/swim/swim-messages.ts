@@ -112,3 +112,9 @@ export function memberOf(rumor: Rumor, clusterId: string): MemberState {
   const condition = { rebuilding: (flags & FLAGS.rebuilding) !== 0, clockOff: (flags & FLAGS.clockOff) !== 0 };
   return { name, actor, generation, incarnation, status: STATUSES[status]!, identity, ...condition };
 }
+
+/** Turns a rumor of death into a suspicion without witnesses. Other rumors stay as they are. */
+export function asSuspicion(rumor: Rumor): Rumor {
+  const [name, actor, generation, incarnation, status, ...details] = rumor;
+  return status === STATUS_RANK.dead ? [name, actor, generation, incarnation, STATUS_RANK.suspect, ...details] : rumor;
+}

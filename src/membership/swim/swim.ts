@@ -1,4 +1,5 @@
 import { randomBelow, randomChance } from '../../lib/random.ts';
+import { regionOf } from '../../lib/region.ts';
 import type { NodeName, PeerIdentity } from '../../ports/outbox.ts';
 import type { Random } from '../../ports/random.ts';
 import type { ClusterMember } from '../cluster.ts';
@@ -9,7 +10,7 @@ import { MemberTable, type ProcessStart } from './member-table.ts';
 import { ProbeOrder } from './probe-order.ts';
 import { Prober } from './prober.ts';
 import { RumorQueue } from './rumor-queue.ts';
-import type { Rumor, SwimMessage } from './swim-messages.ts';
+import { asSuspicion, type Rumor, type SwimMessage } from './swim-messages.ts';
 import { freshClockMs, LAN_TIMINGS, retransmitLimit, type SwimTimings } from './swim-options.ts';
 
 export interface SwimOptions {
@@ -57,6 +58,8 @@ export interface SwimPorts {
  *   one rumor might, for example, keep avoiding the node as a coordinator.
  * - Acks carry the wall clock, so each node can detect its own skew (`clock-skew.ts`). Until there is a verdict, a node
  *   probes each member as soon as it hears of it.
+ * - Another region's verdict that a member of this region is dead counts only as a suspicion. When a partition heals, each
+ *   side holds the whole other side dead, and local quorums would fail until the refutations arrive.
  * - After a local stall, a node extends all deadlines by its length instead of suspecting others.
  *
  * All times are the caller's monotonic milliseconds.
@@ -72,6 +75,8 @@ export class Swim {
   readonly #gossipOrder: ProbeOrder;
   readonly #prober: Prober;
   readonly #clocks: ClockSkewDetector;
+  /** The members of other regions. */
+  #remote: ReadonlySet<NodeName> = new Set();
   /** The time of the last call; undefined before the first. */
   #nowMs: number | undefined;
   #nextGossipMs = 0;
@@ -152,6 +157,8 @@ export class Swim {
   /** Sets the members of a new epoch. Members on both lists keep their state. */
   setMembers(members: readonly ClusterMember[]): void {
     this.#table.setMembers(members);
+    const region = regionOf(this.#table.self.identity);
+    this.#remote = new Set(members.filter(member => regionOf(member) !== region).map(({ name }) => name));
     this.#clocks.setMembers(new Set([...this.#table.all()].map(({ name }) => name)));
     const others = [...this.#table.all()].map(({ name }) => name).filter(name => name !== this.#self);
     this.#order.setNames(others);
@@ -175,7 +182,8 @@ export class Swim {
     this.#advance(nowMs);
     if (from === this.#self || this.#table.of(from) === undefined) return;
     this.#isSenderOutdated = false;
-    if (message.type !== 'nack') for (const rumor of message.rumours) this.#table.applyRumor(rumor, nowMs);
+    if (message.type !== 'nack')
+      for (const rumor of message.rumours) this.#table.applyRumor(this.#weigh(from, rumor), nowMs);
     if (
       message.type !== 'nack' &&
       message.rumours.some(([name, actor]) => name === from && this.isSuperseded({ name, actor }))
@@ -183,6 +191,13 @@ export class Swim {
       return this.#reportSuccessor(from);
     this.#respond(from, message, nowMs);
     if (this.#isSenderOutdated || message.type === 'sync' || message.type === 'gossip') this.#correct(from);
+  }
+
+  /** The rumor as far as this node believes it. */
+  #weigh(from: NodeName, rumor: Rumor): Rumor {
+    const name = rumor[0];
+    const isAboutNeighbour = this.#remote.has(from) && !this.#remote.has(name) && name !== this.#self;
+    return isAboutNeighbour && this.#mayBeAlive(name) ? asSuspicion(rumor) : rumor;
   }
 
   #respond(from: NodeName, message: SwimMessage, nowMs: number): void {
