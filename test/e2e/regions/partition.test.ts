@@ -7,13 +7,14 @@ import { coterie } from '../../cli/coterie-process.ts';
 import { CHROMIUM, launchBrowser, openPage } from '../../io/console/browser.ts';
 import { seriesIn } from '../../node/metrics/scraped.ts';
 import { until } from '../../support/until.ts';
-import { SHORT_TIMEOUT } from '../test-cluster.ts';
 import { Shop } from './shop.ts';
 import { INDEXES, TwoRegions } from './two-regions.ts';
 
 /** `npm run test:regions` sets 120. Otherwise the partition lasts only as long as the checks during it. */
 const PARTITION_SECONDS = Number(process.env['PARTITION_SECONDS'] ?? 0);
 const ROUND_TRIP_MS = Number(process.env['ROUND_TRIP_MS'] ?? 80);
+/** The long version has the nodes' default, which a machine that is busy with something else cannot keep. */
+const REQUEST_TIMEOUT = process.env['REQUEST_TIMEOUT'] ?? (PARTITION_SECONDS > 0 ? '500ms' : '10s');
 const DATABASES = [0, 1];
 /** The indexes of one node in each region. */
 const [EU, US] = [0, 3];
@@ -29,7 +30,7 @@ describe('a shop in two regions', () => {
   let cutMs = 0;
 
   beforeAll(async () => {
-    await regions.start(PARTITION_SECONDS > 0 ? SHORT_TIMEOUT : []);
+    await regions.start(['--request-timeout', REQUEST_TIMEOUT]);
     await untilCaughtUp();
     for (const db of DATABASES) for (const index of INDEXES) shops[db]!.serve(await regions.client(index, db));
   });
