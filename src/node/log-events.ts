@@ -29,7 +29,7 @@ export function logBootstrap(log: Log, event: BootstrapEvent, admission?: Admiss
       { nodes: event.nodes },
     );
   }
-  if (event.type === 'region-conflict') return log.error(`cannot form a cluster: ${event.reason}`);
+  if (event.type === 'region-conflict') return log.error(`cannot form or join a cluster: ${event.reason}`);
   if (event.type === 'joining') return log.info('waiting to join the cluster', { by: event.by });
   const { id, topology } = event.cluster;
   const fields = { cluster: id, epoch: topology.epoch, members: allMembers(topology).map(member => member.name) };

@@ -70,6 +70,16 @@ const MAX_STEPS_MS = 2;
 /** The limit on pending join requests, and on remembered rejections. */
 const MAX_JOIN_REQUESTS = 32;
 
+/** How long the reply to a committed removal of regions waits for this node to adopt it, in monotonic ms. */
+const ADOPTION_TIMEOUT_MS = 5_000;
+
+/** A removal that is committed, but not adopted yet. */
+interface RegionRemoval {
+  readonly regions: readonly string[];
+  readonly done: RequestDone;
+  readonly untilMs: number;
+}
+
 /**
  * This node's part in ring changes: it proposes joins and removals to the placement group, and advances the cluster
  * from epoch to epoch.
@@ -82,6 +92,7 @@ export class RingChanges {
   readonly #joinRequests = new Set<NodeName>();
   /** Why join requests were rejected, by requesting actor. Oldest first. */
   readonly #rejections = new Map<string, string>();
+  readonly #regionRemovals = new Set<RegionRemoval>();
   readonly #pace = new TransferEta();
   readonly #horizon: TombstoneHorizon;
   readonly #unreachable = new UnreachableMembers(
@@ -189,6 +200,7 @@ export class RingChanges {
     this.#unreachable.tick(this.#cluster.peers, this.#ports.monotonicMs());
     if (!this.#hasLeft) this.#horizon.tick(this.#ports.monotonicMs());
     this.#correctOwnEntry();
+    this.#finishRegionRemovals();
   }
 
   /**
@@ -207,17 +219,29 @@ export class RingChanges {
     this.#request({ type: 'forget', name, epoch: this.agent.topology.epoch }, done);
   }
 
-  /** Removes all members of permanently lost regions. @param isForced see `ForcedRemoval`. */
+  /**
+   * Removes all members of permanently lost regions. Calls `done` when this node has adopted the removal, so that the
+   * operator's next command sees it.
+   *
+   * @param isForced see `ForcedRemoval`.
+   */
   forgetRegions(regions: readonly string[], isForced: boolean, done: RequestDone): void {
     if (this.#hasLeft) return done('this node has left the cluster');
     this.agent.forgetRegions(regions, isForced, error => {
-      if (error === undefined)
-        this.#ports.log.warn('a client has forgotten a region: the writes that it had not sent are lost', {
-          regions,
-          isForced,
-        });
-      done(error);
+      if (error !== undefined) return done(error);
+      const fields = { regions, isForced };
+      this.#ports.log.warn('a client has forgotten a region: the writes that it had not sent are lost', fields);
+      this.#regionRemovals.add({ regions, done, untilMs: this.#ports.monotonicMs() + ADOPTION_TIMEOUT_MS });
     });
+  }
+
+  #finishRegionRemovals(): void {
+    for (const removal of this.#regionRemovals) {
+      const isAdopted = !targetOf(this.agent.topology).some(member => removal.regions.includes(regionOf(member)));
+      if (!isAdopted && this.#ports.monotonicMs() < removal.untilMs) continue;
+      this.#regionRemovals.delete(removal);
+      removal.done(undefined);
+    }
   }
 
   #logSplit({ forced }: Topology): void {

@@ -538,6 +538,7 @@ describe('a range of databases', () => {
 
   it.each([
     [['db: 0-1, policy: quorum'], 'keyspaces[0].db: a range needs policy: strong; expected one number'],
+    [['db: 0, policy: quorum, leader-region: eu'], 'keyspaces[0].leader-region: policy quorum has no leader'],
     [['db: 0-7, policy: strong', 'db: 7, policy: quorum'], 'keyspaces[1].db: 7 is used twice'],
     [['db: 3-1, policy: strong'], 'expected a number from 0 to 15, or a range such as 3-15'],
     [['db: 0-16, policy: strong'], 'expected a number from 0 to 15, or a range such as 3-15'],

@@ -24,7 +24,7 @@ describe('A node with a region, and a release without regions', () => {
     nodes.outdated.add('x2');
     for (const name of [proposer, 'x2', 'y1']) nodes.start(name);
     nodes.advance(12_000);
-    expect(nodes.logged).toContain(`${proposer}: cannot form a cluster: ${lacksRegions('x2')}`);
+    expect(nodes.logged).toContain(`${proposer}: cannot form or join a cluster: ${lacksRegions('x2')}`);
     expect(nodes.members(proposer)).toBe('');
   });
 
@@ -34,7 +34,7 @@ describe('A node with a region, and a release without regions', () => {
     for (const name of ['x1', 'x2']) nodes.start(name);
     nodes.form().start('b1', LATER);
     nodes.advance(2_000);
-    expect(nodes.logged).toContain(`b1: cannot form a cluster: ${lacksRegions('x2')}`);
+    expect(nodes.logged).toContain(`b1: cannot form or join a cluster: ${lacksRegions('x2')}`);
     expect(nodes.members('x1')).toBe('x1 x2');
     nodes.outdated.clear();
     nodes.start('x2');
@@ -85,7 +85,7 @@ describe('Keyspaces that do not allow the regions', () => {
   ])('keep %s from bootstrapping', (names, keyspace, reason) => {
     const nodes = new RegionNodes(names, { keyspaces: [keyspace] });
     nodes.advance(2_000);
-    expect(nodes.logged).toEqual([`a1: cannot form a cluster: ${reason}`]);
+    expect(nodes.logged).toEqual([`a1: cannot form or join a cluster: ${reason}`]);
   });
 
   it('do not include strong ones', () => {

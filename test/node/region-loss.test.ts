@@ -90,9 +90,10 @@ describe('COTERIE REGION FORGET', () => {
     cutOff(nodes, 'a');
     for (const db of [0, 2, 3]) expect(nodes.call('a1', 'SET unsent v', db)).toBe('+OK');
     expect(nodes.call('b1', 'COTERIE REGION FORGET a FORCE')).toBe(
-      `+OK removed a1, a2: ${LOST}; database 3 has lost 2 of 3 voters: restart it with COTERIE GROUPS BOOTSTRAP 3`,
+      `+OK removed a1, a2: ${LOST}; database 3 has lost 2 of 3 voters: run COTERIE GROUPS BOOTSTRAP 3 on b1`,
     );
-    expect(nodes.form('b1').call('b1', 'COTERIE GROUPS BOOTSTRAP 3')).toBe('+OK');
+    expect(nodes.call('b1', 'COTERIE GROUPS BOOTSTRAP 3')).toBe('+OK');
+    nodes.form('b1');
     for (const db of [0, 1, 2, 3]) expect(nodes.call('b1', 'DEL deleted', db)).toBe(':1');
     nodes.heal('a');
     nodes.until(() => nodes.node('a1').hasLeft && nodes.node('a2').hasLeft);

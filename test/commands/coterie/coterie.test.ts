@@ -60,6 +60,19 @@ describe('COTERIE', () => {
     expect(new FakeSession().run('COTERIE', 'NODE', ...words)).toBe(`-${error}\r\n`);
   });
 
+  it('forgets regions, by force if the last word says so, and rejects other verbs', () => {
+    const session = new FakeSession();
+    session.server.members = [fakeNode(1), fakeNode(2, { region: 'eu' }), fakeNode(3, { region: 'force' })];
+    for (const words of [['eu', 'eu'], ['force'], ['eu', 'default', 'force']]) {
+      session.start('COTERIE', 'REGION', 'FORGET', ...words);
+      expect(session.settle()).toMatch(/^\+OK removed n/);
+    }
+    expect(session.server.requests).toEqual(
+      ['eu', 'force', 'eu,default by force'].map(text => `forget regions ${text}`),
+    );
+    expect(session.run('COTERIE', 'REGION', 'LEAVE', 'eu')).toBe('-ERR syntax error\r\n');
+  });
+
   it('shows the slot and the replicas of a key', () => {
     const reply = words(new FakeSession().run('COTERIE', 'RING', 'foo'));
     expect(reply.slice(0, 7)).toEqual(['keyspace', 'eventual', 'slot', ':12182', 'epoch', ':1', 'replicas']);
