@@ -68,6 +68,18 @@ describe('a cluster with two regions', () => {
     expect(cluster.client('n3').call('MGET', ...KEYS)).toEqual(KEYS.map(() => 'v'));
   });
 
+  it('needs no other region for a key that a session has read, and whose tombstone has been collected since', () => {
+    const regions = new TwoRegions(4);
+    const [reader, writer] = [regions.cluster.client('n1'), regions.cluster.client('n3')];
+    writer.call('SET', 'k', 'v');
+    regions.cluster.advance(ROUND_TRIP_MS);
+    expect(reader.call('GET', 'k')).toBe('v');
+    writer.call('DEL', 'k');
+    regions.cluster.advance(6_000);
+    regions.partition('cut');
+    expect(reader.call('GET', 'k')).toBeNull();
+  });
+
   it('waits for the other region at quorum, without an error or a resend', () => {
     const regions = new TwoRegions(8);
     const client = regions.client('n1', 1, 'quorum');

@@ -36,6 +36,10 @@ export class SessionGuarantees {
     const here = new LocalRecordView(this.#context, keyspace, request);
     const held = seenIn(store, here.ref);
     const { fields } = minimum;
+    // The process that wrote the version could confirm the deletion too, but its region may be far or away.
+    const mayBeCollected = held === undefined && fields === undefined && keyspace.placement.hasRegions;
+    if (mayBeCollected && keyspace.collected.isDeletedAfter(here.slot, store.hashOf(here.key), minimum.stamp))
+      return true;
     // A live string hides all fields.
     if (fields === undefined || here.hasString) return holdsAtLeast(store, actors, held, minimum, clock.wallMs());
     if (minimum.stamp <= store.flushedUpTo) return true;

@@ -1,3 +1,4 @@
+import type { Stamp } from '../../../clock/hybrid-clock.ts';
 import { SLOT_COUNT } from '../../../lib/slots.ts';
 import { isSameVersion, type KnownVersion } from '../../../store/versions.ts';
 
@@ -35,6 +36,11 @@ export class CollectedTombstones {
   has(slot: number, hash: number, version: KnownVersion): boolean {
     const known = this.#versions.get(idOf(slot, hash));
     return known !== undefined && isSameVersion(known, version);
+  }
+
+  /** Whether the key is known to have been deleted after this timestamp. */
+  isDeletedAfter(slot: number, hash: number, stamp: Stamp): boolean {
+    return (this.#versions.get(idOf(slot, hash))?.dot.stamp ?? 0) > stamp;
   }
 }
 
