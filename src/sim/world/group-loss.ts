@@ -1,3 +1,5 @@
+import { targetOf } from '../../membership/topology.ts';
+import { regionQuotas } from '../../raft-host/region-quotas.ts';
 import { votersWanted } from '../../raft-host/voters.ts';
 import type { TopologyAgent } from '../../topology/agent.ts';
 
@@ -16,7 +18,8 @@ export function survivesLogLoss(agents: readonly TopologyAgent[]): boolean {
     if (!group.leads) return false;
     const { configurations, commit } = group.raft!.log;
     const { voters } = configurations.latest;
+    const { wanted } = regionQuotas(targetOf(topology), votersWanted(topology.members.length));
     const isAgreed = !configurations.hasUncommitted(commit);
-    return isAgreed && voters.length >= votersWanted(topology.members.length) && voters.every(voter => ids.has(voter));
+    return isAgreed && voters.length >= wanted && voters.every(voter => ids.has(voter));
   });
 }
