@@ -3,6 +3,7 @@ import { freshClockMs, LAN_TIMINGS } from '../../membership/swim/swim-options.ts
 import type { Random } from '../../ports/random.ts';
 import type { DiskMoment } from '../disk/simulated-disk.ts';
 import { memberRegions, RegionCut } from '../regions/region-cut.ts';
+import { regionAt } from '../world/regions.ts';
 import { nameOf, type SimProcess } from '../world/sim-process.ts';
 import type { VirtualWorld } from '../world/virtual-world.ts';
 import { type DiskEpisode, DiskEpisodes } from './disk-episodes.ts';
@@ -246,18 +247,32 @@ export class Nemesis {
       this.#running().filter(each => each !== index),
     );
     if (witness === undefined) return 'not now';
-    const rest = this.#others(index).filter(each => each !== witness);
+    const witnesses = this.#witnessesOf(index, witness);
+    const rest = this.#others(index).filter(each => !witnesses.includes(each));
     const leadMs = this.#between(LEAD_MIN_MS, LEAD_MAX_MS);
     const backMs = this.#between(LEAD_MIN_MS, LEAD_MAX_MS);
     this.#world.faults.partition++;
-    this.#cut([witness], [index], true, leadMs);
-    this.#cut([witness], rest, true, leadMs + downMs + backMs);
+    this.#cut(witnesses, [index], true, leadMs);
+    this.#cut(witnesses, rest, true, leadMs + downMs + backMs);
     const storm = this.#storm;
     this.#world.time.in(leadMs, () => {
       if (storm !== this.#storm) return;
       this.#loseOnceAllowed(ending, index, downMs, () => this.#cut([index], rest, true, backMs));
     });
     return 'staged';
+  }
+
+  /** For local quorums, the witnesses are often a neighbour of the victim together with all other regions. */
+  #witnessesOf(victim: number, witness: number): readonly number[] {
+    const { regions } = this.#world;
+    if (regions === undefined || randomChance(this.#random, 0.4)) return [witness];
+    const isNeighbour = (index: number): boolean => regionAt(regions, index) === regionAt(regions, victim);
+    const others = this.#others(victim);
+    const neighbour = randomElement(
+      this.#random,
+      this.#running().filter(index => index !== victim && isNeighbour(index)),
+    );
+    return others.filter(index => index === neighbour || !isNeighbour(index));
   }
 
   /**
