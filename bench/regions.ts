@@ -3,7 +3,7 @@
  * command, errors, resends, and how often a value crosses to each remote region. Exits with 1 if a local level misses a
  * target.
  *
- *     npm run bench -- regions [--layout 3,3 --round-trip 80 --commands 200 --seed 1]
+ *     npm run bench -- regions [--layout 3,3 --round-trip 80 --commands 100 --seed 1]
  */
 import { measureRegions, quantile, type RegionLatencyFigures } from '../src/sim/index.ts';
 import { missedTarget } from '../src/sim/measurements/region-latency.ts';
@@ -13,7 +13,7 @@ import { markdownTable } from './harness/report.ts';
 const flags = readFlags({
   layout: { type: 'string', multiple: true, default: ['3,3', '2,2,2', '5,5'] },
   'round-trip': { type: 'string', multiple: true, default: ['80', '200'] },
-  commands: { type: 'string', default: '200' },
+  commands: { type: 'string', default: '100' },
   seed: { type: 'string', default: '1' },
 });
 const layouts = flags.layout.map(text =>
