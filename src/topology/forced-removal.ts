@@ -1,5 +1,5 @@
 import { regionOf, regionsOf } from '../lib/region.ts';
-import { allMembers, type Topology, targetOf } from '../membership/topology.ts';
+import { allMembers, isOwner, type Topology, targetOf } from '../membership/topology.ts';
 import type { NodeName } from '../ports/outbox.ts';
 import { applyCommand } from './commands.ts';
 import type { TopologyMessage } from './messages.ts';
@@ -114,7 +114,7 @@ export class ForcedRemoval {
   #force(latest: Topology, regions: readonly string[]): string | undefined {
     const { topology, error } = applyCommand(latest, { type: 'forget-regions', regions, epoch: latest.epoch });
     if (error !== undefined) return error;
-    const staying = targetOf(topology).filter(({ name }) => topology.members.some(owner => owner.name === name));
+    const staying = targetOf(topology).filter(({ name }) => isOwner(topology, name));
     const rank = staying.findIndex(({ name }) => name === this.#self);
     if (rank < 0) return 'this node is joining or leaving: run the command on another one';
     const epoch = latest.epoch + (rank + 1) * EPOCH_GAP;

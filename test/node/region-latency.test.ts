@@ -88,6 +88,7 @@ describe.each(LAYOUTS.slice(0, isLong ? undefined : 1))(
       sent.clear();
       expect(nodes.call(name, 'COTERIE NODE LEAVE')).toBe('+OK');
       expect([...sent].filter(([what]) => what.startsWith('request')).map(([, count]) => count)).toEqual([1]);
+      nodes.until(() => nodes.node(name).ringChanges!.ringStatusOf(name) !== 'member');
       for (let i = 0; i < 2; i++) expect(nodes.call(name, 'SET k v', 2)).toBe('+OK');
     });
 
@@ -96,6 +97,17 @@ describe.each(LAYOUTS.slice(0, isLong ? undefined : 1))(
     });
   },
 );
+
+describe('A member of a new region', () => {
+  it('is pinged out of turn', () => {
+    const nodes = new RegionNodes('a1 a2 a3', { keyspaces: [MIRROR], membership: { probeIntervalMs: 600_000 } }).form();
+    nodes.roundTripMs = 200;
+    nodes.start('b1', { expectNodes: 99 });
+    nodes.until(() => nodes.node('a1').memberOf('b1')?.status === 'alive');
+    nodes.advance(400);
+    expect(nodes.node('a1').cluster!.peerOf('b1')!.roundTripMs).toBe(200);
+  });
+});
 
 describe('One ping', () => {
   it("gives an estimate for all members of its target's region, and replaces none", () => {

@@ -21,7 +21,7 @@ function cutOff(nodes: RegionNodes, region: string): RegionNodes {
   nodes.cut(region);
   const names = [...nodes.nodes.keys()];
   const inside = names.filter(name => name.startsWith(region));
-  const isDead = (name: string, to: string) => nodes.node(to).memberOf(name)?.status === 'dead';
+  const isDead = (name: string, to: string) => /dead|unknown/.test(nodes.node(to).memberOf(name)!.status);
   nodes.until(() => inside.every(a => names.every(b => inside.includes(b) || (isDead(a, b) && isDead(b, a)))));
   return nodes;
 }
@@ -153,6 +153,19 @@ describe('COTERIE REGION FORGET', () => {
     );
     expect(nodes.call('c1', 'COTERIE REGION FORGET a b FORCE')).toBe(`+OK removed a1, b1: ${LOST}`);
     nodes.form('c1');
+  });
+
+  it.each([
+    ['merge', /^-ERR no other region has the data/],
+    ['pass', /^\+OK removed a1/],
+  ])('with FORCE leaves a new region alone only once it has the data: phase %s', SLOW, (phase, reply) => {
+    const nodes = new RegionNodes('a1', { keyspaces: [LOCAL, QUORUM], alone: true }).form();
+    nodes.call('a1', 'SET k v', 1);
+    const b1 = nodes.start('b1', { alone: false, expectNodes: 99 });
+    nodes.roundTripMs = 200;
+    nodes.until(() => b1.cluster?.topology.change?.phase === phase);
+    expect(cutOff(nodes, 'a').call('b1', 'COTERIE REGION FORGET a FORCE')).toMatch(reply);
+    if (phase === 'pass') expect(nodes.form('b1').call('b1', 'GET k', 1)).toBe('$1 v');
   });
 
   it('stops a returning node whose name has joined again meanwhile', SLOW, () => {

@@ -78,7 +78,7 @@ export class RegionNodes extends Nodes {
       super.advance(20);
       while (this.#inFlight.length > 0 && this.#inFlight[0]!.atMs <= this.nowMs) {
         const { from, to, bytes } = this.#inFlight.shift()!.envelope;
-        this.nodes.get(to)?.receive(from, bytes);
+        if (!this.broken.has(`${from}>${to}`)) this.nodes.get(to)?.receive(from, bytes);
       }
       this.settle();
     }
