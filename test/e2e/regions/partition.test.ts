@@ -18,7 +18,7 @@ const REQUEST_TIMEOUT = process.env['REQUEST_TIMEOUT'] ?? (PARTITION_SECONDS > 0
 const DATABASES = [0, 1];
 /** The indexes of one node in each region. */
 const [EU, US] = [0, 3];
-const LARGE_BYTES = 2 << 20;
+const LARGE_BYTES = 512 << 10;
 
 // The tests are consecutive steps, and share the cluster and the shops.
 describe('a shop in two regions', () => {
@@ -166,11 +166,17 @@ describe('a shop in two regions', () => {
   });
 
   it('catches up under load after the partition', async () => {
+    const [bytesBefore, cpuBefore] = [regions.network.bytes, await regions.cpuSeconds()];
     regions.network.heal();
     const healedMs = performance.now();
     await untilCaughtUp();
     const [partition, catchingUp] = [healedMs - cutMs, performance.now() - healedMs].map(ms => (ms / 1000).toFixed(1));
     console.info(`the partition lasted ${partition} s, and all nodes reported no lag ${catchingUp} s later`);
+    const [megabytes, cpuSeconds] = [
+      (regions.network.bytes - bytesBefore) / 1e6,
+      (await regions.cpuSeconds()) - cpuBefore,
+    ];
+    console.info(`meanwhile ${megabytes.toFixed(1)} MB crossed, and the nodes used ${cpuSeconds.toFixed(1)} s of CPU`);
     // A lag of 0 must mean that the writes have arrived, including those without hints.
     for (const index of INDEXES) {
       const client = await regions.client(index, 0);

@@ -65,6 +65,13 @@ export class TwoRegions {
     );
   }
 
+  /** The CPU time of all nodes since their start. */
+  async cpuSeconds(): Promise<number> {
+    const texts = await Promise.all(this.#operators.map(client => client.info('cpu')));
+    const times = texts.join('').matchAll(/^used_cpu_(?:sys|user):([\d.]+)/gm);
+    return times.reduce((sum, [, seconds]) => sum + Number(seconds), 0);
+  }
+
   async stop(): Promise<void> {
     await this.cluster.stop();
     this.network.close();

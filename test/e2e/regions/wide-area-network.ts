@@ -6,6 +6,8 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
  * connections stay open, and what is sent or in flight is lost.
  */
 export class WideAreaNetwork {
+  /** The bytes that have entered the network, except during partitions. */
+  bytes = 0;
   readonly #oneWayMs: number;
   readonly #servers: Server[] = [];
   readonly #sockets = new Set<Socket>();
@@ -54,7 +56,10 @@ export class WideAreaNetwork {
     const later = (action: () => void): void => {
       if (!this.#isCut) setTimeout(() => this.#isCut || action(), this.#oneWayMs);
     };
-    from.on('data', chunk => later(() => to.write(chunk)));
+    from.on('data', chunk => {
+      if (!this.#isCut) this.bytes += chunk.length;
+      later(() => to.write(chunk));
+    });
     from.on('close', () => later(() => to.end()));
   }
 }
