@@ -56,9 +56,10 @@ const TIMEOUTS_COUNTED = 2;
 const MAX_PAGES_IN_FLIGHT = 3;
 /**
  * A page covers at most one slot, so three pages per round trip to another region would repair a few dozen slots a second.
- * There the window grows by one with each small page, up to this size, and shrinks back after a larger one.
+ * There the window grows by one with each small page, up to this size, and shrinks back after a larger one. The pages
+ * of a window arrive together, and clients' commands wait behind them.
  */
-const MAX_REMOTE_PAGES_IN_FLIGHT = 128;
+const MAX_REMOTE_PAGES_IN_FLIGHT = 32;
 const SMALL_PAGE_BYTES = 16 << 10;
 /**
  * After sending this many bytes for one page, the node requests the rest of the page again: backpressure for slow
