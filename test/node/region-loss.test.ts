@@ -3,7 +3,7 @@ import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
 import type { NodeOptions } from '../../src/node/node-options.ts';
 import { EVENTUAL, MIRROR, QUORUM } from '../keyspaces/leaderless/test-network.ts';
 import { ON_DISK, STRONG } from '../keyspaces/strong/strong-nodes.ts';
-import { SLOW } from '../support/long.ts';
+import { isLong, SLOW } from '../support/long.ts';
 import { Client } from './linked-nodes.ts';
 import { storeOf } from './nodes-with-disks.ts';
 import { RegionNodes } from './region-nodes.ts';
@@ -52,7 +52,7 @@ describe('A region that is away', () => {
     nodes.form().until(() => nodes.call('a1', 'GET only-here') === '$1 v');
   });
 
-  it.each([
+  it.runIf(isLong).each([
     [1, 'a1 a2 b1 b2'],
     [2, 'a1 a2 b1'],
   ])('returns without one node, which is removed only if its region has other replicas: %i', SLOW, (replicas, left) => {

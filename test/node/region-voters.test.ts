@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { groupSeenBy, STRONG, votersSeenBy } from '../keyspaces/strong/strong-nodes.ts';
-import { SLOW } from '../support/long.ts';
+import { isLong, SLOW } from '../support/long.ts';
 import { Client } from './linked-nodes.ts';
 import { RegionNodes } from './region-nodes.ts';
 
@@ -32,15 +32,19 @@ describe('leader-region', () => {
     expect(leaderRegion(nodes)).toBe('b');
   });
 
-  it('gives that one of two regions the majority of both groups, so that it outlives the other', SLOW, () => {
-    const nodes = new RegionNodes('a1 a2 a3 b1 b2 b3', ledFrom('b')).form();
-    nodes.until(() => voterRegions(nodes, 'b1') === 'abb aabbb');
-    nodes.cut('a');
-    nodes.advance(15_000);
-    expect([voterRegions(nodes, 'b1'), nodes.call('b3', 'SET k v', 3)]).toEqual(['abb aabbb', '+OK']);
-  });
+  it.runIf(isLong)(
+    'gives that one of two regions the majority of both groups, so that it outlives the other',
+    SLOW,
+    () => {
+      const nodes = new RegionNodes('a1 a2 a3 b1 b2 b3', ledFrom('b')).form();
+      nodes.until(() => voterRegions(nodes, 'b1') === 'abb aabbb');
+      nodes.cut('a');
+      nodes.advance(15_000);
+      expect([voterRegions(nodes, 'b1'), nodes.call('b3', 'SET k v', 3)]).toEqual(['abb aabbb', '+OK']);
+    },
+  );
 
-  it('waits for 30 s without an interruption', SLOW, () => {
+  it.runIf(isLong)('waits for 30 s without an interruption', SLOW, () => {
     const nodes = new RegionNodes('a1 a2', ledFrom('b')).form();
     nodes.start('b1', { expectNodes: 99 });
     nodes.form().advance(20_000);
@@ -52,7 +56,7 @@ describe('leader-region', () => {
     nodes.until(() => leaderRegion(nodes) === 'b');
   });
 
-  it.each([
+  it.runIf(isLong).each([
     ['nodes disagree', (name: string) => (name[0] === 'a' ? 'b' : 'a')],
     ['it names no region', () => 'c'],
   ])('is ignored with a warning if %s', SLOW, (_, settingOf) => {
