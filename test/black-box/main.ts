@@ -14,6 +14,7 @@ interface Options {
   readonly seed: number;
   readonly steps: number;
   readonly faults?: FaultName[];
+  readonly soak?: number;
   readonly deadline?: number;
   readonly keepGoing?: true;
 }
@@ -24,6 +25,11 @@ const options = new Command('npm run test:black-box --')
   .option('--seed <n>', 'the seed of the first round', parseNumber, 1)
   .option('--steps <n>', 'steps of the slowest workload between two faults', parseNumber, 15)
   .option('--faults <list>', `none, or some of ${Object.keys(FAULTS).join()} (default: all)`, parseFaults)
+  .option(
+    '--soak <minutes>',
+    'one long round on three nodes with disks, with BullMQ and a kill every minute',
+    parseNumber,
+  )
   .option('--deadline <seconds>', 'how long a reply may take (default: 120)', parseNumber)
   .option('--keep-going', 'continue after a finding')
   .parse()
@@ -36,7 +42,7 @@ for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => interruptio
 const folder = fileURLToPath(new URL(`../../.cache/black-box-${process.pid}/`, import.meta.url));
 const program = await bundleProgram(folder);
 const total = new Tally();
-const endSeed = options.seed + (options.rounds ?? Number.POSITIVE_INFINITY);
+const endSeed = options.seed + (options.soak === undefined ? (options.rounds ?? Number.POSITIVE_INFINITY) : 1);
 let findings = 0;
 try {
   for (let seed = options.seed; seed < endSeed && process.uptime() < options.minutes * 60; seed++) {
@@ -52,13 +58,14 @@ console.log(`${findings} findings in ${Math.round(process.uptime())} s. ${summar
 process.exit(findings > 0 ? 1 : interruption.signal.aborted ? 130 : 0);
 
 async function passes(seed: number): Promise<boolean> {
-  const layout = layoutOf(seed);
+  const layout = layoutOf(seed, options.soak !== undefined);
   console.log(`[${Math.round(process.uptime())} s] seed ${seed}: ${describeLayout(layout)}`);
   try {
     const tally = await runRound({
       program,
       seed,
       steps: options.steps,
+      soakMinutes: options.soak,
       faults: options.faults?.filter(name => FAULTS[name].fits(layout)),
       deadlineMs: options.deadline && options.deadline * 1000,
       onEvent: line => console.log(`  ${line}`),

@@ -10,8 +10,10 @@ import { backUpAndRestore, checkEmptying, checkReplicas, expectedDataset } from 
 import { Load, type Workload } from './load.ts';
 import { DATABASES, STRONG } from './outcome.ts';
 import { Rng, times } from './rng.ts';
+import { soak } from './soak.ts';
 import { type Stage, Tally } from './stage.ts';
 import { Finding, Watchdog } from './watchdog.ts';
+import { BullMq } from './workloads/bullmq.ts';
 import { ComparedClient } from './workloads/compared-client.ts';
 import { Counters } from './workloads/counters.ts';
 import { Operator } from './workloads/operator.ts';
@@ -29,6 +31,8 @@ export interface RoundOptions {
   readonly faults?: readonly FaultName[] | undefined;
   /** How many steps the slowest workload makes before, between and after the faults. */
   readonly steps: number;
+  /** Makes the round a soak of this length on three nodes with disks: BullMQ runs too, and kills are the only faults. */
+  readonly soakMinutes?: number | undefined;
   readonly deadlineMs?: number | undefined;
   readonly onEvent?: ((line: string) => void) | undefined;
   /** Ends the round early. */
@@ -44,7 +48,8 @@ const LEAST_STRONG_BYTES = 10 << 20;
 /** Makes Redis validate payloads, time out blocked clients promptly, and split streams by entry count alone. */
 const REDIS_SETTINGS = ['--sanitize-dump-payload', 'yes', '--hz', '200', '--stream-node-max-bytes', '0'];
 
-export function layoutOf(seed: number): Layout {
+export function layoutOf(seed: number, isSoak = false): Layout {
+  if (isSoak) return { nodes: 3, hasDisks: true };
   return { nodes: seed % 2 === 1 ? 3 : 1, hasDisks: seed % 4 >= 2 };
 }
 
@@ -58,9 +63,9 @@ export function describeLayout({ nodes, hasDisks }: Layout): string {
  * @throws a finding, with the command that repeats the round and the directory that has the nodes' logs.
  */
 export async function runRound(options: RoundOptions): Promise<Tally> {
-  const { program, seed, steps, deadlineMs = DEADLINE_MS, onEvent, signal } = options;
-  const layout = layoutOf(seed);
-  const faults = options.faults ?? new Rng(-seed).shuffled(faultsFor(layout));
+  const { program, seed, steps, soakMinutes, deadlineMs = DEADLINE_MS, onEvent, signal } = options;
+  const layout = layoutOf(seed, soakMinutes !== undefined);
+  const faults = soakMinutes === undefined ? (options.faults ?? new Rng(-seed).shuffled(faultsFor(layout))) : [];
   const directory = mkdtempSync(join(tmpdir(), `coterie-black-box-${seed}-`));
   const watchdog = new Watchdog(deadlineMs);
   const interrupt = (): void => watchdog.fail(signal!.reason);
@@ -90,26 +95,39 @@ export async function runRound(options: RoundOptions): Promise<Tally> {
       onEvent?.(timeline.at(-1)!);
     },
   };
+  const bullMq = soakMinutes === undefined ? undefined : new BullMq(stage);
+  const disturb = async (load: Load, rng: Rng): Promise<void> => {
+    await load.advance(steps);
+    if (soakMinutes !== undefined) await soak(stage, load, rng.fork(), soakMinutes);
+    for (const fault of faults) {
+      await inject(fault, stage, load, rng.fork());
+      await load.advance(steps);
+    }
+  };
   let report: string | undefined;
   try {
-    await Promise.race([play(stage, spare, new Rng(seed), faults, steps), watchdog.failed]);
+    await Promise.race([
+      play(stage, spare, new Rng(seed), bullMq === undefined ? [] : [bullMq], disturb),
+      watchdog.failed,
+    ]);
     return stage.tally;
   } catch (error) {
     if (signal?.aborted) throw error;
     // A crash first shows as a closed connection; wait for its more informative report.
     await watchdog.pause(500);
     const findings = [...new Set([error, ...watchdog.findings])].slice(0, 4);
+    const plan = soakMinutes === undefined ? `--faults ${faults.join() || 'none'}` : `--soak ${soakMinutes}`;
     report = [
       ...findings.map(each => (each instanceof Finding ? each.message : (each as Error).stack)),
       `Seed ${seed}, ${describeLayout(layout)}:\n  ${timeline.join('\n  ')}`,
-      `Repeat: npm run test:black-box -- --seed ${seed} --rounds 1 --steps ${steps} --faults ${faults.join() || 'none'}`,
+      `Repeat: npm run test:black-box -- --seed ${seed} --rounds 1 --steps ${steps} ${plan}`,
       `Logs: ${directory}`,
     ].join('\n\n');
     throw new Finding(report);
   } finally {
     signal?.removeEventListener('abort', interrupt);
     watchdog.stop();
-    await Promise.all([cluster.stop(), spare.stop(), redis.stop()]);
+    await Promise.all([cluster.stop(), spare.stop(), redis.stop(), bullMq?.stop()]);
     if (report === undefined) rmSync(directory, { recursive: true, force: true });
     else writeFileSync(join(directory, 'report.txt'), report);
   }
@@ -119,8 +137,8 @@ async function play(
   stage: Stage,
   spare: Cluster,
   rng: Rng,
-  faults: readonly FaultName[],
-  steps: number,
+  moreWorkloads: readonly Workload[],
+  disturb: (load: Load, rng: Rng) => Promise<void>,
 ): Promise<void> {
   const { cluster, watchdog } = stage;
   const { hasDisks } = cluster.options;
@@ -129,15 +147,11 @@ async function play(
   await cluster.untilConverged();
   if (hasDisks) for (const node of cluster.nodes) await node.visit(0, connection => connection.must('SAVE'));
 
-  const load = new Load(workloadsOf(stage, rng), watchdog);
+  const load = new Load([...workloadsOf(stage, rng), ...moreWorkloads], watchdog);
   await load.prepare();
   stage.log('the load begins');
   load.start();
-  await load.advance(steps);
-  for (const fault of faults) {
-    await inject(fault, stage, load, rng.fork());
-    await load.advance(steps);
-  }
+  await disturb(load, rng);
   await load.finish();
   stage.log('the load has ended');
 
