@@ -63,6 +63,13 @@ export function changedRegion(members: readonly NodeInRegion[], node: NodeInRegi
   return `${node.name} is a member in region ${region}, and cannot move to ${regionOf(node)}: start it with --region ${region}, or remove it from the cluster first`;
 }
 
+/** A node without a `region` would open a region of its own, and receive every key. */
+export function missingRegion(members: readonly InRegion[], node: NodeInRegion): string | undefined {
+  const regions = regionsOf(members);
+  if (regionOf(node) !== DEFAULT_REGION || regions.includes(DEFAULT_REGION)) return undefined;
+  return `${node.name} has no region, but all members do (${regions.join(', ')}): start it with --region`;
+}
+
 /** Whether releases without regions would misplace these nodes. */
 export function usesRegions(nodes: readonly InRegion[]): boolean {
   return nodes.some(node => regionOf(node) !== DEFAULT_REGION);

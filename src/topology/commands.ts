@@ -1,6 +1,12 @@
 import { z } from 'zod';
 import { type ClusterMember, MAX_MEMBERS } from '../membership/cluster.ts';
-import { type RegionLimit, tooManyRegions, tooOldForRegions, usesRegions } from '../membership/region-rules.ts';
+import {
+  missingRegion,
+  type RegionLimit,
+  tooManyRegions,
+  tooOldForRegions,
+  usesRegions,
+} from '../membership/region-rules.ts';
 import {
   advanced,
   allMembers,
@@ -94,14 +100,14 @@ function stepOf(topology: Topology, command: TopologyCommand): Topology {
 function checkRegions(
   before: Topology,
   after: Topology,
-  { name }: ClusterMember,
+  member: ClusterMember,
   limit: RegionLimit | undefined,
   requestEpoch: number,
 ): void {
   if (!usesRegions(allMembers(after))) return;
-  if (limit === undefined) throw new TopologyError(tooOldForRegions(name));
+  if (limit === undefined) throw new TopologyError(tooOldForRegions(member.name));
   if (!usesRegions(allMembers(before)) && requestEpoch !== before.epoch) reject(STALE);
-  reject(tooManyRegions(targetOf(after), limit));
+  reject(missingRegion(allMembers(before), member) ?? tooManyRegions(targetOf(after), limit));
 }
 
 /** Other nodes reject a longer member list. */

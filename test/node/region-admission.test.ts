@@ -63,6 +63,14 @@ describe('A node with a region, and a release without regions', () => {
   });
 });
 
+describe('A new node without a region', () => {
+  it('is refused by a cluster in which all members have one', () => {
+    const nodes = new RegionNodes('a1 b1').form();
+    nodes.start('x1', LATER);
+    expect(nodes.refusalOf('x1')).toBe('x1 has no region, but all members do (a, b): start it with --region');
+  });
+});
+
 describe('A member that restarts in another region', () => {
   it('is refused, and serves nothing', () => {
     const nodes = new RegionNodes('a1 b1').form();
