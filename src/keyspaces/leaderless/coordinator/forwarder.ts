@@ -24,6 +24,7 @@ import { type ReplicationContext, ROUND_TRIPS_PER_STEP } from '../keyspace/repli
 import { versionSeenHere } from '../sessions/seen-here.ts';
 import type { Coordinator } from './coordinator.ts';
 import { ReplayWindow } from './replay-window.ts';
+import { NO_LOCAL_REPLICAS } from './replica-selection.ts';
 import { UnsentReplies } from './unsent-replies.ts';
 
 interface PendingForward {
@@ -361,8 +362,6 @@ const MAX_WINDOWS = 2048;
 
 /** A coordinator may read, compare fields and read those, and then write. */
 const REMOTE_ROUND_TRIPS = 2 * ROUND_TRIPS_PER_STEP;
-
-const NO_LOCAL_REPLICAS = 'this region has no replicas while it joins or leaves the cluster';
 
 function mayCoordinate({ placement, policy }: Keyspace, operation: KeyOperation): boolean {
   return placement.ownsSlot(operation.slot) || (policy.sloppy && needsNoReplica(operation));

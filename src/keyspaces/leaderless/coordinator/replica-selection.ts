@@ -25,3 +25,5 @@ export function rebuildAdvice(replicas: readonly Peer[]): string {
   const [lacking, missing] = [incomplete, down].map(peers => peers.map(({ name }) => name).join(' and '));
   return `: ${lacking} must still merge data that ${missing} may have. Start ${missing}, or give that up with COTERIE NODE FORGET`;
 }
+
+export const NO_LOCAL_REPLICAS = 'this region has no replicas while it joins or leaves the cluster';

@@ -138,7 +138,7 @@ export class Keyspace {
 
   /** The owners that count for a read at the policy's level. */
   readersOf(slot: number): readonly Peer[] {
-    return isLocalLevel(this.policy.read) ? this.placement.localReplicasOf(slot) : this.placement.replicasOf(slot);
+    return this.policy.read === 'local-quorum' ? this.placement.localReplicasOf(slot) : this.placement.replicasOf(slot);
   }
 
   /** The number of slots that this node had to merge when the ring change began. */

@@ -177,13 +177,15 @@ export class Flushes {
   /** An error text for the first slot without a write quorum for the last flush; undefined if there is none. */
   #missingWriteQuorum(keyspace: Keyspace): string | undefined {
     const { placement, policy, lastFlush } = keyspace;
+    // As for a write of one key, another region stands in if this one has no reachable replica.
+    const level = policy.write === 'local-one' ? 'one' : policy.write;
     let checked: readonly Peer[] | undefined;
     for (let slot = 0; slot < SLOT_COUNT; slot++) {
       const writers = placement.writersOf(slot);
       // Neighbouring slots mostly share their writers.
       if (writers === checked) continue;
       checked = writers;
-      const quorum = keyspace.writeQuorum(slot, policy.write);
+      const quorum = keyspace.writeQuorum(slot, level);
       for (const [i, peer] of writers.entries()) if (lastFlush.isKnownTo(peer)) quorum.add(i, false);
       const { have, need } = quorum.tally;
       if (!quorum.reached) return `${have} of ${need} replicas of slot ${slot} have confirmed the flush`;

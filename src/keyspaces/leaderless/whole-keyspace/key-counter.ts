@@ -1,5 +1,4 @@
 import type { Unavailable } from '../../../commands/core/context.ts';
-import { isLocalLevel } from '../../../lib/replica-count.ts';
 import { SLOT_COUNT, slotOf } from '../../../lib/slots.ts';
 import type { Peer } from '../../../placement/peer.ts';
 import { type ScanPosition, scanPositionOf, slotAt } from '../../../store/key-page.ts';
@@ -36,7 +35,7 @@ export class KeyCounter {
   count(keyspace: Keyspace, done: CountDone): void {
     const { db } = keyspace;
     this.polls.begin({
-      isLocal: isLocalLevel(keyspace.policy.read),
+      level: keyspace.policy.read,
       send: (peer, id) => {
         const { epoch, supports, send } = this.#context;
         return supports(peer, 'keys') && send(peer, this.#context.codec.encode(CountKeys, { id, epoch, db }));

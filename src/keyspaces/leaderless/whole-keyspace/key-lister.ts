@@ -1,5 +1,4 @@
 import type { Unavailable } from '../../../commands/core/context.ts';
-import { isLocalLevel } from '../../../lib/replica-count.ts';
 import { SLOT_COUNT } from '../../../lib/slots.ts';
 import type { Peer } from '../../../placement/peer.ts';
 import { END_OF_KEYS, type KeyPage, type ScanPosition, slotAt } from '../../../store/key-page.ts';
@@ -37,7 +36,7 @@ export class KeyLister {
     if (from >= END_OF_KEYS) return done({ keys: [], next: END_OF_KEYS });
     const { db } = keyspace;
     this.polls.begin({
-      isLocal: isLocalLevel(keyspace.policy.read),
+      level: keyspace.policy.read,
       send: (peer, id) => {
         const { epoch, supports, send } = this.#context;
         const own = this.#limitOfMember(keyspace, limit);

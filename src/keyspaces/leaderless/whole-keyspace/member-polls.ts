@@ -1,3 +1,4 @@
+import { isLocalLevel, type ReplicaCount } from '../../../lib/replica-count.ts';
 import type { Peer } from '../../../placement/peer.ts';
 import { Polls } from '../../../placement/polls.ts';
 import { firstOperationId } from '../../operation-id.ts';
@@ -5,8 +6,8 @@ import type { ReplicationContext } from '../keyspace/replication-context.ts';
 
 /** A query about all slots of a keyspace. */
 export interface SlotPoll<Reply> {
-  /** Whether only the members in this region are queried. */
-  readonly isLocal?: boolean;
+  /** At a local level, the members in this region are queried. At `local-one` all are, if those do not suffice. */
+  readonly level?: ReplicaCount;
   /** Sends the request. @returns false if it was certainly not sent. */
   send(peer: Peer, id: number): boolean;
   /** This node's own response. */
@@ -34,12 +35,12 @@ export class MemberPolls<Reply> {
   }
 
   /** Calls `done` or `abort` once, possibly synchronously. */
-  begin(poll: SlotPoll<Reply>): void {
+  begin(poll: SlotPoll<Reply>, isLocal = poll.level !== undefined && isLocalLevel(poll.level)): void {
     if (this.#polls.size >= MAX_PENDING) return poll.fail(`${MAX_PENDING} such commands are running`);
     const { here, peers, limits, counters } = this.#context;
     const replies = new Map([[here, poll.localResponse()]]);
     const isEnough = (): boolean => poll.shortfall(replies) === undefined;
-    const members = peers.filter(peer => peer !== here && !(poll.isLocal && peer.isRemote));
+    const members = peers.filter(peer => peer !== here && !(isLocal && peer.isRemote));
     this.#polls.begin({
       members,
       timeoutMs: limits.requestTimeoutMs,
@@ -54,6 +55,8 @@ export class MemberPolls<Reply> {
         if (failure === RING_CHANGED) return this.begin(poll);
         const lack = poll.shortfall(replies);
         if (lack === undefined) return poll.done(replies);
+        if (isLocal && poll.level === 'local-one' && peers.some(peer => peer.isRemote && peer.reachable))
+          return this.begin(poll, false);
         counters.unavailable++;
         poll.fail(lack);
       },

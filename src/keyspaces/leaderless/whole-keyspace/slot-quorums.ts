@@ -1,4 +1,5 @@
 import type { Peer } from '../../../placement/peer.ts';
+import { NO_LOCAL_REPLICAS } from '../coordinator/replica-selection.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 
 /**
@@ -17,6 +18,7 @@ export function missingReadQuorum(
   let checked: readonly Peer[] | undefined;
   for (let slot = fromSlot; slot <= toSlot; slot++) {
     const owners = keyspace.readersOf(slot);
+    if (owners.length === 0) return NO_LOCAL_REPLICAS;
     // Neighbouring slots mostly share their owners.
     if (owners === checked && keyspace.rebuild.slotsLeft === 0) continue;
     checked = owners;

@@ -1,0 +1,37 @@
+import { describe, expect, it } from 'vitest';
+import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
+import { MessageType } from '../../src/wire/message-type.ts';
+import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
+import { RegionNodes } from './region-nodes.ts';
+
+const LOCAL: KeyspacePolicy = { ...EVENTUAL, read: 'local-one', write: 'local-one' };
+const LOCAL_QUORUM: KeyspacePolicy = { ...QUORUM, read: 'local-quorum', write: 'local-quorum' };
+const KEYS = Array.from({ length: 12 }, (_, i) => `k${i}`);
+
+describe('Commands on a whole keyspace at local-one use another region', () => {
+  function expectWholeKeyspace(nodes: RegionNodes, name: string): void {
+    const commands = ['DBSIZE', 'KEYS k7', 'SCAN 0 MATCH k7 COUNT 100', 'FLUSHDB', 'DBSIZE'];
+    const replies = commands.map(line => nodes.call(name, line));
+    expect(replies).toEqual([':12', '*1 $2 k7', '*2 $1 0 *1 $2 k7', '+OK', ':0']);
+  }
+
+  it('while this one joins', () => {
+    const nodes = new RegionNodes('a1', { keyspaces: [LOCAL, LOCAL_QUORUM], alone: true }).form();
+    for (const key of KEYS) nodes.call('a1', `SET ${key} v`);
+    nodes.roundTripMs = 80;
+    const b1 = nodes.start('b1', { alone: false, expectNodes: 99 });
+    const { lost } = nodes;
+    // Without anti-entropy the transfer does not end.
+    nodes.lost = envelope => envelope.bytes[0] === MessageType.syncOpen || lost(envelope);
+    nodes.until(() => b1.cluster?.topology.change?.phase === 'merge');
+    expectWholeKeyspace(nodes, 'b1');
+    expect(nodes.call('b1', 'DBSIZE', 1)).toMatch(/^-UNAVAILABLE this region has no replicas while it joins/);
+  });
+
+  it('while the local replica of a slot is down', () => {
+    const nodes = new RegionNodes('a1 b1 b2', { keyspaces: [{ ...LOCAL, replicas: 1 }] }).form();
+    for (const key of KEYS) nodes.call('a1', `SET ${key} v`);
+    nodes.stop('b2');
+    expectWholeKeyspace(nodes, 'b1');
+  });
+});
