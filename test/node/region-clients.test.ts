@@ -35,3 +35,21 @@ describe('Commands on a whole keyspace at local-one use another region', () => {
     expectWholeKeyspace(nodes, 'b1');
   });
 });
+
+describe('A cluster client', () => {
+  it('hears of no node in another region, even if the local replica of a slot is down', () => {
+    const nodes = new RegionNodes('a1 b1 b2', { keyspaces: [{ ...LOCAL, replicas: 1 }] }).form();
+    const names = new Map([...nodes.nodes.keys()].map(name => [nodes.call(name, 'CLUSTER MYID').slice(-40), name]));
+    const listedBy = (subcommand: string): string => {
+      const ids = new Set(nodes.call('b1', `CLUSTER ${subcommand}`).match(/[0-9a-f]{40}/g));
+      return Array.from(ids, id => names.get(id))
+        .sort()
+        .join();
+    };
+    expect(['SLOTS', 'SHARDS', 'NODES'].map(listedBy)).toEqual(['b1,b2', 'b1,b2', 'b1,b2']);
+    nodes.stop('b2');
+    nodes.until(() => nodes.node('b1').memberOf('b2')!.status === 'dead');
+    expect(['SLOTS', 'SHARDS', 'NODES'].map(listedBy)).toEqual(['b1', 'b1', 'b1,b2']);
+    expect(nodes.call('b1', 'CLUSTER SLOTS')).toMatch(/^\*1 \*3 :0 :16383 /);
+  });
+});

@@ -33,6 +33,19 @@ export function servedRanges(ranges: readonly ServerSlotRange[]): ServedRange[] 
   return served;
 }
 
+/**
+ * Leaves out other regions. A client refreshes its map from any node that it has heard of, and would move to that node's
+ * region. A slot without a live replica in this region is assigned to this node, which forwards its commands.
+ */
+export function rangesInRegionOf(self: ServerNode, ranges: readonly ServerSlotRange[]): readonly ServerSlotRange[] {
+  const isLocal = ({ region }: ServerNode): boolean => region === self.region;
+  return ranges.map(range => {
+    if (range.nodes.every(isLocal)) return range;
+    const local = range.nodes.filter(isLocal);
+    return { ...range, nodes: local.some(isLive) ? local : [self] };
+  });
+}
+
 export function isLive({ status }: ServerNode): boolean {
   return status === 'alive' || status === 'suspect';
 }

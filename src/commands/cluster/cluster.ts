@@ -7,7 +7,7 @@ import { NOT_AN_INTEGER } from '../core/errors.ts';
 import type { ClusterPort } from '../server-ports/cluster.ts';
 import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
 import { clusterNodesText } from './cluster-nodes.ts';
-import { isLive, type ServedRange, servedRanges, writeShards, writeSlots } from './cluster-slots.ts';
+import { isLive, rangesInRegionOf, type ServedRange, servedRanges, writeShards, writeSlots } from './cluster-slots.ts';
 
 /** Shared by most subcommands of CLUSTER. */
 const OF_CLUSTER = { scope: 'connection', flags: ['stale'], group: 'cluster' } as const;
@@ -42,7 +42,7 @@ const INFO: ConnectionCommand<ClusterPort> = {
 /** The state is `ok` once the cluster is bootstrapped: a slot without a live replica does not affect the others. */
 function clusterInfo(context: CommandContext<ClusterPort>): Readonly<Record<string, string | number>> {
   const { server, connection } = context;
-  const ranges = served(context);
+  const ranges = servedRanges(server.membership.slotRanges(connection.db));
   const nodes = server.membership.nodes(connection.db);
   const slots = (counted: (range: ServedRange) => boolean) =>
     ranges.filter(counted).reduce((total, { first, last }) => total + last - first + 1, 0);
@@ -88,13 +88,15 @@ const NODES: ConnectionCommand<ClusterPort> = {
   summary: 'Describe the members and their slots, one on each line',
   run(context) {
     const { connection, reply, server } = context;
-    const nodes = server.membership.nodes(connection.db);
+    const { region } = server.membership.self;
+    const nodes = server.membership.nodes(connection.db).filter(node => node.region === region);
     reply.verbatim('txt', clusterNodesText(nodes, served(context), server.membership.cluster?.epoch ?? 0));
   },
 };
 
 function served({ connection, server }: CommandContext<ClusterPort>): ServedRange[] {
-  return servedRanges(server.membership.slotRanges(connection.db));
+  const { membership } = server;
+  return servedRanges(rangesInRegionOf(membership.self, membership.slotRanges(connection.db)));
 }
 
 const KEYSLOT: ConnectionCommand = {

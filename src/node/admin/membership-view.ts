@@ -106,9 +106,7 @@ export class MembershipView implements Membership {
     const { owners } = cluster;
     const byName = new Map(nodes.map(node => [node.name, node]));
     return cluster.ring.slotRanges(listLengthOf(database)).map(({ first, last, members }) => {
-      // Clients send commands to the first node of a range, which should be in their region.
-      const peers = members.map(index => owners[index]!).sort((a, b) => Number(a.isRemote) - Number(b.isRemote));
-      const replicas = peers.map(({ name }) => byName.get(name)!);
+      const replicas = members.map(index => byName.get(owners[index]!.name)!);
       const live = replicas.filter(isUp);
       return { first, last, nodes: [...live, ...replicas.filter(node => !isUp(node))] };
     });
