@@ -1,4 +1,5 @@
 import type { ActorIndex } from '../clock/actors.ts';
+import type { Stamp } from '../clock/hybrid-clock.ts';
 import { type ByteReader, MalformedMessageError } from '../lib/byte-reader.ts';
 import { ByteWriter } from '../lib/byte-writer.ts';
 import { SLOT_COUNT } from '../lib/slots.ts';
@@ -20,7 +21,11 @@ export interface TokenVersions {
   /** As in `SessionRequirement`. */
   readonly holders: readonly ActorIndex[];
   readonly keys: readonly SeenKey[];
+  /** At least the timestamp of every version that the holders stand for. Releases without regions cannot decode it. */
+  readonly heldUpTo?: Stamp | undefined;
 }
+
+const STAMP_BYTES = 8;
 
 /** Flags of a version, in the two bits above a slot. */
 const TOMBSTONE = 0x4000;
@@ -74,10 +79,11 @@ export class SeenCodec {
   /**
    * Writes the holder count (u8) and the names of all actors, holders first (u16 count). Then, for each key, its slot
    * and flags (u16), hash (u32), actor index (u16) and timestamps as in `writeOptional`: about 16 bytes per key.
+   * `heldUpTo` (f64), if present, comes last.
    *
    * @returns scratch memory, valid until the next call.
    */
-  encodeToken({ holders, keys }: TokenVersions): Buffer {
+  encodeToken({ holders, keys, heldUpTo }: TokenVersions): Buffer {
     const actors = [...new Set([...holders, ...keys.map(({ version }) => version.actor)])];
     const out = this.#out;
     out.reset();
@@ -90,6 +96,7 @@ export class SeenCodec {
       out.u16(actors.indexOf(version.actor));
       writeStamps(out, version);
     }
+    if (heldUpTo !== undefined) out.f64(heldUpTo);
     return out.view();
   }
 
@@ -98,14 +105,14 @@ export class SeenCodec {
     const actors: ActorIndex[] = [];
     for (let left = input.u16(); left > 0; left--) actors.push(this.#readActor(input));
     const keys: SeenKey[] = [];
-    while (input.remaining > 0) {
+    while (input.remaining > STAMP_BYTES) {
       const flags = input.u16();
       const hash = input.u32();
       const actor = actors[input.u16()];
       if (actor === undefined) throw new MalformedMessageError('Cannot read a version: its actor is missing');
       keys.push({ slot: flags % SLOT_COUNT, hash, version: readStamps(input, flags, actor) });
     }
-    return { holders: actors.slice(0, holders), keys };
+    return { holders: actors.slice(0, holders), keys, ...(input.remaining > 0 && { heldUpTo: readStamp(input) }) };
   }
 
   #readActor(input: ByteReader): ActorIndex {

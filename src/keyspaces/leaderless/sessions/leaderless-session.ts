@@ -204,14 +204,17 @@ export class LeaderlessSession implements SessionState {
     const keys = [...here, ...(this.#elsewhere?.entries() ?? [])];
     const isSynced = !this.#isHolder && this.#heldUpTo <= upTo;
     const holders = isSynced ? this.#holders : [...new Set([...this.#holders, self])];
+    // Another region may not have seen this node's timestamps for long, and must still order later writes after them.
+    const heldUpTo = holders.length > 0 && this.#keyspace.placement.hasRegions ? this.#context.stamps.last : undefined;
     return keys.length + holders.length === 0
       ? undefined
-      : Uint8Array.from(this.#shared.seen.encodeToken({ holders, keys }));
+      : Uint8Array.from(this.#shared.seen.encodeToken({ holders, keys, heldUpTo }));
   }
 
   restore(part: Buffer): void {
     const { actors, clock, stamps } = this.#context;
-    const { holders, keys } = this.#shared.seen.decodeToken(readerOf(part));
+    const { holders, keys, heldUpTo } = this.#shared.seen.decodeToken(readerOf(part));
+    if (heldUpTo !== undefined) this.#observe(heldUpTo);
     this.#holders = [...new Set([...this.#holders, ...holders])].slice(-MAX_HOLDERS);
     if (holders.length > 0) this.#holdersKnownAt = stamps.last;
     for (const { slot, hash, version } of keys) {
