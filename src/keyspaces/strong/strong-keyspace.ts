@@ -464,7 +464,10 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
   #versionOf(name: NodeName): CommandVersion {
     const peer = this.#host.peerOf(name);
     if (peer === undefined) return FIRST_VERSION;
-    return peer.isSelf ? NEWEST_VERSION : versionByFeatures(feature => this.#host.supports(peer, feature));
+    if (peer.isSelf) return NEWEST_VERSION;
+    // A member that is down counts with its last release. Otherwise it would hold back eviction and the newer commands.
+    const { linked, features = [] } = peer;
+    return versionByFeatures(feature => (linked ? this.#host.supports(peer, feature) : features.includes(feature)));
   }
 
   /** The `OOM` error if a voter cannot take this many more bytes. */

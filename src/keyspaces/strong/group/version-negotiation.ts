@@ -26,7 +26,7 @@ export class VersionNegotiation {
   /** The highest version that this node has given to an entry as the leader of a term. */
   #appended = { term: 0, version: FIRST_VERSION };
 
-  /** @param ofMembers the highest version that all known members support; the first one if any is disconnected. */
+  /** @param ofMembers the highest version that all known members support; the first one if any was never connected. */
   constructor(ofMembers: () => CommandVersion) {
     this.#ofMembers = ofMembers;
   }

@@ -33,6 +33,17 @@ function groupOf(nodes: Nodes, name: string): Group {
   return (nodes.nodes.get(name)!.cluster!.databases.get(3) as StrongKeyspace).group;
 }
 
+describe('A new cluster', () => {
+  it('reaches the newest version although a voter has stopped before the first write', () => {
+    const nodes = threeStrong();
+    nodes.kill('n3');
+    for (const name of ['n1', 'n2']) nodes.nodes.get(name)!.linkDown('n3');
+    nodes.outdated.add('n3');
+    nodes.advance(3_000);
+    expect(new StrongClient(nodes, 'n1').call('HSETEX h EX 9 FIELDS 1 f v')).toBe(':1\r\n');
+  });
+});
+
 describe('During a rolling upgrade', () => {
   it('entries have the highest version that all voters know, also those of a voter that has restarted', SLOW, () => {
     const nodes = new Nodes();
