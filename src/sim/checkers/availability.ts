@@ -66,6 +66,8 @@ export class AvailabilityCheck {
   readonly #inFlight = new Map<Request, number>();
   /** Those of them that must not wait for another region. */
   readonly #local = new WeakSet<Request>();
+  /** Those at `quorum` in several regions, where concurrent writes to a key may fail (docs/operating/regions.md). */
+  readonly #global = new WeakSet<Request>();
   readonly #roundTripMs: number;
   #crossed: string | undefined;
   #condition: Condition | undefined;
@@ -93,6 +95,7 @@ export class AvailabilityCheck {
   began(request: Request, nowMs: number, origin?: Origin): void {
     if (this.#condition === undefined || (origin !== undefined && !this.#covers(origin))) return;
     this.#inFlight.set(request, nowMs);
+    if (origin !== undefined && !isLocal(origin.db) && Number.isFinite(this.#roundTripMs)) this.#global.add(request);
     if (origin !== undefined && isLocal(origin.db) && !origin.carriesSession && !origin.mayTakeLong)
       this.#local.add(request);
   }
@@ -108,7 +111,9 @@ export class AvailabilityCheck {
     if (isStale) this.#stale[this.#condition]++;
     // Some workloads write one key as several types.
     const isServed = outcome === 'ok' || (reply instanceof Error && reply.message.startsWith('WRONGTYPE'));
-    this.#count(this.#condition, request, isStale || (isServed && nowMs - startMs < MAX_LATENCY_MS));
+    const isContested =
+      this.#global.has(request) && reply instanceof Error && reply.message.includes('has replaced this one');
+    this.#count(this.#condition, request, isStale || isContested || (isServed && nowMs - startMs < MAX_LATENCY_MS));
   }
 
   check(report: Report): void {

@@ -8,6 +8,9 @@ import { findSessionViolation } from './session-guarantees.ts';
 /** Records the reply to a command. */
 type Replied = (reply: Reply, repliedMs: number) => void;
 
+/** Keeps replies that arrive together in order: a token does not cover the replies that follow it. */
+const TIE_BREAK_MS = 1e-7;
+
 /** This round's client histories for each keyspace with session guarantees. */
 export class SessionHistory implements OperationObserver {
   readonly #histories = new Map<number, ClientOperation[]>();
@@ -15,6 +18,7 @@ export class SessionHistory implements OperationObserver {
   readonly #replied = new Map<Operation, Replied>();
 
   readonly #evicts: boolean;
+  #lastReplyMs = 0;
 
   constructor(evicts = false, hasRegions = false) {
     this.#evicts = evicts;
@@ -32,8 +36,9 @@ export class SessionHistory implements OperationObserver {
     const sent = { connection, command, queued: [], sentMs };
     history.push({ ...sent, repliedMs: undefined, reply: undefined });
     return (reply, repliedMs) => {
+      this.#lastReplyMs = Math.max(repliedMs, this.#lastReplyMs + TIE_BREAK_MS);
       // The reply may come in the next round.
-      if (history[index]?.command === command) history[index] = { ...sent, repliedMs, reply };
+      if (history[index]?.command === command) history[index] = { ...sent, repliedMs: this.#lastReplyMs, reply };
     };
   }
 
