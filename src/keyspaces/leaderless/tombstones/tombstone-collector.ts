@@ -1,4 +1,4 @@
-import type { Peer } from '../../../placement/peer.ts';
+import { maxRoundTripMs, type Peer } from '../../../placement/peer.ts';
 import { Polls } from '../../../placement/polls.ts';
 import { type CollectReply, CollectRequest } from '../../../wire/tombstone-messages.ts';
 import { firstOperationId } from '../../operation-id.ts';
@@ -15,6 +15,9 @@ export interface CollectorOptions {
 
 const BATCH_ENTRIES = 1000;
 const MAX_BATCHES_IN_FLIGHT = 8;
+/** A batch takes about five round trips. To start one in most ticks, the limit grows with the distance to other regions. */
+const ROUND_TRIP_MS_PER_BATCH = 5;
+const MAX_REMOTE_BATCHES_IN_FLIGHT = 64;
 /** Records examined in one tick. */
 const RECORDS_PER_TICK = 2000;
 /** While a cache needs the memory, rounds follow each other at once, and a tick examines this many times as much. */
@@ -83,7 +86,12 @@ export class TombstoneCollector {
     const isUrgent = [...this.#context.keyspaces.values()].some(({ evictor }) => evictor.needsCollection);
     if (this.#scan.isDone && (nowMs >= this.#dueMs || (isUrgent && this.#polls.size === 0))) this.#beginRound(nowMs);
     for (let steps = isUrgent ? URGENT_STEPS : 1; steps > 0; steps--)
-      if (!this.#scan.isDone && this.#polls.size < MAX_BATCHES_IN_FLIGHT) this.#gather(nowMs);
+      if (!this.#scan.isDone && this.#polls.size < this.#maxBatches) this.#gather(nowMs);
+  }
+
+  get #maxBatches(): number {
+    const extra = maxRoundTripMs(this.#context.peers) / ROUND_TRIP_MS_PER_BATCH;
+    return Math.min(MAX_BATCHES_IN_FLIGHT + extra, MAX_REMOTE_BATCHES_IN_FLIGHT);
   }
 
   /** Whether no round can begin, because a member is down or the ring is changing. */

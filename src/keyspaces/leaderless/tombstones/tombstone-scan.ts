@@ -105,5 +105,12 @@ function slotGroupsOf(keyspace: Keyspace): SlotGroup[] {
     if (slots === undefined) slotsOf.set(replicas, [slot]);
     else slots.push(slot);
   }
-  return [...slotsOf].map(([replicas, slots]) => ({ keyspace, replicas, slots }));
+  const groups = [...slotsOf].map(([replicas, slots]) => ({ keyspace, replicas, slots }));
+  return placement.hasRegions ? mergeSameReplicas(groups) : groups;
+}
+
+/** Ignores the order of replicas. Each region orders its own, so few slots share a whole preference list. */
+function mergeSameReplicas(groups: readonly SlotGroup[]): SlotGroup[] {
+  const byNames = Map.groupBy(groups, ({ replicas }) => String(replicas.map(({ name }) => name).sort()));
+  return Array.from(byNames.values(), same => ({ ...same[0]!, slots: same.flatMap(({ slots }) => slots) }));
 }
