@@ -20,3 +20,15 @@ it('collects tombstones in a few round trips, although each region orders its re
   nodes.advance(3_000);
   expect(store.tombstoneCount).toBe(0);
 });
+
+it('passes writes on in a region whose relay has a full disk', () => {
+  const nodes = new RegionNodes('a1 b1 b2', { keyspaces: [{ ...LOCAL, durability: 'sync' }] }).form();
+  const keys = keysUpTo(12);
+  const setAll = (value: string): string => nodes.call('a1', `MSET ${keys.map(key => `${key} ${value}`).join(' ')}`);
+  nodes.drives.get('b1')!.isFull = true;
+  setAll('old');
+  nodes.until(() => nodes.node('b1').cluster!.databaseOf(0)!.durability.refusal !== undefined);
+  expect(setAll('new')).toBe('+OK');
+  nodes.advance(100);
+  expect(nodes.call('b2', `MGET ${keys.join(' ')}`)).toBe(`*12${' $3 new'.repeat(12)}`);
+});

@@ -1,6 +1,7 @@
 import type { Peer } from '../../../placement/peer.ts';
 import type { StoredRecord } from '../../../store/record.ts';
 import { NO_RECORD } from '../../../store/record-store.ts';
+import { stampOf } from '../../../store/versions.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
@@ -45,6 +46,20 @@ export class Relay {
       if (peer.isSelf || peer.isRemote) continue;
       if (!sendBatched(peer, message) || !peer.reachable) this.#addHints([peer], keyspace, slot, key);
     }
+  }
+
+  /**
+   * Passes on a write that this node could not store, for example on a full disk. It must be newer than the stored
+   * version, and that must not be a deletion, which the other replicas may be collecting.
+   */
+  passOnRejected(keyspace: Keyspace, slot: number, key: Uint8Array, record: StoredRecord): void {
+    const { store, placement, db } = keyspace;
+    const { messages, epoch, clock, sendBatched } = this.#context;
+    const ref = store.find(slot, store.hashOf(key), key);
+    const isNewer = stampOf(record) > keyspace.maxStamp(slot, key);
+    if (!isNewer || (ref !== NO_RECORD && !store.isLive(ref, clock.wallMs()))) return;
+    const message = messages.encodeReplicate(0, epoch, db, key, record);
+    for (const peer of placement.writersOf(slot)) if (!peer.isSelf && !peer.isRemote) sendBatched(peer, message);
   }
 
   #addHints(peers: readonly Peer[], keyspace: Keyspace, slot: number, key: Uint8Array): void {

@@ -42,8 +42,9 @@ export class Replica {
     const { epoch, key, record } = message;
     const keyspace = this.#keyspaceOf(from, message);
     if (keyspace?.placement.acceptsWrites(slot, epoch) === true) {
-      if (applyRemoteRecord(this.#context, from, keyspace, slot, key, record) !== 'rejected')
-        this.#relay.passOn(keyspace, slot, key);
+      const outcome = applyRemoteRecord(this.#context, from, keyspace, slot, key, record);
+      if (outcome === 'rejected') this.#relay.passOnRejected(keyspace, slot, key, record);
+      else this.#relay.passOn(keyspace, slot, key);
     } else if (this.#isOfFutureEpoch(message)) return false;
     else this.#context.counters.misdirected++;
     return true;
