@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { findRegionViolation } from '../../bench/harness/region-runs.ts';
 import { NO_FAULTS, SimulatedClient, SimulatedCluster, simulate } from '../../src/sim/index.ts';
-import { RegionCut } from '../../src/sim/regions/region-cut.ts';
 import { layOutRegions } from '../../src/sim/world/regions.ts';
 import { indexOf } from '../../src/sim/world/sim-process.ts';
 import { VirtualWorld } from '../../src/sim/world/virtual-world.ts';
@@ -38,25 +37,35 @@ test('faults of regions need several regions, and sloppy quorums a single one', 
   expect(() => simulate({ regions: 2, keyspaces: [4] })).toThrow('Cannot simulate keyspace 4 in several regions');
 });
 
-test('a session that moves to an isolated region with a slower clock still overwrites its own writes', SLOW, () => {
-  const world = new VirtualWorld({ seed: 1, nodes: 3, regions: [2, 1], keyspaces: [0] });
-  world.machines.clocks[2]!.set(-1_500);
-  world.startBootstrapMembers();
-  const passUntil = (holds: () => boolean): boolean => world.passUntil(holds, 60_000) !== undefined;
-  const host = { processOf: (node: string) => world.machines.at(indexOf(node)), passUntil };
-  const [near, far] = [new SimulatedClient('n1', 0, host), new SimulatedClient('n3', 0, host)];
-  passUntil(() => world.machines.isSettled());
-  const cut = new RegionCut(world, 'r2');
-  world.advance(6_000);
-  // More versions than a token lists one by one.
-  for (let i = 0; i < 20; i++) near.call('SET', `k${i}`, 'first');
-  far.call('COTERIE', 'SESSION', String(near.call('COTERIE', 'SESSION')));
-  far.call('SET', 'k19', 'second');
-  cut.heal();
-  passUntil(() => world.machines.isSettled());
-  near.call('COTERIE', 'SYNC', 0);
-  expect(near.call('GET', 'k19')).toBe('second');
-});
+test.for([[2, 1], [3]])(
+  'a session that moves to an isolated node with a slower clock overwrites its own writes (regions %j)',
+  SLOW,
+  regions => {
+    const world = new VirtualWorld({ seed: 1, nodes: 3, regions, keyspaces: [0] });
+    world.machines.clocks[2]!.set(-1_500);
+    world.startBootstrapMembers();
+    const passUntil = (holds: () => boolean): boolean => world.passUntil(holds, 60_000) !== undefined;
+    const host = { processOf: (node: string) => world.machines.at(indexOf(node)), passUntil };
+    const [near, far] = [new SimulatedClient('n1', 0, host), new SimulatedClient('n3', 0, host)];
+    passUntil(() => world.machines.isSettled());
+    const isolate = (change: 'cut' | 'heal'): void => {
+      for (const other of [0, 1]) {
+        world.network[change](other, 2);
+        world.network[change](2, other);
+      }
+    };
+    isolate('cut');
+    world.advance(6_000);
+    // More versions than a token lists one by one.
+    for (let i = 0; i < 20; i++) near.call('SET', `k${i}`, 'first');
+    far.call('COTERIE', 'SESSION', String(near.call('COTERIE', 'SESSION')));
+    far.call('SET', 'k19', 'second');
+    isolate('heal');
+    passUntil(() => world.machines.isSettled());
+    near.call('COTERIE', 'SYNC', 0);
+    expect(near.call('GET', 'k19')).toBe('second');
+  },
+);
 
 describe('SimulatedCluster', () => {
   test('delays messages between regions, and cuts and mends a region', SLOW, () => {
