@@ -56,7 +56,17 @@ describe('docs/using/errors.md', () => {
   const FOLDERS = ['commands', 'io/client', 'keyspaces', 'node', 'resp', 'store'];
 
   /** Words that begin strings other than errors, such as a command's syntax. */
-  const OTHER_WORDS = new Set(['BCAST', 'BYRADIUS', 'FROMMEMBER', 'INFO', 'RESP', 'RESTORE', 'STORE', 'UPDATE']);
+  const OTHER_WORDS = new Set([
+    'BCAST',
+    'BYRADIUS',
+    'FORGET',
+    'FROMMEMBER',
+    'INFO',
+    'RESP',
+    'RESTORE',
+    'STORE',
+    'UPDATE',
+  ]);
 
   it('lists every error code in the source', () => {
     const sources = FOLDERS.flatMap(folder =>

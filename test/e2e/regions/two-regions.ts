@@ -69,7 +69,7 @@ export class TwoRegions {
   async cpuSeconds(): Promise<number> {
     const texts = await Promise.all(this.#operators.map(client => client.info('cpu')));
     const times = texts.join('').matchAll(/^used_cpu_(?:sys|user):([\d.]+)/gm);
-    return times.reduce((sum, [, seconds]) => sum + Number(seconds), 0);
+    return [...times].reduce((sum, [, seconds]) => sum + Number(seconds), 0);
   }
 
   async stop(): Promise<void> {
