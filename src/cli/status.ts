@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Command, InvalidArgumentError } from 'commander';
 import { formatAddress } from '../config/address.ts';
 import { NO_MEMBER } from '../io/readiness-rule.ts';
+import { whyDataDoesNotFit } from './capacity.ts';
 import type { Endpoint } from './endpoint.ts';
 import { Failure } from './failure.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from './node-address.ts';
@@ -32,6 +33,7 @@ interface StatusOptions extends NodeOptions {
   readonly ready?: boolean;
   readonly serving?: boolean;
   readonly members?: number;
+  readonly canShrinkTo?: readonly string[];
   readonly wait?: number;
 }
 
@@ -50,6 +52,11 @@ export function statusCommand(shell: Shell): Command {
       '--members <count>',
       'also exit with 1 unless the cluster has exactly this many members, all alive and with their data',
       wholeNumber,
+    )
+    .option(
+      '--can-shrink-to <names>',
+      'also exit with 1 unless all members are healthy, and these, separated by commas, have the memory for the data of their region',
+      text => [...new Set(text.split(','))],
     )
     .option('--wait <seconds>', 'repeat a failed check for this long', wholeNumber)
     .action((options: StatusOptions) => status(options, shell));
@@ -117,6 +124,28 @@ async function check(
     if (reason !== undefined)
       throw new Failure(1, `the cluster does not have ${options.members} healthy members: ${reason}`);
   }
+  if (options.canShrinkTo !== undefined) {
+    const reason = isMember
+      ? await whyCannotShrink(self, nodes, options.canShrinkTo, address, password)
+      : `${endpoint} is not a member`;
+    if (reason !== undefined) throw new Failure(1, `the cluster cannot shrink: ${reason}`);
+  }
+}
+
+async function whyCannotShrink(
+  self: NodeEntry,
+  nodes: readonly NodeEntry[],
+  remaining: readonly string[],
+  address: Endpoint,
+  password: string,
+): Promise<string | undefined> {
+  const fault = whyUnsettled(nodes, nodes.length);
+  if (fault !== undefined) return fault;
+  const regions = Map.groupBy(nodes, node => node.get('region'));
+  const members = regions.get(self.get('region'))!;
+  const absent = remaining.find(name => !members.some(node => node.get('name') === name));
+  if (absent !== undefined) return `${absent} is not a member`;
+  return whyDataDoesNotFit(members, remaining, regions.size, address, password, TIMEOUT_MS);
 }
 
 function whyIncomplete(self: NodeEntry): string | undefined {

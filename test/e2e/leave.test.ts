@@ -8,11 +8,24 @@ it(
   'coterie leave returns once the node can be stopped, and status tells that from stopping members',
   SLOW,
   async () => {
-    const cluster = await TestCluster.start(4);
+    const cluster = await TestCluster.start(4, ['--maxmemory-total', '8mb']);
     onTestFinished(() => cluster.stop());
     const run = (index: number, command: string, ...args: readonly string[]) =>
       coterie([command, '-p', String(cluster.nodes[index]!.port), ...args]);
     await cluster.client(0, 1).set('k', 'v');
+
+    // Each of four nodes holds three quarters of the keys, and each of three would hold all.
+    const keys = Array.from({ length: 100 }, (_, i) => `key-${i}`);
+    const client = cluster.client(0, 1);
+    for (const key of keys) await client.set(key, 'x'.repeat(86_000));
+    const shrinkTo = (names: string) => run(0, 'status', '--can-shrink-to', names);
+    expect(await shrinkTo('n1,n2,n3')).toMatchObject({
+      status: 1,
+      stderr: expect.stringMatching(/n1 would hold about [89]\.\d MiB, but its maxmemory-total is 8\.0 MiB/),
+    });
+    await client.del(keys.slice(10));
+    expect(await run(0, 'status', '--can-shrink-to', 'n1,n2,n3', '--wait', '60')).toMatchObject({ status: 0 });
+    expect((await shrinkTo('n1,n5')).stderr).toContain('cannot shrink: n5 is not a member');
 
     expect(await run(3, 'leave')).toMatchObject({ status: 0, stdout: expect.stringMatching(/it can be stopped\n$/) });
     await cluster.nodes[3]!.end('SIGKILL');

@@ -87,6 +87,13 @@ upgrade --set config.maxclients=5000 --set 'backups.schedule=0 0 29 2 *,backups.
 check 3
 for id in $(pod_ids); do [[ $before != *$id* ]] || fail "a pod was not restarted"; done
 
+step "scale to 5 beyond a quota, and back"
+kube create quota claims --hard persistentvolumeclaims=6 >/dev/null
+upgrade --set replicas=5 >/dev/null
+upgrade --set replicas=3 >/dev/null
+kube delete quota claims >/dev/null
+check 3
+
 step "scale to 5"
 before=$(pod_ids)
 upgrade --set replicas=5 >/dev/null
@@ -99,7 +106,7 @@ signal_node STOP
 await "coterie-4 counts as dead" sees_it_down
 if upgrade --set replicas=3 >"$work/refusal" 2>&1; then fail "the upgrade succeeded"; fi
 signal_node CONT || true # The liveness probe may have restarted it.
-kube logs job/coterie-all-nodes-healthy | grep '^coterie: the cluster does not have 5 healthy members: coterie-4 is'
+kube logs job/coterie-nodes-can-leave | grep '^coterie: the cluster cannot shrink: coterie-4 is'
 check 5
 
 step "scale to 3"

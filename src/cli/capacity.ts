@@ -1,0 +1,91 @@
+import { isIP } from 'node:net';
+import { parseAddress } from '../config/address.ts';
+import { authRequests, type Endpoint } from './endpoint.ts';
+import type { NodeEntry } from './node-list.ts';
+import { sendRequests, throwOnError } from './resp-client.ts';
+
+/** One node's part of a keyspace. */
+interface KeyspaceUsage {
+  readonly name: string;
+  /** Whether a replica holds all keys. */
+  readonly isWhole: boolean;
+  /** In all regions together. */
+  readonly replicas: number;
+  readonly bytes: number;
+}
+
+interface Usage {
+  readonly node: string;
+  /** `maxmemory-total`; infinite if there is none. */
+  readonly limit: number;
+  /** Without those that may evict any key. */
+  readonly keyspaces: readonly KeyspaceUsage[];
+}
+
+/**
+ * Why the data of `members` would not fit on those that remain; undefined if it would. A node accepts handed-off data
+ * beyond its limit, and then rejects writes or exhausts its memory.
+ *
+ * @param regions the number of regions in the cluster. `members` are those of one.
+ * @param entry provides the TLS options and the user. Each member is queried at the address that it announces.
+ */
+export async function whyDataDoesNotFit(
+  members: readonly NodeEntry[],
+  remaining: readonly string[],
+  regions: number,
+  entry: Endpoint,
+  password: string,
+  timeoutMs: number,
+): Promise<string | undefined> {
+  let usages: readonly Usage[];
+  try {
+    usages = await Promise.all(members.map(member => usageOf(member, entry, password, timeoutMs)));
+  } catch (error) {
+    return (error as Error).message;
+  }
+  const byName = Map.groupBy(
+    usages.flatMap(({ keyspaces }) => keyspaces),
+    ({ name }) => name,
+  );
+  const needed = sumOf([...byName.values()].map(parts => bytesPerNode(parts, remaining.length, regions)));
+  const full = usages.find(
+    ({ node, limit, keyspaces }) =>
+      // A node that is full already does not prevent a change that adds nothing to it.
+      remaining.includes(node) && needed > Math.max(limit, 1.01 * sumOf(keyspaces.map(({ bytes }) => bytes))),
+  );
+  if (full === undefined) return undefined;
+  return `${full.node} would hold about ${mebibytes(needed)}, but its maxmemory-total is ${mebibytes(full.limit)}: raise that first, or delete keys`;
+}
+
+/** What each of `count` nodes would hold of a keyspace. Any of them may become a voter of a strong one. */
+function bytesPerNode(parts: readonly KeyspaceUsage[], count: number, regions: number): number {
+  const bytes = parts.map(part => part.bytes);
+  if (parts[0]!.isWhole) return Math.max(...bytes);
+  const replicas = Math.ceil(parts[0]!.replicas / regions);
+  const oneCopy = sumOf(bytes) / Math.min(replicas, parts.length);
+  return (oneCopy * Math.min(replicas, count)) / count;
+}
+
+async function usageOf(member: NodeEntry, entry: Endpoint, password: string, timeoutMs: number): Promise<Usage> {
+  const node = member.get('name')!;
+  // The certificate is verified for the entry's name, because a node's own address is rarely in it.
+  const tls = entry.tls && { ...(isIP(entry.host) === 0 && { servername: entry.host }), ...entry.tls };
+  const address = { ...entry, ...parseAddress(member.get('client') ?? ''), tls };
+  const requests = [...authRequests(address, password), ['INFO', 'memory', 'coterie']];
+  const replies = await sendRequests(address, requests, timeoutMs)
+    .then(throwOnError)
+    .catch((error: Error) => {
+      throw new Error(`${node} does not report its memory: ${error.message}`);
+    });
+  const info = String(replies.at(-1));
+  const keyspaces = [...info.matchAll(/^keyspace_\d+:(.*)$/gm)].flatMap(([, line]) => {
+    const fields = Object.fromEntries(line!.split(',').map(field => field.split('=')));
+    if (fields.maxmemory_policy?.startsWith('allkeys-')) return [];
+    const isWhole = fields.policy === 'strong' || fields.policy === 'mirror';
+    return { name: fields.name, isWhole, replicas: Number(fields.n), bytes: Number(fields.used_bytes) };
+  });
+  return { node, limit: Number(/^maxmemory_total:(\d+)/m.exec(info)?.[1]) || Number.POSITIVE_INFINITY, keyspaces };
+}
+
+const sumOf = (numbers: readonly number[]): number => numbers.reduce((sum, each) => sum + each, 0);
+const mebibytes = (bytes: number): string => `${(bytes / 2 ** 20).toFixed(1)} MiB`;
