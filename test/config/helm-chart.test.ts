@@ -83,6 +83,10 @@ describe.runIf(hasHelm())('The Helm chart', () => {
     expect(five).toEqual(three);
   });
 
+  it('keeps the generated Secret when the release no longer has it', () => {
+    expect(render('replicas=3')('Secret').metadata.annotations).toEqual({ 'helm.sh/resource-policy': 'keep' });
+  });
+
   it.each([
     ['replicas=0', 'replicas'],
     ['replica=5', 'replica'],

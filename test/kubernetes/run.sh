@@ -133,6 +133,12 @@ await "the node has its data again" kube exec coterie-2 -- coterie status --read
 kube exec coterie-2 -- sh -c 'test ! -e /data/lost' || fail "the volume is the old one"
 check 3
 
+step "uninstall and install again, which keeps the data and the password"
+helm uninstall coterie --namespace "$namespace" >/dev/null
+kube wait pod --selector app=coterie --for delete --timeout ${wait}s >/dev/null
+install coterie --set 'auth.password=,backups.schedule=0 0 29 2 *,backups.keep=1'
+check 3
+
 step "back up twice, of which one backup is kept"
 backed_up=$(client count)
 for job in first second; do

@@ -13,6 +13,11 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 app: {{ include "coterie.name" . }}
 {{- end }}
 
+{{/* The replicas of the StatefulSet before this install or upgrade; 0 if there is none. */}}
+{{- define "coterie.currentReplicas" -}}
+{{- dig "spec" "replicas" 0 (lookup "apps/v1" "StatefulSet" .Release.Namespace (include "coterie.name" .)) -}}
+{{- end }}
+
 {{- define "coterie.secretName" -}}
 {{- .Values.auth.existingSecret | default (include "coterie.name" .) -}}
 {{- end }}

@@ -2,7 +2,7 @@
 The pods leave by themselves (preStop). These hooks refuse a scale-down during which they could not, and make Helm wait
 until they have. A pod that has never joined, for example because it cannot be scheduled, is no obstacle.
 */ -}}
-{{- $current := dig "spec" "replicas" 0 (lookup "apps/v1" "StatefulSet" .Release.Namespace (include "coterie.name" .)) | int }}
+{{- $current := include "coterie.currentReplicas" . | int }}
 {{- if gt $current (int .Values.replicas) }}
 {{- $remaining := list }}
 {{- range until (int .Values.replicas) }}
