@@ -36,9 +36,12 @@ metadata:
   labels:
     app.kubernetes.io/name: coterie
     app.kubernetes.io/instance: coterie
+  annotations:
+    # It describes the cluster on the claims, which outlive the release.
+    helm.sh/resource-policy: keep
 data:
   preset: none
-  # Only the bootstrap uses it. It is here and not in the pod template, so that scaling restarts no pod.
+  # Nodes use it only to bootstrap. It is here and not in the pod template, so that scaling restarts no pod.
   expect-nodes: "3"
 ---
 apiVersion: rbac.authorization.k8s.io/v1

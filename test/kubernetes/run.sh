@@ -136,6 +136,10 @@ check 3
 step "uninstall and install again, which keeps the data and the password"
 helm uninstall coterie --namespace "$namespace" >/dev/null
 kube wait pod --selector app=coterie --for delete --timeout ${wait}s >/dev/null
+for values in replicas=1 preset=redis; do
+  if install coterie --set $values 2>"$work/refusal"; then fail "the installation with $values succeeded"; fi
+  grep 'the claims' "$work/refusal"
+done
 install coterie --set 'auth.password=,backups.schedule=0 0 29 2 *,backups.keep=1'
 check 3
 

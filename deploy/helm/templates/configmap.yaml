@@ -1,6 +1,13 @@
-{{- $preset := dig "data" "preset" .Values.preset (lookup "v1" "ConfigMap" .Release.Namespace (include "coterie.name" .)) }}
-{{- if ne $preset .Values.preset }}
-{{- fail (printf "preset cannot change from %s: install a second release, and copy the data into it" $preset) }}
+{{- $stored := dig "data" dict (lookup "v1" "ConfigMap" .Release.Namespace (include "coterie.name" .)) }}
+{{- $isRunning := include "coterie.currentReplicas" . | int }}
+{{- if and $stored (or $isRunning (lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" (include "coterie.name" .)))) }}
+{{- if ne (dig "preset" .Values.preset $stored) .Values.preset }}
+{{- fail (printf "preset cannot change from %s, which the claims' data has: install a second release, and copy the data into it" $stored.preset) }}
+{{- end }}
+{{- $members := get $stored "expect-nodes" | int }}
+{{- if and (not $isRunning) (gt $members (int .Values.replicas)) }}
+{{- fail (printf "the claims hold a stopped cluster of %d nodes, which can leave only while they run: start it with replicas=%d first, or delete the claims and their data" $members $members) }}
+{{- end }}
 {{- end }}
 {{- range $name, $_ := .Values.config }}
 {{- if regexMatch "^(name|preset|zone|bind|(bus-|http-|tls-)?port|join|expect-nodes|password|cluster-secret|(data|backup)-dir|maxmemory-(total|policy)|leave-on-shutdown|tls-(cluster|replication|http|auth-clients|(cert|key|ca-cert)-file))$" $name }}
@@ -13,9 +20,12 @@ metadata:
   name: {{ include "coterie.name" . }}
   labels:
     {{- include "coterie.labels" . | nindent 4 }}
+  annotations:
+    # It describes the cluster on the claims, which outlive the release.
+    helm.sh/resource-policy: keep
 data:
   preset: {{ .Values.preset }}
-  # Only the bootstrap uses it. It is here and not in the pod template, so that scaling restarts no pod.
+  # Nodes use it only to bootstrap. It is here and not in the pod template, so that scaling restarts no pod.
   expect-nodes: {{ .Values.replicas | quote }}
   {{- with .Values.config }}
   coterie.yaml: |
