@@ -159,7 +159,15 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL] }
-          args: [start]
+          # `kubectl scale` leaves expect-nodes too low. If each pod expects more nodes than its ordinal, no cluster can
+          # bootstrap without pod 0, which may be down with the data.
+          args:
+            - sh
+            - -c
+            - |
+              pod=`uname -n`
+              [ "${pod##*-}" -lt "$COTERIE_EXPECT_NODES" ] || COTERIE_EXPECT_NODES=`expr "${pod##*-}" + 1`
+              exec /app/deploy/image/entrypoint start
           ports:
             - { name: redis, containerPort: 6379 }
             - { name: bus, containerPort: 16379 }

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { CHART, hasHelm, helm, plainManifest } from '../../scripts/write-manifest.ts';
@@ -81,6 +82,17 @@ describe.runIf(hasHelm())('The Helm chart', () => {
   it('restarts no pod when only the number of replicas changes', () => {
     const [three, five] = ['replicas=3', 'replicas=5'].map(values => render(values)('StatefulSet').spec.template);
     expect(five).toEqual(three);
+  });
+
+  it('lets no pods that kubectl has added bootstrap a cluster without pod 0', () => {
+    const script: string = render('replicas=1')('StatefulSet').spec.template.spec.containers[0].args[2];
+    const expectedBy = (ordinal: number, configured: number): number => {
+      const probe = `uname() { echo cache-coterie-${ordinal}; }\n${script.replace(/exec .*/, 'printenv COTERIE_EXPECT_NODES')}`;
+      const env = { ...process.env, COTERIE_EXPECT_NODES: String(configured) };
+      return Number(execFileSync('sh', ['-c', probe], { env }));
+    };
+    expect([0, 1, 2].map(ordinal => expectedBy(ordinal, 1))).toEqual([1, 2, 3]);
+    expect([0, 2, 3, 10].map(ordinal => expectedBy(ordinal, 3))).toEqual([3, 3, 4, 11]);
   });
 
   it('keeps the generated Secret when the release no longer has it', () => {
