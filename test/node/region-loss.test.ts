@@ -83,6 +83,19 @@ describe('COTERIE REGION FORGET', () => {
     expect([nodes.call('a1', 'GET k', 1), nodes.call('a1', 'SET k v', 3)]).toEqual(['$1 v', '+OK']);
   });
 
+  it('leaves database 3 to the surviving voter, even if the operator bootstraps it on every node', () => {
+    const nodes = new RegionNodes('a1 a2 b1 b2', IN_MEMORY).form();
+    nodes.call('a1', 'SET kept v', 3);
+    nodes.advance(1_000);
+    cutOff(nodes, 'a');
+    expect(nodes.call('b1', 'COTERIE REGION FORGET a FORCE')).toMatch(/BOOTSTRAP 3 on b1$/);
+    expect(nodes.call('b2', 'COTERIE GROUPS BOOTSTRAP 3')).toMatch(/^-ERR this node has none of the data: .* on b1,/);
+    expect(nodes.call('b1', 'COTERIE GROUPS BOOTSTRAP 3')).toBe('+OK');
+    expect(nodes.call('b2', 'COTERIE GROUPS BOOTSTRAP 3')).toMatch(/^-ERR /);
+    nodes.form('b1 b2');
+    expect(nodes.call('b2', 'EXISTS kept', 3)).toBe(':1');
+  });
+
   it('with FORCE replaces the placement group, and the region exits when it returns, and resurrects nothing', () => {
     const nodes = new RegionNodes('a1 a2 b1', IN_MEMORY).form();
     for (const db of [0, 1, 2, 3]) for (const key of ['kept', 'deleted']) nodes.call('a1', `SET ${key} v`, db);

@@ -397,6 +397,9 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
     const unreachable = isForced ? [] : this.#mayReturn();
     if (unreachable.length > 0)
       return `ERR ${unreachable.join(' and ')} may come back, with later writes: to give those up, add the word FORCE`;
+    const voters = isForced || this.group.raft !== undefined ? [] : this.#survivingVoters();
+    if (voters.length > 0)
+      return `ERR this node has none of the data: run the command on ${voters.join(' or ')}, or add the word FORCE to start empty`;
     this.#host.log.warn('a client has bootstrapped a strong keyspace again from the data of this node', {
       db: this.policy.db,
       keys: this.group.machine.databases.keyCount,
@@ -405,11 +408,16 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
     return undefined;
   }
 
+  /** The nodes whose voters still have their logs, as far as this node knows. */
+  #survivingVoters(): readonly string[] {
+    const { members } = this.#voters.status;
+    return members.filter(({ id, isVoter }) => isVoter && !this.#isLost(id)).map(({ id }) => nodeOfActor(id));
+  }
+
   /** The unreachable nodes that could still restore the group, as far as this node knows. */
   #mayReturn(): readonly string[] {
-    const voters = this.#voters.status.members.filter(({ isVoter }) => isVoter);
-    const left = voters.filter(({ id }) => !this.#isLost(id)).map(({ id }) => nodeOfActor(id));
-    if (left.length * 2 > voters.length) return left.filter(name => name !== this.#host.self.name);
+    const left = this.#survivingVoters();
+    if (left.length * 2 > this.#voters.nodes.length) return left.filter(name => name !== this.#host.self.name);
     // The voters may have changed since, and any unreachable node could be one: a leader polls all nodes that it
     // reaches.
     return allMembers(this.#topology).flatMap(({ name }) =>
