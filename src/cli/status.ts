@@ -50,7 +50,7 @@ export function statusCommand(shell: Shell): Command {
     .option('--serving', 'also exit with 1 if that node is not a member of a cluster, or cannot serve any keyspace')
     .option(
       '--members <count>',
-      'also exit with 1 unless the cluster has exactly this many members, all alive and with their data',
+      'also exit with 1 unless the cluster has exactly this many members, all alive and with their data, and serves every keyspace',
       wholeNumber,
     )
     .option(
@@ -120,7 +120,9 @@ async function check(
     if (reason !== undefined) throw new Failure(1, `${endpoint} does not serve clients: ${reason}`);
   }
   if (options.members !== undefined) {
-    const reason = isMember ? whyUnsettled(nodes, options.members) : `${endpoint} is not a member`;
+    const reason = isMember
+      ? await whyUnhealthy(nodes, options.members, address, password)
+      : `${endpoint} is not a member`;
     if (reason !== undefined)
       throw new Failure(1, `the cluster does not have ${options.members} healthy members: ${reason}`);
   }
@@ -139,7 +141,7 @@ async function whyCannotShrink(
   address: Endpoint,
   password: string,
 ): Promise<string | undefined> {
-  const fault = whyUnsettled(nodes, nodes.length);
+  const fault = await whyUnhealthy(nodes, nodes.length, address, password);
   if (fault !== undefined) return fault;
   const regions = Map.groupBy(nodes, node => node.get('region'));
   const members = regions.get(self.get('region'))!;
@@ -164,6 +166,16 @@ async function whyUnavailable(
   const scope = remoteRegionsIn(nodes).some(({ reachable }) => reachable === 0) ? 'local' : 'all';
   const reason = await whyKeysAreUnavailable(address, password, TIMEOUT_MS, scope);
   return reason && `${down.map(node => `${node.get('name')} is ${statusOf(node)}`).join(', ')}, and ${reason}`;
+}
+
+/** Members that have lost their disks together look healthy again, although a strong keyspace has lost its majority. */
+async function whyUnhealthy(
+  nodes: readonly NodeEntry[],
+  count: number,
+  address: Endpoint,
+  password: string,
+): Promise<string | undefined> {
+  return whyUnsettled(nodes, count) ?? whyKeysAreUnavailable(address, password, TIMEOUT_MS, 'all');
 }
 
 function whyUnsettled(nodes: readonly NodeEntry[], count: number): string | undefined {

@@ -118,6 +118,19 @@ describe('with another region that is away', () => {
   });
 });
 
+it('does not call the members healthy while a keyspace is unavailable, as after the loss of two disks', async () => {
+  const fake = await FakeCluster.start();
+  onTestFinished(() => fake.stop());
+  fake.nodes = [fields({ name: 'n1', ring: 'member', refilling: 'no', status: 'alive', myself: 'yes' })];
+  fake.keyspaces = [fields({ db: '3', name: 'strong', policy: 'strong' })];
+  fake.answer = ([command]) => (command === 'EXISTS' ? '-UNAVAILABLE no leader\r\n' : undefined);
+  for (const option of ['--members=1', '--can-shrink-to=n1']) {
+    const { status, stderr } = await coterie(['status', '-p', fake.port, option]);
+    expect(status).toBe(1);
+    expect(stderr).toContain('keyspace strong fails 256 of 256 reads');
+  }
+});
+
 it('asks the default port beside a Kubernetes service called coterie, which sets COTERIE_PORT to something else', async () => {
   const { status, stderr } = await coterie(['status', '-h', 'localhost.invalid'], {
     COTERIE_PORT: 'tcp://10.0.0.1:6379',
