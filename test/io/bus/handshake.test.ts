@@ -319,7 +319,7 @@ describe('an identity', () => {
     const fields = decodePayload(encodeIdentity(peer))!;
     expect(fields).toHaveLength(10);
     expect(decodeIdentity(encodePayload(fields.slice(0, 9)))).toEqual({ ...peer, version: undefined });
-    expect(decodeIdentity(encodePayload([...fields, 'later']))).toEqual(peer);
+    expect(decodeIdentity(encodePayload([...fields, 'eu', 'later']))).toEqual({ ...peer, region: 'eu' });
   });
 
   test.each<[string, Partial<PeerIdentity>]>([

@@ -14,7 +14,7 @@ import { DEADLINE_MS, until } from '../../support/until.ts';
 
 const TLS_EXPIRY = 'coterie_tls_expiry_time_seconds';
 
-describe('The metrics of two real nodes with disks', () => {
+describe('The metrics of two real nodes with disks, in two regions', () => {
   const folder = mkdtempSync(join(tmpdir(), 'metrics-'));
   const nodes: CoterieNode[] = [];
   let texts: readonly string[] = [];
@@ -22,10 +22,12 @@ describe('The metrics of two real nodes with disks', () => {
   const exported = () => new Set([TLS_EXPIRY, ...texts.flatMap(text => text.match(/^\w+/gm)!)]);
 
   beforeAll(async () => {
-    for (const name of ['n1', 'n2']) {
+    for (const [name, region] of Object.entries({ n1: 'eu', n2: 'us' })) {
       const ports = { port: 0, 'bus-port': 0, 'http-port': 0 };
       const seeds = nodes.length === 0 ? {} : { join: [`127.0.0.1:${nodes[0]!.bus.port}`] };
-      nodes.push(await startNode({ name, ...ports, ...seeds, 'data-dir': join(folder, name), 'log-level': 'silent' }));
+      nodes.push(
+        await startNode({ name, region, ...ports, ...seeds, 'data-dir': join(folder, name), 'log-level': 'silent' }),
+      );
     }
     const get = ({ http }: CoterieNode, path: string) => fetch(`http://127.0.0.1:${http!.port}${path}`);
     for (const node of nodes) await until('the node is ready', async () => (await get(node, '/readyz')).ok);
@@ -34,9 +36,9 @@ describe('The metrics of two real nodes with disks', () => {
       [['SELECT', '3'], ['SET', 'k', 'v'], ['CLIENT', 'ID'], ['NONSENSE']],
       DEADLINE_MS,
     );
-    await until('the strong keyspace has a leader', async () => {
+    await until('the strong keyspace has a leader, and the regions know their distance', async () => {
       texts = await Promise.all(nodes.map(async node => (await get(node, '/metrics')).text()));
-      return exported().has('coterie_raft_lag_entries');
+      return exported().has('coterie_raft_lag_entries') && exported().has('coterie_region_round_trip_seconds');
     });
   });
 
