@@ -1,5 +1,13 @@
 import { describe, expect, test } from 'vitest';
-import { DEFAULT_RATES, DISK_KINDS, FAULT_KINDS, NO_FAULTS, simulate, type WorkloadName } from '../../src/sim/index.ts';
+import {
+  DEFAULT_RATES,
+  DISK_KINDS,
+  FAULT_KINDS,
+  NO_FAULTS,
+  REGION_KINDS,
+  simulate,
+  type WorkloadName,
+} from '../../src/sim/index.ts';
 import { isLong, SLOW } from '../support/long.ts';
 import { expectSound } from './seeds.ts';
 
@@ -70,7 +78,9 @@ describe('a simulation', () => {
   test.each(ALONE)('with %s as the only fault keeps every guarantee', SLOW, kind => {
     const rate = { delay: 0.02, loss: 0.05, duplication: 0.05, reordering: 0.1, skew: 1_000 }[kind as string] ?? 20;
     const keyspaces = DISK_KINDS.some(each => each === kind) ? [6] : [0, 1];
-    const { faults } = expectSound(11, { keyspaces, faults: { ...NO_FAULTS, [kind]: rate }, durationMs: 12_000 });
+    const cluster = REGION_KINDS.some(each => each === kind) ? { nodes: 6, regions: 2 } : {};
+    const options = { ...cluster, keyspaces, faults: { ...NO_FAULTS, [kind]: rate }, durationMs: 12_000 };
+    const { faults } = expectSound(11, options);
     expect(faults[kind]).toBeGreaterThan(0);
   });
 
