@@ -15,6 +15,8 @@ const PARTITION_SECONDS = Number(process.env['PARTITION_SECONDS'] ?? 0);
 const ROUND_TRIP_MS = Number(process.env['ROUND_TRIP_MS'] ?? 80);
 /** The long version has the nodes' default, which a machine that is busy with something else cannot keep. */
 const REQUEST_TIMEOUT = process.env['REQUEST_TIMEOUT'] ?? (PARTITION_SECONDS > 0 ? '500ms' : '10s');
+/** At the default rates, six nodes that catch up on one machine starve their clients. */
+const CATCH_UP_RATES = PARTITION_SECONDS > 0 ? ['--hint-replay-rate', '700', '--repair-rate', '512kb'] : [];
 const DATABASES = [0, 1];
 /** The indexes of one node in each region. */
 const [EU, US] = [0, 3];
@@ -30,7 +32,7 @@ describe('a shop in two regions', () => {
   let cutMs = 0;
 
   beforeAll(async () => {
-    await regions.start(['--request-timeout', REQUEST_TIMEOUT]);
+    await regions.start(['--request-timeout', REQUEST_TIMEOUT, ...CATCH_UP_RATES]);
     await untilCaughtUp();
     for (const db of DATABASES) for (const index of INDEXES) shops[db]!.serve(await regions.client(index, db));
   });
