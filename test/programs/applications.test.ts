@@ -8,6 +8,9 @@ import { APPLICATIONS, ON_EVENTUAL, ON_REDIS } from './applications.ts';
 import { leaderOf } from './leader-of.ts';
 import { RedisSentinel } from './redis-sentinel.ts';
 
+/** The shops do not retry, and with the default a node on a busy machine may reply UNAVAILABLE. */
+const LONG_TIMEOUT = ['--request-timeout', '10s'];
+
 /** Results by application name. */
 type Answers = ReadonlyMap<string, unknown>;
 
@@ -103,7 +106,10 @@ describe('Applications that are configured for Redis Sentinel', () => {
     const finishOnRedis = await doHalf(ON_REDIS, { sentinels: [sentinel.address], otherNodes });
     // A second half mostly waits for delayed jobs, so the next run starts meanwhile.
     const onRedis = finishOnRedis();
-    [strong, eventual] = await Promise.all([TestCluster.start(3, ['--preset', 'redis']), TestCluster.start(3)]);
+    [strong, eventual] = await Promise.all([
+      TestCluster.start(3, ['--preset', 'redis']),
+      TestCluster.start(3, LONG_TIMEOUT),
+    ]);
     [expected, answers, eventualAnswers] = await Promise.all([onRedis, runOnStrong(strong), runOnEventual(eventual)]);
     expectedShops = await shopsAt(port!);
   }, 600_000);
