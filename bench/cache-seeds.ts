@@ -13,16 +13,7 @@ import {
   simulate,
   simulateStrongCache,
 } from '../src/sim/index.ts';
-import { numberFlag, orRefuse, readFlags } from './harness/flags.ts';
-
-const flags = readFlags({
-  seeds: { type: 'string', default: '200' },
-  first: { type: 'string', default: '1' },
-  seconds: { type: 'string', default: '10' },
-});
-const count = orRefuse(() => numberFlag('seeds', flags.seeds, 1, 1e6));
-const first = orRefuse(() => numberFlag('first', flags.first, 1, 1e9));
-const durationMs = 1_000 * orRefuse(() => numberFlag('seconds', flags.seconds, 10, 3_600));
+import { runSeeds } from './harness/seed-runs.ts';
 
 /** In turn: in memory; on disk, with ring changes; in memory, with fallback replicas; on disk, with power cuts. */
 const KEYSPACES = [
@@ -32,13 +23,8 @@ const KEYSPACES = [
   [6, 8],
 ];
 
-function fail(text: string): never {
-  process.stdout.write(`${text}\n`);
-  process.exit(1);
-}
-
 let answers = 0;
-for (let seed = first; seed < first + count; seed++) {
+const count = runSeeds((seed, durationMs) => {
   const keyspaces = KEYSPACES[(seed - 1) % KEYSPACES.length]!;
   const faults = allFaults(onDiskOf(keyspaces));
   const report = simulate({
@@ -51,12 +37,12 @@ for (let seed = first; seed < first + count; seed++) {
     machines: 5,
     clients: 3 * keyspaces.length,
   });
-  if (report.violation !== undefined) fail(formatReport(report));
+  if (report.violation !== undefined) return formatReport(report);
   const ofStrong =
     seed % 2 === 0 ? ({ db: 9, faults: DURABLE_STRONG_FAULTS } as const) : { faults: DEFAULT_STRONG_FAULTS };
   const { violation, answersChecked } = simulateStrongCache({ seed, durationMs, ...ofStrong });
-  if (violation !== undefined) fail(`seed ${seed}, strong keyspace: ${violation.kind}: ${violation.what}`);
+  if (violation !== undefined) return `seed ${seed}, strong keyspace: ${violation.kind}: ${violation.what}`;
   answers += report.answersChecked + answersChecked;
-  process.stdout.write(`seed ${seed}: no violation\n`);
-}
+  return undefined;
+});
 process.stdout.write(`${count} seeds without a violation, ${answers} answers checked\n`);

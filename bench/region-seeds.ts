@@ -5,27 +5,13 @@
  *     npm run simulate -- regions [--seeds 200 --first 1 --seconds 10]
  */
 
-import { numberFlag, orRefuse, readFlags } from './harness/flags.ts';
 import { findRegionViolation } from './harness/region-runs.ts';
-
-const flags = readFlags({
-  seeds: { type: 'string', default: '200' },
-  first: { type: 'string', default: '1' },
-  seconds: { type: 'string', default: '10' },
-});
-const count = orRefuse(() => numberFlag('seeds', flags.seeds, 1, 1e6));
-const first = orRefuse(() => numberFlag('first', flags.first, 1, 1e9));
-const durationMs = 1_000 * orRefuse(() => numberFlag('seconds', flags.seconds, 10, 3_600));
-
-function fail(text: string): never {
-  process.stdout.write(`${text}\n`);
-  process.exit(1);
-}
+import { runSeeds } from './harness/seed-runs.ts';
 
 const totals = { answers: 0, cuts: 0, outages: 0, losses: 0, added: 0, removed: 0 };
-for (let seed = first; seed < first + count; seed++) {
+const count = runSeeds((seed, durationMs) => {
   const { report, failure } = findRegionViolation(seed, durationMs);
-  if (failure !== undefined) fail(failure);
+  if (failure !== undefined) return failure;
   const { answersChecked, faults, regionChanges } = report;
   totals.answers += answersChecked;
   totals.cuts += faults['region-cut'];
@@ -33,8 +19,8 @@ for (let seed = first; seed < first + count; seed++) {
   totals.losses += faults['region-loss'];
   totals.added += regionChanges.added;
   totals.removed += regionChanges.removed;
-  process.stdout.write(`seed ${seed}: no violation\n`);
-}
+  return undefined;
+});
 const { answers, cuts, outages, losses, added, removed } = totals;
 process.stdout.write(
   `${count} seeds without a violation, ${answers} answers checked; ${cuts} region cuts, ${outages} beyond the horizon; ` +
