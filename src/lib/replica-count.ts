@@ -2,7 +2,7 @@
  * N, R or W as configured: a number, or a keyword that depends on the number of replicas. The local levels count only
  * the replicas in the region of the client's node. In a cluster with one region they equal `one` and `quorum`.
  */
-export type ReplicaCount = number | 'one' | 'quorum' | 'all' | 'local-one' | 'local-quorum';
+export type ReplicaCount = number | (typeof CONSISTENCY_LEVELS)[number];
 
 export const CONSISTENCY_LEVELS = ['one', 'quorum', 'all', 'local-one', 'local-quorum'] as const;
 
