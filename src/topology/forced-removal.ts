@@ -37,8 +37,8 @@ interface Survey {
 /**
  * Removes regions that were lost with the majority of the placement group. One surviving member surveys all other live
  * ones, to make sure that none reaches those regions or a leader, and none knows a later epoch. It then applies the
- * removal itself, and bootstraps a new group from the result. That topology has `forced` set, and whoever learns it
- * deletes its log of the old group.
+ * removal itself, and bootstraps a new group from the result. That topology has `forced` set, and each node that learns
+ * it deletes its log of the old group.
  *
  * **If the regions were only cut off**, the old group may go on committing. So the forced epoch is `EPOCH_GAP` ahead:
  * the survivors ignore the old group's epochs as past ones, and its members adopt the new topology when they hear of

@@ -1,9 +1,9 @@
 import type { Peer } from '../../placement/peer.ts';
 
 /**
- * Whether this node may have missed acknowledged writes: from its start, or the loss of most members or of another region, until it has
- * caught up. A `volatile-*` policy must not evict then. A key that still has an expiry here may have been persisted,
- * and the later eviction would delete it on all replicas.
+ * Whether this node may have missed acknowledged writes: from its start, or the loss of most members or of another
+ * region, until it has caught up. A `volatile-*` policy must not evict then. A key that still has an expiry here may
+ * have been persisted, and the later eviction would delete it on all replicas.
  */
 export class CatchUp {
   readonly #caughtUpMs: () => number;
