@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
 import { parseAddress } from '../config/address.ts';
+import { sum } from '../lib/sum.ts';
 import { authRequests, type Endpoint } from './endpoint.ts';
 import type { NodeEntry } from './node-list.ts';
 import { sendRequests, throwOnError } from './resp-client.ts';
@@ -47,11 +48,11 @@ export async function whyDataDoesNotFit(
     usages.flatMap(({ keyspaces }) => keyspaces),
     ({ name }) => name,
   );
-  const needed = sumOf([...byName.values()].map(parts => bytesPerNode(parts, remaining.length, regions)));
+  const needed = sum([...byName.values()].map(parts => bytesPerNode(parts, remaining.length, regions)));
   const full = usages.find(
     ({ node, limit, keyspaces }) =>
       // A node that is full already does not prevent a change that adds nothing to it.
-      remaining.includes(node) && needed > Math.max(limit, 1.01 * sumOf(keyspaces.map(({ bytes }) => bytes))),
+      remaining.includes(node) && needed > Math.max(limit, 1.01 * sum(keyspaces.map(({ bytes }) => bytes))),
   );
   if (full === undefined) return undefined;
   return `${full.node} would hold about ${mebibytes(needed)}, but its maxmemory-total is ${mebibytes(full.limit)}: raise that first, or delete keys`;
@@ -62,7 +63,7 @@ function bytesPerNode(parts: readonly KeyspaceUsage[], count: number, regions: n
   const bytes = parts.map(part => part.bytes);
   if (parts[0]!.isWhole) return Math.max(...bytes);
   const replicas = Math.ceil(parts[0]!.replicas / regions);
-  const oneCopy = sumOf(bytes) / Math.min(replicas, parts.length);
+  const oneCopy = sum(bytes) / Math.min(replicas, parts.length);
   return (oneCopy * Math.min(replicas, count)) / count;
 }
 
@@ -87,5 +88,4 @@ async function usageOf(member: NodeEntry, entry: Endpoint, password: string, tim
   return { node, limit: Number(/^maxmemory_total:(\d+)/m.exec(info)?.[1]) || Number.POSITIVE_INFINITY, keyspaces };
 }
 
-const sumOf = (numbers: readonly number[]): number => numbers.reduce((sum, each) => sum + each, 0);
 const mebibytes = (bytes: number): string => `${(bytes / 2 ** 20).toFixed(1)} MiB`;

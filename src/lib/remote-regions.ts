@@ -1,3 +1,5 @@
+import { sum } from './sum.ts';
+
 /** The state of replication from one node to a member of another region, or to a whole region. */
 export interface RemoteState {
   /** Undefined while unreachable, and before the first sample. */
@@ -33,7 +35,7 @@ export function remoteRegionsOf(all: readonly RemoteMember[]): readonly RemoteRe
       reachable: members.filter(({ isReachable }) => isReachable).length,
       roundTripMs: maxKnown(members.map(({ roundTripMs }) => roundTripMs)),
       lagMs: maxKnown(members.map(({ lagMs }) => lagMs)),
-      hints: members.reduce((sum, { hints }) => sum + hints, 0),
+      hints: sum(members.map(({ hints }) => hints)),
       // The same tombstones wait for every member that is down.
       tombstones: Math.max(...members.map(({ tombstones }) => tombstones)),
       tombstoneBytes: Math.max(...members.map(({ tombstoneBytes }) => tombstoneBytes)),

@@ -1,11 +1,12 @@
 import type { ServerKeyspace } from '../../commands/server-ports/keyspaces.ts';
 import { quantileMicros } from '../../lib/histogram.ts';
 import { SLOT_COUNT } from '../../lib/slots.ts';
+import { sum } from '../../lib/sum.ts';
+import { addCounts } from './add-counts.ts';
 import type { Member } from './member-view.ts';
 import { marginOf, type Quorum } from './quorum-margin.ts';
 import type { KeyspaceReport } from './report-messages.ts';
 import type { ConsoleNode } from './reports.ts';
-import { addCounts, sum } from './sums.ts';
 import type { GroupView, KeyspaceView, Margin } from './views.ts';
 
 /** @param group the Raft group, if the keyspace is strong. */

@@ -1,9 +1,10 @@
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { BUCKETS, quantileMicros } from '../../lib/histogram.ts';
+import { sum } from '../../lib/sum.ts';
 import type { ObservedNode } from '../admin/observed-node.ts';
 import type { CommandLatency } from '../sessions/command-latencies.ts';
+import { addCounts } from './add-counts.ts';
 import { FAILURE_CODES, type KeyspaceReport, type Load, REPORT_LIMITS } from './report-messages.ts';
-import { addCounts, sum } from './sums.ts';
 
 /** The averaging window, in samples. */
 const SAMPLES = 10;

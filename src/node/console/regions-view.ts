@@ -1,8 +1,8 @@
 import { regionOf } from '../../lib/region.ts';
 import { maxKnown, remoteRegionsOf } from '../../lib/remote-regions.ts';
+import { sum } from '../../lib/sum.ts';
 import type { Member } from './member-view.ts';
 import type { ConsoleNode } from './reports.ts';
-import { sum } from './sums.ts';
 import type { RegionsView } from './views.ts';
 
 /** Replication from this node's region to each other one. Undefined if there is no other. */

@@ -1,5 +1,5 @@
+import { sum } from '../../../lib/sum.ts';
 import { shellWord } from '../shell-commands.ts';
-import { sum } from '../sums.ts';
 import type { NodeView, Problem, Step } from '../views.ts';
 import { capitalize, databasesOf, formatCount, listOf, namesOf, verb } from './phrases.ts';
 import { outage, type Situation, warning } from './situation.ts';

@@ -1,4 +1,4 @@
-import { sum } from '../sums.ts';
+import { sum } from '../../../lib/sum.ts';
 import type { Problem, Step } from '../views.ts';
 import { capitalize, databasesOf, formatCount, listOf, namesOf, percent, verb } from './phrases.ts';
 import { outage, type Situation, warning } from './situation.ts';
