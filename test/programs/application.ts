@@ -3,8 +3,7 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 
-/** How long a process may run. */
-const LIMIT_MS = 1_200_000;
+const DEFAULT_LIMIT_MS = 1_200_000;
 /** How long a process may take to exit after the signal. */
 const STOP_MS = 10_000;
 
@@ -24,6 +23,8 @@ export interface Application {
   readonly workers?: readonly (readonly string[])[];
   /** Whether the first half queues jobs that are due 3 s later. */
   readonly delaysJobs?: true;
+  /** How long its processes may run, or 0 for no limit. */
+  readonly limitMs?: number;
 }
 
 /** Where applications find the store, as `host:port`. */
@@ -40,11 +41,12 @@ export class RunningApplication {
   readonly #lines: AsyncIterator<string>;
   #log = '';
 
-  constructor({ folder, main, workers = [] }: Application, { sentinels, otherNodes = [] }: Addresses, port: number) {
+  constructor(application: Application, { sentinels, otherNodes = [] }: Addresses, port: number) {
+    const { folder, main, workers = [], limitMs = DEFAULT_LIMIT_MS } = application;
     const cwd = fileURLToPath(new URL(`applications/${folder}`, import.meta.url));
     const env = { ...process.env, SENTINELS: sentinels.join(), OTHER_NODES: otherNodes.join(), PORT: String(port) };
     const start = ([command, ...args]: readonly string[]): ChildProcess => {
-      const child = spawn(command!, args, { cwd, env, timeout: LIMIT_MS });
+      const child = spawn(command!, args, { cwd, env, timeout: limitMs });
       child.stderr.on('data', chunk => this.#addToLog(chunk));
       child.on('error', error => this.#addToLog(error));
       return child;

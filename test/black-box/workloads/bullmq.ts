@@ -18,7 +18,7 @@ export class BullMq implements Workload {
   async prepare(): Promise<void> {
     const sentinels = this.#stage.cluster.nodes.map(({ settings }) => `127.0.0.1:${settings.port}`);
     const main = [process.execPath, 'endless-jobs.ts'];
-    this.#application = new RunningApplication({ folder: 'node', main }, { sentinels }, 0);
+    this.#application = new RunningApplication({ folder: 'node', main, limitMs: 0 }, { sentinels }, 0);
     await this.#application.untilReady();
   }
 
