@@ -45,8 +45,9 @@ export class RunningApplication {
     const { folder, main, workers = [], limitMs = DEFAULT_LIMIT_MS } = application;
     const cwd = fileURLToPath(new URL(`applications/${folder}`, import.meta.url));
     const env = { ...process.env, SENTINELS: sentinels.join(), OTHER_NODES: otherNodes.join(), PORT: String(port) };
-    const start = ([command, ...args]: readonly string[]): ChildProcess => {
-      const child = spawn(command!, args, { cwd, env, timeout: limitMs });
+    const start = (command: readonly string[]): ChildProcess => {
+      // Dozens of processes that start at once would starve the nodes, and cause an election that interrupts jobs.
+      const child = spawn('nice', ['-n', '10', ...command], { cwd, env, timeout: limitMs });
       child.stderr.on('data', chunk => this.#addToLog(chunk));
       child.on('error', error => this.#addToLog(error));
       return child;
