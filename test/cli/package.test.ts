@@ -22,10 +22,10 @@ const EXAMPLE = /```js\n(import \{ startNode \}.*?)```/s.exec(
   readFileSync(join(ROOT, 'docs/using/keyspaces.md'), 'utf8'),
 )![1]!;
 
-/** The folders that the package ships unchanged. */
-const SHIPPED = (JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')).files as string[]).filter(
-  name => name !== 'dist',
-);
+const PACKAGED: readonly string[] = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')).files;
+
+/** The folders that a node needs beside the compiled code. */
+const SHIPPED = PACKAGED.filter(name => !/^(dist|docs|.*\.md)$/.test(name));
 
 const FETCH_CONSOLE = `
 import { startNode } from 'coterie';
@@ -81,6 +81,13 @@ it('The package has the command, the console, Lua, and startNode as the docs sho
   const { status, stderr } = spawnSync(oldNode, [join(installed, 'dist/main.js'), 'start'], { encoding: 'utf8' });
   expect(status).toBe(1);
   expect(stderr).toMatch(/^coterie: needs Node\.js 22\.18 or later, and this is .*\n$/);
+});
+
+it('The package has every file that its README links to', () => {
+  const links = readFileSync(join(ROOT, 'README.md'), 'utf8').matchAll(/\]\((?!#|https?:)([^/)#]+)/g);
+  const linked = [...links].map(([, name]) => name);
+  expect(linked).toContain('docs');
+  expect(PACKAGED).toEqual(expect.arrayContaining(linked));
 });
 
 it.each(SHIPPED)('The image has the folder %s of the package', name => {
