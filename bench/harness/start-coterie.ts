@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { isReady, listNodes } from '../../src/cli/node-list.ts';
+import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../src/cli/process-tuning.ts';
 import { Contestant, command, untilReady } from './contestant.ts';
 import { freePorts } from './free-ports.ts';
 import { ServerProcess } from './server-process.ts';
@@ -11,9 +12,7 @@ const MAIN = fileURLToPath(new URL('../../src/main.ts', import.meta.url));
 const PLAIN = fileURLToPath(new URL('../plain-server.ts', import.meta.url));
 const REQUEST_TIMEOUT_MS = 2000;
 
-// As in `npm start` (decisions 0014 and 0016).
-process.env['MALLOC_MMAP_THRESHOLD_'] ??= '1048576';
-const NODE_FLAGS = ['--max-semi-space-size=16', '--v8-pool-size=0'];
+Object.assign(process.env, { ...NODE_ENVIRONMENT, ...process.env });
 
 /** Overrides for a benchmark cluster. */
 export interface Variant {

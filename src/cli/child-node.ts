@@ -3,6 +3,7 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { BusAddress } from '../ports/outbox.ts';
 import { type ChildMessage, COUNT_READY } from './parent-channel.ts';
+import { NODE_ENVIRONMENT, NODE_FLAGS } from './process-tuning.ts';
 import type { Shell } from './shell.ts';
 import { END_WITH_PARENT } from './start.ts';
 
@@ -11,17 +12,6 @@ export interface Exit {
   readonly status: number | null;
   readonly signal: NodeJS.Signals | null;
 }
-
-/**
- * glibc's mmap threshold in bytes. Allocations of at least this size get their own mapping, so that a store's freed
- * pages return to the OS (decision 0014).
- */
-const MMAP_THRESHOLD = '1048576';
-/**
- * A small young generation, because V8 never shrinks it and Coterie gains nothing from a large one (decision 0014).
- * V8's thread pool is sized to the machine (0) instead of four (decision 0016).
- */
-const NODE_FLAGS = ['--max-semi-space-size=16', '--v8-pool-size=0'];
 
 const COUNT_TIMEOUT_MS = 5_000;
 
@@ -58,7 +48,7 @@ export class ChildNode {
     // The child also stops when the IPC channel closes, which happens however this process exits.
     const args = [...NODE_FLAGS, ...process.execArgv, entry, 'start', ...this.flags, `--${END_WITH_PARENT}`];
     const child = spawn(process.execPath, args, {
-      env: { MALLOC_MMAP_THRESHOLD_: MMAP_THRESHOLD, ...this.#env },
+      env: { ...NODE_ENVIRONMENT, ...this.#env },
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     });
     this.#process = child;

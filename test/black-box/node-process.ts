@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
+import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../src/cli/process-tuning.ts';
 import { Connection } from './connection.ts';
 import { Finding, type Watchdog } from './watchdog.ts';
 
@@ -44,8 +45,9 @@ export class NodeProcess {
   start(): void {
     if (this.#watchdog.isStopped) return;
     const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('COTERIE_'));
-    const env = { ...Object.fromEntries(inherited), COTERIE_POISON_BUFFERS: '1' };
-    const child = spawn(process.execPath, this.settings.command, { env, stdio: ['ignore', 'pipe', 'pipe'] });
+    const env = { ...Object.fromEntries(inherited), ...NODE_ENVIRONMENT, COTERIE_POISON_BUFFERS: '1' };
+    const args = [...NODE_FLAGS, ...this.settings.command];
+    const child = spawn(process.execPath, args, { env, stdio: ['ignore', 'pipe', 'pipe'] });
     const lastLines: string[] = [];
     for (const input of [child.stdout, child.stderr])
       createInterface({ input }).on('line', line => {
