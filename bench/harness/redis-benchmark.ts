@@ -24,7 +24,6 @@ const CUSTOM_COMMANDS = {
   EVALSHA: `EVALSHA ${sha1Hex(Buffer.from(RATE_LIMITER))} 1 limit:__rand_int__ 3600000`,
 } as const;
 
-export type CollectionCommand = keyof typeof COLLECTION_COMMANDS;
 export type BenchmarkCommand = 'GET' | 'SET' | keyof typeof CUSTOM_COMMANDS;
 
 /** One run of `redis-benchmark`. */

@@ -7,7 +7,7 @@ import { MAX_MEMBERS } from './cluster.ts';
  */
 
 /** The most owners of a slot. A ring change has two sets of them, and a coordinator tracks at most 31 replicas. */
-export const MAX_OWNERS = 15;
+const MAX_OWNERS = 15;
 
 /** The number of regions that a node's keyspaces allow. */
 export interface RegionLimit {

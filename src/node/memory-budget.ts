@@ -15,7 +15,7 @@ export interface Claim {
  *
  * @returns the limit of each keyspace, at least 1, because 0 would mean none.
  */
-export function sharesOf(totalBytes: number, claims: readonly Claim[]): readonly number[] {
+function sharesOf(totalBytes: number, claims: readonly Claim[]): readonly number[] {
   const sumOf = (canEvict: boolean): number =>
     claims.reduce((sum, claim) => (claim.canEvict === canEvict ? sum + claim.usedBytes : sum), 0);
   const forCaches = totalBytes - sumOf(false);

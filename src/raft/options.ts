@@ -33,7 +33,7 @@ export interface RaftLimits {
 }
 
 /** For ticks of 100 ms: an election starts after 1 to 2 s without a leader. */
-export const DEFAULT_LIMITS: RaftLimits = {
+const DEFAULT_LIMITS: RaftLimits = {
   electionTicks: 10,
   heartbeatTicks: 1,
   maxBatchBytes: 256 << 10,

@@ -36,7 +36,7 @@ export const BOOTSTRAP_TOKENS = 256;
 
 /** Limits the memory and time that one entry of a member list can cost. */
 export const MAX_WEIGHT = 64;
-export const MAX_TOKENS = 16_384;
+const MAX_TOKENS = 16_384;
 
 /** Whether this is a valid token count for a member of weight 1. */
 export function isTokenNumber(value: unknown): value is number {

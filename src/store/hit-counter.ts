@@ -1,7 +1,7 @@
 /** A record's hit counter is exact up to this value. */
 export const EXACT_HITS = 3;
 /** The counter has four bits. */
-export const MAX_HITS = 15;
+const MAX_HITS = 15;
 
 /**
  * Increments hit counters. Above `EXACT_HITS` each step is about three times less likely than the one before, so the

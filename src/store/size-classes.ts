@@ -1,7 +1,7 @@
 export const PAGE_BYTES = 1 << 20;
 /** The alignment of blocks and of their lengths. */
 export const UNIT_BYTES = 16;
-export const UNITS_PER_PAGE = PAGE_BYTES / UNIT_BYTES;
+const UNITS_PER_PAGE = PAGE_BYTES / UNIT_BYTES;
 /** The first unit of a page belongs to no block, so that no block has the ref 0. */
 const FIRST_UNIT = 1;
 const MIN_BLOCK_UNITS = 2;

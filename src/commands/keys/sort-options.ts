@@ -86,7 +86,7 @@ export type SortPattern =
   | { readonly before: Buffer; readonly after: Buffer; readonly field: Buffer | undefined };
 
 /** A trailing `->` without a field is part of the key name. */
-export function parseSortPattern(pattern: Buffer): SortPattern {
+function parseSortPattern(pattern: Buffer): SortPattern {
   if (pattern.equals(ELEMENT)) return 'element';
   const star = pattern.indexOf('*');
   if (star < 0) return 'nothing';

@@ -17,7 +17,7 @@ export interface ChurnCounts {
   replace: number;
 }
 
-export const NO_CHURN: Readonly<ChurnCounts> = { join: 0, leave: 0, forget: 0, replace: 0 };
+const NO_CHURN: Readonly<ChurnCounts> = { join: 0, leave: 0, forget: 0, replace: 0 };
 
 const CHURN_KINDS = Object.keys(NO_CHURN) as readonly (keyof ChurnCounts)[];
 

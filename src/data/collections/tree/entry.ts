@@ -17,7 +17,7 @@ export const LENGTH_MASK = 0x3fff;
 export const SIZE_MASK = 0xffff;
 
 /** The size of a page number in an entry. */
-export const NUMBER_BYTES = 4;
+const NUMBER_BYTES = 4;
 
 /** Key lengths from this value on take two bytes: the low 7 bits with the high bit set, then the remaining bits. */
 export const LONG_KEY = 0x80;
