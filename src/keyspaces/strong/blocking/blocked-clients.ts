@@ -8,9 +8,9 @@ import { internalRequest } from '../requests/internal-request.ts';
 import { Deliveries, type DeliveryPorts } from './deliveries.ts';
 import { HAND_OVER, PUT_BACK } from './in-flight-deliveries.ts';
 import { awaitedBy, HAS_ELEMENTS, RESOLVE } from './readiness.ts';
-import { hasElements, isNullReply, isRecordable, splitUndo, stringsIn, undoOf } from './undo-pop.ts';
+import { hasElements, isNullReply, keepingNewScores, stringsIn, UNDO_VERSION, undoParts } from './undo-pop.ts';
 import { UndoRecords } from './undo-records.ts';
-import { UNDO_POP, UNDO_VERSION, UNDOABLE_POP } from './undoable-pops.ts';
+import { RECORD_TTL_MS, UNDO_POP, UNDOABLE_POP } from './undoable-pops.ts';
 import type { BlockedClient } from './wait-queue.ts';
 
 export interface BlockedPorts {
@@ -68,7 +68,8 @@ interface GiveBack {
   readonly command: readonly Buffer[];
   /** A key of the pop, for the log. */
   readonly key: Buffer;
-  readonly isIdempotent: boolean;
+  /** Only for an `undo-pop`, which is idempotent: the monotonic time until which its record exists. */
+  readonly recordedUntilMs?: number;
 }
 
 /** How often all blocked clients are resent to the leader, in case a message was lost. */
@@ -81,7 +82,6 @@ const TIMED_OUT = { 2: Buffer.from('*-1\r\n'), 3: Buffer.from('_\r\n') } as cons
 const POLL_MS = 250;
 
 const INDETERMINATE = Buffer.from('-INDETERMINATE');
-const GIVE_BACK_BYTES = 1 << 20;
 
 /** Completes a command without a reply, on a connection that is closing. */
 const NO_REPLY = Buffer.alloc(0);
@@ -193,11 +193,8 @@ export class BlockedClients {
     const record = this.#deliveries.newRecord();
     this.#run(blocked, [Buffer.from(HAND_OVER), record, ...args], reply => {
       const isDelivered = hasElements(reply) && !blocked.isDisconnected;
-      if (hasElements(reply) && !isDelivered) {
-        if (this.#ports.version() >= UNDO_VERSION && !isRecordable(reply)) this.#pushBack(blocked, reply);
-        // If this is lost, the leader redelivers the elements when the record is overdue.
-        else this.#write(dbIndex, [Buffer.from(PUT_BACK), record], () => {});
-      }
+      // If this is lost, the leader redelivers the elements when the record is overdue.
+      if (hasElements(reply) && !isDelivered) this.#write(dbIndex, [Buffer.from(PUT_BACK), record], () => {});
       this.#end(blocked, reply, isDelivered ? this.#deliveries.delivered(record) : undefined);
     });
   }
@@ -205,11 +202,11 @@ export class BlockedClients {
   #popUndoably(blocked: Blocked): void {
     const { dbIndex, args } = blocked;
     const id = this.#undoRecords.newId();
+    const recordedUntilMs = this.#ports.clock.monotonicMs() + RECORD_TTL_MS;
     this.#run(blocked, [Buffer.from(UNDOABLE_POP), id, ...args], reply => {
       if (hasElements(reply) && !blocked.isDisconnected) this.#undoRecords.delivered(id, reply.length);
-      else if (!isRecordable(reply)) this.#pushBack(blocked, reply);
       else if (hasElements(reply) || isIndeterminate(reply))
-        this.#giveBack({ dbIndex, command: [Buffer.from(UNDO_POP), id], key: firstKeyOf(args), isIdempotent: true });
+        this.#giveBack({ dbIndex, command: [Buffer.from(UNDO_POP), id], key: firstKeyOf(args), recordedUntilMs });
       this.#end(blocked, reply);
     });
   }
@@ -227,9 +224,8 @@ export class BlockedClients {
 
   /** Pushes back the elements in a reply, for a pop that the replicas have not recorded. */
   #pushBack({ dbIndex, args }: Blocked, reply: Buffer): void {
-    const undo = undoOf(args, reply);
-    for (const command of undo === undefined ? [] : splitUndo(undo, GIVE_BACK_BYTES))
-      this.#giveBack({ dbIndex, command, key: firstKeyOf(args), isIdempotent: false });
+    for (const push of [...undoParts(args, reply)].reverse())
+      this.#giveBack({ dbIndex, command: keepingNewScores(push), key: firstKeyOf(args) });
   }
 
   #write(dbIndex: number, command: readonly Buffer[], complete: (reply: Buffer) => void): void {
@@ -273,13 +269,17 @@ export class BlockedClients {
   }
 
   #giveBack(giveBack: GiveBack): void {
-    const { dbIndex, command, key, isIdempotent } = giveBack;
+    const { dbIndex, command, key, recordedUntilMs } = giveBack;
     this.#giveBacksInFlight++;
     this.#write(dbIndex, command, reply => {
       this.#giveBacksInFlight--;
-      if (reply[0] !== MINUS) return;
+      if (reply[0] !== MINUS) {
+        const isLate = recordedUntilMs !== undefined && this.#ports.clock.monotonicMs() >= recordedUntilMs;
+        if (isLate) this.#ports.mayHaveLost(dbIndex, key, 'no leader was reachable before the undo record expired');
+        return;
+      }
       const hasNotRun = /^(UNAVAILABLE|OOM) /.test(errorIn(reply));
-      if (hasNotRun || (isIdempotent && isIndeterminate(reply))) this.#pendingGiveBacks.push(giveBack);
+      if (hasNotRun || (recordedUntilMs !== undefined && isIndeterminate(reply))) this.#pendingGiveBacks.push(giveBack);
       else this.#ports.mayHaveLost(dbIndex, key, errorIn(reply));
     });
   }

@@ -1,12 +1,11 @@
 import type { Hash } from '../../../commands/core/collections.ts';
 import type { OrderedKeys } from '../../../commands/core/context.ts';
-import { DATABASES_VERSION } from '../../../data/command-version.ts';
 import type { Databases } from '../../../data/databases.ts';
 import type { Dataset } from '../../../data/dataset.ts';
 import type { Executor } from '../../../data/executor.ts';
 import { REDELIVERY_KEY } from '../../../lib/key-name.ts';
 import type { Steps } from '../../../lib/steps.ts';
-import { decodePush, encodeCommand, isRecordable, type RunCommand, undoOf } from './undo-pop.ts';
+import { encodeCommand, popAndRecord, pushBack, type RunCommand, UNDO_VERSION, wholeUndo } from './undo-pop.ts';
 
 /*
  * Redelivery (`redelivery-window`). An element that `BRPOP` has popped is lost if the client's node crashes before the
@@ -19,6 +18,9 @@ import { decodePush, encodeCommand, isRecordable, type RunCommand, undoOf } from
  * The records are fields of an ordinary hash, so persistence, snapshots, backups and `FLUSHDB` treat them like the
  * elements. Confirmation and put-back are idempotent. Delivery is at least once: an element is delivered twice if the
  * node crashes before the record is deleted.
+ *
+ * From log version 3 on, a large pop has further fields, one for each part of its undo: `1#name`, `2#name` and so on.
+ * They count only while the field `name` exists.
  */
 
 /** `hand-over id command…`: an internal command that runs a blocking command and records what it has popped. */
@@ -48,28 +50,33 @@ export function deliveryRecords(keys: OrderedKeys): Hash | undefined {
 export function* handOver(keys: Executor, [, record, ...args]: readonly Buffer[], run: RunCommand): Steps<void> {
   if (keys.dataset.has(REDELIVERY_KEY) && deliveryRecords(keys) === undefined)
     return keys.reply.error(`WRONGTYPE redelivery-window needs the key ${REDELIVERY_KEY} for a hash: delete it`);
-  const reply = yield* run(args);
-  const undo = keys.logVersion < DATABASES_VERSION || isRecordable(reply) ? undoOf(args, reply) : undefined;
   // The keyspace's default TTL is for clients' keys.
   keys.dataset.shared.defaultTtlMs = 0;
-  if (undo !== undefined) yield* run([HSET, REDELIVERY_KEY, record!, encodeCommand(undo)]);
+  const store = (part: Buffer, index: number): Steps<Buffer> =>
+    run([HSET, REDELIVERY_KEY, fieldOf(record!, index), part]);
+  if (keys.logVersion >= UNDO_VERSION) return keys.reply.raw(yield* popAndRecord(keys, args, run, store));
+  const reply = yield* run(args);
+  const undo = wholeUndo(args, reply);
+  if (undo !== undefined) yield* store(encodeCommand(undo), 0);
   keys.reply.raw(reply);
 }
 
 export function* putBack(
   keys: Executor,
   databases: Databases,
-  [, ...records]: readonly Buffer[],
+  [, ...fields]: readonly Buffer[],
   run: RunCommand,
 ): Steps<void> {
   for (const dataset of withRecords(databases)) {
     keys.dataset = dataset;
-    for (const record of records) {
-      const stored = deliveryRecords(keys)?.get(record);
-      if (stored === undefined) continue;
-      const undo = decodePush(Buffer.from(stored));
-      yield* run([HDEL, REDELIVERY_KEY, record]);
-      if (undo !== undefined) yield* run(undo);
+    for (const given of fields) {
+      for (const field of storedFields(keys, recordOf(keys, given)).reverse()) {
+        const part = Buffer.from(deliveryRecords(keys)!.get(field)!);
+        yield* run([HDEL, REDELIVERY_KEY, field]);
+        yield* pushBack(keys, part, run);
+      }
+      // A node of 0.3.0 confirms a delivery by deleting only the first field.
+      if (deliveryRecords(keys)?.get(given) !== undefined) yield* run([HDEL, REDELIVERY_KEY, given]);
     }
   }
   keys.reply.ok();
@@ -83,9 +90,31 @@ export function* confirm(
 ): Steps<void> {
   for (const dataset of withRecords(databases)) {
     keys.dataset = dataset;
-    yield* run([HDEL, REDELIVERY_KEY, ...records]);
+    const fields = records.flatMap(record => storedFields(keys, record));
+    if (fields.length > 0) yield* run([HDEL, REDELIVERY_KEY, ...fields]);
   }
   keys.reply.ok();
+}
+
+function fieldOf(record: Buffer, index: number): Buffer {
+  return index === 0 ? record : Buffer.concat([Buffer.from(`${index}#`), record]);
+}
+
+/** The inverse of `fieldOf`. */
+function recordOf({ logVersion }: Executor, field: Buffer): Buffer {
+  const prefix = logVersion >= UNDO_VERSION ? /^\d+#/.exec(field.toString('latin1')) : null;
+  return field.subarray(prefix?.[0].length ?? 0);
+}
+
+/** The fields of a record in the selected database, in the order of the pop. */
+function storedFields(keys: Executor, record: Buffer): Buffer[] {
+  const hash = deliveryRecords(keys);
+  const fields: Buffer[] = [];
+  for (let field = record; hash?.get(field) !== undefined; field = fieldOf(record, fields.length)) {
+    fields.push(field);
+    if (keys.logVersion < UNDO_VERSION) break;
+  }
+  return fields;
 }
 
 /** A record may be in any database, because `SWAPDB` moves it. */

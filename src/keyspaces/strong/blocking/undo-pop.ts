@@ -1,9 +1,17 @@
-import { isKeyword } from '../../../commands/core/arguments.ts';
+import { isKeyword, parseInteger } from '../../../commands/core/arguments.ts';
 import { knownCommand } from '../../../data/command-lookup.ts';
+import type { CommandVersion } from '../../../data/command-version.ts';
+import type { Executor } from '../../../data/executor.ts';
 import { MalformedMessageError, readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
+import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { CR, DOLLAR, MINUS } from '../../../resp/ascii.ts';
+import { NEVER } from '../../../store/record.ts';
+import { awaitedBy } from './readiness.ts';
+
+/** The first log version with undo records, and with delivery records in several parts. */
+export const UNDO_VERSION: CommandVersion = 3;
 
 /** Runs a command in time slices, and returns its reply. */
 export type RunCommand = (args: readonly Buffer[]) => Steps<Buffer>;
@@ -11,6 +19,8 @@ export type RunCommand = (args: readonly Buffer[]) => Steps<Buffer>;
 /** Clients can write to the hash of delivery records, so a record may contain only these commands. */
 const PUSHES: ReadonlySet<string | undefined> = new Set(['lpush', 'rpush', 'zadd']);
 
+const NX = Buffer.from('NX');
+const PEXPIRE = Buffer.from('pexpire');
 const UNDERSCORE = 0x5f;
 const COMMA = 0x2c;
 
@@ -24,42 +34,82 @@ export function hasElements(reply: Buffer): boolean {
   return reply.length > 0 && reply[0] !== MINUS && !isNullReply(reply);
 }
 
-/** Any single element fits. */
-const MAX_RECORDED_BYTES = 17 << 20;
-/** The key, and 10,000 members with their scores. */
-const MAX_RECORDED_STRINGS = 20_001;
+/** The limits of one part of an undo. The element that reaches one is still included. */
+const PART_ELEMENTS = 1_000;
+const PART_BYTES = 1 << 20;
 
-/** Whether a pop is small enough for the replicas to record, which they do without yielding. */
-export function isRecordable(reply: Buffer): boolean {
-  if (reply.length > MAX_RECORDED_BYTES) return false;
-  if (reply.length <= MAX_RECORDED_STRINGS) return true;
-  let count = 0;
-  for (const _ of stringsIn(reply)) if (++count > MAX_RECORDED_STRINGS) return false;
-  return true;
+/**
+ * The commands that push back what a blocking command has popped; none if nothing would be lost. They are in the order
+ * of the pop, and must run in reverse. Each is small enough for one time slice, however large the pop.
+ */
+export function* undoParts(args: readonly Buffer[], reply: Buffer): Generator<readonly Buffer[]> {
+  const blocking = knownCommand(args)!.blocking!;
+  if (!hasElements(reply) || blocking.undo === undefined) return;
+  const stringsPerElement = blocking.awaited(args).share === 'zset' ? 2 : 1;
+  const strings = stringsIn(reply);
+  const key: Buffer = strings.next().value;
+  let taken: Buffer[] = [];
+  let bytes = 0;
+  for (const string of strings) {
+    taken.push(string);
+    bytes += string.length;
+    const elements = taken.length / stringsPerElement;
+    if (!Number.isInteger(elements) || (elements < PART_ELEMENTS && bytes < PART_BYTES)) continue;
+    yield blocking.undo(args, [key, ...taken]);
+    taken = [];
+    bytes = 0;
+  }
+  if (taken.length > 0) yield blocking.undo(args, [key, ...taken]);
 }
 
-/** The command that pushes back what a blocking command has popped; undefined if nothing would be lost. */
-export function undoOf(args: readonly Buffer[], reply: Buffer): readonly Buffer[] | undefined {
+/** Like `undoParts`, as one command. For log version 2. */
+export function wholeUndo(args: readonly Buffer[], reply: Buffer): readonly Buffer[] | undefined {
   return hasElements(reply) ? knownCommand(args)!.blocking!.undo?.(args, [...stringsIn(reply)]) : undefined;
 }
 
+/** Makes a result of `undoParts` spare the members that a client has added again since the pop. */
+export function keepingNewScores(push: readonly Buffer[]): readonly Buffer[] {
+  return isKeyword(push[0]!, 'zadd') ? push.toSpliced(2, 0, NX) : push;
+}
+
 /**
- * Splits a result of `undoOf` into commands of about `maxBytes`, to be run in order. One pop may exceed the request
- * limit.
+ * Runs a blocking pop, and passes each of its `undoParts` to `store`, encoded for `pushBack`. From log version 3 on.
+ *
+ * @returns the reply of the pop.
  */
-export function* splitUndo(
-  [name, key, ...elementArgs]: readonly Buffer[],
-  maxBytes: number,
-): Generator<readonly Buffer[]> {
-  const argsPerElement = isKeyword(name!, 'zadd') ? 2 : 1;
-  let [from, bytes] = [0, 0];
-  for (const [i, arg] of elementArgs.entries()) {
-    bytes += arg.length;
-    const end = i + 1;
-    if (end < elementArgs.length && (bytes < maxBytes || end % argsPerElement !== 0)) continue;
-    yield [name!, key!, ...elementArgs.slice(from, end)];
-    [from, bytes] = [end, 0];
-  }
+export function* popAndRecord(
+  { dataset }: Executor,
+  args: readonly Buffer[],
+  run: RunCommand,
+  store: (part: Buffer, index: number) => Steps<unknown>,
+): Steps<Buffer> {
+  // The pop may delete the key, and its expiry with it.
+  const key = awaitedBy(args)?.keys.find(each => dataset.has(each));
+  const expiryAtMs = (key && dataset.find(key)?.expiryAtMs) ?? NEVER;
+  const ttl = expiryAtMs === NEVER ? [] : [Buffer.from(String(Math.ceil(expiryAtMs - dataset.shared.nowMs)))];
+  const reply = yield* run(args);
+  let index = 0;
+  for (const push of undoParts(args, reply)) yield* store(encodeCommand([...ttl, ...push]), index++);
+  return reply;
+}
+
+/**
+ * Pushes back the elements of a recorded part. If that recreates their key, it gets the TTL that it had at the pop.
+ *
+ * @param part as `encodeCommand`: from log version 3 on the TTL in milliseconds, if there was one; then the push.
+ * @returns the reply to the push; undefined if `part` is anything else.
+ */
+export function* pushBack({ dataset }: Executor, part: Buffer, run: RunCommand): Steps<Buffer | undefined> {
+  const isCurrent = dataset.context.logVersion >= UNDO_VERSION;
+  const push = decodeCommand(part);
+  const ttl = isCurrent && parseInteger(push[0] ?? NO_BYTES) !== undefined ? push.shift() : undefined;
+  const command = push.length > 0 ? knownCommand(push) : undefined;
+  if (!PUSHES.has(command?.name) || !command!.acceptsArgumentCount(push.length)) return undefined;
+  const key = push[1]!;
+  const isNew = !dataset.has(key);
+  const reply = yield* run(isCurrent ? keepingNewScores(push) : push);
+  if (isNew && ttl !== undefined) yield* run([PEXPIRE, key, ttl]);
+  return reply;
 }
 
 /** The bulk strings and doubles of a reply, flattened. */
@@ -86,16 +136,15 @@ export function encodeCommand(args: readonly Buffer[]): Buffer {
   return Buffer.from(out.view());
 }
 
-/** Undefined for anything but an encoded result of `undoOf`. */
-export function decodePush(bytes: Buffer): readonly Buffer[] | undefined {
+/** Empty if the bytes are no result of `encodeCommand`. */
+function decodeCommand(bytes: Buffer): Buffer[] {
   const input = readerOf(bytes);
   const args: Buffer[] = [];
   try {
     while (input.remaining > 0) args.push(input.bytes());
   } catch (error) {
-    if (error instanceof MalformedMessageError) return undefined;
+    if (error instanceof MalformedMessageError) return [];
     throw error;
   }
-  const command = args.length > 0 ? knownCommand(args) : undefined;
-  return PUSHES.has(command?.name) && command!.acceptsArgumentCount(args.length) ? args : undefined;
+  return args;
 }

@@ -92,7 +92,7 @@ function range(list: readonly string[], start: number, stop: number): readonly s
 
 /** The command that undoes a blocking pop. @param taken the flattened reply. */
 export function undoOf([name, ...args]: Command, [key, ...taken]: readonly string[]): Command {
-  if (name === 'BZPOPMIN') return ['ZADD', key!, taken[1]!, taken[0]!];
+  if (name === 'BZPOPMIN') return ['ZADD', key!, 'NX', taken[1]!, taken[0]!];
   const isLeft = name === 'BLPOP' || args.includes('LEFT');
   return [isLeft ? 'LPUSH' : 'RPUSH', key!, ...taken.toReversed()];
 }

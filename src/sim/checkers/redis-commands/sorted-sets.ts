@@ -4,11 +4,14 @@ import { firstKey, type ModelCommand, pairsOf } from './command.ts';
 export const SORTED_SETS: Readonly<Record<string, ModelCommand>> = {
   ZADD: {
     keys: firstKey,
-    run(redis, [key, ...pairs]) {
+    run(redis, [key, ...args]) {
+      const isOnlyNew = args[0] === 'NX';
       const scores = scoresAt(redis, key!);
       const { size } = scores;
       redis.mayHaveChanged();
-      const changes = pairsOf(pairs).filter(([score, member]) => scores.get(member) !== Number(score));
+      const changes = pairsOf(args.slice(isOnlyNew ? 1 : 0)).filter(([score, member]) =>
+        isOnlyNew ? !scores.has(member) : scores.get(member) !== Number(score),
+      );
       for (const [score, member] of changes) scores.set(member, Number(score));
       if (changes.length > 0) redis.put('zset', key!, scores);
       return scores.size - size;

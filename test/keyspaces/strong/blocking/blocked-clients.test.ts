@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { INTERNAL_INDEX } from '../../../../src/data/databases.ts';
 import { BlockedClients } from '../../../../src/keyspaces/strong/blocking/blocked-clients.ts';
+import { RECORD_TTL_MS } from '../../../../src/keyspaces/strong/blocking/undoable-pops.ts';
 import { WaitQueue } from '../../../../src/keyspaces/strong/blocking/wait-queue.ts';
 import type { StrongKeyspace } from '../../../../src/keyspaces/strong/strong-keyspace.ts';
 import type { Nodes } from '../../../node/test-nodes.ts';
@@ -267,16 +268,14 @@ describe('Blocked clients', () => {
     expect(nodes.logged.filter(line => line.endsWith('may not have been put back'))).toHaveLength(1);
   });
 
-  it.each([
-    ['disconnect', true, ''],
-    ['stay', false, '-INDETERMINATE'],
-  ])('lose no element if they %s, and their node never learns the outcome of the pop', (_, leaves, reply) => {
+  /** A follower's client pops these jobs, and no message reaches that follower from then on. */
+  function popUnheard(jobs: readonly string[], leaves: boolean) {
     const nodes = threeStrong();
     const leader = groupSeenBy(nodes, 'n1').leader!;
     const name = NAMES.find(each => each !== leader)!;
     const producer = new StrongClient(nodes, leader);
     producer.call('SET first entry');
-    const client = waiting(nodes, name, 'BLPOP jobs 0');
+    const client = waiting(nodes, name, `BLMPOP 0 1 jobs LEFT COUNT ${jobs.length}`);
     const { wake } = BlockedClients.prototype;
     plant(BlockedClients.prototype, 'wake', {
       value(this: BlockedClients, ids: readonly number[]) {
@@ -285,14 +284,39 @@ describe('Blocked clients', () => {
         if (leaves) client.session.close();
       },
     });
-    producer.call('RPUSH jobs 1');
+    producer.call(['RPUSH', 'jobs', ...jobs]);
     expect(producer.call('LLEN jobs')).toBe(':0\r\n');
+    return { nodes, producer, client };
+  }
+
+  it.each([
+    ['disconnect', 1, true, ''],
+    ['stay', 1, false, '-INDETERMINATE'],
+    ['disconnect', 25_000, true, ''],
+  ])('lose no element if they %s, and their node never learns that it has popped %i', (_, count, leaves, reply) => {
+    const jobs = Array.from({ length: count }, (_, i) => String(i));
+    const { nodes, producer, client } = popUnheard(jobs, leaves);
     // Long enough for the pop, and the first attempt to undo it, to time out.
     nodes.advance(6_000);
     nodes.lost = () => false;
     nodes.advance(4_000);
     expect(client.replies().split(' ')[0]).toBe(reply);
-    expect(producer.call('LRANGE jobs 0 -1')).toBe('*1\r\n$1\r\n1\r\n');
+    expect(
+      producer
+        .call('LRANGE jobs 0 -1')
+        .match(/(?<=\n)\d+/g)
+        ?.join(),
+    ).toBe(jobs.join());
+  });
+
+  it('cause a warning if their node can undo a pop only after its record has expired', () => {
+    const { nodes } = popUnheard(['1'], true);
+    nodes.lost = () => true;
+    nodes.advance(3_000);
+    nodes.nowMs += RECORD_TTL_MS;
+    nodes.lost = () => false;
+    nodes.advance(5_000);
+    expect(nodes.logged.filter(line => line.endsWith('may not have been put back'))).toHaveLength(1);
   });
 
   it('leave no undo record behind, and none that clients can see', () => {

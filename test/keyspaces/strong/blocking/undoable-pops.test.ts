@@ -1,6 +1,8 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { INTERNAL_INDEX } from '../../../../src/data/databases.ts';
+import { CONFIRM, HAND_OVER, PUT_BACK } from '../../../../src/keyspaces/strong/blocking/in-flight-deliveries.ts';
 import { UNDO_POP, UNDOABLE_POP } from '../../../../src/keyspaces/strong/blocking/undoable-pops.ts';
+import type { StateMachine } from '../../../../src/keyspaces/strong/state-machine.ts';
 import { runOn, testMachine } from '../test-machine.ts';
 
 const POP = [UNDOABLE_POP, 'n1/1', 'BLPOP', 'jobs', '0'];
@@ -25,10 +27,67 @@ it('An undone pop returns its element to the database to which SWAPDB has moved 
   expect(runOn(machine, ['LRANGE', 'jobs', '0', '-1'])).toBe('*2\r\n$1\r\na\r\n$1\r\nb\r\n');
 });
 
-it('A pop of very many elements is not recorded, and undoing it is an error', () => {
+const numbers = (count: number): string[] => Array.from({ length: count }, (_, i) => String(i));
+const scored = (members: readonly string[]): string[] => members.flatMap((member, i) => [String(i), member]);
+const LONG = numbers(6).map(each => each.padEnd(400_000, '.'));
+
+describe.each([
+  ['An undone', UNDOABLE_POP, UNDO],
+  ['A redelivered', HAND_OVER, [PUT_BACK, 'n1/1']],
+])('%s pop', (_, recording, undo) => {
+  const popOn = (machine: StateMachine, pop: string): string => runOn(machine, [recording, 'n1/1', ...pop.split(' ')]);
+
+  it.each([
+    ['BLMPOP 0 1 jobs LEFT COUNT 20500', ['RPUSH', 'jobs', ...numbers(21_000)], 'LRANGE'],
+    ['BLMPOP 0 2 none jobs RIGHT COUNT 5', ['RPUSH', 'jobs', ...LONG], 'LRANGE'],
+    ['BZMPOP 0 1 jobs MAX COUNT 10001', ['ZADD', 'jobs', ...scored(numbers(10_001))], 'ZRANGE'],
+    ['BZMPOP 0 1 jobs MIN COUNT 5', ['ZADD', 'jobs', ...scored(LONG)], 'ZRANGE'],
+  ])('of any size returns all elements in order: %s', (pop, fill, range) => {
+    const machine = testMachine();
+    runOn(machine, fill);
+    const before = runOn(machine, [range, 'jobs', '0', '-1']);
+    expect(popOn(machine, pop)).toMatch(/^\*2\r/);
+    expect(runOn(machine, undo)).toBe('+OK\r\n');
+    expect(runOn(machine, [range, 'jobs', '0', '-1']) === before).toBe(true);
+    expect(machine.databases.keyCount).toBe(1);
+    expect(machine.databases.at(INTERNAL_INDEX).bytes).toBeLessThan(100);
+  });
+
+  it('keeps the score that a client has set since', () => {
+    const machine = testMachine();
+    runOn(machine, ['ZADD', 'jobs', '1', 'a', '2', 'b']);
+    popOn(machine, 'BZMPOP 0 1 jobs MIN COUNT 2');
+    for (const command of [['ZADD', 'jobs', '9', 'a'], undo]) runOn(machine, command);
+    expect(runOn(machine, ['ZMSCORE', 'jobs', 'a', 'b'])).toBe('*2\r\n$1\r\n9\r\n$1\r\n2\r\n');
+  });
+
+  it.each([
+    ['recreates its key with the old TTL', ['PING'], ':500\r\n'],
+    ['leaves the TTL of a key that a client has recreated', ['RPUSH', 'jobs', 'b'], ':-1\r\n'],
+  ])('%s', (_, meanwhile, ttl) => {
+    const machine = testMachine();
+    runOn(machine, ['RPUSH', 'jobs', 'a']);
+    runOn(machine, ['EXPIRE', 'jobs', '500']);
+    popOn(machine, 'BLPOP none jobs 0');
+    for (const command of [meanwhile, undo]) runOn(machine, command);
+    expect(runOn(machine, ['TTL', 'jobs'])).toBe(ttl);
+  });
+});
+
+it.each([
+  ['0.4.0', [[CONFIRM, 'n1/1']]],
+  [
+    '0.3.0',
+    [
+      ['HDEL', 'coterie:unconfirmed', 'n1/1'],
+      [PUT_BACK, '2#n1/1', '1#n1/1'],
+    ],
+  ],
+])('A large delivery that a node of %s confirms leaves nothing behind', (_, commands) => {
   const machine = testMachine();
-  runOn(machine, ['RPUSH', 'jobs', ...Array.from({ length: 30_000 }, () => 'job')]);
-  runOn(machine, [UNDOABLE_POP, 'n1/1', 'BLMPOP', '0', '1', 'jobs', 'LEFT', 'COUNT', '30000']);
-  expect(machine.databases.at(INTERNAL_INDEX).bytes).toBeLessThan(100);
-  expect(runOn(machine, UNDO)).toMatch(/^-ERR/);
+  runOn(machine, ['RPUSH', 'jobs', ...numbers(2_500)]);
+  runOn(machine, [HAND_OVER, 'n1/1', 'BLMPOP', '0', '1', 'jobs', 'LEFT', 'COUNT', '2500']);
+  expect(runOn(machine, ['HLEN', 'coterie:unconfirmed'])).toBe(':3\r\n');
+  for (const command of commands) runOn(machine, command);
+  expect(machine.databases.isEmpty).toBe(true);
 });
