@@ -54,8 +54,11 @@ it('runs with the same flags of Node.js from npm, in the image and in coterie cl
   const flagsIn = (file: string) => [
     ...readFileSync(new URL(file, root), 'utf8').matchAll(/--(?:max-semi|v8-)[\w=-]+/g),
   ];
-  const all = ['package.json', 'deploy/image/entrypoint', 'deploy/image/coterie-server', 'src/cli/child-node.ts'].map(
-    file => flagsIn(file).map(String),
-  );
+  const all = [
+    'package.json',
+    'deploy/image/entrypoint',
+    'deploy/image/coterie-server',
+    'src/cli/process-tuning.ts',
+  ].map(file => flagsIn(file).map(String));
   expect(all).toEqual(all.map(() => ['--max-semi-space-size=16', '--v8-pool-size=0']));
 });
