@@ -33,7 +33,7 @@ export function logBootstrap(log: Log, event: BootstrapEvent, admission?: Admiss
   if (event.type === 'joining') return log.info('waiting to join the cluster', { by: event.by });
   const { id, topology } = event.cluster;
   const fields = { cluster: id, epoch: topology.epoch, members: allMembers(topology).map(member => member.name) };
-  if (event.type === 'bootstrapped') log.info('founded the cluster', fields);
+  if (event.type === 'bootstrapped') log.info('bootstrapped the cluster', fields);
   else log.info('joined the cluster', { ...fields, returning: admission?.returning === true });
   if (admission?.replaces !== undefined) logReplacement(log, topology, admission.returning, admission.replaces);
 }

@@ -64,7 +64,7 @@ describe('a node with a password', () => {
   it('closes a connection that does not authenticate in time', SLOW, async () => {
     await node.end('SIGKILL');
     node.start(['--auth-timeout', '1s']);
-    await until('the node listens', () => node.output.includes('founded the cluster'));
+    await until('the node listens', () => node.output.includes('bootstrapped the cluster'));
     const startMs = performance.now();
     expect(await repliesTo(node.port, 'PING\r\n')).toBe('-NOAUTH Authentication required.\r\n');
     expect(performance.now() - startMs).toBeGreaterThan(500);

@@ -85,7 +85,7 @@ describe('the data-dir of a node whose name is taken', () => {
       info: (event: string) => void logged.push(event),
     });
     await vi.waitUntil(
-      () => logged.includes('founded the cluster') || logged.includes('read the data directory'),
+      () => logged.includes('bootstrapped the cluster') || logged.includes('read the data directory'),
       DEADLINE_MS,
     );
     await node.drain();

@@ -64,6 +64,6 @@ async function fillCompileCache(directory: string): Promise<void> {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   for await (const line of createInterface({ input: node.stdout })) {
-    if (line.includes('founded the cluster')) node.kill();
+    if (line.includes('bootstrapped the cluster')) node.kill();
   }
 }
