@@ -12,6 +12,7 @@ import { evictionPolicyOf, type KeyspacePolicy } from '../../policy.ts';
 import { evictCommand } from '../requests/evict-command.ts';
 import { internalRequest } from '../requests/internal-request.ts';
 import { type Group, MAX_REQUEST_BYTES } from './group.ts';
+import { KeyBudget } from './key-budget.ts';
 
 /** Eviction starts and stops at these shares of the limit. The gap lets one log entry serve many writes. */
 const [START_SHARE, STOP_SHARE] = [63 / 64, 31 / 32];
@@ -21,9 +22,6 @@ const FOLLOWER_DELAY_MS = 1_000;
 
 /** Bounds the memory that counts beyond the keys' own size, because a snapshot in progress retains deleted pages. */
 const MAX_OVERHEAD = 1.5;
-
-/** Keeps an entry well below the limit of a request, however long the keys are. */
-const MAX_KEY_BYTES_PER_ENTRY = MAX_REQUEST_BYTES / 4;
 
 /**
  * Eviction in a strong keyspace. The leader chooses the victims among all databases and proposes an entry that names
@@ -133,11 +131,8 @@ export class Evictor implements Eviction {
     const policy = evictionPolicyOf(this.#policy);
     const victims = this.#hand.choose(sources, policy, demand);
     this.#fallsShort ||= isVolatile(policy) && victims.reduce((sum, victim) => sum + victim.bytes, 0) < neededBytes;
-    let keyBytes = 0;
-    const named = victims.filter(({ key }) => {
-      keyBytes += key.length;
-      return keyBytes - key.length < MAX_KEY_BYTES_PER_ENTRY;
-    });
+    const budget = new KeyBudget();
+    const named = victims.filter(({ key }) => budget.take(key));
     const requests = [...Map.groupBy(named, ({ source }) => source.dbIndex)].map(([dbIndex, ofDatabase]) => {
       const keys = ofDatabase.map(({ key }) => key);
       return internalRequest('write', dbIndex, evictCommand(databases.shared.version, keys));

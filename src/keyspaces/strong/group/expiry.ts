@@ -2,6 +2,7 @@ import type { OrderedRequest } from '../../ordered-request.ts';
 import { REMOVE_EXPIRED_FIELDS } from '../remove-expired-fields.ts';
 import { internalRequest, REMOVE_EXPIRED } from '../requests/internal-request.ts';
 import type { Group } from './group.ts';
+import { KeyBudget } from './key-budget.ts';
 
 /** How many records the leader examines per tick. */
 const EXAMINED_PER_TICK = 5_000;
@@ -24,11 +25,13 @@ export class Expiry {
     const { leads, isApplying, machine } = this.#group;
     if (!leads || isApplying || this.#isInFlight || !machine.replica.expiresByLog) return;
     const expiring = machine.databases.all.filter(({ store }) => store.expiringCount > 0);
+    const budget = new KeyBudget();
     const requests = expiring.flatMap(({ dbIndex, store }) => {
-      const keys = store.findExpired(this.#group.clock.now().ms, Math.ceil(EXAMINED_PER_TICK / expiring.length));
+      const expired = store.findExpired(this.#group.clock.now().ms, Math.ceil(EXAMINED_PER_TICK / expiring.length));
+      const keys = expired.filter(key => budget.take(key));
       return keys.length === 0 ? [] : internalRequest('write', dbIndex, [Buffer.from(REMOVE_EXPIRED), ...keys]);
     });
-    requests.push(...this.#fieldRequests());
+    requests.push(...this.#fieldRequests(budget));
     if (requests.length === 0) return;
     // Set first: with a single voter the entry is applied synchronously.
     this.#isInFlight = true;
@@ -39,11 +42,12 @@ export class Expiry {
   }
 
   /** Fields get an expiry only from log version 3 on, so all replicas know the command. */
-  #fieldRequests(): OrderedRequest[] {
+  #fieldRequests(budget: KeyBudget): OrderedRequest[] {
     const { machine, clock } = this.#group;
     const expiring = machine.databases.all.filter(({ collections }) => collections.expiringHashes.size > 0);
     return expiring.flatMap(({ dbIndex, collections }) => {
-      const keys = collections.expiringHashes.due(clock.now().ms, Math.ceil(HASHES_PER_TICK / expiring.length));
+      const due = collections.expiringHashes.due(clock.now().ms, Math.ceil(HASHES_PER_TICK / expiring.length));
+      const keys = due.filter(key => budget.take(key));
       return keys.length === 0 ? [] : internalRequest('write', dbIndex, [Buffer.from(REMOVE_EXPIRED_FIELDS), ...keys]);
     });
   }
