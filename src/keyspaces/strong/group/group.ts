@@ -45,6 +45,13 @@ const MAX_WAITING_READERS = 1_000;
 
 const NEEDS_ENTRY = 'UNAVAILABLE the disk refuses writes, and this read is so long that it needs an entry in the log';
 
+interface IncomingReplica {
+  /** The last entry that the snapshot includes. */
+  readonly index: number;
+  readonly machine: StateMachine;
+  readonly installer: SnapshotInstaller;
+}
+
 export interface GroupPorts extends MemberPorts {
   readonly clock: Clock;
   /** The keyspace's memory limit on this node in bytes; 0 means unlimited. */
@@ -95,7 +102,7 @@ export class Group extends RaftMember<BatchResult> {
   #isCompactionDue = false;
   readonly #snapshots: OutgoingSnapshots;
   /** The snapshot that is being received. */
-  #incoming: { readonly machine: StateMachine; readonly installer: SnapshotInstaller } | undefined;
+  #incoming: IncomingReplica | undefined;
 
   constructor(actor: string, ports: GroupPorts, logLimits = DEFAULT_LOG_LIMITS) {
     super(actor, ports, LIMITS);
@@ -271,6 +278,7 @@ export class Group extends RaftMember<BatchResult> {
   #endMember(): void {
     this.#applier.finish();
     this.#received = undefined;
+    this.#incoming = undefined;
     this.end(`${this.#actor}~${++this.#endedMembers}`);
   }
 
@@ -375,6 +383,10 @@ export class Group extends RaftMember<BatchResult> {
     this.lastApplied = index;
     if (this.#disk === undefined) this.#machine.replica.discardUnsaved();
     else this.#disk.putState(index, this.#machine.replica, this.#generation);
+    if (this.#incoming === undefined || index < this.#incoming.index) return;
+    // A new leader still had the entries, so the rest of the snapshot will never come.
+    this.#incoming = undefined;
+    this.#disk?.discardIncoming();
   }
 
   #learnVersion(entries: readonly Entry[]): void {
@@ -384,7 +396,7 @@ export class Group extends RaftMember<BatchResult> {
   // Snapshots
 
   protected receiveChunk({ snapshot, offset, data, isLast }: SnapshotChunk): GroupSnapshot | undefined {
-    if (offset === 0) this.#incoming = this.#beginIncoming();
+    if (offset === 0) this.#incoming = this.#beginIncoming(snapshot.index);
     const { machine, installer } = this.#incoming!;
     installer.add(data);
     if (!isLast) return undefined;
@@ -395,13 +407,13 @@ export class Group extends RaftMember<BatchResult> {
     return snapshotAt(snapshot);
   }
 
-  #beginIncoming(): { machine: StateMachine; installer: SnapshotInstaller } {
+  #beginIncoming(index: number): IncomingReplica {
     const machine = this.#ports.makeMachine();
     this.#disk?.persist(machine.replica, this.#disk.otherSide);
     const installer = new SnapshotInstaller(machine.replica, (position, page, content) =>
       this.#disk?.putIncoming(position, page, content),
     );
-    return { machine, installer };
+    return { index, machine, installer };
   }
 
   protected loadSnapshot(): void {
