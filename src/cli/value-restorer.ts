@@ -55,13 +55,15 @@ export class ValueRestorer {
     value: Uint8Array | ChunkedValue,
     expiryAtMs: number | undefined,
   ): Promise<RestoreFailure | undefined> {
-    const { isStrong } = this.#target.keyspace;
+    const { isStrong, hasDefaultTtl } = this.#target.keyspace;
+    const persist: Request[] = hasDefaultTtl && expiryAtMs === undefined ? [['PERSIST', key]] : [];
     if (value instanceof Uint8Array && !(isStrong && value.length > MAX_ARGUMENT_BYTES)) {
-      await this.#target.setString(key, value, expiryAtMs);
+      if (persist.length === 0) await this.#target.setString(key, value, expiryAtMs);
+      else await this.#target.add({ requests: transaction(['SET', key, value], ...persist), completesKey: true });
       return undefined;
     }
     const chunked = value instanceof Uint8Array ? longString(value) : value;
-    const expiry: Request[] = expiryAtMs === undefined ? [] : [['PEXPIREAT', key, String(expiryAtMs)]];
+    const expiry: Request[] = expiryAtMs === undefined ? persist : [['PEXPIREAT', key, String(expiryAtMs)]];
     try {
       if (!isStrong) return await this.#restoreInPlace(key, chunked, expiry);
       await this.#restoreAtomically(key, chunked, expiry);

@@ -272,15 +272,17 @@ export class Executor implements OrderedKeys {
     this.#events?.add(to, 'new');
     this.#events?.add(from, 'rename_from');
     this.#events?.add(to, 'rename_to');
-    this.dataset.move(from, to);
+    this.dataset.shared.withoutDefaultTtl(() => this.dataset.move(from, to));
   }
 
   copy(from: Buffer, to: Buffer, done: () => void, destination = this.dataset): void {
     const found = this.find(from)!;
     const { type = 'string', expiryAtMs } = found;
+    const store = (action: () => void): void =>
+      destination.shared.withoutDefaultTtl(() => this.in(destination, action));
     if (type === 'string') {
       this.#requireOrder('COPY of a string');
-      this.in(destination, () => this.put(to, bytesOf(found), expiryAtMs));
+      store(() => this.put(to, bytesOf(found), expiryAtMs));
       return done();
     }
     const source = this.dataset.collections.open(from, type);
@@ -289,7 +291,7 @@ export class Executor implements OrderedKeys {
     );
     const commit = (): void => {
       this.#destination = undefined;
-      this.in(destination, () => this.#commit());
+      store(() => this.#commit());
       done();
     };
     this.#destination = destination;
@@ -499,7 +501,8 @@ export class Executor implements OrderedKeys {
 
   #apply(key: Buffer, mutation: Exclude<Mutation, Increment>): void {
     if (mutation.kind === 'delete') this.dataset.remove(key);
-    else if (mutation.kind === 'set') this.dataset.put(key, mutation.value, mutation.expiry);
+    else if (mutation.kind === 'set')
+      this.dataset.put(key, mutation.value, mutation.staysPersistent ? 'keep' : mutation.expiry);
     else this.dataset.expireAt(key, mutation.atMs);
   }
 }

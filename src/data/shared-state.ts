@@ -34,6 +34,17 @@ export class SharedState {
     return Math.max(time.ms, local?.nowMs ?? 0) + time.offsetMs;
   }
 
+  /** For a write that takes its expiry from another key: a key without one must not get one by moving. */
+  withoutDefaultTtl(write: () => void): void {
+    const { defaultTtlMs } = this;
+    this.defaultTtlMs = 0;
+    try {
+      write();
+    } finally {
+      this.defaultTtlMs = defaultTtlMs;
+    }
+  }
+
   hasMemoryFor(bytes: number): boolean {
     const { limitBytes } = this.context;
     return limitBytes === 0 || this.#bytes() + bytes <= limitBytes;

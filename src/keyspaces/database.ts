@@ -156,6 +156,7 @@ export function describeEmpty(policy: KeyspacePolicy): ServerKeyspace {
     reservedBytes: 0,
     maxMemoryBytes: policy.maxMemoryBytes,
     evictionPolicy: evictionPolicyOf(policy),
+    ttlMs: policy.ttlMs ?? 0,
     evictedKeys: 0,
     rebuildingSlots: 0,
   };

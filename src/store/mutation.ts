@@ -13,6 +13,8 @@ export type Mutation = (
       readonly condition: 'always' | 'absent' | 'present';
       /** The whole command has passed the memory check, so no node rejects it halfway. */
       readonly isAdmitted?: boolean;
+      /** `keep` has found a key without an expiry, which a keyspace's default TTL must not change. */
+      readonly staysPersistent?: boolean;
     }
   | { readonly kind: 'delete' }
   /** `atMs: NEVER` removes the expiry, and `DELETED` deletes a field. */
@@ -67,6 +69,7 @@ export function toleratesLaterWrites({ kind }: Mutation): boolean {
 /** Replaces `keep` by the key's current expiry, so that a retry with a new timestamp sets the same expiry. */
 export function resolveExpiry<M extends Mutation>(mutation: M, before: Found | undefined): M {
   if (mutation.kind !== 'set' || mutation.expiry !== 'keep') return mutation;
+  if (before?.expiryAtMs === NEVER) return { ...mutation, expiry: NEVER, staysPersistent: true };
   return { ...mutation, expiry: before?.expiryAtMs ?? NEVER };
 }
 

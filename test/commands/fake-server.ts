@@ -44,6 +44,7 @@ export function fakeNode(number: number, changes: Partial<ServerNode> = {}): Ser
 }
 
 const KEYSPACE: ServerKeyspace = {
+  ttlMs: 0,
   db: 0,
   lastDb: 0,
   name: 'eventual',

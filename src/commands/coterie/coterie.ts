@@ -234,6 +234,7 @@ const KEYSPACES: ConnectionCommand<KeyspacesPort> = {
       'refilling-slots': each.rebuildingSlots,
       'last-db': each.lastDb,
       'maxmemory-policy': each.evictionPolicy,
+      'ttl-ms': each.ttlMs,
     }));
     writeData(reply, keyspaces);
   },

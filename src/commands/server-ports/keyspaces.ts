@@ -23,6 +23,8 @@ export interface ServerKeyspace {
   readonly reservedBytes: number;
   readonly maxMemoryBytes: number;
   readonly evictionPolicy: string;
+  /** The TTL of keys that are written without one; 0 for none. */
+  readonly ttlMs: number;
   /** The keys evicted since this process started. */
   readonly evictedKeys: number;
   /** Slots that this node owns but has not rebuilt yet. */

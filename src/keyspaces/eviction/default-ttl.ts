@@ -19,7 +19,8 @@ export function withDefaultExpiry(
   return changes.flatMap((change): readonly RecordChange[] => {
     const { key, mutation } = change;
     if (mutation !== written) return [change];
-    if (mutation.kind === 'set' && mutation.expiry === NEVER) return [{ key, mutation: { ...mutation, expiry: atMs } }];
+    if (mutation.kind === 'set' && mutation.expiry === NEVER && !mutation.staysPersistent)
+      return [{ key, mutation: { ...mutation, expiry: atMs } }];
     const isNewCounter = mutation.kind === 'add' && before === undefined;
     return isNewCounter ? [change, { key, mutation: { kind: 'expire', atMs, condition: 'always' } }] : [change];
   });

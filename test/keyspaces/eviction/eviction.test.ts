@@ -129,6 +129,7 @@ describe.each(KINDS)('a full $name keyspace', kind => {
     const lines = ['SET a 1', 'MSET b 1', 'INCR c', 'HSET d f 1', 'SET e 1 KEEPTTL', 'SET f 1 EX 500', 'INCR f'];
     expect(lines.map(ttlAfter)).toEqual([100, 100, 100, 100, 100, 500, 500]);
     expect(['PERSIST c', 'INCR c', 'PERSIST d', 'HSET d g 1'].map(ttlAfter)).toEqual([-1, -1, -1, -1]);
+    expect(ttlAfter('SET c 1 KEEPTTL')).toBe(-1);
   });
 });
 

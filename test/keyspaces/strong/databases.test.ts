@@ -2,14 +2,16 @@ import { describe, expect, it } from 'vitest';
 import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
 import { GRACE_MS } from '../../../src/keyspaces/strong/blocking/redelivery.ts';
 import { DEFAULT_LOG_LIMITS } from '../../../src/keyspaces/strong/group/log-limits.ts';
+import { STRONG_RECORDS } from '../../../src/keyspaces/strong/storage/replica-disk.ts';
 import { StrongEngine } from '../../../src/keyspaces/strong/strong-engine.ts';
 import type { StrongKeyspace } from '../../../src/keyspaces/strong/strong-keyspace.ts';
+import { MAX_KEY_BYTES } from '../../../src/lib/key-name.ts';
 import { type EngineFactory, makeEngines } from '../../../src/node/make-engines.ts';
 import { MessageType } from '../../../src/wire/message-type.ts';
 import { linkAll, Nodes } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { EVENTUAL } from '../leaderless/test-network.ts';
-import { groupSeenBy, ON_DISK, StrongClient, threeStrong } from './strong-nodes.ts';
+import { groupSeenBy, ON_DISK, STRONG, StrongClient, threeStrong } from './strong-nodes.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 const WIDE: KeyspacePolicy = { ...ON_DISK, lastDb: 15 };
@@ -125,6 +127,64 @@ describe('A keyspace with several databases', () => {
     client.call('SWAPDB 3 4');
     nodes.advance(GRACE_MS + 3_000);
     expect(callAll(client, 'DBSIZE', 'SELECT 4', 'DBSIZE')).toBe(':0 +OK :0');
+  });
+
+  it('gives no default TTL to a persistent key that moves', SLOW, () => {
+    const client = new StrongClient(threeStrong({ ...WIDE, ttlMs: 100_000 }), 'n1');
+    for (const create of ['SET k v', 'RPUSH k v', `RPUSH k ${'v '.repeat(3_000)}v`]) {
+      callAll(client, 'SELECT 3', 'FLUSHALL', create, 'PERSIST k', 'RENAME k a', 'COPY a b', 'MOVE b 4');
+      expect(callAll(client, 'TTL a', 'SELECT 4', 'TTL b')).toBe(':-1 +OK :-1');
+    }
+  });
+
+  it('removes expired keys and fields whose names together do not fit into a log entry', SLOW, () => {
+    const nodes = new Nodes();
+    nodes.add('n1', { keyspaces: [EVENTUAL, { ...STRONG, lastDb: 15 }], expectNodes: 1, alone: true });
+    nodes.advance(3_000);
+    const client = new StrongClient(nodes, 'n1');
+    for (const command of ['SET # v PX 1000', 'HSETEX # PX 1000 FIELDS 1 f v']) {
+      for (let i = 0; i < 130; i++) {
+        client.send(command.replace('#', String(i).padEnd(MAX_KEY_BYTES, 'k')));
+        nodes.settle();
+      }
+      expect(machineOf(nodes, 'n1').databases.keyCount).toBe(130);
+      nodes.nowMs += 1_000;
+      nodes.advance(1_000);
+      expect(machineOf(nodes, 'n1').databases.keyCount).toBe(0);
+    }
+  });
+
+  it('discards a partial snapshot when a new leader sends the entries instead', SLOW, () => {
+    const nodes = new Nodes();
+    const options = { keyspaces: [EVENTUAL, WIDE] };
+    const disk = nodes.diskOf('n3');
+    nodes.add('n1', options, {}, withShortLogs);
+    nodes.add('n2', options);
+    nodes.add('n3', options, { disk });
+    linkAll(nodes);
+    nodes.advance(5_000);
+    const groupOf = (name: string): StrongKeyspace['group'] =>
+      (nodes.nodes.get(name)!.cluster!.databases.get(3) as StrongKeyspace).group;
+    groupOf(groupSeenBy(nodes, 'n1').leader!).transferLeadership(groupOf('n1').id);
+    nodes.advance(1_000);
+    nodes.lost = ({ to }) => to === 'n3';
+    const client = new StrongClient(nodes, 'n1');
+    for (let i = 0; i < 12; i++) client.call(`SET k${i} ${'v'.repeat(50_000)}`);
+    let chunks = 0;
+    nodes.lost = ({ from, to, bytes }) => from === 'n1' && to === 'n3' && bytes.length > 40_000 && ++chunks > 1;
+    nodes.advance(2_000);
+    const incomingKeys = (): number => {
+      let count = 0;
+      const visitor = { entry: () => void count++, damaged: () => {}, end: () => {} };
+      disk.scan(Buffer.of(STRONG_RECORDS[1]), Buffer.of(STRONG_RECORDS[1] + 1), visitor);
+      nodes.advance(100);
+      return count;
+    };
+    expect(incomingKeys()).toBeGreaterThan(0);
+    nodes.kill('n1');
+    nodes.advance(5_000);
+    expect(machineOf(nodes, 'n3').databases.keyCount).toBe(12);
+    expect(incomingKeys()).toBe(0);
   });
 
   it('allocates nothing for databases that are only read', () => {
