@@ -64,6 +64,14 @@ export function latin1Of(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
 }
 
+/** The timestamp of the first write that a record is built on. @param stamp that of the record's dot. */
+export function oldestStampOf(stamp: Stamp, counter: Counter | undefined): Stamp {
+  if (counter === undefined) return stamp;
+  let oldest = Math.min(stamp, (counter.base ?? counter.expired)?.stamp ?? stamp);
+  for (const { since } of counter.totals) oldest = Math.min(oldest, since);
+  return oldest;
+}
+
 /** Whether the total has increments that were not reset. */
 export function isPending({ stamp, replacedStamp }: ActorTotal): boolean {
   return stamp !== replacedStamp;

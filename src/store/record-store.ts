@@ -328,6 +328,11 @@ export class RecordStore {
     return this.#records.dotOf(ref);
   }
 
+  /** The timestamp of the first write that the record is built on. */
+  beginningOf(ref: RecordRef): Stamp {
+    return this.#accounts.oldestStampOf(ref);
+  }
+
   /** The highest timestamp of the record's value and expiry. A new write must exceed it to win. */
   newestStampOf(ref: RecordRef): Stamp {
     return Math.max(this.#records.stampOf(ref), this.#records.expiryStamp(ref));

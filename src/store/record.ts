@@ -1,5 +1,5 @@
 import type { ActorIndex, Actors } from '../clock/actors.ts';
-import type { Stamp } from '../clock/hybrid-clock.ts';
+import { NO_STAMP, type Stamp } from '../clock/hybrid-clock.ts';
 import {
   type Dot,
   EMPTY_VECTOR,
@@ -186,13 +186,16 @@ export function withIncrement(
   increment: { readonly dot: Dot; readonly units: bigint; readonly hasExpired: boolean },
 ): StoredRecord {
   const { dot, units } = increment;
-  const hasExpired = increment.hasExpired && !hasDeletedBase(held!);
-  const base = held === undefined ? NO_BASE : baseOf(held);
-  const before = held?.counter?.totals ?? [];
-  const totals = addUnits(actors, hasExpired ? replaceAll(before) : before, dot, units);
-  const expiry = hasExpired ? undefined : besideCounter(held?.expiry);
-  const left = hasExpired ? { ...NO_BASE, base: base.base, expired: held?.expiry?.dot } : base;
-  return { dot, vector: EMPTY_VECTOR, expiry, ...counted(actors, left, totals) };
+  const before = increment.hasExpired && !hasDeletedBase(held!) ? afterExpiry(actors, held!) : held;
+  const base = before === undefined ? NO_BASE : baseOf(before);
+  const totals = addUnits(actors, before?.counter?.totals ?? [], dot, units);
+  return { dot, vector: EMPTY_VECTOR, expiry: besideCounter(before?.expiry), ...counted(actors, base, totals) };
+}
+
+/** Returns an expired record as the next increment finds it: its expiry has removed the base and the increments. */
+export function afterExpiry(actors: Actors, held: StoredRecord): StoredRecord {
+  const left = { ...NO_BASE, base: baseOf(held).base, expired: held.expiry?.dot };
+  return { ...held, expiry: undefined, ...counted(actors, left, replaceAll(held.counter?.totals ?? [])) };
 }
 
 /** Returns a field's record after a deletion, which removes the observed base and increments. */
@@ -229,11 +232,13 @@ export function afterFlush(actors: Actors, record: StoredRecord, flushedUpTo: St
   const dots = [...totals, base, isDeleted ? undefined : expired];
   const [dot] = dots.filter(isLater).sort((a, b) => compareDots(actors, b, a));
   if (dot === undefined) return undefined;
-  const left = hasBase ? baseOf(record) : { ...NO_BASE, expired: isLater(expired) ? expired : undefined };
+  // A deletion that has removed only flushed writes leaves no trace, as on a replica where nothing else survives.
+  const isSpent = isDeleted && totals.every(({ replacedStamp }) => replacedStamp === NO_STAMP);
+  const left = hasBase ? baseOf(record) : { ...NO_BASE, expired: isLater(expired) && !isSpent ? expired : undefined };
   return {
     dot: { actor: dot.actor, stamp: dot.stamp },
     vector: record.vector,
-    expiry: hasBase || isDeleted ? record.expiry : undefined,
+    expiry: hasBase || (isDeleted && !isSpent) ? record.expiry : undefined,
     ...counted(actors, left, totals, hasBase && wasDropped(record)),
   };
 }

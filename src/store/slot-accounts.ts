@@ -5,6 +5,7 @@ import { LeafDigests } from '../digest/merkle-leaves.ts';
 import { SlotDigests } from '../digest/slot-digests.ts';
 import { assert } from '../lib/assert.ts';
 import { SLOT_COUNT } from '../lib/slots.ts';
+import { oldestStampOf } from './counter-crdt.ts';
 import type { PackedRecords, RecordRef } from './packed-records.ts';
 import { NEVER } from './record.ts';
 import { SlotSet } from './slot-set.ts';
@@ -100,12 +101,7 @@ export class SlotAccounts {
 
   /** A flush up to a lower timestamp leaves the record unchanged. */
   oldestStampOf(ref: RecordRef): Stamp {
-    const stamp = this.#records.stampOf(ref);
-    const counter = this.#records.counterOf(ref);
-    if (counter === undefined) return stamp;
-    let oldest = Math.min(stamp, (counter.base ?? counter.expired)?.stamp ?? stamp);
-    for (const { since } of counter.totals) oldest = Math.min(oldest, since);
-    return oldest;
+    return oldestStampOf(this.#records.stampOf(ref), this.#records.counterOf(ref));
   }
 
   add(slot: number, hash: number, ref: RecordRef): void {

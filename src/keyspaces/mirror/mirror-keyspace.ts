@@ -13,6 +13,7 @@ import type { Found, Outcome } from '../../store/outcome.ts';
 import { dotsOf, NEVER } from '../../store/record.ts';
 import { MAX_INLINE_VALUE } from '../../store/record-layout.ts';
 import { NO_RECORD, RecordStore } from '../../store/record-store.ts';
+import { beginningOf } from '../../store/recreated-keys.ts';
 import { StoredFound } from '../../store/stored-found.ts';
 import { stampOf } from '../../store/versions.ts';
 import { CrdtCollections, collectionTime, commandTimeOf, type Effect } from '../crdt/crdt-collections.ts';
@@ -217,7 +218,7 @@ export class MirrorKeyspace {
   merge(changes: readonly Change[], summary: SummaryVector): void {
     const news: LoggedWrite[] = [];
     for (const change of changes) {
-      if (!this.#mergeOne(change)) continue;
+      if (!this.#mergeOne(change, summary.base)) continue;
       const position = scanPositionOf(slotOf(change.key), this.store.hashOf(change.key));
       for (const { actor, stamp } of writesIn(change, summary))
         if (!this.#summary.has({ actor, stamp })) news.push({ actor, stamp, position });
@@ -235,7 +236,7 @@ export class MirrorKeyspace {
   /** Stores keys during a full resync, or while loading from disk. */
   load(changes: readonly Change[]): void {
     for (const change of changes) {
-      this.#mergeOne(change);
+      this.#mergeOne(change, NO_STAMP);
       // The log does not list this write. After a repair, the summary vector may not include it either.
       this.log.discard(stampOf(change.record));
     }
@@ -279,8 +280,11 @@ export class MirrorKeyspace {
     this.endLoading(this.#summary, coverage);
   }
 
-  /** @returns whether the local record has changed. */
-  #mergeOne({ key, record }: Change): boolean {
+  /**
+   * @param sendersBase the sender has every write up to this timestamp.
+   * @returns whether the local record has changed.
+   */
+  #mergeOne({ key, record }: Change, sendersBase: Stamp): boolean {
     const { store } = this;
     const slot = slotOf(key);
     const hash = store.hashOf(key);
@@ -288,7 +292,15 @@ export class MirrorKeyspace {
     // This node had the write, a later write deleted the key, and the tombstone was collected. If the record's expiry
     // is new, however, the value had only expired here, and another node extended its TTL in time.
     const isKnown = dotsOf(record).every(dot => this.#summary.has(dot));
-    if (isKnown && store.find(slot, hash, key) === NO_RECORD) return false;
+    const ref = store.find(slot, hash, key);
+    if (isKnown && ref === NO_RECORD) return false;
+    // Members collect a tombstone at different times, and two lives of a counter must not merge (`recreated-keys.ts`).
+    // If a node had the earlier record and its own is not built on that, it has collected it.
+    if (ref !== NO_RECORD && (record.counter ?? store.counterOf(ref)) !== undefined) {
+      if (stampOf(record) <= this.#summary.base && stampOf(record) < store.beginningOf(ref)) return false;
+      const newest = store.newestStampOf(ref);
+      if (newest <= sendersBase && newest < beginningOf(record)) store.remove(slot, hash, key);
+    }
     const { value } = record;
     // Copy a view of the message, so that a small part does not keep the whole message in memory.
     const isOwn = value === undefined || value.length <= MAX_INLINE_VALUE || value.length >= LARGE_BYTES;

@@ -8,6 +8,7 @@ import type { BusFeature } from '../../../ports/outbox.ts';
 import type { ProcessFacts } from '../../../raft-host/group-members.ts';
 import type { StoredRecord } from '../../../store/record.ts';
 import { type MergeOutcome, NO_RECORD } from '../../../store/record-store.ts';
+import { mergeAcrossLives } from '../../../store/recreated-keys.ts';
 import { stampOf, versionOf } from '../../../store/versions.ts';
 import type { LayoutCodec } from '../../../wire/layout.ts';
 import type { Encoded } from '../../../wire/message-type.ts';
@@ -137,7 +138,7 @@ export function applyForReader(
     refuse(context, from, keyspace, slot, hash, record);
     return 'same';
   }
-  const outcome = keyspace.storeOf(slot).merge(slot, hash, key, record);
+  const outcome = mergeAcrossLives(keyspace.storeOf(slot), slot, hash, key, record);
   if (outcome !== 'stored') return outcome;
   keyspace.syncWatermark.arrived(record.dot.stamp);
   // A former owner hands off its records to a single owner, and drops them.

@@ -1,0 +1,71 @@
+import { describe, expect, it } from 'vitest';
+import { storedKeyspace } from '../../src/sim/checkers/stored-keyspace.ts';
+import { MessageType } from '../../src/wire/message-type.ts';
+import type { Client } from '../node/linked-nodes.ts';
+import { SLOW } from '../support/long.ts';
+import { CrdtNodes } from './crdt/crdt-nodes.ts';
+
+/** Lets time pass until one node has collected the only record, which the others keep. @returns a client of that node. */
+function collectOnOneNode(nodes: CrdtNodes, db: number): Client {
+  const emptyNodes = (): string[] =>
+    [...nodes.nodes].filter(([, node]) => storedKeyspace(node, db)!.store.slots.isEmpty).map(([name]) => name);
+  nodes.advance(1_000);
+  nodes.lost = ({ bytes }) => bytes[0] !== MessageType.control && emptyNodes().length > 0;
+  for (let ms = 0; ms < 60_000 && emptyNodes().length === 0; ms += 20) nodes.advance(20);
+  nodes.lost = () => false;
+  expect(emptyNodes()).toHaveLength(1);
+  return nodes.at(emptyNodes()[0]!, db);
+}
+
+describe.each([1, 2])('A counter in database %i whose tombstone only one replica has collected', db => {
+  const expiring = ['INCRBY k 5', 'EXPIRE k 25'];
+
+  it.for([
+    { old: expiring, next: ['INCR k'], value: '1', expires: false },
+    { old: ['SET k 5 EX 25'], next: ['INCR k', 'EXPIRE k 900'], value: '1', expires: true },
+    { old: expiring, next: ['SET k 10'], value: '10', expires: false },
+    { old: ['INCRBY k 5', 'DEL k'], next: ['INCR k', 'EXPIRE k 900'], value: '1', expires: true },
+  ])('starts afresh with $next after $old', db === 2 ? {} : SLOW, ({ old, next, value, expires }) => {
+    const nodes = new CrdtNodes();
+    nodes.wallOffsetsMs.set('n1', 300);
+    for (const line of old) nodes.at('n2', db).call(line);
+    const client = collectOnOneNode(nodes, db);
+    for (const line of next) client.call(line);
+    nodes.advance(1_000);
+    client.call('COTERIE SYNC');
+    expect(nodes.replies(db, 'GET k')).toEqual([value]);
+    expect(nodes.replies(db, 'TTL k').includes(':-1')).toBe(!expires);
+    expect(client.call('COTERIE CONVERGED')).toBe(':0');
+  });
+});
+
+describe('A counter that a partitioned node starts without knowing the key', () => {
+  it('keeps its increments and its TTL if the key had expired or was deleted, and otherwise adds to it', () => {
+    const nodes = new CrdtNodes();
+    nodes.whileCut(0, (most, alone) => {
+      for (const line of ['INCRBY expired 5', 'PEXPIRE expired 100', 'SET live 5 EX 900', 'DEL deleted'])
+        most.call(line);
+      nodes.advance(1_000);
+      for (const line of ['INCR expired', 'INCR live', 'INCR deleted', 'EXPIRE deleted 900']) alone.call(line);
+    });
+    expect(nodes.replies(0, 'MGET expired live deleted')).toEqual(['1 6 1']);
+    expect(nodes.replies(0, 'TTL deleted')).not.toContain(':-1');
+    expect(nodes.at('n1', 0).call('COTERIE CONVERGED')).toBe(':0');
+  });
+});
+
+describe('A field of a mirror that is deleted concurrently with a flush', () => {
+  it('has the same version on all nodes after the next increment', () => {
+    const nodes = new CrdtNodes();
+    nodes.at('n3', 2).call('HINCRBY h f 1');
+    nodes.advance(1_000);
+    nodes.whileCut(2, (most, alone) => {
+      most.call('FLUSHDB');
+      nodes.advance(100);
+      alone.call('HDEL h f');
+      most.call('HINCRBY h f 5');
+    });
+    expect(nodes.replies(2, 'HGET h f')).toEqual(['5']);
+    expect(nodes.at('n1', 2).call('COTERIE CONVERGED')).toBe(':0');
+  });
+});
