@@ -24,6 +24,8 @@ export interface EvictorPorts {
   peers(): readonly Peer[];
   /** The nodes that store the slot. */
   replicasOf(slot: number): readonly Peer[];
+  /** Whether this node is still fetching the slot's records, after a ring change or a loss of data. */
+  isFetching(slot: number): boolean;
   /** Whether this node may write to the keyspace now. */
   mayWrite(): boolean;
   /** The monotonic time before which this node has the writes of the members that it can reach, if there are any. */
@@ -58,6 +60,9 @@ const FREED_PER_STEP = 20_000;
  * Tombstones pile up while a member is down, or if writes outrun their collection. `allkeys-*` policies then flush the
  * keyspace up to a timestamp in the past, which drops the oldest values and tombstones alike, and needs no response
  * from anyone. `volatile-*` policies cannot do that, and reject writes.
+ *
+ * A node that has missed writes would evict only a part of a collection or counter. So it flushes too, which makes each
+ * node evict the rest, and it spares the collections of slots that it is still fetching.
  *
  * Writes do not wait for eviction, which runs in the next event-loop iteration.
  */
@@ -134,9 +139,18 @@ export class RecordEvictor implements Eviction {
     if (this.#keyspace.policy.maxMemoryBytes > 0) this.#step(HEADROOM / 2);
   }
 
+  get #isBehind(): boolean {
+    return this.#ports.peers().length > 1 && this.#catchUp.isBehind;
+  }
+
   get #mustCatchUp(): boolean {
-    const isAlone = this.#ports.peers().length === 1;
-    return !isAlone && isVolatile(evictionPolicyOf(this.#keyspace.policy)) && this.#catchUp.isBehind;
+    return isVolatile(evictionPolicyOf(this.#keyspace.policy)) && this.#isBehind;
+  }
+
+  /** Whether a key may consist of several writes: the fields of a collection, or the increments of a counter. */
+  get #hasCompoundKeys(): boolean {
+    const { store, collections } = this.#keyspace;
+    return collections.records.index !== undefined || store.hasCounters;
   }
 
   get #usedBytes(): number {
@@ -160,7 +174,7 @@ export class RecordEvictor implements Eviction {
     this.#evictsByAge = mayFlush && (hasTooMany || (this.#evictsByAge && this.#ports.isCollectionBlocked()));
     const liveBytes = this.#usedBytes - store.tombstoneBytes;
     const excess = Math.max(liveBytes - (1 - headroom) * limit, this.#usedBytes - limit);
-    if (this.#evictsByAge) this.#evictOldest(limit);
+    if (this.#evictsByAge || (mayFlush && this.#hasCompoundKeys && this.#isBehind)) this.#evictOldest(limit);
     else if (excess > 0) {
       const wantedBytes = excess + BATCH * limit;
       this.#evictChosen(Math.min(wantedBytes, Math.max(0, liveBytes - this.#liveBytes)), wantedBytes);
@@ -170,7 +184,11 @@ export class RecordEvictor implements Eviction {
 
   #evictChosen(neededBytes: number, wantedBytes: number): void {
     const keyspace = this.#keyspace;
-    const sources = sourcesOf(keyspace, slot => this.#isReplicaOf(slot));
+    const sources = sourcesOf(
+      keyspace,
+      slot => this.#isReplicaOf(slot),
+      slot => this.#ports.isFetching(slot),
+    );
     const demand = { neededBytes, wantedBytes, maxVictims: VICTIMS_PER_STEP };
     for (const { slot, key } of this.#hand.choose(sources, evictionPolicyOf(keyspace.policy), demand)) {
       if (!this.#evict(slot, key)) continue;
@@ -209,14 +227,13 @@ export class RecordEvictor implements Eviction {
    * would be a value that no client has written, and is evicted too.
    */
   applyFlush(upTo: Stamp): void {
-    const { policy, store, collections } = this.#keyspace;
+    const { policy, store } = this.#keyspace;
     const evicts = policy.maxMemoryBytes > 0 && evictionPolicyOf(policy).startsWith('allkeys');
     // `FLUSHDB` leaves nothing, unless a write is concurrent with it.
     if (!evicts || !store.hasRecordsAfter(upTo)) return store.flush(upTo);
     const events = this.#host.keyspaceEvents;
     const publishes = events.areOn && events.has('evicted');
-    const mayBeCut = collections.records.index !== undefined || store.hasCounters;
-    const cut = publishes || mayBeCut ? keysCutBy(store, upTo, publishes) : [];
+    const cut = publishes || this.#hasCompoundKeys ? keysCutBy(store, upTo, publishes) : [];
     const { keys } = sizesOf(this.#keyspace);
     store.flush(upTo);
     const mayWrite = this.#mayWrite;

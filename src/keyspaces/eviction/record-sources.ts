@@ -9,10 +9,15 @@ import type { VictimSource } from './clock-hand.ts';
 /** A record's share of its hash table, and its padding. */
 const RECORD_OVERHEAD_BYTES = 24;
 
-/** The strings and the CRDT collections of a keyspace, in the slots that `isEvictable` accepts. */
+/**
+ * The strings and the CRDT collections of a keyspace, in the slots that `isEvictable` accepts.
+ *
+ * @param mayLackFields whether evicting a collection of the slot could leave a part of it on other nodes.
+ */
 export function sourcesOf(
   { store, collections }: StringsAndCollections,
   isEvictable: (slot: number) => boolean,
+  mayLackFields: (slot: number) => boolean,
 ): readonly VictimSource[] {
   const entries = collections.records.index?.entries;
   const strings: VictimSource = {
@@ -30,7 +35,7 @@ export function sourcesOf(
     store: entries,
     candidateAt(slot, ref) {
       const { fields, expiries, newest, atMs, bytes } = Tally.read(entries.valueInPlace(ref));
-      if (fields + expiries === 0 || !isEvictable(slot)) return undefined;
+      if (fields + expiries === 0 || !isEvictable(slot) || mayLackFields(slot)) return undefined;
       const overhead = entries.bytesOf(ref) + (fields + expiries) * RECORD_OVERHEAD_BYTES;
       return { stamp: newest, expiryAtMs: atMs === NEVER ? undefined : atMs, bytes: bytes + overhead };
     },

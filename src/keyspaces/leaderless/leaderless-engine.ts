@@ -173,6 +173,7 @@ export class LeaderlessEngine implements Engine, Sharding, ReplicaRepair {
       peers: () => this.context.peers,
       replicasOf: slot => keyspace.placement.writersOf(slot),
       mayWrite: () => true,
+      isFetching: slot => keyspace.rebuild.isPending(slot) || keyspace.pendingSlots.isPending(slot),
       caughtUpMs: () => this.antiEntropy.caughtUpMs(keyspace),
       isCollectionBlocked: () => this.collector.isBlocked,
       expire: (slot, key) => this.coordinator.writes.evict(keyspace, slot, key),

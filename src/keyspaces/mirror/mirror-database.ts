@@ -104,6 +104,7 @@ export class MirrorDatabase implements KeyedDatabase {
       peers: () => this.#peers,
       replicasOf: () => this.#peers,
       mayWrite: () => this.keyspace.isComplete && !this.#isLeaving && !this.gossip.needsResync,
+      isFetching: () => false,
       caughtUpMs: () => this.gossip.caughtUpMs,
       isCollectionBlocked: () => this.#peers.some(({ reachable }) => !reachable),
       expire: (slot, key) => this.keyspace.applyAll(slot, [deletionOf(key)]),

@@ -170,6 +170,44 @@ describe.each([EVENTUAL, MIRROR])('a CRDT collection in a full $name keyspace', 
     expect(cache.at('n1').usedBytes).toBeLessThanOrEqual(LIMIT);
     expect([...lengths].toSorted()).toEqual([':0', ':1', ':3']);
   });
+
+  it('is evicted whole by a partitioned node that has missed a field', () => {
+    const cache = new Cache(kind, 'allkeys-lru');
+    cache.run(10, i => `HSET h${i} ${pairs(2)}`);
+    cache.nodes.whileCut(kind.db, (_most, alone) => {
+      cache.run(10, i => `HSET h${i} missed v`);
+      for (let i = 0; i < 200; i++) {
+        alone.call(`SET k${i} ${VALUE}`);
+        cache.nodes.advance(20);
+      }
+    });
+    expect(cache.run(10, i => `HLEN h${i}`)).toEqual([':0']);
+  });
+});
+
+describe('a node that receives more collections than it can hold', () => {
+  const limit = { maxMemoryBytes: 25 * LIMIT, evictionPolicy: 'allkeys-lru' } as const;
+  const fields = Array.from({ length: 100 }, (_, i) => `f${i} ${VALUE.repeat(10)}`).join(' ');
+
+  it.each(['joins', 'leaves'])('evicts none of which it has only a part, while a node %s', SLOW, change => {
+    const isJoin = change === 'joins';
+    const cache = new Cache(
+      EVENTUAL,
+      'allkeys-random',
+      isJoin ? { maxMemoryBytes: 0 } : { ...limit, replicas: 1 },
+      isJoin ? 1 : 2,
+    );
+    const { nodes } = cache;
+    cache.run(12, i => `HSET h${i} ${fields}`);
+    nodes.areSlow = true;
+    if (isJoin) {
+      nodes.add('n2', { keyspaces: [{ ...EVENTUAL, ...limit }] });
+      nodes.connect('n2');
+    } else cache.client.call('COTERIE NODE LEAVE n2');
+    nodes.advance(15_000);
+    expect(nodes.nodes.get('n1')!.cluster!.topology.members).toHaveLength(isJoin ? 2 : 1);
+    expect(cache.run(12, i => `HLEN h${i}`).toSorted()).toEqual([':0', ':100']);
+  });
 });
 
 describe('eviction', () => {
