@@ -126,9 +126,9 @@ export class Gossip {
     return this.#linkedPeers().length > 0;
   }
 
-  /** Whether a reachable member has all writes in `summary`. */
-  isHeld(summary: SummaryVector): boolean {
-    return this.#peers.some(peer => peer.reachable && this.has(peer, summary));
+  /** Whether a reachable one of these members has all writes in `summary`. */
+  isHeld(summary: SummaryVector, peers = this.#peers): boolean {
+    return peers.some(peer => peer.reachable && this.has(peer, summary));
   }
 
   /** Whether the member is known to have all writes in `summary`. */
@@ -188,9 +188,9 @@ export class Gossip {
     };
   }
 
-  /** Pulls from a random peer, because clients are waiting for missing writes. */
-  pullFromAny(): void {
-    const peer = this.#pull === undefined ? randomElement(this.#host.random, this.#linkedPeers()) : undefined;
+  /** Pulls from a random one of these members, because clients are waiting. */
+  pullFromAny(peers = this.#peers): void {
+    const peer = this.#pull === undefined ? randomElement(this.#host.random, this.#linkedPeers(peers)) : undefined;
     if (peer !== undefined) this.pullFrom(peer);
   }
 
@@ -208,8 +208,8 @@ export class Gossip {
     return this.#host.clock.monotonicMs() + this.#pullTimeoutMs + roundTripMs + transferMs(bytes);
   }
 
-  #linkedPeers(): readonly Peer[] {
-    return this.#peers.filter(peer => peer.reachable && this.#host.supports(peer, 'mirror'));
+  #linkedPeers(peers = this.#peers): readonly Peer[] {
+    return peers.filter(peer => !peer.isSelf && peer.reachable && this.#host.supports(peer, 'mirror'));
   }
 
   #greet(peer: Peer): void {

@@ -3,7 +3,6 @@ import type { Unavailable } from '../../commands/core/context.ts';
 import type { ServerKeyspace } from '../../commands/server-ports/keyspaces.ts';
 import type { ExplainSubject, ReplicaVersion } from '../../commands/server-ports/replication.ts';
 import { SLOT_COUNT, slotOf } from '../../lib/slots.ts';
-import { targetOf } from '../../membership/topology.ts';
 import type { Peer } from '../../placement/peer.ts';
 import type { KeyPage, ScanPosition } from '../../store/key-page.ts';
 import type { KeyWatcher } from '../../store/key-watcher.ts';
@@ -31,8 +30,8 @@ import type { KeyspacePolicy } from '../policy.ts';
 import { StoreMaintenance } from '../store-maintenance.ts';
 import { describeVersion } from '../stored-version.ts';
 import { Comparison } from './comparison.ts';
+import { Departure } from './departure.ts';
 import { Gossip } from './gossip.ts';
-import { LeavingWrites } from './leaving-writes.ts';
 import type { MirrorMessage, MirrorMessages } from './messages.ts';
 import { MirrorKeyspace } from './mirror-keyspace.ts';
 import { MirrorSession } from './mirror-session.ts';
@@ -60,6 +59,7 @@ export class MirrorDatabase implements KeyedDatabase {
   readonly keyspace: MirrorKeyspace;
   readonly collections: CrdtCollections;
   readonly gossip: Gossip;
+  readonly departure: Departure;
   readonly eviction: RecordEvictor;
   readonly #host: EngineHost;
   readonly #messages: MirrorMessages;
@@ -68,10 +68,8 @@ export class MirrorDatabase implements KeyedDatabase {
   readonly #tombstones: StableTombstones;
   readonly maintenance: StoreMaintenance;
   readonly #waiting: WaitingOperations;
-  readonly #leavingWrites: LeavingWrites;
   readonly #tokens: WaitingTokens;
   #members: NextEpoch['members'];
-  #isLeaving = false;
   /** The least free memory that any other member has reported. */
   #minFreeBytesElsewhere = Number.POSITIVE_INFINITY;
 
@@ -103,7 +101,7 @@ export class MirrorDatabase implements KeyedDatabase {
     this.eviction = new RecordEvictor(this.keyspace, host, {
       peers: () => this.#peers,
       replicasOf: () => this.#peers,
-      mayWrite: () => this.keyspace.isComplete && !this.#isLeaving && !this.gossip.needsResync,
+      mayWrite: () => this.keyspace.isComplete && !this.departure.isLeaving && !this.gossip.needsResync,
       isFetching: () => false,
       caughtUpMs: () => this.gossip.caughtUpMs,
       isCollectionBlocked: () => this.#peers.some(({ reachable }) => !reachable),
@@ -111,14 +109,15 @@ export class MirrorDatabase implements KeyedDatabase {
       flush: upTo => this.keyspace.flush(upTo),
     });
     this.keyspace.evictor = this.eviction;
-    this.#leavingWrites = new LeavingWrites(this.keyspace, this.gossip, options.requestTimeoutMs);
+    this.departure = new Departure(this.keyspace, this.gossip, options.requestTimeoutMs);
+    this.departure.adopt(host.topology, host.members.peers);
     this.#tokens = new WaitingTokens(this.gossip, host.clock, options.sessionTimeoutMs);
     this.#waiting = new WaitingOperations(this.keyspace, () => options.sessionTimeoutMs + this.gossip.remoteDelayMs);
   }
 
   adopt({ topology, members }: NextEpoch): void {
     this.#members = members;
-    this.#isLeaving = !targetOf(topology).some(({ name }) => name === this.#host.self.name);
+    this.departure.adopt(topology, members.peers);
     this.gossip.setPeers(members.peers);
     this.#stability.setPeers(members.peers);
   }
@@ -151,7 +150,7 @@ export class MirrorDatabase implements KeyedDatabase {
     this.eviction.tick();
     this.#advanceWaiting();
     this.#tokens.tick();
-    this.#leavingWrites.tick(this.#host.clock.monotonicMs());
+    this.departure.tick(this.#host.clock.monotonicMs());
   }
 
   get #peers(): readonly Peer[] {
@@ -184,7 +183,7 @@ export class MirrorDatabase implements KeyedDatabase {
 
   setHere(slot: number, key: Buffer, value: Buffer, _need: number, session?: MirrorSession): boolean {
     if (
-      this.#isLeaving ||
+      this.departure.isLeaving ||
       this.policy.ttlMs ||
       this.gossip.needsResync ||
       this.#mustWait(session) ||
@@ -237,7 +236,12 @@ export class MirrorDatabase implements KeyedDatabase {
    */
   #sweep(key: Buffer): ReturnType<Sweep> {
     const { keyspace, collections } = this;
-    if (!this.#peers[0]!.isSelf || this.#isLeaving || !keyspace.isComplete || this.#declineReason() !== undefined)
+    if (
+      !this.#peers[0]!.isSelf ||
+      this.departure.isLeaving ||
+      !keyspace.isComplete ||
+      this.#declineReason() !== undefined
+    )
       return 'skipped';
     this.#stability.reach(stampAt(this.#host.clock.wallMs()));
     const step = (): SweepStep => {
@@ -253,7 +257,7 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   #acknowledge(outcome: Outcome, sink: OutcomeSink): void {
-    if (this.#isLeaving) this.#leavingWrites.add(outcome, sink, this.#host.clock.monotonicMs());
+    if (this.departure.isLeaving) this.departure.add(outcome, sink, this.#host.clock.monotonicMs());
     else this.durability.complete(outcome, sink);
   }
 

@@ -52,9 +52,10 @@ export class MirrorEngine implements Engine, ReplicaRepair {
     for (const database of this.databases.values()) database.adopt(next);
   }
 
-  /** A leaving member stays until another member has all its writes. */
+  /** A leaving member stays until a member that stays has its writes. */
   progress(isLeaving: boolean): Partial<TransferProgress> {
-    return { leftovers: isLeaving && !this.isHeldByOthers ? 1 : 0 };
+    const mustStay = isLeaving && [...this.databases.values()].some(({ departure }) => !departure.isHandedOff);
+    return { leftovers: mustStay ? 1 : 0 };
   }
 
   beginRebuild(): void {

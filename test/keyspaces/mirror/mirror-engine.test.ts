@@ -404,6 +404,39 @@ describe('A node of a mirror keyspace', () => {
   });
 });
 
+describe('A node that leaves with a mirror keyspace', () => {
+  const hasLeft = (nodes: Nodes, name: string): boolean => nodes.nodes.get(name)!.ringChanges!.hasLeft;
+
+  it('departs while clients keep writing to it and to the others', () => {
+    const nodes = three(WITH_MIRROR);
+    const asks = ['n1', 'n2', 'n3'].map(name => asker(nodes, name));
+    nodes.areSlow = true;
+    client(nodes.nodes.get('n1')!).execute('COTERIE NODE LEAVE n3');
+    for (let i = 0; i < 1_000 && !hasLeft(nodes, 'n3'); i++) {
+      asks[0]!(`SET a${i} v`);
+      asks[1]!(`SET b${i} v`);
+      asker(nodes, 'n3')(`SET c${i} v`);
+      nodes.advance(20);
+    }
+    expect(hasLeft(nodes, 'n3')).toBe(true);
+  });
+
+  it('does not count another leaving node as a copy of its writes', () => {
+    const nodes = three(WITH_MIRROR);
+    const [first, third] = [asker(nodes, 'n1'), asker(nodes, 'n3')];
+    nodes.lost = without('n1n2', 'n1n3');
+    expect(third('SET before v')).toBe('+OK\r\n');
+    for (const name of ['n2', 'n3']) client(nodes.nodes.get('n1')!).execute(`COTERIE NODE LEAVE ${name}`);
+    while (nodes.nodes.get('n3')!.ringChanges!.ringStatusOf('n3') === 'member') nodes.advance(20);
+    third('SET during v');
+    nodes.advance(10_000);
+    expect(third()).toMatch(/^-UNAVAILABLE/);
+    nodes.lost = () => false;
+    nodes.advance(5_000);
+    expect([hasLeft(nodes, 'n2'), hasLeft(nodes, 'n3'), first('EXISTS before')]).toEqual([true, true, ':1\r\n']);
+  });
+});
+
 describe('What a node of a mirror keyspace knows of others', () => {
   let nodes: Nodes;
 

@@ -1,0 +1,86 @@
+import { type Topology, targetOf } from '../../membership/topology.ts';
+import type { Peer } from '../../placement/peer.ts';
+import type { Outcome, OutcomeSink } from '../../store/outcome.ts';
+import type { Gossip } from './gossip.ts';
+import type { MirrorKeyspace } from './mirror-keyspace.ts';
+import type { SummaryVector } from './summary-vector.ts';
+
+interface LeavingWrite {
+  readonly outcome: Outcome;
+  readonly sink: OutcomeSink;
+  /** This node's summary vector right after the write. */
+  readonly summary: SummaryVector;
+  readonly untilMs: number;
+}
+
+/**
+ * Hands off the writes of a node that is leaving the cluster. Only a member that stays counts as a copy, because the
+ * nodes of a region leave together.
+ *
+ * The node may be gone before the next gossip round, so it acknowledges a write only once such a member has it. It
+ * does not wait for writes that it receives meanwhile: under load, no member ever has all of those.
+ */
+export class Departure {
+  readonly #keyspace: MirrorKeyspace;
+  readonly #gossip: Gossip;
+  readonly #timeoutMs: number;
+  #staying: readonly Peer[] = [];
+  #isLeaving = false;
+  /** The writes to hand off: those that this node had when it began to leave, and those it has acknowledged since. */
+  #owed: SummaryVector | undefined;
+  #waiting: LeavingWrite[] = [];
+
+  constructor(keyspace: MirrorKeyspace, gossip: Gossip, timeoutMs: number) {
+    this.#keyspace = keyspace;
+    this.#gossip = gossip;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  get isLeaving(): boolean {
+    return this.#isLeaving;
+  }
+
+  /** Whether this node may depart. During a full resync it has nothing to hand off. */
+  get isHandedOff(): boolean {
+    if (!this.#keyspace.isComplete) return !this.#keyspace.isRepairing;
+    this.#owed ??= this.#keyspace.summary.copy();
+    return this.#isHeld(this.#owed);
+  }
+
+  adopt(topology: Topology, peers: readonly Peer[]): void {
+    const names = new Set(targetOf(topology).map(({ name }) => name));
+    this.#staying = peers.filter(({ name }) => names.has(name));
+    this.#isLeaving = !this.#staying.some(({ isSelf }) => isSelf);
+    this.#owed = undefined;
+  }
+
+  /** Delays the acknowledgement of a write. */
+  add(outcome: Outcome, sink: OutcomeSink, nowMs: number): void {
+    const summary = this.#keyspace.summary.copy();
+    this.#waiting.push({ outcome, sink, summary, untilMs: nowMs + this.#timeoutMs + this.#gossip.remoteDelayMs });
+  }
+
+  tick(nowMs: number): void {
+    if (this.#waiting.length === 0) return;
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    for (const write of waiting) {
+      if (this.#isHeld(write.summary)) {
+        this.#owed?.join(write.summary);
+        write.sink.complete(write.outcome);
+      } else if (nowMs >= write.untilMs) write.sink.complete(UNCONFIRMED);
+      else this.#waiting.push(write);
+    }
+    // A pull announces this node's writes, and the response to the next pull shows whether the peer has them.
+    if (this.#waiting.length > 0) this.#gossip.pullFromAny(this.#staying);
+  }
+
+  #isHeld(summary: SummaryVector): boolean {
+    return this.#gossip.isHeld(summary, this.#staying);
+  }
+}
+
+const UNCONFIRMED: Outcome = {
+  status: 'unavailable',
+  reason: 'this node is leaving the cluster, and no other one has confirmed the write',
+};
