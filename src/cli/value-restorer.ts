@@ -40,6 +40,8 @@ export class ValueRestorer {
   #count = 0;
   /** How many of them are hash fields that expire. */
   #expiring = 0;
+  /** The parts that the placeholder field has counted: all from the first one with a field that expires. */
+  #countedParts = 0;
   #hasGrown = false;
 
   constructor(target: RestoreTarget) {
@@ -97,6 +99,7 @@ export class ValueRestorer {
   async #restoreAtomically(key: Uint8Array, { type, parts }: ChunkedValue, expiry: readonly Request[]): Promise<void> {
     this.#count = 0;
     this.#expiring = 0;
+    this.#countedParts = 0;
     this.#hasGrown = false;
     const last = await this.#growAllButLast(parts);
     if (!this.#hasGrown) {
@@ -122,12 +125,15 @@ export class ValueRestorer {
   }
 
   async #grow({ requests: added, elements, expiring = 0 }: ValuePart): Promise<void> {
+    // This is the last moment at which the number of fields is exact.
+    if (expiring > 0 && this.#expiring === 0 && this.#hasGrown) await this.#checkCount('hash');
     this.#expiring += expiring;
     this.#count += elements;
     this.#hasGrown = true;
     const key = this.#temporary;
     // A placeholder field keeps the key in existence even if all its other fields expire.
-    const placeholder: Request[] = expiring > 0 ? [['HSET', key, key, '']] : [];
+    const placeholder: Request[] = this.#expiring > 0 ? [['HINCRBY', key, key, '1']] : [];
+    this.#countedParts += placeholder.length;
     const requests = transaction(...placeholder, ...added.map(request => request(key)), [
       'PEXPIRE',
       key,
@@ -136,11 +142,15 @@ export class ValueRestorer {
     await this.#target.addInOrder({ requests, completesKey: false });
   }
 
-  /** Pages of different ages may repeat elements, and the key expires if this process stalls for too long. */
+  /** Pages of different ages may repeat elements, and the key may have been evicted, or have expired. */
   async #checkCount(type: ValueType): Promise<void> {
     const found = await this.#target.request([COUNT[type], this.#temporary]);
     const most = this.#count + Math.sign(this.#expiring);
     if (typeof found !== 'number' || found > most || found < most - this.#expiring)
       throw new BrokenCollectionError(`${this.#count} elements make a ${type} of ${found}`);
+    if (this.#countedParts === 0) return;
+    const parts = Number(await this.#target.request(['HGET', this.#temporary, this.#temporary]));
+    if (parts !== this.#countedParts)
+      throw new BrokenCollectionError(`its temporary key was evicted: it has ${parts} of ${this.#countedParts} parts`);
   }
 }
