@@ -18,6 +18,7 @@ it.each([
   ['XTRIM s MAXLEN = 1 LIMIT 100', ['XTRIM s MAXLEN = 1']],
   ['RPUSH l a * * b', ['RPUSH l a *', 'RPUSH l * b']],
   ['ZADD z GT CH 1 * 2 *', ['ZADD z GT CH 1 *', 'ZADD z GT CH 2 *']],
+  ['DELEX k', ['DEL k']],
   ['MSET a * b *', ['MSET a *', 'MSET b *']],
 ])('%s in an append-only file is replayed as %j', (logged, requests) => {
   expect(replayed(logged)).toEqual(requests);

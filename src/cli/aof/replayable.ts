@@ -26,6 +26,8 @@ export function replayable(name: string, request: Request): Iterable<Request> {
   if (name === 'XCLAIM' && isDelivery(request))
     return [request, ['XGROUP', 'SETID', request[1]!, request[2]!, request[5]!]];
   if (name === 'MSETEX') return setsOf(request);
+  // Of Redis 8.4. It is passed on only if it has deleted the key.
+  if (name === 'DELEX') return [['DEL', request[1]!]];
   if (name === 'XADD' || name === 'XTRIM') return [withoutLimit(request)];
   const [first, step] = VARIADIC[name] ?? [];
   if (first === undefined) return [request];
