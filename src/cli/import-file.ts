@@ -9,6 +9,9 @@ import type { Importer } from './importer.ts';
 const FIRST_WITH_CHECKSUM = 5;
 const CHECKSUM_BYTES = 8;
 
+/** Receives the content of a file. */
+export type FileConsumer = Pick<Importer, 'add' | 'addLibrary' | 'omit' | 'mapFieldExpiry'>;
+
 /**
  * Imports an RDB file.
  *
@@ -19,7 +22,7 @@ const CHECKSUM_BYTES = 8;
  */
 export async function importFile(
   reader: RdbReader,
-  importer: Importer,
+  importer: FileConsumer,
   onAofBase?: () => Promise<void>,
 ): Promise<{ readonly streamDb: number }> {
   const version = await reader.read(readHeader);
@@ -35,7 +38,7 @@ export async function importFile(
 async function importItems(
   reader: RdbReader,
   version: number,
-  importer: Importer,
+  importer: FileConsumer,
   onAofBase: (() => Promise<void>) | undefined,
 ): Promise<{ readonly streamDb: number }> {
   let db = 0;

@@ -137,7 +137,8 @@ export class Importer {
   }
 }
 
-async function drain(parts: ChunkedValue['parts']): Promise<void> {
+/** Reads a value to its end, and discards it. */
+export async function drain(parts: ChunkedValue['parts']): Promise<void> {
   try {
     for await (const _ of parts);
   } catch (error) {

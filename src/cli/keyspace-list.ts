@@ -6,8 +6,8 @@ export interface ListedKeyspace {
   readonly isStrong: boolean;
   /** Whether it evicts keys at its memory limit. */
   readonly evicts?: boolean;
-  /** Whether it gives a TTL to keys that are written without one. */
-  readonly hasDefaultTtl?: boolean;
+  /** Whether it gives a TTL to keys that are written without one. Undefined before 0.4.0. */
+  readonly hasDefaultTtl?: boolean | undefined;
   /** Whether one region can serve its reads alone. */
   readonly readsLocally?: boolean;
 }
@@ -23,7 +23,7 @@ export function keyspacesIn(reply: Reply): ReadonlyMap<number, ListedKeyspace> {
     const lastDb = fields.includes('last-db') ? fields[fields.indexOf('last-db') + 1] : db;
     const evicts =
       fields.includes('maxmemory-policy') && fields[fields.indexOf('maxmemory-policy') + 1] !== 'noeviction';
-    const hasDefaultTtl = fields.includes('ttl-ms') && Number(fields[fields.indexOf('ttl-ms') + 1]) > 0;
+    const hasDefaultTtl = fields.includes('ttl-ms') ? Number(fields[fields.indexOf('ttl-ms') + 1]) > 0 : undefined;
     const isStrong = policy === 'strong';
     const readsLocally = !isStrong && /^(1|one|local-.*)$/.test(String(read));
     for (const each of databasesIn({ db: Number(db), lastDb: Number(lastDb) }))

@@ -120,3 +120,9 @@ export function throwOnError<Text>(replies: readonly Reply<Text>[]): readonly Re
   if (error !== undefined) throw error;
   return replies;
 }
+
+/** Decodes the bulk strings of a reply as UTF-8. */
+export function textOf(reply: Reply<Buffer>): Reply {
+  if (Array.isArray(reply)) return reply.map(textOf);
+  return (reply instanceof Buffer ? reply.toString() : reply) as Reply;
+}

@@ -18,6 +18,9 @@ const RETRYABLE = /^(?:UNAVAILABLE|CLUSTERDOWN|LOADING) /;
 const RETRY_MS = 250;
 const MAX_TRIES = 60;
 
+/** Qualifies a report on a keyspace that evicts: it acknowledges every write, whether or not the keys fit. */
+export const EXCEPT_EVICTED = 'except what it has evicted (see evicted_keys in INFO)';
+
 /** Requests that succeed or are retried together: a single one, or a transaction. */
 export interface Step {
   readonly requests: readonly Request[];
@@ -95,7 +98,10 @@ export class RestoreTarget {
 
   /** One line for each keyspace: `keyspace 0 (eventual): 512 keys`. */
   get report(): readonly string[] {
-    return [...this.restored].map(([db, keys]) => `keyspace ${db} (${this.keyspaces.get(db)!.name}): ${keys} keys`);
+    return [...this.restored].map(([db, keys]) => {
+      const { name, evicts } = this.keyspaces.get(db)!;
+      return `keyspace ${db} (${name}): ${keys} keys${evicts ? `, ${EXCEPT_EVICTED}` : ''}`;
+    });
   }
 
   /** Selects the keyspace for the following steps. @throws Failure */

@@ -13,3 +13,6 @@ export function keyName(key: Uint8Array): string {
  * The hash in which a strong keyspace records the elements that it may have to redeliver (`in-flight-deliveries.ts`).
  */
 export const REDELIVERY_KEY = Buffer.from('coterie:unconfirmed');
+
+/** The progress of `coterie import --follow`, in its lowest target database (`cli/follow/checkpoint.ts`). */
+export const CHECKPOINT_KEY = Buffer.from('coterie:import-checkpoint');

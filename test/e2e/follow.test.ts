@@ -1,13 +1,14 @@
 import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { CHECKPOINT_KEY } from '../../src/cli/follow/checkpoint.ts';
 import { CheckpointedWriter } from '../../src/cli/follow/checkpointed-writer.ts';
 import { ClusterConnection } from '../../src/cli/follow/cluster-connection.ts';
 import { ReplicaLink } from '../../src/cli/follow/replica-link.ts';
 import { parseRedisUrl } from '../../src/cli/redis-url.ts';
+import { CHECKPOINT_KEY } from '../../src/lib/key-name.ts';
 import { CoterieProcess, coterie } from '../cli/coterie-process.ts';
 import { temporaryDir } from '../cli/server-process.ts';
 import { hasRedis } from '../commands/redis-process.ts';
@@ -109,6 +110,14 @@ describe('A batch of an import', () => {
     await expect(increment(first)).rejects.toThrow('belongs to another import now');
     expect(await target.get('n')).toBe('2');
   });
+
+  it('that deletes the checkpoint does not count as run because another client has ended the import', async () => {
+    await increment(await writerAt(port));
+    const writer = await writerAt(port);
+    await target.del(CHECKPOINT_KEY);
+    await expect(writer.commit([['FLUSHDB']], undefined)).rejects.toThrow('is gone');
+    expect(await target.get('n')).toBe('1');
+  });
 });
 
 describe.runIf(hasRedis())('coterie import --follow', () => {
@@ -192,7 +201,7 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
     await write('FLUSHALL', 'SET deleted 1', 'RPUSH list a');
     await source.client.function('LOAD', LIBRARY);
     await caughtUp(importer);
-    expect((await target.keys('*')).sort()).toEqual([CHECKPOINT_KEY, 'deleted', 'list']);
+    expect((await target.keys('*')).sort()).toEqual([`${CHECKPOINT_KEY}`, 'deleted', 'list']);
 
     const breaking = [
       'DEBUG CHANGE-REPL-ID',
@@ -209,6 +218,49 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
     expect(await coterie(['import', '--finish', '-p', `${port}`])).toMatchObject({ status: 0 });
     expect([await target.keys('*'), await target.lrange('list', 0, -1)]).toEqual([['list'], ['a', 'b']]);
     expect([await target.function('LIST'), await target.ttl('list')]).toEqual([[], expect.closeTo(3_600, -3)]);
+  });
+
+  it('keeps its keys if the source comes back without its data', async () => {
+    await write('MSET a 1 b 2 c 3', 'SET lease 1 EX 3600');
+    const importer = follow();
+    await caughtUp(importer);
+    const restart = ['DEBUG CHANGE-REPL-ID', 'CLIENT KILL TYPE replica', 'FLUSHALL', 'SET since 1'];
+    await source.client.pipeline(restart.map(line => ['call', ...line.split(' ')])).exec();
+    expect(await importer.ended).toMatchObject({ status: 1 });
+    expect(importer.stderr).toContain('may have lost its data in a restart: it has 1 keys, and the cluster 4');
+    expect(await coterie(['import', '--finish', '-p', `${port}`])).toMatchObject({ status: 0 });
+    expect([await target.dbsize(), await target.ttl('lease')]).toEqual([4, expect.closeTo(3_600, -3)]);
+  });
+
+  it('replaces the data of a keyspace at maxmemory, and waits for memory without losing its place', async () => {
+    await target.set('old', Buffer.alloc(2 << 20));
+    await target.config('SET', 'maxmemory', '1mb');
+    onTestFinished(async () => void (await target.config('SET', 'maxmemory', '0')));
+    const importer = follow('--replace');
+    await caughtUp(importer);
+    await source.client
+      .multi()
+      .incr('n')
+      .set('large', Buffer.alloc(2 << 20))
+      .exec();
+    await until('it reports the limit', () => importer.stderr.includes('OOM'));
+    await target.config('SET', 'maxmemory', '0');
+    await caughtUp(importer);
+    expect([await target.exists('old'), await target.get('n'), await target.strlen('large')]).toEqual([
+      0,
+      '1',
+      2 << 20,
+    ]);
+  });
+
+  it('refuses a keyspace with a default TTL', SLOW, async () => {
+    const config = join(temporaryDir(), 'coterie.yaml');
+    writeFileSync(config, 'keyspaces: [{ db: 0, name: cache, policy: strong, ttl: 1h }]');
+    const cache = await TestCluster.start(1, ['--config', config]);
+    onTestFinished(() => cache.stop());
+    const importer = follow('-p', `${cache.nodes[0]!.port}`);
+    expect(await importer.ended).toMatchObject({ status: 1 });
+    expect(importer.stderr).toContain('keyspace cache has a ttl');
   });
 
   it('stops at a write that fails in the cluster, and does not resume after it', SLOW, async () => {

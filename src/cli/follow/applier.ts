@@ -8,7 +8,7 @@ import { Failure } from '../failure.ts';
 import { importFile } from '../import-file.ts';
 import { Importer } from '../importer.ts';
 import type { ListedKeyspace } from '../keyspace-list.ts';
-import type { Reply, Request } from '../resp-client.ts';
+import { type Reply, type Request, textOf } from '../resp-client.ts';
 import { RestoreTarget, type Step } from '../restore-target.ts';
 import type { Checkpoint, StreamPosition } from './checkpoint.ts';
 import {
@@ -47,19 +47,21 @@ export class Applier {
 
   /** Runs requests that must succeed, and stores a changed checkpoint with them. @throws Failure */
   async commit(requests: readonly Request[], changes: Partial<Checkpoint>): Promise<void> {
-    const replies = (await this.#commit(requests, changes)) ?? [];
-    const failed = replies.findIndex(reply => reply instanceof Error);
-    if (failed >= 0) throw new Failure(1, describe(requests[failed]!, (replies[failed] as Error).message), START_AGAIN);
+    checkReplies(requests, await this.#commit(requests, changes));
   }
 
   async #commit(requests: readonly Request[], changes: Partial<Checkpoint>) {
     const hasExpiries = changes.hasExpiries ?? (this.checkpoint.hasExpiries || requests.some(setsExpiry));
     const hasFieldExpiries = this.checkpoint.hasFieldExpiries || requests.some(setsFieldExpiry);
     const checkpoint = { ...this.checkpoint, ...changes, hasExpiries, hasFieldExpiries };
+    const replies = await this.#write(requests, checkpoint);
+    this.checkpoint = checkpoint;
+    return replies;
+  }
+
+  async #write(requests: readonly Request[], checkpoint: Checkpoint | undefined) {
     try {
-      const replies = await this.#writer.commit(requests, checkpoint);
-      this.checkpoint = checkpoint;
-      return replies;
+      return await this.#writer.commit(requests, checkpoint);
     } catch (error) {
       if (!(error instanceof RejectedError)) throw error;
       const { request, message } = error;
@@ -78,9 +80,8 @@ export class Applier {
    * @throws Failure, RdbFormatError or DiscardedError
    */
   async load(history: History, snapshot: Spool, flushes: boolean): Promise<void> {
-    const flush = [...this.#databases.values()].flatMap(db => [['SELECT', String(db)], ['FLUSHDB']]);
-    const restart = { phase: 'snapshot', position: undefined, hasExpiries: false } as const;
-    await this.commit(flushes ? [...flush, ['FUNCTION', 'FLUSH']] : [], restart);
+    if (flushes) await this.#flush();
+    await this.commit([], { phase: 'snapshot', position: undefined, hasExpiries: false });
     const target = new RestoreTarget('the cluster', this.#keyspaces, (steps, db) => this.#runSteps(steps, db));
     const importer = new Importer(target, this.#databases, postponed);
     this.importer = importer;
@@ -103,6 +104,13 @@ export class Applier {
     history.appliedOffset = offset;
   }
 
+  /** Stores no checkpoint, because a keyspace at `maxmemory` accepts only a transaction that adds nothing. */
+  async #flush(): Promise<void> {
+    const keys = [...this.#databases.values()].flatMap(db => [['SELECT', String(db)], ['FLUSHDB']]);
+    const requests = [...keys, ['FUNCTION', 'FLUSH']];
+    checkReplies(requests, await this.#write(requests, undefined));
+  }
+
   /** Runs the steps of a `RestoreTarget` in as few transactions as possible. */
   async #runSteps(steps: readonly Step[], db: number): Promise<readonly Reply[]> {
     const select = ['SELECT', String(db)];
@@ -111,8 +119,7 @@ export class Applier {
     if (steps[0]!.isQuery) {
       for (;;) {
         const replies = await this.#commit([select, ...steps[0]!.requests], {});
-        if (replies !== undefined)
-          return replies.slice(1).map(each => (each instanceof Buffer ? `${each}` : each) as Reply);
+        if (replies !== undefined) return replies.slice(1).map(textOf);
       }
     }
     for (const step of steps) {
@@ -165,6 +172,12 @@ function readCommand(input: RdbInput): { readonly args: readonly Buffer[]; reado
   const start = input.at;
   const args = readAofCommand(input) ?? [Buffer.from('PING')];
   return { args, byteLength: input.at - start };
+}
+
+/** @param replies undefined if they were lost. @throws Failure if a request has failed. */
+function checkReplies(requests: readonly Request[], replies: readonly Reply<Buffer>[] = []): void {
+  const failed = replies.findIndex(reply => reply instanceof Error);
+  if (failed >= 0) throw new Failure(1, describe(requests[failed]!, (replies[failed] as Error).message), START_AGAIN);
 }
 
 /** Names the command and its first argument, usually the key. Other arguments are user data. */

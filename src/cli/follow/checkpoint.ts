@@ -1,8 +1,6 @@
 import { z } from 'zod';
+import { CHECKPOINT_KEY } from '../../lib/key-name.ts';
 import { Failure } from '../failure.ts';
-
-/** In the lowest target database, while an import follows a source or is paused. */
-export const CHECKPOINT_KEY = 'coterie:import-checkpoint';
 
 const STREAM_POSITION = z.object({
   replicationId: z.string(),

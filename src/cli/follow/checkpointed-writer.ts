@@ -12,9 +12,10 @@
  */
 
 import { randomUUID } from 'node:crypto';
+import { CHECKPOINT_KEY } from '../../lib/key-name.ts';
 import { Failure } from '../failure.ts';
 import type { Reply, Request } from '../resp-client.ts';
-import { CHECKPOINT_KEY, type Checkpoint, parseCheckpoint } from './checkpoint.ts';
+import { type Checkpoint, parseCheckpoint } from './checkpoint.ts';
 import type { ClusterConnection } from './cluster-connection.ts';
 
 /** A transaction may have 16 MiB. The rest is for the checkpoint and the user's permissions. */
@@ -73,7 +74,7 @@ export class CheckpointedWriter {
    * Runs the requests exactly once, atomically with storing the checkpoint. Waits for the cluster if necessary.
    *
    * @param requests start in the checkpoint's database, and may select others.
-   * @param checkpoint undefined to delete it.
+   * @param checkpoint undefined to delete it. If there is none, the requests may run twice.
    * @returns the replies; undefined if they were lost, but all writes have succeeded. After a failed write, the
    * checkpoint is deleted.
    * @throws RejectedError
@@ -86,12 +87,13 @@ export class CheckpointedWriter {
     const next = checkpoint && JSON.stringify({ ...checkpoint, importer: this.#importer, batch: ++this.#batches });
     const store = next === undefined ? [] : [['SET', CHECKPOINT_KEY, next], DELETE_IF_FAILED];
     const queued = [['DEL', CHECKPOINT_KEY], ...requests, ['SELECT', String(this.#db)], ...store];
-    for (;;) {
-      if (!this.#isWatching && (await this.#hasRun(next))) return undefined;
+    for (let mayHaveRun = false; ; ) {
+      if (!this.#isWatching && (await this.#hasRun(next, mayHaveRun))) return undefined;
       this.#isWatching = false;
       // Watching for the next batch right away saves it a round trip.
       const replies = await this.#cluster.attempt([['MULTI'], ...queued, ['EXEC'], ...WATCH]);
       const results = replies?.at(-3);
+      mayHaveRun ||= replies === undefined;
       if (replies === undefined || results === null) continue;
       if (!Array.isArray(results)) {
         const first = replies.findIndex(reply => reply instanceof Error);
@@ -105,16 +107,23 @@ export class CheckpointedWriter {
     }
   }
 
-  /** Watches the checkpoint. @returns whether it is already `next`. @throws Failure if this importer did not write it. */
-  async #hasRun(next: string | undefined): Promise<boolean> {
-    const found = (await this.#cluster.repeat([['UNWATCH'], ...WATCH])).at(-1)?.toString();
-    if (found !== next && found !== this.#stored) {
+  /**
+   * Watches the checkpoint.
+   *
+   * @param mayHaveRun whether an attempt has had an unknown outcome. If not, a missing key is another client's doing.
+   * @returns whether the batch has changed it to `next`.
+   * @throws Failure if this importer did not write it.
+   */
+  async #hasRun(next: string | undefined, mayHaveRun: boolean): Promise<boolean> {
+    const found = (await this.#cluster.repeat([['UNWATCH'], ...WATCH], false)).at(-1)?.toString();
+    const hasRun = found !== this.#stored;
+    if (hasRun && !(mayHaveRun && found === next)) {
       const key = `the key ${CHECKPOINT_KEY} in database ${this.#db}`;
       if (found !== undefined) throw new Failure(1, `${key} belongs to another import now, so this import stops`);
       throw new Failure(1, `${key} is gone: a write has failed whose reply was lost, or it was deleted`, START_AGAIN);
     }
     this.#stored = found;
     this.#isWatching = true;
-    return found === next;
+    return hasRun;
   }
 }

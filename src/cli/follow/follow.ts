@@ -1,17 +1,19 @@
 import { tmpdir } from 'node:os';
 import { formatAddress } from '../../config/address.ts';
+import { sum } from '../../lib/sum.ts';
 import { restoreExpiries } from '../aof/postponed-expiry.ts';
 import { restoreFieldExpiries } from '../aof/postponed-fields.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { Failure } from '../failure.ts';
 import type { ListedKeyspace } from '../keyspace-list.ts';
 import type { RedisUrl } from '../redis-url.ts';
+import { EXCEPT_EVICTED } from '../restore-target.ts';
 import type { Shell } from '../shell.ts';
 import { onStopSignals } from '../signals.ts';
 import { Applier } from './applier.ts';
 import type { Checkpoint } from './checkpoint.ts';
 import { CheckpointedWriter } from './checkpointed-writer.ts';
-import { ClusterConnection } from './cluster-connection.ts';
+import { ClusterConnection, obstacleIn } from './cluster-connection.ts';
 import { reportStatus } from './follow-status.ts';
 import { Follower } from './follower.ts';
 
@@ -62,6 +64,8 @@ export async function follow(source: RedisUrl, target: FollowTarget, replaces: b
       hasData: replaces || stored !== undefined,
       otherSource: resumed?.source === name ? undefined : resumed?.source,
       spoolDirectory: shell.env['TMPDIR'] || tmpdir(),
+      // The checkpoint is a key too.
+      keysInCluster: async () => sum((await sizesOf(cluster, target)).values()) - 1,
       log,
     });
     let isCuttingOver = false;
@@ -117,7 +121,7 @@ function extentOf({ checkpoint }: Applier, target: FollowTarget): string {
   return [
     `up to offset ${position!.offset}`,
     ...omittedDatabases.map(db => `except to database ${db} (see --map)`),
-    ...(mayEvict(target) ? ['except what it has evicted (see evicted_keys in INFO)'] : []),
+    ...(mayEvict(target) ? [EXCEPT_EVICTED] : []),
   ].join(', ');
 }
 
@@ -131,6 +135,8 @@ async function withImport(
   if (names.size > 1 || names.has(false) || new Set(targets).size < targets.length)
     throw new Failure(2, '--map: to follow a source, each database needs its own target, all in one strong keyspace');
   const home = Math.min(...targets);
+  const obstacle = obstacleIn(keyspaces.get(home)!);
+  if (obstacle !== undefined) throw new Failure(1, `${formatAddress(address)}: ${obstacle}`);
   const cluster = new ClusterConnection(address, password, home, log);
   try {
     const writer = new CheckpointedWriter(cluster, home);
@@ -143,12 +149,17 @@ async function withImport(
 }
 
 /** Keys that the source lacks would make its writes fail or have another effect. */
-async function refuseData(cluster: ClusterConnection, { databases }: FollowTarget): Promise<void> {
-  for (const db of databases.values()) {
-    const [keys] = await cluster.repeatIn(db, [['DBSIZE']]);
+async function refuseData(cluster: ClusterConnection, target: FollowTarget): Promise<void> {
+  for (const [db, keys] of await sizesOf(cluster, target))
     if (keys !== 0)
       throw new Failure(1, `database ${db} of the cluster has ${keys} keys: use --replace to delete them, or --map`);
-  }
+}
+
+/** The number of keys in each target database. */
+async function sizesOf(cluster: ClusterConnection, { databases }: FollowTarget): Promise<ReadonlyMap<number, number>> {
+  const sizes = new Map<number, number>();
+  for (const db of databases.values()) sizes.set(db, Number((await cluster.repeatIn(db, [['DBSIZE']]))[0]));
+  return sizes;
 }
 
 /** Restores the postponed expiry times, and deletes the checkpoint. */

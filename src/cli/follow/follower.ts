@@ -1,9 +1,10 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { DiscardedError } from '../../io/rdb/spool.ts';
+import { DiscardedError, type Spool } from '../../io/rdb/spool.ts';
 import { RdbFormatError } from '../../rdb/rdb-error.ts';
 import { Failure } from '../failure.ts';
 import type { RedisUrl } from '../redis-url.ts';
 import type { Applier } from './applier.ts';
+import { countKeys } from './count-keys.ts';
 import { type History, ReplicaLink } from './replica-link.ts';
 
 /** The source counts as idle after this long without a write. */
@@ -19,6 +20,8 @@ export interface FollowerOptions {
   /** The source of the stored checkpoint, if that was another server. A snapshot must not replace its data. */
   readonly otherSource: string | undefined;
   readonly spoolDirectory: string;
+  /** The number of imported keys in the cluster. */
+  keysInCluster(): Promise<number>;
   log(text: string): void;
 }
 
@@ -105,6 +108,7 @@ export class Follower {
           1,
           `the cluster holds an import from ${otherSource}, which ${name} does not continue: use --replace to delete it`,
         );
+      await this.#refuseLostData(history, history.snapshot);
       const flushes = hasData || !isFirst;
       log(`loading a snapshot of ${name}${flushes ? ', which replaces the data in the cluster' : ''}`);
       await this.#applier.load(history, history.snapshot, flushes);
@@ -116,6 +120,23 @@ export class Follower {
       history,
       () => this.#acknowledgeSoon(),
       db => log(`not imported: the writes to database ${db} (see --map)`),
+    );
+  }
+
+  /**
+   * A source without persistence comes back empty from a restart, and the cluster then has the only copy of its data.
+   * Clients write to it again at once, so the sign is a new replication ID with far fewer keys, rather than none.
+   */
+  async #refuseLostData({ replicationId }: History, snapshot: Spool): Promise<void> {
+    const { position, databases } = this.#applier.checkpoint;
+    if (position === undefined || position.replicationId === replicationId) return;
+    const inSource = await countKeys(snapshot.preview(), new Map(databases));
+    const inCluster = await this.#options.keysInCluster();
+    if (2 * inSource >= inCluster) return;
+    throw new Failure(
+      1,
+      `${this.#link.name} may have lost its data in a restart: it has ${inSource} keys, and the cluster ${inCluster}`,
+      "use import --finish to keep the cluster's keys, or --replace to delete them",
     );
   }
 

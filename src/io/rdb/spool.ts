@@ -90,13 +90,29 @@ export class Spool implements AsyncIterable<Buffer> {
     }
   }
 
+  /** Reads an ended spool from its start without consuming it. Call this before the iteration. */
+  async *preview(): AsyncGenerator<Buffer> {
+    for (const { fd, written } of [...this.#segments])
+      for (let at = 0; at < written; ) {
+        await nextIteration();
+        if (this.#state === 'discarded') throw new DiscardedError();
+        const chunk = readChunk(fd, at, written);
+        at += chunk.length;
+        yield chunk;
+      }
+  }
+
   #take(): Buffer {
     const segment = this.#segments[0]!;
-    const chunk = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, segment.written - segment.read));
-    const length = readSync(segment.fd, chunk, 0, chunk.length, segment.read);
-    segment.read += length;
-    this.byteLength -= length;
+    const chunk = readChunk(segment.fd, segment.read, segment.written);
+    segment.read += chunk.length;
+    this.byteLength -= chunk.length;
     if (segment.read === segment.written && segment.written >= SEGMENT_BYTES) closeSync(this.#segments.shift()!.fd);
-    return chunk.subarray(0, length);
+    return chunk;
   }
+}
+
+function readChunk(fd: number, from: number, end: number): Buffer {
+  const chunk = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, end - from));
+  return chunk.subarray(0, readSync(fd, chunk, 0, chunk.length, from));
 }

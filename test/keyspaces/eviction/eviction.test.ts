@@ -275,14 +275,16 @@ describe('eviction', () => {
     expect(cache.at('n1').usedBytes).toBeLessThanOrEqual(LIMIT);
   });
 
-  it('spares the undo and delivery records of blocking pops', () => {
+  it('spares the undo and delivery records of blocking pops, and the checkpoint of an import', () => {
     const cache = new Cache(STRONG, 'allkeys-random', {}, 1);
     const { machine } = (cache.nodes.nodes.get('n1')!.cluster!.databaseOf(3) as StrongKeyspace).group;
     const internal = machine.databases.at(INTERNAL_INDEX);
     internal.put(Buffer.from('undo'), Buffer.from(VALUE), 0);
     cache.client.call('HSET coterie:unconfirmed record/1/900000 x');
+    cache.client.call('SET coterie:import-checkpoint x');
     cache.fill(400);
-    expect([internal.store.keyCount, cache.client.call('EXISTS coterie:unconfirmed')]).toEqual([1, ':1']);
+    const spared = cache.client.call('EXISTS coterie:unconfirmed coterie:import-checkpoint');
+    expect([internal.store.keyCount, spared]).toEqual([1, ':2']);
   });
 
   it('is done by a follower if only that has a limit', SLOW, () => {

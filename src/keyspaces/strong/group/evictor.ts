@@ -1,7 +1,7 @@
 import { EVICTION_VERSION } from '../../../data/command-version.ts';
 import { type Dataset, KEY_BYTES } from '../../../data/dataset.ts';
 import { isVolatile } from '../../../lib/eviction-policy.ts';
-import { REDELIVERY_KEY } from '../../../lib/key-name.ts';
+import { CHECKPOINT_KEY, REDELIVERY_KEY } from '../../../lib/key-name.ts';
 import type { Peer } from '../../../placement/peer.ts';
 import { NEVER } from '../../../store/record.ts';
 import type { RecordStore } from '../../../store/record-store.ts';
@@ -157,6 +157,8 @@ function sourceOf(dataset: Dataset): VictimSource & { readonly dbIndex: number }
       const type = dataset.typeOf(ref);
       // Losing the delivery records would lose elements that no client has received.
       if (type === 'hash' && store.keyInPlace(ref).equals(REDELIVERY_KEY)) return undefined;
+      // An import could neither continue nor restore its expiry times without its checkpoint.
+      if (type === 'string' && store.keyInPlace(ref).equals(CHECKPOINT_KEY)) return undefined;
       const atMs = store.expiryAtMs(ref);
       const bytes = KEY_BYTES + (type === 'string' ? store.bytesOf(ref) : collections.bytesOf(store.valueInPlace(ref)));
       return { stamp: store.stampOf(ref), expiryAtMs: atMs === NEVER ? undefined : atMs, bytes };
