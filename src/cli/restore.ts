@@ -4,7 +4,9 @@ import { Backup, BackupError } from '../io/backup/backup.ts';
 import type { BackupKey } from '../io/backup/backup-key.ts';
 import { MergedKeys } from '../io/backup/merged-keys.ts';
 import { MergedRecords } from '../io/backup/merged-records.ts';
+import { membersWithoutBackup } from '../io/backup/missing-backups.ts';
 import { StrongRecords } from '../io/backup/strong-records.ts';
+import { CHECKPOINT_KEY } from '../lib/key-name.ts';
 import { NEVER } from '../store/record.ts';
 import { Failure } from './failure.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from './node-address.ts';
@@ -36,7 +38,7 @@ export function restoreCommand(shell: Shell): Command {
     .summary('restore backups into a running cluster')
     .description(
       'Reads backups of one cluster and writes their keys to a running cluster of any size through one node. If several backups have a key, the ' +
-        'newest version wins, field by field in a collection. A strong keyspace is restored from the one backup that has applied most of its log. Deleted and expired keys are not restored. Existing keys are overwritten. Exits with 1 if not everything was restored.',
+        'newest version wins, field by field in a collection. A strong keyspace is restored from the one backup that has applied most of its log. Deleted and expired keys are not restored. Existing keys are overwritten. Warns if the backup of a member is missing. Exits with 1 if not everything in the backups was restored.',
     )
     .requiredOption('--from <dir...>', 'one or more directories created by COTERIE BACKUP');
   return addNodeOptions(command).action((options: Options) => restore(options, shell));
@@ -51,6 +53,7 @@ async function restore(options: Options, shell: Shell): Promise<void> {
     refuseOtherClusters(backups);
     target = await RestoreTarget.open(address, password);
     await refuseOtherKeyspaces(backups, target);
+    warnOfMissingBackups(backups, shell);
     await restoreAll(backups, target, shell);
   } catch (error) {
     throw error instanceof BackupError ? new Failure(1, error.message) : error;
@@ -79,6 +82,15 @@ async function refuseOtherKeyspaces(backups: readonly Backup[], { keyspaces }: R
   }
 }
 
+/** This is no failure: a node may have been down, and the others may have all of its keys. */
+function warnOfMissingBackups(backups: readonly Backup[], { err }: Shell): void {
+  const missing = membersWithoutBackup(backups);
+  if (missing.length === 0) return;
+  err(
+    `coterie: warning: --from has no backup of ${missing.join(', ')}; keys that the other nodes lacked will be missing, or have older values\n`,
+  );
+}
+
 async function restoreAll(backups: readonly Backup[], target: RestoreTarget, { out }: Shell): Promise<void> {
   const records = new MergedRecords(backups);
   const strong = new StrongRecords(backups);
@@ -89,10 +101,14 @@ async function restoreAll(backups: readonly Backup[], target: RestoreTarget, { o
     strongOnly: new Omissions(),
     streamEntries: new Omissions(),
   };
+  const checkpoints: BackupKey[] = [];
   try {
     await loadAll(strong, target);
     await setAll(new MergedKeys(records).read(), target, skipped);
-    await setAll(strong.read(), target, skipped);
+    await setAll(withoutCheckpoints(strong.read(), checkpoints), target, skipped);
+    await target.finish();
+    // An import that resumes from a checkpoint relies on all other keys.
+    await setAll(checkpoints, target, skipped);
     await target.finish();
   } catch (error) {
     if (!(error instanceof Failure) && !(error instanceof BackupError)) throw error;
@@ -102,7 +118,15 @@ async function restoreAll(backups: readonly Backup[], target: RestoreTarget, { o
   for (const line of target.report) out(`${line}\n`);
   out(`left out: ${skipped.deleted} deleted, ${skipped.expired} expired\n`);
   const damage = await damageIn(backups, records.damaged + strong.damaged + skipped.damaged);
-  const losses = [...skipped.strongOnly.lines('restored'), ...skipped.streamEntries.lines('restored'), ...damage];
+  const losses = [
+    ...skipped.strongOnly.lines('restored'),
+    ...skipped.streamEntries.lines('restored'),
+    ...damage,
+    ...checkpoints.map(
+      ({ db }) =>
+        `the backup was made during an import into database ${db}, whose keys do not expire: resume it, or use import --finish`,
+    ),
+  ];
   if (losses.length > 0) throw new Failure(1, ...losses);
 }
 
@@ -114,7 +138,22 @@ async function loadAll(strong: StrongRecords, target: RestoreTarget): Promise<vo
   }
 }
 
-async function setAll(keys: AsyncIterable<BackupKey>, target: RestoreTarget, skipped: SkippedKeys): Promise<void> {
+/** @param checkpoints receives those of unfinished imports. */
+async function* withoutCheckpoints(
+  keys: AsyncIterable<BackupKey>,
+  checkpoints: BackupKey[],
+): AsyncGenerator<BackupKey> {
+  for await (const found of keys) {
+    if (found.state === 'live' && CHECKPOINT_KEY.equals(found.key)) checkpoints.push(found);
+    else yield found;
+  }
+}
+
+async function setAll(
+  keys: AsyncIterable<BackupKey> | Iterable<BackupKey>,
+  target: RestoreTarget,
+  skipped: SkippedKeys,
+): Promise<void> {
   const values = new ValueRestorer(target);
   for await (const found of keys) {
     if (found.state !== 'live') {

@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { CHECKPOINT_KEY } from '../../src/lib/key-name.ts';
 import { backupMaker, flipIn } from '../io/backup/backups.ts';
 import { coterie } from './coterie-process.ts';
 import { FakeCluster, fields } from './fake-cluster.ts';
@@ -51,6 +52,45 @@ it('accepts --from more than once, and authenticates', async () => {
   expect((await coterie(args, { COTERIE_PASSWORD: 'secret' })).status).toBe(0);
   expect([...cluster.held.keys()].sort()).toEqual(['0/a', '0/b']);
   expect(cluster.requests[0]).toEqual(['AUTH', 'secret']);
+});
+
+it('warns of the members whose backups are missing, by the latest topology, and restores the others', async () => {
+  maker.origin = { ...maker.origin, members: ['n1', 'n2', 'gone'] };
+  const older = await maker.make([{ db: 0, key: 'a', stamp: 1, value: 'x' }]);
+  maker.origin = { ...maker.origin, name: 'n3', members: ['n1', 'n2', 'n3', 'n4'], epoch: 9 };
+  const { status, stderr } = await restore(older, await maker.make([]));
+  expect([status, [...cluster.held.keys()]]).toEqual([0, ['0/a']]);
+  expect(stderr).toMatch(/^coterie: warning: --from has no backup of n2, n4; .*\n$/);
+});
+
+describe('a strong keyspace', () => {
+  const withKeys = (...names: readonly string[]) =>
+    maker.make([], undefined, {}, ({ dataset }) => {
+      for (const name of names) dataset.put(Buffer.from(name), Buffer.from('x'), 0);
+    });
+
+  beforeEach(() => {
+    cluster.keyspaces = [fields({ db: '3', name: 'strong', policy: 'strong' })];
+  });
+
+  it('comes from its latest generation, although an earlier one has applied more', async () => {
+    maker.origin = { ...maker.origin, applied: 900 };
+    const replaced = await withKeys('old');
+    maker.origin = { ...maker.origin, applied: 20, generation: { number: 2, by: 'n1.00' } };
+    await restore(replaced, await withKeys('new'));
+    expect([...cluster.held.keys()]).toEqual(['3/new']);
+  });
+
+  it('with an unfinished import gets the checkpoint last, and is reported', async () => {
+    const { status, stderr } = await restore(await withKeys(`${CHECKPOINT_KEY}`, ...VALUES.map(({ key }) => key)));
+    expect([status, cluster.held.size, [...cluster.held.keys()].at(-1)]).toEqual([1, 1_201, `3/${CHECKPOINT_KEY}`]);
+    expect(stderr).toMatch(/during an import into database 3, .* import --finish\n$/);
+  });
+
+  it('that evicts is not claimed to have all keys', async () => {
+    cluster.keyspaces = [fields({ db: '3', name: 'cache', policy: 'strong', 'maxmemory-policy': 'allkeys-lru' })];
+    expect((await restore(await withKeys('a'))).stdout).toContain('(cache): 1 keys, except what it has evicted');
+  });
 });
 
 describe('an error', () => {

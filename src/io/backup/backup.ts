@@ -13,8 +13,10 @@ import {
   type StoredState,
 } from '../../keyspaces/strong/storage/replica-disk.ts';
 import { keysOfPage, pageAfter } from '../../keyspaces/strong/storage/stored-pages.ts';
-import { IDENTITY_KEY, parseIdentity } from '../../node/storage/node-table.ts';
+import type { Topology } from '../../membership/topology.ts';
+import { IDENTITY_KEY, parseIdentity, type StoredNode } from '../../node/storage/node-table.ts';
 import type { DiskFailure } from '../../ports/disk.ts';
+import type { NodeName } from '../../ports/outbox.ts';
 import { DiskTable } from '../../store/disk-tables.ts';
 import { RecordCodec } from '../../wire/record-codec.ts';
 import { readBackupMarker } from '../disk/backup-files.ts';
@@ -33,6 +35,8 @@ export type BackupEntry = readonly [key: Uint8Array, value: Uint8Array | undefin
 export const RECORD_TABLES = [DiskTable.record, DiskTable.fallbackRecord, DiskTable.mirrorRecord] as const;
 export type RecordTableNumber = (typeof RECORD_TABLES)[number];
 
+type Identity = Pick<StoredNode, 'name' | 'cluster'>;
+
 /** A database number takes one byte of a disk key. */
 const MAX_DB = 255;
 /** Sorts after every disk key. */
@@ -41,16 +45,22 @@ const END = Uint8Array.of(0xff);
 /** A backup opened for reading. Opening it modifies only LevelDB's bookkeeping files. */
 export class Backup {
   readonly path: string;
+  /** The node that made it. */
+  readonly node: NodeName;
   readonly clusterId: string;
+  /** The cluster's members, as that node knew them. */
+  readonly topology: Topology;
   readonly #store: LevelStore;
   /** The entry count when the backup was made; undefined if its marker file is unreadable. */
   readonly #entries: number | undefined;
   /** Entries read so far from the record tables. */
   #read = 0;
 
-  private constructor(path: string, clusterId: string, store: LevelStore, entries: number | undefined) {
+  private constructor(path: string, { name, cluster }: Identity, store: LevelStore, entries: number | undefined) {
     this.path = path;
-    this.clusterId = clusterId;
+    this.node = name;
+    this.clusterId = cluster.id;
+    this.topology = cluster.topology;
     this.#store = store;
     this.#entries = entries;
   }
@@ -63,7 +73,7 @@ export class Backup {
     const store = await LevelStore.open(path);
     if (!(store instanceof LevelStore)) throw new BackupError(explain(path, store));
     const identity = await identityIn(store);
-    if (identity !== undefined) return new Backup(path, identity.cluster.id, store, marker.entries);
+    if (identity !== undefined) return new Backup(path, identity, store, marker.entries);
     await store.close();
     throw new BackupError(`${path} cannot be used: its cluster identity is damaged`);
   }
@@ -210,7 +220,7 @@ export class Backup {
   }
 }
 
-async function identityIn(store: LevelStore): Promise<ReturnType<typeof parseIdentity>> {
+async function identityIn(store: LevelStore): Promise<Identity | undefined> {
   for await (const [entry] of store.read(IDENTITY_KEY, Buffer.concat([IDENTITY_KEY, Uint8Array.of(0)]))) {
     const value = entry?.[1];
     return value && parseIdentity(value);

@@ -2,6 +2,7 @@ import { Actors } from '../../clock/actors.ts';
 import { INTERNAL_INDEX } from '../../data/databases.ts';
 import { ValueTypes } from '../../data/value-types.ts';
 import { RecordReader } from '../../keyspaces/record-table.ts';
+import { compareGenerations } from '../../keyspaces/strong/group/generation.ts';
 import { datasetId } from '../../keyspaces/strong/storage/dataset-ids.ts';
 import type { StoredState } from '../../keyspaces/strong/storage/replica-disk.ts';
 import { MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
@@ -38,8 +39,10 @@ export class StrongRecords {
   async #latest(): Promise<ReadonlyMap<number, Source>> {
     const latest = new Map<number, Source>();
     for (const backup of this.#backups) {
-      for (const [db, state] of await backup.strongStates())
-        if (state.applied > (latest.get(db)?.state.applied ?? -1)) latest.set(db, { backup, state });
+      for (const [db, state] of await backup.strongStates()) {
+        const other = latest.get(db)?.state;
+        if (other === undefined || isLater(state, other)) latest.set(db, { backup, state });
+      }
     }
     return latest;
   }
@@ -88,6 +91,11 @@ export class StrongRecords {
       throw error;
     }
   }
+}
+
+/** The indexes of different generations cannot be compared: a new one discards what only the lost voters had. */
+function isLater(a: StoredState, b: StoredState): boolean {
+  return (compareGenerations(a.generation, b.generation) || a.applied - b.applied) > 0;
 }
 
 function codeIn(value: Uint8Array): Buffer | undefined {

@@ -42,9 +42,13 @@ const A_CLUSTER = 'a'.repeat(32);
 const ADDRESS = { host: 'n1', port: 1 };
 const MEMBER = { name: 'n1', place: 'n1', joinedAt: 1, zone: 'z', weight: 1, bus: ADDRESS, client: ADDRESS };
 
+const ONLY_NODE = { name: 'n1', members: ['n1'], epoch: 1, applied: 1, generation: FIRST_GENERATION };
+
 /** Makes backups with given content, in a new directory for each test. */
 export class BackupMaker {
   root = '';
+  /** Of the next backups: the node, the members of its cluster, and the progress of its strong keyspace. */
+  origin = ONLY_NODE;
   #count = 0;
 
   /**
@@ -69,7 +73,9 @@ export class BackupMaker {
       deleteRange: (from, to) => batch.add('deleteRange', from, to),
       requireSchema: () => {},
     } as Pick<Disk, 'put' | 'delete' | 'deleteRange' | 'requireSchema'> as Disk;
-    new NodeTable(disk, 'n1').putCluster({ id, hashKey: [1, 2], tokens: 256, topology: bootstrapTopology([MEMBER]) });
+    const { name, members, epoch } = this.origin;
+    const topology = { ...bootstrapTopology(members.map(each => ({ ...MEMBER, name: each, place: each }))), epoch };
+    new NodeTable(disk, name).putCluster({ id, hashKey: [1, 2], tokens: 256, topology });
     const actors = new Actors();
     for (const version of versions) {
       const table = new RecordTable(
@@ -84,7 +90,7 @@ export class BackupMaker {
     }
     for (const [db, stamp] of Object.entries(flushes))
       new FlushTable(disk, actors).flushed(Number(db), { actor: actors.intern('n1.00'), stamp });
-    if (fillStrong !== undefined) writeStrong(disk, actors, fillStrong);
+    if (fillStrong !== undefined) writeStrong(disk, actors, fillStrong, this.origin);
     const path = join(this.root, `backup${number}`, 'n1');
     await store.write(batch.take());
     await store.backup(path);
@@ -93,13 +99,13 @@ export class BackupMaker {
   }
 }
 
-function writeStrong(disk: Disk, actors: Actors, fill: (keys: Executor) => void): void {
+function writeStrong(disk: Disk, actors: Actors, fill: (keys: Executor) => void, origin: typeof ONLY_NODE): void {
   const machine = testMachine({}, actors);
   const [replica, executor] = [machine.replica, machine.keysAt(0)];
   const stored = new ReplicaDisk(disk, 3, actors);
   stored.persist(replica);
   executor.run(() => fill(executor));
-  stored.putState(1, replica, FIRST_GENERATION);
+  stored.putState(origin.applied, replica, origin.generation);
 }
 
 export function recordOf(actors: Actors, { stamp, actor = 'n1.00', value, expiryAtMs, adds }: Version): StoredRecord {
@@ -119,6 +125,7 @@ export function backupMaker(): BackupMaker {
   const maker = new BackupMaker();
   beforeEach(() => {
     maker.root = mkdtempSync(join(tmpdir(), 'coterie-backup-'));
+    maker.origin = ONLY_NODE;
   });
   afterEach(() => rmSync(maker.root, { recursive: true }));
   return maker;
