@@ -190,8 +190,12 @@ export class RecordEvictor implements Eviction {
       slot => this.#ports.isFetching(slot),
     );
     const demand = { neededBytes, wantedBytes, maxVictims: VICTIMS_PER_STEP };
-    for (const { slot, key } of this.#hand.choose(sources, evictionPolicyOf(keyspace.policy), demand)) {
-      if (!this.#evict(slot, key)) continue;
+    for (const { source, slot, key } of this.#hand.choose(sources, evictionPolicyOf(keyspace.policy), demand)) {
+      const records = liveRecordsOf(keyspace, key);
+      // The remains of a collection, such as its expiry, say nothing about a string that has taken its name.
+      const sparesString = source.store !== keyspace.store && records.at(-1)?.equals(key) === true;
+      this.#evict(slot, key, sparesString ? records.slice(0, -1) : records);
+      if (sparesString || records.length === 0) continue;
       this.evictedKeys++;
       if (this.#host.keyspaceEvents.areOn) this.#host.keyspaceEvents.publish(keyspace.policy.db, key, 'evicted');
     }
@@ -201,17 +205,15 @@ export class RecordEvictor implements Eviction {
     return this.#ports.replicasOf(slot).includes(this.#host.self);
   }
 
-  /** @returns whether the key had a live record. */
-  #evict(slot: number, key: Buffer): boolean {
+  /** @param records the keys of the live records to delete. */
+  #evict(slot: number, key: Buffer, records: readonly Buffer[]): void {
     const { store, collections } = this.#keyspace;
-    const records = liveRecordsOf(this.#keyspace, key);
     const isAlone = this.#ports.peers().length === 1;
     if (collections.has(slot, key)) collections.uncache(key);
     for (const recordKey of records) {
       if (isAlone) store.remove(slot, store.hashOf(recordKey), recordKey);
       else this.#ports.expire(slot, recordKey);
     }
-    return records.length > 0;
   }
 
   #evictOldest(limit: number): void {
@@ -239,7 +241,7 @@ export class RecordEvictor implements Eviction {
     const mayWrite = this.#mayWrite;
     for (const key of cut) {
       const slot = slotOf(key);
-      if (mayWrite && this.#isReplicaOf(slot)) this.#evict(slot, key);
+      if (mayWrite && this.#isReplicaOf(slot)) this.#evict(slot, key, liveRecordsOf(this.#keyspace, key));
       if (publishes && this.#ports.replicasOf(slot).find(({ alive }) => alive)?.isSelf)
         events.publish(policy.db, key, 'evicted');
     }

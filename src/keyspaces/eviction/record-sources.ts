@@ -34,10 +34,12 @@ export function sourcesOf(
   const others: VictimSource = {
     store: entries,
     candidateAt(slot, ref) {
-      const { fields, expiries, newest, atMs, bytes } = Tally.read(entries.valueInPlace(ref));
+      const { fields, expiries, newest, atMs, lastWriteMs, bytes } = Tally.read(entries.valueInPlace(ref));
       if (fields + expiries === 0 || !isEvictable(slot) || mayLackFields(slot)) return undefined;
       const overhead = entries.bytesOf(ref) + (fields + expiries) * RECORD_OVERHEAD_BYTES;
-      return { stamp: newest, expiryAtMs: atMs === NEVER ? undefined : atMs, bytes: bytes + overhead };
+      // Fields that were written after the expiry have no TTL.
+      const isPersistent = atMs === NEVER || (fields > 0 && lastWriteMs >= atMs);
+      return { stamp: newest, expiryAtMs: isPersistent ? undefined : atMs, bytes: bytes + overhead };
     },
   };
   return [strings, others];

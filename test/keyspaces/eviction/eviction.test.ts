@@ -134,6 +134,17 @@ describe.each(KINDS)('a full $name keyspace', kind => {
 });
 
 describe.each([EVENTUAL, MIRROR])('a volatile policy in a $name keyspace', kind => {
+  it('spares keys without a TTL whose names belonged to collections with one', () => {
+    const cache = new Cache(kind, 'volatile-random');
+    const { client } = cache;
+    for (const line of ['HSET string f v', 'EXPIRE string 500', 'DEL string', 'SET string v']) client.call(line);
+    for (const line of ['HSET hash f v', 'PEXPIRE hash 20']) client.call(line);
+    cache.nodes.advance(100);
+    client.call('HSET hash g v');
+    expect(cache.fill(250, 'EX 1000')).toEqual(['+OK']);
+    expect([client.call('EXISTS string'), client.call('EXISTS hash')]).toEqual([':1', ':1']);
+  });
+
   it('spares keys that were persisted while the evicting node was away', () => {
     const cache = new Cache(kind, 'volatile-lru');
     cache.run(50, i => `SET kept${i} ${VALUE} EX 1000`);
