@@ -1,7 +1,9 @@
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { CheckpointedWriter } from '../../src/cli/follow/checkpointed-writer.ts';
@@ -297,6 +299,8 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
     const exporting = (map: string) => coterie(['export', '-p', `${port}`, '--map', map, join(temporaryDir(), 'f')]);
     expect(await exporting('4=0')).toMatchObject({ status: 1, stderr: expect.stringContaining('has not ended') });
     expect(await exporting('3=0')).toMatchObject({ status: 0 });
+    const saving = promisify(execFile)('redis-cli', ['-p', `${port}`, '--rdb', join(temporaryDir(), 'f')]);
+    await expect(saving).rejects.toMatchObject({ code: 1 });
 
     importer.child.kill('SIGTERM');
     await importer.ended;

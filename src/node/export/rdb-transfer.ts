@@ -1,6 +1,7 @@
 import type { RdbRequest } from '../../commands/server-ports/rdb-export.ts';
 import type { Database, OrderedDatabase } from '../../keyspaces/database.ts';
 import { CopyError, type KeyspaceCopy } from '../../keyspaces/keyspace-copy.ts';
+import { CHECKPOINT_KEY } from '../../lib/key-name.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { EXPIRING_HASH_VERSION } from '../../rdb/expiring-hashes.ts';
@@ -107,6 +108,8 @@ export class RdbTransfer {
       for (const step of steps) {
         if (step === WAITING) yield WAITING;
         else if (step === undefined) yield file.take();
+        else if (CHECKPOINT_KEY.equals(step.key))
+          throw new CopyError(`the import into database ${step.db} has not ended, so its keys would never expire`);
         else {
           this.#keys++;
           file.addKey(databases.get(step.db)!, step);
