@@ -54,6 +54,18 @@ describe('A counter that a partitioned node starts without knowing the key', () 
   });
 });
 
+describe('A live counter of a mirror', () => {
+  it('is not replaced by the increment of a node whose disk has lost it', () => {
+    const nodes = new CrdtNodes();
+    nodes.at('n1', 2).call('INCRBY k 5');
+    nodes.advance(20_000);
+    storedKeyspace(nodes.nodes.get('n3')!, 2)!.store.clear();
+    nodes.at('n3', 2).call('INCR k');
+    nodes.advance(1_000);
+    expect(nodes.at('n1', 2).call('GET k')).toBe('$1 6');
+  });
+});
+
 describe('A field of a mirror that is deleted concurrently with a flush', () => {
   it('has the same version on all nodes after the next increment', () => {
     const nodes = new CrdtNodes();

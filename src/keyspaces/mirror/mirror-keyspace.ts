@@ -299,7 +299,8 @@ export class MirrorKeyspace {
     if (ref !== NO_RECORD && (record.counter ?? store.counterOf(ref)) !== undefined) {
       if (stampOf(record) <= this.#summary.base && stampOf(record) < store.beginningOf(ref)) return false;
       const newest = store.newestStampOf(ref);
-      if (newest <= sendersBase && newest < beginningOf(record)) store.remove(slot, hash, key);
+      const mayBeCollected = newest <= sendersBase && (store.isTombstone(ref) || store.expiryAtMs(ref) !== NEVER);
+      if (mayBeCollected && newest < beginningOf(record)) store.remove(slot, hash, key);
     }
     const { value } = record;
     // Copy a view of the message, so that a small part does not keep the whole message in memory.
