@@ -96,7 +96,7 @@ function* partsOf(stored: BackupCollection, onDamagedEntry: (id: StreamId) => vo
   else for (const elements of batchesOf(stored.read(), lengthOfArgs)) yield collectionPart(type, elements);
 }
 
-function* batchesOf<T>(items: Iterable<T>, lengthOf: (item: T) => number): Generator<readonly T[]> {
+export function* batchesOf<T>(items: Iterable<T>, lengthOf: (item: T) => number): Generator<readonly T[]> {
   const batch = new Batch(lengthOf);
   for (const item of items) {
     const full = batch.add(item);

@@ -1,11 +1,10 @@
 import { execFile } from 'node:child_process';
-import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { postponed } from '../../src/cli/aof/postponed-expiry.ts';
 import { CheckpointedWriter } from '../../src/cli/follow/checkpointed-writer.ts';
 import { ClusterConnection } from '../../src/cli/follow/cluster-connection.ts';
 import { ReplicaLink } from '../../src/cli/follow/replica-link.ts';
@@ -19,6 +18,7 @@ import { roundTrip } from '../migration/round-trip.ts';
 import { LIBRARY } from '../migration/workload.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
+import { deliverLate, proxyTo } from './request-proxy.ts';
 import { freePorts, TestCluster } from './test-cluster.ts';
 
 let cluster: TestCluster;
@@ -45,27 +45,13 @@ describe('A batch of an import', () => {
     return writer;
   }
 
-  /** A proxy to the node. @param onBatch takes over the forwarding of each transaction. */
-  async function proxy(onBatch: (batch: Buffer, node: Socket, client: Socket) => void): Promise<number> {
-    const server = createServer(client => {
-      const node = connect(port, '127.0.0.1');
-      onTestFinished(() => void node.destroy());
-      node.on('data', reply => client.write(reply));
-      client.on('data', (data: Buffer) => (data.includes('EXEC') ? onBatch(data, node, client) : node.write(data)));
-      client.on('error', () => {});
-    }).listen(0, '127.0.0.1');
-    onTestFinished(() => void server.close());
-    await once(server, 'listening');
-    return (server.address() as AddressInfo).port;
-  }
-
   it.each(['is lost', 'has run, but its reply is lost', 'is delayed until just before its retry'])(
     'runs once if it %s',
     async fault => {
       let delayed: (() => Promise<unknown>) | undefined;
       let batches = 0;
       const writer = await writerAt(
-        await proxy(async (batch, node, client) => {
+        await proxyTo(port, 'EXEC', async (batch, node, client) => {
           const deliver = async (): Promise<void> => {
             const before = await target.get('n');
             node.write(batch);
@@ -92,7 +78,7 @@ describe('A batch of an import', () => {
     [['FUNCTION', 'DELETE', 'absent']],
   ])('leaves no checkpoint if %j fails in it and the reply is lost', async failing => {
     const writer = await writerAt(
-      await proxy(async (batch, node, client) => {
+      await proxyTo(port, 'EXEC', async (batch, node, client) => {
         if (!batch.includes(failing[0]!)) return void node.write(batch);
         node.removeAllListeners('data').write(batch);
         await until('the batch runs', async () => (await target.get('n')) === '2');
@@ -121,6 +107,34 @@ describe('A batch of an import', () => {
     expect(await target.get('n')).toBe('1');
   });
 });
+
+it.each(['PEXPIREAT k TIME', 'HPEXPIREAT k TIME FIELDS 1 f'])(
+  'a stalled copy of %s from the cut-over does not affect later writes',
+  async line => {
+    const checkpoint = {
+      format: 1,
+      source: 's',
+      databases: [[0, 0]],
+      phase: 'stream',
+      position: { replicationId: 'r', offset: 0, db: 0, applied: 0 },
+      hasExpiries: true,
+      hasFieldExpiries: true,
+    };
+    await target.set(CHECKPOINT_KEY, JSON.stringify(checkpoint));
+    await target.hset('k', 'f', 'old');
+    await target.call(...(line.replace('TIME', `${postponed(1)}`).split(' ') as [string]));
+    let resume: (() => Promise<void>) | undefined;
+    const proxy = await proxyTo(port, 'PEXPIREAT', (batch, node, client) => {
+      if (resume !== undefined) return void node.write(batch);
+      resume = () => deliverLate(batch, node);
+      client.destroy();
+    });
+    expect(await coterie(['import', '--finish', '-p', `${proxy}`, '--map', '0=0'])).toMatchObject({ status: 0 });
+    expect(await target.hset('k', 'f', 'new')).toBe(1);
+    await resume!();
+    expect(await target.hget('k', 'f')).toBe('new');
+  },
+);
 
 describe.runIf(hasRedis())('coterie import --follow', () => {
   let source: RedisServer;

@@ -89,9 +89,7 @@ export class CheckpointedWriter {
     const queued = [['DEL', CHECKPOINT_KEY], ...requests, ['SELECT', String(this.#db)], ...store];
     for (let mayHaveRun = false; ; ) {
       if (!this.#isWatching && (await this.#hasRun(next, mayHaveRun))) return undefined;
-      this.#isWatching = false;
-      // Watching for the next batch right away saves it a round trip.
-      const replies = await this.#cluster.attempt([['MULTI'], ...queued, ['EXEC'], ...WATCH]);
+      const replies = await this.#attempt(queued);
       const results = replies?.at(-3);
       mayHaveRun ||= replies === undefined;
       if (replies === undefined || results === null) continue;
@@ -105,6 +103,31 @@ export class CheckpointedWriter {
       this.#isWatching = replies.at(-1)?.toString() === this.#stored;
       return results.slice(1, 1 + requests.length);
     }
+  }
+
+  /**
+   * Repeats idempotent writes until they have run. A copy that a stalled node still holds has no effect after the next
+   * `commit`. Unlike that, this needs no free memory.
+   *
+   * @param requests as for `commit`.
+   * @throws Failure
+   */
+  async repeat(requests: readonly Request[]): Promise<void> {
+    for (;;) {
+      if (!this.#isWatching) await this.#hasRun(this.#stored, false);
+      const replies = await this.#attempt([...requests, ['SELECT', String(this.#db)]]);
+      if (replies === undefined || replies.at(-3) === null) continue;
+      const error = replies.flat().find(reply => reply instanceof Error);
+      if (error !== undefined) throw new Failure(1, `the cluster replied ${error.message}`);
+      this.#isWatching = replies.at(-1)?.toString() === this.#stored;
+      return;
+    }
+  }
+
+  /** Sends a transaction. Watching for the next one right away saves it a round trip. */
+  #attempt(queued: readonly Request[]): Promise<readonly Reply<Buffer>[] | undefined> {
+    this.#isWatching = false;
+    return this.#cluster.attempt([['MULTI'], ...queued, ['EXEC'], ...WATCH]);
   }
 
   /**

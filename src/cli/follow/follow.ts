@@ -1,8 +1,8 @@
 import { tmpdir } from 'node:os';
 import { formatAddress } from '../../config/address.ts';
 import { sum } from '../../lib/sum.ts';
-import { restoreExpiries } from '../aof/postponed-expiry.ts';
-import { restoreFieldExpiries } from '../aof/postponed-fields.ts';
+import { restoreExpiries, type Send, setsExpiry } from '../aof/postponed-expiry.ts';
+import { restoreFieldExpiries, setsFieldExpiry } from '../aof/postponed-fields.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { Failure } from '../failure.ts';
 import type { ListedKeyspace } from '../keyspace-list.ts';
@@ -10,9 +10,10 @@ import type { RedisUrl } from '../redis-url.ts';
 import { EXCEPT_EVICTED } from '../restore-target.ts';
 import type { Shell } from '../shell.ts';
 import { onStopSignals } from '../signals.ts';
+import { batchesOf } from '../value-parts.ts';
 import { Applier } from './applier.ts';
 import type { Checkpoint } from './checkpoint.ts';
-import { CheckpointedWriter } from './checkpointed-writer.ts';
+import { bytesOfRequest, CheckpointedWriter } from './checkpointed-writer.ts';
 import { ClusterConnection, obstacleIn } from './cluster-connection.ts';
 import { reportStatus } from './follow-status.ts';
 import { Follower } from './follower.ts';
@@ -175,12 +176,17 @@ async function finish(
   let keys = 0;
   const timer = setInterval(() => log(`restoring expiry times: ${keys} keys`), REPORT_MS).unref();
   for (const [, db] of hasExpiries ? databases : [])
-    await restoreExpiries(
-      requests => cluster.repeatIn(db, requests),
-      count => (keys += count),
-    );
-  for (const [, db] of hasFieldExpiries ? databases : [])
-    await restoreFieldExpiries(requests => cluster.repeatIn(db, requests));
+    await restoreExpiries(fencedSend(cluster, writer, db), count => (keys += count));
+  for (const [, db] of hasFieldExpiries ? databases : []) await restoreFieldExpiries(fencedSend(cluster, writer, db));
   clearInterval(timer);
   await writer.commit([], undefined);
+}
+
+/** An old expiry time that ran after the cut-over would delete what a client has written since. */
+function fencedSend(cluster: ClusterConnection, writer: CheckpointedWriter, db: number): Send {
+  return async requests => {
+    if (!setsExpiry(requests[0]!) && !setsFieldExpiry(requests[0]!)) return cluster.repeatIn(db, requests);
+    for (const batch of batchesOf(requests, bytesOfRequest)) await writer.repeat([['SELECT', String(db)], ...batch]);
+    return [];
+  };
 }
