@@ -9,6 +9,7 @@ import { CheckpointedWriter } from '../../src/cli/follow/checkpointed-writer.ts'
 import { ClusterConnection } from '../../src/cli/follow/cluster-connection.ts';
 import { ReplicaLink } from '../../src/cli/follow/replica-link.ts';
 import { parseRedisUrl } from '../../src/cli/redis-url.ts';
+import { RespConnection } from '../../src/cli/resp-client.ts';
 import { CHECKPOINT_KEY } from '../../src/lib/key-name.ts';
 import { CoterieProcess, coterie } from '../cli/coterie-process.ts';
 import { temporaryDir } from '../cli/server-process.ts';
@@ -321,6 +322,36 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
     expect(importer.stderr).toMatch(/the keyspace evicts.*not imported: the writes to database 7/s);
     expect((await coterie(['import', '--finish', '-p', `${port}`, '--map', '0=2,1=4'])).stdout).toMatch(
       /offset \d+, except to database 6 [^,]+, except to database 7 [^,]+, except what it has evicted/,
+    );
+  });
+
+  it('is not picked by a FAILOVER, which would block the writes of the source for good', async () => {
+    const importer = follow();
+    await caughtUp(importer);
+    onTestFinished(() => write('FAILOVER ABORT').catch(() => {}));
+    await write('SET k 1');
+    const offset = await source.info('master_repl_offset');
+    await until('the write is acknowledged', async () => (await source.acknowledged()) >= offset - 1);
+    await write('FAILOVER TIMEOUT 100');
+    const state = async () => /master_failover_state:(\S+)/.exec(await source.client.info('replication'))![1];
+    await until('the source has decided', async () => (await state()) !== 'waiting-for-sync');
+    expect(await state()).toBe('no-failover');
+  });
+
+  it('lets a source shut down, which waits for the exact offset', SLOW, async () => {
+    const options = ['--shutdown-timeout', '3600', '--repl-ping-replica-period', '3600'];
+    const servers = await Promise.all([RedisServer.start(options), RedisServer.start(options)]);
+    onTestFinished(async () => void (await Promise.all(servers.map(server => server.stop()))));
+    const urls = [servers[0].url, servers[1].replicaUrl];
+    await Promise.all(
+      servers.map(async (server, i) => {
+        const importer = new CoterieProcess(['import', '--follow', '-p', `${port}`, '--map', `0=${i}`, urls[i]!]);
+        onTestFinished(() => void importer.child.kill('SIGKILL'));
+        await until('it follows', async () => (await server.client.incr('n')) > 0 && (await server.acknowledged()) > 0);
+        const admin = new RespConnection({ host: '127.0.0.1', port: server.port });
+        server.client.disconnect();
+        await expect(admin.send([['SHUTDOWN', 'NOSAVE']], 60_000)).rejects.toThrow(/closed|ECONNRESET/);
+      }),
     );
   });
 

@@ -139,11 +139,15 @@ export class Applier {
   /**
    * Applies the writes of a history from the checkpoint on, until its spool is discarded.
    *
-   * @param onApplied called after each batch.
+   * @param onApplied called after each batch, with `StreamBatcher.ackRequestOffset`.
    * @param onOmitted called at the first write to a database that is not imported.
    * @throws Failure, RdbFormatError or DiscardedError
    */
-  async stream(history: History, onApplied: () => void, onOmitted: (db: number) => void): Promise<never> {
+  async stream(
+    history: History,
+    onApplied: (ackRequestOffset: number | undefined) => void,
+    onOmitted: (db: number) => void,
+  ): Promise<never> {
     const { stream } = history;
     const reader = new RdbReader(stream, () => stream.byteLength > 0);
     const batcher = new StreamBatcher(this.#databases, this.checkpoint.position!);
@@ -161,7 +165,7 @@ export class Applier {
         await this.commit(batch.requests, { position, omittedDatabases: [...known, ...omitted] });
         for (const db of omitted) onOmitted(db);
         history.appliedOffset = position.offset;
-        onApplied();
+        onApplied(batcher.ackRequestOffset);
       }
     }
   }

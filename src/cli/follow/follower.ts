@@ -3,6 +3,7 @@ import { DiscardedError, type Spool } from '../../io/rdb/spool.ts';
 import { RdbFormatError } from '../../rdb/rdb-error.ts';
 import { Failure } from '../failure.ts';
 import type { RedisUrl } from '../redis-url.ts';
+import { Acknowledger } from './acknowledger.ts';
 import type { Applier } from './applier.ts';
 import { countKeys } from './count-keys.ts';
 import { type History, ReplicaLink } from './replica-link.ts';
@@ -10,8 +11,6 @@ import { type History, ReplicaLink } from './replica-link.ts';
 /** The source counts as idle after this long without a write. */
 const QUIET_MS = 1_000;
 const POLL_MS = 50;
-/** `WAIT` on the source sees a batch after at most this time. */
-const MIN_ACK_MS = 10;
 
 export interface FollowerOptions {
   readonly source: RedisUrl;
@@ -33,7 +32,6 @@ export class Follower {
   #history: History | undefined;
   #onHistory: () => void = () => {};
   #isStopped = false;
-  #ackTimer: NodeJS.Timeout | undefined;
 
   constructor(applier: Applier, options: FollowerOptions) {
     const { source, spoolDirectory, log } = options;
@@ -73,7 +71,6 @@ export class Follower {
 
   stop(): void {
     this.#isStopped = true;
-    clearTimeout(this.#ackTimer);
     this.#link.close();
     this.#onHistory();
   }
@@ -116,9 +113,10 @@ export class Follower {
       const { seen, omissions } = this.#applier.importer!;
       for (const line of [...omissions, `loaded the snapshot: ${seen} keys`]) log(line);
     }
+    const acknowledger = new Acknowledger(this.#link);
     await this.#applier.stream(
       history,
-      () => this.#acknowledgeSoon(),
+      ackRequestOffset => acknowledger.applied(ackRequestOffset),
       db => log(`not imported: the writes to database ${db} (see --map)`),
     );
   }
@@ -138,13 +136,6 @@ export class Follower {
       `${this.#link.name} may have lost its data in a restart: it has ${inSource} keys, and the cluster ${inCluster}`,
       "use import --finish to keep the cluster's keys, or --replace to delete them",
     );
-  }
-
-  #acknowledgeSoon(): void {
-    this.#ackTimer ??= setTimeout(() => {
-      this.#ackTimer = undefined;
-      this.#link.acknowledge();
-    }, MIN_ACK_MS);
   }
 
   /**

@@ -7,7 +7,7 @@ import { encodeRequest } from '../../resp/request-encoder.ts';
 import { connectTo } from '../endpoint.ts';
 import { Failure } from '../failure.ts';
 import type { RedisUrl } from '../redis-url.ts';
-import { sendRequests } from '../resp-client.ts';
+import { type Reply, type Request, sendRequests } from '../resp-client.ts';
 
 const ACK_MS = 1_000;
 const FIRST_RETRY_MS = 50;
@@ -172,10 +172,27 @@ export class ReplicaLink {
     }
   }
 
-  /** Reports the applied offset, so that `WAIT` and `INFO replication` on the source refer to the cluster's data. */
-  acknowledge(): void {
+  /**
+   * Reports the applied offset, so that `WAIT` and `INFO replication` on the source refer to the cluster's data.
+   *
+   * @param isExact false for one byte less; `acknowledger.ts` has the reason.
+   */
+  acknowledge(isExact = false): void {
     if (!this.isStreaming) return;
-    this.#socket!.write(encodeRequest(['REPLCONF', 'ACK', String(this.#history!.appliedOffset ?? 0)]));
+    const offset = Math.max(0, (this.#history!.appliedOffset ?? 0) - (isExact ? 0 : 1));
+    this.#socket!.write(encodeRequest(['REPLCONF', 'ACK', String(offset)]));
+  }
+
+  /** Whether the source waits for its replicas in order to shut down. Also true if the user may not run `INFO`. */
+  async mayBeShuttingDown(): Promise<boolean> {
+    const [info] = await this.#query(['INFO', 'server']);
+    return info instanceof Error || /^shutdown_in_milliseconds:/m.test(String(info));
+  }
+
+  /** Runs requests on a second connection. @returns no replies if the source does not respond. */
+  async #query(...requests: readonly Request[]): Promise<readonly Reply[]> {
+    const { address, login } = this.#source;
+    return (await sendRequests(address, [...login, ...requests], PROBE_TIMEOUT_MS).catch(() => [])).slice(login.length);
   }
 
   /**
@@ -185,9 +202,7 @@ export class ReplicaLink {
    * or is a replica that has lost its master.
    */
   async probe(): Promise<number | undefined> {
-    const { address, login } = this.#source;
-    const requests = [...login, ['PING'], ['INFO', 'replication']];
-    const [pong, info] = (await sendRequests(address, requests, PROBE_TIMEOUT_MS).catch(() => [])).slice(-2);
+    const [pong, info] = await this.#query(['PING'], ['INFO', 'replication']);
     if (pong === undefined || (pong instanceof Error && !pong.message.startsWith('NOPERM'))) return undefined;
     const wasCutOff = this.#isCutOff;
     this.#isCutOff = /^master_link_status:down/m.test(String(info));

@@ -41,6 +41,8 @@ export class StreamBatcher {
   #full: StreamBatch[] = [];
   /** The number of commands that changed the mapped databases, apart from deletions. */
   writes = 0;
+  /** The offset of the last `REPLCONF GETACK`; undefined if anything but `PING` has followed it. */
+  ackRequestOffset: number | undefined;
   /** The source databases that have had writes, but are not mapped. */
   readonly omittedDatabases = new Set<number>();
 
@@ -56,6 +58,7 @@ export class StreamBatcher {
   /** @param byteLength the command's size in the stream. @throws Failure */
   add(args: readonly Buffer[], byteLength: number): void {
     const name = args[0]!.toString('latin1', 0, 64).toUpperCase();
+    if (name !== 'PING') this.ackRequestOffset = name === 'REPLCONF' ? this.#offset : undefined;
     if (name === 'SELECT') this.#db = Number(String(args[1]));
     else if (name === 'MULTI' || name === 'EXEC') this.#isInTransaction = name === 'MULTI';
     else {
