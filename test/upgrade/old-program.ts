@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdtempSync, renameSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, mkdirSync, mkdtempSync, renameSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 
 export const OLD_VERSION = '0.3.0';
 const OLD_COMMIT = '6f37195';
@@ -11,6 +11,7 @@ const ROOT = join(import.meta.dirname, '../..');
 export function extractOldProgram(): string {
   const folder = join(ROOT, '.cache', `version-${OLD_VERSION}`);
   if (!existsSync(folder)) {
+    mkdirSync(dirname(folder), { recursive: true });
     const unfinished = mkdtempSync(`${folder}-`);
     const sources = ['package.json', 'src', 'console', 'lua'];
     const archive = execFileSync('git', ['archive', OLD_COMMIT, ...sources], { cwd: ROOT, maxBuffer: 1 << 28 });

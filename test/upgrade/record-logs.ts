@@ -2,11 +2,17 @@
 import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
+import { TABLE } from '../../src/data/command-lookup.ts';
 import { splitInlineArguments } from '../../src/resp/inline-arguments.ts';
 import { RandomCommands } from '../compatibility/random-commands.ts';
+import { GEO_GROUPS } from '../keyspaces/strong/geo-lines.ts';
+import { HASH_AND_SET_GROUPS } from '../keyspaces/strong/hash-and-set-lines.ts';
 import { LIST_GROUPS } from '../keyspaces/strong/list-lines.ts';
+import { ORDERED_GROUPS } from '../keyspaces/strong/redis-lines.ts';
 import { SCRIPT_GROUPS } from '../keyspaces/strong/script-lines.ts';
+import { SORTED_SET_GROUPS } from '../keyspaces/strong/sorted-set-lines.ts';
 import { STREAM_GROUPS } from '../keyspaces/strong/stream-lines.ts';
+import { STRING_GROUPS } from '../keyspaces/strong/string-lines.ts';
 import { applyAndObserve, RECORDING, type RecordedEntry } from './log-recording.ts';
 import { extractOldProgram } from './old-program.ts';
 
@@ -28,8 +34,33 @@ const LARGE_COLLECTIONS = [
   `EVAL "for i = 1, 500 do redis.call('xadd', 's', 'maxlen', '~', 150, '*', 'f', ('x'):rep(i * 10)) end" 0`,
 ];
 
+const inScript = (line: string): string => `EVAL "return redis.pcall(unpack(ARGV))" 0 ${line}`;
+
+/** A script's steps decide where an entry ends, so every command must cost what it did. */
+const SCRIPTED = [
+  GEO_GROUPS,
+  HASH_AND_SET_GROUPS,
+  LIST_GROUPS,
+  ORDERED_GROUPS,
+  SORTED_SET_GROUPS,
+  STREAM_GROUPS,
+  STRING_GROUPS,
+]
+  .flatMap(Object.values<readonly string[]>)
+  .flatMap(group => ['FLUSHDB', ...group.map(inScript)]);
+
+/** Every command of this version with up to four arguments: a script also sees the errors of those that it may not call. */
+const ARITIES = TABLE.all
+  .flatMap(command => command.subcommands?.all ?? [command])
+  .map(
+    ({ fullName }) =>
+      `EVAL "local errors = {} for i = 1, 5 do errors[i] = redis.pcall(unpack(ARGV)) table.insert(ARGV, 1) end return errors" 0 ${fullName.replace('|', ' ')}`,
+  );
+
 const lines = [
   LARGE_COLLECTIONS,
+  SCRIPTED,
+  ARITIES,
   ...[SCRIPT_GROUPS, LIST_GROUPS, STREAM_GROUPS].flatMap(Object.values<readonly string[]>),
 ];
 const sequences = [

@@ -109,7 +109,6 @@ export interface Description extends CommandFacts {
   readonly logVersion?: number;
   /** What differs in log entries before version 3, which follow Redis 7.0. */
   readonly formerly?: {
-    /** A fixed number of arguments. */
     readonly arity?: number;
     readonly isNoScript?: true;
     /** Despite its `logVersion` the command existed, and ran only on the client's node. */

@@ -128,7 +128,8 @@ export class RegisteredCommand implements CommandSpec {
   /** Like `acceptsArgumentCount`, for a call in a log entry of this version. */
   acceptsArgumentCountIn(logVersion: number, argumentCount: number): boolean {
     const arity = isRedis72(logVersion) ? undefined : this.definition.formerly?.arity;
-    return arity === undefined ? this.acceptsArgumentCount(argumentCount) : argumentCount === arity;
+    if (arity === undefined) return this.acceptsArgumentCount(argumentCount);
+    return arity < 0 ? argumentCount >= -arity : argumentCount === arity;
   }
 
   /** Runs the command on the client's node. */

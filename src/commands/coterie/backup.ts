@@ -18,6 +18,7 @@ export const BACKUP: ConnectionCommand<StoragePort> = {
   name: 'backup',
   usage: 'name [NODE node]',
   arity: -3,
+  formerly: { arity: 3 },
   flags: ['admin'],
   summary: "Back up a node's on-disk data while it runs",
   complexity: 'O(N) where N is the number of records on disk',

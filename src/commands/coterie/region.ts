@@ -13,6 +13,7 @@ const LOST =
 export const REGION: ConnectionCommand<ClusterPort & ReplicationPort> = {
   ...OF_COTERIE_ADMIN,
   name: 'region',
+  logVersion: 3,
   usage: 'FORGET region [region ...] [FORCE]',
   arity: -4,
   summary: 'Remove all members of a dead region',

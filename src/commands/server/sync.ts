@@ -26,6 +26,7 @@ const OPTIONS = new WeakMap<Connection, SyncOptions>();
 const REPLCONF: ConnectionCommand<KeyspacesPort> = {
   ...OF_ADMIN,
   name: 'replconf',
+  logVersion: 3,
   usage: '[option value]...',
   arity: -1,
   flags: [...OF_ADMIN.flags, 'allow_busy'],
@@ -63,6 +64,7 @@ const REPLCONF: ConnectionCommand<KeyspacesPort> = {
 const SYNC: ConnectionCommand<KeyspacesPort & RdbExportPort> = {
   ...OF_ADMIN,
   name: 'sync',
+  logVersion: 3,
   arity: 1,
   flags: ['admin', 'noscript', 'no_async_loading', 'no_multi'],
   isBarrier: true,

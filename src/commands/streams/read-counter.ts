@@ -8,7 +8,7 @@ import { type GroupState, UNKNOWN } from './stream-values.ts';
  * ahead is deleted. Otherwise it is known only at the ends of the stream, and may be unknown in between, as in Redis.
  *
  * Redis 7.0 keeps incrementing after unread entries were removed, so its lag never returns to 0. Log entries before
- * `SKIPS_COUNT_VERSION` do the same.
+ * `SKIPS_COUNT_VERSION` do the same, and must make no further lookups: a script pays steps for each.
  */
 
 /** The first log version that counts the entries which a group has skipped because they were trimmed or deleted. */
@@ -20,9 +20,9 @@ export function lagOf(stream: Stream, group: ConsumerGroup, logVersion: number):
   const { entriesAdded } = stream.state;
   if (entriesAdded === 0n) return 0n;
   const isCounted = entriesRead !== UNKNOWN && !hasDeletedFrom(stream, lastDelivered);
+  if (isCounted && logVersion < SKIPS_COUNT_VERSION) return entriesAdded - entriesRead;
   const derived = addedUpTo(stream, lastDelivered);
-  const prefersDerived = logVersion >= SKIPS_COUNT_VERSION && derived !== UNKNOWN;
-  const read = isCounted && !prefersDerived ? entriesRead : derived;
+  const read = isCounted && derived === UNKNOWN ? entriesRead : derived;
   return read === UNKNOWN ? undefined : entriesAdded - read;
 }
 
@@ -33,16 +33,17 @@ export function afterDelivery(
   ids: readonly StreamId[],
   logVersion: number,
 ): GroupState {
-  const first = stream.idAt(0);
+  const first = logVersion >= SKIPS_COUNT_VERSION ? stream.idAt(0) : undefined;
   const { lastId } = stream.state;
   let { entriesRead, lastDelivered } = state;
   for (const id of ids) {
     // A trim may have removed entries before the first one. At the last entry, deriving the count corrects any drift.
     const mayIncrement =
-      logVersion >= SKIPS_COUNT_VERSION
+      entriesRead !== UNKNOWN &&
+      (logVersion >= SKIPS_COUNT_VERSION
         ? id !== first && id !== lastId && !hasDeletedFrom(stream, lastDelivered + 1n)
-        : !hasDeletedFrom(stream, id);
-    entriesRead = entriesRead !== UNKNOWN && mayIncrement ? entriesRead + 1n : addedUpTo(stream, id);
+        : !hasDeletedFrom(stream, id));
+    entriesRead = mayIncrement ? entriesRead + 1n : addedUpTo(stream, id);
     lastDelivered = id;
   }
   return { ...state, lastDelivered, entriesRead };

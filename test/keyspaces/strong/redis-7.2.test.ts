@@ -67,9 +67,11 @@ describe('Commands that Redis 7.2 has changed', () => {
 
   it('are not named in the permissions of an entry that an older voter would misread', () => {
     const { client } = inLogVersion(2);
-    client.call('ACL SETUSER ann on nopass ~* +@all -module');
-    client.call('AUTH ann x');
-    expect(client.call(script("return redis.call('SET', 'k', 'v')"))).toMatch(/^-UNAVAILABLE a voter runs/);
+    for (const name of ['module', 'sync', 'replconf', 'coterie|region']) {
+      client.call(`ACL SETUSER ${name} on nopass ~* +@all -${name}`);
+      expect(client.call(`AUTH ${name} x`)).toBe('+OK\r\n');
+      expect(client.call(script("return redis.call('SET', 'k', 'v')"))).toMatch(/^-UNAVAILABLE a voter runs/);
+    }
   });
 });
 
