@@ -56,9 +56,9 @@ export class StrongEngine implements Engine {
     for (const keyspace of this.databases.values()) keyspace.adopt(topology);
   }
 
-  /** A node that leaves the cluster must stay until every group has removed it. */
   progress(isLeaving: boolean): Partial<TransferProgress> {
-    return { leftovers: isLeaving ? [...this.databases.values()].filter(({ isMember }) => isMember).length : 0 };
+    const delaying = [...this.databases.values()].filter(({ delaysDeparture }) => delaysDeparture);
+    return { leftovers: isLeaving ? delaying.length : 0 };
   }
 
   get isHeldByOthers(): boolean {

@@ -12,7 +12,7 @@ import {
 } from '../../data/command-version.ts';
 import { lastDbOf } from '../../lib/database-range.ts';
 import { isLfu } from '../../lib/eviction-policy.ts';
-import { allMembers, BOOTSTRAP_EPOCH, type Topology } from '../../membership/topology.ts';
+import { allMembers, BOOTSTRAP_EPOCH, isMember, type Topology } from '../../membership/topology.ts';
 import type { Peer } from '../../placement/peer.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import type { MemberId } from '../../raft/configuration.ts';
@@ -100,6 +100,7 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
   readonly #diverged = new Set<MemberId>();
   #watcher: KeyWatcher | undefined;
   #topology: Topology;
+  #hasLeft = false;
   #nextTickMs = 0;
   /** The least free memory that any voter has reported, in bytes. Cached at each tick, to keep writes cheap. */
   #leastFreeBytes = Number.POSITIVE_INFINITY;
@@ -325,6 +326,7 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
 
   adopt(topology: Topology): void {
     this.#topology = topology;
+    this.#hasLeft = !isMember(topology, this.#host.self.name);
     this.#router.membersChanged();
   }
 
@@ -349,6 +351,8 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
     this.#redelivery.tick();
     if (this.#servesAsLeader) this.#waits.tick();
     else this.#waits.clear();
+    const departureError = this.#departureError;
+    if (departureError !== undefined) this.#blocked.unblockAll(departureError);
     this.#blocked.tick();
     this.group.compact();
     this.#router.tick();
@@ -358,6 +362,22 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
 
   prepareShutdown(): boolean {
     return this.#transferLeadership() || this.#blocked.holdsElements;
+  }
+
+  /** Whether a leaving node must stay: the group has yet to remove it, or its last pops are unsettled. */
+  get delaysDeparture(): boolean {
+    return this.#hasMember || (this.#departureError !== undefined && !this.#blocked.isIdle);
+  }
+
+  /**
+   * The error for blocking commands once this node is about to leave the cluster. Afterwards no leader would wake its
+   * clients, and it could neither learn the outcome of a pop nor undo it.
+   */
+  get #departureError(): string | undefined {
+    if (this.#hasLeft) return 'UNAVAILABLE this node has left the cluster';
+    const { name } = this.#host.self;
+    const isDeparting = !this.#hasMember && this.#topology.departing.some(member => member.name === name);
+    return isDeparting ? 'UNAVAILABLE this node is leaving the cluster' : undefined;
   }
 
   #transferLeadership(): boolean {
@@ -496,7 +516,9 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
   #admit({ selection }: BlockingRequest, done: (error: Buffer | undefined) => void): void {
     const isSupported = (): boolean =>
       this.group.commandVersion >= (selection?.dbIndex ? DATABASES_VERSION : BLOCKING_VERSION);
-    if (isSupported()) done(undefined);
+    const departureError = this.#departureError;
+    if (departureError !== undefined) done(errorReply(departureError));
+    else if (isSupported()) done(undefined);
     else this.#gate.whenSettled(() => done(isSupported() ? undefined : this.#tooNew()));
   }
 
@@ -675,7 +697,7 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
   }
 
   /** Whether this node has a member that has not been removed. */
-  get isMember(): boolean {
+  get #hasMember(): boolean {
     return this.group.raft !== undefined;
   }
 }

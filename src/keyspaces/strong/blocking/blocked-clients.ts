@@ -113,6 +113,16 @@ export class BlockedClients {
     return [...this.#blocked.values()].some(({ isDisconnected }) => isDisconnected);
   }
 
+  /** Whether no client is blocked, and every pop has been delivered or undone, and confirmed if it needs that. */
+  get isIdle(): boolean {
+    return this.#blocked.size === 0 && !this.holdsElements && this.#deliveries.areConfirmed;
+  }
+
+  /** Ends every wait with this error. A client whose command is in flight still gets what that finds. */
+  unblockAll(error: string): void {
+    for (const blocked of this.#blocked.values()) if (blocked.last === undefined) this.#unblock(blocked, error);
+  }
+
   wait(request: BlockingRequest): BlockedRequest {
     const id = ++this.#lastId;
     const sinceMs = this.#ports.clock.monotonicMs();

@@ -20,10 +20,16 @@ export class Deliveries {
   /** The time of each delivery, oldest first. */
   readonly #unconfirmed = new Map<Buffer, number>();
   #confirmed: Buffer[] = [];
+  #writesInFlight = 0;
   #lastId = 0;
 
   constructor(ports: DeliveryPorts) {
     this.#ports = ports;
+  }
+
+  /** Whether the records of all deliveries have been deleted. */
+  get areConfirmed(): boolean {
+    return this.#unconfirmed.size + this.#confirmed.length + this.#writesInFlight === 0;
   }
 
   newRecord(): Buffer {
@@ -50,7 +56,9 @@ export class Deliveries {
     if (records.length === 0) return;
     this.#confirmed = [];
     const command = version() >= DATABASES_VERSION ? [Buffer.from(CONFIRM)] : [HDEL, REDELIVERY_KEY];
+    this.#writesInFlight++;
     write(0, [...command, ...records], reply => {
+      this.#writesInFlight--;
       if (reply[0] === MINUS && !reply.includes('WRONGTYPE')) this.#confirmed = this.#confirmed.concat(records);
     });
   }
