@@ -30,6 +30,7 @@ import type { NodeHost, ScriptingHost } from '../engine-host.ts';
 import type { Request } from '../ordered-request.ts';
 import { CONFIRM, confirm, HAND_OVER, handOver, PUT_BACK, putBack } from './blocking/in-flight-deliveries.ts';
 import { HAS_ELEMENTS, RESOLVE, replyHasElements, replyResolved } from './blocking/readiness.ts';
+import { MAY_HAVE_LOST, type RefusedPush } from './blocking/undo-pop.ts';
 import { UNDO_POP, UNDOABLE_POP, undoablePop, undoPop } from './blocking/undoable-pops.ts';
 import { REMOVE_EXPIRED_FIELDS, removeExpiredFields } from './remove-expired-fields.ts';
 import { Replica } from './replica.ts';
@@ -502,12 +503,17 @@ export class StateMachine {
     else if (name === RESOLVE) replyingErrors(this.#executor.reply, () => replyResolved(this.#executor, args.slice(1)));
     else if (name === LIST_KEYS) this.#executor.reply.bulk(listKeys(this.#executor.dataset, args));
     else if (name === HAND_OVER) yield* handOver(this.#executor, args, run);
-    else if (name === PUT_BACK) yield* putBack(this.#executor, this.databases, args, run);
+    else if (name === PUT_BACK) yield* putBack(this.#executor, this.databases, args, run, push => this.#logLost(push));
     else if (name === CONFIRM) yield* confirm(this.#executor, this.databases, args, run);
     else if (name === UNDOABLE_POP) yield* undoablePop(this.#executor, this.databases, args, run);
     else if (name === UNDO_POP) yield* undoPop(this.#executor, this.databases, args, run);
     // Replying with an error instead would make this replica diverge.
     else assert(false, `Cannot run ${name}: a later version of this program has put it into the log`);
+  }
+
+  #logLost({ key, error }: RefusedPush): void {
+    if (this.#isReplying)
+      this.#ports.log.warn(MAY_HAVE_LOST, { db: this.#selection.selected, key: key.toString(), reason: error });
   }
 
   #removeExpired([, ...keys]: readonly Buffer[]): void {

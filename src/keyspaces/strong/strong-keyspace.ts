@@ -33,6 +33,7 @@ import {
 import type { KeyspacePolicy } from '../policy.ts';
 import { BlockedClients } from './blocking/blocked-clients.ts';
 import { Redelivery } from './blocking/redelivery.ts';
+import { MAY_HAVE_LOST } from './blocking/undo-pop.ts';
 import { WaitQueue } from './blocking/wait-queue.ts';
 import { WaitReports } from './blocking/wait-reports.ts';
 import { Evictor } from './group/evictor.ts';
@@ -137,11 +138,7 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
       reachesLeader: () => this.#reachesLeader,
       version: () => this.group.commandVersion,
       mayHaveLost: (dbIndex, key, reason) =>
-        host.log.warn('elements that were taken for a disconnected client may not have been put back', {
-          db: policy.db + dbIndex,
-          key: key.toString(),
-          reason,
-        }),
+        host.log.warn(MAY_HAVE_LOST, { db: policy.db + dbIndex, key: key.toString(), reason }),
       admit: (request, done) => this.#admit(request, done),
       wait: (clients, areAll) => reports.wait(clients, areAll),
       leave: ids => reports.leave(ids),

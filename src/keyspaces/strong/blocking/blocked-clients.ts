@@ -8,7 +8,7 @@ import { internalRequest } from '../requests/internal-request.ts';
 import { Deliveries, type DeliveryPorts } from './deliveries.ts';
 import { HAND_OVER, PUT_BACK } from './in-flight-deliveries.ts';
 import { awaitedBy, HAS_ELEMENTS, RESOLVE } from './readiness.ts';
-import { hasElements, isNullReply, keepingNewScores, stringsIn, UNDO_VERSION, undoParts } from './undo-pop.ts';
+import { errorIn, hasElements, isNullReply, keepingNewScores, stringsIn, UNDO_VERSION, undoParts } from './undo-pop.ts';
 import { UndoRecords } from './undo-records.ts';
 import { RECORD_TTL_MS, UNDO_POP, UNDOABLE_POP } from './undoable-pops.ts';
 import type { BlockedClient } from './wait-queue.ts';
@@ -370,10 +370,6 @@ const TWO = 0x32;
 
 function isIndeterminate(reply: Buffer): boolean {
   return reply.subarray(0, INDETERMINATE.length).equals(INDETERMINATE);
-}
-
-function errorIn(reply: Buffer): string {
-  return reply.toString('latin1', 1, reply.length - 2);
 }
 
 function firstKeyOf(args: readonly Buffer[]): Buffer {

@@ -5,7 +5,15 @@ import type { Dataset } from '../../../data/dataset.ts';
 import type { Executor } from '../../../data/executor.ts';
 import { REDELIVERY_KEY } from '../../../lib/key-name.ts';
 import type { Steps } from '../../../lib/steps.ts';
-import { encodeCommand, popAndRecord, pushBack, type RunCommand, UNDO_VERSION, wholeUndo } from './undo-pop.ts';
+import {
+  encodeCommand,
+  popAndRecord,
+  pushBack,
+  type RefusedPush,
+  type RunCommand,
+  UNDO_VERSION,
+  wholeUndo,
+} from './undo-pop.ts';
 
 /*
  * Redelivery (`redelivery-window`). An element that `BRPOP` has popped is lost if the client's node crashes before the
@@ -66,6 +74,7 @@ export function* putBack(
   databases: Databases,
   [, ...fields]: readonly Buffer[],
   run: RunCommand,
+  onRefused: (refused: RefusedPush) => void,
 ): Steps<void> {
   for (const dataset of withRecords(databases)) {
     keys.dataset = dataset;
@@ -73,7 +82,8 @@ export function* putBack(
       for (const field of storedFields(keys, recordOf(keys, given)).reverse()) {
         const part = Buffer.from(deliveryRecords(keys)!.get(field)!);
         yield* run([HDEL, REDELIVERY_KEY, field]);
-        yield* pushBack(keys, part, run);
+        const refused = yield* pushBack(keys, part, run);
+        if (refused !== undefined) onRefused(refused);
       }
       // A node of 0.3.0 confirms a delivery by deleting only the first field.
       if (deliveryRecords(keys)?.get(given) !== undefined) yield* run([HDEL, REDELIVERY_KEY, given]);

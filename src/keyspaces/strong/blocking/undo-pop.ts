@@ -34,6 +34,11 @@ export function hasElements(reply: Buffer): boolean {
   return reply.length > 0 && reply[0] !== MINUS && !isNullReply(reply);
 }
 
+/** The text of an error reply. */
+export function errorIn(reply: Buffer): string {
+  return reply.toString('latin1', 1, reply.length - 2);
+}
+
 /** The limits of one part of an undo. The element that reaches one is still included. */
 const PART_ELEMENTS = 1_000;
 const PART_BYTES = 1 << 20;
@@ -93,13 +98,23 @@ export function* popAndRecord(
   return reply;
 }
 
+/** Elements could not be pushed back, because their key now has another type. */
+export interface RefusedPush {
+  readonly key: Buffer;
+  /** Without the RESP framing. */
+  readonly error: string;
+}
+
+/** The warning about elements that were neither delivered nor pushed back. */
+export const MAY_HAVE_LOST = 'elements that were taken for a disconnected client may not have been put back';
+
 /**
  * Pushes back the elements of a recorded part. If that recreates their key, it gets the TTL that it had at the pop.
  *
  * @param part as `encodeCommand`: from log version 3 on the TTL in milliseconds, if there was one; then the push.
- * @returns the reply to the push; undefined if `part` is anything else.
+ * Anything else is ignored.
  */
-export function* pushBack({ dataset }: Executor, part: Buffer, run: RunCommand): Steps<Buffer | undefined> {
+export function* pushBack({ dataset }: Executor, part: Buffer, run: RunCommand): Steps<RefusedPush | undefined> {
   const isCurrent = dataset.context.logVersion >= UNDO_VERSION;
   const push = decodeCommand(part);
   const ttl = isCurrent && parseInteger(push[0] ?? NO_BYTES) !== undefined ? push.shift() : undefined;
@@ -109,7 +124,7 @@ export function* pushBack({ dataset }: Executor, part: Buffer, run: RunCommand):
   const isNew = !dataset.has(key);
   const reply = yield* run(isCurrent ? keepingNewScores(push) : push);
   if (isNew && ttl !== undefined) yield* run([PEXPIRE, key, ttl]);
-  return reply;
+  return reply[0] === MINUS ? { key, error: errorIn(reply) } : undefined;
 }
 
 /** The bulk strings and doubles of a reply, flattened. */

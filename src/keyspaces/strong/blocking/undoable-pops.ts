@@ -3,7 +3,6 @@ import { type Databases, INTERNAL_INDEX } from '../../../data/databases.ts';
 import type { Executor } from '../../../data/executor.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import type { Steps } from '../../../lib/steps.ts';
-import { MINUS } from '../../../resp/ascii.ts';
 import { popAndRecord, pushBack, type RunCommand } from './undo-pop.ts';
 
 /*
@@ -56,15 +55,14 @@ export function* undoPop(
 ): Steps<void> {
   const records = databases.at(INTERNAL_INDEX);
   const record = records.find(id!)?.type === 'list' ? records.collections.open(id!, 'list') : undefined;
-  let error: Buffer | undefined;
+  let error: string | undefined;
   for (let i = 0; record !== undefined && i < record.size; i++) {
     const item = Buffer.from(record.at(i)!);
     // The elements return to their keys, wherever SWAPDB has moved those.
     keys.dataset = databases.all.find(({ homeIndex }) => homeIndex === item[0])!;
-    const reply = yield* pushBack(keys, item.subarray(1), run);
-    if (reply?.[0] === MINUS) error = reply;
+    error = (yield* pushBack(keys, item.subarray(1), run))?.error ?? error;
   }
   records.put(id!, NO_BYTES, records.shared.nowMs + RECORD_TTL_MS);
   if (error === undefined) keys.reply.ok();
-  else keys.reply.raw(error);
+  else keys.reply.error(error);
 }

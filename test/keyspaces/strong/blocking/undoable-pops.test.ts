@@ -1,6 +1,7 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { INTERNAL_INDEX } from '../../../../src/data/databases.ts';
 import { CONFIRM, HAND_OVER, PUT_BACK } from '../../../../src/keyspaces/strong/blocking/in-flight-deliveries.ts';
+import { MAY_HAVE_LOST } from '../../../../src/keyspaces/strong/blocking/undo-pop.ts';
 import { UNDO_POP, UNDOABLE_POP } from '../../../../src/keyspaces/strong/blocking/undoable-pops.ts';
 import type { StateMachine } from '../../../../src/keyspaces/strong/state-machine.ts';
 import { runOn, testMachine } from '../test-machine.ts';
@@ -25,6 +26,24 @@ it('An undone pop returns its element to the database to which SWAPDB has moved 
   runOn(machine, UNDO);
   machine.databases.swap(0, 1);
   expect(runOn(machine, ['LRANGE', 'jobs', '0', '-1'])).toBe('*2\r\n$1\r\na\r\n$1\r\nb\r\n');
+});
+
+describe('A key that now has another type', () => {
+  it('fails the undo of a pop', () => {
+    const machine = testMachine();
+    for (const command of [['RPUSH', 'jobs', 'a'], POP, ['SET', 'jobs', 'x']]) runOn(machine, command);
+    expect(runOn(machine, UNDO)).toMatch(/^-WRONGTYPE [^\r]+\r\n$/);
+  });
+
+  it('is logged when a redelivery drops its element', () => {
+    const warn = vi.fn();
+    const machine = testMachine({ firstDb: 3, log: { info: () => {}, warn, error: () => {} } });
+    const pop = POP.with(0, HAND_OVER);
+    for (const command of [['RPUSH', 'jobs', 'a'], pop, ['SET', 'jobs', 'x'], [PUT_BACK, 'n1/1']])
+      runOn(machine, command);
+    const reason = expect.stringMatching(/^WRONGTYPE/);
+    expect(warn.mock.calls).toEqual([[MAY_HAVE_LOST, { db: 3, key: 'jobs', reason }]]);
+  });
 });
 
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, i) => String(i));
