@@ -65,6 +65,16 @@ describe('Commands that Redis 7.2 has changed', () => {
     expect(client.call(script("return redis.pcall('GET', 'k')"))).toContain(error);
   });
 
+  it('check the database that COPY names only from log version 3 on', () => {
+    const errors = ([2, 3] as const).map(version => {
+      const { client } = inLogVersion(version);
+      client.call('ACL SETUSER ann on nopass ~* +@all db=3');
+      client.call('AUTH ann x');
+      return client.call(script("return redis.pcall('COPY', 's', 't', 'DB', 4)"));
+    });
+    expect(errors).toEqual([expect.not.stringMatching(/access database/), expect.stringMatching(/access database 4/)]);
+  });
+
   it('are not named in the permissions of an entry that an older voter would misread', () => {
     const { client } = inLogVersion(2);
     for (const name of ['module', 'sync', 'replconf', 'coterie|region']) {

@@ -5,6 +5,7 @@ import type { AclLogEvent } from '../../../commands/acl/users.ts';
 import { isRedis72 } from '../../../commands/core/redis-version.ts';
 import type { RegisteredCommand } from '../../../commands/core/registered-command.ts';
 import { TABLE } from '../../../data/command-lookup.ts';
+import { DATABASES_VERSION } from '../../../data/command-version.ts';
 import type { Caller } from '../../ordered-request.ts';
 
 /** Parsing ACL rules takes far longer than most commands, so this many results are cached. */
@@ -54,7 +55,10 @@ export class CallerPermissions {
 
   #denialOf(command: RegisteredCommand, args: readonly Buffer[]): Denial | undefined {
     const caller = this.#caller;
-    return caller && this.#permissionsOf(caller).denialOf(command, args, this.#selectedDb());
+    if (caller === undefined) return undefined;
+    // Earlier log versions do not check the DB option of COPY: the command itself rejects every other database.
+    const checked = command.fullName === 'copy' && this.#logVersion() < DATABASES_VERSION ? args.slice(0, 3) : args;
+    return this.#permissionsOf(caller).denialOf(command, checked, this.#selectedDb());
   }
 
   #permissionsOf({ permissions: text }: Caller): Permissions {
