@@ -2,9 +2,11 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { formatAddress } from '../config/address.ts';
 import { authRequests, type Endpoint } from './endpoint.ts';
 import { Failure } from './failure.ts';
+import { FencedSender } from './fenced-sender.ts';
 import { keyspacesIn, type ListedKeyspace } from './keyspace-list.ts';
 import { noResponse } from './node-list.ts';
 import { type Connection, type Reply, type Request, RespConnection, throwOnError } from './resp-client.ts';
+import { outcomeOf, RetryableError, type SendRequests, type Step } from './restore-step.ts';
 
 const TIMEOUT_MS = 60_000;
 /** The limits on steps and bytes in one batch. A larger step is sent alone. */
@@ -21,21 +23,8 @@ const MAX_TRIES = 60;
 /** Qualifies a report on a keyspace that evicts: it acknowledges every write, whether or not the keys fit. */
 export const EXCEPT_EVICTED = 'except what it has evicted (see evicted_keys in INFO)';
 
-/** Requests that succeed or are retried together: a single one, or a transaction. */
-export interface Step {
-  readonly requests: readonly Request[];
-  /** Whether this step finishes restoring a key. */
-  readonly completesKey: boolean;
-  /** Whether the caller needs the reply. Such a step is idempotent, and alone in its batch. */
-  readonly isQuery?: boolean;
-}
-
 /** Sends a batch. @param db the selected database. @returns the outcome of each step. @throws Failure */
 export type StepSender = (steps: readonly Step[], db: number) => Promise<readonly Reply[]>;
-
-export function transaction(...requests: readonly Request[]): readonly Request[] {
-  return [['MULTI'], ...requests, ['EXEC']];
-}
 
 /** Sets keys in a running cluster through one of its nodes. One batch is in flight while the next one is filled. */
 export class RestoreTarget {
@@ -60,9 +49,20 @@ export class RestoreTarget {
     this.close = close;
   }
 
-  /** @param connection needs no authentication. @param name for messages. */
+  /** For a Redis server. @param connection needs no authentication. @param name for messages. */
   static on(connection: Connection, name: string, keyspaces: ReadonlyMap<number, ListedKeyspace>): RestoreTarget {
-    const send: StepSender = steps => sendSteps(connection, name, steps);
+    const send: StepSender = steps => sendPipelined(requestsOver(connection, name), steps);
+    return new RestoreTarget(name, keyspaces, send, () => connection.close());
+  }
+
+  /** Like `on`, for a node. Its strong keyspaces may have elections meanwhile. */
+  static #onNode(connection: Connection, name: string, keyspaces: ReadonlyMap<number, ListedKeyspace>): RestoreTarget {
+    const sendRequests = requestsOver(connection, name);
+    const fenced = new FencedSender(sendRequests);
+    const send: StepSender = async (steps, db) => {
+      const isFenced = keyspaces.get(db)!.isStrong && steps[0]!.requests[0]![0] !== 'SELECT';
+      return isFenced && (await fenced.isPermitted()) ? fenced.send(steps) : sendPipelined(sendRequests, steps);
+    };
     return new RestoreTarget(name, keyspaces, send, () => connection.close());
   }
 
@@ -73,17 +73,17 @@ export class RestoreTarget {
     try {
       const replies = await connection.send([...login, ['COTERIE', 'KEYSPACES']], TIMEOUT_MS);
 
-      return RestoreTarget.on(connection, formatAddress(address), keyspacesIn(throwOnError(replies).at(-1)!));
+      return RestoreTarget.#onNode(connection, formatAddress(address), keyspacesIn(throwOnError(replies).at(-1)!));
     } catch (error) {
       connection.close();
       return noResponse(address, error as Error);
     }
   }
 
-  /** Like `on`, with the keyspaces that the node lists. */
+  /** Like `open`, over a connection that needs no authentication. */
   static async over(connection: Connection, name: string): Promise<RestoreTarget> {
     const [list] = throwOnError(await connection.send([['COTERIE', 'KEYSPACES']], TIMEOUT_MS));
-    return RestoreTarget.on(connection, name, keyspacesIn(list!));
+    return RestoreTarget.#onNode(connection, name, keyspacesIn(list!));
   }
 
   /** The number of the selected keyspace. */
@@ -125,8 +125,11 @@ export class RestoreTarget {
    * @throws Failure of this batch or an earlier one
    */
   async add(step: Step): Promise<void> {
+    let bytes = 0;
+    for (const request of step.requests) for (const arg of request) bytes += arg.length;
+    if (bytes >= MAX_BATCH_BYTES) await this.#send();
     this.#batch.push(step);
-    for (const request of step.requests) for (const arg of request) this.#batchBytes += arg.length;
+    this.#batchBytes += bytes;
     if (this.#batch.length >= MAX_BATCH || this.#batchBytes >= MAX_BATCH_BYTES) await this.#send();
   }
 
@@ -179,7 +182,7 @@ export class RestoreTarget {
       for (const [i, reply] of replies.entries()) if (!(reply instanceof Error)) done(left[i]!, reply);
       const errors = replies.filter(reply => reply instanceof Error);
       if (errors.length === 0) return;
-      const final = errors.find(({ message }) => !RETRYABLE.test(message)) ?? (tries === MAX_TRIES && errors[0]);
+      const final = errors.find(error => !isRetryable(error)) ?? (tries === MAX_TRIES && errors[0]);
       if (final) throw new Failure(1, `${this.#endpoint} replied ${final.message}`);
       left = left.filter((_, i) => replies[i] instanceof Error);
       await wait(RETRY_MS);
@@ -187,21 +190,22 @@ export class RestoreTarget {
   }
 }
 
-async function sendSteps(connection: Connection, name: string, steps: readonly Step[]): Promise<readonly Reply[]> {
-  try {
-    const requests = steps.flatMap(step => step.requests);
-    const replies = await connection.send(requests, TIMEOUT_MS);
-    let end = 0;
-    return steps.map(({ requests: { length } }) => {
-      end += length;
-      return outcomeOf(replies.slice(end - length, end));
+function requestsOver(connection: Connection, name: string): SendRequests {
+  return requests =>
+    connection.send(requests, TIMEOUT_MS).catch((error: Error) => {
+      throw new Failure(1, `${name} stopped responding: ${error.message}`);
     });
-  } catch (error) {
-    throw new Failure(1, `${name} stopped responding: ${(error as Error).message}`);
-  }
 }
 
-/** The last reply, or the first error: after an error, `EXEC` only reports that the transaction was aborted. */
-function outcomeOf(replies: readonly Reply[]): Reply {
-  return replies.flat().find(reply => reply instanceof Error) ?? replies.at(-1)!;
+async function sendPipelined(send: SendRequests, steps: readonly Step[]): Promise<readonly Reply[]> {
+  const replies = await send(steps.flatMap(step => step.requests));
+  let end = 0;
+  return steps.map(({ requests: { length } }) => {
+    end += length;
+    return outcomeOf(replies.slice(end - length, end));
+  });
+}
+
+function isRetryable(error: Error): boolean {
+  return error instanceof RetryableError || RETRYABLE.test(error.message);
 }

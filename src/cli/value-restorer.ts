@@ -3,7 +3,8 @@ import { BrokenCollectionError } from '../io/backup/stored-collection.ts';
 import type { ValueType } from '../store/value-type.ts';
 import { partsWithinLimits } from './crdt-limits.ts';
 import type { Request } from './resp-client.ts';
-import { type RestoreTarget, transaction } from './restore-target.ts';
+import { transaction } from './restore-step.ts';
+import type { RestoreTarget } from './restore-target.ts';
 import { type ChunkedValue, longString, MAX_ARGUMENT_BYTES, type ValuePart } from './value-parts.ts';
 
 /** The TTL of the temporary key, in case the restore is interrupted. */
@@ -110,7 +111,9 @@ export class ValueRestorer {
     await this.#checkCount(type);
     const placeholder: Request[] = this.#expiring > 0 ? [['HDEL', key, this.#temporary]] : [];
     const requests = transaction(['RENAME', this.#temporary, key], ['PERSIST', key], ...placeholder, ...expiry);
-    await this.#target.addInOrder({ requests, completesKey: true });
+    await this.#target.addInOrder({ requests, completesKey: true, runsOnce: true });
+    // Ends the run of steps that are not idempotent.
+    await this.#target.add({ requests: [['DEL', this.#temporary]], completesKey: false });
   }
 
   /** Adds all parts except the last to the temporary key. @returns the last part. */
@@ -139,7 +142,7 @@ export class ValueRestorer {
       key,
       String(LEFTOVER_MS),
     ]);
-    await this.#target.addInOrder({ requests, completesKey: false });
+    await this.#target.addInOrder({ requests, completesKey: false, runsOnce: true });
   }
 
   /** Pages of different ages may repeat elements, and the key may have been evicted, or have expired. */

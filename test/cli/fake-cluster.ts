@@ -15,7 +15,7 @@ export class FakeCluster {
   readonly held = new Map<string, readonly string[]>();
   keyspaces = [fields({ db: '0', name: 'eventual' }), fields({ db: '1', name: 'quorum' })];
   nodes = [fields({ name: 'n1', status: 'alive', myself: 'yes', client: '127.0.0.1:1' })];
-  /** Overrides the reply; undefined keeps the default handling. */
+  /** Overrides the reply; undefined keeps the default handling. A transaction's commands come after its `EXEC`. */
   answer: (words: readonly string[]) => string | undefined = () => undefined;
 
   private constructor(server: Server) {
@@ -46,14 +46,28 @@ export class FakeCluster {
     this.#sockets.add(socket);
     socket.on('error', () => {});
     let db = '0';
+    let queued: (readonly string[])[] | undefined;
+    const run = (words: readonly string[]): string => {
+      const answer = this.answer(words);
+      if (words[0] === 'SELECT' && answer === undefined) db = words[1]!;
+      return answer ?? this.#answerTo(words, db);
+    };
+    const receive = (words: readonly string[]): string => {
+      if (words[0] === 'MULTI') queued = [];
+      else if (queued === undefined) return run(words);
+      else if (words[0] === 'EXEC') {
+        const commands = queued;
+        queued = undefined;
+        return this.answer(words) ?? array(commands.map(run));
+      } else queued.push(words);
+      return '+OK\r\n';
+    };
     const parser = new RedisParser({
       returnBuffers: true,
       returnReply: (request: readonly Buffer[]) => {
         const words = request.map(word => word.toString('latin1'));
         this.requests.push(words);
-        const answer = this.answer(words);
-        if (words[0] === 'SELECT' && answer === undefined) db = words[1]!;
-        socket.write(answer ?? this.#answerTo(words, db));
+        socket.write(receive(words));
       },
       returnError: () => {},
     });
@@ -62,6 +76,7 @@ export class FakeCluster {
 
   #answerTo([command, ...rest]: readonly string[], db: string): string {
     if (command === 'SET') this.held.set(`${db}/${rest[0]}`, rest.slice(1));
+    if (command === 'DEL') this.held.delete(`${db}/${rest[0]}`);
     if (rest[0] === 'KEYSPACES') return array(this.keyspaces);
     if (rest[0] === 'NODES') return array(this.nodes);
     if (rest[0] === 'BACKUP') return bulk(`/backups/${rest[1]}/n1`);

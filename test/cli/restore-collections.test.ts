@@ -20,27 +20,18 @@ beforeEach(async () => {
   lists = new Map([['list', ['before']]]);
   run = [];
   refused = new Set();
-  let queued: (readonly string[])[] | undefined;
-  let transactions = 0;
-  cluster.answer = words => {
-    if (words[0] === 'MULTI') queued = [];
-    else if (words[0] === 'EXEC') {
-      const commands = queued!;
-      queued = undefined;
-      if (refused.has(++transactions)) return UNAVAILABLE;
-      for (const command of commands) runOnLists(command);
-    } else if (queued !== undefined) queued.push(words);
-    else return runOnLists(words);
-    return undefined;
-  };
+  // The first one only probes the user's permissions.
+  let transactions = -1;
+  cluster.answer = words => (words[0] === 'EXEC' && refused.has(++transactions) ? UNAVAILABLE : runOnLists(words));
 });
 afterEach(() => cluster.stop());
 
 function runOnLists([command, key = '', ...rest]: readonly string[]): string | undefined {
   if (command === 'LLEN') return `:${lists.get(key)?.length ?? 0}\r\n`;
   if (command === 'RPUSH') lists.set(key, [...(lists.get(key) ?? []), ...rest]);
-  else if (command === 'DEL') lists.delete(key);
-  else if (command === 'RENAME') {
+  else if (command === 'DEL') {
+    if (!lists.delete(key)) return undefined;
+  } else if (command === 'RENAME') {
     lists.set(rest[0]!, lists.get(key)!);
     lists.delete(key);
   } else if (command !== 'PERSIST' && command !== 'PEXPIRE') return undefined;
@@ -59,7 +50,7 @@ const makeList = () =>
 const restore = (path: string) => coterie(['restore', '-p', cluster.port, '--from', path]);
 
 it('a large list is built under a temporary key, and a batch that is rejected temporarily is added exactly once', async () => {
-  refused = new Set([1, 3, 4, 8]);
+  refused = new Set([1, 3, 4, 10]);
   expect(await restore(await makeList())).toEqual({
     status: 0,
     stderr: '',
@@ -73,7 +64,7 @@ it('a large list is built under a temporary key, and a batch that is rejected te
 it('an error in the middle leaves the key as it was, and a temporary one that expires', async () => {
   const answer = cluster.answer;
   let execs = 0;
-  cluster.answer = words => (words[0] === 'EXEC' && ++execs === 3 ? '-OOM no memory\r\n' : answer(words));
+  cluster.answer = words => (words[0] === 'EXEC' && ++execs === 4 ? '-OOM no memory\r\n' : answer(words));
   const { status, stderr } = await restore(await makeList());
   expect(status).toBe(1);
   expect(stderr).toMatch(/ replied OOM no memory; restored before that: keyspace 3 \(strong\): 0 keys\n$/);
@@ -92,8 +83,8 @@ it('a list whose elements differ from those sent is not restored', async () => {
   expect([...lists]).toEqual([['list', ['before']]]);
 });
 
-it('small collections are set by one transaction each, which is retried as a whole', async () => {
-  refused = new Set([2]);
+it('small collections are set by one transaction, which is retried as a whole', async () => {
+  refused = new Set([1]);
   const path = await maker.make([], undefined, {}, keys => {
     for (let i = 0; i < 3; i++) keys.openList(Buffer.from(`small${i}`)).insert(0, Buffer.from('x'));
     keys.openHash(Buffer.from('hash')).set(Buffer.from('field'), Buffer.from('value'));

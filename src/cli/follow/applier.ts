@@ -9,7 +9,8 @@ import { importFile } from '../import-file.ts';
 import { Importer } from '../importer.ts';
 import type { ListedKeyspace } from '../keyspace-list.ts';
 import { type Reply, type Request, textOf } from '../resp-client.ts';
-import { RestoreTarget, type Step } from '../restore-target.ts';
+import { commandsOf, type Step } from '../restore-step.ts';
+import { RestoreTarget } from '../restore-target.ts';
 import type { Checkpoint, StreamPosition } from './checkpoint.ts';
 import {
   bytesOfRequest,
@@ -123,7 +124,7 @@ export class Applier {
       }
     }
     for (const step of steps) {
-      const unwrapped = step.requests.length === 1 ? step.requests : step.requests.slice(1, -1);
+      const unwrapped = commandsOf(step);
       const stepBytes = unwrapped.reduce((sum, request) => sum + bytesOfRequest(request), 0);
       if (bytes + stepBytes > MAX_BATCH_BYTES) {
         await this.commit(requests, {});

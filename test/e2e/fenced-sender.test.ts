@@ -1,0 +1,100 @@
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { type Connection, type Reply, type Request, RespConnection } from '../../src/cli/resp-client.ts';
+import { RestoreTarget } from '../../src/cli/restore-target.ts';
+import { collectionPart } from '../../src/cli/value-parts.ts';
+import { ValueRestorer } from '../../src/cli/value-restorer.ts';
+import { TestCluster } from './test-cluster.ts';
+
+const TIMEOUT_MS = 60_000;
+const LIST = { type: 'list', parts: [collectionPart('list', [['a']]), collectionPart('list', [['b']])] } as const;
+
+let cluster: TestCluster;
+beforeAll(async () => {
+  cluster = await TestCluster.start(1, ['--preset', 'redis']);
+});
+afterAll(() => cluster?.stop());
+
+function connect(): RespConnection {
+  const connection = new RespConnection({ host: '127.0.0.1', port: cluster.nodes[0]!.port });
+  onTestFinished(() => connection.close());
+  return connection;
+}
+
+type Moment = 'at once' | 'just before its retry' | 'after the restore';
+
+/** Replies `INDETERMINATE` to the first copy of each transaction, and runs that copy at the given moment. */
+class UncertainConnection implements Connection {
+  readonly #connection = connect();
+  readonly #db: number;
+  readonly #moment: Moment;
+  readonly #seen = new Set<string>();
+  /** Each has a transaction that lacks only its `EXEC`. */
+  readonly #delayed: RespConnection[] = [];
+
+  constructor(db: number, moment: Moment) {
+    this.#db = db;
+    this.#moment = moment;
+  }
+
+  async send(requests: readonly Request[]): Promise<readonly Reply[]> {
+    const start = requests.findIndex(([name]) => name === 'MULTI');
+    if (start < 0) return this.#connection.send(requests, TIMEOUT_MS);
+    const text = String(requests.slice(start));
+    if (this.#seen.has(text)) {
+      if (this.#moment === 'just before its retry') await this.runDelayed();
+      return this.#connection.send(requests, TIMEOUT_MS);
+    }
+    this.#seen.add(text);
+    const other = connect();
+    const replies = await other.send([['SELECT', `${this.#db}`], ...requests.slice(0, -1)], TIMEOUT_MS);
+    this.#delayed.push(other);
+    if (this.#moment === 'at once') await this.runDelayed();
+    return [...replies.slice(1), new Error('INDETERMINATE no leader: the command may or may not have run')];
+  }
+
+  async runDelayed(): Promise<void> {
+    for (const other of this.#delayed.splice(0)) await other.send([['EXEC']], TIMEOUT_MS);
+  }
+
+  close(): void {}
+}
+
+async function restoreOver(connection: Connection, db: number, withList: boolean): Promise<readonly string[]> {
+  const target = await RestoreTarget.over(connection, 'the node');
+  await target.select(db);
+  const values = new ValueRestorer(target);
+  await values.restore(Buffer.from('string'), Buffer.from('restored'), undefined);
+  if (withList) expect(await values.restore(Buffer.from('list'), LIST, undefined)).toBeUndefined();
+  await target.finish();
+  return target.report;
+}
+
+it('a restore survives unknown outcomes, adds no element twice, and overwrites no later write', async () => {
+  const moments: readonly Moment[] = ['at once', 'just before its retry', 'after the restore'];
+  await Promise.all(
+    moments.map(async (moment, db) => {
+      const connection = new UncertainConnection(db, moment);
+      expect(await restoreOver(connection, db, true)).toEqual([`keyspace ${db} (redis): 2 keys`]);
+      const client = cluster.client(0, db);
+      expect(await client.getset('string', 'later')).toBe('restored');
+      await connection.runDelayed();
+      expect(
+        [(await client.keys('*')).sort(), await client.get('string'), await client.lrange('list', 0, -1)],
+        moment,
+      ).toEqual([['list', 'string'], 'later', ['a', 'b']]);
+    }),
+  );
+});
+
+it.each(['~string +@all', '~* +@all -watch', '~* +@all -@transaction'])(
+  'a user with only %s can restore a string',
+  async rules => {
+    const client = cluster.client(0, 5);
+    await client.del('string');
+    await client.call('ACL', 'SETUSER', 'limited', 'reset', 'on', 'nopass', ...rules.split(' '));
+    const connection = connect();
+    await connection.send([['AUTH', 'limited', 'any']], TIMEOUT_MS);
+    await restoreOver(connection, 5, false);
+    expect(await client.keys('*')).toEqual(['string']);
+  },
+);
