@@ -170,6 +170,7 @@ async function exportRunning(
     const keyspaces = new Map(databases.map(db => [db, { name, isStrong: true }]));
     const target = RestoreTarget.on(connection, name, keyspaces);
     const importer = new Importer(target, new Map(databases.map(db => [db, db])));
+    const evictedBefore = await evictedKeysOf(connection);
     const reader = new RdbReader(chunks);
     if (hasFieldExpiry(await reader.peek(HEADER_BYTES)) && !supportsFieldExpiry)
       throw new Failure(
@@ -186,7 +187,10 @@ async function exportRunning(
     );
     for (const [db, keys] of target.restored) if (keys > 0) shell.out(`database ${db}: ${keys} keys\n`);
     shell.out(`left out: ${importer.expired} expired\n`);
-    if (!importer.hasAllKeys) throw new Failure(1, ...importer.omissionsOf('exported'));
+    const losses = importer.hasAllKeys ? [] : [...importer.omissionsOf('exported')];
+    const evicted = (await evictedKeysOf(connection)) - evictedBefore;
+    if (evicted > 0) losses.push(`${name} has evicted ${evicted} keys meanwhile: raise its maxmemory`);
+    if (losses.length > 0) throw new Failure(1, ...losses);
   } catch (error) {
     throw error instanceof RdbFormatError
       ? new Failure(1, `the node's RDB file cannot be read: ${error.message}`)
@@ -195,6 +199,12 @@ async function exportRunning(
     await chunks.return(undefined);
     connection.close();
   }
+}
+
+/** A Redis that evicts acknowledges every write, whether or not the keys fit. @returns NaN if it does not tell. */
+async function evictedKeysOf(connection: RespConnection): Promise<number> {
+  const [info] = await connection.send([['INFO', 'stats']], TIMEOUT_MS).catch(() => []);
+  return Number(/^evicted_keys:(\d+)/m.exec(String(info))?.[1]);
 }
 
 /** @returns among others the reply to `INFO keyspace`, which may be an error. @throws Failure */

@@ -122,6 +122,13 @@ describe.runIf(hasRedis())('An export', () => {
     expect(await twin.client.hgetall('h')).toEqual({ a: '1', b: '2' });
   });
 
+  it('fails if Redis evicts keys meanwhile', async () => {
+    await strong.eval("for i = 1, 400 do redis.call('SET', i, string.rep('x', 20000)) end", 0);
+    const cache = await started('--maxmemory', '6mb', '--maxmemory-policy', 'allkeys-lru');
+    const { status, stderr } = await exporting(`${cache.url}/0`);
+    expect([status, stderr]).toEqual([1, expect.stringMatching(/has evicted \d+ keys meanwhile/)]);
+  });
+
   it('is refused with the reason, and leaves no file', async () => {
     const directory = temporaryDir();
     await run(port, 'ACL SETUSER reader on >secret ~* +@all -@dangerous');
