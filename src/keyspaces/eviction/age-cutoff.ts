@@ -46,21 +46,30 @@ function stampOfOldest(store: RecordStore, share: number): Stamp {
   return sample.at(-1)!.stamp;
 }
 
+export interface CutKey {
+  readonly key: Buffer;
+  /** An expired counter: the flush removes its expiry, so its later increments would count again. */
+  readonly isRevived: boolean;
+}
+
 /**
- * The clients' keys that lose a value, a field or an increment in a flush.
+ * The clients' keys that lose a value, a field, an increment or an expiry in a flush.
  *
  * @param wantsAll false may omit keys of which nothing remains.
  */
-export function keysCutBy(store: RecordStore, upTo: Stamp, wantsAll: boolean): readonly Buffer[] {
-  const keys = new Map<string, Buffer>();
+export function keysCutBy(store: RecordStore, upTo: Stamp, wantsAll: boolean): readonly CutKey[] {
+  const keys = new Map<string, CutKey>();
   const visit = (ref: RecordRef): void => {
-    if (store.isTombstone(ref)) return;
+    if (store.beginningOf(ref) > upTo) return;
+    const isTombstone = store.isTombstone(ref);
     if (store.counterOf(ref) !== undefined) {
       const record = store.read(ref);
-      if (afterFlush(store.actors, record, upTo) === record) return;
-    } else if (store.stampOf(ref) > upTo || !(wantsAll || store.isField(ref))) return;
+      const left = afterFlush(store.actors, record, upTo);
+      if (left === record || (isTombstone && left?.value === undefined)) return;
+    } else if (isTombstone || !(wantsAll || store.isField(ref))) return;
     const key = clientKeyOf(store.keyOf(ref));
-    keys.set(keyName(key), key);
+    const name = keyName(key);
+    if (!isTombstone || !keys.has(name)) keys.set(name, { key, isRevived: isTombstone });
   };
   for (const slot of store.slotsFlushedBy(upTo))
     if (wantsAll || store.newestStampIn(slot) > upTo) store.scan(slot, 0, Number.POSITIVE_INFINITY, visit);

@@ -2,7 +2,7 @@ import type { Stamp } from '../../clock/hybrid-clock.ts';
 import { isVolatile } from '../../lib/eviction-policy.ts';
 import { SLOT_COUNT, slotOf } from '../../lib/slots.ts';
 import type { Peer } from '../../placement/peer.ts';
-import type { RecordStore } from '../../store/record-store.ts';
+import { NO_RECORD, type RecordStore } from '../../store/record-store.ts';
 import { type StringsAndCollections, sizesOf } from '../crdt/all-keys.ts';
 import type { Durability } from '../durability.ts';
 import type { EngineHost } from '../engine-host.ts';
@@ -191,14 +191,22 @@ export class RecordEvictor implements Eviction {
     );
     const demand = { neededBytes, wantedBytes, maxVictims: VICTIMS_PER_STEP };
     for (const { source, slot, key } of this.#hand.choose(sources, evictionPolicyOf(keyspace.policy), demand)) {
-      const records = liveRecordsOf(keyspace, key);
-      // The remains of a collection, such as its expiry, say nothing about a string that has taken its name.
-      const sparesString = source.store !== keyspace.store && records.at(-1)?.equals(key) === true;
-      this.#evict(slot, key, sparesString ? records.slice(0, -1) : records);
-      if (sparesString || records.length === 0) continue;
+      const isString = source.store === keyspace.store;
+      const all = liveRecordsOf(keyspace, key);
+      // An expired string or the remains of a collection say nothing about the key that has taken their name.
+      const isReplaced = isString !== this.#hasLiveString(slot, key);
+      const records = isReplaced ? all.filter(recordKey => recordKey.equals(key) === isString) : all;
+      this.#evict(slot, key, records);
+      if (records.length === 0 || records.length < all.length) continue;
       this.evictedKeys++;
       if (this.#host.keyspaceEvents.areOn) this.#host.keyspaceEvents.publish(keyspace.policy.db, key, 'evicted');
     }
+  }
+
+  #hasLiveString(slot: number, key: Buffer): boolean {
+    const { store } = this.#keyspace;
+    const ref = store.find(slot, store.hashOf(key), key);
+    return ref !== NO_RECORD && store.isLive(ref, this.#host.clock.wallMs());
   }
 
   #isReplicaOf(slot: number): boolean {
@@ -239,10 +247,10 @@ export class RecordEvictor implements Eviction {
     const { keys } = sizesOf(this.#keyspace);
     store.flush(upTo);
     const mayWrite = this.#mayWrite;
-    for (const key of cut) {
+    for (const { key, isRevived } of cut) {
       const slot = slotOf(key);
       if (mayWrite && this.#isReplicaOf(slot)) this.#evict(slot, key, liveRecordsOf(this.#keyspace, key));
-      if (publishes && this.#ports.replicasOf(slot).find(({ alive }) => alive)?.isSelf)
+      if (publishes && !isRevived && this.#ports.replicasOf(slot).find(({ alive }) => alive)?.isSelf)
         events.publish(policy.db, key, 'evicted');
     }
     this.evictedKeys += keys - sizesOf(this.#keyspace).keys;

@@ -145,6 +145,17 @@ describe.each([EVENTUAL, MIRROR])('a volatile policy in a $name keyspace', kind 
     expect([client.call('EXISTS string'), client.call('EXISTS hash')]).toEqual([':1', ':1']);
   });
 
+  it('spares a collection without a TTL that has the name of a string that has just expired', () => {
+    const cache = new Cache(kind, 'volatile-random');
+    const { client } = cache;
+    cache.nodes.advance(1_000);
+    // No tick runs from here on, so active expiry has not dropped the strings when eviction finds them.
+    for (let i = 0; i < 10; i++) client.call(`SET name${i} ${VALUE} PXAT 1`);
+    for (let i = 0; i < 10; i++) expect(client.call(`HSET name${i} f v`)).toBe(':1');
+    for (let i = 0; i < 100; i++) client.call(`SET kept${i} ${VALUE}`);
+    expect(cache.count('name', 0, 10)).toBe(10);
+  });
+
   it('spares keys that were persisted while the evicting node was away', () => {
     const cache = new Cache(kind, 'volatile-lru');
     cache.run(50, i => `SET kept${i} ${VALUE} EX 1000`);
@@ -193,6 +204,22 @@ describe.each([EVENTUAL, MIRROR])('a CRDT collection in a full $name keyspace', 
       }
     });
     expect(cache.run(10, i => `HLEN h${i}`)).toEqual([':0']);
+  });
+});
+
+describe.each([EVENTUAL, MIRROR])('an expired counter in a full $name keyspace', kind => {
+  it('stays expired if eviction by age removes its first increment', () => {
+    const cache = new Cache(kind, 'allkeys-lru');
+    const { client, nodes } = cache;
+    nodes.disconnect('n3');
+    cache.run(500, i => `SET tombstone${i} 1 PX 1`);
+    cache.fill(100);
+    for (const line of ['INCR counter', 'PEXPIRE counter 1000']) client.call(line);
+    cache.fill(40);
+    expect(nodes.at('n2', kind.db).call('INCR counter')).toBe(':2');
+    nodes.advance(1_000);
+    const replies = cache.run(200, i => (i % 2 === 0 ? `SET later${i} ${VALUE}` : 'EXISTS counter'));
+    expect(replies).toEqual(['+OK', ':0']);
   });
 });
 
