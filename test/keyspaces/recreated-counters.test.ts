@@ -54,6 +54,33 @@ describe('A counter that a partitioned node starts without knowing the key', () 
   });
 });
 
+describe('A counter of a mirror that a partitioned node increments before it expires', () => {
+  it('neither swallows nor inflates its successor, and leaves no tombstone', () => {
+    const nodes = new CrdtNodes();
+    for (const line of ['INCRBY counted 100', 'EXPIRE counted 30', 'SET set 100 EX 30', 'SET idle 1 EX 30'])
+      nodes.at('n3', 2).call(line);
+    nodes.advance(28_000);
+    nodes.whileCut(2, (most, alone) => {
+      for (const line of ['INCR counted', 'INCR set']) alone.call(line);
+      nodes.advance(8_000);
+      for (const line of ['INCRBY counted 7', 'EXPIRE counted 900', 'INCRBY set 7']) most.call(line);
+    });
+    // The new counter has not observed the other node's increment, which therefore counts.
+    expect(nodes.replies(2, 'MGET counted set')).toEqual(['8 8']);
+    nodes.advance(20_000);
+    expect(nodes.recordCount(2)).toBe(2 * 3);
+  });
+});
+
+describe('An expired value of an idle mirror', () => {
+  it('leaves no tombstone', SLOW, () => {
+    const nodes = new CrdtNodes();
+    nodes.at('n3', 2).call('SET k 1 EX 30');
+    nodes.advance(55_000);
+    expect(nodes.recordCount(2)).toBe(0);
+  });
+});
+
 describe('A live counter of a mirror', () => {
   it('is not replaced by the increment of a node whose disk has lost it', () => {
     const nodes = new CrdtNodes();

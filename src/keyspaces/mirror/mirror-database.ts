@@ -83,7 +83,7 @@ export class MirrorDatabase implements KeyedDatabase {
     this.gossip = new Gossip(this.keyspace, host, messages);
     this.#stability = new Stability(this.keyspace, host, messages);
     this.#comparison = new Comparison(this.keyspace, host, messages, this.gossip);
-    this.#tombstones = new StableTombstones(this.keyspace, host.clock);
+    this.#tombstones = new StableTombstones(this.keyspace, this.#stability, host.clock);
     const { store, collections, durability } = this.keyspace;
     this.collections = collections;
     const isSingleNode = (): boolean => this.#peers.length === 1;

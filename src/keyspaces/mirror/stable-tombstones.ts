@@ -1,6 +1,7 @@
-import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
+import { NO_STAMP, type Stamp, stampAt } from '../../clock/hybrid-clock.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
+import type { Stability } from './stability.ts';
 
 /**
  * A pass starts whenever the stable timestamp advances, so that all members collect tombstones at about the same time.
@@ -14,9 +15,13 @@ const URGENT_RECORDS_PER_TICK = 16_000;
 /**
  * Garbage-collects tombstones that all members have. A record from before the deletion is still ignored afterwards,
  * because the summary vector includes it.
+ *
+ * An expired value stays until the time of its expiry is stable too. Another member may have incremented it just before,
+ * and that record would merge with a new counter of the same name, which names no predecessor.
  */
 export class StableTombstones {
   readonly #keyspace: MirrorKeyspace;
+  readonly #stability: Stability;
   readonly #clock: Clock;
   #nextPassMs = 0;
   /** The stable timestamp at the start of the last pass. */
@@ -25,8 +30,9 @@ export class StableTombstones {
   #slot = -1;
   #hash = 0;
 
-  constructor(keyspace: MirrorKeyspace, clock: Clock) {
+  constructor(keyspace: MirrorKeyspace, stability: Stability, clock: Clock) {
     this.#keyspace = keyspace;
+    this.#stability = stability;
     this.#clock = clock;
   }
 
@@ -55,8 +61,10 @@ export class StableTombstones {
     let visited = 1;
     const next = store.scan(this.#slot, this.#hash, limit, (ref, hash) => {
       visited++;
-      const isStable = store.isTombstone(ref) && store.newestStampOf(ref) <= stableUpTo;
-      if (isStable && !store.isPrematurelyExpired(ref, wallMs)) stable.push({ hash, key: store.keyOf(ref) });
+      if (!store.isTombstone(ref) || store.isPrematurelyExpired(ref, wallMs)) return;
+      const endStamp = Math.max(store.newestStampOf(ref), stampAt(store.expiryAtMs(ref)));
+      if (endStamp <= stableUpTo) stable.push({ hash, key: store.keyOf(ref) });
+      else this.#stability.reach(endStamp);
     });
     for (const { hash, key } of stable) store.remove(this.#slot, hash, key);
     this.#hash = Math.max(0, next);

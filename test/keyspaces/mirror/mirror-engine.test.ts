@@ -494,6 +494,8 @@ describe('What a node of a mirror keyspace knows of others', () => {
     nodes.lost = ({ bytes }) => bytes[0] === MessageType.mirror;
     expect(second('EXPIRE k 100')).toBe(':1\r\n');
     nodes.advance(10_000);
+    // Version 0.3.0 collects the tombstone without waiting for the other members.
+    keyspaceOf(nodes, 'n1').store.clear();
     nodes.lost = () => false;
     nodes.advance(1_000);
     expect([first('GET k'), second('GET k')]).toEqual(Array(2).fill('$1\r\nv\r\n'));
