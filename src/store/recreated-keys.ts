@@ -7,7 +7,7 @@
 import type { Actors } from '../clock/actors.ts';
 import { type Stamp, wallMsOf } from '../clock/hybrid-clock.ts';
 import { oldestStampOf } from './counter-crdt.ts';
-import { afterExpiry, baseOf, NEVER, type StoredRecord } from './record.ts';
+import { afterExpiry, baseOf, mergeRecords, NEVER, type StoredRecord } from './record.ts';
 import { type MergeOutcome, NO_RECORD, type RecordStore } from './record-store.ts';
 import { stampOf } from './versions.ts';
 
@@ -37,11 +37,23 @@ export function mergeAcrossLives(
   if (order === 0) return store.merge(slot, hash, key, record);
   const held = store.read(ref);
   const [first, second] = order > 0 ? [held, record] : [record, held];
-  const earlier = endedBefore(store.actors, first, second);
-  const later = onTopOf(earlier, second);
+  const [earlier, later] = linked(store.actors, first, second);
   const [repaired, incoming] = order > 0 ? [earlier, later] : [later, earlier];
   if (repaired !== held) store.merge(slot, hash, key, repaired);
   return store.merge(slot, hash, key, incoming);
+}
+
+/** `mergeRecords` with the repair of `mergeAcrossLives`. */
+export function mergeRecordsAcrossLives(actors: Actors, a: StoredRecord, b: StoredRecord): StoredRecord {
+  const order = (a.counter ?? b.counter) === undefined ? 0 : beginningOf(b) - beginningOf(a);
+  if (order === 0) return mergeRecords(actors, a, b);
+  return mergeRecords(actors, ...(order > 0 ? linked(actors, a, b) : linked(actors, b, a)));
+}
+
+/** Both records as they would be if the writer of `second` had held `first`. */
+function linked(actors: Actors, first: StoredRecord, second: StoredRecord): readonly [StoredRecord, StoredRecord] {
+  const earlier = endedBefore(actors, first, second);
+  return [earlier, onTopOf(earlier, second)];
 }
 
 /** Resets `earlier` if it had expired when `later` began. */

@@ -2,7 +2,8 @@ import { Actors } from '../../clock/actors.ts';
 import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
 import { type RecordKey, RecordReader } from '../../keyspaces/record-table.ts';
 import { MalformedMessageError } from '../../lib/byte-reader.ts';
-import { afterFlush, mergeRecords, type StoredRecord } from '../../store/record.ts';
+import { afterFlush, type StoredRecord } from '../../store/record.ts';
+import { mergeRecordsAcrossLives } from '../../store/recreated-keys.ts';
 import { type Backup, type BackupEntry, RECORD_TABLES } from './backup.ts';
 
 /** A key or field, with its versions from all backups merged. */
@@ -11,8 +12,7 @@ export interface MergedRecord extends RecordKey {
 }
 
 /**
- * Merges the records of several backups as a replica would (`mergeRecords`), including versions held by fallback
- * replicas.
+ * Merges the records of several backups as a replica would, including versions held by fallback replicas.
  *
  * Keys arrive in disk order (keyspace, slot, key), so this k-way merge keeps one entry per table in memory, however
  * large the backups are.
@@ -68,7 +68,7 @@ export class MergedRecords {
 
   /** A record deleted by `FLUSHDB` becomes a tombstone. */
   #merge(db: number, versions: readonly StoredRecord[]): StoredRecord {
-    const merged = versions.reduce((a, b) => mergeRecords(this.actors, a, b));
+    const merged = versions.reduce((a, b) => mergeRecordsAcrossLives(this.actors, a, b));
     const left = afterFlush(this.actors, merged, this.#flushes.get(db) ?? NO_STAMP);
     return left ?? { dot: merged.dot, vector: merged.vector, value: undefined, expiry: undefined };
   }

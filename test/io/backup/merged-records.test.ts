@@ -3,6 +3,7 @@ import { basename, dirname, join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../src/clock/actors.ts';
+import { stampAt } from '../../../src/clock/hybrid-clock.ts';
 import { Backup, BackupError } from '../../../src/io/backup/backup.ts';
 import { MergedRecords } from '../../../src/io/backup/merged-records.ts';
 import { randomBelow } from '../../../src/lib/random.ts';
@@ -59,6 +60,15 @@ describe('several backups', () => {
     const expected = { '0/a': 'new', '0/b': 'new', '0/c': 'kept', '0/tie': 'n2', '1/a': 'other keyspace' };
     expect(valuesOf(await read(one, two))).toEqual(expected);
     expect(valuesOf(await read(two, one))).toEqual(expected);
+  });
+
+  it('give a counter that was recreated after its expiry without its predecessor', async () => {
+    const atMs = Date.UTC(2026, 0);
+    const before = await maker.make([{ db: 0, key: 'k', stamp: stampAt(atMs - 1_000), value: '5', expiryAtMs: atMs }]);
+    const after = await maker.make([{ db: 0, key: 'k', stamp: stampAt(atMs + 1_000), adds: 1 }]);
+    const expected = [{ db: 0, key: 'k', value: '1', atMs: undefined }];
+    expect((await read(before, after)).records).toEqual(expected);
+    expect((await read(after, before)).records).toEqual(expected);
   });
 
   it('give a deleted key as deleted, and one that was set again with its value', async () => {
