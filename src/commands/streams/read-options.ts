@@ -25,7 +25,8 @@ const onlyForGroups = (option: string): string =>
 /**
  * Parses the arguments, with errors in Redis's order.
  *
- * @param replica where the command runs; undefined while the client's node examines it.
+ * @param replica where the command runs. Without it, every timeout that 0.3.0 accepts is valid, because the client may
+ * be blocked on such a node.
  * @throws CommandError
  */
 export function parseRead(
@@ -46,7 +47,7 @@ export function parseRead(
         const name = args[0]!.toString('latin1');
         throw new CommandError(`ERR ${name} command is not allowed with BLOCK option from scripts`);
       }
-      blockMs = blockMsOf(args[++i]!, replica?.logVersion);
+      blockMs = blockMsOf(args[++i]!, logVersion);
     } else if (isKeyword(option, 'count') && more > 0) {
       const given = integerOf(args[++i]!);
       count = given <= 0 ? Number.POSITIVE_INFINITY : given;
@@ -71,7 +72,7 @@ function unbalanced(isGroup: boolean, logVersion: number): string {
   return `ERR Unbalanced ${name} list of streams: for each stream key an ID or '${id}' must be specified.`;
 }
 
-function blockMsOf(argument: Buffer, logVersion: number | undefined): number {
+function blockMsOf(argument: Buffer, logVersion: number): number {
   const ms = parseTimeout(argument, logVersion);
   if (typeof ms === 'string') throw new CommandError(ms);
   return ms === 0 ? Number.POSITIVE_INFINITY : ms;

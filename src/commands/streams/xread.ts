@@ -73,7 +73,7 @@ const MAX_AFTER_BLOCKING = 1_000;
 function blockingRead(isGroup: boolean): Blocking {
   return {
     timeoutMsOf(args) {
-      const { blockMs, ids } = parseRead(args, isGroup);
+      const { blockMs, ids } = parseRead(args, isGroup, { isInScript: false, logVersion: Number.POSITIVE_INFINITY });
       // Reading a consumer's history never blocks.
       return !isGroup || ids.every(id => isSymbol(id, GREATER)) ? blockMs : undefined;
     },

@@ -37,6 +37,7 @@ const CHANGES: readonly (readonly [string | string[], string, string])[] = [
   [script('return redis.REDIS_VERSION'), '7.0.15', '7.2.11'],
   ['LPOS l a RANK -9223372036854775808', '$-1', '-ERR value is out of range,'],
   ['BLPOP l 1e100', '-ERR timeout is negative', '-ERR timeout is out of range'],
+  ['XREAD BLOCK 9223372036854775807 STREAMS s 0', 's 5-1 f v', '-ERR timeout is out of range'],
   ['XREAD STREAMS s t 0', '-ERR Unbalanced XREAD', "-ERR Unbalanced 'xread'"],
   ['XREADGROUP GROUP g reader STREAMS s >', '*-1', '*-1'],
   ['XGROUP CREATECONSUMER s g reader', ':1', ':0'],
