@@ -34,6 +34,14 @@ export interface KeyspacePolicy extends DatabaseRange {
   readonly leaderRegion?: string | undefined;
 }
 
+/** Whether a flush in the keyspace may be an eviction by age, which takes no key in part. */
+export function mayEvictByAge(policy: {
+  readonly maxMemoryBytes: number;
+  readonly evictionPolicy?: string | undefined;
+}): boolean {
+  return policy.maxMemoryBytes > 0 && policy.evictionPolicy?.startsWith('allkeys') === true;
+}
+
 export function evictionPolicyOf({ evictionPolicy }: KeyspacePolicy): EvictionPolicy {
   return evictionPolicy ?? 'noeviction';
 }

@@ -210,6 +210,25 @@ async function wrongKeys(client: Redis, expected: ReadonlyMap<string, Expected>)
   return wrong;
 }
 
+it('a backup names the keyspaces that evict by age when it is made', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'coterie-backup-'));
+  const cluster = await TestCluster.start(1, name => ['--data-dir', join(directory, name), '--maxmemory', '8mb']);
+  onTestFinished(async () => {
+    await cluster.stop();
+    rmSync(directory, { recursive: true, force: true });
+  });
+  const client = cluster.client(0, 0);
+  const found: (readonly number[])[] = [];
+  for (const policy of ['allkeys-lru', 'volatile-lru']) {
+    await client.config('SET', 'db2.maxmemory-policy', policy);
+    await client.call('COTERIE', 'BACKUP', policy);
+    const backup = await Backup.open(join(directory, 'n1-backups', policy, 'n1'));
+    found.push(await backup.caches());
+    await backup.close();
+  }
+  expect(found).toEqual([[2], []]);
+});
+
 it('backup --all reaches nodes that announce an address which only their clients can use', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'coterie-backup-'));
   const unused = String(await freePorts(1));

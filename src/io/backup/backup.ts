@@ -14,7 +14,7 @@ import {
 } from '../../keyspaces/strong/storage/replica-disk.ts';
 import { keysOfPage, pageAfter } from '../../keyspaces/strong/storage/stored-pages.ts';
 import type { Topology } from '../../membership/topology.ts';
-import { IDENTITY_KEY, parseIdentity, type StoredNode } from '../../node/storage/node-table.ts';
+import { CACHES_KEY, IDENTITY_KEY, parseIdentity, type StoredNode } from '../../node/storage/node-table.ts';
 import type { DiskFailure } from '../../ports/disk.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import { DiskTable } from '../../store/disk-tables.ts';
@@ -129,6 +129,12 @@ export class Backup {
       }
     }
     return flushes;
+  }
+
+  /** The database numbers of the keyspaces whose last flush may have been an eviction. @throws BackupError */
+  async caches(): Promise<readonly number[]> {
+    for await (const [entry] of this.#readTable(...CACHES_KEY)) return [...(entry?.[1] ?? [])];
+    return [];
   }
 
   /** The intact versions of one key in the record tables. @throws BackupError */

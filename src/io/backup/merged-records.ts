@@ -1,10 +1,10 @@
 import { Actors } from '../../clock/actors.ts';
-import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
 import { type RecordKey, RecordReader } from '../../keyspaces/record-table.ts';
 import { MalformedMessageError } from '../../lib/byte-reader.ts';
-import { afterFlush, type StoredRecord } from '../../store/record.ts';
-import { mergeRecordsAcrossLives } from '../../store/recreated-keys.ts';
-import { type Backup, type BackupEntry, RECORD_TABLES } from './backup.ts';
+import { clientKeyOf, isFieldKey } from '../../lib/field-key.ts';
+import type { StoredRecord } from '../../store/record.ts';
+import { type Backup, type BackupEntry, RECORD_TABLES, type RecordTableNumber } from './backup.ts';
+import { BackupFlushes, type Version, type Versions } from './backup-flushes.ts';
 
 /** A key or field, with its versions from all backups merged. */
 export interface MergedRecord extends RecordKey {
@@ -14,21 +14,20 @@ export interface MergedRecord extends RecordKey {
 /**
  * Merges the records of several backups as a replica would, including versions held by fallback replicas.
  *
- * Keys arrive in disk order (keyspace, slot, key), so this k-way merge keeps one entry per table in memory, however
- * large the backups are.
+ * Keys arrive in disk order (keyspace, slot, key), so this k-way merge keeps one entry per table and one collection
+ * in memory, however large the backups are.
  */
 export class MergedRecords {
   readonly actors = new Actors();
   readonly #reader = new RecordReader(this.actors);
   readonly #backups: readonly Backup[];
   readonly #cursors: readonly Cursor[];
-  /** By database number. */
-  #flushes: ReadonlyMap<number, Stamp> = new Map();
+  #flushes: BackupFlushes | undefined;
   #malformed = 0;
 
   constructor(backups: readonly Backup[]) {
     this.#backups = backups;
-    this.#cursors = backups.flatMap(backup => RECORD_TABLES.map(table => new Cursor(backup.entries(table))));
+    this.#cursors = backups.flatMap(backup => RECORD_TABLES.map(table => new Cursor(backup, table)));
   }
 
   /** Damaged entries encountered so far in all backups. */
@@ -38,47 +37,50 @@ export class MergedRecords {
 
   /** @throws BackupError */
   async *read(): AsyncGenerator<MergedRecord> {
-    this.#flushes = await this.#lastFlushes();
+    this.#flushes = await BackupFlushes.read(this.#backups, this.actors);
     for (const cursor of this.#cursors) await cursor.advance();
-    for (;;) {
-      const key = this.#minKey();
-      if (key === undefined) return;
-      const versions: StoredRecord[] = [];
+    /** The records of one client's key. */
+    let group: Versions[] = [];
+    for (let key = this.#minKey(); key !== undefined; key = this.#minKey()) {
+      const versions: Version[] = [];
       for (const cursor of this.#cursors) {
-        const entry = cursor.entry;
+        const { entry, backup } = cursor;
         if (entry === undefined || compareRecordKeys(entry[0], key) !== 0) continue;
         const record = this.#decode(entry[1]);
         if (record === undefined) this.#malformed++;
-        else versions.push(record);
+        else versions.push({ backup, record });
         // The next chunk is read asynchronously.
         if (!cursor.step()) await cursor.advance();
       }
       if (versions.length === 0) continue;
       const recordKey = this.#reader.key(key);
-      yield { ...recordKey, record: this.#merge(recordKey.db, versions) };
+      if (group.length > 0 && !areOfOneCollection(group[0]!, recordKey)) {
+        for (const merged of this.#merge(group)) yield merged;
+        group = [];
+      }
+      group.push({ ...recordKey, versions });
     }
+    for (const merged of this.#merge(group)) yield merged;
   }
 
-  /** Looks up the merged record that `read` yields for one key. Call this during `read`. @throws BackupError */
+  /** Looks up the merged record that `read` yields for a string. Call this during `read`. @throws BackupError */
   find(recordKey: RecordKey): StoredRecord | undefined {
-    const values = this.#backups.flatMap(backup => backup.versionsAt(recordKey));
-    const versions = values.flatMap(value => this.#decode(value) ?? []);
-    return versions.length === 0 ? undefined : this.#merge(recordKey.db, versions);
+    const versions = this.#backups.flatMap(backup =>
+      backup
+        .versionsAt(recordKey)
+        .flatMap(value => this.#decode(value) ?? [])
+        .map(record => ({ backup, record })),
+    );
+    return versions.length === 0 ? undefined : this.#merge([{ ...recordKey, versions }])[0]!.record;
   }
 
-  /** A record deleted by `FLUSHDB` becomes a tombstone. */
-  #merge(db: number, versions: readonly StoredRecord[]): StoredRecord {
-    const merged = versions.reduce((a, b) => mergeRecordsAcrossLives(this.actors, a, b));
-    const left = afterFlush(this.actors, merged, this.#flushes.get(db) ?? NO_STAMP);
-    return left ?? { dot: merged.dot, vector: merged.vector, value: undefined, expiry: undefined };
-  }
-
-  /** The latest `FLUSHDB` of each database across all backups, since a node that was down may have missed one. */
-  async #lastFlushes(): Promise<ReadonlyMap<number, Stamp>> {
-    const last = new Map<number, Stamp>();
-    for (const backup of this.#backups)
-      for (const [db, stamp] of await backup.flushes()) last.set(db, Math.max(stamp, last.get(db) ?? NO_STAMP));
-    return last;
+  #merge(group: readonly Versions[]): readonly MergedRecord[] {
+    const flushes = this.#flushes!;
+    const isCut = group.some(each => flushes.cuts(each));
+    return group.map(({ versions, ...recordKey }) => ({
+      ...recordKey,
+      record: flushes.merge(recordKey.db, versions, isCut),
+    }));
   }
 
   #minKey(): Buffer | undefined {
@@ -99,17 +101,23 @@ export class MergedRecords {
   }
 }
 
+function areOfOneCollection(a: RecordKey, b: RecordKey): boolean {
+  return a.db === b.db && isFieldKey(a.key) && isFieldKey(b.key) && clientKeyOf(a.key).equals(clientKeyOf(b.key));
+}
+
 type IntactEntry = readonly [key: Uint8Array, value: Uint8Array];
 
 /** Position in one table of one backup. Skips damaged entries: their keys may be wrong, and therefore out of order. */
 class Cursor {
+  readonly backup: Backup;
   readonly #chunks: AsyncGenerator<readonly BackupEntry[]>;
   #chunk: readonly BackupEntry[] = [];
   #at = 0;
   damaged = 0;
 
-  constructor(chunks: AsyncGenerator<readonly BackupEntry[]>) {
-    this.#chunks = chunks;
+  constructor(backup: Backup, table: RecordTableNumber) {
+    this.backup = backup;
+    this.#chunks = backup.entries(table);
   }
 
   /** The current entry; undefined at the end. */

@@ -6,7 +6,7 @@ import { NO_RECORD, type RecordStore } from '../../store/record-store.ts';
 import { type StringsAndCollections, sizesOf } from '../crdt/all-keys.ts';
 import type { Durability } from '../durability.ts';
 import type { EngineHost } from '../engine-host.ts';
-import { evictionPolicyOf, type KeyspacePolicy } from '../policy.ts';
+import { evictionPolicyOf, type KeyspacePolicy, mayEvictByAge } from '../policy.ts';
 import { keysCutBy, nextFlushStamp } from './age-cutoff.ts';
 import { CatchUp } from './catch-up.ts';
 import { ClockHand } from './clock-hand.ts';
@@ -238,9 +238,8 @@ export class RecordEvictor implements Eviction {
    */
   applyFlush(upTo: Stamp): void {
     const { policy, store } = this.#keyspace;
-    const evicts = policy.maxMemoryBytes > 0 && evictionPolicyOf(policy).startsWith('allkeys');
     // `FLUSHDB` leaves nothing, unless a write is concurrent with it.
-    if (!evicts || !store.hasRecordsAfter(upTo)) return store.flush(upTo);
+    if (!mayEvictByAge(policy) || !store.hasRecordsAfter(upTo)) return store.flush(upTo);
     const events = this.#host.keyspaceEvents;
     const publishes = events.areOn && events.has('evicted');
     const cut = publishes || this.#hasCompoundKeys ? keysCutBy(store, upTo, publishes) : [];

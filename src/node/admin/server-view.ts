@@ -6,6 +6,7 @@ import { NO_GAUGES } from '../../keyspaces/engine-stats.ts';
 import type { KeyspaceEvents } from '../../keyspaces/keyspace-events.ts';
 import type { ReplicationCounters } from '../../keyspaces/leaderless/keyspace/counters.ts';
 import { LeaderlessEngine } from '../../keyspaces/leaderless/leaderless-engine.ts';
+import { mayEvictByAge } from '../../keyspaces/policy.ts';
 import { KEYSPACE_EVENTS, shownEventSelection } from '../../lib/keyspace-event-flags.ts';
 import { randomBelow, randomHex } from '../../lib/random.ts';
 import type { NodeName } from '../../ports/outbox.ts';
@@ -62,6 +63,8 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
   /** Undefined until the cluster is known. */
   const databaseOf = (db: number): Database | undefined => node.cluster?.databaseOf(db);
   const keysIn = (db: number): DatabaseKeys => keysOf(databaseOf(db)!, db);
+  const keyspaces: Server['keyspaces'] = () =>
+    options.keyspaces.map(policy => databaseOf(policy.db)?.describe() ?? describeEmpty(policy));
   const count = (target: () => Pick<DatabaseKeys, 'countKeys'>, done: Parameters<Server['countKeys']>[1]): void => {
     const unavailable = node.unavailableReason;
     if (unavailable === undefined) target().countKeys(done);
@@ -90,7 +93,13 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     // The disk
     isLoading: () => node.isLoading || node.initialLoad.isPending,
     disk: storage?.disk,
-    backup: (name, done) => (storage === undefined ? done({ error: NO_DISK }) : storage.backup(name, done)),
+    backup(name, done) {
+      if (storage === undefined) return done({ error: NO_DISK });
+      const caches = keyspaces()
+        .filter(mayEvictByAge)
+        .map(({ db }) => db);
+      storage.backup(name, caches, done);
+    },
     backupMember: (member, name, done) => node.remoteBackups.request(member, name, done),
     sendRdb: (connection, request) => node.rdbExports.begin(connection, request),
 
@@ -107,7 +116,7 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     injectFault: (about, down) => node.injectFault(about, down),
 
     // The keyspaces
-    keyspaces: () => options.keyspaces.map(policy => databaseOf(policy.db)?.describe() ?? describeEmpty(policy)),
+    keyspaces,
     keysInSlot: (db, slot) => (node.cluster === undefined ? 0 : keysIn(db).keysInSlot(slot)),
     listKeys(db, from, limit, done, type) {
       const unavailable = node.unavailableReason;

@@ -273,11 +273,16 @@ export class NodeStorage {
     this.disk.tick(nowMs);
   }
 
-  /** Makes an online backup of the node's current data under this name. */
-  backup(name: string, done: (made: BackupResult) => void): void {
+  /**
+   * Makes an online backup of the node's current data under this name.
+   *
+   * @param caches the database numbers of the keyspaces that may evict by age.
+   */
+  backup(name: string, caches: readonly number[], done: (made: BackupResult) => void): void {
     const refusal = this.#backupRefusal();
     if (refusal !== undefined) return done({ error: `ERR ${refusal}` });
     this.#isBackingUp = true;
+    this.#table.setCaches(caches);
     const startedMs = this.#clock.monotonicMs();
     const end = (made: BackupResult): void => {
       this.#isBackingUp = false;

@@ -49,9 +49,12 @@ const GENERATION = 7;
 const INCARNATION = 8;
 const SETTING = 9;
 const FEATURES = 10;
+const CACHES = 11;
 
 /** The entry that says which node and which cluster the disk belongs to. */
 export const IDENTITY_KEY = Uint8Array.of(DiskTable.node, IDENTITY);
+/** The keyspaces that could evict by age at the last backup, one byte each. Only a restore reads it. */
+export const CACHES_KEY = Uint8Array.of(DiskTable.node, CACHES);
 const IDENTITY_AGAIN_KEY = Uint8Array.of(DiskTable.node, IDENTITY_AGAIN);
 const SUPERSEDED_KEY = Uint8Array.of(DiskTable.node, SUPERSEDED);
 const LAST_STAMP_KEY = Uint8Array.of(DiskTable.node, LAST_STAMP);
@@ -103,6 +106,11 @@ export class NodeTable {
 
   putFeatures(features: readonly string[]): void {
     this.#disk.put(Uint8Array.of(DiskTable.node, FEATURES), Buffer.from(features.join()));
+  }
+
+  setCaches(dbs: readonly number[]): void {
+    if (dbs.length === 0) this.#disk.delete(CACHES_KEY);
+    else this.#disk.put(CACHES_KEY, Uint8Array.from(dbs));
   }
 
   putIncarnation({ actor, generation }: ProcessIncarnation): void {

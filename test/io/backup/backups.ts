@@ -49,6 +49,8 @@ export class BackupMaker {
   root = '';
   /** Of the next backups: the node, the members of its cluster, and the progress of its strong keyspace. */
   origin = ONLY_NODE;
+  /** Of the next backups: the keyspaces that evict by age. */
+  caches: readonly number[] = [];
   #count = 0;
 
   /**
@@ -75,7 +77,9 @@ export class BackupMaker {
     } as Pick<Disk, 'put' | 'delete' | 'deleteRange' | 'requireSchema'> as Disk;
     const { name, members, epoch } = this.origin;
     const topology = { ...bootstrapTopology(members.map(each => ({ ...MEMBER, name: each, place: each }))), epoch };
-    new NodeTable(disk, name).putCluster({ id, hashKey: [1, 2], tokens: 256, topology });
+    const node = new NodeTable(disk, name);
+    node.putCluster({ id, hashKey: [1, 2], tokens: 256, topology });
+    node.setCaches(this.caches);
     const actors = new Actors();
     for (const version of versions) {
       const table = new RecordTable(
@@ -126,6 +130,7 @@ export function backupMaker(): BackupMaker {
   beforeEach(() => {
     maker.root = mkdtempSync(join(tmpdir(), 'coterie-backup-'));
     maker.origin = ONLY_NODE;
+    maker.caches = [];
   });
   afterEach(() => rmSync(maker.root, { recursive: true }));
   return maker;

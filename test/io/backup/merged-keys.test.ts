@@ -129,3 +129,35 @@ describe('a collection in several backups', () => {
     ]);
   });
 });
+
+describe('a flush that only the later of two backups has', () => {
+  const hash = [
+    field('hash', 'user', 1, { value: 'ann' }),
+    expiry(2, FAR_MS),
+    field('hash', 'seen', 6, { value: '1' }),
+  ];
+  const counter = { db: 0, key: 'c', stamp: at(1), value: '1', expiryAtMs: PAST_MS + 10 };
+  const increment = { db: 0, key: 'c', stamp: at(6), adds: 50, actor: 'n2.00', kept: true };
+
+  async function restored(earlier: readonly Version[], later: readonly Version[] = []): Promise<readonly string[]> {
+    return read(await maker.make(earlier), await maker.make(later, undefined, { 0: at(5) }));
+  }
+
+  it('leaves no part of a collection or an expired counter in a cache', async () => {
+    maker.caches = [0];
+    expect(await restored([...hash, counter, increment])).toEqual(['0/c deleted', '0/k deleted']);
+  });
+
+  it('leaves what was written after it in other keyspaces', async () => {
+    maker.caches = [1];
+    expect(await restored([...hash, counter, increment])).toEqual(['0/c string 50', '0/k hash seen,1']);
+  });
+
+  it('leaves the keys of a cache that were created or overwritten after it', async () => {
+    maker.caches = [0];
+    const again = [field('hash', 'user', 8, { value: 'bob' }), { ...increment, stamp: at(8), adds: 2, actor: 'n3.00' }];
+    expect(await restored([...hash, counter, increment], again)).toEqual(['0/c string 2', '0/k hash user,bob']);
+    const young = [field('set', 'a', 6), counter, { db: 0, key: 'c', stamp: at(7), value: 'new', kept: true }];
+    expect(await restored(young)).toEqual(['0/c string new', '0/k set a']);
+  });
+});
