@@ -12,6 +12,8 @@ export interface Increment {
   readonly amount: string;
   /** Whether the sum must be a 64-bit integer, too. */
   readonly isInteger: boolean;
+  /** The Unix time in milliseconds that decides whether the key has expired, if not the present (`asOf`). */
+  readonly readAtMs?: number;
 }
 
 /** Longer than any 64-bit integer in decimal. */

@@ -73,6 +73,14 @@ export function resolveExpiry<M extends Mutation>(mutation: M, before: Found | u
   return { ...mutation, expiry: before?.expiryAtMs ?? NEVER };
 }
 
+/**
+ * Ties an increment to the time at which its key was read. If the key expired before the write, the counter would
+ * restart without a TTL, while the reply continued the old count and so told no client to set one.
+ */
+export function asOf(mutation: Mutation, wallMs: number): Mutation {
+  return mutation.kind === 'add' ? { ...mutation, readAtMs: wallMs } : mutation;
+}
+
 /** A key without expiry counts as expiring infinitely late (Redis's rule for GT and LT). */
 function expiryConditionHolds(mutation: { atMs: number; condition: ExpireCondition }, heldAtMs: number): boolean {
   switch (mutation.condition) {

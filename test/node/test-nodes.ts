@@ -55,6 +55,8 @@ export class Nodes {
   expectsExceptions = false;
   /** How much time each reading of the monotonic clock takes. */
   msALook = 0;
+  /** Called before each reading of a wall clock, so that time can pass within a command. */
+  onWallClock: (() => void) | undefined;
   /** Added to the wall clock of a node. */
   readonly wallOffsetsMs = new Map<string, number>();
   lost: (envelope: Envelope) => boolean = () => false;
@@ -103,7 +105,10 @@ export class Nodes {
     };
     const nodePorts: NodePorts = {
       clock: {
-        wallMs: () => 1_800_000_000_000 + this.nowMs + (this.wallOffsetsMs.get(name) ?? 0),
+        wallMs: () => {
+          this.onWallClock?.();
+          return 1_800_000_000_000 + this.nowMs + (this.wallOffsetsMs.get(name) ?? 0);
+        },
         monotonicMs: () => (this.nowMs += this.msALook),
       },
       random: new SeededRandom(++this.#starts),

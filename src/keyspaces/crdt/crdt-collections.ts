@@ -87,12 +87,12 @@ export interface Effect {
  * The clock that expires collections. It never lags a timestamp that this node has issued or would issue now. Otherwise
  * a field written just before the expiry could get a timestamp after it, and survive.
  */
-export function collectionTime(clock: Clock, stamps: HybridClock): number {
-  return Math.max(Math.floor(clock.wallMs()), wallMsOf(stamps.last));
+export function collectionTime(wallMs: number, stamps: HybridClock): number {
+  return Math.max(Math.floor(wallMs), wallMsOf(stamps.last));
 }
 
 export function commandTimeOf(clock: Clock, stamps: HybridClock): CommandTime {
-  const nowMs = collectionTime(clock, stamps);
+  const nowMs = collectionTime(clock.wallMs(), stamps);
   return { nowMs, lastStamp: Math.max(stamps.last, stampAt(nowMs) - 1) };
 }
 
@@ -234,7 +234,7 @@ export class CrdtCollections implements FieldListener {
    * its expiry; anything else deletes the fields that this node has. `SET NX` and `INCR` keep expired fields: if this
    * node has missed an `EXPIRE`, the key exists, and the client did not ask to overwrite it.
    *
-   * @param before what clients see of the key.
+   * @param before what clients see of the key at `nowMs`.
    */
   changesFor(bytes: Uint8Array, mutation: Mutation, before: Found | undefined, nowMs: number): readonly RecordChange[] {
     const state = this.stateOf(bytes, nowMs);

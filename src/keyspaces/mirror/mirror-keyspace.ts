@@ -7,7 +7,7 @@ import { ConflictJournal } from '../../store/conflict-journal.ts';
 import { DetachedFound } from '../../store/detached-found.ts';
 import { TOO_MANY_COUNTER_ACTORS, unitsOf } from '../../store/increment.ts';
 import { scanPositionOf } from '../../store/key-page.ts';
-import { conditionHolds, type Mutation, refusalOf, resolveExpiry } from '../../store/mutation.ts';
+import { asOf, conditionHolds, type Mutation, refusalOf, resolveExpiry } from '../../store/mutation.ts';
 import type { KeyCall } from '../../store/operation.ts';
 import type { Found, Outcome } from '../../store/outcome.ts';
 import { dotsOf, NEVER } from '../../store/record.ts';
@@ -141,32 +141,35 @@ export class MirrorKeyspace {
   }
 
   /** The key's live value. Valid until the store changes. */
-  find(slot: number, key: Uint8Array, wantsEncoding = false): Found | undefined {
-    const string = this.findString(slot, key);
+  find(slot: number, key: Uint8Array, wantsEncoding = false, wallMs = this.#host.clock.wallMs()): Found | undefined {
+    const string = this.findString(slot, key, wallMs);
     if (string !== undefined || !this.collections.has(slot, key)) return string;
-    return this.collections.find(key, this.#collectionTime, wantsEncoding);
+    return this.collections.find(key, collectionTime(wallMs, this.#host.stamps), wantsEncoding);
   }
 
-  findString(slot: number, key: Uint8Array): Found | undefined {
+  findString(slot: number, key: Uint8Array, wallMs?: number): Found | undefined {
     const ref = this.store.find(slot, this.store.hashOf(key), key);
-    return ref !== NO_RECORD && this.store.isLive(ref, this.#host.clock.wallMs())
+    return ref !== NO_RECORD && this.store.isLive(ref, wallMs ?? this.#host.clock.wallMs())
       ? this.#found.at(this.store, ref)
       : undefined;
   }
 
   /** Changes a key if the mutation's condition holds. */
   change(slot: number, key: Uint8Array, mutation: Mutation): Outcome {
-    const found = this.find(slot, key);
+    // The clock is read once, so that the key cannot expire between the check and the write.
+    const wallMs = this.#host.clock.wallMs();
+    const nowMs = collectionTime(wallMs, this.#host.stamps);
+    const found = this.find(slot, key, false, wallMs);
     const refusal = refusalOf(mutation, found);
     if (refusal !== undefined) return refusal;
     if (mutation.kind === 'add' && !this.store.canIncrement(slot, this.store.hashOf(key), key, this.#self))
       return TOO_MANY_COUNTER_ACTORS;
     const applied = conditionHolds(mutation, found);
     const before = found && DetachedFound.copyOf(found, mutation.returnBefore === true);
-    const resolved = resolveExpiry(mutation, found);
+    const resolved = asOf(resolveExpiry(mutation, found), wallMs);
     // DEL also deletes fields that have expired here but may be live on another node.
     if (this.collections.has(slot, key) && (applied || mutation.kind === 'delete'))
-      this.#applyWrite(slot, this.collections.changesFor(key, resolved, found, this.#collectionTime), resolved, before);
+      this.#applyWrite(slot, this.collections.changesFor(key, resolved, found, nowMs), resolved, before);
     else if (applied) this.#applyWrite(slot, [{ key, mutation: resolved }], resolved, before);
     return { status: 'written', applied, before };
   }
@@ -192,10 +195,6 @@ export class MirrorKeyspace {
 
   applyAll(slot: number, changes: readonly RecordChange[]): void {
     for (const { key, mutation } of changes) this.#apply(slot, key, mutation);
-  }
-
-  get #collectionTime(): number {
-    return collectionTime(this.#host.clock, this.#host.stamps);
   }
 
   set(slot: number, key: Uint8Array, value: Uint8Array): void {
@@ -318,7 +317,7 @@ export class MirrorKeyspace {
     else if (mutation.kind === 'delete') this.store.putValue(slot, hash, key, undefined, stamp, this.#self, NEVER);
     else if (mutation.kind === 'add') {
       const dot = { actor: this.#self, stamp };
-      this.store.addUnits(slot, hash, key, unitsOf(mutation), dot, this.#host.clock.wallMs());
+      this.store.addUnits(slot, hash, key, unitsOf(mutation), dot, mutation.readAtMs ?? this.#host.clock.wallMs());
     } else this.store.setExpiry(slot, hash, key, mutation.atMs, stamp, this.#self);
     this.#logOwnWrite(stamp, slot, hash);
   }

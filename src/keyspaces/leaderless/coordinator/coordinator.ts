@@ -2,7 +2,7 @@ import { nodeOfActor } from '../../../clock/actors.ts';
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
 import { DetachedFound } from '../../../store/detached-found.ts';
 import { TOO_MANY_COUNTER_ACTORS } from '../../../store/increment.ts';
-import { conditionHolds, type Mutation, needsRead, refusalOf, resolveExpiry } from '../../../store/mutation.ts';
+import { asOf, conditionHolds, type Mutation, needsRead, refusalOf, resolveExpiry } from '../../../store/mutation.ts';
 import {
   isWrite,
   type KeyCall,
@@ -135,7 +135,12 @@ export class Coordinator {
     this.writes.writeAll(keyspace, slot, changes, need, outcome, publishing, () => collections.refused(key));
   }
 
-  /** Writes a mutation whose condition has been checked. @param before the key's visible value, if it was read. */
+  /**
+   * Writes a mutation whose condition has been checked.
+   *
+   * @param before the key's visible value, if it was read.
+   * @param readAtMs the `collectionTime` of that read.
+   */
   #write(
     keyspace: Keyspace,
     operation: WriteOperation,
@@ -143,12 +148,13 @@ export class Coordinator {
     before: Found | undefined,
     outcome: Outcome,
     sink: OutcomeSink,
+    readAtMs?: number,
   ): void {
     const { slot, key, need } = operation;
     const { collections } = keyspace;
     if (!collections.has(slot, key)) return this.#writeString(keyspace, operation, mutation, before, outcome, sink);
     const { clock, stamps } = this.#context;
-    const changes = collections.changesFor(key, mutation, before, collectionTime(clock, stamps));
+    const changes = collections.changesFor(key, mutation, before, readAtMs ?? collectionTime(clock.wallMs(), stamps));
     const repeated = mustRepeatDeletions(keyspace, operation)
       ? collections.records.deletedOf(key).map(fieldKey => deletionOf(fieldKey))
       : [];
@@ -243,7 +249,7 @@ export class Coordinator {
     const purpose = mutation.kind === 'delete' ? 'removal' : 'value';
     // EXPIRE also deletes if its time has passed when the read completes.
     const { clock, stamps, limits } = this.#context;
-    const readByMs = collectionTime(clock, stamps) + limits.requestTimeoutMs;
+    const readByMs = collectionTime(clock.wallMs(), stamps) + limits.requestTimeoutMs;
     const keepsFields = mutation.kind === 'expire' && (mutation.atMs === NEVER || mutation.atMs > readByMs);
     const fields = keepsFields ? undefined : 'all';
     // The read is slow too if a replica lacks many of the fields.
@@ -260,7 +266,10 @@ export class Coordinator {
 
   #checkThenWrite(keyspace: Keyspace, operation: WriteOperation, result: ReadResult, sink: OutcomeSink): void {
     const { slot, key, mutation } = operation;
-    const before = this.reads.liveHere(keyspace, slot, key) ?? this.reads.localCollection(keyspace, key);
+    // The clock is read once, so that the key cannot expire between the check and the write.
+    const wallMs = this.#context.clock.wallMs();
+    const nowMs = collectionTime(wallMs, this.#context.stamps);
+    const before = this.reads.liveHere(keyspace, slot, key, wallMs) ?? keyspace.collections.find(key, nowMs);
     const refusal = refusalOf(mutation, before);
     if (refusal !== undefined) return sink.complete(refusal);
     const { store } = keyspace;
@@ -270,7 +279,7 @@ export class Coordinator {
     const kept = before && DetachedFound.copyOf(before, mutation.returnBefore === true);
     const outcome = { status: 'written', applied, before: kept } as const;
     if (!applied && !this.#mustLeaveTombstone(keyspace, operation, result)) return sink.complete(outcome);
-    this.#write(keyspace, operation, resolveExpiry(mutation, before), before, outcome, sink);
+    this.#write(keyspace, operation, asOf(resolveExpiry(mutation, before), wallMs), before, outcome, sink, nowMs);
   }
 
   /**

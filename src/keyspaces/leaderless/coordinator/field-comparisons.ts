@@ -49,7 +49,7 @@ export class FieldComparisons {
   /** `done` is called once, possibly synchronously. */
   find(keyspace: Keyspace, bytes: Uint8Array, wanted: FieldsToRead, others: readonly OtherFields[], done: Found): void {
     const { clock, stamps, epoch, codec, limits, send } = this.#context;
-    const { key, tally, visible } = keyspace.collections.stateOf(bytes, collectionTime(clock, stamps));
+    const { key, tally, visible } = keyspace.collections.stateOf(bytes, collectionTime(clock.wallMs(), stamps));
     const { type } = visible;
     // Whether the key exists depends on all fields, unless all replicas report that it does.
     const isAgreed = !tally?.hasGenerations && others.every(({ summary }) => summary?.type === type);
@@ -97,7 +97,7 @@ export function summaryOf(
   key: Uint8Array,
 ): FieldsSummary | undefined {
   if (!collections.has(slot, key)) return undefined;
-  const { tally, visible } = collections.stateOf(key, collectionTime(clock, stamps));
+  const { tally, visible } = collections.stateOf(key, collectionTime(clock.wallMs(), stamps));
   if (tally!.fields + tally!.expiries === 0) return undefined;
   // The coordinator cannot guess the names of later generations. Without a type it compares all records.
   return { digest: tally!.digest, type: tally!.hasGenerations ? undefined : visible.type };

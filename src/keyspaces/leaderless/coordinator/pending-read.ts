@@ -93,7 +93,9 @@ export class LocalRecordView implements Merged {
 
   get hasValue(): boolean {
     const { clock, stamps } = this.#context;
-    return this.hasString || this.keyspace.collections.find(this.key, collectionTime(clock, stamps)) !== undefined;
+    return (
+      this.hasString || this.keyspace.collections.find(this.key, collectionTime(clock.wallMs(), stamps)) !== undefined
+    );
   }
 
   get isUnknown(): boolean {

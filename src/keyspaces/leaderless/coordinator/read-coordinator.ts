@@ -107,14 +107,14 @@ export class ReadCoordinator {
   /** The key's collection in this node's store, if it has no live string. */
   localCollection({ collections }: Keyspace, key: Uint8Array, wantsEncoding = false): Found | undefined {
     const { clock, stamps } = this.#context;
-    return collections.find(key, collectionTime(clock, stamps), wantsEncoding);
+    return collections.find(key, collectionTime(clock.wallMs(), stamps), wantsEncoding);
   }
 
   /** The key's live string in this node's store. The next call reuses the returned object. */
-  liveHere(keyspace: Keyspace, slot: number, key: Uint8Array): StoredFound | undefined {
+  liveHere(keyspace: Keyspace, slot: number, key: Uint8Array, wallMs?: number): StoredFound | undefined {
     const store = keyspace.storeOf(slot);
     const ref = store.find(slot, store.hashOf(key), key);
-    if (ref === 0 || !store.isLive(ref, this.#context.clock.wallMs())) return undefined;
+    if (ref === 0 || !store.isLive(ref, wallMs ?? this.#context.clock.wallMs())) return undefined;
     return this.#found.at(store, ref);
   }
 

@@ -543,8 +543,10 @@ export class WriteCoordinator {
     if (mutation.kind === 'expire') return store.read(store.setExpiry(slot, hash, key, mutation.atMs, stamp, self));
     if (mutation.kind === 'delete') return store.read(store.putValue(slot, hash, key, undefined, stamp, self, NEVER));
     const dot = { actor: self, stamp };
-    if (mutation.kind === 'add')
-      return store.read(store.addUnits(slot, hash, key, unitsOf(mutation), dot, this.#context.clock.wallMs()));
+    if (mutation.kind === 'add') {
+      const wallMs = mutation.readAtMs ?? this.#context.clock.wallMs();
+      return store.read(store.addUnits(slot, hash, key, unitsOf(mutation), dot, wallMs));
+    }
     const { expiry: expiryAtMs } = mutation;
     assert(expiryAtMs !== 'keep', 'Cannot timestamp a SET: KEEPTTL was not resolved');
     const ref = store.putValue(slot, hash, key, mutation.value, stamp, self, expiryAtMs);
