@@ -176,6 +176,7 @@ async function damageIn(backups: readonly Backup[], damaged: number): Promise<re
   const lines: string[] = [];
   if (damaged > 0) lines.push(`not restored because they are damaged: ${damaged} entries`);
   for (const backup of backups) {
+    for (const line of backup.keyspaceDamage) lines.push(`${backup.path} is damaged: ${line}`);
     const missing = await backup.countMissing();
     if (missing === undefined) lines.push(`${backup.path} no longer says how many entries it should have`);
     else if (missing > 0) lines.push(`${backup.path} is damaged: ${missing} entries are missing`);

@@ -81,6 +81,16 @@ describe('a strong keyspace', () => {
     expect([...cluster.held.keys()]).toEqual(['3/new']);
   });
 
+  it('whose state is damaged is reported, as is a damaged FLUSHDB', async () => {
+    maker.origin = { ...maker.origin, generation: { number: 2, by: 'generation.00' } };
+    const path = await maker.make([], undefined, { 1: 5 }, () => {});
+    for (const text of ['generation.00', 'n1.00']) flipIn(path, text);
+    const { status, stderr } = await restore(path);
+    expect(stderr).toContain(`${path} is damaged: its copy of keyspace 3 cannot be read`);
+    expect(stderr).toContain(`${path} is damaged: the last FLUSHDB of keyspace 1 is unknown`);
+    expect(status).toBe(1);
+  });
+
   it('with an unfinished import gets the checkpoint last, and is reported', async () => {
     const { status, stderr } = await restore(await withKeys(`${CHECKPOINT_KEY}`, ...VALUES.map(({ key }) => key)));
     expect([status, cluster.held.size, [...cluster.held.keys()].at(-1)]).toEqual([1, 1_201, `3/${CHECKPOINT_KEY}`]);

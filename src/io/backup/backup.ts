@@ -55,6 +55,8 @@ export class Backup {
   readonly #entries: number | undefined;
   /** Entries read so far from the record tables. */
   #read = 0;
+  /** One line for each damaged entry found so far that affects a whole keyspace. */
+  readonly keyspaceDamage = new Set<string>();
 
   private constructor(path: string, { name, cluster }: Identity, store: LevelStore, entries: number | undefined) {
     this.path = path;
@@ -104,8 +106,11 @@ export class Backup {
   async strongStates(): Promise<ReadonlyMap<number, StoredState>> {
     const states = new Map<number, StoredState>();
     for await (const entries of this.#readTable(DiskTable.strongState)) {
-      for (const [key, value] of entries)
-        if (value !== undefined && key.length === 2) states.set(key[1]!, decodeState(Buffer.from(value)));
+      for (const [key, value] of entries) {
+        if (key.length !== 2) continue;
+        if (value !== undefined) states.set(key[1]!, decodeState(Buffer.from(value)));
+        else this.keyspaceDamage.add(`its copy of keyspace ${key[1]} cannot be read, and was not restored`);
+      }
     }
     return states;
   }
@@ -114,26 +119,30 @@ export class Backup {
   async flushes(): Promise<ReadonlyMap<number, Stamp>> {
     const codec = new RecordCodec(new Actors());
     const flushes = new Map<number, Stamp>();
-    for await (const entries of this.#readTable(DiskTable.flush)) {
-      for (const [key, value] of entries) {
-        if (value === undefined) continue;
-        const { db, flush } = readFlush(codec, key, Buffer.from(value));
-        flushes.set(db, flush.stamp);
-      }
+    for await (const [key, value] of this.#intactFlushEntries(DiskTable.flush)) {
+      const { db, flush } = readFlush(codec, key, value);
+      flushes.set(db, flush.stamp);
     }
-    for await (const entries of this.#readTable(DiskTable.mirrorSummary)) {
-      for (const [key, value] of entries) {
-        if (value === undefined) continue;
-        const { flushedUpTo } = readStoredSummary(codec, Buffer.from(value)).summary;
-        if (flushedUpTo > (flushes.get(key[1]!) ?? NO_STAMP)) flushes.set(key[1]!, flushedUpTo);
-      }
+    for await (const [key, value] of this.#intactFlushEntries(DiskTable.mirrorSummary)) {
+      const { flushedUpTo } = readStoredSummary(codec, value).summary;
+      if (flushedUpTo > (flushes.get(key[1]!) ?? NO_STAMP)) flushes.set(key[1]!, flushedUpTo);
     }
     return flushes;
   }
 
+  async *#intactFlushEntries(table: number): AsyncGenerator<readonly [key: Uint8Array, value: Buffer]> {
+    for await (const entries of this.#readTable(table))
+      for (const [key, value] of entries)
+        if (value !== undefined) yield [key, Buffer.from(value)];
+        else this.keyspaceDamage.add(`the last FLUSHDB of keyspace ${key[1]} is unknown, so flushed keys may be back`);
+  }
+
   /** The database numbers of the keyspaces whose last flush may have been an eviction. @throws BackupError */
   async caches(): Promise<readonly number[]> {
-    for await (const [entry] of this.#readTable(...CACHES_KEY)) return [...(entry?.[1] ?? [])];
+    for await (const [entry] of this.#readTable(...CACHES_KEY)) {
+      if (entry !== undefined && entry[1] === undefined) this.keyspaceDamage.add('its list of caches cannot be read');
+      return [...(entry?.[1] ?? [])];
+    }
     return [];
   }
 
