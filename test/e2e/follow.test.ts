@@ -249,6 +249,46 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
     expect([await target.dbsize(), await target.ttl('lease')]).toEqual([4, expect.closeTo(3_600, -3)]);
   });
 
+  it.each([
+    ['comes back empty', 'FLUSHALL', 'it has 0 keys, and the cluster 1201'],
+    ['no longer accepts its user', 'ACL SETUSER replica off', 'WRONGPASS'],
+  ])('applies all that it has received if the source %s during the load', async (_, change, error) => {
+    // Without a disk, the source would hold back its writes until the next acknowledgement.
+    await write('CONFIG SET repl-diskless-sync no', 'ACL LOG RESET');
+    onTestFinished(() => write('CONFIG SET repl-diskless-sync yes', 'ACL SETUSER replica on'));
+    await source.client.mset(Array.from({ length: 1_200 }, (_, i) => [`key:${i}`, i]).flat());
+    let resume: (() => void) | undefined;
+    const proxy = await proxyTo(port, 'key:', (batch, node) => {
+      if (resume === undefined) resume = () => node.write(batch);
+      else node.write(batch);
+    });
+    const importer = follow('-p', `${proxy}`);
+    await until('the load has begun', () => resume !== undefined);
+    await until('the source sends writes', async () => /state=online/.test(await source.client.info('replication')));
+    await write('SET later 1', 'PING');
+    const restart = ['DEBUG CHANGE-REPL-ID', 'CLIENT KILL TYPE replica', change];
+    await source.client.pipeline(restart.map(line => ['call', ...line.split(' ')])).exec();
+    await until('the importer has reconnected', async () =>
+      change === 'FLUSHALL'
+        ? /cmd=replconf/.test(`${await source.client.client('LIST', 'TYPE', 'REPLICA')}`)
+        : ((await source.client.acl('LOG')) as unknown[]).length > 0,
+    );
+    resume!();
+    await until('it stops or loads again', () => importer.child.exitCode !== null || /replaces/.test(importer.stderr));
+    expect(await target.get('later')).toBe('1');
+    expect([(await importer.ended).status, importer.stderr]).toEqual([1, expect.stringContaining(error)]);
+    expect(await coterie(['import', '--finish', '-p', `${port}`])).toMatchObject({ status: 0 });
+    expect(await target.dbsize()).toBe(1_201);
+  });
+
+  it('keeps the keys of an interrupted load if the source is empty when it resumes', async () => {
+    const checkpoint = { format: 1, source: new URL(source.url).host, databases: [[0, 0]], phase: 'snapshot' };
+    await target.mset('a', 1, CHECKPOINT_KEY, JSON.stringify({ ...checkpoint, hasExpiries: false }));
+    const importer = follow('--map', '0=0');
+    await until('it stops or loads', () => importer.child.exitCode !== null || /replaces/.test(importer.stderr));
+    expect([importer.stderr, await target.get('a')]).toEqual([expect.stringContaining('it has 0 keys'), '1']);
+  });
+
   it('replaces the data of a keyspace at maxmemory, and waits for memory without losing its place', async () => {
     await target.set('old', Buffer.alloc(2 << 20));
     await target.config('SET', 'maxmemory', '1mb');

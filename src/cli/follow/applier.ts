@@ -1,6 +1,7 @@
 import { RdbReader } from '../../io/rdb/rdb-reader.ts';
 import type { Spool } from '../../io/rdb/spool.ts';
 import { readAofCommand } from '../../rdb/aof.ts';
+import { MissingBytesError } from '../../rdb/rdb-error.ts';
 import type { RdbInput } from '../../rdb/rdb-input.ts';
 import { postponed, setsExpiry } from '../aof/postponed-expiry.ts';
 import { setsFieldExpiry } from '../aof/postponed-fields.ts';
@@ -138,7 +139,8 @@ export class Applier {
   }
 
   /**
-   * Applies the writes of a history from the checkpoint on, until its spool is discarded.
+   * Applies the writes of a history from the checkpoint on, until its spool ends. An incomplete last command or
+   * transaction is ignored.
    *
    * @param onApplied called after each batch, with `StreamBatcher.ackRequestOffset`.
    * @param onOmitted called at the first write to a database that is not imported.
@@ -148,15 +150,18 @@ export class Applier {
     history: History,
     onApplied: (ackRequestOffset: number | undefined) => void,
     onOmitted: (db: number) => void,
-  ): Promise<never> {
+  ): Promise<void> {
     const { stream } = history;
     const reader = new RdbReader(stream, () => stream.byteLength > 0);
     const batcher = new StreamBatcher(this.#databases, this.checkpoint.position!);
     const writesBefore = this.writes;
     for (;;) {
       this.isReading = true;
-      for (const { args, byteLength } of await reader.readSome(COMMANDS_PER_BATCH, readCommand))
-        batcher.add(args, byteLength);
+      const commands = await reader.readSome(COMMANDS_PER_BATCH, readCommand).catch((error: unknown) => {
+        if (!(error instanceof MissingBytesError)) throw error;
+      });
+      if (!commands) return;
+      for (const { args, byteLength } of commands) batcher.add(args, byteLength);
       this.isReading = false;
       this.writes = writesBefore + batcher.writes;
       for (const batch of batcher.take()) {

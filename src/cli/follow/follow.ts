@@ -63,6 +63,7 @@ export async function follow(source: RedisUrl, target: FollowTarget, replaces: b
     const follower = new Follower(applier, {
       source,
       hasData: replaces || stored !== undefined,
+      isResumed: resumed !== undefined,
       otherSource: resumed?.source === name ? undefined : resumed?.source,
       spoolDirectory: shell.env['TMPDIR'] || tmpdir(),
       // The checkpoint is a key too.

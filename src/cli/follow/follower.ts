@@ -16,6 +16,8 @@ export interface FollowerOptions {
   readonly source: RedisUrl;
   /** Whether the cluster's databases hold data that a snapshot has to replace. */
   readonly hasData: boolean;
+  /** Whether the import continues from a stored checkpoint. */
+  readonly isResumed: boolean;
   /** The source of the stored checkpoint, if that was another server. A snapshot must not replace its data. */
   readonly otherSource: string | undefined;
   readonly spoolDirectory: string;
@@ -30,8 +32,11 @@ export class Follower {
   readonly #options: FollowerOptions;
   readonly #link: ReplicaLink;
   #history: History | undefined;
+  /** The history whose data the cluster holds, or is loading; undefined before the first one of this process. */
+  #accepted: History | undefined;
   #onHistory: () => void = () => {};
   #isStopped = false;
+  #linkError: unknown;
 
   constructor(applier: Applier, options: FollowerOptions) {
     const { source, spoolDirectory, log } = options;
@@ -63,7 +68,12 @@ export class Follower {
   /** Runs until `stop`, and then until no batch is in flight. @throws Failure */
   async run(): Promise<void> {
     try {
-      await Promise.all([this.#link.run(), this.#applyAll()]);
+      // A restarted source may refuse the user. What it has sent before is applied nevertheless.
+      const receiving = this.#link.run().catch((error: unknown) => {
+        this.#linkError = error;
+        this.#onHistory();
+      });
+      await Promise.all([receiving, this.#applyAll()]);
     } finally {
       this.stop();
     }
@@ -76,36 +86,41 @@ export class Follower {
   }
 
   async #applyAll(): Promise<void> {
-    for (let done: History | undefined; !this.#isStopped; ) {
-      const history = this.#history;
-      if (history === undefined || history === done) {
+    while (!this.#isStopped) {
+      const history = this.#link.oldest;
+      if (history === undefined) {
+        if (this.#linkError !== undefined) throw this.#linkError;
         await new Promise<void>(resolve => {
           this.#onHistory = resolve;
         });
         continue;
       }
       try {
-        await this.#apply(history, done === undefined);
+        await this.#apply(history);
       } catch (error) {
         if (error instanceof RdbFormatError)
           throw new Failure(1, `the data of ${this.#link.name} cannot be read: ${error.message}`);
         if (!(error instanceof DiscardedError)) throw error;
       }
-      done = history;
+      this.#link.release(history);
     }
   }
 
-  async #apply(history: History, isFirst: boolean): Promise<void> {
-    const { hasData, otherSource, log } = this.#options;
+  async #apply(history: History): Promise<void> {
+    const { hasData, isResumed, otherSource, log } = this.#options;
     const { name } = this.#link;
-    if (history.snapshot === undefined) await this.#applier.commit([], {});
-    else {
+    const isFirst = this.#accepted === undefined;
+    if (history.snapshot === undefined) {
+      this.#accepted = history;
+      await this.#applier.commit([], {});
+    } else {
       if (isFirst && otherSource !== undefined)
         throw new Failure(
           1,
           `the cluster holds an import from ${otherSource}, which ${name} does not continue: use --replace to delete it`,
         );
-      await this.#refuseLostData(history, history.snapshot);
+      if (isResumed || !isFirst) await this.#refuseLostData(history, history.snapshot);
+      this.#accepted = history;
       const flushes = hasData || !isFirst;
       log(`loading a snapshot of ${name}${flushes ? ', which replaces the data in the cluster' : ''}`);
       await this.#applier.load(history, history.snapshot, flushes);
@@ -127,14 +142,16 @@ export class Follower {
    */
   async #refuseLostData({ replicationId }: History, snapshot: Spool): Promise<void> {
     const { position, databases } = this.#applier.checkpoint;
-    if (position === undefined || position.replicationId === replicationId) return;
+    if ((this.#accepted ?? position)?.replicationId === replicationId) return;
     const inSource = await countKeys(snapshot.preview(), new Map(databases));
     const inCluster = await this.#options.keysInCluster();
     if (2 * inSource >= inCluster) return;
     throw new Failure(
       1,
       `${this.#link.name} may have lost its data in a restart: it has ${inSource} keys, and the cluster ${inCluster}`,
-      "use import --finish to keep the cluster's keys, or --replace to delete them",
+      position === undefined
+        ? "the cluster's keys are part of a snapshot: restore the source's data and resume, or use --replace to delete them"
+        : "use import --finish to keep the cluster's keys, or --replace to delete them",
     );
   }
 

@@ -17,6 +17,9 @@ const PROBE_TIMEOUT_MS = 5_000;
 /** Reading pauses while this much of the stream is unapplied. The source then buffers, and eventually disconnects. */
 const MAX_SPOOLED_BYTES = 16 * 2 ** 30;
 
+/** The link does not reconnect while it holds this many histories, which bounds the disk space of their spools. */
+const MAX_HISTORIES = 3;
+
 /** Errors of a server that is starting, busy, full of clients, or a replica that has lost its master. */
 const TRANSIENT = /^(?:LOADING|NOMASTERLINK|MASTERDOWN|BUSY|ERR max number of clients|ERR BGSAVE failed)/;
 
@@ -24,7 +27,7 @@ const TRANSIENT = /^(?:LOADING|NOMASTERLINK|MASTERDOWN|BUSY|ERR max number of cl
 export interface History {
   /** Undefined if the stream continues from a checkpoint. */
   readonly snapshot: Spool | undefined;
-  /** The writes from `startOffset` on. */
+  /** The writes from `startOffset` on. The spool ends with the history. */
   readonly stream: Spool;
   readonly startOffset: number;
   /** A failover of the source changes it. The new one is valid for the earlier offsets too. */
@@ -35,7 +38,6 @@ export interface History {
 }
 
 export interface LinkObserver {
-  /** The spools of the previous history have been discarded. */
   began(history: History): void;
   log(text: string): void;
 }
@@ -44,6 +46,9 @@ export interface LinkObserver {
  * Receives the snapshot and the writes of a Redis server as its replica, and reconnects. It reads at the source's pace
  * into spools, so a slow or unavailable cluster does not overflow the source's output buffer, and a lost connection
  * needs only a short backlog.
+ *
+ * Received data may be the last copy. So a history is kept until `release`, unless the next one has the same replication
+ * ID, which shows that the source has not lost anything.
  */
 export class ReplicaLink {
   readonly name: string;
@@ -51,7 +56,10 @@ export class ReplicaLink {
   readonly #spoolDirectory: string;
   readonly #observer: LinkObserver;
   readonly #closing = new AbortController();
+  /** The latest history. */
   #history: History | undefined;
+  /** The unreleased histories, oldest first. */
+  readonly #histories = new Set<History>();
   /** Where the next connection continues; undefined for a full sync. */
   #position: ReplicationPosition | undefined;
   #socket: Socket | undefined;
@@ -72,6 +80,11 @@ export class ReplicaLink {
     this.#observer = observer;
   }
 
+  /** The history to apply next. */
+  get oldest(): History | undefined {
+    return this.#histories.values().next().value;
+  }
+
   /** Runs until `close`. @throws Failure if the source refuses, or cannot be reached at the start. */
   async run(): Promise<void> {
     const { signal } = this.#closing;
@@ -86,11 +99,15 @@ export class ReplicaLink {
         if (!this.#wasAccepted) throw new Failure(1, `${this.name}: ${reason}`);
         if (reason !== lastReason) this.#observer.log(`no connection to ${this.name} (${reason}), reconnecting`);
         lastReason = reason;
-        await wait(retryMs);
+        do await wait(retryMs);
+        while (this.#histories.size >= MAX_HISTORIES);
         retryMs = Math.min(2 * retryMs, MAX_RETRY_MS);
       }
     } finally {
       clearInterval(timer);
+      this.isStreaming = false;
+      this.#socket?.destroy();
+      this.#history?.stream.end();
     }
   }
 
@@ -144,7 +161,8 @@ export class ReplicaLink {
   }
 
   #begin({ replicationId, offset }: ReplicationPosition, snapshot: Spool | undefined): void {
-    this.#discard();
+    if (this.#history?.replicationId === replicationId) this.release(this.#history);
+    else this.#history?.stream.end();
     this.#history = {
       snapshot,
       stream: new Spool(this.#spoolDirectory),
@@ -153,6 +171,7 @@ export class ReplicaLink {
       receivedOffset: offset,
       appliedOffset: snapshot === undefined ? offset : undefined,
     };
+    this.#histories.add(this.#history);
     this.#observer.began(this.#history);
   }
 
@@ -214,11 +233,13 @@ export class ReplicaLink {
   close(): void {
     this.#closing.abort();
     this.#socket?.destroy();
-    this.#discard();
+    for (const history of this.#histories) this.release(history);
   }
 
-  #discard(): void {
-    this.#history?.snapshot?.discard();
-    this.#history?.stream.discard();
+  /** Discards the spools of a history. */
+  release(history: History): void {
+    history.snapshot?.discard();
+    history.stream.discard();
+    this.#histories.delete(history);
   }
 }
