@@ -6,13 +6,15 @@ import { MAX_DB } from '../lib/max-db.ts';
 import { readAofCommand } from '../rdb/aof.ts';
 import { MissingBytesError, RdbFormatError } from '../rdb/rdb-error.ts';
 import { CommandReplay } from './aof/command-replay.ts';
-import { postponed, restoreExpiries, type Send } from './aof/postponed-expiry.ts';
-import { restoreFieldExpiries } from './aof/postponed-fields.ts';
+import { postponed, restoreExpiries, type Send, setsExpiry } from './aof/postponed-expiry.ts';
+import { restoreFieldExpiries, setsFieldExpiry } from './aof/postponed-fields.ts';
 import { Failure } from './failure.ts';
+import { Fence } from './fence.ts';
 import { importFile } from './import-file.ts';
 import { Importer } from './importer.ts';
 import { LocalConnection } from './local-connection.ts';
 import { type Connection, throwOnError } from './resp-client.ts';
+import { transaction } from './restore-step.ts';
 import { RestoreTarget } from './restore-target.ts';
 
 const CHUNK_BYTES = 1 << 20;
@@ -53,14 +55,19 @@ export async function loadFiles(
   const report = () => observer.progress(`${megabytes(readers.map(({ offset }) => offset))} of ${megabytes(sizes)} MB`);
   const target = await RestoreTarget.over(LocalConnection.ofText(node, observer.signal), 'this node');
   const connection = LocalConnection.ofBytes(node, observer.signal);
+  const fence = new Fence(requests => connection.send(requests), 0);
   const timer = setInterval(report, REPORT_MS);
   try {
     // An interrupted load may have left data behind.
     await target.select(0);
-    await target.request(['FLUSHALL']);
-    await target.request(['FUNCTION', 'FLUSH']);
+    await target.add({
+      requests: transaction(['FLUSHALL'], ['FUNCTION', 'FLUSH']),
+      completesKey: false,
+      freesMemory: true,
+    });
+    await target.finish();
     const importer = new Importer(target, SAME_NUMBERS, files.isAppendOnly ? postponed : undefined);
-    const replays = files.paths.map(path => new CommandReplay(path, connection));
+    const replays = files.paths.map(path => new CommandReplay(path, fence));
     for (const [index, path] of files.paths.entries()) {
       const stream = createReadStream(path, { highWaterMark: CHUNK_BYTES });
       const reader = new RdbReader(stream);
@@ -79,7 +86,7 @@ export async function loadFiles(
       }
     }
     const hasFields = [importer, ...replays].some(({ hasFieldExpiries }) => hasFieldExpiries);
-    if (files.isAppendOnly) await restoreAllExpiries(connection, hasFields);
+    if (files.isAppendOnly) await restoreAllExpiries(connection, target, hasFields);
     return importer.omissions;
   } finally {
     clearInterval(timer);
@@ -88,12 +95,23 @@ export async function loadFiles(
   }
 }
 
-/** @throws Failure */
-async function restoreAllExpiries(connection: Connection<Buffer>, hasFields: boolean): Promise<void> {
-  const send: Send = async requests => throwOnError(await connection.send(requests, TIMEOUT_MS));
+/** @param connection only reads. @throws Failure */
+async function restoreAllExpiries(
+  connection: Connection<Buffer>,
+  target: RestoreTarget,
+  hasFields: boolean,
+): Promise<void> {
+  const send: Send = async requests => {
+    if (!setsExpiry(requests[0]!) && !setsFieldExpiry(requests[0]!))
+      return throwOnError(await connection.send(requests, TIMEOUT_MS));
+    for (const request of requests) await target.add({ requests: [request], completesKey: false });
+    await target.finish();
+    return [];
+  };
   try {
     for (const db of SAME_NUMBERS.keys()) {
       await send([['SELECT', String(db)]]);
+      await target.select(db);
       await restoreExpiries(send);
       if (hasFields) await restoreFieldExpiries(send);
     }

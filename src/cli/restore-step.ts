@@ -12,10 +12,12 @@ export interface Step {
    * one.
    */
   readonly runsOnce?: boolean;
+  /** Whether the step only deletes, and must work at the memory limit. It is then alone in its batch. */
+  readonly freesMemory?: boolean;
 }
 
 /** Sends pipelined requests. @throws Failure */
-export type SendRequests = (requests: readonly Request[]) => Promise<readonly Reply[]>;
+export type SendRequests<Text = string> = (requests: readonly Request[]) => Promise<readonly Reply<Text>[]>;
 
 /** An outcome after which the sender can safely take the same steps again. */
 export class RetryableError extends Error {

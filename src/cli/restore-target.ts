@@ -2,6 +2,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { formatAddress } from '../config/address.ts';
 import { authRequests, type Endpoint } from './endpoint.ts';
 import { Failure } from './failure.ts';
+import { Fence, fenceDatabase } from './fence.ts';
 import { FencedSender } from './fenced-sender.ts';
 import { keyspacesIn, type ListedKeyspace } from './keyspace-list.ts';
 import { noResponse } from './node-list.ts';
@@ -58,10 +59,14 @@ export class RestoreTarget {
   /** Like `on`, for a node. Its strong keyspaces may have elections meanwhile. */
   static #onNode(connection: Connection, name: string, keyspaces: ReadonlyMap<number, ListedKeyspace>): RestoreTarget {
     const sendRequests = requestsOver(connection, name);
-    const fenced = new FencedSender(sendRequests);
+    const senders = new Map<number, FencedSender>();
     const send: StepSender = async (steps, db) => {
-      const isFenced = keyspaces.get(db)!.isStrong && steps[0]!.requests[0]![0] !== 'SELECT';
-      return isFenced && (await fenced.isPermitted()) ? fenced.send(steps) : sendPipelined(sendRequests, steps);
+      if (!keyspaces.get(db)!.isStrong || steps[0]!.requests[0]![0] === 'SELECT')
+        return sendPipelined(sendRequests, steps);
+      const fenceDb = fenceDatabase(keyspaces, db);
+      const sender = senders.get(fenceDb) ?? new FencedSender(new Fence(sendRequests, fenceDb));
+      senders.set(fenceDb, sender);
+      return (await sender.fence.isPermitted(db)) ? sender.send(steps, db) : sendPipelined(sendRequests, steps);
     };
     return new RestoreTarget(name, keyspaces, send, () => connection.close());
   }

@@ -1,8 +1,11 @@
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { CheckpointedWriter } from '../../src/cli/follow/checkpointed-writer.ts';
+import { ClusterConnection } from '../../src/cli/follow/cluster-connection.ts';
 import { type Connection, type Reply, type Request, RespConnection } from '../../src/cli/resp-client.ts';
 import { RestoreTarget } from '../../src/cli/restore-target.ts';
 import { collectionPart } from '../../src/cli/value-parts.ts';
 import { ValueRestorer } from '../../src/cli/value-restorer.ts';
+import { deliverLate, proxyTo } from './request-proxy.ts';
 import { TestCluster } from './test-cluster.ts';
 
 const TIMEOUT_MS = 60_000;
@@ -27,6 +30,7 @@ class UncertainConnection implements Connection {
   readonly #connection = connect();
   readonly #db: number;
   readonly #moment: Moment;
+  #watch: readonly Request[] = [];
   readonly #seen = new Set<string>();
   /** Each has a transaction that lacks only its `EXEC`. */
   readonly #delayed: RespConnection[] = [];
@@ -38,7 +42,10 @@ class UncertainConnection implements Connection {
 
   async send(requests: readonly Request[]): Promise<readonly Reply[]> {
     const start = requests.findIndex(([name]) => name === 'MULTI');
-    if (start < 0) return this.#connection.send(requests, TIMEOUT_MS);
+    if (start < 0) {
+      if (requests[0]![0] === 'UNWATCH') this.#watch = requests;
+      return this.#connection.send(requests, TIMEOUT_MS);
+    }
     const text = String(requests.slice(start));
     if (this.#seen.has(text)) {
       if (this.#moment === 'just before its retry') await this.runDelayed();
@@ -46,10 +53,11 @@ class UncertainConnection implements Connection {
     }
     this.#seen.add(text);
     const other = connect();
-    const replies = await other.send([['SELECT', `${this.#db}`], ...requests.slice(0, -1)], TIMEOUT_MS);
+    await other.send([['SELECT', `${this.#db}`], ...this.#watch], TIMEOUT_MS);
+    const replies = await other.send(requests.slice(0, -1), TIMEOUT_MS);
     this.#delayed.push(other);
     if (this.#moment === 'at once') await this.runDelayed();
-    return [...replies.slice(1), new Error('INDETERMINATE no leader: the command may or may not have run')];
+    return [...replies, new Error('INDETERMINATE no leader: the command may or may not have run')];
   }
 
   async runDelayed(): Promise<void> {
@@ -98,3 +106,38 @@ it.each(['~string +@all', '~* +@all -watch', '~* +@all -@transaction'])(
     expect(await client.keys('*')).toEqual(['string']);
   },
 );
+
+describe('a batch that a stalled node holds has no effect after a later run', () => {
+  const RUNS = {
+    restore: async (port: number, db: number): Promise<void> => {
+      const connection = new RespConnection({ host: '127.0.0.1', port });
+      onTestFinished(() => connection.close());
+      await restoreOver(connection, db, false);
+    },
+    follow: async (port: number, db: number): Promise<void> => {
+      const connection = new ClusterConnection({ host: '127.0.0.1', port }, '', db, () => {});
+      onTestFinished(() => connection.close());
+      const checkpoint = { format: 1, source: 's', phase: 'snapshot', hasExpiries: false } as const;
+      const writer = new CheckpointedWriter(connection, db, 0);
+      await writer.commit([['SET', 'string', 'restored']], { ...checkpoint, databases: [] });
+    },
+  };
+
+  it.each([
+    ['restore', 'restore'],
+    ['restore', 'follow'],
+    ['follow', 'restore'],
+  ] as const)('%s, then %s into another database', async (earlier, later) => {
+    const client = cluster.client(0, 7);
+    await client.flushall();
+    const { port } = cluster.nodes[0]!;
+    const held = Promise.withResolvers<() => Promise<void>>();
+    const proxy = await proxyTo(port, 'restored', (batch, node) => held.resolve(() => deliverLate(batch, node)));
+    RUNS[earlier](proxy, 7).catch(() => {});
+    const resume = await held.promise;
+    await RUNS[later](port, 8);
+    await client.set('string', 'later');
+    await resume();
+    expect(await client.get('string')).toBe('later');
+  });
+});

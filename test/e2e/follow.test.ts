@@ -41,7 +41,7 @@ describe('A batch of an import', () => {
   async function writerAt(port: number): Promise<CheckpointedWriter> {
     const connection = new ClusterConnection({ host: '127.0.0.1', port }, '', 0, () => {});
     onTestFinished(() => connection.close());
-    const writer = new CheckpointedWriter(connection, 0);
+    const writer = new CheckpointedWriter(connection, 0, 0);
     await writer.open();
     return writer;
   }

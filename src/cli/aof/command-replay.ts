@@ -1,12 +1,14 @@
 import { Failure } from '../failure.ts';
-import type { Connection, Request } from '../resp-client.ts';
+import type { Fence } from '../fence.ts';
+import type { Request } from '../resp-client.ts';
 import { withPostponedExpiry } from './postponed-expiry.ts';
 import { setsFieldExpiry, withPostponedFields } from './postponed-fields.ts';
 import { replayable } from './replayable.ts';
 
-const TIMEOUT_MS = 60_000;
 const MAX_BATCH = 1_000;
 const MAX_BATCH_BYTES = 1 << 20;
+/** The scripts of a transaction share one step limit, so each of these ends its batch. */
+const RUNS_SCRIPT = /^(?:EVAL|EVALSHA|FCALL)$/;
 
 interface Logged {
   readonly name: string;
@@ -21,7 +23,9 @@ interface Logged {
  */
 export class CommandReplay {
   readonly #path: string;
-  readonly #connection: Connection<Buffer>;
+  readonly #fence: Fence<Buffer>;
+  /** The `SELECT` that is in effect before the batch. Every file begins in database 0. */
+  #select: Request = ['SELECT', '0'];
   #batch: { readonly request: Request; readonly logged: Logged }[] = [];
   #batchBytes = 0;
   /** The commands since a `MULTI`. They run only if the file also has their `EXEC`. */
@@ -29,11 +33,9 @@ export class CommandReplay {
   /** Whether any command has set the expiry of a hash field. */
   hasFieldExpiries = false;
 
-  constructor(path: string, connection: Connection<Buffer>) {
+  constructor(path: string, fence: Fence<Buffer>) {
     this.#path = path;
-    this.#connection = connection;
-    // Every file begins in database 0.
-    this.#batch.push({ request: ['SELECT', '0'], logged: { name: 'SELECT', args: [], offset: 0 } });
+    this.#fence = fence;
   }
 
   get isInTransaction(): boolean {
@@ -45,7 +47,7 @@ export class CommandReplay {
     const logged = { name: args[0]!.toString('latin1', 0, 64).toUpperCase(), args, offset };
     if (logged.name === 'MULTI') this.#transaction = [];
     else if (logged.name === 'EXEC') {
-      // No client can see the steps, so they need no transaction, whose size is limited.
+      // No client can see the steps, so they need not stay in one transaction, whose size is limited.
       for (const queued of this.#transaction ?? []) await this.#run(queued);
       this.#transaction = undefined;
     } else if (this.#transaction !== undefined) this.#transaction.push(logged);
@@ -56,9 +58,11 @@ export class CommandReplay {
     const postponed = withPostponedFields(logged.name, withPostponedExpiry(logged.name, logged.args));
     this.hasFieldExpiries ||= setsFieldExpiry(postponed);
     for (const request of replayable(logged.name, postponed)) {
+      const bytes = request.reduce((sum, { length }) => sum + length, 0);
+      if (this.#batchBytes + bytes > MAX_BATCH_BYTES) await this.flush();
       this.#batch.push({ request, logged });
-      for (const arg of request) this.#batchBytes += arg.length;
-      if (this.#batch.length >= MAX_BATCH || this.#batchBytes >= MAX_BATCH_BYTES) await this.flush();
+      this.#batchBytes += bytes;
+      if (this.#batch.length >= MAX_BATCH || RUNS_SCRIPT.test(logged.name)) await this.flush();
     }
   }
 
@@ -68,13 +72,13 @@ export class CommandReplay {
     this.#batch = [];
     this.#batchBytes = 0;
     if (batch.length === 0) return;
-    const requests = batch.map(({ request }) => request);
-    const replies = await this.#connection.send(requests, TIMEOUT_MS);
-    const failed = replies.findIndex(reply => reply instanceof Error);
-    if (failed < 0) return;
-    const { name, offset } = batch[failed]!.logged;
+    const failed = await this.#fence.runOnce([this.#select, ...batch.map(({ request }) => request)]);
+    this.#select = batch.findLast(({ logged }) => logged.name === 'SELECT')?.request ?? this.#select;
+    if (failed === undefined) return;
+    // A failure of the whole batch is reported at its first command.
+    const { name, offset } = (batch[(failed.index ?? 0) - 1] ?? batch[0]!).logged;
     // The error for an unknown command quotes its arguments, which are user data.
-    const error = (replies[failed] as Error).message.replace(/, with args beginning with.*/s, '');
+    const error = failed.error.message.replace(/, with args beginning with.*/s, '');
     const advice = error.includes(' MiB') ? '; if Redis no longer has that value, run BGREWRITEAOF there first' : '';
     throw new Failure(1, `${this.#path}: ${name} at byte ${offset} failed: ${error}${advice}`);
   }

@@ -6,7 +6,8 @@
  *
  * If the outcome is unknown, the checkpoint tells whether the batch has run. If it has not, the batch is sent again.
  * The first copy may still be in flight, but both watch the same version of the key, so only one of them runs. The same
- * guard stops an importer that another one has replaced. The `DEL` keeps `SWAPDB` from moving the checkpoint.
+ * guard stops an importer that another one has replaced. The `DEL` keeps `SWAPDB` from moving the checkpoint. Batches also
+ * watch the shared key of `fence.ts`, and the first checkpoint changes it.
  *
  * A batch with a failed write leaves no checkpoint, so no import continues after it even if its reply is lost.
  */
@@ -14,6 +15,7 @@
 import { randomUUID } from 'node:crypto';
 import { CHECKPOINT_KEY } from '../../lib/key-name.ts';
 import { Failure } from '../failure.ts';
+import { FENCE_EARLIER_RUNS, SHARED_FENCE } from '../fence.ts';
 import type { Reply, Request } from '../resp-client.ts';
 import { type Checkpoint, parseCheckpoint } from './checkpoint.ts';
 import type { ClusterConnection } from './cluster-connection.ts';
@@ -22,11 +24,6 @@ import type { ClusterConnection } from './cluster-connection.ts';
 export const MAX_BATCH_BYTES = (16 << 20) - (128 << 10);
 
 export const START_AGAIN = 'the cluster now differs from the source: start again with --replace';
-
-const WATCH: readonly Request[] = [
-  ['WATCH', CHECKPOINT_KEY],
-  ['GET', CHECKPOINT_KEY],
-];
 
 const DELETE_IF_FAILED: Request = ['COTERIE', 'DELIFFAILED', CHECKPOINT_KEY];
 
@@ -50,6 +47,10 @@ export class CheckpointedWriter {
   readonly #cluster: ClusterConnection;
   /** The database of the checkpoint, which the connection has selected. */
   readonly #db: number;
+  readonly #selectFenceDb: Request;
+  /** Ends with a read of the checkpoint. */
+  readonly #watch: readonly Request[];
+  #hasFencedEarlierRuns = false;
   /** With the number of the batch, this makes each stored checkpoint unique. */
   readonly #importer = randomUUID();
   #batches = 0;
@@ -58,9 +59,13 @@ export class CheckpointedWriter {
   /** Whether the connection watches the key, and has seen `#stored` in it. */
   #isWatching = false;
 
-  constructor(cluster: ClusterConnection, db: number) {
+  /** @param fenceDb as `fenceDatabase`. */
+  constructor(cluster: ClusterConnection, db: number, fenceDb: number) {
     this.#cluster = cluster;
     this.#db = db;
+    this.#selectFenceDb = ['SELECT', String(fenceDb)];
+    const watchShared = [this.#selectFenceDb, ['WATCH', SHARED_FENCE], ['SELECT', String(db)]];
+    this.#watch = [...watchShared, ['WATCH', CHECKPOINT_KEY], ['GET', CHECKPOINT_KEY]];
   }
 
   /** Reads the checkpoint that the first batch will replace. @throws Failure */
@@ -86,11 +91,12 @@ export class CheckpointedWriter {
   ): Promise<readonly Reply<Buffer>[] | undefined> {
     const next = checkpoint && JSON.stringify({ ...checkpoint, importer: this.#importer, batch: ++this.#batches });
     const store = next === undefined ? [] : [['SET', CHECKPOINT_KEY, next], DELETE_IF_FAILED];
-    const queued = [['DEL', CHECKPOINT_KEY], ...requests, ['SELECT', String(this.#db)], ...store];
+    const fences = next === undefined || this.#hasFencedEarlierRuns ? [] : [this.#selectFenceDb, ...FENCE_EARLIER_RUNS];
+    const queued = [['DEL', CHECKPOINT_KEY], ...requests, ...fences, ['SELECT', String(this.#db)], ...store];
     for (let mayHaveRun = false; ; ) {
       if (!this.#isWatching && (await this.#hasRun(next, mayHaveRun))) return undefined;
       const replies = await this.#attempt(queued);
-      const results = replies?.at(-3);
+      const results = replies?.at(-1 - this.#watch.length);
       mayHaveRun ||= replies === undefined;
       if (replies === undefined || results === null) continue;
       if (!Array.isArray(results)) {
@@ -99,6 +105,7 @@ export class CheckpointedWriter {
       }
       const own = results.slice(1 + requests.length).find(reply => reply instanceof Error);
       if (own !== undefined) throw new Failure(1, `cannot store the checkpoint: ${own.message}`, START_AGAIN);
+      this.#hasFencedEarlierRuns ||= next !== undefined;
       this.#stored = results.at(-1) === 1 ? undefined : next;
       this.#isWatching = replies.at(-1)?.toString() === this.#stored;
       return results.slice(1, 1 + requests.length);
@@ -116,7 +123,7 @@ export class CheckpointedWriter {
     for (;;) {
       if (!this.#isWatching) await this.#hasRun(this.#stored, false);
       const replies = await this.#attempt([...requests, ['SELECT', String(this.#db)]]);
-      if (replies === undefined || replies.at(-3) === null) continue;
+      if (replies === undefined || replies.at(-1 - this.#watch.length) === null) continue;
       const error = replies.flat().find(reply => reply instanceof Error);
       if (error !== undefined) throw new Failure(1, `the cluster replied ${error.message}`);
       this.#isWatching = replies.at(-1)?.toString() === this.#stored;
@@ -127,7 +134,7 @@ export class CheckpointedWriter {
   /** Sends a transaction. Watching for the next one right away saves it a round trip. */
   #attempt(queued: readonly Request[]): Promise<readonly Reply<Buffer>[] | undefined> {
     this.#isWatching = false;
-    return this.#cluster.attempt([['MULTI'], ...queued, ['EXEC'], ...WATCH]);
+    return this.#cluster.attempt([['MULTI'], ...queued, ['EXEC'], ...this.#watch]);
   }
 
   /**
@@ -138,7 +145,7 @@ export class CheckpointedWriter {
    * @throws Failure if this importer did not write it.
    */
   async #hasRun(next: string | undefined, mayHaveRun: boolean): Promise<boolean> {
-    const found = (await this.#cluster.repeat([['UNWATCH'], ...WATCH], false)).at(-1)?.toString();
+    const found = (await this.#cluster.repeat([['UNWATCH'], ...this.#watch], false)).at(-1)?.toString();
     const hasRun = found !== this.#stored;
     if (hasRun && !(mayHaveRun && found === next)) {
       const key = `the key ${CHECKPOINT_KEY} in database ${this.#db}`;

@@ -5,6 +5,7 @@ import { restoreExpiries, type Send, setsExpiry } from '../aof/postponed-expiry.
 import { restoreFieldExpiries, setsFieldExpiry } from '../aof/postponed-fields.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { Failure } from '../failure.ts';
+import { fenceDatabase } from '../fence.ts';
 import type { ListedKeyspace } from '../keyspace-list.ts';
 import type { RedisUrl } from '../redis-url.ts';
 import { EXCEPT_EVICTED } from '../restore-target.ts';
@@ -141,7 +142,7 @@ async function withImport(
   if (obstacle !== undefined) throw new Failure(1, `${formatAddress(address)}: ${obstacle}`);
   const cluster = new ClusterConnection(address, password, home, log);
   try {
-    const writer = new CheckpointedWriter(cluster, home);
+    const writer = new CheckpointedWriter(cluster, home, fenceDatabase(keyspaces, home));
     const stored = await writer.open();
     await cluster.discoverNodes();
     await action({ cluster, writer, stored });
