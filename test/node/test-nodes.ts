@@ -68,6 +68,8 @@ export class Nodes {
   readonly outdated = new Set<string>();
   /** An event-loop iteration takes 20 ms instead of no time, and messages are in flight for one iteration. */
   areSlow = false;
+  /** Actions for the end of an event-loop iteration run then, as in a real node, instead of at once. */
+  defersSoon = false;
   /** Messages of the long lane arrive one iteration later than short ones. */
   longLaneIsSlow = false;
   /** The drives of nodes with keyspaces on disk. They outlive the nodes' processes. */
@@ -80,6 +82,8 @@ export class Nodes {
   #late: Envelope[] = [];
   /** Callbacks for the next event-loop iteration. */
   #later: { readonly name: string; readonly action: () => void }[] = [];
+  /** Callbacks for the end of this one. */
+  #soon: { readonly name: string; readonly action: () => void }[] = [];
   #starts = 0;
 
   add(
@@ -131,7 +135,7 @@ export class Nodes {
         memory: () => ({ residentBytes: 7, heapUsedBytes: 3 }),
         cpuSeconds: () => ({ system: 1.5, user: 2.25 }),
       },
-      soon: action => action(),
+      soon: action => (this.defersSoon ? void this.#soon.push({ name, action }) : action()),
       later: action => void this.#later.push({ name, action }),
       rings: this.#rings,
       disk:
@@ -149,6 +153,7 @@ export class Nodes {
   kill(name: string): void {
     this.nodes.delete(name);
     this.#later = this.#later.filter(each => each.name !== name);
+    this.#soon = this.#soon.filter(each => each.name !== name);
     this.drives.get(name)?.crash(STORE);
   }
 
@@ -173,7 +178,7 @@ export class Nodes {
   }
 
   settle(): void {
-    while (this.#envelopes.length + this.#late.length + this.#later.length > 0) {
+    while (this.#envelopes.length + this.#late.length + this.#later.length + this.#soon.length > 0) {
       for (const { action } of this.#later.splice(0)) action();
       const isLate = ({ isInLongLane }: Envelope): boolean => this.longLaneIsSlow && isInLongLane;
       const envelopes = this.#envelopes.splice(0);
@@ -181,6 +186,7 @@ export class Nodes {
       this.#late = envelopes.filter(isLate);
       for (const envelope of arriving)
         if (!this.lost(envelope)) this.nodes.get(envelope.to)?.receive(envelope.from, envelope.bytes);
+      for (const { action } of this.#soon.splice(0)) action();
       if (this.areSlow) return;
     }
   }

@@ -495,7 +495,7 @@ export class StateMachine {
     const name = args[0]!.toString('latin1');
     const run = (command: readonly Buffer[]): Steps<Buffer> => this.#runInner(command);
     if (name === 'watch') this.#replyVersions(args);
-    else if (name === REMOVE_EXPIRED) this.#removeExpired(args);
+    else if (name === REMOVE_EXPIRED) yield* this.#removeExpired(args);
     else if (name === REMOVE_EXPIRED_FIELDS) yield* removeExpiredFields(this.#executor, args.slice(1));
     else if (name === EVICT) this.#evict(args);
     else if (name === COUNT_ALL) this.#executor.reply.integer(this.databases.keyCount);
@@ -516,8 +516,12 @@ export class StateMachine {
       this.#ports.log.warn(MAY_HAVE_LOST, { db: this.#selection.selected, key: key.toString(), reason: error });
   }
 
-  #removeExpired([, ...keys]: readonly Buffer[]): void {
-    for (const key of keys) this.#executor.dataset.removeExpired(key);
+  *#removeExpired(args: readonly Buffer[]): Steps<void> {
+    for (let i = 1; i < args.length; i++) {
+      this.#executor.dataset.removeExpired(args[i]!);
+      this.#shared.work.spend(1);
+      if (this.#mustPause) yield* this.#runToEnd();
+    }
     this.#executor.reply.ok();
   }
 

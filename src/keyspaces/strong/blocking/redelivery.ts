@@ -26,11 +26,15 @@ export class Redelivery {
   }
 
   tick(): void {
-    const { leads, isApplying, machine } = this.#group;
-    const nowMs = this.#clock.monotonicMs();
     // Without a leader no node could delete its records, so their timers restart.
-    if (!leads) this.#seenMs.clear();
-    if (!leads || isApplying || nowMs < this.#nextScanMs) return;
+    if (this.#group.leads) this.#group.betweenEntries(this.#scan);
+    else this.#seenMs.clear();
+  }
+
+  readonly #scan = (): void => {
+    const { leads, machine } = this.#group;
+    const nowMs = this.#clock.monotonicMs();
+    if (!leads || nowMs < this.#nextScanMs) return;
     this.#nextScanMs = nowMs + SCAN_INTERVAL_MS;
     const { version } = machine.databases.shared;
     if (version === this.#emptyAt) return;
@@ -49,5 +53,5 @@ export class Redelivery {
     this.#emptyAt = seenMs.size + requests.length === 0 ? version : undefined;
     // If the entry is lost, the records' timers restart.
     if (requests.length > 0) this.#group.propose(requests, () => {});
-  }
+  };
 }

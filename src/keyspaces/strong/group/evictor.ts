@@ -95,11 +95,12 @@ export class Evictor implements Eviction {
     this.#isScheduled = true;
     this.#host.soon(() => {
       this.#isScheduled = false;
-      if (!this.#isInFlight && !this.#group.isApplying) this.#step();
+      this.#group.betweenEntries(this.#step);
     });
   }
 
-  #step(): void {
+  readonly #step = (): void => {
+    if (this.#isInFlight) return;
     const { maxMemoryBytes } = this.#policy;
     const { leads, canServe, commandVersion } = this.#group;
     const bytes = this.#usedBytes();
@@ -113,7 +114,7 @@ export class Evictor implements Eviction {
     this.#fullSinceMs ??= nowMs;
     const isResponsible = leads || nowMs - this.#fullSinceMs >= FOLLOWER_DELAY_MS;
     if (isResponsible && canServe && commandVersion >= EVICTION_VERSION && this.canEvict) this.#evict(bytes);
-  }
+  };
 
   /** Pages of deleted collections do not count, although they are freed only gradually. */
   #usedBytes(): number {

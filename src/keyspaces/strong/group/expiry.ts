@@ -1,13 +1,18 @@
+import type { Dataset } from '../../../data/dataset.ts';
+import { sum } from '../../../lib/sum.ts';
 import type { OrderedRequest } from '../../ordered-request.ts';
 import { REMOVE_EXPIRED_FIELDS } from '../remove-expired-fields.ts';
 import { internalRequest, REMOVE_EXPIRED } from '../requests/internal-request.ts';
+import { ExpiryEffort } from './expiry-effort.ts';
 import type { Group } from './group.ts';
 import { KeyBudget } from './key-budget.ts';
 
-/** How many records the leader examines per tick. */
-const EXAMINED_PER_TICK = 5_000;
-/** How many hashes with expired fields it names per tick. */
-const HASHES_PER_TICK = 2_000;
+/** How many records the leader examines for one entry, times the `ExpiryEffort`. */
+const EXAMINED_RECORDS = 5_000;
+/** How many hashes with expired fields it names in one entry, times the `ExpiryEffort`. */
+const NAMED_HASHES = 2_000;
+/** As in Redis, there is a backlog while more than this share of the examined records has expired. */
+const BACKLOG_SHARE = 0.1;
 
 /**
  * Active expiry. The leader finds expired keys and hashes with expired fields, and proposes an entry that names them, so
@@ -15,6 +20,7 @@ const HASHES_PER_TICK = 2_000;
  */
 export class Expiry {
   readonly #group: Group;
+  readonly #byDataset = new WeakMap<Dataset, DatasetExpiry>();
   #isInFlight = false;
 
   constructor(group: Group) {
@@ -22,16 +28,23 @@ export class Expiry {
   }
 
   tick(): void {
-    const { leads, isApplying, machine } = this.#group;
-    if (!leads || isApplying || this.#isInFlight || !machine.replica.expiresByLog) return;
-    const expiring = machine.databases.all.filter(({ store }) => store.expiringCount > 0);
+    if (this.#group.leads) this.#group.betweenEntries(this.#step);
+  }
+
+  readonly #step = (): void => {
+    const { leads, machine, clock } = this.#group;
+    if (!leads || this.#isInFlight || !machine.replica.expiresByLog) return;
+    const { all } = machine.databases;
+    const nowMs = clock.now().ms;
     const budget = new KeyBudget();
-    const requests = expiring.flatMap(({ dbIndex, store }) => {
-      const expired = store.findExpired(this.#group.clock.now().ms, Math.ceil(EXAMINED_PER_TICK / expiring.length));
-      const keys = expired.filter(key => budget.take(key));
-      return keys.length === 0 ? [] : internalRequest('write', dbIndex, [Buffer.from(REMOVE_EXPIRED), ...keys]);
-    });
-    requests.push(...this.#fieldRequests(budget));
+    const requests = [
+      ...divide(EXAMINED_RECORDS, all, ({ store }) => store.expiringCount).flatMap(({ dataset, share }) =>
+        this.#of(dataset).keyRequests(nowMs, share, budget),
+      ),
+      ...divide(NAMED_HASHES, all, ({ collections }) => collections.expiringHashes.size).flatMap(({ dataset, share }) =>
+        this.#of(dataset).fieldRequests(nowMs, share, budget),
+      ),
+    ];
     if (requests.length === 0) return;
     // Set first: with a single voter the entry is applied synchronously.
     this.#isInFlight = true;
@@ -39,16 +52,69 @@ export class Expiry {
       this.#isInFlight = false;
     });
     if (!hasBegun) this.#isInFlight = false;
+  };
+
+  #of(dataset: Dataset): DatasetExpiry {
+    if (!this.#byDataset.has(dataset)) this.#byDataset.set(dataset, new DatasetExpiry(dataset));
+    return this.#byDataset.get(dataset)!;
+  }
+}
+
+/** Divides an amount among the datasets that have a weight: in proportion to that, but at least equally. */
+function divide(
+  amount: number,
+  datasets: readonly Dataset[],
+  weightOf: (dataset: Dataset) => number,
+): readonly { readonly dataset: Dataset; readonly share: number }[] {
+  const weighted = datasets.filter(dataset => weightOf(dataset) > 0);
+  const total = sum(weighted.map(weightOf));
+  return weighted.map(dataset => ({
+    dataset,
+    share: Math.ceil(amount * Math.max(weightOf(dataset) / total, 1 / weighted.length)),
+  }));
+}
+
+/** Makes the requests that remove what has expired in one dataset. */
+class DatasetExpiry {
+  readonly #dataset: Dataset;
+  readonly #keyEffort = new ExpiryEffort();
+  readonly #fieldEffort = new ExpiryEffort();
+  #hasKeyBacklog = false;
+  /** The log's time at the last search for fields. */
+  #searchedMs = 0;
+
+  constructor(dataset: Dataset) {
+    this.#dataset = dataset;
+  }
+
+  keyRequests(nowMs: number, share: number, budget: KeyBudget): readonly OrderedRequest[] {
+    const { store } = this.#dataset;
+    const limit = share * this.#keyEffort.next(this.#hasKeyBacklog, store.expiringCount);
+    const expired = store.findExpired(nowMs, limit);
+    this.#hasKeyBacklog = expired.length > BACKLOG_SHARE * limit;
+    return this.#requests(REMOVE_EXPIRED, expired, budget);
   }
 
   /** Fields get an expiry only from log version 3 on, so all replicas know the command. */
-  #fieldRequests(budget: KeyBudget): OrderedRequest[] {
-    const { machine, clock } = this.#group;
-    const expiring = machine.databases.all.filter(({ collections }) => collections.expiringHashes.size > 0);
-    return expiring.flatMap(({ dbIndex, collections }) => {
-      const due = collections.expiringHashes.due(clock.now().ms, Math.ceil(HASHES_PER_TICK / expiring.length));
-      const keys = due.filter(key => budget.take(key));
-      return keys.length === 0 ? [] : internalRequest('write', dbIndex, [Buffer.from(REMOVE_EXPIRED_FIELDS), ...keys]);
-    });
+  fieldRequests(nowMs: number, share: number, budget: KeyBudget): readonly OrderedRequest[] {
+    const { collections, bytes } = this.#dataset;
+    const hasBacklog = collections.expiringHashes.due(this.#searchedMs, 1).length > 0;
+    const factor = this.#fieldEffort.next(hasBacklog, bytes);
+    const due = collections.expiringHashes.due(nowMs, share * factor);
+    this.#searchedMs = nowMs;
+    if (due.length === 0) return [];
+    // One command removes a limited number of fields, so a few large hashes are named repeatedly.
+    const parts = Math.ceil(due.length / share);
+    return Array.from({ length: factor }, (_, i) => (i % parts) * share).flatMap(from =>
+      this.#requests(REMOVE_EXPIRED_FIELDS, due.slice(from, from + share), budget),
+    );
+  }
+
+  /** One request, or none if it would have no keys. */
+  #requests(command: string, keys: readonly Buffer[], budget: KeyBudget): readonly OrderedRequest[] {
+    const named = keys.filter(key => budget.take(key));
+    return named.length === 0
+      ? []
+      : [internalRequest('write', this.#dataset.dbIndex, [Buffer.from(command), ...named])];
   }
 }

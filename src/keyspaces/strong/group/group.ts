@@ -98,8 +98,8 @@ export class Group extends RaftMember<BatchResult> {
   #failedIndex = 0;
   /** Readers that wait for the applier. */
   #whenIdle: (() => void)[] = [];
-  /** Whether `compact` was skipped because the applier was busy. */
-  #isCompactionDue = false;
+  /** Background tasks that wait for the applier, the longest-waiting first. */
+  readonly #dueTasks = new Set<() => void>();
   readonly #snapshots: OutgoingSnapshots;
   /** The snapshot that is being received. */
   #incoming: IncomingReplica | undefined;
@@ -133,8 +133,8 @@ export class Group extends RaftMember<BatchResult> {
       },
       idle: () => {
         for (const action of this.#whenIdle.splice(0)) action();
-        if (this.#isCompactionDue) this.compact();
         ports.applied();
+        this.#runDueTasks();
         this.run();
       },
       later: ports.later,
@@ -189,6 +189,26 @@ export class Group extends RaftMember<BatchResult> {
   whenIdle(action: () => void): void {
     if (!this.#applier.isBusy) action();
     else if (!this.#applier.hasFailed && this.#whenIdle.length < MAX_WAITING_READERS) this.#whenIdle.push(action);
+  }
+
+  /**
+   * Runs a recurring background task now, or once at the next pause between entries. While long entries follow each
+   * other without a gap, no tick ever finds the applier idle.
+   *
+   * @param task the same function in every call.
+   */
+  betweenEntries(task: () => void): void {
+    if (this.#applier.isBusy) this.#dueTasks.add(task);
+    else task();
+  }
+
+  #runDueTasks(): void {
+    for (const task of this.#dueTasks) {
+      // A task's proposal may have started the next entries.
+      if (this.#applier.isBusy) return;
+      this.#dueTasks.delete(task);
+      task();
+    }
   }
 
   /** Whether this member is in the middle of a long entry, or has stopped in one. */
@@ -339,12 +359,15 @@ export class Group extends RaftMember<BatchResult> {
 
   /** One step of reclaiming memory and obsolete pages on disk. Call this often. */
   compact(): void {
-    this.#isCompactionDue = this.#applier.isBusy;
+    this.betweenEntries(this.#compact);
+  }
+
+  readonly #compact = (): void => {
     // While an installed snapshot is being flushed, the disk has already switched to it.
-    if (this.#applier.isBusy || this.#received !== undefined) return;
+    if (this.#received !== undefined) return;
     for (const dataset of this.#machine.databases.all) dataset.compact();
     this.#disk?.compact(this.#machine.databases);
-  }
+  };
 
   protected starting({ entries }: StoredGroup, isNew: boolean): Omit<RaftPorts, 'random'> {
     if (isNew) {
