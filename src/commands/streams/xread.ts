@@ -85,7 +85,12 @@ function blockingRead(isGroup: boolean): Blocking {
 }
 
 function awaitedEntries({ count, keys, ids }: ReadOptions): Awaited {
-  const after = new Map(keys.map((key, i) => [key.toString('latin1'), idAfter(ids[i]!)]));
+  /** The lowest ID of each stream, which may be named more than once. */
+  const after = new Map<string, StreamId>();
+  for (const [i, key] of keys.entries()) {
+    const [name, id] = [key.toString('latin1'), idAfter(ids[i]!)];
+    if (id <= (after.get(name) ?? LAST_ID)) after.set(name, id);
+  }
   return {
     keys,
     share: undefined,

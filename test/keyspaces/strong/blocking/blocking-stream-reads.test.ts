@@ -36,6 +36,13 @@ describe('Clients blocked on a stream', () => {
     expect(late.replies()).toBe(entries('s', '1-3'));
   });
 
+  it('are served by the lowest ID if they name it twice', () => {
+    const nodes = threeStrong();
+    const client = new StrongClient(nodes, 'n1');
+    client.call('XADD s 1-1 f v');
+    for (const ids of ['0 $', '$ 0']) expect(client.call(`XREAD BLOCK 0 STREAMS s s ${ids}`)).toBe(entries('s', '1-1'));
+  });
+
   it.each([
     'XREAD BLOCK 9223372036854775807 STREAMS s $',
     'XREADGROUP GROUP g c BLOCK 9223372036854775807 STREAMS s >',
