@@ -7,6 +7,7 @@ await dispatch(
     throughput: { file: 'bench/throughput.ts', summary: 'throughput against Redis (the default)' },
     strong: { file: 'bench/strong.ts', summary: 'a strong keyspace on disk against etcd' },
     durable: { file: 'bench/durable.ts', summary: 'a strong keyspace on disk against Redis with WAIT' },
+    tls: { file: 'bench/tls.ts', summary: 'the cost of TLS' },
     idle: { file: 'bench/idle.ts', summary: 'CPU time and memory of idle nodes' },
     collections: { file: 'bench/collections.ts', summary: 'hashes and sorted sets in each kind of keyspace' },
     sessions: { file: 'bench/sessions.ts', summary: 'the cost of session guarantees' },

@@ -37,6 +37,8 @@ export interface BenchmarkRun {
   readonly keys: number;
   readonly valueBytes: number;
   readonly requests: number;
+  /** The server's certificate is not verified. */
+  readonly usesTls?: boolean;
 }
 
 export interface BenchmarkResult {
@@ -58,6 +60,7 @@ export class ErrorReply extends Error {
 export function runRedisBenchmark(run: BenchmarkRun): Promise<BenchmarkResult> {
   const flags = ['-h', '127.0.0.1', '-p', run.port, '--dbnum', run.db, '--csv'];
   flags.push('-P', run.pipeline, '-c', run.connections, '-r', run.keys, '-d', run.valueBytes, '-n', run.requests);
+  if (run.usesTls) flags.push('--tls', '--insecure');
   const words = wordsOf(run);
   const what = words.length === 1 ? ['-t', run.command.toLowerCase()] : words;
   return new Promise((resolve, reject) => {
