@@ -70,6 +70,10 @@ export class FakeSession implements CommandContext {
     return this.settle();
   }
 
+  unwatch(): boolean {
+    return false;
+  }
+
   runQueued(commands: readonly (readonly Buffer[])[]): void {
     this.reply.array(commands.length);
     for (const args of commands) {

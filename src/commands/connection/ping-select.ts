@@ -104,6 +104,7 @@ const RESET: ConnectionCommand<ClientsPort> = {
     context.server.monitors.end(context.connection);
     context.server.tracking.end(context.connection);
     context.connection.subscriptions?.clear();
+    context.unwatch();
     context.connection.reset();
     context.reply.simple('RESET');
   },

@@ -70,7 +70,6 @@ export interface CrdtKeys extends KeyAccess {
 /** Transactions in a strong keyspace. `watch` and `transact` reply once, in the connection's reply order. */
 export interface OrderedAccess {
   watch(keys: readonly Buffer[]): void;
-  unwatch(): void;
   /** Runs the commands unless a watched key has changed, and clears the watched keys. */
   transact(transaction: Transaction): void;
 }
@@ -240,8 +239,8 @@ export interface AnyContext {
   readonly server: Pick<ServerBase, 'wallMs' | 'wallMicros'>;
   /** Undefined on the replicas of a strong keyspace. */
   readonly connection?: Connection | undefined;
-  /** Undefined on replicas, and in keyspaces without atomic transactions. */
-  readonly ordered?: OrderedAccess | undefined;
+  /** As in `CommandContext`. Undefined on replicas. */
+  unwatch?(): boolean;
 }
 
 export interface KeyCommandContext extends AnyContext {
@@ -287,6 +286,8 @@ export interface CommandContext<Ports = unknown> extends KeyCommandContext, Keys
   readonly ordered: OrderedAccess | undefined;
   /** Whether `runQueued` is running this command. */
   readonly isInExec: boolean;
+  /** Clears the watched keys, which may be in another keyspace than the selected one. @returns whether there were any. */
+  unwatch(): boolean;
   /** Runs commands in order, and replies with an array of their replies. Later commands wait. */
   runQueued(commands: readonly (readonly Buffer[])[]): void;
 }

@@ -48,6 +48,8 @@ export function replyTooLong(maxBytes: number, bytes: number): string {
   return `ERR one reply has at most ${maxBytes} bytes of values, and these have ${bytes} or more`;
 }
 
+export const WATCHED_ELSEWHERE = 'ERR the watched keys are in another database';
+
 /** @param what the rejected command or option, such as `WATCH`. */
 export function needsOrder(what: string): string {
   return `ERR ${what} needs ${STRONG_KEYSPACE}`;

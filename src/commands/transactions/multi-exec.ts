@@ -3,7 +3,7 @@ import { parseInteger } from '../core/arguments.ts';
 import { type Command, type ConnectionCommand, EVERY_ARGUMENT, type PlainCommand } from '../core/command.ts';
 import type { Transaction } from '../core/connection.ts';
 import type { CommandContext } from '../core/context.ts';
-import { needsOrder, notBootstrapped } from '../core/errors.ts';
+import { needsOrder, notBootstrapped, WATCHED_ELSEWHERE } from '../core/errors.ts';
 import type { RegisteredCommand } from '../core/registered-command.ts';
 import type { ClusterPort } from '../server-ports/cluster.ts';
 import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
@@ -66,13 +66,12 @@ const EXEC: ConnectionCommand = {
     const { transaction } = connection;
     if (transaction === undefined) return reply.error('ERR EXEC without MULTI');
     connection.transaction = undefined;
-    if (!transaction.isAborted) {
-      if (ordered === undefined) context.runQueued(transaction.commands);
-      else ordered.transact(transaction);
-      return;
-    }
-    ordered?.unwatch();
-    reply.error(ABORTED);
+    if (transaction.isAborted) {
+      context.unwatch();
+      reply.error(ABORTED);
+    } else if (ordered !== undefined) ordered.transact(transaction);
+    else if (context.unwatch()) reply.error(WATCHED_ELSEWHERE);
+    else context.runQueued(transaction.commands);
   },
 };
 
@@ -81,10 +80,11 @@ const DISCARD: ConnectionCommand = {
   name: 'discard',
   arity: 1,
   summary: 'Discard a transaction without running its commands',
-  run({ connection, ordered, reply }) {
+  run(context) {
+    const { connection, reply } = context;
     if (connection.transaction === undefined) return reply.error('ERR DISCARD without MULTI');
     connection.transaction = undefined;
-    ordered?.unwatch();
+    context.unwatch();
     reply.ok();
   },
 };
@@ -111,19 +111,19 @@ const UNWATCH: PlainCommand = {
   logVersion: 2,
   arity: 1,
   summary: 'Stop watching all keys',
-  run({ ordered, reply }) {
-    ordered?.unwatch();
-    reply.ok();
+  run(context) {
+    context.unwatch?.();
+    context.reply.ok();
   },
 };
 
 export const TRANSACTION_COMMANDS: readonly Command[] = [MULTI, EXEC, DISCARD, WATCH, UNWATCH];
 
 /** Rejects EXEC itself. As in Redis, this discards the transaction. */
-export function refuseExec({ connection, ordered, reply }: CommandContext, error: string): void {
-  connection.transaction = undefined;
-  ordered?.unwatch();
-  reply.errorBytes(`EXECABORT Transaction discarded because of: ${error.slice(error.indexOf(' ') + 1)}`);
+export function refuseExec(context: CommandContext, error: string): void {
+  context.connection.transaction = undefined;
+  context.unwatch();
+  context.reply.errorBytes(`EXECABORT Transaction discarded because of: ${error.slice(error.indexOf(' ') + 1)}`);
 }
 
 /** Queues a command for EXEC. @returns false if it must run immediately. */

@@ -2,6 +2,7 @@ import type { Blocking } from '../../commands/core/blocking.ts';
 import { CommandError } from '../../commands/core/command-error.ts';
 import type { Transaction } from '../../commands/core/connection.ts';
 import type { OrderedAccess } from '../../commands/core/context.ts';
+import { WATCHED_ELSEWHERE } from '../../commands/core/errors.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import type { OrderedDatabase } from '../../keyspaces/database.ts';
 import type { Caller, OrderedRequest, Request, WatchedKey } from '../../keyspaces/ordered-request.ts';
@@ -135,8 +136,7 @@ export class OrderedSession implements OrderedAccess {
     const { protocol, ordered: database, selection } = this.#connection;
     const watched = this.#watched;
     this.#watched = undefined;
-    if (watched !== undefined && watched.database !== database)
-      return this.#replies.current.error('ERR the watched keys are in another database');
+    if (watched !== undefined && watched.database !== database) return this.#replies.current.error(WATCHED_ELSEWHERE);
     const request = {
       protocol,
       isRead,
@@ -156,9 +156,12 @@ export class OrderedSession implements OrderedAccess {
 
   watch(keys: readonly Buffer[]): void {
     const database = this.#connection.ordered!;
-    if (this.#watched?.database !== database)
-      this.#watched = { database, keys: [], names: new Set(), bytes: 0, hasFailed: false };
+    this.#watched ??= { database, keys: [], names: new Set(), bytes: 0, hasFailed: false };
     const watched = this.#watched;
+    if (watched.database !== database) {
+      watched.hasFailed = true;
+      return this.#replies.current.error(WATCHED_ELSEWHERE);
+    }
     const { selection } = this.#connection;
     const dbIndex = selection?.dbIndex ?? 0;
     const request: Request = { protocol: 2, isRead: true, commands: [[WATCH, ...keys]], watched: undefined, selection };
@@ -173,8 +176,11 @@ export class OrderedSession implements OrderedAccess {
     this.#submit(request, false, write);
   }
 
-  unwatch(): void {
+  /** @returns whether keys were watched. */
+  unwatch(): boolean {
+    const wasWatching = this.#watched !== undefined;
     this.#watched = undefined;
+    return wasWatching;
   }
 
   #submit(request: Request, mayGrow: boolean, write: WriteReply, guard?: Watched): void {

@@ -218,6 +218,10 @@ export class Session implements CommandContext, ReplyTimer {
     this.connection.keyed?.prefetch?.(keys);
   }
 
+  unwatch(): boolean {
+    return this.#ordered.unwatch();
+  }
+
   runQueued(commands: readonly (readonly Buffer[])[]): void {
     this.#replies.current.array(commands.length);
     this.#queued = new QueuedCommands(commands);
