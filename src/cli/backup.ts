@@ -5,14 +5,13 @@ import { IDENTIFIER, IDENTIFIER_RULE } from '../lib/identifier.ts';
 import type { BackupResult } from '../ports/disk.ts';
 import { authRequests, type Endpoint } from './endpoint.ts';
 import { Failure } from './failure.ts';
+import { sendLongRequests } from './long-request.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from './node-address.ts';
 import { listNodes, type NodeEntry, noResponse, statusOf } from './node-list.ts';
-import { sendRequests, throwOnError } from './resp-client.ts';
+import { throwOnError } from './resp-client.ts';
 import type { Shell } from './shell.ts';
 
 const LIST_TIMEOUT_MS = 5_000;
-/** A backup has no practical time limit. If the node crashes, its connections close. */
-const BACKUP_TIMEOUT_MS = 24 * 3_600_000;
 
 interface Options extends NodeOptions {
   readonly all?: true;
@@ -69,7 +68,7 @@ async function backUpNode(node: NodeEntry, entry: Endpoint, password: string, na
 async function request(address: Endpoint, password: string, args: readonly string[]): Promise<BackupResult> {
   const login = authRequests(address, password);
   try {
-    const replies = await sendRequests(address, [...login, ['COTERIE', 'BACKUP', ...args]], BACKUP_TIMEOUT_MS);
+    const replies = await sendLongRequests(address, [...login, ['COTERIE', 'BACKUP', ...args]]);
     return { path: String(throwOnError(replies).at(-1)) };
   } catch (error) {
     return { error: (error as Error).message };
