@@ -1,12 +1,16 @@
 /*
  * A write with an unknown outcome may still run at any later time, for example from a node that has stalled, and
  * overwrite what a client has written since. So an import, a restore or a first load (a *run*) writes to a strong keyspace
- * only like this, with both keys in the keyspace's first database:
+ * only like this, with all keys in one database of the keyspace:
  *
  *     WATCH own, shared       and wait for the reply: a stalled node would start a pipelined WATCH too late
  *     MULTI, the batch, SET own, DEL own, EXEC
  *
- * The first batch of a run also changes the shared key. `import --follow` has its checkpoint as its own key.
+ * The first batch of a run also changes all shared keys. `import --follow` has its checkpoint as its own key.
+ *
+ * A `WATCH` on a missing key also fails when another key of its slot is deleted or gets a TTL, which a client may do all
+ * the time. So after an abort the run watches keys in other slots. Its earlier batches cannot run any more, because they
+ * watch the same keys as the aborted one.
  *
  * Invariant: a batch cannot run after a later batch of its run, or after the first batch of a later run.
  */
@@ -16,21 +20,19 @@ import type { ListedKeyspace } from './keyspace-list.ts';
 import type { Reply, Request } from './resp-client.ts';
 import { type SendRequests, transaction } from './restore-step.ts';
 
-export const SHARED_FENCE = 'coterie-restore:fence';
+/** Each is in another slot. */
+export const SHARED_FENCES: readonly string[] = Array.from({ length: 8 }, (_, i) => `coterie-restore:fence:${i}`);
 
-/** Changes the shared key without leaving it behind. */
-export const FENCE_EARLIER_RUNS: readonly Request[] = [
-  ['SET', SHARED_FENCE, ''],
-  ['DEL', SHARED_FENCE],
-];
+/** Changes the shared keys. */
+export const FENCE_EARLIER_RUNS: readonly Request[] = SHARED_FENCES.flatMap(changing);
 
 /** The TTL of a mark, in case the process is interrupted. */
 const LEFTOVER_MS = 3_600_000;
 
 export interface CommitOptions {
-  /** Stays in the run's own key until the next batch, which shows whether this one has run. */
+  /** Stays in a key of the run until the next batch, which shows whether this one has run. */
   readonly mark?: string | undefined;
-  /** Changes neither key, and so needs no free memory. It does not count as a later batch in the invariant. */
+  /** Changes no key of the fence, and so needs no free memory. It does not count as a later batch in the invariant. */
   readonly isBare?: boolean;
 }
 
@@ -42,17 +44,52 @@ export type Commit<Text> =
   /** It may still run if the error is `INDETERMINATE`. @param index of the rejected command, if one was. */
   | { readonly kind: 'failed'; readonly error: Error; readonly index: number | undefined };
 
-/** The database that holds the fences of this database's keyspace. */
-export function fenceDatabase(keyspaces: ReadonlyMap<number, ListedKeyspace>, db: number): number {
+/** The shared key that a run watches after this many aborted batches. */
+export function sharedFence(aborts: number): string {
+  return SHARED_FENCES[aborts % SHARED_FENCES.length]!;
+}
+
+/** Changes a key without leaving it behind. */
+function changing(key: string): readonly Request[] {
+  return [
+    ['SET', key, ''],
+    ['DEL', key],
+  ];
+}
+
+function uniqueKey(): string {
+  return `coterie-restore:${randomUUID()}`;
+}
+
+function isDenied(reply: Reply<unknown>): boolean {
+  return reply instanceof Error && reply.message.startsWith('NOPERM');
+}
+
+/**
+ * The database that holds the fences of a keyspace: its first one that the user may select.
+ *
+ * @param db a database of the keyspace, which the connection has selected.
+ * @throws Failure
+ */
+export async function fenceDatabase<Text>(
+  send: SendRequests<Text>,
+  keyspaces: ReadonlyMap<number, ListedKeyspace>,
+  db: number,
+): Promise<number> {
   const { name } = keyspaces.get(db)!;
-  return Math.min(...[...keyspaces].flatMap(([each, keyspace]) => (keyspace.name === name ? each : [])));
+  const earlier = [...keyspaces.keys()].filter(each => each < db && keyspaces.get(each)!.name === name);
+  if (earlier.length === 0) return db;
+  const replies = await send([...earlier, db].map(each => ['SELECT', String(each)]));
+  return Math.min(db, ...earlier.filter((_, i) => !isDenied(replies[i]!)));
 }
 
 /** Fences the batches of one run in one strong keyspace. A parameter `db` is the connection's selected database. */
 export class Fence<Text = string> {
   readonly #send: SendRequests<Text>;
   readonly #fenceDb: number;
-  readonly #own = `coterie-restore:${randomUUID()}`;
+  readonly #markKey = uniqueKey();
+  #own = uniqueKey();
+  #aborts = 0;
   #isPermitted: boolean | undefined;
   #hasFencedEarlierRuns = false;
 
@@ -65,7 +102,7 @@ export class Fence<Text = string> {
   async isPermitted(db: number): Promise<boolean> {
     if (this.#isPermitted === undefined) {
       const replies = await this.#send([...this.#watch(db), ...transaction(...this.#changeOwn(undefined))]);
-      this.#isPermitted = !replies.some(reply => reply instanceof Error && reply.message.startsWith('NOPERM'));
+      this.#isPermitted = !replies.some(isDenied);
     }
     return this.#isPermitted;
   }
@@ -89,7 +126,11 @@ export class Fence<Text = string> {
       return { kind: 'ran', replies: results.slice(0, commands.length), fenceError };
     }
     const at = replies.findIndex(reply => reply instanceof Error);
-    if (at < 0) return { kind: 'aborted' };
+    if (at < 0) {
+      this.#aborts++;
+      this.#own = uniqueKey();
+      return { kind: 'aborted' };
+    }
     return {
       kind: 'failed',
       error: replies[at] as Error,
@@ -116,13 +157,13 @@ export class Fence<Text = string> {
   }
 
   #watch(db: number): readonly Request[] {
-    const watch = ['WATCH', this.#own, SHARED_FENCE];
-    return [['UNWATCH'], ...this.#inFenceDb(db, [watch, ['GET', this.#own]])];
+    const watch = ['WATCH', this.#own, sharedFence(this.#aborts)];
+    return [['UNWATCH'], ...this.#inFenceDb(db, [watch, ['GET', this.#markKey]])];
   }
 
   #changeOwn(mark: string | undefined): readonly Request[] {
-    const set = ['SET', this.#own, mark ?? '', 'PX', String(LEFTOVER_MS)];
-    return mark === undefined ? [set, ['DEL', this.#own]] : [set];
+    const key = this.#markKey;
+    return [...changing(this.#own), mark === undefined ? ['DEL', key] : ['SET', key, mark, 'PX', String(LEFTOVER_MS)]];
   }
 
   #inFenceDb(db: number, requests: readonly Request[]): readonly Request[] {

@@ -1,4 +1,4 @@
-import type { Fence } from './fence.ts';
+import { type Fence, SHARED_FENCES } from './fence.ts';
 import type { Reply, Request } from './resp-client.ts';
 import { commandsOf, outcomeOf, RetryableError, type Step } from './restore-step.ts';
 
@@ -21,6 +21,17 @@ export class FencedSender {
     const first = steps[0]!;
     if (first !== this.#firstStep) this.#batches++;
     this.#firstStep = first;
+    // Clients cause most aborts, so there is nothing to wait for.
+    for (const _ of SHARED_FENCES) {
+      const outcomes = await this.#attempt(steps, db);
+      if (outcomes !== undefined) return outcomes;
+    }
+    return steps.map(() => new RetryableError('that a watched key has changed'));
+  }
+
+  /** @returns undefined if the batch was aborted. */
+  async #attempt(steps: readonly Step[], db: number): Promise<readonly Reply[] | undefined> {
+    const first = steps[0]!;
     const forAll = (outcome: Reply): readonly Reply[] => steps.map(() => outcome);
     const mark = first.runsOnce ? String(this.#batches) : undefined;
     const found = await this.fence.watch(db);
@@ -28,7 +39,7 @@ export class FencedSender {
     if (found === mark) return ['OK'];
     const commands = steps.map(commandsOf);
     const commit = await this.fence.commit(db, commands.flat(), { mark });
-    if (commit.kind === 'aborted') return forAll(new RetryableError('that a watched key has changed'));
+    if (commit.kind === 'aborted') return undefined;
     if (commit.kind === 'failed') {
       if (!first.freesMemory || !commit.error.message.startsWith('OOM '))
         return forAll(retryableIfUnknown(commit.error));

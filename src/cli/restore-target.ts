@@ -59,13 +59,14 @@ export class RestoreTarget {
   /** Like `on`, for a node. Its strong keyspaces may have elections meanwhile. */
   static #onNode(connection: Connection, name: string, keyspaces: ReadonlyMap<number, ListedKeyspace>): RestoreTarget {
     const sendRequests = requestsOver(connection, name);
-    const senders = new Map<number, FencedSender>();
+    const senders = new Map<string, FencedSender>();
     const send: StepSender = async (steps, db) => {
-      if (!keyspaces.get(db)!.isStrong || steps[0]!.requests[0]![0] === 'SELECT')
-        return sendPipelined(sendRequests, steps);
-      const fenceDb = fenceDatabase(keyspaces, db);
-      const sender = senders.get(fenceDb) ?? new FencedSender(new Fence(sendRequests, fenceDb));
-      senders.set(fenceDb, sender);
+      const keyspace = keyspaces.get(db)!;
+      if (!keyspace.isStrong || steps[0]!.requests[0]![0] === 'SELECT') return sendPipelined(sendRequests, steps);
+      const sender =
+        senders.get(keyspace.name) ??
+        new FencedSender(new Fence(sendRequests, await fenceDatabase(sendRequests, keyspaces, db)));
+      senders.set(keyspace.name, sender);
       return (await sender.fence.isPermitted(db)) ? sender.send(steps, db) : sendPipelined(sendRequests, steps);
     };
     return new RestoreTarget(name, keyspaces, send, () => connection.close());

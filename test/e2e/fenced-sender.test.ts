@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { sharedFence } from '../../src/cli/fence.ts';
 import { CheckpointedWriter } from '../../src/cli/follow/checkpointed-writer.ts';
 import { ClusterConnection } from '../../src/cli/follow/cluster-connection.ts';
 import { type Connection, type Reply, type Request, RespConnection } from '../../src/cli/resp-client.ts';
@@ -9,6 +10,8 @@ import { deliverLate, proxyTo } from './request-proxy.ts';
 import { TestCluster } from './test-cluster.ts';
 
 const TIMEOUT_MS = 60_000;
+const CHECKPOINT = { format: 1, source: 's', phase: 'snapshot', hasExpiries: false } as const;
+const UNIQUE_KEYS = /coterie-restore:[\w-]{36}/g;
 const LIST = { type: 'list', parts: [collectionPart('list', [['a']]), collectionPart('list', [['b']])] } as const;
 
 let cluster: TestCluster;
@@ -46,7 +49,7 @@ class UncertainConnection implements Connection {
       if (requests[0]![0] === 'UNWATCH') this.#watch = requests;
       return this.#connection.send(requests, TIMEOUT_MS);
     }
-    const text = String(requests.slice(start));
+    const text = String(requests.slice(start)).replace(UNIQUE_KEYS, '');
     if (this.#seen.has(text)) {
       if (this.#moment === 'just before its retry') await this.runDelayed();
       return this.#connection.send(requests, TIMEOUT_MS);
@@ -80,7 +83,9 @@ async function restoreOver(connection: Connection, db: number, withList: boolean
 it('a restore survives unknown outcomes, adds no element twice, and overwrites no later write', async () => {
   const moments: readonly Moment[] = ['at once', 'just before its retry', 'after the restore'];
   await Promise.all(
-    moments.map(async (moment, db) => {
+    moments.map(async (moment, i) => {
+      // Database 0 has the marks of the other restores meanwhile.
+      const db = i + 1;
       const connection = new UncertainConnection(db, moment);
       expect(await restoreOver(connection, db, true)).toEqual([`keyspace ${db} (redis): 2 keys`]);
       const client = cluster.client(0, db);
@@ -92,6 +97,7 @@ it('a restore survives unknown outcomes, adds no element twice, and overwrites n
       ).toEqual([['list', 'string'], 'later', ['a', 'b']]);
     }),
   );
+  expect(await cluster.client(0, 0).keys('*')).toEqual([]);
 });
 
 it.each(['~string +@all', '~* +@all -watch', '~* +@all -@transaction'])(
@@ -107,6 +113,46 @@ it.each(['~string +@all', '~* +@all -watch', '~* +@all -@transaction'])(
   },
 );
 
+it('a user of one database survives unknown outcomes too', async () => {
+  const client = cluster.client(0, 6);
+  await client.call('ACL', 'SETUSER', 'tenant', 'reset', 'on', 'nopass', '~*', '+@all', 'db=6');
+  const connection = new UncertainConnection(6, 'at once');
+  await connection.send([['AUTH', 'tenant', 'any']]);
+  await restoreOver(connection, 6, true);
+  expect(await client.lrange('list', 0, -1)).toEqual(['a', 'b']);
+});
+
+describe('a client that keeps writing keys with a TTL in the slots of the fence', () => {
+  /** A proxy that writes to the slots of the first keys that are watched, just before each batch. */
+  async function busyNode(): Promise<{ readonly host: string; readonly port: number }> {
+    const client = cluster.client(0, 0);
+    const hot = new Set([sharedFence(0)]);
+    let batches = 0;
+    const port = await proxyTo(cluster.nodes[0]!.port, 'coterie-restore:', async (requests, node, importer) => {
+      if (hot.size === 1) for (const key of String(requests).match(UNIQUE_KEYS) ?? []) hot.add(key);
+      if (requests.includes('MULTI')) for (const key of hot) await client.set(`{${key}}`, '', 'EX', 1_000);
+      if (requests.includes('MULTI') && ++batches > 20) importer.destroy();
+      else node.write(requests);
+    });
+    onTestFinished(async () => void (await client.flushall()));
+    return { host: '127.0.0.1', port };
+  }
+
+  it('does not stop a restore', async () => {
+    const connection = new RespConnection(await busyNode());
+    onTestFinished(() => connection.close());
+    await restoreOver(connection, 9, true);
+    expect(await cluster.client(0, 9).lrange('list', 0, -1)).toEqual(['a', 'b']);
+  });
+
+  it('does not stop import --follow', async () => {
+    const connection = new ClusterConnection(await busyNode(), '', 9, () => connection.close());
+    onTestFinished(() => connection.close());
+    const writer = new CheckpointedWriter(connection, 9, 0);
+    for (const n of [1, 2]) expect(await writer.commit([['INCR', 'n']], { ...CHECKPOINT, databases: [] })).toEqual([n]);
+  });
+});
+
 describe('a batch that a stalled node holds has no effect after a later run', () => {
   const RUNS = {
     restore: async (port: number, db: number): Promise<void> => {
@@ -117,9 +163,8 @@ describe('a batch that a stalled node holds has no effect after a later run', ()
     follow: async (port: number, db: number): Promise<void> => {
       const connection = new ClusterConnection({ host: '127.0.0.1', port }, '', db, () => {});
       onTestFinished(() => connection.close());
-      const checkpoint = { format: 1, source: 's', phase: 'snapshot', hasExpiries: false } as const;
       const writer = new CheckpointedWriter(connection, db, 0);
-      await writer.commit([['SET', 'string', 'restored']], { ...checkpoint, databases: [] });
+      await writer.commit([['SET', 'string', 'restored']], { ...CHECKPOINT, databases: [] });
     },
   };
 

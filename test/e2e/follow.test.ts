@@ -365,6 +365,29 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
     );
   });
 
+  it('works for a user of the cluster with one database and the documented permissions', SLOW, async () => {
+    const keys = ['~app:*', '~coterie:import-checkpoint', '~coterie-restore:*'];
+    const commands = [
+      '+@read',
+      '+@write',
+      '+publish',
+      '&*',
+      '+select',
+      '+@transaction',
+      '+coterie|keyspaces',
+      '+coterie|deliffailed',
+    ];
+    await target.call('ACL', 'SETUSER', 'tenant', 'on', '>secret', 'db=4', ...keys, ...commands);
+    await write('SET app:early 1 EX 3600');
+    const importer = follow('--map', '0=4', '--user', 'tenant', '-a', 'secret');
+    await caughtUp(importer);
+    await write('SET app:late 1');
+    await caughtUp(importer);
+    importer.child.kill('SIGINT');
+    await importer.ended;
+    expect(importer.stdout, importer.stderr).toContain('safe to switch');
+  });
+
   it('is not picked by a FAILOVER, which would block the writes of the source for good', async () => {
     const importer = follow();
     await caughtUp(importer);

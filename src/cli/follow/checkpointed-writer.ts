@@ -7,7 +7,7 @@
  * If the outcome is unknown, the checkpoint tells whether the batch has run. If it has not, the batch is sent again.
  * The first copy may still be in flight, but both watch the same version of the key, so only one of them runs. The same
  * guard stops an importer that another one has replaced. The `DEL` keeps `SWAPDB` from moving the checkpoint. Batches also
- * watch the shared key of `fence.ts`, and the first checkpoint changes it.
+ * watch a shared key of `fence.ts`, and the first checkpoint changes all of them.
  *
  * A batch with a failed write leaves no checkpoint, so no import continues after it even if its reply is lost.
  */
@@ -15,7 +15,7 @@
 import { randomUUID } from 'node:crypto';
 import { CHECKPOINT_KEY } from '../../lib/key-name.ts';
 import { Failure } from '../failure.ts';
-import { FENCE_EARLIER_RUNS, SHARED_FENCE } from '../fence.ts';
+import { FENCE_EARLIER_RUNS, sharedFence } from '../fence.ts';
 import type { Reply, Request } from '../resp-client.ts';
 import { type Checkpoint, parseCheckpoint } from './checkpoint.ts';
 import type { ClusterConnection } from './cluster-connection.ts';
@@ -48,8 +48,7 @@ export class CheckpointedWriter {
   /** The database of the checkpoint, which the connection has selected. */
   readonly #db: number;
   readonly #selectFenceDb: Request;
-  /** Ends with a read of the checkpoint. */
-  readonly #watch: readonly Request[];
+  #aborts = 0;
   #hasFencedEarlierRuns = false;
   /** With the number of the batch, this makes each stored checkpoint unique. */
   readonly #importer = randomUUID();
@@ -64,8 +63,12 @@ export class CheckpointedWriter {
     this.#cluster = cluster;
     this.#db = db;
     this.#selectFenceDb = ['SELECT', String(fenceDb)];
-    const watchShared = [this.#selectFenceDb, ['WATCH', SHARED_FENCE], ['SELECT', String(db)]];
-    this.#watch = [...watchShared, ['WATCH', CHECKPOINT_KEY], ['GET', CHECKPOINT_KEY]];
+  }
+
+  /** Ends with a read of the checkpoint. */
+  get #watch(): readonly Request[] {
+    const watchShared = [this.#selectFenceDb, ['WATCH', sharedFence(this.#aborts)], ['SELECT', String(this.#db)]];
+    return [...watchShared, ['WATCH', CHECKPOINT_KEY], ['GET', CHECKPOINT_KEY]];
   }
 
   /** Reads the checkpoint that the first batch will replace. @throws Failure */
@@ -132,9 +135,11 @@ export class CheckpointedWriter {
   }
 
   /** Sends a transaction. Watching for the next one right away saves it a round trip. */
-  #attempt(queued: readonly Request[]): Promise<readonly Reply<Buffer>[] | undefined> {
+  async #attempt(queued: readonly Request[]): Promise<readonly Reply<Buffer>[] | undefined> {
     this.#isWatching = false;
-    return this.#cluster.attempt([['MULTI'], ...queued, ['EXEC'], ...this.#watch]);
+    const replies = await this.#cluster.attempt([['MULTI'], ...queued, ['EXEC'], ...this.#watch]);
+    if (replies?.at(-1 - this.#watch.length) === null) this.#aborts++;
+    return replies;
   }
 
   /**

@@ -92,14 +92,20 @@ export class ClusterConnection {
     }
   }
 
-  /** Repeats idempotent requests until they have run. @throws Failure for any other error reply. */
-  async repeat(requests: readonly Request[], isProgress = true): Promise<readonly Reply<Buffer>[]> {
+  /** Repeats idempotent requests until no reply is a transient error. @throws Failure after `close`. */
+  async send(requests: readonly Request[], isProgress = true): Promise<readonly Reply<Buffer>[]> {
     for (;;) {
       const replies = await this.attempt(requests, isProgress);
-      const error = replies?.find(reply => reply instanceof Error);
-      if (error !== undefined) throw new Failure(1, `the cluster replied ${error.message}`);
       if (replies !== undefined) return replies;
     }
+  }
+
+  /** Like `send`. @throws Failure for any other error reply. */
+  async repeat(requests: readonly Request[], isProgress = true): Promise<readonly Reply<Buffer>[]> {
+    const replies = await this.send(requests, isProgress);
+    const error = replies.find(reply => reply instanceof Error);
+    if (error !== undefined) throw new Failure(1, `the cluster replied ${error.message}`);
+    return replies;
   }
 
   /** Like `repeat`, in another database. */

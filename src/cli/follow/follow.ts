@@ -142,7 +142,8 @@ async function withImport(
   if (obstacle !== undefined) throw new Failure(1, `${formatAddress(address)}: ${obstacle}`);
   const cluster = new ClusterConnection(address, password, home, log);
   try {
-    const writer = new CheckpointedWriter(cluster, home, fenceDatabase(keyspaces, home));
+    const fenceDb = await fenceDatabase(requests => cluster.send(requests), keyspaces, home);
+    const writer = new CheckpointedWriter(cluster, home, fenceDb);
     const stored = await writer.open();
     await cluster.discoverNodes();
     await action({ cluster, writer, stored });
