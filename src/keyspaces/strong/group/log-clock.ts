@@ -26,8 +26,12 @@ export class LogClock {
   }
 
   now(): LogTime {
+    return this.#timeAt(this.#monotonicMs);
+  }
+
+  #timeAt(monotonicMs: number): LogTime {
     const { ms, offsetMs } = this.#latest;
-    if (this.#sinceMs !== undefined) return { ms: ms + this.#monotonicMs - this.#sinceMs, offsetMs };
+    if (this.#sinceMs !== undefined) return { ms: ms + monotonicMs - this.#sinceMs, offsetMs };
     return { ms: Math.max(ms, this.#clock.wallMs() - offsetMs), offsetMs };
   }
 
@@ -43,11 +47,15 @@ export class LogClock {
 
   /** The time for the leader's next entry. @param least the time of the last applied entry. */
   next(least: number): LogTime {
-    const now = this.now();
+    const monotonicMs = this.#monotonicMs;
+    const now = this.#timeAt(monotonicMs);
     const ms = Math.max(least, now.ms);
     const offsetMs = this.#clock.wallMs() - ms;
-    // Keeps the offset within the tolerance, so that absolute expiry times do not jitter.
-    this.#set({ ms, offsetMs: Math.abs(offsetMs - now.offsetMs) > TOLERANCE_MS ? offsetMs : now.offsetMs });
+    // Keeps the offset within the tolerance, so that absolute expiry times do not jitter. A pause of this process between
+    // the readings of the two clocks is no step of the wall clock.
+    const excessMs = Math.abs(offsetMs - now.offsetMs) - TOLERANCE_MS;
+    const hasStepped = excessMs > 0 && excessMs > this.#monotonicMs - monotonicMs;
+    this.#set({ ms, offsetMs: hasStepped ? offsetMs : now.offsetMs }, monotonicMs);
     return this.#latest;
   }
 
@@ -69,7 +77,9 @@ export class LogClock {
   /** A different offset means that a leader has rebased the clock, so this member's own reading is not comparable. */
   #follow(time: LogTime, maxStepBackMs: number): void {
     const isRunning = this.#sinceMs !== undefined && time.offsetMs === this.#latest.offsetMs;
-    this.#set(isRunning ? { ms: Math.max(time.ms, this.now().ms - maxStepBackMs), offsetMs: time.offsetMs } : time);
+    const monotonicMs = this.#monotonicMs;
+    const ms = isRunning ? Math.max(time.ms, this.#timeAt(monotonicMs).ms - maxStepBackMs) : time.ms;
+    this.#set({ ms, offsetMs: time.offsetMs }, monotonicMs);
   }
 
   /** Sets the time from a snapshot or from disk, which may be arbitrarily old. */
@@ -78,9 +88,13 @@ export class LogClock {
     this.#sinceMs = undefined;
   }
 
-  #set(time: LogTime): void {
+  /**
+   * @param monotonicMs the reading from which the time was computed. With a second reading, the time between the two would
+   * be lost at every entry, and the clock would run slow under load.
+   */
+  #set(time: LogTime, monotonicMs: number): void {
     this.#latest = time;
-    this.#sinceMs = this.#monotonicMs;
+    this.#sinceMs = monotonicMs;
   }
 
   /** Whole milliseconds, like all expiry times. */

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { LogClock } from '../../../../src/keyspaces/strong/group/log-clock.ts';
+import type { Clock } from '../../../../src/ports/clock.ts';
 import { linkAll, Nodes } from '../../../node/test-nodes.ts';
 import { SLOW } from '../../../support/long.ts';
 import { EVENTUAL } from '../../leaderless/test-network.ts';
@@ -161,6 +162,39 @@ describe("The log's clock", () => {
       expect(Number.isInteger(times.next(0).ms)).toBe(true);
     }
     expect(times.next(0).ms - first).toBe(30);
+  });
+
+  /** Clocks that agree, in a process that is paused for the next of these times after each reading. */
+  function pausedAfterReadings(...pausesMs: readonly number[]): Clock {
+    let [ms, readings] = [1_000, 0];
+    const read = (): number => {
+      const reading = ms;
+      ms += pausesMs[readings++ % pausesMs.length]!;
+      return reading;
+    };
+    return { wallMs: read, monotonicMs: read };
+  }
+
+  it.each([[[1]], [[0, 0, 0, 0, 0, 0, 200]]])(
+    'neither falls behind nor changes its offset when %j ms pass after readings of the clocks',
+    pausesMs => {
+      const system = pausedAfterReadings(...pausesMs);
+      const times = new LogClock(system);
+      for (let i = 0; i < 200; i++) {
+        const beforeMs = system.wallMs();
+        const { ms, offsetMs } = times.next(0);
+        expect(ms).toBeGreaterThanOrEqual(beforeMs);
+        expect(offsetMs).toBe(0);
+      }
+    },
+  );
+
+  it('does not fall behind on a follower that applies old entries', () => {
+    const system = pausedAfterReadings(1);
+    const times = new LogClock(system);
+    const old = times.next(0);
+    for (let i = 0; i < 200; i++) times.observe(old);
+    expect(system.wallMs()).toBeLessThanOrEqual(times.now().ms);
   });
 
   it('counts the time between two processes by the wall clock', () => {
