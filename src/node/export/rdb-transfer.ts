@@ -9,7 +9,7 @@ import { RdbFileOutput } from '../../rdb/file-output.ts';
 import { WRITTEN_VERSION } from '../../rdb/payload.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { Session } from '../sessions/session.ts';
-import { ScannedKeys, WAITING } from './scanned-keys.ts';
+import { type Pause, RETRYING, ScannedKeys, WAITING } from './scanned-keys.ts';
 
 /** Backpressure: the transfer continues only while the client has fewer unread bytes than this. */
 const MAX_UNREAD_BYTES = 4 << 20;
@@ -17,6 +17,8 @@ const MAX_UNREAD_BYTES = 4 << 20;
 const STALL_TIMEOUT_MS = 60_000;
 /** How long the strong keyspaces may take to confirm that this node is up to date. */
 const START_TIMEOUT_MS = 10_000;
+/** The pause before a failed read is retried. */
+const RETRY_MS = 500;
 
 export interface TransferPorts {
   readonly clock: Clock;
@@ -39,9 +41,9 @@ export class RdbTransfer {
   readonly #fill: (write: (reply: ReplyWriter) => void) => void;
   readonly #copies = new Map<Database, KeyspaceCopy | 'requested'>();
   /** Undefined until all strong keyspaces have a copy. */
-  #chunks: Iterator<Uint8Array | typeof WAITING, void> | undefined;
+  #chunks: Iterator<Uint8Array | Pause, void> | undefined;
   /** What the next slice waits for. */
-  #waitsFor: 'iteration' | 'reader' | 'keyspace' | undefined;
+  #waitsFor: 'iteration' | 'reader' | 'keyspace' | 'retry' | undefined;
   #progressMs: number;
   #keys = 0;
   isOver = false;
@@ -65,7 +67,8 @@ export class RdbTransfer {
     else if (this.#chunks === undefined) {
       this.#end();
       this.#fill(reply => reply.error('UNAVAILABLE this node cannot confirm that it has all writes: try another node'));
-    } else if (this.#waitsFor !== 'reader') return;
+    } else if (this.#waitsFor === 'retry' && idleMs >= RETRY_MS) this.#schedule();
+    else if (this.#waitsFor !== 'reader') return;
     else if (connection.queuedBytes < MAX_UNREAD_BYTES) this.#schedule();
     else if (idleMs >= STALL_TIMEOUT_MS) this.#abort(`the client has read nothing for ${STALL_TIMEOUT_MS / 1_000} s`);
   }
@@ -90,7 +93,7 @@ export class RdbTransfer {
   }
 
   /** Yields once per time slice. @throws CopyError */
-  *#file(): Generator<Uint8Array | typeof WAITING, void> {
+  *#file(): Generator<Uint8Array | Pause, void> {
     const { databases, hasKeys, hasFieldExpiry } = this.#request;
     const copies = this.#copies as ReadonlyMap<Database, KeyspaceCopy>;
     const expiresFields = [...copies.values()].some(copy => copy.withFieldExpiry.some(db => databases.has(db)));
@@ -106,7 +109,7 @@ export class RdbTransfer {
           ? new ScannedKeys(keyspace, () => this.#schedule()).keys()
           : copies.get(keyspace)!.keys(this.#request);
       for (const step of steps) {
-        if (step === WAITING) yield WAITING;
+        if (step === WAITING || step === RETRYING) yield step;
         else if (step === undefined) yield file.take();
         else if (CHECKPOINT_KEY.equals(step.key))
           throw new CopyError(`the import into database ${step.db} has not ended, so its keys would never expire`);
@@ -136,6 +139,7 @@ export class RdbTransfer {
       const { done, value } = this.#chunks!.next();
       if (done) this.#finish();
       else if (value === WAITING) this.#waitsFor = 'keyspace';
+      else if (value === RETRYING) this.#waitsFor = 'retry';
       else {
         // `SYNC` is a barrier, so no earlier reply is pending.
         session.output.raw(value);

@@ -5,7 +5,7 @@ import type { EncodedKey } from '../../rdb/file-output.ts';
 import { Payload } from '../../rdb/payload.ts';
 import { ENCODING, stringOf } from '../../rdb/value-output.ts';
 import { DOLLAR, LF } from '../../resp/ascii.ts';
-import { END_OF_KEYS, FIRST_POSITION } from '../../store/key-page.ts';
+import { END_OF_KEYS, FIRST_POSITION, type ScanPosition } from '../../store/key-page.ts';
 import { ANY_LENGTH } from '../../store/operation.ts';
 import { isCollection, type Outcome } from '../../store/outcome.ts';
 import { NEVER } from '../../store/record.ts';
@@ -17,13 +17,26 @@ const SHORT_BYTES = 64 << 10;
 /** The number of collections that are read together. Their sizes are limited, but not known in advance. */
 const COLLECTIONS_AT_ONCE = 16;
 
+/** A read fails if one of its replicas dies meanwhile. The transfer pauses before each retry. */
+const MAX_TRIES = 20;
+
 const DUMP = Buffer.from('dump');
 
 /** Asks the caller to resume only after `wake`. */
 export const WAITING: unique symbol = Symbol('waiting');
 
-/** What a read has found: a string, no key, something that needs another read, or an error. */
-type Read = EncodedKey | undefined | 'long' | 'collection' | CopyError;
+/** Asks the caller to resume only after a pause. */
+export const RETRYING: unique symbol = Symbol('retrying');
+
+export type Pause = typeof WAITING | typeof RETRYING;
+
+/** Starts a read. */
+type Operation<T> = (done: (result: T | CopyError) => void) => void;
+
+type Page = Exclude<Parameters<Parameters<KeyedDatabase['listKeys']>[2]>[0], { readonly unavailable: string }>;
+
+/** What a read has found: a value, no key, or something that needs another read. */
+type Read = EncodedKey | undefined | 'long' | 'collection';
 
 /**
  * The keys of a keyspace that is not strong, read as a client would with `SCAN` and `DUMP`. Every key that exists
@@ -39,13 +52,9 @@ export class ScannedKeys {
   }
 
   /** @throws CopyError */
-  *keys(): Generator<CopyStep | typeof WAITING> {
-    const { db } = this.#database.policy;
+  *keys(): Generator<CopyStep | Pause> {
     for (let from = FIRST_POSITION; from !== END_OF_KEYS; yield) {
-      const [page] = yield* this.#all<Parameters<Parameters<KeyedDatabase['listKeys']>[2]>[0]>([
-        done => this.#database.listKeys(from, KEYS_PER_PAGE, done),
-      ]);
-      if ('unavailable' in page!) throw new CopyError(`database ${db} is unavailable: ${page.unavailable}`);
+      const [page] = yield* this.#all<Page>([done => this.#list(from, done)]);
       const { keys, next } = page!;
       const reads = yield* this.#all<Read>(keys.map(key => done => this.#read(key, SHORT_BYTES, done)));
       const collections: Buffer[] = [];
@@ -64,15 +73,23 @@ export class ScannedKeys {
   }
 
   *#found(reads: readonly Read[]): Generator<CopyStep> {
-    for (const read of reads) {
-      if (read instanceof CopyError) throw read;
-      if (typeof read === 'object') yield { db: this.#database.policy.db, ...read };
-    }
+    for (const read of reads) if (typeof read === 'object') yield { db: this.#database.policy.db, ...read };
+  }
+
+  /** Runs the operations, and retries those that fail. @throws CopyError */
+  *#all<T>(operations: readonly Operation<T>[], tries = 1): Generator<Pause, T[]> {
+    const results = yield* this.#once(operations);
+    const failed = operations.filter((_, i) => results[i] instanceof CopyError);
+    if (failed.length === 0) return results as T[];
+    if (tries === MAX_TRIES) throw results.find(result => result instanceof CopyError);
+    yield RETRYING;
+    const retried = yield* this.#all(failed, tries + 1);
+    return results.map(result => (result instanceof CopyError ? (retried.shift() as T) : result));
   }
 
   /** Starts the operations, and waits for their results. */
-  *#all<T>(operations: readonly ((done: (result: T) => void) => void)[]): Generator<typeof WAITING, T[]> {
-    const results: T[] = [];
+  *#once<T>(operations: readonly Operation<T>[]): Generator<typeof WAITING, (T | CopyError)[]> {
+    const results: (T | CopyError)[] = [];
     let left = operations.length;
     let isWaiting = false;
     for (const [i, start] of operations.entries())
@@ -84,7 +101,14 @@ export class ScannedKeys {
     return results;
   }
 
-  #read(key: Buffer, maxValueBytes: number, done: (read: Read) => void): void {
+  #list(from: ScanPosition, done: (page: Page | CopyError) => void): void {
+    const { db } = this.#database.policy;
+    this.#database.listKeys(from, KEYS_PER_PAGE, page =>
+      done('unavailable' in page ? new CopyError(`database ${db} is unavailable: ${page.unavailable}`) : page),
+    );
+  }
+
+  #read(key: Buffer, maxValueBytes: number, done: (read: Read | CopyError) => void): void {
     const { db, read: need } = this.#database.policy;
     const complete = (outcome: Outcome): void => {
       if (outcome.status !== 'read') return done(this.#failure(errorOf(outcome)));
@@ -98,7 +122,7 @@ export class ScannedKeys {
     this.#database.run({ kind: 'read', db, slot: slotOf(key), key, need, maxValueBytes }, { complete });
   }
 
-  #dump(key: Buffer, done: (read: Read) => void): void {
+  #dump(key: Buffer, done: (read: Read | CopyError) => void): void {
     const { db, read: need } = this.#database.policy;
     const complete = (outcome: Outcome): void => {
       if (outcome.status !== 'replied') return done(this.#failure(errorOf(outcome)));
