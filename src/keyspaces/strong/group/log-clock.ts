@@ -20,6 +20,8 @@ export class LogClock {
   /** The latest known log time, and the monotonic time at which it was set. */
   #latest: LogTime = { ms: 0, offsetMs: 0 };
   #sinceMs: number | undefined;
+  /** The log time in the leader's last poll. */
+  #polledMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -64,13 +66,15 @@ export class LogClock {
    * member became the leader, every TTL would be extended by the difference.
    */
   observe(time: LogTime): void {
-    this.#follow(time, 0);
+    // An entry from before the last poll may have an earlier offset, which would look like a new one.
+    if (time.ms >= this.#polledMs) this.#follow(time, 0);
   }
 
   /**
    * Adopts the time in a poll from the leader. The message may have been delayed, so a clock that is ahead slews back.
    */
   synchronize(time: LogTime): void {
+    this.#polledMs = time.ms;
     this.#follow(time, SLEW_MS);
   }
 

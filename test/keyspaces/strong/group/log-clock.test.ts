@@ -197,6 +197,23 @@ describe("The log's clock", () => {
     expect(system.wallMs()).toBeLessThanOrEqual(times.now().ms);
   });
 
+  it('is not set back by entries from before a change of the offset, which a returning follower applies', () => {
+    const times = new LogClock({ wallMs: () => 0, monotonicMs: () => 0 });
+    times.synchronize({ ms: HOUR_MS, offsetMs: 100 });
+    times.observe({ ms: 1_000, offsetMs: 0 });
+    times.observe({ ms: 2_000, offsetMs: 100 });
+    expect(times.now()).toEqual({ ms: HOUR_MS, offsetMs: 100 });
+  });
+
+  it('adopts a new offset and its time from an entry, because the polls of a 0.3.0 leader carry no time', () => {
+    const system = { ms: 0, wallMs: () => 0, monotonicMs: () => system.ms };
+    const times = new LogClock(system);
+    times.synchronize({ ms: 1_000, offsetMs: 0 });
+    system.ms += 10_000;
+    times.observe({ ms: 10_949, offsetMs: 51 });
+    expect(times.now()).toEqual({ ms: 10_949, offsetMs: 51 });
+  });
+
   it('counts the time between two processes by the wall clock', () => {
     clock.restore({ ms: 20_000, offsetMs: 100 });
     clocks.wall = 30_100;
