@@ -83,6 +83,11 @@ export class Peer {
     return this.alive && !this.isCutOff;
   }
 
+  /** Whether the link is up and the member is not dead. Unlike `reachable`, it includes a suspect. */
+  get isConnected(): boolean {
+    return this.linked && this.alive;
+  }
+
   /** Whether a message can be sent now and a response is likely. */
   get reachable(): boolean {
     return this.linked && this.alive && !this.suspect;

@@ -17,15 +17,15 @@ export class CatchUp {
   }
 
   get isBehind(): boolean {
-    if (this.#missedMs !== undefined && this.#caughtUpMs() > this.#missedMs) this.#missedMs = undefined;
     return this.#missedMs !== undefined;
   }
 
   /** @param peers all members, including this node. */
   tick(nowMs: number, peers: readonly Peer[]): void {
     let connected = 0;
-    for (const { linked, alive } of peers) if (linked && alive) connected++;
+    for (const { isConnected } of peers) if (isConnected) connected++;
     if (2 * connected < peers.length || isRegionAway(peers)) this.#missedMs = nowMs;
+    else if (this.#missedMs !== undefined && this.#caughtUpMs() > this.#missedMs) this.#missedMs = undefined;
   }
 }
 
@@ -33,5 +33,5 @@ export class CatchUp {
 function isRegionAway(peers: readonly Peer[]): boolean {
   if (!peers.some(({ isRemote }) => isRemote)) return false;
   const regions = [...Map.groupBy(peers, ({ region }) => region).values()];
-  return regions.some(members => !members.some(({ linked, alive }) => linked && alive));
+  return regions.some(members => !members.some(({ isConnected }) => isConnected));
 }

@@ -28,7 +28,7 @@ export interface EvictorPorts {
   isFetching(slot: number): boolean;
   /** Whether this node may write to the keyspace now. */
   mayWrite(): boolean;
-  /** The monotonic time before which this node has the writes of the members that it can reach, if there are any. */
+  /** The monotonic time before which this node has the writes of all connected members, if there are any. */
   caughtUpMs(): number;
   /** Whether tombstones cannot be collected now, for example because a member is down. */
   isCollectionBlocked(): boolean;

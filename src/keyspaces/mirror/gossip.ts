@@ -59,6 +59,8 @@ export class Gossip {
   #greetedMs = 0;
   /** The monotonic time at which this node last caught up with a member, or had no other member. */
   #caughtUpMs: number;
+  /** The same for each member. */
+  readonly #caughtUpWithMs = new WeakMap<Peer, number>();
   #nextId: number;
   #pullTimeoutMs = MIN_PULL_TIMEOUT_MS;
   #pull: Pull | undefined;
@@ -87,7 +89,7 @@ export class Gossip {
   }
 
   setPeers(peers: readonly Peer[]): void {
-    if (this.#peers.length === 0) this.#markCaughtUp();
+    if (this.#peers.length === 0) this.#caughtUpMs = this.#host.clock.monotonicMs();
     this.#peers = othersIn(peers);
     for (const peer of [...this.#known.keys()]) if (!peers.includes(peer)) this.linkDown(peer);
   }
@@ -105,8 +107,14 @@ export class Gossip {
     return this.#pull !== undefined && this.#pull.stagedBytes > MAX_STAGED_BYTES;
   }
 
+  /**
+   * This node has caught up with each connected member since this monotonic time. One is not enough: it may have been on
+   * the same side of a partition. -Infinity if there are other members, but none is connected.
+   */
   get caughtUpMs(): number {
-    return this.#caughtUpMs;
+    const connected = this.#peers.filter(({ isConnected }) => isConnected);
+    const times = connected.map(peer => this.#caughtUpWithMs.get(peer) ?? Number.NEGATIVE_INFINITY);
+    return times.length === 0 && this.#peers.length > 0 ? Number.NEGATIVE_INFINITY : Math.min(...times);
   }
 
   /** See `MirrorLag`. */
@@ -157,7 +165,7 @@ export class Gossip {
         const [low, high] = this.#keyspace.summary.digest(this.#host.actors);
         if (low !== message.digest[0] || high !== message.digest[1]) return this.pullFrom(from);
         this.#known.set(from, this.#keyspace.summary.copy());
-        return this.#markCaughtUp();
+        return this.#markCaughtUp(from);
       }
       case 'pull':
         return this.#onPull(from, message.id, message.summary);
@@ -272,7 +280,7 @@ export class Gossip {
       // A sender that lost its keys during the pull has sent an incomplete delta.
       if (isComplete) {
         this.#keyspace.merge(pull.staged, summary);
-        this.#markCaughtUp();
+        this.#markCaughtUp(from);
       }
       this.#pullFromNext();
     } else if (pull.stagedBytes > MAX_STAGED_BYTES && this.has(from, this.#keyspace.summary)) {
@@ -287,8 +295,9 @@ export class Gossip {
     } else this.#requestNextPart(pull);
   }
 
-  #markCaughtUp(): void {
+  #markCaughtUp(peer: Peer): void {
     this.#caughtUpMs = this.#host.clock.monotonicMs();
+    this.#caughtUpWithMs.set(peer, this.#caughtUpMs);
   }
 
   #requestNextPart(pull: Pull): void {

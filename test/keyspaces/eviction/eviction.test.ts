@@ -174,6 +174,35 @@ describe.each([EVENTUAL, MIRROR])('a volatile policy in a $name keyspace', kind 
     expect(cache.at('n3').usedBytes).toBeLessThanOrEqual(LIMIT);
     for (let i = 0; i < 30; i++) expect(alone.call(`SET later${i} ${VALUE} EX 1000`)).toBe('+OK');
   });
+
+  it('evicts at one of two nodes that had caught up before the other went down', () => {
+    const cache = new Cache(kind, 'volatile-lru', {}, 2);
+    cache.nodes.advance(10_000);
+    cache.nodes.disconnect('n2');
+    expect(cache.fill(150, 'EX 1000')).toEqual(['+OK']);
+  });
+
+  it('spares keys that were persisted across a partition until their writes arrive, however slowly', () => {
+    const cache = new Cache(kind, 'volatile-lru', kind === MIRROR ? {} : { replicas: 5 }, 5);
+    const { nodes } = cache;
+    cache.run(50, i => `SET kept${i} ${VALUE} EX 1000`);
+    const minority = ['n4', 'n5'];
+    for (const name of minority) nodes.disconnect(name);
+    for (const link of ['n4>n5', 'n5>n4']) nodes.broken.delete(link);
+    nodes.link('n4', 'n5');
+    expect(cache.run(50, i => `PERSIST kept${i}`)).toEqual([':1']);
+    const away = nodes.at('n4', kind.db);
+    for (let i = 0; i < 60; i++) away.call(`SET away${i} ${VALUE} EX 1000`);
+    nodes.advance(400);
+    // Only membership gossip crosses at first, so the two nodes hear from each other sooner than from the rest.
+    for (const name of minority) nodes.connect(name);
+    nodes.lost = ({ from, to, bytes }) => bytes[0] !== 0 && minority.includes(from) !== minority.includes(to);
+    nodes.advance(1_000);
+    nodes.lost = () => false;
+    nodes.advance(12_000);
+    expect(cache.count('kept', 0, 50)).toBe(50);
+    for (let i = 0; i < 30; i++) expect(away.call(`SET later${i} ${VALUE} EX 1000`)).toBe('+OK');
+  });
 });
 
 describe.each([EVENTUAL, MIRROR])('a CRDT collection in a full $name keyspace', kind => {

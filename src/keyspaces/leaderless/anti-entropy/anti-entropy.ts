@@ -143,12 +143,12 @@ export class AntiEntropy {
   }
 
   /**
-   * Each reachable replica has been merged since this monotonic time. -Infinity if there are other replicas, but none is
-   * reachable.
+   * Each connected replica has been merged since this monotonic time. -Infinity if there are other replicas, but none is
+   * connected.
    */
   caughtUpMs(keyspace: Keyspace): number {
     const shared = [...this.#scheduler.all].filter(schedule => schedule.keyspace === keyspace && isShared(schedule));
-    const times = shared.filter(({ peer }) => peer.reachable).map(({ comparedMs }) => comparedMs);
+    const times = shared.filter(({ peer }) => peer.isConnected).map(({ comparedMs }) => comparedMs);
     return times.length === 0 && shared.length > 0 ? Number.NEGATIVE_INFINITY : Math.min(...times);
   }
 

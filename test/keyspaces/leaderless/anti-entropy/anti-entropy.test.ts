@@ -46,6 +46,19 @@ describe('Anti-entropy', () => {
     for (const { bytes } of network.sent) expect(bytes.length).toBeLessThan(40);
   });
 
+  it('has not caught up while it has missed the rounds with a replica that is only suspect', () => {
+    const network = oneKeyspace();
+    const { cluster, engine } = network.node('n1');
+    round(network);
+    const caughtUpMs = () => engine.antiEntropy.caughtUpMs(engine.context.keyspaces.get(0)!);
+    const before = caughtUpMs();
+    cluster.peerOf('n3')!.suspect = true;
+    round(network);
+    expect(caughtUpMs()).toBe(before);
+    cluster.peerOf('n3')!.alive = false;
+    expect(caughtUpMs()).toBeGreaterThan(before);
+  });
+
   it('repairs every key that differs: missing on either side, older, deleted, with another expiry', () => {
     const network = oneKeyspace(2);
     for (let i = 0; i < 300; i++) network.set('n1', `same ${i}`, 'v', 0);
