@@ -84,9 +84,8 @@ describe.runIf(hasRedis())('coterie import', () => {
     expect([...after!.keys()]).toEqual([...before!.keys()]);
     const different = [...after!].filter(([key, content]) => content !== before!.get(key)).map(([key]) => key);
     expect(different).toEqual([]);
-    // A pause of the node can rebase the log's clock, which moves absolute times by as much.
     for (const key of ['list 3', 'text'])
-      expect(Math.abs((await target.pexpiretime(key)) - EXPIRES_AT_MS)).toBeLessThan(500);
+      expect(Math.abs((await target.pexpiretime(key)) - EXPIRES_AT_MS)).toBeLessThan(5);
     expect(await target.ttl('list 2500')).toBe(-1);
   }
 
