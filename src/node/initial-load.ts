@@ -4,6 +4,8 @@ import type { SharedSettings } from './settings/shared-settings.ts';
 
 /** The shared setting that holds the dataset's token once it is loaded. */
 const LOADED = 'initial-dataset';
+/** The shared setting that is `snapshot` if the files are one. Otherwise they count as an append-only file. */
+const FORMAT = 'initial-dataset-format';
 
 /**
  * Keeps clients out of a new cluster until one of its nodes has loaded the files of a Redis server.
@@ -14,6 +16,11 @@ const LOADED = 'initial-dataset';
 export class InitialLoad {
   /** Whether clients get `LOADING`. */
   isPending = false;
+  /**
+   * Whether caches may exceed their memory limit. The commands of an append-only file assume that no key is evicted
+   * between them: an `INCR` would start from 0, and an `RPUSH` would rebuild part of a list.
+   */
+  postponesEviction = false;
   /** Undefined if the cluster began empty, or is not known yet. */
   dataset: InitialDataset | undefined;
   readonly #settings: SharedSettings;
@@ -34,7 +41,14 @@ export class InitialLoad {
 
   /** Called when a shared setting has changed. */
   update(): void {
-    this.isPending = this.dataset !== undefined && this.#settings.entries.get(LOADED)?.value !== this.dataset.token;
+    const { entries } = this.#settings;
+    this.isPending = this.dataset !== undefined && entries.get(LOADED)?.value !== this.dataset.token;
+    this.postponesEviction = this.isPending && entries.get(FORMAT)?.value !== 'snapshot';
+  }
+
+  /** Called by the loader before each attempt. */
+  begin(format: 'snapshot' | 'append-only'): void {
+    this.#settings.set(new Map([[FORMAT, format]]), () => {});
   }
 
   /** Opens the cluster to clients. Only the loader calls this, and it must never load again afterwards. */

@@ -1,5 +1,5 @@
 import type { Database } from '../keyspaces/database.ts';
-import type { KeyspacePolicy } from '../keyspaces/policy.ts';
+import { evictionPolicyOf, type KeyspacePolicy } from '../keyspaces/policy.ts';
 
 /** A keyspace's claim on the node's memory. */
 export interface Claim {
@@ -44,8 +44,11 @@ export class MemoryBudget {
   /** In the order of the keyspaces. Empty without a total limit. */
   #shares: readonly number[] = [];
 
-  /** @param totalBytes 0 means unlimited. */
-  constructor(keyspaces: readonly KeyspacePolicy[], totalBytes: () => number) {
+  /**
+   * @param totalBytes 0 means unlimited.
+   * @param postponesEviction whether keyspaces with an eviction policy have no limit for now.
+   */
+  constructor(keyspaces: readonly KeyspacePolicy[], totalBytes: () => number, postponesEviction: () => boolean) {
     this.#configured = keyspaces;
     this.#totalBytes = totalBytes;
     this.keyspaces = keyspaces.map((policy, index) => {
@@ -57,6 +60,7 @@ export class MemoryBudget {
           return policy.evictionPolicy;
         },
         get maxMemoryBytes() {
+          if (postponesEviction() && evictionPolicyOf(policy) !== 'noeviction') return 0;
           return limitOf(policy.maxMemoryBytes);
         },
       };

@@ -144,7 +144,11 @@ export class Node implements NodeStatus {
     this.#makeEngines = engines;
     this.#options = options;
     this.#ports = ports;
-    this.#memoryBudget = new MemoryBudget(options.keyspaces, () => options.maxMemoryTotalBytes?.() ?? 0);
+    this.#memoryBudget = new MemoryBudget(
+      options.keyspaces,
+      () => options.maxMemoryTotalBytes?.() ?? 0,
+      () => this.initialLoad.postponesEviction,
+    );
     this.#guard = new ClockGuard(ports.clock, options.maxClockDriftMs, () => this.#checkClock());
     this.actor = `${options.name}.${randomHex(ports.random, 8)}`;
     this.#processes = new ProcessLiveness(this.actor, name => this.memberOf(name));

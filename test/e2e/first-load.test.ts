@@ -93,6 +93,17 @@ describe('The first start of coterie server', () => {
     expect(digest()).toBe(before);
   });
 
+  it('evicts no key of an append-only file before its last command has run', SLOW, async () => {
+    const keys = Array.from({ length: 1000 }, (_, i) => `list:${i}`);
+    const pushes = ['x'.repeat(3000), 'last'].flatMap(element => keys.map(key => `RPUSH ${key} ${element}`));
+    const port = await freePort();
+    const cache = ['--maxmemory', '2mb', '--maxmemory-policy', 'allkeys-lru'];
+    await new ServerProcess(dirWith(aofOf(...pushes)), port, ...AOF, ...cache).ready();
+    await until('the cache has shrunk', async () => Number((await run(port, 'DBSIZE'))[0]) < keys.length);
+    const lengths = await run(port, ...keys.map(key => `LLEN ${key}`));
+    expect(new Set(lengths)).toEqual(new Set([0, 2]));
+  });
+
   it('stops at a corrupt file, and starts empty only if told to', SLOW, async () => {
     const dir = dirWith(Buffer.concat([aofOf(...Array(1500).fill('INCR n')), Buffer.from('garbage'), aofOf('INCR n')]));
     const port = await freePort();

@@ -117,6 +117,7 @@ export class FirstLoad {
     if (this.#isEnabled && this.#files === undefined)
       throw new Failure(1, 'an earlier start began to load them, but they are gone from dir');
     const files = this.#files ?? NO_FILES;
+    node.initialLoad.begin(files.isAppendOnly ? 'append-only' : 'snapshot');
     const startedMs = performance.now();
     const omissions = await loadFiles(files, node, {
       progress: progress => this.#log.info('loading the files of Redis', { progress }),
