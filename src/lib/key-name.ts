@@ -16,3 +16,6 @@ export const REDELIVERY_KEY = Buffer.from('coterie:unconfirmed');
 
 /** The progress of `coterie import --follow`, in its lowest target database (`cli/follow/checkpoint.ts`). */
 export const CHECKPOINT_KEY = Buffer.from('coterie:import-checkpoint');
+
+/** Begins the names of the temporary keys of an import or a restore (`cli/fence.ts`, `cli/value-restorer.ts`). */
+export const RESTORE_PREFIX = 'coterie-restore:';

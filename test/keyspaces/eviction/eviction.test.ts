@@ -354,6 +354,17 @@ describe('eviction', () => {
     expect([internal.store.keyCount, spared]).toEqual([1, ':2']);
   });
 
+  it.each(['allkeys-random', 'volatile-ttl'] as const)(
+    'spares the temporary keys of a restore under %s, up to half of the limit',
+    policy => {
+      const cache = new Cache(STRONG, policy, {}, 1);
+      cache.client.call('SET coterie-restore:small x EX 3600');
+      cache.client.call(`SET coterie-restore:large ${'x'.repeat(0.6 * LIMIT)} EX 3600`);
+      cache.fill(400, 'EX 7200');
+      expect(['small', 'large'].map(name => cache.client.call(`EXISTS coterie-restore:${name}`))).toEqual([':1', ':0']);
+    },
+  );
+
   it('is done by a follower if only that has a limit', SLOW, () => {
     const nodes = new CrdtNodes(3, { keyspaces: [STRONG], defaultKeyspace: 3 });
     const name = nodes.nodes.get('n1')!.server.groups()[0]!.leader === 'n1' ? 'n2' : 'n1';

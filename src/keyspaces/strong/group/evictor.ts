@@ -1,7 +1,7 @@
 import { EVICTION_VERSION } from '../../../data/command-version.ts';
 import { type Dataset, KEY_BYTES } from '../../../data/dataset.ts';
 import { isVolatile } from '../../../lib/eviction-policy.ts';
-import { CHECKPOINT_KEY, REDELIVERY_KEY } from '../../../lib/key-name.ts';
+import { CHECKPOINT_KEY, REDELIVERY_KEY, RESTORE_PREFIX } from '../../../lib/key-name.ts';
 import type { Peer } from '../../../placement/peer.ts';
 import { NEVER } from '../../../store/record.ts';
 import type { RecordStore } from '../../../store/record-store.ts';
@@ -127,7 +127,7 @@ export class Evictor implements Eviction {
     const { databases } = this.#group.machine;
     const wantedBytes = bytes - STOP_SHARE * this.#policy.maxMemoryBytes;
     const neededBytes = Math.min(wantedBytes, Math.max(0, bytes - this.#expectedBytes));
-    const sources = databases.filled.map(sourceOf);
+    const sources = databases.filled.map(dataset => sourceOf(dataset, this.#policy.maxMemoryBytes));
     const demand = { neededBytes, wantedBytes, maxVictims: VICTIMS_PER_STEP };
     const policy = evictionPolicyOf(this.#policy);
     const victims = this.#hand.choose(sources, policy, demand);
@@ -149,7 +149,11 @@ export class Evictor implements Eviction {
   }
 }
 
-function sourceOf(dataset: Dataset): VictimSource & { readonly dbIndex: number } {
+function isOfRestore(key: Buffer): boolean {
+  return key.length > RESTORE_PREFIX.length && key.toString('latin1', 0, RESTORE_PREFIX.length) === RESTORE_PREFIX;
+}
+
+function sourceOf(dataset: Dataset, maxMemoryBytes: number): VictimSource & { readonly dbIndex: number } {
   const { store, dbIndex, collections } = dataset;
   return {
     store,
@@ -162,6 +166,8 @@ function sourceOf(dataset: Dataset): VictimSource & { readonly dbIndex: number }
       if (type === 'string' && store.keyInPlace(ref).equals(CHECKPOINT_KEY)) return undefined;
       const atMs = store.expiryAtMs(ref);
       const bytes = KEY_BYTES + (type === 'string' ? store.bytesOf(ref) : collections.bytesOf(store.valueInPlace(ref)));
+      // A restore cannot build a value again. The TTL of its temporary keys only cleans up after an interruption.
+      if (atMs !== NEVER && 2 * bytes <= maxMemoryBytes && isOfRestore(store.keyInPlace(ref))) return undefined;
       return { stamp: store.stampOf(ref), expiryAtMs: atMs === NEVER ? undefined : atMs, bytes };
     },
   };
