@@ -1,27 +1,32 @@
 /*
  * A write with an unknown outcome may still run at any later time, for example from a node that has stalled, and
  * overwrite what a client has written since. So an import, a restore or a first load (a *run*) writes to a strong keyspace
- * only like this, with all keys in one database of the keyspace:
+ * only like this, with its own keys in one database of the keyspace:
  *
  *     WATCH own, shared       and wait for the reply: a stalled node would start a pipelined WATCH too late
  *     MULTI, the batch, SET own, DEL own, EXEC
  *
  * The first batch of a run also changes all shared keys. `import --follow` has its checkpoint as its own key.
  *
+ * Users with different permissions may have no first database in common. So the shared keys are used in the same way in
+ * the database of each batch, which for `import --follow` is that of the checkpoint.
+ *
  * A `WATCH` on a missing key also fails when another key of its slot is deleted or gets a TTL, which a client may do all
  * the time. So after an abort the run watches keys in other slots. Its earlier batches cannot run any more, because they
  * watch the same keys as the aborted one.
  *
- * Invariant: a batch cannot run after a later batch of its run, or after the first batch of a later run.
+ * Invariant: a batch cannot run after a later batch of its run, or after the first batch of a later run. If the two
+ * runs differ in `fenceDatabase`, that is the later run's first batch in the same database.
  */
 
 import { randomUUID } from 'node:crypto';
+import { RESTORE_PREFIX } from '../lib/key-name.ts';
 import type { ListedKeyspace } from './keyspace-list.ts';
 import type { Reply, Request } from './resp-client.ts';
 import { type SendRequests, transaction } from './restore-step.ts';
 
 /** Each is in another slot. */
-export const SHARED_FENCES: readonly string[] = Array.from({ length: 8 }, (_, i) => `coterie-restore:fence:${i}`);
+export const SHARED_FENCES: readonly string[] = Array.from({ length: 8 }, (_, i) => `${RESTORE_PREFIX}fence:${i}`);
 
 /** Changes the shared keys. */
 export const FENCE_EARLIER_RUNS: readonly Request[] = SHARED_FENCES.flatMap(changing);
@@ -57,8 +62,12 @@ function changing(key: string): readonly Request[] {
   ];
 }
 
-function uniqueKey(): string {
-  return `coterie-restore:${randomUUID()}`;
+export function uniqueKey(): string {
+  return `${RESTORE_PREFIX}${randomUUID()}`;
+}
+
+function inDatabase(db: number, selected: number, requests: readonly Request[]): readonly Request[] {
+  return db === selected ? requests : [['SELECT', String(db)], ...requests, ['SELECT', String(selected)]];
 }
 
 function isDenied(reply: Reply<unknown>): boolean {
@@ -90,8 +99,9 @@ export class Fence<Text = string> {
   readonly #markKey = uniqueKey();
   #own = uniqueKey();
   #aborts = 0;
-  #isPermitted: boolean | undefined;
-  #hasFencedEarlierRuns = false;
+  readonly #isPermittedIn = new Map<number, boolean>();
+  /** The databases whose shared keys this run has changed. */
+  readonly #fenced = new Set<number>();
 
   constructor(send: SendRequests<Text>, fenceDb: number) {
     this.#send = send;
@@ -100,11 +110,11 @@ export class Fence<Text = string> {
 
   /** Whether the user has permission for the keys and commands of the fence. @throws Failure */
   async isPermitted(db: number): Promise<boolean> {
-    if (this.#isPermitted === undefined) {
+    if (!this.#isPermittedIn.has(db)) {
       const replies = await this.#send([...this.#watch(db), ...transaction(...this.#changeOwn(undefined))]);
-      this.#isPermitted = !replies.some(isDenied);
+      this.#isPermittedIn.set(db, !replies.some(isDenied));
     }
-    return this.#isPermitted;
+    return this.#isPermittedIn.get(db)!;
   }
 
   /** Must succeed before each `commit`. @returns the mark of the last batch, null, or an error. @throws Failure */
@@ -116,13 +126,17 @@ export class Fence<Text = string> {
 
   /** @param commands must end in the database in which they begin. @throws Failure */
   async commit(db: number, commands: readonly Request[], { mark, isBare }: CommitOptions = {}): Promise<Commit<Text>> {
-    const changes = [...(this.#hasFencedEarlierRuns ? [] : FENCE_EARLIER_RUNS), ...this.#changeOwn(mark)];
-    const ending = isBare ? [] : this.#inFenceDb(db, changes);
+    const unfenced = [...new Set([db, this.#fenceDb])].filter(each => !this.#fenced.has(each));
+    const changes = [
+      ...unfenced.flatMap(each => inDatabase(each, db, FENCE_EARLIER_RUNS)),
+      ...inDatabase(this.#fenceDb, db, this.#changeOwn(mark)),
+    ];
+    const ending = isBare ? [] : changes;
     const replies = await this.#send([['MULTI'], ...commands, ...ending, ['EXEC']]);
     const results = replies.at(-1);
     if (Array.isArray(results)) {
       const fenceError = results.slice(commands.length).find(reply => reply instanceof Error);
-      this.#hasFencedEarlierRuns ||= !isBare && fenceError === undefined;
+      if (!isBare && fenceError === undefined) for (const each of unfenced) this.#fenced.add(each);
       return { kind: 'ran', replies: results.slice(0, commands.length), fenceError };
     }
     const at = replies.findIndex(reply => reply instanceof Error);
@@ -157,16 +171,16 @@ export class Fence<Text = string> {
   }
 
   #watch(db: number): readonly Request[] {
-    const watch = ['WATCH', this.#own, sharedFence(this.#aborts)];
-    return [['UNWATCH'], ...this.#inFenceDb(db, [watch, ['GET', this.#markKey]])];
+    const shared = sharedFence(this.#aborts);
+    const inFenceDb = inDatabase(this.#fenceDb, db, [
+      ['WATCH', this.#own, shared],
+      ['GET', this.#markKey],
+    ]);
+    return [['UNWATCH'], ...(db === this.#fenceDb ? [] : [['WATCH', shared]]), ...inFenceDb];
   }
 
   #changeOwn(mark: string | undefined): readonly Request[] {
     const key = this.#markKey;
     return [...changing(this.#own), mark === undefined ? ['DEL', key] : ['SET', key, mark, 'PX', String(LEFTOVER_MS)]];
-  }
-
-  #inFenceDb(db: number, requests: readonly Request[]): readonly Request[] {
-    return db === this.#fenceDb ? requests : [['SELECT', String(this.#fenceDb)], ...requests, ['SELECT', String(db)]];
   }
 }

@@ -155,34 +155,59 @@ describe('a client that keeps writing keys with a TTL in the slots of the fence'
 
 describe('a batch that a stalled node holds has no effect after a later run', () => {
   const RUNS = {
-    restore: async (port: number, db: number): Promise<void> => {
+    restore: async (port: number, db: number, user?: string): Promise<void> => {
       const connection = new RespConnection({ host: '127.0.0.1', port });
       onTestFinished(() => connection.close());
+      if (user !== undefined) await connection.send([['AUTH', user, 'any']], TIMEOUT_MS);
       await restoreOver(connection, db, false);
     },
-    follow: async (port: number, db: number): Promise<void> => {
+    follow: async (port: number, db: number, user?: string): Promise<void> => {
       const connection = new ClusterConnection({ host: '127.0.0.1', port }, '', db, () => {});
       onTestFinished(() => connection.close());
-      const writer = new CheckpointedWriter(connection, db, 0);
-      await writer.commit([['SET', 'string', 'restored']], { ...CHECKPOINT, databases: [] });
+      if (user !== undefined) await connection.repeat([['AUTH', user, 'any']]);
+      const writer = new CheckpointedWriter(connection, db, user === undefined ? 0 : db);
+      await writer.commit([['SET', 'string', 'restored']], { ...CHECKPOINT, databases: [[0, db]] });
     },
   };
 
-  it.each([
+  const ORDERS = [
     ['restore', 'restore'],
     ['restore', 'follow'],
     ['follow', 'restore'],
-  ] as const)('%s, then %s into another database', async (earlier, later) => {
+  ] as const;
+  type Run = (port: number) => Promise<void>;
+
+  /** The earlier run writes to database 7. */
+  async function expectFenced(earlier: Run, later: Run): Promise<void> {
     const client = cluster.client(0, 7);
     await client.flushall();
     const { port } = cluster.nodes[0]!;
     const held = Promise.withResolvers<() => Promise<void>>();
     const proxy = await proxyTo(port, 'restored', (batch, node) => held.resolve(() => deliverLate(batch, node)));
-    RUNS[earlier](proxy, 7).catch(() => {});
+    earlier(proxy).catch(() => {});
     const resume = await held.promise;
-    await RUNS[later](port, 8);
+    await later(port);
     await client.set('string', 'later');
     await resume();
     expect(await client.get('string')).toBe('later');
+  }
+
+  it.each(ORDERS)('%s, then %s into another database', (earlier, later) =>
+    expectFenced(
+      port => RUNS[earlier](port, 7),
+      port => RUNS[later](port, 8),
+    ),
+  );
+
+  it.each(ORDERS)('%s, then %s by a user who may select more or fewer databases', async (earlier, later) => {
+    await cluster.client(0, 0).call('ACL', 'SETUSER', 'seven', 'reset', 'on', 'nopass', '~*', '+@all', 'db=7');
+    await expectFenced(
+      port => RUNS[earlier](port, 7, 'seven'),
+      port => RUNS[later](port, 7),
+    );
+    await expectFenced(
+      port => RUNS[earlier](port, 7),
+      port => RUNS[later](port, 7, 'seven'),
+    );
   });
 });

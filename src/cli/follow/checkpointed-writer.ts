@@ -7,7 +7,7 @@
  * If the outcome is unknown, the checkpoint tells whether the batch has run. If it has not, the batch is sent again.
  * The first copy may still be in flight, but both watch the same version of the key, so only one of them runs. The same
  * guard stops an importer that another one has replaced. The `DEL` keeps `SWAPDB` from moving the checkpoint. Batches also
- * watch a shared key of `fence.ts`, and the first checkpoint changes all of them.
+ * watch a shared key of `fence.ts`, and the first checkpoint changes all of them, in each target database too.
  *
  * A batch with a failed write leaves no checkpoint, so no import continues after it even if its reply is lost.
  */
@@ -47,7 +47,7 @@ export class CheckpointedWriter {
   readonly #cluster: ClusterConnection;
   /** The database of the checkpoint, which the connection has selected. */
   readonly #db: number;
-  readonly #selectFenceDb: Request;
+  readonly #fenceDb: number;
   #aborts = 0;
   #hasFencedEarlierRuns = false;
   /** With the number of the batch, this makes each stored checkpoint unique. */
@@ -62,13 +62,18 @@ export class CheckpointedWriter {
   constructor(cluster: ClusterConnection, db: number, fenceDb: number) {
     this.#cluster = cluster;
     this.#db = db;
-    this.#selectFenceDb = ['SELECT', String(fenceDb)];
+    this.#fenceDb = fenceDb;
   }
 
   /** Ends with a read of the checkpoint. */
   get #watch(): readonly Request[] {
-    const watchShared = [this.#selectFenceDb, ['WATCH', sharedFence(this.#aborts)], ['SELECT', String(this.#db)]];
-    return [...watchShared, ['WATCH', CHECKPOINT_KEY], ['GET', CHECKPOINT_KEY]];
+    const shared = sharedFence(this.#aborts);
+    const inFenceDb = [
+      ['SELECT', String(this.#fenceDb)],
+      ['WATCH', shared],
+      ['SELECT', String(this.#db)],
+    ];
+    return [...inFenceDb, ['WATCH', CHECKPOINT_KEY, shared], ['GET', CHECKPOINT_KEY]];
   }
 
   /** Reads the checkpoint that the first batch will replace. @throws Failure */
@@ -94,7 +99,7 @@ export class CheckpointedWriter {
   ): Promise<readonly Reply<Buffer>[] | undefined> {
     const next = checkpoint && JSON.stringify({ ...checkpoint, importer: this.#importer, batch: ++this.#batches });
     const store = next === undefined ? [] : [['SET', CHECKPOINT_KEY, next], DELETE_IF_FAILED];
-    const fences = next === undefined || this.#hasFencedEarlierRuns ? [] : [this.#selectFenceDb, ...FENCE_EARLIER_RUNS];
+    const fences = checkpoint === undefined || this.#hasFencedEarlierRuns ? [] : this.#fenceEarlierRuns(checkpoint);
     const queued = [['DEL', CHECKPOINT_KEY], ...requests, ...fences, ['SELECT', String(this.#db)], ...store];
     for (let mayHaveRun = false; ; ) {
       if (!this.#isWatching && (await this.#hasRun(next, mayHaveRun))) return undefined;
@@ -132,6 +137,11 @@ export class CheckpointedWriter {
       this.#isWatching = replies.at(-1)?.toString() === this.#stored;
       return;
     }
+  }
+
+  #fenceEarlierRuns({ databases }: Checkpoint): readonly Request[] {
+    const all = new Set([this.#fenceDb, ...databases.map(([, db]) => db)]);
+    return [...all].flatMap(db => [['SELECT', String(db)], ...FENCE_EARLIER_RUNS]);
   }
 
   /** Sends a transaction. Watching for the next one right away saves it a round trip. */
