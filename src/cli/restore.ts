@@ -26,8 +26,8 @@ interface SkippedKeys {
   expired: number;
   /** Collections with missing pages. */
   damaged: number;
-  /** Collections that only a strong keyspace supports. */
-  readonly strongOnly: Omissions;
+  /** Collections that the keyspace cannot hold. */
+  readonly unfit: Omissions;
   /** Damaged entries of streams that are otherwise restored, each as its key and ID. */
   readonly streamEntries: Omissions;
 }
@@ -98,7 +98,7 @@ async function restoreAll(backups: readonly Backup[], target: RestoreTarget, { o
     deleted: 0,
     expired: 0,
     damaged: 0,
-    strongOnly: new Omissions(),
+    unfit: new Omissions(),
     streamEntries: new Omissions(),
   };
   const checkpoints: BackupKey[] = [];
@@ -119,7 +119,7 @@ async function restoreAll(backups: readonly Backup[], target: RestoreTarget, { o
   out(`left out: ${skipped.deleted} deleted, ${skipped.expired} expired\n`);
   const damage = await damageIn(backups, records.damaged + strong.damaged + skipped.damaged);
   const losses = [
-    ...skipped.strongOnly.lines('restored'),
+    ...skipped.unfit.lines('restored'),
     ...skipped.streamEntries.lines('restored'),
     ...damage,
     ...checkpoints.map(
@@ -167,7 +167,7 @@ async function setAll(
     await target.select(db);
     const obstacle = await values.restore(key, value, expiryAtMs === NEVER ? undefined : expiryAtMs);
     if (obstacle?.kind === 'broken') skipped.damaged++;
-    if (obstacle?.kind === 'unfit') skipped.strongOnly.add(obstacle.reason, key);
+    if (obstacle?.kind === 'unfit') skipped.unfit.add(obstacle.reason, key);
   }
 }
 

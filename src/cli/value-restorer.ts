@@ -1,14 +1,18 @@
-import { randomUUID } from 'node:crypto';
 import { BrokenCollectionError } from '../io/backup/stored-collection.ts';
+import { sum } from '../lib/sum.ts';
 import type { ValueType } from '../store/value-type.ts';
 import { partsWithinLimits } from './crdt-limits.ts';
+import { uniqueKey } from './fence.ts';
 import type { Request } from './resp-client.ts';
-import { transaction } from './restore-step.ts';
+import { type Step, transaction } from './restore-step.ts';
 import type { RestoreTarget } from './restore-target.ts';
 import { type ChunkedValue, longString, MAX_ARGUMENT_BYTES, type ValuePart } from './value-parts.ts';
 
 /** The TTL of the temporary key, in case the restore is interrupted. */
 const LEFTOVER_MS = 3_600_000;
+
+/** How often a collection is built in place, if it is evicted meanwhile. */
+const MAX_BUILDS = 3;
 
 const COUNT: Readonly<Record<ValueType, string>> = {
   string: 'STRLEN',
@@ -22,9 +26,9 @@ const COUNT: Readonly<Record<ValueType, string>> = {
 /** The reason given for an empty collection. */
 export const NO_ELEMENTS = 'it has no elements';
 
-/** Why a value was not set. The key is unchanged. */
+/** Why a value was not set. The key is unchanged, unless it was evicted. */
 export interface RestoreFailure {
-  /** `broken` if reading the value threw a `BrokenCollectionError`, `unfit` if only a strong keyspace supports it. */
+  /** `broken` if reading the value threw a `BrokenCollectionError`, `unfit` if the keyspace cannot hold it. */
   readonly kind: 'broken' | 'unfit';
   readonly reason: string;
 }
@@ -36,7 +40,7 @@ export interface RestoreFailure {
  */
 export class ValueRestorer {
   readonly #target: RestoreTarget;
-  readonly #temporary = `coterie-restore:${randomUUID()}`;
+  readonly #temporary = uniqueKey();
   /** The number of elements added to the temporary key. */
   #count = 0;
   /** How many of them are hash fields that expire. */
@@ -88,13 +92,34 @@ export class ValueRestorer {
     if (typeof parts === 'string')
       return { kind: 'unfit', reason: `${parts} for keyspace ${this.#target.db}, which is not strong` };
     if (parts.length === 0) throw new BrokenCollectionError(NO_ELEMENTS);
-    for (const [i, part] of parts.entries()) {
+    const steps = parts.map((part, i): Step => {
       const deletion: Request[] = i === 0 ? [['DEL', key]] : [];
       const requests = transaction(...deletion, ...part.requests.map(request => request(key)), ...expiry);
-      const step = { requests, completesKey: i === parts.length - 1 };
-      await (parts.length === 1 ? this.#target.add(step) : this.#target.addInOrder(step));
-    }
+      return { requests, completesKey: i === parts.length - 1 };
+    });
+    if (steps.length === 1) await this.#target.add(steps[0]!);
+    else if (!this.#target.keyspace.evicts) for (const step of steps) await this.#target.addInOrder(step);
+    else return this.#buildInCache(key, value.type, steps, sum(parts.map(({ elements }) => elements)));
     return undefined;
+  }
+
+  /** After an eviction between two steps, the later ones create a collection that lacks elements. */
+  async #buildInCache(
+    key: Uint8Array,
+    type: ValueType,
+    steps: readonly Step[],
+    elements: number,
+  ): Promise<RestoreFailure | undefined> {
+    const count: Request = [COUNT[type], key];
+    for (let builds = 0; builds < MAX_BUILDS; builds++) {
+      for (const step of steps) await this.#target.addInOrder({ ...step, completesKey: false });
+      const found = Number(await this.#target.request(count));
+      if (found > 0 && found < elements) continue;
+      await this.#target.add({ requests: [count], completesKey: true });
+      return undefined;
+    }
+    await this.#target.request(['DEL', key]);
+    return { kind: 'unfit', reason: 'collections that are evicted before they are complete (see maxmemory)' };
   }
 
   async #restoreAtomically(key: Uint8Array, { type, parts }: ChunkedValue, expiry: readonly Request[]): Promise<void> {
