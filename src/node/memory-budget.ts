@@ -7,6 +7,8 @@ export interface Claim {
   /** Its own limit; infinite if it has none. */
   readonly maxBytes: number;
   readonly canEvict: boolean;
+  /** A cache that evicts nothing for now. It grows only to a cache's share, but does not shrink for others. */
+  readonly isPaused: boolean;
 }
 
 /**
@@ -16,13 +18,13 @@ export interface Claim {
  * @returns the limit of each keyspace, at least 1, because 0 would mean none.
  */
 function sharesOf(totalBytes: number, claims: readonly Claim[]): readonly number[] {
-  const sumOf = (canEvict: boolean): number =>
-    claims.reduce((sum, claim) => (claim.canEvict === canEvict ? sum + claim.usedBytes : sum), 0);
-  const forCaches = totalBytes - sumOf(false);
-  const caches = claims.filter(({ canEvict }) => canEvict);
+  const shrinks = ({ canEvict, isPaused }: Claim): boolean => canEvict && !isPaused;
+  const forCaches = claims.reduce((left, claim) => (shrinks(claim) ? left : left - claim.usedBytes), totalBytes);
+  const caches = claims.filter(shrinks);
   return claims.map(claim => {
     const others = caches.filter(each => each !== claim).map(each => Math.min(each.usedBytes, each.maxBytes));
-    const share = claim.canEvict ? fairShareOf(forCaches, others) : forCaches + claim.usedBytes;
+    const available = shrinks(claim) ? forCaches : forCaches + claim.usedBytes;
+    const share = claim.canEvict ? fairShareOf(available, others) : available;
     return Math.max(1, Math.floor(share));
   });
 }
@@ -73,6 +75,7 @@ export class MemoryBudget {
       usedBytes: databases.get(db)?.describe().usedBytes ?? 0,
       maxBytes: maxMemoryBytes || Number.POSITIVE_INFINITY,
       canEvict: databases.get(db)?.eviction?.canEvict === true,
+      isPaused: databases.get(db)?.eviction?.isPaused === true,
     });
     this.#shares = totalBytes === 0 ? [] : sharesOf(totalBytes, this.#configured.map(claimOf));
   }

@@ -83,9 +83,9 @@ export class Peer {
     return this.alive && !this.isCutOff;
   }
 
-  /** Whether the link is up and the member is not dead. Unlike `reachable`, it includes a suspect. */
+  /** Whether the link is up and the member is neither dead nor cut off. Unlike `reachable`, it includes a suspect. */
   get isConnected(): boolean {
-    return this.linked && this.alive;
+    return this.linked && this.isAwaited;
   }
 
   /** Whether a message can be sent now and a response is likely. */

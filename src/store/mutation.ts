@@ -36,6 +36,15 @@ export function needsRead(mutation: Mutation): boolean {
   return mutation.condition !== 'always' || mutation.expiry === 'keep' || mutation.returnBefore === true;
 }
 
+/**
+ * The bytes that must fit into the memory limit; undefined if the mutation is exempt. An increment may create its key,
+ * so it is rejected at the limit, as in Redis.
+ */
+export function bytesToAdmit(key: Uint8Array, mutation: Mutation): number | undefined {
+  if (mutation.kind === 'add') return key.length;
+  return mutation.kind === 'set' && mutation.isAdmitted !== true ? mutation.value.length : undefined;
+}
+
 /** The error if the mutation needs a string or a number, and the key holds something else. */
 export function refusalOf(
   mutation: Mutation,

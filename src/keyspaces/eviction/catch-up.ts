@@ -9,6 +9,8 @@ export class CatchUp {
   readonly #caughtUpMs: () => number;
   /** The last time at which this node may have missed writes; undefined once it has caught up. */
   #missedMs: number | undefined;
+  /** Whether most members or another region are away, so that this node keeps missing writes. */
+  #isIsolated = false;
 
   /** @param caughtUpMs the time before which this node has the connected members' writes. All times are monotonic. */
   constructor(nowMs: number, caughtUpMs: () => number) {
@@ -20,11 +22,17 @@ export class CatchUp {
     return this.#missedMs !== undefined;
   }
 
+  /** The time since which this node must merge the connected members; undefined if it need not, or too few are connected. */
+  get awaitedMs(): number | undefined {
+    return this.#isIsolated ? undefined : this.#missedMs;
+  }
+
   /** @param peers all members, including this node. */
   tick(nowMs: number, peers: readonly Peer[]): void {
     let connected = 0;
     for (const { isConnected } of peers) if (isConnected) connected++;
-    if (2 * connected < peers.length || isRegionAway(peers)) this.#missedMs = nowMs;
+    this.#isIsolated = 2 * connected < peers.length || isRegionAway(peers);
+    if (this.#isIsolated) this.#missedMs = nowMs;
     else if (this.#missedMs !== undefined && this.#caughtUpMs() > this.#missedMs) this.#missedMs = undefined;
   }
 }

@@ -5,6 +5,8 @@ import type { RecordStore } from '../../store/record-store.ts';
 export interface Eviction {
   /** Whether this node can free memory by evicting. If so, a write is accepted even at the memory limit. */
   readonly canEvict: boolean;
+  /** Whether this node evicts nothing for now, even if `canEvict`, because it must first catch up. */
+  readonly isPaused?: boolean;
   /** The keys that were evicted since this process started. */
   readonly evictedKeys: number;
   /** The stores that hold the hit counters. An index has the same meaning on all nodes. */

@@ -30,6 +30,8 @@ export interface EvictorPorts {
   mayWrite(): boolean;
   /** The monotonic time before which this node has the writes of all connected members, if there are any. */
   caughtUpMs(): number;
+  /** Makes `caughtUpMs` pass this time soon. Called at each tick until it has. */
+  catchUp(missedMs: number): void;
   /** Whether tombstones cannot be collected now, for example because a member is down. */
   isCollectionBlocked(): boolean;
   /** Marks the record's version as deleted, and replicates that. */
@@ -99,6 +101,10 @@ export class RecordEvictor implements Eviction {
     return sizesOf(this.#keyspace).expiring > 0 && store.tombstoneBytes < MAX_TOMBSTONES * policy.maxMemoryBytes;
   }
 
+  get isPaused(): boolean {
+    return isVolatile(evictionPolicyOf(this.#keyspace.policy)) && this.#isBehind;
+  }
+
   get stores(): readonly (RecordStore | undefined)[] {
     const { store, collections } = this.#keyspace;
     return [store, collections.records.index?.entries];
@@ -122,7 +128,7 @@ export class RecordEvictor implements Eviction {
     if (maxMemoryBytes === 0) return true;
     const bytes = this.#usedBytes + valueBytes;
     if (bytes < (1 - HEADROOM) * maxMemoryBytes) return true;
-    if (valueBytes >= maxMemoryBytes || !this.canEvict || this.#mustCatchUp) return bytes < maxMemoryBytes;
+    if (valueBytes >= maxMemoryBytes || !this.canEvict || this.isPaused) return bytes < maxMemoryBytes;
     if (!this.#isScheduled) this.#host.later(this.#afterWrites);
     this.#isScheduled = true;
     return true;
@@ -136,15 +142,15 @@ export class RecordEvictor implements Eviction {
   /** Replicated writes get less headroom, so that normally only the node that has accepted them evicts. */
   tick(): void {
     this.#catchUp.tick(this.#host.clock.monotonicMs(), this.#ports.peers());
-    if (this.#keyspace.policy.maxMemoryBytes > 0) this.#step(HEADROOM / 2);
+    const { policy } = this.#keyspace;
+    if (policy.maxMemoryBytes === 0 || evictionPolicyOf(policy) === 'noeviction') return;
+    const { awaitedMs } = this.#catchUp;
+    if (awaitedMs !== undefined) this.#ports.catchUp(awaitedMs);
+    this.#step(HEADROOM / 2);
   }
 
   get #isBehind(): boolean {
     return this.#ports.peers().length > 1 && this.#catchUp.isBehind;
-  }
-
-  get #mustCatchUp(): boolean {
-    return isVolatile(evictionPolicyOf(this.#keyspace.policy)) && this.#isBehind;
   }
 
   /** Whether a key may consist of several writes: the fields of a collection, or the increments of a counter. */
@@ -165,7 +171,7 @@ export class RecordEvictor implements Eviction {
   #step(headroom: number): void {
     const { policy, store } = this.#keyspace;
     const limit = policy.maxMemoryBytes;
-    if (limit === 0 || !this.canEvict || !this.#mayWrite || this.#mustCatchUp) return;
+    if (limit === 0 || !this.canEvict || !this.#mayWrite || this.isPaused) return;
     // The memory of dropped slots counts as used until it is freed.
     if (store.freeDropped(FREED_PER_STEP) >= FREED_PER_STEP) return;
     this.#allowedBytes = Math.max(limit, Math.min(this.#allowedBytes, this.#usedBytes));

@@ -175,6 +175,7 @@ export class LeaderlessEngine implements Engine, Sharding, ReplicaRepair {
       mayWrite: () => true,
       isFetching: slot => keyspace.rebuild.isPending(slot) || keyspace.pendingSlots.isPending(slot),
       caughtUpMs: () => this.antiEntropy.caughtUpMs(keyspace),
+      catchUp: missedMs => this.antiEntropy.catchUp(keyspace, missedMs),
       isCollectionBlocked: () => this.collector.isBlocked,
       expire: (slot, key) => this.coordinator.writes.evict(keyspace, slot, key),
       flush: upTo => this.flushes.flushUpTo(keyspace, upTo),

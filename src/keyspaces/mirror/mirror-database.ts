@@ -6,7 +6,7 @@ import { SLOT_COUNT, slotOf } from '../../lib/slots.ts';
 import type { Peer } from '../../placement/peer.ts';
 import type { KeyPage, ScanPosition } from '../../store/key-page.ts';
 import type { KeyWatcher } from '../../store/key-watcher.ts';
-import type { Mutation } from '../../store/mutation.ts';
+import { bytesToAdmit, type Mutation } from '../../store/mutation.ts';
 import { isWrite, type KeyCall, type KeyOperation } from '../../store/operation.ts';
 import {
   type Found,
@@ -104,6 +104,8 @@ export class MirrorDatabase implements KeyedDatabase {
       mayWrite: () => this.keyspace.isComplete && !this.departure.isLeaving && !this.gossip.needsResync,
       isFetching: () => false,
       caughtUpMs: () => this.gossip.caughtUpMs,
+      // Gossip runs all the time.
+      catchUp: () => {},
       isCollectionBlocked: () => this.#peers.some(({ reachable }) => !reachable),
       expire: (slot, key) => this.keyspace.applyAll(slot, [deletionOf(key)]),
       flush: upTo => this.keyspace.flush(upTo),
@@ -323,8 +325,8 @@ export class MirrorDatabase implements KeyedDatabase {
   #refusalOf(operation: KeyOperation): Outcome | undefined {
     const declined = this.#declineReason() ?? refusalForOldMembers(operation, this.#peers, this.#host.supports);
     if (declined !== undefined || operation.kind !== 'write' || operation.mutation.kind === 'delete') return declined;
-    const { mutation } = operation;
-    if (mutation.kind === 'set' && mutation.isAdmitted !== true) return this.#outOfMemoryError(mutation.value.length);
+    const bytes = bytesToAdmit(operation.key, operation.mutation);
+    if (bytes !== undefined) return this.#outOfMemoryError(bytes);
     return this.keyspace.store.hasSpace ? undefined : OUT_OF_MEMORY;
   }
 

@@ -3,6 +3,7 @@ import { INTERNAL_INDEX } from '../../../src/data/databases.ts';
 import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
 import type { StrongKeyspace } from '../../../src/keyspaces/strong/strong-keyspace.ts';
 import type { EvictionPolicy } from '../../../src/lib/eviction-policy.ts';
+import { DEFAULT_ANTI_ENTROPY } from '../../../src/node/node-options.ts';
 import { SLOW } from '../../support/long.ts';
 import { CrdtNodes, pairs } from '../crdt/crdt-nodes.ts';
 import { EVENTUAL, QUORUM } from '../leaderless/test-network.ts';
@@ -120,6 +121,25 @@ describe.each(KINDS)('a full $name keyspace', kind => {
     expect(tracker.received()).toContain('invalidate *1 $7 tracked');
   });
 
+  it('rejects every command that creates a key if it cannot evict', () => {
+    const cache = new Cache(kind, 'noeviction');
+    // Records need more memory than their values, so this exceeds the limit.
+    expect(cache.run(1, () => `MSET ${Array.from({ length: 97 }, (_, i) => `{k}${i} ${VALUE}`).join(' ')}`)).toEqual([
+      '+OK',
+    ]);
+    const lines = [
+      'SET a 1',
+      'INCR b',
+      'DECRBY c 2',
+      'INCRBYFLOAT d 0.5',
+      'HINCRBY e f 1',
+      'SADD f m',
+      'ZINCRBY g 1 m',
+    ];
+    expect(lines.filter(line => !cache.client.call(line).startsWith('-OOM'))).toEqual([]);
+    expect([cache.client.call('EXPIRE {k}0 100'), cache.client.call('DEL {k}1')]).toEqual([':1', ':1']);
+  });
+
   it('gives keys without an expiry the default TTL', () => {
     const { client } = new Cache(kind, 'noeviction', { ttlMs: 100_000 });
     const ttlAfter = (line: string): number => {
@@ -180,6 +200,35 @@ describe.each([EVENTUAL, MIRROR])('a volatile policy in a $name keyspace', kind 
     cache.nodes.advance(10_000);
     cache.nodes.disconnect('n2');
     expect(cache.fill(150, 'EX 1000')).toEqual(['+OK']);
+  });
+
+  it('evicts again soon after a partition, however long the anti-entropy interval is', () => {
+    const keyspaces = [{ ...kind, maxMemoryBytes: LIMIT, evictionPolicy: 'volatile-lru' } as const];
+    const nodes = new CrdtNodes(5, {
+      keyspaces,
+      defaultKeyspace: kind.db,
+      antiEntropy: { ...DEFAULT_ANTI_ENTROPY, intervalMs: 3_600_000 },
+    });
+    // All nodes lose the majority, but n1 and n2 keep their link.
+    for (const name of ['n3', 'n4', 'n5']) nodes.disconnect(name);
+    nodes.advance(400);
+    for (const name of ['n3', 'n4', 'n5']) nodes.connect(name);
+    nodes.advance(3_000);
+    // No tick runs, so no other node evicts in its place.
+    const client = nodes.at('n1', kind.db);
+    for (let i = 0; i < 150; i++) expect(client.call(`SET {a}${i} ${VALUE} EX 1000`)).toBe('+OK');
+  });
+
+  it('does not wait forever to catch up with a member that has no link to it', SLOW, () => {
+    const cache = new Cache(kind, 'volatile-lru');
+    const { nodes } = cache;
+    nodes.disconnect('n1');
+    nodes.advance(100);
+    nodes.connect('n1');
+    nodes.broken.add('n3>n1');
+    nodes.nodes.get('n3')!.linkDown('n1');
+    nodes.advance(33_000);
+    for (let i = 0; i < 150; i++) expect(cache.client.call(`SET k${i} ${VALUE} EX 1000`)).toBe('+OK');
   });
 
   it('spares keys that were persisted across a partition until their writes arrive, however slowly', () => {
@@ -398,5 +447,24 @@ describe('eviction', () => {
     expect(write(3, 130)).toEqual(['+OK']);
     expect(used()[0]! + used()[1]!).toBeLessThanOrEqual(2 * LIMIT);
     expect(write(3, 250)).toEqual(['+OK', '-OOM']);
+  });
+
+  it('stays within maxmemory-total while a volatile cache cannot shrink, because its node is cut off', () => {
+    const keyspaces = [{ ...EVENTUAL, evictionPolicy: 'volatile-lru' } as const, MIRROR];
+    const nodes = new CrdtNodes(3, { keyspaces, maxMemoryTotalBytes: () => LIMIT });
+    const write = (db: number): void => {
+      const client = nodes.at('n1', db);
+      for (let i = 0; i < 70; i++) {
+        client.call(`SET k${i} ${VALUE} EX 1000`);
+        nodes.advance(20);
+      }
+    };
+    write(EVENTUAL.db);
+    nodes.disconnect('n1');
+    write(MIRROR.db);
+    const [cache, other] = nodes.nodes.get('n1')!.server.keyspaces();
+    expect(cache!.keys).toBe(70);
+    expect(other!.keys).toBeGreaterThan(0);
+    expect(cache!.usedBytes + other!.usedBytes).toBeLessThan(1.02 * LIMIT);
   });
 });

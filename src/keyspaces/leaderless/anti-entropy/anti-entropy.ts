@@ -47,7 +47,7 @@ export interface AntiEntropyOptions extends SyncRates {
   readonly timeoutMs: number;
 }
 
-/** The interval between rounds while this node has slots to rebuild or to take over. */
+/** The interval between rounds while this node has slots to rebuild or to take over, or must catch up. */
 const REBUILD_INTERVAL_MS = 500;
 /** The fraction of the timeout after which a request is retransmitted. */
 const RESEND_AFTER = 1 / 4;
@@ -150,6 +150,15 @@ export class AntiEntropy {
     const shared = [...this.#scheduler.all].filter(schedule => schedule.keyspace === keyspace && isShared(schedule));
     const times = shared.filter(({ peer }) => peer.isConnected).map(({ comparedMs }) => comparedMs);
     return times.length === 0 && shared.length > 0 ? Number.NEGATIVE_INFINITY : Math.min(...times);
+  }
+
+  /** Brings forward the next round with each connected replica that has not been merged since this monotonic time. */
+  catchUp(keyspace: Keyspace, missedMs: number): void {
+    const dueMs = this.#context.clock.monotonicMs() + REBUILD_INTERVAL_MS;
+    for (const schedule of this.#scheduler.all) {
+      if (schedule.keyspace !== keyspace || !schedule.peer.isConnected || schedule.comparedMs > missedMs) continue;
+      if (schedule.dueMs > dueMs) this.#scheduler.scheduleAt(schedule, dueMs);
+    }
   }
 
   /** Offers a peer the records of slots that it owns and this node no longer does. `ended` is called once. */

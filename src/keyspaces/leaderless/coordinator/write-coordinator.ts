@@ -8,7 +8,7 @@ import { transferMs } from '../../../lib/transfer-ms.ts';
 import { maxRoundTripMs, type Peer } from '../../../placement/peer.ts';
 import { removalCommand } from '../../../placement/removal-advice.ts';
 import { unitsOf } from '../../../store/increment.ts';
-import { type Mutation, toleratesLaterWrites } from '../../../store/mutation.ts';
+import { bytesToAdmit, type Mutation, toleratesLaterWrites } from '../../../store/mutation.ts';
 import {
   isFailure,
   OUT_OF_MEMORY,
@@ -136,7 +136,7 @@ export class WriteCoordinator {
     outcome: Outcome,
     sink: OutcomeSink,
   ): void {
-    const bytes = mutation.kind === 'set' && mutation.isAdmitted !== true ? mutation.value.length : undefined;
+    const bytes = bytesToAdmit(key, mutation);
     const refusal = this.#memoryRefusal(keyspace, slot, bytes) ?? this.#refusal(keyspace, slot, key, mutation, need, 1);
     if (refusal !== undefined) sink.complete(refusal);
     else this.#write(keyspace, slot, key, mutation, need, outcome, sink);
