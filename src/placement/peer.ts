@@ -92,6 +92,11 @@ export class Peer {
   get reachable(): boolean {
     return this.linked && this.alive && !this.suspect;
   }
+
+  /** Whether a client's command should rely on the member. A reachable one may have no link for its response. */
+  get isResponsive(): boolean {
+    return this.reachable && !this.isCutOff;
+  }
 }
 
 /** The longest round-trip time to any of these members that is alive; 0 if all are in this region. */

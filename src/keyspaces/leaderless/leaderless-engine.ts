@@ -206,7 +206,7 @@ export class LeaderlessEngine implements Engine, Sharding, ReplicaRepair {
     if (keyspace.canReadLocally(slot) && !cannotTimestamp) return true;
     if (!keyspace.placement.ownsSlot(slot)) return false;
     const isBetter = (peer: Peer): boolean =>
-      !peer.isSelf && peer.reachable && !peer.rebuilding && !(isWrite(operation) && peer.clockOff);
+      !peer.isSelf && peer.isResponsive && !peer.rebuilding && !(isWrite(operation) && peer.clockOff);
     return !coordinatingReplicasOf(keyspace, operation).some(isBetter);
   }
 

@@ -50,9 +50,9 @@ export class FieldAcks {
     const quorum = keyspace.writeQuorum(slot, 2);
     if (writers.includes(here)) quorum.add(writers.indexOf(here), false);
     if (quorum.reached) return;
-    const reachable = writers.reduce((bits, peer, i) => (peer.reachable ? bits | (1 << i) : bits), 0);
+    const responsive = writers.reduce((bits, peer, i) => (peer.isResponsive ? bits | (1 << i) : bits), 0);
     // Replies wait for the second copy, and must not wait for another region.
-    if (!quorum.wouldSuffice(reachable & ~keyspace.placement.remoteWriters(slot)))
+    if (!quorum.wouldSuffice(responsive & ~keyspace.placement.remoteWriters(slot)))
       return keyspace.unshared.add(slot, stamp);
     const copy: AwaitedAck = { keyspace, slot, stamp, startedMs: clock.monotonicMs(), writers, quorum, waiting: [] };
     this.#awaited.set(id, copy);

@@ -416,8 +416,8 @@ function winsTie(peer: Peer, earlier: Peer | undefined, writes: boolean, nowMs: 
  */
 function scoreOf(peer: Peer, isFallback: boolean, needsClock: boolean): number {
   if (needsClock && peer.clockOff) return isFallback ? -1 : 0;
-  if (isFallback) return peer.reachable ? 1.5 : -1;
-  return (peer.reachable ? 2 : 0) + (peer.linked && !peer.rebuilding ? 1 : 0);
+  if (isFallback) return peer.isResponsive ? 1.5 : -1;
+  return (peer.isResponsive ? 2 : 0) + (peer.linked && !peer.rebuilding ? 1 : 0);
 }
 
 function argumentCountOf(operation: KeyOperation): number {

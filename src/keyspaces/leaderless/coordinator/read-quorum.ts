@@ -102,7 +102,9 @@ export class ReadQuorum {
   decide(purpose: ReadPurpose, merged: Merged): ReadDecision {
     if (!this.reached) return 'below-quorum';
     if (this.owners.some(isComplete) && this.#suffices(purpose, merged)) return 'decided';
-    const isAwaited = this.owners.some(owner => !hasResponded(owner) && owner.peer.reachable && this.#isInScope(owner));
+    const isAwaited = this.owners.some(
+      owner => !hasResponded(owner) && owner.peer.isResponsive && this.#isInScope(owner),
+    );
     return isAwaited ? 'inconclusive' : 'decided';
   }
 

@@ -2,7 +2,7 @@ import type { Peer } from '../../../placement/peer.ts';
 
 /** Whether the replica is likely to respond to a read, and has all its data. */
 export function isReady(peer: Peer): boolean {
-  return peer.reachable && !peer.rebuilding;
+  return peer.isResponsive && !peer.rebuilding;
 }
 
 /**

@@ -35,7 +35,7 @@ export class SloppyQuorum {
   /** The number of reachable fallback replicas, this node included if it is one. */
   reachable(keyspace: Keyspace, slot: number): number {
     if (!this.mayUseFallbacks(keyspace)) return 0;
-    return keyspace.placement.fallbacksOf(slot).filter(peer => peer.reachable).length;
+    return keyspace.placement.fallbacksOf(slot).filter(peer => peer.isResponsive).length;
   }
 
   /**
@@ -45,7 +45,7 @@ export class SloppyQuorum {
     if (!this.mayUseFallbacks(keyspace)) return 0;
     const others = keyspace.placement
       .replicasOf(slot)
-      .filter(peer => !peer.isSelf && peer.reachable && !peer.rebuilding);
+      .filter(peer => !peer.isSelf && peer.isResponsive && !peer.rebuilding);
     const here = keyspace.rebuild.isPending(slot) ? 0 : 1;
     return Math.max(0, need - others.length - here);
   }
@@ -68,7 +68,7 @@ export class SloppyQuorum {
     const message = this.#context.codec.encode(FallbackRequest, { id, epoch, db: keyspace.db, replicas, key, record });
     let left = write.fallbacks;
     for (const [i, peer] of keyspace.placement.fallbacksOf(slot).entries()) {
-      if (peer.isSelf || !peer.reachable) continue;
+      if (peer.isSelf || !peer.isResponsive) continue;
       if (left-- === 0) return;
       if ((answered & (1 << (length + i))) !== 0) continue;
       if (this.#context.send(peer, message)) counters.standInsAsked++;
