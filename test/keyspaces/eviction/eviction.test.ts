@@ -1,5 +1,7 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { INTERNAL_INDEX } from '../../../src/data/databases.ts';
+import { ClockHand } from '../../../src/keyspaces/eviction/clock-hand.ts';
+import { VICTIMS_PER_STEP } from '../../../src/keyspaces/eviction/eviction.ts';
 import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
 import type { StrongKeyspace } from '../../../src/keyspaces/strong/strong-keyspace.ts';
 import type { EvictionPolicy } from '../../../src/lib/eviction-policy.ts';
@@ -413,6 +415,21 @@ describe('eviction', () => {
       expect(['small', 'large'].map(name => cache.client.call(`EXISTS coterie-restore:${name}`))).toEqual([':1', ':0']);
     },
   );
+
+  it('works in short steps in a strong keyspace whose limit was lifted for a bulk load', () => {
+    const cache = new Cache(STRONG, 'allkeys-lru', {}, 1);
+    const { policy } = cache.nodes.nodes.get('n1')!.cluster!.databaseOf(STRONG.db)!;
+    const setLimit = (value: number): void => void Object.defineProperty(policy, 'maxMemoryBytes', { value });
+    cache.fill(1);
+    setLimit(0);
+    cache.run(6, i => `MSET ${Array.from({ length: 1_000 }, (_, j) => `${i}:${j} v`).join(' ')}`);
+    const choose = vi.spyOn(ClockHand.prototype, 'choose');
+    onTestFinished(() => choose.mockRestore());
+    setLimit(LIMIT);
+    cache.nodes.advance(1_000);
+    expect(cache.at('n1').keys).toBeLessThan(2_000);
+    expect(Math.max(...choose.mock.results.map(({ value }) => value.length))).toBeLessThan(1.1 * VICTIMS_PER_STEP);
+  });
 
   it('is done by a follower if only that has a limit', SLOW, () => {
     const nodes = new CrdtNodes(3, { keyspaces: [STRONG], defaultKeyspace: 3 });

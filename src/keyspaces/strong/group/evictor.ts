@@ -91,7 +91,10 @@ export class Evictor implements Eviction {
 
   /** Call this after entries have been applied, and at each tick. */
   check(): void {
-    if (this.#isScheduled || this.#policy.maxMemoryBytes === 0 || !this.canEvict) return;
+    const isOff = this.#policy.maxMemoryBytes === 0 || evictionPolicyOf(this.#policy) === 'noeviction';
+    // Otherwise a single step would have to offset everything that is written until eviction is turned on again.
+    if (isOff) this.#expectedBytes = Number.POSITIVE_INFINITY;
+    if (this.#isScheduled || isOff || !this.canEvict) return;
     this.#isScheduled = true;
     this.#host.soon(() => {
       this.#isScheduled = false;
