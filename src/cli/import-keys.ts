@@ -9,6 +9,7 @@ import type { Importer } from './importer.ts';
 import { type Connection, type Reply, type Request, throwOnError } from './resp-client.ts';
 
 const TIMEOUT_MS = 60_000;
+const TTL_OF_MISSING_KEY = -2;
 
 /** The number of keys requested at once. It shrinks while values are large. */
 const MAX_KEYS = 1_000;
@@ -97,8 +98,8 @@ async function importBatch(
   let bytes = 0;
   for (const [i, key] of keys.entries()) {
     const [ttlMs, dumped] = [replies[1 + i] as number, replies[1 + keys.length + i] as Buffer | null];
-    // The key was deleted or has expired since the scan.
-    if (dumped === null) continue;
+    // The key was deleted or has expired since the scan. If it was created again before its `DUMP`, its TTL is unknown.
+    if (dumped === null || ttlMs === TTL_OF_MISSING_KEY) continue;
     bytes += dumped.length;
     const { value, version } = new Payload(dumped);
     const reader = new RdbReader([value]);

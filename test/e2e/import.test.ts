@@ -3,6 +3,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { connectTo } from '../../src/cli/endpoint.ts';
+import { importKeys } from '../../src/cli/import-keys.ts';
+import { Importer } from '../../src/cli/importer.ts';
+import { type Connection, RespConnection } from '../../src/cli/resp-client.ts';
+import { RestoreTarget } from '../../src/cli/restore-target.ts';
 import { coterie, freePorts } from '../cli/coterie-process.ts';
 import { hasRedis, RedisProcess } from '../commands/redis-process.ts';
 import { valueIn } from '../rdb/value-in.ts';
@@ -129,6 +134,35 @@ describe.runIf(hasRedis())('coterie import', () => {
     );
     await expectAll();
     expect(await target.fcall('one', 0)).toBe(1);
+  });
+
+  it('does not drop the TTL of a key that is created again between its PTTL and its DUMP', async () => {
+    const host = '127.0.0.1';
+    const connection = RespConnection.ofBytes(connectTo({ host, port: source.options.port! }));
+    const node = await RestoreTarget.open({ host, port: cluster.nodes[0]!.port }, '');
+    const holder = source.duplicate({ db: 6 });
+    onTestFinished(async () => {
+      await holder.flushdb();
+      holder.disconnect();
+      for (const each of [connection, node]) each.close();
+    });
+    const racing: Connection<Buffer> = {
+      async send(requests, timeoutMs) {
+        const at = requests.findIndex(([name]) => name === 'DUMP');
+        if (at < 0) return connection.send(requests, timeoutMs);
+        await holder.del('lock');
+        const before = await connection.send(requests.slice(0, at), timeoutMs);
+        await holder.set('lock', 'second', 'EX', 3_600);
+        return [...before, ...(await connection.send(requests.slice(at), timeoutMs))];
+      },
+      close: () => connection.close(),
+    };
+    await holder.set('lock', 'first', 'EX', 3_600);
+    await holder.set('permanent', 'value');
+    const importer = new Importer(node, new Map([[6, 3]]));
+    await importKeys(racing, [['AUTH', PASSWORD]], importer);
+    await importer.finish();
+    expect([await target.ttl('lock'), await target.ttl('permanent')]).toEqual([-2, -1]);
   });
 
   it.each([0, 2])(
