@@ -40,6 +40,16 @@ describe('three nodes on one machine', () => {
     expect(await reader.exists(...keys)).toBe(keys.length);
   });
 
+  it('a pipeline of collection commands continues in order after backpressure has stopped it', async () => {
+    const client = cluster.client(0, 1);
+    const members = Array.from({ length: 1100 }, (_, i) => i);
+    await client.sadd('few', 7);
+    const pipeline = client.pipeline().smismember('few', members).ping().smismember('absent', members).scard('few');
+    expect(await pipeline.exec()).toEqual(
+      [members.map(member => Number(member === 7)), 'PONG', members.map(() => 0), 1].map(reply => [null, reply]),
+    );
+  });
+
   it('a value of a megabyte arrives whole at every node', async () => {
     const value = Buffer.alloc(1024 * 1024, 'x');
     value.writeUInt32BE(0xdeadbeef, 777_777);

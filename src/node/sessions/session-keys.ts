@@ -60,6 +60,12 @@ export interface KeysEnvironment {
 }
 
 /**
+ * Backpressure for collection commands, whose cost grows with their arguments: each field is a record. Without it, the
+ * commands of a deep pipeline would delay each other past `request-timeout`.
+ */
+const MAX_ARGUMENTS_IN_FLIGHT = 1024;
+
+/**
  * A connection's access to keys. If the local store can serve a command, it replies synchronously without allocating.
  * Otherwise the command reserves a position in the reply queue.
  */
@@ -73,6 +79,8 @@ export class SessionKeys implements CrdtKeys {
   readonly #maxReplyBytes: number;
   /** This connection's operations in flight, by slot. */
   readonly #inFlight = new SlotCounts();
+  /** The arguments of this connection's collection commands in flight. */
+  #argumentsInFlight = 0;
   /** Long commands that have yielded to other clients. */
   readonly #paused = new Fifo<PausedCommand>();
   readonly #onProgress: () => void;
@@ -100,6 +108,11 @@ export class SessionKeys implements CrdtKeys {
   /** Whether `mustWait` can be true for any key. */
   get hasInFlight(): boolean {
     return this.#inFlight.size > 0;
+  }
+
+  /** Whether the next command must wait until some collection commands have completed. */
+  get isSaturated(): boolean {
+    return this.#argumentsInFlight >= MAX_ARGUMENTS_IN_FLIGHT;
   }
 
   /**
@@ -212,6 +225,7 @@ export class SessionKeys implements CrdtKeys {
     let reportsProgress = false;
     const complete = (outcome: Outcome): void => {
       for (const key of keys) this.#inFlight.remove(slotOf(key));
+      this.#argumentsInFlight -= args.length;
       pending.fill(reply =>
         outcome.status === 'replied' ? writeReply(reply, outcome.reply) : reply.error(errorOf(outcome)),
       );
@@ -219,6 +233,7 @@ export class SessionKeys implements CrdtKeys {
     };
     return () => {
       for (const key of keys) this.#inFlight.add(slotOf(key));
+      this.#argumentsInFlight += args.length;
       if (keys.length === 1) host.run(keys[0]!, call, command.isWrite, { complete });
       else runOnCollections(host, call, keys, { complete });
       reportsProgress = true;

@@ -249,7 +249,7 @@ export class Session implements CommandContext, ReplyTimer {
   }
 
   #begin(args: readonly Buffer[]): boolean {
-    if (this.#replies.length >= this.#environment.maxPendingReplies) return false;
+    if (this.#replies.length >= this.#environment.maxPendingReplies || this.keys.isSaturated) return false;
     if (this.#replies.heldBytes >= MAX_HELD_REPLY_BYTES || this.keys.hasPaused) return false;
     if (this.#ranBarrier && this.#hasPending) return false;
     this.args = args;

@@ -105,6 +105,15 @@ describe('The order of commands on a connection', () => {
     expect(client.session.isWaiting).toBe(false);
   });
 
+  it('makes a command wait while collection commands with many arguments are in flight', () => {
+    const client = new TestSession();
+    const members = Array.from({ length: 700 }, (_, i) => i).join(' ');
+    expect(['a', 'b', 'c'].map(key => client.execute(`SADD ${key} ${members}`))).toEqual([true, true, false]);
+    client.begun[1]!.complete({ status: 'unavailable', reason: 'timeout' });
+    expect(client.progress).toBe(1);
+    expect(['c', 'd'].map(key => client.execute(`SADD ${key} ${members}`))).toEqual([true, false]);
+  });
+
   it('includes the error reply to an invalid command', () => {
     const client = new TestSession();
     client.execute('GET a');
