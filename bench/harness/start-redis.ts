@@ -36,14 +36,12 @@ export function redisVersion(): string | undefined {
  */
 export async function startRedis(replicas: number, appendfsync?: 'always' | 'everysec'): Promise<Contestant> {
   const ports = await freePorts(replicas + 1);
-  // A replica's initial synchronisation uses a file.
-  const directory = temporaryDirectory();
   const servers = ports.map((port, index) => {
     const flags = ['--port', String(port), '--bind', '127.0.0.1', '--save', ''];
     flags.push(
       ...(appendfsync === undefined ? ['--appendonly', 'no'] : ['--appendonly', 'yes', '--appendfsync', appendfsync]),
     );
-    flags.push('--dir', directory, '--dbfilename', `${port}.rdb`, '--repl-diskless-sync-delay', '0');
+    flags.push('--dir', temporaryDirectory(), '--repl-diskless-sync-delay', '0');
     // A replica may fall behind when all servers share two CPUs. It must not be disconnected then.
     flags.push('--client-output-buffer-limit', 'replica 0 0 0');
     if (index > 0) flags.push('--replicaof', `127.0.0.1 ${ports[0]}`);
