@@ -1,6 +1,6 @@
 /**
  * Benchmarks hashes and sorted sets in each kind of keyspace, alternating on the same three in-memory nodes. Prints
- * medians.
+ * medians. A round with an error reply is reported and left out.
  *
  *     npm run bench -- collections
  *     npm run bench -- collections --rounds 5 --requests 30000
@@ -9,7 +9,7 @@ import { sendRequests } from '../src/cli/resp-client.ts';
 import { MAX_FIELDS } from '../src/keyspaces/crdt/limits.ts';
 import { numberFlag, orRefuse, readFlags } from './harness/flags.ts';
 import { describeMachine, machineLine } from './harness/machine.ts';
-import { type BenchmarkCommand, runRedisBenchmark } from './harness/redis-benchmark.ts';
+import { type BenchmarkCommand, ErrorReply, runRedisBenchmark } from './harness/redis-benchmark.ts';
 import { grouped, markdownTable } from './harness/report.ts';
 import { startCoterie } from './harness/start-coterie.ts';
 import { requireRedis } from './harness/start-redis.ts';
@@ -34,7 +34,7 @@ async function run(db: number, commands: readonly string[][]): Promise<number> {
     TIMEOUT_MS,
   );
   const error = replies.find(reply => reply instanceof Error);
-  if (error !== undefined) throw error;
+  if (error !== undefined) throw new ErrorReply(error.message);
   return performance.now() - startedMs;
 }
 
@@ -89,19 +89,26 @@ const FIGURES: Readonly<Record<string, (db: number) => Promise<number>>> = {
 };
 
 const rows: string[][] = [];
+const failures: string[] = [];
 for (const [name, measure] of Object.entries(FIGURES)) {
   process.stderr.write(`${name}\n`);
   const samples = DATABASES.map((): number[] => []);
   // The first round fills the keys and warms up the JIT.
   for (let round = 0; round <= rounds; round++) {
     for (const db of DATABASES) {
-      const figure = await measure(db);
-      if (round > 0) samples[db]!.push(figure);
+      try {
+        const figure = await measure(db);
+        if (round > 0) samples[db]!.push(figure);
+      } catch (error) {
+        if (!(error instanceof ErrorReply)) throw error;
+        failures.push(`${name}, database ${db}, round ${round}: ${error.message}`);
+      }
       await cluster.rest();
     }
   }
-  rows.push([name, ...samples.map(each => grouped(median(each)))]);
+  rows.push([name, ...samples.map(each => (each.length > 0 ? grouped(median(each)) : 'failed'))]);
 }
 await cluster.stop();
 const headings = ['', ...DATABASES.map(db => `database ${db}`)];
-process.stdout.write(`${markdownTable(headings, rows)}\n${machineLine(describeMachine())}\n`);
+process.stdout.write(`${[markdownTable(headings, rows), ...failures, machineLine(describeMachine())].join('\n')}\n`);
+if (failures.length > 0) process.exitCode = 1;
