@@ -1,7 +1,7 @@
 /**
  * Coterie and Redis under `redis-benchmark`, in alternating rounds: see docs/operating/benchmarks.md.
  *
- *     npm run bench                             everything, about fifteen minutes; longer while others use the machine
+ *     npm run bench                             everything, half an hour or more; longer while others use the machine
  *     npm run bench -- --only one,set,p16       a setting (one, one-sync, one-batched, one-strong, three-eventual, three-quorum, three-strong), a command, a pipeline
  *     npm run bench -- --only bullmq            jobs per second
  *     npm run bench -- --rounds 9 --seconds 1   more and shorter rounds; or --requests 200000
