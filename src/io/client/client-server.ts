@@ -63,6 +63,8 @@ export class ClientServer {
   readonly #options: ClientServerOptions;
   readonly #servers: Server[] = [];
   readonly #clients = new Set<ClientSocketPump>();
+  /** Disconnected clients whose transactions are still running. A graceful shutdown waits for them. */
+  readonly #finishing = new Set<ClientSocketPump>();
   /** Connections accepted before the node was ready. Nothing has been read from them. */
   readonly #early = new Set<Socket>();
   /** Connections that have not finished the TLS handshake. */
@@ -120,6 +122,7 @@ export class ClientServer {
     this.#node = node;
     this.#nextId = node.firstClientId;
     for (const client of this.#clients) client.destroy();
+    this.#finishing.clear();
     for (const socket of this.#early) {
       // A socket emits `end` only once, so a client that has already disconnected must be closed here or it would leak.
       if (socket.readableEnded) socket.destroy();
@@ -139,8 +142,10 @@ export class ClientServer {
     return this.#nextId++;
   }
 
-  /** Disconnects idle clients. */
+  /** Forgets finished transactions, and disconnects idle clients. */
   tick(nowMs: number): void {
+    for (const client of this.#finishing) if (!client.isInTransaction) this.#finishing.delete(client);
+    if (this.#isEmpty) this.#whenEmpty();
     const { idleTimeoutMs } = this.#options;
     if (!idleTimeoutMs || nowMs < this.#nextIdleCheckMs) return;
     this.#nextIdleCheckMs = nowMs + IDLE_CHECK_MS;
@@ -152,7 +157,7 @@ export class ClientServer {
     for (const server of this.#servers) server.close();
     for (const socket of [...this.#early, ...this.#securing]) socket.destroy();
     for (const client of this.#clients) client.drain();
-    if (this.#clients.size === 0) return;
+    if (this.#isEmpty) return;
     await new Promise<void>(resolve => {
       const timer = setTimeout(() => {
         for (const client of this.#clients) client.destroy();
@@ -249,7 +254,12 @@ export class ClientServer {
   #closed(client: ClientSocketPump): void {
     this.#clients.delete(client);
     this.#node?.clients.close(client.id);
-    if (this.#clients.size === 0) this.#whenEmpty();
+    if (client.isInTransaction) this.#finishing.add(client);
+    if (this.#isEmpty) this.#whenEmpty();
+  }
+
+  get #isEmpty(): boolean {
+    return this.#clients.size === 0 && this.#finishing.size === 0;
   }
 }
 

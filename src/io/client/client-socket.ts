@@ -141,6 +141,11 @@ export class ClientSocketPump {
     return this.#unread.byteLength;
   }
 
+  /** Whether a transaction is still running. It continues after the client has disconnected. */
+  get isInTransaction(): boolean {
+    return this.#session.isInTransaction;
+  }
+
   /**
    * How long the connection has been idle, as precise as the interval between calls. A client that waits for replies,
    * messages or a paused command is not idle.

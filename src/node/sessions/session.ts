@@ -78,6 +78,8 @@ export class Session implements CommandContext, ReplyTimer {
   /** Whether a transaction is paused until the client reads its replies. Call `resume` once it has. */
   waitsForReader = false;
   #isClosed = false;
+  /** Whether a command has thrown. Its operations may then be counted as in flight forever. */
+  #hasFailed = false;
   /** Whether the reply to the current command has been deferred. */
   #isDeferred = false;
   readonly #socket: ClientSocket;
@@ -145,7 +147,7 @@ export class Session implements CommandContext, ReplyTimer {
 
   /** Whether published messages may be sent now. They must not appear inside a transaction's reply array. */
   get maySendMessages(): boolean {
-    return !this.#isInTransaction;
+    return !this.isInTransaction;
   }
 
   /** Moves published messages to `output`, until it has at least `maxBytes` or there are no more. */
@@ -155,7 +157,7 @@ export class Session implements CommandContext, ReplyTimer {
 
   /** Whether a reply is pending. */
   get isWaiting(): boolean {
-    return this.#hasPending || this.#isInTransaction;
+    return this.#hasPending || this.isInTransaction;
   }
 
   get #hasPending(): boolean {
@@ -163,7 +165,7 @@ export class Session implements CommandContext, ReplyTimer {
   }
 
   /** Whether a transaction's reply is incomplete. */
-  get #isInTransaction(): boolean {
+  get isInTransaction(): boolean {
     if (this.#queued?.allStarted && !this.#hasPending) {
       this.#queued = undefined;
       this.#replies.next();
@@ -205,7 +207,7 @@ export class Session implements CommandContext, ReplyTimer {
    * retries it after `onProgress`, before any other command.
    */
   execute(args: readonly Buffer[]): boolean {
-    if (this.#queued !== undefined && this.#isInTransaction) return false;
+    if (this.#queued !== undefined && this.isInTransaction) return false;
     if (this.#environment.pause.isOn && this.#isPaused(args)) return false;
     if (!(this.connection.tracking === undefined ? this.#begin(args) : this.#beginTracked(args))) return false;
     if (this.#queued !== undefined) this.#runQueued();
@@ -249,7 +251,7 @@ export class Session implements CommandContext, ReplyTimer {
   }
 
   #begin(args: readonly Buffer[]): boolean {
-    if (this.#replies.length >= this.#environment.maxPendingReplies || this.keys.isSaturated) return false;
+    if (this.#replies.length >= this.#environment.maxPendingReplies) return false;
     if (this.#replies.heldBytes >= MAX_HELD_REPLY_BYTES || this.keys.hasPaused) return false;
     if (this.#ranBarrier && this.#hasPending) return false;
     this.args = args;
@@ -332,6 +334,7 @@ export class Session implements CommandContext, ReplyTimer {
 
   /** Handles a command that threw. The session's state is unknown, so the error is its last reply. */
   failed(args: readonly Buffer[], error: unknown): string {
+    this.#hasFailed = true;
     this.connection.closeAfterReply();
     return this.#environment.failures.report(args, error);
   }
@@ -459,7 +462,8 @@ export class Session implements CommandContext, ReplyTimer {
   }
 
   #mustWait(command: RegisteredCommand): boolean {
-    if (command.definition.waitsForAll === true) return true;
+    if (this.#hasFailed) return this.#replies.length > 0;
+    if (this.keys.isSaturated || command.definition.waitsForAll === true) return true;
     return command.keyIndexes(this.args).some(index => this.keys.mustWait(this.args[index]!));
   }
 }

@@ -1,4 +1,5 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
+import type { CommandFailures } from '../../../src/commands/core/command-failures.ts';
 import { DetachedFound } from '../../../src/store/detached-found.ts';
 import { READ_NOTHING, WRITTEN } from '../../../src/store/outcome.ts';
 import { NEVER } from '../../../src/store/record.ts';
@@ -112,6 +113,19 @@ describe('The order of commands on a connection', () => {
     client.begun[1]!.complete({ status: 'unavailable', reason: 'timeout' });
     expect(client.progress).toBe(1);
     expect(['c', 'd'].map(key => client.execute(`SADD ${key} ${members}`))).toEqual([true, false]);
+  });
+
+  it.each([1, 1100])('lets a transaction finish after a command with %i members has thrown', count => {
+    const failures = { report: () => 'ERR internal error' } as unknown as CommandFailures;
+    const client = new TestSession({ failures });
+    vi.spyOn(client, 'run').mockImplementationOnce(() => {
+      throw new Error('planted');
+    });
+    const members = Array.from({ length: count }, (_, i) => i).join(' ');
+    for (const line of ['MULTI', `SADD k ${members}`, 'SET k v', 'EXEC']) client.execute(line);
+    client.begun[0]!.complete(WRITTEN);
+    expect(client.output()).toBe('+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n-ERR internal error\r\n+OK\r\n');
+    expect(client.session.isWaiting).toBe(false);
   });
 
   it('includes the error reply to an invalid command', () => {
