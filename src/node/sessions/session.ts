@@ -202,7 +202,7 @@ export class Session implements CommandContext, ReplyTimer {
   }
 
   /**
-   * Executes a command. Returns false if it must wait, because too many replies are pending, an earlier command is
+   * Executes a command. Returns false if it must wait, because too much is in flight, an earlier command is
    * paused, or it would overtake an operation of this connection (`SessionKeys.mustWait`, `isBarrier`). The caller then
    * retries it after `onProgress`, before any other command.
    */
