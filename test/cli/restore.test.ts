@@ -2,6 +2,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { CHECKPOINT_KEY } from '../../src/lib/key-name.ts';
+import { CACHES_KEY } from '../../src/node/storage/node-table.ts';
+import { DiskTable } from '../../src/store/disk-tables.ts';
 import { backupMaker, flipIn } from '../io/backup/backups.ts';
 import { coterie } from './coterie-process.ts';
 import { FakeCluster, fields } from './fake-cluster.ts';
@@ -191,6 +193,18 @@ it('corrupt entries are never set, and the exit status reports them', async () =
   expect((await restore(path)).stderr).toBe(
     `coterie: not restored because they are damaged: 1 entries\ncoterie: ${path} is damaged: 3 entries are missing\n`,
   );
+});
+
+it.each([
+  ['mirror summary', Uint8Array.of(DiskTable.mirrorSummary, 2), 'the last FLUSHDB of keyspace 2 is unknown'],
+  ['list of caches', CACHES_KEY, 'its list of caches cannot be read'],
+])('a corrupt %s is reported, and the keys are restored', async (_, key, message) => {
+  maker.rawEntries = [[key, '<to be damaged>']];
+  const path = await maker.make([{ db: 0, key: 'a', stamp: 1, value: 'x' }]);
+  flipIn(path, '<to be damaged>');
+  const { status, stderr } = await restore(path);
+  expect(stderr).toContain(`${path} is damaged: ${message}`);
+  expect([status, [...cluster.held.keys()]]).toEqual([1, ['0/a']]);
 });
 
 it('a cluster with different keyspaces restores the keyspaces that it has', async () => {

@@ -51,6 +51,8 @@ export class BackupMaker {
   origin = ONLY_NODE;
   /** Of the next backups: the keyspaces that evict by age. */
   caches: readonly number[] = [];
+  /** Of the next backups: further entries, as they are on disk. */
+  rawEntries: readonly (readonly [key: Uint8Array, value: string])[] = [];
   #count = 0;
 
   /**
@@ -80,6 +82,7 @@ export class BackupMaker {
     const node = new NodeTable(disk, name);
     node.putCluster({ id, hashKey: [1, 2], tokens: 256, topology });
     node.setCaches(this.caches);
+    for (const [key, value] of this.rawEntries) disk.put(key, Buffer.from(value));
     const actors = new Actors();
     for (const version of versions) {
       const table = new RecordTable(
@@ -131,6 +134,7 @@ export function backupMaker(): BackupMaker {
     maker.root = mkdtempSync(join(tmpdir(), 'coterie-backup-'));
     maker.origin = ONLY_NODE;
     maker.caches = [];
+    maker.rawEntries = [];
   });
   afterEach(() => rmSync(maker.root, { recursive: true }));
   return maker;

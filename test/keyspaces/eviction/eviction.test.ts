@@ -416,16 +416,19 @@ describe('eviction', () => {
     },
   );
 
-  it('works in short steps in a strong keyspace whose limit was lifted for a bulk load', () => {
+  it.each<[string, Partial<KeyspacePolicy>]>([
+    ['without a limit', { maxMemoryBytes: 0 }],
+    ['with noeviction', { maxMemoryBytes: 100 * LIMIT, evictionPolicy: 'noeviction' }],
+  ])('works in short steps in a strong keyspace after a bulk load %s', (_, duringLoad) => {
     const cache = new Cache(STRONG, 'allkeys-lru', {}, 1);
     const { policy } = cache.nodes.nodes.get('n1')!.cluster!.databaseOf(STRONG.db)!;
-    const setLimit = (value: number): void => void Object.defineProperty(policy, 'maxMemoryBytes', { value });
+    const configure = (settings: object) => Object.defineProperties(policy, Object.getOwnPropertyDescriptors(settings));
     cache.fill(1);
-    setLimit(0);
+    configure(duringLoad);
     cache.run(6, i => `MSET ${Array.from({ length: 1_000 }, (_, j) => `${i}:${j} v`).join(' ')}`);
     const choose = vi.spyOn(ClockHand.prototype, 'choose');
     onTestFinished(() => choose.mockRestore());
-    setLimit(LIMIT);
+    configure({ maxMemoryBytes: LIMIT, evictionPolicy: 'allkeys-lru' });
     cache.nodes.advance(1_000);
     expect(cache.at('n1').keys).toBeLessThan(2_000);
     expect(Math.max(...choose.mock.results.map(({ value }) => value.length))).toBeLessThan(1.1 * VICTIMS_PER_STEP);
