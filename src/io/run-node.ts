@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { ServerNode } from '../commands/server-ports/cluster.ts';
 import type { Config } from '../config/config.ts';
 import type { DatasetOffer } from '../membership/bootstrap/initial-dataset.ts';
@@ -308,28 +309,21 @@ export async function runNode(
   async function drain(): Promise<void> {
     const deadlineMs = config['shutdown-timeout'] / 2;
     http?.close();
-    await Promise.all([clients.close(deadlineMs), prepareShutdown(Math.min(PREPARE_TIMEOUT_MS, deadlineMs))]);
-    // The last clients may have disconnected while elements were being popped for them.
-    if (!(await prepareShutdown(Math.min(PREPARE_TIMEOUT_MS, deadlineMs / 4))))
+    const prepare = (ms: number) => repeatWhile(() => node.prepareShutdown(), Math.min(PREPARE_TIMEOUT_MS, ms));
+    await Promise.all([clients.close(deadlineMs), prepare(deadlineMs)]);
+    const [isPrepared, isHandedOff] = await Promise.all([
+      // The last clients may have disconnected while elements were being popped for them.
+      prepare(deadlineMs / 4),
+      repeatWhile(() => node.handOffWrites(), deadlineMs / 4),
+    ]);
+    if (!isPrepared)
       log.warn('stopping before a strong keyspace has transferred leadership or restored popped elements', {});
+    if (!isHandedOff) log.warn('stopping before another node has confirmed the last writes to a mirror keyspace', {});
     node.leave();
     ticker.stop();
     seeds.stop();
     await bus.close(deadlineMs / 2);
     await closeDisk();
-  }
-
-  /** Resolves to false on a timeout. */
-  function prepareShutdown(timeoutMs: number): Promise<boolean> {
-    const lastMs = SYSTEM_CLOCK.monotonicMs() + timeoutMs;
-    return new Promise(resolve => {
-      const check = (): void => {
-        const isReady = !node.prepareShutdown();
-        if (isReady || SYSTEM_CLOCK.monotonicMs() >= lastMs) resolve(isReady);
-        else setTimeout(check, PREPARE_CHECK_MS);
-      };
-      check();
-    });
   }
 
   /** Idempotent: called both when the node must exit and when it drains. */
@@ -343,4 +337,14 @@ export async function runNode(
     });
     return diskClosed;
   }
+}
+
+/** Repeats the step until it returns false. @returns whether it did so in time. */
+async function repeatWhile(step: () => boolean, timeoutMs: number): Promise<boolean> {
+  const lastMs = SYSTEM_CLOCK.monotonicMs() + timeoutMs;
+  while (step()) {
+    if (SYSTEM_CLOCK.monotonicMs() >= lastMs) return false;
+    await sleep(PREPARE_CHECK_MS);
+  }
+  return true;
 }

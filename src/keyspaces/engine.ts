@@ -54,6 +54,12 @@ export interface Engine {
   adopt(next: NextEpoch): void;
   /** @param isLeaving whether this node is absent from the target ring. */
   progress(isLeaving: boolean): Partial<TransferProgress>;
+  /**
+   * For a graceful shutdown, after the last client's write: replicates the writes that no other node has yet.
+   *
+   * @returns whether that is still in progress: call this again a few milliseconds later.
+   */
+  handOffWrites?(): boolean;
   /** Whether other nodes hold all data of this node, as far as it knows. */
   readonly isHeldByOthers: boolean;
   /**

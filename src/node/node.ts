@@ -471,6 +471,12 @@ export class Node implements NodeStatus {
     return databases.map(({ commands }) => commands?.prepareShutdown()).includes(true);
   }
 
+  /** Call this before `leave`, once no client can write. @returns see `Engine.handOffWrites`. */
+  handOffWrites(): boolean {
+    const engines = this.hasLeft ? [] : (this.#cluster?.engines ?? []);
+    return engines.map(engine => engine.handOffWrites?.()).includes(true);
+  }
+
   /** Notifies the other nodes that this process is about to exit. */
   leave(): void {
     this.#swim?.leave(this.#nowMs());

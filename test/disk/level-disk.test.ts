@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
 import { ClassicLevel } from 'classic-level';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { LevelDisk } from '../../src/io/disk/level-disk.ts';
 import { withChecksum } from '../../src/io/disk/level-store.ts';
 import { segmentPath, segmentsIn } from '../../src/io/disk/wal-segment.ts';
@@ -94,4 +94,16 @@ it.skipIf(!mayMount)('a full LevelDisk reports that it is full until all pending
     expect([retried.failure?.kind, disk.failure?.kind]).toEqual([outcome, outcome]);
   }
   expect(disk.pendingBytes).toBe(0);
+});
+
+it('a closed LevelDisk writes nothing', async () => {
+  const root = mkdtempSync(join(tmpdir(), 'level-disk-closed-'));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const disk = (await LevelDisk.open(root)) as LevelDisk;
+  await new Promise(resolve => disk.close(resolve));
+  const done = vi.fn();
+  disk.put(Buffer.from('late'), Buffer.from('write'));
+  disk.flush(done);
+  await turn();
+  expect([done.mock.calls, disk.failure]).toEqual([[], undefined]);
 });

@@ -1,20 +1,78 @@
 import { once } from 'node:events';
-import { connect } from 'node:net';
-import { expect, it, onTestFinished } from 'vitest';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { connect, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { SLOW } from '../support/long.ts';
+import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
-const COMMANDS = 300;
-
-it('a graceful shutdown finishes the transaction of a client that has disconnected', async () => {
-  const cluster = await TestCluster.start(3, ['--shutdown-timeout', '2m']);
+async function start(size: number, timeout: string, ...flags: readonly string[]): Promise<TestCluster> {
+  const cluster = await TestCluster.start(size, ['--shutdown-timeout', timeout, ...flags]);
   onTestFinished(() => cluster.stop());
-  const node = cluster.nodes[0]!;
-  const socket = connect(node.port, '127.0.0.1');
-  // Commands on one key run one at a time, each with its round trips.
-  socket.write(`SELECT 1\r\nMULTI\r\n${'INCR counter\r\n'.repeat(COMMANDS)}EXEC\r\n`);
+  return cluster;
+}
+
+/** Sends the commands to the first node, and reads no reply. */
+function send({ nodes }: TestCluster, commands: string): Socket {
+  const socket = connect(nodes[0]!.port, '127.0.0.1').on('error', () => {});
+  onTestFinished(() => void socket.destroy());
+  socket.write(commands);
+  return socket;
+}
+
+async function untilExecStarts(socket: Socket): Promise<void> {
   let replies = '';
   while (!replies.includes('*')) replies += String(await once(socket, 'data'));
-  socket.resetAndDestroy();
-  await node.end('SIGTERM');
-  expect(await cluster.client(1, 1).get('counter')).toBe(`${COMMANDS}`);
+}
+
+/** Commands on one key run one at a time, each with its round trips. */
+const increments = (count: number): string => 'INCR counter\r\n'.repeat(count);
+
+describe('a graceful shutdown', () => {
+  it('finishes the transaction of a client that has disconnected, and hands off its writes to a mirror', async () => {
+    const cluster = await start(3, '2m');
+    const socket = send(cluster, `SELECT 1\r\nMULTI\r\n${increments(300)}SELECT 2\r\nSET last write\r\nEXEC\r\n`);
+    await untilExecStarts(socket);
+    socket.resetAndDestroy();
+    await cluster.nodes[0]!.end('SIGTERM');
+    expect(await cluster.client(1, 1).get('counter')).toBe('300');
+    expect(await Promise.all([1, 2].map(index => cluster.client(index, 2).get('last')))).toContain('write');
+    expect(cluster.nodes[0]!.output).not.toContain('to a mirror keyspace');
+  });
+
+  it('finishes the MSET of a client that has disconnected', SLOW, async () => {
+    const cluster = await start(3, '2m');
+    const keys = Array.from({ length: 50_000 }, (_, i) => `k${i}`);
+    const client = cluster.client(0, 1);
+    client.mset(keys.flatMap(key => [key, 'v'])).catch(() => {});
+    const observer = cluster.client(1, 1);
+    await until('the MSET has started', async () => (await observer.exists(keys[0]!)) === 1);
+    client.stream.resetAndDestroy();
+    client.disconnect();
+    await cluster.nodes[0]!.end('SIGTERM');
+    expect(await observer.exists(keys)).toBe(keys.length);
+  });
+
+  it('finishes the transaction of a client that does not read its replies', SLOW, async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'coterie-shutdown-'));
+    onTestFinished(() => rmSync(directory, { recursive: true }));
+    const cluster = await start(1, '30s', '--data-dir', directory);
+    const [node, client] = [cluster.nodes[0]!, cluster.client(0, 1)];
+    await client.set('large', Buffer.alloc(1 << 20));
+    send(cluster, `SELECT 1\r\nMULTI\r\n${increments(1)}${'GET large\r\n'.repeat(50)}${increments(99)}EXEC\r\n`);
+    await until('the transaction has started', async () => (await client.get('counter')) === '1');
+    await node.end('SIGTERM');
+    node.start();
+    await cluster.untilWhole();
+    expect(await cluster.client(0, 1).get('counter')).toBe('100');
+  });
+
+  it('warns if it has no time to finish a transaction', SLOW, async () => {
+    const cluster = await start(3, '2s');
+    await untilExecStarts(send(cluster, `SELECT 1\r\nMULTI\r\n${increments(100_000)}EXEC\r\n`));
+    await cluster.nodes[0]!.end('SIGTERM');
+    await expect.poll(() => cluster.nodes[0]!.output).toContain('stopping before all commands have finished');
+  });
 });

@@ -70,7 +70,8 @@ const SYNC: ConnectionCommand<KeyspacesPort & RdbExportPort> = {
   isBarrier: true,
   summary: 'Send all keys and functions as an RDB file, and close the connection',
   complexity: 'O(N) where N is the number of elements in all keys',
-  run({ connection, reply, server }) {
+  run({ connection, isInExec, reply, server }) {
+    if (isInExec) return reply.error('ERR Command not allowed inside a transaction');
     const { hasEof, isRdbOnly, hasKeys = true, hasFieldExpiry = true, databases } = OPTIONS.get(connection) ?? {};
     // Nothing else may be sent in the middle of the file.
     const getsPushes = connection.isMonitor || connection.subscriptions !== undefined || connection.tracking;

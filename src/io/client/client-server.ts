@@ -63,7 +63,7 @@ export class ClientServer {
   readonly #options: ClientServerOptions;
   readonly #servers: Server[] = [];
   readonly #clients = new Set<ClientSocketPump>();
-  /** Disconnected clients whose transactions are still running. A graceful shutdown waits for them. */
+  /** Disconnected clients whose commands are still running. A graceful shutdown waits for them. */
   readonly #finishing = new Set<ClientSocketPump>();
   /** Connections accepted before the node was ready. Nothing has been read from them. */
   readonly #early = new Set<Socket>();
@@ -78,6 +78,8 @@ export class ClientServer {
   #nextId = 1;
   #isPaused = false;
   #nextIdleCheckMs = 0;
+  /** Whether a graceful shutdown has used half of its time. */
+  #isShutdownLate = false;
   #whenEmpty: () => void = () => {};
 
   constructor(options: ClientServerOptions) {
@@ -142,9 +144,11 @@ export class ClientServer {
     return this.#nextId++;
   }
 
-  /** Forgets finished transactions, and disconnects idle clients. */
+  /** Forgets finished commands, and disconnects idle clients. */
   tick(nowMs: number): void {
-    for (const client of this.#finishing) if (!client.isInTransaction) this.#finishing.delete(client);
+    // Without its client, a transaction no longer waits for its replies to be read, and can finish in time.
+    if (this.#isShutdownLate) for (const client of this.#clients) if (client.waitsForReader) client.destroy();
+    for (const client of this.#finishing) if (!client.isRunning) this.#finishing.delete(client);
     if (this.#isEmpty) this.#whenEmpty();
     const { idleTimeoutMs } = this.#options;
     if (!idleTimeoutMs || nowMs < this.#nextIdleCheckMs) return;
@@ -158,16 +162,15 @@ export class ClientServer {
     for (const socket of [...this.#early, ...this.#securing]) socket.destroy();
     for (const client of this.#clients) client.drain();
     if (this.#isEmpty) return;
-    await new Promise<void>(resolve => {
-      const timer = setTimeout(() => {
-        for (const client of this.#clients) client.destroy();
-        resolve();
-      }, deadlineMs);
-      this.#whenEmpty = () => {
-        clearTimeout(timer);
-        resolve();
-      };
-    });
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#whenEmpty = resolve;
+    const timers = [setTimeout(() => (this.#isShutdownLate = true), deadlineMs / 2), setTimeout(resolve, deadlineMs)];
+    await promise;
+    for (const timer of timers) clearTimeout(timer);
+    const clients = [...this.#clients, ...this.#finishing].filter(({ isRunning }) => isRunning).length;
+    if (clients > 0)
+      this.#options.log.warn('stopping before all commands have finished: raise shutdown-timeout', { clients });
+    for (const client of this.#clients) client.destroy();
   }
 
   async #listenOn(port: number, acceptor: TlsAcceptor | undefined): Promise<BusAddress> {
@@ -254,7 +257,7 @@ export class ClientServer {
   #closed(client: ClientSocketPump): void {
     this.#clients.delete(client);
     this.#node?.clients.close(client.id);
-    if (client.isInTransaction) this.#finishing.add(client);
+    if (client.isRunning) this.#finishing.add(client);
     if (this.#isEmpty) this.#whenEmpty();
   }
 

@@ -141,9 +141,14 @@ export class ClientSocketPump {
     return this.#unread.byteLength;
   }
 
-  /** Whether a transaction is still running. It continues after the client has disconnected. */
-  get isInTransaction(): boolean {
-    return this.#session.isInTransaction;
+  /** See `Session.isRunning`. */
+  get isRunning(): boolean {
+    return this.#session.isRunning;
+  }
+
+  /** Whether a transaction is paused until the client reads its replies. */
+  get waitsForReader(): boolean {
+    return this.#session.waitsForReader;
   }
 
   /**

@@ -55,6 +55,8 @@ export class LevelDisk implements Disk {
   #neededSchema = 0;
   #spare: Uint8Array<ArrayBuffer> | undefined;
   #isBusy = false;
+  /** After `close`, the log's descriptor may belong to another file, so nothing is flushed any more. */
+  #isClosed = false;
   #isScheduled = false;
   /** Callbacks of the batch that is being flushed, and of the open one. */
   #served: DiskDone[] = [];
@@ -195,6 +197,7 @@ export class LevelDisk implements Disk {
 
   close(done: DiskDone): void {
     this.flush(failure => {
+      this.#isClosed = true;
       this.#sealed.stop();
       this.#level.close(() => {
         this.#log.close();
@@ -224,7 +227,7 @@ export class LevelDisk implements Disk {
       const isGathering = this.#isAwaited && count > changes && byteLength <= MAX_AWAITED_BYTES;
       if (isGathering && iterations < MAX_GROUP_COMMIT_ITERATIONS) return this.#groupCommit(count, iterations + 1);
       this.#isScheduled = false;
-      if (!this.#isBusy) this.#flush();
+      if (!this.#isBusy && !this.#isClosed) this.#flush();
     });
   }
 

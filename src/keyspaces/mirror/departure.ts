@@ -14,11 +14,11 @@ interface LeavingWrite {
 }
 
 /**
- * Hands off the writes of a node that is leaving the cluster. Only a member that stays counts as a copy, because the
- * nodes of a region leave together.
+ * Hands off the writes of a node that is leaving the cluster or shutting down. Only a member that stays counts as a
+ * copy, because the nodes of a region leave together.
  *
- * The node may be gone before the next gossip round, so it acknowledges a write only once such a member has it. It
- * does not wait for writes that it receives meanwhile: under load, no member ever has all of those.
+ * A leaving node may be gone before the next gossip round, so it acknowledges a write only once such a member has it.
+ * It does not wait for writes that it receives meanwhile: under load, no member ever has all of those.
  */
 export class Departure {
   readonly #keyspace: MirrorKeyspace;
@@ -45,6 +45,13 @@ export class Departure {
     if (!this.#keyspace.isComplete) return !this.#keyspace.isRepairing;
     this.#owed ??= this.#keyspace.summary.copy();
     return this.#isHeld(this.#owed);
+  }
+
+  /** See `Engine.handOffWrites`. */
+  handOff(): boolean {
+    if (this.isHandedOff || !this.#gossip.hasReachablePeer) return false;
+    this.#gossip.pullFromAny(this.#staying);
+    return true;
   }
 
   adopt(topology: Topology, peers: readonly Peer[]): void {

@@ -58,6 +58,10 @@ export class MirrorEngine implements Engine, ReplicaRepair {
     return { leftovers: mustStay ? 1 : 0 };
   }
 
+  handOffWrites(): boolean {
+    return [...this.databases.values()].map(({ departure }) => departure.handOff()).includes(true);
+  }
+
   beginRebuild(): void {
     for (const { keyspace } of this.databases.values()) keyspace.beginResync();
   }

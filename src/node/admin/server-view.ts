@@ -158,9 +158,8 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     monitors: node.clients.monitors,
     tracking: node.clients.tracking,
     maxReplyBytes: options.maxReplyBytes,
-    // A client may disconnect while its transaction is still running.
-    deferReply: ({ id }) => node.clients.sessions.get(id)?.defer() ?? (() => {}),
-    runLater: ({ id }, slice) => node.clients.sessions.get(id)?.runLater(slice),
+    deferReply: connection => node.clients.sessionOf(connection)?.defer() ?? (() => {}),
+    runLater: (connection, slice) => node.clients.sessionOf(connection)?.runLater(slice),
     *connections() {
       for (const session of node.clients.sessions.values()) yield session.connection;
     },

@@ -1,4 +1,5 @@
 import { CommandFailures } from '../../commands/core/command-failures.ts';
+import type { Connection } from '../../commands/core/connection.ts';
 import { LatencySpikes } from '../../commands/server/latency-spikes.ts';
 import { TABLE } from '../../data/command-lookup.ts';
 import type { Log } from '../../ports/log.ts';
@@ -23,6 +24,8 @@ export class Clients {
   readonly monitors: Monitors;
   readonly tracking: KeyTracking;
   readonly #sessions = new Map<number, Session>();
+  /** Sessions whose client disconnected during `EXEC`. */
+  readonly #finishing = new WeakMap<Connection, Session>();
 
   constructor(ports: TrackingPorts, log: Log) {
     this.failures = new CommandFailures(TABLE, log, ports.clock);
@@ -35,14 +38,21 @@ export class Clients {
     return this.#sessions;
   }
 
+  /** The session in which the connection's commands run; undefined after a disconnect, unless that was during `EXEC`. */
+  sessionOf(connection: Connection): Session | undefined {
+    return this.#sessions.get(connection.id) ?? this.#finishing.get(connection);
+  }
+
   add(session: Session): void {
     this.counters.totalConnectionsReceived++;
     this.#sessions.set(session.connection.id, session);
   }
 
   close(id: number): void {
-    this.#sessions.get(id)?.close();
+    const session = this.#sessions.get(id);
+    session?.close();
     this.#sessions.delete(id);
+    if (session?.isInExec) this.#finishing.set(session.connection, session);
   }
 
   /** Ends `CLIENT PAUSE`. */

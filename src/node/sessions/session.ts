@@ -173,6 +173,11 @@ export class Session implements CommandContext, ReplyTimer {
     return this.#queued !== undefined;
   }
 
+  /** Whether a transaction or a command on keys is still running. Both continue after the client has disconnected. */
+  get isRunning(): boolean {
+    return this.isInTransaction || (this.keys.hasInFlight && !this.#hasFailed);
+  }
+
   get #hasUnreadBacklog(): boolean {
     return !this.#isClosed && this.output.byteLength + this.#socket.unreadBytes >= MAX_UNREAD_BYTES;
   }
@@ -233,10 +238,7 @@ export class Session implements CommandContext, ReplyTimer {
     this.waitsForReader = false;
     const isCut = this.#queued!.run(args => {
       this.waitsForReader = this.#hasUnreadBacklog;
-      if (this.waitsForReader) return false;
-      // After the client has disconnected, only effects on data matter.
-      if (this.#isClosed && this.#environment.table.lookupCall(args)?.needsCluster !== true) return true;
-      return this.#begin(args);
+      return !this.waitsForReader && this.#begin(args);
     });
     if (isCut) this.#onProgress();
   }
