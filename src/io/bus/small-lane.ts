@@ -11,6 +11,7 @@ interface Segment {
   readonly bytes: Uint8Array;
   /** The slab, if this is its last segment. */
   readonly slab: Buffer | undefined;
+  readonly endsFrame: boolean;
 }
 
 /**
@@ -57,24 +58,28 @@ export class SmallLane {
     writeHeader(slab, this.#to, WHOLE, bytes);
     this.#to += HEADER_BYTES;
     if (inlineHead === head.length) this.#copy(slab, head);
-    else this.#reference(Buffer.from(head));
+    else this.#reference(Buffer.from(head), bodyBytes === 0);
     if (inlineBody > 0) this.#copy(slab, body!);
-    else if (bodyBytes > 0) this.#reference(body!);
+    else if (bodyBytes > 0) this.#reference(body!, true);
     this.#queuedBytes += HEADER_BYTES + bytes;
     this.#offeredBytes += HEADER_BYTES + bytes;
     return true;
   }
 
-  /** Moves the oldest segments to `batch`, until it has at least `maxBytes` of them or there are no more. */
+  /**
+   * Moves the oldest frames to `batch`, until it has at least `maxBytes` of them or there are no more. It never stops
+   * within a frame, because a fragment of the large lane may follow.
+   */
   take(batch: Batch, maxBytes: number): void {
     if (this.#slab !== undefined) this.#endSlab();
     const before = batch.bytes;
     for (;;) {
       const segment = this.#segments.peek();
-      if (segment === undefined || batch.bytes - before >= maxBytes) break;
+      if (segment === undefined) break;
       this.#segments.drop();
       if (segment.bytes.length > 0) batch.add(segment.bytes);
       if (segment.slab !== undefined) batch.addSlab(segment.slab);
+      if (segment.endsFrame && batch.bytes - before >= maxBytes) break;
     }
     this.#queuedBytes -= batch.bytes - before;
   }
@@ -92,14 +97,14 @@ export class SmallLane {
     this.#to += bytes.length;
   }
 
-  #reference(bytes: Uint8Array): void {
-    this.#segments.put({ bytes: this.#slab!.subarray(this.#from, this.#to), slab: undefined });
-    this.#segments.put({ bytes, slab: undefined });
+  #reference(bytes: Uint8Array, endsFrame: boolean): void {
+    this.#segments.put({ bytes: this.#slab!.subarray(this.#from, this.#to), slab: undefined, endsFrame: false });
+    this.#segments.put({ bytes, slab: undefined, endsFrame });
     this.#from = this.#to;
   }
 
   #endSlab(): void {
-    this.#segments.put({ bytes: this.#slab!.subarray(this.#from, this.#to), slab: this.#slab });
+    this.#segments.put({ bytes: this.#slab!.subarray(this.#from, this.#to), slab: this.#slab, endsFrame: true });
     this.#slab = undefined;
     this.#from = 0;
     this.#to = 0;
