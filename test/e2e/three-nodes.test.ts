@@ -50,6 +50,19 @@ describe('three nodes on one machine', () => {
     );
   });
 
+  it('a burst of medium values arrives intact beside a large one', async () => {
+    const sizes = [4 << 20, ...Array.from({ length: 600 }, (_, i) => 16_384 + 7 * i)];
+    // With long keys, the size limit of a write to the bus often falls between a key and its value.
+    const values = new Map(sizes.map((bytes, i) => [`{burst}${i}`.padEnd(3_900), Buffer.alloc(bytes, `<${i}>`)]));
+    await cluster.client(0).mset(values);
+    for (const index of [1, 2]) {
+      const client = cluster.client(index);
+      await until('all values have arrived', async () => (await client.exists(...values.keys())) === values.size);
+      const found = await client.mgetBuffer(...values.keys());
+      expect([...values].filter(([, value], i) => !value.equals(found[i]!)).map(([key]) => key.trim())).toEqual([]);
+    }
+  });
+
   it('a value of a megabyte arrives whole at every node', async () => {
     const value = Buffer.alloc(1024 * 1024, 'x');
     value.writeUInt32BE(0xdeadbeef, 777_777);

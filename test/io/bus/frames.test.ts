@@ -163,6 +163,20 @@ describe('lanes', () => {
     }
   });
 
+  test.each([
+    [3_000, 5_000],
+    [5_000, 20],
+  ])('a backlog of messages with heads of %i and bodies of %i bytes is not corrupted by a large one', (head, body) => {
+    const writer = newWriter();
+    const large = numbered(0, MIB);
+    writer.offer(large, undefined);
+    const small = Array.from({ length: Math.floor((3.5 * MIB) / (head + body)) }, (_, i) => numbered(i, head + body));
+    for (const message of small) writer.offer(message.subarray(0, head), message.subarray(head));
+    const { messages, fault } = read([takeAll(writer)]);
+    expect(fault).toBeUndefined();
+    expect(Buffer.concat(messages).equals(Buffer.concat([...small, large]))).toBe(true);
+  });
+
   test('a message on the second lane arrives after everything that was offered before it', () => {
     const writer = newWriter();
     writer.offer(numbered(0, 70_000), undefined);
