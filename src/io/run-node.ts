@@ -69,6 +69,8 @@ const LEAVE_CHECK_MS = 50;
 /** How long a stopping node waits for `Node.prepareShutdown`. */
 const PREPARE_TIMEOUT_MS = 1_000;
 const PREPARE_CHECK_MS = 5;
+/** After announcing its exit, a node keeps its links for this long to finish the operations already forwarded to it. */
+const LEAVE_NOTICE_MS = 100;
 
 /**
  * Runs a node on real sockets, clocks and randomness.
@@ -308,20 +310,23 @@ export async function runNode(
 
   async function drain(): Promise<void> {
     const deadlineMs = config['shutdown-timeout'] / 2;
+    const handOffUntilMs = SYSTEM_CLOCK.monotonicMs() + deadlineMs + deadlineMs / 4;
     http?.close();
     const prepare = (ms: number) => repeatWhile(() => node.prepareShutdown(), Math.min(PREPARE_TIMEOUT_MS, ms));
     await Promise.all([clients.close(deadlineMs), prepare(deadlineMs)]);
     const [isPrepared, isHandedOff] = await Promise.all([
       // The last clients may have disconnected while elements were being popped for them.
       prepare(deadlineMs / 4),
-      repeatWhile(() => node.handOffWrites(), deadlineMs / 4),
+      repeatWhile(() => node.handOffWrites(), handOffUntilMs - SYSTEM_CLOCK.monotonicMs()),
     ]);
     if (!isPrepared)
       log.warn('stopping before a strong keyspace has transferred leadership or restored popped elements', {});
-    if (!isHandedOff) log.warn('stopping before another node has confirmed the last writes to a mirror keyspace', {});
+    if (!isHandedOff) log.warn('stopping before the last writes are replicated: raise shutdown-timeout', {});
     node.leave();
     ticker.stop();
     seeds.stop();
+    if (node.cluster?.peers.some(({ isSelf, reachable }) => !isSelf && reachable))
+      await sleep(Math.min(LEAVE_NOTICE_MS, deadlineMs / 8));
     await bus.close(deadlineMs / 2);
     await closeDisk();
   }

@@ -39,7 +39,7 @@ describe('a graceful shutdown', () => {
     await cluster.nodes[0]!.end('SIGTERM');
     expect(await cluster.client(1, 1).get('counter')).toBe('300');
     expect(await Promise.all([1, 2].map(index => cluster.client(index, 2).get('last')))).toContain('write');
-    expect(cluster.nodes[0]!.output).not.toContain('to a mirror keyspace');
+    expect(cluster.nodes[0]!.output).not.toContain('before the last writes are replicated');
   });
 
   it('finishes the MSET of a client that has disconnected', SLOW, async () => {
@@ -67,6 +67,15 @@ describe('a graceful shutdown', () => {
     node.start();
     await cluster.untilWhole();
     expect(await cluster.client(0, 1).get('counter')).toBe('100');
+  });
+
+  it('replicates the writes that full links have refused', SLOW, async () => {
+    const cluster = await start(3, '2m', '--bus-queue-limit', '8mb');
+    const keys = Array.from({ length: 60 }, (_, i) => `k${i}`);
+    await cluster.client(0).mset(keys.flatMap(key => [key, Buffer.alloc(1 << 20)]));
+    await cluster.nodes[0]!.end('SIGTERM');
+    const client = cluster.client(1);
+    await until('n2 has all keys', async () => (await client.exists(keys)) === keys.length);
   });
 
   it('warns if it has no time to finish a transaction', SLOW, async () => {

@@ -205,6 +205,8 @@ export class Bus implements Outbox {
         };
       });
     }
+    const bytes = this.queuedBytes();
+    if (bytes > 0) this.#options.log.warn('stopping with unsent messages to other nodes', { bytes });
     for (const link of this.#links.values()) link.close();
     clearInterval(this.#ticker);
   }

@@ -374,6 +374,11 @@ export class LeaderlessEngine implements Engine, Sharding, ReplicaRepair {
     return areComplete && [...this.keyspaces.values()].every(({ placement }) => placement.replicaCount > 1);
   }
 
+  /** Writes that a congested link has refused are left as hints, which `tick` replays. */
+  handOffWrites(): boolean {
+    return this.#hintReplay.hasDeliverable;
+  }
+
   isHeldWithout(lost: Peer): boolean {
     const others = this.context.peers.filter(peer => peer !== lost && !peer.isSelf);
     if (!this.context.isSettled || this.rebuildingSlots > 0) return false;

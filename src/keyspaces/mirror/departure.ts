@@ -47,11 +47,15 @@ export class Departure {
     return this.#isHeld(this.#owed);
   }
 
-  /** See `Engine.handOffWrites`. */
+  /** See `Engine.handOffWrites`. One member is not enough, because it may be shutting down too. */
   handOff(): boolean {
-    if (this.isHandedOff || !this.#gossip.hasReachablePeer) return false;
-    this.#gossip.pullFromAny(this.#staying);
-    return true;
+    if (!this.#keyspace.isComplete) return false;
+    this.#owed ??= this.#keyspace.summary.copy();
+    const lacking = this.#staying.filter(
+      peer => !peer.isSelf && peer.reachable && !this.#gossip.has(peer, this.#owed!),
+    );
+    this.#gossip.pullFromAny(lacking);
+    return lacking.length > 0;
   }
 
   adopt(topology: Topology, peers: readonly Peer[]): void {

@@ -358,7 +358,8 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
   }
 
   prepareShutdown(): boolean {
-    return this.#transferLeadership() || this.#blocked.holdsElements;
+    // A former member hears of no leader, so it would wait in vain for its successor.
+    return (!this.#hasLeft && this.#transferLeadership()) || this.#blocked.holdsElements;
   }
 
   /** Whether a leaving node must stay: the group has yet to remove it, or its last pops are unsettled. */

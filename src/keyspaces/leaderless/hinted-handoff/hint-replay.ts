@@ -113,6 +113,11 @@ export class HintReplay {
     for (const [peer, queue] of ready) this.#handOffTo(peer, queue, Math.max(1, share), nowMs);
   }
 
+  /** Whether any hint for a reachable peer is queued or in flight. */
+  get hasDeliverable(): boolean {
+    return this.#inFlight.size > 0 || [...this.#hints.queues].some(([peer, { size }]) => peer.reachable && size > 0);
+  }
+
   /** The backlog of each other member: its queued hints and those in flight. */
   backlogs(): readonly HintBacklog[] {
     const inFlight = new Set<Handoff>();
