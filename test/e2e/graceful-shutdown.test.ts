@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { SLOW } from '../support/long.ts';
-import { until } from '../support/until.ts';
+import { DEADLINE_MS, until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
 async function start(size: number, timeout: string, ...flags: readonly string[]): Promise<TestCluster> {
@@ -76,6 +76,18 @@ describe('a graceful shutdown', () => {
     await cluster.nodes[0]!.end('SIGTERM');
     const client = cluster.client(1);
     await until('n2 has all keys', async () => (await client.exists(keys)) === keys.length);
+  });
+
+  it('does not wait for a strong keyspace after its leader has left the cluster', SLOW, async () => {
+    const cluster = await start(3, '2m', '--leave-on-shutdown', 'yes');
+    await cluster.client(0, 3).set('k', 'v');
+    const node = await vi.waitUntil(
+      () => cluster.nodes.find(({ output }) => output.includes('"leads a strong keyspace"')),
+      DEADLINE_MS,
+    );
+    await node.end('SIGTERM');
+    await expect.poll(() => node.output).toContain('"stopped"');
+    expect(node.output).not.toContain('stopping before a strong keyspace');
   });
 
   it('warns if it has no time to finish a transaction', SLOW, async () => {
