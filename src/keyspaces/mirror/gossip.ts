@@ -8,6 +8,7 @@ import { firstOperationId } from '../operation-id.ts';
 import type { Change, MirrorMessage, MirrorMessages } from './messages.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import { OutgoingDelta } from './outgoing-delta.ts';
+import { StagedChanges } from './staged-changes.ts';
 import type { SummaryVector } from './summary-vector.ts';
 
 /** Each node sends its digest to a random peer ten times a second. */
@@ -17,8 +18,6 @@ const MIN_PULL_TIMEOUT_MS = 250;
 const MAX_PULL_TIMEOUT_MS = 8_000;
 /** See `remoteDelayMs`. */
 const EXCHANGE_ROUND_TRIPS = 8;
-/** A node that lags by more than this does a full resync, and serves no keys until then. */
-const MAX_STAGED_BYTES = 64 << 20;
 
 /** How long a peer is not pulled from after it has sent a timestamp from the future. */
 const REFUSAL_MS = 5_000;
@@ -31,9 +30,7 @@ interface Pull {
   readonly from: Peer;
   /** The deadline for the next response. */
   untilMs: number;
-  /** Changes buffered until the last part arrives. */
-  readonly staged: Change[];
-  stagedBytes: number;
+  readonly staged: StagedChanges;
   /** Backpressure: the next part is requested only when the disk has caught up. */
   waitsForDisk: boolean;
 }
@@ -100,11 +97,11 @@ export class Gossip {
   }
 
   /**
-   * Whether a full resync will start as soon as the peer has all of this node's writes. Until then this node must not
-   * write.
+   * Whether a full resync will start as soon as other members have all of this node's writes. Until then, or until the
+   * delta ends, this node must not write.
    */
   get needsResync(): boolean {
-    return this.#pull !== undefined && this.#pull.stagedBytes > MAX_STAGED_BYTES;
+    return this.#pull?.staged.exceedsLimit === true;
   }
 
   /**
@@ -190,8 +187,7 @@ export class Gossip {
       id,
       from: peer,
       untilMs: this.#deadlineMs(peer, 0),
-      staged: [],
-      stagedBytes: 0,
+      staged: new StagedChanges(),
       waitsForDisk: false,
     };
   }
@@ -272,18 +268,17 @@ export class Gossip {
     pull.untilMs = this.#deadlineMs(from, nextBytes);
     if (this.#isFromFuture(from, changes, summary)) return this.#endPull();
     if (!this.#keyspace.isComplete) return this.#load(from, changes, summary, isComplete);
-    for (const change of changes) pull.staged.push(change);
-    pull.stagedBytes += bytes;
+    pull.staged.add(changes, bytes);
     if (summary !== undefined) {
       this.#pull = undefined;
       this.#known.set(from, summary);
       // A sender that lost its keys during the pull has sent an incomplete delta.
       if (isComplete) {
-        this.#keyspace.merge(pull.staged, summary);
+        this.#keyspace.merge(pull.staged.all, summary);
         this.#markCaughtUp(from);
       }
       this.#pullFromNext();
-    } else if (pull.stagedBytes > MAX_STAGED_BYTES && this.has(from, this.#keyspace.summary)) {
+    } else if (pull.staged.exceedsLimit && this.#mayResyncFrom(from)) {
       this.#host.log.warn('this node lags too far behind in a mirror keyspace, and starts a full resync', {
         db: this.#keyspace.policy.db,
         from: from.name,
@@ -293,6 +288,16 @@ export class Gossip {
       this.#keyspace.beginResync();
       this.pullFrom(from);
     } else this.#requestNextPart(pull);
+  }
+
+  /**
+   * A full resync discards all keys, so the source and one more member must have them. That member must be strictly
+   * ahead: after a burst of writes all other nodes lag equally, and would each rely on another.
+   */
+  #mayResyncFrom(source: Peer): boolean {
+    const { summary } = this.#keyspace;
+    const isAhead = (peer: Peer): boolean => this.has(peer, summary) && !summary.includes(this.#known.get(peer)!);
+    return this.has(source, summary) && this.#peers.some(peer => peer !== source && peer.reachable && isAhead(peer));
   }
 
   #markCaughtUp(peer: Peer): void {

@@ -5,6 +5,7 @@ import { MirrorEngine } from '../../../src/keyspaces/mirror/mirror-engine.ts';
 import type { MirrorKeyspace } from '../../../src/keyspaces/mirror/mirror-keyspace.ts';
 import type { NodeOptions } from '../../../src/node/node-options.ts';
 import { MessageType } from '../../../src/wire/message-type.ts';
+import { LinkedNodes } from '../../node/linked-nodes.ts';
 import { client, type Envelope, linkAll, type Nodes, three } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { EVENTUAL, MIRROR } from '../leaderless/test-network.ts';
@@ -248,13 +249,24 @@ describe('A node of a mirror keyspace that lags far behind', () => {
 
   const startsResync = (): boolean => nodes.logged.some(event => /^n3: .*starts a full resync/.test(event));
 
-  beforeEach(() => {
-    nodes = three(WITH_MIRROR);
+  function use(cluster: Nodes): void {
+    nodes = cluster;
     asks = ['n1', 'n2', 'n3'].map(name => asker(nodes, name));
     asks[0]!('SET old v');
     nodes.advance(1_000);
     asks.map(ask => ask());
     nodes.areSlow = true;
+  }
+
+  beforeEach(() => use(three(WITH_MIRROR)));
+
+  it('keeps its keys while only the writer is ahead, and applies the whole delta', () => {
+    writeLarge(40);
+    advanceUntil(() => {
+      expect(['n2', 'n3'].filter(name => keyspaceOf(nodes, name).isComplete).length).toBeGreaterThan(0);
+      return ['n2', 'n3'].every(name => keyspaceOf(nodes, name).summary.includes(keyspaceOf(nodes, 'n1').summary));
+    });
+    for (const ask of asks.slice(1)) expect(ask('DBSIZE', 'STRLEN large39')).toBe(`:41\r\n:${LARGE.length}\r\n`);
   });
 
   it('fetches all keys again, also those that it had', SLOW, () => {
@@ -268,14 +280,17 @@ describe('A node of a mirror keyspace that lags far behind', () => {
   });
 
   it('does not fetch them from a node that lacks what it has written itself', SLOW, () => {
-    nodes.lost = without('n1n2', 'n2n3');
+    use(new LinkedNodes(WITH_MIRROR, undefined, 4));
+    const ofN2 = ['n1n2', 'n2n3', 'n2n4'];
+    nodes.lost = without(...ofN2);
     asks[2]!('SET own v');
     nodes.advance(1_000);
-    nodes.lost = without('n1n2', 'n1n3', 'n2n3');
+    nodes.lost = without(...ofN2, 'n1n3', 'n3n4');
     writeLarge(40);
-    nodes.lost = without('n1n2', 'n2n3');
+    nodes.advance(5_000);
+    nodes.lost = without(...ofN2);
     advanceUntil(startsResync);
-    nodes.lost = without('n1n2', 'n1n3');
+    nodes.lost = without('n1n2', 'n2n4', 'n1n3', 'n3n4');
     nodes.advance(500);
     asks[2]!();
     expect(asks[2]!('GET own')).toBe('');
@@ -285,11 +300,11 @@ describe('A node of a mirror keyspace that lags far behind', () => {
     expect([asks[1]!('GET own'), asks[2]!('GET own')]).toEqual(Array(2).fill('$1\r\nv\r\n'));
   });
 
-  it('holds back its own writes until another node has the last one, instead of buffering without bound', SLOW, () => {
+  it('holds back its own writes until two other nodes have the last one, and then resyncs', SLOW, () => {
     nodes.lost = without('n1n3', 'n2n3');
     writeLarge(60);
-    nodes.advance(3_000);
-    nodes.lost = without('n2n3');
+    nodes.advance(5_000);
+    nodes.lost = () => false;
     let writes = 0;
     advanceUntil(() => {
       asker(nodes, 'n3')(`SET own ${++writes}`);
