@@ -55,7 +55,7 @@ export interface Engine {
   /** @param isLeaving whether this node is absent from the target ring. */
   progress(isLeaving: boolean): Partial<TransferProgress>;
   /**
-   * For a graceful shutdown, after the last client's write: replicates the writes that reachable members lack.
+   * For a graceful shutdown, after the last client's write: replicates the writes that live members lack.
    *
    * @returns whether that is still in progress: call this again a few milliseconds later.
    */

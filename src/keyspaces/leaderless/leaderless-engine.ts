@@ -374,9 +374,9 @@ export class LeaderlessEngine implements Engine, Sharding, ReplicaRepair {
     return areComplete && [...this.keyspaces.values()].every(({ placement }) => placement.replicaCount > 1);
   }
 
-  /** Writes that a congested link has refused are left as hints, which `tick` replays. */
+  /** `tick` does the work: it replays the writes that a link has refused, and repairs those that it has lost. */
   handOffWrites(): boolean {
-    return this.#hintReplay.hasDeliverable;
+    return this.antiEntropy.expediteRepairs() || this.#hintReplay.hasDeliverable;
   }
 
   isHeldWithout(lost: Peer): boolean {

@@ -51,9 +51,10 @@ export class Departure {
   handOff(): boolean {
     if (!this.#keyspace.isComplete) return false;
     this.#owed ??= this.#keyspace.summary.copy();
-    const lacking = this.#staying.filter(
-      peer => !peer.isSelf && peer.reachable && !this.#gossip.has(peer, this.#owed!),
-    );
+    // Without a disk this may be the only copy, so a suspect is waited for too.
+    const { isOnDisk } = this.#keyspace.durability;
+    const awaited = this.#staying.filter(peer => !peer.isSelf && (isOnDisk ? peer.reachable : peer.isAwaited));
+    const lacking = awaited.filter(peer => !this.#gossip.has(peer, this.#owed!));
     this.#gossip.pullFromAny(lacking);
     return lacking.length > 0;
   }

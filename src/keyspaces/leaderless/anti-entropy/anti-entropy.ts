@@ -154,11 +154,28 @@ export class AntiEntropy {
 
   /** Brings forward the next round with each connected replica that has not been merged since this monotonic time. */
   catchUp(keyspace: Keyspace, missedMs: number): void {
+    for (const schedule of this.#scheduler.all)
+      if (schedule.keyspace === keyspace && schedule.peer.isConnected && schedule.comparedMs <= missedMs)
+        this.#expedite(schedule);
+  }
+
+  /**
+   * Brings forward the next round with each live replica that may lack writes of a keyspace that is not on disk. A
+   * rebuilding replica runs its own rounds.
+   *
+   * @returns whether there is any such replica.
+   */
+  expediteRepairs(): boolean {
+    const owed = [...this.#scheduler.all]
+      .filter(schedule => isShared(schedule) && schedule.mayHaveMissed)
+      .filter(({ keyspace, peer }) => !keyspace.durability.isOnDisk && peer.isAwaited && !peer.rebuilding);
+    for (const schedule of owed) this.#expedite(schedule);
+    return owed.length > 0;
+  }
+
+  #expedite(schedule: SyncSchedule): void {
     const dueMs = this.#context.clock.monotonicMs() + REBUILD_INTERVAL_MS;
-    for (const schedule of this.#scheduler.all) {
-      if (schedule.keyspace !== keyspace || !schedule.peer.isConnected || schedule.comparedMs > missedMs) continue;
-      if (schedule.dueMs > dueMs) this.#scheduler.scheduleAt(schedule, dueMs);
-    }
+    if (schedule.dueMs > dueMs) this.#scheduler.scheduleAt(schedule, dueMs);
   }
 
   /** Offers a peer the records of slots that it owns and this node no longer does. `ended` is called once. */
