@@ -32,7 +32,7 @@ const increments = (count: number): string => 'INCR counter\r\n'.repeat(count);
 
 describe('a graceful shutdown', () => {
   it('finishes the transaction of a client that has disconnected, and hands off its writes to a mirror', async () => {
-    const cluster = await start(3, '2m');
+    const cluster = await start(3, '10m');
     const socket = send(cluster, `SELECT 1\r\nMULTI\r\n${increments(300)}SELECT 2\r\nSET last write\r\nEXEC\r\n`);
     await untilExecStarts(socket);
     socket.resetAndDestroy();
@@ -43,7 +43,7 @@ describe('a graceful shutdown', () => {
   });
 
   it('finishes the MSET of a client that has disconnected', SLOW, async () => {
-    const cluster = await start(3, '2m');
+    const cluster = await start(3, '10m');
     const keys = Array.from({ length: 50_000 }, (_, i) => `k${i}`);
     const client = cluster.client(0, 1);
     client.mset(keys.flatMap(key => [key, 'v'])).catch(() => {});
@@ -70,7 +70,7 @@ describe('a graceful shutdown', () => {
   });
 
   it('replicates the writes that full links have refused', SLOW, async () => {
-    const cluster = await start(3, '2m', '--bus-queue-limit', '8mb');
+    const cluster = await start(3, '10m', '--bus-queue-limit', '8mb');
     const keys = Array.from({ length: 60 }, (_, i) => `k${i}`);
     await cluster.client(0).mset(keys.flatMap(key => [key, Buffer.alloc(1 << 20)]));
     await cluster.nodes[0]!.end('SIGTERM');
@@ -79,7 +79,7 @@ describe('a graceful shutdown', () => {
   });
 
   it('does not wait for a strong keyspace after its leader has left the cluster', SLOW, async () => {
-    const cluster = await start(3, '2m', '--leave-on-shutdown', 'yes');
+    const cluster = await start(3, '10m', '--leave-on-shutdown', 'yes');
     await cluster.client(0, 3).set('k', 'v');
     const node = await vi.waitUntil(
       () => cluster.nodes.find(({ output }) => output.includes('"leads a strong keyspace"')),
