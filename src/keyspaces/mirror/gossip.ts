@@ -59,7 +59,8 @@ export class Gossip {
   /** The same for each member. */
   readonly #caughtUpWithMs = new WeakMap<Peer, number>();
   #nextId: number;
-  #pullTimeoutMs = MIN_PULL_TIMEOUT_MS;
+  /** The timeout of each member whose last pull has timed out. */
+  readonly #backoffsMs = new WeakMap<Peer, number>();
   #pull: Pull | undefined;
   /** Members to pull from after the current pull. */
   readonly #next = new Set<Peer>();
@@ -145,7 +146,7 @@ export class Gossip {
     const nowMs = this.#host.clock.monotonicMs();
     if (this.#pull?.waitsForDisk === true) this.#requestNextPart(this.#pull);
     else if (this.#pull !== undefined && nowMs > this.#pull.untilMs) {
-      this.#pullTimeoutMs = Math.min(2 * this.#pullTimeoutMs, MAX_PULL_TIMEOUT_MS);
+      this.#backoffsMs.set(this.#pull.from, Math.min(2 * this.#timeoutMs(this.#pull.from), MAX_PULL_TIMEOUT_MS));
       this.#endPull();
     }
     if (!this.#keyspace.isComplete) return this.#resync(nowMs);
@@ -208,8 +209,12 @@ export class Gossip {
   }
 
   /** @param bytes the size of an announced large value. */
-  #deadlineMs({ roundTripMs }: Peer, bytes: number): number {
-    return this.#host.clock.monotonicMs() + this.#pullTimeoutMs + roundTripMs + transferMs(bytes);
+  #deadlineMs(peer: Peer, bytes: number): number {
+    return this.#host.clock.monotonicMs() + this.#timeoutMs(peer) + peer.roundTripMs + transferMs(bytes);
+  }
+
+  #timeoutMs(peer: Peer): number {
+    return this.#backoffsMs.get(peer) ?? MIN_PULL_TIMEOUT_MS;
   }
 
   #linkedPeers(peers = this.#peers): readonly Peer[] {
@@ -264,7 +269,7 @@ export class Gossip {
     const pull = this.#pull;
     if (pull?.id !== id || pull.from !== from) return;
     // Only at the end: one slow page discards all earlier ones, so the next attempt needs the longer timeout throughout.
-    if (summary !== undefined) this.#pullTimeoutMs = MIN_PULL_TIMEOUT_MS;
+    if (summary !== undefined) this.#backoffsMs.delete(from);
     pull.untilMs = this.#deadlineMs(from, nextBytes);
     if (this.#isFromFuture(from, changes, summary)) return this.#endPull();
     if (!this.#keyspace.isComplete) return this.#load(from, changes, summary, isComplete);

@@ -73,8 +73,13 @@ export type MirrorMessage =
   | Delta
   | { [Kind in keyof Fields]: { readonly kind: Kind } & ValueOf<Fields[Kind]> }[keyof Fields];
 
-/** A value of at least this length is sent in its own part, and is never copied. */
+/** A value of at least this length is normally sent at the end of a part, without a copy. */
 export const LARGE_BYTES = 1 << 20;
+
+/** Whether a received value is large and takes most of its message, so that it can be kept without a copy. */
+export function fillsMessage(value: Uint8Array): boolean {
+  return value.length >= LARGE_BYTES && 2 * value.length >= value.buffer.byteLength;
+}
 
 const KINDS = ['greeting', 'pull', 'next', 'delta', 'survey', 'surveyed', 'compare', 'compared'] as const;
 const END = 0;
@@ -172,7 +177,8 @@ export class DeltaPart {
     return this.#body !== undefined;
   }
 
-  add(key: Uint8Array, record: StoredRecord): void {
+  /** @param isLast whether to end the part with the value, instead of copying it. */
+  add(key: Uint8Array, record: StoredRecord, isLast: boolean): void {
     const out = this.#out;
     out.u8(CHANGE);
     this.#records.writeKey(out, key);
@@ -180,7 +186,7 @@ export class DeltaPart {
     const { value } = record;
     out.u32(value?.length ?? 0);
     if (value === undefined) return;
-    if (value.length >= LARGE_BYTES) this.#body = value;
+    if (isLast) this.#body = value;
     else out.raw(value);
   }
 

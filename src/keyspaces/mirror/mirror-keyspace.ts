@@ -25,7 +25,7 @@ import type { RecordEvictor } from '../eviction/record-evictor.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import { hasTooManyTombstones } from '../tombstone-limit.ts';
 import { ChangeLog, type LoggedWrite } from './change-log.ts';
-import { type Change, LARGE_BYTES } from './messages.ts';
+import { type Change, fillsMessage } from './messages.ts';
 import { SummaryVector } from './summary-vector.ts';
 
 /** How much of its summary vector a node stores: an unusable part, everything, or everything but corrupt entries. */
@@ -215,6 +215,9 @@ export class MirrorKeyspace {
 
   /** Merges a delta atomically, in one event-loop iteration. @param summary the sender's summary vector. */
   merge(changes: readonly Change[], summary: SummaryVector): void {
+    // First, or a counter from after the flush would merge with its flushed predecessor.
+    this.#summary.flush(summary.flushedUpTo);
+    this.#flushStore();
     const news: LoggedWrite[] = [];
     for (const change of changes) {
       if (!this.#mergeOne(change, summary.base)) continue;
@@ -228,7 +231,6 @@ export class MirrorKeyspace {
     const wallMs = this.#host.clock.wallMs();
     for (const { stamp } of news) this.delays.add(Math.max(0, wallMs - wallMsOf(stamp)));
     this.#summary.join(summary);
-    this.#flushStore();
     this.#persistSummary();
   }
 
@@ -303,7 +305,7 @@ export class MirrorKeyspace {
     }
     const { value } = record;
     // Copy a view of the message, so that a small part does not keep the whole message in memory.
-    const isOwn = value === undefined || value.length <= MAX_INLINE_VALUE || value.length >= LARGE_BYTES;
+    const isOwn = value === undefined || value.length <= MAX_INLINE_VALUE || fillsMessage(value);
     const outcome = store.merge(slot, hash, key, isOwn ? record : { ...record, value: Buffer.from(value) });
     if (outcome === 'same') this.#redundantCopies++;
     return outcome === 'stored' || (record.counter !== undefined && store.hasLearned);

@@ -8,7 +8,9 @@ import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import type { SummaryVector } from './summary-vector.ts';
 
 /** A part ends when it has this many bytes. */
-const PART_BYTES = 1 << 20;
+const PART_BYTES = LARGE_BYTES;
+/** The same once a round of new writes has not fitted. Otherwise a steady writer would keep the delta from ending. */
+const LATE_PART_BYTES = 16 << 20;
 /** Limits the records visited for one part to about 10 ms of work. */
 const RECORDS_PER_PART = 50_000;
 const RECORDS_PER_PAGE = 256;
@@ -35,6 +37,9 @@ export class OutgoingDelta {
   /** A write whose large value has been announced for the next part. */
   #announced: LoggedWrite | undefined;
   #isDone = false;
+  #rounds = 0;
+  /** The size limit of the next part. */
+  #nextPartBytes = PART_BYTES;
   /** The positions of the counter records sent in this round. The log lists each under several writes. */
   readonly #sentCounters = new Set<ScanPosition>();
 
@@ -62,12 +67,17 @@ export class OutgoingDelta {
       this.#isDone = true;
       return part.encoded();
     }
+    const maxBytes = this.#nextPartBytes;
+    if (this.#rounds > 1) {
+      this.#nextPartBytes = LATE_PART_BYTES;
+      part.announceLarge(LATE_PART_BYTES);
+    }
     let hasBegunRound = false;
-    for (let budget = RECORDS_PER_PART; budget > 0 && part.byteLength < PART_BYTES && !part.isFull; budget--) {
+    for (let budget = RECORDS_PER_PART; budget > 0 && part.byteLength < maxBytes && !part.isFull; budget--) {
       const next = this.#announced === undefined ? this.#writes.next() : { done: false, value: this.#announced };
       if (next.done !== true) {
         if (next.value === undefined) budget -= RECORDS_PER_PAGE;
-        else this.#add(next.value, part);
+        else this.#add(next.value, part, maxBytes);
         if (this.#announced !== undefined) break;
       } else if (hasBegunRound) {
         part.end(summary, isComplete);
@@ -88,13 +98,17 @@ export class OutgoingDelta {
     const { summary, log, store } = this.#keyspace;
     if (!this.#isFromLog || log.coversDelta(this.#after, this.#before)) this.#before = this.#after;
     this.#isFromLog = log.coversDelta(summary, this.#before);
-    this.#writes = this.#isFromLog ? log.missingIn(this.#before) : recordsMissingIn(this.#before, store);
     this.#after = summary.copy();
+    // The log also lists the writes made during this round, which belong to the next.
+    this.#writes = this.#isFromLog
+      ? log.missingIn(this.#before).filter(write => this.#after.has(write))
+      : recordsMissingIn(this.#before, store);
+    this.#rounds++;
     this.#sentCounters.clear();
   }
 
-  /** Adds the written record, unless it was overwritten. A large value is deferred to the next part. */
-  #add(write: LoggedWrite, part: DeltaPart): void {
+  /** Adds the written record, unless it was overwritten. A value of `maxBytes` is deferred to the next part. */
+  #add(write: LoggedWrite, part: DeltaPart, maxBytes: number): void {
     const { position, actor, stamp } = write;
     const [slot, hash] = [slotAt(position), hashAt(position)];
     const { store } = this.#keyspace;
@@ -110,12 +124,12 @@ export class OutgoingDelta {
     store.scan(slot, hash, 1, visit, hash);
     if (written === NO_RECORD || this.#sentCounters.has(position)) return;
     const length = store.valueLength(written);
-    if (length >= LARGE_BYTES && !isAnnounced) {
+    if (length >= maxBytes && !isAnnounced) {
       this.#announced = write;
-      part.announceLarge(length);
+      part.announceLarge(Math.max(length, this.#nextPartBytes));
     } else {
       if (store.counterOf(written) !== undefined) this.#sentCounters.add(position);
-      part.add(store.keyOf(written), store.read(written));
+      part.add(store.keyOf(written), store.read(written), length >= maxBytes);
     }
   }
 }

@@ -1,5 +1,5 @@
 import { keyName } from '../../lib/key-name.ts';
-import { type Change, LARGE_BYTES } from './messages.ts';
+import { type Change, fillsMessage } from './messages.ts';
 
 /** A node that lags by more than this stops writing, and does a full resync if that is safe. */
 const MAX_BYTES = 64 << 20;
@@ -33,6 +33,6 @@ export class StagedChanges {
 /** Copies the views of a message, so that one change does not keep a whole part in memory. */
 function detach({ key, record }: Change): Change {
   const { value } = record;
-  const isView = value !== undefined && value.length < LARGE_BYTES;
+  const isView = value !== undefined && !fillsMessage(value);
   return { key: Buffer.from(key), record: isView ? { ...record, value: Buffer.from(value) } : record };
 }

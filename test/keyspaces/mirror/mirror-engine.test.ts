@@ -269,6 +269,25 @@ describe('A node of a mirror keyspace that lags far behind', () => {
     for (const ask of asks.slice(1)) expect(ask('DBSIZE', 'STRLEN large39')).toBe(`:41\r\n:${LARGE.length}\r\n`);
   });
 
+  it('catches up although a large value is written before every part', () => {
+    asks[0]!('SET flag v');
+    for (let turn = 0; turn < 60 && asks[1]!('GET flag') !== '$1\r\nv\r\n'; turn++) {
+      if (turn % 2 === 0) writeLarge(1);
+      nodes.advance(20);
+    }
+    expect(asks[1]!('GET flag')).toBe('$1\r\nv\r\n');
+    expect(asks[1]!('GET large0') === `$${LARGE.length}\r\n${LARGE}\r\n`).toBe(true);
+  });
+
+  it('applies a flush before the counter that follows it in the same delta', () => {
+    asks[0]!('SET k 5');
+    nodes.advance(1_000);
+    asker(nodes, 'n1')('FLUSHDB');
+    asks[0]!('INCR k', 'EXPIRE k 100');
+    nodes.advance(1_000);
+    expect(asks[1]!('GET k', 'TTL k')).toBe('$1\r\n1\r\n:99\r\n');
+  });
+
   it('fetches all keys again, also those that it had', SLOW, () => {
     nodes.lost = without('n1n3', 'n2n3');
     writeLarge(40);
