@@ -75,9 +75,14 @@ export class ChangeLog {
     return true;
   }
 
-  /** The listed writes that `summary` does not include. The log may change during the iteration. */
-  *missingIn(summary: SummaryVector): Generator<LoggedWrite, void, void> {
-    for (const [actor, log] of this.#byActor) yield* log.above(summary.upTo(actor), actor);
+  /** The listed writes that `summary` does not include, but `upTo` does. The log may change during the iteration. */
+  *missingIn(summary: SummaryVector, upTo?: SummaryVector): Generator<LoggedWrite, void, void> {
+    for (const [actor, log] of this.#byActor) {
+      for (const write of log.above(summary.upTo(actor), actor)) {
+        if (upTo?.has(write) === false) break;
+        yield write;
+      }
+    }
   }
 
   /** Repeatedly halves the log's time span, until at most half of the writes remain. */

@@ -99,10 +99,7 @@ export class OutgoingDelta {
     if (!this.#isFromLog || log.coversDelta(this.#after, this.#before)) this.#before = this.#after;
     this.#isFromLog = log.coversDelta(summary, this.#before);
     this.#after = summary.copy();
-    // The log also lists the writes made during this round, which belong to the next.
-    this.#writes = this.#isFromLog
-      ? log.missingIn(this.#before).filter(write => this.#after.has(write))
-      : recordsMissingIn(this.#before, store);
+    this.#writes = this.#isFromLog ? log.missingIn(this.#before, this.#after) : recordsMissingIn(this.#before, store);
     this.#rounds++;
     this.#sentCounters.clear();
   }
