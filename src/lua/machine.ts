@@ -332,5 +332,5 @@ function heapBytesOf({ memory, heapAt }: Instance): number {
 }
 
 function sizeOf({ heap }: Image): number {
-  return heap.words.byteLength;
+  return heap.bytes.length;
 }

@@ -11,6 +11,8 @@
  * reaching it.
  */
 
+import { ownCopy } from '../lib/own-bytes.ts';
+
 export const CARD_BITS = 8;
 export const CARD_TABLE_AT = 1 << 16;
 
@@ -18,9 +20,6 @@ export const PAGE_BYTES = 65_536;
 
 /** A store marks the card of its first byte, and may reach this far into the next one. */
 const OVERHANG_BYTES = 8;
-
-/** Up to this size a loop is faster than `TypedArray.set`, which needs a view. */
-const LOOP_BYTES = 1_024;
 
 export interface WasmMemory {
   readonly buffer: ArrayBuffer;
@@ -30,7 +29,7 @@ export interface WasmMemory {
 /** A copy of whole cards. */
 interface Region {
   readonly firstCard: number;
-  readonly words: Int32Array;
+  readonly bytes: Buffer;
   /** By card: 1 if it may differ from the base image. */
   readonly marks: Uint8Array;
 }
@@ -100,10 +99,10 @@ export class LuaMemory {
   }
 
   #capture(dataCards: number, firstHeapCard: number): Image {
-    const { bytes, words } = this;
+    const { bytes } = this;
     const region = (from: number, to: number): Region => ({
       firstCard: from,
-      words: words.slice(wordOf(from), wordOf(to)),
+      bytes: ownCopy(bytes.subarray(from << CARD_BITS, to << CARD_BITS)),
       marks: Uint8Array.from(bytes.subarray(CARD_TABLE_AT + from, CARD_TABLE_AT + to)),
     });
     return { data: region(0, dataCards), heap: region(firstHeapCard, bytes.length >>> CARD_BITS) };
@@ -137,18 +136,9 @@ export class LuaMemory {
       if (bytes[table + card] === 0 || card >= cards) continue;
       const first = card;
       for (; card < cards && bytes[table + card] !== 0; card++) bytes[table + card] = 0;
-      this.#copy(region, wordOf(first), Math.min(wordOf(card) + OVERHANG_BYTES / 4, wordOf(cards)));
+      const from = first << CARD_BITS;
+      // This ends at the end of the region, and needs no view, unlike `TypedArray.set`.
+      region.bytes.copy(bytes, (region.firstCard << CARD_BITS) + from, from, (card << CARD_BITS) + OVERHANG_BYTES);
     }
   }
-
-  #copy({ firstCard, words: source }: Region, from: number, to: number): void {
-    const target = this.#words;
-    const offset = wordOf(firstCard);
-    if (to - from > LOOP_BYTES / 4) target.set(source.subarray(from, to), offset + from);
-    else for (let i = from; i < to; i++) target[offset + i] = source[i]!;
-  }
-}
-
-function wordOf(card: number): number {
-  return card << (CARD_BITS - 2);
 }

@@ -19,7 +19,9 @@ const SCRIPTS = [
   `local t = {${Array.from({ length: 2_000 }, (_, i) => `k${i} = ${i}`).join(', ')}}`,
 ];
 
-const CARD_WORDS = 1 << (CARD_BITS - 2);
+function cardOf(bytes: Buffer, card: number): Buffer {
+  return bytes.subarray(card << CARD_BITS, (card + 1) << CARD_BITS);
+}
 
 function newMachine(): LuaMachine {
   return new LuaMachine(LUA_MODULE, (lua, push) => {
@@ -51,15 +53,13 @@ function afterRestores(check: (memory: LuaMemory, image: Image, base: Image) => 
 /** Runs scripts in a random order. @returns how many cards were left different from a full copy of the image. */
 function countStaleCards(): number {
   let stale = 0;
-  afterRestores(({ words }, image, base) => {
+  afterRestores(({ bytes }, image, base) => {
     for (const name of ['data', 'heap'] as const) {
-      const { firstCard, marks, words: expected } = image[name];
+      const { firstCard, marks, bytes: expected } = image[name];
       for (let card = 0; card < marks.length; card++) {
         // Beyond the base image, a card that compilation has not written is uninitialized.
         if (card >= base[name].marks.length && marks[card] === 0) continue;
-        const at = (firstCard + card) * CARD_WORDS;
-        const wanted = expected.subarray(card * CARD_WORDS, (card + 1) * CARD_WORDS);
-        if (wanted.some((word, i) => word !== words[at + i])) stale++;
+        if (!cardOf(expected, card).equals(cardOf(bytes, firstCard + card))) stale++;
       }
     }
   });
