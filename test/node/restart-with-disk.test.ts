@@ -92,6 +92,33 @@ describe('A node of three that restarts with its disk', () => {
     expect(generationOf(restartThird(nodes, DURABLE))).toBe(raised + 1);
   });
 
+  it('gives up a new disk if it crashed with a slow clock before it had outranked its predecessor', SLOW, () => {
+    const nodes = three(DURABLE);
+    nodes.kill('n3');
+    nodes.drives.delete('n3');
+    nodes.wallOffsetsMs.set('n3', -3_600_000);
+    const first = restartThird(nodes, DURABLE);
+    // It is admitted, but hears no rumor about its predecessor.
+    nodes.lost = () => first.cluster !== undefined;
+    meetThird(nodes);
+    nodes.advance(1_000);
+    nodes.lost = () => false;
+    nodes.wallOffsetsMs.delete('n3');
+    const restart = (): Node => {
+      nodes.kill('n3');
+      const n3 = restartThird(nodes, DURABLE);
+      meetThird(nodes);
+      nodes.advance(3_000);
+      return n3;
+    };
+    expect(restart().supersededBecause).toContain('another node has been started as n3');
+    nodes.kill('n3');
+    expect(restartThird(nodes, DURABLE).storage!.problem).toMatchObject({ reason: 'another process has replaced n3' });
+    nodes.drives.get('n3')!.setAside(STORE);
+    const last = restart();
+    expect([last.supersededBecause, nodes.nodes.get('n1')!.isAlive(last.identity())]).toEqual([undefined, true]);
+  });
+
   it('contacts no other node while its disk is full, because the next process would not know of this one', SLOW, () => {
     const nodes = three(DURABLE);
     nodes.kill('n3');

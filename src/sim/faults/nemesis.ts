@@ -93,6 +93,8 @@ export class Nemesis {
   #isExtended = false;
   /** The machine whose clock is an hour off, or was so recently that other nodes may still believe it. */
   #broken: number | undefined;
+  /** The machines on which a node has started in this storm while the clock was an hour behind. */
+  readonly #startedBehind = new Set<number>();
 
   constructor(world: VirtualWorld, victims: Victims, rates: FaultRates, target: Target | undefined) {
     this.#world = world;
@@ -116,6 +118,7 @@ export class Nemesis {
       EPISODES.filter(kind => this.#rates[kind] > 0),
     );
     this.#due = new Set(kinds);
+    this.#startedBehind.clear();
     this.#isExtended = false;
     for (const [i, kind] of kinds.entries()) {
       const firstMs =
@@ -312,9 +315,26 @@ export class Nemesis {
   #startLater(index: number, downMs: number, whenBack: () => void): void {
     const storm = this.#storm;
     this.#runLater(downMs, () => {
-      if (!this.#world.machines.intendedMembers().includes(index)) return;
-      this.#world.machines.start(index);
+      const { machines } = this.#world;
+      if (!machines.intendedMembers().includes(index)) return;
+      machines.start(index);
+      if (this.#startedBehind.has(index)) this.#supervise(machines.at(index)!);
+      if (machines.clocks[index]!.aheadMs < -BROKEN_BY_MS / 2) this.#startedBehind.add(index);
       if (storm === this.#storm) whenBack();
+    });
+  }
+
+  /**
+   * Restarts the process if it has to exit, as a service manager would. A node that starts empty with a slow clock, and
+   * crashes before it has outranked its predecessor, leaves a disk that looks outdated. The next process rightly gives
+   * up that disk. Any other exit stays a violation.
+   */
+  #supervise(process: SimProcess): void {
+    this.#world.time.in(RETRY_MS, () => {
+      if (!process.running) return;
+      if (process.node.supersededBecause === undefined) return this.#supervise(process);
+      this.#victims.end(process.index, 'restart', false);
+      this.#startLater(process.index, RETRY_MS, () => {});
     });
   }
 
