@@ -98,10 +98,10 @@ export class Gossip {
   }
 
   /**
-   * Whether a full resync will start as soon as other members have all of this node's writes. Until then, or until the
-   * delta ends, this node must not write.
+   * Whether the delta in flight has outgrown its buffer. This node must then not write, so that others can catch up with
+   * it, which a full resync requires.
    */
-  get needsResync(): boolean {
+  get lagsTooFar(): boolean {
     return this.#pull?.staged.exceedsLimit === true;
   }
 

@@ -101,7 +101,7 @@ export class MirrorDatabase implements KeyedDatabase {
     this.eviction = new RecordEvictor(this.keyspace, host, {
       peers: () => this.#peers,
       replicasOf: () => this.#peers,
-      mayWrite: () => this.keyspace.isComplete && !this.departure.isLeaving && !this.gossip.needsResync,
+      mayWrite: () => this.keyspace.isComplete && !this.departure.isLeaving && !this.gossip.lagsTooFar,
       isFetching: () => false,
       caughtUpMs: () => this.gossip.caughtUpMs,
       // Gossip runs all the time.
@@ -187,7 +187,7 @@ export class MirrorDatabase implements KeyedDatabase {
     if (
       this.departure.isLeaving ||
       this.policy.ttlMs ||
-      this.gossip.needsResync ||
+      this.gossip.lagsTooFar ||
       this.#mustWait(session) ||
       this.#declineReason() !== undefined ||
       this.#outOfMemoryError(value.length) ||
@@ -336,7 +336,7 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   readonly #isHeldBack = (operation: KeyOperation, session: MirrorSession | undefined): boolean =>
-    this.#mustWait(session) || (isWrite(operation) && this.gossip.needsResync);
+    this.#mustWait(session) || (isWrite(operation) && this.gossip.lagsTooFar);
 
   /** The error if this node currently rejects writes. */
   #declineReason(): Outcome | undefined {

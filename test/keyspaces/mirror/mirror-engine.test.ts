@@ -83,32 +83,31 @@ describe('A mirror keyspace of three nodes', () => {
     expect(asks.map(ask => ask('EXISTS a b c'))).toEqual(Array(3).fill(':1\r\n'));
   });
 
-  it(
-    'completes a pull whose first page is quick, and whose later pages take longer than the initial timeout',
-    SLOW,
-    () => {
-      nodes.lost = without('n1n3', 'n2n3');
-      for (let i = 0; i < 600; i++) asks[0]!(`SET k${i} ${'v'.repeat(5_000)}`);
-      const delayed: { envelope: Envelope; dueMs: number }[] = [];
-      let isFirstPage = true;
-      nodes.lost = envelope => {
-        if (envelope.bytes[0] !== MessageType.mirror) return false;
-        if (envelope.from === 'n3' && envelope.bytes[2] === PULL) isFirstPage = true;
-        if (envelope.to !== 'n3' || envelope.bytes[2] !== DELTA) return false;
-        const isSlow = !isFirstPage;
-        isFirstPage = false;
-        if (isSlow) delayed.push({ envelope, dueMs: nodes.nowMs + 400 });
-        return isSlow;
-      };
-      for (let ms = 0; ms < 10_000; ms += 20) {
-        nodes.advance(20);
-        if (delayed.length === 0 || delayed[0]!.dueMs > nodes.nowMs) continue;
-        const { from, bytes } = delayed.shift()!.envelope;
-        nodes.nodes.get('n3')!.receive(from, bytes);
-      }
-      expect(asks[2]!('DBSIZE')).toBe(':600\r\n');
-    },
-  );
+  it('completes a pull with slow later pages, while quick pulls from another peer succeed', SLOW, () => {
+    nodes.lost = without('n1n2', 'n1n3');
+    for (let i = 0; i < 600; i++) asks[0]!(`SET k${i} ${'v'.repeat(5_000)}`);
+    const delayed: { envelope: Envelope; dueMs: number }[] = [];
+    let isFirstPage = true;
+    nodes.lost = envelope => {
+      const { from, to, bytes } = envelope;
+      if (!without('n1n3')(envelope)) return without('n1n2')(envelope);
+      if (from === 'n3' && bytes[2] === PULL) isFirstPage = true;
+      if (to !== 'n3' || bytes[2] !== DELTA) return false;
+      const isSlow = !isFirstPage;
+      isFirstPage = false;
+      // Longer than the initial timeout.
+      if (isSlow) delayed.push({ envelope, dueMs: nodes.nowMs + 400 });
+      return isSlow;
+    };
+    for (let ms = 0; ms < 10_000; ms += 20) {
+      asks[1]!(`SET quick ${ms}`);
+      nodes.advance(20);
+      if (delayed.length === 0 || delayed[0]!.dueMs > nodes.nowMs) continue;
+      const { from, bytes } = delayed.shift()!.envelope;
+      nodes.nodes.get('n3')!.receive(from, bytes);
+    }
+    expect(asks[2]!('DBSIZE')).toBe(':601\r\n');
+  });
 
   it('sends values of some megabytes, and thousands of keys, to a node that was partitioned', SLOW, () => {
     nodes.lost = ({ from, to }) => from === 'n3' || to === 'n3';
@@ -339,11 +338,11 @@ describe('A node of a mirror keyspace that lags far behind', () => {
     // n1 never gets that write, so the resync cannot begin.
     nodes.lost = envelope => without('n2n3')(envelope) || (envelope.from === 'n3' && envelope.bytes[2] === DELTA);
     const { gossip } = databaseOf(nodes, 'n3');
-    advanceUntil(() => gossip.needsResync);
+    advanceUntil(() => gossip.lagsTooFar);
     asks[2]!();
     expect(asks[2]!('SET own later')).toBe('');
     nodes.advance(1_100);
-    expect(gossip.needsResync).toBe(true);
+    expect(gossip.lagsTooFar).toBe(true);
     expect(asks[2]!()).toMatch(/^-LOADING /);
   });
 
