@@ -265,14 +265,15 @@ export class Gossip {
     if (delta.isDone) this.#outgoing.delete(to);
   }
 
-  #onDelta(from: Peer, { id, changes, summary, isComplete, nextBytes }: Delta, bytes: number): void {
+  #onDelta(from: Peer, delta: Delta, bytes: number): void {
+    const { id, changes, summary, isComplete, nextBytes } = delta;
     const pull = this.#pull;
     if (pull?.id !== id || pull.from !== from) return;
     // Only at the end: one slow page discards all earlier ones, so the next attempt needs the longer timeout throughout.
     if (summary !== undefined) this.#backoffsMs.delete(from);
     pull.untilMs = this.#deadlineMs(from, nextBytes);
     if (this.#isFromFuture(from, changes, summary)) return this.#endPull();
-    if (!this.#keyspace.isComplete) return this.#load(from, changes, summary, isComplete);
+    if (!this.#keyspace.isComplete) return this.#load(pull, delta, bytes);
     pull.staged.add(changes, bytes);
     if (summary !== undefined) {
       this.#pull = undefined;
@@ -325,9 +326,17 @@ export class Gossip {
     }
   }
 
-  #load(from: Peer, changes: readonly Change[], summary: SummaryVector | undefined, isComplete: boolean): void {
-    this.#keyspace.load(changes);
-    if (summary === undefined) return this.#requestNextPart(this.#pull!);
+  /** Stores a part of a full resync or a repair at once, except for the changes that need the summary vector. */
+  #load(pull: Pull, { changes, summary, isComplete }: Delta, bytes: number): void {
+    const { from, staged } = pull;
+    const deferred: Change[] = [];
+    for (const change of changes) {
+      if (this.#keyspace.mayBeRecreated(change)) deferred.push(change);
+      else this.#keyspace.load([change]);
+    }
+    if (deferred.length > 0) staged.add(deferred, bytes);
+    if (summary === undefined) return this.#requestNextPart(pull);
+    if (isComplete) this.#keyspace.load(staged.all, summary);
     if (this.#keyspace.isRepairing) {
       this.#pull = undefined;
       this.#triedForResync.add(from);

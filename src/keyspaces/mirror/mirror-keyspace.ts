@@ -215,9 +215,7 @@ export class MirrorKeyspace {
 
   /** Merges a delta atomically, in one event-loop iteration. @param summary the sender's summary vector. */
   merge(changes: readonly Change[], summary: SummaryVector): void {
-    // First, or a counter from after the flush would merge with its flushed predecessor.
-    this.#summary.flush(summary.flushedUpTo);
-    this.#flushStore();
+    this.#adoptFlush(summary);
     const news: LoggedWrite[] = [];
     for (const change of changes) {
       if (!this.#mergeOne(change, summary.base)) continue;
@@ -234,10 +232,26 @@ export class MirrorKeyspace {
     this.#persistSummary();
   }
 
-  /** Stores keys during a full resync, or while loading from disk. */
-  load(changes: readonly Change[]): void {
+  /**
+   * Whether a counter is involved, and the change began after the local record. The sender may then have flushed or
+   * collected that record, which only its summary vector shows.
+   */
+  mayBeRecreated({ key, record }: Change): boolean {
+    const { store } = this;
+    const ref = store.find(slotOf(key), store.hashOf(key), key);
+    if (ref === NO_RECORD || (record.counter ?? store.counterOf(ref)) === undefined) return false;
+    return beginningOf(record) > store.beginningOf(ref);
+  }
+
+  /**
+   * Stores keys during a full resync or a repair, or while loading from disk.
+   *
+   * @param summary the sender's summary vector, if it has arrived.
+   */
+  load(changes: readonly Change[], summary?: SummaryVector): void {
+    if (summary !== undefined) this.#adoptFlush(summary);
     for (const change of changes) {
-      this.#mergeOne(change, NO_STAMP);
+      this.#mergeOne(change, summary?.base ?? NO_STAMP);
       // The log does not list this write. After a repair, the summary vector may not include it either.
       this.log.discard(stampOf(change.record));
     }
@@ -262,6 +276,7 @@ export class MirrorKeyspace {
   beginRepair(summary: SummaryVector): void {
     this.#coverage = 'damaged';
     this.#beforeRepair = summary;
+    this.#adoptFlush(summary);
   }
 
   /** Records that all keys of a peer were loaded. @param summary the peer's summary vector. */
@@ -322,6 +337,12 @@ export class MirrorKeyspace {
       this.store.addUnits(slot, hash, key, unitsOf(mutation), dot, mutation.readAtMs ?? this.#host.clock.wallMs());
     } else this.store.setExpiry(slot, hash, key, mutation.atMs, stamp, this.#self);
     this.#logOwnWrite(stamp, slot, hash);
+  }
+
+  /** Must precede a merge, or a counter from after the flush would merge with its flushed predecessor. */
+  #adoptFlush({ flushedUpTo }: SummaryVector): void {
+    this.#summary.flush(flushedUpTo);
+    this.#flushStore();
   }
 
   #flushStore(): void {

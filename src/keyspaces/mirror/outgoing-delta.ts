@@ -1,6 +1,6 @@
 import { SLOT_COUNT } from '../../lib/slots.ts';
 import { hashAt, type ScanPosition, scanPositionOf, slotAt } from '../../store/key-page.ts';
-import { NO_RECORD, type RecordRef, type RecordStore } from '../../store/record-store.ts';
+import type { RecordRef, RecordStore } from '../../store/record-store.ts';
 import type { Encoded } from '../../wire/message-type.ts';
 import type { LoggedWrite } from './change-log.ts';
 import { type DeltaPart, LARGE_BYTES, type MirrorMessages } from './messages.ts';
@@ -104,30 +104,39 @@ export class OutgoingDelta {
     this.#sentCounters.clear();
   }
 
-  /** Adds the written record, unless it was overwritten. A value of `maxBytes` is deferred to the next part. */
+  /** Adds the records of a write. Values of `maxBytes` are deferred to the next part. */
   #add(write: LoggedWrite, part: DeltaPart, maxBytes: number): void {
-    const { position, actor, stamp } = write;
-    const [slot, hash] = [slotAt(position), hashAt(position)];
     const { store } = this.#keyspace;
     const isAnnounced = this.#announced === write;
     this.#announced = undefined;
-    let written: RecordRef = NO_RECORD;
-    const visit = (ref: RecordRef): void => {
-      const newest = newestDotOf(store, ref);
-      // A counter record combines several writes, and records which of them were reset.
-      const isCounter = store.counterOf(ref) !== undefined;
-      if (isCounter || (newest.stamp === stamp && newest.actor === actor)) written = ref;
-    };
-    store.scan(slot, hash, 1, visit, hash);
-    if (written === NO_RECORD || this.#sentCounters.has(position)) return;
-    const length = store.valueLength(written);
+    const refs = this.#unsentRecordsOf(write);
+    const length = refs.reduce((sum, ref) => sum + store.valueLength(ref), 0);
     if (length >= maxBytes && !isAnnounced) {
       this.#announced = write;
       part.announceLarge(Math.max(length, this.#nextPartBytes));
-    } else {
-      if (store.counterOf(written) !== undefined) this.#sentCounters.add(position);
-      part.add(store.keyOf(written), store.read(written), length >= maxBytes);
+      return;
     }
+    for (const ref of refs) {
+      if (store.counterOf(ref) !== undefined) this.#sentCounters.add(write.position);
+      part.add(store.keyOf(ref), store.read(ref), length >= maxBytes && ref === refs.at(-1));
+    }
+  }
+
+  /**
+   * The written record, unless it was overwritten. A counter record combines several writes, and records which of them
+   * were reset, so no dot identifies it: all counters whose keys share the position are included.
+   */
+  #unsentRecordsOf({ position, actor, stamp }: LoggedWrite): readonly RecordRef[] {
+    const { store } = this.#keyspace;
+    const refs: RecordRef[] = [];
+    const visit = (ref: RecordRef): void => {
+      const newest = newestDotOf(store, ref);
+      const isWritten = newest.stamp === stamp && newest.actor === actor;
+      if (store.counterOf(ref) === undefined ? isWritten : !this.#sentCounters.has(position)) refs.push(ref);
+    };
+    const hash = hashAt(position);
+    store.scan(slotAt(position), hash, 1, visit, hash);
+    return refs;
   }
 }
 

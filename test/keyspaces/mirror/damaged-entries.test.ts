@@ -84,6 +84,20 @@ describe('A node of a mirror keyspace whose disk has damaged an entry', () => {
     expect(onAll('HMGET cart pears plums figs')).toEqual(Array(3).fill('*3 $-1 $1 3 $1 4'));
   });
 
+  it.each([
+    ['it has missed', 'n2'],
+    ['only it has', 'n1'],
+  ])('keeps a counter apart from its predecessor before a flush that %s', (_, writer) => {
+    call('n1', 'SET visits 5');
+    nodes.advance(1_000);
+    nodes.lost = envelope => isOfMirror(envelope) && [envelope.from, envelope.to].includes('n1');
+    for (const line of ['FLUSHDB', 'INCR visits', 'EXPIRE visits 100', 'HSET cart plums 3']) call(writer, line);
+    restart('plums');
+    heal();
+    expect(onAll('GET visits')).toEqual(Array(3).fill('$1 1'));
+    expect(call('n1', 'PERSIST visits')).toBe(':1');
+  });
+
   it('stops querying when all have responded, although a client waits', () => {
     nodes.lost = isOfMirror;
     call('n1', 'HSET cart figs 4');

@@ -44,6 +44,17 @@ function without(...pairs: string[]): (envelope: Envelope) => boolean {
     bytes[0] === MessageType.mirror && (pairs.includes(from + to) || pairs.includes(to + from));
 }
 
+/** Two keys with the same slot and hash. Any slot with 80,000 keys probably has such a pair. */
+function collidingKeys({ store }: MirrorKeyspace): readonly [string, string] {
+  const byHash = new Map<number, string>();
+  for (let i = 0; ; i++) {
+    const key = `{tag}${i}`;
+    const hash = store.hashOf(Buffer.from(key));
+    if (byHash.has(hash)) return [byHash.get(hash)!, key];
+    byHash.set(hash, key);
+  }
+}
+
 describe('A mirror keyspace of three nodes', () => {
   let nodes: Nodes;
   let asks: ReturnType<typeof asker>[];
@@ -81,6 +92,18 @@ describe('A mirror keyspace of three nodes', () => {
     expect(asks[2]!('TTL a', 'TTL b', 'EXISTS a b c')).toBe(':100\r\n:4\r\n:2\r\n');
     nodes.advance(5_000);
     expect(asks.map(ask => ask('EXISTS a b c'))).toEqual(Array(3).fill(':1\r\n'));
+  });
+
+  it.each([
+    ['two counters', 'INCR $', 'INCR $'],
+    ['a counter and a string', 'INCR $', 'SET $ 1'],
+    ['a string and a counter', 'SET $ 1', 'INCR $'],
+  ])('replicates %s whose keys collide, also in a full resync', (_, ...writes) => {
+    const keys = collidingKeys(keyspaceOf(nodes, 'n1'));
+    asks[0]!(...keys.map((key, i) => writes[i]!.replace('$', key)));
+    keyspaceOf(nodes, 'n3').beginResync();
+    nodes.advance(1_000);
+    for (const ask of asks.slice(1)) expect(ask(`MGET ${keys.join(' ')}`)).toBe('*2\r\n$1\r\n1\r\n$1\r\n1\r\n');
   });
 
   it('completes a pull with slow later pages, while quick pulls from another peer succeed', SLOW, () => {
@@ -285,6 +308,22 @@ describe('A node of a mirror keyspace that lags far behind', () => {
     asks[0]!('INCR k', 'EXPIRE k 100');
     nodes.advance(1_000);
     expect(asks[1]!('GET k', 'TTL k')).toBe('$1\r\n1\r\n:99\r\n');
+  });
+
+  it('applies a flush during a full resync before the counter that follows it', () => {
+    const keyspace = keyspaceOf(nodes, 'n3');
+    // This key is in the first slot, so the first part has it.
+    const key = 'k596';
+    asks[0]!(`SET ${key} 5`);
+    writeLarge(5);
+    nodes.lost = without('n2n3');
+    keyspace.beginResync();
+    advanceUntil(() => keyspace.findString(0, Buffer.from(key)) !== undefined);
+    asker(nodes, 'n1')('FLUSHDB');
+    asks[0]!(`INCR ${key}`, `EXPIRE ${key} 100`);
+    expect(keyspace.isComplete).toBe(false);
+    advanceUntil(() => keyspace.isComplete);
+    expect(asks[2]!(`GET ${key}`, `TTL ${key}`)).toBe('$1\r\n1\r\n:100\r\n');
   });
 
   it('fetches all keys again, also those that it had', SLOW, () => {
