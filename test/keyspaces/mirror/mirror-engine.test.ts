@@ -118,11 +118,11 @@ describe('A mirror keyspace of three nodes', () => {
       if (to !== 'n3' || bytes[2] !== DELTA) return false;
       const isSlow = !isFirstPage;
       isFirstPage = false;
-      // Longer than the initial timeout.
-      if (isSlow) delayed.push({ envelope, dueMs: nodes.nowMs + 400 });
+      // The timeout must double three times.
+      if (isSlow) delayed.push({ envelope, dueMs: nodes.nowMs + 1_500 });
       return isSlow;
     };
-    for (let ms = 0; ms < 10_000; ms += 20) {
+    for (let ms = 0; ms < 20_000; ms += 20) {
       asks[1]!(`SET quick ${ms}`);
       nodes.advance(20);
       if (delayed.length === 0 || delayed[0]!.dueMs > nodes.nowMs) continue;
