@@ -22,9 +22,10 @@ import type { Durability } from '../durability.ts';
 import type { EngineHost } from '../engine-host.ts';
 import { withDefaultExpiry } from '../eviction/default-ttl.ts';
 import type { RecordEvictor } from '../eviction/record-evictor.ts';
-import type { KeyspacePolicy } from '../policy.ts';
+import { type KeyspacePolicy, mayEvictByAge } from '../policy.ts';
 import { hasTooManyTombstones } from '../tombstone-limit.ts';
 import { ChangeLog, type LoggedWrite } from './change-log.ts';
+import { type CutExpiry, expiriesCutBy } from './cut-expiries.ts';
 import { type Change, fillsMessage } from './messages.ts';
 import { SummaryVector } from './summary-vector.ts';
 
@@ -215,6 +216,8 @@ export class MirrorKeyspace {
 
   /** Merges a delta atomically, in one event-loop iteration. @param summary the sender's summary vector. */
   merge(changes: readonly Change[], summary: SummaryVector): void {
+    // A cache evicts the counters that a flush cuts.
+    const cut = mayEvictByAge(this.policy) ? [] : expiriesCutBy(this.store, summary.flushedUpTo);
     this.#adoptFlush(summary);
     const news: LoggedWrite[] = [];
     for (const change of changes) {
@@ -230,6 +233,17 @@ export class MirrorKeyspace {
     for (const { stamp } of news) this.delays.add(Math.max(0, wallMs - wallMsOf(stamp)));
     this.#summary.join(summary);
     this.#persistSummary();
+    if (this.#host.clock.cannotTimestampReason === undefined) for (const expiry of cut) this.#rewriteExpiry(expiry);
+  }
+
+  /** Does nothing if the delta has brought an expiry or a new value. */
+  #rewriteExpiry({ slot, key, atMs }: CutExpiry): void {
+    const { store } = this;
+    const ref = store.find(slot, store.hashOf(key), key);
+    if (ref === NO_RECORD || store.isTombstone(ref) || store.expiryOf(ref) !== undefined) return;
+    const counter = store.counterOf(ref);
+    if (counter !== undefined && counter.base === undefined)
+      this.#apply(slot, key, { kind: 'expire', atMs, condition: 'always' });
   }
 
   /**

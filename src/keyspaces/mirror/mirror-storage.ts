@@ -78,6 +78,8 @@ export class MirrorStorage implements EngineStorage {
       records.cleared();
       return this.#ports.disk.delete(summaryKey(db));
     }
+    // An unfinished resync may have left records, which a later restart would load.
+    if (!keyspace.isComplete && !keyspace.isRepairing) records.cleared();
     keyspace.store.setJournal(records);
     keyspace.setJournal(new SummaryTable(this.#ports, db, this.#host));
   }

@@ -1,5 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { MirrorEngine } from '../../../src/keyspaces/mirror/mirror-engine.ts';
 import { MirrorKeyspace } from '../../../src/keyspaces/mirror/mirror-keyspace.ts';
+import { slotOf } from '../../../src/lib/slots.ts';
 import { DiskTable } from '../../../src/store/disk-tables.ts';
 import { MessageType } from '../../../src/wire/message-type.ts';
 import { Client } from '../../node/linked-nodes.ts';
@@ -96,6 +98,23 @@ describe('A node of a mirror keyspace whose disk has damaged an entry', () => {
     heal();
     expect(onAll('GET visits')).toEqual(Array(3).fill('$1 1'));
     expect(call('n1', 'PERSIST visits')).toBe(':1');
+  });
+
+  it('does not load the records of an unfinished resync at a later restart', () => {
+    const { keyspace } = nodes.nodes
+      .get('n1')!
+      .cluster!.engines.find(engine => engine instanceof MirrorEngine)!
+      .databases.get(MIRROR.db)!;
+    nodes.lost = isOfMirror;
+    keyspace.beginResync();
+    // A part from a node that is then lost.
+    keyspace.set(slotOf(Buffer.from('stale')), Buffer.from('stale'), Buffer.from('v'));
+    keyspace.durability.whenDurable(() => {});
+    nodes.advance(100);
+    restart(undefined, 0);
+    heal();
+    restart();
+    expect([call('n1', 'EXISTS stale'), call('n1', 'HLEN cart')]).toEqual([':0', ':2']);
   });
 
   it('stops querying when all have responded, although a client waits', () => {

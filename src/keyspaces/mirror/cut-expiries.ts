@@ -1,0 +1,35 @@
+import type { Stamp } from '../../clock/hybrid-clock.ts';
+import { isFieldKey } from '../../lib/field-key.ts';
+import { afterFlush, NEVER } from '../../store/record.ts';
+import type { RecordStore } from '../../store/record-store.ts';
+
+export interface CutExpiry {
+  readonly slot: number;
+  readonly key: Buffer;
+  /** `NEVER` if the expiry is no longer known. */
+  readonly atMs: number;
+}
+
+/**
+ * The counters that survive a flush in part, and may lose an expiry that was set after it (`afterFlush`). A replica
+ * that had only the later increments keeps that expiry, and gossip sends no write twice. So these must be written again.
+ */
+export function expiriesCutBy(store: RecordStore, upTo: Stamp): readonly CutExpiry[] {
+  const cut: CutExpiry[] = [];
+  if (!store.hasCounters || upTo <= store.flushedUpTo) return cut;
+  for (const slot of store.slotsFlushedBy(upTo)) {
+    if (store.newestStampIn(slot) <= upTo) continue;
+    store.scan(slot, 0, Number.POSITIVE_INFINITY, ref => {
+      const counter = store.counterOf(ref);
+      if (counter === undefined || store.stampOf(ref) <= upTo) return;
+      const [key, record] = [store.keyOf(ref), store.read(ref)];
+      const left = afterFlush(store.actors, record, upTo);
+      if (left === undefined || left === record || left.counter?.base !== undefined || isFieldKey(key)) return;
+      const { expiry } = record;
+      if (expiry !== undefined && expiry.dot.stamp > upTo) cut.push({ slot, key, atMs: expiry.atMs });
+      // A base discards the expiry of a concurrent record that lacks it.
+      else if ((counter.base ?? counter.expired) !== undefined) cut.push({ slot, key, atMs: NEVER });
+    });
+  }
+  return cut;
+}
