@@ -1,5 +1,4 @@
 import type { Stamp } from '../../clock/hybrid-clock.ts';
-import { isFieldKey } from '../../lib/field-key.ts';
 import { afterFlush, NEVER } from '../../store/record.ts';
 import type { RecordStore } from '../../store/record-store.ts';
 
@@ -21,10 +20,10 @@ export function expiriesCutBy(store: RecordStore, upTo: Stamp): readonly CutExpi
     if (store.newestStampIn(slot) <= upTo) continue;
     store.scan(slot, 0, Number.POSITIVE_INFINITY, ref => {
       const counter = store.counterOf(ref);
-      if (counter === undefined || store.stampOf(ref) <= upTo) return;
+      if (counter === undefined || store.isField(ref) || store.stampOf(ref) <= upTo) return;
       const [key, record] = [store.keyOf(ref), store.read(ref)];
       const left = afterFlush(store.actors, record, upTo);
-      if (left === undefined || left === record || left.counter?.base !== undefined || isFieldKey(key)) return;
+      if (left === undefined || left === record || left.counter?.base !== undefined) return;
       const { expiry } = record;
       if (expiry !== undefined && expiry.dot.stamp > upTo) cut.push({ slot, key, atMs: expiry.atMs });
       // A base discards the expiry of a concurrent record that lacks it.
