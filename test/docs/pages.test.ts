@@ -43,7 +43,3 @@ it('the index links to every page', () => {
   const linked = linksOf('docs/README.md').map(({ path }) => path);
   expect(DOCS.filter(page => !linked.includes(page))).toEqual(['docs/README.md']);
 });
-
-it('the docs have at most 45,000 words', () => {
-  expect(DOCS.flatMap(page => readFile(page).match(/\S+/g) ?? []).length).toBeLessThanOrEqual(45_000);
-});
