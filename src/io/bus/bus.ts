@@ -20,8 +20,10 @@ export interface BusOptions {
   readonly listen: BusAddress;
   /** Called for every handshake. The cluster id changes once, from '' to an id, at bootstrap; links stay up. */
   readonly identity: () => PeerIdentity;
-  /** The cluster's shared secret. If empty, any process that reaches the port is accepted as a peer. */
+  /** The cluster's shared secret, read at each handshake. If empty, any process that reaches the port is a peer. */
   readonly secret: string;
+  /** Whether peers that have no secret are dialled and accepted too. */
+  readonly isSecretOptional?: boolean | undefined;
   /** Undefined for links without TLS. */
   readonly tls?: BusTls | undefined;
   /** Overrides of `DEFAULT_BUS_LIMITS`. */
@@ -215,6 +217,7 @@ export class Bus implements Outbox {
     return {
       identity: this.#options.identity(),
       secret: this.#options.secret,
+      isSecretOptional: this.#options.isSecretOptional,
       nonce: randomBytes(NONCE_BYTES),
       offer: this.#options.offer ?? PROTOCOL_OFFER,
       vet,

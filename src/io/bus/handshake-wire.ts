@@ -101,11 +101,16 @@ export class HandshakeInput {
  * reflected to its sender.
  */
 export class Transcript {
-  readonly #secret: string;
+  #secret: string;
   readonly #parts: Buffer[] = [];
 
   constructor(secret: string) {
     this.#secret = secret;
+  }
+
+  /** Keys the remaining proofs like a node that has no secret. */
+  dropSecret(): void {
+    this.#secret = '';
   }
 
   add(frame: Buffer): void {

@@ -37,6 +37,8 @@ export interface HandshakeOptions {
   readonly identity: PeerIdentity;
   /** If empty, the exchange is the same, but any process passes it. */
   readonly secret: string;
+  /** Whether the acceptor also admits a dialler that has no secret. */
+  readonly isSecretOptional?: boolean | undefined;
   /** `NONCE_BYTES` unpredictable bytes. */
   readonly nonce: Uint8Array;
   /**
@@ -91,7 +93,7 @@ export interface Agreement {
 
 const MORE: HandshakeOutcome = { kind: 'continue', reply: undefined };
 const MALFORMED: HandshakeOutcome = { kind: 'nonsense' };
-const WRONG_SECRET = 'the cluster secret differs';
+export const WRONG_SECRET = 'the cluster secret differs';
 
 type Hello = Extract<HandshakeMessage, { kind: 'hello' }>;
 
@@ -291,7 +293,8 @@ export class AcceptorHandshake {
   }
 
   #onProof(mac: Uint8Array, bytes: Buffer): HandshakeOutcome {
-    const { transcript } = this.#exchange;
+    const { transcript, options } = this.#exchange;
+    if (options.isSecretOptional && !transcript.verify(mac, 'dialler proof')) transcript.dropSecret();
     if (!transcript.verify(mac, 'dialler proof')) return refuseAndNotify(WRONG_SECRET);
     transcript.add(bytes);
     this.#expects = 'identity';

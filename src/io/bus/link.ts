@@ -6,7 +6,7 @@ import type { Random } from '../../ports/random.ts';
 import { backoffMs, backoffStretch } from './backoff.ts';
 import { type BusTls, channelBindingOf, dialWithTls, explainTlsFailure } from './bus-tls.ts';
 import type { Dialler, DialQueue } from './dial-queue.ts';
-import { type Agreement, DiallerHandshake, type HandshakeOptions } from './handshake.ts';
+import { type Agreement, DiallerHandshake, type HandshakeOptions, WRONG_SECRET } from './handshake.ts';
 import { ReceiptReader } from './receipt.ts';
 import { Sender, type SenderContext } from './sender.ts';
 
@@ -43,6 +43,8 @@ type LinkState =
       readonly hasTls: boolean;
       /** With optional TLS: why the preceding TLS attempt failed. */
       readonly tlsFailure: string | undefined;
+      /** With an optional secret: `first` offers it, and `dropped` is the attempt after the peer has rejected it. */
+      secretUse: 'only' | 'first' | 'dropped';
       /** `connected`: the host has accepted the connection. `greeted`: the peer has sent its hello. */
       progress: 'none' | 'connected' | 'greeted';
       /** Defined once the connection is established, including its TLS handshake. */
@@ -70,7 +72,7 @@ type Dialling = Extract<LinkState, { kind: 'dialling' }>;
  * `close`. It owns only the socket or timer of its current `LinkState`.
  *
  * With optional TLS, every attempt starts with TLS. If the peer accepts the connection but sends no hello, a plaintext
- * attempt follows immediately.
+ * attempt follows immediately. Likewise, if the peer rejects an optional secret, an attempt without it follows.
  */
 export class Link implements Dialler {
   readonly address: BusAddress;
@@ -121,7 +123,7 @@ export class Link implements Dialler {
     this.#connect(this.#host.tls, undefined);
   }
 
-  #connect(tls: BusTls | undefined, tlsFailure: string | undefined): void {
+  #connect(tls: BusTls | undefined, tlsFailure: string | undefined, secretUse: Dialling['secretUse'] = 'only'): void {
     const { host, port } = this.address;
     let socket: Socket;
     try {
@@ -135,6 +137,7 @@ export class Link implements Dialler {
       socket,
       hasTls: tls !== undefined,
       tlsFailure,
+      secretUse,
       progress: 'none',
       handshake: undefined,
       elapsedMs: 0,
@@ -214,7 +217,9 @@ export class Link implements Dialler {
   #begin(state: Dialling): void {
     if (this.#state !== state) return;
     const options = this.#host.options(peer => this.#vet(peer));
-    state.handshake = new DiallerHandshake({ ...options, channelBinding: channelBindingOf(state.socket) });
+    if (options.isSecretOptional && state.secretUse === 'only') state.secretUse = 'first';
+    const secret = state.secretUse === 'dropped' ? '' : options.secret;
+    state.handshake = new DiallerHandshake({ ...options, secret, channelBinding: channelBindingOf(state.socket) });
     state.socket.write(state.handshake.start());
   }
 
@@ -248,7 +253,8 @@ export class Link implements Dialler {
         );
         return;
       case 'refused':
-        if (!this.#retryWithoutTls(state, outcome.reason)) this.#refuse(state, outcome.reason);
+        if (outcome.reason === WRONG_SECRET && state.secretUse === 'first') this.#retryWithoutSecret(state);
+        else if (!this.#retryWithoutTls(state, outcome.reason)) this.#refuse(state, outcome.reason);
         return;
       case 'nonsense':
         this.#fail(socket, 'the process at this address is not a Coterie node');
@@ -256,7 +262,7 @@ export class Link implements Dialler {
     }
   }
 
-  #enterUp({ socket, tlsFailure }: Dialling, agreement: Agreement): void {
+  #enterUp({ socket, tlsFailure, secretUse }: Dialling, agreement: Agreement): void {
     const { peer } = agreement;
     const sender = new Sender(socket, this.#host.context);
     const sinceMs = performance.now();
@@ -266,6 +272,7 @@ export class Link implements Dialler {
     this.#host.dialQueue.leave(this);
     this.#host.log.info('link up', { peer: peer.name, actor: peer.actor, address: this.#addressText() });
     if (tlsFailure !== undefined) this.#host.log.warn('the link has no TLS', { peer: peer.name, reason: tlsFailure });
+    if (secretUse === 'dropped') this.#host.log.warn('the peer has no cluster secret', { peer: peer.name });
     this.#host.up(agreement, sender);
   }
 
@@ -293,6 +300,11 @@ export class Link implements Dialler {
     state.socket.destroy();
     this.#connect(undefined, tlsFailure);
     return true;
+  }
+
+  #retryWithoutSecret({ socket, hasTls, tlsFailure }: Dialling): void {
+    socket.destroy();
+    this.#connect(hasTls ? this.#host.tls : undefined, tlsFailure, 'dropped');
   }
 
   #giveUp({ tlsFailure }: Dialling, reason: string): void {
