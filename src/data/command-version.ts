@@ -9,12 +9,13 @@ import { assert } from '../lib/assert.ts';
  * | ---: | --- |
  * | 1 | 0.2.0, and later releases while a voter runs 0.2.0 |
  * | 2 | 0.3.0, and later releases while a voter runs 0.3.0 |
- * | 3 | 0.4.0 |
+ * | 3 | 0.4.0, and later releases while a voter runs 0.4.0 |
+ * | 4 | 0.5.0 |
  */
-export type CommandVersion = 1 | 2 | 3;
+export type CommandVersion = 1 | 2 | 3 | 4;
 
 export const FIRST_VERSION: CommandVersion = 1;
-export const NEWEST_VERSION: CommandVersion = 3;
+export const NEWEST_VERSION: CommandVersion = 4;
 
 /** The first version with blocking commands, and with the bus messages about blocked clients. */
 export const BLOCKING_VERSION: CommandVersion = 2;
@@ -24,6 +25,9 @@ export const DATABASES_VERSION: CommandVersion = 3;
 
 /** The first version with eviction and a default TTL. */
 export const EVICTION_VERSION: CommandVersion = 3;
+
+/** The first version in which memory is checked once per request, and with the current limits of scripts and entries. */
+export const LIMITS_VERSION: CommandVersion = 4;
 
 /** Validates the version of a committed entry or a snapshot. A replica can neither apply nor skip a newer one. */
 export function knownVersion(version: number): CommandVersion {

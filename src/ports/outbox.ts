@@ -49,6 +49,7 @@ export const BUS_FEATURES = [
   'generations',
   'eviction',
   'regions',
+  'commands-4',
 ] as const;
 export type BusFeature = (typeof BUS_FEATURES)[number];
 

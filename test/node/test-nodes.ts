@@ -30,6 +30,7 @@ const NEW_FEATURES: readonly BusFeature[] = [
   'generations',
   'eviction',
   'regions',
+  'commands-4',
 ];
 
 export interface Envelope {

@@ -80,8 +80,8 @@ export type Report = Parsed<typeof report>;
 /** 0.3.0 sends none of the optional fields. */
 const poll = groupStatus.extend({
   type: z.literal('poll'),
-  /** The version of the leader's entries. An unknown version is treated as absent. */
-  commandVersion: z.literal([1, 2, 3]).optional().catch(undefined),
+  /** The version of the leader's entries, or the receiver's highest if that is lower. An unknown version is treated as absent. */
+  commandVersion: z.literal([1, 2, 3, 4]).optional().catch(undefined),
   /** The log's clock on the leader. */
   time: z.object({ ms: z.number(), offsetMs: z.number() }).optional(),
   /** Whether the leader is applying a long entry. */

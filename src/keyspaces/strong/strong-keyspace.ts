@@ -448,8 +448,8 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
     const request = ttlMs && !given.isRead ? { ...given, ttlMs } : given;
     const version = this.group.commandVersion;
     const mayNeedMore =
-      version < NEWEST_VERSION &&
-      (!fitsVersion(version, request) || (request.selection !== undefined && isOnScripts(request)));
+      !fitsVersion(version, request) ||
+      (version < DATABASES_VERSION && request.selection !== undefined && isOnScripts(request));
     if (mayNeedMore) this.#submitWhenSettled(() => request);
     else if (this.#gate.isHolding) this.#gate.whenSettled(() => this.#submitNow(request));
     else this.#submitNow(request);

@@ -21,6 +21,7 @@ const LIMITS: Readonly<Record<CommandVersion, { readonly request: number; readon
   1: { request: 15_000_000, entry: 15_000_000 },
   2: { request: 100_000_000, entry: 20_000_000 },
   3: { request: 100_000_000, entry: 20_000_000 },
+  4: { request: 100_000_000, entry: 20_000_000 },
 };
 
 /** The limit for a script that runs outside the log, and so cannot pause. If it needs more, it is rerun as an entry. */

@@ -41,6 +41,9 @@ type CommandEntry = Entry & { readonly kind: 'command' };
 /** What the applier waits for: the next event-loop iteration, the next tick, or `finish`. */
 type Pause = 'soon' | 'tick' | 'failed';
 
+/** After this many consecutive ticks of backpressure, the disk counts as hung. */
+const MAX_DISK_WAIT_TICKS = 150;
+
 /**
  * Applies committed entries to the state machine, in order. A long entry runs in time slices, one per event-loop
  * iteration, so that heartbeats, clients and other keyspaces are not blocked.
@@ -55,6 +58,7 @@ export class Applier {
   /** Counts time slices, so that a scheduled one is skipped if `finish` has run it already. */
   #slice = 0;
   #isFinishing = false;
+  #diskWaitTicks = 0;
 
   constructor(ports: ApplierPorts) {
     this.#ports = ports;
@@ -63,6 +67,11 @@ export class Applier {
   /** Whether entries are being applied. Meanwhile the state machine is inconsistent and must not be read. */
   get isBusy(): boolean {
     return this.#running !== undefined;
+  }
+
+  /** Whether entries are being applied, and neither an exception nor a hung disk has stopped that. */
+  get isAdvancing(): boolean {
+    return this.isBusy && !this.hasFailed && this.#diskWaitTicks < MAX_DISK_WAIT_TICKS;
   }
 
   /** Whether all entries have been applied, and only their pages remain to be written. */
@@ -95,6 +104,7 @@ export class Applier {
     const slice = ++this.#slice;
     this.#pause = undefined;
     const { done, value } = this.#running!.next();
+    this.#diskWaitTicks = value === 'tick' ? this.#diskWaitTicks + 1 : 0;
     if (done) {
       this.#running = undefined;
       return this.#ports.idle();

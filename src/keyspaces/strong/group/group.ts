@@ -216,6 +216,11 @@ export class Group extends RaftMember<BatchResult> {
     return this.#applier.isBusy;
   }
 
+  /** Whether this member is in the middle of a long entry and makes progress, so that requests should wait for it. */
+  get isAdvancing(): boolean {
+    return this.#applier.isAdvancing && !this.isSilent;
+  }
+
   get leads(): boolean {
     return this.raft?.role === 'leader';
   }
@@ -223,6 +228,11 @@ export class Group extends RaftMember<BatchResult> {
   /** The version of the entries that this node proposes. The leader may raise it. */
   get commandVersion(): CommandVersion {
     return this.versions.known;
+  }
+
+  /** The version of the entries that another node may propose. An older node without a voter keeps to its own. */
+  commandVersionFor(node: NodeName): CommandVersion {
+    return commonVersion([this.commandVersion, this.#ports.versionOf(node)]);
   }
 
   /** On the leader: whether the node supports the versions of all entries in the log. */

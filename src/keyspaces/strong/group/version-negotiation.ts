@@ -76,7 +76,8 @@ export class VersionNegotiation {
 /** The highest version that a peer supports, given the features in its bus handshake. */
 export function versionByFeatures(supports: (feature: BusFeature) => boolean): CommandVersion {
   if (!supports('commands-2')) return 1;
-  return supports('commands-3') ? 3 : 2;
+  if (!supports('commands-3')) return 2;
+  return supports('commands-4') ? 4 : 3;
 }
 
 /** An ACL rule for a command that 0.3.0 lacks. A 0.3.0 voter would deny such a user everything, and diverge. */
@@ -91,7 +92,8 @@ export function fitsVersion(
   if (version === NEWEST_VERSION) return true;
   if (ttlMs !== undefined && version < EVICTION_VERSION) return false;
   if (version < DATABASES_VERSION && [selection, ...(watched ?? [])].some(each => each?.dbIndex)) return false;
-  if (caller !== undefined && (version === FIRST_VERSION || NEW_ACL_RULE.test(caller.permissions))) return false;
+  if (caller !== undefined && version === FIRST_VERSION) return false;
+  if (caller !== undefined && version < DATABASES_VERSION && NEW_ACL_RULE.test(caller.permissions)) return false;
   if (caller?.permissions.split(/[ ()]/).some(rule => namesNewerCommand(version, rule))) return false;
   return commands.every(args => {
     const command = knownCommand(args);

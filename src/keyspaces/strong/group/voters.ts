@@ -166,12 +166,13 @@ export class Voters {
 
   #poll(names: readonly NodeName[]): void {
     const { generation, term, isSettled, members } = this.status;
-    const { commandVersion, clock, isApplying } = this.#group;
-    const poll = { generation, term, isSettled, members, commandVersion, time: clock.now(), isApplying };
+    const { clock, isAdvancing } = this.#group;
+    const poll = { generation, term, isSettled, members, time: clock.now(), isApplying: isAdvancing };
     for (const name of names) {
       const unanswered = this.#unanswered.get(name) ?? 0;
       this.#unanswered.set(name, unanswered + 1);
-      this.#send(name, { type: 'poll', ...poll, isUnheard: unanswered >= MAX_UNANSWERED_POLLS });
+      const commandVersion = this.#group.commandVersionFor(name);
+      this.#send(name, { type: 'poll', ...poll, commandVersion, isUnheard: unanswered >= MAX_UNANSWERED_POLLS });
     }
   }
 }

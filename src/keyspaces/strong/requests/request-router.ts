@@ -66,7 +66,7 @@ export class RequestRouter implements BatchRunner {
   }
 
   get isBusy(): boolean {
-    return (this.#group.isApplying && !this.#group.isSilent) || this.#ports.isLeaderBusy();
+    return this.#group.isAdvancing || this.#ports.isLeaderBusy();
   }
 
   unavailableReason(): string {

@@ -66,10 +66,10 @@ describe('During a rolling upgrade', () => {
     restart();
     expect(versionsAfterWrite()).toEqual([2, 2, 2]);
     nodes.unknownFeatures.clear();
-    expect(versionsAfterWrite()).toEqual([3, 3, 3]);
+    expect(versionsAfterWrite()).toEqual([4, 4, 4]);
     nodes.unknownFeatures.add('commands-3');
     restart();
-    expect(groupOf(nodes, 'n1').commandVersion).toBe(3);
+    expect(groupOf(nodes, 'n1').commandVersion).toBe(4);
   });
 
   it('a follower does not raise the version by what it knows of the members, which may be out of date', () => {
