@@ -175,6 +175,11 @@ leave-timeout: 10m
 # Allowed: 1 to 512 characters, quoted if they are all digits. Default: none, and any node may join.
 # cluster-secret:
 
+# Whether the node also links to nodes that have no cluster-secret, so that any node may join. Only for the
+# rolling restart that gives a cluster its first secret.
+# Allowed: yes or no.
+cluster-secret-optional: no
+
 # -- Clients -------------------------------------------------------------------------------------------------
 
 # The password that clients must send with AUTH. Trailing line breaks are ignored, because echo appends one to

@@ -181,6 +181,11 @@ const cluster = {
     'none, and any node may join',
     'The secret by which the nodes of a cluster authenticate each other. It must be the same on every node, including any trailing line break.',
   ),
+  'cluster-secret-optional': setting(
+    toggle(),
+    'no',
+    'Whether the node also links to nodes that have no cluster-secret, so that any node may join. Only for the rolling restart that gives a cluster its first secret.',
+  ),
 };
 
 const clients = {
