@@ -52,7 +52,7 @@ export interface Topology {
   readonly change: RingChange | undefined;
   /** Members that no longer own slots and are handing off their remaining records; sorted by name. */
   readonly departing: readonly ClusterMember[];
-  /** Absent unless the placement group was bootstrapped again after the loss of a region. */
+  /** Absent unless the placement group was bootstrapped again after it had lost its majority. */
   readonly forced?: ForcedEpoch | undefined;
 }
 

@@ -235,6 +235,15 @@ export class RingChanges {
     });
   }
 
+  /** See `TopologyAgent.bootstrapNewGroup`. */
+  bootstrapPlacementGroup(isForced: boolean, done: RequestDone): void {
+    if (this.#hasLeft) return done('this node has left the cluster');
+    this.agent.bootstrapNewGroup(isForced, error => {
+      if (error === undefined) this.#ports.log.warn('a client has bootstrapped a new placement group', { isForced });
+      done(error);
+    });
+  }
+
   #finishRegionRemovals(): void {
     for (const removal of this.#regionRemovals) {
       const isAdopted = !targetOf(this.agent.topology).some(member => removal.regions.includes(regionOf(member)));

@@ -48,6 +48,8 @@ const RESPONSE_INTERVAL_MS = 100;
 const LEADER_FRESH_MS = 5_000;
 /** The number of members to which a node pushes a new epoch at once. */
 const FANOUT = 3;
+/** No topology has epoch 0, so committing this step only proves that the group has a majority. */
+const NO_OP: TopologyCommand = { type: 'advance', epoch: 0 };
 
 /**
  * This node's part in agreeing on the ring: it learns and gossips epochs, and submits steps to the placement group. On
@@ -180,6 +182,21 @@ export class TopologyAgent {
       if (error !== NO_MAJORITY) done(error);
       else if (isForced) this.#forcedRemoval.begin(regions, done, this.#ports.monotonicMs());
       else done(`${error}; if the region is lost for good, add the word FORCE`);
+    });
+  }
+
+  /**
+   * Replaces the placement group if it does not respond. No member is removed.
+   *
+   * @param isForced whether to do so although members are down, which may know later epochs or still be a majority.
+   */
+  bootstrapNewGroup(isForced: boolean, done: RequestDone): void {
+    this.request(NO_OP, error => {
+      if (error !== NO_MAJORITY) return done(error ?? 'the placement group has a majority, and needs no bootstrap');
+      const down = allMembers(this.#latest).filter(({ name }) => name !== this.#name && !this.#isAlive(name));
+      if (isForced || down.length === 0) return this.#forcedRemoval.begin([], done, this.#ports.monotonicMs());
+      const names = down.map(({ name }) => name).join(', ');
+      done(`cannot reach ${names}: start them, or add the word FORCE if they are down for good`);
     });
   }
 

@@ -35,17 +35,17 @@ interface Survey {
 }
 
 /**
- * Removes regions that were lost with the majority of the placement group. One surviving member surveys all other live
- * ones, to make sure that none reaches those regions or a leader, and none knows a later epoch. It then applies the
- * removal itself, and bootstraps a new group from the result. That topology has `forced` set, and each node that learns
- * it deletes its log of the old group.
+ * Replaces a placement group that has lost its majority, and removes the regions, if any, that were lost with it. One
+ * member surveys all other live ones, to make sure that none reaches those regions or a leader, and none knows a later
+ * epoch. It then applies the removal itself, and bootstraps a new group from the result. That topology has `forced`
+ * set, and each node that learns it deletes its log of the old group.
  *
- * **If the regions were only cut off**, the old group may go on committing. So the forced epoch is `EPOCH_GAP` ahead:
+ * **If the missing voters were only cut off**, the old group may go on committing. So the forced epoch is `EPOCH_GAP` ahead:
  * the survivors ignore the old group's epochs as past ones, and its members adopt the new topology when they hear of
- * it, and exit like any removed node. The exception is an old group that has removed the survivors in turn
+ * it, and exit if it removes them. The exception is an old group that has removed the survivors in turn
  * (`isFromRemovedMember`). The two sides then ignore each other.
  *
- * **If several members force a removal at once**, each skips a different multiple of the gap. So no two groups share an
+ * **If several members force a recovery at once**, each skips a different multiple of the gap. So no two groups share an
  * epoch (invariant 9), and the highest replaces the others.
  */
 export class ForcedRemoval {
@@ -61,7 +61,7 @@ export class ForcedRemoval {
 
   /** @param done is called once. */
   begin(regions: readonly string[], done: RequestDone, nowMs: number): void {
-    if (this.#survey !== undefined) return done('this node is already forgetting a region');
+    if (this.#survey !== undefined) return done('this node is already replacing the placement group');
     const untilMs = nowMs + SURVEY_TIMEOUT_MS;
     this.#survey = { id: ++this.#lastId, regions, done, untilMs, sendAtMs: nowMs, agreed: new Map() };
   }
@@ -107,7 +107,10 @@ export class ForcedRemoval {
     const others = allMembers(this.#ports.latest()).filter(member => !regions.includes(regionOf(member)));
     const live = regionsOf(others.filter(({ name }) => this.#ports.isAlive(name)));
     const away = regionsOf(others).find(region => !live.includes(region));
-    return away && `region ${away} cannot be reached either: bring it back, or name it in the same command`;
+    if (away === undefined) return undefined;
+    return regions.length === 0
+      ? `region ${away} cannot be reached: bring it back, or run COTERIE REGION FORGET ${away} FORCE`
+      : `region ${away} cannot be reached either: bring it back, or name it in the same command`;
   }
 
   /** @returns the reason if the removal is impossible. */

@@ -94,3 +94,9 @@ export class Requests {
 export function isRetryable(error: string): boolean {
   return [NO_MAJORITY, BUSY, STALE].includes(error);
 }
+
+/** For an operator's request: adds the way out to the error of a frozen ring. */
+export function withRecoveryAdvice(done: RequestDone): RequestDone {
+  const advice = 'if its voters have lost their data, run COTERIE GROUPS BOOTSTRAP PLACEMENT';
+  return error => done(error === NO_MAJORITY ? `${error}; ${advice}` : error);
+}

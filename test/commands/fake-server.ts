@@ -253,6 +253,10 @@ export class FakeServer implements Server, Membership {
     done(this.ringError);
   }
 
+  bootstrapPlacementGroup(_isForced: boolean, done: (error: string | undefined) => void): void {
+    done(undefined);
+  }
+
   forgetRegions(regions: readonly string[], isForced: boolean, done: (error: string | undefined) => void): void {
     this.requests.push(`forget regions ${regions.join()}${isForced ? ' by force' : ''}`);
     done(this.ringError);

@@ -2,7 +2,6 @@ import { keyspaceWith } from '../../lib/database-range.ts';
 import { regionOf } from '../../lib/region.ts';
 import type { RemoteMember } from '../../lib/remote-regions.ts';
 import { slotOf } from '../../lib/slots.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { isKeyword, parseInteger } from '../core/arguments.ts';
 import { type Command, type ConnectionCommand, SECOND_ARGUMENT } from '../core/command.ts';
 import { container } from '../core/container.ts';
@@ -169,15 +168,16 @@ function describeVersion(version: ReplicaVersion): ReplyFields {
   };
 }
 
-const GROUPS: ConnectionCommand<ReplicationPort> = {
+const GROUPS: ConnectionCommand<ClusterPort & ReplicationPort> = {
   ...OF_COTERIE_ADMIN,
   name: 'groups',
-  usage: '[BOOTSTRAP db [FORCE]]',
+  usage: '[BOOTSTRAP db|PLACEMENT [FORCE]]',
   arity: -2,
   summary: 'List the Raft groups of the strong keyspaces, or bootstrap a new one',
   complexity: 'O(N) where N is the number of strong keyspaces',
-  run: ({ args, reply, server }) => {
-    if (args.length > 2) return bootstrapGroup(args, reply, server);
+  run: context => {
+    const { args, reply, server } = context;
+    if (args.length > 2) return bootstrapGroup(context);
     const groups = server.groups().map(({ db, name, leader, term, commit, logBytes, lastEntry, members }) => ({
       db,
       name,
@@ -193,17 +193,21 @@ const GROUPS: ConnectionCommand<ReplicationPort> = {
   },
 };
 
-function bootstrapGroup(
-  [, , verb, db, force, ...rest]: readonly Buffer[],
-  reply: ReplyWriter,
-  server: ReplicationPort,
-): void {
-  const number = db === undefined ? undefined : parseInteger(db);
+function bootstrapGroup({ args, connection, reply, server }: CommandContext<ClusterPort & ReplicationPort>): void {
+  const [, , verb, group, force, ...rest] = args;
   const isForced = force !== undefined && isKeyword(force, 'force');
   const isBootstrap = isKeyword(verb!, 'bootstrap') || isKeyword(verb!, 'found');
-  if (!isBootstrap || number === undefined || (force !== undefined && !isForced) || rest.length > 0)
+  if (!isBootstrap || group === undefined || (force !== undefined && !isForced) || rest.length > 0)
     return reply.error(SYNTAX_ERROR);
-  replyOutcome(reply, server.bootstrapGroup(number, isForced));
+  if (isKeyword(group, 'placement')) {
+    const fill = server.deferReply(connection);
+    return server.bootstrapPlacementGroup(isForced, error =>
+      fill(later => replyOutcome(later, error && `ERR ${error}`)),
+    );
+  }
+  const db = parseInteger(group);
+  if (db === undefined) return reply.error(SYNTAX_ERROR);
+  replyOutcome(reply, server.bootstrapGroup(db, isForced));
 }
 
 const KEYSPACES: ConnectionCommand<KeyspacesPort> = {
@@ -254,10 +258,11 @@ const HELP = [
   '    In a transaction of a strong keyspace: delete <key> if an earlier write has failed.',
   'EXPLAIN <key>',
   "    Show each replica's version of <key>, and the nodes for which it holds hints.",
-  'GROUPS [BOOTSTRAP <db> [FORCE]]',
+  'GROUPS [BOOTSTRAP <db>|PLACEMENT [FORCE]]',
   '    List the Raft groups of strong keyspaces: leader, term, members and applied indexes.',
   "    BOOTSTRAP (or FOUND) starts a new group from this node's data after a majority was lost.",
   '    FORCE does so even if the other voters may return; writes that only they have are lost.',
+  '    PLACEMENT names the group that commits ring changes.',
   'KEYSPACES',
   '    List the keyspaces with their policies and their usage on this node.',
   'LINK DOWN|UP <node> <node>',

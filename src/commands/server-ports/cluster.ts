@@ -84,6 +84,12 @@ export interface ClusterPort {
    * @param isForced whether to bootstrap the placement group again if it has no majority.
    */
   forgetRegions(regions: readonly string[], isForced: boolean, done: (error: string | undefined) => void): void;
+  /**
+   * Replaces a placement group that has lost its majority.
+   *
+   * @param isForced whether to do so although members are down.
+   */
+  bootstrapPlacementGroup(isForced: boolean, done: (error: string | undefined) => void): void;
   /** Whether the configuration allows fault injection. */
   readonly faultCommands: boolean;
   /** Isolates one node, or cuts the link between two; with `down: false` undoes that. */

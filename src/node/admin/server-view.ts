@@ -11,6 +11,7 @@ import { KEYSPACE_EVENTS, shownEventSelection } from '../../lib/keyspace-event-f
 import { randomBelow, randomHex } from '../../lib/random.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import type { Outcome } from '../../store/outcome.ts';
+import { withRecoveryAdvice } from '../../topology/requests.ts';
 import type { RdbExports } from '../export/rdb-exports.ts';
 import type { InitialLoad } from '../initial-load.ts';
 import type { NodeOptions, NodePorts } from '../node-options.ts';
@@ -108,8 +109,12 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     clusterEnabled: options.clusterEnabled,
     movesOf: name => node.ringChanges?.movesOf(name),
     remoteMembers: () => remoteMembersOf(node.cluster),
-    leave: (name, done) => (node.ringChanges ? node.ringChanges.leave(name, done) : done(membership.bootstrapStatus)),
-    forget: (name, done) => (node.ringChanges ? node.ringChanges.forget(name, done) : done(membership.bootstrapStatus)),
+    leave: (name, done) =>
+      node.ringChanges ? node.ringChanges.leave(name, withRecoveryAdvice(done)) : done(membership.bootstrapStatus),
+    forget: (name, done) =>
+      node.ringChanges ? node.ringChanges.forget(name, withRecoveryAdvice(done)) : done(membership.bootstrapStatus),
+    bootstrapPlacementGroup: (isForced, done) =>
+      node.ringChanges ? node.ringChanges.bootstrapPlacementGroup(isForced, done) : done(membership.bootstrapStatus),
     forgetRegions: (regions, isForced, done) =>
       node.ringChanges ? node.ringChanges.forgetRegions(regions, isForced, done) : done(membership.bootstrapStatus),
     faultCommands: options.faultCommands,

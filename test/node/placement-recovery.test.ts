@@ -1,0 +1,64 @@
+import { describe, expect, it } from 'vitest';
+import type { NodeOptions } from '../../src/node/node-options.ts';
+import { MIRROR, QUORUM } from '../keyspaces/leaderless/test-network.ts';
+import { SLOW } from '../support/long.ts';
+import { RegionNodes } from './region-nodes.ts';
+
+const BOOTSTRAP = 'COTERIE GROUPS BOOTSTRAP PLACEMENT';
+const FROZEN = /^-ERR the placement group has no majority .*COTERIE GROUPS BOOTSTRAP PLACEMENT/;
+const DURABLE: Partial<NodeOptions> = { keyspaces: [{ ...QUORUM, db: 0, durability: 'sync' }, MIRROR] };
+
+function threeNodes(): RegionNodes {
+  const nodes = new RegionNodes('x1 x2 x3', DURABLE).form();
+  expect(nodes.call('x1', 'SET k v')).toBe('+OK');
+  nodes.advance(1_200);
+  return nodes;
+}
+
+describe(BOOTSTRAP, () => {
+  it('leaves a group alone that has a majority', () => {
+    const nodes = threeNodes();
+    for (const command of [BOOTSTRAP, `${BOOTSTRAP} FORCE`])
+      expect(nodes.call('x2', command)).toBe('-ERR the placement group has a majority, and needs no bootstrap');
+    expect(nodes.node('x1').cluster!.topology.epoch).toBe(1);
+  });
+
+  it('lets the ring change again after two of three nodes have lost their volumes', () => {
+    const nodes = threeNodes();
+    nodes.stop('x2', 'x3');
+    for (const name of ['x2', 'x3']) nodes.drives.delete(name);
+    for (const name of ['x2', 'x3']) nodes.start(name);
+    expect(nodes.form().call('x1', 'COTERIE NODE LEAVE x3')).toMatch(FROZEN);
+    expect(nodes.call('x2', BOOTSTRAP)).toBe('+OK');
+    expect(nodes.call('x2', 'COTERIE NODE LEAVE x3')).toBe('+OK');
+    expect(nodes.form('x1 x2').call('x2', 'GET k')).toBe('$1 v');
+  });
+
+  it('needs FORCE while members are down, which can then be forgotten', SLOW, () => {
+    const nodes = threeNodes();
+    nodes.stop('x2', 'x3');
+    expect(nodes.call('x1', BOOTSTRAP)).toBe(
+      '-ERR cannot reach x2, x3: start them, or add the word FORCE if they are down for good',
+    );
+    expect(nodes.call('x1', `${BOOTSTRAP} FORCE`)).toBe('+OK');
+    for (const name of ['x2', 'x3']) expect(nodes.call('x1', `COTERIE NODE FORGET ${name}`)).toBe('+OK');
+    expect(nodes.form('x1').call('x1', 'GET k')).toBe('$1 v');
+  });
+
+  it('with FORCE takes in a majority that was only cut off, and the new group survives a restart', SLOW, () => {
+    const nodes = threeNodes();
+    nodes.cut('x1');
+    expect(nodes.call('x1', `${BOOTSTRAP} FORCE`)).toBe('+OK');
+    nodes.heal('x1');
+    const names = ['x1', 'x2', 'x3'];
+    const agents = () => names.map(name => nodes.node(name).ringChanges!.agent);
+    nodes.until(() =>
+      agents().every(({ topology, group }) => topology.forced && group.configuration?.voters.length === 3),
+    );
+    nodes.advance(1_200);
+    nodes.stop(...names);
+    for (const name of names) nodes.start(name);
+    expect(nodes.form().call('x3', 'COTERIE NODE LEAVE x1')).toBe('+OK');
+    nodes.form('x2 x3');
+  });
+});
