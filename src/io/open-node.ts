@@ -100,6 +100,10 @@ function warnOfSecrets(config: Config, isLockedByFile: boolean, log: Log): void 
     const who = config.tls?.cluster === 'yes' ? 'any machine with a certificate' : 'any machine';
     log.warn(`${who} may join the cluster as a node; set COTERIE_CLUSTER_SECRET`, { busBind: config.busBind });
   }
+  if (config['cluster-secret-optional'])
+    log.warn(
+      'any machine may join the cluster as a node; remove cluster-secret-optional once all nodes have the secret',
+    );
   if (/[\r\n]$/.test(config.clusterSecret)) {
     log.warn(
       'the cluster secret ends in a line break; nodes whose secret has none cannot join: write it with printf, not echo',

@@ -14,6 +14,7 @@ import { isRetryable } from '../topology/requests.ts';
 import { AccidentalBootstrap } from './accidental-bootstrap.ts';
 import { BackupDirectory } from './backup/backup-directory.ts';
 import { Bus } from './bus/bus.ts';
+import { BusGuard } from './bus-guard.ts';
 import { ClientBackpressure } from './client/client-backpressure.ts';
 import { ClientServer } from './client/client-server.ts';
 import type { DataDir } from './data-dir.ts';
@@ -130,11 +131,23 @@ export async function runNode(
   const accidentalBootstrap = new AccidentalBootstrap();
   let node: Node;
   let diskClosed: Promise<void> | undefined;
+  const busGuard = new BusGuard(
+    config,
+    {
+      clientsNeedPassword: () => node.users.needsPassword,
+      needsPeers: () => join.length > 0 || (node.cluster?.peers.length ?? 1) > 1,
+      hasCluster: () => node.cluster !== undefined,
+    },
+    log,
+  );
   const bus = new Bus(
     {
       listen: { host: config.busBind, port: config.busPort },
       identity: () => node.identity(),
-      secret: config.clusterSecret,
+      get secret() {
+        return busGuard.secret;
+      },
+      isSecretOptional: config['cluster-secret-optional'],
       tls:
         tls && tls.cluster !== 'no'
           ? { certificates: certificates!, isOptional: tls.cluster === 'optional' }
@@ -189,6 +202,7 @@ export async function runNode(
       stop: shutdownRequested.resolve,
       reconfigure: (values: ReadonlyMap<string, string>) => live.change(values),
       aclFile: aclFileOf(config),
+      refusalOfPasswords: () => busGuard.passwordRefusal(),
       disk,
       backups: disk && new BackupDirectory(disk, config.name, dataDir!.path, config['backup-dir']),
     };
@@ -219,7 +233,8 @@ export async function runNode(
     if (isLinked) claim.accepted();
     if (isSingleNodeCluster()) accidentalBootstrap.alone(nowMs);
     const mistake = claim.lostBecause(nowMs) ?? accidentalBootstrap.exitReason;
-    const reason = node.supersededBecause ?? node.storage?.lostBecause ?? node.ringChanges?.droppedBecause ?? mistake;
+    const lost = node.supersededBecause ?? node.storage?.lostBecause ?? node.ringChanges?.droppedBecause;
+    const reason = lost ?? mistake ?? busGuard.check();
     if (reason === undefined) return;
     ticker.stop();
     pressure.set(node, false);

@@ -92,6 +92,8 @@ export interface NodePorts {
   readonly reconfigure?: Server['reconfigure'];
   /** Undefined without the setting `aclfile`. */
   readonly aclFile?: AclFile | undefined;
+  /** Why no command may make clients need a password; undefined if one may. */
+  readonly refusalOfPasswords?: () => string | undefined;
   /** Undefined if the node makes no backups. */
   readonly backups?: Backups | undefined;
 }

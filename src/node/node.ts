@@ -685,6 +685,7 @@ export class Node implements NodeStatus {
         this.#cluster === undefined
           ? notBootstrapped(this.server.membership)
           : refusalOfUserChanges(this.#cluster.peers, ({ name }) => outbox.supports(name, 'setting')),
+      refusalOfPasswords: () => this.#ports.refusalOfPasswords?.(),
       memberCount: () => this.#cluster?.peers.length ?? 1,
       queryFiles: (action, done) => {
         const responses: string[] = [];

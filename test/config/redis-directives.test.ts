@@ -129,6 +129,8 @@ describe('A redis.conf', () => {
     ['requirepass a', 'a', '0.0.0.0'],
     ['requirepass a\ncluster-secret b', 'b', '0.0.0.0'],
     ['requirepass a\njoin n1:16379 n2:16379 n3:16379', 'a', '0.0.0.0'],
+    ['requirepass a\nuser default on >a +@all\njoin n1:16379 n2:16379 n3:16379', 'a', '0.0.0.0'],
+    ['requirepass a\nuser default on >a +@all', 'random', '127.0.0.1'],
     ['', 'random', '127.0.0.1'],
     ['protected-mode no\nuser default on >a +@all', 'random', '127.0.0.1'],
     ['protected-mode no\naclfile users.acl', 'random', '127.0.0.1'],

@@ -7,7 +7,11 @@ import type { ParsedLine } from '../../config/redis/directive-syntax.ts';
 import { aclLineOf, serverConfig } from '../../config/redis/server-config.ts';
 import { translate } from '../../config/redis/translate.ts';
 import type { Translation } from '../../config/redis/translation.ts';
+import { SET_CLUSTER_SECRET } from '../../io/bus-guard.ts';
 import { thisMachine } from '../../io/machine.ts';
+import { aclFileOf } from '../../io/system-acl-file.ts';
+import { readUsers } from '../../node/users/configured-users.ts';
+import { needsPassword } from '../../node/users/needs-password.ts';
 import { Failure } from '../failure.ts';
 import { readSettingsFile } from '../load-config.ts';
 import type { Shell } from '../shell.ts';
@@ -38,7 +42,22 @@ export async function configure(
   );
   if (config instanceof ConfigError) throw new Failure(2, ...config.problems);
   if (config.preset !== 'redis') throw new Failure(2, 'preset: coterie server needs redis; use coterie start instead');
+  const credential = config.clusterSecret === '' ? await credentialOfClients(config) : undefined;
+  if (credential !== undefined)
+    throw new Failure(2, `clients need ${credential}, but any node could join without one: ${SET_CLUSTER_SECRET}`);
   return { config, translation };
+}
+
+/** What clients must present, and nodes on a bus without a secret need not. An unusable ACL file is reported later. */
+async function credentialOfClients(config: Config): Promise<string | undefined> {
+  const { port, tls } = config;
+  if (port === undefined && tls?.authClients === 'yes' && config.tlsPort !== undefined && tls.cluster !== 'yes')
+    return 'a certificate';
+  const file = aclFileOf(config);
+  if (file === undefined) return undefined;
+  const { TABLE } = await import('../../data/command-lookup.ts');
+  const users = readUsers(file, TABLE);
+  return typeof users !== 'string' && needsPassword(users) ? 'a password' : undefined;
 }
 
 async function problemsOfUsers({ users }: Translation): Promise<string[]> {

@@ -71,8 +71,8 @@ export interface Users {
   all(): readonly User[];
   /** Returns undefined if the user is unknown or disabled, or the password is wrong. */
   logIn(name: string, password: Buffer): Login | undefined;
-  /** Returns an error reply if users cannot be changed now. */
-  changeError(): string | undefined;
+  /** Returns an error reply if `change` would reject these changes now. */
+  changeError(changes: ReadonlyMap<string, UserRules | undefined>): string | undefined;
   /** Sets these users on all nodes. Undefined rules delete a user. */
   change(users: ReadonlyMap<string, UserRules | undefined>, done: (error?: string) => void): void;
   /** Makes all nodes reload their `aclfile` and discard runtime changes. */

@@ -82,7 +82,8 @@ function changeOfPassword({ users }: ClientsPort, password: string): Change | st
   if (rules.text === before.text) return done => done();
   // `CONFIG GET` shows an empty password, and a tool that writes that back must not remove the real one.
   if (password === '') return 'to remove the password, run ACL SETUSER default nopass';
-  return users.changeError() ?? (done => users.change(new Map([[DEFAULT_USER, rules]]), done));
+  const changes = new Map([[DEFAULT_USER, rules]]);
+  return users.changeError(changes) ?? (done => users.change(changes, done));
 }
 
 export const IMMUTABLE = "can't set immutable config";

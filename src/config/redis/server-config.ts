@@ -45,17 +45,19 @@ export function serverConfig(
   const [primary, ...alsoBind] = byPreference(translation.bind ?? []);
   if (primary !== undefined) set('bind', primary.host);
   else if (translation.bind !== undefined) set('port', 'none');
-  // As in Redis, this directive defines the whole user.
-  if (users.some(({ args }) => args[0] === 'default')) directives.delete('password');
 
   const given: Given = name => givenSettings({ ...sources, flags: {}, directives }).get(name);
   reconcileTls(directives, given);
   const defaults = { ...REDIS_DEFAULTS, ...clusterDefaults(translation, given, host) };
   Object.assign(defaults, storageDefaults(translation, given, host, sources.machine.hostname));
+  // As in Redis, this directive defines the whole user. `requirepass` is still the default of the cluster secret.
+  if (users.some(({ args }) => args[0] === 'default')) directives.delete('password');
   const config = parseConfig({ ...sources, flags: {}, directives, program: defaults });
   if (config instanceof ConfigError) return config;
   if (users.length > 0 && config.aclfile !== undefined)
     return new ConfigError([`${users[0]!.origin}: cannot be combined with aclfile; expected the user in that file`]);
+  if (config['cluster-secret-optional'] && ['', host.randomSecret].includes(config.clusterSecret))
+    return new ConfigError(['cluster-secret-optional: has no effect alone; expected a cluster-secret too']);
   if (translation.bind === undefined && config.bind === '0.0.0.0') alsoBind.push(ALL_IPV6);
   const aclText = users.length === 0 ? undefined : users.map(aclLineOf).join('\n');
   return { ...config, redisConf: { dir: host.resolve('.'), alsoBind, users: aclText, tunables } };
@@ -85,7 +87,8 @@ function isProtected(given: Given): boolean {
 
 /**
  * A node that joins the cluster can read and write everything, and a Redis configuration knows nothing of the bus port. So
- * the bus is protected like the client port: by the password, or else by not accepting other nodes at all.
+ * the bus is protected like the client port: by the password, or else by not accepting other nodes at all. A node with
+ * `join` cannot do the latter, so `cli/server/configure.ts` refuses it if it has no secret.
  */
 function clusterDefaults({ users }: Translation, given: Given, host: ServerHost): Record<string, string> {
   const password = given('password');

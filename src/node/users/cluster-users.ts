@@ -10,6 +10,7 @@ import { compareStamps, type SettingEntry } from '../settings/setting-messages.t
 import type { SharedSettings } from '../settings/shared-settings.ts';
 import { AclLog } from './acl-log.ts';
 import { latin1Of, readUsers, type UsersByName, withDefaultUser, withoutLineBreak } from './configured-users.ts';
+import { needsPassword } from './needs-password.ts';
 
 /**
  * Names of shared settings: the prefix for users, and the last `ACL LOAD`, whose value is a hash of the file's users.
@@ -37,6 +38,8 @@ export interface UsersHost {
   readonly settings: Pick<SharedSettings, 'entries' | 'set'>;
   /** The error for clients if users cannot be changed now. */
   refusalOfChanges(): string | undefined;
+  /** Why no change may make clients need a password; undefined if one may. */
+  refusalOfPasswords(): string | undefined;
   memberCount(): number;
   /** Calls `useFile` on every reachable node. `done` gets the responses, or an error for clients. */
   queryFiles(action: 'check' | 'save', done: (responses: readonly string[] | string) => void): void;
@@ -59,6 +62,7 @@ export class ClusterUsers implements Users {
   readonly #host: UsersHost;
   readonly #users = new Map<string, { readonly name: string; rules: UserRules }>();
   #configured: UsersByName;
+  #needsPassword: boolean;
 
   /** If the file cannot be read, no client can authenticate. */
   constructor(host: UsersHost) {
@@ -67,6 +71,12 @@ export class ClusterUsers implements Users {
     this.log = new AclLog(host.clock);
     this.#configured = this.#readConfigured() ?? new Map([[DEFAULT_USER, UserRules.read('off', host.table)]]);
     for (const [name, rules] of this.#configured) this.#users.set(name, { name, rules });
+    this.#needsPassword = needsPassword(this.#configured);
+  }
+
+  /** Whether clients need a password for anything. */
+  get needsPassword(): boolean {
+    return this.#needsPassword;
   }
 
   get default(): User {
@@ -95,8 +105,23 @@ export class ClusterUsers implements Users {
 
   // Changes
 
-  changeError(): string | undefined {
-    return this.#host.refusalOfChanges();
+  changeError(changes: ReadonlyMap<string, UserRules | undefined>): string | undefined {
+    return this.#host.refusalOfChanges() ?? this.#refusalOfPasswords(() => this.#rulesWith(changes));
+  }
+
+  /** If clients already need a password, changes stay possible, so that it can be replaced or removed. */
+  #refusalOfPasswords(proposed: () => UsersByName): string | undefined {
+    const refusal = this.#needsPassword ? undefined : this.#host.refusalOfPasswords();
+    return refusal !== undefined && needsPassword(proposed()) ? refusal : undefined;
+  }
+
+  #rulesWith(changes: ReadonlyMap<string, UserRules | undefined> = new Map()): UsersByName {
+    const users = new Map(Array.from(this.#users, ([name, { rules }]) => [name, rules]));
+    for (const [name, rules] of changes) {
+      if (rules === undefined) users.delete(name);
+      else users.set(name, rules);
+    }
+    return users;
   }
 
   change(users: ReadonlyMap<string, UserRules | undefined>, done: Done): void {
@@ -106,6 +131,8 @@ export class ClusterUsers implements Users {
     const added = [...values.values()].join('').length;
     if (added > 0 && bytes + added > MAX_CHANGED_BYTES)
       return done(`ERR the users that ACL SETUSER has changed have at most ${MAX_CHANGED_BYTES} bytes of rules`);
+    const refusal = this.#refusalOfPasswords(() => this.#rulesWith(users));
+    if (refusal !== undefined) return done(`ERR ${refusal}`);
     this.#share(values, done);
   }
 
@@ -133,6 +160,7 @@ export class ClusterUsers implements Users {
       // Timestamps are rounded down to a millisecond.
       if (user !== undefined) changed.set(user, clock.monotonicMs() - (clock.wallMs() - (atMs + 1)));
     }
+    if (stamps.size > 0) this.#needsPassword = needsPassword(this.#rulesWith());
     if (changed.size > 0) this.#host.changed(changed);
   }
 
@@ -230,6 +258,8 @@ export class ClusterUsers implements Users {
     }
     const users = readUsers(file, this.table);
     if (typeof users === 'string') return `${self} cannot read ${users}. No change was made`;
+    const refusal = this.#refusalOfPasswords(() => users);
+    if (refusal !== undefined) return `${refusal}. No change was made`;
     return OK_PREFIX + sha256Hex(linesOf([...users.keys()].sort().map(name => ({ name, rules: users.get(name)! }))));
   }
 }
