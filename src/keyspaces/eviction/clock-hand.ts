@@ -44,6 +44,8 @@ const VISITS_PER_VICTIM = 32;
  * takes several searches, and clients would otherwise renew the hits between them while memory grows.
  */
 const MAX_FUTILE_LAPS = 2;
+/** Likewise after this many searches in a row that missed `neededBytes`, because writes may be waiting for them. */
+const MAX_SHORT_SEARCHES = 16;
 
 /**
  * Chooses the keys to evict, by CLOCK with counters (A. J. Smith, "Sequentiality and prefetching in database systems",
@@ -69,10 +71,18 @@ export class ClockHand {
   /** Keys that rank above it are spared. */
   #threshold = Number.NEGATIVE_INFINITY;
   #futileLaps = 0;
+  #shortSearches = 0;
+  /** The laps completed since the hand last passed a key that may be evicted. */
+  #emptyLaps = 0;
 
   /** @param slot where to start. Replicas that evict concurrently should not start together. */
   constructor(slot = 0) {
     this.#slot = slot;
+  }
+
+  /** Whether the hand has gone all the way round without passing a key that may be evicted. */
+  get isExhausted(): boolean {
+    return this.#emptyLaps >= 2;
   }
 
   /** Returns distinct keys, fewer than demanded if they are hard to find. Changes nothing but hit counters. */
@@ -83,11 +93,13 @@ export class ClockHand {
   ): readonly Victim<Source>[] {
     this.#adopt(policy);
     const onlyExpiring = isVolatile(policy);
+    const isSelective = this.#futileLaps < MAX_FUTILE_LAPS && this.#shortSearches < MAX_SHORT_SEARCHES;
     const victims: Victim<Source>[] = [];
     const chosen = sources.map(() => new Set<RecordRef>());
     let [bytes, visits, laps] = [0, 0, 0];
     /** The lap in which the hand last passed a candidate that it had not chosen yet. */
     let fruitfulLap = 0;
+    let hasPassedCandidate = false;
     const isDone = (): boolean => bytes >= neededBytes && (bytes >= wantedBytes || victims.length >= maxVictims);
     const visit = (ref: RecordRef): void => {
       visits++;
@@ -96,7 +108,8 @@ export class ClockHand {
       if (candidate === undefined || (onlyExpiring && candidate.expiryAtMs === undefined)) return;
       if (chosen[this.#sourceIndex]!.has(ref)) return;
       fruitfulLap = laps;
-      if (this.#futileLaps < MAX_FUTILE_LAPS && !this.#isVictim(source.store, ref, candidate)) return;
+      hasPassedCandidate = true;
+      if (isSelective && !this.#isVictim(source.store, ref, candidate)) return;
       chosen[this.#sourceIndex]!.add(ref);
       victims.push({ source, slot: this.#slot, key: source.store.keyOf(ref), bytes: candidate.bytes });
       bytes += candidate.bytes;
@@ -112,6 +125,8 @@ export class ClockHand {
         if (next < 0) this.#sourceIndex++;
       }
     }
+    this.#emptyLaps = hasPassedCandidate ? 0 : this.#emptyLaps + laps;
+    this.#shortSearches = bytes >= neededBytes ? 0 : this.#shortSearches + 1;
     this.#futileLaps = isDone() ? 0 : this.#futileLaps + laps;
     return victims;
   }

@@ -205,6 +205,7 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
       timeoutMs,
       unavailableReason: () => this.#unavailableReason(),
       isLeaderBusy: () => this.#contact.isLeaderBusy,
+      eviction: this.eviction,
       otherVoters: () => this.#otherVoters(),
       peerOf: name => host.peerOf(name),
       send: (to, message) => this.#send(to, message),

@@ -23,10 +23,16 @@ const FOLLOWER_DELAY_MS = 1_000;
 /** Bounds the memory that counts beyond the keys' own size, because a snapshot in progress retains deleted pages. */
 const MAX_OVERHEAD = 1.5;
 
+/** Each node has one batch in flight, which a follower retransmits. */
+const MAX_HELD = 1_000;
+
 /**
  * Eviction in a strong keyspace. The leader chooses the victims among all databases and proposes an entry that names
- * them, so all replicas have the same keys at each index. Writes do not wait for that entry: the keyspace exceeds its
- * limit by the batches in flight.
+ * them, so all replicas have the same keys at each index.
+ *
+ * While eviction keeps pace, writes do not wait for that entry: the keyspace exceeds its limit by the batches in flight.
+ * If a search finds too little to offset them, the leader holds further writes until later searches have made up for
+ * it. Only when nothing is left to evict do they fail with `OOM`.
  */
 export class Evictor implements Eviction {
   evictedKeys = 0;
@@ -39,13 +45,12 @@ export class Evictor implements Eviction {
   #isInFlight = false;
   /** Since when the keyspace has needed eviction, on the monotonic clock. */
   #fullSinceMs: number | undefined;
-  /** The size that the last step aimed for. Anything above it has been written since. */
+  /** The size that the last step had to reach. Anything above it must be evicted before further writes. */
   #expectedBytes = Number.POSITIVE_INFINITY;
-  /**
-   * Whether a `volatile-*` policy has failed to offset new writes since the keyspace was last within its limit. A stream
-   * of small keys with an expiry would otherwise let those without one grow forever.
-   */
-  #fallsShort = false;
+  /** Whether the last step found too little to offset the new writes. */
+  #isBehind = false;
+  /** Proposals that wait until eviction has caught up, oldest first. */
+  readonly #held: (() => void)[] = [];
 
   constructor(
     group: Group,
@@ -73,9 +78,33 @@ export class Evictor implements Eviction {
   /** The memory limit for the leader's next entry. While keys can be evicted, it only rejects runaway commands. */
   get limitBytes(): number {
     const { maxMemoryBytes } = this.#policy;
-    if (maxMemoryBytes === 0 || !this.canEvict || this.#fallsShort) return maxMemoryBytes;
+    if (maxMemoryBytes === 0 || !this.canEvict || this.#isExhausted) return maxMemoryBytes;
     const bytes = this.#group.machine.databases.sum(each => each.bytes);
     return Math.max(bytes, maxMemoryBytes) + Math.max(maxMemoryBytes, MAX_REQUEST_BYTES);
+  }
+
+  get #isExhausted(): boolean {
+    return this.#isBehind && this.#hand.isExhausted;
+  }
+
+  /** Whether this node leads, and its writes wait for eviction. */
+  get #holdsWrites(): boolean {
+    return this.#isBehind && !this.#hand.isExhausted && this.#group.leads && !this.#group.isSilent && this.#isOn;
+  }
+
+  get #isOn(): boolean {
+    return this.#policy.maxMemoryBytes > 0 && this.canEvict;
+  }
+
+  /** Delays a proposal of clients' writes until eviction has caught up. @returns false if the caller should run it now. */
+  holds(propose: () => void): boolean {
+    if (!this.#holdsWrites || this.#held.length >= MAX_HELD) return false;
+    this.#held.push(propose);
+    return true;
+  }
+
+  #release(): void {
+    while (this.#held.length > 0 && !this.#holdsWrites) this.#held.shift()!();
   }
 
   get stores(): readonly (RecordStore | undefined)[] {
@@ -94,7 +123,7 @@ export class Evictor implements Eviction {
     const isOff = this.#policy.maxMemoryBytes === 0 || evictionPolicyOf(this.#policy) === 'noeviction';
     // Otherwise a single step would have to offset everything that is written until eviction is turned on again.
     if (isOff) this.#expectedBytes = Number.POSITIVE_INFINITY;
-    if (this.#isScheduled || isOff || !this.canEvict) return;
+    if (this.#isScheduled || (!this.#isOn && this.#held.length === 0)) return;
     this.#isScheduled = true;
     this.#host.soon(() => {
       this.#isScheduled = false;
@@ -104,10 +133,17 @@ export class Evictor implements Eviction {
 
   readonly #step = (): void => {
     if (this.#isInFlight) return;
+    this.#evictIfFull();
+    this.#release();
+    // A search that has found nothing proposes no entry, which would have triggered the next one.
+    if (this.#holdsWrites && !this.#isInFlight) this.check();
+  };
+
+  #evictIfFull(): void {
     const { maxMemoryBytes } = this.#policy;
     const { leads, canServe, commandVersion } = this.#group;
     const bytes = this.#usedBytes();
-    this.#fallsShort &&= bytes > maxMemoryBytes && isVolatile(evictionPolicyOf(this.#policy));
+    this.#isBehind &&= bytes > maxMemoryBytes && maxMemoryBytes > 0;
     if (bytes <= maxMemoryBytes * (leads ? START_SHARE : 1) || maxMemoryBytes === 0) {
       this.#fullSinceMs = undefined;
       this.#expectedBytes = bytes;
@@ -117,7 +153,7 @@ export class Evictor implements Eviction {
     this.#fullSinceMs ??= nowMs;
     const isResponsible = leads || nowMs - this.#fullSinceMs >= FOLLOWER_DELAY_MS;
     if (isResponsible && canServe && commandVersion >= EVICTION_VERSION && this.canEvict) this.#evict(bytes);
-  };
+  }
 
   /** Pages of deleted collections do not count, although they are freed only gradually. */
   #usedBytes(): number {
@@ -134,15 +170,16 @@ export class Evictor implements Eviction {
     const demand = { neededBytes, wantedBytes, maxVictims: VICTIMS_PER_STEP };
     const policy = evictionPolicyOf(this.#policy);
     const victims = this.#hand.choose(sources, policy, demand);
-    this.#fallsShort ||= isVolatile(policy) && victims.reduce((sum, victim) => sum + victim.bytes, 0) < neededBytes;
     const budget = new KeyBudget();
     const named = victims.filter(({ key }) => budget.take(key));
     const requests = [...Map.groupBy(named, ({ source }) => source.dbIndex)].map(([dbIndex, ofDatabase]) => {
       const keys = ofDatabase.map(({ key }) => key);
       return internalRequest('write', dbIndex, evictCommand(databases.shared.version, keys));
     });
+    const leftBytes = named.reduce((left, victim) => left - victim.bytes, bytes);
+    this.#expectedBytes = Math.min(leftBytes, bytes - neededBytes);
+    this.#isBehind = leftBytes > Math.max(this.#expectedBytes, this.#policy.maxMemoryBytes);
     if (requests.length === 0) return;
-    this.#expectedBytes = named.reduce((left, victim) => left - victim.bytes, bytes);
     // Set first: with a single voter the entry is applied synchronously.
     this.#isInFlight = true;
     const hasBegun = this.#group.propose(requests, () => {

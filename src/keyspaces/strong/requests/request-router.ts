@@ -4,6 +4,7 @@ import type { Clock } from '../../../ports/clock.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import type { Message } from '../../../raft/messages.ts';
 import { bytesOf, type Request } from '../../ordered-request.ts';
+import type { Evictor } from '../group/evictor.ts';
 import type { Group } from '../group/group.ts';
 import { VoterMonitor } from '../group/voter-monitor.ts';
 import type { ForwardedBatch, StrongMessage } from '../messages.ts';
@@ -22,6 +23,8 @@ export interface RouterPorts {
   unavailableReason(): string;
   /** Whether a leader on another node is applying a long entry. */
   isLeaderBusy(): boolean;
+  /** Delays the leader's writes. */
+  readonly eviction: Pick<Evictor, 'holds'>;
   otherVoters(): readonly Peer[];
   peerOf(name: NodeName): Peer | undefined;
   /** @returns false if the message was certainly not sent. */
@@ -87,10 +90,15 @@ export class RequestRouter implements BatchRunner {
 
   #writeThrottled(requests: readonly Request[], done: BatchDone): boolean {
     const bytes = (): number => requests.reduce((sum, request) => sum + bytesOf(request), 0);
-    const isHeld = this.#throttle.holds(bytes, () => {
+    const isHeld = this.#holds(bytes, () => {
       if (!this.#group.proposeImmutable(requests, done)) done({ status: 'not-applied' });
     });
     return isHeld || this.#group.proposeImmutable(requests, done);
+  }
+
+  /** Delays a batch while eviction or a snapshot lags. @returns false if the caller should run it now. */
+  #holds(bytes: () => number, run: () => void): boolean {
+    return this.#ports.eviction.holds(run) || this.#throttle.holds(bytes, run);
   }
 
   /** Followers forward their writes to the leader in Raft messages, so these are throttled too. */
@@ -98,7 +106,7 @@ export class RequestRouter implements BatchRunner {
     const receive = (): void => this.#group.receive(message);
     const isHeld =
       message.type === 'forward' &&
-      this.#throttle.holds(() => message.commands.reduce((sum, { data }) => sum + data.length, 0), receive);
+      this.#holds(() => message.commands.reduce((sum, { data }) => sum + data.length, 0), receive);
     if (!isHeld) receive();
   }
 
