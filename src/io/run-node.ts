@@ -325,17 +325,19 @@ export async function runNode(
 
   async function drain(): Promise<void> {
     const deadlineMs = config['shutdown-timeout'] / 2;
-    const handOffUntilMs = SYSTEM_CLOCK.monotonicMs() + deadlineMs + deadlineMs / 4;
+    const closeUntilMs = SYSTEM_CLOCK.monotonicMs() + deadlineMs;
+    const handOffUntilMs = closeUntilMs + deadlineMs / 4;
     http?.close();
+    // A client that is closed before it has confirmed an element makes the leader deliver that again.
+    await repeatWhile(() => node.stopDelivering(), deadlineMs / 2);
     const prepare = (ms: number) => repeatWhile(() => node.prepareShutdown(), Math.min(PREPARE_TIMEOUT_MS, ms));
-    await Promise.all([clients.close(deadlineMs), prepare(deadlineMs)]);
+    await Promise.all([clients.close(Math.max(0, closeUntilMs - SYSTEM_CLOCK.monotonicMs())), prepare(deadlineMs)]);
     const [isPrepared, isHandedOff] = await Promise.all([
       // The last clients may have disconnected while elements were being popped for them.
       prepare(deadlineMs / 4),
       repeatWhile(() => node.handOffWrites(), handOffUntilMs - SYSTEM_CLOCK.monotonicMs()),
     ]);
-    if (!isPrepared)
-      log.warn('stopping before a strong keyspace has transferred leadership or restored popped elements', {});
+    if (!isPrepared) log.warn('stopping before a strong keyspace has transferred leadership or settled its pops', {});
     if (!isHandedOff) log.warn('stopping before the last writes are replicated: raise shutdown-timeout', {});
     node.leave();
     ticker.stop();

@@ -121,7 +121,13 @@ export interface OrderedCommands {
    */
   rebootstrap(isForced: boolean): string | undefined;
   /**
-   * Transfers leadership, and pushes back the elements that were popped for disconnected clients.
+   * The first step of a shutdown: blocked clients get no further elements that they would have to confirm.
+   *
+   * @returns whether a client has yet to confirm one: call this again a few milliseconds later, before closing it.
+   */
+  stopDelivering(): boolean;
+  /**
+   * Transfers leadership, and settles the pops of this node's clients.
    *
    * @returns whether that is still in progress: call this again a few milliseconds later.
    */

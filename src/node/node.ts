@@ -465,6 +465,12 @@ export class Node implements NodeStatus {
     this.clients.spikes.add('event-loop', ms, this.#guard.wallMs());
   }
 
+  /** Call this before closing the clients. @returns see `OrderedCommands.stopDelivering`. */
+  stopDelivering(): boolean {
+    const databases = [...(this.cluster?.databases.values() ?? [])];
+    return databases.map(({ commands }) => commands?.stopDelivering()).includes(true);
+  }
+
   /** Call this before `leave`. @returns see `OrderedCommands.prepareShutdown`. */
   prepareShutdown(): boolean {
     const databases = [...(this.#cluster?.databases.values() ?? [])];

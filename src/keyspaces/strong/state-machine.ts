@@ -27,11 +27,12 @@ import type { KeyWatcher } from '../../store/key-watcher.ts';
 import { OUT_OF_MEMORY } from '../../store/outcome.ts';
 import { MAX_EXPECTED, RecordStore } from '../../store/record-store.ts';
 import type { NodeHost, ScriptingHost } from '../engine-host.ts';
-import type { Request } from '../ordered-request.ts';
-import { CONFIRM, confirm, HAND_OVER, handOver, PUT_BACK, putBack } from './blocking/in-flight-deliveries.ts';
+import { bytesOf, type Request } from '../ordered-request.ts';
+import { CONFIRM, confirm, HAND_OVER, handOver, PUT_BACK, putBack } from './blocking/legacy-deliveries.ts';
 import { HAS_ELEMENTS, RESOLVE, replyHasElements, replyResolved } from './blocking/readiness.ts';
 import { MAY_HAVE_LOST, type RefusedPush } from './blocking/undo-pop.ts';
-import { UNDO_POP, UNDOABLE_POP, undoablePop, undoPop } from './blocking/undoable-pops.ts';
+import { dropRecordsOf, UNDO_POP, UNDOABLE_POP, undoablePop, undoPop } from './blocking/undoable-pops.ts';
+import { EntryBudget } from './entry-budget.ts';
 import { REMOVE_EXPIRED_FIELDS, removeExpiredFields } from './remove-expired-fields.ts';
 import { Replica } from './replica.ts';
 import type { Batch } from './requests/batch.ts';
@@ -193,7 +194,10 @@ export class StateMachine {
       },
       changed: ({ slot, key, previous, value }) => (previous ?? value) !== undefined && changed(slot, key),
       expiryChanged: changed,
-      cleared: () => this.#watcher?.changedAll(),
+      cleared: () => {
+        this.#watcher?.changedAll();
+        dropRecordsOf(dataset, this.databases);
+      },
       swapped: () => this.#watcher?.changedAll(),
     });
   }
@@ -506,14 +510,15 @@ export class StateMachine {
     else if (name === PUT_BACK) yield* putBack(this.#executor, this.databases, args, run, push => this.#logLost(push));
     else if (name === CONFIRM) yield* confirm(this.#executor, this.databases, args, run);
     else if (name === UNDOABLE_POP) yield* undoablePop(this.#executor, this.databases, args, run);
-    else if (name === UNDO_POP) yield* undoPop(this.#executor, this.databases, args, run);
+    else if (name === UNDO_POP) this.#logLost(yield* undoPop(this.#executor, this.databases, args, run));
     // Replying with an error instead would make this replica diverge.
     else assert(false, `Cannot run ${name}: a later version of this program has put it into the log`);
   }
 
-  #logLost({ key, error }: RefusedPush): void {
-    if (this.#isReplying)
-      this.#ports.log.warn(MAY_HAVE_LOST, { db: this.#selection.selected, key: key.toString(), reason: error });
+  #logLost(refused: RefusedPush | undefined): void {
+    if (refused === undefined || !this.#isReplying) return;
+    const db = this.#ports.firstDb + this.#executor.dataset.dbIndex;
+    this.#ports.log.warn(MAY_HAVE_LOST, { db, key: refused.key.toString(), reason: refused.error });
   }
 
   *#removeExpired(args: readonly Buffer[]): Steps<void> {

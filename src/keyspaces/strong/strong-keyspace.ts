@@ -33,7 +33,7 @@ import {
 import type { KeyspacePolicy } from '../policy.ts';
 import { BlockedClients } from './blocking/blocked-clients.ts';
 import { Redelivery } from './blocking/redelivery.ts';
-import { MAY_HAVE_LOST } from './blocking/undo-pop.ts';
+import { MAY_HAVE_LOST, UNDO_VERSION } from './blocking/undo-pop.ts';
 import { WaitQueue } from './blocking/wait-queue.ts';
 import { WaitReports } from './blocking/wait-reports.ts';
 import { Evictor } from './group/evictor.ts';
@@ -189,7 +189,10 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
     this.eviction = new Evictor(this.group, policy, host, () =>
       this.#leader === undefined ? undefined : host.peerOf(this.#leader),
     );
-    this.#redelivery = new Redelivery(this.group, clock);
+    this.#redelivery = new Redelivery(this.group, {
+      clock,
+      isPresent: actor => host.processes.actorOf(nodeOfActor(actor)) === actor && this.#isReachable(nodeOfActor(actor)),
+    });
     this.#replicas = policy.replicas === 'all' ? Number.POSITIVE_INFINITY : policy.replicas;
     this.#voters = new Voters(
       this.group,
@@ -232,8 +235,8 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
     const voters = chooseVoters(bootstrapMembers, replicasWanted(this.#replicas, bootstrapMembers.length));
     if (this.#topology.epoch !== BOOTSTRAP_EPOCH || !voters.includes(this.#host.actor)) return;
     this.group.bootstrap(voters);
-    // The version cannot rise while a voter is down, and the other databases would be unavailable for that long.
-    this.#gate.isEager = lastDbOf(this.policy) > this.policy.db;
+    // The version cannot rise while a voter is down, and the newer commands would be unavailable for that long.
+    this.#gate.isEager = true;
     if (!this.durability.isOnDisk) {
       this.#host.log.info(
         'a strong keyspace is in memory only: it is lost if a majority of its voters stop at the same time',
@@ -360,7 +363,11 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
 
   prepareShutdown(): boolean {
     // A former member hears of no leader, so it would wait in vain for its successor.
-    return (!this.#hasLeft && this.#transferLeadership()) || this.#blocked.holdsElements;
+    return (!this.#hasLeft && this.#transferLeadership()) || !this.#blocked.arePopsSettled;
+  }
+
+  stopDelivering(): boolean {
+    return this.#blocked.stopDelivering();
   }
 
   /** Whether a leaving node must stay: the group has yet to remove it, or its last pops are unsettled. */
@@ -511,10 +518,13 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
     return this.#blocked.wait(request);
   }
 
-  /** An older leader does not know the messages about blocked clients, or about their databases. */
-  #admit({ selection }: BlockingRequest, done: (error: Buffer | undefined) => void): void {
-    const isSupported = (): boolean =>
-      this.group.commandVersion >= (selection?.dbIndex ? DATABASES_VERSION : BLOCKING_VERSION);
+  /** An older voter does not know the messages about blocked clients, their databases, or how to undo a pop. */
+  #admit({ selection, blocking }: BlockingRequest, done: (error: Buffer | undefined) => void): void {
+    const needed = Math.max(
+      selection?.dbIndex ? DATABASES_VERSION : BLOCKING_VERSION,
+      blocking.undo ? UNDO_VERSION : 0,
+    );
+    const isSupported = (): boolean => this.group.commandVersion >= needed;
     const departureError = this.#departureError;
     if (departureError !== undefined) done(errorReply(departureError));
     else if (isSupported()) done(undefined);

@@ -1,40 +1,28 @@
 import { isRedis72 } from '../../../commands/core/redis-version.ts';
 import type { CommandVersion } from '../../../data/command-version.ts';
-import type { Clock } from '../../../ports/clock.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import { MINUS } from '../../../resp/ascii.ts';
 import type { BlockedRequest, BlockingRequest, OrderedRequest } from '../../ordered-request.ts';
 import { internalRequest } from '../requests/internal-request.ts';
 import { Deliveries, type DeliveryPorts } from './deliveries.ts';
-import { HAND_OVER, PUT_BACK } from './in-flight-deliveries.ts';
 import { awaitedBy, HAS_ELEMENTS, RESOLVE } from './readiness.ts';
-import { errorIn, hasElements, isNullReply, keepingNewScores, stringsIn, UNDO_VERSION, undoParts } from './undo-pop.ts';
-import { UndoRecords } from './undo-records.ts';
-import { RECORD_TTL_MS, UNDO_POP, UNDOABLE_POP } from './undoable-pops.ts';
+import { hasElements, isNullReply, stringsIn } from './undo-pop.ts';
+import { UNDOABLE_POP } from './undoable-pops.ts';
 import type { BlockedClient } from './wait-queue.ts';
 
-export interface BlockedPorts {
-  readonly clock: Clock;
-  /** The actor of this process. */
-  readonly actor: string;
-  /** `redelivery-window`; 0 if deliveries are not recorded. */
-  readonly windowMs: number;
+export interface BlockedPorts extends DeliveryPorts {
   /** The leader, as far as this node knows. */
   leader(): NodeName | undefined;
   /** Whether messages get to the leader and back. Otherwise it cannot wake this node's clients. */
   reachesLeader(): boolean;
   /** The highest log version that all voters support. */
   version(): CommandVersion;
-  /** Reports that elements of this key may have been lost. */
-  mayHaveLost(dbIndex: number, key: Buffer, reason: string): void;
   /** Calls back once it is known whether the voters support the request: with an error reply if they do not. */
   admit(request: BlockingRequest, done: (error: Buffer | undefined) => void): void;
   /** Registers blocked clients with the leader. The message may be lost. */
   wait(clients: readonly BlockedClient[], areAll: boolean): void;
   leave(ids: readonly number[]): void;
   submit(request: OrderedRequest): void;
-  /** Like `submit`, without the limits that apply to clients. */
-  submitInternal(request: OrderedRequest): void;
 }
 
 /**
@@ -42,8 +30,9 @@ export interface BlockedPorts {
  * - `waiting`: queued on the leader.
  * - `taking`: its command is in flight.
  * - `checking`: it has timed out, and a final read checks for elements that the leader may have missed.
+ * - `parked`: this node is stopping, and leaves the elements to other nodes' clients until it closes the connection.
  */
-type State = 'resolving' | 'waiting' | 'taking' | 'checking';
+type State = 'resolving' | 'waiting' | 'taking' | 'checking' | 'parked';
 
 interface Blocked {
   readonly id: number;
@@ -62,16 +51,6 @@ interface Blocked {
   sideEffects: 'due' | 'running' | 'done';
 }
 
-/** A command that pushes back elements which could not be delivered. */
-interface GiveBack {
-  readonly dbIndex: number;
-  readonly command: readonly Buffer[];
-  /** A key of the pop, for the log. */
-  readonly key: Buffer;
-  /** Only for an `undo-pop`, which is idempotent: the monotonic time until which its record exists. */
-  readonly recordedUntilMs?: number;
-}
-
 /** How often all blocked clients are resent to the leader, in case a message was lost. */
 const RESEND_MS = 1_000;
 
@@ -86,15 +65,15 @@ const INDETERMINATE = Buffer.from('-INDETERMINATE');
 /** Completes a command without a reply, on a connection that is closing. */
 const NO_REPLY = Buffer.alloc(0);
 
-/** This node's blocked clients in a strong keyspace. The leader's `WaitQueue` orders the clients of all nodes. */
+/**
+ * This node's blocked clients in a strong keyspace. The leader's `WaitQueue` orders the clients of all nodes, and
+ * `undoable-pops.ts` describes what happens to a popped element.
+ */
 export class BlockedClients {
   readonly #ports: BlockedPorts;
   readonly #blocked = new Map<number, Blocked>();
-  /** Waiting to be retried. */
-  #pendingGiveBacks: GiveBack[] = [];
-  readonly #undoRecords: UndoRecords;
   readonly #deliveries: Deliveries;
-  #giveBacksInFlight = 0;
+  #isStopping = false;
   #lastId = 0;
   #leader: NodeName | undefined;
   #resendMs = 0;
@@ -102,20 +81,30 @@ export class BlockedClients {
 
   constructor(ports: BlockedPorts) {
     this.#ports = ports;
-    const deliveryPorts: DeliveryPorts = { ...ports, write: (...write) => this.#write(...write) };
-    this.#deliveries = new Deliveries(deliveryPorts);
-    this.#undoRecords = new UndoRecords(deliveryPorts);
+    this.#deliveries = new Deliveries(ports);
   }
 
-  /** Whether elements that were popped for a disconnected client would be lost if this process exited now. */
-  get holdsElements(): boolean {
-    if (this.#giveBacksInFlight + this.#pendingGiveBacks.length > 0) return true;
-    return [...this.#blocked.values()].some(({ isDisconnected }) => isDisconnected);
+  /** Whether this process can exit without an element being lost or delivered again. */
+  get arePopsSettled(): boolean {
+    return this.#deliveries.areSettled && ![...this.#blocked.values()].some(({ isDisconnected }) => isDisconnected);
   }
 
-  /** Whether no client is blocked, and every pop has been delivered or undone, and confirmed if it needs that. */
+  /** Whether no client is blocked, and every pop is settled. */
   get isIdle(): boolean {
-    return this.#blocked.size === 0 && !this.holdsElements && this.#deliveries.areConfirmed;
+    return this.#blocked.size === 0 && this.#deliveries.areSettled;
+  }
+
+  /**
+   * This process is about to exit. Its clients get no further elements that they would have to confirm.
+   *
+   * @returns whether a client may still confirm one, and so should stay connected.
+   */
+  stopDelivering(): boolean {
+    if (this.#ports.windowMs === 0) return false;
+    this.#isStopping = true;
+    const isPopping = ({ state, request }: Blocked): boolean =>
+      state === 'taking' && request.blocking.undo !== undefined;
+    return this.#deliveries.awaitsClients || [...this.#blocked.values()].some(isPopping);
   }
 
   /** Ends every wait with this error. A client whose command is in flight still gets what that finds. */
@@ -185,9 +174,11 @@ export class BlockedClients {
     blocked.state = 'taking';
     const { request, args } = blocked;
     if (request.blocking.undo === undefined) this.#run(blocked, args, reply => this.#end(blocked, reply));
-    else if (this.#ports.windowMs > 0) this.#popWithRedelivery(blocked);
-    else if (this.#ports.version() >= UNDO_VERSION) this.#popUndoably(blocked);
-    else this.#popPlainly(blocked);
+    else if (!this.#isStopping) this.#pop(blocked);
+    else {
+      blocked.state = 'parked';
+      this.#ports.leave([blocked.id]);
+    }
   }
 
   /** @param done not called if the command finds nothing: the client then blocks again. */
@@ -198,48 +189,15 @@ export class BlockedClients {
     this.#ports.submit({ ...request, protocol, mayGrow });
   }
 
-  #popWithRedelivery(blocked: Blocked): void {
+  #pop(blocked: Blocked): void {
     const { dbIndex, args } = blocked;
-    const record = this.#deliveries.newRecord();
-    this.#run(blocked, [Buffer.from(HAND_OVER), record, ...args], reply => {
-      const isDelivered = hasElements(reply) && !blocked.isDisconnected;
-      // If this is lost, the leader redelivers the elements when the record is overdue.
-      if (hasElements(reply) && !isDelivered) this.#write(dbIndex, [Buffer.from(PUT_BACK), record], () => {});
-      this.#end(blocked, reply, isDelivered ? this.#deliveries.delivered(record) : undefined);
-    });
-  }
-
-  #popUndoably(blocked: Blocked): void {
-    const { dbIndex, args } = blocked;
-    const id = this.#undoRecords.newId();
-    const recordedUntilMs = this.#ports.clock.monotonicMs() + RECORD_TTL_MS;
-    this.#run(blocked, [Buffer.from(UNDOABLE_POP), id, ...args], reply => {
-      if (hasElements(reply) && !blocked.isDisconnected) this.#undoRecords.delivered(id, reply.length);
-      else if (hasElements(reply) || isIndeterminate(reply))
-        this.#giveBack({ dbIndex, command: [Buffer.from(UNDO_POP), id], key: firstKeyOf(args), recordedUntilMs });
+    const pop = this.#deliveries.begin(dbIndex, awaitedBy(args)!.keys[0]!);
+    this.#run(blocked, [Buffer.from(UNDOABLE_POP), pop.id, ...args], reply => {
+      if (hasElements(reply) && !blocked.isDisconnected)
+        return this.#end(blocked, reply, this.#deliveries.delivered(pop, reply.length));
+      if (hasElements(reply) || isIndeterminate(reply)) this.#deliveries.undo(pop);
       this.#end(blocked, reply);
     });
-  }
-
-  /** While a voter runs 0.3.0, only a pop whose reply has arrived can be undone. */
-  #popPlainly(blocked: Blocked): void {
-    const { dbIndex, args } = blocked;
-    this.#run(blocked, args, reply => {
-      this.#end(blocked, reply);
-      if (!blocked.isDisconnected) return;
-      if (isIndeterminate(reply)) this.#ports.mayHaveLost(dbIndex, firstKeyOf(args), errorIn(reply));
-      else this.#pushBack(blocked, reply);
-    });
-  }
-
-  /** Pushes back the elements in a reply, for a pop that the replicas have not recorded. */
-  #pushBack({ dbIndex, args }: Blocked, reply: Buffer): void {
-    for (const push of [...undoParts(args, reply)].reverse())
-      this.#giveBack({ dbIndex, command: keepingNewScores(push), key: firstKeyOf(args) });
-  }
-
-  #write(dbIndex: number, command: readonly Buffer[], complete: (reply: Buffer) => void): void {
-    this.#ports.submitInternal(internalRequest('write', dbIndex, command, complete));
   }
 
   /** Sends an internal read of `readiness.ts`. Meanwhile the client may disconnect, but does not time out. */
@@ -278,34 +236,14 @@ export class BlockedClients {
     blocked.request.complete(NO_REPLY);
   }
 
-  #giveBack(giveBack: GiveBack): void {
-    const { dbIndex, command, key, recordedUntilMs } = giveBack;
-    this.#giveBacksInFlight++;
-    this.#write(dbIndex, command, reply => {
-      this.#giveBacksInFlight--;
-      if (reply[0] !== MINUS) {
-        const isLate = recordedUntilMs !== undefined && this.#ports.clock.monotonicMs() >= recordedUntilMs;
-        if (isLate) this.#ports.mayHaveLost(dbIndex, key, 'no leader was reachable before the undo record expired');
-        return;
-      }
-      const hasNotRun = /^(UNAVAILABLE|OOM) /.test(errorIn(reply));
-      if (hasNotRun || (recordedUntilMs !== undefined && isIndeterminate(reply))) this.#pendingGiveBacks.push(giveBack);
-      else this.#ports.mayHaveLost(dbIndex, key, errorIn(reply));
-    });
-  }
-
   tick(): void {
     const nowMs = this.#ports.clock.monotonicMs();
     for (const blocked of this.#blocked.values()) {
       if (blocked.sideEffects === 'due' && blocked.state === 'waiting') this.#runSideEffects(blocked);
-      if (blocked.sideEffects === 'running') continue;
+      if (blocked.sideEffects === 'running' || blocked.state === 'parked') continue;
       if (blocked.state !== 'checking' && nowMs - blocked.sinceMs >= blocked.request.timeoutMs) this.#expire(blocked);
     }
     this.#deliveries.tick();
-    this.#undoRecords.tick();
-    const owed = this.#pendingGiveBacks;
-    this.#pendingGiveBacks = [];
-    for (const giveBack of owed) this.#giveBack(giveBack);
     if (nowMs >= this.#pollMs && this.#blocked.size > 0 && !this.#ports.reachesLeader()) {
       this.#pollMs = nowMs + POLL_MS;
       for (const blocked of this.#blocked.values()) this.#poll(blocked);
@@ -315,7 +253,7 @@ export class BlockedClients {
     if (!isDue || this.#blocked.size === 0) return;
     this.#leader = leader;
     this.#resendMs = nowMs + RESEND_MS;
-    const known = [...this.#blocked.values()].filter(({ state }) => state !== 'resolving');
+    const known = [...this.#blocked.values()].filter(({ state }) => state !== 'resolving' && state !== 'parked');
     this.#ports.wait(
       known.map(blocked => this.#described(blocked, nowMs)),
       true,
@@ -370,8 +308,4 @@ const TWO = 0x32;
 
 function isIndeterminate(reply: Buffer): boolean {
   return reply.subarray(0, INDETERMINATE.length).equals(INDETERMINATE);
-}
-
-function firstKeyOf(args: readonly Buffer[]): Buffer {
-  return awaitedBy(args)!.keys[0]!;
 }

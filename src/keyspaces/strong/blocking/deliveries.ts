@@ -1,65 +1,126 @@
-import { type CommandVersion, DATABASES_VERSION } from '../../../data/command-version.ts';
-import { REDELIVERY_KEY } from '../../../lib/key-name.ts';
+import { INTERNAL_INDEX } from '../../../data/databases.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import { MINUS } from '../../../resp/ascii.ts';
-import { CONFIRM, HDEL, recordName } from './in-flight-deliveries.ts';
+import type { OrderedRequest } from '../../ordered-request.ts';
+import { internalRequest } from '../requests/internal-request.ts';
+import { errorIn } from './undo-pop.ts';
+import { RECORD_TTL_MS, recordId, UNDO_POP } from './undoable-pops.ts';
 
 export interface DeliveryPorts {
   readonly clock: Clock;
   /** The actor of this process. */
   readonly actor: string;
-  /** `redelivery-window`. */
+  /** `redelivery-window`; 0 for at-most-once delivery. */
   readonly windowMs: number;
-  version(): CommandVersion;
-  write(dbIndex: number, command: readonly Buffer[], complete: (reply: Buffer) => void): void;
+  /** Submits a request without the limits that apply to clients. */
+  submitInternal(request: OrderedRequest): void;
+  /** Reports that elements of this key may have been lost. */
+  mayHaveLost(dbIndex: number, key: Buffer, reason: string): void;
 }
 
-/** Confirms the deliveries to this node's clients, by deleting their records (`in-flight-deliveries.ts`). */
+/** One attempt to pop for a client. */
+export interface Pop {
+  /** The name of its record. */
+  readonly id: Buffer;
+  readonly dbIndex: number;
+  /** One of its keys, for the log. */
+  readonly key: Buffer;
+  /** On the monotonic clock. */
+  readonly sinceMs: number;
+}
+
+/** Without redelivery, records are deleted in batches: after this time, or when their elements have this many bytes. */
+const DELETE_INTERVAL_MS = 1_000;
+const DELETE_BYTES = 1 << 20;
+
+const DEL = Buffer.from('del');
+
+/** Settles the pops of this node's clients: confirms or undoes each, and retries until that is committed (`undoable-pops.ts`). */
 export class Deliveries {
   readonly #ports: DeliveryPorts;
-  /** The time of each delivery, oldest first. */
+  /** The time of each delivery that its client has yet to confirm, oldest first. */
   readonly #unconfirmed = new Map<Buffer, number>();
+  /** The records to delete, and the bytes of their elements. */
   #confirmed: Buffer[] = [];
-  #writesInFlight = 0;
+  #confirmedBytes = 0;
+  #deleteAtMs = 0;
+  /** Undos to retry. */
+  readonly #toUndo: Pop[] = [];
+  #deletesInFlight = 0;
+  #undosInFlight = 0;
   #lastId = 0;
 
   constructor(ports: DeliveryPorts) {
     this.#ports = ports;
   }
 
-  /** Whether the records of all deliveries have been deleted. */
-  get areConfirmed(): boolean {
-    return this.#unconfirmed.size + this.#confirmed.length + this.#writesInFlight === 0;
+  /** Whether this process can exit without an element being lost or delivered again. */
+  get areSettled(): boolean {
+    const toConfirm = this.#unconfirmed.size + this.#confirmed.length + this.#deletesInFlight;
+    return this.#toUndo.length + this.#undosInFlight === 0 && (toConfirm === 0 || this.#ports.windowMs === 0);
   }
 
-  newRecord(): Buffer {
-    return recordName(this.#ports.actor, ++this.#lastId, this.#ports.windowMs);
+  /** Whether a client holds an element that it has not confirmed. */
+  get awaitsClients(): boolean {
+    return this.#unconfirmed.size > 0;
   }
 
-  /** Registers a delivery to a client. @returns the function that confirms it. */
-  delivered(record: Buffer): () => void {
-    this.#unconfirmed.set(record, this.#ports.clock.monotonicMs());
-    return () => this.#confirm(record);
+  begin(dbIndex: number, key: Buffer): Pop {
+    const { actor, windowMs, clock } = this.#ports;
+    return { id: recordId(actor, ++this.#lastId, windowMs), dbIndex, key, sinceMs: clock.monotonicMs() };
   }
 
-  #confirm(record: Buffer): void {
-    if (this.#unconfirmed.delete(record)) this.#confirmed.push(record);
+  /** The client gets its reply, of this many bytes. @returns as `BlockingRequest.complete` takes it. */
+  delivered({ id }: Pop, bytes: number): (() => void) | undefined {
+    const nowMs = this.#ports.clock.monotonicMs();
+    if (this.#ports.windowMs > 0) {
+      this.#unconfirmed.set(id, nowMs);
+      return () => this.#confirm(id);
+    }
+    if (this.#confirmed.push(id) === 1) this.#deleteAtMs = nowMs + DELETE_INTERVAL_MS;
+    this.#confirmedBytes += bytes;
+    return undefined;
+  }
+
+  #confirm(id: Buffer): void {
+    if (this.#unconfirmed.delete(id)) this.#confirmed.push(id);
+  }
+
+  /** The client will not get the elements, or it is unknown whether any were popped. */
+  undo(pop: Pop): void {
+    const { clock, submitInternal, mayHaveLost } = this.#ports;
+    const { id, dbIndex, key, sinceMs } = pop;
+    this.#undosInFlight++;
+    const complete = (reply: Buffer): void => {
+      this.#undosInFlight--;
+      // The state machine logs any other error: the key now has another type.
+      if (reply[0] === MINUS && /^(UNAVAILABLE|INDETERMINATE) /.test(errorIn(reply))) this.#toUndo.push(pop);
+      else if (clock.monotonicMs() - sinceMs >= RECORD_TTL_MS)
+        mayHaveLost(dbIndex, key, 'no leader was reachable before the undo record expired');
+    };
+    submitInternal(internalRequest('write', dbIndex, [Buffer.from(UNDO_POP), id], complete));
   }
 
   tick(): void {
-    const { clock, windowMs, version, write } = this.#ports;
-    for (const [record, sinceMs] of this.#unconfirmed) {
-      if (clock.monotonicMs() - sinceMs < windowMs) break;
-      this.#confirm(record);
+    const nowMs = this.#ports.clock.monotonicMs();
+    for (const [id, sinceMs] of this.#unconfirmed) {
+      if (nowMs - sinceMs < this.#ports.windowMs) break;
+      this.#confirm(id);
     }
-    const records = this.#confirmed;
-    if (records.length === 0) return;
+    if (this.#confirmed.length > 0 && (nowMs >= this.#deleteAtMs || this.#confirmedBytes >= DELETE_BYTES))
+      this.#deleteConfirmed();
+    for (const pop of this.#toUndo.splice(0)) this.undo(pop);
+  }
+
+  #deleteConfirmed(): void {
+    const ids = this.#confirmed;
     this.#confirmed = [];
-    const command = version() >= DATABASES_VERSION ? [Buffer.from(CONFIRM)] : [HDEL, REDELIVERY_KEY];
-    this.#writesInFlight++;
-    write(0, [...command, ...records], reply => {
-      this.#writesInFlight--;
-      if (reply[0] === MINUS && !reply.includes('WRONGTYPE')) this.#confirmed = this.#confirmed.concat(records);
-    });
+    this.#confirmedBytes = 0;
+    this.#deletesInFlight++;
+    const complete = (reply: Buffer): void => {
+      this.#deletesInFlight--;
+      if (reply[0] === MINUS) this.#confirmed = this.#confirmed.concat(ids);
+    };
+    this.#ports.submitInternal(internalRequest('write', INTERNAL_INDEX, [DEL, ...ids], complete));
   }
 }

@@ -1,57 +1,89 @@
+import { LIMITS_VERSION } from '../../../data/command-version.ts';
+import { INTERNAL_INDEX } from '../../../data/databases.ts';
 import type { Clock } from '../../../ports/clock.ts';
+import { END_OF_KEYS, FIRST_POSITION } from '../../../store/key-page.ts';
+import type { OrderedRequest } from '../../ordered-request.ts';
 import type { Group } from '../group/group.ts';
 import { internalRequest } from '../requests/internal-request.ts';
-import { deliveryRecords, PUT_BACK, windowMsOf } from './in-flight-deliveries.ts';
+import { LegacyDeliveryTimers } from './legacy-deliveries.ts';
+import { ownerOf, UNDO_POP } from './undoable-pops.ts';
 
-/** How long a node has to delete a delivery record after its window has ended. */
+/** How long after its window a process must be back to settle its pops itself. */
 export const GRACE_MS = 5_000;
 
 const SCAN_INTERVAL_MS = 500;
-/** Records examined per scan. Later ones are reached as these are deleted. */
+/** Records examined per scan. The next one continues there. */
 const EXAMINED_PER_SCAN = 5_000;
 
-/** On the leader: pushes back the elements whose delivery was not confirmed in time (`in-flight-deliveries.ts`). */
+export interface RedeliveryPorts {
+  readonly clock: Clock;
+  /** Whether this process is running, and this node can reach it. */
+  isPresent(actor: string): boolean;
+}
+
+/** On the leader: undoes the unconfirmed pops of processes that are gone (`undoable-pops.ts`). */
 export class Redelivery {
   readonly #group: Group;
-  readonly #clock: Clock;
-  /** When this leader first saw each record, by its name in latin1. */
-  #seenMs = new Map<string, number>();
+  readonly #ports: RedeliveryPorts;
+  readonly #legacy = new LegacyDeliveryTimers(GRACE_MS, EXAMINED_PER_SCAN);
+  /** Since when each process with records has been absent, and whether this lap of the scan has found one of them. */
+  readonly #absent = new Map<string, { readonly sinceMs: number; hasRecords: boolean }>();
+  #position = FIRST_POSITION;
   #nextScanMs = 0;
   /** The version of the keys at the last scan, if that found no record. An idle leader then looks up no keys. */
   #emptyAt: number | undefined;
 
-  constructor(group: Group, clock: Clock) {
+  constructor(group: Group, ports: RedeliveryPorts) {
     this.#group = group;
-    this.#clock = clock;
+    this.#ports = ports;
+  }
+
+  /** A leader that runs 0.4.0 ignores the records, so until all voters are upgraded, each upgraded one stands in. */
+  get #isResponsible(): boolean {
+    const { leads, canServe, leader, commandVersion } = this.#group;
+    return leads || (commandVersion < LIMITS_VERSION && canServe && leader !== undefined);
   }
 
   tick(): void {
-    // Without a leader no node could delete its records, so their timers restart.
-    if (this.#group.leads) this.#group.betweenEntries(this.#scan);
-    else this.#seenMs.clear();
+    if (!this.#group.leads) this.#legacy.clear();
+    // Without a leader no node could settle its pops, so the timers restart.
+    if (this.#isResponsible) this.#group.betweenEntries(this.#scan);
+    else this.#absent.clear();
   }
 
   readonly #scan = (): void => {
     const { leads, machine } = this.#group;
-    const nowMs = this.#clock.monotonicMs();
-    if (!leads || nowMs < this.#nextScanMs) return;
+    const nowMs = this.#ports.clock.monotonicMs();
+    if (!this.#isResponsible || nowMs < this.#nextScanMs) return;
     this.#nextScanMs = nowMs + SCAN_INTERVAL_MS;
     const { version } = machine.databases.shared;
     if (version === this.#emptyAt) return;
-    const seenMs = new Map<string, number>();
-    const requests = machine.databases.filled.flatMap(({ dbIndex }) => {
-      const overdue: Buffer[] = [];
-      deliveryRecords(machine.keysAt(dbIndex))?.visit(0, EXAMINED_PER_SCAN, record => {
-        const name = record.toString('latin1');
-        const sinceMs = this.#seenMs.get(name) ?? nowMs;
-        if (nowMs - sinceMs >= windowMsOf(name) + GRACE_MS) overdue.push(Buffer.from(record));
-        else seenMs.set(name, sinceMs);
-      });
-      return overdue.length === 0 ? [] : internalRequest('write', dbIndex, [Buffer.from(PUT_BACK), ...overdue]);
-    });
-    this.#seenMs = seenMs;
-    this.#emptyAt = seenMs.size + requests.length === 0 ? version : undefined;
-    // If the entry is lost, the records' timers restart.
+    const from = this.#position;
+    const { keys, next } = machine.databases.forReading(INTERNAL_INDEX).list(from, EXAMINED_PER_SCAN, 'list');
+    const requests = [...this.#undosOf(keys, nowMs), ...(leads ? this.#legacy.putBacks(machine, nowMs) : [])];
+    this.#position = next === END_OF_KEYS ? FIRST_POSITION : next;
+    if (next === END_OF_KEYS) this.#endLap();
+    const isEmpty = from === this.#position && keys.length + requests.length === 0 && this.#legacy.isEmpty;
+    this.#emptyAt = isEmpty && leads ? version : undefined;
+    // If the entry is lost, a later scan finds the records again.
     if (requests.length > 0) this.#group.propose(requests, () => {});
   };
+
+  #undosOf(ids: readonly Buffer[], nowMs: number): readonly OrderedRequest[] {
+    for (const actor of this.#absent.keys()) if (this.#ports.isPresent(actor)) this.#absent.delete(actor);
+    return ids.flatMap(id => {
+      const { actor, windowMs } = ownerOf(id);
+      if (windowMs === 0 || this.#ports.isPresent(actor)) return [];
+      const sinceMs = this.#absent.get(actor)?.sinceMs ?? nowMs;
+      this.#absent.set(actor, { sinceMs, hasRecords: true });
+      return nowMs - sinceMs < windowMs + GRACE_MS ? [] : internalRequest('write', 0, [Buffer.from(UNDO_POP), id]);
+    });
+  }
+
+  #endLap(): void {
+    for (const [actor, absence] of this.#absent) {
+      if (absence.hasRecords) absence.hasRecords = false;
+      else this.#absent.delete(actor);
+    }
+  }
 }

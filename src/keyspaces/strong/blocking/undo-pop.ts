@@ -47,7 +47,7 @@ const PART_BYTES = 1 << 20;
  * The commands that push back what a blocking command has popped; none if nothing would be lost. They are in the order
  * of the pop, and must run in reverse. Each is small enough for one time slice, however large the pop.
  */
-export function* undoParts(args: readonly Buffer[], reply: Buffer): Generator<readonly Buffer[]> {
+function* undoParts(args: readonly Buffer[], reply: Buffer): Generator<readonly Buffer[]> {
   const blocking = knownCommand(args)!.blocking!;
   if (!hasElements(reply) || blocking.undo === undefined) return;
   const stringsPerElement = blocking.awaited(args).share === 'zset' ? 2 : 1;
@@ -73,7 +73,7 @@ export function wholeUndo(args: readonly Buffer[], reply: Buffer): readonly Buff
 }
 
 /** Makes a result of `undoParts` spare the members that a client has added again since the pop. */
-export function keepingNewScores(push: readonly Buffer[]): readonly Buffer[] {
+function keepingNewScores(push: readonly Buffer[]): readonly Buffer[] {
   return isKeyword(push[0]!, 'zadd') ? push.toSpliced(2, 0, NX) : push;
 }
 

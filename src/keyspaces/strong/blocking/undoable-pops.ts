@@ -1,23 +1,38 @@
 import type { OpenList } from '../../../data/collections/open-list.ts';
+import { LIMITS_VERSION } from '../../../data/command-version.ts';
 import { type Databases, INTERNAL_INDEX } from '../../../data/databases.ts';
+import type { Dataset } from '../../../data/dataset.ts';
 import type { Executor } from '../../../data/executor.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import type { Steps } from '../../../lib/steps.ts';
-import { popAndRecord, pushBack, type RunCommand } from './undo-pop.ts';
+import { END_OF_KEYS, FIRST_POSITION } from '../../../store/key-page.ts';
+import { NEVER } from '../../../store/record.ts';
+import { popAndRecord, pushBack, type RefusedPush, type RunCommand } from './undo-pop.ts';
 
 /*
- * A blocked client's node must be able to undo a pop that it cannot deliver, even if it never learned what was popped,
- * or whether: the leader may fail just then. So the entry that pops also stores an undo record, in a dataset that
- * clients cannot see:
+ * The life cycle of a blocking pop, such as `BLPOP`.
  *
- *     undoable-pop ──→ reply delivered ───────────────→ DEL of the record
- *                  ──→ client gone, or no outcome ────→ undo-pop, repeated until it succeeds
+ * The client waits in the leader's `WaitQueue`. When it is woken, its node proposes `undoable-pop`, which pops and
+ * stores a record of the elements in a dataset that clients cannot see. The record exists until the pop is settled:
+ *
+ *     undoable-pop ─┬─ the client has the reply ───────────→ DEL of the record     by the client's node
+ *                   ├─ the client is gone, or no outcome ──→ undo-pop              by the client's node
+ *                   └─ the node's process is gone ─┬───────→ undo-pop              by the leader, with redelivery
+ *                                                  └───────→ the record expires    without
+ *
+ * While its process is present, only the client's node settles a pop (`Deliveries`), and retries until it has. So no
+ * backlog or delay can make an undo overtake a confirmation.
+ *
+ * Without `redelivery-window`, a client has the reply once that is written, and delivery is at most once. With it, the
+ * client must also send its next command, disconnect, or stay connected for the window. If the process crashes first,
+ * or before the `DEL` is committed, the leader undoes the pop (`Redelivery`), and delivery is at least once. A node that
+ * stops gracefully settles its pops first.
+ *
+ * `undo-pop` replaces the record by an empty string, which makes it idempotent and cancels a pop that is still on its
+ * way. `FLUSHDB` deletes the records of its database.
  *
  * A record is a list, so a pop of any size is recorded and undone in time slices. Each item is the `homeIndex` u8 of the
- * pop's dataset and one part of the undo.
- *
- * `undo-pop` leaves an empty string, which makes it idempotent and cancels a pop that is still on its way. Only the
- * client's node undoes a pop, so delivery stays at most once. The records of a node that has crashed expire.
+ * pop's dataset and one part of the undo (`undo-pop.ts`).
  */
 
 /** `undoable-pop id command…`: an internal command that runs a blocking pop and stores its undo record. */
@@ -28,6 +43,17 @@ export const UNDO_POP = 'undo-pop';
 /** How long a node may be cut off and still undo a pop. */
 export const RECORD_TTL_MS = 3_600_000;
 
+/** A unique name for a record. It tells the leader whose pop it is, and whether to redeliver it. */
+export function recordId(actor: string, number: number, windowMs: number): Buffer {
+  return Buffer.from(`${actor}/${number}/${windowMs}`);
+}
+
+/** The inverse of `recordId`. The records of 0.4.0 name no window. */
+export function ownerOf(id: Buffer): { readonly actor: string; readonly windowMs: number } {
+  const [actor, , windowMs] = id.toString('latin1').split('/');
+  return { actor: actor!, windowMs: Number(windowMs) || 0 };
+}
+
 export function* undoablePop(
   keys: Executor,
   databases: Databases,
@@ -37,10 +63,13 @@ export function* undoablePop(
   const records = databases.at(INTERNAL_INDEX);
   if (records.has(id!)) return keys.reply.nullArray();
   const homeIndex = Buffer.of(keys.dataset.homeIndex);
+  // A record that may be redelivered must outlast any outage, and not get the keyspace's default TTL either.
+  const isKept = keys.logVersion >= LIMITS_VERSION && ownerOf(id!).windowMs > 0;
+  if (isKept) records.shared.defaultTtlMs = 0;
   let record: OpenList | undefined;
   const reply = yield* popAndRecord(keys, args, run, function* (part, index) {
     if (index > 0) yield;
-    record ??= records.collections.create(id!, 'list', records.shared.nowMs + RECORD_TTL_MS);
+    record ??= records.collections.create(id!, 'list', isKept ? NEVER : records.shared.nowMs + RECORD_TTL_MS);
     record.insert(0, Buffer.concat([homeIndex, part]));
   });
   records.collections.commit();
@@ -52,17 +81,34 @@ export function* undoPop(
   databases: Databases,
   [, id]: readonly Buffer[],
   run: RunCommand,
-): Steps<void> {
+): Steps<RefusedPush | undefined> {
   const records = databases.at(INTERNAL_INDEX);
   const record = records.find(id!)?.type === 'list' ? records.collections.open(id!, 'list') : undefined;
-  let error: string | undefined;
+  let refused: RefusedPush | undefined;
   for (let i = 0; record !== undefined && i < record.size; i++) {
     const item = Buffer.from(record.at(i)!);
     // The elements return to their keys, wherever SWAPDB has moved those.
     keys.dataset = databases.all.find(({ homeIndex }) => homeIndex === item[0])!;
-    error = (yield* pushBack(keys, item.subarray(1), run))?.error ?? error;
+    refused = (yield* pushBack(keys, item.subarray(1), run)) ?? refused;
   }
   records.put(id!, NO_BYTES, records.shared.nowMs + RECORD_TTL_MS);
-  if (error === undefined) keys.reply.ok();
-  else keys.reply.error(error);
+  if (refused === undefined) keys.reply.ok();
+  else keys.reply.error(refused.error);
+  return refused;
+}
+
+/** Deletes the records of pops from a dataset that has been flushed, so that their elements cannot return. */
+export function dropRecordsOf(flushed: Dataset, databases: Databases): void {
+  if (flushed.context.logVersion < LIMITS_VERSION) return;
+  const records = databases.all.find(({ dbIndex }) => dbIndex === INTERNAL_INDEX);
+  if (records === undefined) return;
+  const ids: Buffer[] = [];
+  for (let position = FIRST_POSITION; position < END_OF_KEYS; ) {
+    const { keys, next } = records.list(position, Number.POSITIVE_INFINITY, 'list');
+    for (const id of keys) if (records.collections.open(id, 'list').at(0)![0] === flushed.homeIndex) ids.push(id);
+    records.collections.commit();
+    position = next;
+  }
+  // Sorted, because each removal has a version, and replicas may list the records in different orders.
+  for (const id of ids.sort(Buffer.compare)) records.remove(id);
 }

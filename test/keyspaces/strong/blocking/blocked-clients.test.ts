@@ -4,9 +4,10 @@ import { BlockedClients } from '../../../../src/keyspaces/strong/blocking/blocke
 import { RECORD_TTL_MS } from '../../../../src/keyspaces/strong/blocking/undoable-pops.ts';
 import { WaitQueue } from '../../../../src/keyspaces/strong/blocking/wait-queue.ts';
 import type { StrongKeyspace } from '../../../../src/keyspaces/strong/strong-keyspace.ts';
-import type { Nodes } from '../../../node/test-nodes.ts';
+import { linkAll, Nodes } from '../../../node/test-nodes.ts';
 import { SLOW } from '../../../support/long.ts';
 import { plant } from '../../../support/plant.ts';
+import { EVENTUAL } from '../../leaderless/test-network.ts';
 import { groupSeenBy, STRONG, StrongClient, threeStrong } from '../strong-nodes.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
@@ -249,23 +250,13 @@ describe('Blocked clients', () => {
     expect(producer.call('LRANGE jobs 0 -1')).toBe('*1\r\n$1\r\n1\r\n');
   });
 
-  it('cause a warning if they disconnect during a pop whose outcome is unknown, while a voter runs 0.3.0', () => {
-    const nodes = threeStrong();
+  it('get no pop that could not be undone, while a voter runs 0.3.0', () => {
+    const nodes = new Nodes();
     nodes.unknownFeatures.add('commands-3');
-    const leader = groupSeenBy(nodes, 'n1').leader!;
-    const [name, other] = NAMES.filter(each => each !== leader) as [string, string];
-    const client = waiting(nodes, name, 'BLPOP jobs 0');
-    const { wake } = BlockedClients.prototype;
-    plant(BlockedClients.prototype, 'wake', {
-      value(this: BlockedClients, ids: readonly number[]) {
-        wake.call(this, ids);
-        client.session.close();
-        for (const each of [leader, other]) nodes.kill(each);
-      },
-    });
-    new StrongClient(nodes, leader).send('RPUSH jobs 1');
+    for (const name of NAMES) nodes.add(name, { keyspaces: [EVENTUAL, STRONG] });
+    linkAll(nodes);
     nodes.advance(5_000);
-    expect(nodes.logged.filter(line => line.endsWith('may not have been put back'))).toHaveLength(1);
+    expect(new StrongClient(nodes, 'n1').call('BLPOP jobs 0')).toMatch(/^-UNAVAILABLE a voter runs a version/);
   });
 
   /** A follower's client pops these jobs, and no message reaches that follower from then on. */

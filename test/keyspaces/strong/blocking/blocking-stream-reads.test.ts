@@ -55,7 +55,7 @@ describe('Clients blocked on a stream', () => {
     const follower = NAMES.find(name => name !== groupSeenBy(nodes, 'n1').leader)!;
     const producer = new StrongClient(nodes, 'n1');
     producer.call('XGROUP CREATE s g $ MKSTREAM');
-    const worker = waiting(nodes, follower, 'BLPOP queue 0');
+    const worker = waiting(nodes, follower, 'BLMOVE queue taken LEFT LEFT 0');
     // Bypasses the session, which rejects this timeout.
     const args = command.split(' ').map(word => Buffer.from(word));
     const { blocking, isWrite } = knownCommand(args)!;

@@ -1,8 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { Deliveries } from '../../../../src/keyspaces/strong/blocking/deliveries.ts';
+import { Deliveries, type Pop } from '../../../../src/keyspaces/strong/blocking/deliveries.ts';
+import { HAND_OVER } from '../../../../src/keyspaces/strong/blocking/legacy-deliveries.ts';
 import { GRACE_MS, Redelivery } from '../../../../src/keyspaces/strong/blocking/redelivery.ts';
+import { RECORD_TTL_MS } from '../../../../src/keyspaces/strong/blocking/undoable-pops.ts';
+import { internalRequest } from '../../../../src/keyspaces/strong/requests/internal-request.ts';
 import { SeededRandom } from '../../../../src/lib/seeded-random.ts';
-import type { Nodes } from '../../../node/test-nodes.ts';
+import { linkAll, type Nodes } from '../../../node/test-nodes.ts';
 import { SLOW } from '../../../support/long.ts';
 import { plant } from '../../../support/plant.ts';
 import { EVENTUAL } from '../../leaderless/test-network.ts';
@@ -28,7 +31,6 @@ function taken(command = 'BRPOP jobs 0', fill = 'RPUSH jobs a b c', policy = POL
 function leftAfterDeath({ nodes, other }: { nodes: Nodes; other: StrongClient }, read = 'LRANGE jobs 0 -1'): string {
   nodes.kill('n1');
   nodes.advance(UNTIL_BACK_MS);
-  expect(other.call('EXISTS coterie:unconfirmed')).toBe(':0\r\n');
   return words(other.call(read));
 }
 
@@ -65,6 +67,35 @@ describe('With redelivery-window, an element that a client has popped', () => {
     expect(leftAfterDeath(scene)).toBe('a b c');
   });
 
+  it('stays popped however long its confirmation takes, while its node is up', () => {
+    const { nodes, worker, other } = taken();
+    plant(Deliveries.prototype, 'tick', { value: () => {} });
+    worker.send('PING');
+    nodes.advance(2 * UNTIL_BACK_MS);
+    expect(words(other.call('LRANGE jobs 0 -1'))).toBe('a b');
+  });
+
+  it('stays popped if its node stops gracefully, which meanwhile pops no other', () => {
+    const scene = taken();
+    const node = scene.nodes.nodes.get('n1')!;
+    expect(node.stopDelivering()).toBe(true);
+    expect(scene.worker.call('BRPOP jobs 0')).toBe('');
+    expect(node.stopDelivering()).toBe(false);
+    scene.worker.session.drain();
+    while (node.prepareShutdown()) scene.nodes.advance(20);
+    expect(leftAfterDeath(scene)).toBe('a b');
+  });
+
+  it('returns even after all nodes were down for two hours', SLOW, () => {
+    const { nodes } = taken();
+    for (const name of NAMES) nodes.kill(name);
+    nodes.advance(2 * RECORD_TTL_MS);
+    for (const name of NAMES) nodes.add(name, { keyspaces: [EVENTUAL, POLICY] });
+    linkAll(nodes);
+    nodes.advance(UNTIL_BACK_MS + 3_000);
+    expect(words(new StrongClient(nodes, 'n2').call('LRANGE jobs 0 -1'))).toBe('a b c');
+  });
+
   it('does not return after FLUSHDB', () => {
     const scene = taken();
     scene.other.call('FLUSHDB');
@@ -78,7 +109,21 @@ describe('With redelivery-window, an element that a client has popped', () => {
   });
 });
 
-describe('The hash of in-flight deliveries', () => {
+describe('The hash of deliveries that 0.4.0 writes', () => {
+  it('has its unconfirmed elements put back', () => {
+    const nodes = threeStrong(POLICY);
+    const client = new StrongClient(nodes, 'n1');
+    client.call('RPUSH jobs a b');
+    const pop = [HAND_OVER, 'n9/1/2000', 'BLPOP', 'jobs', '0'].map(word => Buffer.from(word));
+    nodes.nodes
+      .get('n1')!
+      .cluster!.databaseOf(3)!
+      .commands!.submit(internalRequest('write', 0, pop));
+    expect(words(client.call('LRANGE jobs 0 -1'))).toBe('b');
+    nodes.advance(UNTIL_BACK_MS);
+    expect(words(client.call('LRANGE jobs 0 -1'))).toBe('a b');
+  });
+
   it('runs nothing but pushes, whatever a client writes into it', () => {
     const nodes = threeStrong(POLICY);
     const client = new StrongClient(nodes, 'n1');
@@ -86,13 +131,6 @@ describe('The hash of in-flight deliveries', () => {
     client.call(['HSET', 'coterie:unconfirmed', 'a', '\0\0\0\x07FLUSHDB', 'b', 'garbage', 'c', '']);
     nodes.advance(UNTIL_BACK_MS);
     expect(words(client.call('KEYS *'))).toBe('kept');
-  });
-
-  it('must be a hash, or nothing is popped', () => {
-    const client = new StrongClient(threeStrong(POLICY), 'n1');
-    for (const line of ['SET coterie:unconfirmed 1', 'RPUSH jobs a']) client.call(line);
-    expect(client.call('BRPOP jobs 0')).toMatch(/^-WRONGTYPE redelivery-window needs the key coterie:unconfirmed/);
-    expect(client.call('LLEN jobs')).toBe(':1\r\n');
   });
 });
 
@@ -166,8 +204,8 @@ describe('Workers whose nodes are killed', () => {
   it('lose one if a node confirms an element as soon as it has replied (planted)', SLOW, () => {
     const { delivered } = Deliveries.prototype;
     plant(Deliveries.prototype, 'delivered', {
-      value(this: Deliveries, record: Buffer) {
-        delivered.call(this, record)();
+      value(this: Deliveries, pop: Pop, bytes: number) {
+        delivered.call(this, pop, bytes)!();
       },
     });
     expect(SEEDS.some(seed => jobsDone(seed).includes(0))).toBe(true);

@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { INTERNAL_INDEX } from '../../../../src/data/databases.ts';
-import { CONFIRM, HAND_OVER, PUT_BACK } from '../../../../src/keyspaces/strong/blocking/in-flight-deliveries.ts';
+import { CONFIRM, HAND_OVER, PUT_BACK } from '../../../../src/keyspaces/strong/blocking/legacy-deliveries.ts';
 import { MAY_HAVE_LOST } from '../../../../src/keyspaces/strong/blocking/undo-pop.ts';
 import { UNDO_POP, UNDOABLE_POP } from '../../../../src/keyspaces/strong/blocking/undoable-pops.ts';
 import type { StateMachine } from '../../../../src/keyspaces/strong/state-machine.ts';
