@@ -228,6 +228,12 @@ session-timeout: 1s
 # Allowed: a duration from 100ms to 1h, or 0.
 redelivery-window: 0
 
+# How many million steps the scripts of one command or transaction may take before they are aborted. A step is
+# about one Lua instruction. The default lasts a few minutes, enough for a loop over ten million keys; all
+# other commands of the keyspace wait meanwhile.
+# Allowed: a whole number from 1 to 10000000.
+script-step-limit: 20000
+
 # The region that has the leader of each strong keyspace without a leader-region of its own, while it is
 # reachable. Of two regions it also has the majority of the voters. Set the same one on every node.
 # Allowed: 1 to 64 letters, digits, ".", "_" or "-", beginning with a letter or digit. Default: none.

@@ -239,6 +239,11 @@ const clients = {
     '0',
     "An element popped by a blocking command such as BRPOP is restored if the client's node stops within this time and before the client's next command. It may therefore be delivered twice. 0: never, as in Redis.",
   ),
+  'script-step-limit': setting(
+    count(1, 10_000_000),
+    '20000',
+    'How many million steps the scripts of one command or transaction may take before they are aborted. A step is about one Lua instruction. The default lasts a few minutes, enough for a loop over ten million keys; all other commands of the keyspace wait meanwhile.',
+  ),
   'leader-region': derived(
     identifier(),
     'none',

@@ -172,6 +172,14 @@ export class Dataset implements CollectionRecords {
     return { type, size: this.#collections.open(key, type).size };
   }
 
+  /** The size of the key's value. A string or a packed collection counts as one element. Does not count as a lookup. */
+  valueSizeOf(key: Buffer): { readonly bytes: number; readonly elements: number } | undefined {
+    const ref = this.#store.find(this.#slotOf(key), this.#hashOf(key), key);
+    if (ref === NO_RECORD) return undefined;
+    const tree = this.typeOf(ref) === 'string' ? undefined : this.#collections.treeOf(this.#store.valueInPlace(ref));
+    return { bytes: tree?.bytes ?? this.#store.valueLength(ref), elements: tree?.size ?? 1 };
+  }
+
   /** A page of live keys from a scan position on, optionally of one type only. */
   list(from: ScanPosition, limit: number, type?: string): PositionedKeys {
     const isWanted = (ref: RecordRef): boolean => type === undefined || this.typeOf(ref) === type;

@@ -14,6 +14,8 @@ export class SharedState {
   hasReadExpiring = false;
   /** The TTL of keys that the current request writes without one; 0 for none. */
   defaultTtlMs = 0;
+  /** Whether the memory limit has been checked for the current request as a whole, and does not apply to its commands. */
+  isAdmitted = false;
   /** Whether this node evicts by frequency. It may differ between replicas, so only a reply may depend on it. */
   isLfu: () => boolean = () => false;
 
@@ -45,8 +47,13 @@ export class SharedState {
     }
   }
 
+  /** The size that the memory limit applies to. */
+  get bytes(): number {
+    return this.#bytes();
+  }
+
   hasMemoryFor(bytes: number): boolean {
     const { limitBytes } = this.context;
-    return limitBytes === 0 || this.#bytes() + bytes <= limitBytes;
+    return limitBytes === 0 || this.isAdmitted || this.#bytes() + bytes <= limitBytes;
   }
 }

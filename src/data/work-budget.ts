@@ -15,6 +15,8 @@ export const NO_SCRIPT = (): void => {};
 export class WorkBudget {
   /** Charges Lua steps to the script that called the running command. Throws if the script has none left. */
   chargeScript: (steps: number) => void = NO_SCRIPT;
+  /** The elements visited so far. Unlike the units, a command adds the same number on all replicas. */
+  visited = 0;
   #units = 0;
 
   /** Whether it is time to yield to the event loop. */
@@ -32,6 +34,7 @@ export class WorkBudget {
 
   /** Accounts for elements that are about to be visited. */
   visit(count: number): void {
+    this.visited += count;
     this.#units += count / ELEMENTS_PER_UNIT;
     workMeter.units += Math.ceil(count / ELEMENTS_PER_UNIT);
     this.chargeScript(STEPS_PER_ELEMENT * count);

@@ -21,6 +21,7 @@ export function nodeOptionsOf(live: LiveConfig, clients: ClientAddresses, bus: B
     keyspaces: config.keyspaces.map((keyspace, index) => ({
       ...keyspace,
       redeliveryWindowMs: config['redelivery-window'],
+      scriptSteps: config['script-step-limit'] * 1_000_000,
       leaderRegion: keyspace.policy === 'strong' ? (keyspace.leaderRegion ?? config['leader-region']) : undefined,
       get maxMemoryBytes() {
         return live.current.keyspaces[index]!.maxMemoryBytes || live.current.maxmemory;

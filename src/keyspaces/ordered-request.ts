@@ -54,12 +54,22 @@ export interface Request {
   readonly caller?: Caller | undefined;
   /** The TTL of keys that the request writes without one. */
   readonly ttlMs?: number | undefined;
+  /** The step limit of the request's scripts, if it is not the default. From log version 4 on. */
+  readonly scriptSteps?: number | undefined;
   /** Without it, the request sees only the keyspace's first database. */
   readonly selection?: Selection | undefined;
 }
 
+/** The connection that a request comes from. Connections take turns in the queue of a keyspace. */
+export interface RequestSource {
+  /** Whether the client has so many unread replies that its queued requests must wait. */
+  readonly isCongested: boolean;
+}
+
 /** A client's request. */
 export interface OrderedRequest extends Request {
+  /** Absent for the keyspace's own requests. The requests of one source run in order. */
+  readonly source?: RequestSource;
   /** Whether the connection has a write in flight, which a read must not overtake. */
   readonly isAfterWrite: boolean;
   /** Whether it is rejected above `maxmemory`. */

@@ -30,6 +30,8 @@ export interface KeyspacePolicy extends DatabaseRange {
   readonly ttlMs?: number;
   /** `redelivery-window`, for strong keyspaces. Absent or 0 disables redelivery. */
   readonly redeliveryWindowMs?: number;
+  /** `script-step-limit`, in steps, for strong keyspaces. Absent means the default. */
+  readonly scriptSteps?: number;
   /** For strong keyspaces: the region that should have the leader and the most voters. */
   readonly leaderRegion?: string | undefined;
 }

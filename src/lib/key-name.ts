@@ -10,7 +10,7 @@ export function keyName(key: Uint8Array): string {
 }
 
 /**
- * The hash in which a strong keyspace records the elements that it may have to redeliver (`in-flight-deliveries.ts`).
+ * The hash in which a strong keyspace records the elements that it may have to redeliver (`legacy-deliveries.ts`).
  */
 export const REDELIVERY_KEY = Buffer.from('coterie:unconfirmed');
 

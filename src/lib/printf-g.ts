@@ -4,7 +4,7 @@
  * @param version 1 is what scripts got from Coterie 0.2.0: it rounds ties up, where C rounds to even, and NaN lacks the
  * sign that it has on x86.
  */
-export function printfG(value: number, digits: number, version: 1 | 2 | 3 = 2): string {
+export function printfG(value: number, digits: number, version = 2): string {
   if (Number.isNaN(value)) return version === 1 ? 'nan' : '-nan';
   if (!Number.isFinite(value)) return value > 0 ? 'inf' : '-inf';
   if (value === 0) return Object.is(value, -0) ? '-0' : '0';
@@ -27,7 +27,7 @@ function decimalNumber(value: number, digits: number): string | undefined {
   return isBetween ? undefined : withoutZeros(text);
 }
 
-function anyNumber(value: number, digits: number, version: 1 | 2 | 3): string {
+function anyNumber(value: number, digits: number, version: number): string {
   const [mantissa, power] = exponential(value, digits, version).split('e') as [string, string];
   const exponent = Number(power);
   if (exponent < -4 || exponent >= digits) {
@@ -39,7 +39,7 @@ function anyNumber(value: number, digits: number, version: 1 | 2 | 3): string {
   return `${value < 0 ? '-' : ''}${withoutZeros(`${all.slice(0, point)}.${all.slice(point)}`)}`;
 }
 
-function exponential(value: number, digits: number, version: 1 | 2 | 3): string {
+function exponential(value: number, digits: number, version: number): string {
   const rounded = value.toExponential(digits - 1);
   const longer = version === 1 ? '' : value.toExponential(digits);
   // JavaScript rounds ties up. This is a tie if nothing follows the 5.

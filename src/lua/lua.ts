@@ -25,7 +25,7 @@ export class Lua {
   coroutine = 0;
   readonly pauses: Pauses;
   /** The libraries' behaviour: 1 is as in Coterie 0.2.0, 2 matches Redis, and 3 adds pauses inside them. */
-  version: 1 | 2 | 3 | 4 = 2;
+  version = 2;
   readonly #exports: LuaExports;
   /** A scratch buffer for passing short strings to Lua. */
   readonly #scratch: number;

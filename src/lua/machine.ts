@@ -43,6 +43,7 @@ interface Paused {
   steps: number;
 }
 
+/** The meter has 32 bits. */
 const MAX_STEPS = 2 ** 31 - 1;
 /** The limit on steps between two points where a script can pause: 0.15 s. */
 const MAX_STEPS_AT_A_TIME = 15_000_000;
@@ -168,6 +169,16 @@ export class LuaMachine {
     return this.#ended(paused.stepsAtFirst - paused.steps, ended.error);
   }
 
+  /** The steps that the paused script has left. */
+  get stepsLeft(): number {
+    return this.#paused!.steps;
+  }
+
+  /** Takes the remaining steps from the paused script. */
+  exhaust(): void {
+    this.#paused!.steps = 0;
+  }
+
   /** @returns undefined if the script has paused again. */
   #proceed({ instance, coroutine, task }: Paused): Pick<ScriptOutcome, 'error'> | undefined {
     const { exports, lua, main } = instance;
@@ -209,7 +220,7 @@ export class LuaMachine {
     const { id, source } = chunk;
     const known = this.#images.get(id);
     // Compare the sources too, so that a hash collision cannot make replicas diverge.
-    const image = known?.source.equals(source) ? known : this.#compile(chunk, steps);
+    const image = known?.source.equals(source) ? known : this.#compile(chunk, Math.min(steps, MAX_STEPS));
     if ('error' in image) return image;
     if (image.steps > steps) return { steps, error: TOO_LONG };
     if (image !== this.#newest && sizeOf(image) <= MAX_IMAGE_BYTES) this.#keep(id, image);

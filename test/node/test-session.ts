@@ -14,6 +14,7 @@ import type { ClientSocket } from '../../src/node/sessions/client-connection.ts'
 import { ClientCounters } from '../../src/node/sessions/client-counters.ts';
 import { ClientPause } from '../../src/node/sessions/client-pause.ts';
 import { CommandLatencies } from '../../src/node/sessions/command-latencies.ts';
+import { InFlightBytes } from '../../src/node/sessions/in-flight-bytes.ts';
 import { Session, type SessionEnvironment } from '../../src/node/sessions/session.ts';
 import type { OperationRunner } from '../../src/node/sessions/session-keys.ts';
 import { SlowLog } from '../../src/node/sessions/slow-log.ts';
@@ -92,6 +93,7 @@ export class TestSession implements OperationRunner {
       counters: new ClientCounters(),
       initial: { db: 0, user: server.users.default },
       maxPendingReplies: 100,
+      inFlight: new InFlightBytes(),
       maxReplyBytes: 512 << 20,
       tickedMs: 0,
       ...changes,

@@ -147,7 +147,10 @@ export interface OrderedKeys extends KeyAccess {
   copy(from: Buffer, to: Buffer, done: () => void): void;
   /** Whether the current command was called by a script. */
   readonly isInScript: boolean;
-  /** Whether `bytes` more fit within the keyspace's memory limit. */
+  /**
+   * Whether `bytes` more fit within the keyspace's memory limit. Check this before the command's first write. Always true
+   * inside a transaction or script, which is checked as a whole.
+   */
   hasMemoryFor(bytes: number): boolean;
   /**
    * Publishes a keyspace event after the command. Only for events that `Description.event` does not cover. For a

@@ -178,17 +178,20 @@ const GROUPS: ConnectionCommand<ClusterPort & ReplicationPort> = {
   run: context => {
     const { args, reply, server } = context;
     if (args.length > 2) return bootstrapGroup(context);
-    const groups = server.groups().map(({ db, name, leader, term, commit, logBytes, lastEntry, members }) => ({
-      db,
-      name,
-      leader: leader ?? '',
-      term,
-      commit,
-      'log-bytes': logBytes,
-      'last-term': lastEntry.term,
-      'last-index': lastEntry.index,
-      members: members.map(({ node, isVoter, applied }) => ({ node, voter: yesOrNo(isVoter), applied })),
-    }));
+    const groups = server
+      .groups()
+      .map(({ db, name, leader, term, commit, logBytes, lastEntry, members, logVersion }) => ({
+        db,
+        name,
+        leader: leader ?? '',
+        term,
+        commit,
+        'log-bytes': logBytes,
+        'last-term': lastEntry.term,
+        'last-index': lastEntry.index,
+        members: members.map(({ node, isVoter, applied }) => ({ node, voter: yesOrNo(isVoter), applied })),
+        ...(logVersion !== undefined && { 'log-version': logVersion }),
+      }));
     writeData(reply, groups);
   },
 };

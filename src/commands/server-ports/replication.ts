@@ -43,6 +43,8 @@ export interface ServerGroup {
   readonly term: number;
   readonly commit: number;
   readonly logBytes: number;
+  /** For a strong keyspace: the log version that all voters are known to support. */
+  readonly logVersion?: number;
   /** The log index at which this node's member halted because of an internal error. */
   readonly failedIndex?: number | undefined;
   /** The last entry of this node's own log; 0 if it has none. */

@@ -260,7 +260,12 @@ export class Collections implements CollectionHost {
 
   /** The size of a collection's elements, given the value of its record. */
   bytesOf(value: Buffer): number {
-    return isTree(value) ? this.treeAt(firstRootIn(value)).bytes : value.length;
+    return this.treeOf(value)?.bytes ?? value.length;
+  }
+
+  /** The size of the tree that a record's value names; undefined if the collection is packed into the value. */
+  treeOf(value: Buffer): { readonly bytes: number; readonly size: number } | undefined {
+    return isTree(value) ? this.treeAt(firstRootIn(value)) : undefined;
   }
 
   /**

@@ -207,7 +207,9 @@ export class ClientServer {
   }
 
   #accept(socket: Socket, acceptor: TlsAcceptor | undefined): void {
-    if (this.#clients.size + this.#early.size + this.#securing.size >= this.#options.maxClients) {
+    // Clients that have left count while their commands run, or they could fill the queues without bound.
+    const count = this.#clients.size + this.#early.size + this.#securing.size + this.#finishing.size;
+    if (count >= this.#options.maxClients) {
       this.#reject(socket, acceptor?.acceptsPlaintext ?? true);
     } else if (acceptor === undefined) {
       this.#admit(withSharedReadBuffer(socket));

@@ -2,12 +2,13 @@ import type { Actors } from '../../clock/actors.ts';
 import type { AclLogEvent } from '../../commands/acl/users.ts';
 import { replyingErrors } from '../../commands/core/command-error.ts';
 import type { ReplicaContext } from '../../commands/core/context.ts';
+import { execAborted } from '../../commands/core/errors.ts';
 import type { KeyEvent } from '../../commands/core/key-events.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import type { ChangeListener } from '../../data/changes.ts';
 import { CommandEvents } from '../../data/command-events.ts';
 import { isOnScripts, knownCommand, replicatedCommand } from '../../data/command-lookup.ts';
-import { type CommandVersion, FIRST_VERSION, higherVersion } from '../../data/command-version.ts';
+import { type CommandVersion, FIRST_VERSION, higherVersion, LIMITS_VERSION } from '../../data/command-version.ts';
 import { DatabaseSelection } from '../../data/database-selection.ts';
 import { type Databases, INTERNAL_INDEX } from '../../data/databases.ts';
 import type { Dataset } from '../../data/dataset.ts';
@@ -74,6 +75,10 @@ const NO_COMMAND: readonly Buffer[] = [];
 
 type Replies = readonly Buffer[];
 
+type BatchMode = Pick<RequestMode, 'isLocal' | 'isReplying'>;
+
+const TRANSACTION_OUT_OF_MEMORY = execAborted(OUT_OF_MEMORY.error);
+
 /** Reply bytes that are concatenated per time slice: about 5 ms, because the memory is freshly allocated. */
 const JOINED_PER_SLICE = 8 << 20;
 
@@ -83,13 +88,17 @@ const MAX_LOCAL_READ = 10_000;
 /** Once the replies to a batch of reads reach this size, its remaining reads wait for the next batch. */
 const MAX_READ_BYTES = 64 << 20;
 
-/** Once the replies to a log entry reach this size, further reads in it are rejected. */
+/** Once the replies to a log entry reach this size, further reads in it are rejected. A single transaction can do that. */
 const MAX_REPLY_BYTES = 1 << 30;
 const REPLIES_TOO_LONG = `ERR the replies to these commands have more than ${MAX_REPLY_BYTES} bytes: send fewer at once`;
 
 /** Whether the command leaves the replica unchanged. Even a read-only script may be added to the cache. */
 function isRead({ definition }: RegisteredCommand): boolean {
   return definition.scope !== 'scripts' && definition.flags.includes('readonly');
+}
+
+function mayGrow({ commands }: Request): boolean {
+  return commands.some(args => knownCommand(args)?.mayGrow);
 }
 
 function firstKeyOf(args: readonly Buffer[], command = knownCommand(args)): Buffer | undefined {
@@ -128,6 +137,8 @@ export class StateMachine {
   #isReplying = false;
   /** The lookups of the current command that have found nothing. */
   #misses = 0;
+  /** Whether the current transaction began with memory full, and has not written yet. */
+  #isUndecided = false;
   #watcher: KeyWatcher | undefined;
   readonly #events: CommandEvents;
   readonly #ports: StateMachinePorts;
@@ -267,30 +278,29 @@ export class StateMachine {
       databases.at(0).sweepExpired(Number.POSITIVE_INFINITY);
       replica.resetDigest();
     }
-    // Other replicas skip reads, except scripts: these count towards the entry's step limit, and may be new to the
-    // cache.
-    const due = wantsReplies ? requests : requests.filter(request => !request.isRead || isOnScripts(request));
-    const replies = yield* this.#runAll(due, version, { isLocal: false, isReplying: wantsReplies });
+    const replies = yield* this.#runAll(requests, version, { isLocal: false, isReplying: wantsReplies });
     if (!replica.expiresByLog) databases.at(0).sweepExpired(SWEPT_PER_BATCH + SWEPT_PER_REQUEST * requests.length);
     return replies;
   }
 
   /** All replies are views of one buffer, because most are short. */
-  *#runAll(
-    requests: readonly Request[],
-    version: CommandVersion,
-    mode: Omit<RequestMode, 'isOutOfMemory'>,
-  ): Steps<Replies> {
+  *#runAll(requests: readonly Request[], version: CommandVersion, mode: BatchMode): Steps<Replies> {
     this.#execution.beginBatch(version);
     const ends: number[] = [];
-    /** The fraction of the entry's step limit that scripts have used. */
-    let share = 0;
+    const budget = new EntryBudget();
+    const chargesCommands = version >= LIMITS_VERSION && !mode.isLocal && requests.length > 1;
+    const shared = this.#shared;
     // Indexes, because V8 allocates an iterator for each `for…of` in a generator.
     for (let r = 0; r < requests.length; r++) {
       const request = requests[r]!;
       if (r % MAX_EXPECTED === 0) this.#prefetch(requests, r);
-      if (share < 1 && !(mode.isLocal && this.#reply.byteLength >= MAX_READ_BYTES)) {
-        const commands = this.#begin(request, mode);
+      const isDue = !budget.isSpent && !(mode.isLocal && this.#reply.byteLength >= MAX_READ_BYTES);
+      if (isDue && chargesCommands) this.#chargeReads(budget, request);
+      // Other replicas skip reads, except scripts: these count towards the budget, and may be new to the cache.
+      if (isDue && (mode.isReplying || !request.isRead || isOnScripts(request))) {
+        const requestStart = this.#reply.byteLength;
+        const changesBefore = shared.version;
+        const commands = this.#begin(request, version, mode);
         for (let c = 0; c < commands.length; c++) {
           const args = commands[c]!;
           // Start on a fresh time slice: such a command sorts its keys without yielding.
@@ -298,6 +308,7 @@ export class StateMachine {
           const command = replicatedCommand(args);
           const replyStart = this.#reply.byteLength;
           const { selected } = this.#selection;
+          const { visited } = shared.work;
           this.#currentCommand = args;
           try {
             if (command === undefined) yield* this.#runInternal(args);
@@ -313,11 +324,21 @@ export class StateMachine {
           // The errors of reads may differ between replicas.
           if (c + 1 < commands.length && command !== undefined && !isRead(command))
             this.#request.hasFailedWrite ||= this.#reply.isErrorAt(replyStart);
+          const isScript = command?.definition.scope === 'scripts';
           // As in Redis, a script's SELECT ends with the script.
-          if (command?.definition.scope === 'scripts') this.#selection.select(selected);
+          if (isScript) this.#selection.select(selected);
+          if (chargesCommands && (isScript || (!request.isRead && command?.isWrite !== false)))
+            budget.chargeWrite(this.#reply.byteLength - replyStart, isScript ? 0 : shared.work.visited - visited);
           while (this.#freeOverdue()) if (this.#mustPause) yield* this.#runToEnd();
+          if (!this.#isUndecided) continue;
+          if (shared.version !== changesBefore || command?.isPublication) this.#admitRest();
+          else if (isScript && this.#execution.wasRefusedMemory && this.#reply.isErrorAt(replyStart)) {
+            this.#reply.truncate(requestStart);
+            this.#reply.error(TRANSACTION_OUT_OF_MEMORY);
+            break;
+          }
         }
-        share += this.#execution.share;
+        budget.chargeScripts(this.#execution.share);
       }
       ends.push(this.#reply.byteLength);
     }
@@ -326,6 +347,14 @@ export class StateMachine {
     const all = mode.isReplying ? yield* joined(segments) : undefined;
     this.#reply.recycle();
     return all === undefined ? [] : ends.map((end, i) => all.subarray(i === 0 ? 0 : ends[i - 1], end));
+  }
+
+  #chargeReads(budget: EntryBudget, { commands, selection }: Request): void {
+    for (const args of commands) {
+      const command = replicatedCommand(args);
+      if (command !== undefined && isRead(command))
+        budget.chargeRead(this.databases.forReading(selection?.dbIndex ?? 0), command, args);
+    }
   }
 
   /** Loads the records of the next requests into the CPU cache, which overlaps their cache misses. */
@@ -383,7 +412,7 @@ export class StateMachine {
     else this.#run(command, args);
   }
 
-  /** The limit comes from the entry, so all replicas reject the same commands. */
+  /** Checks a single command, and before log version 4 each command of a transaction. */
   #hasMemoryFor(command: RegisteredCommand, args: readonly Buffer[]): boolean {
     if (this.#shared.context.limitBytes === 0 || !command.mayGrow) return true;
     return this.#shared.hasMemoryFor(args.reduce((bytes, { length }) => bytes + length, 0));
@@ -426,9 +455,9 @@ export class StateMachine {
     );
   }
 
-  /** @returns the commands to run: none if a watched key has changed. */
-  #begin(request: Request, mode: Omit<RequestMode, 'isOutOfMemory'>): Request['commands'] {
-    const { protocol, isRead, isOutOfMemory, commands, watched, caller, selection } = request;
+  /** @returns the commands to run: none if memory is full, or a watched key has changed. */
+  #begin(request: Request, version: CommandVersion, mode: BatchMode): Request['commands'] {
+    const { protocol, isRead, commands, watched, caller, selection, scriptSteps } = request;
     this.#selection.begin(selection?.dbIndex ?? 0, selection?.count ?? 1, isRead);
     this.#permissions.begin(caller);
     this.#request.hasFailedWrite = false;
@@ -441,18 +470,45 @@ export class StateMachine {
         : undefined;
     events?.begin(undefined, []);
     this.#executor.beginRequest({ isLocal: isRead && !isOnScripts(request), events });
-    this.#execution.begin({
-      isLocal: mode.isLocal,
-      isReplying: mode.isReplying,
-      isOutOfMemory: isOutOfMemory === true,
-    });
+    const isOutOfMemory = this.#checkMemory(request, version);
+    this.#execution.begin({ isLocal: mode.isLocal, isReplying: mode.isReplying, isOutOfMemory, scriptSteps });
+    this.#isUndecided = isOutOfMemory && version >= LIMITS_VERSION && watched !== undefined;
     if (watched === undefined) return commands;
+    if (this.#isUndecided && mayGrow(request)) {
+      this.#reply.error(TRANSACTION_OUT_OF_MEMORY);
+      return [];
+    }
     if (watched.some(({ dbIndex = 0, key, version }) => this.databases.at(dbIndex).versionOf(key) !== version)) {
       this.#reply.nullArray();
       return [];
     }
     this.#reply.array(commands.length);
     return commands;
+  }
+
+  /**
+   * Decides once whether memory is full for a transaction or script, as Redis does. If not, all of it runs, whatever it
+   * allocates. If so, a transaction with a `denyoom` command is rejected. What a script calls is unknown, so there the
+   * first write decides: a `denyoom` command fails, and any other admits the rest of the request.
+   *
+   * The limit comes from the entry and the size from the content, so all replicas decide alike.
+   *
+   * @returns whether memory is full.
+   */
+  #checkMemory(request: Request, version: CommandVersion): boolean {
+    const shared = this.#shared;
+    const wasFull = request.isOutOfMemory === true;
+    shared.isAdmitted = false;
+    if (version < LIMITS_VERSION || shared.context.limitBytes === 0) return wasFull;
+    if (request.watched === undefined && !isOnScripts(request)) return wasFull;
+    const isFull = wasFull || !shared.hasMemoryFor(mayGrow(request) ? bytesOf(request) : 0);
+    shared.isAdmitted = true;
+    return isFull;
+  }
+
+  #admitRest(): void {
+    this.#isUndecided = false;
+    this.#execution.ignoreMemoryLimit();
   }
 
   #run(command: RegisteredCommand, args: readonly Buffer[]): void {

@@ -1,5 +1,6 @@
 import { nodeOfActor } from '../../clock/actors.ts';
 import { describeFailure } from '../../commands/core/command-failures.ts';
+import { execAborted } from '../../commands/core/errors.ts';
 import type { ServerKeyspace } from '../../commands/server-ports/keyspaces.ts';
 import type { ServerGroup } from '../../commands/server-ports/replication.ts';
 import { isOnScripts, TABLE } from '../../data/command-lookup.ts';
@@ -8,6 +9,7 @@ import {
   type CommandVersion,
   DATABASES_VERSION,
   FIRST_VERSION,
+  LIMITS_VERSION,
   NEWEST_VERSION,
 } from '../../data/command-version.ts';
 import { lastDbOf } from '../../lib/database-range.ts';
@@ -18,6 +20,7 @@ import type { NodeName } from '../../ports/outbox.ts';
 import type { MemberId } from '../../raft/configuration.ts';
 import { processOf } from '../../raft-host/group-members.ts';
 import { chooseVoters, type VoterCandidate } from '../../raft-host/voters.ts';
+import { DEFAULT_SCRIPT_STEPS } from '../../scripting/scripts/execution.ts';
 import type { KeyWatcher } from '../../store/key-watcher.ts';
 import { OUT_OF_MEMORY, type OutcomeSink, outOfMemoryOn } from '../../store/outcome.ts';
 import { describeEmpty, type OrderedDatabase } from '../database.ts';
@@ -452,8 +455,7 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
   }
 
   submit(given: OrderedRequest): void {
-    const { ttlMs } = this.policy;
-    const request = ttlMs && !given.isRead ? { ...given, ttlMs } : given;
+    const request = this.#withSettings(given);
     const version = this.group.commandVersion;
     const mayNeedMore =
       !fitsVersion(version, request) ||
@@ -461,6 +463,13 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
     if (mayNeedMore) this.#submitWhenSettled(() => request);
     else if (this.#gate.isHolding) this.#gate.whenSettled(() => this.#submitNow(request));
     else this.#submitNow(request);
+  }
+
+  /** Adds the settings that a request's effect depends on, because other replicas may have different ones. */
+  #withSettings(given: OrderedRequest): OrderedRequest {
+    const { ttlMs, scriptSteps = DEFAULT_SCRIPT_STEPS } = this.policy;
+    const request = ttlMs && !given.isRead ? { ...given, ttlMs } : given;
+    return scriptSteps !== DEFAULT_SCRIPT_STEPS && isOnScripts(given) ? { ...request, scriptSteps } : request;
   }
 
   /** For a request whose meaning depends on the log version. It must not run while that is unknown. */
@@ -473,6 +482,8 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
 
   #submitNow(request: OrderedRequest): void {
     const version = this.group.commandVersion;
+    if (version < LIMITS_VERSION && request.scriptSteps !== undefined)
+      return this.#submitNow({ ...request, scriptSteps: undefined });
     if (!fitsVersion(version, request)) return request.complete(this.#tooNew());
     if (version < DATABASES_VERSION && request.selection !== undefined)
       return this.#submitNow({ ...request, selection: undefined });
@@ -483,7 +494,7 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
     if (error === undefined) this.#queue.submit(request);
     // A script may free memory, so it runs, restricted.
     else if (mayGrowByScript) this.#queue.submit({ ...request, isOutOfMemory: true });
-    else request.complete(errorReply(error));
+    else request.complete(errorReply(request.watched === undefined ? error : execAborted(error)));
   }
 
   #tooNew(): Buffer {
@@ -670,6 +681,7 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
       leader: this.#shownLeader,
       failedIndex: this.group.failedIndex,
       term: raft?.term ?? 0,
+      logVersion: this.group.commandVersion,
       commit: raft?.log.commit ?? 0,
       logBytes: raft?.log.bytes ?? 0,
       lastEntry: { term: raft?.log.lastTerm ?? 0, index: raft?.log.last ?? 0 },

@@ -5,7 +5,14 @@ import type { OrderedAccess } from '../../commands/core/context.ts';
 import { WATCHED_ELSEWHERE } from '../../commands/core/errors.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import type { OrderedDatabase } from '../../keyspaces/database.ts';
-import type { Caller, OrderedRequest, Request, WatchedKey } from '../../keyspaces/ordered-request.ts';
+import {
+  bytesOf,
+  type Caller,
+  type OrderedRequest,
+  type Request,
+  type RequestSource,
+  type WatchedKey,
+} from '../../keyspaces/ordered-request.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import { MINUS, STAR } from '../../resp/ascii.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
@@ -56,6 +63,7 @@ export class OrderedSession implements OrderedAccess {
   readonly #connection: ClientConnection;
   readonly #runner: OrderedRunner;
   readonly #replies: ReplyQueue;
+  readonly #source: RequestSource;
   readonly #onProgress: () => void;
   /** Requests in flight. */
   #reads = 0;
@@ -66,11 +74,23 @@ export class OrderedSession implements OrderedAccess {
   /** Confirms the last elements delivered to the client; see `BlockingRequest.complete`. */
   #confirm: (() => void) | undefined;
 
-  constructor(connection: ClientConnection, runner: OrderedRunner, replies: ReplyQueue, onProgress: () => void) {
+  constructor(
+    connection: ClientConnection,
+    runner: OrderedRunner,
+    replies: ReplyQueue,
+    source: RequestSource,
+    onProgress: () => void,
+  ) {
     this.#connection = connection;
     this.#runner = runner;
     this.#replies = replies;
+    this.#source = source;
     this.#onProgress = onProgress;
+  }
+
+  /** Whether a request other than a blocking command has no reply yet. */
+  get hasInFlight(): boolean {
+    return this.#reads + this.#writes > 0;
   }
 
   /** Runs one command on keys. */
@@ -96,7 +116,7 @@ export class OrderedSession implements OrderedAccess {
     const connection = this.#connection;
     const { protocol, ordered, selection } = connection;
     if (connection.hasEndedInput) return connection.closeAfterReply();
-    const pending = this.#replies.defer(false);
+    const pending = this.#replies.defer(false, 0);
     let hasEnded = false;
     const complete = (bytes: Buffer, confirm?: () => void): void => {
       hasEnded = true;
@@ -185,7 +205,7 @@ export class OrderedSession implements OrderedAccess {
 
   #submit(request: Request, mayGrow: boolean, write: WriteReply, guard?: Watched): void {
     const { protocol, isRead, commands, watched, caller, selection } = request;
-    const pending = this.#replies.defer();
+    const pending = this.#replies.defer(true, bytesOf(request));
     const complete = (bytes: Buffer): void => {
       this.#count(own, -1);
       pending.fillWith(write, bytes);
@@ -200,6 +220,7 @@ export class OrderedSession implements OrderedAccess {
       watched,
       caller,
       selection,
+      source: this.#source,
       isAfterWrite: false,
       mayGrow,
       complete,
@@ -220,7 +241,7 @@ export class OrderedSession implements OrderedAccess {
   }
 
   #mustWait({ isRead, guard }: SessionRequest): boolean {
-    return guard !== undefined ? this.#reads + this.#writes > 0 : !isRead && this.#reads > 0;
+    return guard !== undefined ? this.hasInFlight : !isRead && this.#reads > 0;
   }
 
   #run(request: SessionRequest): void {

@@ -1,6 +1,7 @@
 import type { BlockPool } from '../../resp/block-pool.ts';
 import { type ErrorObserver, ReplyWriter } from '../../resp/reply-writer.ts';
 import type { CommandLatency } from './command-latencies.ts';
+import { InFlightBytes } from './in-flight-bytes.ts';
 
 /** Measures the latency of deferred replies. */
 export interface ReplyTimer {
@@ -27,6 +28,8 @@ export class PendingReply {
   callbacks: (() => void)[] | undefined;
   readonly protocol: 2 | 3;
   readonly isSuppressed: boolean;
+  /** What its command counts towards `InFlightBytes`. */
+  inFlightBytes = 0;
   readonly #timer: ReplyTimer | undefined;
   readonly #args: readonly Buffer[] | undefined;
   readonly #latency: CommandLatency | undefined;
@@ -63,6 +66,7 @@ export class PendingReply {
   fillWith<T>(write: (reply: ReplyWriter, value: T) => void, value: T): void {
     if (this.#filled) return;
     this.#filled = true;
+    this.#queue.release(this);
     const reply = this.#queue.writerFor(this);
     const start = reply.byteLength;
     const errorsBefore = this.#timer?.errorReplies;
@@ -102,9 +106,19 @@ export class ReplyQueue {
   #currentStart: number | undefined;
   /** Bytes of all bodies, and of all tails except the last, which may still grow. */
   #heldBytes = 0;
+  readonly #inFlight: InFlightBytes;
+  /** This connection's part of `#inFlight`. */
+  #inFlightBytes = 0;
 
   /** @param sidePool memory for replies that cannot be sent yet. There may be many, and most are short. */
-  constructor(pool: BlockPool, sidePool = pool, errors?: ErrorObserver, timer?: ReplyTimer) {
+  constructor(
+    pool: BlockPool,
+    sidePool = pool,
+    errors?: ErrorObserver,
+    timer?: ReplyTimer,
+    inFlight = new InFlightBytes(),
+  ) {
+    this.#inFlight = inFlight;
     this.#timer = timer;
     this.#sidePool = sidePool;
     this.#errors = errors;
@@ -119,6 +133,11 @@ export class ReplyQueue {
   /** Bytes of replies that wait for an earlier one. */
   get heldBytes(): number {
     return this.#heldBytes + (this.#waiting.at(-1)?.tail?.byteLength ?? 0);
+  }
+
+  /** Whether the commands without a reply are so large that the next one must wait. */
+  get isSaturated(): boolean {
+    return !this.#inFlight.admits(this.#inFlightBytes);
   }
 
   /** The writer for a synchronous reply to the current command. */
@@ -138,13 +157,23 @@ export class ReplyQueue {
    * Reserves the next position for a deferred reply.
    *
    * @param isTimed false for a blocking command, whose wait is not latency.
+   * @param bytes the size of the request; by default the length of the current command's arguments.
    */
-  defer(isTimed = true): PendingReply {
+  defer(isTimed = true, bytes = lengthOf(this.#timer?.args)): PendingReply {
     const pending = new PendingReply(this, this.protocol, this.suppressed > 0, this.#timer, isTimed);
+    pending.inFlightBytes = bytes;
+    this.#inFlightBytes += bytes;
+    this.#inFlight.total += bytes;
     this.#currentStart = undefined;
     this.#heldBytes = this.heldBytes;
     this.#waiting.push(pending);
     return pending;
+  }
+
+  /** The pending reply's command is no longer in flight. */
+  release({ inFlightBytes }: PendingReply): void {
+    this.#inFlightBytes -= inFlightBytes;
+    this.#inFlight.total -= inFlightBytes;
   }
 
   /** The writer for filling a pending reply: `ready` if all earlier replies are complete. */
@@ -232,3 +261,9 @@ export class ReplyQueue {
 }
 
 const COMPACT_AFTER = 256;
+
+function lengthOf(args: readonly Buffer[] = []): number {
+  let bytes = 0;
+  for (const { length } of args) bytes += length;
+  return bytes;
+}

@@ -6,6 +6,7 @@ import type { NodeOptions } from '../node-options.ts';
 import type { NodeStatus } from '../node-status.ts';
 import type { ClusterUsers } from '../users/cluster-users.ts';
 import type { Clients } from './clients.ts';
+import { InFlightBytes } from './in-flight-bytes.ts';
 import type { SessionEnvironment } from './session.ts';
 
 /** At most 16 MiB of reply blocks. Every connection with a reply in the current event-loop iteration needs one. */
@@ -51,6 +52,7 @@ export function makeEnvironment(node: SessionHost, clock: Clock, options: NodeOp
     sidePool: new BlockPool(SIDE_BLOCKS, SIDE_BLOCK_BYTES),
     initial: { db: options.defaultKeyspace, user: node.users.default },
     maxPendingReplies: options.maxPendingReplies,
+    inFlight: new InFlightBytes(options.maxInFlightBytes),
     maxReplyBytes: options.maxReplyBytes,
     tickedMs: clock.monotonicMs(),
   };

@@ -8,6 +8,7 @@ import type { RegisteredCommand } from '../../commands/core/registered-command.t
 import type { Server } from '../../commands/core/server.ts';
 import type { Channels } from '../../commands/pubsub/subscriptions.ts';
 import type { LatencySpikes } from '../../commands/server/latency-spikes.ts';
+import type { RequestSource } from '../../keyspaces/ordered-request.ts';
 import type { BlockPool } from '../../resp/block-pool.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { KeyTracking } from '../feeds/key-tracking.ts';
@@ -16,6 +17,7 @@ import type { PubSub } from '../pubsub/pubsub.ts';
 import { ClientConnection, type ClientSocket, type InitialState } from './client-connection.ts';
 import type { ClientPause } from './client-pause.ts';
 import type { CommandLatencies, CommandLatency } from './command-latencies.ts';
+import type { InFlightBytes } from './in-flight-bytes.ts';
 import type { KeyspaceDirectory } from './observed-versions.ts';
 import { type OrderedRunner, OrderedSession } from './ordered-session.ts';
 import { QueuedCommands } from './queued-commands.ts';
@@ -42,6 +44,7 @@ export interface SessionEnvironment extends KeysEnvironment {
   readonly sidePool: BlockPool;
   readonly initial: InitialState;
   readonly maxPendingReplies: number;
+  readonly inFlight: InFlightBytes;
   /** The monotonic time of the node's last tick. */
   tickedMs: number;
 }
@@ -51,10 +54,13 @@ const MAX_HELD_REPLY_BYTES = 1024 * 1024;
 /** Backpressure: a transaction continues only while the client has fewer unread bytes than this. */
 const MAX_UNREAD_BYTES = 1024 * 1024;
 
+/** Requests that are queued for a strong keyspace wait while their client has this many unread bytes. */
+const CONGESTED_BYTES = 32 << 20;
+
 const MONITOR = [Buffer.from('monitor')];
 
 /** One client connection: executes commands and writes their replies in order. It does no socket I/O. */
-export class Session implements CommandContext, ReplyTimer {
+export class Session implements CommandContext, ReplyTimer, RequestSource {
   readonly connection: ClientConnection;
   readonly keys: SessionKeys;
   readonly server: Server;
@@ -94,10 +100,10 @@ export class Session implements CommandContext, ReplyTimer {
     this.#onProgress = onProgress;
     this.#socket = socket;
     this.server = server;
-    this.#replies = new ReplyQueue(pool, sidePool, counters, this);
+    this.#replies = new ReplyQueue(pool, sidePool, counters, this, environment.inFlight);
     this.connection = new ClientConnection(socket, this.#replies, keyspaces, initial, clock.monotonicMs());
     this.keys = new SessionKeys(this.connection, this.#replies, environment, onProgress);
-    this.#ordered = new OrderedSession(this.connection, environment.runner, this.#replies, () => {
+    this.#ordered = new OrderedSession(this.connection, environment.runner, this.#replies, this, () => {
       if (!this.#isExecuting) onProgress();
     });
   }
@@ -175,11 +181,15 @@ export class Session implements CommandContext, ReplyTimer {
 
   /** Whether a transaction or a command on keys is still running. Both continue after the client has disconnected. */
   get isRunning(): boolean {
-    return this.isInTransaction || (this.keys.hasInFlight && !this.#hasFailed);
+    return this.isInTransaction || ((this.keys.hasInFlight || this.#ordered.hasInFlight) && !this.#hasFailed);
   }
 
-  get #hasUnreadBacklog(): boolean {
-    return !this.#isClosed && this.output.byteLength + this.#socket.unreadBytes >= MAX_UNREAD_BYTES;
+  get #unreadBytes(): number {
+    return this.#isClosed ? 0 : this.output.byteLength + this.#socket.unreadBytes;
+  }
+
+  get isCongested(): boolean {
+    return this.#unreadBytes >= CONGESTED_BYTES;
   }
 
   /**
@@ -237,7 +247,7 @@ export class Session implements CommandContext, ReplyTimer {
   #runQueued(): void {
     this.waitsForReader = false;
     const isCut = this.#queued!.run(args => {
-      this.waitsForReader = this.#hasUnreadBacklog;
+      this.waitsForReader = this.#unreadBytes >= MAX_UNREAD_BYTES;
       return !this.waitsForReader && this.#begin(args);
     });
     if (isCut) this.#onProgress();
@@ -253,7 +263,7 @@ export class Session implements CommandContext, ReplyTimer {
   }
 
   #begin(args: readonly Buffer[]): boolean {
-    if (this.#replies.length >= this.#environment.maxPendingReplies) return false;
+    if (this.#replies.length >= this.#environment.maxPendingReplies || this.#replies.isSaturated) return false;
     if (this.#replies.heldBytes >= MAX_HELD_REPLY_BYTES || this.keys.hasPaused) return false;
     if (this.#ranBarrier && this.#hasPending) return false;
     this.args = args;
@@ -456,8 +466,7 @@ export class Session implements CommandContext, ReplyTimer {
     } catch (error) {
       this.#replies.failPending(this.failed(this.args, error));
     }
-    if (this.#queued === undefined) return;
-    this.#runQueued();
+    if (this.#queued !== undefined) this.#runQueued();
     if (!this.#isClosed) return;
     this.output.takeSegments();
     this.output.recycle();

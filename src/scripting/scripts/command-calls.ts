@@ -2,7 +2,8 @@ import { KEY_TOO_LONG } from '../../commands/core/errors.ts';
 import { isRedis72 } from '../../commands/core/redis-version.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { knownCommand } from '../../data/command-lookup.ts';
-import { type CommandVersion, FIRST_VERSION } from '../../data/command-version.ts';
+import { type CommandVersion, FIRST_VERSION, LIMITS_VERSION } from '../../data/command-version.ts';
+import { KEY_BYTES } from '../../data/dataset.ts';
 import type { Executor } from '../../data/executor.ts';
 import { MAX_KEY_BYTES } from '../../lib/key-name.ts';
 import type { Log } from '../../ports/log.ts';
@@ -12,10 +13,12 @@ import { OUT_OF_MEMORY } from '../../store/outcome.ts';
 import type { CallOptions, CallResult, ScriptHost } from './redis-library.ts';
 
 /**
- * Once a script has written this much, further writes fail. Commands such as `COPY` write far more than their
- * arguments.
+ * Once a script has written too much, further writes fail: an endless loop would otherwise exhaust the memory of all
+ * replicas, and again after each restart. This is the limit before log version 4, and the lowest one since.
  */
-const MAX_WRITTEN_BYTES = 64 << 20;
+const MIN_WRITE_LIMIT = 64 << 20;
+/** The write limit in a keyspace without `maxmemory`. */
+const DEFAULT_WRITE_LIMIT = 1 << 30;
 
 /**
  * Forbidden in version 1 scripts: each replica removed expired keys at a different time, and these commands counted
@@ -68,6 +71,12 @@ export class CommandCalls implements ScriptHost {
   #isAtomic = false;
   #hasWritten = false;
   #writtenBytesBefore = 0;
+  /** The size of the keyspace when the script started. */
+  #bytesBefore = 0;
+  /** Whether the script was denied a command for lack of memory. */
+  wasRefusedMemory = false;
+  /** The time slices of all commands so far. */
+  commandSlices = 0;
 
   constructor(ports: ScriptPorts) {
     this.#ports = ports;
@@ -83,8 +92,22 @@ export class CommandCalls implements ScriptHost {
   begin(policy: CallPolicy): this {
     this.#policy = policy;
     this.#hasWritten = false;
-    this.#writtenBytesBefore = this.#executor.dataset.shared.writtenBytes;
+    this.#writtenBytesBefore = this.#writtenBytes;
+    this.#bytesBefore = this.#executor.dataset.shared.bytes;
     return this;
+  }
+
+  /** From log version 4 on every change counts, even a deletion, because it is buffered for the disk. */
+  get #writtenBytes(): number {
+    const { writtenBytes, version } = this.#executor.dataset.shared;
+    return this.#policy.version >= LIMITS_VERSION ? writtenBytes + KEY_BYTES * version : writtenBytes;
+  }
+
+  /** Enough to fill the keyspace, or to rewrite all of it. */
+  get #writeLimit(): number {
+    if (this.#policy.version < LIMITS_VERSION) return MIN_WRITE_LIMIT;
+    const { limitBytes } = this.#executor.dataset.context;
+    return Math.max(MIN_WRITE_LIMIT, limitBytes || DEFAULT_WRITE_LIMIT, 2 * this.#bytesBefore);
   }
 
   call(args: readonly Buffer[], protocol: 2 | 3, { burn, mayWait }: CallOptions): CallResult {
@@ -131,6 +154,7 @@ export class CommandCalls implements ScriptHost {
    * an atomic command is charged after the slice, never between two related changes.
    */
   #runSlice(burn: (steps: number) => void, slice: () => void): void {
+    this.commandSlices++;
     let owed = 0;
     const owe = (steps: number): void => {
       owed += steps;
@@ -147,6 +171,7 @@ export class CommandCalls implements ScriptHost {
 
   #begin(command: RegisteredCommand | undefined, args: readonly Buffer[]): void {
     const error = this.#refusalOf(command, args);
+    this.wasRefusedMemory ||= error === OUT_OF_MEMORY.error;
     if (error !== undefined) return this.#reply.error(error);
     this.#hasWritten ||= command!.isWrite;
     this.#ports.run(command!, args);
@@ -171,8 +196,8 @@ export class CommandCalls implements ScriptHost {
     if (!this.#policy.mayWrite) return 'ERR Write commands are not allowed from read-only scripts.';
     // As in Redis, a script that has already written may continue to write.
     if (command.mayGrow && !this.#policy.mayGrow && !this.#hasWritten) return OUT_OF_MEMORY.error;
-    return this.#executor.dataset.shared.writtenBytes - this.#writtenBytesBefore > MAX_WRITTEN_BYTES
-      ? `ERR the script has written more than ${MAX_WRITTEN_BYTES >> 20} MiB`
+    return this.#writtenBytes - this.#writtenBytesBefore > this.#writeLimit
+      ? `ERR the script has written more than ${Math.floor(this.#writeLimit / 2 ** 20)} MiB`
       : undefined;
   }
 

@@ -1,4 +1,4 @@
-import { type CommandVersion, NEWEST_VERSION } from '../../data/command-version.ts';
+import { type CommandVersion, LIMITS_VERSION, NEWEST_VERSION } from '../../data/command-version.ts';
 import type { Executor } from '../../data/executor.ts';
 import { CommandCalls, LOG_ONLY, type ScriptPorts } from './command-calls.ts';
 import {
@@ -12,17 +12,28 @@ import {
 import type { ScriptFlags } from './shebang.ts';
 
 /**
+ * The default step limit of a request from log version 4 on: about twice what a loop of `SCAN` and `DEL` over ten million
+ * keys takes. Entries do not carry it, so changing it needs a new log version.
+ */
+export const DEFAULT_SCRIPT_STEPS = 20_000_000_000;
+
+/**
  * Step limits for scripts: per request, and per log entry before its remaining requests are deferred to the next entry.
  * All other commands of the keyspace wait for a script. A version 1 script cannot pause, so it must finish before the
- * election timeout: 15 million steps take up to 0.15 s. Later versions get about a second, and finish before clients
- * time out.
+ * election timeout: 15 million steps take up to 0.15 s. Versions 2 and 3 get about a second.
  */
 const LIMITS: Readonly<Record<CommandVersion, { readonly request: number; readonly entry: number }>> = {
   1: { request: 15_000_000, entry: 15_000_000 },
   2: { request: 100_000_000, entry: 20_000_000 },
   3: { request: 100_000_000, entry: 20_000_000 },
-  4: { request: 100_000_000, entry: 20_000_000 },
+  4: { request: DEFAULT_SCRIPT_STEPS, entry: 20_000_000 },
 };
+
+/**
+ * From log version 4 on, a script may use this share of its limit without calling a command, but at least the limit of
+ * version 3. So most endless loops end after seconds instead of minutes.
+ */
+const SHARE_BETWEEN_COMMANDS = 1 / 100;
 
 /** The limit for a script that runs outside the log, and so cannot pause. If it needs more, it is rerun as an entry. */
 const MAX_LOCAL_STEPS = 15_000_000;
@@ -32,14 +43,18 @@ const MAX_STEPS_TO_LOAD = 5_000_000;
 /** The number of steps that take as long as one key operation. */
 const STEPS_PER_WORK = 200;
 
+const NEEDS_ALLOW_OOM = "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'";
+
 /** How the current request runs. */
 export interface RequestMode {
   /** Whether it runs only on this replica, outside the log, and so must not change any state. */
   readonly isLocal: boolean;
   /** Whether this replica replies to the client. */
   readonly isReplying: boolean;
-  /** Whether the keyspace was out of memory when the request was sent. */
+  /** Whether the keyspace is out of memory, so that a script's first write must not be a `denyoom` command. */
   readonly isOutOfMemory: boolean;
+  /** As `Request.scriptSteps`. */
+  readonly scriptSteps?: number | undefined;
 }
 
 /** Runs a replica's scripts and functions, one at a time and within their limits. */
@@ -57,6 +72,8 @@ export class Execution {
   /** The steps that the current function is not charged for: those of reloading its library. */
   #freeSteps = 0;
   #needsEntry = false;
+  /** The steps that the paused script had left when it last ran a command. */
+  #stepsAtCommand = 0;
 
   constructor(ports: ScriptPorts) {
     this.#executor = ports.executor;
@@ -88,11 +105,25 @@ export class Execution {
   begin(mode: RequestMode): void {
     this.#mode = mode;
     this.#steps = this.#limit;
+    this.#calls.wasRefusedMemory = false;
+  }
+
+  /** The request has written, so the rest of it may use memory above the limit. */
+  ignoreMemoryLimit(): void {
+    this.#mode = { ...this.#mode, isOutOfMemory: false };
+  }
+
+  /** Whether the last script was denied a command, or did not start, for lack of memory. */
+  get wasRefusedMemory(): boolean {
+    return this.#calls.wasRefusedMemory;
   }
 
   get #limit(): number {
-    const { request } = LIMITS[this.#version];
-    return this.isLocal ? Math.min(request, MAX_LOCAL_STEPS) : request;
+    return this.isLocal ? Math.min(this.#limitInEntry, MAX_LOCAL_STEPS) : this.#limitInEntry;
+  }
+
+  get #limitInEntry(): number {
+    return this.#mode.scriptSteps ?? LIMITS[this.#version].request;
   }
 
   /** The share of an entry's step budget that the current request has used. At 1, the entry runs no further request. */
@@ -112,9 +143,18 @@ export class Execution {
 
   resume(): void {
     const runner = this.#paused;
-    if (runner !== undefined) return this.#ran(runner, runner.resume());
+    if (runner !== undefined) return this.#resumeScript(runner);
     this.#calls.proceed();
     this.#endCalls();
+  }
+
+  #resumeScript(runner: ScriptRunner): void {
+    const { commandSlices } = this.#calls;
+    const allowed = Math.max(SHARE_BETWEEN_COMMANDS * this.#limit, LIMITS[3].request);
+    if (this.#version >= LIMITS_VERSION && this.#stepsAtCommand - runner.stepsLeft > allowed) runner.exhaust();
+    const steps = runner.resume();
+    if (steps === undefined && this.#calls.commandSlices > commandSlices) this.#stepsAtCommand = runner.stepsLeft;
+    this.#ran(runner, steps);
   }
 
   /** Abandons a script that threw. Its runner is in an unknown state and is not reused. */
@@ -160,6 +200,7 @@ export class Execution {
   run(call: ScriptCall, flags: ScriptFlags, isReadOnly: boolean, stepsToLoad = 0): void {
     const { reply } = this.#executor;
     const error = this.#refusalOf(flags, isReadOnly);
+    this.#calls.wasRefusedMemory = error === NEEDS_ALLOW_OOM;
     if (error !== undefined) return reply.error(error);
     const host = this.#calls.begin({
       version: this.#version,
@@ -170,6 +211,7 @@ export class Execution {
     this.#freeSteps = this.#loaded.has(call.sha) ? stepsToLoad : 0;
     if (call.function !== undefined) this.#loaded.add(call.sha);
     const runner = acquireRunner(this.#version, this.#lua);
+    this.#stepsAtCommand = this.#steps + this.#freeSteps;
     this.#ran(runner, runner.run(call, this.#steps + this.#freeSteps, host, reply));
   }
 
@@ -179,7 +221,7 @@ export class Execution {
     if (steps === undefined) return;
     this.#endCalls();
     this.#steps -= steps - this.#freeSteps;
-    if (this.isLocal && this.#steps <= 0 && LIMITS[this.#version].request > MAX_LOCAL_STEPS) this.requireEntry();
+    if (this.isLocal && this.#steps <= 0 && this.#limitInEntry > MAX_LOCAL_STEPS) this.requireEntry();
     releaseRunner(runner);
   }
 
@@ -191,8 +233,6 @@ export class Execution {
   #refusalOf(flags: ScriptFlags, isReadOnly: boolean): string | undefined {
     if (!flags.isDeclared || flags.has('no-writes')) return undefined;
     if (isReadOnly) return 'ERR Can not execute a script with write flag using *_ro command.';
-    return this.#isOutOfMemory && !flags.has('allow-oom')
-      ? "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'"
-      : undefined;
+    return this.#isOutOfMemory && !flags.has('allow-oom') ? NEEDS_ALLOW_OOM : undefined;
   }
 }

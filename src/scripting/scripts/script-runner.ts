@@ -99,6 +99,16 @@ export class ScriptRunner {
     return this.#ended(this.#machine.resume());
   }
 
+  /** The steps that the paused script has left. */
+  get stepsLeft(): number {
+    return this.#machine.stepsLeft;
+  }
+
+  /** Makes the paused script fail at the next `resume`, as at its step limit. */
+  exhaust(): void {
+    this.#machine.exhaust();
+  }
+
   #ended(ended: ScriptOutcome | undefined): number | undefined {
     if (ended === undefined) return undefined;
     if (ended.error === undefined) this.#replyTo!.append(this.#reply);

@@ -9,9 +9,7 @@ import { plant } from '../../support/plant.ts';
 import { applyAndObserve, RECORDING, type RecordedEntry } from '../../upgrade/log-recording.ts';
 import { testMachine } from './test-machine.ts';
 
-const LOGS: readonly (readonly RecordedEntry[])[] = JSON.parse(gunzipSync(readFileSync(RECORDING)).toString());
-
-/** The first entry of a log that has another outcome than in 0.3.0. */
+/** The first entry of a log that has another outcome than when it was recorded. */
 function differenceIn(log: readonly RecordedEntry[]): object[] {
   const machine = testMachine();
   for (const { entry, outcome: expected } of log) {
@@ -24,7 +22,13 @@ function differenceIn(log: readonly RecordedEntry[]): object[] {
   return [];
 }
 
-describe('Logs that 0.3.0 has written', () => {
+describe.each([
+  ['0.3.0', RECORDING],
+  // The same commands in log version 3, and a log at the limits of memory, scripts and replies.
+  ['0.4.0', new URL('logs-0.4.0.json.gz', import.meta.url)],
+])('Logs that %s has written', (_, file) => {
+  const LOGS: readonly (readonly RecordedEntry[])[] = JSON.parse(gunzipSync(readFileSync(file)).toString());
+
   it('replay with the same replies, digests and script steps', () => {
     expect(LOGS.flat().length).toBeGreaterThan(1_000);
     expect(LOGS.flatMap(differenceIn)).toEqual([]);

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { linkAll, type Nodes } from '../../node/test-nodes.ts';
+import { linkAll, Nodes } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { EVENTUAL } from '../leaderless/test-network.ts';
 import { STRONG, StrongClient, threeStrong } from './strong-nodes.ts';
@@ -73,6 +73,29 @@ it('A script deletes 60,000 keys by a pattern', SLOW, () => {
     return #keys`;
   expect(client.call(['EVAL', script, '0', 'page:*'])).toBe(':60000\r\n');
   expect(client.call('DBSIZE')).toBe(':0\r\n');
+});
+
+it("The step limit of a script is that of its client's node, on all replicas", () => {
+  const nodes = new Nodes();
+  for (const name of NAMES)
+    nodes.add(name, { keyspaces: [EVENTUAL, name === 'n2' ? { ...STRONG, scriptSteps: 1_000_000 } : STRONG] });
+  linkAll(nodes);
+  nodes.advance(5_000);
+  const endless = ['EVAL', "while true do redis.call('INCR', 'n') end", '0'];
+  expect(new StrongClient(nodes, 'n2').call(endless)).toMatch(/^-ERR the script takes too long/);
+  const counts = new Set(NAMES.map(name => new StrongClient(nodes, name).call('GET n')));
+  expect([...counts]).toEqual([expect.stringMatching(/^\$4\r\n/)]);
+});
+
+it('A script may take longer than any timeout, and other commands wait for it', SLOW, () => {
+  const nodes = threeStrong();
+  const client = begin(nodes, "for _ = 1, 5 do for _ = 1, 70000000 do end redis.call('INCR', 'n') end return 1");
+  const reader = new StrongClient(nodes, 'n2');
+  reader.send('GET n');
+  nodes.advance(11_000);
+  expect([client.replies(), reader.replies()]).toEqual(['', '']);
+  nodes.advance(20_000);
+  expect([client.replies(), reader.replies()]).toEqual([':1\r\n', '$1\r\n5\r\n']);
 });
 
 it('A script can make coroutines, and is in none itself', () => {

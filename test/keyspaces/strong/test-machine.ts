@@ -1,6 +1,7 @@
 import { Actors } from '../../../src/clock/actors.ts';
 import { RETHROW } from '../../../src/commands/core/command-failures.ts';
-import { NEWEST_VERSION } from '../../../src/data/command-version.ts';
+import { type CommandVersion, NEWEST_VERSION } from '../../../src/data/command-version.ts';
+import type { Request } from '../../../src/keyspaces/ordered-request.ts';
 import { StateMachine, type StateMachinePorts } from '../../../src/keyspaces/strong/state-machine.ts';
 import { LUA_MODULE } from '../../../src/package/lua-module.ts';
 
@@ -17,11 +18,39 @@ export function testMachine(outlets: Partial<StateMachinePorts> = {}, actors = n
   });
 }
 
-/** Applies an entry with one command, to its end. @returns the reply. */
-export function runOn(machine: StateMachine, args: readonly string[], version = NEWEST_VERSION): string {
-  const commands = [args.map(argument => Buffer.from(argument))];
-  const requests = [{ protocol: 2, isRead: false, commands, watched: undefined }] as const;
-  let replies = machine.apply({ version, time: { ms: 1_000, offsetMs: 0 }, limitBytes: 0, requests }, true);
+/** A command: its arguments, or a line with spaces between them. */
+type Line = string | readonly string[];
+
+function argumentsOf(line: Line): readonly Buffer[] {
+  return (typeof line === 'string' ? line.split(' ') : line).map(argument => Buffer.from(argument));
+}
+
+export function requestOf(line: Line): Request {
+  return { protocol: 2, isRead: false, commands: [argumentsOf(line)], watched: undefined };
+}
+
+export function transactionOf(...lines: readonly Line[]): Request {
+  return { protocol: 2, isRead: false, commands: lines.map(argumentsOf), watched: [] };
+}
+
+interface EntryOptions {
+  readonly version?: CommandVersion | undefined;
+  readonly limitBytes?: number;
+  readonly wantsReplies?: boolean;
+}
+
+/** Applies an entry, to its end. @returns the replies. */
+export function applyOn(
+  machine: StateMachine,
+  requests: readonly Request[],
+  { version = NEWEST_VERSION, limitBytes = 0, wantsReplies = true }: EntryOptions = {},
+): readonly string[] {
+  let replies = machine.apply({ version, time: { ms: 1_000, offsetMs: 0 }, limitBytes, requests }, wantsReplies);
   while (replies === undefined) replies = machine.resume();
-  return Buffer.concat(replies).toString('latin1');
+  return replies.map(reply => reply.toString('latin1'));
+}
+
+/** Applies an entry with one command. @returns the reply. */
+export function runOn(machine: StateMachine, args: readonly string[], version = NEWEST_VERSION): string {
+  return applyOn(machine, [requestOf(args)], { version })[0]!;
 }

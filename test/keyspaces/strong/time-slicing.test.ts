@@ -53,8 +53,6 @@ describe('A command of a strong keyspace', () => {
     run('SETBIT', 'bits', '79999999', '1');
     run('EVAL', "for i = 1, 1000 do redis.call('SETBIT', 'bits', i * 79999, 1) end", '0');
     expect(run('BITCOUNT', 'bits').reply).toBe(':1001\r\n');
-    const grow = "for i = 1, 1000 do redis.call('SETRANGE', 'large' .. i, 3e7, 'x') end";
-    expect(run('EVAL', grow, '0').reply).toContain('the script has written more than 64 MiB');
   });
 
   it('on a long list runs in time slices, which do not show in the reply', SLOW, () => {

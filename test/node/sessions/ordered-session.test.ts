@@ -18,7 +18,7 @@ function sessionOnNothing() {
   };
   const replies = new ReplyQueue(new BlockPool());
   const connection = { protocol: 2, db: 0, ordered: {}, user: usersOfOneNode().default } as ClientConnection;
-  const session = new OrderedSession(connection, { submit }, replies, () => {});
+  const session = new OrderedSession(connection, { submit }, replies, { isCongested: false }, () => {});
   return { session, requests, output: () => Buffer.concat(replies.ready.takeSegments()).toString() };
 }
 

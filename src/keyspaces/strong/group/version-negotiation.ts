@@ -5,6 +5,7 @@ import {
   EVICTION_VERSION,
   FIRST_VERSION,
   higherVersion,
+  LIMITS_VERSION,
   NEWEST_VERSION,
 } from '../../../data/command-version.ts';
 import type { BusFeature } from '../../../ports/outbox.ts';
@@ -87,9 +88,10 @@ const NEW_ACL_RULE =
 /** Whether a log entry of this version can carry the request. */
 export function fitsVersion(
   version: CommandVersion,
-  { commands, caller, selection, watched, ttlMs }: Request,
+  { commands, caller, selection, watched, ttlMs, scriptSteps }: Request,
 ): boolean {
   if (version === NEWEST_VERSION) return true;
+  if (scriptSteps !== undefined && version < LIMITS_VERSION) return false;
   if (ttlMs !== undefined && version < EVICTION_VERSION) return false;
   if (version < DATABASES_VERSION && [selection, ...(watched ?? [])].some(each => each?.dbIndex)) return false;
   if (caller !== undefined && version === FIRST_VERSION) return false;

@@ -23,6 +23,7 @@ const OUT_OF_MEMORY = 8;
 const CALLER = 16;
 const SELECTION = 32;
 const TTL = 64;
+const SCRIPT_STEPS = 128;
 
 const out = new ByteWriter();
 
@@ -38,7 +39,8 @@ const HEADER_AT = 1;
  *     caller     client id f64 · database u8 · user · permissions; not in log version 1
  *     selection  database index u8 · databases u8; from log version 3 on
  *     watched    keys u32, each: version f64 · key · with a selection, its database index u8
- *     request    flags u8 · [default TTL f64, from log version 3 on] · [caller] · [selection] · [watched] · commands u32, each: arguments u32, each bytes
+ *     request    flags u8 · [default TTL f64, from log version 3 on] · [script steps f64, from 4 on] ·
+ *                [caller] · [selection] · [watched] · commands u32, each: arguments u32, each bytes
  */
 export function encodeBatch({ version, time, limitBytes, requests }: Batch): Buffer {
   out.reset();
@@ -84,16 +86,28 @@ export function versionOf(batch: Uint8Array): CommandVersion {
 
 export function writeRequests(to: ByteWriter, requests: readonly Request[]): void {
   to.u32(requests.length);
-  for (const { protocol, isRead, isOutOfMemory, commands, watched, caller, selection, ttlMs } of requests) {
+  for (const {
+    protocol,
+    isRead,
+    isOutOfMemory,
+    commands,
+    watched,
+    caller,
+    selection,
+    ttlMs,
+    scriptSteps,
+  } of requests) {
     const flags = (protocol === 3 ? RESP3 : 0) | (isRead ? READ : 0) | (isOutOfMemory ? OUT_OF_MEMORY : 0);
     to.u8(
       flags |
         (watched === undefined ? 0 : TRANSACTION) |
         (ttlMs === undefined ? 0 : TTL) |
+        (scriptSteps === undefined ? 0 : SCRIPT_STEPS) |
         (caller === undefined ? 0 : CALLER) |
         (selection === undefined ? 0 : SELECTION),
     );
     if (ttlMs !== undefined) to.f64(ttlMs);
+    if (scriptSteps !== undefined) to.f64(scriptSteps);
     if (caller !== undefined) writeCaller(to, caller);
     if (selection !== undefined) {
       to.u8(selection.dbIndex);
@@ -125,6 +139,7 @@ function* decodeRequests(input: ByteReader): Steps<readonly Request[]> {
   for (let left = input.count(5); left > 0; left--) {
     const flags = input.u8();
     const ttlMs = flags & TTL ? input.f64() : undefined;
+    const scriptSteps = flags & SCRIPT_STEPS ? input.f64() : undefined;
     const caller = flags & CALLER ? readCaller(input) : undefined;
     const selection = flags & SELECTION ? { dbIndex: readDbIndex(input), count: input.u8() } : undefined;
     const watched = flags & TRANSACTION ? readWatched(input, selection !== undefined) : undefined;
@@ -145,6 +160,7 @@ function* decodeRequests(input: ByteReader): Steps<readonly Request[]> {
       caller,
       selection,
       ttlMs,
+      scriptSteps,
       commands,
     });
   }

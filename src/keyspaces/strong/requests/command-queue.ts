@@ -1,7 +1,7 @@
-import { Fifo } from '../../../lib/fifo.ts';
 import type { Clock } from '../../../ports/clock.ts';
-import { argumentsIn, bytesOf, extraMsFor, type OrderedRequest } from '../../ordered-request.ts';
+import { argumentsIn, bytesOf, extraMsFor, type OrderedRequest, type RequestSource } from '../../ordered-request.ts';
 import type { BatchDone, BatchOutcome } from './batch.ts';
+import { FairQueue, type Queued } from './fair-queue.ts';
 import { errorReply } from './internal-request.ts';
 
 /** Runs batches of requests on a member of the group, local or remote. */
@@ -17,26 +17,29 @@ export interface BatchRunner {
   read(requests: readonly OrderedRequest[], done: BatchDone): boolean;
   /** The write has timed out. Cancels it if that is still possible. */
   withdraw(done: BatchDone): void;
-  /** Whether the voters are applying a long entry. */
+  /** Whether the voters are making progress with a long entry. */
   readonly isBusy: boolean;
   /** Why requests cannot run now, for error replies. */
   unavailableReason(): string;
 }
 
-interface Waiting {
+interface Waiting extends Queued {
   /**
    * Cleared after the reply. V8 keeps much of an old batch until the next full garbage collection, and retaining the
    * requests with it cost a third of the time of a read.
    */
   request: OrderedRequest | undefined;
-  /** Monotonic time. */
-  readonly deadlineMs: number;
-  readonly bytes: number;
+  /** When it was submitted, on the monotonic clock. */
+  readonly sinceMs: number;
+  /** What its size adds to the timeout. */
+  readonly extraMs: number;
 }
 
 /** The limits of one batch. A single request may be larger. */
 const MAX_BATCH_REQUESTS = 4_096;
 const MAX_BATCH_BYTES = 1 << 20;
+/** After a batch was cut short, the next has twice as many requests as have run, but at least this many. */
+const MIN_BATCH_REQUESTS = 16;
 
 /** A batch of this many requests amortizes its costs well enough, and waits for no more. */
 const TARGET_BATCH_REQUESTS = 128;
@@ -46,8 +49,8 @@ const TARGET_BATCH_REQUESTS = 128;
  */
 const QUIET_ITERATIONS = 2;
 
-/** The limit on queued requests. */
-const MAX_WAITING_BYTES = 128 << 20;
+/** The source of the keyspace's own requests. */
+const INTERNAL: RequestSource = { isCongested: false };
 
 /**
  * Group commit for the reads, or the writes, of this node's clients. One batch is in flight at a time, and all requests
@@ -57,21 +60,20 @@ const MAX_WAITING_BYTES = 128 << 20;
  * Every batch costs messages and an fsync on each voter, however small it is. Most clients send their next request as
  * soon as they have a reply. A batch that started immediately would miss those, and the clients would stay split into
  * two alternating halves. So it waits for them, as long as requests keep arriving.
+ *
+ * The queue has no limit of its own: sessions stop reading from their clients (`InFlightBytes`). A timeout counts from
+ * the last progress, so a long queue slows its clients down, and only a stalled one fails their requests.
  */
 class Lane {
   readonly #run: BatchRunner['write'];
   readonly #withdraw: BatchRunner['withdraw'];
   readonly #soon: (action: () => void) => void;
-  readonly #waiting = new Fifo<Waiting>();
+  readonly #waiting = new FairQueue<Waiting>();
   /** The batch in flight. */
   #batch: readonly Waiting[] = [];
   /** The callback for the batch in flight. */
   #done: BatchDone = () => {};
-  /**
-   * A batch that was not applied. It is retried before the queue, without the requests that have timed out: their
-   * clients were told that they did not run.
-   */
-  #toRetry: readonly Waiting[] = [];
+  #maxRequests = MAX_BATCH_REQUESTS;
   #isStarting = false;
   /** Whether a start is scheduled for the end of this event-loop iteration. */
   #willStart = false;
@@ -79,9 +81,12 @@ class Lane {
   #expected = 0;
   /** Whether the last batch could not run. Nothing is tried until the next `retry`. */
   #isStalled = false;
-  /** Whether the last batch was cut short, because its scripts took too long. */
-  #isBusy = false;
-  #waitingBytes = 0;
+  /** Whether a batch has been applied since the last `expire`. */
+  #hasProgressed = false;
+  /** The last time that this lane or the voters were seen to make progress. */
+  #progressMs = Number.NEGATIVE_INFINITY;
+  /** When a source was last seen congested. Its requests were waiting for their client then, not for the voters. */
+  readonly #congestedMs = new WeakMap<RequestSource, number>();
 
   constructor(run: BatchRunner['write'], withdraw: BatchRunner['withdraw'], soon: (action: () => void) => void) {
     this.#run = run;
@@ -89,13 +94,9 @@ class Lane {
     this.#soon = soon;
   }
 
-  /** @returns false if the queue is full. */
-  put(request: OrderedRequest, bytes: number, deadlineMs: number): boolean {
-    if (this.#waitingBytes >= MAX_WAITING_BYTES) return false;
-    this.#waitingBytes += bytes;
-    this.#waiting.put({ request, deadlineMs, bytes });
+  put(waiting: Waiting): void {
+    this.#waiting.put(waiting);
     this.#startSoon();
-    return true;
   }
 
   /** @param seen the queue's length at the end of the previous iteration. */
@@ -112,7 +113,7 @@ class Lane {
   }
 
   get #expectsMore(): boolean {
-    return !this.#waiting.isEmpty && this.#waiting.length < this.#expected;
+    return this.#waiting.length > 0 && this.#waiting.length < this.#expected;
   }
 
   retry(): void {
@@ -129,9 +130,8 @@ class Lane {
   }
 
   #startOne(): boolean {
-    const again = this.#toRetry.filter(({ request }) => request !== undefined);
-    const next = again.length > 0 ? again : this.#takeNext();
-    this.#toRetry = [];
+    if (this.#waiting.length === 0) return false;
+    const next = this.#waiting.take(this.#maxRequests, MAX_BATCH_BYTES);
     if (next.length === 0) return false;
     this.#expected = 0;
     this.#batch = next;
@@ -142,81 +142,71 @@ class Lane {
     return false;
   }
 
+  /** Requeues requests, except those that have timed out. Nothing is tried until the next `retry`. */
   #notApplied(batch: readonly Waiting[]): void {
     this.#batch = [];
-    this.#toRetry = batch;
+    this.#waiting.putBack(batch.filter(({ request }) => request !== undefined));
     this.#isStalled = true;
-  }
-
-  #takeNext(): readonly Waiting[] {
-    const next: Waiting[] = [];
-    let bytes = 0;
-    while (!this.#waiting.isEmpty && next.length < MAX_BATCH_REQUESTS) {
-      const waiting = this.#waiting.peek()!;
-      bytes += waiting.bytes;
-      if (bytes > MAX_BATCH_BYTES && next.length > 0) break;
-      this.#waiting.drop();
-      this.#waitingBytes -= waiting.bytes;
-      next.push(waiting);
-    }
-    return next;
   }
 
   #ended(batch: readonly Waiting[], outcome: BatchOutcome): void {
     if (batch !== this.#batch) return;
-    if (outcome.status === 'not-applied') this.#notApplied(batch);
-    else {
-      this.#batch = [];
-      // A batch that completed synchronously cost neither messages nor an fsync, so waiting would gain nothing.
-      if (!this.#isStarting) this.#expected = Math.min(this.#waiting.length + batch.length, TARGET_BATCH_REQUESTS);
-      const replies = outcome.status === 'applied' ? outcome.replies : batch.map(() => errorReply(LOST));
-      // An empty reply means that the request did not run, because earlier ones took too long or had large replies. It
-      // waits for the next event-loop iteration, so that this node can do other work.
-      const rest: Waiting[] = [];
-      for (let i = 0; i < batch.length; i++) {
-        if (replies[i]!.length === 0) rest.push(batch[i]!);
-        else respond(batch[i]!, replies[i]!);
-      }
-      this.#isBusy = rest.length > 0;
-      if (this.#isBusy) this.#notApplied(rest);
-      if (this.#isBusy && rest.length < batch.length) this.#soon(() => this.retry());
-    }
+    if (outcome.status === 'not-applied') return this.#notApplied(batch);
+    this.#hasProgressed ||= outcome.status === 'applied';
+    // A batch that completed synchronously cost neither messages nor an fsync, so waiting would gain nothing.
+    if (!this.#isStarting) this.#expected = Math.min(this.#waiting.length + batch.length, TARGET_BATCH_REQUESTS);
+    const replies = outcome.status === 'applied' ? outcome.replies : batch.map(() => errorReply(LOST));
+    // An empty reply means that the request did not run, because earlier ones took too long or had large replies.
+    const rest = batch.filter((_, i) => replies[i]!.length === 0);
+    const ran = batch.length - rest.length;
+    const limit = rest.length > 0 ? ran : this.#maxRequests;
+    this.#maxRequests = Math.min(Math.max(MIN_BATCH_REQUESTS, 2 * limit), MAX_BATCH_REQUESTS);
+    this.#batch = [];
+    if (rest.length > 0) this.#notApplied(rest);
+    for (let i = 0; i < batch.length; i++) if (replies[i]!.length > 0) respond(batch[i]!, replies[i]!);
+    // The rest waits for the next event-loop iteration, so that this node can do other work.
+    if (rest.length > 0 && ran > 0) this.#soon(() => this.retry());
     if (this.#expectsMore) this.#startSoon();
     else this.#start();
   }
 
   /**
-   * Fails requests that have timed out.
+   * Fails the requests that have seen no progress for the timeout.
    *
-   * @param graceMs extra time, because the voters are applying a long entry.
-   * @param errorOf the error, depending on whether the request may have run.
+   * @param areVotersBusy as `BatchRunner.isBusy`.
    */
-  expire(nowMs: number, graceMs: number, errorOf: (mayHaveRun: boolean) => string): void {
-    const expireOne = (waiting: Waiting, mayHaveRun: boolean): void => {
-      if (waiting.deadlineMs + graceMs > nowMs || waiting.request === undefined) return;
-      const isBusy = this.#isBusy || graceMs > 0;
-      respond(waiting, errorReply(isBusy && !mayHaveRun ? BUSY : errorOf(mayHaveRun)));
-    };
-    for (const waiting of this.#batch) expireOne(waiting, true);
+  expire(nowMs: number, timeoutMs: number, areVotersBusy: boolean, errorOf: ErrorOf): void {
+    if (this.#hasProgressed || areVotersBusy) this.#progressMs = nowMs;
+    this.#hasProgressed = false;
+    if (nowMs - this.#progressMs < timeoutMs) return;
+    // Queued requests also wait for the transfer of the batch in flight.
+    const batchMs = this.#batch.reduce((ms, { extraMs }) => ms + extraMs, 0);
+    this.#fail(errorOf, waiting => {
+      if (waiting.source.isCongested) this.#congestedMs.set(waiting.source, nowMs);
+      const sinceMs = Math.max(waiting.sinceMs, this.#progressMs, this.#congestedMs.get(waiting.source) ?? 0);
+      return nowMs - sinceMs >= timeoutMs + Math.max(batchMs, waiting.extraMs);
+    });
+  }
+
+  abort(errorOf: ErrorOf): void {
+    this.#fail(errorOf, () => true);
+  }
+
+  #fail(errorOf: ErrorOf, isDue: (waiting: Waiting) => boolean): void {
+    for (const waiting of this.#batch)
+      if (waiting.request !== undefined && isDue(waiting)) respond(waiting, errorReply(errorOf(true)));
     if (this.#batch.length > 0 && this.#batch.every(({ request }) => request === undefined)) {
       // The batch may yet be applied, but the next one need not wait for that.
       this.#batch = [];
       this.#withdraw(this.#done);
     }
-    for (const waiting of this.#toRetry) expireOne(waiting, false);
-    for (let first = this.#waiting.peek(); first !== undefined; first = this.#waiting.peek()) {
-      if (first.deadlineMs + graceMs > nowMs) return;
-      this.#waitingBytes -= first.bytes;
-      expireOne(first, false);
-      this.#waiting.drop();
-    }
+    for (const waiting of this.#waiting.takeWhile(isDue)) respond(waiting, errorReply(errorOf(false)));
   }
 }
 
-/** The extra time while the voters apply a long entry, as a multiple of the timeout. */
-export const BUSY_TIMEOUT_FACTOR = 3;
-const BUSY = 'UNAVAILABLE the commands before this one take too long';
-const OVERLOADED = 'UNAVAILABLE too many commands wait for the keyspace';
+/** The error for a request that has timed out, depending on whether it may have run. */
+type ErrorOf = (mayHaveRun: boolean) => string;
+
 const LOST = 'INDETERMINATE the voter that had the command cannot tell its outcome: it may or may not have run';
 
 /** Batches the requests of this node's clients, and enforces their timeouts. */
@@ -226,10 +216,6 @@ export class CommandQueue {
   readonly #timeoutMs: number;
   readonly #writes: Lane;
   readonly #reads: Lane;
-  /**
-   * Until this time the voters count as busy: another voter may still be applying an entry that this one has finished.
-   */
-  #busyUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(runner: BatchRunner, clock: Clock, timeoutMs: number, soon: (action: () => void) => void) {
     this.#runner = runner;
@@ -249,34 +235,32 @@ export class CommandQueue {
 
   submit(request: OrderedRequest): void {
     const bytes = bytesOf(request);
-    const deadlineMs = this.#clock.monotonicMs() + this.#timeoutMs + extraMsFor(bytes, argumentsIn(request));
+    const extraMs = extraMsFor(bytes, argumentsIn(request));
     const lane = request.isRead && !request.isAfterWrite ? this.#reads : this.#writes;
-    if (!lane.put(request, bytes, deadlineMs)) request.complete(errorReply(OVERLOADED));
+    lane.put({ request, source: request.source ?? INTERNAL, bytes, sinceMs: this.#clock.monotonicMs(), extraMs });
   }
 
   tick(): void {
     const nowMs = this.#clock.monotonicMs();
-    if (this.#runner.isBusy) this.#busyUntilMs = nowMs + this.#timeoutMs;
-    const graceMs = nowMs < this.#busyUntilMs ? BUSY_TIMEOUT_FACTOR * this.#timeoutMs : 0;
-    this.#expire(nowMs, graceMs);
+    const { isBusy } = this.#runner;
+    this.#reads.expire(nowMs, this.#timeoutMs, isBusy, this.#readError);
+    this.#writes.expire(nowMs, this.#timeoutMs, isBusy, this.#writeError);
     this.#writes.retry();
     this.#reads.retry();
   }
 
   /** Fails all requests now, as if they had timed out. */
   abort(): void {
-    this.#expire(Number.POSITIVE_INFINITY, 0);
+    this.#reads.abort(this.#readError);
+    this.#writes.abort(this.#writeError);
   }
 
-  #expire(nowMs: number, graceMs: number): void {
-    const unavailable = (): string => `UNAVAILABLE ${this.#runner.unavailableReason()}`;
-    this.#reads.expire(nowMs, graceMs, unavailable);
-    this.#writes.expire(nowMs, graceMs, mayHaveRun =>
-      mayHaveRun
-        ? `INDETERMINATE ${this.#runner.unavailableReason()}: the command may or may not have run`
-        : unavailable(),
-    );
-  }
+  readonly #readError = (): string => `UNAVAILABLE ${this.#runner.unavailableReason()}`;
+
+  readonly #writeError: ErrorOf = mayHaveRun =>
+    mayHaveRun
+      ? `INDETERMINATE ${this.#runner.unavailableReason()}: the command may or may not have run`
+      : this.#readError();
 }
 
 function respond(waiting: Waiting, reply: Buffer): void {

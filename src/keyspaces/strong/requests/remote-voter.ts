@@ -3,7 +3,6 @@ import type { Clock } from '../../../ports/clock.ts';
 import { extraMs, type Request } from '../../ordered-request.ts';
 import type { StrongMessage } from '../messages.ts';
 import type { BatchDone, BatchOutcome } from './batch.ts';
-import { BUSY_TIMEOUT_FACTOR } from './command-queue.ts';
 
 interface InFlight {
   readonly peer: Peer;
@@ -66,13 +65,12 @@ export class RemoteVoter {
     this.#fail(pending => pending.peer === peer);
   }
 
-  /** @param areVotersBusy whether they are applying a long entry. That extends the timeouts, as in `CommandQueue`. */
+  /** @param areVotersBusy whether they are applying a long entry. That restarts the timeouts, as in `CommandQueue`. */
   tick(areVotersBusy: boolean): void {
     if (this.#inFlight.size === 0) return;
     const nowMs = this.#clock.monotonicMs();
     if (areVotersBusy) this.#busyUntilMs = nowMs + this.#timeoutMs;
-    const graceMs = nowMs < this.#busyUntilMs ? BUSY_TIMEOUT_FACTOR * this.#timeoutMs : 0;
-    this.#fail(({ deadlineMs }) => deadlineMs + graceMs <= nowMs);
+    if (nowMs >= this.#busyUntilMs) this.#fail(({ deadlineMs }) => deadlineMs <= nowMs);
   }
 
   /** The outcome of a write is then unknown. A read can be retried. */

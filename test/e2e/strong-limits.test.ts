@@ -1,0 +1,116 @@
+// @module-tag slow
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { ChainableCommander } from 'ioredis';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { until } from '../support/until.ts';
+import { TestCluster } from './test-cluster.ts';
+
+const DB = 3;
+
+const FLUSH_PREFIX = `
+  local cursor, deleted = '0', 0
+  repeat
+    local page = redis.call('SCAN', cursor, 'MATCH', ARGV[1], 'COUNT', 1000)
+    cursor = page[1]
+    for _, key in ipairs(page[2]) do deleted = deleted + redis.call('DEL', key) end
+  until cursor == '0'
+  return deleted`;
+
+async function errorsOf(commands: ChainableCommander): Promise<readonly string[]> {
+  return (await commands.exec())!.flatMap(([error]) => error?.message ?? []);
+}
+
+describe('Three nodes with a strong keyspace on disk', () => {
+  const directory = mkdtempSync(join(tmpdir(), 'coterie-limits-'));
+  let cluster: TestCluster;
+  const configure = (setting: string, value: string): Promise<unknown> =>
+    Promise.all([0, 1, 2].map(node => cluster.client(node).config('SET', setting, value)));
+
+  beforeAll(async () => {
+    cluster = await TestCluster.start(3, name => ['--redelivery-window', '2s', '--data-dir', join(directory, name)]);
+  });
+  beforeEach(async () => {
+    await configure('maxmemory', '0');
+    await configure('maxmemory-policy', 'noeviction');
+    await cluster.client(0, DB).flushdb();
+  });
+  afterAll(async () => {
+    await cluster.stop();
+    rmSync(directory, { recursive: true });
+  });
+
+  it('run all of a transaction or none of it while memory fills up', async () => {
+    const client = cluster.client(1, DB);
+    const jobs = Array.from({ length: 1_500 }, (_, i) => `job${i}`);
+    await client.rpush('todo', ...jobs);
+    await configure('maxmemory', '1mb');
+    const moves = jobs.map(job => errorsOf(client.multi().lrem('todo', 1, job).set(job, 'x'.repeat(1_000))));
+    const outcomes = await Promise.allSettled(moves);
+    const texts = outcomes.flatMap(outcome => (outcome.status === 'rejected' ? outcome.reason.message : outcome.value));
+    expect(texts.length).toBeGreaterThan(0);
+    expect(texts.filter(text => !text.startsWith('EXECABORT Transaction discarded because of: OOM'))).toEqual([]);
+    expect((await client.llen('todo')) + (await client.exists(...jobs))).toBe(jobs.length);
+  });
+
+  it('slow down a burst of large values and large replies, and reject nothing', async () => {
+    const client = cluster.client(2, DB);
+    const value = Buffer.alloc(512 << 10, 'v');
+    const sets = client.pipeline();
+    for (let i = 0; i < 400; i++) sets.set(`k${i % 8}`, value);
+    expect(await errorsOf(sets)).toEqual([]);
+    await client.setrange('large', 4 << 20, 'x');
+    const lengths = Array.from({ length: 300 }, async (_, i) => {
+      const [count, { length }] = await Promise.all([client.incr('n'), client.getBuffer('large').then(each => each!)]);
+      return count - i + length;
+    });
+    expect(new Set(await Promise.all(lengths))).toEqual(new Set([(4 << 20) + 2]));
+  });
+
+  it('let a script delete 200,000 keys by their prefix, and end an endless loop', async () => {
+    const client = cluster.client(1, DB);
+    for (let from = 0; from < 200_000; from += 10_000)
+      await client.mset(Array.from({ length: 10_000 }, (_, i) => [`page:${from + i}`, 'x']).flat());
+    expect(await client.eval(FLUSH_PREFIX, 0, 'page:*')).toBe(200_000);
+    await expect(client.eval('while true do end', 0)).rejects.toThrow('the script takes too long');
+    expect(await cluster.client(2, DB).dbsize()).toBe(0);
+  });
+
+  it('make writes wait for eviction if all keys of a volatile cache have been read', async () => {
+    await configure('maxmemory-policy', 'volatile-lru');
+    await configure('maxmemory', '8mb');
+    const client = cluster.client(0, DB);
+    const fill = client.pipeline();
+    for (let i = 0; i < 40_000; i++) fill.set(`k${i}`, 'x'.repeat(50), 'EX', 9_000);
+    for (let i = 0; i < 120_000; i++) fill.get(`k${i % 40_000}`);
+    for (let i = 0; i < 60; i++) fill.set(`large${i}`, Buffer.alloc(300_000), 'EX', 9_000);
+    expect(await errorsOf(fill)).toEqual([]);
+  });
+
+  it('deliver each job once while the node of the workers stops gracefully', async () => {
+    const other = cluster.client(0, DB);
+    const jobs = Array.from({ length: 2_000 }, (_, i) => `${i}`);
+    await other.rpush('jobs', ...jobs);
+    const done: string[] = [];
+    const work = async (): Promise<void> => {
+      const worker = cluster.client(2, DB);
+      worker.options.retryStrategy = () => null;
+      for (;;) done.push((await worker.blpop('jobs', 0))![1]);
+    };
+    // This one sends no further command, so only its window confirms the job.
+    done.push((await cluster.client(2, DB).blpop('jobs', 0))![1]);
+    const workers = Promise.allSettled(Array.from({ length: 8 }, work));
+    await until('jobs are being delivered', () => done.length > 50);
+    expect(await cluster.nodes[2]!.end('SIGTERM')).toBe(0);
+    await workers;
+    cluster.nodes[2]!.start();
+    await cluster.untilWhole();
+    // Once the job of a later crash is back, any job of the first process would be back too.
+    await other.rpush('marker', 'm');
+    await cluster.client(1, DB).blpop('marker', 0);
+    await cluster.nodes[1]!.end('SIGKILL');
+    await until('the marker is back', async () => (await other.llen('marker').catch(() => 0)) === 1);
+    expect([...done, ...(await other.lrange('jobs', 0, -1))].sort()).toEqual(jobs.sort());
+  });
+});
