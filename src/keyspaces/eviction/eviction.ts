@@ -7,6 +7,12 @@ export interface Eviction {
   readonly canEvict: boolean;
   /** Whether this node evicts nothing for now, even if `canEvict`, because it must first catch up. */
   readonly isPaused?: boolean;
+  /**
+   * Whether a client's command that may add data must wait before it starts.
+   *
+   * @param resume is then called once, when the command should be tried again.
+   */
+  delaysWrite?(resume: () => void): boolean;
   /** The keys that were evicted since this process started. */
   readonly evictedKeys: number;
   /** The stores that hold the hit counters. An index has the same meaning on all nodes. */

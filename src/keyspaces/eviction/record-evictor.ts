@@ -46,10 +46,15 @@ const HEADROOM = 1 / 16;
 const BATCH = 1 / 128;
 /** With more tombstones than this, evicting single keys no longer frees memory. */
 const MAX_TOMBSTONES = 1 / 4;
+/** While a replica's own clients wait for tombstones to be collected, other nodes' may still fill it to this. */
+const MAX_WHILE_DELAYING = 5 / 4;
 /** A flush involves all members, so it frees up to this much more than it must. */
 const FLUSHED = 1 / 16;
 
 const FREED_PER_STEP = 20_000;
+
+/** If no tombstone is collected for this long, clients stop waiting. A mirror keeps each for over 10 s. */
+const MAX_DELAY_MS = 30_000;
 
 /**
  * Eviction in an `eventual`, `quorum` or `mirror` keyspace (decision 0035). Each replica evicts when it is full itself,
@@ -61,12 +66,13 @@ const FREED_PER_STEP = 20_000;
  *
  * Tombstones pile up while a member is down, or if writes outrun their collection. `allkeys-*` policies then flush the
  * keyspace up to a timestamp in the past, which drops the oldest values and tombstones alike, and needs no response
- * from anyone. `volatile-*` policies cannot do that, and reject writes.
+ * from anyone. `volatile-*` policies cannot do that: clients wait while tombstones can be collected, and are
+ * rejected while they cannot.
  *
  * A node that has missed writes would evict only a part of a collection or counter. So it flushes too, which makes each
  * node evict the rest, and it spares the collections of slots that it is still fetching.
  *
- * Writes do not wait for eviction, which runs in the next event-loop iteration.
+ * Otherwise writes do not wait for eviction, which runs in the next event-loop iteration.
  */
 export class RecordEvictor implements Eviction {
   evictedKeys = 0;
@@ -83,6 +89,10 @@ export class RecordEvictor implements Eviction {
 
   /** The limit, or the lowest usage since that was lowered. Anything above it is due to new writes. */
   #allowedBytes = Number.POSITIVE_INFINITY;
+  /** While there are too many tombstones: their last size, and since when it has not fallen. */
+  #backlog: { bytes: number; sinceMs: number } | undefined;
+  /** The clients that wait for that to end. */
+  readonly #delayed = new Set<() => void>();
 
   constructor(keyspace: EvictedKeyspace, host: EngineHost, ports: EvictorPorts) {
     this.#keyspace = keyspace;
@@ -93,12 +103,20 @@ export class RecordEvictor implements Eviction {
   }
 
   get canEvict(): boolean {
-    const { policy, store } = this.#keyspace;
+    const { policy } = this.#keyspace;
     const evictionPolicy = evictionPolicyOf(policy);
     if (evictionPolicy === 'noeviction') return false;
     if (this.#ports.peers().some(({ features }) => features?.includes('eviction') === false)) return false;
     if (!isVolatile(evictionPolicy)) return true;
-    return sizesOf(this.#keyspace).expiring > 0 && store.tombstoneBytes < MAX_TOMBSTONES * policy.maxMemoryBytes;
+    if (sizesOf(this.#keyspace).expiring === 0) return false;
+    return (
+      !this.#hasTooManyTombstones || (this.#isDelaying && this.#usedBytes < MAX_WHILE_DELAYING * policy.maxMemoryBytes)
+    );
+  }
+
+  get #hasTooManyTombstones(): boolean {
+    const { policy, store } = this.#keyspace;
+    return store.tombstoneBytes >= MAX_TOMBSTONES * policy.maxMemoryBytes;
   }
 
   get isPaused(): boolean {
@@ -134,19 +152,47 @@ export class RecordEvictor implements Eviction {
     return true;
   }
 
+  delaysWrite(resume: () => void): boolean {
+    if (!this.#isDelaying) return false;
+    this.#delayed.add(resume);
+    return true;
+  }
+
+  get #isDelaying(): boolean {
+    return this.#backlog !== undefined && this.#host.clock.monotonicMs() - this.#backlog.sinceMs < MAX_DELAY_MS;
+  }
+
+  #checkBacklog(): void {
+    const { policy, store } = this.#keyspace;
+    const limit = policy.maxMemoryBytes;
+    const bytes = store.tombstoneBytes;
+    const isFull = limit > 0 && this.#hasTooManyTombstones && this.#usedBytes >= (1 - 2 * HEADROOM) * limit;
+    if (!isFull || !isVolatile(evictionPolicyOf(policy)) || this.#ports.isCollectionBlocked())
+      this.#backlog = undefined;
+    else if (bytes >= (this.#backlog?.bytes ?? Number.POSITIVE_INFINITY)) this.#backlog!.bytes = bytes;
+    else this.#backlog = { bytes, sinceMs: this.#host.clock.monotonicMs() };
+    if (this.#delayed.size === 0 || this.#isDelaying) return;
+    const delayed = [...this.#delayed];
+    this.#delayed.clear();
+    for (const resume of delayed) resume();
+  }
+
   readonly #afterWrites = (): void => {
     this.#isScheduled = false;
     this.#step(HEADROOM);
+    this.#checkBacklog();
   };
 
   /** Replicated writes get less headroom, so that normally only the node that has accepted them evicts. */
   tick(): void {
     this.#catchUp.tick(this.#host.clock.monotonicMs(), this.#ports.peers());
     const { policy } = this.#keyspace;
-    if (policy.maxMemoryBytes === 0 || evictionPolicyOf(policy) === 'noeviction') return;
-    const { awaitedMs } = this.#catchUp;
-    if (awaitedMs !== undefined) this.#ports.catchUp(awaitedMs);
-    this.#step(HEADROOM / 2);
+    if (policy.maxMemoryBytes > 0 && evictionPolicyOf(policy) !== 'noeviction') {
+      const { awaitedMs } = this.#catchUp;
+      if (awaitedMs !== undefined) this.#ports.catchUp(awaitedMs);
+      this.#step(HEADROOM / 2);
+    }
+    this.#checkBacklog();
   }
 
   get #isBehind(): boolean {
@@ -176,7 +222,8 @@ export class RecordEvictor implements Eviction {
     if (store.freeDropped(FREED_PER_STEP) >= FREED_PER_STEP) return;
     this.#allowedBytes = Math.max(limit, Math.min(this.#allowedBytes, this.#usedBytes));
     const mayFlush = !isVolatile(evictionPolicyOf(policy));
-    const hasTooMany = store.tombstoneBytes >= MAX_TOMBSTONES * limit;
+    const hasTooMany = this.#hasTooManyTombstones;
+    if (hasTooMany && !mayFlush) return;
     this.#evictsByAge = mayFlush && (hasTooMany || (this.#evictsByAge && this.#ports.isCollectionBlocked()));
     const liveBytes = this.#usedBytes - store.tombstoneBytes;
     const excess = Math.max(liveBytes - (1 - headroom) * limit, this.#usedBytes - limit);

@@ -272,6 +272,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     if (command === undefined) return this.#countRejected(errorsBefore);
     if (this.keys.hasInFlight && this.#mustWait(command)) return false;
     if (command.isBarrier && this.#hasPending) return false;
+    if (command.mayGrow && this.connection.database?.eviction?.delaysWrite?.(this.#onProgress)) return false;
     // The database of the commands after an EXEC may depend on whether the transaction runs.
     const { transaction, db } = this.connection;
     this.#ranBarrier = command.isBarrier || (transaction !== undefined && transaction.db !== db);

@@ -19,7 +19,7 @@ const VALUE = 'x'.repeat(1_000);
 /** A cluster with one cache, and a client of n1. */
 class Cache {
   readonly nodes: CrdtNodes;
-  readonly client: ReturnType<CrdtNodes['at']>;
+  client: ReturnType<CrdtNodes['at']>;
   readonly #db: number;
 
   constructor(kind: KeyspacePolicy, evictionPolicy: EvictionPolicy, more: Partial<KeyspacePolicy> = {}, count = 3) {
@@ -354,6 +354,19 @@ describe('eviction', () => {
     expect(cache.at('n1').usedBytes).toBeLessThan(1.5 * LIMIT);
   });
 
+  it('makes a client of a mirror wait for the collection of tombstones under a volatile policy', SLOW, () => {
+    const cache = new Cache(MIRROR, 'volatile-lru');
+    let waits = 0;
+    for (let i = 0; i < 2_000; i++) {
+      const set = `SET k${i} v EX 9000`.split(' ').map(word => Buffer.from(word));
+      for (; !cache.client.session.execute(set); waits++) cache.nodes.advance(100);
+      if (i % 10 === 9) cache.nodes.advance(20);
+    }
+    expect(new Set(cache.client.received().split(' '))).toEqual(new Set(['+OK']));
+    expect(waits).toBeGreaterThan(0);
+    expect(cache.at('n1').usedBytes).toBeLessThan(1.25 * LIMIT);
+  });
+
   it('takes a CRDT collection that is in constant use if nothing else frees memory', () => {
     const cache = new Cache(EVENTUAL, 'allkeys-lru', { maxMemoryBytes: 10 * LIMIT }, 1);
     let peakBytes = 0;
@@ -383,8 +396,10 @@ describe('eviction', () => {
       }
       cache.nodes.advance(3_000);
     };
+    // A new cluster, because a log version never falls.
     cache.nodes.unknownFeatures.add('eviction').add('commands-3');
-    relink();
+    cache.nodes.restartAll();
+    cache.client = cache.nodes.at('n1', kind.db);
     expect(cache.fill(120).at(-1)).toMatch(/^-OOM/);
     expect(cache.at('n1').evictedKeys).toBe(0);
     cache.nodes.unknownFeatures.clear();
