@@ -44,4 +44,7 @@ export const DATABASES_SCHEMA = 5;
 /** The schema version of a store whose cluster has a member outside the default region. */
 export const REGIONS_SCHEMA = 5;
 
-export const NEWEST_SCHEMA = DATABASES_SCHEMA;
+/** The schema version of a store whose WAL has had a batch of several records (`io/disk/wal-segment.ts`). */
+export const SPLIT_BATCHES_SCHEMA = 6;
+
+export const NEWEST_SCHEMA = SPLIT_BATCHES_SCHEMA;

@@ -2,14 +2,15 @@ import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync, trunca
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { BlockWriter, type FilledBlock } from '../../src/io/disk/batch-block.ts';
+import { BlockWriter } from '../../src/io/disk/batch-block.ts';
 import { BatchWriter } from '../../src/io/disk/batch-writer.ts';
 import { LevelDisk } from '../../src/io/disk/level-disk.ts';
 import { LevelStore } from '../../src/io/disk/level-store.ts';
+import { blocksOf, checkSegment } from '../../src/io/disk/wal-reader.ts';
 import {
   makeSegment,
   RECORD_HEADER_BYTES,
-  readSegment,
+  type Segment,
   segmentPath,
   segmentsIn,
   writeHeader,
@@ -25,8 +26,10 @@ import { changeFile, filesOf, flipBit, openStore, writeTo } from './stores.ts';
 const BATCHES = 20;
 const VALUE = 'v'.repeat(700);
 
-function textOf({ block, length }: FilledBlock): string {
-  return Buffer.from(block).toString('latin1', 0, length);
+/** The batches of a segment up to the offset `to`. */
+function textOf(path: string, segment: Segment, to?: number): string {
+  const blocks = blocksOf(path, segment, checkSegment(path, segment, 0, to));
+  return Array.from(blocks, ({ block, length }) => Buffer.from(block).toString('latin1', 0, length)).join('');
 }
 
 describe('The write-ahead log', () => {
@@ -199,7 +202,8 @@ describe('The write-ahead log', () => {
       const segment = segmentsIn(path).at(-1)!;
       writeFileSync(segmentPath(path, makeSegment(segment.number + 1)), '');
       const store = await openStore(path);
-      await store.write(readSegment(path, segment).batches, segment.number);
+      for (const block of blocksOf(path, segment, checkSegment(path, segment)))
+        await store.write(block, segment.number);
       await store.close();
       return segmentPath(path, segment);
     }
@@ -245,11 +249,9 @@ describe('The write-ahead log', () => {
   it('reads a part of a segment as it reads the whole', async () => {
     const [, ends] = await write();
     const segment = segmentsIn(path).at(-1)!;
-    const all = readSegment(path, segment);
+    const all = checkSegment(path, segment);
     expect([all.badAt, all.hasLaterRecords]).toEqual([undefined, false]);
-    const first =
-      textOf(readSegment(path, segment, 0, 0).batches) + textOf(readSegment(path, segment, 0, ends).batches);
-    expect(first).toBe(textOf(all.batches));
+    expect(textOf(path, segment, 0) + textOf(path, segment, ends)).toBe(textOf(path, segment));
   });
 
   it('leaves no trace of a failed batch, which would look like data loss before the next one', () => {
@@ -264,8 +266,7 @@ describe('The write-ahead log', () => {
     log.append(batch('kept too'));
     log.markDurable();
     log.close();
-    const { batches, badAt } = readSegment(directory, segment);
-    expect([textOf(batches), badAt]).toEqual(['keptkept too', undefined]);
+    expect([textOf(directory, segment), checkSegment(directory, segment).badAt]).toEqual(['keptkept too', undefined]);
   });
 
   it('never parses a client’s value as a record, whatever happens to the record that contains it', async () => {
@@ -275,7 +276,7 @@ describe('The write-ahead log', () => {
     forged.add('put', Buffer.from('forged'), Buffer.from('1'));
     const batch = forged.take();
     const header = Buffer.alloc(RECORD_HEADER_BYTES);
-    writeHeader(header, { ...segment, mark: (segment.mark ^ 1) >>> 0 }, 7, batch);
+    writeHeader(header, { ...segment, mark: (segment.mark ^ 4) >>> 0 }, 7, batch);
     disk.put(Buffer.from('key'), Buffer.concat([header, batch.block.subarray(0, batch.length)]));
     await flushed(disk);
     await closed(disk);

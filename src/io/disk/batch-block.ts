@@ -35,15 +35,9 @@ export interface FilledBlock {
 export class BlockWriter {
   #block: Block | undefined;
   #length = 0;
-  #count = 0;
 
   get length(): number {
     return this.#length;
-  }
-
-  /** The number of entries added. */
-  get count(): number {
-    return this.#count;
   }
 
   /** @param tailBytes how much of the value the caller keeps elsewhere (`BatchWriter`). */
@@ -62,7 +56,6 @@ export class BlockWriter {
     // A reused block may hold stale data here, which must not reach the disk.
     block.writeUInt32LE(0, end - CHECKSUM_BYTES);
     this.#length = end;
-    this.#count++;
   }
 
   /**
@@ -89,7 +82,6 @@ export class BlockWriter {
       crc32(block.subarray(keyAt, end - CHECKSUM_BYTES)) === block.readUInt32LE(end - CHECKSUM_BYTES);
     if (!isIntact) return this.add('damaged', key.subarray(0, keyBytes), NOTHING);
     this.#length = end;
-    this.#count++;
   }
 
   /** Returns the block and begins a new one, in `next` if given. */
@@ -97,7 +89,6 @@ export class BlockWriter {
     const filled = { block: this.#block ?? this.#grow(0), length: this.#length };
     this.#block = next === undefined ? undefined : Buffer.from(next.buffer, next.byteOffset, next.length);
     this.#length = 0;
-    this.#count = 0;
     return filled;
   }
 
@@ -118,6 +109,12 @@ function copy(source: Uint8Array, target: Block, at: number): void {
   const { length } = source;
   if (length <= SHORT_BYTES) for (let i = 0; i < length; i++) target[at + i] = source[i]!;
   else target.set(source, at);
+}
+
+/** Where the entry at `at` ends, which may be beyond `bytes`. Undefined if even its header is incomplete. */
+export function endOfEntry(bytes: Buffer, at: number): number | undefined {
+  if (at + HEADER_BYTES > bytes.length) return undefined;
+  return at + HEADER_BYTES + bytes.readUInt32LE(at + 1) + bytes.readUInt32LE(at + 5) + CHECKSUM_BYTES;
 }
 
 /** Iterates over the entries of a block. Its fields describe the current one. */

@@ -1,65 +1,74 @@
 import { type BatchOperation, BlockWriter, CHECKSUM_BYTES, type FilledBlock } from './batch-block.ts';
 
-/** The end of a large value, held by reference. It logically belongs at offset `at` of the batch's block. */
-interface Tail {
-  readonly at: number;
-  readonly bytes: Uint8Array;
-}
+/** A block is closed at this size, so that a large batch is never reallocated as a whole. */
+const BLOCK_BYTES = 4 << 20;
 
-/** A batch of changes for the WAL: a block, and the large values that are held by reference. */
+/** A batch of changes for the WAL: the bytes of `parts`, then those of the block. */
 export interface Batch extends FilledBlock {
-  readonly tails: readonly Tail[];
-  /** Including the tails. */
+  /** Closed blocks, and large values that are held by reference. Most batches have none. */
+  readonly parts: readonly Uint8Array[];
+  /** Including the parts. */
   readonly byteLength: number;
 }
 
 /** Accumulates the open batch. */
 export class BatchWriter {
   readonly #block = new BlockWriter();
-  #tails: Tail[] = [];
-  #tailBytes = 0;
+  #parts: Uint8Array[] = [];
+  #partBytes = 0;
+  #count = 0;
 
   get byteLength(): number {
-    return this.#block.length + this.#tailBytes;
+    return this.#block.length + this.#partBytes;
   }
 
   /** The number of changes. */
   get count(): number {
-    return this.#block.count;
+    return this.#count;
   }
 
   add(operation: BatchOperation, key: Uint8Array, value: Uint8Array): void {
     this.#block.add(operation, key, value);
+    this.#count++;
+    if (this.#block.length >= BLOCK_BYTES) this.#addParts(this.#closeBlock());
   }
 
   /** Adds a `put` whose value ends with `tail`, which must never change again. */
   addLarge(key: Uint8Array, value: Uint8Array, tail: Uint8Array): void {
     this.#block.add('put', key, value, tail.length);
-    this.#tails.push({ at: this.#block.length - CHECKSUM_BYTES, bytes: tail });
-    this.#tailBytes += tail.length;
+    this.#count++;
+    const closed = this.#closeBlock();
+    this.#addParts(closed.subarray(0, -CHECKSUM_BYTES), tail, closed.subarray(-CHECKSUM_BYTES));
+  }
+
+  #closeBlock(): Uint8Array {
+    const { block, length } = this.#block.take();
+    return block.subarray(0, length);
+  }
+
+  #addParts(...parts: readonly Uint8Array[]): void {
+    this.#parts.push(...parts);
+    for (const { length } of parts) this.#partBytes += length;
   }
 
   /** Returns the batch and begins a new one, in the block `next` if given. */
   take(next?: Uint8Array<ArrayBuffer>): Batch {
     const { byteLength } = this;
-    const batch = { ...this.#block.take(next), tails: this.#tails, byteLength };
-    this.#tails = [];
-    this.#tailBytes = 0;
+    const batch = { ...this.#block.take(next), parts: this.#parts, byteLength };
+    this.#parts = [];
+    this.#partBytes = 0;
+    this.#count = 0;
     return batch;
   }
 }
 
-/** Yields the bytes of a batch in order, in chunks of at most `maxBytes`. */
-export function* chunksOf({ block, length, tails }: Batch, maxBytes: number): Generator<Uint8Array> {
-  let at = 0;
-  for (const tail of tails) {
-    yield* cut(block.subarray(at, tail.at), maxBytes);
-    yield* cut(tail.bytes, maxBytes);
-    at = tail.at;
+/** Yields the bytes [`from`, `to`) of a batch in order, in chunks of at most `maxBytes`. */
+export function* chunksOf(batch: Batch, from: number, to: number, maxBytes: number): Generator<Uint8Array> {
+  let start = 0;
+  for (const part of [...batch.parts, batch.block.subarray(0, batch.length)]) {
+    const end = Math.min(part.length, to - start);
+    for (let at = Math.max(0, from - start); at < end; at += maxBytes)
+      yield part.subarray(at, Math.min(at + maxBytes, end));
+    start += part.length;
   }
-  yield* cut(block.subarray(at, length), maxBytes);
-}
-
-function* cut(bytes: Uint8Array, maxBytes: number): Generator<Uint8Array> {
-  for (let at = 0; at < bytes.length; at += maxBytes) yield bytes.subarray(at, at + maxBytes);
 }

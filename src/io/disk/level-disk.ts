@@ -1,13 +1,14 @@
 import { closeSync, openSync } from 'node:fs';
 import { assert } from '../../lib/assert.ts';
 import { type Disk, type DiskDone, type DiskFailure, type DiskReader, RESERVED_FIRST_BYTE } from '../../ports/disk.ts';
+import { SPLIT_BATCHES_SCHEMA } from '../../store/disk-tables.ts';
 import { type Batch, BatchWriter } from './batch-writer.ts';
 import { FileSync } from './file-sync.ts';
 import { failureOf } from './level-failure.ts';
 import { LevelThread } from './level-thread.ts';
 import type { LogPart } from './logged-store.ts';
 import { SealedSegments } from './sealed-segments.ts';
-import { SEGMENT_BYTES, WalWriter } from './wal-writer.ts';
+import { MAX_RECORD_BYTES, SEGMENT_BYTES, WalWriter } from './wal-writer.ts';
 
 /** A block that grew beyond this for one large batch is not reused. */
 const MAX_SPARE_BYTES = 4 << 20;
@@ -241,6 +242,7 @@ export class LevelDisk implements Disk {
       this.#batchCount = this.#open.count;
       this.#batch = this.#open.take(this.#spare);
       this.#spare = undefined;
+      if (this.#batch.byteLength > MAX_RECORD_BYTES) this.requireSchema(SPLIT_BATCHES_SCHEMA);
       this.#served = this.#takeWaiting();
     }
     this.#isBusy = true;
@@ -260,7 +262,7 @@ export class LevelDisk implements Disk {
   }
 
   #write(batch: Batch, isAwaited: boolean): void {
-    if (batch.tails.length > 0) return void this.#appendLarge(batch);
+    if (batch.parts.length > 0) return void this.#appendLarge(batch);
     const failure = this.#append(batch);
     if (failure !== undefined) this.#flushed(failure);
     else this.#fsync(isAwaited && batch.byteLength <= MAX_AWAITED_BYTES);
@@ -269,7 +271,7 @@ export class LevelDisk implements Disk {
   async #appendLarge(batch: Batch): Promise<void> {
     try {
       await this.#log.appendLarge(batch, bytes => {
-        this.#progressBytes = Math.min(bytes, batch.byteLength);
+        this.#progressBytes = bytes;
       });
     } catch (error) {
       return this.#flushed(failureOf(error, 'write to the log'));

@@ -1,11 +1,11 @@
 import { closeSync, openSync, renameSync, rmSync } from 'node:fs';
 import type { Disk, DiskFailure } from '../../ports/disk.ts';
 import { syncDirectory } from './backup-files.ts';
-import type { FilledBlock } from './batch-block.ts';
 import { failureOf } from './level-failure.ts';
 import { LevelStore } from './level-store.ts';
 import type { Findings } from './store-check.ts';
-import { makeSegment, readSegment, type Segment, segmentPath, segmentsIn } from './wal-segment.ts';
+import { blocksOf, type CheckedSegment, checkSegment } from './wal-reader.ts';
+import { makeSegment, type Segment, segmentPath, segmentsIn } from './wal-segment.ts';
 
 /** A part of the WAL for LevelDB to apply: a segment up to `end`. `isSealed` if the segment is complete. */
 export interface LogPart {
@@ -23,6 +23,7 @@ export type FoundStore = Pick<Disk, 'lost' | 'torn' | 'isCopy'>;
  *
  * So no data is lost as long as the segment after the recorded one exists, whatever a crash did to LevelDB's own log.
  * It always exists: its name is durable before LevelDB gets its predecessor. A partly applied segment is replayed.
+ * That also makes a batch atomic that LevelDB gets in several writes, since nothing reads the store between them.
  */
 export class LoggedStore {
   readonly #path: string;
@@ -83,28 +84,23 @@ export class LoggedStore {
   async #catchUp(store: LevelStore): Promise<void> {
     for (let part = this.#unapplied[0]; part !== undefined; part = this.#unapplied[0]) {
       const { segment, end, isSealed } = part;
-      const read = readSegment(this.#path, segment, this.#end, end);
+      const read = checkSegment(this.#path, segment, this.#end, end);
       // The segment stays, so the next process finds the damage and reports it.
       if (read.badAt !== undefined || read.end !== end) throw new Error(`wal-${segment.number} is damaged`);
       // This makes the name of the next segment durable.
       if (isSealed) syncDirectory(this.#path);
-      await this.#write(store, read.batches, isSealed ? segment.number : undefined);
-      free(read.batches);
+      try {
+        await apply(this.#path, store, part, read);
+      } catch (error) {
+        if (failureOf(error, '').kind === 'corrupt') store.markers.unsettle();
+        throw error;
+      }
       this.#end = isSealed ? 0 : end;
       if (isSealed) {
         this.#last = segment.number;
         rmSync(segmentPath(this.#path, segment));
       }
       this.#unapplied.shift();
-    }
-  }
-
-  async #write(store: LevelStore, batches: FilledBlock, segment: number | undefined): Promise<void> {
-    try {
-      await store.write(batches, segment);
-    } catch (error) {
-      if (failureOf(error, '').kind === 'corrupt') store.markers.unsettle();
-      throw error;
     }
   }
 
@@ -170,29 +166,35 @@ export class LoggedStore {
   }
 }
 
-/** Frees a segment's memory by detaching its buffer. The garbage collector would wait until about 64 MiB accumulate. */
-function free({ block: { buffer } }: FilledBlock): void {
-  const isPooled = buffer.byteLength <= Buffer.poolSize;
-  if (!isPooled) buffer.transfer(0);
+/** Writes the checked batches to LevelDB, and with the last of them the number of a sealed segment. */
+async function apply(
+  path: string,
+  store: LevelStore,
+  { segment, isSealed }: Pick<LogPart, 'segment' | 'isSealed'>,
+  checked: CheckedSegment,
+): Promise<void> {
+  for (const block of blocksOf(path, segment, checked))
+    await store.write(block, isSealed && block.isLast ? segment.number : undefined);
 }
 
 /** Replays the segments left by the previous process. @returns the segment in which the WAL continues. */
 async function recover(path: string, store: LevelStore): Promise<Segment> {
   const last = await store.lastSegment();
   const all = segmentsIn(path);
-  const left = all.filter(({ number }) => number > (last ?? 0));
-  store.markers.add(findingsInLog(path, left, last, store.torn));
+  const left = all
+    .filter(({ number }) => number > (last ?? 0))
+    .map(segment => ({ segment, checked: checkSegment(path, segment) }));
+  store.markers.add(findingsInLog(left, last, store.torn));
   // If the segment after `last` is missing, its number is not used again.
-  const end = left.at(-1)?.number ?? (last === undefined ? 0 : last + 1);
+  const end = left.at(-1)?.segment.number ?? (last === undefined ? 0 : last + 1);
   const next = makeSegment(end + 1);
   closeSync(openSync(segmentPath(path, next), 'wx'));
   syncDirectory(path);
-  for (const segment of left) {
-    const { batches, hasLaterRecords } = readSegment(path, segment);
-    await store.write(batches, segment.number);
+  for (const { segment, checked } of left) {
+    await apply(path, store, { segment, isSealed: true }, checked);
     const file = segmentPath(path, segment);
     // A damaged segment is kept for inspection.
-    if (hasLaterRecords) renameSync(file, `${file}.damaged`);
+    if (checked.hasLaterRecords) renameSync(file, `${file}.damaged`);
     // Deleted at once, because LevelDB may need the space for the next segment.
     else rmSync(file);
   }
@@ -209,8 +211,7 @@ async function recover(path: string, store: LevelStore): Promise<Segment> {
  * @param levelTear where LevelDB's own log is torn. It matters only without a WAL, which would have the missing data.
  */
 function findingsInLog(
-  path: string,
-  segments: readonly Segment[],
+  segments: readonly { readonly segment: Segment; readonly checked: CheckedSegment }[],
   last: number | undefined,
   levelTear?: string,
 ): Findings {
@@ -218,11 +219,11 @@ function findingsInLog(
   let torn = last === undefined ? levelTear : undefined;
   let expected = (last ?? 0) + 1;
   let nextRecord = 0;
-  for (const segment of segments) {
+  for (const { segment, checked } of segments) {
     const name = `wal-${segment.number}`;
     if (segment.number !== expected) lost.push(`wal-${expected} is missing`);
     expected = segment.number + 1;
-    const { badAt, hasLaterRecords, records } = readSegment(path, segment);
+    const { badAt, hasLaterRecords, records } = checked;
     if (torn !== undefined && records !== undefined) {
       lost.push(`${torn}, and more was written behind that`);
       torn = undefined;

@@ -5,6 +5,8 @@ import type { FilledBlock } from './batch-block.ts';
 import { type Batch, chunksOf } from './batch-writer.ts';
 import {
   beginHeader,
+  HAS_NEXT,
+  HAS_PREVIOUS,
   makeSegment,
   RECORD_HEADER_BYTES,
   type Segment,
@@ -17,6 +19,11 @@ import {
  * restart.
  */
 export const SEGMENT_BYTES = 4 << 20;
+/**
+ * A larger batch takes several records, which 0.4.0 cannot read. The limit is above what a stalled disk accumulates, so
+ * that ordinary use keeps a downgrade possible.
+ */
+export const MAX_RECORD_BYTES = 128 << 20;
 /** The file is preallocated with zeros, because extending a file costs as much as the flush itself. */
 const ZEROS = Buffer.alloc(256 << 10);
 /** The main thread checksums this many bytes at a time, in about 1 ms. */
@@ -91,30 +98,42 @@ export class WalWriter {
   }
 
   /**
-   * Like `append`, for a batch with large values. The thread pool writes it in chunks, so the main thread stays
-   * responsive. The header is written last; until then a reader sees a torn record.
+   * Like `append`, for a batch of any size. The thread pool writes it in chunks, so the main thread stays responsive.
    *
    * @param progressed receives the number of bytes on disk so far.
    * @throws the system error. Call `abandon` before the next `append`.
    */
-  async appendLarge(batch: Batch, progressed: (bytes: number) => void): Promise<void> {
-    const start = this.#end;
-    let at = start + RECORD_HEADER_BYTES;
-    let syncedEnd = start;
-    let sum = beginHeader(this.#header, this.#segment, this.#records, batch.byteLength);
-    for (const chunk of chunksOf(batch, CHUNK_BYTES)) {
+  async appendLarge(
+    batch: Batch,
+    progressed: (bytes: number) => void,
+    maxRecordBytes = MAX_RECORD_BYTES,
+  ): Promise<void> {
+    for (let from = 0; from < batch.byteLength; from += maxRecordBytes) {
+      // After a power failure, an intact record that follows a torn one would look like data loss.
+      if (from > 0) await syncInPool(this.#file);
+      await this.#appendRecord(batch, from, Math.min(from + maxRecordBytes, batch.byteLength), progressed);
+    }
+  }
+
+  /** Writes the bytes [`from`, `to`) of the batch. The header is written last; until then a reader sees a torn record. */
+  async #appendRecord(batch: Batch, from: number, to: number, progressed: (bytes: number) => void): Promise<void> {
+    const payloadAt = this.#end + RECORD_HEADER_BYTES;
+    const flags = (from > 0 ? HAS_PREVIOUS : 0) | (to < batch.byteLength ? HAS_NEXT : 0);
+    let sum = beginHeader(this.#header, this.#segment, this.#records, to - from, flags);
+    let [written, synced] = [0, 0];
+    for (const chunk of chunksOf(batch, from, to, CHUNK_BYTES)) {
       sum = crc32(chunk, sum);
-      await this.#write(chunk, at);
-      at += chunk.length;
-      if (at - syncedEnd < SYNC_INTERVAL_BYTES) continue;
+      await this.#write(chunk, payloadAt + written);
+      written += chunk.length;
+      if (written - synced < SYNC_INTERVAL_BYTES) continue;
       await syncInPool(this.#file);
-      syncedEnd = at;
-      progressed(at - start);
+      synced = written;
+      progressed(from + written);
     }
     this.#header.writeUInt32LE(sum, 0);
-    await this.#write(this.#header, start);
+    await this.#write(this.#header, this.#end);
     this.#records++;
-    this.#end = at;
+    this.#end = payloadAt + written;
   }
 
   async #write(bytes: Uint8Array, at: number): Promise<void> {
