@@ -272,8 +272,8 @@ export class Dataset implements CollectionRecords {
 
   /** @param expiry Unix milliseconds, `NEVER`, or `keep` for the key's current expiry. */
   put(key: Buffer, value: Uint8Array, expiry: number | 'keep'): void {
-    // The store keeps a large value by reference, which must not pin a whole log entry.
-    const isView = value.length > MAX_INLINE_VALUE && value.buffer.byteLength > value.length;
+    // The store keeps a large value by reference, which must not pin a log entry that is noticeably larger.
+    const isView = value.length > MAX_INLINE_VALUE && value.buffer.byteLength - value.length > value.length >>> 10;
     this.#put(key, isView ? Buffer.from(value) : value, expiry, undefined);
   }
 

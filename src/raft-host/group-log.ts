@@ -4,8 +4,8 @@ import type { MemberId } from '../raft/configuration.ts';
 import type { Effects, HardState } from '../raft/effects.ts';
 import type { Entry } from '../raft/entry.ts';
 import type { SnapshotMeta } from '../raft/snapshot.ts';
-import { pack, unpack } from './packed.ts';
-import { parseEntry, parseSnapshotMeta } from './raft-wire.ts';
+import { pack, packEntry, unpack } from './packed.ts';
+import { parseEntry, parsePosition, parseSnapshotMeta } from './raft-wire.ts';
 
 /** A member's snapshot: the state after the entry at its position. */
 export interface GroupSnapshot {
@@ -70,7 +70,7 @@ export class LogKeys {
  * A Raft group's persistent log:
  *
  *     member      the member's id
- *     state       term, vote, and the index of the last entry, which shows whether entries are missing
+ *     state       term, vote, floor if any, and the index of the last entry, which shows whether entries are missing
  *     snapshot    metadata and bytes
  *     entry n     all entries after the snapshot
  *
@@ -102,6 +102,11 @@ export class GroupLog {
     return this.#isDirty;
   }
 
+  /** What the next flush has to write, including the changes of the disk's other users. */
+  get pendingBytes(): number {
+    return this.#disk.pendingBytes;
+  }
+
   /** Deletes any earlier log and starts a new one. */
   begin(id: MemberId, hardState: HardState, snapshot: GroupSnapshot): void {
     this.delete();
@@ -130,7 +135,7 @@ export class GroupLog {
       if (first.index <= this.#last) {
         this.#disk.deleteRange(this.#keys.entryKey(first.index), this.#keys.key(KEY.entry + 1));
       }
-      for (const entry of entries) this.#put(this.#keys.entryKey(entry.index), entry);
+      for (const entry of entries) this.#putEntry(entry);
       this.#last = entries.at(-1)!.index;
     }
     if (hardState !== undefined || snapshot !== undefined || first !== undefined) this.#putState();
@@ -142,12 +147,22 @@ export class GroupLog {
     this.#disk.deleteRange(this.#keys.entryKey(0), this.#keys.entryKey(snapshot.meta.index + 1));
   }
 
+  /** The state machine has written to the disk, and the member must wait for that as for its log. */
+  awaitDisk(): void {
+    this.#isDirty = true;
+  }
+
   /** Calls back when all changes are durable, or with the disk's failure. Nothing may be put in the meantime. */
   flush(done: DiskDone): void {
     this.#disk.flush(failure => {
       if (failure === undefined) this.#isDirty = false;
       done(failure);
     }, this.#isAwaited);
+  }
+
+  #putEntry(entry: Entry): void {
+    const { head, tail } = packEntry(entry);
+    this.#disk.put(this.#keys.entryKey(entry.index), head, tail);
   }
 
   #putState(): void {
@@ -251,14 +266,14 @@ class GroupScan {
   /** Undefined if a part is missing or the parts contradict each other. */
   #complete(): StoredGroup | undefined {
     if (this.#id === undefined || this.#state === undefined || this.#snapshot === undefined) return undefined;
-    const { term, vote, last } = this.#state;
+    const { last, ...hardState } = this.#state;
     let { index, term: before } = this.#snapshot.meta;
     for (const entry of this.#entries) {
       if (entry.index !== ++index || entry.term < before) return undefined;
       before = entry.term;
     }
-    if (index !== last || before > term) return undefined;
-    return { id: this.#id, hardState: { term, vote }, snapshot: this.#snapshot, entries: this.#entries };
+    if (index !== last || before > hardState.term) return undefined;
+    return { id: this.#id, hardState, snapshot: this.#snapshot, entries: this.#entries };
   }
 }
 
@@ -266,7 +281,10 @@ function parseState(value: unknown): (HardState & { readonly last: number }) | u
   const { term, last, ...others } = (fieldsOf(value) ?? {}) as Partial<Record<string, unknown>>;
   const vote = others['vote'] ?? undefined;
   if (!isBelow(term, Number.MAX_SAFE_INTEGER) || !isBelow(last, Number.MAX_SAFE_INTEGER)) return undefined;
-  return vote === undefined || isActor(vote) ? { term, vote, last } : undefined;
+  if (vote !== undefined && !isActor(vote)) return undefined;
+  if (others['floor'] === undefined) return { term, vote, last };
+  const floor = parsePosition(others['floor']);
+  return floor && { term, vote, floor, last };
 }
 
 function parseSnapshot(value: unknown, { isSnapshot }: LogKeys): GroupSnapshot | undefined {

@@ -5,13 +5,18 @@ import type { Random } from '../ports/random.ts';
 import type { Configuration, ConfigurationChange, MemberId } from '../raft/configuration.ts';
 import { DurableSteps } from '../raft/durable-steps.ts';
 import type { Effects } from '../raft/effects.ts';
-import type { Entry, ProposalId } from '../raft/entry.ts';
+import { type Entry, entryBytes, type ProposalId } from '../raft/entry.ts';
 import type { Message } from '../raft/messages.ts';
 import type { RaftLimits, RaftPorts } from '../raft/options.ts';
 import { Raft } from '../raft/raft.ts';
 import type { Submission } from '../raft/refusal.ts';
 import { EMPTY_SNAPSHOT, type SnapshotChunk } from '../raft/snapshot.ts';
 import type { GroupLog, GroupSnapshot, StoredGroup } from './group-log.ts';
+
+/** Less than this takes a healthy disk or link far less than an election timeout. */
+const MIN_BULK_BYTES = 8 << 20;
+/** The slowest assumed rate for bulk data: 10 MiB/s at 50 ms a tick. A value is written twice, to the log and the keys. */
+const BULK_BYTES_PER_TICK = 512 << 10;
 
 export interface MemberPorts {
   readonly random: Random;
@@ -53,6 +58,9 @@ export type RaftView = Pick<
  * With a disk, messages and results wait until the state that they depend on is durable. Ticks and messages are still
  * handled meanwhile. While the disk rejects writes, the member is silent: it ignores messages, sends none, and its
  * timers are frozen.
+ *
+ * Heartbeats wait too, so that a leader with a hung disk is replaced. The exception is bulk data, such as a large
+ * command: for as long as a slow disk would need for it, heartbeats and their replies bypass the flush.
  */
 export abstract class RaftMember<Result> {
   readonly #ports: MemberPorts;
@@ -70,6 +78,8 @@ export abstract class RaftMember<Result> {
    * The last entry that the state machine has applied. The Raft core counts entries as applied when it hands them out.
    */
   protected lastApplied = 0;
+  /** For how many more ticks bulk data may explain a delay. */
+  #bulkTicks = 0;
 
   constructor(actor: string, ports: MemberPorts, limits: Partial<RaftLimits> = {}) {
     this.#id = actor;
@@ -145,7 +155,11 @@ export abstract class RaftMember<Result> {
   }
 
   #makeSteps(): DurableSteps {
-    return new DurableSteps(this.#log, () => this.#raft && this.#step(this.#raft));
+    return new DurableSteps(this.#log, () => {
+      const next = this.#raft && this.#step(this.#raft);
+      if (this.#log?.isDirty) this.allowTimeFor(this.#log.pendingBytes);
+      return next;
+    });
   }
 
   // Status
@@ -184,6 +198,16 @@ export abstract class RaftMember<Result> {
     return this.isFailing;
   }
 
+  /** Whether bulk data has passed through this member so recently that it may still delay the group. */
+  protected get hasBulkInFlight(): boolean {
+    return this.#bulkTicks > 0;
+  }
+
+  /** Allows time for this many bytes to be sent or written. */
+  protected allowTimeFor(bytes: number): void {
+    if (bytes >= MIN_BULK_BYTES) this.#bulkTicks = Math.max(this.#bulkTicks, Math.ceil(bytes / BULK_BYTES_PER_TICK));
+  }
+
   // Requests
 
   /**
@@ -191,7 +215,9 @@ export abstract class RaftMember<Result> {
    * @returns false if there is no leader, too much is in flight, or the disk is failing.
    */
   protected proposeBytes(command: Uint8Array, done: (outcome: Outcome<Result>) => void): boolean {
-    return !this.isSilent && this.#submit(this.#raft?.propose(command), this.#proposals, done);
+    const isProposed = !this.isSilent && this.#submit(this.#raft?.propose(command), this.#proposals, done);
+    if (isProposed) this.allowTimeFor(command.length);
+    return isProposed;
   }
 
   /**
@@ -263,12 +289,20 @@ export abstract class RaftMember<Result> {
       this.#raft = this.#begin({ meta: EMPTY_SNAPSHOT, bytes: new Uint8Array() });
     this.#raft?.receive(message);
     this.run();
+    this.#sendHeartbeats();
   }
 
   tick(): void {
+    if (this.#bulkTicks > 0) this.#bulkTicks--;
     if (this.isSilent) return this.#steps.retry();
     this.#raft?.tick();
     this.run();
+    this.#sendHeartbeats();
+  }
+
+  /** Sends the heartbeats that `run` has left behind a flush of bulk data. */
+  #sendHeartbeats(): void {
+    if (this.hasBulkInFlight) for (const message of this.#raft?.takeHeartbeats() ?? []) this.#send(message);
   }
 
   // Effects
@@ -287,6 +321,7 @@ export abstract class RaftMember<Result> {
     }
     const effects = raft.takeEffects(this.isApplying);
     if (effects === undefined) return this.#log?.isDirty ? () => {} : undefined;
+    for (const entry of effects.entries) this.allowTimeFor(entryBytes(entry));
     const later = this.#sendEarly(effects);
     const received = effects.snapshotChunks.map(chunk => this.receiveChunk(chunk)).findLast(Boolean);
     this.#log?.put(effects, received);

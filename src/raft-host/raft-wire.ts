@@ -50,6 +50,7 @@ export const raftMessage: z.ZodType<Message> = z.discriminatedUnion('type', [
 
 export const parseRaftMessage = parserOf(raftMessage);
 export const parseSnapshotMeta = parserOf(snapshot);
+export const parsePosition = parserOf(z.object({ index: natural, term: natural }));
 const parseConfiguration = parserOf(configuration);
 
 function areConsecutive<Append extends { prevIndex: number; entries: (Entry | undefined)[] }>(

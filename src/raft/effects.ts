@@ -1,5 +1,5 @@
 import type { MemberId } from './configuration.ts';
-import type { Entry } from './entry.ts';
+import type { Entry, Position } from './entry.ts';
 import type { Message } from './messages.ts';
 import type { ProposalRefusal } from './refusal.ts';
 import type { SnapshotChunk } from './snapshot.ts';
@@ -11,6 +11,8 @@ export interface HardState {
   readonly term: number;
   /** The candidate that this member voted for in this term. */
   readonly vote: MemberId | undefined;
+  /** See `Log.floor`. */
+  readonly floor?: Position;
 }
 
 /**
@@ -31,7 +33,8 @@ export type Decision =
  * 1. **Persist** `hardState`, then `snapshotChunks`, then `entries`, durably (fsync). A crash may leave any prefix of
  *    that list on disk, such as a term without its entries, but never a later item without all earlier ones.
  *    - Append `snapshotChunks` to the incoming snapshot of that position; offset 0 restarts it. The last chunk installs
- *      the snapshot and deletes *all* entries, atomically.
+ *      the snapshot and deletes *all* entries, atomically. With `discardsBeforeSnapshot`, a first chunk that is not the
+ *      last allows the host to free its state machine; the disk keeps its content until the last.
  *    - `entries` replace whatever the disk has from the first entry's index on.
  * 2. **Send** `messages`. They may rely on what step 1 has persisted. It is safe to lose, duplicate or reorder them.
  * 3. **Apply**: if a last chunk was persisted, load that snapshot into the state machine. Then apply `committed`, in

@@ -64,7 +64,10 @@ export class Election {
   /** Call this once a tick while this member is not the leader. */
   tick(): void {
     this.#elapsed++;
-    if (this.#elapsed >= this.#timeout) this.campaign();
+    if (this.#elapsed < this.#timeout) return;
+    // A member that cannot campaign must still notice that its leader is gone.
+    if (this.#lacksEntries) this.becomeFollower(this.#term, undefined);
+    else this.campaign();
   }
 
   /**
@@ -173,14 +176,18 @@ export class Election {
   }
 
   /**
-   * Learners do not campaign, nor does a member that has lost entries, nor a voter whose removal is committed. Until then
+   * Learners do not campaign, nor does a member that has lost or discarded entries, nor a voter whose removal is committed. Until then
    * a removed voter may campaign, because its log may be the only one that can win (thesis §4.2.2).
    */
   #mayCampaign(): boolean {
-    if (this.#role === 'leader' || this.#log.hasGap) return false;
+    if (this.#role === 'leader' || this.#lacksEntries) return false;
     const { configurations, commit } = this.#log;
     const { latest, previous } = configurations;
     return latest.isVoter(this.#id) || (configurations.hasUncommitted(commit) && previous.isVoter(this.#id));
+  }
+
+  get #lacksEntries(): boolean {
+    return this.#log.hasGap || this.#log.isBelowFloor;
   }
 
   #becomeCandidate(isTransfer: boolean): void {

@@ -8,11 +8,13 @@ import { IncomingSnapshot } from './snapshot-transfer.ts';
  */
 export class Follower {
   readonly #log: Log;
+  readonly #discardsBeforeSnapshot: boolean;
   readonly #send: (to: MemberId, body: MessageBody) => void;
   readonly incomingSnapshot = new IncomingSnapshot();
 
-  constructor(log: Log, send: (to: MemberId, body: MessageBody) => void) {
+  constructor(log: Log, discardsBeforeSnapshot: boolean, send: (to: MemberId, body: MessageBody) => void) {
     this.#log = log;
+    this.#discardsBeforeSnapshot = discardsBeforeSnapshot;
     this.#send = send;
   }
 
@@ -46,6 +48,11 @@ export class Follower {
       log.commitTo(snapshot.index);
       this.#send(from, { type: 'append-reply', index: log.commit });
       return false;
+    }
+    if (this.#discardsBeforeSnapshot && log.last > 0 && chunk.offset === 0 && !chunk.isLast) {
+      // An acknowledgement may be waiting for these entries to become durable. The leader sends the chunk again.
+      if (log.stable < log.last) return false;
+      log.discard(snapshot);
     }
     const wanted = this.incomingSnapshot.take(from, chunk);
     if (wanted !== 'complete') {

@@ -5,7 +5,7 @@ import { ForwardedCommands, type ForwardOutcome } from './forwarded-commands.ts'
 import type { LeaderContext } from './leader-context.ts';
 import type { MessageOf } from './messages.ts';
 import { ReadIndex, type ReadRequest } from './read-index.ts';
-import type { ProposalRefusal, Refusal } from './refusal.ts';
+import { type ProposalRefusal, type Refusal, refusalBySize } from './refusal.ts';
 import { Replication } from './replication.ts';
 
 interface Transfer {
@@ -89,12 +89,8 @@ export class Leader {
   }
 
   #refusalOf(bytes: number): Refusal | undefined {
-    const maxBytes = this.#context.limits.maxUncommittedBytes;
     if (this.#transfer !== undefined) return { reason: 'transferring' };
-    if (bytes > maxBytes) return { reason: 'too-large', bytes, maxBytes };
-    if (this.#uncommittedBytes + bytes > maxBytes)
-      return { reason: 'backlog-full', bytes: this.#uncommittedBytes, maxBytes };
-    return undefined;
+    return refusalBySize(this.#context.limits, bytes, this.#uncommittedBytes);
   }
 
   #append(body: EntryBody): void {

@@ -36,6 +36,7 @@ export class Log {
   /** The leader of this term knows that this member acknowledged all entries up to this index. */
   #acknowledged: Position = { index: 0, term: 0 };
   #hasHadGap = false;
+  #floor: Position | undefined;
   readonly configurations: ConfigurationHistory;
 
   /**
@@ -43,10 +44,11 @@ export class Log {
    *
    * @param applied the last entry that the state machine already contains.
    */
-  constructor(snapshot: SnapshotMeta, entries: readonly Entry[], applied = snapshot.index) {
+  constructor(snapshot: SnapshotMeta, entries: readonly Entry[], applied = snapshot.index, floor?: Position) {
     const { index, term, configuration } = snapshot;
     this.#base = { index, term };
     this.#snapshot = snapshot;
+    this.#floor = floor;
     this.#entries = [];
     this.configurations = new ConfigurationHistory(index, configuration);
     for (const entry of entries) this.#push(entry);
@@ -127,15 +129,17 @@ export class Log {
 
   /**
    * Whether a log that ends at `last` is at least as up to date as this one: the higher last term wins, then the higher
-   * last index (§5.4.1). Entries that this member has acknowledged and lost still count.
+   * last index (§5.4.1). Entries that this member has acknowledged, and has lost or discarded, still count.
    */
   isUpToDate(last: Position): boolean {
-    const { index, term } = this.hasGap ? this.#acknowledged : { index: this.last, term: this.lastTerm };
-    return last.term > term || (last.term === term && last.index >= index);
+    const own = this.hasGap ? this.#acknowledged : { index: this.last, term: this.lastTerm };
+    return isAtLeast(last, own) && (!this.isBelowFloor || isAtLeast(last, this.#floor!));
   }
 
   /** Records a heartbeat's commit index, which never exceeds what this member has acknowledged. */
   hadAcknowledged(position: Position): void {
+    // The disk has not lost what was discarded on purpose.
+    if (this.isDiscarded && position.index < this.#floor!.index) return;
     if (position.index > this.#acknowledged.index) this.#acknowledged = position;
     this.#hasHadGap ||= this.hasGap;
   }
@@ -247,8 +251,43 @@ export class Log {
 
   /** Installs a leader's snapshot in place of the whole log. */
   restore(snapshot: SnapshotMeta): void {
+    assert(snapshot.index > this.#commit, `Cannot restore ${snapshot.index}: ${this.#commit} are committed`);
+    this.#restart(snapshot);
+  }
+
+  /**
+   * Empties the log, because the state machine makes room for a snapshot that has begun to arrive. An empty log matches
+   * no leader's, so if the transfer breaks off, the next leader sends a snapshot too. The member stays in the group.
+   *
+   * @param snapshot a committed position that this log lacks. It becomes the `floor`.
+   */
+  discard({ index, term }: Position): void {
+    assert(!this.has({ index, term }), `Cannot discard the log: it has entry ${index}`);
+    if (index > (this.#floor?.index ?? 0)) this.#floor = { index, term };
+    this.#restart({ index: 0, term: 0, configuration: this.configurations.latest });
+  }
+
+  /** Whether the log is empty after `discard`. */
+  get isDiscarded(): boolean {
+    return this.last === 0 && this.#floor !== undefined;
+  }
+
+  /**
+   * Stands in for discarded entries in elections. Each of them that is committed precedes this position, so a candidate
+   * that is up to date with it is also up to date with them. It is persisted, because the snapshot that finally arrives
+   * may be an older one, from a new leader.
+   */
+  get floor(): Position | undefined {
+    return this.#floor;
+  }
+
+  /** Whether this member knows of a committed entry that it lacks, and so cannot win an election. */
+  get isBelowFloor(): boolean {
+    return this.#floor !== undefined && this.last < this.#floor.index;
+  }
+
+  #restart(snapshot: SnapshotMeta): void {
     const { index, term } = snapshot;
-    assert(index > this.#commit, `Cannot restore ${index}: ${this.#commit} are committed`);
     this.#entries = [];
     this.#bytes = 0;
     this.#compactedBytes = 0;
@@ -275,4 +314,9 @@ export class Log {
     this.#stable = Math.min(this.#stable, index - 1);
     this.#unpersisted = Math.min(this.#unpersisted, index);
   }
+}
+
+/** The order of logs by their last entries (§5.4.1). */
+function isAtLeast(position: Position, other: Position): boolean {
+  return position.term > other.term || (position.term === other.term && position.index >= other.index);
 }

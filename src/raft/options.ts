@@ -16,11 +16,20 @@ export interface RaftLimits {
   readonly maxBatchBytes: number;
   /** The limit on append messages in flight to one follower. */
   readonly maxInflight: number;
-  /** The limit on uncommitted bytes in a leader's log, and on undecided bytes that a follower has forwarded. */
+  readonly maxCommandBytes: number;
+  /**
+   * The limit on uncommitted bytes in a leader's log, and on undecided bytes that a follower has forwarded. One command
+   * that is larger than the limit may exceed it.
+   */
   readonly maxUncommittedBytes: number;
   /** The limit on this member's pending reads. */
   readonly maxPendingReads: number;
   readonly snapshotChunkBytes: number;
+  /**
+   * Whether a follower gives up its log and its state machine when a snapshot of several chunks begins, so that it never
+   * holds two states in memory (`Log.discard`).
+   */
+  readonly discardsBeforeSnapshot: boolean;
   /** The limit on messages queued for the next effects, which a slow disk delays. Further messages are dropped. */
   readonly maxWaitingMessages: number;
   /**
@@ -38,9 +47,11 @@ const DEFAULT_LIMITS: RaftLimits = {
   heartbeatTicks: 1,
   maxBatchBytes: 256 << 10,
   maxInflight: 64,
+  maxCommandBytes: 16 << 20,
   maxUncommittedBytes: 16 << 20,
   maxPendingReads: 65_536,
   snapshotChunkBytes: 256 << 10,
+  discardsBeforeSnapshot: false,
   maxWaitingMessages: 16_384,
   broadcastsCommits: true,
   maxLearnerLag: 1_000,

@@ -10,7 +10,7 @@ import type { Message, MessageBody, MessageOf } from './messages.ts';
 import { type DurableState, limitsOf, type RaftLimits, type RaftOptions, type RaftPorts } from './options.ts';
 import { PendingReads } from './pending-reads.ts';
 import { PROPOSAL_WINDOW, Proposals } from './proposals.ts';
-import type { Refusal, Submission } from './refusal.ts';
+import { type Refusal, refusalBySize, type Submission } from './refusal.ts';
 import type { SnapshotMeta } from './snapshot.ts';
 
 /**
@@ -49,7 +49,7 @@ export class Raft {
     this.#actor = options.actor;
     this.#limits = limitsOf(options);
     this.#ports = ports;
-    this.#log = new Log(snapshot, entriesAfter(snapshot, entries), applied);
+    this.#log = new Log(snapshot, entriesAfter(snapshot, entries), applied, hardState.floor);
     this.#election = new Election(this.#id, this.#log, hardState, this.#limits.electionTicks, {
       random: ports.random,
       send: (to, body, term) => this.#send(to, body, term),
@@ -57,7 +57,7 @@ export class Raft {
       leaderChanged: leader => this.#onLeaderChanged(leader),
     });
     this.#persistedHardState = hardState;
-    this.#follower = new Follower(this.#log, (to, body) => this.#send(to, body));
+    this.#follower = new Follower(this.#log, this.#limits.discardsBeforeSnapshot, (to, body) => this.#send(to, body));
     this.#proposals = new Proposals(options.actor);
   }
 
@@ -94,6 +94,7 @@ export class Raft {
     | 'persisted'
     | 'compact'
     | 'restore'
+    | 'discard'
   > {
     return this.#log;
   }
@@ -121,11 +122,8 @@ export class Raft {
       return refusal === undefined ? { number: this.#proposals.begin(this.term) } : { refusal };
     }
     if (this.leaderId === undefined) return { refusal: { reason: 'no-leader' } };
-    const bytes = this.#proposals.forwardedBytes;
-    const maxBytes = this.#limits.maxUncommittedBytes;
-    if (data.length > maxBytes) return { refusal: { reason: 'too-large', bytes: data.length, maxBytes } };
-    if (bytes + data.length > maxBytes) return { refusal: { reason: 'backlog-full', bytes, maxBytes } };
-    return { number: this.#proposals.begin(this.term, data) };
+    const refusal = refusalBySize(this.#limits, data.length, this.#proposals.forwardedBytes);
+    return refusal === undefined ? { number: this.#proposals.begin(this.term, data) } : { refusal };
   }
 
   /**
@@ -225,10 +223,26 @@ export class Raft {
     this.#advanceLeader();
   }
 
+  /**
+   * The heartbeats and their replies, which the host may send while it still persists the outstanding effects: they
+   * depend only on the hard state. Empty if that is not durable.
+   */
+  takeHeartbeats(): readonly Message[] {
+    if (this.#outstanding?.hardState !== undefined || this.#hasNewHardState) return [];
+    const heartbeats = this.#messages.filter(isHeartbeat);
+    if (heartbeats.length > 0) this.#messages = this.#messages.filter(message => !isHeartbeat(message));
+    return heartbeats;
+  }
+
+  get #hasNewHardState(): boolean {
+    const { term, vote, floor } = this.#persistedHardState;
+    return term !== this.term || vote !== this.vote || floor !== this.#log.floor;
+  }
+
   #takeHardState(): HardState | undefined {
-    const { term, vote } = this.#persistedHardState;
-    if (term === this.term && vote === this.vote) return undefined;
-    this.#persistedHardState = { term: this.term, vote: this.vote };
+    if (!this.#hasNewHardState) return undefined;
+    const { floor } = this.#log;
+    this.#persistedHardState = { term: this.term, vote: this.vote, ...(floor && { floor }) };
     return this.#persistedHardState;
   }
 
@@ -392,6 +406,10 @@ function entriesAfter(snapshot: SnapshotMeta, entries: readonly Entry[]): readon
   const known = entries.find(({ index }) => index === snapshot.index);
   if (known !== undefined && known.term !== snapshot.term) return [];
   return entries.filter(({ index }) => index > snapshot.index);
+}
+
+function isHeartbeat({ type }: Message): boolean {
+  return type === 'heartbeat' || type === 'heartbeat-reply';
 }
 
 function isEmpty(effects: Effects): boolean {

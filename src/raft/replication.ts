@@ -1,7 +1,10 @@
 import type { MemberId } from './configuration.ts';
+import { entryBytes } from './entry.ts';
 import type { LeaderContext } from './leader-context.ts';
 import type { MessageOf } from './messages.ts';
 import { Progress } from './progress.ts';
+
+const MAX_PROBE_BYTES = 1 << 20;
 
 /**
  * Tracks what each follower has, sends it what it lacks, and advances the commit index (§5.3, §5.4).
@@ -122,7 +125,10 @@ export class Replication {
     const { log, limits, send } = this.#context;
     while (progress.canSend && this.#isDue(progress)) {
       if (progress.next < log.first) return progress.needsSnapshot(log.snapshot);
-      const entries = log.slice(progress.next, log.last, limits.maxBatchBytes);
+      const next = log.slice(progress.next, log.last, limits.maxBatchBytes);
+      // A probe is repeated at every heartbeat, so it does not carry an oversized entry.
+      const isTooLarge = progress.state === 'probe' && next.length === 1 && entryBytes(next[0]!) > MAX_PROBE_BYTES;
+      const entries = isTooLarge ? [] : next;
       const prevIndex = progress.next - 1;
       send(member, { type: 'append', prevIndex, prevTerm: log.termAt(prevIndex)!, commit: log.commit, entries });
       progress.sent(prevIndex + entries.length, log.commit);

@@ -14,6 +14,7 @@ export const TIGHT_LIMITS: Partial<RaftLimits> = {
   heartbeatTicks: 2,
   maxBatchBytes: 200,
   maxInflight: 3,
+  maxCommandBytes: 2_000,
   maxUncommittedBytes: 2_000,
   maxPendingReads: 16,
   snapshotChunkBytes: 24,
@@ -181,7 +182,7 @@ export class Group {
   compact(peer: Peer, retained = 0): void {
     const raft = peer.raft!;
     // A newer snapshot has arrived from a leader and is not loaded yet.
-    if (peer.machine.applied <= raft.log.snapshot.index) return;
+    if (peer.machine.applied <= raft.log.snapshot.index || raft.log.isDiscarded) return;
     const meta = raft.snapshotMeta(peer.machine.applied);
     peer.disk.snapshot = meta;
     peer.disk.image = imageOf(peer.machine, peer.id);

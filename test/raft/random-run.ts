@@ -40,7 +40,7 @@ export class RandomRun {
     // With one entry a message, an entry of an earlier term can arrive without one of the new term (figure 8).
     this.group = new Group(BOOTSTRAP_MEMBERS, {
       seed,
-      limits: { ...TIGHT_LIMITS, maxBatchBytes: seed % 2 === 0 ? 200 : 1 },
+      limits: { ...TIGHT_LIMITS, maxBatchBytes: seed % 2 === 0 ? 200 : 1, discardsBeforeSnapshot: seed % 3 === 0 },
     });
     this.#properties = new Properties(this.group);
   }

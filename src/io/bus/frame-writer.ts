@@ -23,7 +23,7 @@ export class FrameWriter {
     this.#large = new LargeLane(limits.maxQueueBytes);
   }
 
-  /** Bytes not yet passed to the socket: per lane, at most `maxQueueBytes` plus one message. */
+  /** Bytes not yet passed to the socket: per lane, at most `maxQueueBytes` plus two messages. */
   get queuedBytes(): number {
     return this.#small.queuedBytes + this.#large.queuedBytes;
   }

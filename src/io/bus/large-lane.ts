@@ -43,9 +43,12 @@ export class LargeLane {
     return this.#messages.isEmpty;
   }
 
-  /** @returns false if the lane is full. Otherwise it accepts a message of any size. */
+  /**
+   * @returns false if the lane is full. Otherwise it accepts a message of any size. The message in flight does not count,
+   * or everything behind one large value would be dropped.
+   */
   offer(head: Uint8Array, body: Uint8Array | undefined, smallBytesBefore: number): boolean {
-    if (this.#queuedBytes >= this.#maxBytes) return false;
+    if (this.waitingBytes >= this.#maxBytes) return false;
     const bytes = head.length + (body === undefined ? 0 : body.length);
     this.#messages.put({ head: Uint8Array.prototype.slice.call(head), body, bytes, smallBytesBefore });
     this.#queuedBytes += bytes + OVERHEAD_BYTES;

@@ -1,10 +1,10 @@
 import { z } from 'zod';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
-import { ByteWriter } from '../../lib/byte-writer.ts';
+import { GatherWriter } from '../../lib/gather-writer.ts';
 import { actor, list, name, natural, type Parsed, parserOf } from '../../membership/wire.ts';
 import { MAX_MEMBERS } from '../../raft/configuration.ts';
 import type { Message } from '../../raft/messages.ts';
-import { pack, unpack } from '../../raft-host/packed.ts';
+import { LARGE_COMMAND_BYTES, pack, packMessage, unpack, unpackInPlace } from '../../raft-host/packed.ts';
 import { parseRaftMessage } from '../../raft-host/raft-wire.ts';
 import { type Encoded, MessageType } from '../../wire/message-type.ts';
 import type { Request } from '../ordered-request.ts';
@@ -98,7 +98,7 @@ const KIND = { raft: 0, poll: 1, report: 2, run: 3, ran: 4, wait: 5, call: 6, le
 /** A `wait` with the database of each client. It is sent only if one is not in the first, which needs log version 3. */
 const WAIT_IN_DATABASES = 8;
 const STATUSES = ['applied', 'not-applied', 'unknown'] as const;
-const out = new ByteWriter();
+const out = new GatherWriter(LARGE_COMMAND_BYTES);
 
 /** Encodes the type byte, the number of the keyspace's first database and the kind, then the fields in the order of `StrongMessage`. */
 export function encodeStrong(db: number, message: StrongMessage): Encoded {
@@ -108,11 +108,14 @@ export function encodeStrong(db: number, message: StrongMessage): Encoded {
   const hasDatabases = message.type === 'wait' && message.clients.some(({ dbIndex }) => dbIndex > 0);
   out.u8(hasDatabases ? WAIT_IN_DATABASES : KIND[message.type]);
   switch (message.type) {
-    case 'raft':
+    case 'raft': {
+      const { head, tail } = packMessage(message.message);
       out.f64(message.generation.number);
       out.text(message.generation.by);
-      out.raw(pack(message.message));
+      out.raw(head);
+      if (tail !== undefined) out.raw(tail);
       break;
+    }
     case 'poll':
     case 'report':
       out.raw(pack(message));
@@ -138,7 +141,10 @@ export function encodeStrong(db: number, message: StrongMessage): Encoded {
       out.text(message.actor);
       for (const id of message.ids) out.f64(id);
   }
-  return { head: out.view(), body: undefined };
+  if (!out.hasReferences) return { head: out.view(), body: undefined };
+  // A large command, argument or reply at the end of the message is not copied at all.
+  const [head, ...rest] = out.takeParts();
+  return { head: head!, body: rest.length === 1 ? rest[0] : Buffer.concat(rest) };
 }
 
 function writeOutcome(id: number, outcome: BatchOutcome): void {
@@ -172,7 +178,8 @@ function read(input: ByteReader, kind: number): StrongMessage | undefined {
   switch (kind) {
     case KIND.raft: {
       const generation = { number: input.f64(), by: input.text() };
-      const message = parseRaftMessage(unpack(input.rest()));
+      const packed = input.rest();
+      const message = parseRaftMessage(packed.length >= LARGE_COMMAND_BYTES ? unpackInPlace(packed) : unpack(packed));
       return message && { type: 'raft', generation, message };
     }
     case KIND.poll:

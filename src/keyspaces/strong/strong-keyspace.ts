@@ -41,11 +41,12 @@ import { WaitQueue } from './blocking/wait-queue.ts';
 import { WaitReports } from './blocking/wait-reports.ts';
 import { Evictor } from './group/evictor.ts';
 import { Expiry } from './group/expiry.ts';
-import { Group, type GroupPorts, MAX_REQUEST_BYTES, TICK_MS } from './group/group.ts';
+import { Group, type GroupPorts, TICK_MS } from './group/group.ts';
 import { GroupLogger } from './group/group-logger.ts';
 import { LeaderContact } from './group/leader-contact.ts';
 import { LeadershipTransfer } from './group/leadership-transfer.ts';
 import type { LogLimits } from './group/log-limits.ts';
+import { needsLargeEntry, sizeErrorOf } from './group/request-size.ts';
 import { fitsVersion, versionByFeatures } from './group/version-negotiation.ts';
 import { replicasWanted, Voters } from './group/voters.ts';
 import { encodeStrong, type Poll, type Report, type StrongMessage } from './messages.ts';
@@ -60,8 +61,6 @@ import { type CountDone, countRequest, flushRequest, StrongDatabase } from './st
 
 /** A request's timeout, as a multiple of `request-timeout`. It outlasts an election. */
 const TIMEOUT_FACTOR = 5;
-
-const TOO_LONG = `ERR a command or transaction in a strong keyspace may have ${MAX_REQUEST_BYTES >> 20} MiB`;
 
 const TOO_NEW = 'UNAVAILABLE a voter runs a version that cannot run this command or transaction: upgrade it first';
 
@@ -423,6 +422,10 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
 
   rebootstrap(isForced: boolean): string | undefined {
     if (this.hasLeader) return `ERR the keyspace has a leader, ${this.#shownLeader}: it needs no new group`;
+    if (this.group.hasDiscardedKeys && this.group.isDurable)
+      return 'ERR this node was receiving a snapshot, and has its data only on disk: restart it first';
+    if (this.group.hasDiscardedKeys && !isForced)
+      return 'ERR this node was receiving a snapshot, and has none of the data: run the command on another voter, or add the word FORCE to start empty';
     const unreachable = isForced ? [] : this.#mayReturn();
     if (unreachable.length > 0)
       return `ERR ${unreachable.join(' and ')} may come back, with later writes: to give those up, add the word FORCE`;
@@ -459,6 +462,7 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
     const version = this.group.commandVersion;
     const mayNeedMore =
       !fitsVersion(version, request) ||
+      needsLargeEntry(version, request) ||
       (version < DATABASES_VERSION && request.selection !== undefined && isOnScripts(request));
     if (mayNeedMore) this.#submitWhenSettled(() => request);
     else if (this.#gate.isHolding) this.#gate.whenSettled(() => this.#submitNow(request));
@@ -489,7 +493,8 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
       return this.#submitNow({ ...request, selection: undefined });
     const mayGrowByScript = !request.mayGrow && !request.isRead && isOnScripts(request);
     const bytes = bytesOf(request);
-    if (bytes > MAX_REQUEST_BYTES) return request.complete(errorReply(TOO_LONG));
+    const sizeError = sizeErrorOf(version, request, bytes);
+    if (sizeError !== undefined) return request.complete(errorReply(sizeError));
     const error = request.mayGrow || mayGrowByScript ? this.#checkMemory(bytes) : undefined;
     if (error === undefined) this.#queue.submit(request);
     // A script may free memory, so it runs, restricted.

@@ -205,6 +205,8 @@ describe('lanes', () => {
   test('a full lane refuses messages, and the other lane still accepts them', () => {
     const writer = newWriter();
     expect(writer.offer(Buffer.alloc(5 * MIB), undefined)).toBe(true); // one message may exceed the limit
+    // The message in flight does not count.
+    expect(writer.offer(Buffer.alloc(5 * MIB), undefined)).toBe(true);
     expect(writer.offer(Buffer.alloc(70_000), undefined)).toBe(false);
     let accepted = 0;
     while (writer.offer(Buffer.alloc(1_000), undefined)) accepted++;

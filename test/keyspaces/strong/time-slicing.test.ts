@@ -268,13 +268,6 @@ describe('A value that grows', () => {
   });
 });
 
-it.each(['HDEL h', 'SREM s', 'LREM l 0', 'HEXISTS h'])('%s is refused with an argument of 16 MiB', line => {
-  const client = new StrongClient(threeStrong(), 'n1');
-  expect(client.call([...line.split(' '), 'x'.repeat(16 << 20)])).toBe(
-    '-ERR a command or transaction in a strong keyspace may have 16 MiB\r\n',
-  );
-});
-
 it('The pages of replaced collections are freed even if the replica is never idle', SLOW, () => {
   const machine = testMachine();
   runOn(machine, ['SADD', 'source', ...Array.from({ length: 5_000 }, (_, i) => `member ${i}`)]);

@@ -6,7 +6,7 @@ const LOST_ENTRIES =
   'the disk has lost log entries that it had reported as durable: replace it, or switch its write cache off. The leader sends them again';
 
 /**
- * Logs when this node gains or loses leadership, and when its disk has lost entries that it had reported as durable.
+ * Logs when this node gains or loses leadership, when it receives a snapshot, and when its disk has lost entries that it had reported as durable.
  */
 export class GroupLogger {
   readonly #group: Group;
@@ -15,6 +15,7 @@ export class GroupLogger {
   /** The term in which this node leads. */
   #term: number | undefined;
   #hasHadGap = false;
+  #isInstalling = false;
 
   constructor(group: Group, db: number, log: Log) {
     this.#group = group;
@@ -32,6 +33,12 @@ export class GroupLogger {
       this.#term = term;
       if (term !== undefined) this.#log.info('leads a strong keyspace', { db: this.#db, term });
     }
+    const { hasDiscardedKeys } = this.#group;
+    if (hasDiscardedKeys && !this.#isInstalling)
+      this.#log.info('receives a snapshot of a strong keyspace, and forwards its commands meanwhile', { db: this.#db });
+    else if (this.#isInstalling && !hasDiscardedKeys && raft !== undefined)
+      this.#log.info('has received a snapshot of a strong keyspace', { db: this.#db, index: raft.log.snapshot.index });
+    this.#isInstalling = hasDiscardedKeys;
     const hasHadGap = raft?.log.hasHadGap === true;
     if (hasHadGap && !this.#hasHadGap) this.#log.error(LOST_ENTRIES, { db: this.#db });
     this.#hasHadGap = hasHadGap;

@@ -3,6 +3,7 @@ import type { Clock } from '../../../ports/clock.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import { Configuration, type MemberId } from '../../../raft/configuration.ts';
 import type { Entry } from '../../../raft/entry.ts';
+import type { Message } from '../../../raft/messages.ts';
 import type { RaftLimits, RaftPorts } from '../../../raft/options.ts';
 import { bootstrapSnapshot, type SnapshotChunk, type SnapshotMeta } from '../../../raft/snapshot.ts';
 import type { GroupSnapshot, StoredGroup } from '../../../raft-host/group-log.ts';
@@ -13,9 +14,11 @@ import {
   type RaftView,
   type Results,
 } from '../../../raft-host/raft-member.ts';
-import type { Request } from '../../ordered-request.ts';
+import type { RecordJournal } from '../../../store/record-journal.ts';
+import { bytesOf, type Request } from '../../ordered-request.ts';
 import type { GroupStatus } from '../messages.ts';
-import { type BatchDone, type BatchResult, encodeBatch, setHeader, versionOf } from '../requests/batch.ts';
+import type { Replica } from '../replica.ts';
+import { type Batch, type BatchDone, type BatchResult, encodeBatch, setHeader, versionOf } from '../requests/batch.ts';
 import { errorReply } from '../requests/internal-request.ts';
 import { SnapshotInstaller } from '../snapshot/install-snapshot.ts';
 import { OutgoingSnapshots } from '../snapshot/outgoing-snapshots.ts';
@@ -24,8 +27,10 @@ import type { StateMachine } from '../state-machine.ts';
 import type { ReplicaDisk, RestoredReplica } from '../storage/replica-disk.ts';
 import { Applier, type EntryFailure } from './applier.ts';
 import { compareGenerations, FIRST_GENERATION, type Generation } from './generation.ts';
+import { COPIED_PER_SLICE, encodeLargeBatch } from './large-batch.ts';
 import { LogClock } from './log-clock.ts';
 import { DEFAULT_LOG_LIMITS, type LogLimits, maxLogBytes } from './log-limits.ts';
+import { MAX_ENTRY_BYTES } from './request-size.ts';
 import { fitsVersion, VersionNegotiation } from './version-negotiation.ts';
 
 /** An election starts 0.5 to 1 s after the leader's last message, so that writes resume within 2 s of its crash. */
@@ -37,7 +42,9 @@ const LIMITS: Partial<RaftLimits> = {
   electionTicks: 10,
   heartbeatTicks: 1,
   maxBatchBytes: 1 << 20,
-  maxUncommittedBytes: 4 * MAX_REQUEST_BYTES,
+  maxCommandBytes: MAX_ENTRY_BYTES,
+  maxUncommittedBytes: 64 << 20,
+  discardsBeforeSnapshot: true,
   broadcastsCommits: false,
 };
 
@@ -45,9 +52,9 @@ const MAX_WAITING_READERS = 1_000;
 
 const NEEDS_ENTRY = 'UNAVAILABLE the disk refuses writes, and this read is so long that it needs an entry in the log';
 
+const NO_JOURNAL: RecordJournal = { recordStored() {}, recordRemoved() {}, slotDropped() {}, cleared() {} };
+
 interface IncomingReplica {
-  /** The last entry that the snapshot includes. */
-  readonly index: number;
   readonly machine: StateMachine;
   readonly installer: SnapshotInstaller;
 }
@@ -103,6 +110,10 @@ export class Group extends RaftMember<BatchResult> {
   readonly #snapshots: OutgoingSnapshots;
   /** The snapshot that is being received. */
   #incoming: IncomingReplica | undefined;
+  /** Replicas that were given up, until their memory is back with the operating system. */
+  #released: readonly Replica[] = [];
+  /** The proposals that are being encoded in time slices. */
+  readonly #encoding = new Set<BatchDone>();
 
   constructor(actor: string, ports: GroupPorts, logLimits = DEFAULT_LOG_LIMITS) {
     super(actor, ports, LIMITS);
@@ -216,9 +227,9 @@ export class Group extends RaftMember<BatchResult> {
     return this.#applier.isBusy;
   }
 
-  /** Whether this member is in the middle of a long entry and makes progress, so that requests should wait for it. */
+  /** Whether this member is occupied with a long or large entry and makes progress, so that requests should wait for it. */
   get isAdvancing(): boolean {
-    return this.#applier.isAdvancing && !this.isSilent;
+    return (this.#applier.isAdvancing || (this.hasBulkInFlight && this.leader !== undefined)) && !this.isSilent;
   }
 
   get leads(): boolean {
@@ -246,7 +257,31 @@ export class Group extends RaftMember<BatchResult> {
     if (!requests.every(request => fitsVersion(version, request))) return false;
     // The leader overwrites this header. In log version 1 it does not, and entries keep the proposer's time.
     const time = { ms: this.#ports.clock.wallMs(), offsetMs: 0 };
-    return this.proposeBytes(encodeBatch({ version, time, limitBytes: 0, requests }), done);
+    const batch = { version, time, limitBytes: 0, requests };
+    // A large request is alone in its batch.
+    const isLarge = requests.length === 1 && bytesOf(requests[0]!) > COPIED_PER_SLICE;
+    return isLarge ? this.#proposeLarge(batch, done) : this.proposeBytes(encodeBatch(batch), done);
+  }
+
+  /** Copying a large request at once could take longer than an election timeout. */
+  #proposeLarge(batch: Batch, done: BatchDone): boolean {
+    if (this.leader === undefined || this.isSilent) return false;
+    const steps = encodeLargeBatch(batch);
+    const resume = (): void => {
+      if (!this.#encoding.has(done)) return;
+      const step = steps.next();
+      if (!step.done) return this.#ports.later(resume);
+      this.#encoding.delete(done);
+      if (!this.proposeBytes(step.value, done)) done({ status: 'not-applied' });
+    };
+    this.#encoding.add(done);
+    this.#ports.later(resume);
+    return true;
+  }
+
+  override withdraw(done: BatchDone): void {
+    this.#encoding.delete(done);
+    super.withdraw(done);
   }
 
   /** Like `propose`, for requests whose bytes never change. This member then applies them without decoding the entry. */
@@ -262,6 +297,8 @@ export class Group extends RaftMember<BatchResult> {
       const version = this.commandVersion;
       const nowMs = version === FIRST_VERSION ? this.#ports.clock.wallMs() : this.clock.readMs();
       const replies = this.#machine.read(requests, { nowMs, expiresKeys: false }, version);
+      // A node without a voter learns from the leader's polls that its reply may take a while.
+      if (replies?.length === 1) this.allowTimeFor(replies[0]!.length);
       if (replies !== undefined) done({ status: 'applied', replies });
       else if (!this.propose(requests, done)) done({ status: 'not-applied' });
     });
@@ -301,12 +338,44 @@ export class Group extends RaftMember<BatchResult> {
 
   /** Replaces the state machine by an empty one, so that key versions too are rebuilt from the log. */
   discardKeys(): void {
-    this.#machine = this.#ports.makeMachine();
+    this.#replaceMachine(this.#ports.makeMachine());
+  }
+
+  #replaceMachine(machine: StateMachine): void {
+    this.#snapshots.clear();
+    this.#release(this.#machine);
+    this.#machine = machine;
+  }
+
+  /** Frees a machine's memory now, since the garbage collector may take long to do so. The disk is not affected. */
+  #release(machine: StateMachine | undefined): void {
+    if (machine === undefined) return;
+    const { replica } = machine;
+    replica.setJournals(() => NO_JOURNAL);
+    for (const dataset of replica.databases.all) dataset.clear();
+    this.#released = [...this.#released, replica];
+  }
+
+  /** One step of returning the memory of released replicas. */
+  #freeReleased(): void {
+    this.#released = this.#released.filter(({ databases }) => {
+      const reservedBytes = (): number => databases.sum(dataset => dataset.reservedBytes);
+      const before = reservedBytes();
+      for (const dataset of databases.all) dataset.compact();
+      return reservedBytes() < before;
+    });
+  }
+
+  /** Whether this member has no keys in memory, because it is receiving a snapshot. With a disk, a restart reloads them. */
+  get hasDiscardedKeys(): boolean {
+    return this.#incoming !== undefined || this.raft?.log.isDiscarded === true;
   }
 
   /** Retires this member. The node's next member has a new id. */
   #endMember(): void {
     this.#applier.finish();
+    this.#release(this.#received?.machine);
+    this.#release(this.#incoming?.machine);
     this.#received = undefined;
     this.#incoming = undefined;
     this.end(`${this.#actor}~${++this.#endedMembers}`);
@@ -355,6 +424,11 @@ export class Group extends RaftMember<BatchResult> {
     this.#applier.finish();
   }
 
+  override receive(message: Message): void {
+    // A snapshot replaces the state machine, which would have to finish a long entry at once. The leader retransmits.
+    if (message.type !== 'snapshot' || !this.#applier.isBusy) super.receive(message);
+  }
+
   /** Call this every `TICK_MS`. */
   override tick(): void {
     if (this.#applier.hasFailed) {
@@ -369,12 +443,13 @@ export class Group extends RaftMember<BatchResult> {
 
   /** One step of reclaiming memory and obsolete pages on disk. Call this often. */
   compact(): void {
+    if (this.#released.length > 0) this.#freeReleased();
     this.betweenEntries(this.#compact);
   }
 
   readonly #compact = (): void => {
-    // While an installed snapshot is being flushed, the disk has already switched to it.
-    if (this.#received !== undefined) return;
+    // While a snapshot is being installed, the state machine is not the one on disk.
+    if (this.#incoming !== undefined || this.#received !== undefined) return;
     for (const dataset of this.#machine.databases.all) dataset.compact();
     this.#disk?.compact(this.#machine.databases);
   };
@@ -416,10 +491,6 @@ export class Group extends RaftMember<BatchResult> {
     this.lastApplied = index;
     if (this.#disk === undefined) this.#machine.replica.discardUnsaved();
     else this.#disk.putState(index, this.#machine.replica, this.#generation);
-    if (this.#incoming === undefined || index < this.#incoming.index) return;
-    // A new leader still had the entries, so the rest of the snapshot will never come.
-    this.#incoming = undefined;
-    this.#disk?.discardIncoming();
   }
 
   #learnVersion(entries: readonly Entry[]): void {
@@ -429,29 +500,38 @@ export class Group extends RaftMember<BatchResult> {
   // Snapshots
 
   protected receiveChunk({ snapshot, offset, data, isLast }: SnapshotChunk): GroupSnapshot | undefined {
-    if (offset === 0) this.#incoming = this.#beginIncoming(snapshot.index);
+    if (offset === 0) this.#beginIncoming(isLast);
     const { machine, installer } = this.#incoming!;
     installer.add(data);
+    // Backpressure: the chunk is acknowledged once it is on disk.
+    this.#disk?.log.awaitDisk();
     if (!isLast) return undefined;
     this.#incoming = undefined;
-    this.#applier.finish();
     this.#disk?.putState(snapshot.index, machine.replica, this.#generation, this.#disk.otherSide);
     this.#received = { meta: snapshot, machine };
     return snapshotAt(snapshot);
   }
 
-  #beginIncoming(index: number): IncomingReplica {
+  /** Memory never holds two large replicas: the Raft core has discarded the log, and the keys go with it. */
+  #beginIncoming(isOnlyChunk: boolean): void {
+    this.#applier.finish();
+    this.#release(this.#incoming?.machine);
+    if (!isOnlyChunk) {
+      this.discardKeys();
+      this.digests.clear();
+      this.lastApplied = 0;
+    }
     const machine = this.#ports.makeMachine();
     this.#disk?.persist(machine.replica, this.#disk.otherSide);
     const installer = new SnapshotInstaller(machine.replica, (position, page, content) =>
       this.#disk?.putIncoming(position, page, content),
     );
-    return { index, machine, installer };
+    this.#incoming = { machine, installer };
   }
 
   protected loadSnapshot(): void {
     if (this.#received === undefined) return;
-    this.#machine = this.#received.machine;
+    this.#replaceMachine(this.#received.machine);
     this.lastApplied = this.#received.meta.index;
     this.#received = undefined;
     this.#adoptState();

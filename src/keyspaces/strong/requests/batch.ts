@@ -42,15 +42,19 @@ const HEADER_AT = 1;
  *     request    flags u8 · [default TTL f64, from log version 3 on] · [script steps f64, from 4 on] ·
  *                [caller] · [selection] · [watched] · commands u32, each: arguments u32, each bytes
  */
-export function encodeBatch({ version, time, limitBytes, requests }: Batch): Buffer {
-  out.reset();
-  out.u8(version);
-  out.f64(time.ms);
+export function writeBatch(to: ByteWriter, { version, time, limitBytes, requests }: Batch): void {
+  to.u8(version);
+  to.f64(time.ms);
   if (version !== FIRST_VERSION) {
-    out.f64(time.offsetMs);
-    out.f64(limitBytes);
+    to.f64(time.offsetMs);
+    to.f64(limitBytes);
   }
-  writeRequests(out, requests);
+  writeRequests(to, requests);
+}
+
+export function encodeBatch(batch: Batch): Buffer {
+  out.reset();
+  writeBatch(out, batch);
   return Buffer.from(out.view());
 }
 

@@ -46,7 +46,7 @@ export class RequestRouter implements BatchRunner {
     this.#ports = ports;
     this.#remote = new RemoteVoter(actor, clock, timeoutMs, (to, message) => ports.send(to, message));
     this.#monitor = new VoterMonitor({
-      applied: () => (group.isApplying ? undefined : group.raft?.log.applied),
+      applied: () => (group.isApplying || group.isAdvancing ? undefined : group.raft?.log.applied),
       readHere: done => group.whenUpToDate(done),
       readElsewhere: done => this.#runElsewhere(true, [], ({ status }) => done(status === 'applied')),
       failReads: () => group.failReads(),

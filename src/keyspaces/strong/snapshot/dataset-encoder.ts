@@ -2,12 +2,12 @@ import type { EncodedPage } from '../../../data/collections/pages/page-memory.ts
 import type { PageSnapshot } from '../../../data/collections/pages/page-snapshot.ts';
 import type { Dataset } from '../../../data/dataset.ts';
 import type { ValueTypes } from '../../../data/value-types.ts';
-import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { Fifo } from '../../../lib/fifo.ts';
-import { NO_BYTES } from '../../../lib/own-bytes.ts';
+import { GatherWriter } from '../../../lib/gather-writer.ts';
 import { SLOT_COUNT } from '../../../lib/slots.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../../store/record-store.ts';
-import { framed, PAGES } from './frames.ts';
+import { LARGE_BYTES } from '../../record-table.ts';
+import { type Frame, framed, PAGES } from './frames.ts';
 
 /**
  * Encodes the keys and pages of a dataset as they were when the encoder was created.
@@ -19,6 +19,7 @@ import { framed, PAGES } from './frames.ts';
 export class DatasetEncoder {
   /** The dataset's size at the start. */
   readonly bytes: number;
+  readonly #dataset: Dataset;
   readonly #store: RecordStore;
   /** Undefined if keys are written without their types. */
   readonly #types: ValueTypes | undefined;
@@ -30,7 +31,7 @@ export class DatasetEncoder {
   readonly #version: number;
   readonly #removedAt: Float64Array;
   /** Frames with the old records of keys that have changed ahead of the cursor. */
-  #preserved = new Fifo<Buffer>();
+  #preserved = new Fifo<Frame>();
   #nextSlot = 0;
   #nextHash = 0;
 
@@ -38,6 +39,7 @@ export class DatasetEncoder {
   constructor(dataset: Dataset, hasTypes: boolean, onCleared: () => void) {
     const { pages } = dataset.collections;
     this.bytes = Math.max(1, dataset.usedBytes);
+    this.#dataset = dataset;
     this.#store = dataset.store;
     this.#types = hasTypes ? dataset.types : undefined;
     this.#version = dataset.shared.version;
@@ -81,11 +83,11 @@ export class DatasetEncoder {
     if (!isAhead || ref === NO_RECORD || this.#store.newestStampOf(ref) > this.#version) return;
     this.#beginSlot(slot);
     this.#writeKey(ref);
-    this.#preserved.put(framed(out));
+    this.#preserved.put(this.#framed());
   }
 
   /** The next frame. May be empty. */
-  takeFrame(): Buffer {
+  takeFrame(): Frame {
     const preserved = this.#preserved.peek();
     if (preserved === undefined) return this.#nextSlot < SLOT_COUNT ? this.#takeKeys() : this.#takePages();
     this.#preserved.drop();
@@ -93,19 +95,25 @@ export class DatasetEncoder {
   }
 
   /** The next keys of the cursor's slot; empty if the slot has never had any. */
-  #takeKeys(): Buffer {
+  #takeKeys(): Frame {
     const store = this.#store;
     const slot = this.#nextSlot;
     this.#beginSlot(slot);
-    const headerBytes = out.length;
+    const headerBytes = out.totalLength;
     let hash = this.#nextHash;
-    while (hash >= 0 && out.length < FRAME_BYTES)
+    while (hash >= 0 && out.totalLength < FRAME_BYTES)
       hash = store.scan(slot, hash, KEYS_PER_SCAN, ref => {
         if (store.newestStampOf(ref) <= this.#version) this.#writeKey(ref);
       });
     if (hash < 0) this.#nextSlot++;
     this.#nextHash = Math.max(0, hash);
-    return out.length === headerBytes && this.#removedAt[slot] === 0 ? NO_BYTES : framed(out);
+    return out.totalLength === headerBytes && this.#removedAt[slot] === 0 ? [] : this.#framed();
+  }
+
+  #framed(): Frame {
+    // A referenced value must not be modified in place any more.
+    if (out.hasReferences) this.#dataset.share();
+    return framed(out);
   }
 
   #beginSlot(slot: number): void {
@@ -124,16 +132,16 @@ export class DatasetEncoder {
   }
 
   /** The next pages; empty if there are none. */
-  #takePages(): Buffer {
+  #takePages(): Frame {
     out.reset();
     out.u16(PAGES);
-    const { length } = out;
-    while (out.length < FRAME_BYTES) {
+    const length = out.totalLength;
+    while (out.totalLength < FRAME_BYTES) {
       const page = this.#pages.next();
       if (page === undefined) break;
       writePage(page);
     }
-    return out.length === length ? NO_BYTES : framed(out);
+    return out.totalLength === length ? [] : this.#framed();
   }
 }
 
@@ -142,7 +150,7 @@ const FRAME_BYTES = 64 << 10;
 /** Keys that are encoded between two checks of the frame's length. */
 const KEYS_PER_SCAN = 4;
 
-const out = new ByteWriter();
+const out = new GatherWriter(LARGE_BYTES);
 
 function writePage({ page, content, tail }: EncodedPage): void {
   out.u32(page);

@@ -1,4 +1,4 @@
-import type { ByteWriter } from '../../../lib/byte-writer.ts';
+import type { GatherWriter } from '../../../lib/gather-writer.ts';
 
 /*
  *     snapshot  frames, each prefixed with its length u32: the header, then frames of slots and pages in any order
@@ -15,10 +15,12 @@ import type { ByteWriter } from '../../../lib/byte-writer.ts';
 export const PAGES = 0xffff;
 export const DATASET = 0xfffe;
 
-/** The writer's content, prefixed with its length. */
-export function framed(out: ByteWriter): Buffer {
-  const frame = Buffer.allocUnsafe(4 + out.length);
-  frame.writeUInt32BE(out.length);
-  frame.set(out.view(), 4);
-  return frame;
+/** A frame in parts, some of which are large values by reference. Empty if there is nothing to send. */
+export type Frame = readonly Uint8Array[];
+
+/** Takes the writer's content, and prefixes it with its length. */
+export function framed(out: GatherWriter): Frame {
+  const length = Buffer.allocUnsafe(4);
+  length.writeUInt32BE(out.totalLength);
+  return [length, ...out.takeParts()];
 }

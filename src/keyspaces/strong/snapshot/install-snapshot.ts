@@ -1,12 +1,13 @@
 import type { PageNumber } from '../../../data/collections/pages/page-memory.ts';
 import { DATABASES_VERSION, knownVersion } from '../../../data/command-version.ts';
 import type { Dataset } from '../../../data/dataset.ts';
-import { ByteReader, MalformedMessageError } from '../../../lib/byte-reader.ts';
+import { type ByteReader, MalformedMessageError, readerOf } from '../../../lib/byte-reader.ts';
 import { readLibrary } from '../../../scripting/functions/libraries.ts';
 import { readScript } from '../../../scripting/scripts/script-cache.ts';
 import type { ValueType } from '../../../store/value-type.ts';
 import { ONLY_FIRST_DATABASE, readPlacements } from '../placements.ts';
 import type { Replica } from '../replica.ts';
+import { FrameAssembler } from './frame-assembler.ts';
 import { DATASET, PAGES } from './frames.ts';
 
 /** @param position the dataset's, in `Databases.all`. */
@@ -23,11 +24,7 @@ export class SnapshotInstaller {
   readonly #replica: Replica;
   readonly #onPage: OnPage;
   readonly #onKey: OnKey | undefined;
-  /** The bytes of an incomplete frame. */
-  #chunks: Uint8Array[] = [];
-  #bytes = 0;
-  /** The size of the next frame, including its length prefix. */
-  #needed = 4;
+  readonly #frames = new FrameAssembler();
   #hasBegun = false;
   /** The position of the dataset that the frames belong to. */
   #position = 0;
@@ -41,24 +38,10 @@ export class SnapshotInstaller {
 
   /** @throws MalformedMessageError */
   add(chunk: Uint8Array): void {
-    this.#chunks.push(chunk);
-    this.#bytes += chunk.length;
-    if (this.#bytes < this.#needed) return;
-    const all = Buffer.concat(this.#chunks);
-    let at = 0;
-    for (;;) {
-      this.#needed = all.length - at < 4 ? 4 : 4 + all.readUInt32BE(at);
-      if (all.length - at < this.#needed) break;
-      this.#readFrame(all, at + 4, at + this.#needed);
-      at += this.#needed;
-    }
-    this.#chunks = at < all.length ? [all.subarray(at)] : [];
-    this.#bytes = all.length - at;
+    for (const frame of this.#frames.add(chunk)) this.#readFrame(readerOf(frame));
   }
 
-  #readFrame(bytes: Buffer, start: number, end: number): void {
-    const input = new ByteReader();
-    input.open(bytes, start, end);
+  #readFrame(input: ByteReader): void {
     if (!this.#hasBegun) {
       this.#hasBegun = true;
       this.#readHeader(input);

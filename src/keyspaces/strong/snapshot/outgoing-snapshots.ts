@@ -78,6 +78,12 @@ export class OutgoingSnapshots implements SnapshotReader {
     }
   }
 
+  /** Ends all snapshots, because their replica is being replaced. */
+  clear(): void {
+    for (const member of this.#transfers.keys()) this.#drop(member);
+    this.#wanted.clear();
+  }
+
   #drop(member: MemberId): void {
     this.#transfers.get(member)?.snapshot.end();
     this.#transfers.delete(member);

@@ -1,15 +1,17 @@
 import { DATABASES_VERSION } from '../../../data/command-version.ts';
-import { ByteWriter } from '../../../lib/byte-writer.ts';
+import { Fifo } from '../../../lib/fifo.ts';
+import { GatherWriter } from '../../../lib/gather-writer.ts';
 import type { ChunkData } from '../../../raft/snapshot.ts';
 import { MAX_CHUNKS_IN_FLIGHT } from '../../../raft/snapshot-transfer.ts';
 import { writeLibrary } from '../../../scripting/functions/libraries.ts';
 import { writeScript } from '../../../scripting/scripts/script-cache.ts';
+import { LARGE_BYTES } from '../../record-table.ts';
 import { writePlacements } from '../placements.ts';
 import type { Replica } from '../replica.ts';
 import { DatasetEncoder } from './dataset-encoder.ts';
-import { DATASET, framed } from './frames.ts';
+import { DATASET, type Frame, framed } from './frames.ts';
 
-const out = new ByteWriter();
+const out = new GatherWriter(LARGE_BYTES);
 
 /**
  * Encodes a replica as it was at one log index, chunk by chunk, while commands continue to run. `frames.ts` has the
@@ -22,8 +24,9 @@ export class SnapshotEncoder {
   /** The dataset of the last frame. */
   #current: DatasetEncoder | undefined;
   #hasEnded = false;
-  /** Encoded bytes that have not been read yet. */
-  #rest: Buffer;
+  /** Encoded parts that have not been read yet, except for the first `#readBytes` of the first one. */
+  #unread = new Fifo<Uint8Array>();
+  #readBytes = 0;
   /** The latest chunks, for retransmission. */
   #recent: readonly (ChunkData & { readonly offset: number })[] = [];
 
@@ -36,7 +39,7 @@ export class SnapshotEncoder {
     this.index = index;
     this.#datasets = datasets.map(dataset => new DatasetEncoder(dataset, expiresByLog, onCleared));
     this.#current = this.#datasets[0];
-    this.#rest = headerOf(replica);
+    for (const part of headerOf(replica)) this.#unread.put(part);
   }
 
   /** @returns undefined if the offset is neither the next nor a recent one, or the snapshot has ended. */
@@ -46,18 +49,33 @@ export class SnapshotEncoder {
     if (known !== undefined) return known;
     const last = this.#recent.at(-1);
     if (offset !== (last === undefined ? 0 : last.offset + last.data.length)) return undefined;
-    const frames = [this.#rest];
-    for (let bytes = this.#rest.length; bytes < maxBytes && !this.isComplete; ) {
-      const frame = this.#takeFrame();
-      frames.push(frame);
-      bytes += frame.length;
-    }
-    const encoded = frames.length === 1 ? this.#rest : Buffer.concat(frames);
-    const data = encoded.subarray(0, maxBytes);
-    this.#rest = encoded.subarray(maxBytes);
-    const chunk = { offset, data, isLast: this.#rest.length === 0 && this.isComplete };
+    const data = this.#takeBytes(maxBytes);
+    const chunk = { offset, data, isLast: this.#isRead };
     this.#recent = [...this.#recent, chunk].slice(-MAX_CHUNKS_IN_FLIGHT);
     return chunk;
+  }
+
+  #takeBytes(maxBytes: number): Buffer {
+    const parts: Uint8Array[] = [];
+    for (let left = maxBytes; left > 0 && !this.#isRead; ) {
+      const first = this.#unread.peek();
+      if (first === undefined) {
+        for (const part of this.#takeFrame()) this.#unread.put(part);
+        continue;
+      }
+      const part = first.subarray(this.#readBytes, this.#readBytes + left);
+      parts.push(part);
+      left -= part.length;
+      this.#readBytes += part.length;
+      if (this.#readBytes < first.length) continue;
+      this.#unread.drop();
+      this.#readBytes = 0;
+    }
+    return Buffer.concat(parts);
+  }
+
+  get #isRead(): boolean {
+    return this.#unread.isEmpty && this.isComplete;
   }
 
   /** The fraction that has been encoded. */
@@ -80,11 +98,12 @@ export class SnapshotEncoder {
     this.#hasEnded = true;
     for (const dataset of this.#datasets) dataset.end();
     this.#datasets = [];
+    this.#unread = new Fifo();
     this.#current = undefined;
   }
 
   /** The next frame. May be empty. Preserved records go first, because they hold memory. */
-  #takeFrame(): Buffer {
+  #takeFrame(): Frame {
     const datasets = this.#datasets;
     const next = datasets.find(({ hasPreserved }) => hasPreserved) ?? datasets.find(({ isComplete }) => !isComplete)!;
     if (next === this.#current) {
@@ -100,7 +119,7 @@ export class SnapshotEncoder {
   }
 }
 
-function headerOf(replica: Replica): Buffer {
+function headerOf(replica: Replica): Frame {
   const { version, time, logVersion, digest, placements } = replica.header;
   out.reset();
   if (replica.expiresByLog) {

@@ -10,6 +10,9 @@ const DELETE_RANGE = 2;
 /** The offset of the key in a change, after the operation and the key's length. */
 const KEY_AT = 5;
 
+/** A buffer is closed at this size, so that the changes of a large entry are never reallocated as a whole. */
+const BUFFER_BYTES = 2 << 20;
+
 interface LargePut {
   readonly key: Buffer;
   readonly value: Buffer;
@@ -25,7 +28,9 @@ interface LargePut {
 export class BufferedChanges implements Changes {
   readonly #disk: Changes;
   /** Each change: operation u8 · key · value, or the end of a range. */
-  readonly #buffer = new ByteWriter();
+  #buffer = new ByteWriter();
+  /** Earlier changes, in buffers that have reached `BUFFER_BYTES`. */
+  readonly #full: ByteWriter[] = [];
   /** The offset of the last change, and the length of its key. */
   #last = { at: 0, keyBytes: -1 };
   /** By key in latin1. */
@@ -53,6 +58,10 @@ export class BufferedChanges implements Changes {
   #append(operation: number, key: Uint8Array, value: Uint8Array): void {
     if (this.#large.size > 0 && operation !== DELETE_RANGE) this.#large.delete(nameOf(key));
     if (operation === PUT && this.#hasJustPut(key)) this.#buffer.truncate(this.#last.at);
+    if (this.#buffer.length >= BUFFER_BYTES) {
+      this.#full.push(this.#buffer);
+      this.#buffer = new ByteWriter();
+    }
     this.#last.at = this.#buffer.length;
     this.#last.keyBytes = operation === PUT ? key.length : -1;
     this.#buffer.u8(operation);
@@ -67,7 +76,15 @@ export class BufferedChanges implements Changes {
 
   /** Passes the buffered changes to the disk. */
   release(): void {
-    const input = readerOf(this.#buffer.view());
+    while (this.#full.length > 0) this.#release(this.#full.shift()!);
+    this.#release(this.#buffer);
+    this.#last.keyBytes = -1;
+    for (const { key, value, tail } of this.#large.values()) this.#disk.put(key, value, tail);
+    this.#large.clear();
+  }
+
+  #release(buffer: ByteWriter): void {
+    const input = readerOf(buffer.view());
     while (input.remaining > 0) {
       const operation = input.u8();
       const key = input.bytes();
@@ -76,10 +93,7 @@ export class BufferedChanges implements Changes {
       else if (operation === DELETE) this.#disk.delete(key);
       else this.#disk.deleteRange(key, value);
     }
-    this.#buffer.reset();
-    this.#last.keyBytes = -1;
-    for (const { key, value, tail } of this.#large.values()) this.#disk.put(key, value, tail);
-    this.#large.clear();
+    buffer.reset();
   }
 }
 

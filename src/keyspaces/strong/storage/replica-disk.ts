@@ -232,11 +232,6 @@ export class ReplicaDisk {
     this.#pagesOf(position, this.otherSide).putIncoming(page, content);
   }
 
-  /** Deletes a partially received snapshot. */
-  discardIncoming(): void {
-    this.#clearKeys(this.otherSide);
-  }
-
   /** Writes the scripts or libraries that were added, and deletes those that were removed. */
   #putNamed<T>(named: Named<T>, keyOf: (name: string) => Buffer, write: (to: ByteWriter, value: T) => void): void {
     for (const name of named.unsaved) {
@@ -359,7 +354,8 @@ export class ReplicaDisk {
   ): void {
     const damaged: Uint8Array[] = [];
     this.#side = side;
-    this.discardIncoming();
+    // Deletes a partially received snapshot.
+    this.#clearKeys(this.otherSide);
     // Discards pages that were written early for a dataset which the state does not have yet.
     const [unused, end] = [datasetId(this.#db, databases.all.length), datasetIdRanges(this.#db).at(-1)![1]];
     if (unused < end) this.#disk.deleteRange(Buffer.of(STRONG_PAGES[side], unused), Buffer.of(STRONG_PAGES[side], end));

@@ -2,6 +2,7 @@ import type { PageNumber } from '../../../data/collections/pages/page-memory.ts'
 import type { PageTable } from '../../../data/collections/pages/page-table.ts';
 import { MalformedMessageError } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
+import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import type { Disk, DiskFailure } from '../../../ports/disk.ts';
 import { DiskTable } from '../../../store/disk-tables.ts';
 import { LARGE_BYTES } from '../../record-table.ts';
@@ -102,8 +103,9 @@ export class StoredPages {
     else this.#putChanged(pages, PAGES_PER_SLICE);
   }
 
+  /** @param content must never change again. */
   putIncoming(page: PageNumber, content: Uint8Array): void {
-    this.#write(page, 0, content);
+    this.#write(page, 0, NO_BYTES, content);
   }
 
   clear(): void {

@@ -7,6 +7,7 @@ import { SnapshotInstaller } from '../../../../src/keyspaces/strong/snapshot/ins
 import { OutgoingSnapshots } from '../../../../src/keyspaces/strong/snapshot/outgoing-snapshots.ts';
 import { SnapshotEncoder } from '../../../../src/keyspaces/strong/snapshot/snapshot.ts';
 import type { StateMachine } from '../../../../src/keyspaces/strong/state-machine.ts';
+import { ByteWriter } from '../../../../src/lib/byte-writer.ts';
 import { randomBelow } from '../../../../src/lib/random.ts';
 import { SeededRandom } from '../../../../src/lib/seeded-random.ts';
 import { workMeter } from '../../../../src/lib/work-meter.ts';
@@ -232,4 +233,15 @@ describe('A snapshot', () => {
     expect(target.databases.keyCount).toBe(names.length);
     expect(runOn(target, ['MGET', ...names])).toBe(`*${names.length}\r\n${'$3\r\nold\r\n'.repeat(names.length)}`);
   });
+});
+
+it('A large value is sent by reference, as it was before later changes in place', () => {
+  const source = machine();
+  runOn(source, ['SETRANGE', 'key', String(2 << 20), 'old']);
+  const copy = vi.spyOn(ByteWriter.prototype, 'raw');
+  const target = readAll(new SnapshotEncoder(1, source.replica), 256 << 10, () =>
+    runOn(source, ['SETRANGE', 'key', String(2 << 20), 'new']),
+  );
+  expect(copy.mock.calls.filter(([bytes]) => bytes.length > 1 << 20)).toHaveLength(0);
+  expect(runOn(target, ['GETRANGE', 'key', '-3', '-1'])).toBe('$3\r\nold\r\n');
 });

@@ -1,0 +1,100 @@
+import { describe, expect, it } from 'vitest';
+import { DEFAULT_LOG_LIMITS } from '../../../../src/keyspaces/strong/group/log-limits.ts';
+import { StrongEngine } from '../../../../src/keyspaces/strong/strong-engine.ts';
+import { type EngineFactory, makeEngines } from '../../../../src/node/make-engines.ts';
+import { linkAll, Nodes } from '../../../node/test-nodes.ts';
+import { SLOW } from '../../../support/long.ts';
+import { EVENTUAL } from '../../leaderless/test-network.ts';
+import { groupSeenBy, ON_DISK, STRONG, StrongClient } from '../strong-nodes.ts';
+
+const NAMES = ['n1', 'n2', 'n3'];
+const VALUE = 'x'.repeat(100_000);
+const KEYS = 12;
+
+/** A follower with old keys has received the first chunk of a snapshot. `nodes.lost` holds back the others. */
+function receiving(policy = STRONG) {
+  const nodes = new Nodes();
+  const engines = new Map<string, StrongEngine>();
+  const add = (name: string): void => {
+    const withShortLog: EngineFactory = (options, host, counters) => {
+      const limits = { ...DEFAULT_LOG_LIMITS, compactAfter: 300_000 };
+      engines.set(name, new StrongEngine([policy], host, options.replication.requestTimeoutMs, limits));
+      return [...makeEngines({ ...options, keyspaces: [EVENTUAL] }, host, counters), engines.get(name)!];
+    };
+    nodes.add(name, { keyspaces: [EVENTUAL, policy] }, {}, withShortLog);
+  };
+  const groupOf = (name: string) => engines.get(name)!.databases.get(policy.db)!.group;
+  for (const name of NAMES) add(name);
+  linkAll(nodes);
+  nodes.advance(3_000);
+  const leader = groupSeenBy(nodes, 'n1').leader!;
+  const [follower, other] = NAMES.filter(name => name !== leader) as [string, string];
+  const client = new StrongClient(nodes, leader);
+  for (const key of ['old', 'older']) expect(client.call(`SET ${key} value`)).toBe('+OK\r\n');
+  const before = groupOf(follower).machine.databases;
+  expect(before.keyCount).toBe(2);
+  nodes.lost = ({ to, isInLongLane }) => to === follower && isInLongLane;
+  for (let i = 2; i < KEYS; i++) expect(client.call(`SET k${i} ${VALUE}`)).toBe('+OK\r\n');
+  nodes.lost = ({ to, isInLongLane }) => to === follower && isInLongLane && groupOf(follower).hasDiscardedKeys;
+  nodes.advance(500);
+  const keysOf = (name: string): number => groupOf(name).machine.databases.keyCount;
+  return { nodes, add, groupOf, keysOf, leader, follower, other, before };
+}
+
+describe('A voter that receives a snapshot', () => {
+  it('frees its old keys first, and serves its clients through other voters', () => {
+    const { nodes, keysOf, follower, before } = receiving();
+    expect([keysOf(follower), before.keyCount, before.at(0).store.reservedBytes < 1 << 20]).toEqual([0, 0, true]);
+    const client = new StrongClient(nodes, follower);
+    nodes.lost = ({ to, bytes }) => to === follower && bytes.length > VALUE.length;
+    client.send('GET old');
+    nodes.advance(2_000);
+    expect([client.replies(), keysOf(follower)]).toEqual(['$5\r\nvalue\r\n', 0]);
+    nodes.lost = () => false;
+    nodes.advance(1_000);
+    expect(keysOf(follower)).toBe(KEYS);
+  });
+
+  it.each([STRONG, ON_DISK])('gets another from the next leader, with durability $durability', SLOW, policy => {
+    const { nodes, keysOf, leader, follower, other } = receiving(policy);
+    nodes.kill(leader);
+    nodes.lost = () => false;
+    nodes.advance(4_000);
+    expect(groupSeenBy(nodes, follower).leader).toBe(other);
+    expect(new StrongClient(nodes, follower).call('SET new value')).toBe('+OK\r\n');
+    expect(keysOf(follower)).toBe(KEYS + 1);
+  });
+
+  it('acknowledges no chunk that its disk has not written', SLOW, () => {
+    const { nodes, groupOf, follower } = receiving(ON_DISK);
+    nodes.drives.get(follower)!.flushMs = () => 60_000;
+    nodes.lost = () => false;
+    nodes.advance(2_000);
+    expect(groupOf(follower).raft!.log.isDiscarded).toBe(true);
+  });
+
+  it('starts no new group without its keys, unless forced to', SLOW, () => {
+    const { nodes, leader, follower, other } = receiving();
+    for (const name of [leader, other]) nodes.kill(name);
+    nodes.advance(20_000);
+    const client = new StrongClient(nodes, follower);
+    expect(client.call('COTERIE GROUPS BOOTSTRAP 3')).toMatch(/^-ERR this node was receiving a snapshot, and has none/);
+    expect(client.call('COTERIE GROUPS BOOTSTRAP 3 FORCE')).toBe('+OK\r\n');
+    nodes.advance(1_000);
+    expect(client.call('DBSIZE')).toBe(':0\r\n');
+  });
+
+  it('keeps its old keys on disk, and starts a new group from them after a restart', SLOW, () => {
+    const { nodes, add, leader, follower, other } = receiving(ON_DISK);
+    for (const name of [leader, other]) nodes.kill(name);
+    nodes.advance(20_000);
+    const bootstrap = (): string => new StrongClient(nodes, follower).call('COTERIE GROUPS BOOTSTRAP 3 FORCE');
+    expect(bootstrap()).toMatch(/^-ERR this node was receiving a snapshot, .* restart it first/);
+    nodes.kill(follower);
+    add(follower);
+    nodes.advance(2_000);
+    expect(bootstrap()).toBe('+OK\r\n');
+    nodes.advance(1_000);
+    expect(new StrongClient(nodes, follower).call('DBSIZE')).toBe(':2\r\n');
+  });
+});
