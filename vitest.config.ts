@@ -41,6 +41,7 @@ class SimulatorFirst extends BaseSequencer {
 export default defineConfig({
   test: {
     pool: 'forks',
+    reporters: ['default', './test/support/missing-tools.ts'],
     tags: [{ name: 'slow', description: 'Skipped by npm test. See test/support/long.ts.' }],
     // One more than CI has CPUs: tests of real nodes often wait.
     maxWorkers: 3,

@@ -1,14 +1,13 @@
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { SLOW } from '../support/long.ts';
+import { AS_PROCESS_ONE, canBeProcessOne, hasTini } from '../support/tools.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
 
 const MAIN = fileURLToPath(new URL('../../src/main.ts', import.meta.url));
-/** Runs a command as process 1 of a process namespace, as a container does. */
-const AS_PROCESS_ONE = [...(process.getuid?.() === 0 ? [] : ['--map-root-user']), '--pid', '--fork'];
 
 /** Blocks the import of a module forever, and prints that it has. */
 const heldUp = (module: string) => {
@@ -24,10 +23,7 @@ const heldUp = (module: string) => {
 
 const childrenOf = (pid: number) => readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').split(' ').map(Number);
 
-const canBeProcessOne = spawnSync('unshare', [...AS_PROCESS_ONE, 'true']).status === 0;
-const hasTini = spawnSync('tini', ['--version']).status === 0;
-
-it.runIf(canBeProcessOne && hasTini)(
+it.runIf(canBeProcessOne() && hasTini())(
   "The image's entry point exits on a signal that arrives before Node.js has installed its handlers",
   async () => {
     const dockerfile = readFileSync(new URL('../../Dockerfile', import.meta.url), 'utf8');
@@ -47,7 +43,7 @@ it.runIf(canBeProcessOne && hasTini)(
   },
 );
 
-describe.runIf(canBeProcessOne)('As process 1 of a container', () => {
+describe.runIf(canBeProcessOne())('As process 1 of a container', () => {
   it.each([
     ['start, which is still being loaded', 'SIGTERM', 143, [...heldUp('program.ts'), MAIN, 'start']],
     [

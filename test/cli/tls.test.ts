@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { type Request, sendRequests } from '../../src/cli/resp-client.ts';
 import { startNode } from '../../src/index.ts';
-import { hasRedis, RedisProcess } from '../commands/redis-process.ts';
+import { hasRedisTls, RedisProcess } from '../commands/redis-process.ts';
 import { flagsOf } from '../e2e/test-cluster.ts';
 import { Authority } from '../io/tls/authority.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
@@ -67,7 +67,7 @@ describe('with a coterie cluster that accepts only TLS', () => {
     expect(await send(['SELECT', '1'], ['GET', 'kept'])).toEqual(['OK', 'v']);
   });
 
-  it.runIf(hasRedis())('import reads from a Redis with TLS and its own CA', async () => {
+  it.runIf(hasRedisTls())('import reads from a Redis with TLS and its own CA', async () => {
     const redisPort = await freePorts(1);
     const redis = await RedisProcess.start(
       ...flagsOf({ ...foreign.settingsFor('redis'), 'tls-port': redisPort, 'repl-diskless-sync-delay': 0 }),

@@ -7,11 +7,10 @@ import { join } from 'node:path';
 import { encodeRequest } from '../../src/resp/request-encoder.ts';
 
 /** Where `scripts/install-test-tools.sh` puts Redis 7.2, which Debian 12 does not have. */
-const INSTALLED = join(
-  process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'),
-  'coterie/redis-7.2/bin/redis-server',
-);
-const SERVER = existsSync(INSTALLED) ? INSTALLED : 'redis-server';
+const INSTALLED = join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'coterie/redis-7.2/bin');
+const executable = (name: string): string => (existsSync(join(INSTALLED, name)) ? join(INSTALLED, name) : name);
+const SERVER = executable('redis-server');
+export const REDIS_CLI = executable('redis-cli');
 
 /** For example `7.2.11`; empty without a Redis. */
 export function redisVersion(): string {
@@ -26,6 +25,18 @@ export function hasRedis(): boolean {
 /** Whether this machine has the version of Redis that the replies are compared with. */
 export function hasRedis72(): boolean {
   return redisVersion().startsWith('7.2.');
+}
+
+/** Whether this machine has redis-cli 7 or later. Earlier versions lack options that the tests use. */
+export function hasRedisCli(): boolean {
+  return Number(/ (\d+)\./.exec(spawnSync(REDIS_CLI, ['--version'], { encoding: 'utf8' }).stdout ?? '')?.[1]) >= 7;
+}
+
+/** Like `hasRedis`, and built with TLS, which is not the default of Redis's Makefile. */
+export function hasRedisTls(): boolean {
+  if (!hasRedis() || !hasRedisCli()) return false;
+  const { stdout, stderr } = spawnSync(REDIS_CLI, ['--help'], { encoding: 'utf8' });
+  return (stdout + stderr).includes('--tls');
 }
 
 /** For scripts that generate files from the replies of Redis. */

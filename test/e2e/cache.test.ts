@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { hasRedis } from '../commands/redis-process.ts';
+import { hasRedisCli, REDIS_CLI } from '../commands/redis-process.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
@@ -36,7 +36,7 @@ describe('Three nodes as a cache', { ...SLOW, timeout: 120_000 }, () => {
   afterAll(() => cluster.stop());
 
   it.for([0, 3])('shows hot keys to redis-cli in database %d, once CONFIG SET has chosen LFU', async (db, { skip }) => {
-    if (!hasRedis) skip();
+    if (!hasRedisCli()) skip();
     const client = cluster.client(0, db);
     const setting = `db${db}.maxmemory-policy`;
     await expect(client.config('SET', setting, 'lru')).rejects.toThrow('argument must be noeviction, allkeys-lru');
@@ -47,7 +47,7 @@ describe('Three nodes as a cache', { ...SLOW, timeout: 120_000 }, () => {
     await Promise.all([...Array.from({ length: 200 }, () => client.get('hot')), client.mget('hot', 'none', 'nil')]);
     expect([await infoOf(client, 'keyspace_hits'), await infoOf(client, 'keyspace_misses')]).toEqual(['201', '2']);
     const flags = ['-p', String(cluster.nodes[0]!.port), '-n', String(db), '--hotkeys'];
-    const { stdout } = await promisify(execFile)('redis-cli', flags);
+    const { stdout } = await promisify(execFile)(REDIS_CLI, flags);
     expect(stdout.match(/hot key found with counter: \d+\tkeyname: .*/g)).toEqual([expect.stringContaining('hot"')]);
     await client.config('SET', setting, '');
     expect(await infoOf(client, `keyspace_${db}`)).toContain('maxmemory_policy=allkeys-lru');

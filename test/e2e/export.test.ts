@@ -9,7 +9,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished }
 import { requestRdb } from '../../src/io/rdb/replica-stream.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { run, temporaryDir } from '../cli/server-process.ts';
-import { hasRedis } from '../commands/redis-process.ts';
+import { hasRedis, REDIS_CLI } from '../commands/redis-process.ts';
 import { RedisServer } from '../migration/redis-server.ts';
 import { fill } from '../migration/workload.ts';
 import { until } from '../support/until.ts';
@@ -55,7 +55,7 @@ describe.runIf(hasRedis())('An export', () => {
     for (const db of [0, 1, 2]) for (const each of [port, twin.port]) await run(each, `SELECT ${db}`, ...lines);
 
     const [byCli, byExport] = [temporaryDir(), temporaryDir()];
-    await promisify(execFile)('redis-cli', ['-p', `${port}`, '--rdb', join(byCli, 'dump.rdb')]);
+    await promisify(execFile)(REDIS_CLI, ['-p', `${port}`, '--rdb', join(byCli, 'dump.rdb')]);
     expect(await exporting(join(byExport, 'dump.rdb'))).toMatchObject({ status: 0, stderr: '' });
     const copies = [await started('--dir', byCli), await started('--dir', byExport), await started()];
     expect(await exporting(copies[2]!.url)).toMatchObject({ status: 0, stderr: '' });

@@ -13,7 +13,7 @@ import { RespConnection } from '../../src/cli/resp-client.ts';
 import { CHECKPOINT_KEY } from '../../src/lib/key-name.ts';
 import { CoterieProcess, coterie } from '../cli/coterie-process.ts';
 import { temporaryDir } from '../cli/server-process.ts';
-import { hasRedis } from '../commands/redis-process.ts';
+import { hasRedis, REDIS_CLI } from '../commands/redis-process.ts';
 import { RedisServer } from '../migration/redis-server.ts';
 import { roundTrip } from '../migration/round-trip.ts';
 import { LIBRARY } from '../migration/workload.ts';
@@ -354,7 +354,7 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
     const exporting = (map: string) => coterie(['export', '-p', `${port}`, '--map', map, join(temporaryDir(), 'f')]);
     expect(await exporting('4=0')).toMatchObject({ status: 1, stderr: expect.stringContaining('has not ended') });
     expect(await exporting('3=0')).toMatchObject({ status: 0 });
-    const saving = promisify(execFile)('redis-cli', ['-p', `${port}`, '--rdb', join(temporaryDir(), 'f')]);
+    const saving = promisify(execFile)(REDIS_CLI, ['-p', `${port}`, '--rdb', join(temporaryDir(), 'f')]);
     await expect(saving).rejects.toMatchObject({ code: 1 });
 
     importer.child.kill('SIGTERM');

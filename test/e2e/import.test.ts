@@ -207,10 +207,12 @@ describe.runIf(hasRedis())('coterie import', () => {
   );
 
   async function membersOf(client: Redis): Promise<unknown> {
+    const ranked = await client.zrange('sorted set', '0', '-1', 'WITHSCORES');
     return [
       await client.hgetall('hash'),
       (await client.smembers('set')).sort(),
-      await client.zrange('sorted set', '0', '-1', 'WITHSCORES'),
+      // Redis 7.0 prints scores with 17 digits, and 7.2 with the fewest that identify the number.
+      ranked.map((word, i) => (i % 2 === 0 ? word : Number(word.replace('inf', 'Infinity')))),
       await Promise.all(['hash', 'set', 'sorted set'].map(key => client.pexpiretime(key))),
     ];
   }

@@ -1,11 +1,10 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { Cluster } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { hasRedisCli, REDIS_CLI } from '../commands/redis-process.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
-
-const hasRedisCli = spawnSync('redis-cli', ['--version']).status === 0;
 
 describe('three nodes on one machine', () => {
   let cluster: TestCluster;
@@ -141,13 +140,13 @@ describe('three nodes on one machine', () => {
     await closed;
   });
 
-  it.runIf(hasRedisCli)('redis-cli sees the subscribers and clients of other nodes', async () => {
+  it.runIf(hasRedisCli())('redis-cli sees the subscribers and clients of other nodes', async () => {
     const subscriber = cluster.client(0);
     await subscriber.client('SETNAME', 'far-away');
     await subscriber.subscribe('seen');
     await subscriber.psubscribe('seen*');
     const cli = (...args: string[]): string =>
-      execFileSync('redis-cli', ['-p', String(cluster.nodes[2]!.port), ...args], { encoding: 'utf8' }).trim();
+      execFileSync(REDIS_CLI, ['-p', String(cluster.nodes[2]!.port), ...args], { encoding: 'utf8' }).trim();
     expect(cli('PUBSUB', 'NUMSUB', 'seen')).toBe('seen\n1');
     expect(cli('PUBSUB', 'CHANNELS', 'see?')).toBe('seen');
     expect(cli('PUBSUB', 'NUMPAT')).toBe('1');
@@ -167,9 +166,9 @@ describe('three nodes on one machine', () => {
     client.disconnect();
   });
 
-  it.runIf(hasRedisCli)('redis-cli works, with -c and with -n', () => {
+  it.runIf(hasRedisCli())('redis-cli works, with -c and with -n', () => {
     const cli = (index: number, ...args: string[]): string =>
-      execFileSync('redis-cli', ['-p', String(cluster.nodes[index]!.port), ...args], { encoding: 'utf8' }).trim();
+      execFileSync(REDIS_CLI, ['-p', String(cluster.nodes[index]!.port), ...args], { encoding: 'utf8' }).trim();
     expect(cli(0, '-c', 'SET', 'cli', 'one')).toBe('OK');
     expect(cli(1, '-c', 'GET', 'cli')).toBe('one');
     expect(cli(0, '-n', '1', 'SET', 'cli', 'two')).toBe('OK');

@@ -4,7 +4,7 @@ import { Cluster, Redis } from 'ioredis';
 import { createClient, createCluster } from 'redis';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { coterie } from '../cli/coterie-process.ts';
-import { hasRedis } from '../commands/redis-process.ts';
+import { hasRedisTls, REDIS_CLI } from '../commands/redis-process.ts';
 import { Authority } from '../io/tls/authority.ts';
 import { TestCluster } from './test-cluster.ts';
 
@@ -68,9 +68,9 @@ it('node-redis works with TLS and a user, as a client of one node and as a clust
   }
 });
 
-it.runIf(hasRedis())('redis-cli works with --tls and --user, and shows why it is refused without them', async () => {
+it.runIf(hasRedisTls())('redis-cli works with --tls and --user, and shows why it is refused without them', async () => {
   const run = async (...args: readonly string[]) =>
-    (await promisify(execFile)('redis-cli', ['-p', String(first.port), ...args])).stdout;
+    (await promisify(execFile)(REDIS_CLI, ['-p', String(first.port), ...args])).stdout;
   const login = ['--user', LOGIN.username, '--pass', LOGIN.password];
   expect(await run(...authority.clientFlags(), ...login, 'ACL', 'WHOAMI')).toBe('app\n');
   expect(await run('--tls', '--cacert', authority.cert, 'PING')).toContain('this port needs a client certificate');

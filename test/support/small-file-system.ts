@@ -1,8 +1,8 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, statfsSync } from 'node:fs';
 
-/** Whether this process may mount one. */
-export const mayMount = process.getuid?.() === 0 && process.platform === 'linux';
+/** Whether this process may mount a file system. Root in a container may not, and cannot create a mount namespace either. */
+export const mayMount = spawnSync('unshare', ['--mount', 'true']).status === 0;
 
 /** A file system of its own, in memory. */
 export class SmallFileSystem {

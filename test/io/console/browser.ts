@@ -1,13 +1,7 @@
-import { existsSync } from 'node:fs';
-import { delimiter, join } from 'node:path';
 import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core';
 import { expect, onTestFinished } from 'vitest';
+import { CHROMIUM } from '../../support/tools.ts';
 import { DEADLINE_MS } from '../../support/until.ts';
-
-/** The Chromium on `PATH`. Without one the tests that need it are skipped. */
-export const CHROMIUM = process.env['PATH']!.split(delimiter)
-  .map(folder => join(folder, 'chromium'))
-  .find(path => existsSync(path));
 
 export function launchBrowser(): Promise<Browser> {
   const quiet = ['--disable-background-networking', '--disable-component-update', '--disable-sync', '--disable-quic'];

@@ -5,8 +5,9 @@ import { type CoterieNode, startNode } from '../../../src/index.ts';
 import type { Overview } from '../../../src/node/console/views.ts';
 import { TestCluster, type TestNode } from '../../e2e/test-cluster.ts';
 import { SLOW } from '../../support/long.ts';
+import { CHROMIUM } from '../../support/tools.ts';
 import { DEADLINE_MS, until } from '../../support/until.ts';
-import { CHROMIUM, launchBrowser, openPage } from './browser.ts';
+import { launchBrowser, openPage } from './browser.ts';
 
 const PASSWORD = 'sésame: 開け';
 const HOSTILE_KEY = `<img src=x onerror="document.title='changed'">'$(id)\u001b[31m\u202e${'w'.repeat(60)}`;

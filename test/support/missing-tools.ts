@@ -1,0 +1,31 @@
+import type { Reporter } from 'vitest/node';
+import { hasHelm } from '../../scripts/write-manifest.ts';
+import { hasRedis8 } from '../commands/redis-8.ts';
+import { hasRedis, hasRedis72, hasRedisCli, hasRedisTls } from '../commands/redis-process.ts';
+import { hasPromtool } from './promtool.ts';
+import { mayMount } from './small-file-system.ts';
+import { CHROMIUM, canBeProcessOne, hasTini } from './tools.ts';
+
+/** Each tool on which a `runIf` depends, with the tests that need it. */
+const TOOLS: readonly (readonly [tests: string, tool: string, isPresent: () => boolean])[] = [
+  ['import and export', 'Redis 7.0 or 7.2', hasRedis],
+  ['comparisons of replies', 'Redis 7.2', hasRedis72],
+  ['comparisons of hash field expiry', 'Redis 8.8', hasRedis8],
+  ['sessions of redis-cli', 'redis-cli', hasRedisCli],
+  ['TLS with Redis', 'Redis 7 built with TLS', hasRedisTls],
+  ['the console', 'chromium', () => CHROMIUM !== undefined],
+  ['checks of metrics and alerts', 'promtool', () => hasPromtool],
+  ['the chart', 'helm', hasHelm],
+  ["the image's entry point", 'tini', hasTini],
+  ['signals to process 1', 'permission to unshare', canBeProcessOne],
+  ['full disks', 'permission to mount', () => mayMount],
+];
+
+/** Ends a run with one line that says which tests cannot run on this machine. */
+export default class MissingTools implements Reporter {
+  onTestRunEnd(): void {
+    const skipped = TOOLS.filter(([, , isPresent]) => !isPresent()).map(([tests, tool]) => `${tests} (${tool})`);
+    if (skipped.length > 0)
+      console.log(`Skipped for lack of a tool: ${skipped.join(', ')}. See scripts/install-test-tools.sh.`);
+  }
+}
