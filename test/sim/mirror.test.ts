@@ -2,18 +2,18 @@ import { describe, expect, test } from 'vitest';
 import { DEFAULT_RATES, SimulatedCluster } from '../../src/sim/index.ts';
 import { measureSpread } from '../../src/sim/measurements/gossip-propagation.ts';
 import { SLOW } from '../support/long.ts';
-import { rotatingSeeds } from './rotating-seeds.ts';
+import { seedRange } from './seed-range.ts';
 import { expectSound } from './seeds.ts';
 
 const LONG = { timeout: 600_000 };
 const MIRROR = 2;
 
 describe('mirror keyspaces', () => {
-  test.each(rotatingSeeds(200, 2))('keep every guarantee under all faults: seed %i', LONG, seed => {
+  test.each(seedRange(200, 2))('keep every guarantee under all faults: seed %i', LONG, seed => {
     expectSound(seed, { keyspaces: [MIRROR], faults: DEFAULT_RATES, durationMs: 40_000 });
   });
 
-  test.each(rotatingSeeds(100, 1))('keep every guarantee with disks, too: seed %i', SLOW, seed => {
+  test.each(seedRange(100, 1))('keep every guarantee with disks, too: seed %i', SLOW, seed => {
     expectSound(seed, { keyspaces: [10], faults: DEFAULT_RATES, durationMs: 40_000 });
   });
 

@@ -5,15 +5,11 @@ import { layOutRegions } from '../../src/sim/world/regions.ts';
 import { indexOf } from '../../src/sim/world/sim-process.ts';
 import { VirtualWorld } from '../../src/sim/world/virtual-world.ts';
 import { SLOW } from '../support/long.ts';
-import { rotatingSeeds } from './rotating-seeds.ts';
+import { seedRange } from './seed-range.ts';
 
-test.each(rotatingSeeds(200, 1))(
-  'several regions keep every guarantee: seed %i',
-  { ...SLOW, timeout: 600_000 },
-  seed => {
-    expect(findRegionViolation(seed, 10_000).failure).toBeUndefined();
-  },
-);
+test.each(seedRange(200, 1))('several regions keep every guarantee: seed %i', { ...SLOW, timeout: 600_000 }, seed => {
+  expect(findRegionViolation(seed, 10_000).failure).toBeUndefined();
+});
 
 test('regions are as even as possible unless their sizes are given, and spare machines go to the smallest', () => {
   expect(layOutRegions(5, 6, { regions: 2 })?.ofMachines.join(' ')).toBe('r1 r1 r1 r2 r2 r2');

@@ -1,18 +1,18 @@
 import { expect, test } from 'vitest';
 import { DEFAULT_RATES } from '../../src/sim/index.ts';
 import { isLong, SLOW } from '../support/long.ts';
-import { rotatingSeeds } from './rotating-seeds.ts';
+import { seedRange } from './seed-range.ts';
 import { expectSound } from './seeds.ts';
 
 const LONG = { timeout: 600_000 };
 
-test.each(rotatingSeeds(200, 3))('five nodes keep every guarantee under all faults: seed %i', LONG, seed => {
+test.each(seedRange(200, 3))('five nodes keep every guarantee under all faults: seed %i', LONG, seed => {
   const { availability } = expectSound(seed);
   expect(availability['fault-free'].operations).toBeGreaterThan(0);
   expect(availability['one-down'].operations).toBeGreaterThan(0);
 });
 
-const CHURN_SEEDS = rotatingSeeds(30, 1);
+const CHURN_SEEDS = seedRange(30, 1);
 
 test(`a ring that changes keeps every guarantee under all faults: seeds ${CHURN_SEEDS.join(', ')}`, SLOW, () => {
   const sum = { join: 0, leave: 0, forget: 0, replace: 0 };
