@@ -1,8 +1,8 @@
 /**
  * Simulates a strong keyspace under all faults for many seeds, and checks the client histories. Exits with 1 at the
- * first non-linearizable history, or with `--queues` at the first violation. See docs/internals/reliability.md.
+ * first non-linearizable history, or with `--queues` or `--limits` at the first violation. See docs/internals/reliability.md.
  *
- *     npm run simulate -- strong [--seeds 300 --first 1 --minutes 5 --db 3 --databases 1 --queues]
+ *     npm run simulate -- strong [--seeds 300 --first 1 --minutes 5 --db 3 --databases 1 --queues --limits]
  *
  * Keyspace 3 is in memory, 9 on disk. Several databases need `--minutes 0.2` or less.
  */
@@ -10,6 +10,8 @@ import {
   DEFAULT_STRONG_FAULTS,
   DURABLE_STRONG_FAULTS,
   formatStrongReport,
+  NO_FAULTS,
+  simulateLimits,
   simulateQueues,
   simulateStrong,
 } from '../src/sim/index.ts';
@@ -22,6 +24,7 @@ const flags = readFlags({
   db: { type: 'string', default: '3' },
   databases: { type: 'string', default: '1' },
   queues: { type: 'boolean', default: false },
+  limits: { type: 'boolean', default: false },
 });
 const count = orRefuse(() => numberFlag('seeds', flags.seeds, 1, 1e6));
 const first = orRefuse(() => numberFlag('first', flags.first, 1, 1e9));
@@ -59,9 +62,18 @@ function checkQueues(seed: number): Outcome {
   return { verdict: violation?.kind ?? 'without a violation', work: `${counts.jobs} jobs`, failure };
 }
 
+function checkLimits(seed: number): Outcome {
+  // Only a run without faults promises that no command fails.
+  const runs = [NO_FAULTS, faults].map(each => simulateLimits({ seed, db, faults: each, durationMs }));
+  const { violation, policy, counts, events } = runs.find(run => run.violation !== undefined) ?? runs[1]!;
+  const failure = violation && [...events, violation.what].join('\n');
+  return { verdict: violation?.kind ?? 'without a violation', work: `${policy}, ${counts.writes} writes`, failure };
+}
+
+const check = flags.limits ? checkLimits : flags.queues ? checkQueues : judgeHistory;
 const verdicts = new Map<string, number>();
 for (let seed = first; seed < first + count; seed++) {
-  const { verdict, work, failure } = flags.queues ? checkQueues(seed) : judgeHistory(seed);
+  const { verdict, work, failure } = check(seed);
   verdicts.set(verdict, (verdicts.get(verdict) ?? 0) + 1);
   process.stdout.write(`seed ${seed}: ${verdict}, ${work}\n`);
   if (failure === undefined) continue;

@@ -22,6 +22,9 @@
  * - `misplaced`: a node holds a key that it does not own.
  * - `starved`: a client stays blocked although one of its keys has elements.
  * - `moved-expiry`: an expiry time changed, although no client changed it.
+ * - `partial-write`: at the memory limit, a transaction or script has run in part.
+ * - `needless-oom`: a write got `OOM`, although evicting keys would have made room.
+ * - `rejected`: without a fault, a burst got an error instead of being slowed.
  * - `long-turn`: one event-loop iteration did so much work that it is probably unbounded.
  * - `idle`: too little happened for the run to prove anything.
  */
@@ -46,6 +49,9 @@ export type ViolationKind =
   | 'misplaced'
   | 'starved'
   | 'moved-expiry'
+  | 'partial-write'
+  | 'needless-oom'
+  | 'rejected'
   | 'long-turn'
   | 'idle';
 

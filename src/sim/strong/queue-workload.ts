@@ -3,8 +3,9 @@ import type { SeededRandom } from '../../lib/seeded-random.ts';
 import { StarvationCheck } from '../checkers/starvation.ts';
 import type { Behaviour, Checker, Connection, Pace, Request, Workload } from '../workloads/workload.ts';
 import type { VirtualWorld } from '../world/virtual-world.ts';
-import { type Args, EXPIRING, labelOf, QUEUES, QueueRequests, STREAM } from './queue-requests.ts';
+import { EXPIRING, labelOf, QUEUES, QueueRequests, STREAM } from './queue-requests.ts';
 import { RaftTarget } from './raft-group.ts';
+import { request } from './request.ts';
 
 /** Writers are active in the first part of each period. In the rest, elections find an idle log. */
 const PERIOD_MS = 16_000;
@@ -163,16 +164,4 @@ export class QueueWorkload implements Workload {
     if (Math.abs(atMs - firstMs) > EXPIRY_TOLERANCE_MS)
       this.#world.report({ kind: 'moved-expiry', what: `the expiry time of ${key} has moved by ${atMs - firstMs} ms` });
   }
-}
-
-/** @param onReply receives a non-error reply. @param ended is always called. */
-function request(commands: readonly Args[], onReply?: (reply: unknown) => void, ended?: () => void): Request {
-  return {
-    commands: commands.map(args => args.map(arg => Buffer.from(arg))),
-    ended: (outcome, reply) => {
-      ended?.();
-      if (outcome === 'ok') onReply?.(reply);
-    },
-    describe: () => commands.map(args => args.slice(0, 2).join(' ')).join(', '),
-  };
 }

@@ -28,7 +28,7 @@ export function simulateStrongCache(
   const all = { ...DEFAULT_STRONG_SIMULATION, ...options };
   const { db, seed } = all;
   const keys = keyNames(DEFAULT_SIMULATION.keys, 'cache').map(name => toSimKey(db, name));
-  const { world, faults } = strongWorld(all, cacheLimitsOf(seed, keys.length));
+  const { world, faults } = strongWorld(all, { cache: cacheLimitsOf(seed, keys.length) });
   const order = new QuorumOrder(new Set([db]), new Set([db]), world.report, true);
   const history = new History([order]);
   let hasEvicted = false;

@@ -1,10 +1,10 @@
 import { REPLICAS_DIFFER } from '../../keyspaces/strong/state-digests.ts';
-import type { CacheLimits } from '../cache-limits.ts';
 import { type ClientOperation, checkLinearizability } from '../checkers/linearizability.ts';
 import { isReading, outcomeOf } from '../checkers/linearizability-history.ts';
 import { type FaultCounts, type FaultRates, NO_FAULTS } from '../faults/fault-kinds.ts';
 import { Simulation } from '../simulation.ts';
 import { checkRegions, nodesIn, type RegionOptions } from '../world/regions.ts';
+import type { World } from '../world/sim-process.ts';
 import { VirtualWorld } from '../world/virtual-world.ts';
 import { KEYS_MS, StrongWorkload, type StrongWorkloadOptions } from './strong-workload.ts';
 
@@ -123,7 +123,7 @@ export function simulateStrong(options: Partial<StrongSimulationOptions> = {}): 
  */
 export function strongWorld(
   options: StrongSimulationOptions,
-  cache?: CacheLimits,
+  limits: Pick<World, 'cache' | 'maxInFlightBytes'> = {},
 ): {
   world: VirtualWorld;
   faults: FaultRates;
@@ -139,7 +139,7 @@ export function strongWorld(
     events.push(`${atMs.toFixed(2).padStart(9)} ms ${line}`);
     if (line.includes(REPLICAS_DIFFER)) world.report({ kind: 'divergence', what: line });
   };
-  const world = new VirtualWorld({ ...options, keyspaces: [db], faults, log, cache });
+  const world = new VirtualWorld({ ...options, keyspaces: [db], faults, log, ...limits });
   return { world, faults, events };
 }
 

@@ -62,6 +62,8 @@ export interface World {
   readonly databases?: number | undefined;
   /** Makes every keyspace a cache. */
   readonly cache?: CacheLimits | undefined;
+  /** The bytes at which a connection gets backpressure; by default as in a real node. */
+  readonly maxInFlightBytes?: number | undefined;
   /** Undefined if all machines are in the default region. */
   readonly regions?: Regions | undefined;
   /** The `leader-region` of strong keyspaces. */
@@ -327,7 +329,7 @@ const NEVER_BOOTSTRAPS = 1_000;
 
 function optionsOf(
   index: number,
-  { nodes, keyspaces: dbs, databases = 1, cache, regions, leaderRegion, hasBallast }: World,
+  { nodes, keyspaces: dbs, databases = 1, cache, maxInFlightBytes, regions, leaderRegion, hasBallast }: World,
   replaces: NodeName | undefined,
 ): NodeOptions {
   const keyspaces = NODE_KEYSPACES.filter(({ db }) => dbs.includes(db)).map(policy => ({
@@ -348,6 +350,7 @@ function optionsOf(
     keyspaces: hasBallast ? [...keyspaces, BALLAST_KEYSPACE] : keyspaces,
     defaultKeyspace: dbs[0]!,
     maxPendingReplies: 1024,
+    ...(maxInFlightBytes !== undefined && { maxInFlightBytes }),
     hints: index % 3 === 2 && !keyspaces.some(({ sloppy }) => sloppy) ? SCARCE_HINTS : DEFAULT_HINTS,
     collector: COLLECTOR,
     tombstoneHorizonMs: hasBallast ? REGION_HORIZON_MS : HORIZON_MS,

@@ -15,7 +15,7 @@ import { VirtualTime } from './virtual-clock.ts';
 import { VirtualNetwork } from './virtual-network.ts';
 
 export type WorldOptions = Pick<SimulationOptions, 'seed' | 'nodes' | 'keyspaces'> &
-  Pick<World, 'databases' | 'cache' | 'leaderRegion'> &
+  Pick<World, 'databases' | 'cache' | 'maxInFlightBytes' | 'leaderRegion'> &
   RegionOptions &
   Partial<Pick<SimulationOptions, 'machines' | 'faults' | 'log'>>;
 
@@ -41,6 +41,7 @@ export class VirtualWorld implements World {
   readonly keyspaces: readonly number[];
   readonly databases: number | undefined;
   readonly cache: World['cache'];
+  readonly maxInFlightBytes: World['maxInFlightBytes'];
   readonly regions: World['regions'];
   readonly leaderRegion: string | undefined;
   readonly hasBallast: boolean;
@@ -68,6 +69,7 @@ export class VirtualWorld implements World {
     this.keyspaces = keyspaces;
     this.databases = databases;
     this.cache = cache;
+    this.maxInFlightBytes = options.maxInFlightBytes;
     this.regions = layOutRegions(nodes, count, options);
     this.leaderRegion = options.leaderRegion;
     this.hasBallast = faults['region-outage'] > 0;
