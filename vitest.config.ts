@@ -9,7 +9,7 @@ const REAL = 'test/{black-box,cli,disk,e2e,io}/**/*.test.ts';
 /** This test watches the priorities of its process's threads, which stay low once a disk has lowered them. */
 const ALONE = 'test/disk/low-priority.test.ts';
 
-/** The files of a project share three processes, and what these have loaded and compiled. */
+/** The files of a project share the workers' processes, and what these have loaded and compiled. */
 const SHARING = { isolate: false, restoreMocks: true } as const;
 
 /** Tests that need packages of their own, the history of the repository, or minutes. `npm run test:<name>` runs one of them. */
@@ -43,8 +43,8 @@ export default defineConfig({
     pool: 'forks',
     reporters: ['default', './test/support/missing-tools.ts'],
     tags: [{ name: 'slow', description: 'Skipped by npm test. See test/support/long.ts.' }],
-    // One more than CI has CPUs: tests of real nodes often wait.
-    maxWorkers: 3,
+    // Twice as many as CI has CPUs: tests of real nodes often wait.
+    maxWorkers: 4,
     // Generous, for machines that are busy with something else as well.
     testTimeout: 600_000,
     hookTimeout: 600_000,

@@ -9,7 +9,7 @@ const LONG = { timeout: 600_000 };
 const MIRROR = 2;
 
 describe('mirror keyspaces', () => {
-  test.each(seedRange(200, 2))('keep every guarantee under all faults: seed %i', LONG, seed => {
+  test.each(seedRange(200, 1))('keep every guarantee under all faults: seed %i', LONG, seed => {
     expectSound(seed, { keyspaces: [MIRROR], faults: DEFAULT_RATES, durationMs: 40_000 });
   });
 

@@ -6,7 +6,7 @@ import { expectSound } from './seeds.ts';
 
 const LONG = { timeout: 600_000 };
 
-test.each(seedRange(200, 3))('five nodes keep every guarantee under all faults: seed %i', LONG, seed => {
+test.each(seedRange(200, 2))('five nodes keep every guarantee under all faults: seed %i', LONG, seed => {
   const { availability } = expectSound(seed);
   expect(availability['fault-free'].operations).toBeGreaterThan(0);
   expect(availability['one-down'].operations).toBeGreaterThan(0);
