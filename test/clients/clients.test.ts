@@ -16,6 +16,9 @@ const PROGRAMS: readonly (readonly [string, string, ...string[]])[] = [
   ['Jedis', 'java', '-cp', 'java/target/dependency/*', 'java/JedisProgram.java'],
 ];
 
+/** The programs do not retry, and with the default a node on a busy machine may reply UNAVAILABLE. */
+const LONG_TIMEOUT = ['--request-timeout', '10s'];
+
 const authority = new Authority();
 const env = { ...process.env, ...certificateVariables() };
 
@@ -43,7 +46,7 @@ describe.each(PROGRAMS)('%s', (_, program, ...args) => {
   beforeAll(async () => {
     redisPort = (await freePorts(1))[0]!;
     redis = await RedisProcess.start('--port', String(redisPort));
-    cluster = await TestCluster.start(3);
+    cluster = await TestCluster.start(3, LONG_TIMEOUT);
   });
   afterAll(() => Promise.all([redis.stop(), cluster.stop()]));
 
@@ -58,7 +61,7 @@ describe.each(PROGRAMS)('%s', (_, program, ...args) => {
   });
 
   it('does both with TLS, a client certificate and a user', async () => {
-    const secured = await TestCluster.startWithTls(3, authority);
+    const secured = await TestCluster.startWithTls(3, authority, LONG_TIMEOUT);
     onTestFinished(() => secured.stop());
     await secured.admitOnly({ username: 'app', password: 'secret' });
     const urls = secured.nodes.map(({ port }) => `rediss://app:secret@127.0.0.1:${port}`);

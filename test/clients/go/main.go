@@ -19,8 +19,12 @@ import (
 
 var ctx = context.Background()
 
+// The defaults of a few seconds are too short for a busy machine.
+const timeout = time.Minute
+
 func main() {
 	options := must(redis.ParseURL(os.Args[1]))
+	options.DialTimeout, options.ReadTimeout = timeout, timeout
 	if options.TLSConfig != nil {
 		options.TLSConfig = tlsConfig()
 	}
@@ -131,10 +135,12 @@ func scan(client *redis.Client) {
 // Prints how many of 100 keys have the value that they were given.
 func useCluster(first *redis.Options) {
 	client := redis.NewClusterClient(&redis.ClusterOptions{
-		Addrs:     []string{first.Addr},
-		Username:  first.Username,
-		Password:  first.Password,
-		TLSConfig: first.TLSConfig,
+		Addrs:       []string{first.Addr},
+		Username:    first.Username,
+		Password:    first.Password,
+		TLSConfig:   first.TLSConfig,
+		DialTimeout: timeout,
+		ReadTimeout: timeout,
 	})
 	defer client.Close()
 	right := 0

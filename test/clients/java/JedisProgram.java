@@ -23,12 +23,18 @@ import redis.clients.jedis.params.SetParams;
  * With rediss://user:password@… the certificates come from the properties javax.net.ssl.trustStore and keyStore.
  */
 public class JedisProgram {
+  /** The default of 2 s is too short for a busy machine. */
+  private static final int TIMEOUT_MS = 60_000;
+
   public static void main(String[] args) throws Exception {
+    var url = URI.create(args[0]);
+    var node = new HostAndPort(url.getHost(), url.getPort());
+    var config = DefaultJedisClientConfig.builder(url).timeoutMillis(TIMEOUT_MS).build();
     if (args.length > 1) {
-      useCluster(URI.create(args[0]));
+      useCluster(Set.of(node), config);
       return;
     }
-    try (RedisClient client = RedisClient.create(args[0])) {
+    try (RedisClient client = RedisClient.builder().hostAndPort(node).clientConfig(config).build()) {
       say(client.flushDB());
       useStrings(client);
       usePipeline(client);
@@ -115,9 +121,7 @@ public class JedisProgram {
   }
 
   /** Prints how many of 100 keys have the value that they were given. */
-  private static void useCluster(URI url) {
-    var nodes = Set.of(new HostAndPort(url.getHost(), url.getPort()));
-    var config = DefaultJedisClientConfig.builder(url).build();
+  private static void useCluster(Set<HostAndPort> nodes, DefaultJedisClientConfig config) {
     try (RedisClusterClient client = RedisClusterClient.builder().nodes(nodes).clientConfig(config).build()) {
       int right = 0;
       for (int i = 0; i < 100; i++) {

@@ -88,7 +88,9 @@ fn scan(connection: &mut Connection) -> RedisResult<()> {
 
 /// Prints how many of 100 keys have the value that they were given.
 fn use_cluster(url: String) -> RedisResult<()> {
-    let mut builder = ClusterClient::builder([url.as_str()]);
+    // The defaults are too short for a busy machine.
+    let timeout = std::time::Duration::from_secs(60);
+    let mut builder = ClusterClient::builder([url.as_str()]).connection_timeout(timeout).response_timeout(timeout);
     if let Some(certificates) = certificates_for(&url) {
         builder = builder.certs(certificates);
     }
