@@ -18,6 +18,7 @@ export class TestNode {
   readonly busPort: number;
   /** The executable for the next start. */
   program: string = inject('program');
+  subcommand: 'start' | 'server' = 'start';
   readonly #arguments: readonly string[];
   readonly #environment: Readonly<Record<string, string>>;
   #process: ChildProcess | undefined;
@@ -35,7 +36,7 @@ export class TestNode {
     this.busPort = busPort;
     this.#environment = environment;
     const identity = ['--name', name, '--port', String(port), '--bus-port', String(busPort)];
-    this.#arguments = ['start', ...identity, ...inject('nodeFlags'), ...extra];
+    this.#arguments = [...identity, ...inject('nodeFlags'), ...extra];
   }
 
   /** What the process has written to its standard output and error since its last start. */
@@ -55,7 +56,7 @@ export class TestNode {
   /** @param more flags for this start only, which override the others. */
   start(more: readonly string[] = []): void {
     this.#output = '';
-    const child = spawn(process.execPath, [this.program, ...this.#arguments, ...more], {
+    const child = spawn(process.execPath, [this.program, this.subcommand, ...this.#arguments, ...more], {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { ...process.env, ...this.#environment },
     });
@@ -128,9 +129,11 @@ export class TestCluster {
   }
 
   /** Starts nodes that accept only TLS, from clients and each other, with certificates of this authority. */
-  static startWithTls(size: number, authority: Authority): Promise<TestCluster> {
-    const flags = (name: string, port: number) =>
-      flagsOf({ ...authority.settingsFor(name), port: 'none', 'tls-port': port, 'tls-cluster': 'yes' });
+  static startWithTls(size: number, authority: Authority, extra: readonly string[] = []): Promise<TestCluster> {
+    const flags = (name: string, port: number) => [
+      ...flagsOf({ ...authority.settingsFor(name), port: 'none', 'tls-port': port, 'tls-cluster': 'yes' }),
+      ...extra,
+    ];
     return TestCluster.start(size, flags, '127.0.0.1', authority.clientOptions());
   }
 

@@ -2,19 +2,18 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, renameSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 
-export const OLD_VERSION = '0.3.0';
-const OLD_COMMIT = '6f37195';
+const COMMITS = { '0.3.0': '6f37195', '0.4.0': 'b5c7322' } as const;
 
 const ROOT = join(import.meta.dirname, '../..');
 
-/** Extracts the previous release to a folder that can resolve `node_modules`. Returns the path of its executable. */
-export function extractOldProgram(): string {
-  const folder = join(ROOT, '.cache', `version-${OLD_VERSION}`);
+/** Extracts a release to a folder that can resolve `node_modules`. Returns the path of its executable. */
+export function extractRelease(version: keyof typeof COMMITS): string {
+  const folder = join(ROOT, '.cache', `version-${version}`);
   if (!existsSync(folder)) {
     mkdirSync(dirname(folder), { recursive: true });
     const unfinished = mkdtempSync(`${folder}-`);
     const sources = ['package.json', 'src', 'console', 'lua'];
-    const archive = execFileSync('git', ['archive', OLD_COMMIT, ...sources], { cwd: ROOT, maxBuffer: 1 << 28 });
+    const archive = execFileSync('git', ['archive', COMMITS[version], ...sources], { cwd: ROOT, maxBuffer: 1 << 28 });
     execFileSync('tar', ['-xf', '-', '-C', unfinished], { input: archive });
     renameSync(unfinished, folder);
   }

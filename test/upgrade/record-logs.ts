@@ -14,9 +14,9 @@ import { SORTED_SET_GROUPS } from '../keyspaces/strong/sorted-set-lines.ts';
 import { STREAM_GROUPS } from '../keyspaces/strong/stream-lines.ts';
 import { STRING_GROUPS } from '../keyspaces/strong/string-lines.ts';
 import { applyAndObserve, RECORDING, type RecordedEntry } from './log-recording.ts';
-import { extractOldProgram } from './old-program.ts';
+import { extractRelease } from './old-program.ts';
 
-const source = dirname(extractOldProgram());
+const source = dirname(extractRelease('0.3.0'));
 const old = (path: string) => import(join(source, path));
 const { Actors } = await old('clock/actors.ts');
 const { encodeBatch } = await old('keyspaces/strong/batch.ts');

@@ -4,27 +4,12 @@ import type { Overview } from '../../src/node/console/views.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { nodesSeenBy } from '../e2e/test-cluster.ts';
 import { until } from '../support/until.ts';
-import { extractOldProgram, OLD_VERSION } from './old-program.ts';
-import { httpPortOf, UpgradingCluster } from './upgrading-cluster.ts';
+import { extractRelease } from './old-program.ts';
+import { DEPLOYMENTS, httpPortOf, UpgradingCluster } from './upgrading-cluster.ts';
 import { Writers } from './writers.ts';
 
-const OLD_PROGRAM = extractOldProgram();
-
-/** Log version 2 stops this script, and version 3 runs it to its end. */
-const NEEDS_VERSION_3 =
-  "local t = {} for i = 1, 1e5 do t[i] = i end return redis.call('SET', KEYS[1], #cjson.encode(t))";
-
-async function expectLogVersion({ cluster }: UpgradingCluster, version: 2 | 3): Promise<void> {
-  for (const [index, { name }] of cluster.nodes.entries()) {
-    const client = cluster.client(index, 3);
-    const expected = version === 2 ? /the script takes too long/ : /^OK$/;
-    await until(`${name} runs scripts in log version ${version}`, async () => {
-      expect(await client.eval(NEEDS_VERSION_3, 1, 'probe').catch(String)).toMatch(expected);
-      return true;
-    });
-    client.disconnect();
-  }
-}
+const OLD_VERSION = '0.4.0';
+const OLD_PROGRAM = extractRelease(OLD_VERSION);
 
 /** Every node knows the version of every other one, and its console finds the cluster healthy. */
 async function expectConsoles(upgrading: UpgradingCluster): Promise<void> {
@@ -60,19 +45,21 @@ async function expectBackups(upgrading: UpgradingCluster, name: string): Promise
 }
 
 /** Makes the voters compact their logs, so that a new voter needs a snapshot. */
-async function fillLog({ cluster }: UpgradingCluster): Promise<void> {
-  const client = cluster.client(0, 3);
+async function fillLog({ cluster, deployment }: UpgradingCluster): Promise<void> {
+  const client = cluster.client(0, deployment.strongDbs[0]);
   for (let i = 0; i < 12; i++)
     await until('the log grows', async () => (await client.set('filler', Buffer.alloc(1 << 20, i))) === 'OK');
 }
 
 describe(`A rolling upgrade from ${OLD_VERSION} under load loses no acknowledged write`, { timeout: 1_800_000 }, () => {
   it.each([
-    { storage: 'on disk', nonVoter: 'first' },
-    { storage: 'on disk', nonVoter: 'last' },
-    { storage: 'in memory', nonVoter: 'last' },
-  ] as const)('$storage, with the node without a voter $nonVoter', async ({ storage, nonVoter }) => {
-    const upgrading = new UpgradingCluster(OLD_PROGRAM, storage === 'on disk');
+    { name: 'coterie start on disk', nonVoter: 'first' },
+    { name: 'coterie start in memory', nonVoter: 'last' },
+    { name: 'coterie server', nonVoter: 'last' },
+  ] as const)('$name, with the node without a voter $nonVoter', async ({ name, nonVoter }) => {
+    const deployment = DEPLOYMENTS[name];
+    const { hasDisks } = deployment;
+    const upgrading = new UpgradingCluster(OLD_PROGRAM, deployment);
     const { nodes } = upgrading.cluster;
     let writers: Writers | undefined;
     onTestFinished(async ({ task }) => {
@@ -80,7 +67,7 @@ describe(`A rolling upgrade from ${OLD_VERSION} under load loses no acknowledged
       await Promise.all([writers?.stop(), upgrading.stop()]);
     });
     await upgrading.start();
-    writers = new Writers(upgrading.cluster);
+    writers = new Writers(upgrading.cluster, deployment);
     await writers.untilProgress();
     await fillLog(upgrading);
 
@@ -102,9 +89,9 @@ describe(`A rolling upgrade from ${OLD_VERSION} under load loses no acknowledged
       const group = await upgrading.group();
       await Promise.all([
         writers.untilProgress(),
-        expectLogVersion(upgrading, group.voters.some(node => upgrading.isOld(node)) ? 2 : 3),
+        upgrading.untilLogVersionAgreed(),
         expectConsoles(upgrading),
-        storage === 'on disk' && expectBackups(upgrading, `restart-${++restarts}`),
+        hasDisks && expectBackups(upgrading, `restart-${++restarts}`),
       ]);
       const shown = group.voters.map(node => `${node.name} ${upgrading.isOld(node) ? 'old' : 'new'}`).join(', ');
       console.info(`${role} restarted as ${program}; voters: ${shown}; leader: ${group.leader.name}`);
@@ -114,10 +101,10 @@ describe(`A rolling upgrade from ${OLD_VERSION} under load loses no acknowledged
     // An old leader serves a new follower.
     await restart('follower', 'new');
     // Without a disk a voter ends with its process. If it is the last old one, the log moves on, and it cannot come back.
-    if (storage === 'in memory') await restart('voter', 'old');
+    if (!hasDisks) await restart('voter', 'old');
     await restart('voter', 'new');
     // A new leader serves an old follower that has restarted.
-    if (storage === 'on disk')
+    if (hasDisks)
       do await restart('voter', 'old');
       while (upgrading.isOld((await upgrading.group()).leader));
     while ((await upgrading.group()).voters.some(node => upgrading.isOld(node))) await restart('voter', 'new');
@@ -125,12 +112,12 @@ describe(`A rolling upgrade from ${OLD_VERSION} under load loses no acknowledged
 
     await writers.stop();
     await writers.expectAllWrites();
-    await expectLogVersion(upgrading, 3);
+    await upgrading.untilLogVersionAgreed();
     expect([...writers.unexpectedErrors]).toEqual([]);
     expect(nodes.filter(node => !node.isRunning)).toEqual([]);
     expect(
       upgrading.log.filter(line => /"level":"(?:error|fatal)"|cannot be read|malformed message/.test(line)),
     ).toEqual([]);
-    console.info(`${writers.acknowledgedWrites} acknowledged writes were found on every node`);
+    console.info(writers.summary);
   });
 });

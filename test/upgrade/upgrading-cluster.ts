@@ -1,22 +1,40 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { expect, inject } from 'vitest';
-import { POISON_VARIABLE } from '../../src/config/environment.ts';
+import { NEWEST_VERSION } from '../../src/data/command-version.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { TestCluster, TestNode } from '../e2e/test-cluster.ts';
 import { until } from '../support/until.ts';
 
 const BASE_PORT = Number(process.env['BASE_PORT'] ?? 7700);
 const NODES = 4;
+const OLD_LOG_VERSION = 3;
 /** On a busy machine hardly a write would be acknowledged within the default. */
 const FLAGS = ['--request-timeout', '5s'];
-/** The old release refuses this variable unless it is empty. */
-const ENVIRONMENT = { [POISON_VARIABLE]: '' };
 
 const busPortOf = (port: number): number => port + 10_000;
 export const httpPortOf = ({ port }: Pick<TestNode, 'port'>): number => port + NODES;
+
+/** How the nodes are started, and the databases that this gives them. */
+export interface Deployment {
+  readonly subcommand: TestNode['subcommand'];
+  readonly hasDisks: boolean;
+  readonly leaderlessDbs: readonly number[];
+  /** Databases of one strong keyspace, the first of which names its Raft group. */
+  readonly strongDbs: readonly [number, ...number[]];
+  /** Whether a blocking pop delivers at least once, instead of at most once. */
+  readonly redelivers: boolean;
+}
+
+const START = { subcommand: 'start', leaderlessDbs: [0, 1, 2], strongDbs: [3], redelivers: false } as const;
+
+export const DEPLOYMENTS = {
+  'coterie start on disk': { ...START, hasDisks: true },
+  'coterie start in memory': { ...START, hasDisks: false },
+  'coterie server': { subcommand: 'server', hasDisks: true, leaderlessDbs: [], strongDbs: [0, 9], redelivers: true },
+} as const satisfies Record<string, Deployment>;
 
 /** The Raft group of the strong database. */
 interface Group {
@@ -27,21 +45,26 @@ interface Group {
 /** Four nodes that begin with the old release. Three of them vote in the strong database. */
 export class UpgradingCluster {
   readonly cluster: TestCluster;
+  readonly deployment: Deployment;
   readonly #directory = mkdtempSync(join(tmpdir(), 'coterie-upgrade-'));
   readonly #oldProgram: string;
   readonly #clients: readonly Redis[];
   /** The output of processes that have been stopped. */
   #pastOutput = '';
 
-  constructor(oldProgram: string, hasDisks: boolean) {
+  constructor(oldProgram: string, deployment: Deployment) {
+    const { subcommand, hasDisks } = deployment;
+    this.deployment = deployment;
     this.#oldProgram = oldProgram;
     const ports = Array.from({ length: NODES }, (_, i) => BASE_PORT + 1 + i);
     const seeds = ports.slice(0, 3).map(port => `127.0.0.1:${busPortOf(port)}`);
     const nodes = ports.map((port, i) => {
       const name = `n${i + 1}`;
-      const disk = hasDisks ? ['--data-dir', join(this.#directory, name)] : [];
-      const flags = [...FLAGS, '--join', seeds.join(','), '--http-port', String(httpPortOf({ port })), ...disk];
-      return Object.assign(new TestNode(name, port, busPortOf(port), flags, ENVIRONMENT), { program: oldProgram });
+      const dir = join(this.#directory, name);
+      mkdirSync(dir);
+      const own = subcommand === 'server' ? ['--bind', '127.0.0.1', '--dir', dir] : hasDisks ? ['--data-dir', dir] : [];
+      const flags = [...FLAGS, '--join', seeds.join(','), '--http-port', String(httpPortOf({ port })), ...own];
+      return Object.assign(new TestNode(name, port, busPortOf(port), flags), { program: oldProgram, subcommand });
     });
     this.cluster = new TestCluster(nodes);
     this.#clients = nodes.map((_, index) => this.cluster.client(index));
@@ -97,6 +120,21 @@ export class UpgradingCluster {
     return group!;
   }
 
+  /**
+   * Waits until each upgraded node reports the highest log version that all voters support. The old release reports
+   * none.
+   */
+  async untilLogVersionAgreed(): Promise<void> {
+    const isAgreed = async (): Promise<boolean> => {
+      const { voters } = await this.group();
+      const version = voters.some(node => this.isOld(node)) ? OLD_LOG_VERSION : NEWEST_VERSION;
+      for (const [index, node] of this.cluster.nodes.entries())
+        if (!this.isOld(node)) expect((await this.#viewOf(index))?.get('log-version'), node.name).toBe(version);
+      return true;
+    };
+    await until('the nodes agree on the log version', isAgreed, 180_000, 250);
+  }
+
   async stop(): Promise<void> {
     await this.cluster.stop();
     rmSync(this.#directory, { recursive: true, force: true });
@@ -104,7 +142,7 @@ export class UpgradingCluster {
 
   async #viewOf(index: number): Promise<Map<string, unknown> | undefined> {
     const groups = (await this.#clients[index]!.call('COTERIE', 'GROUPS')) as unknown[][];
-    return groups.map(fieldsOf).find(group => group.get('db') === 3);
+    return groups.map(fieldsOf).find(group => group.get('db') === this.deployment.strongDbs[0]);
   }
 
   async #untilSettled(): Promise<void> {

@@ -1,8 +1,11 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Redis } from 'ioredis';
 import { expect } from 'vitest';
+import { EXPIRY_TOLERANCE_MS } from '../black-box/contents.ts';
 import type { TestCluster } from '../e2e/test-cluster.ts';
 import { until } from '../support/until.ts';
+import { PoppedJobs } from './popped-jobs.ts';
+import type { Deployment } from './upgrading-cluster.ts';
 
 type Command = readonly [name: string, ...args: (string | number)[]];
 
@@ -16,8 +19,6 @@ interface Write {
 /** @param id is unique. @param n counts the writes of one writer, so that writers share collections. */
 type Kind = (id: string, n: number) => Write;
 
-const DATABASES = [0, 1, 2, 3];
-const STRONG = 3;
 const FAR_MS = 4_102_444_800_000;
 const PAUSE_MS = 200;
 
@@ -28,12 +29,13 @@ const SCRIPT = `
   local job = cjson.decode(ARGV[1])
   redis.call('SET', KEYS[1], cjson.encode({job.id, cmsgpack.unpack(cmsgpack.pack(job.n))}))`;
 
+/** Transactions and scripts increment both keys, so the keys differ if one has run in part. */
+const PAIR = ['left', 'right'] as const;
+const INCREMENT_PAIR = "redis.call('INCR', KEYS[1]) return redis.call('INCR', KEYS[2])";
+
 const DRAIN = "while redis.call('LMOVE', KEYS[1], KEYS[2], 'LEFT', 'RIGHT') do end";
 
 const partOf = (name: string, n: number): string => `${name}:${Math.floor(n / 500)}`;
-
-/** A strong keyspace's expiry times become later when a voter of 0.3.0 becomes leader, by as much as it was lagging. */
-const MAX_DELAY_MS = 10_000;
 
 function expiring(toleranceMs: number): Kind {
   return (id, n) => ({
@@ -60,7 +62,7 @@ const KINDS: readonly Kind[] = [
 
 const STRONG_KINDS: readonly Kind[] = [
   ...KINDS,
-  expiring(MAX_DELAY_MS),
+  expiring(EXPIRY_TOLERANCE_MS),
   (id, n) => ({
     command: ['EVAL', SCRIPT, 1, id, JSON.stringify({ id, n })],
     read: ['GET', id],
@@ -78,30 +80,59 @@ const STRONG_KINDS: readonly Kind[] = [
 /** The acknowledged writes of one database. */
 class Ledger {
   readonly acknowledged: Write[] = [];
-  readonly increments = { sent: 0, acknowledged: 0 };
+  readonly increments = new Increments();
+  readonly pairIncrements = new Increments();
 }
 
-/** A writer for each database and a blocked worker on each node. They stay with their node while it restarts. */
+class Increments {
+  sent = 0;
+  acknowledged = 0;
+
+  async count(isAcknowledged: Promise<boolean>): Promise<void> {
+    this.sent++;
+    if (await isAcknowledged) this.acknowledged++;
+  }
+
+  expectTotal(reply: unknown, what: string): void {
+    expect(Number(reply), what).toBeGreaterThanOrEqual(this.acknowledged);
+    expect(Number(reply), what).toBeLessThanOrEqual(this.sent);
+  }
+}
+
+/** A writer for each database and two blocked workers on each node. They stay with their node while it restarts. */
 export class Writers {
   /** Error replies that no restart explains. */
   readonly unexpectedErrors = new Set<string>();
   readonly #cluster: TestCluster;
-  readonly #ledgers = DATABASES.map(() => new Ledger());
+  readonly #strongDbs: Deployment['strongDbs'];
+  readonly #ledgers: ReadonlyMap<number, Ledger>;
+  readonly #popped: PoppedJobs;
   /** The number of acknowledged commands, by client. */
   readonly #progress = new Map<string, number>();
   readonly #running: Promise<void>[] = [];
   #isStopped = false;
 
-  constructor(cluster: TestCluster) {
+  constructor(cluster: TestCluster, { leaderlessDbs, strongDbs, redelivers }: Deployment) {
     this.#cluster = cluster;
+    this.#strongDbs = strongDbs;
+    this.#ledgers = new Map([...leaderlessDbs, ...strongDbs].map(db => [db, new Ledger()]));
+    this.#popped = new PoppedJobs(redelivers);
     for (const [index, { name }] of cluster.nodes.entries()) {
-      for (const db of DATABASES) this.#running.push(this.#write(`${name}-db${db}`, cluster.client(index, db), db));
-      this.#running.push(this.#work(`${name}-worker`, cluster.client(index, STRONG)));
+      for (const db of this.#ledgers.keys())
+        this.#running.push(this.#write(`${name}-db${db}`, cluster.client(index, db), db));
+      const [mover, popper] = [cluster.client(index, strongDbs[0]), cluster.client(index, strongDbs[0])];
+      this.#running.push(
+        this.#work(`${name}-moving-worker`, () => mover.blmove('jobs', 'done', 'LEFT', 'RIGHT', 2)),
+        this.#work(`${name}-popping-worker`, () => this.#popped.pop(popper)),
+      );
     }
   }
 
-  get acknowledgedWrites(): number {
-    return this.#ledgers.reduce((sum, each) => sum + each.acknowledged.length + each.increments.acknowledged, 0);
+  get summary(): string {
+    const counts = [...this.#ledgers.values()].map(
+      each => each.acknowledged.length + each.increments.acknowledged + each.pairIncrements.acknowledged,
+    );
+    return `${counts.reduce((a, b) => a + b)} acknowledged writes were found on every node; ${this.#popped.summary}`;
   }
 
   /** Waits until each writer has had 100 more commands acknowledged, and each worker has got a job. */
@@ -119,13 +150,15 @@ export class Writers {
 
   /** Reads every acknowledged write at every node. Call it after `stop`. */
   async expectAllWrites(): Promise<void> {
-    const queue = this.#cluster.client(0, STRONG);
-    await until('the queue is empty', async () => (await queue.eval(DRAIN, 2, 'jobs', 'done')) === null);
-    for (const [db, { acknowledged, increments }] of this.#ledgers.entries()) {
-      if (db !== STRONG)
+    await this.#popped.expectDeliveries(this.#cluster.client(0, this.#strongDbs[0]));
+    for (const [db, { acknowledged, increments, pairIncrements }] of this.#ledgers) {
+      const first = this.#cluster.client(0, db);
+      if (this.#strongDbs.includes(db))
+        await until('the queue is empty', async () => (await first.eval(DRAIN, 2, 'jobs', 'done')) === null);
+      else
         await until(
           `database ${db} converges`,
-          async () => (await queue.call('COTERIE', 'CONVERGED', db)) === 0,
+          async () => (await first.call('COTERIE', 'CONVERGED', db)) === 0,
           180_000,
           500,
         );
@@ -137,50 +170,65 @@ export class Writers {
           for (const [i, { read, expected }] of writes.entries())
             expect(replies[i], `${read.join(' ')} at ${name}, database ${db}`).toEqual(expected);
         }
-        const counter = Number(await readFrom(client, ['GET', 'counter']));
-        expect(counter, `the counter at ${name}, database ${db}`).toBeGreaterThanOrEqual(increments.acknowledged);
-        expect(counter, `the counter at ${name}, database ${db}`).toBeLessThanOrEqual(increments.sent);
+        increments.expectTotal(await readFrom(client, ['GET', 'counter']), `the counter at ${name}, database ${db}`);
+        const [left, right] = (await readFrom(client, ['MGET', ...PAIR])) as unknown[];
+        expect(left, `the pair at ${name}, database ${db}`).toBe(right);
+        pairIncrements.expectTotal(left, `the pair at ${name}, database ${db}`);
       }
     }
   }
 
   async #write(name: string, client: Redis, db: number): Promise<void> {
-    const kinds = db === STRONG ? STRONG_KINDS : [...KINDS, expiring(0)];
-    const { acknowledged, increments } = this.#ledgers[db]!;
+    const isStrong = this.#strongDbs.includes(db);
+    const kinds = isStrong ? STRONG_KINDS : [...KINDS, expiring(0)];
+    const { acknowledged, increments, pairIncrements } = this.#ledgers.get(db)!;
     this.#progress.set(name, 0);
+    const succeeds = (reply: Promise<unknown>): Promise<boolean> => this.#succeeds(name, reply);
     const write = async (kind: Kind, n: number): Promise<void> => {
       const sent = kind(`${name}:${n}`, n);
-      if (await this.#succeeds(name, client, sent.command)) acknowledged.push(sent);
-    };
-    const increment = async (): Promise<void> => {
-      increments.sent++;
-      if (await this.#succeeds(name, client, ['INCR', 'counter'])) increments.acknowledged++;
+      const [command, ...args] = sent.command;
+      if (await succeeds(client.call(command, args))) acknowledged.push(sent);
     };
     for (let n = 0; !this.#isStopped; n += kinds.length) {
-      await Promise.all([...kinds.map((kind, i) => write(kind, n + i)), increment()]);
+      await Promise.all([
+        ...kinds.map((kind, i) => write(kind, n + i)),
+        increments.count(succeeds(client.incr('counter'))),
+        isStrong && pairIncrements.count(succeeds(incrementPairInTransaction(client))),
+        isStrong && pairIncrements.count(succeeds(client.eval(INCREMENT_PAIR, 2, ...PAIR))),
+        db === this.#strongDbs[0] && succeeds(this.#popped.push(client, `${name}:${n}`)),
+      ]);
       await pause(PAUSE_MS);
     }
   }
 
-  async #work(name: string, client: Redis): Promise<void> {
+  /** @param takeJob resolves to null after a timeout. */
+  async #work(name: string, takeJob: () => Promise<unknown>): Promise<void> {
     this.#progress.set(name, 0);
     while (!this.#isStopped) {
-      await this.#succeeds(name, client, ['BLMOVE', 'jobs', 'done', 'LEFT', 'RIGHT', 2]);
+      await this.#succeeds(name, takeJob());
       await pause(PAUSE_MS / 10);
     }
   }
 
-  async #succeeds(name: string, client: Redis, [command, ...args]: Command): Promise<boolean> {
+  async #succeeds(name: string, reply: Promise<unknown>): Promise<boolean> {
     try {
-      const reply = await client.call(command, args);
-      if (reply !== null || command !== 'BLMOVE') this.#progress.set(name, this.#progress.get(name)! + 1);
+      if ((await reply) !== null) this.#progress.set(name, this.#progress.get(name)! + 1);
       return true;
     } catch (error) {
-      const { message } = error as Error;
-      if (!TEMPORARY.test(message)) this.unexpectedErrors.add(`${name}: ${command}: ${message}`);
+      const { message, command } = error as Error & { command?: { name: string } };
+      if (!TEMPORARY.test(message)) this.unexpectedErrors.add(`${name}: ${command?.name}: ${message}`);
       return false;
     }
   }
+}
+
+/** @throws the first error of the transaction, also if it has only caused an `EXECABORT`. */
+async function incrementPairInTransaction(client: Redis): Promise<void> {
+  const transaction = client.multi().incr(PAIR[0]).incr(PAIR[1]);
+  const results = await transaction.exec().catch((error: Error & { previousErrors?: Error[] }) => {
+    throw error.previousErrors?.[0] ?? error;
+  });
+  for (const [error] of results!) if (error !== null) throw error;
 }
 
 /** Retries a read that fails, as it may on a busy machine. */
