@@ -23,6 +23,8 @@ export interface ClusterOptions extends Layout {
   readonly directory: string;
   /** Whether each data directory is on a file system of its own, which can fill up. */
   readonly hasVolumes: boolean;
+  /** More flags for every node. */
+  readonly settings?: readonly string[];
 }
 
 /** Default settings, except for short intervals, so that a round need not wait for repairs. */
@@ -43,7 +45,7 @@ export class Cluster {
   }
 
   private constructor(options: ClusterOptions, ports: readonly number[], watchdog: Watchdog) {
-    const { nodes, hasDisks, program, directory } = options;
+    const { nodes, hasDisks, program, directory, settings = [] } = options;
     this.options = options;
     this.#watchdog = watchdog;
     const seeds = times(nodes, i => `127.0.0.1:${ports[3 * i + 1]}`).join(',');
@@ -52,7 +54,7 @@ export class Cluster {
       const [port, busPort, httpPort] = ports.slice(3 * i) as [number, number, number];
       const dataDir = hasDisks ? join(directory, name, 'data') : undefined;
       const command = [
-        ...[program, 'start', '--name', name, ...SETTINGS],
+        ...[program, 'start', '--name', name, ...SETTINGS, ...settings],
         ...['--port', `${port}`, '--bus-port', `${busPort}`, '--http-port', `${httpPort}`],
         ...(nodes > 1 ? ['--join', seeds] : []),
         ...(dataDir === undefined ? [] : ['--data-dir', dataDir, '--backup-dir', this.backupDir]),

@@ -70,6 +70,26 @@ export class Connection {
     return commands.map(() => new Promise(resolve => this.#waiting.push(resolve)));
   }
 
+  /** Sends commands as fast as the server reads them, without waiting for replies, and retains neither. */
+  async stream(count: number, commandAt: (index: number) => Args, onReply: (reply: Reply) => void): Promise<void> {
+    let last: Promise<void> | undefined;
+    for (let i = 0; i < count; i++) {
+      last = this.send([commandAt(i)])[0]!.then(onReply);
+      if (this.#socket.writableNeedDrain) await this.#watchdog.expect(() => `${this.peer} to read`, this.#drained());
+    }
+    await this.#watchdog.expect(() => `${this.peer} to answer a stream of ${count} commands`, Promise.resolve(last));
+  }
+
+  #drained(): Promise<void> {
+    return new Promise(resolve => {
+      const end = (): void => {
+        this.#socket.off('drain', end).off('close', end);
+        resolve();
+      };
+      this.#socket.on('drain', end).on('close', end);
+    });
+  }
+
   /** Resolves when the socket is closed. After a half-close that is up to the server. */
   leave(how: Departure): Promise<void> {
     if (how === 'half-close') this.#socket.end();

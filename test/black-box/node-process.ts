@@ -42,11 +42,16 @@ export class NodeProcess {
     return this.#child !== undefined;
   }
 
-  start(): void {
+  get pid(): number | undefined {
+    return this.#child?.pid;
+  }
+
+  /** @param flags for this start only. */
+  start(flags: readonly string[] = []): void {
     if (this.#watchdog.isStopped) return;
     const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('COTERIE_'));
     const env = { ...Object.fromEntries(inherited), ...NODE_ENVIRONMENT, COTERIE_POISON_BUFFERS: '1' };
-    const args = [...NODE_FLAGS, ...this.settings.command];
+    const args = [...NODE_FLAGS, ...this.settings.command, ...flags];
     const child = spawn(process.execPath, args, { env, stdio: ['ignore', 'pipe', 'pipe'] });
     const lastLines: string[] = [];
     for (const input of [child.stdout, child.stderr])

@@ -89,6 +89,10 @@ export class RedisProcess {
     return new RedisProcess(process, directory, socket);
   }
 
+  get pid(): number {
+    return this.#process.pid!;
+  }
+
   /** The Unix socket, for further connections. */
   get socketPath(): string {
     return join(this.#directory, 'socket');

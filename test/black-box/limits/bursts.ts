@@ -1,0 +1,82 @@
+import { DATABASES } from '../outcome.ts';
+import type { Args } from '../resp.ts';
+import { Errors, labelledValue, type Trial } from './scenario.ts';
+
+const VALUE_BYTES = 512 << 10;
+const KEYS = 64;
+/** A fair server answers another client before it has answered this many more commands with large values. */
+const FAIR_COMMANDS = 128;
+const BYSTANDER_PAUSE_MS = 5;
+
+interface Burst {
+  /** The number of commands for each MiB of `burstMib`. */
+  readonly commandsPerMib: number;
+  readonly hasLargeValues: boolean;
+  commandAt(index: number): Args;
+  /** Reads the result. */
+  readonly check: Args;
+}
+
+const blobOf = (index: number): string => `blob:${index % KEYS}`;
+
+/** In this order: the second reads what the first has written. */
+const BURSTS: Readonly<Record<string, Burst>> = {
+  'large values': {
+    commandsPerMib: 2,
+    hasLargeValues: true,
+    commandAt: i => ['SET', blobOf(i), labelledValue(`${i}`, VALUE_BYTES)],
+    check: ['GETRANGE', blobOf(0), '0', '20'],
+  },
+  'writes between large replies': {
+    commandsPerMib: 16,
+    hasLargeValues: false,
+    commandAt: i => (i % 2 === 0 ? ['INCR', 'between'] : ['GET', blobOf(i >> 1)]),
+    check: ['GET', 'between'],
+  },
+  'fields of one hash': {
+    commandsPerMib: 100,
+    hasLargeValues: false,
+    commandAt: i => ['HSET', 'hash', `field:${i % 5_000}`, `${i}`],
+    check: ['HMGET', 'hash', 'field:0', 'field:4999'],
+  },
+  'a hot counter': {
+    commandsPerMib: 100,
+    hasLargeValues: false,
+    commandAt: () => ['INCR', 'hot'],
+    check: ['GET', 'hot'],
+  },
+};
+
+/** One client sends as fast as its socket allows, and never waits for a reply. Another one sends single commands. */
+export async function bursts(trial: Trial): Promise<void> {
+  for (const db of DATABASES)
+    for (const [name, burst] of Object.entries(BURSTS)) await send(trial, db, `${name}, database ${db}`, burst);
+}
+
+async function send(trial: Trial, db: number, name: string, burst: Burst): Promise<void> {
+  const { server, sizes, watchdog, observe, measure } = trial;
+  const [sender, bystander] = [server.connect(db, db), server.connect(db, db)];
+  const [errors, bystanderErrors] = [new Errors(), new Errors()];
+  const count = burst.commandsPerMib * sizes.burstMib;
+  let [answered, mostAhead, slowestMs] = [0, 0, 0];
+  const standBy = async (): Promise<void> => {
+    while (answered < count) {
+      const [before, startMs] = [answered, performance.now()];
+      bystanderErrors.check(await bystander.call('INCR', 'bystander'));
+      mostAhead = Math.max(mostAhead, answered - before);
+      slowestMs = Math.max(slowestMs, performance.now() - startMs);
+      await watchdog.pause(BYSTANDER_PAUSE_MS);
+    }
+  };
+  const sending = sender.stream(count, burst.commandAt, reply => {
+    answered++;
+    errors.check(reply);
+  });
+  await Promise.all([sending, standBy()]);
+
+  observe(`${name}: errors`, `${errors}`);
+  observe(`${name}: errors of another client`, `${bystanderErrors}`);
+  observe(`${name}: the result`, (await sender.must(...burst.check)).replaceAll('\r\n', ' '));
+  if (burst.hasLargeValues) observe(`${name}: another client is served meanwhile`, mostAhead < FAIR_COMMANDS);
+  measure(`${name}: longest wait of another client, ms`, Math.round(slowestMs));
+}
