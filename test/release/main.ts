@@ -1,0 +1,14 @@
+/** `npm run test:release [-- SUITE...]`: the suites that `.ci/run` leaves out. */
+import { Argument, Command } from 'commander';
+import { runSuites } from './run-suites.ts';
+import { SUITES } from './suites.ts';
+
+const LOG_FOLDER = '.cache/release';
+
+const { args: names } = new Command('npm run test:release --')
+  .description(`Runs test suites in turn. Their output goes to ${LOG_FOLDER}.`)
+  .addArgument(new Argument('[suites...]', 'by default all').choices(SUITES.map(({ name }) => name)))
+  .parse();
+
+const chosen = SUITES.filter(({ name }) => names.length === 0 || names.includes(name));
+process.exitCode = (await runSuites(chosen, LOG_FOLDER, text => process.stdout.write(text))) ? 0 : 1;
