@@ -4,8 +4,9 @@ import { type EntryBody, entryBytes, type ProposalId } from './entry.ts';
 import { ForwardedCommands, type ForwardOutcome } from './forwarded-commands.ts';
 import type { LeaderContext } from './leader-context.ts';
 import type { MessageOf } from './messages.ts';
+import { refusalBySize } from './options.ts';
 import { ReadIndex, type ReadRequest } from './read-index.ts';
-import { type ProposalRefusal, type Refusal, refusalBySize } from './refusal.ts';
+import type { ProposalRefusal, Refusal } from './refusal.ts';
 import { Replication } from './replication.ts';
 
 interface Transfer {

@@ -3,6 +3,7 @@ import type { Random } from '../ports/random.ts';
 import type { MemberId } from './configuration.ts';
 import type { HardState } from './effects.ts';
 import type { Entry } from './entry.ts';
+import type { Refusal } from './refusal.ts';
 import type { SnapshotMeta, SnapshotReader } from './snapshot.ts';
 
 export interface RaftLimits {
@@ -94,4 +95,13 @@ export function limitsOf(options: RaftOptions): RaftLimits {
     `Cannot start: heartbeatTicks ${heartbeatTicks} must be positive and below electionTicks ${electionTicks}`,
   );
   return limits;
+}
+
+/** Why a command of this size cannot be added to a backlog; undefined if it can. */
+export function refusalBySize(limits: RaftLimits, bytes: number, backlogBytes: number): Refusal | undefined {
+  const { maxCommandBytes, maxUncommittedBytes: maxBytes } = limits;
+  if (bytes > maxCommandBytes) return { reason: 'too-large', bytes, maxBytes: maxCommandBytes };
+  // A command above the limit does not wait for an empty backlog, which a busy group never has.
+  const fits = backlogBytes + (bytes > maxBytes ? 0 : bytes) <= maxBytes;
+  return fits ? undefined : { reason: 'backlog-full', bytes: backlogBytes, maxBytes };
 }

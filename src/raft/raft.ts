@@ -7,10 +7,17 @@ import { Follower } from './follower.ts';
 import { Leader } from './leader.ts';
 import { Log } from './log.ts';
 import type { Message, MessageBody, MessageOf } from './messages.ts';
-import { type DurableState, limitsOf, type RaftLimits, type RaftOptions, type RaftPorts } from './options.ts';
+import {
+  type DurableState,
+  limitsOf,
+  type RaftLimits,
+  type RaftOptions,
+  type RaftPorts,
+  refusalBySize,
+} from './options.ts';
 import { PendingReads } from './pending-reads.ts';
 import { PROPOSAL_WINDOW, Proposals } from './proposals.ts';
-import { type Refusal, refusalBySize, type Submission } from './refusal.ts';
+import type { Refusal, Submission } from './refusal.ts';
 import type { SnapshotMeta } from './snapshot.ts';
 
 /**

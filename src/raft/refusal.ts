@@ -1,5 +1,4 @@
 import type { ChangeFault } from './configuration.ts';
-import type { RaftLimits } from './options.ts';
 
 /** Why the leader refused a command. It was not appended and never will be. */
 export type ProposalRefusal =
@@ -27,12 +26,3 @@ export type Refusal =
 
 /** The number under which the request's outcome will appear in the effects, or why it was refused. */
 export type Submission = { readonly number: number } | { readonly refusal: Refusal };
-
-/** Why a command of this size cannot be added to a backlog; undefined if it can. */
-export function refusalBySize(limits: RaftLimits, bytes: number, backlogBytes: number): Refusal | undefined {
-  const { maxCommandBytes, maxUncommittedBytes: maxBytes } = limits;
-  if (bytes > maxCommandBytes) return { reason: 'too-large', bytes, maxBytes: maxCommandBytes };
-  // A command above the limit does not wait for an empty backlog, which a busy group never has.
-  const fits = backlogBytes + (bytes > maxBytes ? 0 : bytes) <= maxBytes;
-  return fits ? undefined : { reason: 'backlog-full', bytes: backlogBytes, maxBytes };
-}
