@@ -11,7 +11,7 @@ import { type Eviction, VICTIMS_PER_STEP } from '../../eviction/eviction.ts';
 import { evictionPolicyOf, type KeyspacePolicy } from '../../policy.ts';
 import { evictCommand } from '../requests/evict-command.ts';
 import { internalRequest } from '../requests/internal-request.ts';
-import { type Group, MAX_REQUEST_BYTES } from './group.ts';
+import type { Group } from './group.ts';
 import { KeyBudget } from './key-budget.ts';
 
 /** Eviction starts and stops at these shares of the limit. The gap lets one log entry serve many writes. */
@@ -22,6 +22,9 @@ const FOLLOWER_DELAY_MS = 1_000;
 
 /** Bounds the memory that counts beyond the keys' own size, because a snapshot in progress retains deleted pages. */
 const MAX_OVERHEAD = 1.5;
+
+/** While keys can be evicted, the batches in flight may exceed the limit by the limit itself, and at least by this. */
+const MIN_OVERSHOOT_BYTES = 16 << 20;
 
 /** Each node has one batch in flight, which a follower retransmits. */
 const MAX_HELD = 1_000;
@@ -80,7 +83,7 @@ export class Evictor implements Eviction {
     const { maxMemoryBytes } = this.#policy;
     if (maxMemoryBytes === 0 || !this.canEvict || this.#isExhausted) return maxMemoryBytes;
     const bytes = this.#group.machine.databases.sum(each => each.bytes);
-    return Math.max(bytes, maxMemoryBytes) + Math.max(maxMemoryBytes, MAX_REQUEST_BYTES);
+    return Math.max(bytes, maxMemoryBytes) + Math.max(maxMemoryBytes, MIN_OVERSHOOT_BYTES);
   }
 
   get #isExhausted(): boolean {

@@ -36,8 +36,6 @@ import { fitsVersion, VersionNegotiation } from './version-negotiation.ts';
 /** An election starts 0.5 to 1 s after the leader's last message, so that writes resume within 2 s of its crash. */
 export const TICK_MS = 50;
 
-export const MAX_REQUEST_BYTES = 16 << 20;
-
 const LIMITS: Partial<RaftLimits> = {
   electionTicks: 10,
   heartbeatTicks: 1,
