@@ -14,3 +14,10 @@ export function runAllSteps<T>(steps: Steps<T>): T {
     if (step.done) return step.value;
   }
 }
+
+/** Runs the first step now, and each further one in its own event-loop iteration. */
+export function runInSlices<T>(steps: Steps<T>, later: (action: () => void) => void, done: (result: T) => void): void {
+  const step = steps.next();
+  if (step.done) done(step.value);
+  else later(() => runInSlices(steps, later, done));
+}

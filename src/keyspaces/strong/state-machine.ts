@@ -34,6 +34,7 @@ import { HAS_ELEMENTS, RESOLVE, replyHasElements, replyResolved } from './blocki
 import { MAY_HAVE_LOST, type RefusedPush } from './blocking/undo-pop.ts';
 import { dropRecordsOf, UNDO_POP, UNDOABLE_POP, undoablePop, undoPop } from './blocking/undoable-pops.ts';
 import { EntryBudget } from './entry-budget.ts';
+import { joinReplies } from './join-replies.ts';
 import { REMOVE_EXPIRED_FIELDS, removeExpiredFields } from './remove-expired-fields.ts';
 import { Replica } from './replica.ts';
 import type { Batch } from './requests/batch.ts';
@@ -78,9 +79,6 @@ type Replies = readonly Buffer[];
 type BatchMode = Pick<RequestMode, 'isLocal' | 'isReplying'>;
 
 const TRANSACTION_OUT_OF_MEMORY = execAborted(OUT_OF_MEMORY.error);
-
-/** Reply bytes that are concatenated per time slice: about 5 ms, because the memory is freshly allocated. */
-const JOINED_PER_SLICE = 8 << 20;
 
 /** Reads of more keys or elements go through the log, where they can be time-sliced. */
 const MAX_LOCAL_READ = 10_000;
@@ -278,13 +276,14 @@ export class StateMachine {
       databases.at(0).sweepExpired(Number.POSITIVE_INFINITY);
       replica.resetDigest();
     }
-    const replies = yield* this.#runAll(requests, version, { isLocal: false, isReplying: wantsReplies });
+    const joining = yield* this.#runAll(requests, version, { isLocal: false, isReplying: wantsReplies });
+    const replies = yield* joining;
     if (!replica.expiresByLog) databases.at(0).sweepExpired(SWEPT_PER_BATCH + SWEPT_PER_REQUEST * requests.length);
     return replies;
   }
 
-  /** All replies are views of one buffer, because most are short. */
-  *#runAll(requests: readonly Request[], version: CommandVersion, mode: BatchMode): Steps<Replies> {
+  /** @returns the steps that join the replies. Other requests may run between them. */
+  *#runAll(requests: readonly Request[], version: CommandVersion, mode: BatchMode): Steps<Steps<Replies>> {
     this.#execution.beginBatch(version);
     const ends: number[] = [];
     const budget = new EntryBudget();
@@ -344,9 +343,9 @@ export class StateMachine {
     }
     this.#executor.endRequest();
     const segments = this.#reply.takeSegments();
-    const all = mode.isReplying ? yield* joined(segments) : undefined;
+    const replies = mode.isReplying ? joinReplies(segments, ends) : joinReplies([], []);
     this.#reply.recycle();
-    return all === undefined ? [] : ends.map((end, i) => all.subarray(i === 0 ? 0 : ends[i - 1], end));
+    return replies;
   }
 
   #chargeReads(budget: EntryBudget, { commands, selection }: Request): void {
@@ -421,11 +420,11 @@ export class StateMachine {
   /**
    * Runs read-only requests outside the log.
    *
-   * @returns the replies as `apply`, or undefined if the requests must go through the log. That is the case if they
-   * need time slicing, or read a key that has expired by the local clock but not by the log's: it could be missing in
-   * one reply, and back in a later one from another node.
+   * @returns the steps that join the replies (see `apply`), or undefined if the requests must go through the log. That
+   * is the case if they need time slicing, or read a key that has expired by the local clock but not by the log's: it
+   * could be missing in one reply, and back in a later one from another node.
    */
-  read(requests: readonly Request[], local: LocalRead, version: CommandVersion): Replies | undefined {
+  read(requests: readonly Request[], local: LocalRead, version: CommandVersion): Steps<Replies> | undefined {
     assert(this.#paused === undefined, 'Cannot read: an entry has not ended');
     if (requests.some(mayTakeLong)) return undefined;
     const { time, logVersion, limitBytes } = this.#shared.context;
@@ -439,7 +438,7 @@ export class StateMachine {
     return replies;
   }
 
-  #readNow(requests: readonly Request[], version: CommandVersion): Replies | undefined {
+  #readNow(requests: readonly Request[], version: CommandVersion): Steps<Replies> | undefined {
     const steps = this.#runAll(requests, version, { isLocal: true, isReplying: true });
     let step = steps.next();
     while (!step.done && !this.#isLongRead) step = steps.next();
@@ -602,25 +601,4 @@ export class StateMachine {
     reply.array(keys.length);
     for (const key of keys) reply.integer(this.#executor.dataset.versionOf(key));
   }
-}
-
-/** `Buffer.concat` in time slices. */
-function* joined(segments: readonly Buffer[]): Steps<Buffer> {
-  const length = segments.reduce((sum, segment) => sum + segment.length, 0);
-  if (length <= JOINED_PER_SLICE) return Buffer.concat(segments, length);
-  const all = Buffer.allocUnsafeSlow(length);
-  let at = 0;
-  let copied = 0;
-  for (const segment of segments) {
-    for (let from = 0; from < segment.length; ) {
-      const bytes = segment.copy(all, at, from, from + JOINED_PER_SLICE - copied);
-      from += bytes;
-      at += bytes;
-      copied += bytes;
-      if (copied < JOINED_PER_SLICE) continue;
-      copied = 0;
-      yield;
-    }
-  }
-  return all;
 }

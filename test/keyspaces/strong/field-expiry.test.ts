@@ -6,6 +6,7 @@ import type { StateMachine } from '../../../src/keyspaces/strong/state-machine.t
 import { StrongEngine } from '../../../src/keyspaces/strong/strong-engine.ts';
 import type { StrongKeyspace } from '../../../src/keyspaces/strong/strong-keyspace.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
+import { runAllSteps } from '../../../src/lib/steps.ts';
 import { type EngineFactory, makeEngines } from '../../../src/node/make-engines.ts';
 import { DATABASES_SCHEMA } from '../../../src/store/disk-tables.ts';
 import { elements, textOf } from '../../compatibility/replies.ts';
@@ -139,8 +140,10 @@ describe('Hash fields that expire', () => {
     line => {
       const machine = testMachine();
       runAt(machine, 1_000, 'HSETEX h PX 100 FIELDS 1 a v');
-      const readAt = (nowMs: number, expiresKeys: boolean) =>
-        machine.read([requestOf(line.split(' '), true)], { nowMs, expiresKeys }, 3)?.toString();
+      const readAt = (nowMs: number, expiresKeys: boolean) => {
+        const joining = machine.read([requestOf(line.split(' '), true)], { nowMs, expiresKeys }, 3);
+        return joining && runAllSteps(joining).toString();
+      };
       expect(readAt(1_099, false)).toMatch(/v|:1/);
       expect(readAt(1_100, false)).toBeUndefined();
       expect(readAt(1_100, true)).toMatch(/^(\$-1|:0|\*0)\r\n$/);

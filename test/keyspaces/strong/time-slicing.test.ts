@@ -4,6 +4,7 @@ import { GrowingValues } from '../../../src/data/growing-values.ts';
 import type { Request } from '../../../src/keyspaces/ordered-request.ts';
 import type { StrongKeyspace } from '../../../src/keyspaces/strong/strong-keyspace.ts';
 import { slotOf } from '../../../src/lib/slots.ts';
+import { runAllSteps } from '../../../src/lib/steps.ts';
 import { SLOW } from '../../support/long.ts';
 import { STRONG, StrongClient, threeStrong } from './strong-nodes.ts';
 import { runOn, testMachine } from './test-machine.ts';
@@ -155,10 +156,10 @@ describe('A command of a strong keyspace', () => {
       );
     };
     run('SADD', 's', ...Array.from({ length: 10_000 }, (_, i) => `${i}`));
-    expect(String(read('SMEMBERS', 's')![0]).slice(0, 6)).toBe('*10000');
+    expect(String(runAllSteps(read('SMEMBERS', 's')!)[0]).slice(0, 6)).toBe('*10000');
     run('SADD', 's', 'x');
     expect(read('SMEMBERS', 's')).toBeUndefined();
-    expect(String(read('SCARD', 's')![0])).toBe(':10001\r\n');
+    expect(String(runAllSteps(read('SCARD', 's')!)[0])).toBe(':10001\r\n');
   });
 
   it('is refused when its elements would be longer than any value', () => {
@@ -174,11 +175,16 @@ describe('A command of a strong keyspace', () => {
     const machine = testMachine();
     runner(machine)('SET', 'k', 'x'.repeat(30 << 20));
     const get = { protocol: 2, isRead: true, commands: [[Buffer.from('GET'), Buffer.from('k')]], watched: undefined };
-    const replies = machine.read(
+    const joining = machine.read(
       Array<Request>(5).fill(get as Request),
       { nowMs: 2_000, expiresKeys: false },
       NEWEST_VERSION,
     )!;
+    // The values are copied in time slices, during which other requests run.
+    expect(joining.next().done).toBe(false);
+    runner(machine)('SETRANGE', 'k', '0', 'changed');
+    const replies = runAllSteps(joining);
+    expect(replies[0]!.toString('latin1', 0, 13)).toBe(`$${30 << 20}\r\nxx`);
     expect(replies.map(({ length }) => length > 0)).toEqual([true, true, true, false, false]);
   });
 

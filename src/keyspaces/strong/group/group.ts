@@ -1,4 +1,6 @@
 import { type CommandVersion, commonVersion, FIRST_VERSION } from '../../../data/command-version.ts';
+import { COPIED_PER_SLICE } from '../../../lib/concat-in-slices.ts';
+import { runAllSteps, runInSlices } from '../../../lib/steps.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import { Configuration, type MemberId } from '../../../raft/configuration.ts';
@@ -27,7 +29,7 @@ import type { StateMachine } from '../state-machine.ts';
 import type { ReplicaDisk, RestoredReplica } from '../storage/replica-disk.ts';
 import { Applier, type EntryFailure } from './applier.ts';
 import { compareGenerations, FIRST_GENERATION, type Generation } from './generation.ts';
-import { COPIED_PER_SLICE, encodeLargeBatch } from './large-batch.ts';
+import { encodeLargeBatch } from './large-batch.ts';
 import { LogClock } from './log-clock.ts';
 import { DEFAULT_LOG_LIMITS, type LogLimits, maxLogBytes } from './log-limits.ts';
 import { MAX_ENTRY_BYTES } from './request-size.ts';
@@ -294,12 +296,16 @@ export class Group extends RaftMember<BatchResult> {
       if (!isUpToDate) return done({ status: 'not-applied' });
       const version = this.commandVersion;
       const nowMs = version === FIRST_VERSION ? this.#ports.clock.wallMs() : this.clock.readMs();
-      const replies = this.#machine.read(requests, { nowMs, expiresKeys: false }, version);
-      // A node without a voter learns from the leader's polls that its reply may take a while.
-      if (replies?.length === 1) this.allowTimeFor(replies[0]!.length);
-      if (replies !== undefined) done({ status: 'applied', replies });
+      const joining = this.#machine.read(requests, { nowMs, expiresKeys: false }, version);
+      if (joining !== undefined) runInSlices(joining, this.#ports.later, replies => this.#hasRead(replies, done));
       else if (!this.propose(requests, done)) done({ status: 'not-applied' });
     });
+  }
+
+  #hasRead(replies: readonly Buffer[], done: BatchDone): void {
+    // A node without a voter learns from the leader's polls that its replies may take a while.
+    this.allowTimeFor(replies.reduce((bytes, { length }) => bytes + length, 0));
+    done({ status: 'applied', replies });
   }
 
   /**
@@ -312,8 +318,10 @@ export class Group extends RaftMember<BatchResult> {
     const isStuck = this.#applier.waitsForDisk ? this.#disk!.refusesPages : this.isFailing && !this.isApplying;
     if (!isStuck || !this.isOnlyVoter || this.lastApplied < this.#lastRestored) return false;
     const local = { nowMs: this.clock.readMs(), expiresKeys: true };
-    const read = (request: Request): Buffer =>
-      this.#machine.read([request], local, this.commandVersion)?.[0] ?? errorReply(NEEDS_ENTRY);
+    const read = (request: Request): Buffer => {
+      const joining = this.#machine.read([request], local, this.commandVersion);
+      return joining === undefined ? errorReply(NEEDS_ENTRY) : runAllSteps(joining)[0]!;
+    };
     done({ status: 'applied', replies: requests.map(read) });
     return true;
   }

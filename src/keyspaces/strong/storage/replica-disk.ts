@@ -5,7 +5,7 @@ import type { Databases } from '../../../data/databases.ts';
 import type { Dataset } from '../../../data/dataset.ts';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
-import type { Steps } from '../../../lib/steps.ts';
+import { runInSlices, type Steps } from '../../../lib/steps.ts';
 import type { Disk, DiskFailure } from '../../../ports/disk.ts';
 import { GroupLog, LogKeys, restoreGroup, type StoredGroup } from '../../../raft-host/group-log.ts';
 import { readLibrary, writeLibrary } from '../../../scripting/functions/libraries.ts';
@@ -432,13 +432,6 @@ function* openTrees({ all }: Databases): Steps<readonly BrokenKey[]> {
   const broken: BrokenKey[] = [];
   for (const dataset of all) for (const key of yield* dataset.collections.openRestored()) broken.push({ dataset, key });
   return broken;
-}
-
-/** Runs each step in its own event-loop iteration. */
-function runInSlices<T>(steps: Steps<T>, later: (action: () => void) => void, done: (result: T) => void): void {
-  const step = steps.next();
-  if (step.done) done(step.value);
-  else later(() => runInSlices(steps, later, done));
 }
 
 function isOnlyVoter({ snapshot, entries }: StoredGroup): boolean {
