@@ -205,6 +205,17 @@ export function withDeletion(actors: Actors, held: StoredRecord, dot: Dot): Stor
   return { ...held, expiry: { dot, atMs: NEVER }, ...counted(actors, left, replaceAll(held.counter.totals)) };
 }
 
+/** Returns the record of a `SET` as if it had observed these totals too. Only the record gets the new dot, not its base. */
+export function withReset(
+  actors: Actors,
+  written: StoredRecord,
+  totals: readonly ActorTotal[],
+  dot: Dot,
+): StoredRecord {
+  const all = joinTotals(actors, written.counter?.totals ?? [], replaceAll(totals));
+  return { ...written, dot, ...counted(actors, baseOf(written), all) };
+}
+
 const NO_BASE: Base = { base: undefined, expired: undefined, isOnValue: false, value: undefined };
 
 /** The counter of a new version that overwrites a record with the given counter. */

@@ -49,6 +49,10 @@ export class CounterCodec {
       out.u16(baseValue.length);
       out.raw(baseValue);
     }
+    this.writeTotals(out, totals);
+  }
+
+  writeTotals(out: ByteWriter, totals: readonly ActorTotal[]): void {
     out.u16(totals.length);
     for (const { actor, stamp, since, sum, replacedStamp, replaced } of totals) {
       this.#dots.writeDot(out, actor, stamp);
@@ -65,6 +69,12 @@ export class CounterCodec {
     const expired = flags & EXPIRED ? this.#dots.readDot(input) : undefined;
     // A copy, because the store keeps it longer than the message.
     const baseValue = flags & BASE_VALUE ? Buffer.from(input.raw(lengthOf(input))) : undefined;
+    const totals = this.readTotals(input);
+    const counter = { base, expired, isOnValue: (flags & ON_VALUE) !== 0, baseValue, totals };
+    return { ...counter, mark: markOf(this.#actors, counter) };
+  }
+
+  readTotals(input: ByteReader): readonly ActorTotal[] {
     const totals: ActorTotal[] = [];
     const count = input.u16();
     if (count * LEAST_TOTAL_BYTES > input.remaining)
@@ -76,8 +86,7 @@ export class CounterCodec {
       const [since, sum] = [readStamp(input), readSum(input)];
       totals.push({ actor, since, sum, stamp, replacedStamp: readStamp(input), replaced: readSum(input) });
     }
-    const counter = { base, expired, isOnValue: (flags & ON_VALUE) !== 0, baseValue, totals };
-    return { ...counter, mark: markOf(this.#actors, counter) };
+    return totals;
   }
 }
 

@@ -31,13 +31,13 @@ const MARK = 4;
  */
 export class RecordCodec {
   readonly actors: ActorCodec;
-  readonly #counters: CounterCodec;
+  readonly counters: CounterCodec;
   /** The feature needed to decode the message being written. `fields` implies `counters`. */
   #feature: 'counters' | 'fields' | undefined;
 
   constructor(actors: Actors) {
     this.actors = new ActorCodec(actors);
-    this.#counters = new CounterCodec(actors, this);
+    this.counters = new CounterCodec(actors, this);
   }
 
   /** Finishes a message, and tags it with the feature that its counters or fields need. */
@@ -75,7 +75,7 @@ export class RecordCodec {
       for (const [actor, stamp] of vector) this.writeDot(out, actor, stamp);
     }
     if (counter !== undefined) {
-      this.#counters.write(out, counter);
+      this.counters.write(out, counter);
       this.#feature ??= 'counters';
     }
   }
@@ -143,7 +143,7 @@ export class RecordCodec {
       expiry = { atMs, dot: flags & EXPIRY_OF_VALUE ? dot : this.readDot(input) };
     }
     const vector = flags & VECTOR ? this.#readVector(input) : EMPTY_VECTOR;
-    const counter = flags & COUNTER ? this.#counters.read(input) : undefined;
+    const counter = flags & COUNTER ? this.counters.read(input) : undefined;
     const bytes = valueIsRest ? input.rest() : input.bytes();
     const value = flags & TOMBSTONE ? undefined : bytes;
     return counter === undefined ? { dot, value, vector, expiry } : { dot, value, vector, expiry, counter };

@@ -2,6 +2,7 @@ import type { Stamp } from '../clock/hybrid-clock.ts';
 import type { Digest } from '../digest/contribution.ts';
 import type { ByteReader } from '../lib/byte-reader.ts';
 import { ByteWriter } from '../lib/byte-writer.ts';
+import type { ActorTotal } from '../store/counter-crdt.ts';
 import type { StoredRecord } from '../store/record.ts';
 import { CRDT_TYPES, type CrdtType } from '../store/value-type.ts';
 import type { KnownVersion } from '../store/versions.ts';
@@ -31,6 +32,14 @@ export interface Replicated {
   readonly id: number;
   readonly status: 'stored' | 'behind' | 'rebuilding' | 'overtaken';
   readonly stamp: Stamp;
+  /** Optional bytes at the end of the message, which 0.4.0 ignores. */
+  readonly remnants?: Remnants | undefined;
+}
+
+/** What a replica holds of a key that a `SET` has not replaced, because its coordinator had not observed it. */
+export interface Remnants {
+  readonly totals: readonly ActorTotal[];
+  readonly hasFields: boolean;
 }
 
 /** Coordinator to replica: requests its version of a key. If that equals `known`, the response omits the record. */
@@ -110,17 +119,24 @@ export class ReplicaMessages {
     return { id, epoch, db, key, record: this.#records.readToEnd(input) };
   }
 
-  encodeReplicated({ id, status, stamp }: Replicated): Encoded {
+  encodeReplicated({ id, status, stamp, remnants }: Replicated): Encoded {
     const out = this.#begin(MessageType.replicated, id);
     out.u8(REPLICATED_STATUSES.indexOf(status));
     out.f64(stamp);
+    if (remnants !== undefined) {
+      out.u8(remnants.hasFields ? 1 : 0);
+      this.#records.counters.writeTotals(out, remnants.totals);
+    }
     return this.#endWithValue(undefined);
   }
 
   decodeReplicated(input: ByteReader): Replicated {
     const id = readNatural(input, 'an operation number');
     const status = readWord(input, REPLICATED_STATUSES, 'a status');
-    return { id, status, stamp: readStamp(input) };
+    const stamp = readStamp(input);
+    if (input.remaining === 0) return { id, status, stamp };
+    const hasFields = (input.u8() & 1) !== 0;
+    return { id, status, stamp, remnants: { hasFields, totals: this.#records.counters.readTotals(input) } };
   }
 
   encodeRead(id: number, epoch: number, db: number, key: Uint8Array, known: KnownVersion | undefined): Encoded {

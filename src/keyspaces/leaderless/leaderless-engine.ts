@@ -29,10 +29,12 @@ import { HintReplay } from './hinted-handoff/hint-replay.ts';
 import { type HintOptions, Hints } from './hinted-handoff/hints.ts';
 import { BatchedWrites } from './keyspace/batched-writes.ts';
 import type { ReplicationCounters } from './keyspace/counters.ts';
+import { HeldVersions } from './keyspace/held-versions.ts';
 import type { Keyspace } from './keyspace/keyspace.ts';
 import { type KeyspacesOptions, makeKeyspaces } from './keyspace/make-keyspaces.ts';
 import { Quarantine, type QuarantineEntry } from './keyspace/quarantine.ts';
 import { applyRemoteRecord, type ReplicationContext, type ReplicationLimits } from './keyspace/replication-context.ts';
+import { RequestTimers } from './keyspace/request-timers.ts';
 import { LeaderlessDatabase } from './leaderless-database.ts';
 import { Codecs, MessageRouter } from './message-router.ts';
 import { FutureEpochQueue } from './replica/future-epoch-queue.ts';
@@ -324,6 +326,7 @@ export class LeaderlessEngine implements Engine, Sharding, ReplicaRepair {
   }
 
   tick(): void {
+    this.context.timers.tick();
     for (const keyspace of this.keyspaces.values()) keyspace.updatePeerFreeBytes(this.context.peers);
     this.context.quarantine.tick(this.context.clock.monotonicMs(), held => this.#release(held));
     this.coordinator.tick();
@@ -461,6 +464,8 @@ export class LeaderlessEngine implements Engine, Sharding, ReplicaRepair {
       messages: codecs.replica,
       codec: codecs.layouts,
       limits: options.replication,
+      timers: new RequestTimers(host.clock, options.replication.requestTimeoutMs),
+      heldVersions: new HeldVersions(),
       quarantine: new Quarantine(host.clock),
       counters,
       keyspaceEvents: host.keyspaceEvents,

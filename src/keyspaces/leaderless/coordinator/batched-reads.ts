@@ -112,6 +112,7 @@ export class BatchedReads {
     const batch = this.#pending.get(id);
     if (batch === undefined || batch.peer !== from) return;
     this.#remove(id, batch);
+    this.#context.timers.completed(batch.startedMs);
     let next = 0;
     for (const [index, read] of batch.reads.entries()) {
       if (index % MAX_EXPECTED === 0) this.#lookAhead(batch, index);

@@ -23,9 +23,9 @@ import { SloppyQuorum } from '../hinted-handoff/sloppy-quorum.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { BulkWrites, LARGE_WRITE_RECORDS, UNKNOWN_RECORDS } from './bulk-writes.ts';
-import type { ReadResult } from './pending-read.ts';
+import { MOVED, type ReadResult } from './pending-read.ts';
 import { failureOf, ReadCoordinator } from './read-coordinator.ts';
-import { WriteCoordinator } from './write-coordinator.ts';
+import { type DeleteHiddenFields, WriteCoordinator } from './write-coordinator.ts';
 
 /** Forwards an operation that has had no effect yet to a node that may run it. */
 export type ForwardOperation = (keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink) => void;
@@ -48,7 +48,7 @@ export class Coordinator {
     this.#context = context;
     this.#hints = hints;
     this.#forward = forward;
-    this.writes = new WriteCoordinator(context, hints, new SloppyQuorum(context));
+    this.writes = new WriteCoordinator(context, hints, new SloppyQuorum(context), this.#deleteHiddenFields);
     this.reads = new ReadCoordinator(context, this.writes, batchMessages);
     this.#bulk = new BulkWrites(context, this.writes);
   }
@@ -161,6 +161,26 @@ export class Coordinator {
     const all = this.#withDefaultExpiry(keyspace, [...repeated, ...changes], mutation, before);
     this.writes.writeAll(keyspace, slot, all, need, outcome, sink);
   }
+
+  /** Reads the fields from as many replicas as have acknowledged the `SET`, and deletes them. */
+  readonly #deleteHiddenFields: DeleteHiddenFields = ({ keyspace, slot, key, need, outcome, sink }, stamp) => {
+    const { collections, store } = keyspace;
+    const deleteFields = (): void => {
+      if (!keyspace.placement.ownsSlot(slot)) return sink.complete(failureOf(MOVED));
+      const bytes = Buffer.from(key);
+      // If the string is gone already, later fields belong to a new collection.
+      const areHidden = this.reads.liveHere(keyspace, slot, key) !== undefined;
+      const fields = collections.records.fieldsOf(bytes).filter(({ ref }) => areHidden || store.stampOf(ref) < stamp);
+      const deletions = fields.map(({ fieldKey }) => deletionOf(fieldKey));
+      collections.uncache(bytes);
+      this.writes.writeAll(keyspace, slot, deletions, need, outcome, sink);
+    };
+    if (!keyspace.placement.ownsSlot(slot)) return sink.complete(failureOf(MOVED));
+    this.reads.read(keyspace, { slot, key, need, fields: 'all' }, 'value', result => {
+      if (result.status === 'found') this.#bulk.run(collections.fieldCount(slot, key), sink, deleteFields);
+      else sink.complete(keyspace.policy.sloppy ? outcome : failureOf(result));
+    });
+  };
 
   /** Like `#write`, for a key without fields. */
   #writeString(

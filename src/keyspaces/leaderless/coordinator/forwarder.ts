@@ -55,6 +55,14 @@ interface PendingForward {
   isDeclinedByAll: boolean;
 }
 
+/** An operation that this node coordinates for another. */
+interface Coordinated {
+  readonly startedMs: number;
+  readonly extendDeadline: (extraMs: number) => void;
+  /** The extension that the forwarding node has been sent, because this node's replicas are busy. */
+  extendedMs: number;
+}
+
 /**
  * Forwards operations on keys that this node does not hold to a replica, which coordinates them.
  *
@@ -73,6 +81,7 @@ export class Forwarder {
   readonly #coordinator: Coordinator;
   readonly #messages: ForwardMessages;
   readonly #pending: DeadlineQueue<PendingForward>;
+  readonly #coordinated = new DeadlineQueue<Coordinated>(1);
   readonly #replies: UnsentReplies;
   /**
    * Deduplicates the operations forwarded by each actor. Long messages have their own window, because short ones
@@ -150,8 +159,17 @@ export class Forwarder {
     // The extension is encoded as the size of a value that takes as long, which nodes of all versions understand.
     const extendDeadline = (extraMs: number): void =>
       announceLargeValue(this.#context, from, 'forward', id, bytesTransferredIn(extraMs));
-    if (reason === undefined) this.#coordinator.run(keyspace, operation, { complete, extendDeadline });
-    else this.#decline(from, id, { status: 'declined', reason });
+    if (reason !== undefined) return this.#decline(from, id, { status: 'declined', reason });
+    const entry = this.#coordinated.add({
+      startedMs: this.#context.clock.monotonicMs(),
+      extendDeadline,
+      extendedMs: 0,
+    });
+    const finish = (outcome: Outcome): void => {
+      this.#coordinated.remove(entry);
+      complete(outcome);
+    };
+    this.#coordinator.run(keyspace, operation, { complete: finish, extendDeadline });
   }
 
   /**
@@ -189,6 +207,8 @@ export class Forwarder {
     if (pending === undefined) return;
     // A read may have been sent to several coordinators, and any response will do.
     if (isWrite(pending.operation) && pending.coordinator !== from) return;
+    if (outcome.status === 'read' || outcome.status === 'written' || outcome.status === 'replied')
+      this.#context.timers.completed(pending.startedMs);
     if (outcome.status === 'refused' && outcome.error === OUT_OF_MEMORY.error)
       return this.#complete(id, pending, outOfMemoryOn([from.name]));
     if (outcome.status !== 'declined' && outcome.status !== 'moved') return this.#complete(id, pending, outcome);
@@ -243,21 +263,34 @@ export class Forwarder {
   /** Hedges slow reads, retries declined operations, and fails those that have timed out. */
   tick(): void {
     this.#replies.tick();
-    const { clock, limits } = this.#context;
+    const { clock, limits, timers } = this.#context;
     const nowMs = clock.monotonicMs();
+    this.#extendDeadlines(nowMs);
     this.#pending.forEachOlderThan(nowMs, MIN_HEDGE_DELAY_MS, (pending, id) => {
       const timeoutMs = this.#timeoutMsOf(pending);
-      if (nowMs - pending.startedMs >= timeoutMs && pending.isDeclinedByAll) {
+      const waitedMs = timers.waitedMs(pending.startedMs, nowMs);
+      if (waitedMs >= timeoutMs && pending.isDeclinedByAll) {
         this.#complete(id, pending, { status: 'unavailable', reason: pending.declined! });
       } else if (pending.isDeclinedByAll) {
         // Candidates that declined may have been at an earlier epoch, and may have caught up.
         if (nowMs - pending.lastSentMs >= limits.resendAfterMs) this.#restart(pending, id);
-      } else if (nowMs - pending.startedMs >= timeoutMs) {
+      } else if (waitedMs >= timeoutMs) {
         const reason = `coordinator ${pending.coordinator.name} did not answer in ${milliseconds(timeoutMs)}`;
         this.#complete(id, pending, this.#indeterminate(pending, reason));
       } else if (this.mayHaveSecondCoordinator(pending.operation)) {
         this.#retryIfLate(pending, id, nowMs);
       }
+    });
+  }
+
+  /** When the timers of a forwarded operation restart here, the forwarding node must wait longer too. */
+  #extendDeadlines(nowMs: number): void {
+    const { limits, timers } = this.#context;
+    this.#coordinated.forEachOlderThan(nowMs, limits.resendAfterMs, operation => {
+      const delayMs = nowMs - operation.startedMs - timers.waitedMs(operation.startedMs, nowMs);
+      if (delayMs < operation.extendedMs + limits.resendAfterMs) return;
+      operation.extendedMs = delayMs;
+      operation.extendDeadline(Math.ceil(delayMs) + limits.resendAfterMs);
     });
   }
 

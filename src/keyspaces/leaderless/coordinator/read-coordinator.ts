@@ -209,14 +209,15 @@ export class ReadCoordinator {
 
   /** Hedges slow reads, and fails those that have timed out. */
   tick(): void {
-    const { clock, limits, counters } = this.#context;
+    const { clock, limits, counters, timers } = this.#context;
     const nowMs = clock.monotonicMs();
     this.#pending.forEachOlderThan(nowMs, limits.resendAfterMs, (read, id) => {
       // The missing version may have arrived as a write, or in the response to another read.
       const state = this.#stateOf(read, true);
-      if (state === 'decided' || nowMs - read.startedMs >= this.#timeoutMsOf(read, state))
-        return this.#end(read, id, state);
-      if (nowMs - read.lastSentMs < limits.resendAfterMs + read.transferMs + read.roundTripMs) return;
+      const waitedMs = timers.waitedMs(read.startedMs, nowMs);
+      if (state === 'decided' || waitedMs >= this.#timeoutMsOf(read, state)) return this.#end(read, id, state);
+      const silentMs = Math.min(waitedMs, nowMs - read.lastSentMs);
+      if (silentMs < limits.resendAfterMs + read.transferMs + read.roundTripMs) return;
       counters.resends++;
       // The others may have the version by now.
       if (state === 'behind-session') read.quorum.resetResponses();
@@ -273,8 +274,12 @@ export class ReadCoordinator {
   /** Ends the read if it is decided. If R responses are inconclusive, queries the remaining owners. */
   #advance(read: PendingRead, id: number): void {
     const state = this.#stateOf(read);
-    if (state === 'decided') this.#end(read, id, state);
-    else if (state !== 'below-quorum') this.#query(read, id, ALL, state);
+    if (state === 'decided') {
+      this.#context.timers.completed(read.startedMs);
+      this.#end(read, id, state);
+    } else if (state !== 'below-quorum') {
+      this.#query(read, id, ALL, state);
+    }
   }
 
   /** Ends a read that is decided or has timed out. */
@@ -323,7 +328,7 @@ export class ReadCoordinator {
     const found = this.liveHere(keyspace, slot, key);
     const repaired = { found: found && DetachedFound.copyOf(found, true) };
     this.#context.counters.blockingRepairs++;
-    const waitedMs = this.#context.clock.monotonicMs() - read.startedMs;
+    const waitedMs = this.#context.timers.waitedMs(read.startedMs, this.#context.clock.monotonicMs());
     this.#writes.ensureHeld(keyspace, slot, key, read.request.need, holders, waitedMs, {
       complete: outcome => {
         if (outcome === NEWER_ELSEWHERE) return this.#readAgain(read, 'the key changes faster than replicas can agree');
@@ -371,9 +376,12 @@ export class ReadCoordinator {
   /** Retries a read. @param reason the error text for the client if no time is left. */
   #readAgain(read: PendingRead, reason: string): void {
     const { here, request, purpose, done, startedMs } = read;
-    const { clock, limits } = this.#context;
+    const { clock, limits, timers } = this.#context;
     if (!here.keyspace.placement.ownsSlot(here.slot)) return done(MOVED);
-    if (clock.monotonicMs() - startedMs >= limits.requestTimeoutMs + ROUND_TRIPS_PER_STEP * read.roundTripMs)
+    if (
+      timers.waitedMs(startedMs, clock.monotonicMs()) >=
+      limits.requestTimeoutMs + ROUND_TRIPS_PER_STEP * read.roundTripMs
+    )
       return this.#fail(read, reason);
     this.read(here.keyspace, request, purpose, done, startedMs);
   }

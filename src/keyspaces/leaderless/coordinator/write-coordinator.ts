@@ -7,8 +7,9 @@ import type { ReplicaCount } from '../../../lib/replica-count.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
 import { maxRoundTripMs, type Peer } from '../../../placement/peer.ts';
 import { removalCommand } from '../../../placement/removal-advice.ts';
+import { type ActorTotal, joinTotals } from '../../../store/counter-crdt.ts';
 import { unitsOf } from '../../../store/increment.ts';
-import { bytesToAdmit, type Mutation, toleratesLaterWrites } from '../../../store/mutation.ts';
+import { bytesToAdmit, type Mutation, needsRead, toleratesLaterWrites } from '../../../store/mutation.ts';
 import {
   isFailure,
   OUT_OF_MEMORY,
@@ -17,9 +18,11 @@ import {
   outOfMemoryOn,
   WRITTEN,
 } from '../../../store/outcome.ts';
-import { NEVER, type StoredRecord } from '../../../store/record.ts';
+import { NEVER, type StoredRecord, withReset } from '../../../store/record.ts';
+import { NO_RECORD } from '../../../store/record-store.ts';
+import { mergeAcrossLives } from '../../../store/recreated-keys.ts';
 import { isVersion, stampOf, storedVersionOf } from '../../../store/versions.ts';
-import type { Replicated } from '../../../wire/replica-messages.ts';
+import type { Remnants, Replicated } from '../../../wire/replica-messages.ts';
 import { fieldsMs } from '../../crdt/limits.ts';
 import { bytesAddedBy, deletionOf, type RecordChange } from '../../crdt/record-changes.ts';
 import { firstOperationId } from '../../operation-id.ts';
@@ -33,6 +36,19 @@ import { decideContested } from './contested-write.ts';
 import { FieldAcks } from './field-acks.ts';
 import { rebuildAdvice } from './replica-selection.ts';
 
+/** The second round of a `SET` that has left increments in place (`overwrites.ts`). */
+interface Reset {
+  readonly kind: 'reset';
+  readonly written: StoredRecord;
+  readonly totals: readonly ActorTotal[];
+}
+
+/** Deletes the fields that a `SET` with this timestamp has left on other replicas, and then completes the `SET`. */
+export type DeleteHiddenFields = (
+  write: Pick<PendingWrite, 'keyspace' | 'slot' | 'key' | 'need' | 'outcome' | 'sink'>,
+  stamp: Stamp,
+) => void;
+
 /** A write that W replicas have not acknowledged yet. */
 interface PendingWrite {
   readonly keyspace: Keyspace;
@@ -42,7 +58,7 @@ interface PendingWrite {
   /**
    * What to retry with a higher timestamp if a replica is ahead. Undefined for read repair, which keeps the timestamp.
    */
-  readonly mutation: Mutation | undefined;
+  readonly mutation: Mutation | Reset | undefined;
   readonly outcome: Outcome;
   readonly sink: OutcomeSink;
   readonly startedMs: number;
@@ -73,6 +89,8 @@ interface PendingWrite {
   lastSentMs: number;
   /** Whether this node's own acknowledgement waits for its disk. */
   awaitsDisk: boolean;
+  /** For a `SET` that has not read the key: what the replicas have reported. */
+  remnants: Remnants | undefined;
 }
 
 /** Extra timeout while a write waits for the local disk, which is more likely slow than gone. */
@@ -96,8 +114,15 @@ export class WriteCoordinator {
   readonly #hints: Hints;
   readonly #fallbacks: SloppyQuorum;
   readonly #pending: DeadlineQueue<PendingWrite>;
+  readonly #deleteHiddenFields: DeleteHiddenFields;
 
-  constructor(context: ReplicationContext, hints: Hints, fallbacks: SloppyQuorum) {
+  constructor(
+    context: ReplicationContext,
+    hints: Hints,
+    fallbacks: SloppyQuorum,
+    deleteHiddenFields: DeleteHiddenFields,
+  ) {
+    this.#deleteHiddenFields = deleteHiddenFields;
     this.#context = context;
     this.#hints = hints;
     this.#fallbacks = fallbacks;
@@ -173,6 +198,7 @@ export class WriteCoordinator {
         if (isFailure(written)) failure ??= written;
         if (--left === 0) sink.complete(failure ?? outcome);
       },
+      ...(sink.extendDeadline && { extendDeadline: (ms: number) => sink.extendDeadline!(ms) }),
     };
     const extraMs = fieldsMs(changes.length);
     for (const { key, mutation } of changes) this.#write(keyspace, slot, key, mutation, need, WRITTEN, each, extraMs);
@@ -183,7 +209,7 @@ export class WriteCoordinator {
     keyspace: Keyspace,
     slot: number,
     key: Uint8Array,
-    mutation: Mutation,
+    mutation: Mutation | Reset,
     need: ReplicaCount,
     outcome: Outcome,
     sink: OutcomeSink,
@@ -203,6 +229,7 @@ export class WriteCoordinator {
     if (quorum.reached) {
       const id = wantsCopy ? this.#pending.takeId() : 0;
       this.#replicateAcknowledged(keyspace, slot, key, record, id);
+      if (wantsCopy) this.#context.timers.writeStarted(id);
       if (wantsCopy) this.fieldAcks.expect(id, keyspace, slot, stampOf(record));
       return sink.complete(outcome);
     }
@@ -276,7 +303,7 @@ export class WriteCoordinator {
     const write = this.#pending.get(message.id);
     if (this.#context.guard.isTooFarAhead(message.stamp)) return;
     this.#context.stamps.observe(message.stamp);
-    if (write === undefined) return;
+    if (write === undefined) return this.#context.timers.acknowledgedLate(message.id);
     // A delayed response to an earlier timestamp of this write.
     if (message.status !== 'behind' && message.stamp !== stampOf(write.record)) return;
     const index = this.#indexOf(from, write);
@@ -286,6 +313,8 @@ export class WriteCoordinator {
     // A fallback replica that responds `behind` has not stored this version: it holds another, or has confirmed a
     // higher timestamp to a barrier.
     if (hasNewer && index >= write.writers.length) return;
+    if (message.remnants !== undefined && (write.answered & (1 << index)) === 0)
+      this.#addRemnants(write, message.remnants);
     // A rebuilding replica that does not count yet may be complete a moment later, so the write is resent to it.
     if (message.status !== 'rebuilding' || write.quorum.countsRebuilding) write.answered |= 1 << index;
     // An EXPIRE or an increment is `behind` only a newer value or expiry. It then counts as having happened just before
@@ -294,11 +323,38 @@ export class WriteCoordinator {
     if (write.quorum.reached) this.#acknowledge(write, message.id);
   }
 
+  /** A write that has read the key, or that promises no order (W = 1), replaces only what this node has observed. */
+  #addRemnants(write: PendingWrite, { totals, hasFields }: Remnants): void {
+    const { mutation, quorum, record, remnants: before } = write;
+    if (mutation?.kind !== 'set' || needsRead(mutation) || quorum.countsRebuilding) return;
+    const { self, actors } = this.#context;
+    // This node's later increments were made on top of the write.
+    const missed = totals.filter(({ actor, stamp }) => actor !== self || stamp < record.dot.stamp);
+    write.remnants = {
+      totals: joinTotals(actors, before?.totals ?? [], missed),
+      hasFields: hasFields || before?.hasFields === true,
+    };
+  }
+
+  /** The second round of an acknowledged `SET` (`overwrites.ts`). */
+  #removeRemnants(write: PendingWrite, { totals, hasFields }: Remnants): void {
+    const { keyspace, slot, key, need, outcome, sink, record } = write;
+    if (!keyspace.placement.isWrittenHere(slot))
+      return sink.complete(keyspace.policy.sloppy ? outcome : SLOT_HAS_MOVED);
+    const next: OutcomeSink = {
+      complete: reset =>
+        hasFields && !isFailure(reset) ? this.#deleteHiddenFields(write, record.dot.stamp) : sink.complete(reset),
+    };
+    if (totals.length === 0) next.complete(outcome);
+    else this.#write(keyspace, slot, key, { kind: 'reset', written: record, totals }, need, outcome, next);
+  }
+
   /**
    * Whether a newer version at a replica blocks this write. It does not at W = 1, which promises no order between
    * writes: the replica counts as if the newer version had come right after.
    */
   #isContested({ mutation, quorum }: PendingWrite): boolean {
+    if (mutation?.kind === 'reset') return false;
     return mutation === undefined || (!toleratesLaterWrites(mutation) && !quorum.countsRebuilding);
   }
 
@@ -359,12 +415,14 @@ export class WriteCoordinator {
 
   /** Retransmits unacknowledged writes, and fails those that have timed out. */
   tick(): void {
-    const { clock, limits, counters } = this.#context;
+    const { clock, limits, counters, timers } = this.#context;
     const nowMs = clock.monotonicMs();
     this.#pending.forEachOlderThan(nowMs, limits.resendAfterMs, (write, id) => {
-      if (nowMs - write.startedMs >= write.timeoutMs + (write.awaitsDisk ? DISK_TIMEOUT_MS : 0)) {
+      const waitedMs = timers.waitedMs(write.startedMs, nowMs);
+      const silentMs = Math.min(waitedMs, nowMs - write.lastSentMs);
+      if (waitedMs >= write.timeoutMs + (write.awaitsDisk ? DISK_TIMEOUT_MS : 0)) {
         this.#fail(write, id, write.keyspace.durability.refused ?? withoutQuorum(write));
-      } else if (nowMs - write.lastSentMs >= limits.resendAfterMs + write.transferMs + write.roundTripMs) {
+      } else if (silentMs >= limits.resendAfterMs + write.transferMs + write.roundTripMs) {
         counters.resends++;
         if (this.#mayUseFallbacks(write)) write.fallbacks += write.quorum.missing;
         this.#resend(write, id);
@@ -375,10 +433,12 @@ export class WriteCoordinator {
 
   #acknowledge(write: PendingWrite, id: number): void {
     this.#pending.remove(id);
-    const { keyspace, slot, key, record, mutation, quorum } = write;
+    this.#context.timers.completed(write.startedMs);
+    const { keyspace, slot, key, record, mutation, quorum, remnants } = write;
     // Read repair concerns only the region that has read.
     if (quorum.excluded !== 0 && mutation !== undefined) this.relay.send(keyspace, slot, key, record);
-    write.sink.complete(write.outcome);
+    if (remnants === undefined) write.sink.complete(write.outcome);
+    else this.#removeRemnants(write, remnants);
   }
 
   #fail(write: PendingWrite, id: number, outcome: Outcome): void {
@@ -406,6 +466,7 @@ export class WriteCoordinator {
       | 'startedMs'
       | 'lastSentMs'
       | 'awaitsDisk'
+      | 'remnants'
       | 'behind'
       | 'overtaken'
       | 'sent'
@@ -430,12 +491,14 @@ export class WriteCoordinator {
       startedMs: nowMs,
       lastSentMs: nowMs,
       awaitsDisk: false,
+      remnants: undefined,
       behind: 0,
       overtaken: 0,
       sent: 0,
       stampedAtRead: keyspace.reads.now,
     };
     const id = this.#pending.add(write);
+    this.#context.timers.writeStarted(id);
     write.sent = this.#replicate(keyspace, slot, key, record, id, answered | quorum.excluded);
     this.#fallbacks.send(write, id);
     this.#awaitDisk(write, id);
@@ -521,10 +584,16 @@ export class WriteCoordinator {
   }
 
   /** Stores the mutation locally under a new timestamp. @returns the new version. */
-  #storeLocally(keyspace: Keyspace, slot: number, hash: number, key: Uint8Array, mutation: Mutation): StoredRecord {
+  #storeLocally(
+    keyspace: Keyspace,
+    slot: number,
+    hash: number,
+    key: Uint8Array,
+    mutation: Mutation | Reset,
+  ): StoredRecord {
     const { guard, stamps } = this.#context;
     const { placement } = keyspace;
-    const stamp = stamps.next(mutation.madeAtMs ?? guard.stampMs());
+    const stamp = stamps.next((mutation.kind === 'reset' ? undefined : mutation.madeAtMs) ?? guard.stampMs());
     const record = this.#put(keyspace, slot, hash, key, mutation, stamp);
     if (!placement.isWrittenHere(slot)) this.#hints.keep(keyspace, slot, hash, stamp, placement.writersOf(slot));
     return record;
@@ -535,7 +604,7 @@ export class WriteCoordinator {
     slot: number,
     hash: number,
     key: Uint8Array,
-    mutation: Mutation,
+    mutation: Mutation | Reset,
     stamp: Stamp,
   ): StoredRecord {
     const { self } = this.#context;
@@ -543,6 +612,13 @@ export class WriteCoordinator {
     if (mutation.kind === 'expire') return store.read(store.setExpiry(slot, hash, key, mutation.atMs, stamp, self));
     if (mutation.kind === 'delete') return store.read(store.putValue(slot, hash, key, undefined, stamp, self, NEVER));
     const dot = { actor: self, stamp };
+    if (mutation.kind === 'reset') {
+      const record = withReset(store.actors, mutation.written, mutation.totals, dot);
+      mergeAcrossLives(store, slot, hash, key, record);
+      // A flush may have removed the key since.
+      const ref = store.find(slot, hash, key);
+      return ref === NO_RECORD ? record : store.read(ref);
+    }
     if (mutation.kind === 'add') {
       const wallMs = mutation.readAtMs ?? this.#context.clock.wallMs();
       return store.read(store.addUnits(slot, hash, key, unitsOf(mutation), dot, wallMs));
@@ -554,10 +630,11 @@ export class WriteCoordinator {
     return { dot, value: mutation.value, vector: store.vectorOf(ref), expiry, counter: store.counterOf(ref) };
   }
 
-  #restamp(write: PendingWrite, mutation: Mutation, id: number): void {
+  #restamp(write: PendingWrite, mutation: Mutation | Reset, id: number): void {
     const { keyspace, slot, hash, key, quorum } = write;
     if (this.#indexOf(this.#context.here, write) < 0) return this.#fail(write, id, SLOT_HAS_MOVED);
     this.#context.counters.restamps++;
+    this.#context.timers.completed(write.startedMs);
     assert(mutation.kind !== 'add', 'Cannot restamp an increment: it would count twice');
     const before = stampOf(write.record);
     write.record = this.#storeLocally(keyspace, slot, hash, key, mutation);

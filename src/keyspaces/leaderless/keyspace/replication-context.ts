@@ -16,12 +16,14 @@ import type { ReplicaMessages } from '../../../wire/replica-messages.ts';
 import { Collected } from '../../../wire/tombstone-messages.ts';
 import type { KeyspaceEvents } from '../../keyspace-events.ts';
 import type { ReplicationCounters } from './counters.ts';
+import type { HeldVersions } from './held-versions.ts';
 import type { Keyspace } from './keyspace.ts';
 import type { Quarantine } from './quarantine.ts';
+import type { RequestTimers } from './request-timers.ts';
 
 /** Timeouts, on the monotonic clock, and the limit on pending operations. */
 export interface ReplicationLimits {
-  /** How long an operation waits for its replicas before it fails with `UNAVAILABLE`. */
+  /** How long an operation waits for its replicas before it fails with `UNAVAILABLE`; see `RequestTimers`. */
   readonly requestTimeoutMs: number;
   /** How long an operation waits for a version that its client's session has seen before it fails with `STALE`. */
   readonly sessionTimeoutMs: number;
@@ -60,6 +62,8 @@ export interface ReplicationContext {
   /** Encodes the messages that have a layout. */
   readonly codec: LayoutCodec;
   readonly limits: ReplicationLimits;
+  readonly timers: RequestTimers;
+  readonly heldVersions: HeldVersions;
   readonly guard: ClockGuard;
   readonly quarantine: Quarantine;
   readonly counters: ReplicationCounters;
@@ -140,6 +144,7 @@ export function applyForReader(
   }
   const outcome = mergeAcrossLives(keyspace.storeOf(slot), slot, hash, key, record);
   if (outcome !== 'stored') return outcome;
+  context.heldVersions.add(record.counter?.base ?? record.dot, context.stamps.last);
   keyspace.syncWatermark.arrived(record.dot.stamp);
   // A former owner hands off its records to a single owner, and drops them.
   if (isFieldKey(key) && !keyspace.placement.writersOf(slot).includes(from))

@@ -8,6 +8,7 @@ import type { BatchedRead, BatchMessages } from '../../../wire/batch-messages.ts
 import { Hinted, type HintHandoff } from '../../../wire/hint-messages.ts';
 import type { ReplicaRead, ReplicaReadReply, Replicate, Replicated } from '../../../wire/replica-messages.ts';
 import { summaryOf } from '../coordinator/field-comparisons.ts';
+import { remnantsOf } from '../coordinator/overwrites.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { announceLargeValue } from '../keyspace/large-values.ts';
 import { applyRemoteRecord, passesQuarantine, type ReplicationContext } from '../keyspace/replication-context.ts';
@@ -166,21 +167,24 @@ export class Replica {
     const { id, key, record } = message;
     const status =
       outcome === 'behind'
-        ? this.#mayHaveHeld(from, keyspace, slot)
+        ? this.#mayHaveHeld(from, keyspace, slot, record)
           ? 'overtaken'
           : 'behind'
         : keyspace.rebuild.isPending(slot)
           ? 'rebuilding'
           : 'stored';
     const stamp = status === 'behind' ? keyspace.maxStamp(slot, key) : stampOf(record);
+    const remnants = outcome === 'behind' ? undefined : remnantsOf(keyspace, slot, key, record);
+    const replicated = { id, status, stamp, remnants } as const;
     // This branch is the hot path: it creates no closure.
-    if (keyspace.durability.mayAcknowledge) this.#sendReplicated(from, { id, status, stamp });
-    else keyspace.durability.whenMayAcknowledge(() => this.#sendReplicated(from, { id, status, stamp }));
+    if (keyspace.durability.mayAcknowledge) this.#sendReplicated(from, replicated);
+    else keyspace.durability.whenMayAcknowledge(() => this.#sendReplicated(from, replicated));
   }
 
   /** Whether the record that has just lost the merge may have been the newest here before. */
-  #mayHaveHeld(from: Peer, keyspace: Keyspace, slot: number): boolean {
-    return !keyspace.storeOf(slot).wasConflict && this.#context.supports(from, 'sessions');
+  #mayHaveHeld(from: Peer, keyspace: Keyspace, slot: number, { dot }: StoredRecord): boolean {
+    if (keyspace.storeOf(slot).wasConflict || !this.#context.heldVersions.mayHaveHeld(dot)) return false;
+    return this.#context.supports(from, 'sessions');
   }
 
   #sendReplicated(to: Peer, replicated: Replicated): void {

@@ -1,0 +1,35 @@
+import type { Stamp } from '../../../clock/hybrid-clock.ts';
+import type { Dot } from '../../../clock/version-vector.ts';
+
+/** A prime, because the timestamps of an idle node are multiples of 4,096. */
+const BUCKETS = 16_381;
+
+/**
+ * Remembers which versions from other nodes this process has stored, without false negatives. A version vector cannot
+ * tell: it also covers versions that lost on another replica. A coordinator may retry a write only if no quorum has held
+ * it (`contested-write.ts`), so without this filter concurrent writes to one key would often fail.
+ *
+ * Each bucket has the highest timestamp that was hashed to it. A false positive needs a later version in the same bucket
+ * to arrive before the version in question.
+ */
+export class HeldVersions {
+  readonly #highest = new Float64Array(BUCKETS);
+  #isStarted = false;
+
+  /** @param latest the node's latest timestamp. At the first call it covers whatever was loaded from disk. */
+  add(dot: Dot, latest: Stamp): void {
+    if (!this.#isStarted) this.#highest.fill(latest);
+    this.#isStarted = true;
+    const bucket = bucketOf(dot);
+    if (dot.stamp > this.#highest[bucket]!) this.#highest[bucket] = dot.stamp;
+  }
+
+  mayHaveHeld(dot: Dot): boolean {
+    return !this.#isStarted || dot.stamp <= this.#highest[bucketOf(dot)]!;
+  }
+}
+
+/** Concurrent writes of different nodes have equal or adjacent timestamps, so the actors are spread far apart. */
+function bucketOf({ stamp, actor }: Dot): number {
+  return (stamp + 1_543 * actor) % BUCKETS;
+}

@@ -1,0 +1,102 @@
+import { describe, expect, it } from 'vitest';
+import type { Mutation } from '../../../../src/store/mutation.ts';
+import { RegionNodes } from '../../../node/region-nodes.ts';
+import { about, between, only, read, setTo, TestNetwork, WRITTEN } from '../test-network.ts';
+
+const add = (amount: number): Mutation => ({ kind: 'add', amount: String(amount), isInteger: true });
+
+/** n2 and n3 have acknowledged an increment of `c` by 5, which n1 has missed. */
+function missedByN1(): TestNetwork {
+  const network = new TestNetwork({ nodes: 3 });
+  network.drop(about('n1'));
+  const outcomes = network.write('n2', 'c', add(5));
+  network.advance(20);
+  expect(only(outcomes).status).toBe('written');
+  network.drop(() => false);
+  network.sent.length = 0;
+  return network;
+}
+
+function valuesOf(network: TestNetwork, ...names: readonly string[]): unknown[] {
+  const reads = names.map(name => network.get(name, 'c'));
+  network.advance(20);
+  return reads.map(only);
+}
+
+describe('A quorum SET whose coordinator has missed an increment', () => {
+  it.each([1, 2, 3, 4])('resets it, whatever the order and the duplicates of messages (seed %i)', seed => {
+    const network = missedByN1();
+    const outcomes = network.set('n1', 'c', '0');
+    network.settle({ seed, copies: 2 });
+    expect(only(outcomes)).toEqual(WRITTEN);
+    expect(valuesOf(network, 'n1', 'n2', 'n3')).toEqual([read('0'), read('0'), read('0')]);
+  });
+
+  it('replies only once a quorum has the reset, which then survives the coordinator', () => {
+    const network = missedByN1();
+    network.drop(about('n3'));
+    network.hold(message => between('n1', 'n2')(message) && network.valueAt('n2', 'c') === '105');
+    const outcomes = network.set('n1', 'c', '100');
+    network.settle();
+    expect(outcomes).toEqual([]);
+    network.release();
+    network.settle();
+    expect(only(outcomes)).toEqual(WRITTEN);
+    network.kill('n1');
+    network.drop(() => false);
+    expect(valuesOf(network, 'n3', 'n2')).toEqual([read('100'), read('100')]);
+  });
+
+  it.each([
+    ['an increment', add(1), '101'],
+    ['a SET', setTo('7'), '7'],
+  ])('does not undo %s that comes between its rounds', (_what, mutation, value) => {
+    const network = missedByN1();
+    network.hold(message => message.to === 'n1');
+    const outcomes = network.set('n1', 'c', '100');
+    network.settle();
+    network.write('n3', 'c', mutation);
+    network.advance(20);
+    network.release();
+    network.settle();
+    expect(only(outcomes)).toEqual(WRITTEN);
+    expect(valuesOf(network, 'n2')).toEqual([read(value)]);
+  });
+
+  it('leaves it at W = 1, which promises no order', () => {
+    const network = missedByN1();
+    network.set('n1', 'c', '0', 1, 1);
+    network.settle();
+    expect(valuesOf(network, 'n2')).toEqual([read('5')]);
+  });
+});
+
+it.each([
+  ['an ordinary key', setTo('1')],
+  ['a counter that its coordinator has', add(5)],
+])('A quorum SET of %s takes one round', (_what, first) => {
+  const network = new TestNetwork({ nodes: 3 });
+  network.write('n2', 'c', first);
+  network.settle();
+  network.sent.length = 0;
+  network.set('n1', 'c', '0');
+  network.settle();
+  expect(network.sent.map(({ type }) => type)).toEqual(['replicate', 'replicate', 'replicated', 'replicated']);
+});
+
+it('A command that overwrites a key in database 1 replaces the increments and fields that its node has missed', () => {
+  const nodes = new RegionNodes('x1 x2 x3').form();
+  const missed = (line: string): void => {
+    nodes.broken.add('x2>x1');
+    expect(nodes.call('x2', line, 1)).toMatch(/^:/);
+    nodes.broken.clear();
+  };
+  for (const [key, overwrite] of Object.entries({ a: 'SET a 0', b: 'MSET b 0 x y', c: 'SETEX c 100 0' })) {
+    missed(`INCRBY ${key} 5`);
+    expect([nodes.call('x1', overwrite, 1), nodes.call('x3', `GET ${key}`, 1)]).toEqual(['+OK', '$1 0']);
+  }
+  missed('HSET h f v');
+  expect(nodes.call('x1', 'PSETEX h 100 v', 1)).toBe('+OK');
+  nodes.advance(200);
+  expect(nodes.call('x3', 'HGETALL h', 1)).toBe('*0');
+});
