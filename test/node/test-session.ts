@@ -15,6 +15,7 @@ import { ClientCounters } from '../../src/node/sessions/client-counters.ts';
 import { ClientPause } from '../../src/node/sessions/client-pause.ts';
 import { CommandLatencies } from '../../src/node/sessions/command-latencies.ts';
 import { InFlightBytes } from '../../src/node/sessions/in-flight-bytes.ts';
+import { SharedBudget } from '../../src/node/sessions/operation-window.ts';
 import { Session, type SessionEnvironment } from '../../src/node/sessions/session.ts';
 import type { OperationRunner } from '../../src/node/sessions/session-keys.ts';
 import { SlowLog } from '../../src/node/sessions/slow-log.ts';
@@ -76,6 +77,7 @@ export class TestSession implements OperationRunner {
       monitors: new Monitors(alone, new Map()),
       tracking: new KeyTracking({ ...alone, cluster: () => undefined }, new Map()),
       table: TABLE,
+      budget: new SharedBudget(),
       server,
       pubsub: server.channels,
       pause: new ClientPause(),

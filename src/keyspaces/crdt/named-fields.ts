@@ -35,6 +35,11 @@ export function namesIn({ args }: Call, type: CrdtType): readonly Buffer[] | und
   return fields.filter(({ length }) => length <= MAX_FIELD_BYTES).map(field => nameOf(type, field));
 }
 
+/** Whether the call accesses only the fields that it names. */
+export function namesFields({ args }: Call): boolean {
+  return positionsIn(args) !== undefined;
+}
+
 /** Whether the call only returns the size of a collection of this type. */
 export function isSizeQuery({ args }: Call, type: CrdtType): boolean {
   return args.length === 2 && knownCommand(args)?.fullName === SIZE_COMMANDS[type];

@@ -7,6 +7,7 @@ import type { NodeStatus } from '../node-status.ts';
 import type { ClusterUsers } from '../users/cluster-users.ts';
 import type { Clients } from './clients.ts';
 import { InFlightBytes } from './in-flight-bytes.ts';
+import { SharedBudget } from './operation-window.ts';
 import type { SessionEnvironment } from './session.ts';
 
 /** At most 16 MiB of reply blocks. Every connection with a reply in the current event-loop iteration needs one. */
@@ -47,6 +48,7 @@ export function makeEnvironment(node: SessionHost, clock: Clock, options: NodeOp
     monitors,
     tracking,
     runner: node.runner,
+    budget: new SharedBudget(),
     counters,
     pool: new BlockPool(OUTPUT_BLOCKS),
     sidePool: new BlockPool(SIDE_BLOCKS, SIDE_BLOCK_BYTES),

@@ -28,13 +28,13 @@ import type { ClientCounters } from './client-counters.ts';
 import { type PausedCommand, PendingLongRead } from './long-read.ts';
 import { type CollectionsHost, runOnCollections } from './multi-collection-command.ts';
 import { firstReadMaxBytes, MultiKeyCommand, type MultiKeyHost } from './multi-key-command.ts';
+import { type OperationStarter, OperationWindow, type SharedBudget } from './operation-window.ts';
 import { DurableSet, errorOf, PendingRead, PendingWrite, RunningOperation, writeReply } from './pending-operations.ts';
 import type { PendingReply, ReplyQueue } from './reply-queue.ts';
 import { SlotCounts } from './slot-counts.ts';
 
 /** Runs operations on keys, on this node or another. */
-export interface OperationRunner {
-  run(database: KeyedDatabase, operation: KeyOperation, sink: OutcomeSink, state: SessionState | undefined): void;
+export interface OperationRunner extends OperationStarter {
   /**
    * The fast path for a plain `SET`: stores the value and returns true if this node may coordinate it and its own
    * acknowledgement is enough. Otherwise does nothing. `Database.setHere` describes how to reply.
@@ -52,18 +52,13 @@ export interface OperationRunner {
 /** What all sessions of a node share for access to keys. */
 export interface KeysEnvironment {
   readonly runner: OperationRunner;
+  readonly budget: SharedBudget;
   readonly table: CommandTable;
   readonly clock: Clock;
   readonly counters: ClientCounters;
   /** The limit on the bytes of values in one reply. */
   readonly maxReplyBytes: number;
 }
-
-/**
- * Backpressure for collection commands, whose cost grows with their arguments: each field is a record. Without it, the
- * commands of a deep pipeline would delay each other past `request-timeout`.
- */
-const MAX_ARGUMENTS_IN_FLIGHT = 1024;
 
 /**
  * A connection's access to keys. If the local store can serve a command, it replies synchronously without allocating.
@@ -79,8 +74,7 @@ export class SessionKeys implements CrdtKeys {
   readonly #maxReplyBytes: number;
   /** This connection's operations in flight, by slot. */
   readonly #inFlight = new SlotCounts();
-  /** The arguments of this connection's collection commands in flight. */
-  #argumentsInFlight = 0;
+  readonly #window: OperationWindow;
   /** Long commands that have yielded to other clients. */
   readonly #paused = new Fifo<PausedCommand>();
   readonly #onProgress: () => void;
@@ -88,12 +82,13 @@ export class SessionKeys implements CrdtKeys {
   constructor(
     connection: ClientConnection,
     replies: ReplyQueue,
-    { runner, table, clock, counters, maxReplyBytes }: KeysEnvironment,
+    { runner, budget, table, clock, counters, maxReplyBytes }: KeysEnvironment,
     onProgress: () => void,
   ) {
     this.#connection = connection;
     this.#replies = replies;
     this.#runner = runner;
+    this.#window = new OperationWindow(runner, budget);
     this.#table = table;
     this.#clock = clock;
     this.#counters = counters;
@@ -110,9 +105,9 @@ export class SessionKeys implements CrdtKeys {
     return this.#inFlight.size > 0;
   }
 
-  /** Whether the next command must wait until some collection commands have completed. */
+  /** Whether the next command must wait until some operations have completed. */
   get isSaturated(): boolean {
-    return this.#argumentsInFlight >= MAX_ARGUMENTS_IN_FLIGHT;
+    return this.#window.isFull;
   }
 
   /**
@@ -225,7 +220,6 @@ export class SessionKeys implements CrdtKeys {
     let reportsProgress = false;
     const complete = (outcome: Outcome): void => {
       for (const key of keys) this.#inFlight.remove(slotOf(key));
-      this.#argumentsInFlight -= args.length;
       pending.fill(reply =>
         outcome.status === 'replied' ? writeReply(reply, outcome.reply) : reply.error(errorOf(outcome)),
       );
@@ -233,7 +227,6 @@ export class SessionKeys implements CrdtKeys {
     };
     return () => {
       for (const key of keys) this.#inFlight.add(slotOf(key));
-      this.#argumentsInFlight += args.length;
       if (keys.length === 1) host.run(keys[0]!, call, command.isWrite, { complete });
       else runOnCollections(host, call, keys, { complete });
       reportsProgress = true;
@@ -249,7 +242,7 @@ export class SessionKeys implements CrdtKeys {
       wallMs: () => Math.floor(this.#clock.wallMs()),
       run: (key, call, isWrite, sink) => {
         const operation = call ? callOf(settings, key, call, isWrite) : writeOf(settings, key, { kind: 'delete' });
-        this.#runner.run(database, operation, sink, sessionState);
+        this.#window.run(database, operation, sink, sessionState);
       },
     };
   }
@@ -263,7 +256,7 @@ export class SessionKeys implements CrdtKeys {
   /** Runs one operation. Later commands on its slot wait until it completes. */
   #run(operation: KeyOperation, sink: OutcomeSink): void {
     const running = new RunningOperation(this.#inFlight, operation.slot, sink, this.#onProgress);
-    this.#runner.run(this.#connection.keyed!, operation, running, this.#connection.sessionState);
+    this.#window.run(this.#connection.keyed!, operation, running, this.#connection.sessionState);
     running.reportsProgress = true;
   }
 
@@ -279,7 +272,7 @@ export class SessionKeys implements CrdtKeys {
     const host: MultiKeyHost = {
       inFlight: this.#inFlight,
       maxReplyBytes: this.#maxReplyBytes,
-      run: (operation, sink) => this.#runner.run(database, operation, sink, sessionState),
+      run: (operation, sink) => this.#window.run(database, operation, sink, sessionState),
       fieldCount: ({ slot, key }) => database.collections.fieldCount(slot, key),
       pause: command => this.pause(command),
       onProgress: this.#onProgress,

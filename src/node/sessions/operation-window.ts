@@ -1,0 +1,173 @@
+import { namesFields } from '../../keyspaces/crdt/named-fields.ts';
+import type { KeyedDatabase } from '../../keyspaces/database.ts';
+import type { SessionState } from '../../keyspaces/session-state.ts';
+import { Fifo } from '../../lib/fifo.ts';
+import type { KeyOperation } from '../../store/operation.ts';
+import { isCollection, type Outcome, type OutcomeSink } from '../../store/outcome.ts';
+
+// Costs are in bytes. The work for an operation or a field is counted as the bytes that take about as long to replicate.
+const NODE_BUDGET = 16 << 20;
+/** One connection gets at most this fraction of the budget. */
+const MIN_SHARES = 2;
+const OPERATION_COST = 4 << 10;
+/** An argument of a collection command: a field is a record. */
+const ARGUMENT_COST = 8 << 10;
+/** A field of a collection that a command may read as a whole. */
+const SCANNED_FIELD_COST = 256;
+/** The expected length of a reply shrinks by this factor with each shorter one. */
+const REPLY_DECAY = 63 / 64;
+
+/** Starts an operation, on this node or another. */
+export interface OperationStarter {
+  run(database: KeyedDatabase, operation: KeyOperation, sink: OutcomeSink, state: SessionState | undefined): void;
+}
+
+/** What the windows of a node share. */
+export class SharedBudget {
+  /** The connections that have operations in flight. */
+  connections = 0;
+  /** The cost of all operations in flight. */
+  cost = 0;
+
+  /** Whether a connection may add to its operations in flight, which have this cost. */
+  admits(own: number): boolean {
+    return own === 0 || (this.cost < NODE_BUDGET && own < NODE_BUDGET / Math.max(MIN_SHARES, this.connections));
+  }
+}
+
+/**
+ * Flow control for one connection's operations on keys. The node's budget is divided equally among the connections that
+ * have operations in flight, and each may always have one. So a burst waits in its clients' sockets, and the queues
+ * between nodes stay short for everyone else. The bytes of arguments have their own limit, `InFlightBytes`.
+ *
+ * The length of a reply is unknown in advance. A read that is not alone in the window therefore accepts only a value as
+ * long as the connection's recent ones. If the value is longer, the read is repeated once the window has room for it.
+ */
+export class OperationWindow {
+  readonly #starter: OperationStarter;
+  readonly #budget: SharedBudget;
+  readonly #queued = new Fifo<WindowedOperation>();
+  #cost = 0;
+  #expectedReplyBytes = OPERATION_COST;
+  #isStarting = false;
+
+  constructor(starter: OperationStarter, budget: SharedBudget) {
+    this.#starter = starter;
+    this.#budget = budget;
+  }
+
+  /** Whether the connection's next command must wait until an operation has completed. */
+  get isFull(): boolean {
+    return !this.#budget.admits(this.#cost) || !this.#queued.isEmpty;
+  }
+
+  /** Starts the operation now, or when earlier ones have completed. */
+  run(database: KeyedDatabase, operation: KeyOperation, sink: OutcomeSink, state: SessionState | undefined): void {
+    const windowed = new WindowedOperation(this, database, operation, sink, state);
+    if (this.isFull) this.#queued.put(windowed);
+    else this.#start(windowed);
+  }
+
+  #start(windowed: WindowedOperation): void {
+    const { database, state, knownBytes } = windowed;
+    let { operation } = windowed;
+    const replyBytes = knownBytes ?? this.#expectedReplyBytes;
+    const isAlone = this.#cost === 0;
+    if (operation.kind === 'read' && !isAlone && knownBytes === undefined && operation.maxValueBytes > replyBytes) {
+      operation = { ...operation, maxValueBytes: replyBytes };
+      windowed.limitBytes = replyBytes;
+    }
+    windowed.cost = costOf(database, operation, replyBytes);
+    if (isAlone) this.#budget.connections++;
+    this.#cost += windowed.cost;
+    this.#budget.cost += windowed.cost;
+    try {
+      this.#starter.run(database, operation, windowed, state);
+    } catch (error) {
+      this.#release(windowed);
+      throw error;
+    }
+  }
+
+  completed(windowed: WindowedOperation, outcome: Outcome): void {
+    this.#release(windowed);
+    const { operation, limitBytes, sink } = windowed;
+    const bytes = replyBytesOf(operation, outcome);
+    // A quarter more, so that values of similar lengths need no second read.
+    this.#expectedReplyBytes = Math.floor(
+      Math.max(OPERATION_COST, 1.25 * bytes, REPLY_DECAY * this.#expectedReplyBytes),
+    );
+    if (bytes > limitBytes && operation.kind === 'read' && bytes <= operation.maxValueBytes) {
+      windowed.knownBytes = bytes;
+      windowed.limitBytes = Number.POSITIVE_INFINITY;
+      this.#queued.put(windowed);
+    } else {
+      sink.complete(outcome);
+    }
+    if (!this.#queued.isEmpty && !this.#isStarting) this.#startQueued();
+  }
+
+  #release(windowed: WindowedOperation): void {
+    if (windowed.cost === 0) return;
+    this.#cost -= windowed.cost;
+    this.#budget.cost -= windowed.cost;
+    windowed.cost = 0;
+    if (this.#cost === 0) this.#budget.connections--;
+  }
+
+  #startQueued(): void {
+    this.#isStarting = true;
+    for (let next = this.#queued.peek(); next && this.#budget.admits(this.#cost); next = this.#queued.peek()) {
+      this.#queued.drop();
+      this.#start(next);
+    }
+    this.#isStarting = false;
+  }
+}
+
+class WindowedOperation implements OutcomeSink {
+  readonly database: KeyedDatabase;
+  readonly operation: KeyOperation;
+  readonly sink: OutcomeSink;
+  readonly state: SessionState | undefined;
+  /** 0 unless it is in flight. */
+  cost = 0;
+  /** For a read: the longest value that this attempt accepts, and the length that the first attempt has found. */
+  limitBytes = Number.POSITIVE_INFINITY;
+  knownBytes: number | undefined;
+  readonly #window: OperationWindow;
+
+  constructor(
+    window: OperationWindow,
+    database: KeyedDatabase,
+    operation: KeyOperation,
+    sink: OutcomeSink,
+    state: SessionState | undefined,
+  ) {
+    this.#window = window;
+    this.database = database;
+    this.operation = operation;
+    this.sink = sink;
+    this.state = state;
+  }
+
+  complete(outcome: Outcome): void {
+    this.#window.completed(this, outcome);
+  }
+}
+
+function costOf({ collections }: KeyedDatabase, operation: KeyOperation, replyBytes: number): number {
+  if (operation.kind === 'read') return Math.max(OPERATION_COST, Math.min(operation.maxValueBytes, replyBytes));
+  if (operation.kind === 'write') return operation.mutation.returnBefore ? replyBytes : OPERATION_COST;
+  const scanned = namesFields(operation) ? 0 : collections.fieldCount(operation.slot, operation.key);
+  return replyBytes + ARGUMENT_COST * operation.args.length + SCANNED_FIELD_COST * scanned;
+}
+
+/** The length of the value or reply that the operation has asked for. */
+function replyBytesOf(operation: KeyOperation, outcome: Outcome): number {
+  if (outcome.status === 'replied') return outcome.reply.length;
+  if (outcome.status === 'written' && operation.kind === 'write' && operation.mutation.returnBefore)
+    return outcome.before?.length ?? 0;
+  if (outcome.status !== 'read' || operation.kind !== 'read' || isCollection(outcome.found)) return 0;
+  return operation.maxValueBytes > 0 ? (outcome.found?.length ?? 0) : 0;
+}
