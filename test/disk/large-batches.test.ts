@@ -2,7 +2,8 @@ import { closeSync, mkdtempSync, openSync, rmSync, statSync, truncateSync, write
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { ClassicLevel } from 'classic-level';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { BlockWriter } from '../../src/io/disk/batch-block.ts';
 import { type Batch, BatchWriter } from '../../src/io/disk/batch-writer.ts';
 import { LevelDisk } from '../../src/io/disk/level-disk.ts';
@@ -107,6 +108,15 @@ it('A large batch is held and applied in blocks, and a crash between two of them
   expect(await LoggedStore.open(path)).toMatchObject({ kind: 'full' });
   expect(await recovered()).toEqual({ isLost: false, isTorn: false, lengths });
   expect(Math.max(...written)).toBeLessThanOrEqual(8 << 20);
+});
+
+it('A backup leaves no batches to the garbage collector, which does not know their size', async () => {
+  await write(MAX_RECORD_BYTES, { a: 300_000, b: 300_000, c: 300_000 });
+  const store = await open();
+  const newBatch = vi.spyOn(ClassicLevel.prototype, 'batch');
+  await store.complete.backup(join(path, 'backup'));
+  await store.close();
+  expect(newBatch).toHaveBeenCalledTimes(1);
 });
 
 it('A record of more than 2 GiB, as 0.4.0 wrote them, is recovered', SLOW, async () => {

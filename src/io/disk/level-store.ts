@@ -302,10 +302,10 @@ export class LevelStore {
     try {
       await copy.open();
       await copy.put(SCHEMA_KEY, (await this.#db.get(SCHEMA_KEY))!);
+      const batch = new ReusedBatch(copy);
       for await (const entries of chunksOf<Entry>(iterator)) {
-        const batch = copy.batch();
         for (const [key, stored] of entries) batch.put(key, stored);
-        await batch.write({ sync: true });
+        await batch.write();
         count += entries.length;
       }
     } finally {
