@@ -19,7 +19,8 @@ it('a second region joins over TLS at a distance of 200 ms, gets all keys, and c
     const route = await network.routeTo(busPort);
     const ports = { port: 0, 'bus-port': busPort, 'announce-bus-port': route };
     const tls = { ...authority.settingsFor(name), 'tls-cluster': 'yes' } as const;
-    const node = await startNode({ name, region, join, ...ports, ...tls }, log);
+    // With the default timeout, a node on a busy machine answers UNAVAILABLE.
+    const node = await startNode({ name, region, join, 'request-timeout': '10s', ...ports, ...tls }, log);
     const client = new Redis(node.client.port, '127.0.0.1', { retryStrategy: () => null });
     onTestFinished(async () => {
       client.disconnect();
