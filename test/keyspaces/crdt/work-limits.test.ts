@@ -103,6 +103,16 @@ it(
   },
 );
 
+it('one event-loop iteration creates only some of many large collections whose reads complete together', SLOW, () => {
+  const nodes = new CrdtNodes(3);
+  const clients = KEYS.map(() => nodes.at('n1', 1));
+  for (const [i, key] of KEYS.entries()) clients[i]!.send(`HSET ${key} ${pairs(FIELDS)}`);
+  nodes.settle();
+  expect(KEYS.filter(key => nodes.fieldCounts(1, key)[0] !== 0)).toHaveLength(1);
+  nodes.advance(1_000);
+  expect(clients.map(client => client.received())).toEqual(KEYS.map(() => `:${FIELDS}`));
+});
+
 describe('the coordinator of a forwarded command', () => {
   it('starts one large deletion in each tick, however many arrive together', SLOW, () => {
     const nodes = new CrdtNodes(4);

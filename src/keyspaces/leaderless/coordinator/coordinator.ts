@@ -101,7 +101,9 @@ export class Coordinator {
       const call = (): void => this.#callLocally(keyspace, operation, sink, isForwarded);
       // The reads of a whole pipeline may complete at once, and only running a command shows how much it writes.
       const mayBeLarge =
-        operation.isWrite && this.#bulk.isBusy && keyspace.collections.fieldCount(slot, key) >= LARGE_WRITE_RECORDS;
+        operation.isWrite &&
+        this.#bulk.isBusy &&
+        Math.max(operation.args.length, keyspace.collections.fieldCount(slot, key)) >= LARGE_WRITE_RECORDS;
       if (mayBeLarge && !isForwarded) this.#throttle(keyspace, operation, UNKNOWN_RECORDS, sink, call);
       else call();
     });
