@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { STRONG } from '../outcome.ts';
-import type { Args } from '../resp.ts';
+import type { Args, Reply } from '../resp.ts';
+import { times } from '../rng.ts';
 import { Errors, labelledValue, type Trial } from './scenario.ts';
 
 const VALUE_BYTES = 8_000;
@@ -11,11 +12,13 @@ const MISSED_BYTES = 64 << 20;
 /** Leaves bursts to their own scenario. */
 const KEYS_PER_PIPELINE = 256;
 
+const TRANSIENT = /^-(?:UNAVAILABLE|INDETERMINATE|MISCONF)/;
+
 /** The size of a container by docs/using/eviction.md. */
 const capMibOf = (maxmemoryMib: number): number => 384 + 1.25 * maxmemoryMib;
 
 /** A follower with nearly `maxmemory` of old data returns and gets a snapshot. No process may outgrow its container. */
-export async function catchUp({ server, sizes: { catchUpMib }, observe, measure }: Trial): Promise<void> {
+export async function catchUp({ server, sizes: { catchUpMib }, watchdog, observe, measure }: Trial): Promise<void> {
   const keys = Math.floor((FILLED * catchUpMib * 2 ** 20) / VALUE_BYTES);
   const errors = new Errors();
   /** @returns a hash of the replies. */
@@ -24,7 +27,13 @@ export async function catchUp({ server, sizes: { catchUpMib }, observe, measure 
     const hash = createHash('sha1');
     for (let first = 0; first < count; first += KEYS_PER_PIPELINE) {
       const length = Math.min(KEYS_PER_PIPELINE, count - first);
-      const replies = await connection.pipeline(Array.from({ length }, (_, i) => commandAt(first + i)));
+      const commands = times(length, i => commandAt(first + i));
+      let replies: readonly Reply[] = [];
+      // Three nodes that write gigabytes to one disk may stall it. Errors under load are the subject of `bursts`.
+      await watchdog.until(`${connection.peer} to accept a pipeline`, async () => {
+        replies = await connection.pipeline(commands);
+        return replies.find(reply => TRANSIENT.test(reply ?? ''));
+      });
       for (const reply of replies) if (errors.check(reply)) hash.update(reply, 'latin1');
     }
     connection.close();

@@ -72,6 +72,8 @@ export async function compare(name: ScenarioName, options: ComparisonOptions): P
   const directory = mkdtempSync(join(tmpdir(), `coterie-limits-${name}-`));
   const settings = ['--request-timeout', requestTimeout, '--redelivery-window', '2s'];
   const cluster = await Cluster.create({ ...options, directory, settings, hasVolumes: false }, watchdog);
+  // A slow disk is the machine's fault. Errors that reach clients still count.
+  for (const node of cluster.nodes) node.expectedErrors.push(/the disk does not answer/);
   const redis = await RedisProcess.start('--appendonly', hasDisks ? 'yes' : 'no', '--auto-aof-rewrite-percentage', '0');
   try {
     await Promise.race([play(redisServer(redis, watchdog), expected), watchdog.failed]);

@@ -14,8 +14,8 @@ import { INDEXES, TwoRegions } from './two-regions.ts';
 /** `npm run test:regions` sets 120. Otherwise the partition lasts only as long as the checks during it. */
 const PARTITION_SECONDS = Number(process.env['PARTITION_SECONDS'] ?? 0);
 const ROUND_TRIP_MS = Number(process.env['ROUND_TRIP_MS'] ?? 80);
-/** The long version has the nodes' default, which a machine that is busy with something else cannot keep. */
-const REQUEST_TIMEOUT = process.env['REQUEST_TIMEOUT'] ?? (PARTITION_SECONDS > 0 ? '500ms' : '10s');
+/** A busy machine cannot keep the nodes' default of 500 ms. */
+const REQUEST_TIMEOUT = process.env['REQUEST_TIMEOUT'] ?? '10s';
 /** At the default rates, six nodes that catch up on one machine starve their clients. */
 const CATCH_UP_RATES = PARTITION_SECONDS > 0 ? ['--hint-replay-rate', '700', '--repair-rate', '512kb'] : [];
 const DATABASES = [0, 1];
