@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type CopiedOutcome, type Envelope, only, TestNetwork, WRITTEN } from '../test-network.ts';
+import { between, type CopiedOutcome, type Envelope, only, TestNetwork, WRITTEN } from '../test-network.ts';
 
 /** Makes these nodes busy. @returns a function that lets time pass, in which each receives one message per tick. */
 function slowDown(network: TestNetwork, ...names: readonly string[]): (ms: number) => void {
@@ -79,18 +79,18 @@ it('A write of a hot key is retried, not failed, if replicas know it only from t
   const network = new TestNetwork({ nodes: 3 });
   network.set('n1', 'k', 'first');
   network.settle();
-  const late: Envelope[] = [];
-  network.drop(message => message.from === 'n1' && message.to === 'n3' && late.push(message) > 0);
   const outcomes = network.set('n1', 'k', 'contested');
-  network.get('n1', 'k');
+  network.hold(message => between('n1', 'n3')(message) || between('n2', 'n1', 'replicated')(message));
   network.node('n2').wallOffsetMs = 5;
   network.plant('n2', 'k', 'newer');
   network.settle();
+  // n2 has merged the write into its version vector, and passes that on. n1 serves a read, so it needs n3's response.
   network.set('n2', 'k', 'newest');
   network.settle();
-  network.get('n1', 'k');
+  const reads = network.get('n1', 'k');
+  network.advance(40);
+  expect(only(reads)).toMatchObject({ value: 'newest' });
+  network.release();
   network.settle();
-  network.drop(() => false);
-  for (const message of late) network.deliverAgain(message);
   expect(only(outcomes)).toEqual(WRITTEN);
 });
