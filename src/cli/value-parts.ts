@@ -7,7 +7,7 @@ import { entriesAddedBy, type KeyRequest, streamRequests } from './stream-reques
 const MAX_ELEMENTS = 2_000;
 const MAX_BYTES = 1 << 20;
 
-/** The size limit of one value or element, since a strong keyspace accepts commands of up to 16 MiB. */
+/** The size limit of one value or element, since a strong keyspace with a voter of 0.4.0 accepts only 16 MiB. */
 export const MAX_ARGUMENT_BYTES = 15 << 20;
 
 const ADD = { hash: 'HSET', list: 'RPUSH', set: 'SADD', zset: 'ZADD' } as const;

@@ -49,8 +49,8 @@ describe('Three nodes with a strong keyspace on disk', () => {
     const moves = jobs.map(job => errorsOf(client.multi().lrem('todo', 1, job).set(job, 'x'.repeat(1_000))));
     const outcomes = await Promise.allSettled(moves);
     const texts = outcomes.flatMap(outcome => (outcome.status === 'rejected' ? outcome.reason.message : outcome.value));
-    expect(texts.length).toBeGreaterThan(0);
-    expect(texts.filter(text => !text.startsWith('EXECABORT Transaction discarded because of: OOM'))).toEqual([]);
+    expect(outcomes.filter(({ status }) => status === 'rejected').length).toBeGreaterThan(0);
+    expect(texts.filter(text => !text.startsWith('OOM'))).toEqual([]);
     expect((await client.llen('todo')) + (await client.exists(...jobs))).toBe(jobs.length);
   });
 

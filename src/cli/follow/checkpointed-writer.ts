@@ -20,7 +20,7 @@ import type { Reply, Request } from '../resp-client.ts';
 import { type Checkpoint, parseCheckpoint } from './checkpoint.ts';
 import type { ClusterConnection } from './cluster-connection.ts';
 
-/** A transaction may have 16 MiB. The rest is for the checkpoint and the user's permissions. */
+/** A voter of 0.4.0 accepts transactions of 16 MiB. The rest is for the checkpoint and the user's permissions. */
 export const MAX_BATCH_BYTES = (16 << 20) - (128 << 10);
 
 export const START_AGAIN = 'the cluster now differs from the source: start again with --replace';

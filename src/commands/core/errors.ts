@@ -88,8 +88,3 @@ export function echo(argument: Buffer, limit = MAX_ECHOED_BYTES): string {
 }
 
 export const SAME_OBJECT = 'ERR source and destination objects are the same';
-
-/** The reply to an `EXEC` that is rejected as a whole. */
-export function execAborted(reason: string): string {
-  return `EXECABORT Transaction discarded because of: ${reason}`;
-}

@@ -3,7 +3,7 @@ import { parseInteger } from '../core/arguments.ts';
 import { type Command, type ConnectionCommand, EVERY_ARGUMENT, type PlainCommand } from '../core/command.ts';
 import type { Transaction } from '../core/connection.ts';
 import type { CommandContext } from '../core/context.ts';
-import { execAborted, needsOrder, notBootstrapped, WATCHED_ELSEWHERE } from '../core/errors.ts';
+import { needsOrder, notBootstrapped, WATCHED_ELSEWHERE } from '../core/errors.ts';
 import type { RegisteredCommand } from '../core/registered-command.ts';
 import type { ClusterPort } from '../server-ports/cluster.ts';
 import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
@@ -123,7 +123,7 @@ export const TRANSACTION_COMMANDS: readonly Command[] = [MULTI, EXEC, DISCARD, W
 export function refuseExec(context: CommandContext, error: string): void {
   context.connection.transaction = undefined;
   context.unwatch();
-  context.reply.errorBytes(execAborted(error.slice(error.indexOf(' ') + 1)));
+  context.reply.errorBytes(`EXECABORT Transaction discarded because of: ${error.slice(error.indexOf(' ') + 1)}`);
 }
 
 /** Queues a command for EXEC. @returns false if it must run immediately. */

@@ -2,7 +2,6 @@ import type { Actors } from '../../clock/actors.ts';
 import type { AclLogEvent } from '../../commands/acl/users.ts';
 import { replyingErrors } from '../../commands/core/command-error.ts';
 import type { ReplicaContext } from '../../commands/core/context.ts';
-import { execAborted } from '../../commands/core/errors.ts';
 import type { KeyEvent } from '../../commands/core/key-events.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import type { ChangeListener } from '../../data/changes.ts';
@@ -77,8 +76,6 @@ const NO_COMMAND: readonly Buffer[] = [];
 type Replies = readonly Buffer[];
 
 type BatchMode = Pick<RequestMode, 'isLocal' | 'isReplying'>;
-
-const TRANSACTION_OUT_OF_MEMORY = execAborted(OUT_OF_MEMORY.error);
 
 /** Reads of more keys or elements go through the log, where they can be time-sliced. */
 const MAX_LOCAL_READ = 10_000;
@@ -333,7 +330,7 @@ export class StateMachine {
           if (shared.version !== changesBefore || command?.isPublication) this.#admitRest();
           else if (isScript && this.#execution.wasRefusedMemory && this.#reply.isErrorAt(replyStart)) {
             this.#reply.truncate(requestStart);
-            this.#reply.error(TRANSACTION_OUT_OF_MEMORY);
+            this.#reply.error(OUT_OF_MEMORY.error);
             break;
           }
         }
@@ -474,7 +471,7 @@ export class StateMachine {
     this.#isUndecided = isOutOfMemory && version >= LIMITS_VERSION && watched !== undefined;
     if (watched === undefined) return commands;
     if (this.#isUndecided && mayGrow(request)) {
-      this.#reply.error(TRANSACTION_OUT_OF_MEMORY);
+      this.#reply.error(OUT_OF_MEMORY.error);
       return [];
     }
     if (watched.some(({ dbIndex = 0, key, version }) => this.databases.at(dbIndex).versionOf(key) !== version)) {

@@ -1,6 +1,5 @@
 import { nodeOfActor } from '../../clock/actors.ts';
 import { describeFailure } from '../../commands/core/command-failures.ts';
-import { execAborted } from '../../commands/core/errors.ts';
 import type { ServerKeyspace } from '../../commands/server-ports/keyspaces.ts';
 import type { ServerGroup } from '../../commands/server-ports/replication.ts';
 import { isOnScripts, TABLE } from '../../data/command-lookup.ts';
@@ -499,7 +498,7 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
     if (error === undefined) this.#queue.submit(request);
     // A script may free memory, so it runs, restricted.
     else if (mayGrowByScript) this.#queue.submit({ ...request, isOutOfMemory: true });
-    else request.complete(errorReply(request.watched === undefined ? error : execAborted(error)));
+    else request.complete(errorReply(error));
   }
 
   #tooNew(): Buffer {

@@ -4,7 +4,7 @@ import type { Request } from '../../../src/keyspaces/ordered-request.ts';
 import { applyOn, requestOf, runOn, testMachine, transactionOf } from './test-machine.ts';
 
 const OOM = "OOM command not allowed when used memory > 'maxmemory'.";
-const ABORTED = `-EXECABORT Transaction discarded because of: ${OOM}\r\n`;
+const ABORTED = `-${OOM}\r\n`;
 
 /** A replica with two jobs, some other keys, and this many free bytes. */
 function withFreeBytes(freeBytes: number) {
