@@ -77,11 +77,8 @@ describe('Nodes with disks', () => {
     const client = cluster.client('n1', SYNC);
     client.call('SET', 'k', 'v');
     cluster.advance(2_000);
-    for (const node of ['n2', 'n3']) {
-      const drive = cluster.driveOf(node);
-      drive.rates = { ...NO_DISK_FAULTS, 'slow-flush': 1 };
-      drive.slowFlushMs = 1_000_000;
-    }
+    // The fault `slow-flush` has a random duration, which may be short.
+    for (const node of ['n2', 'n3']) cluster.driveOf(node).flushMs = () => 1_000_000;
     expect(() => client.call('DEL', 'k')).toThrow('UNAVAILABLE');
     let answer: unknown;
     try {

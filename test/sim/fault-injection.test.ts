@@ -26,7 +26,8 @@ describe('An injected fault', () => {
     expect(seenBy(cluster, 'n1', 'linked')).toEqual({ n1: 'yes', n2: 'no', n3: 'yes' });
     expect(seenBy(cluster, 'n2', 'linked')).toEqual({ n1: 'no', n2: 'yes', n3: 'yes' });
     cluster.client('n1').call('COTERIE', 'LINK', 'UP', 'n1', 'n2');
-    expect(cluster.settle()).toBe(true);
+    // Not `settle`: if n2 led the placement group, it could not replace the voter of n1, and both voters are lost.
+    cluster.advance(5_000);
     expect(seenBy(cluster, 'n2', 'linked')).toEqual({ n1: 'yes', n2: 'yes', n3: 'yes' });
   });
 
