@@ -61,6 +61,7 @@ describe('defaults', () => {
       'auth-timeout': 10_000,
       'request-timeout': 500,
       'redelivery-window': 0,
+      'script-step-limit': 20000,
       'session-timeout': 1000,
       'default-keyspace': 0,
       notifyKeyspaceEvents: '',
