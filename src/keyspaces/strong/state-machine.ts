@@ -202,7 +202,8 @@ export class StateMachine {
       expiryChanged: changed,
       cleared: () => {
         this.#watcher?.changedAll();
-        dropRecordsOf(dataset, this.databases);
+        // A replica is also cleared when it is discarded, perhaps with half of a snapshot.
+        if (this.#currentCommand !== NO_COMMAND) dropRecordsOf(dataset, this.databases);
       },
       swapped: () => this.#watcher?.changedAll(),
     });

@@ -28,6 +28,14 @@ it('An undone pop returns its element to the database to which SWAPDB has moved 
   expect(runOn(machine, ['LRANGE', 'jobs', '0', '-1'])).toBe('*2\r\n$1\r\na\r\n$1\r\nb\r\n');
 });
 
+it('A replica that is being discarded does not read its records, whose pages may be missing', () => {
+  const machine = testMachine();
+  for (const command of [['RPUSH', 'jobs', 'x'.repeat(10_000)], POP]) runOn(machine, command);
+  machine.databases.at(INTERNAL_INDEX).collections.clear();
+  for (const dataset of machine.databases.all) dataset.clear();
+  expect(machine.databases.isEmpty).toBe(true);
+});
+
 describe('A key that now has another type', () => {
   it('fails the undo of a pop', () => {
     const machine = testMachine();
