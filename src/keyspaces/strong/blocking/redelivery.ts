@@ -26,8 +26,12 @@ export class Redelivery {
   readonly #group: Group;
   readonly #ports: RedeliveryPorts;
   readonly #legacy = new LegacyDeliveryTimers(GRACE_MS, EXAMINED_PER_SCAN);
-  /** Since when each process with records has been absent, and whether this lap of the scan has found one of them. */
-  readonly #absent = new Map<string, { readonly sinceMs: number; hasRecords: boolean }>();
+  /**
+   * Since when each record has been seen with its process absent, by its name in latin1: in this lap of the scan, and in
+   * the last. A process that this node cannot reach may still be popping and confirming through another voter.
+   */
+  #orphans = new Map<string, number>();
+  #formerOrphans = new Map<string, number>();
   #position = FIRST_POSITION;
   #nextScanMs = 0;
   /** The version of the keys at the last scan, if that found no record. An idle leader then looks up no keys. */
@@ -48,7 +52,7 @@ export class Redelivery {
     if (!this.#group.leads) this.#legacy.clear();
     // Without a leader no node could settle its pops, so the timers restart.
     if (this.#isResponsible) this.#group.betweenEntries(this.#scan);
-    else this.#absent.clear();
+    else for (const orphans of [this.#orphans, this.#formerOrphans]) orphans.clear();
   }
 
   readonly #scan = (): void => {
@@ -62,7 +66,7 @@ export class Redelivery {
     const { keys, next } = machine.databases.forReading(INTERNAL_INDEX).list(from, EXAMINED_PER_SCAN, 'list');
     const requests = [...this.#undosOf(keys, nowMs), ...(leads ? this.#legacy.putBacks(machine, nowMs) : [])];
     this.#position = next === END_OF_KEYS ? FIRST_POSITION : next;
-    if (next === END_OF_KEYS) this.#endLap();
+    if (next === END_OF_KEYS) [this.#formerOrphans, this.#orphans] = [this.#orphans, new Map()];
     const isEmpty = from === this.#position && keys.length + requests.length === 0 && this.#legacy.isEmpty;
     this.#emptyAt = isEmpty && leads ? version : undefined;
     // If the entry is lost, a later scan finds the records again.
@@ -70,20 +74,13 @@ export class Redelivery {
   };
 
   #undosOf(ids: readonly Buffer[], nowMs: number): readonly OrderedRequest[] {
-    for (const actor of this.#absent.keys()) if (this.#ports.isPresent(actor)) this.#absent.delete(actor);
     return ids.flatMap(id => {
       const { actor, windowMs } = ownerOf(id);
       if (windowMs === 0 || this.#ports.isPresent(actor)) return [];
-      const sinceMs = this.#absent.get(actor)?.sinceMs ?? nowMs;
-      this.#absent.set(actor, { sinceMs, hasRecords: true });
+      const name = id.toString('latin1');
+      const sinceMs = this.#formerOrphans.get(name) ?? nowMs;
+      this.#orphans.set(name, sinceMs);
       return nowMs - sinceMs < windowMs + GRACE_MS ? [] : internalRequest('write', 0, [Buffer.from(UNDO_POP), id]);
     });
-  }
-
-  #endLap(): void {
-    for (const [actor, absence] of this.#absent) {
-      if (absence.hasRecords) absence.hasRecords = false;
-      else this.#absent.delete(actor);
-    }
   }
 }

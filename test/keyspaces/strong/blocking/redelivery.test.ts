@@ -75,6 +75,29 @@ describe('With redelivery-window, an element that a client has popped', () => {
     expect(words(other.call('LRANGE jobs 0 -1'))).toBe('a b');
   });
 
+  it('stays popped if its node reaches the leader only through another voter', SLOW, () => {
+    const nodes = threeStrong(POLICY);
+    const leader = groupSeenBy(nodes, 'n1').leader!;
+    const name = NAMES.find(each => each !== leader)!;
+    const jobs = Array.from({ length: 15 }, (_, i) => `job${i}`);
+    new StrongClient(nodes, leader).call(['RPUSH', 'jobs', ...jobs]);
+    for (const [from, to] of [
+      [leader, name],
+      [name, leader],
+    ] as const) {
+      nodes.broken.add(`${from}>${to}`);
+      nodes.nodes.get(from)!.linkDown(to);
+    }
+    nodes.advance(3_000);
+    const worker = new StrongClient(nodes, name);
+    const delivered = jobs.map(() => {
+      worker.send('BLPOP jobs 0');
+      nodes.advance(1_500);
+      return words(worker.replies());
+    });
+    expect(delivered).toEqual(jobs.map(job => `jobs ${job}`));
+  });
+
   it('stays popped if its node stops gracefully, which meanwhile pops no other', () => {
     const scene = taken();
     const node = scene.nodes.nodes.get('n1')!;
