@@ -103,6 +103,11 @@ export class CommandCalls implements ScriptHost {
     return this.#policy.version >= LIMITS_VERSION ? writtenBytes + KEY_BYTES * version : writtenBytes;
   }
 
+  /** `#writtenBytes` misses the elements of large collections. */
+  get #grownBytes(): number {
+    return this.#policy.version < LIMITS_VERSION ? 0 : this.#executor.dataset.shared.bytes - this.#bytesBefore;
+  }
+
   /** Enough to fill the keyspace, or to rewrite all of it. */
   get #writeLimit(): number {
     if (this.#policy.version < LIMITS_VERSION) return MIN_WRITE_LIMIT;
@@ -196,7 +201,7 @@ export class CommandCalls implements ScriptHost {
     if (!this.#policy.mayWrite) return 'ERR Write commands are not allowed from read-only scripts.';
     // As in Redis, a script that has already written may continue to write.
     if (command.mayGrow && !this.#policy.mayGrow && !this.#hasWritten) return OUT_OF_MEMORY.error;
-    return this.#writtenBytes - this.#writtenBytesBefore > this.#writeLimit
+    return Math.max(this.#writtenBytes - this.#writtenBytesBefore, this.#grownBytes) > this.#writeLimit
       ? `ERR the script has written more than ${Math.floor(this.#writeLimit / 2 ** 20)} MiB`
       : undefined;
   }

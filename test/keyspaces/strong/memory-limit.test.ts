@@ -84,7 +84,10 @@ it('A single command that would allocate more than is free is rejected', () => {
   expect(withFreeBytes(1_000).run(requestOf('SETBIT d 4000000000 1'))).toBe(`-${OOM}\r\n`);
 });
 
-it('A script that writes without end is stopped at 64 MiB in a small keyspace', () => {
-  const endless = script("for i = 1, 1e9 do redis.call('SETRANGE', i, 1e7, 'x') end");
-  expect(withFreeBytes(1_000).run(requestOf(endless))).toMatch(/^-ERR the script has written more than 64 MiB/);
-});
+it.each(["'SETRANGE', i, 1e6, 'x'", "'RPUSH', 'list', ARGV[1]"])(
+  'A script that writes without end is stopped at 64 MiB in a small keyspace: %s',
+  call => {
+    const endless = script(`for i = 1, 200 do redis.call(${call}) end`, 'x'.repeat(1e6));
+    expect(withFreeBytes(1_000).run(requestOf(endless))).toMatch(/^-ERR the script has written more than 64 MiB/);
+  },
+);
