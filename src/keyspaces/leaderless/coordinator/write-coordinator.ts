@@ -419,13 +419,16 @@ export class WriteCoordinator {
     const nowMs = clock.monotonicMs();
     this.#pending.forEachOlderThan(nowMs, limits.resendAfterMs, (write, id) => {
       const waitedMs = timers.waitedMs(write.startedMs, nowMs);
-      const silentMs = Math.min(waitedMs, nowMs - write.lastSentMs);
-      if (waitedMs >= write.timeoutMs + (write.awaitsDisk ? DISK_TIMEOUT_MS : 0)) {
-        this.#fail(write, id, write.keyspace.durability.refused ?? withoutQuorum(write));
-      } else if (silentMs >= limits.resendAfterMs + write.transferMs + write.roundTripMs) {
+      if (waitedMs >= write.timeoutMs + (write.awaitsDisk ? DISK_TIMEOUT_MS : 0))
+        return this.#fail(write, id, write.keyspace.durability.refused ?? withoutQuorum(write));
+      const resendAfterMs = limits.resendAfterMs + write.transferMs + write.roundTripMs;
+      if (nowMs - write.lastSentMs < resendAfterMs) return;
+      if (waitedMs >= resendAfterMs) {
         counters.resends++;
         if (this.#mayUseFallbacks(write)) write.fallbacks += write.quorum.missing;
         this.#resend(write, id);
+      } else {
+        this.#sendToNewlyLinked(write, id);
       }
     });
     this.fieldAcks.tick();
@@ -453,6 +456,18 @@ export class WriteCoordinator {
     const { keyspace, slot, key, record, answered, behind, overtaken, quorum } = write;
     write.sent |= this.#replicate(keyspace, slot, key, record, id, answered | behind | overtaken | quorum.excluded);
     this.#fallbacks.send(write, id);
+  }
+
+  /** A write is not in the queue of a replica that it could not be sent to, so restarted timers must not delay it. */
+  #sendToNewlyLinked(write: PendingWrite, id: number): void {
+    const { keyspace, slot, key, record, writers, sent, answered, quorum } = write;
+    const skipped = writers.reduce(
+      (bits, { isSelf, linked }, i) => (isSelf || !linked ? bits | (1 << i) : bits),
+      sent | answered | quorum.excluded,
+    );
+    if (writers.every((_, i) => (skipped & (1 << i)) !== 0)) return;
+    write.lastSentMs = this.#context.clock.monotonicMs();
+    write.sent |= this.#replicate(keyspace, slot, key, record, id, skipped);
   }
 
   /** Sends the version and starts waiting for acknowledgements. @returns the write's id. */
