@@ -110,6 +110,14 @@ export class Log {
     return this.termAt(index) === term;
   }
 
+  /** How many of the latest applied entries it takes to have this many bytes; all of them if they have fewer. */
+  countLatest(bytes: number): number {
+    let count = 0;
+    for (let at = this.#applied - this.first, sum = 0; at >= 0 && sum < bytes; at--, count++)
+      sum += entryBytes(this.#entries[at]!);
+    return count;
+  }
+
   /** The entries from `from` to `to`, both included, up to `maxBytes` but at least one. */
   slice(from: number, to: number, maxBytes = Number.POSITIVE_INFINITY): Entry[] {
     assert(

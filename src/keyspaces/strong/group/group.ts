@@ -563,7 +563,8 @@ export class Group extends RaftMember<BatchResult> {
     const meta = raft.snapshotMeta();
     this.#snapshots.begin(meta.index);
     if (meta.index === log.snapshot.index) return undefined;
-    const half = Math.floor((log.applied - log.first + 1) / 2);
+    // By count alone, many short entries would keep a few large ones in memory.
+    const half = Math.min(Math.floor((log.applied - log.first + 1) / 2), log.countLatest(log.bytes / 2));
     const retained =
       log.bytes > this.#maxLogBytes ? half : Math.max(half, log.applied - this.#snapshots.retainAfterIndex);
     return { snapshot: snapshotAt(meta), retained };

@@ -4,7 +4,7 @@ import { DEFAULT_LOG_LIMITS } from '../../../../src/keyspaces/strong/group/log-l
 import { StrongEngine } from '../../../../src/keyspaces/strong/strong-engine.ts';
 import type { EngineFactory } from '../../../../src/node/make-engines.ts';
 import { linkAll, Nodes } from '../../../node/test-nodes.ts';
-import { groupSeenBy, STRONG, StrongClient } from '../strong-nodes.ts';
+import { groupSeenBy, STRONG, StrongClient, threeStrong } from '../strong-nodes.ts';
 
 it('A log of short entries is compacted by their number, long before it has many bytes', () => {
   const limits = { ...DEFAULT_LOG_LIMITS, compactAfterEntries: 10 };
@@ -22,4 +22,13 @@ it('A log of short entries is compacted by their number, long before it has many
   });
   const entryBytes = logBytes[1]! - logBytes[0]!;
   expect(Math.max(...logBytes)).toBeLessThanOrEqual(20 * entryBytes);
+});
+
+it('Many short entries do not keep large ones in the log', () => {
+  const nodes = threeStrong();
+  const client = new StrongClient(nodes, 'n1');
+  for (let i = 0; i < 128; i++) client.call('INCR n');
+  const value = 'x'.repeat(DEFAULT_LOG_LIMITS.compactAfter);
+  for (let i = 0; i < 5; i++) expect(client.call(['SET', 'k', value])).toBe('+OK\r\n');
+  expect(groupSeenBy(nodes, 'n1').logBytes).toBeLessThan(3 * value.length);
 });
