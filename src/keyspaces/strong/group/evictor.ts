@@ -135,8 +135,7 @@ export class Evictor implements Eviction {
   }
 
   readonly #step = (): void => {
-    if (this.#isInFlight) return;
-    this.#evictIfFull();
+    if (!this.#isInFlight) this.#evictIfFull();
     this.#release();
     // A search that has found nothing proposes no entry, which would have triggered the next one.
     if (this.#holdsWrites && !this.#isInFlight) this.check();

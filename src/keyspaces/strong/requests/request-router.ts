@@ -39,6 +39,8 @@ export class RequestRouter implements BatchRunner {
   readonly #monitor: VoterMonitor;
   readonly #throttle: WriteThrottle;
   readonly #lastForwarded = new Map<Peer, Pick<ForwardedBatch, 'actor' | 'id'>>();
+  /** Writes that have timed out. One that is still being delayed must not run after its successors. */
+  readonly #withdrawn = new WeakSet<BatchDone>();
 
   constructor(group: Group, ports: RouterPorts) {
     const { actor, clock, timeoutMs } = ports;
@@ -65,6 +67,7 @@ export class RequestRouter implements BatchRunner {
   }
 
   withdraw(done: BatchDone): void {
+    this.#withdrawn.add(done);
     this.#group.withdraw(done);
   }
 
@@ -91,7 +94,7 @@ export class RequestRouter implements BatchRunner {
   #writeThrottled(requests: readonly Request[], done: BatchDone): boolean {
     const bytes = (): number => requests.reduce((sum, request) => sum + bytesOf(request), 0);
     const isHeld = this.#holds(bytes, () => {
-      if (!this.#group.proposeImmutable(requests, done)) done({ status: 'not-applied' });
+      if (this.#withdrawn.has(done) || !this.#group.proposeImmutable(requests, done)) done({ status: 'not-applied' });
     });
     return isHeld || this.#group.proposeImmutable(requests, done);
   }
