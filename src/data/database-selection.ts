@@ -7,10 +7,13 @@ export class DatabaseSelection implements DatabaseAccess {
   readonly #databases: Databases;
   readonly #executor: Executor;
   readonly #firstDb: number;
+  readonly #flushedAll: () => void;
   #count = 1;
   #isRead = false;
 
-  constructor(databases: Databases, executor: Executor, firstDb: number) {
+  /** @param flushedAll is called after `FLUSHALL`, which clears no dataset that is already empty. */
+  constructor(databases: Databases, executor: Executor, firstDb: number, flushedAll: () => void) {
+    this.#flushedAll = flushedAll;
     this.#databases = databases;
     this.#executor = executor;
     this.#firstDb = firstDb;
@@ -54,5 +57,6 @@ export class DatabaseSelection implements DatabaseAccess {
     // The selected one is cleared even if it is empty, so that tracking clients are always told.
     this.#executor.dataset.clear();
     for (const dataset of this.#databases.filled) dataset.clear();
+    this.#flushedAll();
   }
 }

@@ -31,7 +31,7 @@ import { bytesOf, type Request } from '../ordered-request.ts';
 import { CONFIRM, confirm, HAND_OVER, handOver, PUT_BACK, putBack } from './blocking/legacy-deliveries.ts';
 import { HAS_ELEMENTS, RESOLVE, replyHasElements, replyResolved } from './blocking/readiness.ts';
 import { MAY_HAVE_LOST, type RefusedPush } from './blocking/undo-pop.ts';
-import { dropRecordsOf, UNDO_POP, UNDOABLE_POP, undoablePop, undoPop } from './blocking/undoable-pops.ts';
+import { dropRecords, UNDO_POP, UNDOABLE_POP, undoablePop, undoPop } from './blocking/undoable-pops.ts';
 import { EntryBudget } from './entry-budget.ts';
 import { joinReplies } from './join-replies.ts';
 import { REMOVE_EXPIRED_FIELDS, removeExpiredFields } from './remove-expired-fields.ts';
@@ -148,7 +148,7 @@ export class StateMachine {
     const { databases } = replica;
     const { shared } = databases;
     const executor = new Executor(databases.at(0), this.#reply);
-    const selection = new DatabaseSelection(databases, executor, ports.firstDb);
+    const selection = new DatabaseSelection(databases, executor, ports.firstDb, () => dropRecords(databases));
     this.replica = replica;
     this.databases = databases;
     this.#shared = shared;
@@ -203,7 +203,7 @@ export class StateMachine {
       cleared: () => {
         this.#watcher?.changedAll();
         // A replica is also cleared when it is discarded, perhaps with half of a snapshot.
-        if (this.#currentCommand !== NO_COMMAND) dropRecordsOf(dataset, this.databases);
+        if (this.#currentCommand !== NO_COMMAND) dropRecords(this.databases, dataset);
       },
       swapped: () => this.#watcher?.changedAll(),
     });

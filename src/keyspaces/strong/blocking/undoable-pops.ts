@@ -97,15 +97,16 @@ export function* undoPop(
   return refused;
 }
 
-/** Deletes the records of pops from a dataset that has been flushed, so that their elements cannot return. */
-export function dropRecordsOf(flushed: Dataset, databases: Databases): void {
-  if (flushed.context.logVersion < LIMITS_VERSION) return;
+/** Deletes the records of pops from a flushed dataset, by default from any, so that their elements cannot return. */
+export function dropRecords(databases: Databases, flushed?: Dataset): void {
+  if (databases.shared.context.logVersion < LIMITS_VERSION) return;
   const records = databases.all.find(({ dbIndex }) => dbIndex === INTERNAL_INDEX);
   if (records === undefined) return;
   const ids: Buffer[] = [];
   for (let position = FIRST_POSITION; position < END_OF_KEYS; ) {
     const { keys, next } = records.list(position, Number.POSITIVE_INFINITY, 'list');
-    for (const id of keys) if (records.collections.open(id, 'list').at(0)![0] === flushed.homeIndex) ids.push(id);
+    for (const id of keys)
+      if (flushed === undefined || records.collections.open(id, 'list').at(0)![0] === flushed.homeIndex) ids.push(id);
     records.collections.commit();
     position = next;
   }

@@ -28,6 +28,14 @@ it('An undone pop returns its element to the database to which SWAPDB has moved 
   expect(runOn(machine, ['LRANGE', 'jobs', '0', '-1'])).toBe('*2\r\n$1\r\na\r\n$1\r\nb\r\n');
 });
 
+it('FLUSHALL in another database keeps the last element of a list from returning', () => {
+  const machine = testMachine();
+  for (const command of [['RPUSH', 'jobs', 'a'], POP]) runOn(machine, command);
+  machine.databases.swap(0, 1);
+  for (const command of [['FLUSHALL'], UNDO]) runOn(machine, command);
+  expect(machine.databases.keyCount).toBe(0);
+});
+
 it('A replica that is being discarded does not read its records, whose pages may be missing', () => {
   const machine = testMachine();
   for (const command of [['RPUSH', 'jobs', 'x'.repeat(10_000)], POP]) runOn(machine, command);
