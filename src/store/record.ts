@@ -205,15 +205,14 @@ export function withDeletion(actors: Actors, held: StoredRecord, dot: Dot): Stor
   return { ...held, expiry: { dot, atMs: NEVER }, ...counted(actors, left, replaceAll(held.counter.totals)) };
 }
 
-/** Returns the record of a `SET` as if it had observed these totals too. Only the record gets the new dot, not its base. */
-export function withReset(
-  actors: Actors,
-  written: StoredRecord,
-  totals: readonly ActorTotal[],
-  dot: Dot,
-): StoredRecord {
-  const all = joinTotals(actors, written.counter?.totals ?? [], replaceAll(totals));
-  return { ...written, dot, ...counted(actors, baseOf(written), all) };
+/**
+ * Returns the record of a `SET` as if it had observed these totals too. It has the dot that merging them would give it.
+ * With a new dot, `Counter.mark` would not distinguish it from a later `SET` whose timestamp is lower than that dot's.
+ */
+export function withReset(actors: Actors, written: StoredRecord, totals: readonly ActorTotal[]): StoredRecord {
+  const { actor, stamp } = totals.reduce((a, b) => (compareDots(actors, a, b) >= 0 ? a : b));
+  const reset = counted(actors, NO_BASE, replaceAll(totals));
+  return mergeRecords(actors, written, { dot: { actor, stamp }, vector: EMPTY_VECTOR, expiry: undefined, ...reset });
 }
 
 const NO_BASE: Base = { base: undefined, expired: undefined, isOnValue: false, value: undefined };

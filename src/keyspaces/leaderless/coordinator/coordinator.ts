@@ -23,6 +23,7 @@ import { SloppyQuorum } from '../hinted-handoff/sloppy-quorum.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { BulkWrites, LARGE_WRITE_RECORDS, UNKNOWN_RECORDS } from './bulk-writes.ts';
+import { heldTotals } from './overwrites.ts';
 import { MOVED, type ReadResult } from './pending-read.ts';
 import { failureOf, ReadCoordinator } from './read-coordinator.ts';
 import { type DeleteHiddenFields, WriteCoordinator } from './write-coordinator.ts';
@@ -65,7 +66,7 @@ export class Coordinator {
       this.reads.readFor(keyspace, operation, sink, () => this.#forward(keyspace, operation, sink));
     } else if (operation.kind === 'call') {
       this.#call(keyspace, operation, sink);
-    } else if (needsRead(operation.mutation)) {
+    } else if (needsRead(operation.mutation) || overwritesCounter(keyspace, operation)) {
       this.#readThenWrite(keyspace, operation, sink);
     } else {
       this.#throttle(keyspace, operation, keyspace.collections.fieldCount(operation.slot, operation.key), sink, () =>
@@ -267,7 +268,9 @@ export class Coordinator {
    * proceeds without a read quorum, and its reply reflects the local state.
    */
   #readThenWrite(keyspace: Keyspace, operation: WriteOperation, sink: OutcomeSink): void {
-    const { slot, key, mutation, readNeed, session } = operation;
+    const { slot, key, mutation } = operation;
+    // A plain `SET` of a counter must observe what W replicas have, and returns nothing that its session depends on.
+    const [readNeed, session] = needsRead(mutation) ? [operation.readNeed, operation.session] : [operation.need];
     const purpose = mutation.kind === 'delete' ? 'removal' : 'value';
     // EXPIRE also deletes if its time has passed when the read completes.
     const { clock, stamps, limits } = this.#context;
@@ -316,6 +319,11 @@ export class Coordinator {
     const isOwnedByAll = this.#context.peers.length === placement.replicaCount;
     return (mayHaveUnownedRecords.has(slot) && !isOwnedByAll) || store.find(slot, store.hashOf(key), key) !== NO_RECORD;
   }
+}
+
+/** Whether a plain `SET` must read first, to observe the increments that this node has missed (`overwrites.ts`). */
+function overwritesCounter(keyspace: Keyspace, { slot, key, need }: WriteOperation): boolean {
+  return heldTotals(keyspace, slot, key) !== undefined && keyspace.placement.needOf(need) > 1;
 }
 
 /**

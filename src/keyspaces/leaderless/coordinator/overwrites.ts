@@ -1,8 +1,11 @@
 /**
- * A plain `SET` does not read first, but increments and fields are removed only by a write that has observed them. So
- * each replica's acknowledgement lists what it still holds of the key: its *remnants*. W acknowledgements include every
- * write that was acknowledged before the `SET` began. If any has remnants, the coordinator removes them in a second
- * round before it replies:
+ * A quorum `SET` must replace every increment and field that was acknowledged before it began, but those are removed
+ * only by a write that has observed them. If the coordinator has a counter for the key, it therefore reads first, and
+ * the `SET` is an ordinary one.
+ *
+ * Any other `SET` is *blind*, so that an ordinary key takes one round trip. Each replica's acknowledgement lists what it
+ * held of the key before the `SET` reached it: its *remnants*. W acknowledgements include every write that was
+ * acknowledged before the `SET` began. If any has remnants, the coordinator removes them before it replies:
  *
  *     n1 (has missed INCRBY c 5)          n2
  *       │──────── c = 0 ────────────────▶│  c is 0 + 5
@@ -10,8 +13,8 @@
  *       │──────── c = 0, 5 is reset ────▶│  c is 0
  *       │◀─────── stored ────────────────│
  *
- * Exactly the reported totals are reset, so an increment that arrives later counts on top of the new value. The base
- * keeps its dot, so the second round cannot undo a later `SET`. Replicas of 0.4.0 report nothing.
+ * An increment that was made on top of the new value is never a remnant (`EarlierTotals`). The second round has no
+ * timestamp of its own, so it cannot undo a later write. Replicas of 0.4.0 report nothing.
  */
 import { isFieldKey } from '../../../lib/field-key.ts';
 import type { ActorTotal } from '../../../store/counter-crdt.ts';
@@ -22,7 +25,13 @@ import type { Keyspace } from '../keyspace/keyspace.ts';
 
 const NO_TOTALS: readonly ActorTotal[] = [];
 
-/** What this replica holds of the key beyond the value that it has just merged. Undefined for an ordinary key. */
+/** The key's totals in this node's store; undefined if it has no counter. */
+export function heldTotals({ store }: Keyspace, slot: number, key: Uint8Array): readonly ActorTotal[] | undefined {
+  const ref = store.hasCounters ? store.find(slot, store.hashOf(key), key) : NO_RECORD;
+  return ref === NO_RECORD ? undefined : store.counterOf(ref)?.totals;
+}
+
+/** What the `SET` that this replica has just merged has not replaced. Undefined for an ordinary key. */
 export function remnantsOf(
   keyspace: Keyspace,
   slot: number,
@@ -31,11 +40,10 @@ export function remnantsOf(
 ): Remnants | undefined {
   const isOverwrite = value !== undefined && (counter === undefined || isSameDot(counter.base, dot));
   if (!isOverwrite || isFieldKey(key)) return undefined;
-  const { store, collections } = keyspace;
-  const ref = store.hasCounters ? store.find(slot, store.hashOf(key), key) : NO_RECORD;
-  const isReset = (held: ActorTotal): boolean =>
-    counter?.totals.some(({ actor, replacedStamp }) => actor === held.actor && replacedStamp === held.stamp) === true;
-  const totals = ref === NO_RECORD ? NO_TOTALS : (store.counterOf(ref)?.totals.filter(t => !isReset(t)) ?? NO_TOTALS);
-  const hasFields = collections.fieldCount(slot, key) > 0;
+  const held = heldTotals(keyspace, slot, key);
+  const isMissed = (total: ActorTotal): boolean =>
+    !counter?.totals.some(({ actor, replacedStamp }) => actor === total.actor && replacedStamp >= total.stamp);
+  const totals = held === undefined ? NO_TOTALS : keyspace.earlierTotals.before(dot, held).filter(isMissed);
+  const hasFields = keyspace.collections.fieldCount(slot, key) > 0;
   return hasFields || totals.length > 0 ? { totals, hasFields } : undefined;
 }

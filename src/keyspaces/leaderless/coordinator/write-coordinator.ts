@@ -7,7 +7,7 @@ import type { ReplicaCount } from '../../../lib/replica-count.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
 import { maxRoundTripMs, type Peer } from '../../../placement/peer.ts';
 import { removalCommand } from '../../../placement/removal-advice.ts';
-import { type ActorTotal, joinTotals } from '../../../store/counter-crdt.ts';
+import { joinTotals } from '../../../store/counter-crdt.ts';
 import { unitsOf } from '../../../store/increment.ts';
 import { bytesToAdmit, type Mutation, needsRead, toleratesLaterWrites } from '../../../store/mutation.ts';
 import {
@@ -19,7 +19,6 @@ import {
   WRITTEN,
 } from '../../../store/outcome.ts';
 import { NEVER, type StoredRecord, withReset } from '../../../store/record.ts';
-import { NO_RECORD } from '../../../store/record-store.ts';
 import { mergeAcrossLives } from '../../../store/recreated-keys.ts';
 import { isVersion, stampOf, storedVersionOf } from '../../../store/versions.ts';
 import type { Remnants, Replicated } from '../../../wire/replica-messages.ts';
@@ -39,8 +38,7 @@ import { rebuildAdvice } from './replica-selection.ts';
 /** The second round of a `SET` that has left increments in place (`overwrites.ts`). */
 interface Reset {
   readonly kind: 'reset';
-  readonly written: StoredRecord;
-  readonly totals: readonly ActorTotal[];
+  readonly record: StoredRecord;
 }
 
 /** Deletes the fields that a `SET` with this timestamp has left on other replicas, and then completes the `SET`. */
@@ -89,7 +87,8 @@ interface PendingWrite {
   lastSentMs: number;
   /** Whether this node's own acknowledgement waits for its disk. */
   awaitsDisk: boolean;
-  /** For a `SET` that has not read the key: what the replicas have reported. */
+  /** Whether it is a `SET` that has not read the key (`overwrites.ts`), and what the replicas have reported to it. */
+  readonly isBlind: boolean;
   remnants: Remnants | undefined;
 }
 
@@ -313,7 +312,8 @@ export class WriteCoordinator {
     // A fallback replica that responds `behind` has not stored this version: it holds another, or has confirmed a
     // higher timestamp to a barrier.
     if (hasNewer && index >= write.writers.length) return;
-    if (message.remnants !== undefined && (write.answered & (1 << index)) === 0)
+    // A write at W = 1 promises no order, so it replaces only what this node has observed.
+    if (message.remnants !== undefined && write.isBlind && !write.quorum.countsRebuilding)
       this.#addRemnants(write, message.remnants);
     // A rebuilding replica that does not count yet may be complete a moment later, so the write is resent to it.
     if (message.status !== 'rebuilding' || write.quorum.countsRebuilding) write.answered |= 1 << index;
@@ -323,16 +323,13 @@ export class WriteCoordinator {
     if (write.quorum.reached) this.#acknowledge(write, message.id);
   }
 
-  /** A write that has read the key, or that promises no order (W = 1), replaces only what this node has observed. */
   #addRemnants(write: PendingWrite, { totals, hasFields }: Remnants): void {
-    const { mutation, quorum, record, remnants: before } = write;
-    if (mutation?.kind !== 'set' || needsRead(mutation) || quorum.countsRebuilding) return;
-    const { self, actors } = this.#context;
-    // This node's later increments were made on top of the write.
-    const missed = totals.filter(({ actor, stamp }) => actor !== self || stamp < record.dot.stamp);
+    const { actors, guard, stamps } = this.#context;
+    const accepted = totals.filter(({ stamp }) => !guard.isTooFarAhead(stamp));
+    for (const { stamp } of accepted) stamps.observe(stamp);
     write.remnants = {
-      totals: joinTotals(actors, before?.totals ?? [], missed),
-      hasFields: hasFields || before?.hasFields === true,
+      totals: joinTotals(actors, write.remnants?.totals ?? [], accepted),
+      hasFields: hasFields || write.remnants?.hasFields === true,
     };
   }
 
@@ -345,8 +342,9 @@ export class WriteCoordinator {
       complete: reset =>
         hasFields && !isFailure(reset) ? this.#deleteHiddenFields(write, record.dot.stamp) : sink.complete(reset),
     };
-    if (totals.length === 0) next.complete(outcome);
-    else this.#write(keyspace, slot, key, { kind: 'reset', written: record, totals }, need, outcome, next);
+    if (totals.length === 0) return next.complete(outcome);
+    const reset = withReset(this.#context.actors, record, totals);
+    this.#write(keyspace, slot, key, { kind: 'reset', record: reset }, need, outcome, next);
   }
 
   /**
@@ -481,6 +479,7 @@ export class WriteCoordinator {
       | 'startedMs'
       | 'lastSentMs'
       | 'awaitsDisk'
+      | 'isBlind'
       | 'remnants'
       | 'behind'
       | 'overtaken'
@@ -491,7 +490,7 @@ export class WriteCoordinator {
     extraMs = 0,
   ): number {
     const { clock, limits } = this.#context;
-    const { keyspace, slot, key, record, answered, quorum } = begun;
+    const { keyspace, slot, key, mutation, record, answered, quorum } = begun;
     const nowMs = clock.monotonicMs();
     const writers = keyspace.placement.writersOf(slot);
     const carryMs = transferMs((record.value?.length ?? 0) * (writers.length - 1)) + extraMs;
@@ -506,6 +505,7 @@ export class WriteCoordinator {
       startedMs: nowMs,
       lastSentMs: nowMs,
       awaitsDisk: false,
+      isBlind: mutation?.kind === 'set' && !needsRead(mutation) && record.counter === undefined,
       remnants: undefined,
       behind: 0,
       overtaken: 0,
@@ -598,7 +598,7 @@ export class WriteCoordinator {
     return { status: 'refused', error: `${OUT_OF_MEMORY.error} ${cause}: ${advice}` };
   }
 
-  /** Stores the mutation locally under a new timestamp. @returns the new version. */
+  /** Stores the mutation locally, under a new timestamp unless it is a reset. @returns the new version. */
   #storeLocally(
     keyspace: Keyspace,
     slot: number,
@@ -608,7 +608,11 @@ export class WriteCoordinator {
   ): StoredRecord {
     const { guard, stamps } = this.#context;
     const { placement } = keyspace;
-    const stamp = stamps.next((mutation.kind === 'reset' ? undefined : mutation.madeAtMs) ?? guard.stampMs());
+    if (mutation.kind === 'reset') {
+      mergeAcrossLives(keyspace.store, slot, hash, key, mutation.record);
+      return mutation.record;
+    }
+    const stamp = stamps.next(mutation.madeAtMs ?? guard.stampMs());
     const record = this.#put(keyspace, slot, hash, key, mutation, stamp);
     if (!placement.isWrittenHere(slot)) this.#hints.keep(keyspace, slot, hash, stamp, placement.writersOf(slot));
     return record;
@@ -619,7 +623,7 @@ export class WriteCoordinator {
     slot: number,
     hash: number,
     key: Uint8Array,
-    mutation: Mutation | Reset,
+    mutation: Mutation,
     stamp: Stamp,
   ): StoredRecord {
     const { self } = this.#context;
@@ -627,13 +631,6 @@ export class WriteCoordinator {
     if (mutation.kind === 'expire') return store.read(store.setExpiry(slot, hash, key, mutation.atMs, stamp, self));
     if (mutation.kind === 'delete') return store.read(store.putValue(slot, hash, key, undefined, stamp, self, NEVER));
     const dot = { actor: self, stamp };
-    if (mutation.kind === 'reset') {
-      const record = withReset(store.actors, mutation.written, mutation.totals, dot);
-      mergeAcrossLives(store, slot, hash, key, record);
-      // A flush may have removed the key since.
-      const ref = store.find(slot, hash, key);
-      return ref === NO_RECORD ? record : store.read(ref);
-    }
     if (mutation.kind === 'add') {
       const wallMs = mutation.readAtMs ?? this.#context.clock.wallMs();
       return store.read(store.addUnits(slot, hash, key, unitsOf(mutation), dot, wallMs));

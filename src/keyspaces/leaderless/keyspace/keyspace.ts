@@ -18,6 +18,7 @@ import type { RecordEvictor } from '../../eviction/record-evictor.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
 import { hasTooManyTombstones } from '../../tombstone-limit.ts';
 import { CollectedTombstones } from './collected-tombstones.ts';
+import { EarlierTotals } from './earlier-totals.ts';
 import { LastFlush } from './last-flush.ts';
 import { type Merged, SlotMerges } from './slot-merges.ts';
 import { SlotReads } from './slot-reads.ts';
@@ -79,6 +80,7 @@ export class Keyspace {
   /** The versions that lost against concurrent ones. */
   readonly conflicts: ConflictJournal;
   readonly collected = new CollectedTombstones(COLLECTED_REMEMBERED);
+  readonly earlierTotals = new EarlierTotals();
   readonly lastFlush = new LastFlush();
   /** Decides which of this node's responses wait for its disk. */
   readonly durability: Durability;

@@ -142,7 +142,9 @@ export function applyForReader(
     refuse(context, from, keyspace, slot, hash, record);
     return 'same';
   }
-  const outcome = mergeAcrossLives(keyspace.storeOf(slot), slot, hash, key, record);
+  const store = keyspace.storeOf(slot);
+  if (!isFieldKey(key)) keyspace.earlierTotals.willMerge(store, slot, hash, key, record);
+  const outcome = mergeAcrossLives(store, slot, hash, key, record);
   if (outcome !== 'stored') return outcome;
   context.heldVersions.add(record.counter?.base ?? record.dot, context.stamps.last);
   keyspace.syncWatermark.arrived(record.dot.stamp);

@@ -63,6 +63,38 @@ describe('A quorum SET whose coordinator has missed an increment', () => {
     expect(valuesOf(network, 'n2')).toEqual([read(value)]);
   });
 
+  it('keeps an increment on top of it that reaches a replica before the SET does', () => {
+    const network = missedByN1();
+    network.hold(message => message.to === 'n1' || between('n1', 'n3')(message));
+    network.drop(between('n2', 'n1'));
+    const outcomes = network.set('n1', 'c', '100');
+    network.settle();
+    network.write('n2', 'c', add(1));
+    network.advance(60);
+    expect(network.valueAt('n3', 'c')).toBe('106');
+    network.release();
+    expect(only(outcomes)).toEqual(WRITTEN);
+    expect(valuesOf(network, 'n1', 'n2', 'n3')).toEqual([read('101'), read('101'), read('101')]);
+  });
+
+  it('does not hide a later SET from a node whose clock is behind', () => {
+    const network = missedByN1();
+    network.node('n3').wallOffsetMs = -30;
+    network.hold(message => message.to === 'n1');
+    network.set('n1', 'c', '0');
+    network.advance(20);
+    network.drop(between('n1', 'n3'));
+    network.release();
+    network.drop(about('n1'));
+    const outcomes = network.set('n3', 'c', '777');
+    network.advance(60);
+    expect(only(outcomes)).toEqual(WRITTEN);
+    network.drop(about('n3'));
+    const reads = network.get('n1', 'c');
+    network.advance(60);
+    expect(only(reads)).toEqual(read('777'));
+  });
+
   it('leaves it at W = 1, which promises no order', () => {
     const network = missedByN1();
     network.set('n1', 'c', '0', 1, 1);
@@ -71,17 +103,31 @@ describe('A quorum SET whose coordinator has missed an increment', () => {
   });
 });
 
-it.each([
-  ['an ordinary key', setTo('1')],
-  ['a counter that its coordinator has', add(5)],
-])('A quorum SET of %s takes one round', (_what, first) => {
+it('A quorum SET of an ordinary key takes one round', () => {
   const network = new TestNetwork({ nodes: 3 });
-  network.write('n2', 'c', first);
+  network.set('n2', 'c', '1');
   network.settle();
   network.sent.length = 0;
   network.set('n1', 'c', '0');
   network.settle();
   expect(network.sent.map(({ type }) => type)).toEqual(['replicate', 'replicate', 'replicated', 'replicated']);
+});
+
+it('No read sees a SET together with missed increments if its coordinator knows that the key is a counter', () => {
+  const network = missedByN1();
+  valuesOf(network, 'n1');
+  network.drop(about('n1'));
+  network.write('n2', 'c', add(2));
+  network.advance(20);
+  network.drop(() => false);
+  network.hold(
+    message => message.type === 'replicated' && message.to === 'n1' && network.valueAt(message.from, 'c') !== '7',
+  );
+  const outcomes = network.set('n1', 'c', '100');
+  network.settle();
+  expect(valuesOf(network, 'n2', 'n3')).toEqual([read('100'), read('100')]);
+  network.release();
+  expect(only(outcomes)).toEqual(WRITTEN);
 });
 
 it('A command that overwrites a key in database 1 replaces the increments and fields that its node has missed', () => {
