@@ -30,6 +30,12 @@ const FREED_PER_STEP = 2_000;
 const MOVED_PER_STEP = 500;
 const FREED_PER_WORK_UNIT = 10;
 
+export interface ValueSize {
+  readonly bytes: number;
+  /** Undefined for a string. A packed collection counts as one element. */
+  readonly elements: number | undefined;
+}
+
 interface RestoredValue {
   readonly type: ValueType;
   readonly version: number;
@@ -172,12 +178,14 @@ export class Dataset implements CollectionRecords {
     return { type, size: this.#collections.open(key, type).size };
   }
 
-  /** The size of the key's value. A string or a packed collection counts as one element. Does not count as a lookup. */
-  valueSizeOf(key: Buffer): { readonly bytes: number; readonly elements: number } | undefined {
+  /** Does not count as a lookup. */
+  valueSizeOf(key: Buffer): ValueSize | undefined {
     const ref = this.#store.find(this.#slotOf(key), this.#hashOf(key), key);
     if (ref === NO_RECORD) return undefined;
-    const tree = this.typeOf(ref) === 'string' ? undefined : this.#collections.treeOf(this.#store.valueInPlace(ref));
-    return { bytes: tree?.bytes ?? this.#store.valueLength(ref), elements: tree?.size ?? 1 };
+    const bytes = this.#store.valueLength(ref);
+    if (this.typeOf(ref) === 'string') return { bytes, elements: undefined };
+    const tree = this.#collections.treeOf(this.#store.valueInPlace(ref));
+    return { bytes: tree?.bytes ?? bytes, elements: Math.max(1, tree?.size ?? 1) };
   }
 
   /** A page of live keys from a scan position on, optionally of one type only. */

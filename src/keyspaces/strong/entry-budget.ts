@@ -1,5 +1,6 @@
+import { parseInteger } from '../../commands/core/arguments.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
-import type { Dataset } from '../../data/dataset.ts';
+import type { Dataset, ValueSize } from '../../data/dataset.ts';
 
 /** The reply bytes of one entry. */
 const MAX_BYTES = 64 << 20;
@@ -7,6 +8,16 @@ const MAX_BYTES = 64 << 20;
 const MAX_ELEMENTS = 250_000;
 /** Most reads of a large collection return a small part of it, so an entry has room for at least eight of them. */
 const MAX_COLLECTION_BYTES = MAX_BYTES / 8;
+
+const RETURN_WHOLE_VALUES: ReadonlySet<string> = new Set([
+  'get',
+  'mget',
+  'dump',
+  'lcs',
+  'hgetall',
+  'hvals',
+  'smembers',
+]);
 
 /**
  * Bounds the time and the reply memory of one log entry. Once the budget is spent, the entry's remaining requests do not
@@ -35,12 +46,21 @@ export class EntryBudget {
   chargeRead(dataset: Dataset, command: RegisteredCommand, args: readonly Buffer[]): void {
     for (const index of command.keyIndexes(args)) {
       const size = dataset.valueSizeOf(args[index]!);
-      if (size === undefined) continue;
-      // A fast command reads at most one element for each argument.
-      const elements = command.has('fast') ? Math.min(args.length, size.elements) : size.elements;
-      const bytes =
-        size.elements > 1 ? Math.min((size.bytes * elements) / size.elements, MAX_COLLECTION_BYTES) : size.bytes;
-      this.#used += bytes / MAX_BYTES;
+      if (size !== undefined) this.#used += replyBytesOf(command, args, size) / MAX_BYTES;
     }
   }
+}
+
+/** An estimate of how much of a value the read returns. */
+function replyBytesOf(command: RegisteredCommand, args: readonly Buffer[], { bytes, elements }: ValueSize): number {
+  if (RETURN_WHOLE_VALUES.has(command.name)) return bytes;
+  if (command.name === 'getrange' || command.name === 'substr') {
+    const [start = 0, end = -1] = [parseInteger(args[2]!), parseInteger(args[3]!)];
+    const offsetOf = (index: number): number => Math.min(index < 0 ? bytes + index : index, bytes);
+    return Math.max(0, offsetOf(end) - Math.max(0, offsetOf(start)));
+  }
+  if (elements === undefined) return 0;
+  // A fast command reads at most one element for each argument.
+  const share = command.has('fast') ? Math.min(args.length / elements, 1) : 1;
+  return Math.min(share * bytes, Math.max(MAX_COLLECTION_BYTES, bytes / elements));
 }

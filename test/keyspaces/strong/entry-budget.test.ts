@@ -31,3 +31,10 @@ it.each([
 it('An entry has room for many reads of single elements of a large collection', () => {
   expect(incrementsBeside(read('ZSCORE k member1'), ['ZADD', 'k', ...MEMBERS])).toEqual([40, 40]);
 });
+
+it.each(['GETBIT k 7', 'STRLEN k', 'GETRANGE k -9 -1'])(
+  'An entry has room for many small reads of a large string: %s',
+  line => {
+    expect(incrementsBeside(read(line), ['SETRANGE', 'k', `${8 << 20}`, 'x'])).toEqual([40, 40]);
+  },
+);
