@@ -163,6 +163,8 @@ export class StateMachine {
     databases.observe(dataset => dataset.dbIndex !== INTERNAL_INDEX && this.#listenTo(dataset));
     const run = (command: RegisteredCommand, args: readonly Buffer[]): void => {
       if (this.#isReplying) ports.called?.(selection.selected, command, args);
+      // A script may replace large collections many times before it ends.
+      while (this.#freeOverdue());
       this.#run(command, args);
     };
     const { log, lua } = ports;

@@ -91,3 +91,11 @@ it.each(["'SETRANGE', i, 1e6, 'x'", "'RPUSH', 'list', ARGV[1]"])(
     expect(withFreeBytes(1_000).run(requestOf(endless))).toMatch(/^-ERR the script has written more than 64 MiB/);
   },
 );
+
+it('A script frees the collections that it replaces while it runs', () => {
+  const usedBytes: number[] = [];
+  const machine = testMachine({ called: () => void usedBytes.push(machine.databases.usedBytes) });
+  runOn(machine, ['RPUSH', 'list', ...Array.from({ length: 500 }, () => 'x'.repeat(1_000))]);
+  runOn(machine, script("for _ = 1, 50 do redis.call('COPY', 'list', 'copy', 'REPLACE') end"));
+  expect(Math.max(...usedBytes)).toBeLessThan(5 * usedBytes[0]!);
+});
