@@ -46,6 +46,9 @@ const DEADLINE_MS = 120_000;
 const LEAST_STRONG_BYTES = 10 << 20;
 
 /** Makes Redis validate payloads, time out blocked clients promptly, and split streams by entry count alone. */
+/** Runaway scripts reach this limit in about a second. */
+const NODE_SETTINGS = ['--script-step-limit', '100'];
+
 const REDIS_SETTINGS = ['--sanitize-dump-payload', 'yes', '--hz', '200', '--stream-node-max-bytes', '0'];
 
 export function layoutOf(seed: number, isSoak = false): Layout {
@@ -72,7 +75,10 @@ export async function runRound(options: RoundOptions): Promise<Tally> {
   signal?.addEventListener('abort', interrupt);
   const redis = await RedisProcess.start(...REDIS_SETTINGS);
   const hasVolumes = faults.includes('full-disk');
-  const cluster = await Cluster.create({ ...layout, program, directory, hasVolumes }, watchdog);
+  const cluster = await Cluster.create(
+    { ...layout, program, directory, hasVolumes, settings: NODE_SETTINGS },
+    watchdog,
+  );
   const spare = await Cluster.create(
     { nodes: 1, hasDisks: false, program, directory: join(directory, 'restored'), hasVolumes: false },
     watchdog,

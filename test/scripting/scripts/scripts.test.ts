@@ -9,6 +9,9 @@ import { SLOW } from '../../support/long.ts';
 const NAMES = ['n1', 'n2', 'n3'];
 const ON_DISK = { ...STRONG, durability: 'sync' } as const;
 
+/** With a step limit that an endless script reaches in about a second. */
+const LIMITED = { ...STRONG, scriptSteps: 100_000_000 };
+
 const COUNT = "return redis.call('INCR', KEYS[1])";
 const SHA = sha1Hex(Buffer.from(COUNT));
 const ENDLESS = 'while true do end';
@@ -115,7 +118,7 @@ describe('A script in a strong keyspace', () => {
   });
 
   it('is stopped when it takes too long, and other commands run after it in their order', SLOW, () => {
-    const nodes = threeStrong();
+    const nodes = threeStrong(LIMITED);
     const client = new StrongClient(nodes, 'n1');
     const other = new StrongClient(nodes, 'n2');
     const before = commitOf(nodes);
@@ -133,7 +136,7 @@ describe('A script in a strong keyspace', () => {
   });
 
   it('is stopped after tens of thousands of commands, on all replicas after the same one', SLOW, () => {
-    const nodes = threeStrong();
+    const nodes = threeStrong(LIMITED);
     const client = new StrongClient(nodes, 'n1');
     expect(client.call(['EVAL', "while true do redis.call('INCR', 'n') end", '0'])).toMatch(/^-ERR .* takes too long/);
     const counts = NAMES.map(name => new StrongClient(nodes, name).call('GET n'));
@@ -153,7 +156,7 @@ describe('A script in a strong keyspace', () => {
   });
 
   it('shares the steps of its transaction with the other scripts', SLOW, () => {
-    const nodes = threeStrong();
+    const nodes = threeStrong(LIMITED);
     const client = new StrongClient(nodes, 'n1');
     for (const command of ['MULTI', ['EVAL', ENDLESS, '0'], ['EVAL', COUNT, '1', 'n'], 'SET k v', 'EXEC'])
       client.send(command);
@@ -162,7 +165,7 @@ describe('A script in a strong keyspace', () => {
   });
 
   it('cannot load bytecode, nor more source text than the limit', SLOW, () => {
-    const nodes = threeStrong();
+    const nodes = threeStrong(LIMITED);
     const client = new StrongClient(nodes, 'n1');
     const dumped = 'return {loadstring(string.dump(function() return 1 end))}';
     expect(client.call(['EVAL', dumped, '0'])).toBe('*0\r\n');
