@@ -39,7 +39,8 @@ export interface Replicated {
 /** What a replica holds of a key that a `SET` has not replaced, because its coordinator had not observed it. */
 export interface Remnants {
   readonly totals: readonly ActorTotal[];
-  readonly hasFields: boolean;
+  /** The highest timestamp of the key's fields; `NO_STAMP` if it has none. */
+  readonly fieldsStamp: Stamp;
 }
 
 /** Coordinator to replica: requests its version of a key. If that equals `known`, the response omits the record. */
@@ -124,7 +125,7 @@ export class ReplicaMessages {
     out.u8(REPLICATED_STATUSES.indexOf(status));
     out.f64(stamp);
     if (remnants !== undefined) {
-      out.u8(remnants.hasFields ? 1 : 0);
+      out.f64(remnants.fieldsStamp);
       this.#records.counters.writeTotals(out, remnants.totals);
     }
     return this.#endWithValue(undefined);
@@ -135,8 +136,8 @@ export class ReplicaMessages {
     const status = readWord(input, REPLICATED_STATUSES, 'a status');
     const stamp = readStamp(input);
     if (input.remaining === 0) return { id, status, stamp };
-    const hasFields = (input.u8() & 1) !== 0;
-    return { id, status, stamp, remnants: { hasFields, totals: this.#records.counters.readTotals(input) } };
+    const fieldsStamp = readStamp(input);
+    return { id, status, stamp, remnants: { fieldsStamp, totals: this.#records.counters.readTotals(input) } };
   }
 
   encodeRead(id: number, epoch: number, db: number, key: Uint8Array, known: KnownVersion | undefined): Encoded {

@@ -165,15 +165,21 @@ export class Coordinator {
     this.writes.writeAll(keyspace, slot, all, need, outcome, sink);
   }
 
-  /** Reads the fields from as many replicas as have acknowledged the `SET`, and deletes them. */
-  readonly #deleteHiddenFields: DeleteHiddenFields = ({ keyspace, slot, key, need, outcome, sink }, stamp) => {
+  /**
+   * Reads the fields from as many replicas as have acknowledged the `SET`, and deletes those that precede it.
+   *
+   * A field whose timestamp is above the `SET`'s either comes from a faster clock, or belongs to a new collection that
+   * has replaced the string. It is the former if a replica had it before this read, and the read still finds a string.
+   */
+  readonly #deleteHiddenFields: DeleteHiddenFields = (write, fieldsStamp) => {
+    const { keyspace, slot, key, record, need, outcome, sink } = write;
     const { collections, store } = keyspace;
     const deleteFields = (): void => {
       if (!keyspace.placement.ownsSlot(slot)) return sink.complete(failureOf(MOVED));
       const bytes = Buffer.from(key);
-      // If the string is gone already, later fields belong to a new collection.
-      const areHidden = this.reads.liveHere(keyspace, slot, key) !== undefined;
-      const fields = collections.records.fieldsOf(bytes).filter(({ ref }) => areHidden || store.stampOf(ref) < stamp);
+      const hasString = this.reads.liveHere(keyspace, slot, key) !== undefined;
+      const upTo = hasString ? Math.max(record.dot.stamp, fieldsStamp) : record.dot.stamp;
+      const fields = collections.records.fieldsOf(bytes).filter(({ ref }) => store.stampOf(ref) <= upTo);
       const deletions = fields.map(({ fieldKey }) => deletionOf(fieldKey));
       collections.uncache(bytes);
       this.writes.writeAll(keyspace, slot, deletions, need, outcome, sink);

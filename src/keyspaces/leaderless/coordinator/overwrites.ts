@@ -16,6 +16,7 @@
  * An increment that was made on top of the new value is never a remnant (`EarlierTotals`). The second round has no
  * timestamp of its own, so it cannot undo a later write. Replicas of 0.4.0 report nothing.
  */
+import { NO_STAMP, type Stamp } from '../../../clock/hybrid-clock.ts';
 import { isFieldKey } from '../../../lib/field-key.ts';
 import type { ActorTotal } from '../../../store/counter-crdt.ts';
 import { isSameDot, type StoredRecord } from '../../../store/record.ts';
@@ -44,6 +45,12 @@ export function remnantsOf(
   const isMissed = (total: ActorTotal): boolean =>
     !counter?.totals.some(({ actor, replacedStamp }) => actor === total.actor && replacedStamp >= total.stamp);
   const totals = held === undefined ? NO_TOTALS : keyspace.earlierTotals.before(dot, held).filter(isMissed);
-  const hasFields = keyspace.collections.fieldCount(slot, key) > 0;
-  return hasFields || totals.length > 0 ? { totals, hasFields } : undefined;
+  const fieldsStamp = newestFieldStamp(keyspace, slot, key);
+  return fieldsStamp !== NO_STAMP || totals.length > 0 ? { totals, fieldsStamp } : undefined;
+}
+
+function newestFieldStamp({ store, collections }: Keyspace, slot: number, key: Uint8Array): Stamp {
+  if (collections.fieldCount(slot, key) === 0) return NO_STAMP;
+  const fields = collections.records.fieldsOf(Buffer.from(key));
+  return fields.reduce((newest, { ref }) => Math.max(newest, store.stampOf(ref)), NO_STAMP);
 }

@@ -1,4 +1,4 @@
-import type { Stamp } from '../../../clock/hybrid-clock.ts';
+import { NO_STAMP, type Stamp } from '../../../clock/hybrid-clock.ts';
 import { assert } from '../../../lib/assert.ts';
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { isFieldKey } from '../../../lib/field-key.ts';
@@ -41,10 +41,10 @@ interface Reset {
   readonly record: StoredRecord;
 }
 
-/** Deletes the fields that a `SET` with this timestamp has left on other replicas, and then completes the `SET`. */
+/** Deletes the fields that a `SET` has left on other replicas, and then completes the `SET`. */
 export type DeleteHiddenFields = (
-  write: Pick<PendingWrite, 'keyspace' | 'slot' | 'key' | 'need' | 'outcome' | 'sink'>,
-  stamp: Stamp,
+  write: Pick<PendingWrite, 'keyspace' | 'slot' | 'key' | 'record' | 'need' | 'outcome' | 'sink'>,
+  fieldsStamp: Stamp,
 ) => void;
 
 /** A write that W replicas have not acknowledged yet. */
@@ -323,24 +323,26 @@ export class WriteCoordinator {
     if (write.quorum.reached) this.#acknowledge(write, message.id);
   }
 
-  #addRemnants(write: PendingWrite, { totals, hasFields }: Remnants): void {
+  #addRemnants(write: PendingWrite, { totals, fieldsStamp }: Remnants): void {
     const { actors, guard, stamps } = this.#context;
     const accepted = totals.filter(({ stamp }) => !guard.isTooFarAhead(stamp));
     for (const { stamp } of accepted) stamps.observe(stamp);
     write.remnants = {
       totals: joinTotals(actors, write.remnants?.totals ?? [], accepted),
-      hasFields: hasFields || write.remnants?.hasFields === true,
+      fieldsStamp: Math.max(fieldsStamp, write.remnants?.fieldsStamp ?? NO_STAMP),
     };
   }
 
   /** The second round of an acknowledged `SET` (`overwrites.ts`). */
-  #removeRemnants(write: PendingWrite, { totals, hasFields }: Remnants): void {
+  #removeRemnants(write: PendingWrite, { totals, fieldsStamp }: Remnants): void {
     const { keyspace, slot, key, need, outcome, sink, record } = write;
     if (!keyspace.placement.isWrittenHere(slot))
       return sink.complete(keyspace.policy.sloppy ? outcome : SLOT_HAS_MOVED);
     const next: OutcomeSink = {
       complete: reset =>
-        hasFields && !isFailure(reset) ? this.#deleteHiddenFields(write, record.dot.stamp) : sink.complete(reset),
+        fieldsStamp !== NO_STAMP && !isFailure(reset)
+          ? this.#deleteHiddenFields(write, fieldsStamp)
+          : sink.complete(reset),
     };
     if (totals.length === 0) return next.complete(outcome);
     const reset = withReset(this.#context.actors, record, totals);

@@ -1,6 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { Mutation } from '../../../../src/store/mutation.ts';
+import { MessageType } from '../../../../src/wire/message-type.ts';
 import { RegionNodes } from '../../../node/region-nodes.ts';
+import { client, type Envelope, three } from '../../../node/test-nodes.ts';
 import { about, between, only, read, setTo, TestNetwork, WRITTEN } from '../test-network.ts';
 
 const add = (amount: number): Mutation => ({ kind: 'add', amount: String(amount), isInteger: true });
@@ -144,5 +146,45 @@ it('A command that overwrites a key in database 1 replaces the increments and fi
   missed('HSET h f v');
   expect(nodes.call('x1', 'PSETEX h 100 v', 1)).toBe('+OK');
   nodes.advance(200);
+  expect(nodes.call('x3', 'HGETALL h', 1)).toBe('*0');
+});
+
+it('A SET of a collection keeps the fields of a new collection that replaces it before it has replied', () => {
+  const nodes = three();
+  const start = (name: string, line: string): (() => string) => {
+    const { execute, output } = client(nodes.nodes.get(name)!);
+    execute('SELECT 1');
+    output();
+    execute(line);
+    nodes.advance(60);
+    return () => output().replaceAll('\r\n', ' ').trim();
+  };
+  start('n1', 'HSET k old 1');
+  // From the SET's read of the fields on, only the other replica reaches n1. So n1 gets the HSET, but not the DEL.
+  const held: Envelope[] = [];
+  let queried: string | undefined;
+  nodes.lost = envelope => {
+    const { from, to, bytes } = envelope;
+    if (from === 'n1' && bytes[0] === MessageType.read) queried ??= to;
+    const isHeld = queried !== undefined && (to === 'n1' ? from === queried : from === 'n1' && to !== queried);
+    return isHeld && held.push(envelope) > 0;
+  };
+  const set = start('n1', 'SET k v');
+  const other = queried === 'n2' ? 'n3' : 'n2';
+  expect([start(queried!, 'DEL k')(), start(other, 'HSET k new 1')(), set()]).toEqual([':1', ':1', '']);
+  nodes.lost = () => false;
+  for (const { from, to, bytes } of held) nodes.nodes.get(to)!.receive(from, bytes);
+  nodes.advance(100);
+  expect([set(), start(other, 'HKEYS k')()]).toEqual(['+OK', '*1 $3 new']);
+});
+
+it('A SET in database 1 deletes a field that its node has missed, and that has a higher timestamp', () => {
+  const nodes = new RegionNodes('x1 x2 x3').form();
+  nodes.wallOffsetsMs.set('x2', 200);
+  nodes.lost = ({ to }) => to === 'x1';
+  expect(nodes.call('x2', 'HSET h f v', 1)).toBe(':1');
+  nodes.lost = () => false;
+  expect(nodes.call('x1', 'PSETEX h 500 v', 1)).toBe('+OK');
+  nodes.advance(1_000);
   expect(nodes.call('x3', 'HGETALL h', 1)).toBe('*0');
 });
