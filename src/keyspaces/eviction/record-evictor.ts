@@ -89,9 +89,10 @@ export class RecordEvictor implements Eviction {
 
   /** The limit, or the lowest usage since that was lowered. Anything above it is due to new writes. */
   #allowedBytes = Number.POSITIVE_INFINITY;
-  /** While there are too many tombstones: their last size, and since when it has not fallen. */
-  #backlog: { bytes: number; sinceMs: number } | undefined;
-  /** The clients that wait for that to end. */
+  /** The size of the tombstones at the last tick, and the last time that it fell or no client had to wait for that. */
+  #tombstoneBytes = 0;
+  #progressMs = 0;
+  /** The clients that wait for tombstones to be collected. */
   readonly #delayed = new Set<() => void>();
 
   constructor(keyspace: EvictedKeyspace, host: EngineHost, ports: EvictorPorts) {
@@ -159,18 +160,22 @@ export class RecordEvictor implements Eviction {
   }
 
   get #isDelaying(): boolean {
-    return this.#backlog !== undefined && this.#host.clock.monotonicMs() - this.#backlog.sinceMs < MAX_DELAY_MS;
+    return this.#awaitsCollection && this.#host.clock.monotonicMs() - this.#progressMs < MAX_DELAY_MS;
   }
 
-  #checkBacklog(): void {
+  /** Whether only the collection of tombstones can free memory, and nothing prevents it. */
+  get #awaitsCollection(): boolean {
     const { policy, store } = this.#keyspace;
-    const limit = policy.maxMemoryBytes;
-    const bytes = store.tombstoneBytes;
-    const isFull = limit > 0 && this.#hasTooManyTombstones && this.#usedBytes >= (1 - 2 * HEADROOM) * limit;
-    if (!isFull || !isVolatile(evictionPolicyOf(policy)) || this.#ports.isCollectionBlocked())
-      this.#backlog = undefined;
-    else if (bytes >= (this.#backlog?.bytes ?? Number.POSITIVE_INFINITY)) this.#backlog!.bytes = bytes;
-    else this.#backlog = { bytes, sinceMs: this.#host.clock.monotonicMs() };
+    if (store.tombstoneBytes === 0 || policy.maxMemoryBytes === 0 || !this.#hasTooManyTombstones) return false;
+    const isFull = this.#usedBytes >= (1 - 2 * HEADROOM) * policy.maxMemoryBytes;
+    return isFull && isVolatile(evictionPolicyOf(policy)) && !this.#ports.isCollectionBlocked();
+  }
+
+  #resumeDelayed(): void {
+    const { tombstoneBytes } = this.#keyspace.store;
+    if (tombstoneBytes < this.#tombstoneBytes || !this.#awaitsCollection)
+      this.#progressMs = this.#host.clock.monotonicMs();
+    this.#tombstoneBytes = tombstoneBytes;
     if (this.#delayed.size === 0 || this.#isDelaying) return;
     const delayed = [...this.#delayed];
     this.#delayed.clear();
@@ -180,7 +185,6 @@ export class RecordEvictor implements Eviction {
   readonly #afterWrites = (): void => {
     this.#isScheduled = false;
     this.#step(HEADROOM);
-    this.#checkBacklog();
   };
 
   /** Replicated writes get less headroom, so that normally only the node that has accepted them evicts. */
@@ -192,7 +196,7 @@ export class RecordEvictor implements Eviction {
       if (awaitedMs !== undefined) this.#ports.catchUp(awaitedMs);
       this.#step(HEADROOM / 2);
     }
-    this.#checkBacklog();
+    this.#resumeDelayed();
   }
 
   get #isBehind(): boolean {

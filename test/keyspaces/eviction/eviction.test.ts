@@ -356,13 +356,14 @@ describe('eviction', () => {
 
   it('makes a client of a mirror wait for the collection of tombstones under a volatile policy', SLOW, () => {
     const cache = new Cache(MIRROR, 'volatile-lru');
+    const clients = ['n1', 'n2', 'n3'].map(name => cache.nodes.at(name, MIRROR.db));
     let waits = 0;
-    for (let i = 0; i < 2_000; i++) {
+    for (let i = 0; i < 3_000; i++) {
       const set = `SET k${i} v EX 9000`.split(' ').map(word => Buffer.from(word));
-      for (; !cache.client.session.execute(set); waits++) cache.nodes.advance(100);
+      for (; !clients[i % 3]!.session.execute(set); waits++) cache.nodes.advance(100);
       if (i % 10 === 9) cache.nodes.advance(20);
     }
-    expect(new Set(cache.client.received().split(' '))).toEqual(new Set(['+OK']));
+    expect(new Set(clients.flatMap(client => client.received().split(' ')))).toEqual(new Set(['+OK']));
     expect(waits).toBeGreaterThan(0);
     expect(cache.at('n1').usedBytes).toBeLessThan(1.25 * LIMIT);
   });
