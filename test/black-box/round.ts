@@ -45,10 +45,10 @@ const DEADLINE_MS = 120_000;
 /** More than a Raft log keeps, so that a node without data needs a snapshot. */
 const LEAST_STRONG_BYTES = 10 << 20;
 
-/** Makes Redis validate payloads, time out blocked clients promptly, and split streams by entry count alone. */
 /** Runaway scripts reach this limit in about a second. */
 const NODE_SETTINGS = ['--script-step-limit', '100'];
 
+/** Makes Redis validate payloads, time out blocked clients promptly, and split streams by entry count alone. */
 const REDIS_SETTINGS = ['--sanitize-dump-payload', 'yes', '--hz', '200', '--stream-node-max-bytes', '0'];
 
 export function layoutOf(seed: number, isSoak = false): Layout {

@@ -183,7 +183,7 @@ describe('A script in a strong keyspace', () => {
   });
 
   it('cannot write without bound', SLOW, () => {
-    const nodes = threeStrong();
+    const nodes = threeStrong({ ...STRONG, maxMemoryBytes: 64 << 20 });
     const client = new StrongClient(nodes, 'n1');
     const grow = "redis.call('SETRANGE', 'big', 3e7, 'x') for i = 1, 1e6 do redis.call('COPY', 'big', 'big' .. i) end";
     expect(client.call(['EVAL', grow, '0'])).toMatch(/^-ERR the script has written more than 64 MiB/);
