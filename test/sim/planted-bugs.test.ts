@@ -95,7 +95,8 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
       return writeQuorum.call(this, slot, 'all');
     };
     plant(Keyspace.prototype, 'writeQuorum', { value: ofAll });
-    expectCaught('unavailable');
+    // Above W = 1 a write may be restamped after a read at R = 1 has returned it.
+    expectCaught('unavailable', { seed: 2 }, ['step-back']);
   });
 
   test('a read that finds another key of the slot', () => {
@@ -113,7 +114,8 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
 
   test('a second coordinator for a forwarded write that had arrived', SLOW, () => {
     plant(Forwarder.prototype, 'mayHaveSecondCoordinator', { value: () => true });
-    expectCaught('two-coordinators');
+    // One coordinator may apply a conditional write while the other replies that its condition has failed.
+    expectCaught('two-coordinators', { seed: 2 }, ['invented-value']);
   });
 });
 

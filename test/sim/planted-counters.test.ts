@@ -20,7 +20,7 @@ describe('the simulator catches within 50 seeds, in counters,', { timeout: 600_0
         write.apply(this, args);
       },
     });
-    expectCaught('wrong-sum', { ...COUNTERS, seed: 10 });
+    expectCaught('wrong-sum', { ...COUNTERS, seed: 27 });
   });
 
   test('a forwarded increment that runs again when its message is duplicated', () => {

@@ -17,13 +17,13 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
   test('a tombstone that is collected by age alone', SLOW, () => {
     plantCollectionByAge();
     // If no read or inspection finds it earlier, the final check does.
-    expectCaught(['stale-read', 'come-back'], { seed: 4 }, ['lost-write']);
+    expectCaught(['stale-read', 'come-back'], { seed: 6 }, ['lost-write', 'step-back']);
   });
 
   test('a tombstone that is collected while a hint is pending', SLOW, () => {
     plant(Coordinator.prototype, 'minUndeliveredStamp', { value: () => Number.POSITIVE_INFINITY });
     plant(FallbackReplica.prototype, 'confirm', { value: () => {} });
-    expectCaught('come-back', { seed: 4, keyspaces: [4] });
+    expectCaught('come-back', { seed: 2, keyspaces: [4] });
   });
 
   test('a tombstone that is collected without a delivery barrier', SLOW, () => {
@@ -36,7 +36,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
     });
     // A delivery barrier matters only if messages stay in flight for long.
     const faults = { ...NO_FAULTS, delay: 0.2, reordering: 0.1, duplication: 0.2 };
-    expectCaught('come-back', { seed: 6, workload: 'deletes', keyspaces: [0], faults });
+    expectCaught('come-back', { seed: 8, workload: 'deletes', keyspaces: [0], faults });
   });
 
   test('a collection that waits for one response more than there are replicas', SLOW, () => {

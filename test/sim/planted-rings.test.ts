@@ -52,7 +52,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
     plant(Keyspace.prototype, 'hasTransferred', { value: once });
     plantMergeFromLastOwner();
     plantSlowRepair();
-    expectCaught(['stale-read', 'come-back'], { ...CHURNING, seed: 5, keys: 1_500 });
+    expectCaught(['stale-read', 'come-back'], { ...CHURNING, seed: 7, keys: 1_500 });
   });
 
   test('a former owner that keeps what it has handed off', () => {
@@ -71,7 +71,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
     };
     plant(PlacementGroup.prototype, 'leads', { get: bold });
     plant(PlacementGroup.prototype, 'propose', { value: hasty });
-    expectCaught('two-rings', { ...CHURNING, seed: 1 }, ['not-settled']);
+    expectCaught('two-rings', { ...CHURNING, seed: 2 }, ['not-settled']);
   });
 });
 

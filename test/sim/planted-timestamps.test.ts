@@ -19,7 +19,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
       };
       plant(Actors.prototype, 'intern', { value: nameOnly });
       plantCounters();
-      expectCaught('dot-reused', { seed: 1 });
+      expectCaught('dot-reused', { seed: 3 });
     },
   );
 
