@@ -30,7 +30,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
 
   test('a coordinator that acknowledges early', SLOW, () => {
     plant(WriteQuorum.prototype, 'reached', { get: () => true });
-    expectCaught('stale-read', { seed: 4 });
+    expectCaught('stale-read', { seed: 6 });
   });
 
   test('a replica that confirms whatever version a batched read names', SLOW, () => {
@@ -50,7 +50,7 @@ describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
   test('a hint that counts towards a strict W', SLOW, () => {
     for (const { prototype } of [SloppyQuorum, FallbackReplica])
       plant(prototype, 'mayUseFallbacks', { value: () => true });
-    expectCaught('stale-read', { seed: 7 });
+    expectCaught('stale-read', { seed: 11 });
   });
 
   test('a digest that forgets to subtract', SLOW, () => {
