@@ -1,4 +1,10 @@
-import { type CommandVersion, commonVersion, FIRST_VERSION } from '../../../data/command-version.ts';
+import {
+  type CommandVersion,
+  commonVersion,
+  DATABASES_VERSION,
+  FIRST_VERSION,
+  higherVersion,
+} from '../../../data/command-version.ts';
 import { COPIED_PER_SLICE } from '../../../lib/concat-in-slices.ts';
 import { runAllSteps, runInSlices } from '../../../lib/steps.ts';
 import type { Clock } from '../../../ports/clock.ts';
@@ -241,9 +247,9 @@ export class Group extends RaftMember<BatchResult> {
     return this.versions.known;
   }
 
-  /** The version of the entries that another node may propose. An older node without a voter keeps to its own. */
+  /** The version to announce to another node. 0.4.0 would ignore one that it does not know, and assume the first. */
   commandVersionFor(node: NodeName): CommandVersion {
-    return commonVersion([this.commandVersion, this.#ports.versionOf(node)]);
+    return commonVersion([this.commandVersion, higherVersion(this.#ports.versionOf(node), DATABASES_VERSION)]);
   }
 
   /** On the leader: whether the node supports the versions of all entries in the log. */
