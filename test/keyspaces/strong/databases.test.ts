@@ -154,7 +154,7 @@ describe('A keyspace with several databases', () => {
     }
   });
 
-  it('discards a partial snapshot when a new leader sends the entries instead', SLOW, () => {
+  it('keeps one copy of its keys on disk when a new leader takes over a partial snapshot', SLOW, () => {
     const nodes = new Nodes();
     const options = { keyspaces: [EVENTUAL, WIDE] };
     const disk = nodes.diskOf('n3');
@@ -173,18 +173,18 @@ describe('A keyspace with several databases', () => {
     let chunks = 0;
     nodes.lost = ({ from, to, bytes }) => from === 'n1' && to === 'n3' && bytes.length > 40_000 && ++chunks > 1;
     nodes.advance(2_000);
-    const incomingKeys = (): number => {
+    const keysOn = (side: 0 | 1): number => {
       let count = 0;
       const visitor = { entry: () => void count++, damaged: () => {}, end: () => {} };
-      disk.scan(Buffer.of(STRONG_RECORDS[1]), Buffer.of(STRONG_RECORDS[1] + 1), visitor);
+      disk.scan(Buffer.of(STRONG_RECORDS[side]), Buffer.of(STRONG_RECORDS[side] + 1), visitor);
       nodes.advance(100);
       return count;
     };
-    expect(incomingKeys()).toBeGreaterThan(0);
+    expect(keysOn(1)).toBeGreaterThan(0);
     nodes.kill('n1');
     nodes.advance(5_000);
     expect(machineOf(nodes, 'n3').databases.keyCount).toBe(12);
-    expect(incomingKeys()).toBe(0);
+    expect([keysOn(0), keysOn(1)]).toEqual([0, 12]);
   });
 
   it('allocates nothing for databases that are only read', () => {
