@@ -62,6 +62,7 @@ describe('defaults', () => {
       'request-timeout': 500,
       'redelivery-window': 0,
       'script-step-limit': 20000,
+      'cluster-secret-optional': false,
       'session-timeout': 1000,
       'default-keyspace': 0,
       notifyKeyspaceEvents: '',
