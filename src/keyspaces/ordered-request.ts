@@ -62,7 +62,7 @@ export interface Request {
 
 /** The connection that a request comes from. Connections take turns in the queue of a keyspace. */
 export interface RequestSource {
-  /** Whether the client has so many unread replies that its queued requests must wait. */
+  /** Whether the client's queued requests must wait until it has read more of its replies. */
   readonly isCongested: boolean;
 }
 

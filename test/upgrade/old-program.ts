@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, renameSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 
 const COMMITS = { '0.3.0': '6f37195', '0.4.0': 'b5c7322' } as const;
@@ -15,7 +15,13 @@ export function extractRelease(version: keyof typeof COMMITS): string {
     const sources = ['package.json', 'src', 'console', 'lua'];
     const archive = execFileSync('git', ['archive', COMMITS[version], ...sources], { cwd: ROOT, maxBuffer: 1 << 28 });
     execFileSync('tar', ['-xf', '-', '-C', unfinished], { input: archive });
-    renameSync(unfinished, folder);
+    try {
+      renameSync(unfinished, folder);
+    } catch (error) {
+      // Another test file may have extracted it meanwhile.
+      if (!existsSync(folder)) throw error;
+      rmSync(unfinished, { recursive: true });
+    }
   }
   return join(folder, 'src', 'main.ts');
 }
