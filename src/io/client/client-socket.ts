@@ -5,6 +5,7 @@ import { RequestDecoder } from '../../resp/request-decoder.ts';
 import type { RequestLimits } from '../../resp/request-limits.ts';
 import { requestNextRead } from '../request-next-read.ts';
 import { CommandPipeline } from './command-pipeline.ts';
+import { type OutputLimit, OutputLimiter } from './output-limit.ts';
 import { UnreadReplies } from './unread-replies.ts';
 
 /** The limits of one client connection (invariant 10). */
@@ -12,10 +13,12 @@ export interface ClientLimits {
   readonly request: RequestLimits;
   /**
    * A client with more unread reply bytes than this must read that many per `unreadTimeoutMs`, or it is disconnected.
-   * (Redis's soft limit disconnects it regardless.) A subscriber with more pending messages than this is disconnected
-   * immediately, because publishers get no backpressure.
+   * A subscriber with more pending messages than this is disconnected immediately, because publishers get no
+   * backpressure.
    */
   readonly outputBufferLimitBytes: number;
+  /** Redis's `client-output-buffer-limit`, which applies in addition. */
+  readonly classLimits?: { readonly normal: OutputLimit; readonly pubsub: OutputLimit } | undefined;
   /**
    * Limit on the buffered commands of a client that does not read its replies. Above it, reading stops and the client
    * must read its replies within `unreadTimeoutMs`. A single incomplete command above it disconnects the client
@@ -69,6 +72,7 @@ export class ClientSocketPump {
   readonly #decoder: RequestDecoder;
   readonly #commands: CommandPipeline;
   readonly #unread: UnreadReplies;
+  readonly #limiter = new OutputLimiter(() => this.#enforceClassLimit());
   #session!: Session;
   #isPaused = false;
   #willFlush = false;
@@ -127,6 +131,7 @@ export class ClientSocketPump {
     socket.on('close', () => {
       clearTimeout(this.#authTimer);
       clearTimeout(this.#readerTimer);
+      this.#limiter.reset();
       this.#decoder.release();
       this.#host.closed(this);
     });
@@ -195,6 +200,7 @@ export class ClientSocketPump {
     if (this.#session.isClosed) return this.destroy();
     const isCaughtUp = this.#runCommands();
     this.#flush();
+    this.#enforceClassLimit();
     const { isClosing, hasEndedInput, blocked } = this.#session.connection;
     const isDone = isClosing || (hasEndedInput && isCaughtUp);
     // The client may keep its side open indefinitely; this side closes once all replies are written.
@@ -304,6 +310,16 @@ export class ClientSocketPump {
       if (session.unsentBytes > 0) this.wake();
     }
     if (session.unsentBytes > this.#limits.outputBufferLimitBytes) this.#dropSlowSubscriber();
+  }
+
+  #enforceClassLimit(): void {
+    const { classLimits } = this.#limits;
+    if (classLimits === undefined || this.#socket.destroyed) return;
+    const { connection, unsentBytes } = this.#session;
+    const limit = connection.subscriptions?.isSubscribed ? classLimits.pubsub : classLimits.normal;
+    const bytes = this.#unread.byteLength + unsentBytes;
+    if (this.#limiter.isExceeded(limit, bytes))
+      this.#disconnect('closed a connection above client-output-buffer-limit', bytes);
   }
 
   #repliesWritten(): void {

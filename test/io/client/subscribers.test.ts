@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import type { ClientLimits } from '../../../src/io/client/client-socket.ts';
 import { until } from '../../support/until.ts';
 import { connected, MIB, readBytes } from './connected.ts';
 
@@ -8,8 +9,8 @@ const SUBSCRIBE = '*2\r\n$9\r\nSUBSCRIBE\r\n$4\r\nnews\r\n';
 const payload = Buffer.alloc(1024, 'x');
 const MESSAGE_BYTES = '*3\r\n$7\r\nmessage\r\n$4\r\nnews\r\n$1024\r\n\r\n'.length + payload.length;
 
-async function subscribed() {
-  const connection = await connected();
+async function subscribed(limits: Partial<ClientLimits> = {}) {
+  const connection = await connected(limits);
   connection.client.write(SUBSCRIBE);
   const { channels } = connection.test.session.server;
   await until('it has subscribed', () => channels.subscribersOf('channel', 'news') === 1);
@@ -48,5 +49,26 @@ describe('A subscriber', () => {
     client.write('*1\r\n$11\r\nUNSUBSCRIBE\r\n');
     await until('it is unsubscribed', () => read.includes('$11\r\nunsubscribe\r\n'));
     expect(read.indexOf('unsubscribe')).toBeGreaterThan(300 * MESSAGE_BYTES);
+  });
+});
+
+describe('client-output-buffer-limit', () => {
+  const NONE = { hardBytes: 0, softBytes: 0, softMs: 0 };
+  const CLOSED = 'closed a connection above client-output-buffer-limit';
+
+  it('disconnects a subscriber that stays above the soft limit, even if nothing more is published', async () => {
+    const classLimits = { normal: NONE, pubsub: { ...NONE, softBytes: MIB, softMs: 50 } };
+    const { publish, logged, socket } = await subscribed({ outputBufferLimitBytes: 100 * MIB, classLimits });
+    for (let i = 0; i < 20_000; i++) publish();
+    await until('it is disconnected', () => socket.destroyed);
+    expect(logged).toEqual([CLOSED]);
+  });
+
+  it('applies the limit of normal clients to their replies', async () => {
+    const classLimits = { normal: { ...NONE, hardBytes: MIB }, pubsub: NONE };
+    const { client, logged, socket } = await connected({ outputBufferLimitBytes: 100 * MIB, classLimits });
+    client.write(`*2\r\n$4\r\nECHO\r\n$${8 * MIB}\r\n${'x'.repeat(8 * MIB)}\r\n`);
+    await until('it is disconnected', () => socket.destroyed);
+    expect(logged).toEqual([CLOSED]);
   });
 });
