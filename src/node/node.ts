@@ -179,15 +179,15 @@ export class Node implements NodeStatus {
     );
     this.pubsub = new PubSub({
       clock: ports.clock,
+      firstId: this.#firstOperationId,
       log: ports.log,
       timeoutMs: options.replication.requestTimeoutMs,
       peers: () => this.#cluster?.peers ?? NO_PEERS,
       canSend: ({ name, linked }) => linked && ports.outbox.supports(name, 'pubsub'),
+      countsReceivers: ({ name }) => ports.outbox.supports(name, 'commands-4'),
       send: ({ name }, { head, body }) => ports.outbox.send(name, head, body),
     });
-    this.keyspaceEvents = new KeyspaceEvents(
-      (space, channel, payload) => void this.pubsub.publish(space, channel, payload),
-    );
+    this.keyspaceEvents = new KeyspaceEvents((space, channel, payload) => this.pubsub.publish(space, channel, payload));
     this.keyspaceEvents.select(options.keyspaceEvents);
     this.settings = new SharedSettings({
       self: options.name,
@@ -590,7 +590,7 @@ export class Node implements NodeStatus {
       log: this.#ports.log,
       lua: this.#ports.lua,
       keyspaceEvents: this.keyspaceEvents,
-      publish: (space, channel, payload) => void this.pubsub.publish(space, channel, payload),
+      publish: (space, channel, payload) => this.pubsub.publish(space, channel, payload),
       calledByScript: (db, command, args) =>
         this.clients.monitors.isOn && this.clients.monitors.show(db, 'lua', command, args),
       commandFailed: (args, error) => this.clients.failures.report(args, error),

@@ -46,6 +46,8 @@ export const MessageType = {
   publish: 50,
   interest: 51,
   interestReply: 52,
+  countedPublish: 53,
+  receivers: 54,
 } as const;
 
 /** An encoded message. `head` is scratch memory, valid until the next message is encoded. */

@@ -13,6 +13,8 @@ export interface Publication {
   readonly stream: number;
   /** The number of long publications before this one in the stream. It may have overtaken the last of them. */
   readonly longBefore: number;
+  /** Set if the sender wants the number of receivers, in a response with this id. */
+  readonly id?: number | undefined;
 }
 
 /** The channels that a node has subscribers for, by slot. */
@@ -35,8 +37,9 @@ export interface SentNotice extends InterestNotice {
 export class PubSubMessages {
   readonly #out = new ByteWriter();
 
-  encodePublish({ space, channel, payload, stream, longBefore }: Publication): Encoded {
-    const out = this.#begin(MessageType.publish);
+  encodePublish({ space, channel, payload, stream, longBefore, id }: Publication): Encoded {
+    const out = this.#begin(id === undefined ? MessageType.publish : MessageType.countedPublish);
+    if (id !== undefined) out.f64(id);
     out.u8(CHANNEL_SPACES.indexOf(space));
     out.f64(stream);
     out.u32(longBefore);
@@ -52,6 +55,22 @@ export class PubSubMessages {
     const stream = readNatural(input, 'a stream');
     const longBefore = input.u32();
     return { space, stream, longBefore, channel: input.raw(input.u16()), payload: input.rest() };
+  }
+
+  decodeCountedPublish(input: ByteReader): Publication {
+    const id = readNatural(input, 'an id');
+    return { ...this.decodePublish(input), id };
+  }
+
+  encodeReceivers(id: number, receivers: number): Encoded {
+    const out = this.#begin(MessageType.receivers);
+    out.f64(id);
+    out.u32(receivers);
+    return { head: out.view(), body: undefined };
+  }
+
+  decodeReceivers(input: ByteReader): { readonly id: number; readonly receivers: number } {
+    return { id: readNatural(input, 'an id'), receivers: input.u32() };
   }
 
   encodeInterest({ id, replaces, everything, slots, hasMissed }: SentNotice): Encoded {

@@ -77,7 +77,9 @@ export class FakeServer implements Server, Membership {
     log: { info: () => {}, warn: () => {}, error: () => {} },
     timeoutMs: 500,
     peers: () => [],
+    firstId: 1,
     canSend: () => false,
+    countsReceivers: () => false,
     send: () => false,
   });
   isLoading = (): boolean => false;

@@ -22,7 +22,6 @@ export class FakeSession implements CommandContext {
   readonly keys: MemoryKeys;
   readonly ordered = undefined;
   readonly subscriptions: SessionSubscriptions;
-  readonly channels = this.server.channels;
   readonly #later: ((reply: ReplyWriter) => void)[] = [];
 
   /**
@@ -80,6 +79,10 @@ export class FakeSession implements CommandContext {
       this.args = args;
       TABLE.resolve(this)?.run(this);
     }
+  }
+
+  runSplit(): void {
+    throw new Error('this session has no strong keyspace');
   }
 
   /** Runs a command without completing deferred replies. */

@@ -867,7 +867,7 @@ export const GROUPS: Readonly<Record<string, readonly string[]>> = {
     'PING',
     'GET k',
   ],
-  'PUBLISH counts the receivers of this node, and PUBSUB its channels': [
+  'PUBLISH counts the receivers, and PUBSUB its channels': [
     'PUBLISH a b',
     'SPUBLISH a b',
     'PUBLISH a',

@@ -88,6 +88,15 @@ describe('A strong keyspace with sixteen databases', () => {
     rmSync(directory, { recursive: true, force: true });
   });
 
+  it('runs the commands of a node inside a transaction, and counts receivers on other nodes', async () => {
+    await run(connectTo(0), 'SUBSCRIBE news');
+    const commands = ['SET k v', 'CONFIG GET port', 'PUBSUB NUMSUB news', 'PUBLISH news hello', 'GET k'];
+    for (const [node, { port }] of cluster.nodes.entries())
+      expect(await run(connectTo(node), 'MULTI', ...commands, 'EXEC', 'PUBLISH news hello')).toMatch(
+        new RegExp(`\\*5 \\+OK .* port .* ${port} .* news :1 :1 \\$1 v :1$`),
+      );
+  });
+
   it.skipIf(!hasRedis())('replies as Redis does, to pipelines and to single commands, through every node', async () => {
     const redis = await RedisProcess.start();
     try {

@@ -1,3 +1,4 @@
+import type { ClientsPort } from '../server-ports/clients.ts';
 import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
 import type { Blocking } from './blocking.ts';
 import type {
@@ -54,7 +55,7 @@ export interface ConnectionCommand<Ports = unknown> extends Description {
   /** For a container. The second argument selects one of them. */
   readonly subcommands?: readonly Command[];
   readonly run: (context: CommandContext<Ports>) => void;
-  /** The handler in a transaction or script of a strong keyspace, if the command can run there. */
+  /** The handler in a script, if the command can run there. */
   runOnReplica?(context: DatabasesContext): void;
 }
 
@@ -102,7 +103,8 @@ export interface AllKeyspacesCommand extends Description {
 
 export interface PublisherCommand extends Description {
   readonly scope: 'channels';
-  run(context: PublisherContext): void;
+  run(context: CommandContext<ClientsPort>): void;
+  runOnReplica(context: PublisherContext): void;
 }
 
 /** A command on the scripts and functions of a strong keyspace. */

@@ -73,7 +73,7 @@ export interface Transaction {
   readonly commands: (readonly Buffer[])[];
   /** The memory used by the queued commands. */
   bytes: number;
-  /** Whether all queued commands are read-only. */
+  /** Whether no queued command writes or publishes. */
   isRead: boolean;
   /** Whether a queued command may use more memory (`denyoom`). */
   mayGrow: boolean;
@@ -81,6 +81,8 @@ export interface Transaction {
   isAborted: boolean;
   /** Whether the transaction began in a strong keyspace. */
   readonly isAtomic: boolean;
+  /** Whether a queued command runs only on the client's node, even if the transaction is atomic. */
+  hasNodeCommands: boolean;
   /** In an atomic transaction: the database that is selected after the queued commands. */
   db: number;
 }

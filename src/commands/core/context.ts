@@ -280,17 +280,19 @@ export interface ScriptContext extends AnyContext {
 export type ReplicaContext = DatabasesContext & KeyspaceContext & PublisherContext & ScriptContext;
 
 /** The context of a command on the client's node. `Ports` are the parts of `Server` that the command uses. */
-export interface CommandContext<Ports = unknown> extends KeyCommandContext, KeyspaceContext, PublisherContext {
+export interface CommandContext<Ports = unknown> extends KeyCommandContext, KeyspaceContext {
   readonly keys: CrdtKeys;
   readonly connection: Connection;
   readonly server: ServerBase & Ports;
   readonly subscriptions: Subscriptions;
   /** Undefined in a keyspace whose transactions are not atomic. */
   readonly ordered: OrderedAccess | undefined;
-  /** Whether `runQueued` is running this command. */
+  /** Whether `runQueued` or `runSplit` is running this command. */
   readonly isInExec: boolean;
   /** Clears the watched keys, which may be in another keyspace than the selected one. @returns whether there were any. */
   unwatch(): boolean;
   /** Runs commands in order, and replies with an array of their replies. Later commands wait. */
   runQueued(commands: readonly (readonly Buffer[])[]): void;
+  /** Like `OrderedAccess.transact`, for a transaction that needs this node too. Later commands wait. */
+  runSplit(transaction: Transaction): void;
 }

@@ -24,8 +24,10 @@ export class RegisteredCommand implements CommandSpec {
   readonly hasKeys: boolean;
   /** Whether the command runs on the replicas when the client has selected a strong keyspace. */
   readonly isReplicated: boolean;
-  /** Whether the replicas of a strong keyspace can run the command in a transaction or script. */
+  /** Whether the replicas of a strong keyspace can run the command, at least in a script. */
   readonly isReplicable: boolean;
+  /** Where the command runs in a transaction of a strong keyspace. */
+  readonly inTransaction: 'replicas' | 'node' | 'both';
   /** Whether the command accesses the data of the selected keyspace. */
   readonly usesKeyspace: boolean;
   /** Whether the command needs a bootstrapped cluster. */
@@ -74,6 +76,8 @@ export class RegisteredCommand implements CommandSpec {
     this.hasKeys = (keys.first > 0 || isElsewhere) && !definition.keyFlags?.includes('not_key');
     this.isReplicated = scope === 'keys' || scope === 'ordered-keys' || scope === 'databases' || scope === 'scripts';
     this.isReplicable = scope !== 'connection' || definition.runOnReplica !== undefined;
+    const needsNode = scope === 'connection' || scope === 'channels';
+    this.inTransaction = this.fullName === 'select' ? 'both' : needsNode ? 'node' : 'replicas';
     const isOnAllKeys = scope === 'keyspace' || scope === 'all-keyspaces';
     this.usesKeyspace = this.hasKeys || isOnAllKeys || scope === 'databases' || scope === 'scripts';
     this.needsCluster = this.usesKeyspace || scope === 'channels';
@@ -111,7 +115,7 @@ export class RegisteredCommand implements CommandSpec {
   /** Like `isReplicable`, for a script in a log entry of this version. */
   isReplicableIn(logVersion: number): boolean {
     const { definition } = this;
-    return 'runOnReplica' in definition ? logVersion >= definition.logVersion! : this.isReplicable;
+    return 'runOnReplica' in definition ? logVersion >= (definition.logVersion ?? 1) : this.isReplicable;
   }
 
   /** @param argumentCount includes the command's name. */
@@ -185,7 +189,7 @@ function eventNamed(command: string): KeyEvent | undefined {
 
 function handlerOnReplica(definition: Command): (context: ReplicaContext) => void {
   const { scope, name } = definition;
-  if (scope !== 'connection' && scope !== 'all-keyspaces') return definition.run;
+  if (scope !== 'connection' && scope !== 'all-keyspaces' && scope !== 'channels') return definition.run;
   return (
     definition.runOnReplica ?? (() => assert(false, `Cannot run ${name} on a replica: it needs the client's node`))
   );

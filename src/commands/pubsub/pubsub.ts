@@ -3,7 +3,7 @@ import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { replyWithTexts } from '../connection/cluster-wide-replies.ts';
 import { type Command, EVERY_ARGUMENT, FIRST_ARGUMENT, type PublisherCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
-import type { CommandContext, PublisherContext } from '../core/context.ts';
+import type { CommandContext } from '../core/context.ts';
 import { CHANNEL_TOO_LONG, wrongSubcommandCall } from '../core/errors.ts';
 import { MAX_PATTERN_BYTES } from '../core/glob.ts';
 import type { ClientsPort } from '../server-ports/clients.ts';
@@ -93,21 +93,28 @@ const OF_PUBLISHER = {
   group: 'pubsub',
 } as const;
 
-/** As in Redis Cluster, the reply counts only the receivers on this node. */
-const publish =
-  (space: ChannelSpace) =>
-  ({ args, reply, channels }: PublisherContext): void => {
+const publisherOf = (space: ChannelSpace): Pick<PublisherCommand, 'run' | 'runOnReplica'> => ({
+  run({ args, connection, reply, server }) {
     const [, channel, payload] = args as [Buffer, Buffer, Buffer];
-    if (channel.length > MAX_PATTERN_BYTES) reply.error(CHANNEL_TOO_LONG);
-    else reply.integer(channels.publish(space, channel, payload));
-  };
+    if (channel.length > MAX_PATTERN_BYTES) return reply.error(CHANNEL_TOO_LONG);
+    const fill = server.deferReply(connection);
+    server.channels.publishAndCount(space, channel, payload, receivers => fill(later => later.integer(receivers)));
+  },
+  runOnReplica({ args, reply, channels }) {
+    const [, channel, payload] = args as [Buffer, Buffer, Buffer];
+    if (channel.length > MAX_PATTERN_BYTES) return reply.error(CHANNEL_TOO_LONG);
+    channels.publish(space, channel, payload);
+    // A script must get the same reply on all replicas, and again when the log is replayed.
+    reply.integer(0);
+  },
+});
 
 const PUBLISH: PublisherCommand = {
   ...OF_PUBLISHER,
   name: 'publish',
   usage: 'channel message',
   summary: "Send a message to a channel's subscribers on all nodes",
-  run: publish('channel'),
+  ...publisherOf('channel'),
 };
 
 const SPUBLISH: PublisherCommand = {
@@ -117,7 +124,7 @@ const SPUBLISH: PublisherCommand = {
   usage: 'shardchannel message',
   keys: FIRST_ARGUMENT,
   summary: 'Like PUBLISH, for a shard channel',
-  run: publish('shard'),
+  ...publisherOf('shard'),
 };
 
 /** Shared by the PUBSUB subcommands, which report on the clients of all nodes. */

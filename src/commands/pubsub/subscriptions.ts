@@ -19,8 +19,9 @@ export interface Subscriptions {
 
 /** This node's subscriptions, and cluster-wide publishing. */
 export interface Channels {
-  /** @returns the number of receivers on this node. */
-  publish(space: ChannelSpace, channel: Buffer, payload: Buffer): number;
+  publish(space: ChannelSpace, channel: Buffer, payload: Buffer): void;
+  /** Like `publish`. Calls `done` once, possibly synchronously, with the number of receivers on all nodes. */
+  publishAndCount(space: ChannelSpace, channel: Buffer, payload: Buffer, done: (receivers: number) => void): void;
   /** The channels or patterns that have subscribers at this node, as latin1. */
   names(kind: SubscriptionKind): Iterable<string>;
   /** Counts this node's subscribers of a channel, excluding patterns. @param channel in latin1. */

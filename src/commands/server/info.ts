@@ -1,5 +1,6 @@
 import { isKeyword } from '../core/arguments.ts';
 import type { Command } from '../core/command.ts';
+import { replyScriptInfo } from '../scripting/script-info.ts';
 import { INFO_SECTIONS } from './info-sections.ts';
 
 /** `INFO [section …]`. Sections are returned in a fixed order, not in the requested one, as in Redis. */
@@ -12,6 +13,9 @@ export const INFO: Command = {
   categories: ['dangerous'],
   summary: "Report this node's state and counters, in sections",
   group: 'server',
+  logVersion: 4,
+  formerly: { isLocal: true },
+  runOnReplica: replyScriptInfo,
   run({ args, connection, reply, server }) {
     const requested = args.slice(1);
     const isRequested = (name: string) => requested.some(argument => isKeyword(argument, name));

@@ -3,6 +3,7 @@ import { parseTimeout } from '../connection/client-pause.ts';
 import { replyWithSum } from '../connection/cluster-wide-replies.ts';
 import { parseInteger } from '../core/arguments.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
+import type { AnyContext } from '../core/context.ts';
 import { NOT_AN_INTEGER } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
 import type { ClientsPort } from '../server-ports/clients.ts';
@@ -23,13 +24,19 @@ const WAIT: ConnectionCommand = {
   usage: 'numreplicas timeout',
   arity: 3,
   summary: "Return how many additional replicas have acknowledged this connection's writes",
-  run({ args, connection, reply }) {
-    if (parseInteger(args[1]!) === undefined) return reply.error(NOT_AN_INTEGER);
-    const timeoutMs = parseTimeout(args[2]!);
-    if (typeof timeoutMs === 'string') reply.error(timeoutMs);
-    else reply.integer(connection.minCopies - 1);
-  },
+  logVersion: 4,
+  formerly: { isLocal: true },
+  run: context => replyReplicas(context, context.connection.minCopies - 1),
+  // The number of voters may differ when a replica applies the entry, so a script gets a lower bound.
+  runOnReplica: context => replyReplicas(context, 0),
 };
+
+function replyReplicas({ args, reply }: AnyContext, replicas: number): void {
+  if (parseInteger(args[1]!) === undefined) return reply.error(NOT_AN_INTEGER);
+  const timeoutMs = parseTimeout(args[2]!);
+  if (typeof timeoutMs === 'string') reply.error(timeoutMs);
+  else reply.integer(replicas);
+}
 
 /**
  * Counts the copies of the connection's writes that are known to be on disk: the first as local, the others as replicas.

@@ -9,8 +9,9 @@ import type { ClusterPort } from '../server-ports/cluster.ts';
 import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
 
 /*
- * In a strong keyspace a transaction is atomic, and accepts the commands that the replicas can run. Elsewhere EXEC runs
- * the commands like a pipeline, each with the guarantees of its keyspace, and returns their replies together.
+ * In a strong keyspace a transaction is atomic: the replicas run its commands on keys as one request, and the client's
+ * node then runs the rest. Elsewhere EXEC runs the commands like a pipeline, each with the guarantees of its keyspace,
+ * and returns their replies together.
  */
 
 /** Redis's text. Client libraries then report the error of the first rejected command. */
@@ -24,6 +25,9 @@ const UNCOPIED_COMMANDS = 100;
 
 /** Commands that run immediately between MULTI and EXEC. */
 const NOT_QUEUED: ReadonlySet<string> = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset']);
+
+/** Commands that change how later ones run. In an atomic transaction the replicas would already have run those. */
+const AFFECTS_LATER: ReadonlySet<string> = new Set(['auth', 'hello', 'client|tracking', 'client|caching']);
 
 const OF_TRANSACTION = {
   scope: 'connection',
@@ -48,6 +52,7 @@ const MULTI: ConnectionCommand<ClusterPort> = {
       mayGrow: false,
       isAborted: !isBootstrapped,
       isAtomic,
+      hasNodeCommands: false,
       db: connection.db,
     };
     if (isBootstrapped) reply.ok();
@@ -69,9 +74,11 @@ const EXEC: ConnectionCommand = {
     if (transaction.isAborted) {
       context.unwatch();
       reply.error(ABORTED);
-    } else if (ordered !== undefined) ordered.transact(transaction);
-    else if (context.unwatch()) reply.error(WATCHED_ELSEWHERE);
-    else context.runQueued(transaction.commands);
+    } else if (ordered === undefined) {
+      if (context.unwatch()) reply.error(WATCHED_ELSEWHERE);
+      else context.runQueued(transaction.commands);
+    } else if (transaction.hasNodeCommands || transaction.db !== connection.db) context.runSplit(transaction);
+    else ordered.transact(transaction);
   },
 };
 
@@ -147,9 +154,9 @@ export function queueCommand(
   // Arguments are views, so each command may pin a separate buffer that other clients' requests have filled.
   const wastesMemory = transaction.commands.length >= UNCOPIED_COMMANDS && args.at(-1)!.buffer.byteLength > 2 * bytes;
   if (!transaction.isAborted) transaction.commands.push(wastesMemory ? copyOf(args) : args);
-  // A read-only request may be retried, which would publish twice.
   transaction.isRead &&= !command.isWrite && !command.isPublication;
   transaction.mayGrow ||= command.mayGrow;
+  transaction.hasNodeCommands ||= command.inTransaction === 'node';
   reply.simple('QUEUED');
   return true;
 }
@@ -165,12 +172,12 @@ function copyOf(args: readonly Buffer[]): readonly Buffer[] {
 }
 
 function rejectionOf(command: RegisteredCommand, { isAtomic }: Transaction): string | undefined {
-  const name = command.fullName.replace('|', ' ').toUpperCase();
-  if (isAtomic)
-    return command.isReplicable
-      ? undefined
-      : `ERR ${name} cannot run in a transaction: the replicas of the keyspace cannot run it`;
-  return command.changesSubscriptions ? `ERR ${name} cannot run in a transaction` : undefined;
+  if (command.inTransaction !== 'node') return undefined;
+  const refusal = `ERR ${command.fullName.replace('|', ' ').toUpperCase()} cannot run in a transaction`;
+  if (command.changesSubscriptions) return refusal;
+  if (!isAtomic) return undefined;
+  if (command.has('no_multi')) return 'ERR Command not allowed inside a transaction';
+  return AFFECTS_LATER.has(command.fullName) ? `${refusal}: send it before MULTI` : undefined;
 }
 
 /** Follows the transaction's database. @returns an error if the `SELECT` would enter or leave a strong keyspace. */

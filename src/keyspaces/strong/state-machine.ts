@@ -180,8 +180,6 @@ export class StateMachine {
         publish: (space, channel, payload) => {
           this.#execution.published(payload.length);
           if (this.#isReplying) ports.publish(space, channel, payload);
-          // The number of subscribers would differ between replicas.
-          return 0;
         },
       },
     };

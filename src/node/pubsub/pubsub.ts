@@ -3,7 +3,7 @@ import { ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
 import type { ChannelSpace } from '../../lib/channel-space.ts';
 import { slotOf } from '../../lib/slots.ts';
 import type { Peer } from '../../placement/peer.ts';
-import type { Clock } from '../../ports/clock.ts';
+import type { PollPorts } from '../../placement/polls.ts';
 import type { Log } from '../../ports/log.ts';
 import { type Encoded, LONG_MESSAGE_BYTES, MessageType } from '../../wire/message-type.ts';
 import { type Publication, PubSubMessages } from '../../wire/pubsub-messages.ts';
@@ -11,18 +11,20 @@ import { Announcer } from './announcer.ts';
 import { Interest } from './interest.ts';
 import { Message } from './message.ts';
 import { OrderedInbox } from './ordered-inbox.ts';
+import { ReceiverCounts } from './receiver-counts.ts';
 import type { Subscriber } from './subscriber.ts';
 import { SubscriptionTable } from './subscription-table.ts';
 
-export interface PubSubHost {
-  readonly clock: Clock;
+export interface PubSubHost extends PollPorts {
   readonly log: Log;
-  /** How long a subscription waits for the other members' acknowledgements. */
+  /** How long a subscription or a publication waits for the other members' responses. */
   readonly timeoutMs: number;
   /** The members of the cluster, this node included. */
   peers(): readonly Peer[];
   /** Whether the member is connected and supports Pub/Sub. */
   canSend(to: Peer): boolean;
+  /** Whether the member can report the receivers of a publication. */
+  countsReceivers(peer: Peer): boolean;
   /** Returns false if the message was certainly not sent. */
   send(to: Peer, message: Encoded): boolean;
 }
@@ -51,6 +53,7 @@ export class PubSub implements Channels {
   readonly #host: PubSubHost;
   readonly #table = new SubscriptionTable();
   readonly #announcer: Announcer;
+  readonly #receivers: ReceiverCounts;
   readonly #messages = new PubSubMessages();
   readonly #input = new ByteReader();
   readonly #members = new WeakMap<Peer, Member>();
@@ -62,6 +65,7 @@ export class PubSub implements Channels {
 
   constructor(host: PubSubHost) {
     this.#host = host;
+    this.#receivers = new ReceiverCounts(host, host.timeoutMs);
     this.#announcer = new Announcer({
       monotonicMs: () => host.clock.monotonicMs(),
       timeoutMs: host.timeoutMs,
@@ -73,7 +77,7 @@ export class PubSub implements Channels {
 
   /** Whether this is a Pub/Sub bus message. */
   static receives(message: Buffer): boolean {
-    return message[0]! >= MessageType.publish && message[0]! <= MessageType.interestReply;
+    return message[0]! >= MessageType.publish && message[0]! <= MessageType.receivers;
   }
 
   get counts(): Readonly<Record<SubscriptionKind, number>> {
@@ -116,13 +120,32 @@ export class PubSub implements Channels {
 
   // Publications
 
-  publish(space: ChannelSpace, channel: Buffer, payload: Buffer): number {
-    const slot = slotOf(channel);
-    for (const [peer, member] of this.#otherMembers()) {
-      const isWanted = member.interest === undefined || member.interest.has(slot);
-      if (isWanted && this.#host.canSend(peer)) this.#send(peer, member, { space, channel, payload });
+  publish(space: ChannelSpace, channel: Buffer, payload: Buffer): void {
+    const publication = { space, channel, payload };
+    for (const peer of this.#interestedIn(channel)) this.#send(peer, publication);
+    this.#deliver(publication);
+  }
+
+  publishAndCount(space: ChannelSpace, channel: Buffer, payload: Buffer, done: (receivers: number) => void): void {
+    const publication = { space, channel, payload };
+    const counting: Peer[] = [];
+    for (const peer of this.#interestedIn(channel)) {
+      if (this.#host.countsReceivers(peer)) counting.push(peer);
+      else this.#send(peer, publication);
     }
-    return this.#deliver({ space, channel, payload });
+    const local = this.#deliver(publication);
+    if (counting.length === 0) return done(local);
+    const send = (to: Peer, id: number): boolean => this.#send(to, publication, id);
+    this.#receivers.collect(counting, send, remote => done(local + remote));
+  }
+
+  /** The connected members that may have subscribers of the channel. */
+  #interestedIn(channel: Buffer): readonly Peer[] {
+    const slot = slotOf(channel);
+    const peers: Peer[] = [];
+    for (const [peer, { interest }] of this.#otherMembers())
+      if ((interest === undefined || interest.has(slot)) && this.#host.canSend(peer)) peers.push(peer);
+    return peers;
   }
 
   /** Delivers a message to the subscribers of this node only. */
@@ -135,17 +158,17 @@ export class PubSub implements Channels {
     this.#hasMissed = true;
   }
 
-  /** Handles a message of type `publish`, `interest` or `interestReply`. @throws MalformedMessageError */
+  /** Handles a message for which `receives` is true. @throws MalformedMessageError */
   receive(from: Peer, bytes: Buffer): void {
     this.#input.open(bytes, 1);
     switch (bytes[0]) {
-      case MessageType.publish: {
-        const publication = this.#messages.decodePublish(this.#input);
-        const isLong = bytes.length > LONG_MESSAGE_BYTES;
-        this.#announcer.onPublication(from);
-        if (!this.#memberOf(from).inbox.receive(publication, isLong))
-          this.#logLoss('dropped a published message: too many are queued behind a long one', from);
-        return;
+      case MessageType.publish:
+        return this.#receivePublication(from, this.#messages.decodePublish(this.#input), bytes.length);
+      case MessageType.countedPublish:
+        return this.#receivePublication(from, this.#messages.decodeCountedPublish(this.#input), bytes.length);
+      case MessageType.receivers: {
+        const { id, receivers } = this.#messages.decodeReceivers(this.#input);
+        return this.#receivers.receive(from, id, receivers);
       }
       case MessageType.interest:
         return this.#receiveInterest(from);
@@ -163,6 +186,7 @@ export class PubSub implements Channels {
     if (!this.#host.canSend(peer)) return;
     this.#beginStream(this.#memberOf(peer));
     this.#announcer.linkUp(peer);
+    this.#receivers.linkUp(peer);
   }
 
   /** The member has reconnected, and may have restarted. It will announce its interest again. */
@@ -172,6 +196,18 @@ export class PubSub implements Channels {
 
   tick(): void {
     this.#announcer.tick();
+    this.#receivers.tick();
+  }
+
+  #receivePublication(from: Peer, publication: Publication, bytes: number): void {
+    this.#announcer.onPublication(from);
+    if (this.#memberOf(from).inbox.receive(publication, bytes > LONG_MESSAGE_BYTES)) return;
+    this.#logLoss('dropped a published message: too many are queued behind a long one', from);
+    this.#report(from, publication, 0);
+  }
+
+  #report(to: Peer, { id }: Publication, receivers: number): void {
+    if (id !== undefined) this.#host.send(to, this.#messages.encodeReceivers(id, receivers));
   }
 
   #receiveInterest(from: Peer): void {
@@ -189,12 +225,20 @@ export class PubSub implements Channels {
     this.#host.send(from, this.#messages.encodeInterestReply(notice.id));
   }
 
-  #send(to: Peer, member: Member, publication: Pick<Publication, 'space' | 'channel' | 'payload'>): void {
+  /** @returns false if the publication was certainly not sent. */
+  #send(
+    to: Peer,
+    { space, channel, payload }: Pick<Publication, 'space' | 'channel' | 'payload'>,
+    id?: number,
+  ): boolean {
+    const member = this.#memberOf(to);
     const { stream, long: longBefore } = member;
-    const message = this.#messages.encodePublish({ ...publication, stream, longBefore });
+    const message = this.#messages.encodePublish({ space, channel, payload, stream, longBefore, id });
     const bytes = message.head.length + (message.body?.length ?? 0);
-    if (!this.#host.send(to, message)) this.#logLoss('dropped a published message: the send queue is full', to);
+    const isSent = this.#host.send(to, message);
+    if (!isSent) this.#logLoss('dropped a published message: the send queue is full', to);
     else if (bytes > LONG_MESSAGE_BYTES) member.long++;
+    return isSent;
   }
 
   #deliver({ space, channel, payload }: Pick<Publication, 'space' | 'channel' | 'payload'>): number {
@@ -214,7 +258,7 @@ export class PubSub implements Channels {
   #memberOf(peer: Peer): Member {
     let member = this.#members.get(peer);
     if (member === undefined) {
-      const inbox = new OrderedInbox(publication => this.#deliver(publication));
+      const inbox = new OrderedInbox(publication => this.#report(peer, publication, this.#deliver(publication)));
       member = { interest: undefined, stream: 0, long: 0, inbox };
       this.#members.set(peer, member);
     }

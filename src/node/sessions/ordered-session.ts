@@ -18,7 +18,7 @@ import { MINUS, STAR } from '../../resp/ascii.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { ClientConnection } from './client-connection.ts';
 import { writeReply } from './pending-operations.ts';
-import type { PendingReply, ReplyQueue } from './reply-queue.ts';
+import type { ReplyQueue } from './reply-queue.ts';
 
 /** Submits whole commands to a strong keyspace. */
 export interface OrderedRunner {
@@ -33,7 +33,14 @@ interface SessionRequest extends OrderedRequest {
   readonly database: OrderedDatabase;
   /** Set for a transaction after `WATCH`. It waits for all earlier replies, which carry the watched versions. */
   readonly guard: Watched | undefined;
-  readonly pending: PendingReply;
+}
+
+/** The rest of a transaction of which the replicas run only a part. */
+export interface Remainder {
+  /** The number of commands in the whole transaction. */
+  readonly length: number;
+  /** Called once. @param replies the replicas' encoded array; undefined if `EXEC` has replied with an error or nil. */
+  run(replies: Buffer | undefined): void;
 }
 
 interface Watched {
@@ -48,7 +55,9 @@ interface Watched {
 }
 
 const WATCH = Buffer.from('watch');
-const UNGUARDED = 'EXECABORT Transaction discarded because a WATCH before it has failed: watch the keys again.';
+const UNGUARDED = Buffer.from(
+  '-EXECABORT Transaction discarded because a WATCH before it has failed: watch the keys again.\r\n',
+);
 
 /** The limit on a connection's watched keys in bytes, and the memory overhead per key. */
 const MAX_WATCHED_BYTES = 128 << 20;
@@ -91,6 +100,10 @@ export class OrderedSession implements OrderedAccess {
   /** Whether a request other than a blocking command has no reply yet. */
   get hasInFlight(): boolean {
     return this.#reads + this.#writes > 0;
+  }
+
+  get isWatching(): boolean {
+    return this.#watched !== undefined;
   }
 
   /** Runs one command on keys. */
@@ -152,11 +165,18 @@ export class OrderedSession implements OrderedAccess {
     this.#connection.blocked?.abandon();
   }
 
-  transact({ commands, isRead, mayGrow, db }: Transaction): void {
+  /** With a `remainder`, a successful reply is only the header of the array. */
+  transact(
+    { commands, isRead, mayGrow }: Pick<Transaction, 'isRead' | 'mayGrow'> & Pick<Request, 'commands'>,
+    remainder?: Remainder,
+  ): void {
     const { protocol, ordered: database, selection } = this.#connection;
     const watched = this.#watched;
     this.#watched = undefined;
-    if (watched !== undefined && watched.database !== database) return this.#replies.current.error(WATCHED_ELSEWHERE);
+    if (watched !== undefined && watched.database !== database) {
+      this.#replies.current.error(WATCHED_ELSEWHERE);
+      return remainder?.run(undefined);
+    }
     const request = {
       protocol,
       isRead,
@@ -165,13 +185,10 @@ export class OrderedSession implements OrderedAccess {
       caller: this.#callerOf(true),
       selection,
     };
-    const selectsOther = db !== this.#connection.db;
-    const write: WriteReply = (reply, bytes) => {
-      const hasRun = bytes[0] === STAR && bytes[1] !== MINUS;
-      if (hasRun && selectsOther) this.#connection.select(db);
-      writeReply(reply, bytes);
-    };
-    this.#submit(request, mayGrow, write, watched);
+    if (remainder === undefined) return this.#submit(request, mayGrow, writeReply, watched);
+    const write: WriteReply = (reply, bytes) =>
+      isArray(bytes) ? reply.array(remainder.length) : writeReply(reply, bytes);
+    this.#submit(request, mayGrow, write, watched, remainder);
   }
 
   watch(keys: readonly Buffer[]): void {
@@ -198,17 +215,18 @@ export class OrderedSession implements OrderedAccess {
 
   /** @returns whether keys were watched. */
   unwatch(): boolean {
-    const wasWatching = this.#watched !== undefined;
+    const wasWatching = this.isWatching;
     this.#watched = undefined;
     return wasWatching;
   }
 
-  #submit(request: Request, mayGrow: boolean, write: WriteReply, guard?: Watched): void {
+  #submit(request: Request, mayGrow: boolean, write: WriteReply, guard?: Watched, remainder?: Remainder): void {
     const { protocol, isRead, commands, watched, caller, selection } = request;
     const pending = this.#replies.defer(true, bytesOf(request));
     const complete = (bytes: Buffer): void => {
       this.#count(own, -1);
       pending.fillWith(write, bytes);
+      remainder?.run(isArray(bytes) ? bytes : undefined);
       this.#runHeld();
       this.#onProgress();
     };
@@ -226,7 +244,6 @@ export class OrderedSession implements OrderedAccess {
       complete,
       database,
       guard,
-      pending,
     };
     this.#held.put(own);
     this.#runHeld();
@@ -235,8 +252,7 @@ export class OrderedSession implements OrderedAccess {
   #runHeld(): void {
     for (let held = this.#held.peek(); held !== undefined && !this.#mustWait(held); held = this.#held.peek()) {
       this.#held.drop();
-      if (held.guard?.hasFailed) held.pending.fill(reply => reply.error(UNGUARDED));
-      else this.#run(held);
+      this.#run(held);
     }
   }
 
@@ -247,13 +263,19 @@ export class OrderedSession implements OrderedAccess {
   #run(request: SessionRequest): void {
     request.isAfterWrite = this.#writes > 0;
     this.#count(request, 1);
-    this.#runner.submit(request.database, request);
+    if (request.guard?.hasFailed) request.complete(UNGUARDED);
+    else this.#runner.submit(request.database, request);
   }
 
   #count({ isRead, isAfterWrite }: SessionRequest, change: 1 | -1): void {
     if (isRead && !isAfterWrite) this.#reads += change;
     else this.#writes += change;
   }
+}
+
+/** Whether the reply is an array, and not an error or nil. */
+function isArray(reply: Buffer): boolean {
+  return reply[0] === STAR && reply[1] !== MINUS;
 }
 
 /** Returns undefined if the command does not block, or has an invalid argument, which its handler then reports. */

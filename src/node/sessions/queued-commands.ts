@@ -4,37 +4,47 @@ import { MAX_CLIENT_UNITS_PER_ITERATION, workMeter } from '../../lib/work-meter.
 const MAX_ARGUMENTS_PER_SLICE = 10_000;
 const MAX_BYTES_PER_SLICE = 2 * 1024 * 1024;
 
-/** The commands of a non-atomic transaction. They start one after another, as in a pipeline. */
-export class QueuedCommands {
-  readonly #commands: readonly (readonly Buffer[])[];
-  #next = 0;
+/** The arguments of a command to run on this node, or the encoded reply to one that the replicas have run. */
+export type Step = readonly Buffer[] | Buffer;
 
-  constructor(commands: readonly (readonly Buffer[])[]) {
-    this.#commands = commands;
+/** What this node has left to do for an `EXEC`. The steps start one after another, as in a pipeline. */
+export class QueuedCommands {
+  /** Undefined while the transaction waits for the replicas. */
+  #steps: Iterator<Step, void> | undefined;
+  #next: Step | undefined;
+
+  start(steps: Iterable<Step, void>): void {
+    this.#steps = steps[Symbol.iterator]();
+    this.#advance();
   }
 
   get allStarted(): boolean {
-    return this.#next === this.#commands.length;
+    return this.#steps !== undefined && this.#next === undefined;
   }
 
   /**
-   * Starts as many commands as this iteration allows.
+   * Starts as many steps as this iteration allows.
    *
-   * @param begin returns false if the command must wait for earlier ones.
+   * @param begin returns false if the step must wait for earlier ones.
    * @returns whether the rest must continue in the next iteration.
    */
-  run(begin: (args: readonly Buffer[]) => boolean): boolean {
+  run(begin: (step: Step) => boolean): boolean {
     let left = MAX_ARGUMENTS_PER_SLICE;
     let bytesLeft = MAX_BYTES_PER_SLICE;
     const lastUnits = workMeter.units + MAX_CLIENT_UNITS_PER_ITERATION;
-    while (!this.allStarted) {
+    for (let step = this.#next; step !== undefined; step = this.#next) {
       if (left <= 0 || bytesLeft <= 0 || workMeter.units >= lastUnits) return true;
-      const args = this.#commands[this.#next]!;
-      if (!begin(args)) return false;
-      this.#next++;
-      left -= args.length;
-      for (const { length } of args) bytesLeft -= length;
+      if (!begin(step)) return false;
+      this.#advance();
+      const parts = Buffer.isBuffer(step) ? [step] : step;
+      left -= parts.length;
+      for (const { length } of parts) bytesLeft -= length;
     }
     return false;
+  }
+
+  #advance(): void {
+    const { done, value } = this.#steps!.next();
+    this.#next = done ? undefined : value;
   }
 }

@@ -2,11 +2,11 @@ import { authorize } from '../../commands/acl/authorization.ts';
 import { keyspaceOf } from '../../commands/connection/keyspace-of-connection.ts';
 import { isKeyword } from '../../commands/core/arguments.ts';
 import type { CommandFailures } from '../../commands/core/command-failures.ts';
+import type { Transaction } from '../../commands/core/connection.ts';
 import type { CommandContext, KeyspaceAccess } from '../../commands/core/context.ts';
 import { redact } from '../../commands/core/redaction.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import type { Server } from '../../commands/core/server.ts';
-import type { Channels } from '../../commands/pubsub/subscriptions.ts';
 import type { LatencySpikes } from '../../commands/server/latency-spikes.ts';
 import type { RequestSource } from '../../keyspaces/ordered-request.ts';
 import type { BlockPool } from '../../resp/block-pool.ts';
@@ -20,11 +20,13 @@ import type { CommandLatencies, CommandLatency } from './command-latencies.ts';
 import type { InFlightBytes } from './in-flight-bytes.ts';
 import type { KeyspaceDirectory } from './observed-versions.ts';
 import { type OrderedRunner, OrderedSession } from './ordered-session.ts';
+import { writeReply } from './pending-operations.ts';
 import { QueuedCommands } from './queued-commands.ts';
 import { ReplyQueue, type ReplyTimer } from './reply-queue.ts';
 import { type KeysEnvironment, SessionKeys } from './session-keys.ts';
 import { SessionSubscriptions } from './session-subscriptions.ts';
 import type { SlowLog } from './slow-log.ts';
+import { SplitTransaction } from './split-transaction.ts';
 
 /** What all sessions of a node share. */
 export interface SessionEnvironment extends KeysEnvironment {
@@ -77,6 +79,8 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
   #isExecuting = false;
   /** Whether the last command had to run alone (`RegisteredCommand.isBarrier`). The next one waits for it. */
   #ranBarrier = false;
+  /** Whether the last command was a publication. All pending replies are then only counts of receivers. */
+  #hasPublished = false;
   /** Whether a tracking client's `isNextOverridden` still applies to its next command. */
   #keepsOverride = false;
   /** The commands of a transaction, until all have replied. */
@@ -130,10 +134,6 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
 
   get isInExec(): boolean {
     return this.#queued !== undefined;
-  }
-
-  get channels(): Channels {
-    return this.server.channels;
   }
 
   get reply(): ReplyWriter {
@@ -241,14 +241,31 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
 
   runQueued(commands: readonly (readonly Buffer[])[]): void {
     this.#replies.current.array(commands.length);
-    this.#queued = new QueuedCommands(commands);
+    this.#queued = new QueuedCommands();
+    this.#queued.start(commands);
+  }
+
+  runSplit({ commands, isRead, mayGrow }: Transaction): void {
+    const split = new SplitTransaction(commands, this.#environment.table);
+    if (split.replicated.length === 0 && !this.#ordered.isWatching) return this.runQueued(commands);
+    const queued = new QueuedCommands();
+    const run = (replies: Buffer | undefined): void => {
+      queued.start(replies === undefined ? [] : split.stepsAfter(replies));
+      // Not left to `resume`, so that the transactions of this node's clients publish in commit order.
+      if (!this.#isExecuting) this.#runQueued();
+    };
+    this.#ordered.transact({ commands: split.replicated, isRead, mayGrow }, { length: commands.length, run });
+    this.#queued = queued;
   }
 
   #runQueued(): void {
     this.waitsForReader = false;
-    const isCut = this.#queued!.run(args => {
+    const isCut = this.#queued!.run(step => {
       this.waitsForReader = this.#unreadBytes >= MAX_UNREAD_BYTES;
-      return !this.waitsForReader && this.#begin(args);
+      if (this.waitsForReader) return false;
+      if (!Buffer.isBuffer(step)) return this.#begin(step);
+      writeReply(this.#replies.current, step);
+      return true;
     });
     if (isCut) this.#onProgress();
   }
@@ -271,11 +288,11 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     const command = this.#environment.table.resolve(this);
     if (command === undefined) return this.#countRejected(errorsBefore);
     if (this.keys.hasInFlight && this.#mustWait(command)) return false;
-    if (command.isBarrier && this.#hasPending) return false;
+    if (command.isBarrier && this.#hasPending && !(command.isPublication && this.#hasPublished)) return false;
     if (command.mayGrow && this.connection.database?.eviction?.delaysWrite?.(this.#onProgress)) return false;
-    // The database of the commands after an EXEC may depend on whether the transaction runs.
-    const { transaction, db } = this.connection;
-    this.#ranBarrier = command.isBarrier || (transaction !== undefined && transaction.db !== db);
+    // A message is sent before its command returns, so later commands need not wait for the reply.
+    this.#ranBarrier = command.isBarrier && !command.isPublication;
+    this.#hasPublished = command.isPublication;
     this.#environment.counters.totalCommandsProcessed++;
     this.connection.lastCommand = command.fullName;
     if (command.isWrite || this.connection.transaction?.isRead === false) this.connection.willWrite();

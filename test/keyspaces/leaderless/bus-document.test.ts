@@ -142,6 +142,16 @@ const EXAMPLES: Readonly<Record<string, () => Encoded>> = {
   interest: () =>
     pubsub.encodeInterest({ id: 7, replaces: true, everything: false, slots: [12_706], hasMissed: false }),
   'interest reply': () => pubsub.encodeInterestReply(7),
+  'counted publish': () =>
+    pubsub.encodePublish({
+      id: 7,
+      space: 'channel',
+      stream: 7,
+      longBefore: 0,
+      channel: Buffer.from('k'),
+      payload: Buffer.from('v'),
+    }),
+  receivers: () => pubsub.encodeReceivers(7, 2),
   convergence: () => layouts.encode(ConvergenceRequest, { id: 7, epoch: 1, db: 0 }),
   convergenceReply: () => {
     const words = new Uint32Array(2 * 16_384);

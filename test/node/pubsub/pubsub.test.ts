@@ -27,11 +27,11 @@ const message = (channel: string, payload: string): string =>
   `*3 $7 message $${channel.length} ${channel} $${payload.length} ${payload}`;
 
 describe('A published message', () => {
-  it('reaches the subscribers on every node, each once, and PUBLISH counts those of its own', () => {
+  it('reaches the subscribers on every node, each once, and PUBLISH counts them all', () => {
     const nodes = three();
     const subscribers = ['n1', 'n1', 'n2', 'n3'].map((name, i) => clientOf(nodes, name, i + 10));
     for (const each of subscribers) expect(each.run('SUBSCRIBE news')).toBe('*3 $9 subscribe $4 news :1');
-    expect(clientOf(nodes, 'n1').run('PUBLISH news hello')).toBe(':2');
+    expect(clientOf(nodes, 'n1').run('PUBLISH news hello')).toBe(':4');
     expect(clientOf(nodes, 'n2').run('PUBLISH other hello')).toBe(':0');
     for (const each of subscribers) expect(each.received()).toBe(message('news', 'hello'));
   });
@@ -42,9 +42,8 @@ describe('A published message', () => {
     byPattern.run('PSUBSCRIBE n?ws*');
     sharded.run('SSUBSCRIBE news');
     const publisher = clientOf(nodes, 'n1');
-    publisher.run('PUBLISH news 1');
-    publisher.run('PUBLISH News 2');
-    publisher.run('SPUBLISH news 3');
+    const counts = ['PUBLISH news 1', 'PUBLISH News 2', 'SPUBLISH news 3'].map(line => publisher.run(line));
+    expect(counts).toEqual([':1', ':0', ':1']);
     expect(byPattern.received()).toBe('*4 $8 pmessage $5 n?ws* $4 news $1 1');
     expect(sharded.received()).toBe('*3 $8 smessage $4 news $1 3');
   });
@@ -83,7 +82,7 @@ describe('A published message', () => {
     const nodes = three();
     const sent: string[] = [];
     nodes.lost = ({ to, bytes }) => {
-      if (bytes[0] === MessageType.publish) sent.push(to);
+      if (bytes[0] === MessageType.countedPublish) sent.push(to);
       return false;
     };
     const subscriber = clientOf(nodes, 'n3');
@@ -196,6 +195,39 @@ describe('A subscriber in RESP3', () => {
 });
 
 describe('PUBLISH', () => {
+  /** A publisher on n1, and one subscriber on each of the other nodes. */
+  function remoteSubscribers() {
+    const nodes = three();
+    const subscribers = ['n2', 'n3'].map(name => clientOf(nodes, name));
+    for (const each of subscribers) each.run('SUBSCRIBE news');
+    return { nodes, subscribers, publisher: clientOf(nodes, 'n1') };
+  }
+
+  it('can be pipelined: later commands do not wait for the count', () => {
+    const { nodes, publisher } = remoteSubscribers();
+    expect(['PUBLISH news 1', 'PUBLISH other 2', 'PING'].map(publisher.send)).toEqual([true, true, true]);
+    nodes.settle();
+    expect(publisher.received()).toBe(':2 :0 +PONG');
+  });
+
+  it('waits for an unresponsive member once, and counts its subscribers again when it responds', () => {
+    const { nodes, publisher } = remoteSubscribers();
+    nodes.lost = ({ from, bytes }) => from === 'n3' && bytes[0] === MessageType.receivers;
+    expect(publisher.run('PUBLISH news 1')).toBe('');
+    nodes.advance(600);
+    expect([publisher.received(), publisher.run('PUBLISH news 2')]).toEqual([':1', ':1']);
+    nodes.lost = () => false;
+    publisher.run('PUBLISH news 3');
+    expect(publisher.run('PUBLISH news 4')).toBe(':2');
+  });
+
+  it('reaches the subscribers on a node of 0.4.0, without counting them', () => {
+    const { nodes, subscribers, publisher } = remoteSubscribers();
+    nodes.unknownFeatures.add('commands-4');
+    expect(publisher.run('PUBLISH news hello')).toBe(':0');
+    expect(subscribers[0]!.received()).toBe(message('news', 'hello'));
+  });
+
   it('waits for earlier commands of its connection, so that subscribers find what they have written', () => {
     const nodes = three();
     nodes.areSlow = true;

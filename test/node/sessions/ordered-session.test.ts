@@ -27,12 +27,8 @@ it('WATCH accepts 300,000 keys', () => {
   session.watch(Array.from({ length: 300_000 }, (_, i) => Buffer.from(String(i))));
   session.transact({
     commands: [[Buffer.from('PING')]],
-    bytes: 0,
     isRead: true,
     mayGrow: false,
-    isAborted: false,
-    isAtomic: true,
-    db: 0,
   });
   expect(requests.at(-1)!.watched).toHaveLength(300_000);
   expect(output()).toMatch(/^\+OK\r\n/);
