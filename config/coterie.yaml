@@ -239,8 +239,13 @@ script-step-limit: 20000
 # Allowed: 1 to 64 letters, digits, ".", "_" or "-", beginning with a letter or digit. Default: none.
 # leader-region:
 
+# The number of databases. Those above 15 belong to the strong keyspace that has database 15. Set the same
+# number on every node.
+# Allowed: a whole number from 16 to 256.
+databases: 16
+
 # The keyspace of a new connection, until it selects another one.
-# Allowed: a whole number from 0 to 15.
+# Allowed: a whole number from 0 to 255.
 default-keyspace: 0
 
 # The keyspace events that the node publishes, as in Redis, until a client changes them for the whole cluster

@@ -1,4 +1,4 @@
-import { MAX_DB } from '../lib/max-db.ts';
+import { DEFAULT_DATABASES } from '../lib/max-db.ts';
 import { Failure } from './failure.ts';
 import type { ListedKeyspace } from './keyspace-list.ts';
 
@@ -23,8 +23,8 @@ export function defaultDatabaseMap(
   db: number | undefined,
   keyspaces: ReadonlyMap<number, ListedKeyspace>,
 ): (readonly [redis: number, cluster: number])[] {
-  const all = Array.from({ length: MAX_DB + 1 }, (_, each) => each);
-  const isLikeRedis = all.every(each => keyspaces.get(each)?.isStrong);
+  const all = [...keyspaces.keys()].sort((a, b) => a - b);
+  const isLikeRedis = all.length >= DEFAULT_DATABASES && all.every(each => keyspaces.get(each)!.isStrong);
   if (!isLikeRedis) return [[db ?? 0, firstStrong(keyspaces)]];
   return (db === undefined ? all : [db]).map(each => [each, each]);
 }

@@ -1,5 +1,5 @@
 import { RdbReader } from '../io/rdb/rdb-reader.ts';
-import { MAX_DB } from '../lib/max-db.ts';
+import { DEFAULT_DATABASES } from '../lib/max-db.ts';
 import { isKnownVersion, KNOWN_VERSIONS } from '../rdb/file-items.ts';
 import { Payload } from '../rdb/payload.ts';
 import { RdbFormatError } from '../rdb/rdb-error.ts';
@@ -33,7 +33,8 @@ export async function importKeys(
   for (const db of importer.databases.keys()) {
     const select = ['SELECT', String(db)];
     // Redis Cluster and some managed services have only database 0.
-    const isOptional = db > 0 && importer.databases.size > MAX_DB && !(await usedDatabases(source)).includes(db);
+    const isOptional =
+      db > 0 && importer.databases.size >= DEFAULT_DATABASES && !(await usedDatabases(source)).includes(db);
     if (isOptional && (await requestIfSupported(source, select)) === undefined) continue;
     if (db !== selected) await request(source, [select]);
     selected = db;

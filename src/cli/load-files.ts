@@ -2,7 +2,6 @@ import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { RdbReader } from '../io/rdb/rdb-reader.ts';
 import type { RunningNode } from '../io/run-node.ts';
-import { MAX_DB } from '../lib/max-db.ts';
 import { readAofCommand } from '../rdb/aof.ts';
 import { MissingBytesError, RdbFormatError } from '../rdb/rdb-error.ts';
 import { CommandReplay } from './aof/command-replay.ts';
@@ -20,7 +19,6 @@ import { RestoreTarget } from './restore-target.ts';
 const CHUNK_BYTES = 1 << 20;
 const REPORT_MS = 5_000;
 const TIMEOUT_MS = 60_000;
-const SAME_NUMBERS = new Map(Array.from({ length: MAX_DB + 1 }, (_, db) => [db, db]));
 
 export interface DataFiles {
   /** One RDB file, or the parts of an append-only file in order. */
@@ -38,7 +36,7 @@ export interface LoadObserver {
 }
 
 /**
- * Replaces all data of a node's cluster with the contents of Redis's files. Databases 0 to 15 must be one strong
+ * Replaces all data of a node's cluster with the contents of Redis's files. All databases must be one strong
  * keyspace, which no client uses meanwhile.
  *
  * @returns what could not be loaded, one line per reason.
@@ -66,7 +64,8 @@ export async function loadFiles(
       freesMemory: true,
     });
     await target.finish();
-    const importer = new Importer(target, SAME_NUMBERS, files.isAppendOnly ? postponed : undefined);
+    const sameNumbers = new Map([...target.keyspaces.keys()].map(db => [db, db]));
+    const importer = new Importer(target, sameNumbers, files.isAppendOnly ? postponed : undefined);
     const replays = files.paths.map(path => new CommandReplay(path, fence));
     for (const [index, path] of files.paths.entries()) {
       const stream = createReadStream(path, { highWaterMark: CHUNK_BYTES });
@@ -109,7 +108,7 @@ async function restoreAllExpiries(
     return [];
   };
   try {
-    for (const db of SAME_NUMBERS.keys()) {
+    for (const db of target.keyspaces.keys()) {
       await send([['SELECT', String(db)]]);
       await target.select(db);
       await restoreExpiries(send);

@@ -1,6 +1,6 @@
 import { databasesIn } from '../lib/database-range.ts';
 import { IDENTIFIER } from '../lib/identifier.ts';
-import { MAX_DB } from '../lib/max-db.ts';
+import { DEFAULT_DATABASES } from '../lib/max-db.ts';
 import type { BusAddress } from '../ports/outbox.ts';
 import { formatAddress, isDnsName, isLoopback, isWildcard } from './address.ts';
 import type { Config, Machine, ReportProblem } from './config.ts';
@@ -23,8 +23,10 @@ const BUS_PORT_OFFSET = 10_000;
 export function deriveConfig(from: Settings, machine: Machine, report: ReportProblem): Config {
   const addresses = deriveAddresses(from, machine, report);
   const hasDisk = from['data-dir'] !== undefined;
-  const keyspaces = from.keyspaces.map(each => toKeyspaceConfig(each, hasDisk));
+  const keyspaces = from.keyspaces.map(each => toKeyspaceConfig(each, hasDisk, from.databases));
   checkKeyspaces(keyspaces, from['default-keyspace'], hasDisk, report);
+  if (from.databases > DEFAULT_DATABASES && keyspaces.every(({ lastDb }) => lastDb < DEFAULT_DATABASES))
+    report(['databases'], 'only a strong keyspace with database 15 can have more; expected 16, or such a keyspace');
   checkPreset(from, keyspaces, report);
   checkQueues(from, report);
   checkBackupDir(from, report);
@@ -183,7 +185,7 @@ function checkKeyspaces(
 
 /** A copy of the default file lists the default keyspaces, which would silently defeat the preset. */
 function checkPreset({ preset }: Settings, keyspaces: readonly KeyspaceConfig[], report: ReportProblem): void {
-  if (preset === 'redis' && !keyspaces.some(({ db, lastDb }) => db === 0 && lastDb === MAX_DB))
+  if (preset === 'redis' && !keyspaces.some(({ db, lastDb }) => db === 0 && lastDb >= DEFAULT_DATABASES - 1))
     report(
       ['keyspaces'],
       'preset redis needs one strong keyspace with db: 0-15; expected that, or no keyspaces setting',

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import type { EvictionPolicy } from '../lib/eviction-policy.ts';
-import { MAX_DB } from '../lib/max-db.ts';
+import { DEFAULT_DATABASES } from '../lib/max-db.ts';
 import { CONSISTENCY_LEVELS, isLocalLevel, type ReplicaCount, resolveCount } from '../lib/replica-count.ts';
 import { choice, countOr, duration, evictionPolicy, identifier, range, size, toggle } from './kinds.ts';
 import { derived, required, setting } from './setting.ts';
@@ -13,7 +13,7 @@ const level = () => countOr(MAX_REPLICAS, ...CONSISTENCY_LEVELS);
 /** One entry of `keyspaces` in the file. */
 export const keyspaceSchema = z.strictObject({
   db: required(
-    range(MAX_DB),
+    range(DEFAULT_DATABASES - 1),
     'The Redis database number; for policy strong also a range of them. Every node must have the same keyspaces.',
   ),
   name: required(identifier(), 'A descriptive name.'),
@@ -106,14 +106,23 @@ export interface KeyspaceConfig {
 
 const DEFAULT_LEVELS = { eventual: 'local-one', mirror: 'one', quorum: 'quorum', strong: 'quorum' } as const;
 
-/** Fills in the defaults that depend on the policy, and on whether the node has a disk. */
-export function toKeyspaceConfig(from: KeyspaceSettings, hasDisk: boolean): KeyspaceConfig {
+/**
+ * Fills in the defaults that depend on the policy, and on whether the node has a disk.
+ *
+ * @param databases the setting. The databases above 15 belong to the strong keyspace that has database 15.
+ */
+export function toKeyspaceConfig(
+  from: KeyspaceSettings,
+  hasDisk: boolean,
+  databases = DEFAULT_DATABASES,
+): KeyspaceConfig {
+  const isExtended = from.policy === 'strong' && from.db.last === DEFAULT_DATABASES - 1;
   const byPolicy = DEFAULT_LEVELS[from.policy];
   const onDisk = byPolicy === 'quorum' ? 'sync' : 'batched';
   const needsRepair = from.policy === 'quorum' && from.session && !from.sloppy;
   return {
     db: from.db.first,
-    lastDb: from.db.last,
+    lastDb: isExtended ? databases - 1 : from.db.last,
     name: from.name,
     policy: from.policy,
     replicas: from.replicas ?? (from.policy === 'mirror' ? 'all' : 3),

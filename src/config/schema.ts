@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { MAX_DB } from '../lib/max-db.ts';
+import { DEFAULT_DATABASES, MAX_DB } from '../lib/max-db.ts';
 import { DEFAULT_REGION } from '../lib/region.ts';
 import { MAX_WEIGHT } from '../ring/tokens.ts';
 import { keyspaceSchema } from './keyspace.ts';
@@ -249,6 +249,11 @@ const clients = {
     'none',
     'The region that has the leader of each strong keyspace without a leader-region of its own, while it is reachable. Of two regions it also has the majority of the voters. Set the same one on every node.',
   ),
+  databases: setting(
+    count(DEFAULT_DATABASES, MAX_DB + 1),
+    '16',
+    'The number of databases. Those above 15 belong to the strong keyspace that has database 15. Set the same number on every node.',
+  ),
   'default-keyspace': setting(count(0, MAX_DB), '0', 'The keyspace of a new connection, until it selects another one.'),
   'notify-keyspace-events': derived(
     eventSelection(),
@@ -453,11 +458,7 @@ export const configSchema = z.strictObject({
   ...durability,
   ...faults,
   ...logging,
-  keyspaces: z
-    .array(keyspaceSchema)
-    .min(1)
-    .max(MAX_DB + 1)
-    .prefault(DEFAULT_KEYSPACES),
+  keyspaces: z.array(keyspaceSchema).min(1).max(DEFAULT_DATABASES).prefault(DEFAULT_KEYSPACES),
 });
 
 /** A setting's name in flags and in the file. */

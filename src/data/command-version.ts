@@ -29,6 +29,9 @@ export const EVICTION_VERSION: CommandVersion = 3;
 /** The first version in which memory is checked once per request, and with the current limits of scripts and entries. */
 export const LIMITS_VERSION: CommandVersion = 4;
 
+/** The first version with databases above 15. */
+export const HIGH_DATABASES_VERSION: CommandVersion = 4;
+
 /** Validates the version of a committed entry or a snapshot. A replica can neither apply nor skip a newer one. */
 export function knownVersion(version: number): CommandVersion {
   assert(

@@ -9,12 +9,7 @@ import type { RecordJournal } from '../store/record-journal.ts';
 import { MAX_INLINE_VALUE } from '../store/record-layout.ts';
 import { RecordCodec } from '../wire/record-codec.ts';
 
-export type RecordTableNumber = (typeof DiskTable)[
-  | 'record'
-  | 'fallbackRecord'
-  | 'strongRecord'
-  | 'otherStrongRecord'
-  | 'mirrorRecord'];
+export type RecordTableNumber = (typeof DiskTable)['record' | 'fallbackRecord'];
 
 /** The parts of a record's disk key. The slot comes before the key, so that a slot is one range of the disk. */
 export interface RecordKey {
@@ -41,14 +36,14 @@ export type Changes = Pick<Disk, 'put' | 'delete' | 'deleteRange'> & Partial<Pic
  */
 export class RecordTable implements RecordJournal {
   readonly #disk: Changes;
-  readonly #table: RecordTableNumber;
+  readonly #table: number;
   readonly #db: number;
   readonly #codec: RecordCodec;
   readonly #key = new ByteWriter(256);
   readonly #to = new ByteWriter(8);
   readonly #value = new ByteWriter();
 
-  constructor(disk: Changes, table: RecordTableNumber, db: number, actors: Actors) {
+  constructor(disk: Changes, table: number, db: number, actors: Actors) {
     this.#disk = disk;
     this.#table = table;
     this.#db = db;

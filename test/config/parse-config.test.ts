@@ -64,6 +64,7 @@ describe('defaults', () => {
       'script-step-limit': 20000,
       'cluster-secret-optional': false,
       'session-timeout': 1000,
+      databases: 16,
       'default-keyspace': 0,
       notifyKeyspaceEvents: '',
       routing: 'any',
@@ -536,6 +537,12 @@ describe('a range of databases', () => {
 
   it('is one strong keyspace', () => {
     expect(accept(fileWith('db: 0-7, policy: strong')).keyspaces).toMatchObject([{ db: 0, lastDb: 7 }]);
+  });
+
+  it('that ends at 15 is extended by the setting databases, which needs such a range', () => {
+    const with64 = (keyspace: string): Given => ({ file: `databases: 64\n${fileWith(keyspace).file}` });
+    expect(accept(with64('db: 0-15, policy: strong')).keyspaces).toMatchObject([{ db: 0, lastDb: 63 }]);
+    expect(refuse(with64('db: 0-7, policy: strong'))).toEqual([expect.stringContaining('with database 15')]);
   });
 
   it.each([

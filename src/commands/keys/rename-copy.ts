@@ -1,7 +1,9 @@
+import { DEFAULT_DATABASES } from '../../lib/max-db.ts';
 import { OUT_OF_MEMORY } from '../../store/outcome.ts';
 import { isKeyword, NO_SUCH_DATABASE, parseDatabase } from '../core/arguments.ts';
 import { type OrderedCommand, TWO_KEYS } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
+import type { DatabaseAccess } from '../core/context.ts';
 import { SAME_OBJECT, SYNTAX_ERROR } from '../core/errors.ts';
 
 const NO_SUCH_KEY = 'ERR no such key';
@@ -56,7 +58,7 @@ const COPY: OrderedCommand = {
   summary: "Copy a key's value and expiry to another key",
   run({ args, keys, databases, reply }) {
     const [from, to] = [args[1]!, args[2]!];
-    const { db, replaces } = parseCopyOptions(args.slice(3));
+    const { db, replaces } = parseCopyOptions(args.slice(3), databases);
     if (db !== undefined) {
       if (databases === undefined || keys.logVersion < 3)
         return reply.error('ERR COPY cannot copy to another database');
@@ -75,7 +77,10 @@ const COPY: OrderedCommand = {
 };
 
 /** @throws CommandError */
-function parseCopyOptions(options: readonly Buffer[]): { readonly db: number | undefined; readonly replaces: boolean } {
+function parseCopyOptions(
+  options: readonly Buffer[],
+  databases: DatabaseAccess | undefined,
+): { readonly db: number | undefined; readonly replaces: boolean } {
   let db: number | undefined;
   let replaces = false;
   for (let i = 0; i < options.length; i++) {
@@ -84,6 +89,7 @@ function parseCopyOptions(options: readonly Buffer[]): { readonly db: number | u
     else {
       const parsed = parseDatabase(options[++i]!);
       if (typeof parsed === 'string') throw new CommandError(parsed);
+      if (parsed >= DEFAULT_DATABASES && !databases?.has(parsed)) throw new CommandError(NO_SUCH_DATABASE);
       db = parsed;
     }
   }

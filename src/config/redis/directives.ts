@@ -1,7 +1,7 @@
 // Every directive of Redis up to 8.8 and Valkey up to 9.1, each in one of three classes. `npm run config:write`
 // generates the table in docs/using/replacing-redis.md from these.
 
-import { MAX_DB } from '../../lib/max-db.ts';
+import { DEFAULT_DATABASES, MAX_DB } from '../../lib/max-db.ts';
 import { REDIS_TUNING, RUNTIME_NUMBERS } from '../../lib/redis-tuning.ts';
 import { parseSize } from '../../lib/units.ts';
 import { parseHost } from '../address.ts';
@@ -63,6 +63,16 @@ const clientOutputBufferLimit: Rule = (directive, to) => {
   return undefined;
 };
 
+const databases = single((value, to, directive) => {
+  if (!/^[1-9]\d*$/.test(value)) return 'a whole number from 1';
+  const [wanted, max] = [Number(value), MAX_DB + 1];
+  to.set('databases', String(Math.min(Math.max(wanted, DEFAULT_DATABASES), max)), directive);
+  const text = `${directive.origin}: only databases 0 to ${MAX_DB} exist`;
+  if (wanted > max) to.objections.set('databases', { isFatal: false, text });
+  else to.objections.delete('databases');
+  return undefined;
+});
+
 const SECRETS_AND_PATHS = [
   'aclfile',
   'unixsocket',
@@ -92,6 +102,7 @@ export const TRANSLATED: Readonly<Record<string, Rule>> = {
   ...Object.fromEntries(Object.entries(RUNTIME_NUMBERS).map(([name, range]) => [name, runtimeNumber(range)])),
   include: single(() => undefined),
   bind,
+  databases,
   port: keyword('port', { 0: 'none' }),
   'tls-port': keyword('tls-port', { 0: 'none' }),
   requirepass: setting('password'),
@@ -195,7 +206,6 @@ export const UNSUPPORTED: readonly Unsupported[] = [
   refused('tls-auth-clients-user', 'clients must use AUTH instead', OFF),
   refused('unixsocketgroup', "set the setgid bit of the socket's directory instead", /^$/),
   refused('rdma-port import-mode bind-source-addr socket-mark-id', 'not supported', OFF),
-  warned('databases', `only databases 0 to ${MAX_DB} exist`, /^([1-9]|1[0-6])$/),
   warned('min-replicas-to-write min-slaves-to-write', 'a write needs a majority of the replicas instead'),
   warned('maxmemory-clients', 'clients are limited individually'),
   warned('acl-pubsub-default', 'new users get no channels', /^resetchannels$/),

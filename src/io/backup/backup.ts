@@ -5,13 +5,8 @@ import { INTERNAL_INDEX } from '../../data/databases.ts';
 import { readFlush } from '../../keyspaces/leaderless/storage/flush-table.ts';
 import { readStoredSummary } from '../../keyspaces/mirror/mirror-storage.ts';
 import type { RecordKey } from '../../keyspaces/record-table.ts';
-import { datasetId } from '../../keyspaces/strong/storage/dataset-ids.ts';
-import {
-  decodeState,
-  librariesKey,
-  STRONG_RECORDS,
-  type StoredState,
-} from '../../keyspaces/strong/storage/replica-disk.ts';
+import { datasetPrefix } from '../../keyspaces/strong/storage/dataset-ids.ts';
+import { decodeState, librariesKey, type StoredState } from '../../keyspaces/strong/storage/replica-disk.ts';
 import { keysOfPage, pageAfter } from '../../keyspaces/strong/storage/stored-pages.ts';
 import type { Topology } from '../../membership/topology.ts';
 import { CACHES_KEY, IDENTITY_KEY, parseIdentity, type StoredNode } from '../../node/storage/node-table.ts';
@@ -95,7 +90,7 @@ export class Backup {
       dbs.add(db);
       for (const [position, { dbIndex }] of placements.entries()) {
         if (dbIndex === INTERNAL_INDEX) continue;
-        const [table, id] = [STRONG_RECORDS[side], datasetId(db, position)];
+        const [table, id] = datasetPrefix('records', side, db, position);
         if (await this.#firstFrom(Uint8Array.of(table, id), Uint8Array.of(table, id + 1))) dbs.add(db + dbIndex);
       }
     }
@@ -157,9 +152,9 @@ export class Backup {
     }
   }
 
-  /** The records of a strong keyspace's dataset, in chunks. @param id as `datasetId`. @throws BackupError */
-  strongEntries(id: number, { side }: StoredState): AsyncGenerator<readonly BackupEntry[]> {
-    return this.#readTable(STRONG_RECORDS[side], id);
+  /** The records of a strong keyspace's dataset, in chunks. @throws BackupError */
+  strongEntries(db: number, position: number, { side }: StoredState): AsyncGenerator<readonly BackupEntry[]> {
+    return this.#readTable(...datasetPrefix('records', side, db, position));
   }
 
   /** The function libraries of a strong keyspace, in chunks. @throws BackupError */
@@ -168,10 +163,10 @@ export class Backup {
   }
 
   /** A page of a large collection in a strong keyspace; undefined if it is damaged or missing. @throws BackupError */
-  strongPage(id: number, { side, applied }: StoredState, page: number): Uint8Array | undefined {
+  strongPage(db: number, position: number, { side, applied }: StoredState, page: number): Uint8Array | undefined {
     try {
       const values: (Uint8Array | undefined)[] = [];
-      for (const key of keysOfPage(id, side, page)) {
+      for (const key of keysOfPage(datasetPrefix('pages', side, db, position), page)) {
         const value = this.#store.get(key);
         // The damaged version may have been the newer one.
         if (value === 'damaged') return undefined;

@@ -3,7 +3,6 @@ import { INTERNAL_INDEX } from '../../data/databases.ts';
 import { ValueTypes } from '../../data/value-types.ts';
 import { RecordReader } from '../../keyspaces/record-table.ts';
 import { compareGenerations } from '../../keyspaces/strong/group/generation.ts';
-import { datasetId } from '../../keyspaces/strong/storage/dataset-ids.ts';
 import type { StoredState } from '../../keyspaces/strong/storage/replica-disk.ts';
 import { MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { readLibrary } from '../../scripting/functions/libraries.ts';
@@ -63,9 +62,9 @@ export class StrongRecords {
     for (const [db, source] of await this.#latest())
       for (const [position, { dbIndex }] of source.state.placements.entries())
         if (dbIndex !== INTERNAL_INDEX)
-          for await (const entries of source.backup.strongEntries(datasetId(db, position), source.state))
+          for await (const entries of source.backup.strongEntries(db, position, source.state))
             for (const [key, value] of entries) {
-              const found = this.#decode(source, db + dbIndex, key, value);
+              const found = this.#decode(source, db, position, key, value);
               if (found === undefined) this.damaged++;
               else yield found;
             }
@@ -73,18 +72,20 @@ export class StrongRecords {
 
   #decode(
     { backup, state }: Source,
-    db: number,
+    firstDb: number,
+    position: number,
     key: Uint8Array,
     value: Uint8Array | undefined,
   ): BackupKey | undefined {
     if (value === undefined) return undefined;
     try {
-      const { db: id, slot, key: name } = this.#reader.key(Buffer.from(key));
+      const db = firstDb + state.placements[position]!.dbIndex;
+      const { slot, key: name } = this.#reader.key(Buffer.from(key));
       const record = this.#reader.record(Buffer.from(value));
       const found = keyOfRecord({ db, slot, key: name }, inUnixTime(record, state), Date.now());
       const type = this.#types.typeOf(record.dot.actor);
       if (type === 'string' || found.state !== 'live') return found;
-      const pageAt = (page: number) => backup.strongPage(id, state, page);
+      const pageAt = (page: number) => backup.strongPage(firstDb, position, state, page);
       return { ...found, value: new StoredCollection(type, Buffer.from(record.value!), pageAt, state.time.offsetMs) };
     } catch (error) {
       if (error instanceof MalformedMessageError) return undefined;

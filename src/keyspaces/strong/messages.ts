@@ -11,7 +11,7 @@ import type { Request } from '../ordered-request.ts';
 import { awaitedBy } from './blocking/readiness.ts';
 import type { BlockedClient } from './blocking/wait-queue.ts';
 import type { Generation } from './group/generation.ts';
-import { readDbIndex } from './placements.ts';
+import { readDbIndex, writeDbIndex } from './placements.ts';
 import type { BatchOutcome } from './requests/batch.ts';
 import { readRequests, writeRequests } from './requests/batch.ts';
 
@@ -154,7 +154,7 @@ function writeOutcome(id: number, outcome: BatchOutcome): void {
 }
 
 function writeWaiting({ id, dbIndex, ageMs, args }: BlockedClient, hasDatabase: boolean): void {
-  if (hasDatabase) out.u8(dbIndex);
+  if (hasDatabase) writeDbIndex(out, dbIndex);
   out.f64(id);
   out.f64(ageMs);
   out.u32(args.length);

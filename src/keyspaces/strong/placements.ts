@@ -1,32 +1,71 @@
 import { INTERNAL_INDEX, type Placement } from '../../data/databases.ts';
 import { type ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
 import type { ByteWriter } from '../../lib/byte-writer.ts';
+import { DEFAULT_DATABASES, MAX_DB } from '../../lib/max-db.ts';
 
 /** What a snapshot or a disk holds before log version 3. */
 export const ONLY_FIRST_DATABASE: readonly Placement[] = [{ dbIndex: 0, homeIndex: 0, swappedAt: 0 }];
 
-/** The number of datasets u8, then for each: the index of its database u8 · its home index u8 · the version of its last swap f64. */
+/** The number of datasets, then for each: the index of its database · its home index · the version of its last swap f64. */
 export function writePlacements(out: ByteWriter, placements: readonly Placement[]): void {
-  out.u8(placements.length);
+  writePosition(out, placements.length);
   for (const { dbIndex, homeIndex, swappedAt } of placements) {
-    out.u8(dbIndex);
-    out.u8(homeIndex);
+    writeDbIndex(out, dbIndex);
+    writeDbIndex(out, homeIndex);
     out.f64(swappedAt);
   }
 }
 
 /** @throws MalformedMessageError */
 export function readPlacements(input: ByteReader): readonly Placement[] {
-  return Array.from({ length: input.u8() }, () => ({
+  return Array.from({ length: readPosition(input) }, () => ({
     dbIndex: readDbIndex(input),
     homeIndex: readDbIndex(input),
     swappedAt: input.f64(),
   }));
 }
 
+/** Whether a dataset belongs to a database above 15. */
+export function hasManyDatabases(firstDb: number, placements: readonly Placement[]): boolean {
+  return placements.some(({ dbIndex }) => isHighDatabase(firstDb, dbIndex));
+}
+
+/** Whether the index is that of a database above 15, which log versions before 4 lack. */
+export function isHighDatabase(firstDb: number, dbIndex: number): boolean {
+  return dbIndex !== INTERNAL_INDEX && firstDb + dbIndex >= DEFAULT_DATABASES;
+}
+
+/**
+ * A database's index in logs, snapshots and digests. Log version 3 has 16 databases, and gave the next number to the
+ * internal dataset, so further databases skip that.
+ */
+export function storedIndexOf(dbIndex: number): number {
+  if (dbIndex < DEFAULT_DATABASES) return dbIndex;
+  return dbIndex === INTERNAL_INDEX ? DEFAULT_DATABASES : dbIndex + 1;
+}
+
+export function writeDbIndex(out: ByteWriter, dbIndex: number): void {
+  writePosition(out, storedIndexOf(dbIndex));
+}
+
 /** @throws MalformedMessageError */
 export function readDbIndex(input: ByteReader): number {
-  const dbIndex = input.u8();
-  if (dbIndex > INTERNAL_INDEX) throw new MalformedMessageError(`A keyspace has no database with the index ${dbIndex}`);
-  return dbIndex;
+  const stored = readPosition(input);
+  if (stored < DEFAULT_DATABASES) return stored;
+  if (stored - 1 > MAX_DB) throw new MalformedMessageError(`A keyspace has no database with the index ${stored - 1}`);
+  return stored === DEFAULT_DATABASES ? INTERNAL_INDEX : stored - 1;
+}
+
+const ESCAPE = 0xff;
+
+/** Writes a dataset's position, or a number of datasets: one byte, or from 255 on the byte 255 and the remainder. */
+export function writePosition(out: ByteWriter, position: number): void {
+  out.u8(Math.min(position, ESCAPE));
+  if (position >= ESCAPE) out.u8(position - ESCAPE);
+}
+
+/** @throws MalformedMessageError */
+export function readPosition(input: ByteReader): number {
+  const first = input.u8();
+  return first < ESCAPE ? first : ESCAPE + input.u8();
 }

@@ -8,6 +8,7 @@ import { Libraries } from '../../scripting/functions/libraries.ts';
 import { ScriptCache } from '../../scripting/scripts/script-cache.ts';
 import type { RecordJournal } from '../../store/record-journal.ts';
 import type { RecordStore } from '../../store/record-store.ts';
+import { storedIndexOf } from './placements.ts';
 
 /** The scalar state of a replica, as snapshots and the disk store it. */
 export interface ReplicaHeader {
@@ -37,10 +38,10 @@ export class Replica {
       if (this.#journalOf !== undefined && position >= 0) dataset.store.setJournal(this.#journalOf(position));
       dataset.listen({
         changed: change => {
-          this.#digest = digestWith(this.#digest, change.hash ^ dataset.dbIndex, digestInput(change));
+          this.#digest = digestWith(this.#digest, change.hash ^ storedIndexOf(dataset.dbIndex), digestInput(change));
         },
         swapped: () => {
-          this.#digest = digestWith(this.#digest, dataset.dbIndex, NO_BYTES);
+          this.#digest = digestWith(this.#digest, storedIndexOf(dataset.dbIndex), NO_BYTES);
         },
         cleared: () => databases.isEmpty && this.resetDigest(),
       });

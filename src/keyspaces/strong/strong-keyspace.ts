@@ -8,6 +8,7 @@ import {
   type CommandVersion,
   DATABASES_VERSION,
   FIRST_VERSION,
+  HIGH_DATABASES_VERSION,
   LIMITS_VERSION,
   NEWEST_VERSION,
 } from '../../data/command-version.ts';
@@ -42,6 +43,7 @@ import { Evictor } from './group/evictor.ts';
 import { Expiry } from './group/expiry.ts';
 import { Group, type GroupPorts, TICK_MS } from './group/group.ts';
 import { GroupLogger } from './group/group-logger.ts';
+import { mayUseHighDatabase, namesHighDatabase, withoutHighDatabases } from './group/high-databases.ts';
 import { LeaderContact } from './group/leader-contact.ts';
 import { LeadershipTransfer } from './group/leadership-transfer.ts';
 import type { LogLimits } from './group/log-limits.ts';
@@ -49,6 +51,7 @@ import { needsLargeEntry, sizeErrorOf } from './group/request-size.ts';
 import { fitsVersion, versionByFeatures } from './group/version-negotiation.ts';
 import { replicasWanted, Voters } from './group/voters.ts';
 import { encodeStrong, type Poll, type Report, type StrongMessage } from './messages.ts';
+import { isHighDatabase } from './placements.ts';
 import { CommandQueue } from './requests/command-queue.ts';
 import { COUNT_ALL, errorReply, internalRequest } from './requests/internal-request.ts';
 import { RequestRouter } from './requests/request-router.ts';
@@ -462,6 +465,7 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
     const mayNeedMore =
       !fitsVersion(version, request) ||
       needsLargeEntry(version, request) ||
+      (version < HIGH_DATABASES_VERSION && mayUseHighDatabase(this.policy.db, request)) ||
       (version < DATABASES_VERSION && request.selection !== undefined && isOnScripts(request));
     if (mayNeedMore) this.#submitWhenSettled(() => request);
     else if (this.#gate.isHolding) this.#gate.whenSettled(() => this.#submitNow(request));
@@ -483,8 +487,11 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
     });
   }
 
-  #submitNow(request: OrderedRequest): void {
+  #submitNow(given: OrderedRequest): void {
     const version = this.group.commandVersion;
+    const hasHighDatabases = version >= HIGH_DATABASES_VERSION;
+    if (!hasHighDatabases && namesHighDatabase(this.policy.db, given)) return given.complete(this.#tooNew());
+    const request = hasHighDatabases ? given : withoutHighDatabases(this.policy.db, given);
     if (version < LIMITS_VERSION && request.scriptSteps !== undefined)
       return this.#submitNow({ ...request, scriptSteps: undefined });
     if (!fitsVersion(version, request)) return request.complete(this.#tooNew());
@@ -537,6 +544,7 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
   #admit({ selection, blocking }: BlockingRequest, done: (error: Buffer | undefined) => void): void {
     const needed = Math.max(
       selection?.dbIndex ? DATABASES_VERSION : BLOCKING_VERSION,
+      isHighDatabase(this.policy.db, selection?.dbIndex ?? 0) ? HIGH_DATABASES_VERSION : 0,
       blocking.undo ? UNDO_VERSION : 0,
     );
     const isSupported = (): boolean => this.group.commandVersion >= needed;

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { BUCKETS } from '../../lib/histogram.ts';
-import { MAX_DB } from '../../lib/max-db.ts';
+import { DEFAULT_DATABASES, MAX_DB } from '../../lib/max-db.ts';
 
 /** Size limits of a report. With 16 keyspaces it stays below 32 KiB. */
 export const REPORT_LIMITS = { text: 256, names: 8, regions: 16, slowCommands: 5, minutes: 60 } as const;
@@ -94,8 +94,8 @@ const region = z.object({
 
 const report = z.object({
   health,
-  keyspaces: z.array(keyspace).max(MAX_DB + 1),
-  groups: z.array(group).max(MAX_DB + 2),
+  keyspaces: z.array(keyspace).max(DEFAULT_DATABASES),
+  groups: z.array(group).max(DEFAULT_DATABASES + 1),
   /** Absent in a cluster with one region. */
   regions: z.array(region).max(REPORT_LIMITS.regions).optional(),
   slow: z.array(slowCommand).max(REPORT_LIMITS.slowCommands),

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
 import { GRACE_MS } from '../../../src/keyspaces/strong/blocking/redelivery.ts';
 import { DEFAULT_LOG_LIMITS } from '../../../src/keyspaces/strong/group/log-limits.ts';
-import { STRONG_RECORDS } from '../../../src/keyspaces/strong/storage/replica-disk.ts';
+import { datasetRanges } from '../../../src/keyspaces/strong/storage/dataset-ids.ts';
 import { StrongEngine } from '../../../src/keyspaces/strong/strong-engine.ts';
 import type { StrongKeyspace } from '../../../src/keyspaces/strong/strong-keyspace.ts';
 import { MAX_KEY_BYTES } from '../../../src/lib/key-name.ts';
@@ -176,7 +176,7 @@ describe('A keyspace with several databases', () => {
     const keysOn = (side: 0 | 1): number => {
       let count = 0;
       const visitor = { entry: () => void count++, damaged: () => {}, end: () => {} };
-      disk.scan(Buffer.of(STRONG_RECORDS[side]), Buffer.of(STRONG_RECORDS[side] + 1), visitor);
+      disk.scan(...datasetRanges('records', side, 3)[0]!, visitor);
       nodes.advance(100);
       return count;
     };

@@ -39,7 +39,7 @@ describe('A user', () => {
     expect(ann.call(`EVAL "return redis.call('GET', 'public:1')" 0`)).toMatch(/^-ERR ACL failure in script: /);
     expect(admin.call('ACL LIST')).toContain('&ann:* db=1,3 +@all (~public:* resetchannels db=0 -@all +get)');
     expect(admin.call('ACL GETUSER ann')).toContain('$9 databases $3 1,3');
-    expect(admin.call('ACL SETUSER ann db=16')).toMatch(/A database has a number from 0 to 15$/);
+    expect(admin.call('ACL SETUSER ann db=256')).toMatch(/A database has a number from 0 to 255$/);
   });
 
   it.each([

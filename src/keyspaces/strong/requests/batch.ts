@@ -5,7 +5,7 @@ import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { runAllSteps, type Steps } from '../../../lib/steps.ts';
 import type { Outcome } from '../../../raft-host/raft-member.ts';
 import type { Caller, Request, WatchedKey } from '../../ordered-request.ts';
-import { readDbIndex } from '../placements.ts';
+import { readDbIndex, writeDbIndex } from '../placements.ts';
 
 /** The requests of one log entry. */
 export interface Batch {
@@ -37,8 +37,8 @@ const HEADER_AT = 1;
  *     batch      version u8 · header · requests u32, then each request
  *     header     time f64 · offset f64 · limit f64; in log version 1 only Unix milliseconds f64
  *     caller     client id f64 · database u8 · user · permissions; not in log version 1
- *     selection  database index u8 · databases u8; from log version 3 on
- *     watched    keys u32, each: version f64 · key · with a selection, its database index u8
+ *     selection  database index, as `writeDbIndex` · databases u8, 0 for 256; from log version 3 on
+ *     watched    keys u32, each: version f64 · key · with a selection, its database index
  *     request    flags u8 · [default TTL f64, from log version 3 on] · [script steps f64, from 4 on] ·
  *                [caller] · [selection] · [watched] · commands u32, each: arguments u32, each bytes
  */
@@ -114,15 +114,15 @@ export function writeRequests(to: ByteWriter, requests: readonly Request[]): voi
     if (scriptSteps !== undefined) to.f64(scriptSteps);
     if (caller !== undefined) writeCaller(to, caller);
     if (selection !== undefined) {
-      to.u8(selection.dbIndex);
-      to.u8(selection.count);
+      writeDbIndex(to, selection.dbIndex);
+      to.u8(selection.count % 256);
     }
     if (watched !== undefined) {
       to.u32(watched.length);
       for (const { dbIndex = 0, key, version } of watched) {
         to.f64(version);
         to.bytes(key);
-        if (selection !== undefined) to.u8(dbIndex);
+        if (selection !== undefined) writeDbIndex(to, dbIndex);
       }
     }
     to.u32(commands.length);
@@ -145,7 +145,7 @@ function* decodeRequests(input: ByteReader): Steps<readonly Request[]> {
     const ttlMs = flags & TTL ? input.f64() : undefined;
     const scriptSteps = flags & SCRIPT_STEPS ? input.f64() : undefined;
     const caller = flags & CALLER ? readCaller(input) : undefined;
-    const selection = flags & SELECTION ? { dbIndex: readDbIndex(input), count: input.u8() } : undefined;
+    const selection = flags & SELECTION ? { dbIndex: readDbIndex(input), count: input.u8() || 256 } : undefined;
     const watched = flags & TRANSACTION ? readWatched(input, selection !== undefined) : undefined;
     const commands = new Array<readonly Buffer[]>(input.count(4));
     for (let c = 0; c < commands.length; c++) {

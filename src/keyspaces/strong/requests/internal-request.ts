@@ -1,3 +1,4 @@
+import { INTERNAL_INDEX } from '../../../data/databases.ts';
 import type { OrderedRequest, Selection } from '../../ordered-request.ts';
 
 /** A request that the keyspace issues itself. `complete` gets the reply in RESP2. */
@@ -8,7 +9,8 @@ export function internalRequest(
   complete: (reply: Buffer) => void = () => {},
 ): OrderedRequest {
   const isRead = kind === 'read';
-  const selection: Selection | undefined = dbIndex === 0 ? undefined : { dbIndex, count: dbIndex + 1 };
+  const count = dbIndex === INTERNAL_INDEX ? 1 : dbIndex + 1;
+  const selection: Selection | undefined = dbIndex === 0 ? undefined : { dbIndex, count };
   return {
     protocol: 2,
     isRead,

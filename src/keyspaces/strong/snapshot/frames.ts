@@ -8,7 +8,7 @@ import type { GatherWriter } from '../../../lib/gather-writer.ts';
  *     slot      slot u16 · last removal f64, then each key: key · type u8 (from log version 2 on) · version f64 ·
  *               expiry f64 · value
  *     pages     0xffff u16, then each page of a large collection: its number u32 · content
- *     dataset   0xfffe u16 · the position u8 of the dataset to which the following frames belong; at first 0
+ *     dataset   0xfffe u16 · the dataset to which the following frames belong, as `writePosition`; at first 0
  */
 
 /** Pseudo slots that mark the other kinds of frames. */

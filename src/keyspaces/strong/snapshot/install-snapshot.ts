@@ -5,7 +5,7 @@ import { type ByteReader, MalformedMessageError, readerOf } from '../../../lib/b
 import { readLibrary } from '../../../scripting/functions/libraries.ts';
 import { readScript } from '../../../scripting/scripts/script-cache.ts';
 import type { ValueType } from '../../../store/value-type.ts';
-import { ONLY_FIRST_DATABASE, readPlacements } from '../placements.ts';
+import { ONLY_FIRST_DATABASE, readPlacements, readPosition } from '../placements.ts';
 import type { Replica } from '../replica.ts';
 import { FrameAssembler } from './frame-assembler.ts';
 import { DATASET, PAGES } from './frames.ts';
@@ -49,7 +49,7 @@ export class SnapshotInstaller {
     }
     const slot = input.u16();
     if (slot === DATASET) {
-      this.#position = input.u8();
+      this.#position = readPosition(input);
       return;
     }
     if (slot === PAGES) return this.#readPages(input);

@@ -6,7 +6,7 @@ import { MAX_CHUNKS_IN_FLIGHT } from '../../../raft/snapshot-transfer.ts';
 import { writeLibrary } from '../../../scripting/functions/libraries.ts';
 import { writeScript } from '../../../scripting/scripts/script-cache.ts';
 import { LARGE_BYTES } from '../../record-table.ts';
-import { writePlacements } from '../placements.ts';
+import { writePlacements, writePosition } from '../placements.ts';
 import type { Replica } from '../replica.ts';
 import { DatasetEncoder } from './dataset-encoder.ts';
 import { DATASET, type Frame, framed } from './frames.ts';
@@ -114,7 +114,7 @@ export class SnapshotEncoder {
     this.#current = next;
     out.reset();
     out.u16(DATASET);
-    out.u8(datasets.indexOf(next));
+    writePosition(out, datasets.indexOf(next));
     return framed(out);
   }
 }

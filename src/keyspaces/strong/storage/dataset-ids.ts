@@ -1,25 +1,69 @@
-import { MAX_DB } from '../../../lib/max-db.ts';
+import { DEFAULT_DATABASES, MAX_DB } from '../../../lib/max-db.ts';
+import { DiskTable, SPLIT_BATCHES_SCHEMA } from '../../../store/disk-tables.ts';
 
-/**
- * The byte that identifies a dataset in the disk keys of its records and pages. A keyspace's first dataset has the
- * number of the keyspace's first database. The others have consecutive ids above all database numbers.
+/*
+ * The disk keys of a dataset's records and pages begin with a table and an id, one byte each.
  *
- * @param position the dataset's, in `Databases.all`.
+ * | dataset of a keyspace | table | id |
+ * | --- | --- | --- |
+ * | the first | shared | the keyspace's first database |
+ * | one for each further database up to 15, and an internal one | shared | consecutive, above 15 |
+ * | the rest, with more than 16 databases | the keyspace's own | consecutive, from 0 |
  */
-export function datasetId(firstDb: number, position: number): number {
+
+/** An incoming snapshot is written to the other side, and then replaces the current state atomically. */
+export type Side = 0 | 1;
+
+export type Content = 'records' | 'pages';
+
+export type DatasetPrefix = readonly [table: number, id: number];
+
+/** The schema version of a store with a database above 15. */
+export const MANY_DATABASES_SCHEMA = SPLIT_BATCHES_SCHEMA;
+
+/** By side. */
+const SHARED_TABLES = {
+  records: [DiskTable.strongRecord, DiskTable.otherStrongRecord],
+  pages: [DiskTable.strongPage, DiskTable.otherStrongPage],
+} as const;
+
+/** From here on each keyspace has four tables: the records and the pages of either side. */
+const FIRST_OWN_TABLE = 128;
+
+/** @param position the dataset's, in `Databases.all`. */
+export function datasetPrefix(content: Content, side: Side, firstDb: number, position: number): DatasetPrefix {
+  const overflow = position - sharedCount(firstDb);
+  return overflow < 0
+    ? [SHARED_TABLES[content][side], sharedId(firstDb, position)]
+    : [FIRST_OWN_TABLE + 4 * firstDb + (content === 'pages' ? 2 : 0) + side, overflow];
+}
+
+/** The disk keys of all datasets that a keyspace can have from this position on, as half-open ranges. */
+export function datasetRanges(
+  content: Content,
+  side: Side,
+  firstDb: number,
+  from = 0,
+): readonly (readonly [from: Buffer, to: Buffer])[] {
+  const runs = [
+    [0, 0],
+    [1, sharedCount(firstDb) - 1],
+    [sharedCount(firstDb), MAX_DB + 1 - firstDb],
+  ] as const;
+  return runs
+    .filter(([, last]) => last >= from)
+    .map(([first, last]) => {
+      const [table, id] = datasetPrefix(content, side, firstDb, last);
+      return [Buffer.from(datasetPrefix(content, side, firstDb, Math.max(first, from))), Buffer.of(table, id + 1)];
+    });
+}
+
+function sharedId(firstDb: number, position: number): number {
   if (position === 0) return firstDb;
-  return (firstDb === 0 ? MAX_DB : datasetId(firstDb - 1, lastPosition(firstDb - 1))) + position;
+  return (firstDb === 0 ? DEFAULT_DATABASES - 1 : sharedId(firstDb - 1, sharedCount(firstDb - 1) - 1)) + position;
 }
 
-/** The ids of all datasets that a keyspace can have, as half-open ranges. */
-export function datasetIdRanges(firstDb: number): readonly (readonly [from: number, to: number])[] {
-  return [
-    [firstDb, firstDb + 1],
-    [datasetId(firstDb, 1), datasetId(firstDb, lastPosition(firstDb)) + 1],
-  ];
-}
-
-/** A keyspace has at most one dataset for each database from its first on, and an internal one. */
-function lastPosition(firstDb: number): number {
-  return MAX_DB - firstDb + 1;
+/** How many of a keyspace's datasets are in the shared tables. */
+function sharedCount(firstDb: number): number {
+  return DEFAULT_DATABASES - firstDb + 1;
 }

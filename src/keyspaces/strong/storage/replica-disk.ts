@@ -13,18 +13,22 @@ import { type CachedScript, readScript, writeScript } from '../../../scripting/s
 import { COLLECTIONS_SCHEMA, DATABASES_SCHEMA, DiskTable } from '../../../store/disk-tables.ts';
 import { RecordReader, RecordTable } from '../../record-table.ts';
 import type { Generation } from '../group/generation.ts';
-import { ONLY_FIRST_DATABASE, readPlacements, writePlacements } from '../placements.ts';
+import {
+  hasManyDatabases,
+  ONLY_FIRST_DATABASE,
+  readPlacements,
+  readPosition,
+  writePlacements,
+  writePosition,
+} from '../placements.ts';
 import type { Replica, ReplicaHeader } from '../replica.ts';
 import { BufferedChanges } from './buffered-changes.ts';
-import { datasetId, datasetIdRanges } from './dataset-ids.ts';
-import { type Side, STRONG_PAGES, StoredPages } from './stored-pages.ts';
+import { datasetPrefix, datasetRanges, MANY_DATABASES_SCHEMA, type Side } from './dataset-ids.ts';
+import { StoredPages } from './stored-pages.ts';
 
 /** Pseudo slots, above all real ones. */
 const LIBRARIES = 0xfffe;
 const SCRIPTS = 0xffff;
-
-/** The tables with the keys of each side. */
-export const STRONG_RECORDS = [DiskTable.strongRecord, DiskTable.otherStrongRecord] as const;
 
 /** The prefix of the disk keys of one side's function libraries. */
 export function librariesKey(db: number, side: Side): Buffer {
@@ -77,6 +81,7 @@ interface Named<T> {
 }
 
 const out = new ByteWriter();
+const suffix = new ByteWriter(8);
 const SLOT_KEY_BYTES = 5;
 
 /**
@@ -89,7 +94,7 @@ const SLOT_KEY_BYTES = 5;
  *     removal  for each slot of a dataset that had keys: the version of its last removal f64
  *     scripts  by SHA-1, as `writeScript`
  *     library  by name, as `writeLibrary`
- *     keys     as `RecordTable`, under `datasetId`
+ *     keys     as `RecordTable`, under `datasetPrefix`
  *     pages    as `StoredPages`
  *
  * An entry's changes and its index go into the same disk batch (`BufferedChanges`). Pages may be written earlier, but
@@ -139,7 +144,7 @@ export class ReplicaDisk {
   #setJournals(replica: Replica, side: Side): void {
     const changes = side === this.#side ? this.#changes : this.#disk;
     replica.setJournals(
-      position => new RecordTable(changes, STRONG_RECORDS[side], datasetId(this.#db, position), this.#actors),
+      position => new RecordTable(changes, ...datasetPrefix('records', side, this.#db, position), this.#actors),
     );
   }
 
@@ -176,7 +181,8 @@ export class ReplicaDisk {
   putState(applied: number, replica: Replica, generation: Generation, side = this.#side): void {
     const datasets = replica.databases.all;
     const { version, time, logVersion, digest, placements } = replica.header;
-    if (datasets.length > 1 || datasets[0]!.collections.expiringHashes.size > 0)
+    if (hasManyDatabases(this.#db, placements)) this.#disk.requireSchema(MANY_DATABASES_SCHEMA);
+    else if (datasets.length > 1 || datasets[0]!.collections.expiringHashes.size > 0)
       this.#disk.requireSchema(DATABASES_SCHEMA);
     else if (datasets[0]!.hasHadCollections || replica.libraries.count > 0)
       this.#disk.requireSchema(COLLECTIONS_SCHEMA);
@@ -223,7 +229,7 @@ export class ReplicaDisk {
   }
 
   #pagesOf(position: number, side = this.#side): StoredPages {
-    this.#pages[side][position] ??= new StoredPages(this.#disk, side, datasetId(this.#db, position));
+    this.#pages[side][position] ??= new StoredPages(this.#disk, datasetPrefix('pages', side, this.#db, position));
     return this.#pages[side][position];
   }
 
@@ -331,7 +337,7 @@ export class ReplicaDisk {
           replica.restore(state);
         } else if (found[2] !== state?.side) return;
         else if (found.readUInt16BE(3) < LIBRARIES)
-          replica.databases.all[found[SLOT_KEY_BYTES] ?? 0]!.recordRemoval(found.readUInt16BE(3), value.readDoubleBE());
+          replica.databases.all[positionIn(found)]!.recordRemoval(found.readUInt16BE(3), value.readDoubleBE());
         else if (found.readUInt16BE(3) === LIBRARIES) replica.libraries.restore(readLibrary(readerOf(value)));
         else scripts.push([found.toString('hex', SLOT_KEY_BYTES), readScript(readerOf(value))]);
       },
@@ -357,8 +363,7 @@ export class ReplicaDisk {
     // Deletes a partially received snapshot.
     this.#clearKeys(this.otherSide);
     // Discards pages that were written early for a dataset which the state does not have yet.
-    const [unused, end] = [datasetId(this.#db, databases.all.length), datasetIdRanges(this.#db).at(-1)![1]];
-    if (unused < end) this.#disk.deleteRange(Buffer.of(STRONG_PAGES[side], unused), Buffer.of(STRONG_PAGES[side], end));
+    for (const range of datasetRanges('pages', side, this.#db, databases.all.length)) this.#disk.deleteRange(...range);
     const readFrom = (position: number, failure?: DiskFailure): void => {
       const dataset = databases.all[position];
       if (failure !== undefined || dataset === undefined) return done(failure, damaged);
@@ -378,7 +383,7 @@ export class ReplicaDisk {
     end: (failure: DiskFailure | undefined) => void,
   ): void {
     const reader = new RecordReader(this.#actors);
-    const [table, id] = [STRONG_RECORDS[this.#side], datasetId(this.#db, position)];
+    const [table, id] = datasetPrefix('records', this.#side, this.#db, position);
     this.#disk.scan(Buffer.of(table, id), Buffer.of(table, id + 1), {
       entry: ({ bytes, keyAt, valueAt, end, key: diskKey }) => {
         try {
@@ -398,9 +403,8 @@ export class ReplicaDisk {
   }
 
   #clearKeys(side: Side): void {
-    for (const table of [STRONG_RECORDS[side], STRONG_PAGES[side]])
-      for (const [from, to] of datasetIdRanges(this.#db))
-        this.#disk.deleteRange(Buffer.of(table, from), Buffer.of(table, to));
+    for (const content of ['records', 'pages'] as const)
+      for (const range of datasetRanges(content, side, this.#db)) this.#disk.deleteRange(...range);
     this.#pages[side] = [];
   }
 
@@ -414,12 +418,20 @@ export class ReplicaDisk {
 
   #removalKey(side: Side, slot: number, position: number): Buffer {
     const key = this.#slotKey(side, slot);
-    return position === 0 ? key : Buffer.concat([key, Buffer.of(position)]);
+    if (position === 0) return key;
+    suffix.reset();
+    writePosition(suffix, position);
+    return Buffer.concat([key, suffix.view()]);
   }
 
   #stateKey(): Buffer {
     return Buffer.of(DiskTable.strongState, this.#db);
   }
+}
+
+/** The position of the dataset in the disk key of a removal. */
+function positionIn(key: Buffer): number {
+  return key.length === SLOT_KEY_BYTES ? 0 : readPosition(readerOf(key, SLOT_KEY_BYTES));
 }
 
 interface BrokenKey {

@@ -4,14 +4,8 @@ import { MalformedMessageError } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import type { Disk, DiskFailure } from '../../../ports/disk.ts';
-import { DiskTable } from '../../../store/disk-tables.ts';
 import { LARGE_BYTES } from '../../record-table.ts';
-
-/** An incoming snapshot is written to the other side, and then replaces the current state atomically. */
-export type Side = 0 | 1;
-
-/** By side. */
-export const STRONG_PAGES = [DiskTable.strongPage, DiskTable.otherStrongPage] as const;
+import type { DatasetPrefix } from './dataset-ids.ts';
 
 /** Pages written per time slice: about 5 ms. */
 const PAGES_PER_SLICE = 2_000;
@@ -58,10 +52,10 @@ export class StoredPages {
   readonly #out = new ByteWriter();
   readonly #key = Buffer.alloc(KEY_BYTES);
 
-  constructor(disk: Disk, side: Side, id: number) {
+  constructor(disk: Disk, [table, id]: DatasetPrefix) {
     this.#disk = disk;
-    this.#from = Buffer.of(STRONG_PAGES[side], id);
-    this.#to = Buffer.of(STRONG_PAGES[side], id + 1);
+    this.#from = Buffer.of(table, id);
+    this.#to = Buffer.of(table, id + 1);
     this.#key.set(this.#from);
   }
 
@@ -183,9 +177,9 @@ export class StoredPages {
 }
 
 /** The disk keys of a page's two locations. */
-export function keysOfPage(id: number, side: Side, page: PageNumber): readonly Buffer[] {
+export function keysOfPage(prefix: DatasetPrefix, page: PageNumber): readonly Buffer[] {
   return [0, 1].map(location => {
-    const key = Buffer.of(STRONG_PAGES[side], id, 0, 0, 0, 0, location);
+    const key = Buffer.of(...prefix, 0, 0, 0, 0, location);
     key.writeUInt32BE(page, PAGE_AT);
     return key;
   });

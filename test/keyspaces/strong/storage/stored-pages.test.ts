@@ -43,7 +43,7 @@ class Recorder {
 }
 
 const aTable = (): PageTable => new PageTable({ hashKey: [1, 2], leafBytes: 64 });
-const pagesOn = (recorder: Recorder): StoredPages => new StoredPages(recorder as unknown as Disk, 0, 3);
+const pagesOn = (recorder: Recorder): StoredPages => new StoredPages(recorder as unknown as Disk, [14, 3]);
 
 /** What a process would find after a crash. */
 interface Moment {
@@ -129,7 +129,7 @@ test('After a crash the disk has the pages of the last entry that its state incl
     expect(membersOf(set)).toEqual(replica.members.get(moment.applied));
     // A backup reads single pages.
     for (const page of [1, 2, 500, 1_500]) {
-      const values = keysOfPage(3, 0, page).map(key => moment.entries.get(key.toString('latin1')));
+      const values = keysOfPage([14, 3], page).map(key => moment.entries.get(key.toString('latin1')));
       const content = table.encode(page)?.content;
       if (content !== undefined) expect(pageAfter(moment.applied, values)).toEqual(content);
     }
