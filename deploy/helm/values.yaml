@@ -83,9 +83,9 @@ serviceMonitor:
   interval: 30s
   labels: {}
 
-# How long a pod may take to hand off its data when it is scaled away. Other pods stop within seconds.
+# How long a pod may take to hand off its data when it is scaled away, or wait for unhealthy members when it restarts.
 leaveTimeoutSeconds: 3600
-# A rolling update proceeds once the previous pod has been ready for this long.
+# A rolling update proceeds once the previous pod has been ready for this long. Kubernetes before 1.34 ignores it.
 minReadySeconds: 30
 
 podSecurityContext:

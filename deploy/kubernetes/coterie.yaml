@@ -201,8 +201,9 @@ spec:
               cpu: 500m
               memory: 2Gi
           lifecycle:
-            # The pause lets the Service drop the pod first. A pod that is scaled away then hands off its data, and
-            # reports its progress in the node's log.
+            # The pause lets the Service drop the pod first. A pod that is scaled away then hands off its data. One that
+            # restarts waits until the other members are healthy, which a parallel rolling update does not ensure. Both
+            # report in the node's log.
             preStop:
               exec:
                 command: [sh, -c, "sleep 3; exec coterie leave --if-scaled-down >/proc/1/fd/1"]

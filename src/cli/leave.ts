@@ -7,8 +7,9 @@ import { Failure } from './failure.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from './node-address.ts';
 import { listNodes, movesOf, noResponse } from './node-list.ts';
 import { type Reply, sendRequests } from './resp-client.ts';
+import { waitUntilRedundant } from './safe-restart.ts';
 import type { Shell } from './shell.ts';
-import { isScaledAway } from './stateful-set.ts';
+import { AccessDenied, stopCauseOf } from './stateful-set.ts';
 
 const TIMEOUT_MS = 30_000;
 const POLL_MS = 250;
@@ -28,17 +29,27 @@ export function leaveCommand(shell: Shell): Command {
       'Makes the node hand off its data and leave the cluster, and waits until it has. It then serves no keys and ' +
         'should be stopped. Exits with 1 if it cannot leave.',
     )
-    .option('--if-scaled-down', 'in a Kubernetes pod: only if its StatefulSet no longer has this replica');
+    .option(
+      '--if-scaled-down',
+      'in a Kubernetes pod: only if its StatefulSet no longer has this replica; a pod that restarts waits until the other members are healthy',
+    );
   return addNodeOptions(command).action((options: Options) => leave(options, shell));
 }
 
 async function leave(options: Options, { env, out }: Shell): Promise<void> {
   const { address, password } = nodeOf(options, env);
   if (options.ifScaledDown) {
-    const mustLeave = await retrying(() => isScaledAway(hostname(), env)).catch((error: Error) => {
+    const cause = await retrying(() => stopCauseOf(hostname(), env)).catch((error: Error) => {
       throw new Failure(1, `cannot tell whether this pod is scaled away, so its node stays a member: ${error.message}`);
     });
-    if (!mustLeave) return;
+    const isClusterStopping = () =>
+      stopCauseOf(hostname(), env).then(
+        now => now === 'cluster-stops',
+        error => error instanceof AccessDenied,
+      );
+    const report = (reason: string) => out(`the cluster cannot spare this node yet: ${reason}\n`);
+    if (cause === 'restart') await waitUntilRedundant(address, password, isClusterStopping, report);
+    if (cause !== 'scaled-away') return;
   }
   let reportedMs = Number.NEGATIVE_INFINITY;
   const seen = new Set<string | undefined>();

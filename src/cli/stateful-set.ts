@@ -8,14 +8,19 @@ import type { Shell } from './shell.ts';
 const ACCOUNT_DIRECTORY = '/var/run/secrets/kubernetes.io/serviceaccount';
 const TIMEOUT_MS = 5_000;
 
+/** Scaling to 0 and deleting the StatefulSet stop the whole cluster, and scale no pod away. */
+export type StopCause = 'restart' | 'scaled-away' | 'cluster-stops';
+
+/** The pod's service account has lost its permission, as happens when the release or the namespace is deleted. */
+export class AccessDenied extends Error {}
+
 /**
- * Whether the StatefulSet of this pod has been scaled to fewer replicas than include it. Scaling to 0 and deleting the
- * StatefulSet stop the whole cluster, so they do not count.
+ * Why this pod stops, according to the replicas of its StatefulSet.
  *
  * @param pod its name, which is that of the StatefulSet, a hyphen and its ordinal.
  * @throws an Error with the reason if Kubernetes does not tell.
  */
-export async function isScaledAway(pod: string, env: Shell['env'], directory = ACCOUNT_DIRECTORY): Promise<boolean> {
+export async function stopCauseOf(pod: string, env: Shell['env'], directory = ACCOUNT_DIRECTORY): Promise<StopCause> {
   const [, statefulSet, ordinal] = /^(.+)-(\d+)$/.exec(pod) ?? [];
   const [host, port] = [env['KUBERNETES_SERVICE_HOST'], env['KUBERNETES_SERVICE_PORT']];
   if (statefulSet === undefined || host === undefined) throw new Error(`${pod} is not a pod of a StatefulSet`);
@@ -28,9 +33,11 @@ export async function isScaledAway(pod: string, env: Shell['env'], directory = A
       text(response).then(body => resolve({ status: response.statusCode, body }), reject),
     ).on('error', reject);
   });
-  if (status === 404) return false;
-  if (status !== 200) throw new Error(`Kubernetes replies ${status} to GET ${path}`);
+  if (status === 404) return 'cluster-stops';
+  const refusal = `Kubernetes replies ${status} to GET ${path}`;
+  if (status !== 200) throw status === 401 || status === 403 ? new AccessDenied(refusal) : new Error(refusal);
   // Kubernetes omits a count of 0.
   const replicas: number = JSON.parse(body).spec?.replicas ?? 0;
-  return replicas > 0 && Number(ordinal) >= replicas;
+  if (replicas === 0) return 'cluster-stops';
+  return Number(ordinal) >= replicas ? 'scaled-away' : 'restart';
 }

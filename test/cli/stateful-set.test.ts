@@ -4,7 +4,7 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { isScaledAway } from '../../src/cli/stateful-set.ts';
+import { AccessDenied, type StopCause, stopCauseOf } from '../../src/cli/stateful-set.ts';
 import { Authority } from '../io/tls/authority.ts';
 
 const authority = new Authority();
@@ -23,21 +23,23 @@ beforeAll(async () => {
 });
 afterAll(() => void api.close());
 
-function ask(status: number, spec: object): Promise<boolean> {
+function ask(status: number, spec: object): Promise<StopCause> {
   reply = { status, body: JSON.stringify({ spec }) };
   const { port } = api.address() as AddressInfo;
   const env = { KUBERNETES_SERVICE_HOST: '127.0.0.1', KUBERNETES_SERVICE_PORT: String(port) };
-  return isScaledAway('my-coterie-3', env, authority.directory);
+  return stopCauseOf('my-coterie-3', env, authority.directory);
 }
 
 it('the fourth pod is scaled away at three replicas, and not at four', async () => {
-  expect([await ask(200, { replicas: 3 }), await ask(200, { replicas: 4 })]).toEqual([true, false]);
+  expect([await ask(200, { replicas: 3 }), await ask(200, { replicas: 4 })]).toEqual(['scaled-away', 'restart']);
 });
 
 it('no pod is scaled away when the StatefulSet is scaled to 0 or deleted', async () => {
-  expect([await ask(200, {}), await ask(404, {})]).toEqual([false, false]);
+  expect([await ask(200, {}), await ask(404, {})]).toEqual(['cluster-stops', 'cluster-stops']);
 });
 
 it('a refusal of Kubernetes is an error, not an answer', async () => {
   await expect(ask(403, {})).rejects.toThrow('Kubernetes replies 403 to GET /apis/apps/v1/');
+  await expect(ask(403, {})).rejects.toBeInstanceOf(AccessDenied);
+  await expect(ask(503, {})).rejects.not.toBeInstanceOf(AccessDenied);
 });

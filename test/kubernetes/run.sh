@@ -87,6 +87,16 @@ upgrade --set config.maxclients=5000 --set 'backups.schedule=0 0 29 2 *,backups.
 check 3
 for id in $(pod_ids); do [[ $before != *$id* ]] || fail "a pod was not restarted"; done
 
+step "upgrade while a member is down, which waits for it"
+signal_node() { kube exec "$1" -- sh -c "kill -$2 \$(cat /proc/1/task/1/children)"; }
+waits_for_it() { kube logs coterie-2 | grep 'cannot spare this node yet: coterie-0 is'; }
+signal_node coterie-0 STOP
+upgrade --set config.maxclients=6000 >/dev/null
+await "coterie-2 waits for coterie-0" waits_for_it
+kube exec coterie-2 -- coterie status --serving --wait 30 >/dev/null || fail "the cluster has lost its majority"
+signal_node coterie-0 CONT || true # The liveness probe may have restarted it.
+check 3
+
 step "scale to 5 beyond a quota, and back"
 kube create quota claims --hard persistentvolumeclaims=6 >/dev/null
 upgrade --set replicas=5 >/dev/null
@@ -100,12 +110,11 @@ upgrade --set replicas=5 >/dev/null
 check 5
 
 step "scale to 3 while a member is down, which is refused"
-signal_node() { kube exec coterie-4 -- sh -c "kill -$1 \$(cat /proc/1/task/1/children)"; }
 sees_it_down() { kube exec coterie-0 -- coterie status | grep -E '^coterie-4 +dead'; }
-signal_node STOP
+signal_node coterie-4 STOP
 await "coterie-4 counts as dead" sees_it_down
 if upgrade --set replicas=3 >"$work/refusal" 2>&1; then fail "the upgrade succeeded"; fi
-signal_node CONT || true # The liveness probe may have restarted it.
+signal_node coterie-4 CONT || true # The liveness probe may have restarted it.
 kube logs job/coterie-nodes-can-leave | grep '^coterie: the cluster cannot shrink: coterie-4 is'
 check 5
 

@@ -1,0 +1,96 @@
+// Holds a stopping pod until the cluster can spare its node.
+//
+// With `podManagementPolicy: Parallel`, a rolling update deletes a pod even while one with a lower ordinal is down, and
+// before Kubernetes 1.34 it ignores `minReadySeconds`. It does not consult the disruption budget either. But a pod keeps
+// running, and voting, until its preStop hook returns.
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { authRequests, type Endpoint } from './endpoint.ts';
+import { listNodes, type NodeEntry, statusOf } from './node-list.ts';
+import { type Reply, sendRequests, throwOnError } from './resp-client.ts';
+
+const TIMEOUT_MS = 5_000;
+const POLL_MS = 1_000;
+/** A member that has just returned needs a moment to report that it lacks data. */
+const HEALTHY_POLLS = 3;
+/** A node that fails this many consecutive requests is of no use to its cluster. */
+const FAILED_POLLS = 5;
+
+/** A Raft group, from `COTERIE GROUPS`. */
+interface GroupEntry {
+  readonly db: number;
+  readonly commit: number;
+  readonly members: readonly { readonly node: string; readonly isVoter: boolean; readonly applied: number }[];
+}
+
+/**
+ * Resolves once every other member is alive and has its data, or this node is no working member itself.
+ *
+ * @param isClusterStopping whether all nodes are meant to stop, so that none will return.
+ * @param report called with each new reason to wait.
+ */
+export async function waitUntilRedundant(
+  address: Endpoint,
+  password: string,
+  isClusterStopping: () => Promise<boolean>,
+  report: (reason: string) => void,
+): Promise<void> {
+  /** By database, the commit index that the other voters must reach. It is fixed, since they always lag under load. */
+  const targets = new Map<number, number>();
+  let [healthy, failed, reported] = [0, 0, ''];
+  for (; healthy < HEALTHY_POLLS && failed < FAILED_POLLS; await sleep(POLL_MS)) {
+    const view = await Promise.all([listNodes(address, password, TIMEOUT_MS), listGroups(address, password)]).catch(
+      () => undefined,
+    );
+    failed = view === undefined ? failed + 1 : 0;
+    if (view === undefined) continue;
+    const [nodes, groups] = view;
+    const self = nodes.find(node => node.get('myself') === 'yes');
+    if ((self?.get('ring') ?? 'none') === 'none') return;
+    const absent = faultsOfMembers(self!, nodes);
+    for (const { db, commit } of groups) if (absent.length > 0 || !targets.has(db)) targets.set(db, commit);
+    const faults = absent.length > 0 ? absent : groups.flatMap(group => faultsOfVoters(self!, group, targets));
+    healthy = faults.length === 0 ? healthy + 1 : 0;
+    if (faults.length === 0) continue;
+    if (await isClusterStopping()) return;
+    if (faults.join(', ') !== reported) report(faults.join(', '));
+    reported = faults.join(', ');
+  }
+}
+
+/** Two nodes that both lack data must not wait for each other. */
+function faultsOfMembers(self: NodeEntry, nodes: readonly NodeEntry[]): string[] {
+  return nodes.flatMap(node => {
+    if (node === self || node.get('ring') === 'none') return [];
+    if (statusOf(node) !== 'alive') return `${node.get('name')} is ${statusOf(node)}`;
+    const isNeeded = node.get('refilling') === 'yes' && self.get('refilling') === 'no';
+    return isNeeded ? `${node.get('name')} does not have all its data yet` : [];
+  });
+}
+
+function faultsOfVoters(self: NodeEntry, { db, members }: GroupEntry, targets: ReadonlyMap<number, number>): string[] {
+  if (!members.some(({ node, isVoter }) => isVoter && node === self.get('name'))) return [];
+  return members
+    .filter(({ node, isVoter, applied }) => node !== self.get('name') && (!isVoter || applied < targets.get(db)!))
+    .map(({ node }) => `${node} is catching up in database ${db}`);
+}
+
+async function listGroups(address: Endpoint, password: string): Promise<GroupEntry[]> {
+  const requests = [...authRequests(address, password), ['COTERIE', 'GROUPS']];
+  const groups = throwOnError(await sendRequests(address, requests, TIMEOUT_MS)).at(-1) as readonly Reply[];
+  return groups.map(group => ({
+    db: Number(fieldOf(group, 'db')),
+    commit: Number(fieldOf(group, 'commit')),
+    members: (fieldOf(group, 'members') as readonly Reply[]).map(member => ({
+      node: String(fieldOf(member, 'node')),
+      isVoter: fieldOf(member, 'voter') === 'yes',
+      applied: Number(fieldOf(member, 'applied')),
+    })),
+  }));
+}
+
+/** @param map a flat list of names and values. */
+function fieldOf(map: Reply, name: string): Reply | undefined {
+  const list = map as readonly Reply[];
+  return list[list.findIndex((each, i) => i % 2 === 0 && each === name) + 1];
+}
