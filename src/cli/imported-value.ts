@@ -13,6 +13,7 @@ import {
   readStreamNode,
   readStreamState,
   type StreamEntry,
+  type StreamPart,
   skipProducers,
 } from '../rdb/streams.ts';
 import {
@@ -24,7 +25,7 @@ import {
   skipModulePart,
 } from '../rdb/unsupported-values.ts';
 import { compactScore, ENCODING } from '../rdb/value-output.ts';
-import { addEntry, CREATE_EMPTY, groupRequests, type KeyRequest, setState } from './stream-requests.ts';
+import { type KeyRequest, rdbStreamRequests } from './stream-requests.ts';
 import {
   Batch,
   type ChunkedValue,
@@ -127,26 +128,26 @@ function streamParts(reader: RdbReader, encoding: number): AsyncGenerator<ValueP
   return partsOf(streamRequests(reader, encoding), lengthOfRequest, streamPart);
 }
 
+/** The nodes are held until the groups have been read, which tell where the entries need placeholders. */
 async function* streamRequests(reader: RdbReader, encoding: number): AsyncGenerator<Iterable<KeyRequest>> {
-  for (let left = await reader.read(readCount); left > 0; ) {
-    const nodes = await reader.readSome(Math.min(left, ELEMENTS_PER_READ), readStreamNode);
-    left -= nodes.length;
-    yield entriesIn(nodes);
-  }
+  const nodes: Iterable<StreamEntry>[] = [];
+  for (const count = await reader.read(readCount); nodes.length < count; )
+    nodes.push(...(await reader.readSome(Math.min(count - nodes.length, ELEMENTS_PER_READ), readStreamNode)));
   const state = await reader.read(input => readStreamState(input, encoding));
-  yield state.length === 0n ? [CREATE_EMPTY, ...setState(state)] : setState(state);
-  let isSupported = true;
-  for (let left = await reader.read(readCount); left > 0; left--) {
-    const group = await reader.read(input => readStreamGroup(input, encoding));
-    if (group === undefined) isSupported = false;
-    else yield groupRequests(group);
-  }
-  if (isStreamOfRedis8(encoding) && (await reader.read(skipProducers))) isSupported = false;
-  if (!isSupported) throw new BrokenCollectionError(OF_REDIS_8);
+  const groups: (readonly StreamPart[] | undefined)[] = [];
+  for (let left = await reader.read(readCount); left > 0; left--)
+    groups.push(await reader.read(input => readStreamGroup(input, encoding)));
+  const hasProducers = isStreamOfRedis8(encoding) && (await reader.read(skipProducers));
+  if (hasProducers || groups.includes(undefined)) throw new BrokenCollectionError(OF_REDIS_8);
+  yield rdbStreamRequests(
+    entriesIn(nodes),
+    state,
+    groups.flatMap(parts => parts!),
+  );
 }
 
-function* entriesIn(nodes: Iterable<Iterable<StreamEntry>>): Generator<KeyRequest> {
-  for (const node of nodes) for (const { id, pairs: words } of node) yield addEntry(id, words);
+function* entriesIn(nodes: Iterable<Iterable<StreamEntry>>): Generator<StreamEntry> {
+  for (const node of nodes) yield* node;
 }
 
 function readCount(input: RdbInput): number {

@@ -9,7 +9,7 @@ import {
   stateIn,
 } from '../commands/streams/stream-values.ts';
 import { type BackupCollection, BrokenCollectionError } from '../io/backup/stored-collection.ts';
-import type { StreamPart } from '../rdb/streams.ts';
+import type { StreamEntry, StreamPart } from '../rdb/streams.ts';
 import type { Request } from './resp-client.ts';
 
 /** Builds a command for the given key. */
@@ -17,12 +17,12 @@ export type KeyRequest = (key: string | Uint8Array) => Request;
 
 /** The commands that recreate a stream, as in a Redis AOF rewrite. All except `XADD` are idempotent. */
 
-export function addEntry(id: StreamId, parts: readonly Uint8Array[]): KeyRequest {
+function addEntry(id: StreamId, parts: readonly Uint8Array[]): KeyRequest {
   return key => ['XADD', key, textOfId(id), ...parts];
 }
 
 /** A stream can exist without entries. */
-export const CREATE_EMPTY: KeyRequest = key => ['XADD', key, 'MAXLEN', '0', '0-1', 'x', ''];
+const CREATE_EMPTY: KeyRequest = key => ['XADD', key, 'MAXLEN', '0', '0-1', 'x', ''];
 
 /** The change in the stream's length that the command causes. */
 export function entriesAddedBy(request: KeyRequest): number {
@@ -32,7 +32,7 @@ export function entriesAddedBy(request: KeyRequest): number {
 }
 
 /** Restores the stream's metadata about deleted entries. */
-export function setState({ lastId, entriesAdded, maxDeletedId }: Omit<StreamState, 'lastGroup'>): KeyRequest[] {
+function setState({ lastId, entriesAdded, maxDeletedId }: Omit<StreamState, 'lastGroup'>): KeyRequest[] {
   const counters = ['ENTRIESADDED', String(entriesAdded), 'MAXDELETEDID', textOfId(maxDeletedId)];
   // Redis 7.0 and Coterie 0.3.0 could rewind a stream below a deleted ID. Now that ID becomes the last one.
   return [key => ['XSETID', key, textOfId(lastId > maxDeletedId ? lastId : maxDeletedId), ...counters]];
@@ -57,8 +57,60 @@ function claimPending(
   return key => ['XCLAIM', key, group, consumer, '0', textOfId(id), ...options];
 }
 
-/** The commands that recreate a Redis consumer group. @param parts the result of `readStreamGroup`. */
-export function* groupRequests(parts: readonly StreamPart[]): Generator<KeyRequest> {
+/**
+ * The commands that recreate a stream of an RDB file, with placeholders as in `streamRequests`.
+ *
+ * @param groups the results of `readStreamGroup`.
+ */
+export function* rdbStreamRequests(
+  entries: Iterable<StreamEntry>,
+  state: Omit<StreamState, 'lastGroup'>,
+  groups: readonly StreamPart[],
+): Generator<KeyRequest> {
+  // No entry can be added above the last ID, to which `XSETID` may have rewound the stream.
+  const ids = groups.flatMap(part => (part.kind === 'pending' && part.id <= state.lastId ? part.id : []));
+  const pending = [...new Set(ids)].sort((a, b) => (a < b ? 1 : -1));
+  const deleted: StreamId[] = [];
+  function* placeholdersBefore(end: StreamId): Generator<KeyRequest> {
+    while (pending.length > 0 && pending.at(-1)! <= end) {
+      const id = pending.pop()!;
+      if (id === end) return;
+      deleted.push(id);
+      yield addEntry(id, PLACEHOLDER);
+    }
+  }
+  let firstId: StreamId | undefined;
+  let length = 0;
+  for (const { id, pairs } of entries) {
+    yield* placeholdersBefore(id);
+    yield addEntry(id, pairs);
+    firstId ??= id;
+    length++;
+  }
+  yield* placeholdersBefore(state.lastId + 1n);
+  const added = BigInt(length + deleted.length);
+  if (added === 0n) yield CREATE_EMPTY;
+  // Redis 8 limits a new group's count of read entries to the stream's count, so the state comes first.
+  yield* setState({ ...state, entriesAdded: added > state.entriesAdded ? added : state.entriesAdded });
+  yield* groupRequests(groups);
+  yield* removePlaceholders(deleted, length, firstId);
+  if (added > state.entriesAdded) yield* setState(state);
+}
+
+/** `XDEL` records the highest deleted ID, which `XSETID` cannot reset. So those before the first entry are trimmed. */
+function* removePlaceholders(
+  ids: readonly StreamId[],
+  length: number,
+  firstId: StreamId | undefined,
+): Generator<KeyRequest> {
+  for (const [i, id] of ids.entries()) {
+    const left = String(length + ids.length - 1 - i);
+    const isTrimmed = firstId === undefined || id < firstId;
+    yield key => (isTrimmed ? ['XTRIM', key, 'MAXLEN', left] : ['XDEL', key, textOfId(id)]);
+  }
+}
+
+function* groupRequests(parts: readonly StreamPart[]): Generator<KeyRequest> {
   let group = NO_NAME;
   let consumer = NO_NAME;
   for (const part of parts) {
@@ -108,12 +160,7 @@ export function* streamRequests(stored: BackupCollection, onDamaged: (id: Stream
     }
   }
   if (state !== undefined && lastDamaged > state.maxDeletedId) state = { ...state, maxDeletedId: lastDamaged };
-  // XDEL records the highest deleted ID, which XSETID cannot reset. So placeholders before the first entry are trimmed.
-  for (const [i, id] of deleted.entries()) {
-    const left = String(length + deleted.length - 1 - i);
-    const isTrimmed = firstId === undefined || id < firstId;
-    yield key => (isTrimmed ? ['XTRIM', key, 'MAXLEN', left] : ['XDEL', key, textOfId(id)]);
-  }
+  yield* removePlaceholders(deleted, length, firstId);
   if (state !== undefined) yield* setState(state);
 }
 

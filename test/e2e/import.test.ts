@@ -136,6 +136,24 @@ describe.runIf(hasRedis())('coterie import', () => {
     expect(await target.fcall('one', 0)).toBe(1);
   });
 
+  it('keeps the pending entries that were trimmed or deleted from their stream', async () => {
+    const removals = { gaps: ['XTRIM gaps MAXLEN 4', 'XDEL gaps 4-0 6-0'], emptied: ['XTRIM emptied MAXLEN 0'] };
+    await source.select(9);
+    onTestFinished(async () => void (await source.pipeline().flushdb().select(0).exec()));
+    for (const [key, lines] of Object.entries(removals)) {
+      for (let id = 1; id <= 6; id++) await source.xadd(key, `${id}-0`, 'f', id);
+      for (const [group, count] of Object.entries({ all: 6, some: 2 })) {
+        await source.xgroup('CREATE', key, group, '0');
+        await source.xreadgroup('GROUP', group, 'ann', 'COUNT', count, 'STREAMS', key, '>');
+      }
+      for (const line of lines) await source.call(...(line.split(' ') as [string]));
+    }
+    await source.config('SET', 'repl-diskless-sync-delay', '0');
+    await run('--map', '9=3', url());
+    expect(await target.xpending('gaps', 'all')).toEqual([6, '1-0', '6-0', [['ann', '6']]]);
+    expect(await contentOf(target)).toEqual(await contentOf(source));
+  });
+
   it('does not drop the TTL of a key that is created again between its PTTL and its DUMP', async () => {
     const host = '127.0.0.1';
     const connection = RespConnection.ofBytes(connectTo({ host, port: source.options.port! }));
