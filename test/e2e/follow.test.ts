@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Redis } from 'ioredis';
@@ -425,6 +425,20 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
     await write(`REPLICAOF 127.0.0.1 ${unused}`);
     onTestFinished(() => write('REPLICAOF NO ONE'));
     expect(await link.probe()).toBeUndefined();
+  });
+
+  it('cuts over from a source that cannot save, and so replies MISCONF to PING', async () => {
+    const dir = temporaryDir();
+    const failing = await RedisServer.start(['--dir', dir, '--save', '3600 1']);
+    onTestFinished(async () => {
+      await failing.client.config('SET', 'save', '');
+      await failing.stop();
+    });
+    mkdirSync(join(dir, 'dump.rdb'));
+    await failing.client.bgsave();
+    await until('it refuses PING', async () => /MISCONF/.test(await failing.client.ping().catch(String)));
+    const link = new ReplicaLink(parseRedisUrl(failing.url, {}, {}), undefined, '', { began() {}, log() {} });
+    expect(await link.probe()).toBeDefined();
   });
 
   it('names the permissions if the source refuses replication', SLOW, async () => {

@@ -64,8 +64,8 @@ export class ReplicaLink {
   #position: ReplicationPosition | undefined;
   #socket: Socket | undefined;
   #wasAccepted = false;
-  /** Whether the last probe found a replica without its master. */
-  #isCutOff = false;
+  /** Why the last probe has failed. */
+  #obstacle: string | undefined;
   /** The bytes so far, while a snapshot is being received. */
   snapshotBytes: number | undefined;
   /** Whether the stream of writes is being received. */
@@ -222,12 +222,11 @@ export class ReplicaLink {
    */
   async probe(): Promise<number | undefined> {
     const [pong, info] = await this.#query(['PING'], ['INFO', 'replication']);
-    if (pong === undefined || (pong instanceof Error && !pong.message.startsWith('NOPERM'))) return undefined;
-    const wasCutOff = this.#isCutOff;
-    this.#isCutOff = /^master_link_status:down/m.test(String(info));
-    if (this.#isCutOff && !wasCutOff)
-      this.#observer.log(`${this.name} has lost its master and may lack writes: wait, or pause and use --finish`);
-    return this.#isCutOff ? undefined : Number(/^master_repl_offset:(\d+)/m.exec(String(info))?.[1] ?? 0);
+    const obstacle = obstacleToCutOver(pong, info);
+    if (obstacle !== undefined && obstacle !== this.#obstacle)
+      this.#observer.log(`${this.name} ${obstacle}: wait, or pause and use --finish`);
+    this.#obstacle = obstacle;
+    return obstacle !== undefined ? undefined : Number(/^master_repl_offset:(\d+)/m.exec(String(info))?.[1] ?? 0);
   }
 
   close(): void {
@@ -242,4 +241,12 @@ export class ReplicaLink {
     history.stream.discard();
     this.#histories.delete(history);
   }
+}
+
+/** Why the replies to `PING` and `INFO replication` do not show that the source's stream is complete. */
+function obstacleToCutOver(pong: Reply | undefined, info: Reply | undefined): string | undefined {
+  if (pong === undefined) return 'does not respond on a second connection';
+  // A Redis that cannot save refuses `PING` along with writes, but serves its replicas.
+  if (pong instanceof Error && !/^(?:NOPERM|MISCONF)/.test(pong.message)) return `refuses PING (${pong.message})`;
+  return /^master_link_status:down/m.test(String(info)) ? 'has lost its master and may lack writes' : undefined;
 }
