@@ -1,7 +1,8 @@
-import { open, rename, rm } from 'node:fs/promises';
+import { open, rm } from 'node:fs/promises';
 import { Command } from 'commander';
 import { NO_REPLICA } from '../commands/server-ports/rdb-export.ts';
 import { formatAddress } from '../config/address.ts';
+import { renameDurably } from '../io/disk/durable-files.ts';
 import { RdbReader } from '../io/rdb/rdb-reader.ts';
 import { RefusedError, type ReplicaStream, requestRdb } from '../io/rdb/replica-stream.ts';
 import { EXPIRING_HASH_VERSION } from '../rdb/expiring-hashes.ts';
@@ -142,7 +143,7 @@ async function exportFile(path: string, download: Download, shell: Shell): Promi
     } finally {
       await file.close();
     }
-    await rename(temporary, path);
+    await renameDurably(temporary, path);
   } catch (error) {
     await rm(temporary, { force: true }).catch(() => {});
     throw error instanceof Error && 'code' in error ? new Failure(1, `cannot write ${path}: ${error.message}`) : error;

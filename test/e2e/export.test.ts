@@ -1,11 +1,12 @@
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync, writeFileSync } from 'node:fs';
+import { type FileHandle, open } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Redis } from 'ioredis';
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { requestRdb } from '../../src/io/rdb/replica-stream.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { run, temporaryDir } from '../cli/server-process.ts';
@@ -65,6 +66,22 @@ describe.runIf(hasRedis())('An export', () => {
       Math.ceil((await redis.client.ttl('set')) / 600),
     ];
     for (const copy of copies) expect(await details(copy)).toEqual(await details(twin));
+  });
+
+  it('syncs the directory of its file, without which a power cut could undo the rename', async () => {
+    const dir = temporaryDir();
+    const handle = await open(dir);
+    const prototype: FileHandle = Object.getPrototypeOf(handle);
+    await handle.close();
+    const { sync } = prototype;
+    const synced: string[][] = [];
+    const spy = vi.spyOn(prototype, 'sync').mockImplementation(async function (this: FileHandle) {
+      if ((await this.stat()).isDirectory()) synced.push(readdirSync(dir));
+      return sync.call(this);
+    });
+    onTestFinished(() => spy.mockRestore());
+    expect(await exporting(join(dir, 'dump.rdb'))).toMatchObject({ status: 0 });
+    expect(synced).toEqual([['dump.rdb']]);
   });
 
   it('shows a strong keyspace at one point in time, while its keys change and are flushed', async () => {

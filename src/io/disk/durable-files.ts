@@ -1,0 +1,20 @@
+// File operations that are durable when they resolve, and do not block the event loop.
+
+import { open, rename } from 'node:fs/promises';
+import { dirname } from 'node:path';
+
+/** Fsyncs a file, or the entries of a directory. */
+export async function syncPath(path: string): Promise<void> {
+  const file = await open(path, 'r');
+  try {
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+}
+
+/** @param from must be durable already. */
+export async function renameDurably(from: string, to: string): Promise<void> {
+  await rename(from, to);
+  await syncPath(dirname(to));
+}
