@@ -1,7 +1,7 @@
 import type { RdbReader } from '../io/rdb/rdb-reader.ts';
 import { isKnownVersion, KNOWN_VERSIONS, readHeader, readItem } from '../rdb/file-items.ts';
 import { RdbFormatError } from '../rdb/rdb-error.ts';
-import { skipModulePart } from '../rdb/unsupported-values.ts';
+import { OF_KEY_METADATA, skipModulePart } from '../rdb/unsupported-values.ts';
 import { readValue } from './imported-value.ts';
 import type { Importer } from './importer.ts';
 
@@ -44,15 +44,16 @@ async function importItems(
   let db = 0;
   let streamDb = 0;
   for (;;) {
-    const item = await reader.read(readItem);
+    const item = await reader.read(input => readItem(input, version));
     if (item.kind === 'end') break;
     if (item.kind === 'database') db = item.db;
     else if (item.kind === 'stream-database') streamDb = item.db;
     else if (item.kind === 'aof-base') await onAofBase?.();
     else if (item.kind === 'library') await importer.addLibrary(item.source);
-    else if (item.kind === 'key')
+    else if (item.kind === 'key') {
+      if (item.hasMetadata) importer.omit(OF_KEY_METADATA, item.key, false);
       await importer.add({ ...item, db }, await readValue(reader, item.encoding, version, importer.mapFieldExpiry));
-    else {
+    } else {
       while (await reader.read(skipModulePart));
       importer.omit('auxiliary records of modules', Buffer.from(item.name), false);
     }

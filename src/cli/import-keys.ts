@@ -3,6 +3,7 @@ import { DEFAULT_DATABASES } from '../lib/max-db.ts';
 import { isKnownVersion, KNOWN_VERSIONS } from '../rdb/file-items.ts';
 import { Payload } from '../rdb/payload.ts';
 import { RdbFormatError } from '../rdb/rdb-error.ts';
+import { KEY_METADATA, OF_KEY_METADATA, skipKeyMetadata } from '../rdb/unsupported-values.ts';
 import { Failure } from './failure.ts';
 import { readValue } from './imported-value.ts';
 import type { Importer } from './importer.ts';
@@ -106,10 +107,13 @@ async function importBatch(
     const reader = new RdbReader([value]);
     const expiryAtMs = ttlMs < 0 ? undefined : nowMs + ttlMs;
     try {
-      await importer.add(
-        { db, key, expiryAtMs },
-        await readValue(reader, await reader.read(input => input.u8()), version),
-      );
+      if (value[0] === KEY_METADATA) {
+        await reader.read(input => input.u8());
+        await reader.read(skipKeyMetadata);
+        importer.omit(OF_KEY_METADATA, key, false);
+      }
+      const encoding = await reader.read(input => input.u8());
+      await importer.add({ db, key, expiryAtMs }, await readValue(reader, encoding, version));
     } catch (error) {
       if (!(error instanceof RdbFormatError)) throw error;
       const reason = isKnownVersion(version) ? error.message : `RDB version ${version} is unknown; ${KNOWN_VERSIONS}`;

@@ -1,6 +1,6 @@
 import { RdbFormatError } from './rdb-error.ts';
 import type { RdbInput } from './rdb-input.ts';
-import { moduleTypeName } from './unsupported-values.ts';
+import { KEY_METADATA, moduleTypeName, skipKeyMetadata } from './unsupported-values.ts';
 
 /** The top-level items of an RDB file. */
 export type RdbItem =
@@ -25,6 +25,8 @@ export interface RdbKey {
   readonly expiryAtMs: number | undefined;
   /** The value's type byte. */
   readonly encoding: number;
+  /** Whether modules have attached data to the key, which has been skipped. */
+  readonly hasMetadata: boolean;
 }
 
 const MAGIC = /^(?:REDIS(\d{4})|VALKEY(\d{3}))$/;
@@ -73,11 +75,19 @@ export function checkValueType(version: number, encoding: number): void {
 }
 
 /** Reads the next item, skipping metadata that only a Redis server needs. */
-export function readItem(input: RdbInput): RdbItem {
+export function readItem(input: RdbInput, version: number): RdbItem {
+  let hasMetadata = false;
   let expiryAtMs: number | undefined;
   for (;;) {
     const first = input.u8();
     switch (first) {
+      case KEY_METADATA:
+        // Valkey uses this opcode for slots that are moving to the node, and of whose keys the file has only some.
+        if (version >= FIRST_VALKEY_VERSION)
+          throw new RdbFormatError('it was saved during a slot migration: wait for its end, and save again');
+        skipKeyMetadata(input);
+        hasMetadata = true;
+        break;
       case SLOT:
         for (let i = 0; i < 3; i++) input.length();
         break;
@@ -117,7 +127,7 @@ export function readItem(input: RdbInput): RdbItem {
       case END:
         return { kind: 'end' };
       default:
-        return { kind: 'key', key: input.string(), expiryAtMs, encoding: first };
+        return { kind: 'key', key: input.string(), expiryAtMs, encoding: first, hasMetadata };
     }
   }
 }

@@ -24,6 +24,20 @@ export function skipArrayElement(input: RdbInput): void {
   else input.string();
 }
 
+/** The opcode before the type byte of a key to which modules have attached data (since Redis 8.6). */
+export const KEY_METADATA = 243;
+
+/** Describes what `skipKeyMetadata` leaves out. */
+export const OF_KEY_METADATA = 'sets of metadata that modules attach to keys';
+
+/** Skips what follows `KEY_METADATA`: for each class, 4 bytes that identify it, and the module's data. */
+export function skipKeyMetadata(input: RdbInput): void {
+  for (let left = input.length(); left > 0; left--) {
+    input.raw(4);
+    while (skipModulePart(input));
+  }
+}
+
 const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
 
 /** The name of a module type: 9 characters of 6 bits each, above a 10-bit version. */

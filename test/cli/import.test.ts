@@ -182,6 +182,30 @@ describe('A file of a later server', () => {
     });
   });
 
+  it('is read past the metadata that modules attach to keys since Redis 8.6', async () => {
+    const file = fileOf(output => {
+      output.raw(Buffer.of(243, 2));
+      for (const spec of ['one!', 'two!']) {
+        output.raw(Buffer.from(spec));
+        addModuleParts(output);
+      }
+      addString(output, 'a', '1');
+      addString(output, 'b', '2');
+    }, 'REDIS0013');
+    expect(await importingBytes(file)).toMatchObject({
+      status: 1,
+      stdout: expect.stringContaining(': 2 keys'),
+      stderr: 'coterie: not imported: 1 sets of metadata that modules attach to keys, such as "a"\n',
+    });
+  });
+
+  it('is refused if Valkey has saved it while slots were moving to it', async () => {
+    const { status, stderr } = await importingBytes(
+      fileOf(output => output.raw(Buffer.of(243, 1, 106, 0)), 'VALKEY080'),
+    );
+    expect([status, stderr]).toEqual([1, expect.stringContaining('saved during a slot migration')]);
+  });
+
   it('has its version named if that is unknown and cannot be read', async () => {
     const { status, stderr } = await importingBytes(fileOf(output => output.raw(Buffer.of(31, 1, 120)), 'REDIS0015'));
     expect(status).toBe(1);
@@ -233,6 +257,18 @@ describe('An append-only file', () => {
     const { status, stderr } = await importing(join(parts, name));
     expect([status, stderr.includes('lacks the later writes')]).toEqual([expected, expected === 1]);
     expect(cluster.held.size).toBe(1 - expected);
+  });
+
+  it('that Redis 7 has taken over from an earlier version is not imported without its increments', async () => {
+    const path = join(mkdtempSync(join(directory, 'parts-')), 'appendonly.aof');
+    writeFileSync(path, SNAPSHOT);
+    writeFileSync(`${path}.1.incr.aof`, COMMAND);
+    writeFileSync(
+      `${path}.manifest`,
+      'file appendonly.aof seq 1 type b\nfile appendonly.aof.1.incr.aof seq 1 type i\n',
+    );
+    const { status, stderr } = await importing(path);
+    expect([status, stderr]).toEqual([1, expect.stringContaining('is one part of an append-only file')]);
   });
 });
 

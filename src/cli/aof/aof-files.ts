@@ -1,7 +1,8 @@
 // Finds the parts of an append-only file, and keeps a single part from being mistaken for the whole dataset.
 
+import { existsSync } from 'node:fs';
 import { open, readdir, readFile, stat } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import type { RdbReader } from '../../io/rdb/rdb-reader.ts';
 import { parseManifest } from '../../rdb/aof.ts';
 import { RdbFormatError } from '../../rdb/rdb-error.ts';
@@ -60,9 +61,21 @@ export async function appendOnlyPartsAt(path: string): Promise<string[] | undefi
     throw new Failure(1, `${path} has ${manifests.length} manifests; expected an appendonlydir with one, or a file`);
   }
   if (path.endsWith('.manifest')) return partsInManifest(path);
-  if (/\.\d+\.(base|incr)\.aof$/.test(path))
+  if (/\.\d+\.(base|incr)\.aof$/.test(path) || (stats.isFile() && (await isUpgradedBase(path))))
     throw new Failure(1, `${path} is one part of an append-only file: ${WHOLE}`);
   return stats.isFile() && (path.endsWith('.aof') || (await beginsWithCommand(path))) ? [path] : undefined;
+}
+
+/**
+ * Redis 7 moves the single file of an earlier version into its directory, where it keeps its name as the base.
+ *
+ * @returns whether this is such a file, and other parts have later writes.
+ */
+async function isUpgradedBase(path: string): Promise<boolean> {
+  const manifest = `${path}.manifest`;
+  if (!existsSync(manifest)) return false;
+  const others = (await partsInManifest(manifest)).filter(part => basename(part) !== basename(path));
+  return (await Promise.all(others.map(part => stat(part)))).some(({ size }) => size > 0);
 }
 
 async function beginsWithCommand(path: string): Promise<boolean> {
