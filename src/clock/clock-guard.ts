@@ -31,6 +31,8 @@ export class ClockGuard implements Clock {
   readonly #clock: Clock;
   readonly #maxDriftMs: number;
   readonly #judge: () => void;
+  /** Whether `CLIENT PAUSE` is in effect, during which expired keys are hidden but not removed. */
+  readonly isExpiryPaused: () => boolean;
   #status: ClockStatus = { state: 'unknown', offsetMs: 0, latestMs: 0 };
   #correctionMs = 0;
   #furthestMs = 0;
@@ -43,10 +45,11 @@ export class ClockGuard implements Clock {
    * @param clock the machine's clock.
    * @param judge must compare the clocks again and pass the result, if any, to `judged`.
    */
-  constructor(clock: Clock, maxDriftMs: number, judge: () => void) {
+  constructor(clock: Clock, maxDriftMs: number, judge: () => void, isExpiryPaused = (): boolean => false) {
     this.#clock = clock;
     this.#maxDriftMs = maxDriftMs;
     this.#judge = judge;
+    this.isExpiryPaused = isExpiryPaused;
   }
 
   wallMs(): number {
@@ -77,7 +80,7 @@ export class ClockGuard implements Clock {
    * the clock proves wrong. A dropped value can be restored only from another replica (`PrematurelyExpired`).
    */
   get mayDropExpired(): boolean {
-    return this.#status.state !== 'doubtful';
+    return this.#status.state !== 'doubtful' && !this.isExpiryPaused();
   }
 
   /** Why this node must not timestamp writes, completing "the clock of n1 …"; undefined if it may. */

@@ -73,7 +73,7 @@ export interface ScriptingHost {
   readonly lua: Uint8Array;
   /** Publishes a message for a script, to the subscribers on all nodes. */
   publish(space: ChannelSpace, channel: Buffer, payload: Buffer): void;
-  /** For `MONITOR`: a script of one of this node's clients calls a command. */
+  /** For `MONITOR` and `OBJECT IDLETIME`: a script of one of this node's clients calls a command. */
   calledByScript(db: number, command: RegisteredCommand, args: readonly Buffer[]): void;
   /** For `INFO`: a command of one of this node's clients has looked up keys. */
   countReads(hits: number, misses: number): void;

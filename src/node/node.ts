@@ -26,6 +26,7 @@ import type { LogFields } from '../ports/log.ts';
 import type { BusFeature, NodeName, PeerIdentity } from '../ports/outbox.ts';
 import { BUS_FEATURES } from '../ports/outbox.ts';
 import { MessageType } from '../wire/message-type.ts';
+import { featureOfQuery } from './admin/client-messages.ts';
 import { ClientQueries } from './admin/client-queries.ts';
 import { Explainer } from './admin/explainer.ts';
 import { FaultInjector } from './admin/fault-injection.ts';
@@ -149,7 +150,12 @@ export class Node implements NodeStatus {
       () => options.maxMemoryTotalBytes?.() ?? 0,
       () => this.initialLoad.postponesEviction,
     );
-    this.#guard = new ClockGuard(ports.clock, options.maxClockDriftMs, () => this.#checkClock());
+    this.#guard = new ClockGuard(
+      ports.clock,
+      options.maxClockDriftMs,
+      () => this.#checkClock(),
+      () => this.clients.pause.isOn,
+    );
     this.actor = `${options.name}.${randomHex(ports.random, 8)}`;
     this.#processes = new ProcessLiveness(this.actor, name => this.memberOf(name));
     const { preset, region, keyspaces } = options;
@@ -233,7 +239,7 @@ export class Node implements NodeStatus {
         firstId: this.#firstOperationId,
         timeoutMs: options.replication.requestTimeoutMs,
         peers: () => this.#cluster?.peers ?? NO_PEERS,
-        canRead: ({ name }, { about }) => ports.outbox.supports(name, about === 'flush' ? 'commands-3' : 'clients'),
+        canRead: ({ name }, query) => ports.outbox.supports(name, featureOfQuery(query)),
         send: (to, message, isOrdered) => this.#sendControl(to, { kind: 'clients', message }, isOrdered),
         later: action => ports.later(action),
       },
@@ -591,8 +597,7 @@ export class Node implements NodeStatus {
       lua: this.#ports.lua,
       keyspaceEvents: this.keyspaceEvents,
       publish: (space, channel, payload) => this.pubsub.publish(space, channel, payload),
-      calledByScript: (db, command, args) =>
-        this.clients.monitors.isOn && this.clients.monitors.show(db, 'lua', command, args),
+      calledByScript: (db, command, args) => this.clients.calledByScript(db, command, args),
       commandFailed: (args, error) => this.clients.failures.report(args, error),
       countReads: (hits, misses) => this.clients.counters.countReads(hits, misses),
       refused: refusal => this.users.log.add(refusal),

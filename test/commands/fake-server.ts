@@ -82,6 +82,7 @@ export class FakeServer implements Server, Membership {
     countsReceivers: () => false,
     send: () => false,
   });
+  idleSeconds = (): number => 0;
   isLoading = (): boolean => false;
   disk: ServerDisk | undefined;
   version = '0.1.0';

@@ -69,6 +69,10 @@ export class FakeSession implements CommandContext {
     return this.settle();
   }
 
+  exists(key: Buffer, done: (result: boolean) => void): void {
+    done(this.keys.live.some(each => key.equals(each)));
+  }
+
   unwatch(): boolean {
     return false;
   }

@@ -97,6 +97,13 @@ describe('A strong keyspace with sixteen databases', () => {
       );
   });
 
+  it('answers OBJECT IDLETIME through every node, also in a transaction', async () => {
+    for (const node of cluster.nodes.keys())
+      expect(await run(connectTo(node), 'SET k v', 'OBJECT IDLETIME k', 'MULTI', 'OBJECT IDLETIME no', 'EXEC')).toMatch(
+        /^\+OK :\d+ \+OK \+QUEUED \*1 \$-1$/,
+      );
+  });
+
   it.skipIf(!hasRedis())('replies as Redis does, to pipelines and to single commands, through every node', async () => {
     const redis = await RedisProcess.start();
     try {

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { EVENTUAL } from '../keyspaces/leaderless/test-network.ts';
+import { STRONG } from '../keyspaces/strong/strong-nodes.ts';
 import { client, three } from './test-nodes.ts';
 
 function twoClients() {
@@ -35,6 +36,20 @@ describe('CLIENT PAUSE', () => {
     nodes.advance(100);
     expect(admin.execute('CLIENT UNPAUSE')).toBe(true);
     expect([admin.execute('SET k w'), other.execute('EXEC')]).toEqual([true, true]);
+  });
+
+  it.each([EVENTUAL, STRONG])('stops the removal of expired keys in a keyspace with the policy $policy', policy => {
+    const nodes = three({ keyspaces: [policy], defaultKeyspace: policy.db });
+    const { execute, output } = client(nodes.nodes.get('n1')!);
+    const stored = (): number => nodes.nodes.get('n1')!.server.keyspaces()[0]!.keys;
+    execute('SET k v PX 500');
+    for (const node of nodes.nodes.values()) client(node, 2).execute('CLIENT PAUSE 3000 WRITE');
+    nodes.advance(2_000);
+    execute('GET k');
+    nodes.advance(100);
+    expect([stored(), output()]).toEqual([1, '+OK\r\n$-1\r\n']);
+    nodes.advance(2_000);
+    expect(stored()).toBe(0);
   });
 
   it('is not cut short by a later one', () => {

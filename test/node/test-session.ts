@@ -10,6 +10,7 @@ import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
 import { runAllSteps } from '../../src/lib/steps.ts';
 import { KeyTracking } from '../../src/node/feeds/key-tracking.ts';
 import { Monitors } from '../../src/node/feeds/monitors.ts';
+import { AccessTimes } from '../../src/node/sessions/access-times.ts';
 import type { ClientSocket } from '../../src/node/sessions/client-connection.ts';
 import { ClientCounters } from '../../src/node/sessions/client-counters.ts';
 import { ClientPause } from '../../src/node/sessions/client-pause.ts';
@@ -81,6 +82,7 @@ export class TestSession implements OperationRunner {
       server,
       pubsub: server.channels,
       pause: new ClientPause(),
+      accessTimes: new AccessTimes(0),
       slowLog: new SlowLog(),
       latencies: new CommandLatencies(),
       keyspaces: {

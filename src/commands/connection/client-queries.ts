@@ -33,6 +33,8 @@ export function runLocalQuery(
       for (const connection of killed) server.disconnect(connection);
       return { counts: [killed.length] };
     }
+    case 'idle':
+      return { counts: [server.idleSeconds(Buffer.from(query.key, 'latin1'))] };
     case 'aclfile':
       return { texts: [server.users.useFile(query.action)] };
     case 'unblock': {

@@ -289,6 +289,8 @@ export interface CommandContext<Ports = unknown> extends KeyCommandContext, Keys
   readonly ordered: OrderedAccess | undefined;
   /** Whether `runQueued` or `runSplit` is running this command. */
   readonly isInExec: boolean;
+  /** Looks up a key without replying. Only for a barrier command. `done` is called once, with the result or an error. */
+  exists(key: Buffer, done: (result: boolean | string) => void): void;
   /** Clears the watched keys, which may be in another keyspace than the selected one. @returns whether there were any. */
   unwatch(): boolean;
   /** Runs commands in order, and replies with an array of their replies. Later commands wait. */

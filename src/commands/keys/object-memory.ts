@@ -4,10 +4,11 @@ import { NEVER } from '../../store/record.ts';
 import { HEADER_BYTES } from '../../store/record-layout.ts';
 import { blockUnitsOf, MAX_BLOCK_BYTES, sizeClassOf, UNIT_BYTES } from '../../store/size-classes.ts';
 import { isKeyword, parseInteger } from '../core/arguments.ts';
-import { type Command, type KeyCommand, SECOND_ARGUMENT } from '../core/command.ts';
+import { type Command, type ConnectionCommand, type KeyCommand, SECOND_ARGUMENT } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import type { ReadReply } from '../core/context.ts';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../core/errors.ts';
+import type { ClientsPort } from '../server-ports/clients.ts';
 import { MEMORY_STATS } from './memory-stats.ts';
 
 /** The longest value that Redis embeds in its object (`embstr`). */
@@ -85,11 +86,31 @@ const FREQ: KeyCommand = {
   run: ({ args, keys }) => keys.read(args[2]!, 'key', keys.showsHits ? replyHits : replyNotLfu),
 };
 
-const IDLETIME: KeyCommand = {
+const IDLETIME: ConnectionCommand<ClientsPort> = {
   ...OF_OBJECT,
   name: 'idletime',
-  summary: 'Reply with an error if the key exists: access times are not tracked',
-  run: ({ args, keys }) => keys.read(args[2]!, 'key', replyUntracked('ERR the last access of a key is not tracked')),
+  scope: 'connection',
+  isBarrier: true,
+  summary: 'Estimate the seconds since a client of any node used the key',
+  run(context) {
+    const { args, connection, server } = context;
+    const key = args[2]!;
+    const fill = server.deferReply(connection);
+    context.exists(key, result => {
+      if (result !== true) return fill(reply => (result === false ? reply.nullBulk() : reply.error(result)));
+      let seconds = server.idleSeconds(key);
+      server.queryAllNodes(
+        { about: 'idle', key: key.toString('latin1') },
+        ({ counts }) => {
+          seconds = Math.min(seconds, ...counts);
+        },
+        error => fill(reply => (error === undefined ? reply.integer(seconds) : reply.error(error))),
+      );
+    });
+  },
+  // Access times are not replicated, so a script must not see them.
+  runOnReplica: ({ args, keys }) =>
+    keys.read(args[2]!, 'key', replyUntracked('ERR the last access of a key is not tracked')),
 };
 
 const USAGE: KeyCommand = {

@@ -14,7 +14,7 @@ const BUSY_KEY = 'BUSYKEY Target key name already exists.';
 const MAX_UNSLICED_BYTES = 16 << 20;
 const TOO_LONG = `ERR outside of strong keyspaces a payload has at most ${MAX_UNSLICED_BYTES} bytes`;
 
-/** `IDLETIME` and `FREQ` have no effect, because hit counters are local to each replica. */
+/** `IDLETIME` and `FREQ` have no effect, because access times and hit counters are local to each node. */
 export const RESTORE: KeyCommand = {
   name: 'restore',
   crdt: true,

@@ -38,6 +38,8 @@ export type ClientQuery =
   | { readonly about: 'unblock'; readonly id: number; readonly error?: string | undefined }
   /** Checks or writes the `aclfile`. Returns the result of `Users.useFile`. */
   | { readonly about: 'aclfile'; readonly action: 'check' | 'save' }
+  /** Returns `ClientsPort.idleSeconds` of a key in latin1. */
+  | { readonly about: 'idle'; readonly key: string }
   /** Flushes the node's changes to disk. Returns 1 once they are durable, otherwise 0. */
   | { readonly about: 'flush' };
 
@@ -80,6 +82,8 @@ export interface ClientsPort {
    * responses or with an error reply. Nodes that time out are omitted.
    */
   queryAllNodes(query: ClientQuery, take: (answer: ClientQueryResponse) => void, done: (error?: string) => void): void;
+  /** At most the time since a client of this node used a key of this name. */
+  idleSeconds(key: Buffer): number;
   /** Closes a connection without flushing its replies, and removes it from `connections` at once. */
   disconnect(connection: Connection): void;
   /** Pauses this node's clients for `forMs`, or until `resumeClients`. Then calls `done`. */

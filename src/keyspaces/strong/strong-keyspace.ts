@@ -351,7 +351,7 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
       this.#voters.tick(this.#report(), this.#topology, nowMs);
     }
     this.#watchNewKeys();
-    this.#expiry.tick();
+    if (!this.#host.clock.isExpiryPaused()) this.#expiry.tick();
     this.eviction.check();
     this.#redelivery.tick();
     if (this.#servesAsLeader) this.#waits.tick();

@@ -3,6 +3,7 @@ import { SUBSCRIPTION_KINDS } from '../../commands/pubsub/subscriptions.ts';
 import { CLIENT_TYPES, type ClientFilter, type ClientQuery, MAX_IDS } from '../../commands/server-ports/clients.ts';
 import { CHANNEL_SPACES } from '../../lib/channel-space.ts';
 import { list, type Parsed, parserOf } from '../../membership/wire.ts';
+import type { BusFeature } from '../../ports/outbox.ts';
 
 const text = z.string();
 const count = z.int().min(0);
@@ -24,6 +25,7 @@ const question: z.ZodType<ClientQuery> = z.discriminatedUnion('about', [
   z.object({ about: z.literal('unblock'), id: count, error: text.optional() }),
   z.object({ about: z.literal('aclfile'), action: z.enum(['check', 'save']) }),
   z.object({ about: z.literal('flush') }),
+  z.object({ about: z.literal('idle'), key: text }),
 ]);
 
 const answer = z.object({ counts: list(count), texts: list(text) });
@@ -36,3 +38,9 @@ const message = z.discriminatedUnion('type', [
 export type ClientMessage = Parsed<typeof message>;
 
 export const parseClientMessage = parserOf(message);
+
+/** The feature that a member needs to understand the query. */
+export function featureOfQuery({ about }: ClientQuery): BusFeature {
+  if (about === 'idle') return 'commands-4';
+  return about === 'flush' ? 'commands-3' : 'clients';
+}

@@ -165,6 +165,7 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     maxReplyBytes: options.maxReplyBytes,
     deferReply: connection => node.clients.sessionOf(connection)?.defer() ?? (() => {}),
     runLater: (connection, slice) => node.clients.sessionOf(connection)?.runLater(slice),
+    idleSeconds: key => node.clients.accessTimes.idleSeconds(key),
     *connections() {
       for (const session of node.clients.sessions.values()) yield session.connection;
     },

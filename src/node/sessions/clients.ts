@@ -1,10 +1,12 @@
 import { CommandFailures } from '../../commands/core/command-failures.ts';
 import type { Connection } from '../../commands/core/connection.ts';
+import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { LatencySpikes } from '../../commands/server/latency-spikes.ts';
 import { TABLE } from '../../data/command-lookup.ts';
 import type { Log } from '../../ports/log.ts';
 import { KeyTracking, type TrackingPorts } from '../feeds/key-tracking.ts';
 import { Monitors } from '../feeds/monitors.ts';
+import { AccessTimes } from './access-times.ts';
 import { ClientCounters } from './client-counters.ts';
 import { ClientPause } from './client-pause.ts';
 import { ClientRates } from './client-rates.ts';
@@ -20,6 +22,7 @@ export class Clients {
   readonly slowLog = new SlowLog();
   readonly latencies = new CommandLatencies();
   readonly spikes = new LatencySpikes();
+  readonly accessTimes: AccessTimes;
   readonly failures: CommandFailures;
   readonly monitors: Monitors;
   readonly tracking: KeyTracking;
@@ -28,6 +31,7 @@ export class Clients {
   readonly #finishing = new WeakMap<Connection, Session>();
 
   constructor(ports: TrackingPorts, log: Log) {
+    this.accessTimes = new AccessTimes(ports.clock.monotonicMs());
     this.failures = new CommandFailures(TABLE, log, ports.clock);
     this.monitors = new Monitors(ports, this.#sessions);
     this.tracking = new KeyTracking(ports, this.#sessions);
@@ -55,6 +59,12 @@ export class Clients {
     if (session?.isInExec) this.#finishing.set(session.connection, session);
   }
 
+  /** Called when a script of one of the clients calls a command. */
+  calledByScript(db: number, command: RegisteredCommand, args: readonly Buffer[]): void {
+    this.accessTimes.record(command, args);
+    if (this.monitors.isOn) this.monitors.show(db, 'lua', command, args);
+  }
+
   /** Ends `CLIENT PAUSE`. */
   resume(): void {
     this.pause.end();
@@ -64,6 +74,7 @@ export class Clients {
   tick(nowMs: number): void {
     this.rates.tick(nowMs);
     this.latencies.tick();
+    this.accessTimes.tick(nowMs);
     if (this.pause.hasExpired(nowMs)) this.resume();
   }
 }

@@ -14,7 +14,7 @@ import {
   type WatchedKey,
 } from '../../keyspaces/ordered-request.ts';
 import { Fifo } from '../../lib/fifo.ts';
-import { MINUS, STAR } from '../../resp/ascii.ts';
+import { COLON, MINUS, STAR } from '../../resp/ascii.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { ClientConnection } from './client-connection.ts';
 import { writeReply } from './pending-operations.ts';
@@ -55,6 +55,8 @@ interface Watched {
 }
 
 const WATCH = Buffer.from('watch');
+/** Unlike `EXISTS`, it causes no `keymiss` event. It replies with an integer or nil. */
+const OBJECT_REFCOUNT = [Buffer.from('object'), Buffer.from('refcount')];
 const UNGUARDED = Buffer.from(
   '-EXECABORT Transaction discarded because a WATCH before it has failed: watch the keys again.\r\n',
 );
@@ -211,6 +213,22 @@ export class OrderedSession implements OrderedAccess {
       reply.ok();
     };
     this.#submit(request, false, write);
+  }
+
+  /** As in `CommandContext`. */
+  exists(key: Buffer, done: (result: boolean | string) => void): void {
+    const { ordered, selection } = this.#connection;
+    this.#runner.submit(ordered!, {
+      protocol: 2,
+      isRead: true,
+      commands: [[...OBJECT_REFCOUNT, key]],
+      watched: undefined,
+      selection,
+      source: this.#source,
+      isAfterWrite: false,
+      mayGrow: false,
+      complete: bytes => done(bytes[0] === MINUS ? bytes.toString('latin1', 1, bytes.length - 2) : bytes[0] === COLON),
+    });
   }
 
   /** @returns whether keys were watched. */

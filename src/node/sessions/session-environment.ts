@@ -24,7 +24,7 @@ interface SessionHost extends Pick<NodeStatus, 'cluster'>, Pick<SessionEnvironme
 
 /** Creates the state that all sessions of a node share. */
 export function makeEnvironment(node: SessionHost, clock: Clock, options: NodeOptions): SessionEnvironment {
-  const { pause, slowLog, failures, latencies, spikes, monitors, tracking, counters } = node.clients;
+  const { pause, slowLog, failures, latencies, spikes, monitors, tracking, counters, accessTimes } = node.clients;
   return {
     clock,
     table: TABLE,
@@ -41,6 +41,7 @@ export function makeEnvironment(node: SessionHost, clock: Clock, options: NodeOp
     },
     pubsub: node.pubsub,
     pause,
+    accessTimes,
     slowLog,
     failures,
     latencies,

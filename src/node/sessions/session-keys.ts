@@ -153,6 +153,13 @@ export class SessionKeys implements CrdtKeys {
     this.#run(operation, new PendingRead(this.#replies.defer(), project, this.#counters, needsString));
   }
 
+  /** As in `CommandContext`. */
+  exists(key: Buffer, done: (result: boolean | string) => void): void {
+    const complete = (outcome: Outcome): void =>
+      done(outcome.status === 'read' ? outcome.found !== undefined : errorOf(outcome));
+    this.#run(readOf(this.#connection, slotOf(key), key, 0), { complete });
+  }
+
   readInSlices(
     key: Buffer,
     begin: (value: Uint8Array | undefined) => LongRead,

@@ -14,6 +14,7 @@ import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { KeyTracking } from '../feeds/key-tracking.ts';
 import type { Monitors } from '../feeds/monitors.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
+import type { AccessTimes } from './access-times.ts';
 import { ClientConnection, type ClientSocket, type InitialState } from './client-connection.ts';
 import type { ClientPause } from './client-pause.ts';
 import type { CommandLatencies, CommandLatency } from './command-latencies.ts';
@@ -35,6 +36,7 @@ export interface SessionEnvironment extends KeysEnvironment {
   readonly keyspaces: KeyspaceDirectory;
   readonly pubsub: PubSub;
   readonly pause: ClientPause;
+  readonly accessTimes: AccessTimes;
   readonly slowLog: SlowLog;
   readonly failures: CommandFailures;
   readonly latencies: CommandLatencies;
@@ -235,6 +237,10 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     this.connection.keyed?.prefetch?.(keys);
   }
 
+  exists(key: Buffer, done: (result: boolean | string) => void): void {
+    (this.ordered ?? this.keys).exists(key, done);
+  }
+
   unwatch(): boolean {
     return this.#ordered.unwatch();
   }
@@ -295,10 +301,19 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     this.#hasPublished = command.isPublication;
     this.#environment.counters.totalCommandsProcessed++;
     this.connection.lastCommand = command.fullName;
+    this.#recordAccess(command, args);
     if (command.isWrite || this.connection.transaction?.isRead === false) this.connection.willWrite();
     if (this.#environment.monitors.isOn || this.connection.tracking !== undefined) this.#runWatched(command, args);
     else this.#run(command, args);
     return true;
+  }
+
+  #recordAccess(command: RegisteredCommand, args: readonly Buffer[]): void {
+    const { accessTimes, table } = this.#environment;
+    const { transaction, noTouch } = this.connection;
+    accessTimes.record(command, args, noTouch);
+    if (transaction?.isAtomic && command.fullName === 'exec')
+      for (const call of transaction.commands) accessTimes.record(table.lookupCall(call)!, call, noTouch);
   }
 
   /** Counts the current command as rejected, unless a transaction has queued it. */

@@ -1,4 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { parseDirectives } from '../../../src/config/redis/directive-syntax.ts';
+import { translate } from '../../../src/config/redis/translate.ts';
 import { INTERNAL_INDEX } from '../../../src/data/databases.ts';
 import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
 import { DEFAULT_LOG_LIMITS } from '../../../src/keyspaces/strong/group/log-limits.ts';
@@ -18,6 +20,15 @@ const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) =
 function callAll(client: StrongClient, ...commands: readonly (string | readonly string[])[]): string {
   return commands.map(command => client.call(command).trim()).join(' ');
 }
+
+it.each([
+  [1, '16', 0],
+  [64, '64', 0],
+  [1000, '256', 1],
+])('the directive "databases %i" gives %s databases and %i warnings', (wanted, count, warnings) => {
+  const { settings, objections } = translate(parseDirectives(`databases ${wanted}`, 'redis.conf'), []);
+  expect([settings.get('databases')?.value, objections.size]).toEqual([count, warnings]);
+});
 
 describe('The stored formats', () => {
   it('keep the database indexes of 0.4.0, whose internal dataset is 16', () => {

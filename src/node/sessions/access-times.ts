@@ -1,0 +1,49 @@
+import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
+
+/** 4 MiB. After `n` other keys have been used, a key's cell is still its own with probability e^(−n / CELLS). */
+const CELLS = 1 << 20;
+
+/** As in Redis, these commands only inspect a key. So do those of the containers `OBJECT` and `MEMORY`. */
+const INSPECTS = /^(?:type|exists|p?ttl|p?expiretime|watch|(?:object|memory|coterie)\|.*)$/;
+
+/**
+ * When this node's clients last used each key, for `OBJECT IDLETIME`. Records have no space for a time, so the keys are
+ * hashed into a fixed table. Keys that share a cell, or a name in different databases, all get the latest time: a key
+ * may seem less idle than it is, but not more.
+ */
+export class AccessTimes {
+  readonly #startedMs: number;
+  /** Seconds since the start. Allocated on first use. */
+  #cells: Uint32Array | undefined;
+  #nowSeconds = 0;
+  /** Whether a command uses its keys, by its id. */
+  readonly #usesKeys: (boolean | undefined)[] = [];
+
+  constructor(nowMs: number) {
+    this.#startedMs = nowMs;
+  }
+
+  tick(nowMs: number): void {
+    this.#nowSeconds = Math.floor((nowMs - this.#startedMs) / 1000);
+  }
+
+  /** Records an access to the command's keys. @param isNoTouch whether the client has `CLIENT NO-TOUCH` on. */
+  record(command: RegisteredCommand, args: readonly Buffer[], isNoTouch = false): void {
+    this.#usesKeys[command.id] ??= command.hasKeys && !INSPECTS.test(command.fullName);
+    if (!this.#usesKeys[command.id] || (isNoTouch && !command.isWrite && command.fullName !== 'touch')) return;
+    this.#cells ??= new Uint32Array(CELLS);
+    for (const index of command.keyIndexes(args)) this.#cells[cellOf(args[index]!)] = this.#nowSeconds;
+  }
+
+  /** For a key that was never used, the age of this process. */
+  idleSeconds(key: Uint8Array): number {
+    return this.#nowSeconds - (this.#cells?.[cellOf(key)] ?? 0);
+  }
+}
+
+/** FNV-1a, folded. */
+function cellOf(key: Uint8Array): number {
+  let hash = 0x811c9dc5;
+  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key[i]!, 0x01000193);
+  return (hash ^ (hash >>> 20)) & (CELLS - 1);
+}
