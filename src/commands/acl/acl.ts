@@ -111,6 +111,9 @@ const GENPASS: ConnectionCommand<ClientsPort> = {
   },
 };
 
+/** Redis quotes an unknown user or command in full. */
+const MAX_QUOTED_BYTES = 64 << 10;
+
 const DRYRUN: ConnectionCommand<ClientsPort> = {
   ...OF_ADMIN,
   name: 'dryrun',
@@ -121,8 +124,8 @@ const DRYRUN: ConnectionCommand<ClientsPort> = {
     const user = users.get(parseName(args[2]!));
     const call = args.slice(3);
     const command = users.table.lookupCall(call);
-    if (user === undefined) return reply.errorBytes(`ERR User '${echo(args[2]!)}' not found`);
-    if (command === undefined) return reply.errorBytes(`ERR Command '${echo(call[0]!)}' not found`);
+    if (user === undefined) return reply.errorBytes(`ERR User '${echo(args[2]!, MAX_QUOTED_BYTES)}' not found`);
+    if (command === undefined) return reply.errorBytes(`ERR Command '${echo(call[0]!, MAX_QUOTED_BYTES)}' not found`);
     if (!command.acceptsArgumentCount(call.length)) return reply.error(wrongArity(command.fullName));
     const denial = user.rules.permissions.denialOf(command, call, connection.db);
     if (denial === undefined) reply.ok();
