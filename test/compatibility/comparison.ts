@@ -49,7 +49,12 @@ export class Comparison {
   /** The replies to each command. There are several to `SUBSCRIBE a b`. */
   #runHere(commands: Commands): readonly (readonly string[])[] {
     const nodes = new Nodes();
-    nodes.add('n1', { keyspaces: [EVENTUAL, MIRROR, STRONG], expectNodes: 1, alone: true, settings: SETTINGS });
+    nodes.add('n1', {
+      keyspaces: [EVENTUAL, MIRROR, { ...STRONG, lastDb: 15 }],
+      expectNodes: 1,
+      alone: true,
+      settings: SETTINGS,
+    });
     nodes.advance(100);
     nodes.wallOffsetsMs.set('n1', Date.now() - 1_800_000_000_000 - nodes.nowMs);
     const socket = { id: this.#redisId, address: 'c:1', localAddress: 'n:1', queuedBytes: 0, unreadBytes: 0 };

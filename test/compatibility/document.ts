@@ -17,7 +17,7 @@ const TABLE_HEAD = ['| Commands | Redis 7.2 | Coterie | Reason |', '| --- | --- 
 
 const INTRODUCTION = `# Differences from Redis
 
-Coterie's replies match Redis 7.2 byte for byte, in RESP2 and RESP3, except as listed here. \`npm test\` sends random valid and invalid commands and scripts to both servers, and fails on any other difference. \`npm run compatibility\` runs a longer comparison and generates this page.
+Coterie's replies match Redis 7.2 byte for byte, in RESP2 and RESP3, except as listed here. \`npm run compatibility\` sends random commands and scripts to both servers, fails on any other difference, and generates this page. The examples run in database 3 of the default keyspaces; under \`coterie server\`, all databases are one \`strong\` keyspace.
 `;
 
 const OTHER_REPLIES = `
@@ -25,14 +25,15 @@ const OTHER_REPLIES = `
 
 - The order of \`KEYS\`, \`SCAN\` and \`UNSUBSCRIBE\` replies differs, as do the server details in \`INFO\`, \`CLIENT LIST\`, \`COMMAND\`, \`ROLE\` and \`MEMORY\`.
 - \`SCAN\`, \`KEYS\`, \`DBSIZE\`, \`PUBSUB\`, \`CLIENT LIST\`, \`CLIENT KILL\` and \`CLIENT UNBLOCK\` cover the whole cluster. Use a standalone client for them: a cluster client that sums over all nodes, as go-redis does in \`DBSize\` and \`Scan\`, counts each key once per node.
-- \`CLIENT PAUSE\`, the count that \`PUBLISH\` returns, and \`INFO\` (except \`nodes\`, \`nodes_alive\` and \`nodes_refilling\`) cover only one node.
+- \`CLIENT PAUSE\` and most of \`INFO\` cover one node. To stop all writes and expiry, pause every node.
 - \`INFO\` omits fields that do not apply. It reports \`cluster_enabled:1\` until the client selects another database.
 - \`WAIT\` returns immediately, because writes are acknowledged only once W replicas have them.
 - \`WAITAOF\` counts the copies that are on disk on any nodes, the first as local, and does not wait for more than W. With \`durability: batched\` it flushes all nodes first, and subtracts those that do not respond. It cannot detect that a node crashed and restarted since the write.
 - \`CLIENT TRACKING\` tracks the declared keys of a script, not the keys that it reads.
 - \`INFO commandstats\` omits the commands within scripts and within transactions of \`strong\` keyspaces. \`OOM\` errors count in \`failed_calls\`.
 - While a voter runs Coterie 0.3.0 or older, its \`strong\` keyspace replies as Redis 7.0 does.
-- Keys are limited to 512 KiB.
+- \`OBJECT IDLETIME\` is an [estimate](eviction.md).
+- Keys are limited to 512 KiB, and databases to 256.
 `;
 
 const OTHER_SCRIPTS = `
@@ -81,9 +82,12 @@ function shown(replies: string): string {
   return split(replies).map(shownOne).join(', then ').replaceAll('\0', '\\x00');
 }
 
+/** The part of a script's error that only says where it happened. */
+const SCRIPT_LOCATION = /user_script:1: | script: \w+, on @user_script:1\.$/g;
+
 function shownOne(reply: string): string {
   if (reply.startsWith('$-1')) return 'nil';
-  if (!/^[*>]/.test(reply)) return `\`${textOf(reply)}\``;
+  if (!/^[*>]/.test(reply)) return `\`${textOf(reply).replace(SCRIPT_LOCATION, '')}\``;
   const parts = elements(reply);
   if (parts.length === 0) return 'an empty array';
   return parts.length > 5 ? `${parts.length} lines` : `\`${parts.map(textOf).join(' ')}\``;

@@ -17,15 +17,22 @@ export interface KnownDifference extends Difference {
 export interface Call extends Exchange {
   /** The full name of the command, such as `client|info`, also if a script or function has called it. */
   readonly name: string;
+  readonly isScripted: boolean;
 }
 
-export function callOf({ args, redis, coterie }: Exchange): Call {
+export function callOf({ args, redis, coterie }: Exchange, isScripted = false): Call {
   const isByScript = args[1] === CALL || args[1] === PROTECTED_CALL;
   const isByFunction = /^fcall/i.test(args[0]!) && /^p?call$/i.test(args[1] ?? '');
-  if (args.length > 3 && (isByScript || isByFunction)) return callOf({ args: args.slice(3), redis, coterie });
+  if (args.length > 3 && (isByScript || isByFunction)) return callOf({ args: args.slice(3), redis, coterie }, true);
   const [name, subcommand] = args.map(word => word.toLowerCase()) as [string, string?];
   const isContainer = TABLE.lookup(Buffer.from(name, 'latin1'))?.subcommands !== undefined;
-  return { args, redis, coterie, name: isContainer && subcommand !== undefined ? `${name}|${subcommand}` : name };
+  return {
+    args,
+    redis,
+    coterie,
+    isScripted,
+    name: isContainer && subcommand !== undefined ? `${name}|${subcommand}` : name,
+  };
 }
 
 /**
@@ -45,12 +52,6 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
     changesKeys: true,
     covers: ({ coterie }) =>
       coterie.endsWith(' one order of all commands: SELECT 3, or start the nodes with --preset redis\r\n'),
-  },
-  {
-    example: ['SELECT 7'],
-    reason: 'Only configured keyspaces can be selected.',
-    changesKeys: true,
-    covers: ({ name, redis, coterie }) => name === 'select' && redis === '+OK\r\n' && isError(coterie),
   },
   {
     example: ['MOVE a 0'],
@@ -93,15 +94,17 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   {
     example: ['MULTI', 'SELECT 0'],
     reason:
-      'A transaction is applied by the replicas of one `strong` keyspace, without access to other keyspaces or clients.',
+      "An atomic transaction stays within one keyspace, and [cannot change the connection's protocol, user or subscriptions](strong.md#transactions).",
     changesKeys: true,
     covers: ({ redis, coterie }) => !isError(redis) && coterie.includes(' cannot run in a transaction'),
   },
   {
-    example: [`EVAL "return type(redis.call('INFO'))" 0`],
-    reason: 'Scripts are confined to one keyspace, like transactions.',
+    example: [`EVAL "return redis.call('PUBSUB', 'NUMPAT')" 0`],
+    reason: 'Scripts get only [what is the same on all replicas](strong.md#scripts).',
     changesKeys: true,
-    covers: ({ coterie }) => coterie.startsWith('-ERR This Redis command is not allowed from script'),
+    covers: ({ name, coterie, isScripted }) =>
+      coterie.startsWith('-ERR This Redis command is not allowed from script') ||
+      (isScripted && /^(?:s?publish|info|object\|idletime)$/.test(name)),
   },
   {
     example: ['SET f 1e25', 'INCRBYFLOAT f 1'],
@@ -110,11 +113,6 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
     covers: ({ name, args, redis, coterie }) =>
       (/^h?incrbyfloat$/.test(name) || args[1]?.includes("'INCRBYFLOAT'") === true) &&
       isNear(Number(textOf(redis)), Number(textOf(coterie))),
-  },
-  {
-    example: ['HELLO 3', 'SUBSCRIBE a', 'MULTI', 'PUBLISH a hello', 'EXEC'],
-    reason: 'The replicas that apply a transaction do not know the subscribers.',
-    covers: ({ name, coterie }) => /^s?publish$/.test(name) && coterie.startsWith(':0\r\n'),
   },
   {
     db: 3,
@@ -139,6 +137,12 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
     example: ['CLIENT SETINFO lib-ver "1\\x00"'],
     reason: 'Redis ignores everything from the first NUL.',
     covers: ({ name, args, coterie }) => name === 'client|setinfo' && args.join().includes('\0') && isError(coterie),
+  },
+  {
+    example: ['RPUSH l a', 'LSET l 4294967296 b'],
+    reason: 'Redis truncates the index to 32 bits.',
+    changesKeys: true,
+    covers: ({ name, args, redis }) => name === 'lset' && Math.abs(Number(args[2])) >= 2 ** 31 && !isError(redis),
   },
   {
     example: ['RPUSH l a', 'OBJECT ENCODING l'],
@@ -231,9 +235,9 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
       /^xinfo\|(?:groups|stream)$/.test(name) && withoutReadCounters(redis) === withoutReadCounters(coterie),
   },
   {
-    example: ['SET k v', 'OBJECT IDLETIME k'],
-    reason: 'Reads never write, so access times are not tracked.',
-    covers: ({ name, coterie }) => name === 'object|idletime' && isError(coterie),
+    example: ['MULTI', 'OBJECT IDLETIME k', 'SET k v', 'EXEC'],
+    reason: "`INFO`, `PUBLISH` and other commands of the client's node run after a transaction's writes.",
+    covers: ({ name, redis, coterie }) => name === 'object|idletime' && !isError(redis) && !isError(coterie),
   },
 ];
 

@@ -21,7 +21,7 @@ export function missingCommands(docs: string): readonly string[] {
   return [...missing]
     .filter(([, names]) => names.length > 0)
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
-    .map(([group, names]) => `- **${group}**: ${names.toSorted().map(shown).join(', ')}.`);
+    .map(([group, names]) => `- **${group}**: ${listed(names.toSorted())}.`);
 }
 
 function subcommandsIn(fields: readonly string[]): string[] {
@@ -33,6 +33,17 @@ function subcommandsIn(fields: readonly string[]): string[] {
         .map(textOf);
 }
 
-function shown(name: string): string {
-  return `\`${name.replace('|', ' ').toUpperCase()}\``;
+/** Names each container once, followed by its subcommands. */
+function listed(names: readonly string[]): string {
+  const code = (word: string): string => `\`${word.toUpperCase()}\``;
+  const commands = Map.groupBy(
+    names.map(name => name.split('|')),
+    ([command]) => command!,
+  );
+  return Array.from(commands, ([command, calls]) => {
+    const subcommands = calls.flatMap(([, subcommand]) => subcommand ?? []);
+    return subcommands.length > 1
+      ? `${code(command)} (${subcommands.map(code).join(', ')})`
+      : code(calls[0]!.join(' '));
+  }).join(', ');
 }
