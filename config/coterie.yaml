@@ -274,7 +274,7 @@ routing: any
 # -- Limits --------------------------------------------------------------------------------------------------
 
 # The maximum size of a value or another argument. A key has at most 512 KiB.
-# Allowed: a size from 1mb to 512mb.
+# Allowed: a size from 1mb to 512mb. CONFIG SET can change it.
 proto-max-bulk-len: 512mb
 
 # The maximum size of unread replies to a client. A client above it is disconnected if it reads less than this
@@ -286,7 +286,7 @@ output-buffer-limit: 64mb
 # The maximum size of queued commands from a client that does not read its replies. If it is exceeded, the
 # node stops reading from the client, and disconnects it after a minute. A single command above the limit
 # disconnects the client at once.
-# Allowed: a size from 64kb to 16gb.
+# Allowed: a size from 64kb to 16gb. CONFIG SET can change it.
 query-buffer-limit: 1gb
 
 # The maximum number of in-flight commands per connection. At the limit, the node stops reading from the
@@ -330,7 +330,7 @@ bus-queue-low-water: 2mb
 bus-stall-timeout: 10s
 
 # How long a graceful shutdown waits for in-flight commands.
-# Allowed: a duration from 0ms to 10m.
+# Allowed: a duration from 0ms to 10m. CONFIG SET can change it.
 shutdown-timeout: 10s
 
 # -- Replication and repair ----------------------------------------------------------------------------------

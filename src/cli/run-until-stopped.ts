@@ -25,6 +25,7 @@ export interface RunOptions {
 /** Runs the node of this process until a signal or `SHUTDOWN`. @throws Failure if it cannot start or continue. */
 export async function runUntilStopped(config: Config, log: Log, options: RunOptions): Promise<void> {
   const started = openNode(config, log, options.datasetOffer);
+  let currentConfig = (): Config => config;
   const stopping = new AbortController();
   const stopped = Promise.withResolvers<undefined>();
   /** `stopped` resolves once the node has drained its commands, or the shutdown has timed out. */
@@ -32,7 +33,7 @@ export async function runUntilStopped(config: Config, log: Log, options: RunOpti
     if (stopping.signal.aborted) return;
     stopping.abort();
     log.info('stopping', { reason });
-    stopNode(started, config, log).then(() => stopped.resolve(undefined));
+    stopNode(started, currentConfig(), log).then(() => stopped.resolve(undefined));
   };
   const forceStop = (signal: string): void => {
     log.warn('exiting immediately after a second stop signal', { signal });
@@ -46,6 +47,7 @@ export async function runUntilStopped(config: Config, log: Log, options: RunOpti
     throw error instanceof DataDirError ? new Failure(1, error.message) : explainListenError(error);
   });
   if (running === undefined) return;
+  currentConfig = running.config;
   releaseMemoryWhenIdle(running.clientBytes);
   running.shutdownRequested.then(() => stop('SHUTDOWN'));
   let failure: unknown;

@@ -1,6 +1,8 @@
 import { formatAddress } from './address.ts';
 import type { Config } from './config.ts';
 import { keyspaceSettingsOf } from './keyspace-settings.ts';
+import { defaultOutputLimits, formatOutputLimits } from './redis/output-limits.ts';
+import { ALIASES } from './redis/server-settings.ts';
 import { configSchema, type SettingName, type Settings } from './schema.ts';
 import { settings } from './setting.ts';
 
@@ -19,12 +21,9 @@ export function configGet(config: Config, ports: OpenPorts): ReadonlyMap<string,
   const own = Object.entries(configSchema.shape)
     .filter(([, schema]) => !settings.get(schema)?.secret)
     .map(([name]) => [name, values[name]] as const);
-  return new Map(
-    [...own, ...keyspaceSettingsOf(config), ...Object.entries(redisValues(config))].map(([name, value]) => [
-      name,
-      format(value),
-    ]),
-  );
+  const aliases = Object.entries(ALIASES).map(([alias, name]) => [alias, values[name]] as const);
+  const ofRedis = [...aliases, ...Object.entries(redisValues(config)), ...(config.redisConf?.values ?? [])];
+  return new Map([...own, ...keyspaceSettingsOf(config), ...ofRedis].map(([name, value]) => [name, format(value)]));
 }
 
 function format(value: unknown): string {
@@ -70,8 +69,19 @@ function redisValues(config: Config): Record<string, unknown> {
     appendonly: config['data-dir'] !== undefined,
     appendfsync: syncsEveryWrite(config) ? 'always' : 'everysec',
     save: '',
-    dir: config.redisConf?.dir ?? config['data-dir'],
+    dir: config['data-dir'],
     loglevel: { info: 'notice', warn: 'warning', error: 'warning', silent: 'nothing' }[config['log-level']],
+    'client-output-buffer-limit': formatOutputLimits(
+      config.outputLimits ?? defaultOutputLimits(config['output-buffer-limit']),
+    ),
+    // Coterie behaves as Redis does with these values, and has no other.
+    'acl-pubsub-default': 'resetchannels',
+    'maxmemory-clients': 0,
+    'min-replicas-to-write': 0,
+    'min-slaves-to-write': 0,
+    replicaof: '',
+    slaveof: '',
+    'syslog-enabled': false,
     requirepass: '',
     'tls-key-file-pass': '',
   };

@@ -23,6 +23,13 @@ export function decodeConfigFile(bytes: Uint8Array): string | ConfigFileProblem 
   return { line: lineAt(bytes, zero), reason: `a zero byte, perhaps of UTF-16 without its mark; ${SAVE_AS_UTF8}` };
 }
 
+/** Like `decodeConfigFile`, but comments may be in any encoding, as in Redis. They become empty. */
+export function decodeRedisConf(bytes: Buffer): string | ConfigFileProblem {
+  if (utf16Of(bytes) !== undefined) return decodeConfigFile(bytes);
+  const withoutComments = bytes.toString('latin1').replaceAll(/^(\xef\xbb\xbf)?[ \t]*#[^\r\n\0]*/gm, '');
+  return decodeConfigFile(Buffer.from(withoutComments, 'latin1'));
+}
+
 /** The encoding indicated by a UTF-16 byte-order mark; undefined if there is none. */
 function utf16Of([first, second]: Uint8Array): 'utf-16le' | 'utf-16be' | undefined {
   if (first === 0xff && second === 0xfe) return 'utf-16le';

@@ -1,6 +1,7 @@
 import type { BusAddress } from '../ports/outbox.ts';
 import type { KeyspaceConfig } from './keyspace.ts';
 import type { Requirement } from './kinds.ts';
+import type { OutputLimits } from './redis/output-limits.ts';
 import type { Settings } from './schema.ts';
 
 /** The settings that `derive.ts` replaces with the derived fields of `Config`. */
@@ -61,6 +62,8 @@ export interface Config extends Readonly<Omit<Settings, Derived>> {
   /** At least one, sorted by `db`. Each `db` and each name occurs once. */
   readonly keyspaces: readonly KeyspaceConfig[];
 
+  /** Undefined unless a directive or `CONFIG SET` has set `client-output-buffer-limit`. */
+  readonly outputLimits?: OutputLimits;
   /** Undefined unless the node was configured with Redis's directives. */
   readonly redisConf?: RedisConf;
 }
@@ -73,7 +76,10 @@ export interface BindAddress {
 
 /** What Redis's directives can configure, but Coterie's own settings cannot. */
 export interface RedisConf {
-  readonly dir: string;
+  /** The absolute path of the redis.conf; undefined if there is none. */
+  readonly file: string | undefined;
+  /** The directives for Redis's files and its process, such as `save` and `dir`, as `CONFIG GET` shows them. */
+  readonly values: ReadonlyMap<string, string>;
   /** Client addresses in addition to `bind`. */
   readonly alsoBind: readonly BindAddress[];
   /** The `user` directives, as the text of an ACL file. Undefined if there are none. */

@@ -279,7 +279,7 @@ const clients = {
 };
 
 const limits = {
-  'proto-max-bulk-len': setting(
+  'proto-max-bulk-len': mutable(
     size('1mb', '512mb'),
     '512mb',
     'The maximum size of a value or another argument. A key has at most 512 KiB.',
@@ -289,7 +289,7 @@ const limits = {
     '64mb',
     'The maximum size of unread replies to a client. A client above it is disconnected if it reads less than this size in a minute, and a subscriber immediately if its queued messages exceed it. Also the maximum size of all values in one reply to MGET, unless proto-max-bulk-len is larger.',
   ),
-  'query-buffer-limit': setting(
+  'query-buffer-limit': mutable(
     size('64kb', '16gb'),
     '1gb',
     'The maximum size of queued commands from a client that does not read its replies. If it is exceeded, the node stops reading from the client, and disconnects it after a minute. A single command above the limit disconnects the client at once.',
@@ -334,7 +334,7 @@ const limits = {
     '10s',
     'A link with queued messages that makes no progress for this long is closed and reconnected.',
   ),
-  'shutdown-timeout': setting(
+  'shutdown-timeout': mutable(
     duration('0ms', '10m'),
     '10s',
     'How long a graceful shutdown waits for in-flight commands.',

@@ -63,6 +63,8 @@ export function nodeOptionsOf(live: LiveConfig, clients: ClientAddresses, bus: B
     tombstoneHorizonMs: config['tombstone-horizon'],
     version: packageVersion(),
     settings: live.shown,
+    configuredSettings: live.configured,
+    configFile: config.redisConf?.file,
     tunables: config.redisConf?.tunables,
     faultCommands: config['fault-commands'],
     maxClockDriftMs: config['max-clock-drift'],

@@ -9,7 +9,6 @@ import { RingCache } from '../placement/ring-cache.ts';
 import type { Disk } from '../ports/disk.ts';
 import type { Log } from '../ports/log.ts';
 import type { BusAddress } from '../ports/outbox.ts';
-import { DEFAULT_REQUEST_LIMITS } from '../resp/request-limits.ts';
 import { isRetryable } from '../topology/requests.ts';
 import { AccidentalBootstrap } from './accidental-bootstrap.ts';
 import { BackupDirectory } from './backup/backup-directory.ts';
@@ -17,6 +16,7 @@ import { Bus } from './bus/bus.ts';
 import { BusGuard } from './bus-guard.ts';
 import { ClientBackpressure } from './client/client-backpressure.ts';
 import { ClientServer } from './client/client-server.ts';
+import { rewriteConfig } from './config-rewriter.ts';
 import type { DataDir } from './data-dir.ts';
 import { HttpServer } from './http/http-server.ts';
 import { LiveConfig } from './live-config.ts';
@@ -48,6 +48,8 @@ export interface RunningNode {
   readonly shutdownRequested: Promise<void>;
   readonly initialLoad: InitialLoad;
   hasCluster(): boolean;
+  /** The configuration, including changes by `CONFIG SET`. */
+  config(): Config;
   /** The bytes received from clients and sent to them, since the start or `CONFIG RESETSTAT`. */
   clientBytes(): number;
   /** @param onProgress see `Session`. */
@@ -110,9 +112,16 @@ export async function runNode(
       return live.current.maxclients;
     },
     limits: {
-      request: { ...DEFAULT_REQUEST_LIMITS, maxBulkBytes: config['proto-max-bulk-len'] },
-      outputBufferLimitBytes: config['output-buffer-limit'],
-      queryBufferLimitBytes: config['query-buffer-limit'],
+      request: live.requestLimits,
+      get outputBufferLimitBytes() {
+        return live.current['output-buffer-limit'];
+      },
+      get classLimits() {
+        return live.current.outputLimits;
+      },
+      get queryBufferLimitBytes() {
+        return live.current['query-buffer-limit'];
+      },
       unreadTimeoutMs: 60_000,
       authTimeoutMs: config['auth-timeout'],
       get keepAliveMs() {
@@ -201,6 +210,8 @@ export async function runNode(
       lua: LUA_MODULE,
       stop: shutdownRequested.resolve,
       reconfigure: (values: ReadonlyMap<string, string>) => live.change(values),
+      rewriteConfig: (changed: ReadonlyMap<string, string>, users: readonly string[] | undefined) =>
+        rewriteConfig(live.current, changed, users),
       aclFile: aclFileOf(config),
       refusalOfPasswords: () => busGuard.passwordRefusal(),
       disk,
@@ -261,6 +272,7 @@ export async function runNode(
     turnedAway: turnedAway.promise,
     shutdownRequested: shutdownRequested.promise,
     initialLoad: node.initialLoad,
+    config: () => live.current,
     hasCluster: () => node.cluster !== undefined,
     clientBytes: () => node.clients.counters.totalNetInputBytes + node.clients.counters.totalNetOutputBytes,
     openLoaderSession: onProgress => openLoaderSession(node, clients.takeId(), onProgress),
@@ -324,7 +336,7 @@ export async function runNode(
   }
 
   async function drain(): Promise<void> {
-    const deadlineMs = config['shutdown-timeout'] / 2;
+    const deadlineMs = live.current['shutdown-timeout'] / 2;
     const closeUntilMs = SYSTEM_CLOCK.monotonicMs() + deadlineMs;
     const handOffUntilMs = closeUntilMs + deadlineMs / 4;
     http?.close();

@@ -1,22 +1,8 @@
-import {
-  closeSync,
-  fchmodSync,
-  fchownSync,
-  fsyncSync,
-  openSync,
-  readFileSync,
-  realpathSync,
-  renameSync,
-  rmSync,
-  type Stats,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
-import { dirname } from 'node:path';
+import { readFileSync, statSync } from 'node:fs';
 import type { Config } from '../config/config.ts';
 import { decodeConfigFile } from '../config/config-text.ts';
 import type { AclFile } from '../ports/acl-file.ts';
-import { syncDirectory } from './disk/backup-files.ts';
+import { replaceFile } from './replace-file.ts';
 
 /** About 50,000 users. The node is blocked while it reads them. */
 const MAX_BYTES = 8 << 20;
@@ -53,47 +39,15 @@ export class SystemAclFile implements AclFile {
     }
   }
 
-  /** Replaces the file atomically, preserving its permissions and any symbolic link to it. */
   write(text: Buffer): string | undefined {
     // Such a file could not be read back.
     if (typeof decodeConfigFile(text) !== 'string') return 'the name or a pattern of a user is not UTF-8';
-    let draft: string | undefined;
     try {
-      const target = realpathSync(this.path);
-      draft = `${target}.${process.pid}.new`;
-      writeLike(statSync(target), draft, text);
-      renameSync(draft, target);
-      syncDirectory(dirname(target));
+      replaceFile(this.path, text);
       return undefined;
     } catch (error) {
-      if (draft !== undefined) rmSync(draft, { force: true });
       return codeOf(error);
     }
-  }
-}
-
-/** Creates a durable file with the mode of `model`, whatever the umask, and with its owner if this process may set that. */
-function writeLike(model: Stats, path: string, text: Buffer): void {
-  rmSync(path, { force: true });
-  const file = openSync(path, 'wx', 0o600);
-  try {
-    chownIfPermitted(file, -1, model.gid);
-    chownIfPermitted(file, model.uid, -1);
-    fchmodSync(file, model.mode);
-    writeFileSync(file, text);
-    fsyncSync(file);
-  } finally {
-    closeSync(file);
-  }
-}
-
-/** @param uid -1 keeps the owner, as a `gid` of -1 keeps the group. */
-function chownIfPermitted(file: number, uid: number, gid: number): void {
-  try {
-    fchownSync(file, uid, gid);
-  } catch (error) {
-    // EINVAL: the id is not mapped into this container.
-    if (!['EPERM', 'EINVAL', 'ENOTSUP'].includes(codeOf(error))) throw error;
   }
 }
 

@@ -26,6 +26,7 @@ export class SystemRandom implements Random {
 
 export const SYSTEM_PROCESS: ProcessFacts = {
   id: process.pid,
+  executable: process.argv[1] ?? process.execPath,
   machine: { os: `${type()} ${release()} ${machine()}`, memoryBytes: totalmem() },
   memory: () => {
     const { rss, heapUsed } = process.memoryUsage();

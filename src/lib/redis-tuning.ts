@@ -11,7 +11,7 @@ export interface TuningSetting {
   parse(text: string): string | { readonly reason: string };
 }
 
-function toggle(standard: 'yes' | 'no'): TuningSetting {
+export function toggle(standard: 'yes' | 'no'): TuningSetting {
   const parse = (text: string) =>
     /^(yes|no)$/i.test(text) ? text.toLowerCase() : { reason: "argument must be 'yes' or 'no'" };
   return { standard, parse };
@@ -35,7 +35,7 @@ function bytes(standard: number): TuningSetting {
 }
 
 /** @param words the first is the default. */
-function word(...words: readonly string[]): TuningSetting {
+export function word(...words: readonly string[]): TuningSetting {
   const reason = `argument(s) must be one of the following: ${words.join(', ')}`;
   return { standard: words[0]!, parse: text => words.find(word => word === text.toLowerCase()) ?? { reason } };
 }
@@ -102,6 +102,14 @@ const FILES = {
 };
 
 const REPLICATION = {
+  // A secret, so it is not kept.
+  masterauth: { standard: '', parse: () => '' },
+  masteruser: text(''),
+  'min-replicas-max-lag': integer(10),
+  'min-slaves-max-lag': integer(10),
+  'propagation-error-behavior': word('ignore', 'panic', 'panic-on-replicas'),
+  'replica-announced': toggle('yes'),
+  'replica-ignore-disk-write-errors': toggle('no'),
   'repl-backlog-size': bytes(1 << 20),
   'repl-backlog-ttl': integer(3600),
   'repl-disable-tcp-nodelay': toggle('no'),
@@ -137,11 +145,38 @@ const PROCESS = {
   'crash-memcheck-enabled': toggle('yes'),
   'oom-score-adj': word('no', 'yes', 'relative', 'absolute'),
   'oom-score-adj-values': text('0 200 800'),
+  'ignore-warnings': text(''),
+  'locale-collate': text(''),
+  'proc-title-template': text('{title} {listen-addr} {server-mode}'),
   'tcp-backlog': integer(511),
 };
 
+const CLUSTER = {
+  'cluster-allow-pubsubshard-when-down': toggle('yes'),
+  'cluster-allow-reads-when-down': toggle('no'),
+  'cluster-allow-replica-migration': toggle('yes'),
+  'cluster-announce-human-nodename': text(''),
+  'cluster-link-sendbuf-limit': bytes(0),
+  'cluster-migration-barrier': integer(1),
+  'cluster-node-timeout': integer(15_000),
+  'cluster-preferred-endpoint-type': word('ip', 'hostname', 'unknown-endpoint'),
+  'cluster-replica-no-failover': toggle('no'),
+  'cluster-replica-validity-factor': integer(10),
+  'cluster-require-full-coverage': toggle('yes'),
+  'cluster-slave-no-failover': toggle('no'),
+  'cluster-slave-validity-factor': integer(10),
+};
+
+const TLS = {
+  'tls-dh-params-file': text(''),
+  'tls-prefer-server-ciphers': toggle('no'),
+  'tls-session-cache-size': integer(20_480),
+  'tls-session-cache-timeout': integer(300),
+  'tls-session-caching': toggle('yes'),
+};
+
 export const REDIS_TUNING: ReadonlyMap<string, TuningSetting> = new Map(
-  Object.entries({ ...ENCODINGS, ...MEMORY, ...FILES, ...REPLICATION, ...PROCESS }),
+  Object.entries({ ...ENCODINGS, ...MEMORY, ...FILES, ...REPLICATION, ...PROCESS, ...CLUSTER, ...TLS }),
 );
 
 /** The range of a numeric setting. */

@@ -58,6 +58,10 @@ export interface NodeOptions extends LeaderlessOptions {
   readonly keyspaceEvents: string;
   /** What `CONFIG GET` returns. */
   readonly settings: ReadonlyMap<string, string>;
+  /** `settings` as configured, before any `CONFIG SET`. Undefined if they cannot change. */
+  readonly configuredSettings?: ReadonlyMap<string, string>;
+  /** The absolute path of the redis.conf. */
+  readonly configFile?: string | undefined;
   /** The initial values of settings that otherwise only `CONFIG SET` changes. */
   readonly tunables?: ReadonlyMap<string, string> | undefined;
   /** The maximum skew from the members' median clock. A timestamp further ahead of the median is quarantined. */
@@ -92,6 +96,16 @@ export interface NodePorts {
   stop?(): void;
   /** Undefined if all startup settings are immutable. */
   readonly reconfigure?: Server['reconfigure'];
+  /**
+   * Writes changed settings to the configuration file.
+   *
+   * @param users each user's name and rules; undefined if no user has changed.
+   * @returns the reason for a failure.
+   */
+  readonly rewriteConfig?: (
+    changed: ReadonlyMap<string, string>,
+    users: readonly string[] | undefined,
+  ) => string | undefined;
   /** Undefined without the setting `aclfile`. */
   readonly aclFile?: AclFile | undefined;
   /** Why no command may make clients need a password; undefined if one may. */
@@ -102,6 +116,8 @@ export interface NodePorts {
 
 export interface ProcessFacts {
   readonly id: number;
+  /** The absolute path of the program. */
+  readonly executable?: string;
   /** The operating system, as `uname -srm` names it, and the memory of the machine. */
   readonly machine: { readonly os: string; readonly memoryBytes: number };
   memory(): { readonly residentBytes: number; readonly heapUsedBytes: number };

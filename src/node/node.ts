@@ -62,8 +62,10 @@ import { Clients } from './sessions/clients.ts';
 import { requestGate } from './sessions/request-gate.ts';
 import { Session, type SessionEnvironment } from './sessions/session.ts';
 import { makeEnvironment } from './sessions/session-environment.ts';
+import { ClusterConfig } from './settings/cluster-config.ts';
 import type { SettingEntry } from './settings/setting-messages.ts';
 import { SharedSettings } from './settings/shared-settings.ts';
+import { UnsavedConfig } from './settings/unsaved-config.ts';
 import { NodeStorage } from './storage/node-storage.ts';
 import { ClusterUsers } from './users/cluster-users.ts';
 import { enforceChanges, reachesMajority, refusalOfUserChanges } from './users/user-changes.ts';
@@ -96,6 +98,8 @@ export class Node implements NodeStatus {
   readonly httpAuth: HttpAuthenticator;
   readonly keyspaceEvents: KeyspaceEvents;
   readonly settings: SharedSettings;
+  readonly clusterConfig: ClusterConfig;
+  readonly unsavedConfig: UnsavedConfig;
   readonly initialLoad: InitialLoad;
   readonly users: ClusterUsers;
   /** The faults injected by fault commands. */
@@ -231,7 +235,9 @@ export class Node implements NodeStatus {
     });
     this.server = serverOf(this, options, this.#guarded, this.#startedWallMs);
     for (const [name, value] of options.tunables ?? []) setTunable(this.server, name, value);
-    this.memoryUsage = new MemoryUsage(ports.process, this.server);
+    this.clusterConfig = new ClusterConfig(options, this.settings, this.server.reconfigure, ports.log);
+    this.unsavedConfig = new UnsavedConfig(this.server, ports.rewriteConfig);
+    this.memoryUsage = new MemoryUsage(ports.process, this.server, options.preset !== undefined);
     this.clientQueries = new ClientQueries(
       {
         self: options.name,
@@ -444,6 +450,7 @@ export class Node implements NodeStatus {
     this.#freeMemoryReports?.tick(nowMs);
     this.pubsub.tick();
     this.settings.tick();
+    if (this.#cluster !== undefined) this.clusterConfig.publish();
     this.storage?.tick(nowMs);
     this.#explainer?.tick();
     this.clientQueries.tick();
@@ -673,6 +680,7 @@ export class Node implements NodeStatus {
     if (events !== undefined) this.keyspaceEvents.select(events.value);
     this.storage?.persistSettings(this.settings.entries);
     this.users.adopt(entries);
+    this.clusterConfig.adopt();
     this.initialLoad.update();
   }
 

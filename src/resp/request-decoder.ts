@@ -32,12 +32,8 @@ export class RequestDecoder {
   #crossProtocol = false;
 
   constructor(limits: RequestLimits) {
-    // The configured limits may be lower than those before authentication.
-    this.#limits = {
-      ...limits,
-      maxUnauthenticatedArguments: Math.min(limits.maxUnauthenticatedArguments, limits.maxArguments),
-      maxUnauthenticatedBulkBytes: Math.min(limits.maxUnauthenticatedBulkBytes, limits.maxBulkBytes),
-    };
+    // Not copied: `CONFIG SET` changes them.
+    this.#limits = limits;
     this.#framer = new CommandFramer(this.#limits);
   }
 
@@ -95,8 +91,12 @@ export class RequestDecoder {
     if (this.#partial.byteLength > 0) return undefined;
     const { current: chunk, offset } = this.#input;
     const limits = this.#limits;
-    const maxArguments = this.authenticated ? limits.maxArguments : limits.maxUnauthenticatedArguments;
-    const maxBulkBytes = this.authenticated ? limits.maxBulkBytes : limits.maxUnauthenticatedBulkBytes;
+    const maxArguments = this.authenticated
+      ? limits.maxArguments
+      : Math.min(limits.maxUnauthenticatedArguments, limits.maxArguments);
+    const maxBulkBytes = this.authenticated
+      ? limits.maxBulkBytes
+      : Math.min(limits.maxUnauthenticatedBulkBytes, limits.maxBulkBytes);
     const end = endOfCompleteCommand(chunk, offset, maxArguments, maxBulkBytes);
     if (end === NOT_COMPLETE) return undefined;
     this.#input.advanceTo(end);

@@ -113,6 +113,10 @@ export class FakeServer implements Server, Membership {
     abstention: undefined,
     findMaster: (_, done) => done(this.members[0]),
   };
+  readonly executable = '/usr/bin/coterie';
+  readonly configFile = '';
+  readonly shareSettings: Server['shareSettings'] = (_, done) => done();
+  readonly rewriteConfig = () => 'The server is running without a config file';
   readonly tuning = new Map<string, string>();
   readonly slowCommands = new SlowLog();
   readonly spikes = new LatencySpikes();

@@ -154,6 +154,22 @@ describe('A redis.conf', () => {
     expect(configure(text)).toEqual(new ConfigError([problem]));
   });
 
+  it.each([
+    ['proto-max-bulk-len 1gb', { 'proto-max-bulk-len': 512 << 20 }, ['limited to 512mb']],
+    ['shutdown-timeout 3600', { 'shutdown-timeout': 600_000 }, ['limited to 600 seconds']],
+    ['shutdown-timeout 0', { 'shutdown-timeout': 10_000 }, []],
+    ['tls-protocols "TLSv1.1 TLSv1.2"', {}, ['versions before TLSv1.2 are not offered']],
+    ['client-output-buffer-limit pubsub 1kb 0 0', { outputLimits: { pubsub: { hardBytes: 1024 } } }, []],
+  ])('with %j starts, as in Redis', (text, config, warnings) => {
+    expect(accept(text)).toMatchObject(config);
+    expect(warningsOf(text).map(warning => warning.split(': ').at(-1))).toEqual(warnings);
+  });
+
+  it("has Redis's default pidfile if it runs as a daemon", () => {
+    const pidfileOf = (text: string) => accept(text).redisConf!.values.get('pidfile');
+    expect(['', 'daemonize yes', 'daemonize yes\npidfile p'].map(pidfileOf)).toEqual(['', '/var/run/redis.pid', 'p']);
+  });
+
   it('sets the eviction policy', () => {
     expect(accept('maxmemory-policy AllKeys-LRU')).toMatchObject({ 'maxmemory-policy': 'allkeys-lru' });
     expect(warningsOf('maxmemory-policy allkeys-lru')).toEqual([]);

@@ -71,6 +71,25 @@ describe('CONFIG SET', () => {
     expect(await write()).toBe('OK');
   });
 
+  it('changes proto-max-bulk-len, also for a client that is connected', async () => {
+    const { node } = await start();
+    const socket = connect({ ...node.client });
+    socket.write('CONFIG SET proto-max-bulk-len 1mb\r\n');
+    expect(String(await once(socket, 'data'))).toBe('+OK\r\n');
+    socket.write('*2\r\n$4\r\nECHO\r\n$2000000\r\n');
+    expect(await text(socket)).toContain('invalid bulk length');
+  });
+
+  it('changes client-output-buffer-limit, and only the classes that it names', async () => {
+    const { node, run } = await start();
+    const request = ['CONFIG', 'SET', 'client-output-buffer-limit', 'pubsub 128mb 64mb 90'];
+    expect(await sendRequests(node.client, [request], DEADLINE_MS)).toEqual(['OK']);
+    expect(await run('CONFIG GET client-output-buffer-limit')).toMatch(
+      /,normal 0 0 0 .* pubsub 134217728 67108864 90$/,
+    );
+    expect(await run('CONFIG REWRITE')).toContain('ERR The server is running without a config file');
+  });
+
   it('changes maxclients', async () => {
     const { node, run } = await start();
     const idle = connect({ ...node.client });

@@ -21,6 +21,7 @@ import { readServerState } from './server-state.ts';
 export async function configure(
   lines: readonly ParsedLine[],
   env: Shell['env'],
+  file?: string,
 ): Promise<{ readonly config: Config; readonly translation: Translation }> {
   const problems: string[] = [];
   const translation = translate(lines, problems);
@@ -34,6 +35,7 @@ export async function configure(
     translation,
     { env, file: readSettingsFile(undefined, env), machine: thisMachine() },
     {
+      file: file && resolve(file),
       resolve: path => resolve(files.dir, path),
       exists: existsSync,
       storedName: dataDir => readServerState(dataDir)?.name,

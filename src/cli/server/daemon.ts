@@ -3,6 +3,9 @@ import { rmSync, writeFileSync } from 'node:fs';
 import type { Log } from '../../ports/log.ts';
 import { Failure } from '../failure.ts';
 
+/** Set in the detached process, which must not detach again. */
+export const DAEMON_VARIABLE = '_COTERIE_DAEMON';
+
 /**
  * Runs `coterie server` with these arguments in a detached process. Resolves once that process listens.
  *
@@ -10,8 +13,8 @@ import { Failure } from '../failure.ts';
  * @throws Failure with the daemon's messages if it exits before.
  */
 export function daemonize(args: readonly string[], input: Buffer | undefined): Promise<void> {
-  const own = [...args.filter(arg => input === undefined || arg !== '-'), '--daemonize', 'no', ...(input ? ['-'] : [])];
-  const child = spawn(process.execPath, [...process.execArgv, process.argv[1]!, 'server', ...own], {
+  const child = spawn(process.execPath, [...process.execArgv, process.argv[1]!, 'server', ...args], {
+    env: { ...process.env, [DAEMON_VARIABLE]: 'yes' },
     detached: true,
     stdio: ['pipe', 'ignore', 'pipe', 'ipc'],
   });

@@ -1,7 +1,9 @@
-import { globSync, readFileSync } from 'node:fs';
+import { globSync, readFileSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { decodeConfigFile } from '../../config/config-text.ts';
+import { decodeRedisConf } from '../../config/config-text.ts';
 import { type ParsedLine, parseDirectives, type ServerArguments } from '../../config/redis/directive-syntax.ts';
+
+const MAIN_FILE = 'the configuration file';
 
 /**
  * Returns the directives of the file, standard input and the options, in that order, with includes expanded. As in
@@ -27,16 +29,26 @@ export function readDirectives({ file, lines }: ServerArguments, input: Buffer |
     const base = directory;
     for (const name of /[*?[]/.test(pattern) ? globSync(pattern, { cwd: base }).sort() : [pattern]) {
       const path = resolve(base, name);
+      // Redis reads a directory as an empty file.
+      if (origin !== MAIN_FILE && isDirectory(path)) continue;
       const bytes = including.includes(path) ? 'includes itself' : read(path);
       if (typeof bytes === 'string') all.push({ problem: `${origin}: ${JSON.stringify(name)} ${bytes}` });
       else add(parse(bytes, name), [...including, path]);
     }
   }
 
-  if (file !== undefined) include(file, 'the configuration file', []);
+  if (file !== undefined) include(file, MAIN_FILE, []);
   if (input !== undefined) add(parse(input, 'standard input'), []);
   add(lines, []);
   return all;
+}
+
+function isDirectory(path: string): boolean {
+  try {
+    return statSync(path).isDirectory();
+  } catch {
+    return false;
+  }
 }
 
 function read(path: string): Buffer | string {
@@ -48,6 +60,6 @@ function read(path: string): Buffer | string {
 }
 
 function parse(bytes: Buffer, name: string): ParsedLine[] {
-  const text = decodeConfigFile(bytes);
+  const text = decodeRedisConf(bytes);
   return typeof text === 'string' ? parseDirectives(text, name) : [{ problem: `${name}:${text.line}: ${text.reason}` }];
 }

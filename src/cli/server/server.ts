@@ -4,7 +4,7 @@ import { buffer } from 'node:stream/consumers';
 import { REDIS_VERSION } from '../../commands/core/redis-version.ts';
 import { formatAddress } from '../../config/address.ts';
 import { parseServerArguments } from '../../config/redis/directive-syntax.ts';
-import type { ProcessOptions, Translation } from '../../config/redis/translation.ts';
+import type { Translation } from '../../config/redis/translation.ts';
 import { createLog } from '../../io/log.ts';
 import { packageVersion } from '../../io/package-version.ts';
 import type { Log } from '../../ports/log.ts';
@@ -12,9 +12,10 @@ import { Failure } from '../failure.ts';
 import { runUntilStopped } from '../run-until-stopped.ts';
 import type { Shell } from '../shell.ts';
 import { configure } from './configure.ts';
-import { daemonize, keepPidFile, releaseParent } from './daemon.ts';
+import { DAEMON_VARIABLE, daemonize, keepPidFile, releaseParent } from './daemon.ts';
 import { FirstLoad } from './first-load.ts';
 import { readDirectives } from './read-directives.ts';
+import { supervisorOf } from './supervisor.ts';
 
 const USAGE = `Usage: coterie server [redis.conf] [--directive value…]… [-]
 
@@ -37,11 +38,12 @@ export async function runServer(args: readonly string[], shell: Shell): Promise<
     return shell.out(`Coterie ${packageVersion()}, in place of Redis server v=${REDIS_VERSION}\n`);
   const parsed = parseServerArguments(args);
   const input = parsed.readsInput ? await buffer(process.stdin) : undefined;
-  const { config, translation } = await configure(readDirectives(parsed, input), shell.env);
+  const { config, translation } = await configure(readDirectives(parsed, input), shell.env, parsed.file);
   const { process: options, files } = translation;
-  refuseSupervisor(options, shell.env);
+  const supervisor = supervisorOf(options, shell.env);
   const logFile = options.logfile === '' ? undefined : writableLog(resolve(files.dir, options.logfile));
-  if (options.daemonize) return daemonize(args, input);
+  // As in Redis, a supervised server stays in the foreground.
+  if (options.daemonize && supervisor === undefined && !shell.env[DAEMON_VARIABLE]) return daemonize(args, input);
 
   // This also hides a password in the arguments from other users.
   process.title = `coterie-server ${formatAddress({ host: config.bind, port: config.port ?? 0 })}`;
@@ -56,9 +58,12 @@ export async function runServer(args: readonly string[], shell: Shell): Promise<
       async whenListening(node, signal) {
         if (options.pidfile !== '') keepPidFile(resolve(files.dir, options.pidfile), log);
         releaseParent();
+        // The other nodes of a new cluster may be started only after this one.
+        if (config.join.length > 0) await supervisor?.notifyReady(log);
         await load.run(node, signal);
         // Test frameworks and scripts wait for this line of Redis.
         log.info('Ready to accept connections');
+        if (config.join.length === 0) await supervisor?.notifyReady(log);
       },
     });
   } catch (error) {
@@ -66,12 +71,6 @@ export async function runServer(args: readonly string[], shell: Shell): Promise<
     if (logFile !== undefined && error instanceof Failure) for (const line of error.lines) log.error(line);
     throw error;
   }
-}
-
-/** Such a supervisor waits for a notification that never comes, and would kill the server when it times out. */
-function refuseSupervisor({ supervised }: ProcessOptions, env: Shell['env']): void {
-  if (supervised === 'no' || !(env['NOTIFY_SOCKET'] || env['UPSTART_JOB'])) return;
-  throw new Failure(2, 'supervised: readiness is not reported; expected Type=exec in the unit, and supervised no');
 }
 
 function writableLog(path: string): string {

@@ -6,6 +6,8 @@ export interface ServerMemory {
   readonly usedBytes: number;
   readonly peakBytes: number;
   readonly clientBytes: number;
+  /** Only under the preset: the records, which `maxmemory` limits. */
+  readonly limited?: { readonly usedBytes: number; readonly peakBytes: number } | undefined;
 }
 
 /** The process and its machine. */
@@ -14,6 +16,9 @@ export interface ProcessPort {
   /** 40 random hexadecimal digits, new at every start. */
   readonly runId: string;
   readonly processId: number;
+  /** Absolute paths; empty if there is none. */
+  readonly executable: string;
+  readonly configFile: string;
   readonly port: number;
   readonly startedWallMs: number;
   readonly machine: { readonly os: string; readonly memoryBytes: number };

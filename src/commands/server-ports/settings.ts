@@ -12,6 +12,10 @@ export interface SettingsPort {
   readonly tuning: Map<string, string>;
   /** Changes startup settings atomically: all or none. */
   reconfigure(values: ReadonlyMap<string, string>): SettingProblem | undefined;
+  /** Gives all nodes this node's values of those settings that are cluster-wide. */
+  shareSettings(names: readonly string[], done: () => void): void;
+  /** Writes what has changed since the start to the configuration file. @returns the reason for a failure. */
+  rewriteConfig(): string | undefined;
   /**
    * Sets `notify-keyspace-events` cluster-wide to a result of `parseEventSelection`. `done` is called once all
    * reachable members have it.

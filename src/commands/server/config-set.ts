@@ -3,6 +3,7 @@ import { REDIS_TUNING } from '../../lib/redis-tuning.ts';
 import { UserRules } from '../acl/user-rules.ts';
 import { DEFAULT_USER } from '../acl/users.ts';
 import { parseInteger } from '../core/arguments.ts';
+import type { Connection } from '../core/connection.ts';
 import type { CommandContext } from '../core/context.ts';
 import { echo, SYNTAX_ERROR } from '../core/errors.ts';
 import type { ClientsPort } from '../server-ports/clients.ts';
@@ -11,6 +12,9 @@ import { type ConfigPorts, NUMBER_SETTINGS, setTunable, settingsOf } from './red
 
 /** Longer than any value: a path, or a password. */
 const MAX_VALUE_BYTES = 4096;
+
+/** With these, a client could make a save overwrite any file. */
+const PROTECTED = ['dir', 'dbfilename'];
 
 /** A validated change. `done` is called once, possibly later, with an error reply on failure. */
 type Change = (done: (error?: string) => void) => void;
@@ -31,6 +35,8 @@ export function changeSettings({ args, reply, server, connection }: CommandConte
       return reply.errorBytes(`ERR Unknown option or number of arguments for CONFIG SET - '${shown}'`);
     if (named.has(name)) return refuse(shown, 'duplicate parameter');
     if (value.length > MAX_VALUE_BYTES) return refuse(shown, `argument has more than ${MAX_VALUE_BYTES} bytes`);
+    if (PROTECTED.includes(name) && value.toString() !== present.get(name) && !maySetProtected(present, connection))
+      return refuse(shown, "can't set protected config");
     named.add(name);
     const change = changeOf(server, name, value);
     if (typeof change === 'string') return refuse(shown, change);
@@ -39,6 +45,7 @@ export function changeSettings({ args, reply, server, connection }: CommandConte
   }
   const problem = server.reconfigure(ofProcess);
   if (problem !== undefined) return refuse(problem.name, Buffer.from(problem.reason).toString('latin1'));
+  changes.push(done => server.shareSettings([...ofProcess.keys()], () => done()));
   const fill = server.deferReply(connection);
   const changeFrom = (index: number, error?: string): void => {
     if (error !== undefined) fill(later => later.errorBytes(error));
@@ -46,6 +53,12 @@ export function changeSettings({ args, reply, server, connection }: CommandConte
     else changes[index]!(failure => changeFrom(index + 1, failure));
   };
   changeFrom(0);
+}
+
+function maySetProtected(settings: ReadonlyMap<string, string>, { address }: Connection): boolean {
+  const allowed = settings.get('enable-protected-configs');
+  // The address of a Unix socket is its path.
+  return allowed === 'yes' || (allowed === 'local' && /^(127\.0\.0\.1:|\[?::1\]?:|\/)/.test(address));
 }
 
 /** Returns the change, or why the value is rejected; undefined for a startup setting, which `reconfigure` handles. */

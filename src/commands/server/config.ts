@@ -56,8 +56,21 @@ const SET: ConnectionCommand<ConfigPorts> = {
   run: changeSettings,
 };
 
+const REWRITE: ConnectionCommand<ConfigPorts> = {
+  ...OF_ADMIN,
+  name: 'rewrite',
+  arity: 2,
+  summary: "Write the changed settings to this node's redis.conf",
+  run({ reply, server }) {
+    const failure = server.rewriteConfig();
+    if (failure === undefined) reply.ok();
+    else reply.error(`ERR ${failure}`);
+  },
+};
+
 export const CONFIG: Command = container({ name: 'config', summary: 'Read and change settings', group: 'server' }, [
   GET,
   SET,
   RESETSTAT,
+  REWRITE,
 ]);

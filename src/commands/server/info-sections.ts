@@ -5,6 +5,7 @@ import type { Connection } from '../core/connection.ts';
 import { REDIS_VERSION, redisMode } from '../core/redis-version.ts';
 import type { Server } from '../core/server.ts';
 import type { ServerKeyspace } from '../server-ports/keyspaces.ts';
+import { tuningOf } from './redis-tunables.ts';
 
 export type InfoFields = Readonly<Record<string, string | number>>;
 
@@ -20,19 +21,37 @@ const SECONDS_A_DAY = 86_400;
 
 function server(of: Server, connection: Connection): InfoFields {
   const uptimeSeconds = Math.max(0, Math.floor((of.wallMs() - of.startedWallMs) / 1000));
+  const hz = tuningOf(of, 'hz');
   return {
     redis_version: REDIS_VERSION,
+    redis_git_sha1: '00000000',
+    redis_git_dirty: 0,
+    redis_build_id: 0,
     coterie_version: of.version,
     redis_mode: redisMode(connection),
     os: of.machine.os,
     arch_bits: 64,
+    multiplexing_api: of.machine.os.startsWith('Linux') ? 'epoll' : 'kqueue',
+    gcc_version: '0.0.0',
     process_id: of.processId,
+    process_supervised: of.settings().get('supervised') === 'systemd' ? 'systemd' : 'no',
     run_id: of.runId,
     tcp_port: of.port,
     server_time_usec: of.wallMicros(),
     uptime_in_seconds: uptimeSeconds,
     uptime_in_days: Math.floor(uptimeSeconds / SECONDS_A_DAY),
+    hz,
+    configured_hz: hz,
+    lru_clock: Math.floor(of.wallMs() / 1000) % 2 ** 24,
+    executable: utf8Bytes(of.executable),
+    config_file: utf8Bytes(of.configFile),
+    io_threads_active: 0,
   };
+}
+
+/** `INFO` is written as latin1. */
+function utf8Bytes(text: string): string {
+  return Buffer.from(text).toString('latin1');
 }
 
 function clients(of: Server): InfoFields {
@@ -42,6 +61,7 @@ function clients(of: Server): InfoFields {
     connected_clients: connections.length,
     cluster_connections: of.membership.nodes(0).filter(({ isSelf, linked }) => linked && !isSelf).length,
     maxclients: of.settings().get('maxclients') ?? 0,
+    client_recent_max_output_buffer: connections.reduce((max, each) => Math.max(max, each.queuedBytes), 0),
     blocked_clients: blocked.length,
     tracking_clients: connections.filter(({ tracking }) => tracking !== undefined).length,
     clients_in_timeout_table: blocked.filter(({ timeoutMs }) => Number.isFinite(timeoutMs)).length,
@@ -50,7 +70,10 @@ function clients(of: Server): InfoFields {
 
 /** `maxmemory` is the setting, which limits the records of each keyspace that has no limit of its own. */
 function memory(of: Server): InfoFields {
-  const { residentBytes, usedBytes, peakBytes, clientBytes } = of.memory();
+  const measured = of.memory();
+  const { residentBytes, clientBytes, usedBytes: allocatedBytes } = measured;
+  // Monitors divide `used_memory` by `maxmemory`.
+  const { usedBytes, peakBytes } = measured.limited ?? measured;
   const keyspaces = of.keyspaces();
   const datasetBytes = keyspaces.reduce((sum, keyspace) => sum + keyspace.usedBytes, 0);
   const countOf = (what: keyof NonNullable<ServerKeyspace['lua']>): number =>
@@ -67,6 +90,7 @@ function memory(of: Server): InfoFields {
     used_memory_peak_perc: `${((100 * usedBytes) / Math.max(1, peakBytes)).toFixed(2)}%`,
     used_memory_overhead: usedBytes - datasetBytes,
     used_memory_dataset: datasetBytes,
+    used_memory_dataset_perc: `${((100 * datasetBytes) / Math.max(1, usedBytes)).toFixed(2)}%`,
     total_system_memory: machineBytes,
     total_system_memory_human: humanBytes(machineBytes),
     number_of_cached_scripts: countOf('scripts'),
@@ -76,10 +100,18 @@ function memory(of: Server): InfoFields {
     maxmemory_human: humanBytes(maxBytes),
     maxmemory_policy: of.settings().get('maxmemory-policy') ?? 'noeviction',
     maxmemory_total: Number(of.settings().get('maxmemory-total') ?? 0),
-    mem_fragmentation_ratio: (residentBytes / Math.max(1, usedBytes)).toFixed(2),
-    mem_fragmentation_bytes: residentBytes - usedBytes,
+    mem_fragmentation_ratio: (residentBytes / Math.max(1, allocatedBytes)).toFixed(2),
+    mem_fragmentation_bytes: residentBytes - allocatedBytes,
+    mem_not_counted_for_evict: 0,
+    mem_replication_backlog: 0,
+    mem_total_replication_buffers: 0,
     mem_clients_slaves: 0,
     mem_clients_normal: clientBytes,
+    mem_aof_buffer: 0,
+    mem_allocator: 'libc',
+    active_defrag_running: 0,
+    lazyfree_pending_objects: 0,
+    lazyfreed_objects: 0,
   };
 }
 
@@ -125,6 +157,8 @@ const REDIS_COUNTERS = [
   'total_net_output_bytes',
   'instantaneous_input_kbps',
   'instantaneous_output_kbps',
+  'total_net_repl_input_bytes',
+  'total_net_repl_output_bytes',
   'rejected_connections',
   'sync_full',
   'sync_partial_ok',
@@ -139,9 +173,16 @@ const REDIS_COUNTERS = [
   'pubsubshard_channels',
   'latest_fork_usec',
   'total_forks',
+  'migrate_cached_sockets',
+  'slave_expires_tracked_keys',
+  'active_defrag_hits',
+  'active_defrag_misses',
+  'active_defrag_key_hits',
+  'active_defrag_key_misses',
   'tracking_total_keys',
   'tracking_total_items',
   'tracking_total_prefixes',
+  'unexpected_error_replies',
   'total_error_replies',
   'acl_access_denied_auth',
   'acl_access_denied_cmd',
@@ -150,7 +191,7 @@ const REDIS_COUNTERS = [
   'acl_access_denied_db',
 ] as const;
 
-/** Always 0: there is no Redis-style replica sync, no eviction of clients and no fork. */
+/** Always 0: there is no Redis-style replica sync, no eviction of clients, no fork and no defragmentation. */
 const NEVER_COUNTED = {
   sync_full: 0,
   sync_partial_ok: 0,
@@ -158,6 +199,15 @@ const NEVER_COUNTED = {
   evicted_clients: 0,
   latest_fork_usec: 0,
   total_forks: 0,
+  total_net_repl_input_bytes: 0,
+  total_net_repl_output_bytes: 0,
+  migrate_cached_sockets: 0,
+  slave_expires_tracked_keys: 0,
+  active_defrag_hits: 0,
+  active_defrag_misses: 0,
+  active_defrag_key_hits: 0,
+  active_defrag_key_misses: 0,
+  unexpected_error_replies: 0,
 };
 
 function stats(of: Server): InfoFields {
@@ -181,6 +231,9 @@ function replication(of: Server): InfoFields {
     master_repl_offset: 0,
     second_repl_offset: -1,
     repl_backlog_active: 0,
+    repl_backlog_size: tuningOf(of, 'repl-backlog-size'),
+    repl_backlog_first_byte_offset: 0,
+    repl_backlog_histlen: 0,
   };
 }
 

@@ -43,6 +43,11 @@ export function setTunable(server: ConfigPorts, name: string, value: string): vo
   else setting.set(server, Number(value));
 }
 
+/** The value of a setting of `REDIS_TUNING`. */
+export function tuningOf(server: SettingsPort, name: string): string {
+  return server.tuning.get(name) ?? REDIS_TUNING.get(name)!.standard;
+}
+
 /** All settings, as `CONFIG GET` shows them. */
 export function settingsOf(server: ConfigPorts): ReadonlyMap<string, string> {
   const numbers = Array.from(NUMBER_SETTINGS, ([name, { get }]) => [name, String(get(server))] as const);

@@ -1,6 +1,7 @@
 // The building blocks of the table in `directives.ts`.
 
-import { type NumberRange, REDIS_TUNING } from '../../lib/redis-tuning.ts';
+import { type NumberRange, REDIS_TUNING, type TuningSetting } from '../../lib/redis-tuning.ts';
+import { parseSize } from '../../lib/units.ts';
 import type { Directive } from './directive-syntax.ts';
 import type { Translation } from './translation.ts';
 
@@ -43,6 +44,24 @@ export function keyword(name?: string, synonyms: Readonly<Record<string, string>
 /** Like `setting`, where Redis's 0 stands for the default. */
 export function unlessZero(name: string): Rule {
   return setting(name, value => (value === '0' ? undefined : value));
+}
+
+/** Like `setting`, for a size that Redis allows to be larger than `max`. */
+export function sizeUpTo(max: string, name?: string): Rule {
+  return single((value, to, directive) => {
+    const isAbove = (parseSize(value) ?? 0) > parseSize(max)!;
+    to.warnIf(isAbove, directive, `limited to ${max}`);
+    to.set(name ?? directive.name, isAbove ? max : value, directive);
+    return undefined;
+  });
+}
+
+/** Keeps the value, which the node reads under the directive's name. */
+export function stored({ parse }: TuningSetting): Rule {
+  return ({ name, args }, { values }) => {
+    const value = parse(args.join(' '));
+    return typeof value === 'string' ? void values.set(name, value) : `a valid value: ${value.reason}`;
+  };
 }
 
 export function fileName(name: 'dbfilename' | 'appenddirname' | 'appendfilename'): Rule {

@@ -2,8 +2,7 @@
 // generates the table in docs/using/replacing-redis.md from these.
 
 import { DEFAULT_DATABASES, MAX_DB } from '../../lib/max-db.ts';
-import { REDIS_TUNING, RUNTIME_NUMBERS } from '../../lib/redis-tuning.ts';
-import { parseSize } from '../../lib/units.ts';
+import { REDIS_TUNING, RUNTIME_NUMBERS, word } from '../../lib/redis-tuning.ts';
 import { parseHost } from '../address.ts';
 import {
   anyText,
@@ -13,14 +12,18 @@ import {
   runtimeNumber,
   setting,
   single,
+  sizeUpTo,
+  stored,
   type Unsupported,
   unlessZero,
   yesOrNo,
 } from './directive-rules.ts';
+import { bufferLimitFor, parseOutputLimits } from './output-limits.ts';
+import { SERVER_SETTINGS } from './server-settings.ts';
 
 /** Redis accepts a list as several arguments, or as one with spaces. */
 function wordsOf(args: readonly string[]): string[] {
-  return args.flatMap(arg => arg.split(' ')).filter(word => word !== '');
+  return args.flatMap(arg => arg.split(' ')).filter(each => each !== '');
 }
 
 const WILDCARDS = new Map([
@@ -29,39 +32,51 @@ const WILDCARDS = new Map([
 ]);
 
 const bind: Rule = (directive, to) => {
-  const addresses = wordsOf(directive.args).map(word => {
-    const text = word.replace(/^-/, '');
-    return { host: parseHost(WILDCARDS.get(text) ?? text) ?? '', isOptional: word !== text };
+  const addresses = wordsOf(directive.args).map(address => {
+    const text = address.replace(/^-/, '');
+    return { host: parseHost(WILDCARDS.get(text) ?? text) ?? '', isOptional: address !== text };
   });
   if (directive.args.length === 0 || addresses.some(({ host }) => host === '')) return 'IP addresses or host names';
   to.bind = addresses;
   return undefined;
 };
 
-const save: Rule = ({ args }, to) => {
-  const words = wordsOf(args);
-  if (words.length % 2 === 1 || !words.every(word => /^\d+$/.test(word))) return 'pairs of seconds and changes, or ""';
-  to.saves = words.length > 0;
+/** The first `save` replaces the default, later ones add to it, and `save ""` clears it. */
+const save: Rule = ({ args }, { values }) => {
+  const rules = SERVER_SETTINGS.save.parse(args.join(' '));
+  if (typeof rules !== 'string') return 'pairs of seconds and changes, or ""';
+  values.set('save', rules && `${values.get('save') ?? ''} ${rules}`.trim());
   return undefined;
 };
 
-/** Coterie has one limit, which applies at once only to subscribers, as Redis's hard limit for `pubsub` does. */
 const clientOutputBufferLimit: Rule = (directive, to) => {
-  const words = wordsOf(directive.args);
-  const expected = 'a class, a hard limit, a soft limit and seconds';
-  if (words.length === 0 || words.length % 4 !== 0) return expected;
-  for (let i = 0; i < words.length; i += 4) {
-    const [kind, hard, soft] = [words[i]!.toLowerCase(), parseSize(words[i + 1]!), parseSize(words[i + 2]!)];
-    if (!['normal', 'replica', 'slave', 'pubsub'].includes(kind) || hard === undefined || soft === undefined)
-      return expected;
-    if (kind === 'pubsub') to.set('output-buffer-limit', hard === 0 ? '16gb' : String(hard), directive);
-    if (kind === 'normal' && hard + soft > 0) {
-      const text = `${directive.origin}: normal clients are limited by output-buffer-limit instead`;
-      to.objections.set(directive.name, { isFatal: false, text });
-    }
-  }
+  const limits = parseOutputLimits(directive.args.join(' '));
+  if (typeof limits === 'string') return 'a class, a hard limit, a soft limit and seconds';
+  Object.assign(to.outputLimits, limits);
+  if (limits.pubsub !== undefined) to.set('output-buffer-limit', String(bufferLimitFor(limits.pubsub)), directive);
   return undefined;
 };
+
+/** Versions before 1.2 are dropped from a list, since clients that have a later one do not need them. */
+const tlsProtocols: Rule = single((value, to, directive) => {
+  const versions = wordsOf([value]);
+  const current = versions.filter(version => !/^TLSv1(\.1)?$/i.test(version));
+  to.warnIf(current.length < versions.length, directive, 'versions before TLSv1.2 are not offered');
+  to.set(directive.name, (current.length > 0 ? current : versions).join(' ') || undefined, directive);
+  return undefined;
+});
+
+/** Redis's 0 does not wait for replicas, but commands in flight still need time here. */
+const shutdownTimeout: Rule = single((value, to, directive) => {
+  const seconds = /^\d+$/.test(value) ? Number(value) : undefined;
+  to.warnIf((seconds ?? 0) > 600, directive, 'limited to 600 seconds');
+  to.set(
+    directive.name,
+    seconds === undefined ? value : seconds === 0 ? undefined : `${Math.min(seconds, 600)}s`,
+    directive,
+  );
+  return undefined;
+});
 
 const databases = single((value, to, directive) => {
   if (!/^[1-9]\d*$/.test(value)) return 'a whole number from 1';
@@ -81,11 +96,10 @@ const SECRETS_AND_PATHS = [
   'tls-key-file',
   'tls-key-file-pass',
   'tls-ca-cert-file',
-  'tls-protocols',
   'tls-ciphers',
   'tls-ciphersuites',
 ];
-const NUMBERS = ['maxclients', 'maxmemory', 'proto-max-bulk-len', 'timeout', 'tcp-keepalive'];
+const NUMBERS = ['maxclients', 'maxmemory', 'timeout', 'tcp-keepalive'];
 const KEYWORDS = [
   'maxmemory-policy',
   'protected-mode',
@@ -108,9 +122,11 @@ export const TRANSLATED: Readonly<Record<string, Rule>> = {
   requirepass: setting('password'),
   user: (directive, to) => (directive.args.length === 0 ? 'a name and rules' : void to.users.push(directive)),
   'notify-keyspace-events': setting(),
-  'client-query-buffer-limit': setting('query-buffer-limit'),
+  'client-query-buffer-limit': sizeUpTo('16gb', 'query-buffer-limit'),
+  'proto-max-bulk-len': sizeUpTo('512mb'),
+  'tls-protocols': tlsProtocols,
   'client-output-buffer-limit': clientOutputBufferLimit,
-  'shutdown-timeout': setting(undefined, value => (value === '0' ? undefined : value.replace(/^\d+$/, '$&s'))),
+  'shutdown-timeout': shutdownTimeout,
   'availability-zone': setting('zone'),
   'cluster-port': unlessZero('bus-port'),
   'cluster-announce-ip': setting('announce-host'),
@@ -135,7 +151,10 @@ export const TRANSLATED: Readonly<Record<string, Rule>> = {
     files['aof-load-truncated'] = isOn;
   }),
   // Every value is satisfied, because every write is on disk before its reply.
-  appendfsync: single(value => (/^(always|everysec|no)$/i.test(value) ? undefined : 'always, everysec or no')),
+  appendfsync: stored(SERVER_SETTINGS.appendfsync),
+  'shutdown-on-sigterm': stored(SERVER_SETTINGS['shutdown-on-sigterm']),
+  'shutdown-on-sigint': stored(SERVER_SETTINGS['shutdown-on-sigint']),
+  'enable-protected-configs': stored(word('no', 'yes', 'local')),
 
   daemonize: yesOrNo((isOn, { process: options }) => {
     options.daemonize = isOn;
@@ -165,26 +184,19 @@ export const WITHOUT_EFFECT: readonly string[] = [
   ...REDIS_TUNING.keys(),
   ...`active-defrag-cycle-us always-show-logo aof-disable-auto-gc aof-rewrite-cpulist aof_rewrite_cpulist
   array-slice-size array-sparse-kmax array-sparse-kmin bgsave-cpulist bgsave_cpulist bio-cpulist bio_cpulist
-  cluster-allow-pubsubshard-when-down cluster-allow-reads-when-down cluster-allow-replica-migration
-  cluster-announce-human-nodename cluster-blacklist-ttl cluster-compatibility-sample-ratio cluster-config-file
-  cluster-config-save-behavior cluster-databases cluster-link-sendbuf-limit cluster-manual-failover-timeout
-  cluster-migration-barrier cluster-node-timeout cluster-preferred-endpoint-type cluster-replica-no-failover
-  cluster-replica-validity-factor cluster-require-full-coverage cluster-slave-no-failover cluster-slave-validity-factor
-  cluster-slot-migration-handoff-max-lag-bytes cluster-slot-migration-log-max-len
-  cluster-slot-migration-write-pause-timeout cluster-slot-stats-enabled commandlog-execution-slower-than
-  commandlog-large-reply-max-len commandlog-large-request-max-len commandlog-reply-larger-than
-  commandlog-request-larger-than commandlog-slow-execution-max-len disable-thp dual-channel-replication-enabled
-  enable-debug-command enable-module-command enable-protected-configs events-per-io-thread extended-redis-compatibility
-  hash-seed hide-user-data-from-log ignore-warnings key-memory-histograms list-max-ziplist-entries
-  list-max-ziplist-value locale-collate log-timestamp-format lookahead lua-replicate-commands masterauth masteruser
-  max-new-connections-per-cycle max-new-tls-connections-per-cycle min-replicas-max-lag min-slaves-max-lag mptcp
-  prefetch-batch-max-size primaryauth primaryuser proc-title-template propagation-error-behavior rdb-version-check
-  rdma-bind rdma-completion-vector rdma-rx-size repl-mptcp replica-announced replica-full-sync-buffer-limit
-  replica-ignore-disk-write-errors server-cpulist server_cpulist set-proc-title shutdown-on-sigint shutdown-on-sigterm
-  slot-migration-max-failover-repl-bytes slowlog-entry-max-argc slowlog-entry-max-string-len stream-idmp-duration
-  stream-idmp-maxsize syslog-facility syslog-ident tls-auto-reload-interval tls-dh-params-file
-  tls-prefer-server-ciphers tls-session-cache-size tls-session-cache-timeout tls-session-caching
-  vset-force-single-threaded-execution`.split(/\s+/),
+  cluster-blacklist-ttl cluster-compatibility-sample-ratio cluster-config-file cluster-config-save-behavior
+  cluster-databases cluster-manual-failover-timeout cluster-slot-migration-handoff-max-lag-bytes
+  cluster-slot-migration-log-max-len cluster-slot-migration-write-pause-timeout cluster-slot-stats-enabled
+  commandlog-execution-slower-than commandlog-large-reply-max-len commandlog-large-request-max-len
+  commandlog-reply-larger-than commandlog-request-larger-than commandlog-slow-execution-max-len disable-thp
+  dual-channel-replication-enabled enable-debug-command enable-module-command events-per-io-thread
+  extended-redis-compatibility hash-seed hide-user-data-from-log key-memory-histograms list-max-ziplist-entries
+  list-max-ziplist-value log-timestamp-format lookahead lua-replicate-commands max-new-connections-per-cycle
+  max-new-tls-connections-per-cycle mptcp prefetch-batch-max-size primaryauth primaryuser rdb-version-check
+  rdma-bind rdma-completion-vector rdma-rx-size repl-mptcp replica-full-sync-buffer-limit server-cpulist
+  server_cpulist set-proc-title slot-migration-max-failover-repl-bytes slowlog-entry-max-argc
+  slowlog-entry-max-string-len stream-idmp-duration stream-idmp-maxsize syslog-facility syslog-ident
+  tls-auto-reload-interval vset-force-single-threaded-execution`.split(/\s+/),
 ];
 
 const OFF = /^(|0|no|off)$/;

@@ -3,10 +3,14 @@ import { isLoopback } from '../address.ts';
 import { type BindAddress, type Config, ConfigError } from '../config.ts';
 import { type ConfigSources, givenSettings, parseConfig, type Sourced } from '../parse-config.ts';
 import type { Directive } from './directive-syntax.ts';
+import { defaultOutputLimits } from './output-limits.ts';
+import { SERVER_SETTINGS } from './server-settings.ts';
 import type { Translation } from './translation.ts';
 
 /** What the defaults of `coterie server` need from the file system. */
 export interface ServerHost {
+  /** The absolute path of the redis.conf, if there is one. */
+  readonly file?: string | undefined;
   /** The absolute form of a path that is relative to `dir`. */
   resolve(path: string): string;
   exists(path: string): boolean;
@@ -60,7 +64,23 @@ export function serverConfig(
     return new ConfigError(['cluster-secret-optional: has no effect alone; expected a cluster-secret too']);
   if (translation.bind === undefined && config.bind === '0.0.0.0') alsoBind.push(ALL_IPV6);
   const aclText = users.length === 0 ? undefined : users.map(aclLineOf).join('\n');
-  return { ...config, redisConf: { dir: host.resolve('.'), alsoBind, users: aclText, tunables } };
+  const outputLimits = { ...defaultOutputLimits(config['output-buffer-limit']), ...translation.outputLimits };
+  const redisConf = { file: host.file, values: valuesOf(translation, host), alsoBind, users: aclText, tunables };
+  return { ...config, outputLimits, redisConf };
+}
+
+function valuesOf({ files, process: options, values }: Translation, host: ServerHost): Map<string, string> {
+  const standard = Object.entries(SERVER_SETTINGS).map(([name, setting]) => [name, setting.standard] as const);
+  const given = Object.entries({ ...files, ...options, dir: host.resolve('.') }).map(
+    ([name, value]) => [name, typeof value === 'string' ? value : value ? 'yes' : 'no'] as const,
+  );
+  // Without the directive, `appendfsync` shows how durable the keyspace is.
+  return new Map([
+    ...standard.filter(([name]) => name !== 'appendfsync'),
+    ['enable-protected-configs', 'no'],
+    ...given,
+    ...values,
+  ]);
 }
 
 /** The first address is announced and carries the bus, so it should exist, and other machines should reach it. */

@@ -46,5 +46,7 @@ export function translate(lines: readonly ParsedLine[], problems: string[]): Tra
     problems.push(`${line.origin}: no such directive${meant === undefined ? '' : `; did you mean ${meant}?`}`);
   }
   for (const { isFatal, text } of translation.objections.values()) if (isFatal) problems.push(text);
+  // Init scripts rely on this default of Redis.
+  if (translation.process.daemonize) translation.process.pidfile ||= '/var/run/redis.pid';
   return translation;
 }

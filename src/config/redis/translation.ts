@@ -1,6 +1,7 @@
 import type { BindAddress } from '../config.ts';
 import type { Sourced } from '../parse-config.ts';
 import type { Directive } from './directive-syntax.ts';
+import type { OutputLimits } from './output-limits.ts';
 
 /** Where Redis keeps its data. The names are relative to `dir`. */
 export interface RedisFiles {
@@ -37,8 +38,9 @@ export class Translation {
     'load-redis-files': true,
   };
   readonly process: ProcessOptions = { daemonize: false, supervised: 'no', pidfile: '', logfile: '' };
-  /** Whether Redis would write snapshots. */
-  saves = true;
+  /** The directives that the node reads by name, as `CONFIG GET` shows them. */
+  readonly values = new Map<string, string>();
+  readonly outputLimits: Partial<OutputLimits> = {};
   /** Undefined without a `bind` directive. */
   bind: readonly BindAddress[] | undefined;
   readonly users: Directive[] = [];
@@ -47,6 +49,17 @@ export class Translation {
   readonly ignored = new Set<string>();
   /** By the name of the directive, so that a later value withdraws the objection to an earlier one. */
   readonly objections = new Map<string, { readonly isFatal: boolean; readonly text: string }>();
+
+  /** Whether Redis would write snapshots. */
+  get saves(): boolean {
+    return this.values.get('save') !== '';
+  }
+
+  /** Warns of this value of a directive, or withdraws the warning of an earlier one. */
+  warnIf(isDue: boolean, { name, origin }: Directive, text: string): void {
+    if (isDue) this.objections.set(name, { isFatal: false, text: `${origin}: ${text}` });
+    else this.objections.delete(name);
+  }
 
   /** Sets one of Coterie's settings, or restores its default if the value is undefined. */
   set(name: string, value: string | undefined, { origin }: Pick<Directive, 'origin'>): void {

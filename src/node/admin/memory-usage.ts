@@ -9,10 +9,13 @@ const INTERVAL_MS = 1_000;
 export class MemoryUsage {
   readonly #process: ProcessFacts;
   readonly #server: Pick<Server, 'connections' | 'keyspaces'>;
+  readonly #isPreset: boolean;
   #peakBytes = 0;
+  #peakRecordBytes = 0;
   #nextMs = 0;
 
-  constructor(process: ProcessFacts, server: Pick<Server, 'connections' | 'keyspaces'>) {
+  constructor(process: ProcessFacts, server: Pick<Server, 'connections' | 'keyspaces'>, isPreset: boolean) {
+    this.#isPreset = isPreset;
     this.#process = process;
     this.#server = server;
   }
@@ -22,9 +25,15 @@ export class MemoryUsage {
     let clientBytes = 0;
     for (const { queuedBytes } of this.#server.connections()) clientBytes += queuedBytes;
     let usedBytes = heapUsedBytes + clientBytes;
-    for (const { reservedBytes } of this.#server.keyspaces()) usedBytes += reservedBytes;
+    let recordBytes = 0;
+    for (const keyspace of this.#server.keyspaces()) {
+      usedBytes += keyspace.reservedBytes;
+      recordBytes += keyspace.usedBytes;
+    }
+    this.#peakRecordBytes = Math.max(this.#peakRecordBytes, recordBytes);
     this.#peakBytes = Math.max(this.#peakBytes, usedBytes);
-    return { residentBytes, usedBytes, peakBytes: this.#peakBytes, clientBytes };
+    const limited = this.#isPreset ? { usedBytes: recordBytes, peakBytes: this.#peakRecordBytes } : undefined;
+    return { residentBytes, usedBytes, peakBytes: this.#peakBytes, clientBytes, limited };
   }
 
   tick(nowMs: number): void {

@@ -20,7 +20,9 @@ import type { PubSub } from '../pubsub/pubsub.ts';
 import type { NodeSentinel } from '../sentinel/node-sentinel.ts';
 import type { Clients } from '../sessions/clients.ts';
 import { errorOf } from '../sessions/pending-operations.ts';
+import type { ClusterConfig } from '../settings/cluster-config.ts';
 import type { SharedSettings } from '../settings/shared-settings.ts';
+import type { UnsavedConfig } from '../settings/unsaved-config.ts';
 import type { NodeStorage } from '../storage/node-storage.ts';
 import type { ClusterUsers } from '../users/cluster-users.ts';
 import type { ClientQueries } from './client-queries.ts';
@@ -43,6 +45,8 @@ interface ServerParts extends NodeStatus {
   readonly memoryUsage: MemoryUsage;
   readonly users: ClusterUsers;
   readonly settings: SharedSettings;
+  readonly clusterConfig: ClusterConfig;
+  readonly unsavedConfig: UnsavedConfig;
   readonly initialLoad: InitialLoad;
   readonly pubsub: PubSub;
   readonly sentinel: NodeSentinel;
@@ -82,6 +86,8 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     version: options.version,
     runId: randomHex(ports.random, 20),
     processId: ports.process.id,
+    executable: ports.process.executable ?? '',
+    configFile: options.configFile ?? '',
     machine: ports.process.machine,
     port: options.client.port,
     startedWallMs,
@@ -183,6 +189,8 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
       new Map([...options.settings, [KEYSPACE_EVENTS, shownEventSelection(node.keyspaceEvents.selection)]]),
     tuning: new Map(),
     reconfigure: ports.reconfigure ?? (values => changeOfImmutable(values, options.settings)),
+    shareSettings: (names, done) => node.clusterConfig.share(names, done),
+    rewriteConfig: () => node.unsavedConfig.save(),
     selectKeyspaceEvents(selection, done) {
       // Applications set this at every startup, usually to the current value.
       if (selection === node.settings.entries.get(KEYSPACE_EVENTS)?.value) done();

@@ -1,0 +1,52 @@
+import { type TuningSetting, toggle, word } from '../../lib/redis-tuning.ts';
+
+const SHUTDOWN_FLAGS = ['default', 'save', 'nosave', 'now', 'force'];
+
+const shutdownFlags: TuningSetting = {
+  standard: 'default',
+  parse(text) {
+    const flags = text.toLowerCase().trim().split(/ +/);
+    if (!flags.every(flag => SHUTDOWN_FLAGS.includes(flag)))
+      return { reason: `argument(s) must be one of the following: ${SHUTDOWN_FLAGS.join(', ')}` };
+    if (flags.includes('save') && flags.includes('nosave'))
+      return { reason: "shutdown options SAVE and NOSAVE can't be used simultaneously" };
+    return SHUTDOWN_FLAGS.filter(flag => flag !== 'default' && flags.includes(flag)).join(' ') || 'default';
+  },
+};
+
+const save: TuningSetting = {
+  standard: '3600 1 300 100 60 10000',
+  parse(text) {
+    const words = text.split(' ').filter(each => each !== '');
+    const isValid = words.length % 2 === 0 && words.every(each => /^\d{1,15}$/.test(each));
+    return isValid ? words.map(Number).join(' ') : { reason: 'Invalid save parameters' };
+  },
+};
+
+/** The directives that only `coterie server` has, and that `CONFIG SET` can change. `dir` is one too. */
+export const SERVER_SETTINGS = {
+  save,
+  dbfilename: {
+    standard: 'dump.rdb',
+    parse: text => (/^[^/\0]+$/.test(text) ? text : { reason: "dbfilename can't be a path, just a filename" }),
+  },
+  appendonly: toggle('no'),
+  appendfsync: word('everysec', 'always', 'no'),
+  'aof-load-truncated': toggle('yes'),
+  'shutdown-on-sigterm': shutdownFlags,
+  'shutdown-on-sigint': shutdownFlags,
+} as const satisfies Record<string, TuningSetting>;
+
+/** Redis's names for settings of Coterie. */
+export const ALIASES: Readonly<Record<string, string>> = {
+  'client-query-buffer-limit': 'query-buffer-limit',
+  'availability-zone': 'zone',
+  'cluster-port': 'bus-port',
+  'cluster-announce-ip': 'announce-host',
+  'cluster-announce-port': 'announce-port',
+  'cluster-announce-bus-port': 'announce-bus-port',
+  'replica-announce-ip': 'announce-host',
+  'replica-announce-port': 'announce-port',
+  'slave-announce-ip': 'announce-host',
+  'slave-announce-port': 'announce-port',
+};
