@@ -1,0 +1,50 @@
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { SLOW } from '../support/long.ts';
+import { readFile } from '../support/read-file.ts';
+import { coterie, freePorts } from './coterie-process.ts';
+import { run, temporaryDir } from './server-process.ts';
+import { startWithFile } from './server-with-file.ts';
+
+const has = (program: string) => spawnSync(program, ['--version']).status === 0;
+
+it.runIf(has('systemd-analyze'))('the unit passes systemd-analyze verify', SLOW, () => {
+  const unit = join(temporaryDir(), 'coterie.service');
+  // The program must exist.
+  writeFileSync(
+    unit,
+    readFile('deploy/systemd/coterie.service').replace('/usr/local/bin/coterie-server', process.execPath),
+  );
+  const { status, stderr } = spawnSync('systemd-analyze', ['verify', unit], { encoding: 'utf8' });
+  const complaints = stderr.split('\n').filter(line => line.includes('coterie.service'));
+  expect({ status, complaints }).toEqual({ status: 0, complaints: [] });
+});
+
+/** Prints the datagrams that arrive at a Unix socket, which Node.js cannot open. */
+const RECEIVER = `import socket, sys
+s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM); s.bind(sys.argv[1]); print('bound', flush=True)
+while True: print(s.recv(4096).decode(), flush=True)`;
+
+it.runIf(has('systemd-notify') && has('python3'))(
+  'a supervised server reports readiness once it serves',
+  SLOW,
+  async () => {
+    const [dir, port] = [temporaryDir(), await freePorts(1)];
+    const [file, socket] = [join(dir, 'redis.conf'), join(dir, 'notify')];
+    writeFileSync(file, `port ${port}\ndir ${dir}\nsupervised auto\ndaemonize yes\npidfile pid\n`);
+    const failed = await coterie(['server', file, '--bind', '127.0.0.1'], { NOTIFY_SOCKET: socket });
+    expect(failed).toMatchObject({ status: 1, stderr: expect.stringContaining('systemd-notify failed') });
+
+    const receiver = spawn('python3', ['-c', RECEIVER, socket]);
+    onTestFinished(() => void receiver.kill());
+    await once(receiver.stdout, 'data');
+    const notified = once(receiver.stdout, 'data');
+    const starting = startWithFile(file, { NOTIFY_SOCKET: socket });
+    expect(String(await notified)).toContain('READY=1');
+    expect(await run(port, 'SET k v')).toEqual(['OK']);
+    await starting;
+  },
+);
