@@ -62,13 +62,13 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
       (!isError(redis) || redis.endsWith(' objects are the same\r\n')),
   },
   {
-    example: ['CONFIG SET masteruser ann'],
+    example: ['CONFIG SET tls-auth-clients no'],
     reason: 'Only [some settings](../operating/operations.md#change-a-setting) can change at runtime.',
     changesKeys: true,
     covers: ({ name }) => name === 'config|set',
   },
   {
-    example: ['CONFIG GET syslog-enabled'],
+    example: ['CONFIG GET disable-thp'],
     reason: 'Coterie has no such setting.',
     covers: ({ name, redis, coterie }) =>
       name === 'config|get' &&
