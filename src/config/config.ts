@@ -84,6 +84,8 @@ export interface RedisConf {
   readonly alsoBind: readonly BindAddress[];
   /** The `user` directives, as the text of an ACL file. Undefined if there are none. */
   readonly users: string | undefined;
+  /** The `rename-command` directives, as `CommandRenames.text`. Undefined if there are none. */
+  readonly renames?: string | undefined;
   /** Values of `RUNTIME_NUMBERS` and `REDIS_TUNING`. */
   readonly tunables: ReadonlyMap<string, string>;
 }

@@ -65,6 +65,7 @@ export function nodeOptionsOf(live: LiveConfig, clients: ClientAddresses, bus: B
     settings: live.shown,
     configuredSettings: live.configured,
     configFile: config.redisConf?.file,
+    renames: config.redisConf?.renames,
     tunables: config.redisConf?.tunables,
     faultCommands: config['fault-commands'],
     maxClockDriftMs: config['max-clock-drift'],

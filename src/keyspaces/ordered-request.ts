@@ -33,6 +33,8 @@ export interface Caller {
   /** The user's name, and `Permissions.text`. Both in latin1. */
   readonly user: string;
   readonly permissions: string;
+  /** For scripts, the `CommandRenames.text` of the client's node. Since log version 4. */
+  readonly renames?: string | undefined;
   readonly db: number;
 }
 
@@ -168,7 +170,7 @@ export function extraMsFor(bytes: number, argumentCount: number): number {
 
 /** The total length of the request's arguments, watched keys and permissions. */
 export function bytesOf({ commands, watched, caller }: Request): number {
-  let bytes = caller === undefined ? 0 : caller.permissions.length;
+  let bytes = caller === undefined ? 0 : caller.permissions.length + (caller.renames?.length ?? 0);
   if (watched !== undefined) for (const { key } of watched) bytes += key.length;
   for (const args of commands) for (const argument of args) bytes += argument.length;
   return bytes;

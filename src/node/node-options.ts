@@ -62,6 +62,8 @@ export interface NodeOptions extends LeaderlessOptions {
   readonly configuredSettings?: ReadonlyMap<string, string>;
   /** The absolute path of the redis.conf. */
   readonly configFile?: string | undefined;
+  /** As `CommandRenames.text`. */
+  readonly renames?: string | undefined;
   /** The initial values of settings that otherwise only `CONFIG SET` changes. */
   readonly tunables?: ReadonlyMap<string, string> | undefined;
   /** The maximum skew from the members' median clock. A timestamp further ahead of the median is quarantined. */

@@ -27,7 +27,7 @@ it('CONFIG REWRITE keeps what CONFIG SET has changed across a restart, and the r
   expect([rewritten, info]).toEqual(['OK', expect.stringContaining(`\r\nconfig_file:${file}\r\n`)]);
   expect(readFileSync(file, 'latin1')).toContain(`${head}dir "${dir}/new dir"\r\ntimeout 9\r\n`);
   const shown = (before as string[]).filter((_, i) => i % 2 === 0);
-  expect(Object.keys(TRANSLATED).filter(name => !shown.includes(name))).toEqual(['include', 'user']);
+  expect(Object.keys(TRANSLATED).filter(name => !shown.includes(name))).toEqual(['include', 'user', 'rename-command']);
 
   await first.kill();
   await startWithFile(file);

@@ -15,6 +15,7 @@ import { needsPassword } from '../../node/users/needs-password.ts';
 import { Failure } from '../failure.ts';
 import { readSettingsFile } from '../load-config.ts';
 import type { Shell } from '../shell.ts';
+import { renamesOf } from './renames.ts';
 import { readServerState } from './server-state.ts';
 
 /** Validates the directives, and builds the node's configuration. @throws Failure with a line for each problem. */
@@ -30,6 +31,7 @@ export async function configure(
   if (!existsSync(files.dir) || !statSync(files.dir).isDirectory())
     problems.push(`dir: ${JSON.stringify(files.dir)} is not an accessible directory; expected an existing one`);
   problems.push(...(await problemsOfUsers(translation)));
+  const renames = await renamesOf(translation.renames, problems);
   if (problems.length > 0) throw new Failure(2, ...problems);
   const config = serverConfig(
     translation,
@@ -47,7 +49,7 @@ export async function configure(
   const credential = config.clusterSecret === '' ? await credentialOfClients(config) : undefined;
   if (credential !== undefined)
     throw new Failure(2, `clients need ${credential}, but any node could join without one: ${SET_CLUSTER_SECRET}`);
-  return { config, translation };
+  return { config: { ...config, redisConf: { ...config.redisConf!, renames: renames?.text } }, translation };
 }
 
 /** What clients must present, and nodes on a bus without a secret need not. An unusable ACL file is reported later. */

@@ -63,12 +63,14 @@ export class CommandTable implements CommandCatalog {
    * Returns the command to run, or writes an error and returns undefined. Checks in Redis's order (server.c,
    * `processCommand`): existence, arity, authentication, permissions, loading, cluster state. Then checks the key
    * length, which Redis does not limit.
+   *
+   * @param isRenamed whether `rename-command` has taken this name away.
    */
-  resolve(context: CommandContext<Server>): RegisteredCommand | undefined {
+  resolve(context: CommandContext<Server>, isRenamed = false): RegisteredCommand | undefined {
     const { args, connection } = context;
     const { transaction } = connection;
-    const command = this.lookupCall(args);
-    const error = this.#errorOf(command, context);
+    const command = isRenamed ? undefined : this.lookupCall(args);
+    const error = isRenamed ? unknownCommand(args) : this.#errorOf(command, context);
     if (error !== undefined) {
       if (command?.fullName === 'exec') refuseExec(context, error);
       else {

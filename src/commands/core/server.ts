@@ -9,6 +9,7 @@ import type { SentinelPort } from '../server-ports/sentinel.ts';
 import type { SettingsPort } from '../server-ports/settings.ts';
 import type { StatsPort } from '../server-ports/stats.ts';
 import type { StoragePort } from '../server-ports/storage.ts';
+import type { CommandRenames } from './command-renames.ts';
 import type { Connection } from './connection.ts';
 
 /** What every command on a node gets: clocks, randomness and deferred replies. */
@@ -21,6 +22,8 @@ export interface ServerBase {
   random(bound: number): number;
   /** The limit on the bytes of values or keys in one reply. */
   readonly maxReplyBytes: number;
+  /** Undefined without `rename-command`. */
+  readonly renames?: CommandRenames | undefined;
   /** Reserves the next position in the connection's reply order. The returned function writes the reply later. */
   deferReply(connection: Connection): (fill: (reply: ReplyWriter) => void) => void;
   /** Runs the next slice of a long command in a later event-loop iteration, unless the client has disconnected. */

@@ -7,6 +7,7 @@ import { SYNTAX_ERROR } from '../core/errors.ts';
 import { matchesGlob } from '../core/glob.ts';
 import type { RegisteredCommand } from '../core/registered-command.ts';
 import { writeData } from '../core/reply-map.ts';
+import type { ServerBase } from '../core/server.ts';
 import { categoriesOf, commandDocs, commandInfo, setOfNames } from './command-details.ts';
 
 /** Shared by the subcommands of COMMAND. */
@@ -26,7 +27,7 @@ export function commandCommand(table: () => CommandTable): ConnectionCommand {
     arity: -1,
     summary: 'Describe the arity, flags and keys of every command',
     subcommands: [...others, { ...helpCommand('command', 'server', helpLines(others)), ...OF_COMMAND }],
-    run: ({ reply }) => writeData(reply, table().all.map(commandInfo)),
+    run: ({ reply, server }) => writeData(reply, enabled(table().all, server).map(commandInfo)),
   };
 }
 
@@ -37,7 +38,7 @@ function subcommands(table: () => CommandTable): ConnectionCommand[] {
       name: 'count',
       arity: 2,
       summary: 'Count the commands that this node supports',
-      run: ({ reply }) => reply.integer(table().all.length),
+      run: ({ reply, server }) => reply.integer(enabled(table().all, server).length),
     },
     {
       ...OF_COMMAND,
@@ -84,16 +85,31 @@ function subcommands(table: () => CommandTable): ConnectionCommand[] {
   ];
 }
 
+/** As in Redis, a renamed command is listed under its original name, so its new one stays secret. */
+function enabled(commands: readonly RegisteredCommand[], { renames }: ServerBase): readonly RegisteredCommand[] {
+  return commands.filter(({ fullName }) => !renames?.isDisabled(fullName.split('|')[0]!));
+}
+
+/** Finds a command or subcommand by its full name, which begins with the current name of the command. */
+function find(table: CommandTable, name: Buffer, { renames }: ServerBase): RegisteredCommand | undefined {
+  if (renames === undefined) return table.lookupFullName(name);
+  const bar = name.includes('|') ? name.indexOf('|') : name.length;
+  const parts = renames.translate([name.subarray(0, bar), name.subarray(bar)]);
+  return parts && table.lookupFullName(Buffer.concat(parts));
+}
+
 /** `COMMAND INFO [name …]`: null for an unknown name. */
-function replyInfo({ args, reply }: CommandContext, table: CommandTable): void {
-  const commands = args.length === 2 ? table.all : args.slice(2).map(name => table.lookupFullName(name));
+function replyInfo({ args, reply, server }: CommandContext, table: CommandTable): void {
+  const commands =
+    args.length === 2 ? enabled(table.all, server) : args.slice(2).map(name => find(table, name, server));
   reply.array(commands.length);
   for (const command of commands) writeData(reply, command === undefined ? null : commandInfo(command));
 }
 
 /** `COMMAND DOCS [name …]`: unknown names are left out. */
-function replyDocs({ args, reply }: CommandContext, table: CommandTable): void {
-  const commands = args.length === 2 ? table.all : args.slice(2).flatMap(name => table.lookupFullName(name) ?? []);
+function replyDocs({ args, reply, server }: CommandContext, table: CommandTable): void {
+  const commands =
+    args.length === 2 ? enabled(table.all, server) : args.slice(2).flatMap(name => find(table, name, server) ?? []);
   reply.map(commands.length);
   for (const command of commands) {
     reply.bulkString(command.fullName);
@@ -102,10 +118,10 @@ function replyDocs({ args, reply }: CommandContext, table: CommandTable): void {
 }
 
 /** `COMMAND GETKEYS command argument …`. */
-function replyKeys({ args, reply }: CommandContext, table: CommandTable, withFlags: boolean): void {
-  const call = args.slice(2);
-  const command = table.lookupCall(call);
-  if (command === undefined) return reply.error('ERR Invalid command specified');
+function replyKeys({ args, reply, server }: CommandContext, table: CommandTable, withFlags: boolean): void {
+  const call = server.renames === undefined ? args.slice(2) : server.renames.translate(args.slice(2));
+  const command = call && table.lookupCall(call);
+  if (call === undefined || command === undefined) return reply.error('ERR Invalid command specified');
   if (!command.hasKeys) return reply.error('ERR The command has no key arguments');
   if (!command.acceptsArgumentCount(call.length))
     return reply.error('ERR Invalid number of arguments specified for command');
@@ -121,10 +137,12 @@ function replyKeys({ args, reply }: CommandContext, table: CommandTable, withFla
 }
 
 /** `COMMAND LIST [FILTERBY MODULE name | ACLCAT category | PATTERN pattern]`. */
-function replyList({ args, reply }: CommandContext, table: CommandTable): void {
+function replyList({ args, reply, server }: CommandContext, table: CommandTable): void {
   const wanted = args.length === 2 ? () => true : filterOf(args);
   if (wanted === undefined) return reply.error(SYNTAX_ERROR);
-  const names = table.withSubcommands.filter(wanted).map(command => command.fullName);
+  const names = enabled(table.withSubcommands, server)
+    .filter(wanted)
+    .map(command => command.fullName);
   writeData(reply, names);
 }
 

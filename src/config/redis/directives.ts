@@ -121,6 +121,8 @@ export const TRANSLATED: Readonly<Record<string, Rule>> = {
   'tls-port': keyword('tls-port', { 0: 'none' }),
   requirepass: setting('password'),
   user: (directive, to) => (directive.args.length === 0 ? 'a name and rules' : void to.users.push(directive)),
+  'rename-command': (directive, to) =>
+    directive.args.length === 2 ? void to.renames.push(directive) : 'a command and its new name, or ""',
   'notify-keyspace-events': setting(),
   'client-query-buffer-limit': sizeUpTo('16gb', 'query-buffer-limit'),
   'proto-max-bulk-len': sizeUpTo('512mb'),
@@ -213,7 +215,6 @@ export const UNSUPPORTED: readonly Unsupported[] = [
   refused('replicaof slaveof', 'list all nodes in join instead', /^(|no one)$/),
   refused('sentinel', 'every node is a sentinel; see sentinel-port'),
   refused('loadmodule', 'modules are not supported'),
-  refused('rename-command', 'deny the command with an ACL rule instead, such as -flushall'),
   refused('tls-ca-cert-dir', 'use tls-ca-cert-file instead', OFF),
   refused('tls-auth-clients-user', 'clients must use AUTH instead', OFF),
   refused('unixsocketgroup', "set the setgid bit of the socket's directory instead", /^$/),

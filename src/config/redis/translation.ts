@@ -44,6 +44,7 @@ export class Translation {
   /** Undefined without a `bind` directive. */
   bind: readonly BindAddress[] | undefined;
   readonly users: Directive[] = [];
+  readonly renames: Directive[] = [];
   readonly tunables = new Map<string, string>();
   /** The names of the directives without effect. */
   readonly ignored = new Set<string>();

@@ -1,3 +1,4 @@
+import { CommandRenames } from '../../commands/core/command-renames.ts';
 import { NO_DISK } from '../../commands/core/errors.ts';
 import type { Server } from '../../commands/core/server.ts';
 import { changeOfImmutable } from '../../commands/server/config-set.ts';
@@ -169,6 +170,7 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     monitors: node.clients.monitors,
     tracking: node.clients.tracking,
     maxReplyBytes: options.maxReplyBytes,
+    renames: options.renames === undefined ? undefined : CommandRenames.parse(options.renames),
     deferReply: connection => node.clients.sessionOf(connection)?.defer() ?? (() => {}),
     runLater: (connection, slice) => node.clients.sessionOf(connection)?.runLater(slice),
     idleSeconds: key => node.clients.accessTimes.idleSeconds(key),

@@ -4,6 +4,7 @@ import type { Transaction } from '../../commands/core/connection.ts';
 import type { OrderedAccess } from '../../commands/core/context.ts';
 import { WATCHED_ELSEWHERE } from '../../commands/core/errors.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
+import { isOnScripts } from '../../data/command-lookup.ts';
 import type { OrderedDatabase } from '../../keyspaces/database.ts';
 import {
   bytesOf,
@@ -82,6 +83,8 @@ export class OrderedSession implements OrderedAccess {
   /** Requests that wait for earlier ones. */
   readonly #held = new Fifo<SessionRequest>();
   #watched: Watched | undefined;
+  /** As `CommandRenames.text`. */
+  readonly #renames: string | undefined;
   /** Confirms the last elements delivered to the client; see `BlockingRequest.complete`. */
   #confirm: (() => void) | undefined;
 
@@ -91,9 +94,11 @@ export class OrderedSession implements OrderedAccess {
     replies: ReplyQueue,
     source: RequestSource,
     onProgress: () => void,
+    renames?: string,
   ) {
     this.#connection = connection;
     this.#runner = runner;
+    this.#renames = renames;
     this.#replies = replies;
     this.#source = source;
     this.#onProgress = onProgress;
@@ -113,17 +118,20 @@ export class OrderedSession implements OrderedAccess {
     const { protocol, selection } = this.#connection;
     const timeoutMs = command.blocking && timeoutIn(args, command.blocking);
     if (timeoutMs !== undefined) return this.#block(args, command, timeoutMs);
-    const caller = this.#callerOf(command.definition.scope === 'scripts');
+    const isScript = command.definition.scope === 'scripts';
+    const caller = this.#callerOf(isScript, isScript);
     const request = { protocol, isRead: !command.isWrite, commands: [args], watched: undefined, caller, selection };
     this.#submit(request, command.mayGrow, writeReply);
   }
 
   /** @param hasCommands whether the request contains nested commands, whose permissions only the replicas can check. */
-  #callerOf(hasCommands: boolean): Caller | undefined {
+  #callerOf(hasCommands: boolean, hasScripts = false): Caller | undefined {
     const { user, tracking } = this.#connection;
-    if (!tracking?.isNoLoop && (!hasCommands || user.rules.permissions.isUnrestricted)) return undefined;
+    const renames = hasScripts && !this.#connection.isLoader ? this.#renames : undefined;
+    if (renames === undefined && !tracking?.isNoLoop && (!hasCommands || user.rules.permissions.isUnrestricted))
+      return undefined;
     const { id, db } = this.#connection;
-    return { clientId: id, db, user: user.name, permissions: user.rules.permissions.text };
+    return { clientId: id, db, user: user.name, permissions: user.rules.permissions.text, renames };
   }
 
   /** Runs a blocking command. The connection has no other request in flight, and starts none until it returns. */
@@ -184,7 +192,7 @@ export class OrderedSession implements OrderedAccess {
       isRead,
       commands,
       watched: watched?.keys ?? [],
-      caller: this.#callerOf(true),
+      caller: this.#callerOf(true, this.#renames !== undefined && isOnScripts({ commands })),
       selection,
     };
     if (remainder === undefined) return this.#submit(request, mayGrow, writeReply, watched);

@@ -109,9 +109,11 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     this.#replies = new ReplyQueue(pool, sidePool, counters, this, environment.inFlight);
     this.connection = new ClientConnection(socket, this.#replies, keyspaces, initial, clock.monotonicMs());
     this.keys = new SessionKeys(this.connection, this.#replies, environment, onProgress);
-    this.#ordered = new OrderedSession(this.connection, environment.runner, this.#replies, this, () => {
+    const { runner, server } = environment;
+    const progressed = (): void => {
       if (!this.#isExecuting) onProgress();
-    });
+    };
+    this.#ordered = new OrderedSession(this.connection, runner, this.#replies, this, progressed, server.renames?.text);
   }
 
   get ordered(): OrderedSession | undefined {
@@ -223,10 +225,16 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
    * paused, or it would overtake an operation of this connection (`SessionKeys.mustWait`, `isBarrier`). The caller then
    * retries it after `onProgress`, before any other command.
    */
-  execute(args: readonly Buffer[]): boolean {
+  execute(given: readonly Buffer[]): boolean {
     if (this.#queued !== undefined && this.isInTransaction) return false;
+    const { renames } = this.#environment.server;
+    const translated = renames === undefined ? given : renames.translate(given);
+    const args = translated ?? given;
+    // The loader's own commands have their original names, and those of an append-only file the new ones.
+    const isRenamed = translated === undefined && !this.connection.isLoader;
     if (this.#environment.pause.isOn && this.#isPaused(args)) return false;
-    if (!(this.connection.tracking === undefined ? this.#begin(args) : this.#beginTracked(args))) return false;
+    const isTracking = this.connection.tracking !== undefined;
+    if (!(isTracking ? this.#beginTracked(args, isRenamed) : this.#begin(args, isRenamed))) return false;
     if (this.#queued !== undefined) this.#runQueued();
     else if (this.#replies.suppressed > 0) this.#replies.next();
     return true;
@@ -277,22 +285,22 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
   }
 
   /** `CLIENT CACHING` applies to the next command or transaction, even if that is rejected. */
-  #beginTracked(args: readonly Buffer[]): boolean {
+  #beginTracked(args: readonly Buffer[], isRenamed: boolean): boolean {
     const { connection } = this;
     if (!this.#keepsOverride) connection.tracking!.isNextOverridden = false;
-    if (!this.#begin(args)) return false;
+    if (!this.#begin(args, isRenamed)) return false;
     this.#keepsOverride = connection.transaction !== undefined || isKeyword(args[0]!, 'client');
     return true;
   }
 
-  #begin(args: readonly Buffer[]): boolean {
+  #begin(args: readonly Buffer[], isRenamed = false): boolean {
     if (this.#replies.length >= this.#environment.maxPendingReplies || this.#replies.isSaturated) return false;
     if (this.#replies.heldBytes >= MAX_HELD_REPLY_BYTES || this.keys.hasPaused) return false;
     if (this.#ranBarrier && this.#hasPending) return false;
     this.args = args;
     const errorsBefore = this.errorReplies;
-    const command = this.#environment.table.resolve(this);
-    if (command === undefined) return this.#countRejected(errorsBefore);
+    const command = this.#environment.table.resolve(this, isRenamed);
+    if (command === undefined) return isRenamed || this.#countRejected(errorsBefore);
     if (this.keys.hasInFlight && this.#mustWait(command)) return false;
     if (command.isBarrier && this.#hasPending && !(command.isPublication && this.#hasPublished)) return false;
     if (command.mayGrow && this.connection.database?.eviction?.delaysWrite?.(this.#onProgress)) return false;

@@ -46,6 +46,8 @@ export const LOG_ONLY: CallPolicy = { version: FIRST_VERSION, mayWrite: false, m
 
 /** The ACL permissions of the client that runs a script. */
 export interface ScriptPermissions {
+  /** @returns the call with the command's original name; undefined if `rename-command` has taken its name away. */
+  translate(args: readonly Buffer[]): readonly Buffer[] | undefined;
   allow(command: RegisteredCommand, args: readonly Buffer[]): boolean;
   /** Logs a denial. @returns the error if the client may not run the command. */
   check(command: RegisteredCommand, args: readonly Buffer[], context: 'lua'): string | undefined;
@@ -115,12 +117,13 @@ export class CommandCalls implements ScriptHost {
     return Math.max(MIN_WRITE_LIMIT, limitBytes || DEFAULT_WRITE_LIMIT, 2 * this.#bytesBefore);
   }
 
-  call(args: readonly Buffer[], protocol: 2 | 3, { burn, mayWait }: CallOptions): CallResult {
+  call(given: readonly Buffer[], protocol: 2 | 3, { burn, mayWait }: CallOptions): CallResult {
     this.#reply.recycle();
     this.#reply.protocol = protocol;
-    const command = knownCommand(args);
+    const args = this.#ports.permissions.translate(given);
+    const command = args && knownCommand(args);
     this.#isAtomic = command?.isWrite === true && this.#policy.version >= ATOMIC_CALLS_VERSION;
-    this.#runSlice(burn, () => this.#begin(command, args));
+    this.#runSlice(burn, () => this.#begin(command, args ?? given));
     return this.#executor.isRunning ? this.#continue(burn, mayWait) : this.#takeReply();
   }
 
@@ -216,7 +219,9 @@ export class CommandCalls implements ScriptHost {
     return isNew && logVersion > this.#policy.version;
   }
 
-  allows(args: readonly Buffer[]): boolean | undefined {
+  allows(given: readonly Buffer[]): boolean | undefined {
+    const args = this.#ports.permissions.translate(given);
+    if (args === undefined) return undefined;
     const command = knownCommand(args);
     const { version } = this.#policy;
     if (!command?.existsIn(version)) return undefined;

@@ -91,7 +91,7 @@ export function fitsVersion(
   { commands, caller, selection, watched, ttlMs, scriptSteps }: Request,
 ): boolean {
   if (version === NEWEST_VERSION) return true;
-  if (scriptSteps !== undefined && version < LIMITS_VERSION) return false;
+  if ((scriptSteps !== undefined || caller?.renames !== undefined) && version < LIMITS_VERSION) return false;
   if (ttlMs !== undefined && version < EVICTION_VERSION) return false;
   if (version < DATABASES_VERSION && [selection, ...(watched ?? [])].some(each => each?.dbIndex)) return false;
   if (caller !== undefined && version === FIRST_VERSION) return false;

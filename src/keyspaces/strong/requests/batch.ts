@@ -171,16 +171,19 @@ function* decodeRequests(input: ByteReader): Steps<readonly Request[]> {
   return requests;
 }
 
-function writeCaller(to: ByteWriter, { clientId, db, user, permissions }: Caller): void {
+/** Renames follow the permissions after a line feed, which no ACL rule contains. */
+function writeCaller(to: ByteWriter, { clientId, db, user, permissions, renames }: Caller): void {
   to.f64(clientId);
   to.u8(db);
   to.bytes(Buffer.from(user, 'latin1'));
-  to.bytes(Buffer.from(permissions, 'latin1'));
+  to.bytes(Buffer.from(renames === undefined ? permissions : `${permissions}\n${renames}`, 'latin1'));
 }
 
 function readCaller(input: ByteReader): Caller {
   const text = (): string => input.bytes().toString('latin1');
-  return { clientId: input.f64(), db: input.u8(), user: text(), permissions: text() };
+  const client = { clientId: input.f64(), db: input.u8(), user: text() };
+  const [permissions = '', renames] = text().split('\n');
+  return { ...client, permissions, renames };
 }
 
 function readWatched(input: ByteReader, hasDatabases: boolean): readonly WatchedKey[] {

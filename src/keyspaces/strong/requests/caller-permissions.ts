@@ -2,6 +2,7 @@ import { type Denial, textOf } from '../../../commands/acl/denial.ts';
 import type { Permissions } from '../../../commands/acl/permissions.ts';
 import { UserRules } from '../../../commands/acl/user-rules.ts';
 import type { AclLogEvent } from '../../../commands/acl/users.ts';
+import { CommandRenames } from '../../../commands/core/command-renames.ts';
 import { isRedis72 } from '../../../commands/core/redis-version.ts';
 import type { RegisteredCommand } from '../../../commands/core/registered-command.ts';
 import { TABLE } from '../../../data/command-lookup.ts';
@@ -21,6 +22,8 @@ export class CallerPermissions {
   readonly #logVersion: () => number;
   readonly #byText = new Map<string, Permissions>();
   #caller: Caller | undefined;
+  /** Those of the last caller that had any. */
+  #renames: CommandRenames | undefined;
 
   constructor(selectedDb: () => number, refused: (refusal: AclLogEvent) => void, logVersion: () => number) {
     this.#selectedDb = selectedDb;
@@ -36,6 +39,14 @@ export class CallerPermissions {
   /** 0 if the request does not name its client. */
   get clientId(): number {
     return this.#caller?.clientId ?? 0;
+  }
+
+  /** Applies the `rename-command` directives of the client's node; see `CommandRenames.translate`. */
+  translate(args: readonly Buffer[]): readonly Buffer[] | undefined {
+    const text = this.#caller?.renames;
+    if (text === undefined) return args;
+    if (this.#renames?.text !== text) this.#renames = CommandRenames.parse(text);
+    return this.#renames.translate(args);
   }
 
   allow(command: RegisteredCommand, args: readonly Buffer[]): boolean {

@@ -1,0 +1,39 @@
+import { CommandRenames, foldName, MAX_NAME_BYTES } from '../../commands/core/command-renames.ts';
+import REDIS_FACTS from '../../commands/server/redis-facts.json' with { type: 'json' };
+import type { Directive } from '../../config/redis/directive-syntax.ts';
+
+/** Commands of later versions of Redis and Valkey, which a hardened configuration may disable. */
+const LATER_COMMANDS = ['commandlog', 'hotkeys', 'sflush', 'trimslots'];
+
+/**
+ * Applies `rename-command` directives in order, so a command can be renamed again, or take a name that was freed.
+ *
+ * @param problems receives a line for each invalid directive. New names are secrets, and are never quoted.
+ */
+export async function renamesOf(
+  directives: readonly Directive[],
+  problems: string[],
+): Promise<CommandRenames | undefined> {
+  if (directives.length === 0) return undefined;
+  const { TABLE } = await import('../../data/command-lookup.ts');
+  const absent = [...REDIS_FACTS.absent.filter(name => !name.includes('|')), ...LATER_COMMANDS];
+  /** The original name of each command, by its current one. */
+  const originals = new Map([...TABLE.all.map(({ name }) => name), ...absent].map(name => [name, name]));
+  const renamed = new Map<string, string>();
+  for (const { args, origin } of directives) {
+    const [from = '', to = ''] = args.map(arg => foldName(Buffer.from(arg)));
+    const original = originals.get(from);
+    if (original === undefined) problems.push(`${origin}: no such command`);
+    else if (original === 'coterie')
+      problems.push(`${origin}: Coterie's tools need this command; deny it with an ACL rule instead`);
+    else if (to !== from && originals.has(to)) problems.push(`${origin}: a command with the new name already exists`);
+    else if (to.length > MAX_NAME_BYTES) problems.push(`${origin}: expected a name of at most ${MAX_NAME_BYTES} bytes`);
+    else {
+      originals.delete(from);
+      if (to !== '') originals.set(to, original);
+      // The error for a command that Coterie lacks must quote the name that the client has sent.
+      if (TABLE.lookup(Buffer.from(original)) !== undefined) renamed.set(original, to);
+    }
+  }
+  return new CommandRenames(renamed);
+}

@@ -1,0 +1,69 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { renamesOf } from '../../src/cli/server/renames.ts';
+import { SLOW } from '../support/long.ts';
+import { coterie, freePorts } from './coterie-process.ts';
+import { aofOf, run, ServerProcess, temporaryDir } from './server-process.ts';
+
+const rename = (...pairs: readonly string[]) => pairs.flatMap(pair => ['--rename-command', ...pair.split('=')]);
+const UNKNOWN = expect.stringMatching(/^-ERR unknown command '/);
+
+it('renames apply in order, and those of unknown or taken names are refused', async () => {
+  const problems: string[] = [];
+  const directives = ['GET=x', 'SET=get', 'X=set', 'KEYS=', 'SLAVEOF=', 'keys=k', 'del=ping', 'coterie='].map(pair => ({
+    name: 'rename-command',
+    args: pair.split('='),
+    origin: pair,
+  }));
+  const renames = (await renamesOf(directives, problems))!;
+  const names = ['Get', 'set', 'x', 'KEYS', 'del'].map(name => renames.translate([Buffer.from(name)])?.join());
+  expect(names).toEqual(['set', 'get', 'x', undefined, 'del']);
+  expect(problems.map(problem => problem.split(':')[0])).toEqual(['keys=k', 'del=ping', 'coterie=']);
+});
+
+it('rename-command holds for clients, transactions and scripts, but not for ACLs or the first load', SLOW, async () => {
+  const [dir, port] = [temporaryDir(), await freePorts(1)];
+  writeFileSync(join(dir, 'appendonly.aof'), aofOf('SET gone 1', 'wipe', 'SET k v', 'bump n'));
+  const renames = rename('FLUSHALL=', 'FLUSHDB=wipe', 'INCR=bump', 'CONFIG=cfg', 'RESTORE=');
+  await new ServerProcess(dir, port, '--appendonly', 'yes', ...renames).ready();
+  expect(await run(port, 'MGET gone k n', 'FLUSHALL', 'INCR n', 'BUMP n')).toEqual([
+    [null, 'v', '1'],
+    UNKNOWN,
+    UNKNOWN,
+    2,
+  ]);
+  expect((await run(port, 'MULTI', 'bump n', 'cfg GET hz', 'EXEC')).at(-1)).toEqual([3, ['hz', '10']]);
+  expect((await run(port, 'MULTI', 'INCR n', 'EXEC')).at(-1)).toMatch(/^-EXECABORT/);
+
+  const script = (call: string) => `EVAL return(redis.call(${call})) 0`;
+  const refused = expect.stringContaining('Unknown Redis command called from script');
+  expect(await run(port, script("'bump','n'"), script("'flushall'"))).toEqual([4, refused]);
+  expect(String((await run(port, 'MULTI', script("'incr','n'"), 'EXEC')).at(-1))).toEqual(refused);
+
+  const [listed, described] = await run(port, 'COMMAND LIST FILTERBY PATTERN flush*', 'COMMAND INFO incr bump');
+  expect([listed, described]).toEqual([['flushdb'], [null, expect.arrayContaining(['incr'])]]);
+  const denied = await run(port, 'ACL SETUSER ann on >p ~* +@all -incr', 'AUTH ann p', 'bump n');
+  expect(denied.at(-1)).toMatch(/^-NOPERM .* 'incr' command/);
+  expect(await coterie(['status', '-p', String(port), '--ready', '--members', '1'])).toMatchObject({ status: 0 });
+});
+
+it(
+  'replicas without the directive run a script as the node of its client does, also after a restart',
+  SLOW,
+  async () => {
+    const base = await freePorts(3);
+    const ports = [base, base + 1, base + 2];
+    const dirs = ports.map(temporaryDir);
+    const peers = ['--join', ports.map(port => `127.0.0.1:${port + 10_000}`).join()];
+    const start = (i: number, ...args: readonly string[]) =>
+      new ServerProcess(dirs[i]!, ports[i]!, ...peers, ...args).ready();
+    const servers = await Promise.all([start(0, ...rename('INCR=bump')), start(1), start(2)]);
+    expect(
+      await run(base, "EVAL redis.pcall('incr','n');return(redis.call('bump','n')+redis.call('bump','n')) 0"),
+    ).toEqual([3]);
+    await Promise.all(servers.map(server => server.kill()));
+    await Promise.all([start(1), start(2)]);
+    expect(await run(base + 1, 'GET n')).toEqual(['2']);
+  },
+);
