@@ -101,7 +101,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
    * whenever `resume` must be called.
    */
   constructor(environment: SessionEnvironment, socket: ClientSocket, onProgress: () => void) {
-    const { clock, pool, sidePool, counters, keyspaces, initial, server } = environment;
+    const { clock, pool, sidePool, counters, keyspaces, initial, runner, server } = environment;
     this.#environment = environment;
     this.#onProgress = onProgress;
     this.#socket = socket;
@@ -109,7 +109,6 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     this.#replies = new ReplyQueue(pool, sidePool, counters, this, environment.inFlight);
     this.connection = new ClientConnection(socket, this.#replies, keyspaces, initial, clock.monotonicMs());
     this.keys = new SessionKeys(this.connection, this.#replies, environment, onProgress);
-    const { runner, server } = environment;
     const progressed = (): void => {
       if (!this.#isExecuting) onProgress();
     };
