@@ -1,8 +1,7 @@
 import type { Config } from '../config/config.ts';
 import { DataDirError } from '../io/data-dir.ts';
 import { openNode, stopNode } from '../io/open-node.ts';
-import type { RunningNode } from '../io/run-node.ts';
-import type { DatasetOffer } from '../membership/bootstrap/initial-dataset.ts';
+import type { RedisFilePorts, RunningNode } from '../io/run-node.ts';
 import type { Log } from '../ports/log.ts';
 import { Failure } from './failure.ts';
 import { releaseMemoryWhenIdle } from './idle-memory.ts';
@@ -10,7 +9,7 @@ import { explainListenError } from './ports.ts';
 import { onStopSignals } from './signals.ts';
 
 export interface RunOptions {
-  readonly datasetOffer?: DatasetOffer | undefined;
+  readonly redisFiles?: RedisFilePorts;
   readonly ignoredSignals: readonly NodeJS.Signals[];
   /** Whether the node stops when the IPC channel to the parent process closes. */
   readonly endsWithParent?: boolean;
@@ -24,7 +23,7 @@ export interface RunOptions {
 
 /** Runs the node of this process until a signal or `SHUTDOWN`. @throws Failure if it cannot start or continue. */
 export async function runUntilStopped(config: Config, log: Log, options: RunOptions): Promise<void> {
-  const started = openNode(config, log, options.datasetOffer);
+  const started = openNode(config, log, options.redisFiles);
   let currentConfig = (): Config => config;
   const stopping = new AbortController();
   const stopped = Promise.withResolvers<undefined>();
@@ -39,11 +38,20 @@ export async function runUntilStopped(config: Config, log: Log, options: RunOpti
     log.warn('exiting immediately after a second stop signal', { signal });
     process.exit(1);
   };
-  onStopSignals(stop, forceStop, options.ignoredSignals);
+  let running: RunningNode | undefined;
+  const stopAfterSave = (signal: string, refuse: () => void): void => {
+    if (running?.saves === undefined || stopping.signal.aborted) return stop(signal);
+    running.saves.prepareSignal(signal === 'SIGINT' ? 'sigint' : 'sigterm', mayStop => {
+      if (mayStop || stopping.signal.aborted) return stop(signal);
+      log.error('not stopping, because the save has failed: correct that, or run SHUTDOWN NOSAVE', { signal });
+      refuse();
+    });
+  };
+  onStopSignals(stopAfterSave, forceStop, options.ignoredSignals);
   if (options.endsWithParent) process.once('disconnect', () => stop('the parent process has exited'));
 
   // A stop request may arrive while the node still waits for its disk.
-  const running = await Promise.race([started, stopped.promise]).catch((error: unknown) => {
+  running = await Promise.race([started, stopped.promise]).catch((error: unknown) => {
     throw error instanceof DataDirError ? new Failure(1, error.message) : explainListenError(error);
   });
   if (running === undefined) return;

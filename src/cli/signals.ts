@@ -7,10 +7,11 @@ const SAME_REQUEST_MS = 500;
 /**
  * Calls `stop` at the first SIGTERM, SIGINT or SIGHUP, and `forceStop` at a later one, each with the signal's name.
  *
+ * @param stop calls `refuse` if the process keeps running. The next signal then counts as the first.
  * @param ignore signals that another process handles.
  */
 export function onStopSignals(
-  stop: (signal: string) => void,
+  stop: (signal: string, refuse: () => void) => void,
   forceStop: (signal: string) => void,
   ignore: readonly NodeJS.Signals[] = [],
 ): void {
@@ -21,7 +22,9 @@ export function onStopSignals(
       const nowMs = performance.now();
       if (firstAtMs === undefined) {
         firstAtMs = nowMs;
-        stop(signal);
+        stop(signal, () => {
+          firstAtMs = undefined;
+        });
       } else if (nowMs - firstAtMs > SAME_REQUEST_MS) {
         forceStop(signal);
       }

@@ -2,13 +2,12 @@ import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isLoopback } from '../config/address.ts';
 import type { Config } from '../config/config.ts';
-import type { DatasetOffer } from '../membership/bootstrap/initial-dataset.ts';
 import type { AclFile } from '../ports/acl-file.ts';
 import type { Log } from '../ports/log.ts';
 import { DataDir } from './data-dir.ts';
 import { warnOfMemoryLimit } from './memory-warning.ts';
 import { fitToOpenFiles } from './open-files.ts';
-import type { RunningNode } from './run-node.ts';
+import type { RedisFilePorts, RunningNode } from './run-node.ts';
 import { AclFileError, aclFileOf } from './system-acl-file.ts';
 import { Certificates } from './tls/certificates.ts';
 
@@ -20,7 +19,7 @@ const EXIT_GRACE_MS = 250;
  *
  * @throws DataDirError, TlsError or AclFileError if the operator has to act, and the system error if a port is taken.
  */
-export async function openNode(requested: Config, log: Log, datasetOffer?: DatasetOffer): Promise<RunningNode> {
+export async function openNode(requested: Config, log: Log, redisFiles?: RedisFilePorts): Promise<RunningNode> {
   const config = fitToOpenFiles(requested, log);
   const certificates = config.tls && new Certificates(config.tls, log);
   const aclFile = aclFileOf(config);
@@ -32,7 +31,7 @@ export async function openNode(requested: Config, log: Log, datasetOffer?: Datas
   const dataDir = config['data-dir'] === undefined ? undefined : new DataDir(config['data-dir'], log);
   // Loaded while the disk is being opened.
   const { runNode } = await import('./run-node.ts');
-  return runNode(config, log, dataDir, certificates, datasetOffer);
+  return runNode(config, log, dataDir, certificates, redisFiles);
 }
 
 /** Whether the ACL file requires clients to authenticate. @throws AclFileError if it is unusable. */
@@ -65,18 +64,25 @@ async function leave(started: Promise<RunningNode>, config: Config, log: Log): P
 }
 
 async function drain(started: Promise<RunningNode>, config: Config, log: Log): Promise<void> {
-  let timer: NodeJS.Timeout | undefined;
-  const timeIsUp = new Promise<string>(resolve => {
-    const boundMs = Math.max(0, config['shutdown-timeout'] - EXIT_GRACE_MS);
-    timer = setTimeout(() => resolve('stopped before all commands in progress were finished'), boundMs);
-  });
+  const timeIsUp = Promise.withResolvers<string>();
+  const boundMs = Math.max(0, config['shutdown-timeout'] - EXIT_GRACE_MS);
+  const startTimer = () =>
+    setTimeout(timeIsUp.resolve, boundMs, 'stopped before all commands in progress were finished');
+  let timer = startTimer();
+  /** As in Redis, the last save takes as long as it needs. */
+  const save = async ({ saves }: RunningNode): Promise<void> => {
+    if (saves === undefined) return;
+    clearTimeout(timer);
+    await new Promise<void>(resolve => saves.close(resolve));
+    timer = startTimer();
+  };
   const drained = started
-    .then(node => node.drain())
+    .then(node => node.drain(() => save(node)))
     .then(
       () => undefined,
       (error: unknown) => `stopped after an error: ${error}`,
     );
-  const problem = await Promise.race([drained, timeIsUp]);
+  const problem = await Promise.race([drained, timeIsUp.promise]);
   clearTimeout(timer);
   if (problem === undefined) log.info('stopped');
   else log.warn(problem, { afterMs: config['shutdown-timeout'] });

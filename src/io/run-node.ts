@@ -2,11 +2,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { ServerNode } from '../commands/server-ports/cluster.ts';
 import type { Config } from '../config/config.ts';
 import type { DatasetOffer } from '../membership/bootstrap/initial-dataset.ts';
+import type { Saves } from '../node/export/saves.ts';
 import type { InitialLoad } from '../node/initial-load.ts';
 import { Node } from '../node/node.ts';
 import { LUA_MODULE } from '../package/lua-module.ts';
 import { RingCache } from '../placement/ring-cache.ts';
 import type { Disk } from '../ports/disk.ts';
+import type { DumpFiles } from '../ports/dump-files.ts';
 import type { Log } from '../ports/log.ts';
 import type { BusAddress } from '../ports/outbox.ts';
 import { isRetryable } from '../topology/requests.ts';
@@ -31,6 +33,12 @@ import { SystemVitals } from './system-vitals.ts';
 import { startTicking } from './ticker.ts';
 import type { Certificates } from './tls/certificates.ts';
 
+/** What `coterie server` adds to a node: the files of Redis. */
+export interface RedisFilePorts {
+  readonly datasetOffer?: DatasetOffer | undefined;
+  readonly dumpFiles?: DumpFiles | undefined;
+}
+
 /** A node with its sockets open. */
 export interface RunningNode {
   /** The bound client address, with the actual port. With `port: none` it equals `tls`, or has port 0. */
@@ -47,7 +55,9 @@ export interface RunningNode {
   /** Resolves when a client has asked the node to stop (`SHUTDOWN`). */
   readonly shutdownRequested: Promise<void>;
   readonly initialLoad: InitialLoad;
-  hasCluster(): boolean;
+  readonly saves: Saves | undefined;
+  /** Undefined until the node knows its cluster. */
+  clusterId(): string | undefined;
   /** The configuration, including changes by `CONFIG SET`. */
   config(): Config;
   /** The bytes received from clients and sent to them, since the start or `CONFIG RESETSTAT`. */
@@ -63,8 +73,10 @@ export interface RunningNode {
   leave(): Promise<string | undefined>;
   /**
    * Stops accepting connections, replies to pending commands, notifies the peers and closes, within `shutdown-timeout`.
+   *
+   * @param withoutClients runs once the clients are gone, while the node still takes part in its cluster.
    */
-  drain(): Promise<void>;
+  drain(withoutClients?: () => Promise<void>): Promise<void>;
 }
 
 /** How often to poll whether a leaving node has left. */
@@ -87,7 +99,7 @@ export async function runNode(
   log: Log,
   dataDir?: DataDir,
   certificates?: Certificates,
-  datasetOffer?: DatasetOffer,
+  { datasetOffer, dumpFiles }: RedisFilePorts = {},
 ): Promise<RunningNode> {
   const { tls, tlsPort, unixsocket } = config;
   const live = new LiveConfig(config, log, certificates);
@@ -215,6 +227,7 @@ export async function runNode(
       aclFile: aclFileOf(config),
       refusalOfPasswords: () => busGuard.passwordRefusal(),
       disk,
+      dumpFiles,
       backups: disk && new BackupDirectory(disk, config.name, dataDir!.path, config['backup-dir']),
     };
     const made = new Node(
@@ -272,8 +285,9 @@ export async function runNode(
     turnedAway: turnedAway.promise,
     shutdownRequested: shutdownRequested.promise,
     initialLoad: node.initialLoad,
+    saves: node.saves,
+    clusterId: () => node.cluster?.id,
     config: () => live.current,
-    hasCluster: () => node.cluster !== undefined,
     clientBytes: () => node.clients.counters.totalNetInputBytes + node.clients.counters.totalNetOutputBytes,
     openLoaderSession: onProgress => openLoaderSession(node, clients.takeId(), onProgress),
     members: () => node.server.membership.nodes(config['default-keyspace']),
@@ -335,7 +349,7 @@ export async function runNode(
     });
   }
 
-  async function drain(): Promise<void> {
+  async function drain(withoutClients?: () => Promise<void>): Promise<void> {
     const deadlineMs = live.current['shutdown-timeout'] / 2;
     const closeUntilMs = SYSTEM_CLOCK.monotonicMs() + deadlineMs;
     const handOffUntilMs = closeUntilMs + deadlineMs / 4;
@@ -351,6 +365,7 @@ export async function runNode(
     ]);
     if (!isPrepared) log.warn('stopping before a strong keyspace has transferred leadership or settled its pops', {});
     if (!isHandedOff) log.warn('stopping before the last writes are replicated: raise shutdown-timeout', {});
+    await withoutClients?.();
     node.leave();
     ticker.stop();
     seeds.stop();

@@ -9,6 +9,7 @@ import type { RingCache } from '../placement/ring-cache.ts';
 import type { AclFile } from '../ports/acl-file.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Backups, Disk } from '../ports/disk.ts';
+import type { DumpFiles } from '../ports/dump-files.ts';
 import type { Log } from '../ports/log.ts';
 import type { BusAddress, NodeName, Outbox } from '../ports/outbox.ts';
 import type { Random } from '../ports/random.ts';
@@ -114,6 +115,8 @@ export interface NodePorts {
   readonly refusalOfPasswords?: () => string | undefined;
   /** Undefined if the node makes no backups. */
   readonly backups?: Backups | undefined;
+  /** Undefined if the node does not write Redis's files. */
+  readonly dumpFiles?: DumpFiles | undefined;
 }
 
 export interface ProcessFacts {

@@ -39,6 +39,7 @@ import { Cluster } from './cluster.ts';
 import { Reports } from './console/reports.ts';
 import { type ControlMessage, decodeControl, encodeControl } from './control-messages.ts';
 import { RdbExports } from './export/rdb-exports.ts';
+import { Saves } from './export/saves.ts';
 import type { TrackingPorts } from './feeds/key-tracking.ts';
 import { FreeMemoryReports } from './free-memory-reports.ts';
 import { HitReports } from './hit-reports.ts';
@@ -84,6 +85,8 @@ export class Node implements NodeStatus {
   readonly counters = new ReplicationCounters();
   readonly clients: Clients;
   readonly rdbExports: RdbExports;
+  /** Undefined except under `coterie server`. */
+  readonly saves: Saves | undefined;
   readonly runner: SessionEnvironment['runner'];
   readonly actor: string;
   /** The node and its cluster, as commands see them. */
@@ -223,6 +226,7 @@ export class Node implements NodeStatus {
     };
     this.clients = new Clients(feedPorts, ports.log);
     this.rdbExports = new RdbExports(this, ports);
+    this.saves = ports.dumpFiles && new Saves(this, options, ports.dumpFiles, ports);
     this.runner = requestGate(this, this.keyspaceEvents, this.#guard);
     this.sentinel = new NodeSentinel(options, {
       clock: ports.clock,
@@ -429,6 +433,7 @@ export class Node implements NodeStatus {
     if (this.#cluster !== undefined && !reachesMajority(this.#cluster.peers)) this.#cutOffMs = nowMs;
     this.clients.tick(nowMs);
     this.rdbExports.tick(nowMs);
+    this.saves?.tick(nowMs);
     if (nowMs >= this.#nextMembershipTickMs) {
       this.#nextMembershipTickMs = nowMs + MEMBERSHIP_TICK_MS;
       this.#bootstrap.tick(nowMs);

@@ -1,5 +1,5 @@
 import { Crc64 } from './crc64.ts';
-import { DATABASE, END, EXPIRY_MS, LIBRARY } from './file-items.ts';
+import { AUX, DATABASE, END, EXPIRY_MS, LIBRARY } from './file-items.ts';
 import { RdbOutput } from './rdb-output.ts';
 
 /** A longer part of a value is not copied as a whole. */
@@ -31,6 +31,12 @@ export class RdbFileOutput {
   /** Whether the caller should `take` before it adds more. */
   get isFull(): boolean {
     return this.#queued.length > 0 || this.#short.length >= CHUNK_BYTES;
+  }
+
+  addAuxiliary(name: string, value: string): void {
+    this.#short.u8(AUX);
+    this.#short.string(Buffer.from(name));
+    this.#short.string(Buffer.from(value));
   }
 
   addLibrary(code: Uint8Array): void {

@@ -90,7 +90,7 @@ export class Nodes {
   add(
     name: string,
     changes: Partial<NodeOptions> = {},
-    ports: Pick<NodePorts, 'disk' | 'backups' | 'aclFile'> = {},
+    ports: Pick<NodePorts, 'disk' | 'backups' | 'aclFile' | 'dumpFiles'> = {},
     engines?: EngineFactory,
   ): Node {
     const options = nodeOptions(name, {
@@ -144,6 +144,7 @@ export class Nodes {
         (options.keyspaces.some(({ durability }) => durability !== 'none') ? this.diskOf(name) : undefined),
       backups: ports.backups,
       aclFile: ports.aclFile,
+      dumpFiles: ports.dumpFiles,
     };
     const node = new Node(options, nodePorts, engines);
     this.nodes.set(name, node);

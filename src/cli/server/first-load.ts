@@ -42,10 +42,15 @@ export class FirstLoad {
     this.#stored = dataDir === undefined ? undefined : readServerState(dataDir)?.offer;
   }
 
-  /** Step 1, before the node starts. @throws Failure */
-  static async prepare(config: Config, files: RedisFiles, log: Log): Promise<FirstLoad> {
+  /**
+   * Step 1, before the node starts.
+   *
+   * @param isOwnSnapshot whether the files were saved from the data directory.
+   * @throws Failure
+   */
+  static async prepare(config: Config, files: RedisFiles, isOwnSnapshot: boolean, log: Log): Promise<FirstLoad> {
     const load = new FirstLoad(config, files['load-redis-files'], log);
-    if (load.#isEnabled) await explained(() => load.#prepare(files));
+    if (load.#isEnabled && !isOwnSnapshot) await explained(() => load.#prepare(files));
     return load;
   }
 
@@ -79,7 +84,7 @@ export class FirstLoad {
     const { initialLoad } = node;
     // The node holds the lock of the data directory now, and has verified the name.
     this.#persist();
-    while (!node.hasCluster()) await sleep(POLL_MS, undefined, { signal });
+    while (node.clusterId() === undefined) await sleep(POLL_MS, undefined, { signal });
     const stored = this.#stored;
     const isLoader = stored !== undefined && initialLoad.dataset?.token === stored.token;
     if (isLoader && initialLoad.isPending && !stored.isLoaded) {
@@ -126,6 +131,7 @@ export class FirstLoad {
     });
     if (omissions.length > 0) throw new Failure(1, ...omissions);
     if (!this.#isEnabled) return this.#log.warn('discarded the incomplete load of the files of Redis');
+    node.saves?.loaded(files.isAppendOnly ? 'aof' : 'rdb');
     this.#log.info('loaded the files of Redis', { files: files.paths, ms: Math.round(performance.now() - startedMs) });
   }
 

@@ -13,6 +13,7 @@ import { runUntilStopped } from '../run-until-stopped.ts';
 import type { Shell } from '../shell.ts';
 import { configure } from './configure.ts';
 import { DAEMON_VARIABLE, daemonize, keepPidFile, releaseParent } from './daemon.ts';
+import { DumpDirectory } from './dump-directory.ts';
 import { FirstLoad } from './first-load.ts';
 import { readDirectives } from './read-directives.ts';
 import { supervisorOf } from './supervisor.ts';
@@ -50,9 +51,10 @@ export async function runServer(args: readonly string[], shell: Shell): Promise<
   const log = createLog(config, logFile);
   logDirectives(translation, log);
   try {
-    const load = await FirstLoad.prepare(config, files, log);
+    const dumpFiles = await DumpDirectory.open(config, files, log);
+    const load = await FirstLoad.prepare(config, files, dumpFiles.isOwnSnapshot, log);
     await runUntilStopped(config, log, {
-      datasetOffer: load.offer,
+      redisFiles: { datasetOffer: load.offer, dumpFiles },
       // Redis ignores it, so a closed terminal or a log rotation does not stop the server.
       ignoredSignals: ['SIGHUP'],
       async whenListening(node, signal) {
@@ -61,6 +63,7 @@ export async function runServer(args: readonly string[], shell: Shell): Promise<
         // The other nodes of a new cluster may be started only after this one.
         if (config.join.length > 0) await supervisor?.notifyReady(log);
         await load.run(node, signal);
+        await dumpFiles.adopt(node.clusterId()!);
         // Test frameworks and scripts wait for this line of Redis.
         log.info('Ready to accept connections');
         if (config.join.length === 0) await supervisor?.notifyReady(log);

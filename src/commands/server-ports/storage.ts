@@ -1,4 +1,5 @@
 import type { BackupResult } from '../../ports/disk.ts';
+import type { ServerSaves } from './saves.ts';
 
 export interface ServerDisk {
   /** All changes before this time are durable. Unix milliseconds. */
@@ -25,6 +26,8 @@ export interface StoragePort {
   isLoading(): boolean;
   /** Undefined for a node that keeps everything in memory. */
   readonly disk: ServerDisk | undefined;
+  /** Only `coterie server` writes Redis's files. */
+  readonly saves?: ServerSaves | undefined;
   /** Backs up the current on-disk data. Calls `done` once, possibly synchronously, with the path or an error reply. */
   backup(name: string, done: (made: BackupResult) => void): void;
   /** Like `backup`, on any member. The backup is stored on that member's machine. */

@@ -5,6 +5,7 @@ import type { Connection } from '../core/connection.ts';
 import { REDIS_VERSION, redisMode } from '../core/redis-version.ts';
 import type { Server } from '../core/server.ts';
 import type { ServerKeyspace } from '../server-ports/keyspaces.ts';
+import { persistence } from './persistence-info.ts';
 import { tuningOf } from './redis-tunables.ts';
 
 export type InfoFields = Readonly<Record<string, string | number>>;
@@ -113,39 +114,6 @@ function memory(of: Server): InfoFields {
     lazyfree_pending_objects: 0,
     lazyfreed_objects: 0,
   };
-}
-
-/**
- * A node is loading until it has read its disk and its cluster is bootstrapped. Client libraries wait for that. The
- * data directory plays the role of Redis's append-only file. `rdb_changes_since_last_save` counts only changes to
- * durable keyspaces.
- */
-function persistence(of: Server): InfoFields {
-  const { disk } = of;
-  const loading = of.isLoading() || of.membership.cluster === undefined;
-  return {
-    loading: loading ? 1 : 0,
-    async_loading: 0,
-    ...(loading ? { loading_eta_seconds: 1 } : {}),
-    ...(disk === undefined ? {} : { rdb_changes_since_last_save: disk.pendingChanges }),
-    rdb_bgsave_in_progress: disk?.isSaving ? 1 : 0,
-    rdb_last_save_time: Math.floor((disk?.lastFlushWallMs ?? of.startedWallMs) / 1000),
-    rdb_last_bgsave_status: disk?.lastSave ?? 'ok',
-    rdb_last_bgsave_time_sec: secondsOrNever(disk?.lastSaveMs),
-    rdb_current_bgsave_time_sec: secondsOrNever(disk?.savingForMs),
-    aof_enabled: disk === undefined ? 0 : 1,
-    aof_rewrite_in_progress: 0,
-    aof_rewrite_scheduled: 0,
-    aof_last_rewrite_time_sec: -1,
-    aof_current_rewrite_time_sec: -1,
-    aof_last_bgrewrite_status: 'ok',
-    aof_last_write_status: disk?.refusal === undefined ? 'ok' : 'err',
-  };
-}
-
-/** Whole seconds, or −1 if there was nothing to measure. */
-function secondsOrNever(ms: number | undefined): number {
-  return ms === undefined ? -1 : Math.max(0, Math.floor(ms / 1000));
 }
 
 /** Redis's counters that monitoring tools read, in Redis's order. */

@@ -1,62 +1,94 @@
+// Under `coterie server` these commands write Redis's files. Elsewhere they flush the data directory.
+
 import { isKeyword } from '../core/arguments.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
 import { NO_DISK, SYNTAX_ERROR } from '../core/errors.ts';
 import { replyOutcome } from '../core/replies.ts';
 import type { StoragePort } from '../server-ports/storage.ts';
+import { lastSaveSeconds } from './persistence-info.ts';
 
-/** Scripts recognise this text of Redis. */
+// Scripts recognise these texts of Redis.
 const IN_PROGRESS = 'ERR Background save already in progress';
+const REWRITE_IN_PROGRESS = 'ERR Background append only file rewriting already in progress';
+const NEEDS_SCHEDULE =
+  "ERR Another child process is active (AOF?): can't BGSAVE right now. Use BGSAVE SCHEDULE in order to schedule a BGSAVE whenever possible.";
 
-/** SAVE and BGSAVE flush changes at once instead of after `flush-interval`. */
 const OF_SAVING = {
   scope: 'connection',
   flags: ['admin', 'noscript', 'no_async_loading'],
   group: 'server',
+  // The snapshot must have the writes that precede the command in a pipeline.
+  isBarrier: true,
 } as const satisfies Partial<Command>;
 
-/** Replies once all of the node's data is durable. Other clients are served in the meantime. */
+/** Other clients are served in the meantime. */
 const SAVE: ConnectionCommand<StoragePort> = {
   ...OF_SAVING,
   name: 'save',
   arity: 1,
   flags: [...OF_SAVING.flags, 'no_multi'],
-  summary: 'Reply when all changes of this node are on disk',
+  summary: "Write the RDB file or flush this node's changes, and reply when that is done",
   run({ connection, reply, server }) {
-    const { disk } = server;
-    if (disk === undefined) return reply.error(NO_DISK);
-    if (disk.isSaving) return reply.error(IN_PROGRESS);
+    const { disk, saves } = server;
+    if (saves === undefined && disk === undefined) return reply.error(NO_DISK);
+    if (saves?.running.has('bgsave') || disk?.isSaving) return reply.error(IN_PROGRESS);
     const fill = server.deferReply(connection);
-    disk.save(error => fill(later => replyOutcome(later, error)));
+    const done = (error: string | undefined): void => fill(later => replyOutcome(later, error));
+    if (saves === undefined) disk!.save(done);
+    else saves.request('save', done);
   },
 };
 
-/** `SCHEDULE` has no effect: no other disk work ever postpones a save. */
 const BGSAVE: ConnectionCommand<StoragePort> = {
   ...OF_SAVING,
   name: 'bgsave',
   usage: '[SCHEDULE]',
   arity: -1,
-  summary: "Start flushing this node's changes to disk, and reply at once",
-  run({ args, reply, server }) {
-    const { disk } = server;
-    if (args.length > 2 || (args.length === 2 && !isKeyword(args[1]!, 'schedule'))) return reply.error(SYNTAX_ERROR);
-    if (disk === undefined) return reply.error(NO_DISK);
-    if (disk.isSaving) return reply.error(IN_PROGRESS);
-    disk.saveInBackground();
-    reply.simple('Background saving started');
+  summary: "Start to write the RDB file or to flush this node's changes, and reply at once",
+  run({ args, isInExec, reply, server }) {
+    const { disk, saves } = server;
+    const maySchedule = args.length === 2;
+    if (args.length > 2 || (maySchedule && !isKeyword(args[1]!, 'schedule'))) return reply.error(SYNTAX_ERROR);
+    if (saves === undefined) {
+      if (disk === undefined) return reply.error(NO_DISK);
+      if (disk.isSaving) return reply.error(IN_PROGRESS);
+      disk.saveInBackground();
+      return reply.simple('Background saving started');
+    }
+    const refusal = saves.running.has('bgsave') ? IN_PROGRESS : saves.refusal();
+    if (refusal !== undefined) return reply.error(refusal);
+    const isPostponed = isInExec || saves.running.has('bgrewriteaof');
+    if (isPostponed && !isInExec && !maySchedule) return reply.error(NEEDS_SCHEDULE);
+    saves.request('bgsave');
+    reply.simple(isPostponed ? 'Background saving scheduled' : 'Background saving started');
   },
 };
 
-/** Without a disk this is the start time, as in a Redis that never saves. */
+const BGREWRITEAOF: ConnectionCommand<StoragePort> = {
+  ...OF_SAVING,
+  name: 'bgrewriteaof',
+  logVersion: 4,
+  arity: 1,
+  summary: 'Start to replace the append-only file with a snapshot, and reply at once',
+  run({ isInExec, reply, server: { saves } }) {
+    if (saves === undefined) return reply.error('ERR only coterie server has an append-only file');
+    const refusal = saves.running.has('bgrewriteaof') ? REWRITE_IN_PROGRESS : saves.refusal();
+    if (refusal !== undefined) return reply.error(refusal);
+    const isPostponed = isInExec || saves.running.size > 0;
+    saves.request('bgrewriteaof');
+    reply.simple(`Background append only file rewriting ${isPostponed ? 'scheduled' : 'started'}`);
+  },
+};
+
 const LASTSAVE: Command = {
   name: 'lastsave',
   scope: 'connection',
   arity: 1,
   flags: ['loading', 'stale', 'fast'],
   categories: ['admin', 'dangerous'],
-  summary: "Return the Unix time of this node's last flush to disk",
+  summary: "Return the Unix time of this node's last save",
   group: 'server',
-  run: ({ reply, server }) => reply.integer(Math.floor((server.disk?.lastFlushWallMs ?? server.startedWallMs) / 1000)),
+  run: ({ reply, server }) => reply.integer(lastSaveSeconds(server)),
 };
 
-export const SAVE_COMMANDS: readonly Command[] = [SAVE, BGSAVE, LASTSAVE];
+export const SAVE_COMMANDS: readonly Command[] = [SAVE, BGSAVE, BGREWRITEAOF, LASTSAVE];

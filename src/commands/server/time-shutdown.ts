@@ -80,14 +80,23 @@ function shutDown({ args, connection, reply, server }: CommandContext<ProcessPor
     connection.closeAfterReply();
     server.shutDown();
   };
-  if (server.disk === undefined || has('nosave') || has('force')) return stop();
+  const { disk, saves } = server;
+  const isForced = has('force');
+  const mustFlush = disk !== undefined && !has('nosave') && !isForced;
+  if (!mustFlush && saves === undefined) return stop();
   const fill = server.deferReply(connection);
-  server.disk.save(error => {
-    if (error === undefined) stop();
+  const end = (mayStop: boolean): void => {
+    if (mayStop) stop();
     fill(later => {
-      if (error !== undefined) later.error('ERR Errors trying to SHUTDOWN. Check logs.');
+      if (!mayStop) later.error('ERR Errors trying to SHUTDOWN. Check logs.');
     });
-  });
+  };
+  const save = (): void => {
+    if (saves === undefined) end(true);
+    else saves.prepareShutdown({ saves: has('nosave') ? false : has('save') || undefined, isForced }, end);
+  };
+  if (mustFlush) disk.save(error => (error === undefined ? save() : end(false)));
+  else save();
 }
 
 export const TIME_SHUTDOWN_COMMANDS: readonly Command[] = [TIME, ROLE, LOLWUT, SHUTDOWN];

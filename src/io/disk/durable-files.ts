@@ -1,6 +1,6 @@
 // File operations that are durable when they resolve, and do not block the event loop.
 
-import { open, rename } from 'node:fs/promises';
+import { open, rename, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
 /** Fsyncs a file, or the entries of a directory. */
@@ -17,4 +17,10 @@ export async function syncPath(path: string): Promise<void> {
 export async function renameDurably(from: string, to: string): Promise<void> {
   await rename(from, to);
   await syncPath(dirname(to));
+}
+
+/** Creates or replaces a small file atomically. */
+export async function writeDurably(path: string, text: string): Promise<void> {
+  await writeFile(`${path}.new`, text, { flush: true });
+  await renameDurably(`${path}.new`, path);
 }

@@ -14,6 +14,7 @@ import type { NodeName } from '../../ports/outbox.ts';
 import type { Outcome } from '../../store/outcome.ts';
 import { withRecoveryAdvice } from '../../topology/requests.ts';
 import type { RdbExports } from '../export/rdb-exports.ts';
+import type { Saves } from '../export/saves.ts';
 import type { InitialLoad } from '../initial-load.ts';
 import type { NodeOptions, NodePorts } from '../node-options.ts';
 import type { NodeStatus } from '../node-status.ts';
@@ -42,6 +43,7 @@ interface ServerParts extends NodeStatus {
   readonly storage: NodeStorage | undefined;
   readonly remoteBackups: RemoteBackups;
   readonly rdbExports: RdbExports;
+  readonly saves: Saves | undefined;
   readonly explainer: Explainer | undefined;
   readonly memoryUsage: MemoryUsage;
   readonly users: ClusterUsers;
@@ -101,6 +103,7 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     // The disk
     isLoading: () => node.isLoading || node.initialLoad.isPending,
     disk: storage?.disk,
+    saves: node.saves,
     backup(name, done) {
       if (storage === undefined) return done({ error: NO_DISK });
       const caches = keyspaces()

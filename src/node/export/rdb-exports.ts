@@ -1,10 +1,11 @@
 import type { Connection } from '../../commands/core/connection.ts';
-import { NO_REPLICA, type RdbRequest } from '../../commands/server-ports/rdb-export.ts';
+import type { RdbRequest } from '../../commands/server-ports/rdb-export.ts';
 import { TABLE } from '../../data/command-lookup.ts';
 import { randomHex } from '../../lib/random.ts';
 import type { NodePorts } from '../node-options.ts';
 import type { NodeStatus } from '../node-status.ts';
 import type { Clients } from '../sessions/clients.ts';
+import { missingReplica } from './rdb-snapshot.ts';
 import { RdbTransfer } from './rdb-transfer.ts';
 
 const SYNC = [Buffer.from('sync')];
@@ -32,11 +33,8 @@ export class RdbExports {
     const denied = databases.find(db => !permissions.mayObserve(db, TABLE.lookupCall(SYNC)!, SYNC));
     if (denied !== undefined) return `NOPERM this user has no permission to run 'sync' in database ${denied}`;
     const keyspaces = [...new Set(databases.map(db => cluster.databaseOf(db)!))];
-    for (const keyspace of keyspaces) {
-      const voters = keyspace.commands === undefined ? [] : keyspace.replicasOf(0);
-      if (voters.length > 0 && !voters.some(({ isSelf }) => isSelf))
-        return `${NO_REPLICA} ${keyspace.policy.name}: connect to ${voters.map(({ name }) => name).join(', ')}`;
-    }
+    const refusal = missingReplica(keyspaces);
+    if (refusal !== undefined) return refusal;
     this.tick(clock.monotonicMs());
     if (this.#transfer !== undefined) return 'ERR this node is sending an RDB file to another client: try again later';
     const session = clients.sessions.get(connection.id)!;

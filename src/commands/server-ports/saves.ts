@@ -1,0 +1,41 @@
+import type { DumpKind } from '../../ports/dump-files.ts';
+
+/** The command that a snapshot is written for. A `save` rule counts as `bgsave`, and a shutdown as `save`. */
+export type SaveCause = 'save' | 'bgsave' | 'bgrewriteaof';
+
+export interface SavedFile {
+  /** When the file was completed; the start of the process if there is none. Unix milliseconds. */
+  readonly savedWallMs: number;
+  /** The changes that the file lacks. */
+  readonly missingChanges: number;
+  /** The duration of the last attempt; undefined if there was none. */
+  readonly lastDurationMs: number | undefined;
+  /** The successful attempts of this process. */
+  readonly saves: number;
+  readonly consecutiveFailures: number;
+}
+
+/** The options of `SHUTDOWN`, or the words of `shutdown-on-sigterm`. */
+export interface ShutdownOptions {
+  /** Undefined to save only the files that have rules. */
+  readonly saves: boolean | undefined;
+  /** Whether to stop even if the save fails. */
+  readonly isForced: boolean;
+}
+
+/** The RDB file and the append-only file of `coterie server`. One snapshot is written at a time. */
+export interface ServerSaves {
+  /** The causes of the snapshot that is being written; empty if there is none. */
+  readonly running: ReadonlySet<SaveCause>;
+  /** The causes of the snapshot that follows it. */
+  readonly scheduled: ReadonlySet<SaveCause>;
+  /** For how long the snapshot has been in progress; undefined if there is none. */
+  readonly runningForMs: number | undefined;
+  describe(kind: DumpKind): SavedFile;
+  /** The error reply if this node cannot take snapshots at all. */
+  refusal(): string | undefined;
+  /** Writes a snapshot that begins now or later. `done` is called once, with an error reply on failure. */
+  request(cause: SaveCause, done?: (error: string | undefined) => void): void;
+  /** Saves as the options ask. `done` is called once, possibly synchronously, with whether the node may stop. */
+  prepareShutdown(options: ShutdownOptions, done: (mayStop: boolean) => void): void;
+}

@@ -1,0 +1,193 @@
+import { NO_REPLICA, type RdbRequest } from '../../commands/server-ports/rdb-export.ts';
+import type { Database, OrderedDatabase } from '../../keyspaces/database.ts';
+import { CopyError, type KeyspaceCopy } from '../../keyspaces/keyspace-copy.ts';
+import { CHECKPOINT_KEY } from '../../lib/key-name.ts';
+import type { Clock } from '../../ports/clock.ts';
+import { EXPIRING_HASH_VERSION } from '../../rdb/expiring-hashes.ts';
+import { RdbFileOutput } from '../../rdb/file-output.ts';
+import { WRITTEN_VERSION } from '../../rdb/payload.ts';
+import { type Pause, RETRYING, ScannedKeys, WAITING } from './scanned-keys.ts';
+
+/** How long the strong keyspaces may take to confirm that this node is up to date. */
+export const START_TIMEOUT_MS = 10_000;
+/** The pause before a failed read is retried. */
+const RETRY_MS = 500;
+
+/** Receives an RDB file. Unless the snapshot is cancelled, it ends with one call of `finish`, `fail` or `timedOut`. */
+export interface RdbSink {
+  /** Runs the time slice in the next event-loop iteration. */
+  runLater(slice: () => void): void;
+  /** The point in time is fixed now. @returns the auxiliary fields of the file's header. */
+  begin(): Readonly<Record<string, string>>;
+  /** Backpressure. The snapshot continues at the first `resume` or `tick` at which this is false. */
+  isFull(): boolean;
+  write(chunk: Uint8Array): void;
+  finish(keys: number): void;
+  /** @param error a `CopyError`, or a bug. */
+  fail(error: unknown): void;
+  /** No leader has confirmed that this node is up to date. `begin` has not been called. */
+  timedOut(): void;
+}
+
+/** Produces an RDB file in time slices, at the pace of its sink, while commands continue to run. */
+export class RdbSnapshot {
+  readonly #request: RdbRequest;
+  readonly #keyspaces: readonly Database[];
+  readonly #sink: RdbSink;
+  readonly #clock: Clock;
+  readonly #startTimeoutMs: number;
+  readonly #copies = new Map<Database, KeyspaceCopy | 'requested'>();
+  /** Undefined until all strong keyspaces have a copy. */
+  #chunks: Iterator<Uint8Array | Pause, void> | undefined;
+  /** What the next slice waits for. */
+  #waitsFor: 'iteration' | 'sink' | 'keyspace' | 'retry' | undefined;
+  #progressMs: number;
+  #keys = 0;
+  #isOver = false;
+
+  /** The first `tick` starts it. @param keyspaces those with a requested database. */
+  constructor(
+    request: RdbRequest,
+    keyspaces: readonly Database[],
+    sink: RdbSink,
+    clock: Clock,
+    startTimeoutMs = START_TIMEOUT_MS,
+  ) {
+    this.#request = request;
+    this.#keyspaces = keyspaces;
+    this.#sink = sink;
+    this.#clock = clock;
+    this.#startTimeoutMs = startTimeoutMs;
+    this.#progressMs = clock.monotonicMs();
+  }
+
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  /** For how long the sink has been full. */
+  stalledMs(nowMs: number): number {
+    return this.#waitsFor === 'sink' ? nowMs - this.#progressMs : 0;
+  }
+
+  tick(nowMs: number): void {
+    if (this.#isOver) return;
+    const idleMs = nowMs - this.#progressMs;
+    if (this.#chunks === undefined && idleMs < this.#startTimeoutMs) this.#requestCopies();
+    else if (this.#chunks === undefined) {
+      this.cancel();
+      this.#sink.timedOut();
+    } else if (this.#waitsFor === 'retry' && idleMs >= RETRY_MS) this.#schedule();
+    else this.resume();
+  }
+
+  resume(): void {
+    if (this.#waitsFor === 'sink' && !this.#sink.isFull()) this.#schedule();
+  }
+
+  /** Releases the copies. The sink gets no further call. */
+  cancel(): void {
+    this.#isOver = true;
+    for (const copy of this.#copies.values()) if (copy !== 'requested') copy.end();
+  }
+
+  #requestCopies(): void {
+    const strong = this.#keyspaces.filter((each): each is OrderedDatabase => each.commands !== undefined);
+    const startIfReady = (): void => {
+      if (this.#chunks !== undefined || !strong.every(each => typeof this.#copies.get(each) === 'object')) return;
+      this.#chunks = this.#file(this.#sink.begin());
+      this.#schedule();
+    };
+    for (const keyspace of strong.filter(each => !this.#copies.has(each))) {
+      this.#copies.set(keyspace, 'requested');
+      keyspace.copy(copy => {
+        if (this.#isOver) return copy?.end();
+        if (copy === undefined) return void this.#copies.delete(keyspace);
+        this.#copies.set(keyspace, copy);
+        startIfReady();
+      });
+    }
+    startIfReady();
+  }
+
+  /** Yields once per time slice. @throws CopyError */
+  *#file(auxiliary: Readonly<Record<string, string>>): Generator<Uint8Array | Pause, void> {
+    const { databases, hasKeys, hasFieldExpiry } = this.#request;
+    const copies = this.#copies as ReadonlyMap<Database, KeyspaceCopy>;
+    const expiresFields = [...copies.values()].some(copy => copy.withFieldExpiry.some(db => databases.has(db)));
+    // Redis refuses a later version than its own, so the file claims no more than it needs.
+    const file = new RdbFileOutput(
+      hasKeys && hasFieldExpiry && expiresFields ? EXPIRING_HASH_VERSION : WRITTEN_VERSION,
+    );
+    for (const [name, value] of Object.entries(auxiliary)) file.addAuxiliary(name, value);
+    for (const code of librariesOf(copies.values())) file.addLibrary(code);
+    for (const keyspace of hasKeys ? this.#keyspaces : []) {
+      const steps =
+        keyspace.commands === undefined
+          ? new ScannedKeys(keyspace, () => this.#schedule()).keys()
+          : copies.get(keyspace)!.keys(this.#request);
+      for (const step of steps) {
+        if (step === WAITING || step === RETRYING) yield step;
+        else if (step === undefined) yield file.take();
+        else if (CHECKPOINT_KEY.equals(step.key))
+          throw new CopyError(`the import into database ${step.db} has not ended, so its keys would never expire`);
+        else {
+          this.#keys++;
+          file.addKey(databases.get(step.db)!, step);
+        }
+        while (file.isFull) yield file.take();
+      }
+    }
+    yield file.finish();
+  }
+
+  #schedule(): void {
+    if (this.#isOver || this.#waitsFor === 'iteration') return;
+    this.#waitsFor = 'iteration';
+    this.#sink.runLater(() => this.#runSlice());
+  }
+
+  #runSlice(): void {
+    if (this.#isOver) return;
+    this.#progressMs = this.#clock.monotonicMs();
+    this.#waitsFor = 'sink';
+    if (this.#sink.isFull()) return;
+    try {
+      const { done, value } = this.#chunks!.next();
+      if (done) {
+        this.cancel();
+        this.#sink.finish(this.#keys);
+      } else if (value === WAITING) this.#waitsFor = 'keyspace';
+      else if (value === RETRYING) this.#waitsFor = 'retry';
+      else {
+        this.#sink.write(value);
+        this.#schedule();
+      }
+    } catch (error) {
+      this.cancel();
+      this.#sink.fail(error);
+    }
+  }
+}
+
+/** @returns an error reply if this node is no voter of one of the strong keyspaces. */
+export function missingReplica(keyspaces: readonly Database[]): string | undefined {
+  for (const keyspace of keyspaces) {
+    const voters = keyspace.commands === undefined ? [] : keyspace.replicasOf(0);
+    if (voters.length > 0 && !voters.some(({ isSelf }) => isSelf))
+      return `${NO_REPLICA} ${keyspace.policy.name}: connect to ${voters.map(({ name }) => name).join(', ')}`;
+  }
+  return undefined;
+}
+
+/** Redis has one set of libraries. @throws CopyError if two keyspaces have different ones under one name. */
+function librariesOf(copies: Iterable<KeyspaceCopy>): Iterable<Buffer> {
+  const libraries = new Map<string, Buffer>();
+  for (const copy of copies)
+    for (const [name, code] of copy.libraries) {
+      if (libraries.get(name)?.equals(code) === false)
+        throw new CopyError(`two keyspaces have different libraries named ${name}: export them separately`);
+      libraries.set(name, code);
+    }
+  return libraries.values();
+}
