@@ -26,7 +26,8 @@ const OTHER_REPLIES = `
 - The order of \`KEYS\`, \`SCAN\` and \`UNSUBSCRIBE\` replies differs, as do the server details in \`INFO\`, \`CLIENT LIST\`, \`COMMAND\`, \`ROLE\` and \`MEMORY\`.
 - \`SCAN\`, \`KEYS\`, \`DBSIZE\`, \`PUBSUB\`, \`CLIENT LIST\`, \`CLIENT KILL\` and \`CLIENT UNBLOCK\` cover the whole cluster. Use a standalone client for them: a cluster client that sums over all nodes, as go-redis does in \`DBSize\` and \`Scan\`, counts each key once per node.
 - \`CLIENT PAUSE\` and most of \`INFO\` cover one node. To stop all writes and expiry, pause every node.
-- \`INFO\` omits fields that do not apply. It reports \`cluster_enabled:1\` until the client selects another database.
+- \`INFO\` omits fields that do not apply. Unless \`cluster-enabled\` is \`no\`, it reports \`cluster_enabled:1\` until the client selects another database.
+- \`SAVE\`, \`BGSAVE\` and \`BGREWRITEAOF\` write [Redis's files](replacing-redis.md#backups) only under \`coterie server\`.
 - \`WAIT\` returns immediately, because writes are acknowledged only once W replicas have them.
 - \`WAITAOF\` counts the copies that are on disk on any nodes, the first as local, and does not wait for more than W. With \`durability: batched\` it flushes all nodes first, and subtracts those that do not respond. It cannot detect that a node crashed and restarted since the write.
 - \`CLIENT TRACKING\` tracks the declared keys of a script, not the keys that it reads.

@@ -63,7 +63,8 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   },
   {
     example: ['CONFIG SET tls-auth-clients no'],
-    reason: 'Only [some settings](../operating/operations.md#change-a-setting) can change at runtime.',
+    reason:
+      'Only [some settings](../operating/operations.md#change-a-setting) can change at runtime, some for all nodes.',
     changesKeys: true,
     covers: ({ name }) => name === 'config|set',
   },
@@ -77,7 +78,7 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   },
   {
     example: ['CLUSTER KEYSLOT k'],
-    reason: 'Every node serves both cluster and standalone clients.',
+    reason: 'Unless `cluster-enabled` is `no`, a node serves both cluster and standalone clients.',
     covers: ({ redis }) => redis.endsWith('ERR This instance has cluster support disabled\r\n'),
   },
   {

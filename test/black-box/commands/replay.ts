@@ -83,7 +83,7 @@ export function judge({ args, reply }: Result, redis: string, { delayMs, isUncer
     if (areStrings && name === 'dump' && [coterie, redis].every(isStreamPayload)) return 'same';
     if (areStrings && /^(?:[sz]randmember|hrandfield)$/.test(name)) return 'same';
   }
-  const call = { name, args, redis, coterie };
+  const call = { name, args, redis, coterie, isScripted: false };
   if (name !== 'spop' && areEquivalent(call)) return 'same';
   const known = KNOWN_DIFFERENCES.find(difference => difference.covers(call));
   if (known === undefined) return 'wrong';
