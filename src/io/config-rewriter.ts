@@ -31,6 +31,9 @@ export function rewriteConfig(
     } else if (changed.has(WRITTEN_AS.get(name) ?? '')) directives.set(name, []);
     else directives.set(name, [LISTS.includes(name) ? value.split(' ') : [value]]);
   }
+  // Redis has no name for this level.
+  if (changed.has('log-level') && config['log-level'] === 'error')
+    directives.set('loglevel', []).set('log-level', [['error']]);
   // The default of data-dir depends on these, and the data has not moved.
   if (dataDir !== undefined && (changed.has('dir') || changed.has('dbfilename')))
     directives.set('data-dir', [[dataDir]]);
