@@ -1,5 +1,6 @@
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
+import { CommandRenames } from '../commands/core/command-renames.ts';
 import { RdbReader } from '../io/rdb/rdb-reader.ts';
 import type { RunningNode } from '../io/run-node.ts';
 import { readAofCommand } from '../rdb/aof.ts';
@@ -66,6 +67,8 @@ export async function loadFiles(
     await target.finish();
     const sameNumbers = new Map([...target.keyspaces.keys()].map(db => [db, db]));
     const importer = new Importer(target, sameNumbers, files.isAppendOnly ? postponed : undefined);
+    const renamed = node.config().redisConf?.renames;
+    const renames = renamed === undefined ? undefined : CommandRenames.parse(renamed);
     const replays = files.paths.map(path => new CommandReplay(path, fence));
     for (const [index, path] of files.paths.entries()) {
       const stream = createReadStream(path, { highWaterMark: CHUNK_BYTES });
@@ -74,7 +77,7 @@ export async function loadFiles(
       try {
         if (!files.isAppendOnly || (await hasPreamble(reader))) await importFile(reader, importer);
         await importer.finish();
-        if (!files.isAppendOnly || (await replay(reader, replays[index]!))) continue;
+        if (!files.isAppendOnly || (await replay(reader, replays[index]!, renames))) continue;
         if (!files.allowsTruncation || index < files.paths.length - 1) throw new RdbFormatError('it ends too early');
         observer.warn(`${path} ends in an incomplete command or transaction, which is ignored, as in Redis`);
       } catch (error) {
@@ -124,13 +127,18 @@ async function hasPreamble(reader: RdbReader): Promise<boolean> {
 }
 
 /** Runs the commands in the rest of the file. @returns false if the file is truncated. */
-async function replay(reader: RdbReader, commands: CommandReplay): Promise<boolean> {
+async function replay(
+  reader: RdbReader,
+  commands: CommandReplay,
+  renames: CommandRenames | undefined,
+): Promise<boolean> {
   let isComplete = true;
   try {
     while ((await reader.peek(1)).length > 0) {
       const { offset } = reader;
       const args = await reader.read(readAofCommand);
-      if (args !== undefined) await commands.add(args, offset);
+      // Redis logs a command under its new name, unless it has rewritten the command.
+      if (args !== undefined) await commands.add(renames?.translate(args) ?? args, offset);
     }
   } catch (error) {
     if (!(error instanceof MissingBytesError)) throw error;

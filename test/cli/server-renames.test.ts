@@ -1,9 +1,12 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { renamesOf } from '../../src/cli/server/renames.ts';
+import { hasRedis } from '../commands/redis-process.ts';
+import { RedisServer } from '../migration/redis-server.ts';
 import { SLOW } from '../support/long.ts';
-import { coterie, freePorts } from './coterie-process.ts';
+import { until } from '../support/until.ts';
+import { CoterieProcess, coterie, freePorts } from './coterie-process.ts';
 import { aofOf, run, ServerProcess, temporaryDir } from './server-process.ts';
 
 const rename = (...pairs: readonly string[]) => pairs.flatMap(pair => ['--rename-command', ...pair.split('=')]);
@@ -24,11 +27,14 @@ it('renames apply in order, and those of unknown or taken names are refused', as
 
 it('rename-command holds for clients, transactions and scripts, but not for ACLs or the first load', SLOW, async () => {
   const [dir, port] = [temporaryDir(), await freePorts(1)];
-  writeFileSync(join(dir, 'appendonly.aof'), aofOf('SET gone 1', 'wipe', 'SET k v', 'bump n'));
-  const renames = rename('FLUSHALL=', 'FLUSHDB=wipe', 'INCR=bump', 'CONFIG=cfg', 'RESTORE=');
+  writeFileSync(
+    join(dir, 'appendonly.aof'),
+    aofOf('SET gone 1', 'wipe', 'SET k v', 'put e 1 PXAT 1000', 'PERSIST e', 'bump n'),
+  );
+  const renames = rename('FLUSHALL=', 'FLUSHDB=wipe', 'INCR=bump', 'CONFIG=cfg', 'RESTORE=', 'SET=put');
   await new ServerProcess(dir, port, '--appendonly', 'yes', ...renames).ready();
-  expect(await run(port, 'MGET gone k n', 'FLUSHALL', 'INCR n', 'BUMP n')).toEqual([
-    [null, 'v', '1'],
+  expect(await run(port, 'MGET gone k e n', 'FLUSHALL', 'INCR n', 'BUMP n')).toEqual([
+    [null, 'v', '1', '1'],
     UNKNOWN,
     UNKNOWN,
     2,
@@ -67,3 +73,16 @@ it(
     expect(await run(base + 1, 'GET n')).toEqual(['2']);
   },
 );
+
+it.runIf(hasRedis())('import --follow --replace empties a full cluster whose FLUSHDB is disabled', SLOW, async () => {
+  const [source, port] = [await RedisServer.start(), await freePorts(1)];
+  onTestFinished(() => source.stop());
+  await source.client.set('new', '1');
+  await new ServerProcess(temporaryDir(), port, ...rename('FLUSHDB=', 'FLUSHALL=')).ready();
+  await run(port, `MSET ${Array.from({ length: 2500 }, (_, i) => `old${i} ${'x'.repeat(500)}`).join(' ')}`);
+  await run(port, 'CONFIG SET maxmemory 1mb');
+  const importer = new CoterieProcess(['import', '--follow', '--replace', '-p', String(port), source.replicaUrl]);
+  onTestFinished(() => void importer.child.kill('SIGKILL'));
+  await until('the import has loaded the key', async () => (await run(port, 'GET new'))[0] === '1');
+  expect(await run(port, 'KEYS old*')).toEqual([[]]);
+});

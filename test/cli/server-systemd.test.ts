@@ -24,9 +24,9 @@ it.runIf(has('systemd-analyze'))('the unit passes systemd-analyze verify', SLOW,
 });
 
 /** Prints the datagrams that arrive at a Unix socket, which Node.js cannot open. */
-const RECEIVER = `import socket, sys
-s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM); s.bind(sys.argv[1]); print('bound', flush=True)
-while True: print(s.recv(4096).decode(), flush=True)`;
+const RECEIVER = `import os, socket, sys
+s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM); s.bind(sys.argv[1]); os.write(1, b'bound')
+while True: os.write(1, s.recv(4096))`;
 
 it.runIf(has('systemd-notify') && has('python3'))(
   'a supervised server reports readiness once it serves',

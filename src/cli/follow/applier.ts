@@ -26,6 +26,14 @@ import { StreamBatcher } from './stream-batcher.ts';
 const COMMANDS_PER_BATCH = 2_000;
 const MAX_SHOWN_BYTES = 60;
 
+/** Stands in for a `FLUSHDB` that `rename-command` has disabled. */
+const DELETE_ALL_KEYS = `local cursor = '0'
+repeat
+  local page = redis.call('SCAN', cursor, 'COUNT', 1000)
+  for _, key in ipairs(page[2]) do redis.call('UNLINK', key) end
+  cursor = page[1]
+until cursor == '0'`;
+
 /** Applies the snapshot and the writes of a source to the cluster, and keeps the checkpoint. */
 export class Applier {
   readonly #writer: CheckpointedWriter;
@@ -56,23 +64,11 @@ export class Applier {
     const hasExpiries = changes.hasExpiries ?? (this.checkpoint.hasExpiries || requests.some(setsExpiry));
     const hasFieldExpiries = this.checkpoint.hasFieldExpiries || requests.some(setsFieldExpiry);
     const checkpoint = { ...this.checkpoint, ...changes, hasExpiries, hasFieldExpiries };
-    const replies = await this.#write(requests, checkpoint);
+    const replies = await this.#writer.commit(requests, checkpoint).catch((error: unknown) => {
+      throw failureOf(error);
+    });
     this.checkpoint = checkpoint;
     return replies;
-  }
-
-  async #write(requests: readonly Request[], checkpoint: Checkpoint | undefined) {
-    try {
-      return await this.#writer.commit(requests, checkpoint);
-    } catch (error) {
-      if (!(error instanceof RejectedError)) throw error;
-      const { request, message } = error;
-      throw new Failure(
-        1,
-        request === undefined ? `the cluster rejects the next writes: ${message}` : describe(request, message),
-        'if that can be fixed in the cluster, the same command resumes; otherwise start again with --replace',
-      );
-    }
   }
 
   /**
@@ -107,10 +103,16 @@ export class Applier {
   }
 
   /** Stores no checkpoint, because a keyspace at `maxmemory` accepts only a transaction that adds nothing. */
-  async #flush(): Promise<void> {
-    const keys = [...this.#databases.values()].flatMap(db => [['SELECT', String(db)], ['FLUSHDB']]);
+  async #flush(flush: Request = ['FLUSHDB']): Promise<void> {
+    const keys = [...this.#databases.values()].flatMap(db => [['SELECT', String(db)], flush]);
     const requests = [...keys, ['FUNCTION', 'FLUSH']];
-    checkReplies(requests, await this.#write(requests, undefined));
+    try {
+      checkReplies(requests, await this.#writer.commit(requests, undefined));
+    } catch (error) {
+      const isRenamed = error instanceof RejectedError && error.message.startsWith("ERR unknown command 'FLUSHDB'");
+      if (!isRenamed) throw failureOf(error);
+      await this.#flush(['EVAL', DELETE_ALL_KEYS, '0']);
+    }
   }
 
   /** Runs the steps of a `RestoreTarget` in as few transactions as possible. */
@@ -175,6 +177,17 @@ export class Applier {
       }
     }
   }
+}
+
+/** Explains a rejected batch to the user. Other errors are returned as they are. */
+function failureOf(error: unknown): unknown {
+  if (!(error instanceof RejectedError)) return error;
+  const { request, message } = error;
+  return new Failure(
+    1,
+    request === undefined ? `the cluster rejects the next writes: ${message}` : describe(request, message),
+    'if that can be fixed in the cluster, the same command resumes; otherwise start again with --replace',
+  );
 }
 
 /** Annotations occur only in files, and count as a `PING`. */

@@ -227,10 +227,9 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
   execute(given: readonly Buffer[]): boolean {
     if (this.#queued !== undefined && this.isInTransaction) return false;
     const { renames } = this.#environment.server;
-    const translated = renames === undefined ? given : renames.translate(given);
+    const translated = renames === undefined || this.connection.isLoader ? given : renames.translate(given);
     const args = translated ?? given;
-    // The loader's own commands have their original names, and those of an append-only file the new ones.
-    const isRenamed = translated === undefined && !this.connection.isLoader;
+    const isRenamed = translated === undefined;
     if (this.#environment.pause.isOn && this.#isPaused(args)) return false;
     const isTracking = this.connection.tracking !== undefined;
     if (!(isTracking ? this.#beginTracked(args, isRenamed) : this.#begin(args, isRenamed))) return false;
