@@ -2,7 +2,7 @@ import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { isKeyword, parseInteger, parseName } from '../core/arguments.ts';
 import { type Command, type ConnectionCommand, OF_ADMIN } from '../core/command.ts';
 import { container } from '../core/container.ts';
-import { echo, NOT_AN_INTEGER, wrongArity, wrongSubcommandCall } from '../core/errors.ts';
+import { echo, NOT_AN_INTEGER, quote, wrongArity, wrongSubcommandCall } from '../core/errors.ts';
 import { writeLatin1, writeTexts } from '../core/replies.ts';
 import { CATEGORIES, categoriesOf } from '../server/command-details.ts';
 import type { ClientsPort } from '../server-ports/clients.ts';
@@ -111,9 +111,6 @@ const GENPASS: ConnectionCommand<ClientsPort> = {
   },
 };
 
-/** Redis quotes an unknown user or command in full. */
-const MAX_QUOTED_BYTES = 64 << 10;
-
 const DRYRUN: ConnectionCommand<ClientsPort> = {
   ...OF_ADMIN,
   name: 'dryrun',
@@ -124,8 +121,8 @@ const DRYRUN: ConnectionCommand<ClientsPort> = {
     const user = users.get(parseName(args[2]!));
     const call = args.slice(3);
     const command = users.table.lookupCall(call);
-    if (user === undefined) return reply.errorBytes(`ERR User '${echo(args[2]!, MAX_QUOTED_BYTES)}' not found`);
-    if (command === undefined) return reply.errorBytes(`ERR Command '${echo(call[0]!, MAX_QUOTED_BYTES)}' not found`);
+    if (user === undefined) return reply.errorBytes(`ERR User '${quote(args[2]!)}' not found`);
+    if (command === undefined) return reply.errorBytes(`ERR Command '${quote(call[0]!)}' not found`);
     if (!command.acceptsArgumentCount(call.length)) return reply.error(wrongArity(command.fullName));
     const denial = user.rules.permissions.denialOf(command, call, connection.db);
     if (denial === undefined) reply.ok();

@@ -3,7 +3,7 @@ import type { Users } from '../acl/users.ts';
 import { isKeyword, parseInteger, parseName } from '../core/arguments.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
-import { echo, NOT_AN_INTEGER, SYNTAX_ERROR, wrongSubcommandCall } from '../core/errors.ts';
+import { NOT_AN_INTEGER, quote, SYNTAX_ERROR, wrongSubcommandCall } from '../core/errors.ts';
 import type { ClientFilter, ClientsPort } from '../server-ports/clients.ts';
 import { OF_CLIENT_ADMIN } from './client-command.ts';
 import { matchesFilter, parseClientType } from './client-queries.ts';
@@ -66,11 +66,11 @@ function parseFilter(name: Buffer, value: Buffer, users: Users): ClientFilter | 
   }
   if (isKeyword(name, 'type')) {
     const type = parseClientType(value);
-    return type === undefined ? `ERR Unknown client type '${echo(value)}'` : { type };
+    return type === undefined ? `ERR Unknown client type '${quote(value)}'` : { type };
   }
   const text = parseName(value);
   if (isKeyword(name, 'user'))
-    return users.get(text) !== undefined ? { user: text } : `ERR No such user '${echo(value)}'`;
+    return users.get(text) !== undefined ? { user: text } : `ERR No such user '${quote(value)}'`;
   if (isKeyword(name, 'addr')) return { address: text };
   return isKeyword(name, 'laddr') ? { localAddress: text } : SYNTAX_ERROR;
 }

@@ -2,7 +2,7 @@ import { isKeyword, parseInteger } from '../core/arguments.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
-import { echo, SYNTAX_ERROR } from '../core/errors.ts';
+import { quote, SYNTAX_ERROR } from '../core/errors.ts';
 import { type ClientFilter, type ClientsPort, MAX_IDS } from '../server-ports/clients.ts';
 import { OF_CLIENT, OF_CLIENT_ADMIN } from './client-command.ts';
 import { KILL, UNBLOCK } from './client-kill.ts';
@@ -56,7 +56,7 @@ const SETINFO: ConnectionCommand = {
     const [, , attribute, value] = args as [Buffer, Buffer, Buffer, Buffer];
     const isName = isKeyword(attribute, 'lib-name');
     if (!isName && !isKeyword(attribute, 'lib-ver'))
-      return reply.errorBytes(`ERR Unrecognized option '${echo(attribute)}'`);
+      return reply.errorBytes(`ERR Unrecognized option '${quote(attribute)}'`);
     const error = attributeError(attribute.toString('latin1'), value);
     if (error !== undefined) return reply.error(error);
     if (isName) connection.libName = value.toString('latin1');
@@ -87,7 +87,7 @@ function list(context: CommandContext<ClientsPort>): void {
   const { args, reply } = context;
   if (args.length === 4 && isKeyword(args[2]!, 'type')) {
     const type = parseClientType(args[3]!);
-    if (type === undefined) reply.errorBytes(`ERR Unknown client type '${echo(args[3]!)}'`);
+    if (type === undefined) reply.errorBytes(`ERR Unknown client type '${quote(args[3]!)}'`);
     else listMatching(context, { type });
   } else if (args.length > 3 && isKeyword(args[2]!, 'id')) {
     const ids = args.slice(3).map(parseInteger);

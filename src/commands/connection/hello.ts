@@ -2,7 +2,7 @@ import { logDenial } from '../acl/authorization.ts';
 import { isKeyword, parseInteger, parseName } from '../core/arguments.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
-import { echo } from '../core/errors.ts';
+import { quote } from '../core/errors.ts';
 import { REDIS_VERSION, redisMode } from '../core/redis-version.ts';
 import { writeData } from '../core/reply-map.ts';
 import type { ClientsPort } from '../server-ports/clients.ts';
@@ -56,7 +56,7 @@ function applyOptions(context: CommandContext<ClientsPort>): string | undefined 
       name = args[++i]!;
       const error = attributeError(CLIENT_NAMES, name);
       if (error !== undefined) return error;
-    } else return `ERR Syntax error in HELLO option '${echo(option)}'`;
+    } else return `ERR Syntax error in HELLO option '${quote(option)}'`;
   }
   if (login !== undefined && !authenticate(context, parseName(login[0]), login[1])) return WRONG_PASSWORD;
   if (name !== undefined && connection.authenticated) connection.name = name.toString('latin1');

@@ -23,6 +23,7 @@ export const NO_AUTH = 'NOAUTH Authentication required.';
 
 /** The limit on the client input that an error echoes (server.c, `commandCheckExistence`). */
 const MAX_ECHOED_BYTES = 128;
+const MAX_QUOTED_BYTES = 64 << 10;
 
 /** Redis's error for a RESP2 connection in subscriber mode (server.c, `processCommand`). */
 export function notForSubscribers(fullName: string): string {
@@ -85,6 +86,11 @@ export function wrongSubcommandCall(args: readonly Buffer[]): string {
 export function echo(argument: Buffer, limit = MAX_ECHOED_BYTES): string {
   const nul = argument.subarray(0, limit).indexOf(0);
   return argument.toString('latin1', 0, nul < 0 ? Math.min(limit, argument.length) : nul);
+}
+
+/** Like `echo`, for the errors in which Redis quotes the whole argument. */
+export function quote(argument: Buffer): string {
+  return echo(argument, MAX_QUOTED_BYTES);
 }
 
 export const SAME_OBJECT = 'ERR source and destination objects are the same';

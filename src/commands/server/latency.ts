@@ -4,7 +4,7 @@ import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { parseName } from '../core/arguments.ts';
 import { type Command, type ConnectionCommand, OF_ADMIN } from '../core/command.ts';
 import { container } from '../core/container.ts';
-import { echo } from '../core/errors.ts';
+import { quote } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
 import type { StatsPort } from '../server-ports/stats.ts';
 import type { LatencyEvent, LatencySpikes, SpikeHistory } from './latency-spikes.ts';
@@ -57,7 +57,7 @@ const GRAPH: ConnectionCommand<StatsPort> = {
   run({ args, reply, server }) {
     const event = parseName(args[2]!);
     const history = server.spikes.byEvent.get(event);
-    if (history === undefined) reply.errorBytes(`ERR No samples available for event '${echo(args[2]!)}'`);
+    if (history === undefined) reply.errorBytes(`ERR No samples available for event '${quote(args[2]!)}'`);
     else reply.verbatim('txt', graphOf(event, history, server.wallMs()));
   },
 };
