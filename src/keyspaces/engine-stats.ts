@@ -57,4 +57,6 @@ export interface MirrorLag {
   readonly delays: Histogram;
   /** The time since this node was last up to date with another member; 0 if there is no other. */
   readonly ageMs: number;
+  /** The runs of slots that differed from a member with the same writes, and were fetched again. */
+  readonly mismatches: number;
 }

@@ -38,6 +38,8 @@ export interface NodeOptions extends LeaderlessOptions {
   readonly datasetOffer?: DatasetOffer | undefined;
   /** The current limit on the records of all keyspaces together. Absent or 0 means unlimited. */
   readonly maxMemoryTotalBytes?: () => number;
+  /** Overrides `DeltaLimits.stagedBytes` of mirror keyspaces. */
+  readonly mirrorStagingBytes?: number | undefined;
   readonly defaultKeyspace: number;
   /** Whether the node serves the commands of Redis Cluster. */
   readonly clusterEnabled: boolean;

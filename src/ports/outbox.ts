@@ -50,6 +50,7 @@ export const BUS_FEATURES = [
   'eviction',
   'regions',
   'commands-4',
+  'mirror-ranges',
 ] as const;
 export type BusFeature = (typeof BUS_FEATURES)[number];
 

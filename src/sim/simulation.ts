@@ -2,7 +2,7 @@ import type { ConvergenceResult } from '../keyspaces/database.ts';
 import { randomElement, randomFraction } from '../lib/random.ts';
 import { SeededRandom } from '../lib/seeded-random.ts';
 import { AvailabilityCheck, type Condition, type Covers } from './checkers/availability.ts';
-import { Convergence } from './checkers/convergence.ts';
+import { Convergence, checkNoHealing } from './checkers/convergence.ts';
 import { checkActivity } from './checkers/idleness.ts';
 import type { SimKey } from './checkers/stored-key.ts';
 import { STORE } from './disk/simulated-drive.ts';
@@ -307,6 +307,7 @@ export class Simulation {
   #inspect(): void {
     this.#churn.tick();
     this.#workload.checker.inspect?.();
+    if (this.#options.faults.damage === 0) checkNoHealing(this.#world.machines.running(), this.#world.report);
     this.#world.time.in(INSPECTION_MS, () => this.#inspect());
   }
 

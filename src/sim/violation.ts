@@ -11,6 +11,7 @@
  * - `two-coordinators`: two actors timestamped one write.
  * - `come-back`: a value that was deleted or overwritten on all replicas was resurrected (invariant 5).
  * - `divergence`: connected replicas do not converge after writes stop (invariant 6).
+ * - `healed`: without a damaged disk, mirror replicas with the same writes differed, and were repaired.
  * - `not-collected`: tombstones remain although all members are up.
  * - `not-converged`: replicas are equal, but `COTERIE CONVERGED` does not report it.
  * - `not-settled`: connected nodes do not see each other alive, lack data or distrust their clocks, or a ring change is
@@ -39,6 +40,7 @@ export type ViolationKind =
   | 'two-coordinators'
   | 'come-back'
   | 'divergence'
+  | 'healed'
   | 'not-collected'
   | 'not-converged'
   | 'not-settled'

@@ -1,35 +1,38 @@
 // @module-tag slow
 import { describe, test } from 'vitest';
-import type { Change } from '../../src/keyspaces/mirror/messages.ts';
+import type { Digest } from '../../src/digest/contribution.ts';
 import { MirrorDatabase } from '../../src/keyspaces/mirror/mirror-database.ts';
 import { MirrorKeyspace } from '../../src/keyspaces/mirror/mirror-keyspace.ts';
+import { ReplicaState } from '../../src/keyspaces/mirror/replica-state.ts';
 import { Stability } from '../../src/keyspaces/mirror/stability.ts';
-import type { SummaryVector } from '../../src/keyspaces/mirror/summary-vector.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
+import { RecordStore } from '../../src/store/record-store.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting.ts';
 
 const MIRROR = { keyspaces: [2] };
 
 describe('the simulator catches within 50 seeds, in a mirror keyspace,', { timeout: 600_000 }, () => {
+  const { mergeDelta } = MirrorKeyspace.prototype;
+  type Merge = Parameters<typeof mergeDelta>;
+
   test('a summary vector that advances over a gap', () => {
-    const { merge } = MirrorKeyspace.prototype;
-    plant(MirrorKeyspace.prototype, 'merge', {
-      value: function (this: MirrorKeyspace, changes: readonly Change[], summary: SummaryVector): void {
-        merge.call(this, changes.length > 2 ? changes.slice(1) : changes, summary);
+    plant(MirrorKeyspace.prototype, 'mergeDelta', {
+      value(this: MirrorKeyspace, ...[changes, ...rest]: Merge): void {
+        mergeDelta.call(this, changes.length > 2 ? changes.slice(1) : changes, ...rest);
       },
     });
-    expectCaught(['step-back', 'divergence', 'lost-write'], MIRROR);
+    expectCaught(['step-back', 'healed', 'divergence', 'lost-write'], MIRROR);
   });
 
   test('a delta that is applied in parts', () => {
-    const { merge } = MirrorKeyspace.prototype;
-    const rest = new WeakMap<MirrorKeyspace, [readonly Change[], SummaryVector]>();
-    plant(MirrorKeyspace.prototype, 'merge', {
-      value: function (this: MirrorKeyspace, changes: readonly Change[], summary: SummaryVector): void {
+    const rest = new WeakMap<MirrorKeyspace, Merge>();
+    plant(MirrorKeyspace.prototype, 'mergeDelta', {
+      value(this: MirrorKeyspace, ...[changes, status, restores]: Merge): void {
         const half = Math.floor(changes.length / 2);
-        merge.call(this, changes.slice(half), this.summary.copy());
-        rest.set(this, [changes.slice(0, half), summary]);
+        const progress = { ...status.progress, summary: this.summary.copy() };
+        mergeDelta.call(this, changes.slice(half), { ...status, progress }, restores);
+        rest.set(this, [changes.slice(0, half), status, restores]);
       },
     });
     const { tick } = MirrorDatabase.prototype;
@@ -37,11 +40,26 @@ describe('the simulator catches within 50 seeds, in a mirror keyspace,', { timeo
       value: function (this: MirrorDatabase): void {
         const left = rest.get(this.keyspace);
         rest.delete(this.keyspace);
-        if (left !== undefined) merge.call(this.keyspace, ...left);
+        if (left !== undefined) mergeDelta.call(this.keyspace, ...left);
         tick.call(this);
       },
     });
-    expectCaught('step-back', { ...MIRROR, faults: NO_FAULTS, seed: 2 });
+    expectCaught('step-back', { ...MIRROR, faults: NO_FAULTS, seed: 3 });
+  });
+
+  test('a node that serves clients while it catches up', () => {
+    plant(ReplicaState.prototype, 'addMerged', { value: () => {} });
+    expectCaught('step-back', { ...MIRROR, seed: 2 }, ['healed']);
+  });
+
+  test('a repair that no damaged disk explains', () => {
+    const { digestOfLive } = RecordStore.prototype;
+    plant(RecordStore.prototype, 'digestOfLive', {
+      value(this: RecordStore, slot: number, wallMs: number): Digest {
+        return [digestOfLive.call(this, slot, wallMs)[0], this.tombstoneCount];
+      },
+    });
+    expectCaught('healed', MIRROR, ['not-converged']);
   });
 
   test('a tombstone that a node removes when it has everything itself', () => {

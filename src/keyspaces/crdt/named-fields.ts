@@ -24,6 +24,19 @@ const POSITIONS = new Map<string | undefined, KeyPositions>([
 /** The commands that reply with the size of a collection, by its type. */
 const SIZE_COMMANDS = { hash: 'hlen', set: 'scard', zset: 'zcard' } as const;
 
+/** The commands that delete the fields that they name, with the type that they apply to. */
+const DELETIONS = new Map<string | undefined, CrdtType>([
+  ['hdel', 'hash'],
+  ['srem', 'set'],
+  ['zrem', 'zset'],
+]);
+
+/** The record names that `HDEL`, `SREM` or `ZREM` deletes, whether or not they exist. Undefined as for `namesIn`. */
+export function namesDeletedBy(call: Call): readonly Buffer[] | undefined {
+  const type = DELETIONS.get(knownCommand(call.args)?.fullName);
+  return type && namesIn(call, type);
+}
+
 /**
  * The record names that a call may access if its key has this type. Undefined if it may access any field, or names more
  * than `MAX_FIELDS`.

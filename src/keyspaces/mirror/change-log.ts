@@ -1,12 +1,31 @@
 import type { ActorIndex } from '../../clock/actors.ts';
 import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
 import type { Dot } from '../../clock/version-vector.ts';
-import type { ScanPosition } from '../../store/key-page.ts';
+import type { Counter } from '../../store/counter-crdt.ts';
+import { type ScanPosition, slotAt } from '../../store/key-page.ts';
+import { dotsOf, type StoredRecord } from '../../store/record.ts';
+import { SlotSet } from '../../store/slot-set.ts';
 import type { SummaryVector } from './summary-vector.ts';
 
-/** A write and the position of its key. Two keys may share a position, so the dot identifies the record. */
-export interface LoggedWrite extends Dot {
-  readonly position: ScanPosition;
+/** Stands for the actors that have no entry in a summary vector: its `base` covers their writes. */
+const ANY_ACTOR: ActorIndex = -1;
+
+/** Whether a write has reset increments of the counter. Its record may not name that write. */
+export function hasResets(counter: Counter | undefined): boolean {
+  return counter?.totals.some(({ replacedStamp }) => replacedStamp !== NO_STAMP) === true;
+}
+
+/**
+ * The dots under which to list a received record, so that every node that lacks the change lacks one of them. A reset
+ * may be any write of the delta.
+ *
+ * @param received the writes that the delta has brought.
+ */
+export function dotsToList(record: StoredRecord, received: SummaryVector): readonly Dot[] {
+  if (record.counter === undefined) return [record.expiry?.dot ?? record.dot];
+  if (!hasResets(record.counter)) return dotsOf(record);
+  const latest = [...received.entries].map(([actor, stamp]) => ({ actor, stamp }));
+  return [...dotsOf(record), ...latest, { actor: ANY_ACTOR, stamp: received.base }];
 }
 
 /** About 32 MB. */
@@ -58,13 +77,6 @@ export class ChangeLog {
     }
   }
 
-  /** Discards all writes, and sets `floor`. */
-  reset(floor: Stamp): void {
-    this.#byActor.clear();
-    this.#size = 0;
-    this.#floor = floor;
-  }
-
   /**
    * Whether the log lists all writes that are in `has` but not in `known`. Otherwise the caller must scan all keys.
    */
@@ -75,14 +87,25 @@ export class ChangeLog {
     return true;
   }
 
-  /** The listed writes that `summary` does not include, but `upTo` does. The log may change during the iteration. */
-  *missingIn(summary: SummaryVector, upTo?: SummaryVector): Generator<LoggedWrite, void, void> {
-    for (const [actor, log] of this.#byActor) {
-      for (const write of log.above(summary.upTo(actor), actor)) {
-        if (upTo?.has(write) === false) break;
-        yield write;
-      }
-    }
+  /** The distinct positions in [`from`, `to`) that have listed writes which `known` does not include, ascending. */
+  positionsMissingIn(known: SummaryVector, from: ScanPosition, to: ScanPosition): Float64Array {
+    const sorted = new Float64Array(
+      this.#missingIn(known).filter(position => position >= from && position < to),
+    ).sort();
+    let distinct = 0;
+    for (const position of sorted)
+      if (distinct === 0 || position !== sorted[distinct - 1]) sorted[distinct++] = position;
+    return sorted.subarray(0, distinct);
+  }
+
+  slotsMissingIn(known: SummaryVector): SlotSet {
+    const slots = new SlotSet();
+    for (const position of this.#missingIn(known)) slots.add(slotAt(position));
+    return slots;
+  }
+
+  #missingIn(known: SummaryVector): readonly ScanPosition[] {
+    return ([] as ScanPosition[]).concat(...[...this.#byActor].map(([actor, log]) => log.above(known.upTo(actor))));
   }
 
   /** Repeatedly halves the log's time span, until at most half of the writes remain. */
@@ -104,24 +127,16 @@ export class ChangeLog {
 class ActorLog {
   stamps: number[] = [];
   positions: ScanPosition[] = [];
-  /** The number of discarded writes, which lets a suspended generator find its index. */
-  #discarded = 0;
 
   discard(upTo: Stamp): number {
     const count = this.#indexAbove(upTo);
     this.stamps = this.stamps.slice(count);
     this.positions = this.positions.slice(count);
-    this.#discarded += count;
     return count;
   }
 
-  *above(stamp: Stamp, actor: ActorIndex): Generator<LoggedWrite, void, void> {
-    for (let next = this.#indexAbove(stamp) + this.#discarded; ; next++) {
-      next = Math.max(next, this.#discarded);
-      const index = next - this.#discarded;
-      if (index >= this.stamps.length) return;
-      yield { actor, stamp: this.stamps[index]!, position: this.positions[index]! };
-    }
+  above(stamp: Stamp): readonly ScanPosition[] {
+    return this.positions.slice(this.#indexAbove(stamp));
   }
 
   /** The index of the first write after the timestamp. */

@@ -40,16 +40,17 @@ export class Departure {
     return this.#isLeaving;
   }
 
-  /** Whether this node may depart. During a full resync it has nothing to hand off. */
+  /** Whether this node may depart. One that started empty has nothing to hand off until it is complete. */
   get isHandedOff(): boolean {
-    if (!this.#keyspace.isComplete) return !this.#keyspace.isRepairing;
+    const { coverage } = this.#keyspace.state;
+    if (coverage !== 'complete') return coverage === 'partial';
     this.#owed ??= this.#keyspace.summary.copy();
     return this.#isHeld(this.#owed);
   }
 
   /** See `Engine.handOffWrites`. One member is not enough, because it may be shutting down too. */
   handOff(): boolean {
-    if (!this.#keyspace.isComplete) return false;
+    if (this.#keyspace.state.coverage !== 'complete') return false;
     this.#owed ??= this.#keyspace.summary.copy();
     // Without a disk this may be the only copy, so a suspect is waited for too.
     const { isOnDisk } = this.#keyspace.durability;

@@ -2,13 +2,16 @@ import { NO_STAMP } from '../../clock/hybrid-clock.ts';
 import { randomElement } from '../../lib/random.ts';
 import { transferMs } from '../../lib/transfer-ms.ts';
 import { maxRoundTripMs, type Peer } from '../../placement/peer.ts';
+import { FIRST_POSITION } from '../../store/key-page.ts';
 import { stampOf } from '../../store/versions.ts';
 import type { EngineHost } from '../engine-host.ts';
 import { firstOperationId } from '../operation-id.ts';
-import type { Change, MirrorMessage, MirrorMessages } from './messages.ts';
+import { CatchUp } from './catch-up.ts';
+import type { DeltaLimits } from './delta-limits.ts';
+import { IncomingDelta } from './incoming-delta.ts';
+import type { DeltaPart, KeyRange, MirrorMessage, MirrorMessages } from './messages.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import { OutgoingDelta } from './outgoing-delta.ts';
-import { StagedChanges } from './staged-changes.ts';
 import type { SummaryVector } from './summary-vector.ts';
 
 /** Each node sends its digest to a random peer ten times a second. */
@@ -22,7 +25,8 @@ const EXCHANGE_ROUND_TRIPS = 8;
 /** How long a peer is not pulled from after it has sent a timestamp from the future. */
 const REFUSAL_MS = 5_000;
 
-type Delta = Extract<MirrorMessage, { kind: 'delta' }>;
+/** How long a peer that requests no further part still slows this node's writes, beyond the time of the transfer. */
+const THROTTLE_MS = 1_000;
 
 /** A pull in flight. */
 interface Pull {
@@ -30,9 +34,16 @@ interface Pull {
   readonly from: Peer;
   /** The deadline for the next response. */
   untilMs: number;
-  readonly staged: StagedChanges;
+  readonly delta: IncomingDelta;
   /** Backpressure: the next part is requested only when the disk has caught up. */
   waitsForDisk: boolean;
+}
+
+/** A pull that this node is answering. */
+interface Answer {
+  readonly delta: OutgoingDelta;
+  /** Until when it slows this node's writes. */
+  untilMs: number;
 }
 
 /**
@@ -52,6 +63,8 @@ export class Gossip {
   readonly #keyspace: MirrorKeyspace;
   readonly #host: EngineHost;
   readonly #messages: MirrorMessages;
+  readonly #limits: DeltaLimits;
+  readonly #catchUp: CatchUp;
   #peers: readonly Peer[];
   #greetedMs = 0;
   /** The monotonic time at which this node last caught up with a member, or had no other member. */
@@ -64,23 +77,22 @@ export class Gossip {
   #pull: Pull | undefined;
   /** Members to pull from after the current pull. */
   readonly #next = new Set<Peer>();
-  readonly #outgoing = new Map<Peer, OutgoingDelta>();
+  /** The keys to fetch again in the next pull from a member. */
+  readonly #repairs = new Map<Peer, readonly KeyRange[]>();
+  readonly #answers = new Map<Peer, Answer>();
+  /** The lowest `writeLimit` of the answers in progress. */
+  #writeLimit = Number.POSITIVE_INFINITY;
   /** Each member's last known summary vector. */
   readonly #known = new Map<Peer, SummaryVector>();
-  /** During a full resync: the members already tried. */
-  readonly #triedForResync = new Set<Peer>();
-  /**
-   * This node's summary vector before a full resync. The new state must include it: clients have seen those writes, and
-   * this node's next write implies that it has all its earlier ones.
-   */
-  #former: SummaryVector | undefined;
   /** Until when to skip each member that has sent a timestamp from the future. */
   readonly #refusedUntilMs = new Map<Peer, number>();
 
-  constructor(keyspace: MirrorKeyspace, host: EngineHost, messages: MirrorMessages) {
+  constructor(keyspace: MirrorKeyspace, host: EngineHost, messages: MirrorMessages, limits: DeltaLimits) {
     this.#keyspace = keyspace;
     this.#host = host;
     this.#messages = messages;
+    this.#limits = limits;
+    this.#catchUp = new CatchUp(keyspace, host);
     this.#peers = othersIn(host.members.peers);
     this.#caughtUpMs = host.clock.monotonicMs();
     this.#nextId = firstOperationId({ actors: host.actors, self: host.actors.intern(host.actor) });
@@ -97,12 +109,9 @@ export class Gossip {
     return this.isHeld(this.#keyspace.summary);
   }
 
-  /**
-   * Whether the delta in flight has outgrown its buffer. This node must then not write, so that others can catch up with
-   * it, which a full resync requires.
-   */
-  get lagsTooFar(): boolean {
-    return this.#pull?.staged.exceedsLimit === true;
+  /** Backpressure: whether writes must wait, because this node writes faster than a peer fetches. */
+  get isOutrunningPeer(): boolean {
+    return this.#keyspace.writtenBytes > this.#writeLimit;
   }
 
   /**
@@ -129,7 +138,7 @@ export class Gossip {
   }
 
   get hasReachablePeer(): boolean {
-    return this.#linkedPeers().length > 0;
+    return this.linkedPeers().length > 0;
   }
 
   /** Whether a reachable one of these members has all writes in `summary`. */
@@ -149,11 +158,12 @@ export class Gossip {
       this.#backoffsMs.set(this.#pull.from, Math.min(2 * this.#timeoutMs(this.#pull.from), MAX_PULL_TIMEOUT_MS));
       this.#endPull();
     }
-    if (!this.#keyspace.isComplete) return this.#resync(nowMs);
+    this.#updateWriteLimit();
+    this.#catchUp.tick(this.#peers);
     if (nowMs - this.#greetedMs < GREETING_INTERVAL_MS) return;
     this.#greetedMs = nowMs;
-    const peer = randomElement(this.#host.random, this.#linkedPeers());
-    if (peer !== undefined) this.#greet(peer);
+    if (this.#keyspace.isComplete) this.#greetAny();
+    else this.pullFromAny();
   }
 
   receive(from: Peer, message: MirrorMessage, bytes: number): void {
@@ -166,7 +176,9 @@ export class Gossip {
         return this.#markCaughtUp(from);
       }
       case 'pull':
-        return this.#onPull(from, message.id, message.summary);
+        return this.#onPull(from, message.id, message.summary, []);
+      case 'pullRanges':
+        return this.#onPull(from, message.id, message.summary, message.ranges);
       case 'next':
         return this.#sendPart(from, message.id);
       case 'delta':
@@ -178,32 +190,45 @@ export class Gossip {
   pullFrom(peer: Peer): void {
     if (this.#pull !== undefined) return void this.#next.add(peer);
     const isRefused = this.#host.clock.monotonicMs() < (this.#refusedUntilMs.get(peer) ?? 0);
-    // Waiting clients would otherwise restart the pull at once, and `#resync` would never run between pulls.
-    const wasTried = !this.#keyspace.isComplete && this.#triedForResync.has(peer);
-    if (isRefused || wasTried || !this.#keyspace.durability.hasBufferSpace) return;
+    if (isRefused || !this.#keyspace.durability.hasBufferSpace) return;
     const id = this.#nextId++;
     const { summary } = this.#keyspace;
-    if (!this.#send(peer, { kind: 'pull', id, summary })) return;
-    this.#pull = {
-      id,
-      from: peer,
-      untilMs: this.#deadlineMs(peer, 0),
-      staged: new StagedChanges(),
-      waitsForDisk: false,
-    };
+    const repairs = this.#repairs.get(peer);
+    this.#repairs.delete(peer);
+    const ranges = repairs ?? this.#fetchedRange(peer);
+    if (!this.#send(peer, ranges ? { kind: 'pullRanges', id, summary, ranges } : { kind: 'pull', id, summary })) return;
+    const delta = new IncomingDelta(this.#keyspace, this.#limits.stagedBytes, repairs !== undefined);
+    this.#pull = { id, from: peer, untilMs: this.#deadlineMs(peer, 0), delta, waitsForDisk: false };
   }
 
-  /** Pulls from a random one of these members, because clients are waiting. */
+  /** Pulls from a random one of these members, unless a pull is in flight. */
   pullFromAny(peers = this.#peers): void {
-    const peer = this.#pull === undefined ? randomElement(this.#host.random, this.#linkedPeers(peers)) : undefined;
+    const peer = this.#pull === undefined ? this.#catchUp.nextSource(this.linkedPeers(peers)) : undefined;
     if (peer !== undefined) this.pullFrom(peer);
+  }
+
+  /** Fetches ranges of keys again, whatever the summary vector says. */
+  repairFrom(peer: Peer, ranges: readonly KeyRange[]): void {
+    this.#repairs.set(peer, ranges);
+    this.pullFrom(peer);
+  }
+
+  /** The keys that an interrupted delta has covered. Any member can continue from there. */
+  #fetchedRange(source: Peer): readonly KeyRange[] | undefined {
+    const { progress } = this.#keyspace.state;
+    if (progress === undefined || !this.#host.supports(source, 'mirror-ranges')) return undefined;
+    const summary = this.#keyspace.summary.copy();
+    summary.join(progress.summary);
+    return [{ from: FIRST_POSITION, to: progress.position, summary }];
   }
 
   /** The peer may restart without its keys. */
   linkDown(peer: Peer): void {
     this.#known.delete(peer);
     this.#refusedUntilMs.delete(peer);
-    this.#outgoing.delete(peer);
+    this.#answers.delete(peer);
+    this.#repairs.delete(peer);
+    this.#catchUp.linkDown();
     this.#next.delete(peer);
     if (this.#pull?.from === peer) this.#endPull();
   }
@@ -217,93 +242,64 @@ export class Gossip {
     return this.#backoffsMs.get(peer) ?? MIN_PULL_TIMEOUT_MS;
   }
 
-  #linkedPeers(peers = this.#peers): readonly Peer[] {
+  linkedPeers(peers = this.#peers): readonly Peer[] {
     return peers.filter(peer => !peer.isSelf && peer.reachable && this.#host.supports(peer, 'mirror'));
   }
 
-  #greet(peer: Peer): void {
+  #greetAny(): void {
     const { summary, stableUpTo } = this.#keyspace;
-    this.#send(peer, { kind: 'greeting', digest: summary.digest(this.#host.actors), stableUpTo });
+    const peer = randomElement(this.#host.random, this.linkedPeers());
+    if (peer !== undefined)
+      this.#send(peer, { kind: 'greeting', digest: summary.digest(this.#host.actors), stableUpTo });
   }
 
-  /**
-   * Full resync: fetches all keys from a member with a complete replica. If there is none, as after the loss of the
-   * whole cluster, this node declares itself complete once it has tried every live member.
-   */
-  #resync(nowMs: number): void {
-    if (this.#pull !== undefined) return;
-    // A node of version 0.1.0 has no mirror keyspaces.
-    const mayHaveKeys = (peer: Peer): boolean =>
-      peer.alive && !(peer.linked && !this.#host.supports(peer, 'mirror')) && !this.#triedForResync.has(peer);
-    const left = this.#peers.filter(mayHaveKeys);
-    if (left.length === 0) {
-      this.#triedForResync.clear();
-      if (this.#keyspace.isRepairing) return this.#keyspace.endRepair();
-      if (this.#former === undefined) return this.#keyspace.declareComplete();
-      // The members that had the former writes are dead. Accept what the others have.
-      this.#former = undefined;
-      return;
-    }
-    if (nowMs - this.#greetedMs < GREETING_INTERVAL_MS) return;
-    this.#greetedMs = nowMs;
-    const linked = left.filter(peer => peer.linked);
-    const peer = randomElement(this.#host.random, linked);
-    if (peer !== undefined) this.pullFrom(peer);
-  }
-
-  #onPull(from: Peer, id: number, lacking: SummaryVector): void {
-    this.#known.set(from, lacking);
-    this.#outgoing.set(from, new OutgoingDelta(id, this.#keyspace, lacking, this.#messages));
+  #onPull(from: Peer, id: number, known: SummaryVector, ranges: readonly KeyRange[]): void {
+    this.#known.set(from, known);
+    this.#answers.set(from, { delta: new OutgoingDelta(id, this.#keyspace, this.#limits, known, ranges), untilMs: 0 });
     this.#sendPart(from, id);
-    if (this.#keyspace.isComplete && !this.#keyspace.summary.includes(lacking)) this.pullFrom(from);
+    if (this.#keyspace.isComplete && !this.#keyspace.summary.includes(known)) this.pullFrom(from);
   }
 
   #sendPart(to: Peer, id: number): void {
-    const delta = this.#outgoing.get(to);
-    if (delta?.id !== id) return;
-    this.#host.send(to, delta.makePart());
-    if (delta.isDone) this.#outgoing.delete(to);
+    const answer = this.#answers.get(to);
+    if (answer?.delta.id !== id) return;
+    const part = this.#host.supports(to, 'mirror-ranges') ? answer.delta.makePart() : this.#oldPartOf(answer.delta);
+    const encoded = this.#messages.encode(this.#keyspace.policy.db, { kind: 'delta', ...part });
+    const bytes = encoded.head.length + (encoded.body?.length ?? 0);
+    answer.untilMs = this.#host.clock.monotonicMs() + THROTTLE_MS + to.roundTripMs + transferMs(bytes);
+    if (part.isLast) this.#answers.delete(to);
+    this.#updateWriteLimit();
+    this.#host.send(to, encoded);
   }
 
-  #onDelta(from: Peer, delta: Delta, bytes: number): void {
-    const { id, changes, summary, isComplete, nextBytes } = delta;
+  /** A node before 0.5.0 takes a status only in the last part, and nothing from a node that is catching up. */
+  #oldPartOf(delta: OutgoingDelta): DeltaPart {
+    if (!this.#keyspace.isComplete) return { id: delta.id, changes: [], nextBytes: 0, isLast: true, status: undefined };
+    const part = delta.makePart();
+    return part.isLast ? part : { ...part, status: undefined };
+  }
+
+  #updateWriteLimit(): void {
+    const nowMs = this.#host.clock.monotonicMs();
+    this.#writeLimit = Number.POSITIVE_INFINITY;
+    for (const { delta, untilMs } of this.#answers.values())
+      if (nowMs < untilMs) this.#writeLimit = Math.min(this.#writeLimit, delta.writeLimit);
+  }
+
+  #onDelta(from: Peer, part: DeltaPart, bytes: number): void {
     const pull = this.#pull;
-    if (pull?.id !== id || pull.from !== from) return;
-    // Only at the end: one slow page discards all earlier ones, so the next attempt needs the longer timeout throughout.
-    if (summary !== undefined) this.#backoffsMs.delete(from);
-    pull.untilMs = this.#deadlineMs(from, nextBytes);
-    if (this.#isFromFuture(from, changes, summary)) return this.#endPull();
-    if (!this.#keyspace.isComplete) return this.#load(pull, delta, bytes);
-    pull.staged.add(changes, bytes);
-    if (summary !== undefined) {
-      this.#pull = undefined;
-      this.#known.set(from, summary);
-      // A sender that lost its keys during the pull has sent an incomplete delta.
-      if (isComplete) {
-        this.#keyspace.merge(pull.staged.all, summary);
-        this.#markCaughtUp(from);
-      }
-      this.#pullFromNext();
-    } else if (pull.staged.exceedsLimit && this.#mayResyncFrom(from)) {
-      this.#host.log.warn('this node lags too far behind in a mirror keyspace, and starts a full resync', {
-        db: this.#keyspace.policy.db,
-        from: from.name,
-      });
-      this.#pull = undefined;
-      this.#former = this.#keyspace.summary;
-      this.#keyspace.beginResync();
-      this.pullFrom(from);
-    } else this.#requestNextPart(pull);
-  }
-
-  /**
-   * A full resync discards all keys, so the source and one more member must have them. That member must be strictly
-   * ahead: after a burst of writes all other nodes lag equally, and would each rely on another.
-   */
-  #mayResyncFrom(source: Peer): boolean {
-    const { summary } = this.#keyspace;
-    const isAhead = (peer: Peer): boolean => this.has(peer, summary) && !summary.includes(this.#known.get(peer)!);
-    return this.has(source, summary) && this.#peers.some(peer => peer !== source && peer.reachable && isAhead(peer));
+    if (pull?.id !== part.id || pull.from !== from) return;
+    if (this.#isFromFuture(from, part)) return this.#endPull();
+    const needsMore = pull.delta.add(part, bytes);
+    this.#catchUp.partArrived(from, part.isLast);
+    pull.untilMs = this.#deadlineMs(from, part.nextBytes);
+    if (needsMore) return this.#requestNextPart(pull);
+    // Only now: a timeout discards the staged parts, so the next attempt needs the longer one throughout.
+    if (part.isLast) this.#backoffsMs.delete(from);
+    const sender = part.status?.sender;
+    if (sender !== undefined) this.#known.set(from, sender.summary);
+    if (sender?.isComplete && this.#keyspace.isComplete) this.#markCaughtUp(from);
+    this.#endPull();
   }
 
   #markCaughtUp(peer: Peer): void {
@@ -318,7 +314,8 @@ export class Gossip {
     this.#send(pull.from, { kind: 'next', id: pull.id });
   }
 
-  #pullFromNext(): void {
+  #endPull(): void {
+    this.#pull = undefined;
     for (const peer of this.#next) {
       this.#next.delete(peer);
       this.pullFrom(peer);
@@ -326,50 +323,12 @@ export class Gossip {
     }
   }
 
-  /** Stores a part of a full resync or a repair at once, except for the changes that need the summary vector. */
-  #load(pull: Pull, { changes, summary, isComplete }: Delta, bytes: number): void {
-    const { from, staged } = pull;
-    const deferred: Change[] = [];
-    for (const change of changes) {
-      if (this.#keyspace.mayBeRecreated(change)) deferred.push(change);
-      else this.#keyspace.load([change]);
-    }
-    if (deferred.length > 0) staged.add(deferred, bytes);
-    if (summary === undefined) return this.#requestNextPart(pull);
-    if (isComplete) this.#keyspace.load(staged.all, summary);
-    if (this.#keyspace.isRepairing) {
-      this.#pull = undefined;
-      this.#triedForResync.add(from);
-      if (isComplete) this.#keyspace.markRepaired(summary);
-      if (this.#keyspace.isComplete) this.#triedForResync.clear();
-    } else if (isComplete && (this.#former === undefined || summary.includes(this.#former))) {
-      this.#pull = undefined;
-      this.#former = undefined;
-      this.#triedForResync.clear();
-      this.#known.set(from, summary);
-      this.#keyspace.endLoading(summary.copy());
-    } else {
-      this.#triedForResync.add(from);
-      this.#endPull();
-    }
-  }
-
-  /**
-   * Aborts the pull. A partial resync is discarded, because it may lack later deletions. A partial repair is kept: this
-   * node has not reported those deletions as stable, so the others keep their tombstones.
-   */
-  #endPull(): void {
-    this.#pull = undefined;
-    if (this.#keyspace.isComplete) this.#pullFromNext();
-    else if (!this.#keyspace.isRepairing) this.#keyspace.beginResync();
-  }
-
   /**
    * A timestamp from the future would win over all later writes, so the sender's deltas are rejected until that time.
    */
-  #isFromFuture(from: Peer, changes: readonly Change[], summary: SummaryVector | undefined): boolean {
+  #isFromFuture(from: Peer, { changes, status }: DeltaPart): boolean {
     const { clock, log } = this.#host;
-    const stamps = [...changes.map(({ record }) => stampOf(record)), summary?.flushedUpTo ?? NO_STAMP];
+    const stamps = [...changes.map(({ record }) => stampOf(record)), status?.sender.summary.flushedUpTo ?? NO_STAMP];
     const ahead = stamps.find(stamp => clock.isTooFarAhead(stamp));
     if (ahead === undefined) return false;
     this.#refusedUntilMs.set(from, clock.monotonicMs() + REFUSAL_MS);
@@ -381,7 +340,7 @@ export class Gossip {
     return true;
   }
 
-  #send(to: Peer, message: Exclude<MirrorMessage, Delta>): boolean {
+  #send(to: Peer, message: MirrorMessage): boolean {
     return this.#host.send(to, this.#messages.encode(this.#keyspace.policy.db, message));
   }
 }

@@ -1,9 +1,23 @@
 import { type ByteReader, MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import { SLOT_COUNT } from '../../lib/slots.ts';
+import { END_OF_KEYS, type ScanPosition } from '../../store/key-page.ts';
 import type { StoredRecord } from '../../store/record.ts';
-import { readNatural, readStamp } from '../../wire/checked-reads.ts';
-import { digest, type Field, natural, stamp, struct, type ValueOf } from '../../wire/fields.ts';
+import { readStamp } from '../../wire/checked-reads.ts';
+import {
+  boolean,
+  checked,
+  type Draft,
+  digest,
+  type Field,
+  list,
+  natural,
+  slot,
+  stamp,
+  struct,
+  u16,
+  type ValueOf,
+} from '../../wire/fields.ts';
 import { type Encoded, MessageType } from '../../wire/message-type.ts';
 import type { RecordCodec } from '../../wire/record-codec.ts';
 import { SummaryVector } from './summary-vector.ts';
@@ -12,6 +26,36 @@ import { SummaryVector } from './summary-vector.ts';
 export interface Change {
   readonly key: Buffer;
   readonly record: StoredRecord;
+}
+
+/** The keys in [`from`, `to`), and the writes to them that a node has. */
+export interface KeyRange {
+  readonly from: ScanPosition;
+  readonly to: ScanPosition;
+  readonly summary: SummaryVector;
+}
+
+/** How far a delta has come: the keys before `position` have all writes in `summary`. */
+export interface Progress {
+  readonly position: ScanPosition;
+  readonly summary: SummaryVector;
+}
+
+export interface DeltaStatus {
+  /** The sender's state when it sent the part. It is not complete while it is itself catching up. */
+  readonly sender: { readonly summary: SummaryVector; readonly isComplete: boolean };
+  readonly progress: Progress;
+}
+
+/** One part of the response to a pull. */
+export interface DeltaPart {
+  readonly id: number;
+  readonly changes: readonly Change[];
+  /** The size of the next part if it is large, so that the receiver extends its timeout; otherwise 0. */
+  readonly nextBytes: number;
+  readonly isLast: boolean;
+  /** Nodes before 0.5.0 send and accept it only in the last part. A last part without it declines the pull. */
+  readonly status: DeltaStatus | undefined;
 }
 
 const summary: Field<SummaryVector> = {
@@ -32,6 +76,10 @@ const summary: Field<SummaryVector> = {
   },
 };
 
+const position = checked(natural, value => (value > END_OF_KEYS ? `${value} is no key position` : undefined));
+const progress: Field<Progress> = struct({ position, summary });
+const statusField = struct({ sender: struct({ summary, isComplete: boolean }), progress });
+
 /** Two words for each slot. */
 const words: Field<Uint32Array> = {
   write({ out }, all) {
@@ -40,7 +88,72 @@ const words: Field<Uint32Array> = {
   read: input => new Uint32Array(2 * SLOT_COUNT).map(() => input.u32()),
 };
 
-/** The fields of each message kind except `delta`. */
+/** The items of a delta. */
+const END = 0;
+const CHANGE = 1;
+const NEXT_BYTES = 2;
+const STATUS = 3;
+
+/** What `END` says about its sender. */
+const DECLINED = 0;
+const COMPLETE = 1;
+const CATCHING_UP = 2;
+
+/** A value of at least this length is sent without a copy if it ends its part. */
+const LARGE_BYTES = 1 << 20;
+
+const delta: Field<DeltaPart> = {
+  write(draft, { id, changes, nextBytes, isLast, status }) {
+    const { out } = draft;
+    out.f64(id);
+    if (nextBytes > 0) {
+      out.u8(NEXT_BYTES);
+      out.f64(nextBytes);
+    }
+    if (isLast) {
+      out.u8(END);
+      out.u8(status === undefined ? DECLINED : status.sender.isComplete ? COMPLETE : CATCHING_UP);
+      summary.write(draft, status?.sender.summary ?? new SummaryVector());
+    } else if (status !== undefined) {
+      out.u8(STATUS);
+      statusField.write(draft, status);
+    }
+    for (const change of changes) writeChange(draft, change, change === changes.at(-1));
+  },
+  read(input, records) {
+    const changes: Change[] = [];
+    let part: DeltaPart = { id: natural.read(input, records), changes, nextBytes: 0, isLast: false, status: undefined };
+    while (input.remaining > 0) {
+      const item = input.u8();
+      if (item === CHANGE) changes.push({ key: input.bytes(), record: records.readPrefixed(input) });
+      else if (item === NEXT_BYTES) part = { ...part, nextBytes: natural.read(input, records) };
+      else if (item === STATUS) part = { ...part, status: statusField.read(input, records) };
+      else if (item === END) part = { ...part, isLast: true, status: readEnd(input, records) };
+      else throw new MalformedMessageError(`Cannot read a delta: it has an item of kind ${item}`);
+    }
+    return part;
+  },
+};
+
+function writeChange(draft: Draft, { key, record }: Change, isLast: boolean): void {
+  const { out, records } = draft;
+  const { value } = record;
+  out.u8(CHANGE);
+  records.writeKey(out, key);
+  records.writeVersion(out, record);
+  out.u32(value?.length ?? 0);
+  if (value === undefined) return;
+  if (isLast && value.length >= LARGE_BYTES) draft.body = value;
+  else out.raw(value);
+}
+
+function readEnd(input: ByteReader, records: RecordCodec): DeltaStatus | undefined {
+  const state = input.u8();
+  const sender = { isComplete: state === COMPLETE, summary: summary.read(input, records) };
+  return state === DECLINED ? undefined : { sender, progress: { position: END_OF_KEYS, summary: sender.summary } };
+}
+
+/** The fields of each message kind. A kind's number on the bus is its index here. */
 const FIELDS = {
   /** The digest of the sender's summary vector, and the timestamp up to which all members have every write. */
   greeting: struct({ digest, stableUpTo: stamp }),
@@ -48,43 +161,27 @@ const FIELDS = {
   pull: struct({ id: natural, summary }),
   /** Requests the next part of a delta. */
   next: struct({ id: natural }),
+  delta,
   /** Requests the durable summary vector, and a lower bound for the receiver's future timestamps. */
   survey: struct({ id: natural }),
   surveyed: struct({ id: natural, laterAbove: stamp, summary }),
   /** Requests the digests of all slots. */
   compare: struct({ id: natural }),
   compared: struct({ id: natural, words }),
+  /** A pull in which ascending ranges of keys have their own vectors. */
+  pullRanges: struct({ id: natural, summary, ranges: list(u16, struct({ from: position, to: position, summary })) }),
+  /** The digests of runs of slots, over the records that are live at `atMs`. */
+  digests: struct({ summary, atMs: natural, runs: list(u16, struct({ first: slot, last: slot, digest })) }),
 };
 type Fields = typeof FIELDS;
+const KINDS = Object.keys(FIELDS) as (keyof Fields)[];
 
-/** One part of the response to a `pull`. The last part has the sender's summary vector. */
-interface Delta {
-  readonly kind: 'delta';
-  readonly id: number;
-  readonly changes: readonly Change[];
-  readonly summary: SummaryVector | undefined;
-  /** The length of the large value in the next part; 0 if it has none. */
-  readonly nextBytes: number;
-  /** False while the sender is itself resyncing. */
-  readonly isComplete: boolean;
-}
-
-export type MirrorMessage =
-  | Delta
-  | { [Kind in keyof Fields]: { readonly kind: Kind } & ValueOf<Fields[Kind]> }[keyof Fields];
-
-/** A value of at least this length is normally sent at the end of a part, without a copy. */
-export const LARGE_BYTES = 1 << 20;
+export type MirrorMessage = { [Kind in keyof Fields]: { readonly kind: Kind } & ValueOf<Fields[Kind]> }[keyof Fields];
 
 /** Whether a received value is large and takes most of its message, so that it can be kept without a copy. */
 export function fillsMessage(value: Uint8Array): boolean {
   return value.length >= LARGE_BYTES && 2 * value.length >= value.buffer.byteLength;
 }
-
-const KINDS = ['greeting', 'pull', 'next', 'delta', 'survey', 'surveyed', 'compare', 'compared'] as const;
-const END = 0;
-const CHANGE = 1;
-const LARGE_IS_NEXT = 2;
 
 /** Encodes and decodes the messages of mirror keyspaces (docs/internals/bus.md). */
 export class MirrorMessages {
@@ -95,19 +192,17 @@ export class MirrorMessages {
     this.#records = records;
   }
 
-  /** Any message but a delta. */
-  encode(db: number, message: Exclude<MirrorMessage, { kind: 'delta' }>): Encoded {
-    const out = this.#begin(db, message.kind);
+  /** The result is valid until the next message is encoded. */
+  encode(db: number, message: MirrorMessage): Encoded {
+    const out = this.#out;
+    out.reset();
+    out.u8(MessageType.mirror);
+    out.u8(db);
+    out.u8(KINDS.indexOf(message.kind));
+    const draft: Draft = { out, records: this.#records, body: undefined };
     const fields: Field<object> = FIELDS[message.kind];
-    fields.write({ out, records: this.#records, body: undefined }, message);
-    return { head: out.view(), body: undefined };
-  }
-
-  /** Starts a part of a delta, to which the caller adds changes. */
-  delta(db: number, id: number): DeltaPart {
-    const out = this.#begin(db, 'delta');
-    out.f64(id);
-    return new DeltaPart(out, this.#records, this);
+    fields.write(draft, message);
+    return this.#records.encoded(out, draft.body);
   }
 
   /** @throws MalformedMessageError */
@@ -116,7 +211,6 @@ export class MirrorMessages {
     const db = input.u8();
     const kind = KINDS[input.u8()];
     if (kind === undefined) throw new MalformedMessageError('Cannot read a message of a mirror keyspace: unknown kind');
-    if (kind === 'delta') return { db, message: this.#readDelta(readNatural(input, 'an id'), input) };
     return { db, message: { kind, ...FIELDS[kind].read(input, this.#records) } as MirrorMessage };
   }
 
@@ -128,82 +222,11 @@ export class MirrorMessages {
     return summary.read(input, this.#records);
   }
 
-  #begin(db: number, kind: MirrorMessage['kind']): ByteWriter {
-    const out = this.#out;
-    out.reset();
-    out.u8(MessageType.mirror);
-    out.u8(db);
-    out.u8(KINDS.indexOf(kind));
-    return out;
+  writeProgress(out: ByteWriter, value: Progress): void {
+    progress.write({ out, records: this.#records, body: undefined }, value);
   }
 
-  #readDelta(id: number, input: ByteReader): MirrorMessage {
-    const changes: Change[] = [];
-    let summary: SummaryVector | undefined;
-    let isComplete = false;
-    let nextBytes = 0;
-    while (input.remaining > 0) {
-      const item = input.u8();
-      if (item === LARGE_IS_NEXT) nextBytes = readNatural(input, 'a length');
-      else if (item === CHANGE) changes.push({ key: input.bytes(), record: this.#records.readPrefixed(input) });
-      else if (item === END) {
-        isComplete = input.u8() === 1;
-        summary = this.readSummary(input);
-      } else throw new MalformedMessageError(`Cannot read a delta: it has an item of kind ${item}`);
-    }
-    return { kind: 'delta', id, changes, isComplete, summary, nextBytes };
-  }
-}
-
-/** A part of a delta under construction. */
-export class DeltaPart {
-  readonly #out: ByteWriter;
-  readonly #records: RecordCodec;
-  readonly #messages: MirrorMessages;
-  #body: Uint8Array | undefined;
-
-  constructor(out: ByteWriter, records: RecordCodec, messages: MirrorMessages) {
-    this.#out = out;
-    this.#records = records;
-    this.#messages = messages;
-  }
-
-  get byteLength(): number {
-    return this.#out.length;
-  }
-
-  /** Whether the part ends with a large value, so that nothing can follow. */
-  get isFull(): boolean {
-    return this.#body !== undefined;
-  }
-
-  /** @param isLast whether to end the part with the value, instead of copying it. */
-  add(key: Uint8Array, record: StoredRecord, isLast: boolean): void {
-    const out = this.#out;
-    out.u8(CHANGE);
-    this.#records.writeKey(out, key);
-    this.#records.writeVersion(out, record);
-    const { value } = record;
-    out.u32(value?.length ?? 0);
-    if (value === undefined) return;
-    if (isLast) this.#body = value;
-    else out.raw(value);
-  }
-
-  /** Announces a large value in the next part, so that the receiver extends its timeout. */
-  announceLarge(bytes: number): void {
-    this.#out.u8(LARGE_IS_NEXT);
-    this.#out.f64(bytes);
-  }
-
-  /** Ends the whole delta. */
-  end(summary: SummaryVector, isComplete: boolean): void {
-    this.#out.u8(END);
-    this.#out.u8(isComplete ? 1 : 0);
-    this.#messages.writeSummary(this.#out, summary);
-  }
-
-  encoded(): Encoded {
-    return this.#records.encoded(this.#out, this.#body);
+  readProgress(input: ByteReader): Progress {
+    return progress.read(input, this.#records);
   }
 }

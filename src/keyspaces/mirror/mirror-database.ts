@@ -2,7 +2,7 @@ import { stampAt, wallMsOf } from '../../clock/hybrid-clock.ts';
 import type { Unavailable } from '../../commands/core/context.ts';
 import type { ServerKeyspace } from '../../commands/server-ports/keyspaces.ts';
 import type { ExplainSubject, ReplicaVersion } from '../../commands/server-ports/replication.ts';
-import { SLOT_COUNT, slotOf } from '../../lib/slots.ts';
+import { slotOf } from '../../lib/slots.ts';
 import type { Peer } from '../../placement/peer.ts';
 import type { KeyPage, ScanPosition } from '../../store/key-page.ts';
 import type { KeyWatcher } from '../../store/key-watcher.ts';
@@ -30,7 +30,9 @@ import type { KeyspacePolicy } from '../policy.ts';
 import { StoreMaintenance } from '../store-maintenance.ts';
 import { describeVersion } from '../stored-version.ts';
 import { Comparison } from './comparison.ts';
+import { deltaLimits } from './delta-limits.ts';
 import { Departure } from './departure.ts';
+import { DigestCheck } from './digest-check.ts';
 import { Gossip } from './gossip.ts';
 import type { MirrorMessage, MirrorMessages } from './messages.ts';
 import { MirrorKeyspace } from './mirror-keyspace.ts';
@@ -50,6 +52,8 @@ export interface MirrorOptions {
   /** How long an operation waits for writes that this node lacks. */
   readonly sessionTimeoutMs: number;
   readonly conflictJournalBytes: number;
+  /** `DeltaLimits.stagedBytes`. */
+  readonly mirrorStagingBytes: number | undefined;
 }
 
 /** A `mirror` keyspace: every node stores every key and serves it locally. Gossip replicates the writes. */
@@ -59,6 +63,7 @@ export class MirrorDatabase implements KeyedDatabase {
   readonly keyspace: MirrorKeyspace;
   readonly collections: CrdtCollections;
   readonly gossip: Gossip;
+  readonly digestCheck: DigestCheck;
   readonly departure: Departure;
   readonly eviction: RecordEvictor;
   readonly #host: EngineHost;
@@ -80,7 +85,8 @@ export class MirrorDatabase implements KeyedDatabase {
     this.#members = host.members;
     this.keyspace = new MirrorKeyspace(policy, host, options.conflictJournalBytes);
     this.durability = this.keyspace.durability;
-    this.gossip = new Gossip(this.keyspace, host, messages);
+    this.gossip = new Gossip(this.keyspace, host, messages, deltaLimits(options.mirrorStagingBytes));
+    this.digestCheck = new DigestCheck(this.keyspace, host, messages, this.gossip);
     this.#stability = new Stability(this.keyspace, host, messages);
     this.#comparison = new Comparison(this.keyspace, host, messages, this.gossip);
     this.#tombstones = new StableTombstones(this.keyspace, this.#stability, host.clock);
@@ -101,7 +107,7 @@ export class MirrorDatabase implements KeyedDatabase {
     this.eviction = new RecordEvictor(this.keyspace, host, {
       peers: () => this.#peers,
       replicasOf: () => this.#peers,
-      mayWrite: () => this.keyspace.isComplete && !this.departure.isLeaving && !this.gossip.lagsTooFar,
+      mayWrite: () => this.keyspace.isComplete && !this.departure.isLeaving,
       isFetching: () => false,
       caughtUpMs: () => this.gossip.caughtUpMs,
       // Gossip runs all the time.
@@ -134,9 +140,11 @@ export class MirrorDatabase implements KeyedDatabase {
         return this.#comparison.onCompare(from, message.id);
       case 'compared':
         return this.#comparison.onCompared(from, message.id, message.words);
+      case 'digests':
+        return this.digestCheck.receive(from, message);
       default:
         this.gossip.receive(from, message, bytes);
-        if (message.kind === 'delta') this.#advanceWaiting();
+        if (message.kind !== 'greeting') this.#advanceWaiting();
     }
   }
 
@@ -145,6 +153,7 @@ export class MirrorDatabase implements KeyedDatabase {
       ...this.#peers.map(({ freeBytes }) => freeBytes.get(this.policy.db) ?? Number.POSITIVE_INFINITY),
     );
     this.gossip.tick();
+    this.digestCheck.tick();
     this.#stability.tick();
     this.#comparison.tick(this.#peers);
     this.#tombstones.tick();
@@ -187,7 +196,7 @@ export class MirrorDatabase implements KeyedDatabase {
     if (
       this.departure.isLeaving ||
       this.policy.ttlMs ||
-      this.gossip.lagsTooFar ||
+      this.gossip.isOutrunningPeer ||
       this.#mustWait(session) ||
       this.#declineReason() !== undefined ||
       this.#outOfMemoryError(value.length) ||
@@ -264,7 +273,6 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   describe(): ServerKeyspace {
-    const { isComplete } = this.keyspace;
     return {
       ...describeEmpty(this.policy),
       replicas: this.#peers.length,
@@ -273,7 +281,7 @@ export class MirrorDatabase implements KeyedDatabase {
       durability: this.durability.mode,
       ...sizesOf(this.keyspace),
       evictedKeys: this.eviction.evictedKeys,
-      rebuildingSlots: isComplete ? 0 : SLOT_COUNT,
+      rebuildingSlots: this.keyspace.slotsLeft,
     };
   }
 
@@ -330,13 +338,13 @@ export class MirrorDatabase implements KeyedDatabase {
     return this.keyspace.store.hasSpace ? undefined : OUT_OF_MEMORY;
   }
 
-  /** Whether this node is resyncing, or lacks writes that the session has seen. */
+  /** Whether this node is catching up, or lacks writes that the session has seen. */
   #mustWait(session: MirrorSession | undefined): boolean {
     return !this.keyspace.isComplete || session?.isSatisfied === false;
   }
 
   readonly #isHeldBack = (operation: KeyOperation, session: MirrorSession | undefined): boolean =>
-    this.#mustWait(session) || (isWrite(operation) && this.gossip.lagsTooFar);
+    this.#mustWait(session) || (isWrite(operation) && this.gossip.isOutrunningPeer);
 
   /** The error if this node currently rejects writes. */
   #declineReason(): Outcome | undefined {

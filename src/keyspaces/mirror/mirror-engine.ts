@@ -27,7 +27,7 @@ export class MirrorEngine implements Engine, ReplicaRepair {
     this.databases = new Map(policies.map(policy => [policy.db, make(policy)]));
   }
 
-  /** A bootstrap member starts complete, with no keys. A node that joins later first does a full resync. */
+  /** A bootstrap member starts complete, with no keys. A node that joins later first catches up. */
   bootstrapped(bootstrapMembers: readonly VoterCandidate[]): void {
     if (!bootstrapMembers.some(({ id }) => id === this.#host.actor)) return;
     for (const { keyspace } of this.databases.values()) keyspace.declareComplete();
@@ -62,12 +62,11 @@ export class MirrorEngine implements Engine, ReplicaRepair {
     return [...this.databases.values()].map(({ departure }) => departure.handOff()).includes(true);
   }
 
-  beginRebuild(): void {
-    for (const { keyspace } of this.databases.values()) keyspace.beginResync();
-  }
+  /** A replica without data is catching up already. */
+  beginRebuild(): void {}
 
   get rebuildingSlots(): number {
-    return [...this.databases.values()].reduce((sum, database) => sum + database.describe().rebuildingSlots, 0);
+    return [...this.databases.values()].reduce((sum, { keyspace }) => sum + keyspace.slotsLeft, 0);
   }
 
   get isHeldByOthers(): boolean {
@@ -103,10 +102,11 @@ export class MirrorEngine implements Engine, ReplicaRepair {
   }
 
   lag(): ReplicationLag {
-    const lagOf = ({ policy, keyspace, gossip }: MirrorDatabase) => ({
+    const lagOf = ({ policy, keyspace, gossip, digestCheck }: MirrorDatabase) => ({
       db: policy.db,
       delays: keyspace.delays,
       ageMs: gossip.sinceCaughtUpMs,
+      mismatches: digestCheck.mismatches,
     });
     return { mirrors: [...this.databases.values()].map(lagOf) };
   }

@@ -2,11 +2,11 @@ import type { ActorIndex } from '../../clock/actors.ts';
 import { NO_STAMP, type Stamp, wallMsOf } from '../../clock/hybrid-clock.ts';
 import type { Dot } from '../../clock/version-vector.ts';
 import { Histogram } from '../../lib/histogram.ts';
-import { slotOf } from '../../lib/slots.ts';
+import { SLOT_COUNT, slotOf } from '../../lib/slots.ts';
 import { ConflictJournal } from '../../store/conflict-journal.ts';
 import { DetachedFound } from '../../store/detached-found.ts';
 import { TOO_MANY_COUNTER_ACTORS, unitsOf } from '../../store/increment.ts';
-import { scanPositionOf } from '../../store/key-page.ts';
+import { FIRST_POSITION, type ScanPosition, scanPositionOf, slotAt } from '../../store/key-page.ts';
 import { asOf, conditionHolds, type Mutation, refusalOf, resolveExpiry } from '../../store/mutation.ts';
 import type { KeyCall } from '../../store/operation.ts';
 import type { Found, Outcome } from '../../store/outcome.ts';
@@ -24,17 +24,18 @@ import { withDefaultExpiry } from '../eviction/default-ttl.ts';
 import type { RecordEvictor } from '../eviction/record-evictor.ts';
 import { type KeyspacePolicy, mayEvictByAge } from '../policy.ts';
 import { hasTooManyTombstones } from '../tombstone-limit.ts';
-import { ChangeLog, type LoggedWrite } from './change-log.ts';
+import { ChangeLog, dotsToList } from './change-log.ts';
 import { type CutExpiry, expiriesCutBy } from './cut-expiries.ts';
-import { type Change, fillsMessage } from './messages.ts';
-import { SummaryVector } from './summary-vector.ts';
+import { type Change, type DeltaStatus, fillsMessage } from './messages.ts';
+import { withNamedDeletions } from './named-deletions.ts';
+import { ReplicaState, type StoredState } from './replica-state.ts';
+import type { SummaryVector } from './summary-vector.ts';
 
-/** How much of its summary vector a node stores: an unusable part, everything, or everything but corrupt entries. */
-export const COVERAGES = ['partial', 'complete', 'damaged'] as const;
-export type Coverage = (typeof COVERAGES)[number];
+/** About what a record takes in a delta besides its key and value. */
+export const RECORD_OVERHEAD_BYTES = 48;
 
-export interface SummaryJournal {
-  summaryChanged(summary: SummaryVector, coverage: Coverage): void;
+export interface StateJournal {
+  stateChanged(state: StoredState): void;
 }
 
 /** This node's replica of a mirror keyspace: all keys, and a summary vector of the writes that they include. */
@@ -44,6 +45,7 @@ export class MirrorKeyspace {
   readonly store: RecordStore;
   readonly collections: CrdtCollections;
   readonly conflicts: ConflictJournal;
+  readonly state = new ReplicaState();
   readonly log = new ChangeLog();
   /** See `MirrorLag`. */
   readonly delays = new Histogram();
@@ -52,13 +54,12 @@ export class MirrorKeyspace {
   readonly #host: EngineHost;
   readonly #self: ActorIndex;
   readonly #found = new StoredFound();
-  #summary = new SummaryVector();
-  #journal: SummaryJournal | undefined;
+  #journal: StateJournal | undefined;
   #stableUpTo: Stamp = NO_STAMP;
   #redundantCopies = 0;
-  #coverage: Coverage = 'partial';
-  /** During a repair: the summary vector from before the disk corrupted an entry. */
-  #beforeRepair: SummaryVector | undefined;
+  #writtenBytes = 0;
+  /** The expiries to write again once the replica is complete. */
+  #cutExpiries: readonly CutExpiry[] = [];
 
   constructor(policy: KeyspacePolicy, host: EngineHost, conflictJournalBytes: number) {
     this.policy = policy;
@@ -75,7 +76,7 @@ export class MirrorKeyspace {
 
   /** Which writes this node has. */
   get summary(): SummaryVector {
-    return this.#summary;
+    return this.state.summary;
   }
 
   /**
@@ -96,35 +97,32 @@ export class MirrorKeyspace {
     return hasTooManyTombstones(this, this.policy.maxMemoryBytes);
   }
 
-  /** False during a full resync or a repair. */
+  /** The size of this process's own writes so far. */
+  get writtenBytes(): number {
+    return this.#writtenBytes;
+  }
+
+  /** False while this node is catching up. It then serves no client. */
   get isComplete(): boolean {
-    return this.#coverage !== 'partial' && !this.isRepairing;
+    return this.state.isComplete;
   }
 
-  get isRepairing(): boolean {
-    return this.#beforeRepair !== undefined;
+  /** The slots that the current round of a catch-up has not reached. */
+  get slotsLeft(): number {
+    return this.isComplete ? 0 : SLOT_COUNT - slotAt(this.state.progress?.position ?? FIRST_POSITION);
   }
 
-  /** Persists the summary vector now, and whenever writes arrive from other nodes. */
-  setJournal(journal: SummaryJournal): void {
+  /** Persists the state now, and whenever writes arrive from other nodes. */
+  setJournal(journal: StateJournal): void {
     this.#journal = journal;
-    this.#persistSummary();
+    this.#stateChanged();
   }
 
-  /** Discards everything to start a full resync, after a loss of data or too much lag. */
-  beginResync(): void {
-    this.#coverage = 'partial';
-    this.#beforeRepair = undefined;
-    this.store.clear();
-    this.#summary = new SummaryVector();
-    this.log.reset(NO_STAMP);
-    this.#persistSummary();
-  }
-
-  /** Marks the replica complete, because there is no node to resync from. */
+  /** See `ReplicaState.declareComplete`. */
   declareComplete(): void {
-    this.#coverage = 'complete';
-    this.#persistSummary();
+    this.state.declareComplete();
+    this.log.discard(this.summary.greatest);
+    this.#stateChanged();
   }
 
   /** Records that all members have every write up to this timestamp. */
@@ -136,9 +134,9 @@ export class MirrorKeyspace {
 
   /** Records that this node has every write up to this timestamp. */
   raiseBase(base: Stamp): void {
-    if (base <= this.#summary.base) return;
-    this.#summary.raiseBase(base);
-    this.#persistSummary();
+    if (base <= this.summary.base) return;
+    this.summary.raiseBase(base);
+    this.#stateChanged();
   }
 
   /** The key's live value. Valid until the store changes. */
@@ -168,10 +166,11 @@ export class MirrorKeyspace {
     const applied = conditionHolds(mutation, found);
     const before = found && DetachedFound.copyOf(found, mutation.returnBefore === true);
     const resolved = asOf(resolveExpiry(mutation, found), wallMs);
-    // DEL also deletes fields that have expired here but may be live on another node.
-    if (this.collections.has(slot, key) && (applied || mutation.kind === 'delete'))
+    // A key that is missing or expired here may be live on another node, so a deletion always writes.
+    const writes = applied || mutation.kind === 'delete';
+    if (writes && this.collections.has(slot, key))
       this.#applyWrite(slot, this.collections.changesFor(key, resolved, found, nowMs), resolved, before);
-    else if (applied) this.#applyWrite(slot, [{ key, mutation: resolved }], resolved, before);
+    else if (writes) this.#applyWrite(slot, [{ key, mutation: resolved }], resolved, before);
     return { status: 'written', applied, before };
   }
 
@@ -185,13 +184,8 @@ export class MirrorKeyspace {
   call(operation: KeyCall): Effect {
     const string = this.findString(operation.slot, operation.key);
     const { hasCommandEvents } = this.#host.keyspaceEvents;
-    return this.collections.call(
-      operation,
-      string,
-      commandTimeOf(this.#host.clock, this.#host.stamps),
-      this.#self,
-      hasCommandEvents,
-    );
+    const time = commandTimeOf(this.#host.clock, this.#host.stamps);
+    return withNamedDeletions(operation, this.collections.call(operation, string, time, this.#self, hasCommandEvents));
   }
 
   applyAll(slot: number, changes: readonly RecordChange[]): void {
@@ -202,38 +196,57 @@ export class MirrorKeyspace {
     const hash = this.store.hashOf(key);
     const stamp = this.#nextStamp();
     this.store.putValue(slot, hash, key, value, stamp, this.#self, NEVER);
-    this.#logOwnWrite(stamp, slot, hash);
+    this.#logOwnWrite(stamp, slot, hash, key.length + value.length);
   }
 
   /** Deletes all keys, or for eviction those up to a timestamp in the past. */
   flush(upTo?: Stamp): void {
     const stamp = this.#nextStamp();
-    this.#summary.flush(upTo ?? stamp);
-    this.#summary.raise(this.#self, stamp);
+    this.summary.flush(upTo ?? stamp);
+    this.summary.raise(this.#self, stamp);
     this.#flushStore();
-    this.#persistSummary();
+    this.#stateChanged();
   }
 
-  /** Merges a delta atomically, in one event-loop iteration. @param summary the sender's summary vector. */
-  merge(changes: readonly Change[], summary: SummaryVector): void {
-    // A cache evicts the counters that a flush cuts.
-    const cut = mayEvictByAge(this.policy) ? [] : expiriesCutBy(this.store, summary.flushedUpTo);
-    this.#adoptFlush(summary);
-    const news: LoggedWrite[] = [];
-    for (const change of changes) {
-      if (!this.#mergeOne(change, summary.base)) continue;
-      const position = scanPositionOf(slotOf(change.key), this.store.hashOf(change.key));
-      for (const { actor, stamp } of writesIn(change, summary))
-        if (!this.#summary.has({ actor, stamp })) news.push({ actor, stamp, position });
+  /**
+   * Merges a whole round of a delta atomically, in one event-loop iteration.
+   *
+   * @param restores whether to store missing records that the summary vector covers.
+   */
+  mergeDelta(changes: readonly Change[], status: DeltaStatus, restores: boolean): void {
+    const news: (Dot & { readonly position: ScanPosition })[] = [];
+    const wallMs = this.#host.clock.wallMs();
+    for (const { key, record } of this.#merge(changes, status, restores)) {
+      const position = scanPositionOf(slotOf(key), this.store.hashOf(key));
+      const dots = dotsToList(record, status.progress.summary).filter(dot => !this.summary.has(dot));
+      for (const { actor, stamp } of dots) news.push({ actor, stamp, position });
+      if (dots.length > 0) this.delays.add(Math.max(0, wallMs - wallMsOf(stampOf(record))));
     }
     // The log needs each actor's writes in timestamp order.
     for (const { actor, stamp, position } of news.sort((a, b) => a.stamp - b.stamp))
       this.log.add(actor, stamp, position);
-    const wallMs = this.#host.clock.wallMs();
-    for (const { stamp } of news) this.delays.add(Math.max(0, wallMs - wallMsOf(stamp)));
-    this.#summary.join(summary);
-    this.#persistSummary();
-    if (this.#host.clock.cannotTimestampReason === undefined) for (const expiry of cut) this.#rewriteExpiry(expiry);
+    this.state.advance(status);
+    this.#stateChanged();
+  }
+
+  /** Like `mergeDelta`, for a part of a round. The change log does not list its writes. */
+  mergePage(changes: readonly Change[], status: DeltaStatus | undefined, restores: boolean): void {
+    let newest = NO_STAMP;
+    for (const { record } of this.#merge(changes, status, restores)) {
+      this.state.addMerged(record);
+      newest = Math.max(newest, stampOf(record));
+    }
+    this.state.advance(status);
+    this.log.discard(Math.max(newest, this.summary.greatest));
+    this.#stateChanged();
+  }
+
+  /** @returns the changes that have changed the store. */
+  #merge(changes: readonly Change[], status: DeltaStatus | undefined, restores: boolean): readonly Change[] {
+    const senders = status?.sender.summary;
+    // The flush comes first, or a counter from after it would merge with its flushed predecessor.
+    if (senders !== undefined) this.#adoptFlush(senders.flushedUpTo);
+    return changes.filter(change => this.#mergeOne(change, senders?.base ?? NO_STAMP, restores));
   }
 
   /** Does nothing if the delta has brought an expiry or a new value. */
@@ -257,77 +270,36 @@ export class MirrorKeyspace {
     return beginningOf(record) > store.beginningOf(ref);
   }
 
-  /**
-   * Stores keys during a full resync or a repair, or while loading from disk.
-   *
-   * @param summary the sender's summary vector, if it has arrived.
-   */
-  load(changes: readonly Change[], summary?: SummaryVector): void {
-    if (summary !== undefined) this.#adoptFlush(summary);
-    for (const change of changes) {
-      this.#mergeOne(change, summary?.base ?? NO_STAMP);
-      // The log does not list this write. After a repair, the summary vector may not include it either.
-      this.log.discard(stampOf(change.record));
-    }
+  /** Stores a record from the disk. Call `restore` after the last one. */
+  load(change: Change): void {
+    this.#mergeOne(change, NO_STAMP, true);
+    this.state.addMerged(change.record);
   }
 
-  /** Marks the load as finished. @param summary the writes that the loaded keys include. */
-  endLoading(summary: SummaryVector, coverage: Coverage = 'complete'): void {
-    this.#summary = summary;
-    this.#coverage = coverage;
-    this.#beforeRepair = undefined;
+  restore(stored: StoredState): void {
+    this.state.restore(stored);
     this.#flushStore();
-    this.log.discard(summary.greatest);
-    this.#persistSummary();
-  }
-
-  /**
-   * Starts a repair after the disk has corrupted an unknown entry. This node claims no writes and fetches all keys
-   * again. It merges them into its own, because it may have writes that no other node has.
-   *
-   * @param summary its previous summary vector.
-   */
-  beginRepair(summary: SummaryVector): void {
-    this.#coverage = 'damaged';
-    this.#beforeRepair = summary;
-    this.#adoptFlush(summary);
-  }
-
-  /** Records that all keys of a peer were loaded. @param summary the peer's summary vector. */
-  markRepaired(summary: SummaryVector): void {
-    this.#summary.join(summary);
-    if (this.#summary.includes(this.#beforeRepair!)) this.endRepair();
-  }
-
-  /**
-   * If the peers lacked writes that this node had, the corrupt entry may still be missing, and the next restart repairs
-   * again.
-   */
-  endRepair(): void {
-    const before = this.#beforeRepair!;
-    const coverage = this.#summary.includes(before) ? 'complete' : 'damaged';
-    this.#summary.join(before);
-    this.endLoading(this.#summary, coverage);
+    this.log.discard(stored.summary.greatest);
+    this.#stateChanged();
   }
 
   /**
    * @param sendersBase the sender has every write up to this timestamp.
    * @returns whether the local record has changed.
    */
-  #mergeOne({ key, record }: Change, sendersBase: Stamp): boolean {
+  #mergeOne({ key, record }: Change, sendersBase: Stamp, restores: boolean): boolean {
     const { store } = this;
     const slot = slotOf(key);
     const hash = store.hashOf(key);
     this.#host.stamps.observe(stampOf(record));
     // This node had the write, a later write deleted the key, and the tombstone was collected. If the record's expiry
     // is new, however, the value had only expired here, and another node extended its TTL in time.
-    const isKnown = dotsOf(record).every(dot => this.#summary.has(dot));
     const ref = store.find(slot, hash, key);
-    if (isKnown && ref === NO_RECORD) return false;
+    if (ref === NO_RECORD && !restores && dotsOf(record).every(dot => this.summary.has(dot))) return false;
     // Members collect a tombstone at different times, and two lives of a counter must not merge (`recreated-keys.ts`).
     // If a node had the earlier record and its own is not built on that, it has collected it.
     if (ref !== NO_RECORD && (record.counter ?? store.counterOf(ref)) !== undefined) {
-      if (stampOf(record) <= this.#summary.base && stampOf(record) < store.beginningOf(ref)) return false;
+      if (stampOf(record) <= this.summary.base && stampOf(record) < store.beginningOf(ref)) return false;
       const newest = store.newestStampOf(ref);
       const mayBeCollected = newest <= sendersBase && (store.isTombstone(ref) || store.expiryAtMs(ref) !== NEVER);
       if (mayBeCollected && newest < beginningOf(record)) store.remove(slot, hash, key);
@@ -350,47 +322,42 @@ export class MirrorKeyspace {
       const dot = { actor: this.#self, stamp };
       this.store.addUnits(slot, hash, key, unitsOf(mutation), dot, mutation.readAtMs ?? this.#host.clock.wallMs());
     } else this.store.setExpiry(slot, hash, key, mutation.atMs, stamp, this.#self);
-    this.#logOwnWrite(stamp, slot, hash);
+    this.#logOwnWrite(stamp, slot, hash, key.length + (mutation.kind === 'set' ? mutation.value.length : 0));
   }
 
-  /** Must precede a merge, or a counter from after the flush would merge with its flushed predecessor. */
-  #adoptFlush({ flushedUpTo }: SummaryVector): void {
-    this.#summary.flush(flushedUpTo);
+  #adoptFlush(upTo: Stamp): void {
+    // A cache evicts the counters that a flush cuts.
+    if (!mayEvictByAge(this.policy)) this.#cutExpiries = this.#cutExpiries.concat(expiriesCutBy(this.store, upTo));
+    this.summary.flush(upTo);
     this.#flushStore();
   }
 
   #flushStore(): void {
-    const { flushedUpTo } = this.#summary;
+    const { flushedUpTo } = this.summary;
     if (flushedUpTo <= this.store.flushedUpTo) return;
     this.#host.stamps.observe(flushedUpTo);
     this.evictor.applyFlush(flushedUpTo);
     this.conflicts.dropUpTo(flushedUpTo);
   }
 
-  #persistSummary(): void {
+  #stateChanged(): void {
     // Peers assume that they have every write up to the base, so this node's next timestamp must be higher, even with a
     // slow clock.
-    this.#host.stamps.observe(this.#summary.base);
-    this.#journal?.summaryChanged(this.#beforeRepair ?? this.#summary, this.#coverage);
+    this.#host.stamps.observe(this.summary.base);
+    this.#journal?.stateChanged(this.state.stored);
+    if (this.#cutExpiries.length === 0 || !this.isComplete) return;
+    const cut = this.#cutExpiries;
+    this.#cutExpiries = [];
+    if (this.#host.clock.cannotTimestampReason === undefined) for (const expiry of cut) this.#rewriteExpiry(expiry);
   }
 
   #nextStamp(atMs = this.#host.clock.stampMs()): Stamp {
     return this.#host.stamps.next(atMs);
   }
 
-  #logOwnWrite(stamp: Stamp, slot: number, hash: number): void {
-    this.#summary.raise(this.#self, stamp);
+  #logOwnWrite(stamp: Stamp, slot: number, hash: number, bytes: number): void {
+    this.#writtenBytes += bytes + RECORD_OVERHEAD_BYTES;
+    this.summary.raise(this.#self, stamp);
     this.log.add(this.#self, stamp, scanPositionOf(slot, hash));
   }
-}
-
-/**
- * The dots under which the change log lists this change. For a plain record that is its newest dot. A counter also
- * records resets by writes that it does not name, so it is listed under every actor's latest write.
- */
-function writesIn({ record }: Change, received: SummaryVector): readonly Dot[] {
-  const { counter } = record;
-  if (counter === undefined) return [record.expiry?.dot ?? record.dot];
-  if (counter.totals.every(({ replacedStamp }) => replacedStamp === NO_STAMP)) return dotsOf(record);
-  return [...dotsOf(record), ...[...received.entries].map(([actor, stamp]) => ({ actor, stamp }))];
 }

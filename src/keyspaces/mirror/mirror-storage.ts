@@ -8,15 +8,14 @@ import type { EngineHost } from '../engine-host.ts';
 import type { Completeness, EngineStorage, Recovered, StoragePorts } from '../engine-storage.ts';
 import { RecordReader, RecordTable } from '../record-table.ts';
 import { type Change, MirrorMessages } from './messages.ts';
-import { COVERAGES, type Coverage, type MirrorKeyspace, type SummaryJournal } from './mirror-keyspace.ts';
+import type { MirrorKeyspace, StateJournal } from './mirror-keyspace.ts';
+import { COVERAGES, type StoredState } from './replica-state.ts';
 import { SummaryVector } from './summary-vector.ts';
 
 /** A keyspace's persisted metadata. */
-interface StoredSummary {
-  readonly summary: SummaryVector;
+interface StoredSummary extends StoredState {
   /** The actor that wrote it, whose later writes are only in the records. If undefined, that holds for all actors. */
   readonly actor: string | undefined;
-  readonly coverage: Coverage;
 }
 
 /** The result of reading one keyspace from disk. */
@@ -78,8 +77,6 @@ export class MirrorStorage implements EngineStorage {
       records.cleared();
       return this.#ports.disk.delete(summaryKey(db));
     }
-    // An unfinished resync may have left records, which a later restart would load.
-    if (!keyspace.isComplete && !keyspace.isRepairing) records.cleared();
     keyspace.store.setJournal(records);
     keyspace.setJournal(new SummaryTable(this.#ports, db, this.#host));
   }
@@ -87,8 +84,7 @@ export class MirrorStorage implements EngineStorage {
   #restoreOne(keyspace: MirrorKeyspace, found: Found, done: (failure: DiskFailure | undefined) => void): void {
     if (!keyspace.durability.isOnDisk) return done(undefined);
     this.#readSummary(keyspace.policy.db, (failure, stored) => {
-      // The disk has nothing, or an unfinished resync.
-      if (failure !== undefined || stored === undefined || stored.coverage === 'partial') return done(failure);
+      if (failure !== undefined || stored === undefined) return done(failure);
       this.#readRecords(keyspace, stored, found, done);
     });
   }
@@ -101,7 +97,7 @@ export class MirrorStorage implements EngineStorage {
         stored = readStoredSummary(codec, value);
       },
       damaged: () => {
-        stored = { summary: new SummaryVector(), actor: undefined, coverage: 'damaged' };
+        stored = { summary: new SummaryVector(), actor: undefined, coverage: 'damaged', progress: undefined };
       },
       end: failure => done(failure, stored),
     });
@@ -109,7 +105,7 @@ export class MirrorStorage implements EngineStorage {
 
   #readRecords(
     keyspace: MirrorKeyspace,
-    { summary, actor, coverage }: StoredSummary,
+    { summary, actor, coverage, progress }: StoredSummary,
     found: Found,
     done: (failure: DiskFailure | undefined) => void,
   ): void {
@@ -124,9 +120,10 @@ export class MirrorStorage implements EngineStorage {
         try {
           const { key } = reader.key(bytes, keyAt, valueAt);
           const change: Change = { key, record: reader.recordToStore(bytes, valueAt, end) };
-          for (const { actor, stamp } of dotsOf(change.record))
+          // A partial replica has made no writes. It has only fetched some, perhaps older ones of its own.
+          for (const { actor, stamp } of coverage === 'partial' ? [] : dotsOf(change.record))
             if (former === undefined || actor === former) summary.raise(actor, stamp);
-          keyspace.load([change]);
+          keyspace.load(change);
           found.records++;
         } catch (error) {
           if (!(error instanceof MalformedMessageError)) throw error;
@@ -136,8 +133,10 @@ export class MirrorStorage implements EngineStorage {
       damaged: drop,
       end: failure => {
         if (failure !== undefined) return done(failure);
-        if (coverage === 'damaged' || found.damaged.length > 0) keyspace.beginRepair(summary);
-        else keyspace.endLoading(summary);
+        if (found.damaged.length === 0) keyspace.restore({ coverage, summary, progress });
+        else if (coverage === 'partial')
+          keyspace.restore({ coverage, summary: new SummaryVector(), progress: undefined });
+        else keyspace.restore({ coverage: 'damaged', summary, progress: undefined });
         done(undefined);
       },
     });
@@ -148,14 +147,16 @@ export class MirrorStorage implements EngineStorage {
  * The summary vector of one keyspace on disk.
  *
  *     key    table u8 · db u8
- *     value  coverage u8 · actor (u16 length, UTF-8) · summary vector as on the bus
+ *     value  coverage u8 · actor (u16 length, UTF-8) · summary vector · during a catch-up, its progress
  *
- * The coverage is an index into `COVERAGES`. Version 0.2.0 reads `damaged` as `partial`, and does a full resync.
+ * The coverage is an index into `COVERAGES`, and the last two are encoded as on the bus. Older versions ignore the
+ * progress. Version 0.2.0 reads `damaged` as `partial`.
  *
  * The vector is written after the records that it covers, and a crash loses only the last writes, so it never claims
- * too much. This process's own writes do not update it: recovery derives them from the records.
+ * too much. This process's own writes do not update it: recovery derives them from the records. Records
+ * of other actors beyond the vector show that a catch-up is unfinished.
  */
-class SummaryTable implements SummaryJournal {
+class SummaryTable implements StateJournal {
   readonly #ports: StoragePorts;
   readonly #key: Uint8Array;
   readonly #messages: MirrorMessages;
@@ -169,12 +170,13 @@ class SummaryTable implements SummaryJournal {
     this.#actor = actor;
   }
 
-  summaryChanged(summary: SummaryVector, coverage: Coverage): void {
+  stateChanged({ coverage, summary, progress }: StoredState): void {
     const out = this.#out;
     out.reset();
     out.u8(COVERAGES.indexOf(coverage));
     out.text(this.#actor);
     this.#messages.writeSummary(out, summary);
+    if (progress !== undefined) this.#messages.writeProgress(out, progress);
     this.#ports.disk.put(this.#key, out.view());
   }
 }
@@ -183,7 +185,10 @@ class SummaryTable implements SummaryJournal {
 export function readStoredSummary(codec: RecordCodec, value: Buffer): StoredSummary {
   const input = readerOf(value);
   const coverage = COVERAGES[input.u8()] ?? 'partial';
-  return { coverage, actor: input.text(), summary: new MirrorMessages(codec).readSummary(input) };
+  const actor = input.text();
+  const messages = new MirrorMessages(codec);
+  const summary = messages.readSummary(input);
+  return { coverage, actor, summary, progress: input.remaining > 0 ? messages.readProgress(input) : undefined };
 }
 
 function summaryKey(db: number): Uint8Array {

@@ -1,165 +1,180 @@
-import { SLOT_COUNT } from '../../lib/slots.ts';
-import { hashAt, type ScanPosition, scanPositionOf, slotAt } from '../../store/key-page.ts';
+import { NO_STAMP } from '../../clock/hybrid-clock.ts';
+import {
+  END_OF_KEYS,
+  FIRST_POSITION,
+  hashAt,
+  type ScanPosition,
+  scanPositionOf,
+  slotAt,
+} from '../../store/key-page.ts';
+import { dotsOf } from '../../store/record.ts';
 import type { RecordRef, RecordStore } from '../../store/record-store.ts';
-import type { Encoded } from '../../wire/message-type.ts';
-import type { LoggedWrite } from './change-log.ts';
-import { type DeltaPart, LARGE_BYTES, type MirrorMessages } from './messages.ts';
-import type { MirrorKeyspace } from './mirror-keyspace.ts';
+import { hasResets } from './change-log.ts';
+import type { DeltaLimits } from './delta-limits.ts';
+import type { Change, DeltaPart, KeyRange } from './messages.ts';
+import { type MirrorKeyspace, RECORD_OVERHEAD_BYTES } from './mirror-keyspace.ts';
 import type { SummaryVector } from './summary-vector.ts';
 
-/** A part ends when it has this many bytes. */
-const PART_BYTES = LARGE_BYTES;
-/** The same once a round of new writes has not fitted. Otherwise a steady writer would keep the delta from ending. */
-const LATE_PART_BYTES = 16 << 20;
-/** Limits the records visited for one part to about 10 ms of work. */
+/** Limits the time that one part takes. */
 const RECORDS_PER_PART = 50_000;
-const RECORDS_PER_PAGE = 256;
+const RECORDS_PER_SCAN = 256;
+
+/** Keys that the receiver may lack. There is rarely more than one at a position. */
+interface Candidate {
+  readonly position: ScanPosition;
+  /** The writes to them that the receiver has. */
+  readonly known: SummaryVector;
+  /** Whether the change log lists an unknown write to one of them. */
+  readonly isListed: boolean;
+  /** The number of records that were visited to find them. */
+  readonly visited: number;
+}
 
 /**
- * The writes that a peer lacks, sent in parts.
+ * The records that a peer lacks, sent in parts.
  *
- * For causal consistency the receiver applies all parts atomically, and together they are the sender's state at the
- * time of the last part. Writes made while the first parts were in flight follow in another, shorter round, until a
- * round fits into the rest of a part.
+ * A *round* visits the keys in scan order, so that one position says how far it has come. It finds them in the change
+ * log, or else by scanning the store. Writes made meanwhile follow in another, shorter round. The delta ends when a
+ * round ends without such writes: the receiver then has the sender's state at the time of the last part.
  */
 export class OutgoingDelta {
   readonly id: number;
   readonly #keyspace: MirrorKeyspace;
-  readonly #messages: MirrorMessages;
-  /** The writes of this round; undefined marks a scanned page of records. */
-  #writes: Iterator<LoggedWrite | undefined, void, void> = [].values();
-  /** What the receiver has before this round. */
-  #before: SummaryVector;
-  /** Whether this round's writes come from the change log, which may discard some meanwhile. */
-  #isFromLog = false;
-  /** What the receiver will have after this round. */
+  readonly #limits: DeltaLimits;
+  /** What the receiver has before the next round. */
+  #ranges: readonly KeyRange[];
+  /** What the receiver has after this round. */
   #after: SummaryVector;
-  /** A write whose large value has been announced for the next part. */
-  #announced: LoggedWrite | undefined;
-  #isDone = false;
-  #rounds = 0;
-  /** The size limit of the next part. */
-  #nextPartBytes = PART_BYTES;
-  /** The positions of the counter records sent in this round. The log lists each under several writes. */
-  readonly #sentCounters = new Set<ScanPosition>();
+  /** Undefined between rounds. */
+  #round: Iterator<Candidate, undefined, void> | undefined;
+  /** The candidate whose large value has been announced for the next part. */
+  #announced: Candidate | undefined;
+  #isFirstRound = true;
+  #writeLimit: number;
 
-  constructor(id: number, keyspace: MirrorKeyspace, known: SummaryVector, messages: MirrorMessages) {
+  /** @param known the writes that the receiver has, except in `ranges`. */
+  constructor(
+    id: number,
+    keyspace: MirrorKeyspace,
+    limits: DeltaLimits,
+    known: SummaryVector,
+    ranges: readonly KeyRange[],
+  ) {
     this.id = id;
     this.#keyspace = keyspace;
-    this.#messages = messages;
-    this.#before = known;
+    this.#limits = limits;
+    this.#ranges = partition(known, ranges);
     this.#after = known;
-    this.#beginRound();
+    this.#writeLimit = keyspace.writtenBytes + limits.writeAllowanceBytes;
   }
 
-  /** Whether the last part has been encoded. */
-  get isDone(): boolean {
-    return this.#isDone;
+  /** The rounds get shorter as long as `MirrorKeyspace.writtenBytes` stays below this. */
+  get writeLimit(): number {
+    return this.#writeLimit;
   }
 
-  /** The next part, valid until the next message is encoded. */
-  makePart(): Encoded {
-    const { summary, isComplete, policy } = this.#keyspace;
-    const part = this.#messages.delta(policy.db, this.id);
-    // A replica that is resyncing has no consistent state to send.
-    if (!isComplete) {
-      part.end(summary, isComplete);
-      this.#isDone = true;
-      return part.encoded();
-    }
-    const maxBytes = this.#nextPartBytes;
-    if (this.#rounds > 1) {
-      this.#nextPartBytes = LATE_PART_BYTES;
-      part.announceLarge(LATE_PART_BYTES);
-    }
-    let hasBegunRound = false;
-    for (let budget = RECORDS_PER_PART; budget > 0 && part.byteLength < maxBytes && !part.isFull; budget--) {
-      const next = this.#announced === undefined ? this.#writes.next() : { done: false, value: this.#announced };
-      if (next.done !== true) {
-        if (next.value === undefined) budget -= RECORDS_PER_PAGE;
-        else this.#add(next.value, part, maxBytes);
-        if (this.#announced !== undefined) break;
-      } else if (hasBegunRound) {
-        part.end(summary, isComplete);
-        this.#isDone = true;
+  makePart(): DeltaPart {
+    const { store, summary, isComplete } = this.#keyspace;
+    const { partBytes, latePartBytes } = this.#limits;
+    const maxBytes = this.#isFirstRound ? partBytes : latePartBytes;
+    this.#round ??= this.#beginRound();
+    const changes: Change[] = [];
+    let position = FIRST_POSITION;
+    let bytes = 0;
+    let largeBytes = 0;
+    for (let budget = RECORDS_PER_PART; budget > 0 && bytes < maxBytes; ) {
+      const isAnnounced = this.#announced !== undefined;
+      const candidate: Candidate | undefined = this.#announced ?? this.#round.next().value;
+      this.#announced = undefined;
+      position = candidate?.position ?? END_OF_KEYS;
+      if (candidate === undefined) break;
+      const refs = missingAt(store, candidate);
+      const valueBytes = refs.reduce((sum, ref) => sum + store.valueLength(ref), 0);
+      if (valueBytes >= maxBytes && !isAnnounced) {
+        this.#announced = candidate;
+        largeBytes = valueBytes;
         break;
-      } else {
-        this.#beginRound();
-        hasBegunRound = true;
       }
+      for (const ref of refs) {
+        const key = store.keyOf(ref);
+        changes.push({ key, record: store.read(ref) });
+        bytes += key.length + store.valueLength(ref) + RECORD_OVERHEAD_BYTES;
+      }
+      budget -= candidate.visited;
     }
-    return part.encoded();
+    this.#writeLimit += Math.max(bytes, partBytes) / 2;
+    const isRoundOver = position === END_OF_KEYS;
+    const isLast = isRoundOver && this.#after.includes(summary);
+    if (isRoundOver) this.#endRound();
+    const nextBytes = isLast ? 0 : Math.max(largeBytes, this.#isFirstRound ? 0 : latePartBytes);
+    const status = { sender: { summary, isComplete }, progress: { position, summary: this.#after } };
+    return { id: this.id, changes, nextBytes, isLast, status };
   }
 
-  /**
-   * Starts a round with the writes made during the last one. It repeats that round if the log has discarded part of it.
-   */
-  #beginRound(): void {
-    const { summary, log, store } = this.#keyspace;
-    if (!this.#isFromLog || log.coversDelta(this.#after, this.#before)) this.#before = this.#after;
-    this.#isFromLog = log.coversDelta(summary, this.#before);
-    this.#after = summary.copy();
-    this.#writes = this.#isFromLog ? log.missingIn(this.#before, this.#after) : recordsMissingIn(this.#before, store);
-    this.#rounds++;
-    this.#sentCounters.clear();
+  #beginRound(): Iterator<Candidate, undefined, void> {
+    this.#after = this.#keyspace.summary.copy();
+    return candidatesIn(this.#keyspace, this.#ranges);
   }
 
-  /** Adds the records of a write. Values of `maxBytes` are deferred to the next part. */
-  #add(write: LoggedWrite, part: DeltaPart, maxBytes: number): void {
-    const { store } = this.#keyspace;
-    const isAnnounced = this.#announced === write;
-    this.#announced = undefined;
-    const refs = this.#unsentRecordsOf(write);
-    const length = refs.reduce((sum, ref) => sum + store.valueLength(ref), 0);
-    if (length >= maxBytes && !isAnnounced) {
-      this.#announced = write;
-      part.announceLarge(Math.max(length, this.#nextPartBytes));
-      return;
-    }
-    for (const ref of refs) {
-      if (store.counterOf(ref) !== undefined) this.#sentCounters.add(write.position);
-      part.add(store.keyOf(ref), store.read(ref), length >= maxBytes && ref === refs.at(-1));
-    }
-  }
-
-  /**
-   * The written record, unless it was overwritten. A counter record combines several writes, and records which of them
-   * were reset, so no dot identifies it: all counters whose keys share the position are included.
-   */
-  #unsentRecordsOf({ position, actor, stamp }: LoggedWrite): readonly RecordRef[] {
-    const { store } = this.#keyspace;
-    const refs: RecordRef[] = [];
-    const visit = (ref: RecordRef): void => {
-      const newest = newestDotOf(store, ref);
-      const isWritten = newest.stamp === stamp && newest.actor === actor;
-      if (store.counterOf(ref) === undefined ? isWritten : !this.#sentCounters.has(position)) refs.push(ref);
-    };
-    const hash = hashAt(position);
-    store.scan(slotAt(position), hash, 1, visit, hash);
-    return refs;
+  #endRound(): void {
+    this.#round = undefined;
+    this.#ranges = partition(this.#after, []);
+    this.#isFirstRound = false;
   }
 }
 
-/**
- * The dot of the record's last change. A node that has the expiry's dot also has the value, because
- * setting an expiry requires the value.
- */
-function newestDotOf(store: RecordStore, ref: RecordRef): { readonly actor: number; readonly stamp: number } {
-  return store.expiryOf(ref)?.dot ?? store.dotOf(ref);
+/** Fills the gaps between ascending ranges, so that they cover all keys. */
+function partition(summary: SummaryVector, ranges: readonly KeyRange[]): readonly KeyRange[] {
+  const gapBefore = (index: number): KeyRange => ({
+    from: ranges[index - 1]?.to ?? FIRST_POSITION,
+    to: ranges[index]?.from ?? END_OF_KEYS,
+    summary,
+  });
+  const all = [...ranges.flatMap((range, index) => [gapBefore(index), range]), gapBefore(ranges.length)];
+  return all.filter(({ from, to }) => from < to);
 }
 
-/** Scans all records. */
-function* recordsMissingIn(known: SummaryVector, store: RecordStore): Generator<LoggedWrite | undefined, void, void> {
-  for (let slot = 0; slot < SLOT_COUNT; slot++) {
-    for (let from = 0; from >= 0; ) {
-      const missing: LoggedWrite[] = [];
-      from = store.scan(slot, from, RECORDS_PER_PAGE, (ref, hash) => {
-        const dot = newestDotOf(store, ref);
-        const isMissing = store.counterOf(ref) === undefined ? !known.has(dot) : store.newestStampOf(ref) > known.base;
-        if (isMissing) missing.push({ ...dot, position: scanPositionOf(slot, hash) });
-      });
-      yield* missing;
-      if (store.slotRecords(slot) > 0) yield undefined;
-    }
+function* candidatesIn(keyspace: MirrorKeyspace, ranges: readonly KeyRange[]): Generator<Candidate, undefined, void> {
+  const { log, store } = keyspace;
+  for (const range of ranges) {
+    const known = range.summary;
+    // A node that claims nothing wants every record, also one that no write in the log accounts for.
+    if (known.greatest === NO_STAMP || !log.coversDelta(keyspace.summary, known)) yield* scan(store, range);
+    else
+      for (const position of log.positionsMissingIn(known, range.from, range.to))
+        yield { position, known, isListed: true, visited: 1 };
   }
+}
+
+function* scan(store: RecordStore, { from, to, summary: known }: KeyRange): Generator<Candidate, void, void> {
+  for (let cursor = from; cursor < to; ) {
+    const slot = store.slots.firstFrom(slotAt(cursor));
+    if (slot < 0 || scanPositionOf(slot, 0) >= to) return;
+    const start = Math.max(cursor, scanPositionOf(slot, 0));
+    // The start is a candidate in any case, so that a scan that finds nothing still reports its progress.
+    const positions = new Set([start]);
+    let visited = 1;
+    const next = store.scan(slot, hashAt(start), RECORDS_PER_SCAN, (ref, hash) => {
+      visited++;
+      if (isMissing(store, ref, known, false)) positions.add(scanPositionOf(slot, hash));
+    });
+    for (const position of positions)
+      if (position < to) yield { position, known, isListed: false, visited: position === start ? visited : 0 };
+    cursor = next < 0 ? scanPositionOf(slot + 1, 0) : scanPositionOf(slot, next);
+  }
+}
+
+function missingAt(store: RecordStore, { position, known, isListed }: Candidate): readonly RecordRef[] {
+  const refs: RecordRef[] = [];
+  const hash = hashAt(position);
+  store.scan(slotAt(position), hash, 1, ref => isMissing(store, ref, known, isListed) && refs.push(ref), hash);
+  return refs;
+}
+
+function isMissing(store: RecordStore, ref: RecordRef, known: SummaryVector, isListed: boolean): boolean {
+  const counter = store.counterOf(ref);
+  // A node that has the expiry's dot also has the value, because setting an expiry requires the value.
+  if (counter === undefined) return !known.has(store.expiryOf(ref)?.dot ?? store.dotOf(ref));
+  if (hasResets(counter) && (isListed || store.newestStampOf(ref) > known.base)) return true;
+  return !dotsOf(store.read(ref)).every(dot => known.has(dot));
 }

@@ -135,7 +135,7 @@ export class Stability {
     this.#keyspace.durability.whenDurable(() => this.#polls.receive(self, id, own));
   }
 
-  /** This node's survey response; undefined during a full resync, and while its clock may be wrong. */
+  /** This node's survey response; undefined during a catch-up, and while its clock may be wrong. */
   #response(): SurveyResponse | undefined {
     const { clock, stamps } = this.#host;
     if (!this.#keyspace.isComplete || clock.cannotTimestampReason !== undefined) return undefined;
@@ -164,7 +164,7 @@ export class Stability {
     this.#surveyed = undefined;
   }
 
-  #send(to: Peer, message: Exclude<MirrorMessage, { kind: 'delta' }>): boolean {
+  #send(to: Peer, message: MirrorMessage): boolean {
     return this.#host.send(to, this.#messages.encode(this.#keyspace.policy.db, message));
   }
 }

@@ -12,7 +12,10 @@ interface Waiting {
 
 const MAX_WAITING = 10_000;
 
-/** Client operations that wait briefly for a full resync, or for writes that their session has seen. */
+/**
+ * Client operations that wait briefly for a catch-up, or for writes that their session has seen. Writes that wait for a
+ * slower peer are never rejected: their sessions limit them, and stop reading.
+ */
 export class WaitingOperations {
   readonly #keyspace: MirrorKeyspace;
   readonly #timeoutMs: () => number;
@@ -29,7 +32,7 @@ export class WaitingOperations {
 
   add(operation: KeyOperation, sink: OutcomeSink, session: MirrorSession | undefined, nowMs: number): void {
     const waiting = { operation, sink, session, untilMs: nowMs + this.#timeoutMs() };
-    if (this.#waiting.length < MAX_WAITING) this.#waiting.push(waiting);
+    if (this.#waiting.length < MAX_WAITING || this.#isThrottled(waiting)) this.#waiting.push(waiting);
     else sink.complete(this.#rejectionOf(waiting));
   }
 
@@ -44,9 +47,14 @@ export class WaitingOperations {
     for (const each of waiting) {
       const { operation, sink, session, untilMs } = each;
       if (!mustWait(operation, session)) run(operation, sink);
+      else if (this.#isThrottled(each)) this.#waiting.push({ ...each, untilMs: nowMs + this.#timeoutMs() });
       else if (nowMs >= untilMs) sink.complete(this.#rejectionOf(each));
       else this.#waiting.push(each);
     }
+  }
+
+  #isThrottled({ session }: Waiting): boolean {
+    return this.#keyspace.isComplete && session?.isSatisfied !== false;
   }
 
   #rejectionOf({ session }: Waiting): Outcome {

@@ -80,6 +80,13 @@ export const REPLICATION_METRICS: readonly Metric[] = [
     read: scrape => scrape.lag.mirrors.map(({ ageMs, db }) => [ageMs / 1000, scrape.nameOf(db)]),
   },
   {
+    type: 'counter',
+    name: 'mirror_digest_mismatches_total',
+    labels: ['keyspace'],
+    help: 'Ranges of slots that differed from a member with the same writes, and were fetched again.',
+    read: scrape => scrape.lag.mirrors.map(({ mismatches, db }) => [mismatches, scrape.nameOf(db)]),
+  },
+  {
     type: 'gauge',
     name: 'raft_leader',
     labels: ['keyspace'],

@@ -1,3 +1,4 @@
+import { MirrorEngine } from '../../keyspaces/mirror/mirror-engine.ts';
 import { SLOT_COUNT, slotOf } from '../../lib/slots.ts';
 import type { Report } from '../violation.ts';
 import type { SimProcess } from '../world/sim-process.ts';
@@ -68,6 +69,16 @@ export class Convergence {
         }
       }
     }
+  }
+}
+
+/** Checks that no mirror replica has needed a repair, which would hide a bug in gossip from the other checkers. */
+export function checkNoHealing(processes: readonly SimProcess[], report: Report): void {
+  for (const { name, node } of processes) {
+    const engine = node.cluster?.engines.find(engine => engine instanceof MirrorEngine);
+    for (const [db, { digestCheck }] of engine?.databases ?? [])
+      if (digestCheck.mismatches > 0)
+        report({ kind: 'healed', what: `db ${db} of ${name} differed from a replica with the same writes` });
   }
 }
 

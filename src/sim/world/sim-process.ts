@@ -60,6 +60,7 @@ export interface World {
   readonly keyspaces: readonly number[];
   /** The number of databases of a strong keyspace; by default one. */
   readonly databases?: number | undefined;
+  readonly mirrorStagingBytes?: number | undefined;
   /** Makes every keyspace a cache. */
   readonly cache?: CacheLimits | undefined;
   /** The bytes at which a connection gets backpressure; by default as in a real node. */
@@ -329,7 +330,17 @@ const NEVER_BOOTSTRAPS = 1_000;
 
 function optionsOf(
   index: number,
-  { nodes, keyspaces: dbs, databases = 1, cache, maxInFlightBytes, regions, leaderRegion, hasBallast }: World,
+  {
+    nodes,
+    keyspaces: dbs,
+    databases = 1,
+    cache,
+    maxInFlightBytes,
+    mirrorStagingBytes,
+    regions,
+    leaderRegion,
+    hasBallast,
+  }: World,
   replaces: NodeName | undefined,
 ): NodeOptions {
   const keyspaces = NODE_KEYSPACES.filter(({ db }) => dbs.includes(db)).map(policy => ({
@@ -351,6 +362,7 @@ function optionsOf(
     defaultKeyspace: dbs[0]!,
     maxPendingReplies: 1024,
     ...(maxInFlightBytes !== undefined && { maxInFlightBytes }),
+    mirrorStagingBytes,
     hints: index % 3 === 2 && !keyspaces.some(({ sloppy }) => sloppy) ? SCARCE_HINTS : DEFAULT_HINTS,
     collector: COLLECTOR,
     tombstoneHorizonMs: hasBallast ? REGION_HORIZON_MS : HORIZON_MS,

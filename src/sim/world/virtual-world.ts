@@ -15,7 +15,7 @@ import { VirtualTime } from './virtual-clock.ts';
 import { VirtualNetwork } from './virtual-network.ts';
 
 export type WorldOptions = Pick<SimulationOptions, 'seed' | 'nodes' | 'keyspaces'> &
-  Pick<World, 'databases' | 'cache' | 'maxInFlightBytes' | 'leaderRegion'> &
+  Pick<World, 'databases' | 'cache' | 'maxInFlightBytes' | 'mirrorStagingBytes' | 'leaderRegion'> &
   RegionOptions &
   Partial<Pick<SimulationOptions, 'machines' | 'faults' | 'log'>>;
 
@@ -42,6 +42,7 @@ export class VirtualWorld implements World {
   readonly databases: number | undefined;
   readonly cache: World['cache'];
   readonly maxInFlightBytes: World['maxInFlightBytes'];
+  readonly mirrorStagingBytes: World['mirrorStagingBytes'];
   readonly regions: World['regions'];
   readonly leaderRegion: string | undefined;
   readonly hasBallast: boolean;
@@ -70,6 +71,7 @@ export class VirtualWorld implements World {
     this.databases = databases;
     this.cache = cache;
     this.maxInFlightBytes = options.maxInFlightBytes;
+    this.mirrorStagingBytes = options.mirrorStagingBytes;
     this.regions = layOutRegions(nodes, count, options);
     this.leaderRegion = options.leaderRegion;
     this.hasBallast = faults['region-outage'] > 0;

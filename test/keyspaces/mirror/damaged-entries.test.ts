@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { MirrorEngine } from '../../../src/keyspaces/mirror/mirror-engine.ts';
+import { DigestCheck } from '../../../src/keyspaces/mirror/digest-check.ts';
 import { MirrorKeyspace } from '../../../src/keyspaces/mirror/mirror-keyspace.ts';
-import { slotOf } from '../../../src/lib/slots.ts';
+import type { StoredState } from '../../../src/keyspaces/mirror/replica-state.ts';
 import { DiskTable } from '../../../src/store/disk-tables.ts';
 import { MessageType } from '../../../src/wire/message-type.ts';
 import { Client } from '../../node/linked-nodes.ts';
@@ -26,11 +26,15 @@ const onAll = (line: string): string[] => NAMES.map(name => call(name, line));
 
 const isOfMirror = ({ bytes }: Envelope): boolean => bytes[0] === MessageType.mirror;
 
+function damage(name: string, keySuffix: string): void {
+  const store = nodes.drives.get(name)!.store(STORE);
+  store.damage([...store.entries.keys()].findLast(key => key.endsWith(keySuffix))!);
+}
+
 /** Kills and restarts n1. @param damaged the key suffix of an entry to corrupt in between. */
 function restart(damaged?: string, waitMs = 1_000): void {
   nodes.kill('n1');
-  const store = nodes.drives.get('n1')!.store(STORE);
-  if (damaged !== undefined) store.damage([...store.entries.keys()].findLast(key => key.endsWith(damaged))!);
+  if (damaged !== undefined) damage('n1', damaged);
   nodes.advance(1_000);
   nodes.add('n1', ON_DISK);
   for (const name of nodes.nodes.keys()) if (name !== 'n1') nodes.link('n1', name);
@@ -58,7 +62,13 @@ describe('A node of a mirror keyspace whose disk has damaged an entry', () => {
   });
 
   it('would lack it if it believed its summary vector (planted bug)', () => {
-    plant(MirrorKeyspace.prototype, 'beginRepair', { value: MirrorKeyspace.prototype.endLoading });
+    const { restore } = MirrorKeyspace.prototype;
+    plant(MirrorKeyspace.prototype, 'restore', {
+      value(this: MirrorKeyspace, stored: StoredState): void {
+        restore.call(this, { ...stored, coverage: 'complete' });
+      },
+    });
+    plant(DigestCheck.prototype, 'receive', { value: () => {} });
     restart('plums');
     expect(call('n1', 'HMGET cart pears plums')).toBe('*2 $1 2 $-1');
   });
@@ -100,21 +110,13 @@ describe('A node of a mirror keyspace whose disk has damaged an entry', () => {
     expect(call('n1', 'PERSIST visits')).toBe(':1');
   });
 
-  it('does not load the records of an unfinished resync at a later restart', () => {
-    const { keyspace } = nodes.nodes
-      .get('n1')!
-      .cluster!.engines.find(engine => engine instanceof MirrorEngine)!
-      .databases.get(MIRROR.db)!;
-    nodes.lost = isOfMirror;
-    keyspace.beginResync();
-    // A part from a node that is then lost.
-    keyspace.set(slotOf(Buffer.from('stale')), Buffer.from('stale'), Buffer.from('v'));
-    keyspace.durability.whenDurable(() => {});
-    nodes.advance(100);
-    restart(undefined, 0);
-    heal();
-    restart();
-    expect([call('n1', 'EXISTS stale'), call('n1', 'HLEN cart')]).toEqual([':0', ':2']);
+  it('gets it from a node that has lost another entry at the same time', () => {
+    nodes.kill('n3');
+    nodes.kill('n2');
+    damage('n2', 'pears');
+    nodes.add('n2', ON_DISK);
+    restart('plums', 30_000);
+    for (const name of ['n1', 'n2']) expect(call(name, 'HMGET cart pears plums')).toBe('*2 $1 2 $1 3');
   });
 
   it('stops querying when all have responded, although a client waits', () => {
@@ -145,14 +147,14 @@ describe('A node of a mirror keyspace whose disk has damaged an entry', () => {
     expect(onAll('HGET cart plums')).toEqual(Array(3).fill('$1 3'));
   });
 
-  it('continues without it if all others are dead, and gets it at its next start', SLOW, () => {
+  it('continues without it if all others are dead, and gets it when one is back', SLOW, () => {
     nodes.kill('n2');
     nodes.kill('n3');
     restart('plums');
     nodes.advance(30_000);
     expect(call('n1', 'HMGET cart pears plums')).toBe('*2 $1 2 $-1');
     nodes.add('n2', ON_DISK);
-    restart();
+    nodes.link('n1', 'n2');
     nodes.advance(30_000);
     expect(call('n1', 'HGET cart plums')).toBe('$1 3');
   });

@@ -1,48 +1,15 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { stampAt } from '../../../src/clock/hybrid-clock.ts';
-import type { MirrorDatabase } from '../../../src/keyspaces/mirror/mirror-database.ts';
-import { MirrorEngine } from '../../../src/keyspaces/mirror/mirror-engine.ts';
 import type { MirrorKeyspace } from '../../../src/keyspaces/mirror/mirror-keyspace.ts';
 import type { NodeOptions } from '../../../src/node/node-options.ts';
+import { END_OF_KEYS } from '../../../src/store/key-page.ts';
 import { MessageType } from '../../../src/wire/message-type.ts';
-import { LinkedNodes } from '../../node/linked-nodes.ts';
 import { client, type Envelope, linkAll, type Nodes, three } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { EVENTUAL, MIRROR } from '../leaderless/test-network.ts';
+import { asker, DELTA, keyspaceOf, PULL, without } from './mirror-nodes.ts';
 
 const WITH_MIRROR: Partial<NodeOptions> = { keyspaces: [EVENTUAL, MIRROR] };
-
-/** Sends commands to database 2 of a node, and returns the replies since the last call. */
-function asker(nodes: Nodes, name: string): (...lines: string[]) => string {
-  const { execute, output } = client(nodes.nodes.get(name)!, ++sessions);
-  execute('SELECT 2');
-  output();
-  return (...lines) => {
-    for (const line of lines) expect(execute(line)).toBe(true);
-    return output();
-  };
-}
-
-/** The third byte of a pull, and of a delta. */
-const PULL = 1;
-const DELTA = 3;
-
-let sessions = 0;
-
-function databaseOf(nodes: Nodes, name: string): MirrorDatabase {
-  const engine = nodes.nodes.get(name)!.cluster!.engines.find(engine => engine instanceof MirrorEngine)!;
-  return engine.databases.get(MIRROR.db)!;
-}
-
-function keyspaceOf(nodes: Nodes, name: string): MirrorKeyspace {
-  return databaseOf(nodes, name).keyspace;
-}
-
-/** Loses the messages of mirror keyspaces between some nodes, as `n1n2`. */
-function without(...pairs: string[]): (envelope: Envelope) => boolean {
-  return ({ from, to, bytes }) =>
-    bytes[0] === MessageType.mirror && (pairs.includes(from + to) || pairs.includes(to + from));
-}
 
 /** Two keys with the same slot and hash. Any slot with 80,000 keys probably has such a pair. */
 function collidingKeys({ store }: MirrorKeyspace): readonly [string, string] {
@@ -84,6 +51,35 @@ describe('A mirror keyspace of three nodes', () => {
     expect(asks[1]!()).toContain('first');
   });
 
+  it.each([
+    ['SET k v', 'DEL k'],
+    ['SET k v', 'UNLINK k'],
+    ['SET k v', 'GETDEL k'],
+    ['HSET k f v', 'HDEL k f'],
+    ['SADD k m', 'SREM k m'],
+    ['ZADD k 1 m', 'ZREM k m'],
+  ])('deletes what %s has written, although that reaches the node only after its %s', (write, deletion) => {
+    asks[0]!(write);
+    nodes.nowMs += 5;
+    expect(asks[1]!(deletion)).toMatch(/^(:0|\$-1)\r\n$/);
+    nodes.advance(1_000);
+    expect(asks.map(ask => ask('EXISTS k'))).toEqual(Array(3).fill(':0\r\n'));
+    asks[2]!(write);
+    nodes.advance(1_000);
+    expect(asks.map(ask => ask('EXISTS k'))).toEqual(Array(3).fill(':1\r\n'));
+  });
+
+  it('deletes the new value of a field on a node that has the old one, and nothing after WRONGTYPE', () => {
+    asks[0]!('HSET k f old g kept');
+    nodes.advance(1_000);
+    asks[0]!('HSET k f new');
+    nodes.nowMs += 5;
+    expect(asks[1]!('HDEL k f', 'SREM k g')).toMatch(/^:1\r\n-WRONGTYPE/);
+    nodes.advance(1_000);
+    expect(asks.map(ask => ask('HKEYS k'))).toEqual(Array(3).fill('*1\r\n$1\r\ng\r\n'));
+    expect(keyspaceOf(nodes, 'n1').store.tombstoneCount).toBe(1);
+  });
+
   it('replicates options, expiries and deletions to all nodes', () => {
     expect(asks[0]!('SET a 1 NX', 'SET a 2 NX', 'SET b 1 PX 5000', 'SET c 1')).toBe('+OK\r\n$-1\r\n+OK\r\n+OK\r\n');
     nodes.advance(500);
@@ -98,10 +94,15 @@ describe('A mirror keyspace of three nodes', () => {
     ['two counters', 'INCR $', 'INCR $'],
     ['a counter and a string', 'INCR $', 'SET $ 1'],
     ['a string and a counter', 'SET $ 1', 'INCR $'],
-  ])('replicates %s whose keys collide, also in a full resync', (_, ...writes) => {
+  ])('replicates %s whose keys collide, also by a scan', (_, ...writes) => {
     const keys = collidingKeys(keyspaceOf(nodes, 'n1'));
+    // n2 then has a write, and gets the next ones from the change log. n3 has none, and gets them from a scan.
+    nodes.lost = without('n1n3', 'n2n3');
+    asks[0]!('SET first v');
+    nodes.advance(1_000);
     asks[0]!(...keys.map((key, i) => writes[i]!.replace('$', key)));
-    keyspaceOf(nodes, 'n3').beginResync();
+    nodes.advance(1_000);
+    nodes.lost = () => false;
     nodes.advance(1_000);
     for (const ask of asks.slice(1)) expect(ask(`MGET ${keys.join(' ')}`)).toBe('*2\r\n$1\r\n1\r\n$1\r\n1\r\n');
   });
@@ -276,163 +277,6 @@ describe('A node on disk', () => {
   });
 });
 
-describe('A node of a mirror keyspace that lags far behind', () => {
-  const LARGE = 'x'.repeat(2 << 20);
-  let nodes: Nodes;
-  let asks: ReturnType<typeof asker>[];
-
-  /** n1 writes values of 2 MB that the others lack. */
-  function writeLarge(count: number): void {
-    for (let i = 0; i < count; i++) asks[0]!(`SET large${i} ${LARGE}`);
-  }
-
-  function advanceUntil(isReached: () => boolean): void {
-    for (let turns = 0; !isReached(); turns++) {
-      expect(turns).toBeLessThan(1_000);
-      nodes.advance(20);
-    }
-  }
-
-  const startsResync = (): boolean => nodes.logged.some(event => /^n3: .*starts a full resync/.test(event));
-
-  function use(cluster: Nodes): void {
-    nodes = cluster;
-    asks = ['n1', 'n2', 'n3'].map(name => asker(nodes, name));
-    asks[0]!('SET old v');
-    nodes.advance(1_000);
-    asks.map(ask => ask());
-    nodes.areSlow = true;
-  }
-
-  beforeEach(() => use(three(WITH_MIRROR)));
-
-  it('keeps its keys while only the writer is ahead, and applies the whole delta', () => {
-    writeLarge(40);
-    advanceUntil(() => {
-      expect(['n2', 'n3'].filter(name => keyspaceOf(nodes, name).isComplete).length).toBeGreaterThan(0);
-      return ['n2', 'n3'].every(name => keyspaceOf(nodes, name).summary.includes(keyspaceOf(nodes, 'n1').summary));
-    });
-    for (const ask of asks.slice(1)) expect(ask('DBSIZE', 'STRLEN large39')).toBe(`:41\r\n:${LARGE.length}\r\n`);
-  });
-
-  it('catches up although a large value is written before every part', () => {
-    asks[0]!('SET flag v');
-    for (let turn = 0; turn < 60 && asks[1]!('GET flag') !== '$1\r\nv\r\n'; turn++) {
-      if (turn % 2 === 0) writeLarge(1);
-      nodes.advance(20);
-    }
-    expect(asks[1]!('GET flag')).toBe('$1\r\nv\r\n');
-    expect(asks[1]!('GET large0') === `$${LARGE.length}\r\n${LARGE}\r\n`).toBe(true);
-  });
-
-  it('applies a flush before the counter that follows it in the same delta', () => {
-    asks[0]!('SET k 5');
-    nodes.advance(1_000);
-    asker(nodes, 'n1')('FLUSHDB');
-    asks[0]!('INCR k', 'EXPIRE k 100');
-    nodes.advance(1_000);
-    expect(asks[1]!('GET k', 'TTL k')).toBe('$1\r\n1\r\n:99\r\n');
-  });
-
-  it('applies a flush during a full resync before the counter that follows it', () => {
-    const keyspace = keyspaceOf(nodes, 'n3');
-    // This key is in the first slot, so the first part has it.
-    const key = 'k596';
-    asks[0]!(`SET ${key} 5`);
-    writeLarge(5);
-    nodes.lost = without('n2n3');
-    keyspace.beginResync();
-    advanceUntil(() => keyspace.findString(0, Buffer.from(key)) !== undefined);
-    asker(nodes, 'n1')('FLUSHDB');
-    asks[0]!(`INCR ${key}`, `EXPIRE ${key} 100`);
-    expect(keyspace.isComplete).toBe(false);
-    advanceUntil(() => keyspace.isComplete);
-    expect(asks[2]!(`GET ${key}`, `TTL ${key}`)).toBe('$1\r\n1\r\n:100\r\n');
-  });
-
-  it('fetches all keys again, also those that it had', SLOW, () => {
-    nodes.lost = without('n1n3', 'n2n3');
-    writeLarge(40);
-    nodes.advance(3_000);
-    nodes.lost = () => false;
-    advanceUntil(startsResync);
-    nodes.advance(10_000);
-    expect(asks[2]!('DBSIZE', 'GET old')).toBe(':41\r\n$1\r\nv\r\n');
-  });
-
-  it('does not fetch them from a node that lacks what it has written itself', SLOW, () => {
-    use(new LinkedNodes(WITH_MIRROR, undefined, 4));
-    const ofN2 = ['n1n2', 'n2n3', 'n2n4'];
-    nodes.lost = without(...ofN2);
-    asks[2]!('SET own v');
-    nodes.advance(1_000);
-    nodes.lost = without(...ofN2, 'n1n3', 'n3n4');
-    writeLarge(40);
-    nodes.advance(5_000);
-    nodes.lost = without(...ofN2);
-    advanceUntil(startsResync);
-    nodes.lost = without('n1n2', 'n2n4', 'n1n3', 'n3n4');
-    nodes.advance(500);
-    asks[2]!();
-    expect(asks[2]!('GET own')).toBe('');
-    nodes.lost = () => false;
-    nodes.advance(10_000);
-    asks[2]!();
-    expect([asks[1]!('GET own'), asks[2]!('GET own')]).toEqual(Array(2).fill('$1\r\nv\r\n'));
-  });
-
-  it('holds back its own writes until two other nodes have the last one, and then resyncs', SLOW, () => {
-    nodes.lost = without('n1n3', 'n2n3');
-    writeLarge(60);
-    nodes.advance(5_000);
-    nodes.lost = () => false;
-    let writes = 0;
-    advanceUntil(() => {
-      asker(nodes, 'n3')(`SET own ${++writes}`);
-      return startsResync() || asks[2]!('EXISTS large59').includes(':1');
-    });
-    expect(startsResync()).toBe(true);
-  });
-
-  it('refuses a write that it has held back for session-timeout', SLOW, () => {
-    nodes.lost = without('n1n3', 'n2n3');
-    writeLarge(60);
-    asks[2]!('SET own v');
-    // n1 never gets that write, so the resync cannot begin.
-    nodes.lost = envelope => without('n2n3')(envelope) || (envelope.from === 'n3' && envelope.bytes[2] === DELTA);
-    const { gossip } = databaseOf(nodes, 'n3');
-    advanceUntil(() => gossip.lagsTooFar);
-    asks[2]!();
-    expect(asks[2]!('SET own later')).toBe('');
-    nodes.advance(1_100);
-    expect(gossip.lagsTooFar).toBe(true);
-    expect(asks[2]!()).toMatch(/^-LOADING /);
-  });
-
-  it('exposes nothing of a delta whose sender loses its keys meanwhile', () => {
-    nodes.lost = without('n1n3', 'n2n3');
-    writeLarge(5);
-    nodes.advance(3_000);
-    nodes.lost = without('n1n3', 'n1n2');
-    nodes.advance(240);
-    keyspaceOf(nodes, 'n2').beginResync();
-    nodes.advance(1_000);
-    expect(asks[2]!('DBSIZE')).toBe(':1\r\n');
-  });
-
-  it('also gets what its sender has written meanwhile and no longer lists', () => {
-    nodes.lost = without('n1n3', 'n2n3', 'n1n2');
-    writeLarge(5);
-    nodes.lost = without('n2n3', 'n1n2');
-    nodes.advance(240);
-    asks[0]!('SET meanwhile v');
-    const { log, summary } = keyspaceOf(nodes, 'n1');
-    log.discard(summary.greatest);
-    nodes.advance(2_000);
-    expect(asks[2]!('DBSIZE', 'GET meanwhile')).toBe(':7\r\n$1\r\nv\r\n');
-  });
-});
-
 describe('A node of a mirror keyspace', () => {
   it('ignores responses to requests of its previous process', () => {
     const nodes = three(WITH_MIRROR);
@@ -478,7 +322,11 @@ describe('A node of a mirror keyspace', () => {
     const record = { dot: { actor: 0, stamp }, value: Buffer.from('v'), vector: new Map(), expiry: undefined };
     const later = summary.copy();
     later.raise(0, stamp);
-    keyspaceOf(nodes, 'n1').merge([{ key: Buffer.from('k'), record }], later);
+    const status = {
+      sender: { summary: later, isComplete: true },
+      progress: { position: END_OF_KEYS, summary: later },
+    };
+    keyspaceOf(nodes, 'n1').mergeDelta([{ key: Buffer.from('k'), record }], status, false);
     expect(store.keyCount).toBe(1);
     nodes.advance(20_000);
     const warnings = nodes.logged.filter(event => event.includes('a timestamp from the future'));

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../src/clock/actors.ts';
 import { ChangeLog } from '../../../src/keyspaces/mirror/change-log.ts';
 import { SummaryVector } from '../../../src/keyspaces/mirror/summary-vector.ts';
+import { END_OF_KEYS } from '../../../src/store/key-page.ts';
 
 const ACTORS = 4;
 const STAMPS = 12;
@@ -28,6 +29,10 @@ function writesIn(vector: SummaryVector): Set<string> {
     for (let stamp = 1; stamp <= STAMPS; stamp++) if (vector.has({ actor, stamp })) writes.add(`${actor}@${stamp}`);
   return writes;
 }
+
+const positionsMissingIn = (log: ChangeLog, known: SummaryVector): number[] => [
+  ...log.positionsMissingIn(known, 0, END_OF_KEYS),
+];
 
 describe('A summary vector', () => {
   it('joined with another includes exactly what either includes', () => {
@@ -84,9 +89,9 @@ describe('A change log', () => {
         }
         log.discard(forgotten);
         fc.pre(log.coversDelta(has, lacking));
-        const listed = [...log.missingIn(lacking)].map(({ actor, stamp }) => `${actor}@${stamp}`);
+        const listed = positionsMissingIn(log, lacking);
         const missing = writes.filter(([actor, stamp]) => !lacking.has({ actor, stamp }));
-        expect(new Set(listed)).toEqual(new Set(missing.map(([actor, stamp]) => `${actor}@${stamp}`)));
+        expect(listed).toEqual([...new Set(missing.map(([, stamp]) => stamp))].toSorted((a, b) => a - b));
       }),
     );
   });
@@ -95,20 +100,20 @@ describe('A change log', () => {
     const log = new ChangeLog(100);
     const has = new SummaryVector();
     for (let stamp = 1; stamp <= 1_000; stamp++) {
-      log.add(stamp % 3, stamp, 0);
+      log.add(stamp % 3, stamp, stamp);
       has.raise(stamp % 3, stamp);
       expect(log.size).toBeLessThanOrEqual(100);
     }
     expect(log.coversDelta(has, new SummaryVector(1))).toBe(false);
     expect(log.coversDelta(has, new SummaryVector(999))).toBe(true);
-    expect([...log.missingIn(new SummaryVector(998))].map(({ stamp }) => stamp).toSorted()).toEqual([1000, 999]);
+    expect(positionsMissingIn(log, new SummaryVector(998))).toEqual([999, 1000]);
   });
 
   it('does not list writes up to its floor, which it could never drop', () => {
     const log = new ChangeLog(100);
-    log.reset(10);
-    log.add(0, 5, 0);
-    log.add(0, 11, 0);
-    expect([...log.missingIn(new SummaryVector())].map(({ stamp }) => stamp)).toEqual([11]);
+    log.discard(10);
+    log.add(0, 5, 5);
+    log.add(0, 11, 11);
+    expect(positionsMissingIn(log, new SummaryVector())).toEqual([11]);
   });
 });

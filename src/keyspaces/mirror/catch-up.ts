@@ -1,0 +1,88 @@
+import { randomElement } from '../../lib/random.ts';
+import { SLOT_COUNT } from '../../lib/slots.ts';
+import type { Peer } from '../../placement/peer.ts';
+import { removalCommand } from '../../placement/removal-advice.ts';
+import type { EngineHost } from '../engine-host.ts';
+import type { MirrorKeyspace } from './mirror-keyspace.ts';
+
+const REPORT_INTERVAL_MS = 10_000;
+
+/**
+ * Chooses the sources of a replica that is catching up, and ends the catch-up if none can complete it: the missing
+ * writes were lost with their node, or the whole cluster has lost its data.
+ */
+export class CatchUp {
+  readonly #keyspace: MirrorKeyspace;
+  readonly #host: EngineHost;
+  /** The members whose whole delta has not completed this replica. */
+  readonly #exhausted = new Set<Peer>();
+  /** When to log the progress; undefined while the replica is complete. */
+  #reportMs: number | undefined;
+  #hasReported = false;
+
+  constructor(keyspace: MirrorKeyspace, host: EngineHost) {
+    this.#keyspace = keyspace;
+    this.#host = host;
+  }
+
+  /** Call after each part of a delta. */
+  partArrived(from: Peer, isLast: boolean): void {
+    if (isLast && !this.#keyspace.isComplete) this.#exhausted.add(from);
+    else this.#exhausted.delete(from);
+  }
+
+  /** The peer may have passed its writes to any other member before it failed, so all are asked again. */
+  linkDown(): void {
+    this.#exhausted.clear();
+  }
+
+  /** One of these members to pull from, preferably one that has not been tried. */
+  nextSource(linked: readonly Peer[]): Peer | undefined {
+    const untried = linked.filter(peer => !this.#exhausted.has(peer));
+    return randomElement(this.#host.random, untried.length > 0 ? untried : linked);
+  }
+
+  /** @param others all other members. */
+  tick(others: readonly Peer[]): void {
+    const keyspace = this.#keyspace;
+    if (keyspace.isComplete) return this.#end();
+    // A node of version 0.1.0 has no mirror keyspaces.
+    const untried = others.filter(
+      peer => !this.#exhausted.has(peer) && !(peer.linked && !this.#host.supports(peer, 'mirror')),
+    );
+    const needsDead = untried.every(({ alive }) => !alive);
+    if (needsDead && untried.length <= this.#dispensable(others.length + 1)) return keyspace.declareComplete();
+    this.#report(needsDead ? untried : [], others);
+  }
+
+  /** How many dead members the replica does not wait for. */
+  #dispensable(members: number): number {
+    const { hasGap, coverage } = this.#keyspace.state;
+    // A dead member may have the causes of the merged pages.
+    if (hasGap) return 0;
+    // Where most members seem dead, an empty node is probably cut off. `DigestCheck` restores a corrupt entry later.
+    return coverage === 'partial' ? Math.ceil(members / 2) - 1 : members;
+  }
+
+  #report(awaited: readonly Peer[], others: readonly Peer[]): void {
+    const { clock, log, self } = this.#host;
+    const nowMs = clock.monotonicMs();
+    this.#reportMs ??= nowMs + REPORT_INTERVAL_MS;
+    if (nowMs < this.#reportMs) return;
+    this.#reportMs = nowMs + REPORT_INTERVAL_MS;
+    this.#hasReported = true;
+    const { policy, slotsLeft } = this.#keyspace;
+    const fields = { db: policy.db, percent: Math.floor((100 * (SLOT_COUNT - slotsLeft)) / SLOT_COUNT) };
+    if (awaited.length === 0) return log.info('catching up in a mirror keyspace', fields);
+    const command = removalCommand(awaited, [...others, self]);
+    log.warn(`a mirror keyspace needs down nodes to catch up: restart them, or remove them with ${command}`, fields);
+  }
+
+  #end(): void {
+    if (this.#reportMs === undefined && this.#exhausted.size === 0) return;
+    if (this.#hasReported) this.#host.log.info('caught up in a mirror keyspace', { db: this.#keyspace.policy.db });
+    this.#exhausted.clear();
+    this.#reportMs = undefined;
+    this.#hasReported = false;
+  }
+}

@@ -1,0 +1,79 @@
+import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
+import { END_OF_KEYS } from '../../store/key-page.ts';
+import { dotsOf } from '../../store/record.ts';
+import { hasResets } from './change-log.ts';
+import type { Change, DeltaPart, DeltaStatus } from './messages.ts';
+import type { MirrorKeyspace } from './mirror-keyspace.ts';
+
+/** The memory of a decoded change, without its message. */
+const CHANGE_BYTES = 400;
+
+/**
+ * Merges the parts of a delta into the store. This is the only way in which records arrive from other nodes.
+ *
+ * A complete replica stages the parts until they form a causally consistent state, and merges them at once. If they
+ * outgrow the staging limit, it merges them as they arrive, and is *catching up* until its summary vector covers them.
+ * Nothing is ever undone, so a delta may be abandoned at any point.
+ */
+export class IncomingDelta {
+  readonly #keyspace: MirrorKeyspace;
+  readonly #maxStagedBytes: number;
+  readonly #isRepair: boolean;
+  #staged: Change[] = [];
+  #stagedBytes = 0;
+  /** Changes that wait for the sender's summary vector, which a node before 0.5.0 sends last. */
+  readonly #deferred: Change[] = [];
+  /** The base of the sender's summary vector when it sent the first part. */
+  #firstBase: Stamp | undefined;
+
+  /** @param isRepair whether this node may lack records that its summary vector covers. */
+  constructor(keyspace: MirrorKeyspace, maxStagedBytes: number, isRepair: boolean) {
+    this.#keyspace = keyspace;
+    this.#maxStagedBytes = maxStagedBytes;
+    this.#isRepair = isRepair;
+  }
+
+  /** @param bytes the size of the part. @returns whether to request the next part. */
+  add({ changes, status, isLast }: DeltaPart, bytes: number): boolean {
+    const keyspace = this.#keyspace;
+    if (isLast && status === undefined) return false;
+    const isFull = this.#stagedBytes > this.#maxStagedBytes;
+    this.#firstBase ??= status?.sender.summary.base ?? NO_STAMP;
+    for (const change of changes) this.#staged.push(change);
+    this.#stagedBytes += bytes + changes.length * CHANGE_BYTES;
+    // A record from before the stable timestamp may be missing here because its key was deleted since.
+    const restores = this.#isRepair && this.#firstBase >= keyspace.stableUpTo;
+    if (!keyspace.isComplete) keyspace.mergePage(this.#take(status), status, restores);
+    else if (status !== undefined && this.#isConsistent(status, isLast))
+      keyspace.mergeDelta(this.#take(status), status, restores);
+    else if (isFull) {
+      // Catching up with a node that is itself catching up could leave both waiting for a third.
+      if (status?.sender.isComplete === false) return false;
+      keyspace.mergePage(this.#take(status), status, restores);
+    }
+    return !isLast;
+  }
+
+  /** Whether the staged changes are exactly the writes of a summary vector. */
+  #isConsistent({ progress, sender }: DeltaStatus, isLast: boolean): boolean {
+    if (progress.position !== END_OF_KEYS) return false;
+    if (isLast && sender.isComplete) return true;
+    const covered = this.#keyspace.summary.copy();
+    covered.join(progress.summary);
+    // A reset does not name its write, which may be one of the next round.
+    return this.#staged.every(
+      ({ record }) => dotsOf(record).every(dot => covered.has(dot)) && (isLast || !hasResets(record.counter)),
+    );
+  }
+
+  /** Empties the staging buffer. */
+  #take(status: DeltaStatus | undefined): readonly Change[] {
+    const staged = this.#staged;
+    this.#staged = [];
+    this.#stagedBytes = 0;
+    if (status !== undefined) return this.#deferred.splice(0).concat(staged);
+    const ready: Change[] = [];
+    for (const change of staged) (this.#keyspace.mayBeRecreated(change) ? this.#deferred : ready).push(change);
+    return ready;
+  }
+}

@@ -1,0 +1,24 @@
+import { fieldKeyOf } from '../../lib/field-key.ts';
+import { keyName } from '../../lib/key-name.ts';
+import type { KeyCall } from '../../store/operation.ts';
+import type { Effect } from '../crdt/crdt-collections.ts';
+import { MAX_COLLECTION_KEY_BYTES } from '../crdt/limits.ts';
+import { namesDeletedBy } from '../crdt/named-fields.ts';
+
+const ERROR_REPLY = '-'.charCodeAt(0);
+
+/**
+ * Makes `HDEL`, `SREM` and `ZREM` write a tombstone for each field that they name, like `DEL` for a string. An observed
+ * remove would miss a write that was acknowledged by another node and is still on its way.
+ */
+export function withNamedDeletions(call: KeyCall, effect: Effect): Effect {
+  const { outcome } = effect;
+  const names = call.isWrite && call.key.length <= MAX_COLLECTION_KEY_BYTES ? namesDeletedBy(call) : undefined;
+  if (names === undefined || outcome.status !== 'replied' || outcome.reply[0] === ERROR_REPLY) return effect;
+  const changes = new Map(effect.changes.map(change => [keyName(change.key), change]));
+  for (const name of names) {
+    const key = fieldKeyOf(call.key, name);
+    changes.set(keyName(key), { key, mutation: { kind: 'delete' } });
+  }
+  return { ...effect, changes: [...changes.values()] };
+}

@@ -1,0 +1,107 @@
+import { END_OF_KEYS, FIRST_POSITION } from '../../store/key-page.ts';
+import { dotsOf, type StoredRecord } from '../../store/record.ts';
+import type { DeltaStatus, Progress } from './messages.ts';
+import { SummaryVector } from './summary-vector.ts';
+
+/**
+ * - `partial`: the node started empty, and has not yet fetched the keys of a complete replica.
+ * - `complete`: it has, or the keyspace was new.
+ * - `damaged`: its disk has corrupted an entry, so it may lack any write that it had.
+ */
+export const COVERAGES = ['partial', 'complete', 'damaged'] as const;
+export type Coverage = (typeof COVERAGES)[number];
+
+/** What a replica persists besides its records. */
+export interface StoredState {
+  readonly coverage: Coverage;
+  readonly summary: SummaryVector;
+  readonly progress: Progress | undefined;
+}
+
+/**
+ * Which writes a mirror replica has, and whether clients may read it.
+ *
+ * The summary vector is a lower bound: the store has every write in it. While the store also has pages of an unfinished
+ * delta, it may show an effect without its cause. It is consistent again once the vector covers those pages, whichever
+ * member completes them.
+ */
+export class ReplicaState {
+  #summary = new SummaryVector();
+  #coverage: Coverage = 'partial';
+  /** The writes that pages have brought. */
+  #merged = new SummaryVector();
+  /** While `damaged`: the summary vector from before. */
+  #former = new SummaryVector();
+  #progress: Progress | undefined;
+  #isComplete = false;
+
+  get summary(): SummaryVector {
+    return this.#summary;
+  }
+
+  get coverage(): Coverage {
+    return this.#coverage;
+  }
+
+  /** Where an interrupted delta resumes. */
+  get progress(): Progress | undefined {
+    return this.#progress;
+  }
+
+  /** False while the replica is catching up. */
+  get isComplete(): boolean {
+    return this.#isComplete;
+  }
+
+  /** Whether the store has writes whose causes it may never have had. */
+  get hasGap(): boolean {
+    const had = this.#summary.copy();
+    had.join(this.#former);
+    return !had.includes(this.#merged);
+  }
+
+  get stored(): StoredState {
+    const summary = this.#coverage === 'damaged' ? this.#former : this.#summary;
+    return { coverage: this.#coverage, summary, progress: this.#progress };
+  }
+
+  /** Call after `addMerged` for the stored records. A damaged replica claims nothing until a peer confirms it. */
+  restore({ coverage, summary, progress }: StoredState): void {
+    this.#coverage = coverage;
+    this.#progress = progress;
+    if (coverage === 'damaged') this.#former = summary;
+    else this.#summary = summary;
+    this.#summary.flush(summary.flushedUpTo);
+    this.#update();
+  }
+
+  /** Notes a record that was stored ahead of the summary vector. Call `advance` after the last one. */
+  addMerged(record: StoredRecord): void {
+    for (const { actor, stamp } of dotsOf(record)) this.#merged.raise(actor, stamp);
+  }
+
+  /** Call when everything up to this part of a delta is stored. */
+  advance(status: DeltaStatus | undefined): void {
+    if (status !== undefined) {
+      const { progress, sender } = status;
+      if (progress.position === END_OF_KEYS) {
+        this.#summary.join(progress.summary);
+        if (sender.isComplete && this.#summary.includes(this.#former)) this.#coverage = 'complete';
+      } else if (progress.position >= (this.#progress?.position ?? FIRST_POSITION)) this.#progress = progress;
+    }
+    this.#update();
+  }
+
+  /** Accepts the store as it is, because no member has what it lacks. */
+  declareComplete(): void {
+    this.#summary.join(this.#former);
+    this.#summary.join(this.#merged);
+    this.#coverage = 'complete';
+    this.#update();
+  }
+
+  #update(): void {
+    if (this.#progress !== undefined && this.#summary.includes(this.#progress.summary)) this.#progress = undefined;
+    this.#isComplete = this.#coverage === 'complete' && this.#summary.includes(this.#merged);
+  }
+}

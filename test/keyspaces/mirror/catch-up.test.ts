@@ -1,0 +1,261 @@
+import { describe, expect, it } from 'vitest';
+import { MessageType } from '../../../src/wire/message-type.ts';
+import { Client, LinkedNodes } from '../../node/linked-nodes.ts';
+import { SLOW } from '../../support/long.ts';
+import { EVENTUAL, MIRROR } from '../leaderless/test-network.ts';
+import { asker, keyspaceOf, without } from './mirror-nodes.ts';
+
+/** Parts have 1 kB. */
+const STAGING_BYTES = 64_000;
+const VALUE = 'x'.repeat(1_000);
+/** Three times what is staged. */
+const KEYS = 150;
+
+let nodes: LinkedNodes;
+
+function start(durability: 'none' | 'sync' = 'none'): void {
+  nodes = new LinkedNodes({ keyspaces: [EVENTUAL, { ...MIRROR, durability }], mirrorStagingBytes: STAGING_BYTES });
+  call('n3', 'SET old v');
+  call('n3', 'INCRBY hits 500');
+  nodes.advance(1_000);
+}
+
+function call(name: string, line: string): string {
+  const client = new Client(nodes, name);
+  client.call('SELECT 2');
+  return client.call(line);
+}
+
+function write(name: string, count: number, prefix = 'k'): void {
+  for (let i = 0; i < count; i++) asker(nodes, name)(`SET ${prefix}${i} ${VALUE}`);
+}
+
+function advanceUntil(isReached: () => boolean): void {
+  for (let turns = 0; !isReached(); turns++) {
+    expect(turns).toBeLessThan(5_000);
+    nodes.advance(20);
+  }
+}
+
+const isComplete = (name: string): boolean => keyspaceOf(nodes, name).isComplete;
+const keysOn = (name: string): number => keyspaceOf(nodes, name).store.keyCount;
+
+/** n3 misses a large backlog, and has merged a part of it. A part takes 40 ms from then on. */
+function beginCatchUp(...stillCut: string[]): void {
+  nodes.lost = without('n1n3', 'n2n3', ...stillCut);
+  write('n1', KEYS);
+  nodes.advance(3_000);
+  nodes.areSlow = true;
+  nodes.lost = without(...stillCut);
+  advanceUntil(() => !isComplete('n3'));
+}
+
+function restart(name: string): void {
+  nodes.kill(name);
+  for (const node of nodes.nodes.values()) node.linkDown(name);
+  nodes.start(name);
+  nodes.connect(name);
+  advanceUntil(() => nodes.nodes.get(name)!.cluster !== undefined);
+}
+
+describe('A mirror replica that lags a little', () => {
+  it('shows a delta of many parts at once, and serves clients meanwhile', () => {
+    start();
+    nodes.areSlow = true;
+    write('n1', 20);
+    const counts = new Set<number>();
+    advanceUntil(() => {
+      expect(isComplete('n2')).toBe(true);
+      return counts.add(keysOn('n2')).has(22);
+    });
+    expect([...counts]).toEqual([2, 22]);
+  });
+
+  it('gets what its sender has written meanwhile and no longer lists', () => {
+    start();
+    nodes.areSlow = true;
+    nodes.lost = without('n2n3', 'n1n2');
+    write('n1', 20);
+    nodes.advance(400);
+    asker(nodes, 'n1')('SET meanwhile v');
+    const { log, summary } = keyspaceOf(nodes, 'n1');
+    log.discard(summary.greatest);
+    nodes.advance(2_000);
+    expect(asker(nodes, 'n3')('DBSIZE', 'GET meanwhile')).toBe(':23\r\n$1\r\nv\r\n');
+  });
+
+  it('applies a flush before the counter that follows it in the same delta', () => {
+    start();
+    nodes.areSlow = true;
+    asker(nodes, 'n1')('FLUSHDB');
+    asker(nodes, 'n1')('INCR hits', 'EXPIRE hits 100');
+    nodes.advance(1_000);
+    expect(asker(nodes, 'n2')('GET hits', 'TTL hits')).toBe('$1\r\n1\r\n:99\r\n');
+  });
+
+  it.each(['new keys', 'a hot key'])('slows a faster writer of %s, and sees its writes all the time', kind => {
+    start();
+    nodes.areSlow = true;
+    const writers = Array.from({ length: 4 }, () => new Client(nodes, 'n1'));
+    for (const writer of writers) writer.call('SELECT 2');
+    let [sent, seen, updates] = [0, 0, 0];
+    for (let turn = 0; turn < 500; turn++) {
+      // Without backpressure, this would be four times what a peer fetches.
+      for (const [i, writer] of writers.entries()) {
+        expect(writer.received()).toMatch(/^(\+OK)?$/);
+        if (!writer.session.isWaiting) writer.send(`SET ${kind === 'a hot key' && i === 0 ? 'hot' : `k${sent++}`} ${VALUE}`);
+      }
+      nodes.advance(20);
+      expect(isComplete('n2')).toBe(true);
+      if (keysOn('n2') > seen) updates++;
+      seen = keysOn('n2');
+    }
+    expect(sent).toBeLessThan(1_000);
+    expect(updates).toBeGreaterThan(10);
+    expect(keysOn('n1') - seen).toBeLessThan(60);
+  });
+
+  it('does not slow the writer once it stops fetching', () => {
+    start();
+    nodes.areSlow = true;
+    write('n1', 20);
+    nodes.advance(400);
+    nodes.lost = without('n1n2', 'n1n3');
+    const writer = asker(nodes, 'n1');
+    const early = writer(...Array.from({ length: 30 }, (_, i) => `SET late${i} ${VALUE}`));
+    expect(early.length).toBeLessThan(30 * 5);
+    nodes.advance(2_000);
+    expect(early + writer()).toBe('+OK\r\n'.repeat(30));
+  });
+});
+
+describe('A mirror replica that lags far behind', () => {
+  it('replies LOADING while it catches up, and keeps its keys', () => {
+    start();
+    beginCatchUp();
+    expect(keyspaceOf(nodes, 'n3').store.keyCount).toBeGreaterThan(2);
+    expect(call('n3', 'GET old')).toMatch(/^-LOADING/);
+    advanceUntil(() => isComplete('n3'));
+    expect([call('n3', 'DBSIZE'), call('n3', 'INCR hits')]).toEqual([`:${KEYS + 2}`, ':501']);
+  });
+
+  it('stays LOADING while it is cut off, and loses no increment', SLOW, () => {
+    start();
+    beginCatchUp();
+    nodes.disconnect('n3');
+    nodes.advance(60_000);
+    expect(call('n3', 'INCR hits')).toMatch(/^-LOADING/);
+    nodes.connect('n3');
+    advanceUntil(() => isComplete('n3'));
+    expect(call('n3', 'INCR hits')).toBe(':501');
+  });
+
+  it.each([
+    ['is killed', (): void => restart('n3')],
+    ['loses its link', (): void => ['n1', 'n2'].forEach(name => void nodes.nodes.get('n3')!.linkDown(name))],
+  ])('resumes where it was if it %s again and again', (kind, interrupt) => {
+    start('sync');
+    beginCatchUp();
+    let interruptions = 0;
+    for (; keysOn('n3') < KEYS - 20; interruptions++) {
+      expect(interruptions).toBeLessThan(30);
+      interrupt();
+      if (kind === 'loses its link') nodes.connect('n3');
+      // Less than a sixth of the whole transfer, and enough for a flush.
+      const before = keysOn('n3');
+      advanceUntil(() => keysOn('n3') >= before + 15);
+      keyspaceOf(nodes, 'n3').durability.whenDurable(() => {});
+      nodes.advance(100);
+      expect(isComplete('n3')).toBe(false);
+      expect(keyspaceOf(nodes, 'n3').redundantCopies).toBeLessThan(3 * (interruptions + 1));
+    }
+    expect(interruptions).toBeGreaterThan(3);
+    advanceUntil(() => isComplete('n3'));
+    expect(call('n3', 'COTERIE CONVERGED 2')).toBe(':0');
+  });
+
+  it('deletes keys that it has already fetched, if they are deleted while it is down', SLOW, () => {
+    start('sync');
+    beginCatchUp();
+    keyspaceOf(nodes, 'n3').durability.whenDurable(() => {});
+    nodes.advance(100);
+    nodes.kill('n3');
+    nodes.areSlow = false;
+    call('n1', `DEL ${Array.from({ length: KEYS }, (_, i) => `k${i}`).join(' ')}`);
+    nodes.advance(60_000);
+    restart('n3');
+    advanceUntil(() => isComplete('n3'));
+    expect(call('n3', 'DBSIZE')).toBe(':2');
+  });
+
+  it('applies a flush before the counter that follows it', () => {
+    start();
+    beginCatchUp();
+    asker(nodes, 'n1')('FLUSHDB');
+    asker(nodes, 'n1')('INCR hits', 'EXPIRE hits 100');
+    advanceUntil(() => isComplete('n3') && keysOn('n3') === 1);
+    expect([call('n3', 'GET hits'), call('n3', 'PERSIST hits')]).toEqual(['$1 1', ':1']);
+  });
+
+  it('catches up in turn with a node that lags as far behind it', () => {
+    start();
+    nodes.lost = without('n1n2', 'n1n3', 'n2n3');
+    write('n1', KEYS, 'first');
+    write('n3', KEYS, 'third');
+    nodes.areSlow = true;
+    nodes.lost = without('n1n2', 'n2n3');
+    advanceUntil(() => {
+      expect(isComplete('n1') || isComplete('n3')).toBe(true);
+      return ['n1', 'n3'].every(name => isComplete(name) && keysOn(name) === 2 * KEYS + 2);
+    });
+  });
+
+  it('waits for a dead source without stopping the others, and keeps what it has once that is back empty', SLOW, () => {
+    start();
+    beginCatchUp('n1n2');
+    nodes.kill('n1');
+    nodes.advance(40_000);
+    expect([call('n2', 'DBSIZE'), call('n3', 'GET old')]).toEqual([':2', expect.stringMatching(/^-LOADING/)]);
+    expect(nodes.logged).toContainEqual(expect.stringMatching(/^n3: .*restart them, or remove them/));
+    const kept = keysOn('n3');
+    nodes.lost = () => false;
+    restart('n1');
+    nodes.advance(30_000);
+    expect(['n1', 'n2', 'n3'].map(name => call(name, 'DBSIZE'))).toEqual(Array(3).fill(`:${kept}`));
+  });
+
+  it('catches up from a node of 0.4.0, which is sent nothing that it cannot read', () => {
+    start();
+    nodes.unknownFeatures.add('mirror-ranges');
+    beginCatchUp();
+    const { lost } = nodes;
+    const kinds = new Set<number>();
+    nodes.lost = envelope => {
+      if (envelope.bytes[0] === MessageType.mirror) kinds.add(envelope.bytes[2]!);
+      return lost(envelope);
+    };
+    asker(nodes, 'n1')('FLUSHDB');
+    asker(nodes, 'n1')('INCR hits', 'EXPIRE hits 100');
+    nodes.nodes.get('n3')!.linkDown('n1');
+    nodes.link('n1', 'n3');
+    write('n1', KEYS, 'later');
+    nodes.advance(20_000);
+    expect(['DBSIZE', 'GET hits', 'PERSIST hits'].map(line => call('n3', line))).toEqual([
+      `:${KEYS + 1}`,
+      '$1 1',
+      ':1',
+    ]);
+    expect(Math.max(...kinds)).toBeLessThanOrEqual(7);
+  });
+});
+
+describe('A mirror replica that starts empty', () => {
+  it('does not call itself complete when it is cut off before its first page', SLOW, () => {
+    start();
+    nodes.lost = without('n1n3', 'n2n3');
+    restart('n3');
+    nodes.disconnect('n3');
+    nodes.advance(60_000);
+    expect(call('n3', 'GET old')).toMatch(/^-LOADING/);
+  });
+});
