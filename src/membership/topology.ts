@@ -290,7 +290,7 @@ function withRemoval(topology: Topology): Topology {
   return { ...topology, removedAt: topology.epoch + 1 };
 }
 
-function lostMembers({ change }: Topology): readonly NodeName[] {
+export function lostMembers({ change }: Topology): readonly NodeName[] {
   return change?.lost ?? [];
 }
 

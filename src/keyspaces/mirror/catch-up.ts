@@ -42,7 +42,7 @@ export class CatchUp {
     return randomElement(this.#host.random, untried.length > 0 ? untried : linked);
   }
 
-  /** @param others all other members. */
+  /** @param others the other members, without those that are being removed as lost. */
   tick(others: readonly Peer[]): void {
     const keyspace = this.#keyspace;
     if (keyspace.isComplete) return this.#end();

@@ -1,6 +1,7 @@
 import { NO_STAMP } from '../../clock/hybrid-clock.ts';
 import { randomElement } from '../../lib/random.ts';
 import { transferMs } from '../../lib/transfer-ms.ts';
+import { lostMembers, type Topology } from '../../membership/topology.ts';
 import { maxRoundTripMs, type Peer } from '../../placement/peer.ts';
 import { FIRST_POSITION } from '../../store/key-page.ts';
 import { stampOf } from '../../store/versions.ts';
@@ -35,6 +36,8 @@ interface Pull {
   /** The deadline for the next response. */
   untilMs: number;
   readonly delta: IncomingDelta;
+  /** The number of parts received. Any but the next is ignored. */
+  parts: number;
   /** Backpressure: the next part is requested only when the disk has caught up. */
   waitsForDisk: boolean;
 }
@@ -65,10 +68,12 @@ export class Gossip {
   readonly #messages: MirrorMessages;
   readonly #limits: DeltaLimits;
   readonly #catchUp: CatchUp;
-  #peers: readonly Peer[];
+  #peers: readonly Peer[] = [];
+  /** The peers that are not being removed as lost. */
+  #sources: readonly Peer[] = [];
   #greetedMs = 0;
   /** The monotonic time at which this node last caught up with a member, or had no other member. */
-  #caughtUpMs: number;
+  #caughtUpMs = 0;
   /** The same for each member. */
   readonly #caughtUpWithMs = new WeakMap<Peer, number>();
   #nextId: number;
@@ -93,14 +98,14 @@ export class Gossip {
     this.#messages = messages;
     this.#limits = limits;
     this.#catchUp = new CatchUp(keyspace, host);
-    this.#peers = othersIn(host.members.peers);
-    this.#caughtUpMs = host.clock.monotonicMs();
+    this.setPeers(host.members.peers, host.topology);
     this.#nextId = firstOperationId({ actors: host.actors, self: host.actors.intern(host.actor) });
   }
 
-  setPeers(peers: readonly Peer[]): void {
+  setPeers(peers: readonly Peer[], topology: Topology): void {
     if (this.#peers.length === 0) this.#caughtUpMs = this.#host.clock.monotonicMs();
-    this.#peers = othersIn(peers);
+    this.#peers = peers.filter(({ isSelf }) => !isSelf);
+    this.#sources = this.#peers.filter(({ name }) => !lostMembers(topology).includes(name));
     for (const peer of [...this.#known.keys()]) if (!peers.includes(peer)) this.linkDown(peer);
   }
 
@@ -159,7 +164,7 @@ export class Gossip {
       this.#endPull();
     }
     this.#updateWriteLimit();
-    this.#catchUp.tick(this.#peers);
+    this.#catchUp.tick(this.#sources);
     if (nowMs - this.#greetedMs < GREETING_INTERVAL_MS) return;
     this.#greetedMs = nowMs;
     if (this.#keyspace.isComplete) this.#greetAny();
@@ -198,7 +203,7 @@ export class Gossip {
     const ranges = repairs ?? this.#fetchedRange(peer);
     if (!this.#send(peer, ranges ? { kind: 'pullRanges', id, summary, ranges } : { kind: 'pull', id, summary })) return;
     const delta = new IncomingDelta(this.#keyspace, this.#limits.stagedBytes, repairs !== undefined);
-    this.#pull = { id, from: peer, untilMs: this.#deadlineMs(peer, 0), delta, waitsForDisk: false };
+    this.#pull = { id, from: peer, untilMs: this.#deadlineMs(peer, 0), delta, parts: 0, waitsForDisk: false };
   }
 
   /** Pulls from a random one of these members, unless a pull is in flight. */
@@ -254,6 +259,7 @@ export class Gossip {
   }
 
   #onPull(from: Peer, id: number, known: SummaryVector, ranges: readonly KeyRange[]): void {
+    if (this.#answers.get(from)?.delta.id === id) return;
     this.#known.set(from, known);
     this.#answers.set(from, { delta: new OutgoingDelta(id, this.#keyspace, this.#limits, known, ranges), untilMs: 0 });
     this.#sendPart(from, id);
@@ -276,7 +282,7 @@ export class Gossip {
   #oldPartOf(delta: OutgoingDelta): DeltaPart {
     if (!this.#keyspace.isComplete) return { id: delta.id, changes: [], nextBytes: 0, isLast: true, status: undefined };
     const part = delta.makePart();
-    return part.isLast ? part : { ...part, status: undefined };
+    return { ...part, index: undefined, status: part.isLast ? part.status : undefined };
   }
 
   #updateWriteLimit(): void {
@@ -288,7 +294,8 @@ export class Gossip {
 
   #onDelta(from: Peer, part: DeltaPart, bytes: number): void {
     const pull = this.#pull;
-    if (pull?.id !== part.id || pull.from !== from) return;
+    if (pull?.id !== part.id || pull.from !== from || (part.index ?? pull.parts) !== pull.parts) return;
+    pull.parts++;
     if (this.#isFromFuture(from, part)) return this.#endPull();
     const needsMore = pull.delta.add(part, bytes);
     this.#catchUp.partArrived(from, part.isLast);
@@ -343,8 +350,4 @@ export class Gossip {
   #send(to: Peer, message: MirrorMessage): boolean {
     return this.#host.send(to, this.#messages.encode(this.#keyspace.policy.db, message));
   }
-}
-
-function othersIn(peers: readonly Peer[]): readonly Peer[] {
-  return peers.filter(({ isSelf }) => !isSelf);
 }

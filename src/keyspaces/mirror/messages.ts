@@ -50,6 +50,8 @@ export interface DeltaStatus {
 /** One part of the response to a pull. */
 export interface DeltaPart {
   readonly id: number;
+  /** Counts the parts from 0. Nodes before 0.5.0 neither send nor accept it. */
+  readonly index?: number | undefined;
   readonly changes: readonly Change[];
   /** The size of the next part if it is large, so that the receiver extends its timeout; otherwise 0. */
   readonly nextBytes: number;
@@ -93,6 +95,7 @@ const END = 0;
 const CHANGE = 1;
 const NEXT_BYTES = 2;
 const STATUS = 3;
+const INDEX = 4;
 
 /** What `END` says about its sender. */
 const DECLINED = 0;
@@ -103,9 +106,13 @@ const CATCHING_UP = 2;
 const LARGE_BYTES = 1 << 20;
 
 const delta: Field<DeltaPart> = {
-  write(draft, { id, changes, nextBytes, isLast, status }) {
+  write(draft, { id, index, changes, nextBytes, isLast, status }) {
     const { out } = draft;
     out.f64(id);
+    if (index !== undefined) {
+      out.u8(INDEX);
+      out.u32(index);
+    }
     if (nextBytes > 0) {
       out.u8(NEXT_BYTES);
       out.f64(nextBytes);
@@ -127,6 +134,7 @@ const delta: Field<DeltaPart> = {
       const item = input.u8();
       if (item === CHANGE) changes.push({ key: input.bytes(), record: records.readPrefixed(input) });
       else if (item === NEXT_BYTES) part = { ...part, nextBytes: natural.read(input, records) };
+      else if (item === INDEX) part = { ...part, index: input.u32() };
       else if (item === STATUS) part = { ...part, status: statusField.read(input, records) };
       else if (item === END) part = { ...part, isLast: true, status: readEnd(input, records) };
       else throw new MalformedMessageError(`Cannot read a delta: it has an item of kind ${item}`);

@@ -126,7 +126,7 @@ export class MirrorDatabase implements KeyedDatabase {
   adopt({ topology, members }: NextEpoch): void {
     this.#members = members;
     this.departure.adopt(topology, members.peers);
-    this.gossip.setPeers(members.peers);
+    this.gossip.setPeers(members.peers, topology);
     this.#stability.setPeers(members.peers);
   }
 

@@ -50,6 +50,7 @@ export class OutgoingDelta {
   /** The candidate whose large value has been announced for the next part. */
   #announced: Candidate | undefined;
   #isFirstRound = true;
+  #parts = 0;
   #writeLimit: number;
 
   /** @param known the writes that the receiver has, except in `ranges`. */
@@ -108,7 +109,7 @@ export class OutgoingDelta {
     if (isRoundOver) this.#endRound();
     const nextBytes = isLast ? 0 : Math.max(largeBytes, this.#isFirstRound ? 0 : latePartBytes);
     const status = { sender: { summary, isComplete }, progress: { position, summary: this.#after } };
-    return { id: this.id, changes, nextBytes, isLast, status };
+    return { id: this.id, index: this.#parts++, changes, nextBytes, isLast, status };
   }
 
   #beginRound(): Iterator<Candidate, undefined, void> {
