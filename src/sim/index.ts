@@ -75,7 +75,7 @@ export function simulate(options: Partial<SimulationOptions> = {}): SimulationRe
     ...all,
     cache: all.workload === 'cache' ? cacheLimitsOf(all.seed, all.keys) : undefined,
     // Every other seed has so little memory for deltas that mirror keyspaces catch up in pages.
-    mirrorStagingBytes: all.seed % 2 === 0 ? 8_192 : undefined,
+    mirrorStagingBytes: all.seed % 2 === 0 ? (all.workload === 'fields' ? 262_144 : 8_192) : undefined,
   });
   const workload = all.workload === 'fields' ? new FieldWorkload(world, all) : new StringWorkload(world, all);
   const simulation = new Simulation(world, all, workload);

@@ -49,6 +49,10 @@ export class TestNode {
     return this.#process?.exitCode ?? null;
   }
 
+  get pid(): number {
+    return this.#process!.pid!;
+  }
+
   get isRunning(): boolean {
     return this.#process?.exitCode === null && this.#process.signalCode === null;
   }

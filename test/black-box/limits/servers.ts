@@ -1,5 +1,5 @@
-import { readFileSync } from 'node:fs';
 import type { RedisProcess } from '../../commands/redis-process.ts';
+import { peakResidentMibOf } from '../../support/resident-memory.ts';
 import type { Cluster } from '../cluster.ts';
 import { Connection } from '../connection.ts';
 import { STRONG } from '../outcome.ts';
@@ -43,10 +43,4 @@ export function coterieServer(cluster: Cluster): Server {
     },
     peakResidentMib: () => Math.max(...nodes.map(({ pid }) => peakResidentMibOf(pid!))),
   };
-}
-
-/** Needs Linux. */
-function peakResidentMibOf(pid: number): number {
-  const [, kib] = /^VmHWM:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))!;
-  return Math.round(Number(kib) / 1024);
 }

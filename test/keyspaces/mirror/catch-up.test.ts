@@ -103,7 +103,8 @@ describe('A mirror replica that lags a little', () => {
       // Without backpressure, this would be four times what a peer fetches.
       for (const [i, writer] of writers.entries()) {
         expect(writer.received()).toMatch(/^(\+OK)?$/);
-        if (!writer.session.isWaiting) writer.send(`SET ${kind === 'a hot key' && i === 0 ? 'hot' : `k${sent++}`} ${VALUE}`);
+        if (!writer.session.isWaiting)
+          writer.send(`SET ${kind === 'a hot key' && i === 0 ? 'hot' : `k${sent++}`} ${VALUE}`);
       }
       nodes.advance(20);
       expect(isComplete('n2')).toBe(true);

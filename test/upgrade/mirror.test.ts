@@ -1,0 +1,39 @@
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { temporaryDir } from '../cli/server-process.ts';
+import { fill } from '../e2e/mirror-load.ts';
+import { TestCluster } from '../e2e/test-cluster.ts';
+import { until } from '../support/until.ts';
+import { extractRelease } from './old-program.ts';
+
+/** More than either version stages. */
+const KEYS = 12_000;
+const VALUE_BYTES = 8_000;
+
+it.each([
+  ['A node of 0.4.0 catches up with this version', 1],
+  ['This version catches up with a node of 0.4.0', 0],
+])('%s in a mirror keyspace', async (_, oldIndex) => {
+  const dir = temporaryDir();
+  const cluster = await TestCluster.start(2, name => ['--data-dir', join(dir, name)]);
+  onTestFinished(() => cluster.stop());
+  const [old, lagging] = [cluster.nodes[oldIndex]!, cluster.nodes[1]!];
+  await old.end('SIGTERM');
+  old.program = extractRelease('0.4.0');
+  old.start();
+  await cluster.untilWhole();
+  const [writer, reader] = [cluster.client(0, 2), cluster.client(1, 2)];
+  await reader.mset('kept', 'v', 'deleted', 'v');
+  await reader.hset('hash', 'kept', 'v', 'deleted', 'v');
+  await reader.incrby('hits', 500);
+  await lagging.end('SIGTERM');
+
+  await fill(writer, KEYS, VALUE_BYTES);
+  await Promise.all([writer.del('deleted', 'missing'), writer.hdel('hash', 'deleted', 'missing'), writer.incr('hits')]);
+  lagging.start();
+  await until('n2 has caught up', async () => (await reader.dbsize()) === KEYS + 3);
+  expect(await reader.mget('kept', 'deleted', 'hits')).toEqual(['v', null, '501']);
+  expect(await reader.hgetall('hash')).toEqual({ kept: 'v' });
+  await until('the replicas are equal', async () => (await reader.call('COTERIE', 'CONVERGED', 2)) === 0);
+  for (const { output } of cluster.nodes) expect(output).not.toMatch(/malformed|cannot read/i);
+});
