@@ -1,4 +1,3 @@
-import { randomElement } from '../../lib/random.ts';
 import { SLOT_COUNT } from '../../lib/slots.ts';
 import type { Peer } from '../../placement/peer.ts';
 import { removalCommand } from '../../placement/removal-advice.ts';
@@ -8,7 +7,7 @@ import type { MirrorKeyspace } from './mirror-keyspace.ts';
 const REPORT_INTERVAL_MS = 10_000;
 
 /**
- * Chooses the sources of a replica that is catching up, and ends the catch-up if none can complete it: the missing
+ * Tracks the sources of a replica that is catching up, and ends the catch-up if none can complete it: the missing
  * writes were lost with their node, or the whole cluster has lost its data.
  */
 export class CatchUp {
@@ -36,10 +35,9 @@ export class CatchUp {
     this.#exhausted.clear();
   }
 
-  /** One of these members to pull from, preferably one that has not been tried. */
-  nextSource(linked: readonly Peer[]): Peer | undefined {
-    const untried = linked.filter(peer => !this.#exhausted.has(peer));
-    return randomElement(this.#host.random, untried.length > 0 ? untried : linked);
+  /** Whether a pull from the member is pointless. Once it is complete and has more, its greeting starts one. */
+  isExhausted(peer: Peer): boolean {
+    return this.#exhausted.has(peer);
   }
 
   /** @param others the other members, without those that are being removed as lost. */

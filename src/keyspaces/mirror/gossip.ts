@@ -208,7 +208,9 @@ export class Gossip {
 
   /** Pulls from a random one of these members, unless a pull is in flight. */
   pullFromAny(peers = this.#peers): void {
-    const peer = this.#pull === undefined ? this.#catchUp.nextSource(this.linkedPeers(peers)) : undefined;
+    if (this.#pull !== undefined) return;
+    const useful = this.linkedPeers(peers).filter(peer => !this.#catchUp.isExhausted(peer));
+    const peer = randomElement(this.#host.random, useful);
     if (peer !== undefined) this.pullFrom(peer);
   }
 
