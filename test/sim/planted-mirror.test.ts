@@ -1,6 +1,7 @@
 // @module-tag slow
 import { describe, test } from 'vitest';
 import type { Digest } from '../../src/digest/contribution.ts';
+import { DigestCheck } from '../../src/keyspaces/mirror/digest-check.ts';
 import { MirrorDatabase } from '../../src/keyspaces/mirror/mirror-database.ts';
 import { MirrorKeyspace } from '../../src/keyspaces/mirror/mirror-keyspace.ts';
 import { ReplicaState } from '../../src/keyspaces/mirror/replica-state.ts';
@@ -12,20 +13,25 @@ import { expectCaught } from './planting.ts';
 
 const MIRROR = { keyspaces: [2] };
 
+/** Otherwise it would notice most bugs first, and end the run before the other checkers have. */
+const withoutDigestCheck = (): void => plant(DigestCheck.prototype, 'receive', { value: () => {} });
+
 describe('the simulator catches within 50 seeds, in a mirror keyspace,', { timeout: 600_000 }, () => {
   const { mergeDelta } = MirrorKeyspace.prototype;
   type Merge = Parameters<typeof mergeDelta>;
 
   test('a summary vector that advances over a gap', () => {
+    withoutDigestCheck();
     plant(MirrorKeyspace.prototype, 'mergeDelta', {
       value(this: MirrorKeyspace, ...[changes, ...rest]: Merge): void {
         mergeDelta.call(this, changes.length > 2 ? changes.slice(1) : changes, ...rest);
       },
     });
-    expectCaught(['step-back', 'healed', 'divergence', 'lost-write'], MIRROR);
+    expectCaught(['step-back', 'divergence', 'lost-write'], MIRROR);
   });
 
   test('a delta that is applied in parts', () => {
+    withoutDigestCheck();
     const rest = new WeakMap<MirrorKeyspace, Merge>();
     plant(MirrorKeyspace.prototype, 'mergeDelta', {
       value(this: MirrorKeyspace, ...[changes, status, restores]: Merge): void {
@@ -49,7 +55,7 @@ describe('the simulator catches within 50 seeds, in a mirror keyspace,', { timeo
 
   test('a node that serves clients while it catches up', () => {
     plant(ReplicaState.prototype, 'addMerged', { value: () => {} });
-    expectCaught('step-back', { ...MIRROR, seed: 2 }, ['healed']);
+    expectCaught('step-back', { ...MIRROR, seed: 4 }, ['healed']);
   });
 
   test('a repair that no damaged disk explains', () => {
@@ -63,6 +69,7 @@ describe('the simulator catches within 50 seeds, in a mirror keyspace,', { timeo
   });
 
   test('a tombstone that a node removes when it has everything itself', () => {
+    withoutDigestCheck();
     plant(MirrorKeyspace.prototype, 'stableUpTo', {
       get(this: MirrorKeyspace) {
         return this.summary.greatest;
