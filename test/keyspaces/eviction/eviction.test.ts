@@ -77,6 +77,8 @@ describe.each(KINDS)('a full $name keyspace', kind => {
     const leader = cache.nodes.nodes.get('n1')!.server.groups()[0]?.leader;
     const reader = cache.nodes.at(leader === 'n3' ? 'n2' : 'n3', kind.db);
     cache.run(5, i => `SET hot${i} ${VALUE}`);
+    // The reader's node reports hits once its own replica is half full.
+    cache.run(50, i => `SET cold${i} ${VALUE}`);
     cache.run(
       250,
       i => `SET k${i} ${VALUE}`,

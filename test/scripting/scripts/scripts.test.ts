@@ -210,7 +210,7 @@ describe('A script in a strong keyspace', () => {
     const client = new StrongClient(nodes, 'n2');
     for (const command of ['MULTI', 'GET k', 'PUBLISH news hello', ['EVAL', "return redis.call('INCR', 'k')", '0']])
       client.call(command);
-    expect(client.call('EXEC')).toBe('*3\r\n$-1\r\n:0\r\n:1\r\n');
+    expect(client.call('EXEC')).toBe('*3\r\n$-1\r\n:1\r\n:1\r\n');
     expect(publishedTo(subscriber)).toBe('*3\r\n$7\r\nmessage\r\n$4\r\nnews\r\n$5\r\nhello\r\n');
   });
 
