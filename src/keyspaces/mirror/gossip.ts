@@ -23,7 +23,7 @@ const MAX_PULL_TIMEOUT_MS = 8_000;
 /** See `remoteDelayMs`. */
 const EXCHANGE_ROUND_TRIPS = 8;
 
-/** How long a peer is not pulled from after it has sent a timestamp from the future. */
+/** How long a peer is not pulled from after it has sent a delta that this node cannot use. */
 const REFUSAL_MS = 5_000;
 
 /** How long a peer that requests no further part still slows this node's writes, beyond the time of the transfer. */
@@ -89,7 +89,7 @@ export class Gossip {
   #writeLimit = Number.POSITIVE_INFINITY;
   /** Each member's last known summary vector. */
   readonly #known = new Map<Peer, SummaryVector>();
-  /** Until when to skip each member that has sent a timestamp from the future. */
+  /** Until when to skip each member that has sent a useless delta. */
   readonly #refusedUntilMs = new Map<Peer, number>();
 
   constructor(keyspace: MirrorKeyspace, host: EngineHost, messages: MirrorMessages, limits: DeltaLimits) {
@@ -307,7 +307,10 @@ export class Gossip {
     if (part.isLast) this.#backoffsMs.delete(from);
     const sender = part.status?.sender;
     if (sender !== undefined) this.#known.set(from, sender.summary);
-    if (sender?.isComplete && this.#keyspace.isComplete) this.#markCaughtUp(from);
+    if (sender !== undefined && this.#keyspace.isComplete) {
+      if (sender.isComplete) this.#markCaughtUp(from);
+      else if (!this.#keyspace.summary.includes(sender.summary)) this.#refuse(from);
+    }
     this.#endPull();
   }
 
@@ -340,13 +343,17 @@ export class Gossip {
     const stamps = [...changes.map(({ record }) => stampOf(record)), status?.sender.summary.flushedUpTo ?? NO_STAMP];
     const ahead = stamps.find(stamp => clock.isTooFarAhead(stamp));
     if (ahead === undefined) return false;
-    this.#refusedUntilMs.set(from, clock.monotonicMs() + REFUSAL_MS);
+    this.#refuse(from);
     log.warn('a peer has sent a timestamp from the future: its writes are rejected until that time', {
       peer: from.name,
       db: this.#keyspace.policy.db,
       aheadMs: clock.aheadMs(ahead),
     });
     return true;
+  }
+
+  #refuse(peer: Peer): void {
+    this.#refusedUntilMs.set(peer, this.#host.clock.monotonicMs() + REFUSAL_MS);
   }
 
   #send(to: Peer, message: MirrorMessage): boolean {

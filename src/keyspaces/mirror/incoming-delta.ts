@@ -2,8 +2,8 @@ import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
 import { END_OF_KEYS } from '../../store/key-page.ts';
 import { dotsOf } from '../../store/record.ts';
 import { hasResets } from './change-log.ts';
-import type { Change, DeltaPart, DeltaStatus } from './messages.ts';
-import type { MirrorKeyspace } from './mirror-keyspace.ts';
+import type { DeltaPart, DeltaStatus } from './messages.ts';
+import type { MirrorKeyspace, ReceivedChange } from './mirror-keyspace.ts';
 
 /** The memory of a decoded change, without its message. */
 const CHANGE_BYTES = 400;
@@ -19,10 +19,10 @@ export class IncomingDelta {
   readonly #keyspace: MirrorKeyspace;
   readonly #maxStagedBytes: number;
   readonly #isRepair: boolean;
-  #staged: Change[] = [];
+  #staged: ReceivedChange[] = [];
   #stagedBytes = 0;
   /** Changes that wait for the sender's summary vector, which a node before 0.5.0 sends last. */
-  readonly #deferred: Change[] = [];
+  readonly #deferred: ReceivedChange[] = [];
   /** The base of the sender's summary vector when it sent the first part. */
   #firstBase: Stamp | undefined;
 
@@ -38,8 +38,9 @@ export class IncomingDelta {
     const keyspace = this.#keyspace;
     if (isLast && status === undefined) return false;
     const isFull = this.#stagedBytes > this.#maxStagedBytes;
-    this.#firstBase ??= status?.sender.summary.base ?? NO_STAMP;
-    for (const change of changes) this.#staged.push(change);
+    const sendersBase = status?.sender.summary.base;
+    this.#firstBase ??= sendersBase ?? NO_STAMP;
+    for (const { key, record } of changes) this.#staged.push({ key, record, sendersBase });
     this.#stagedBytes += bytes + changes.length * CHANGE_BYTES;
     // A record from before the stable timestamp may be missing here because its key was deleted since.
     const restores = this.#isRepair && this.#firstBase >= keyspace.stableUpTo;
@@ -67,12 +68,12 @@ export class IncomingDelta {
   }
 
   /** Empties the staging buffer. */
-  #take(status: DeltaStatus | undefined): readonly Change[] {
+  #take(status: DeltaStatus | undefined): readonly ReceivedChange[] {
     const staged = this.#staged;
     this.#staged = [];
     this.#stagedBytes = 0;
     if (status !== undefined) return this.#deferred.splice(0).concat(staged);
-    const ready: Change[] = [];
+    const ready: ReceivedChange[] = [];
     for (const change of staged) (this.#keyspace.mayBeRecreated(change) ? this.#deferred : ready).push(change);
     return ready;
   }

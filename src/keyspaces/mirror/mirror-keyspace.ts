@@ -34,6 +34,11 @@ import type { SummaryVector } from './summary-vector.ts';
 /** About what a record takes in a delta besides its key and value. */
 export const RECORD_OVERHEAD_BYTES = 48;
 
+export interface ReceivedChange extends Change {
+  /** The base of the sender's summary vector when it read the record. Nodes before 0.5.0 send it only at the end. */
+  readonly sendersBase?: Stamp | undefined;
+}
+
 export interface StateJournal {
   stateChanged(state: StoredState): void;
 }
@@ -166,8 +171,8 @@ export class MirrorKeyspace {
     const applied = conditionHolds(mutation, found);
     const before = found && DetachedFound.copyOf(found, mutation.returnBefore === true);
     const resolved = asOf(resolveExpiry(mutation, found), wallMs);
-    // A key that is missing or expired here may be live on another node, so a deletion always writes.
-    const writes = applied || mutation.kind === 'delete';
+    // A key that is missing or expired here may be live on another node, so its deletion writes too, memory permitting.
+    const writes = applied || (mutation.kind === 'delete' && !this.hasTooManyTombstones);
     if (writes && this.collections.has(slot, key))
       this.#applyWrite(slot, this.collections.changesFor(key, resolved, found, nowMs), resolved, before);
     else if (writes) this.#applyWrite(slot, [{ key, mutation: resolved }], resolved, before);
@@ -185,7 +190,8 @@ export class MirrorKeyspace {
     const string = this.findString(operation.slot, operation.key);
     const { hasCommandEvents } = this.#host.keyspaceEvents;
     const time = commandTimeOf(this.#host.clock, this.#host.stamps);
-    return withNamedDeletions(operation, this.collections.call(operation, string, time, this.#self, hasCommandEvents));
+    const effect = this.collections.call(operation, string, time, this.#self, hasCommandEvents);
+    return this.hasTooManyTombstones ? effect : withNamedDeletions(operation, effect);
   }
 
   applyAll(slot: number, changes: readonly RecordChange[]): void {
@@ -213,7 +219,7 @@ export class MirrorKeyspace {
    *
    * @param restores whether to store missing records that the summary vector covers.
    */
-  mergeDelta(changes: readonly Change[], status: DeltaStatus, restores: boolean): void {
+  mergeDelta(changes: readonly ReceivedChange[], status: DeltaStatus, restores: boolean): void {
     const news: (Dot & { readonly position: ScanPosition })[] = [];
     const wallMs = this.#host.clock.wallMs();
     for (const { key, record } of this.#merge(changes, status, restores)) {
@@ -230,23 +236,20 @@ export class MirrorKeyspace {
   }
 
   /** Like `mergeDelta`, for a part of a round. The change log does not list its writes. */
-  mergePage(changes: readonly Change[], status: DeltaStatus | undefined, restores: boolean): void {
-    let newest = NO_STAMP;
-    for (const { record } of this.#merge(changes, status, restores)) {
-      this.state.addMerged(record);
-      newest = Math.max(newest, stampOf(record));
-    }
+  mergePage(changes: readonly ReceivedChange[], status: DeltaStatus | undefined, restores: boolean): void {
+    for (const { record } of this.#merge(changes, status, restores)) this.state.addMerged(record);
+    const before = this.summary.copy();
     this.state.advance(status);
-    this.log.discard(Math.max(newest, this.summary.greatest));
+    if (!before.includes(this.summary)) this.log.discard(this.summary.greatest);
     this.#stateChanged();
   }
 
   /** @returns the changes that have changed the store. */
-  #merge(changes: readonly Change[], status: DeltaStatus | undefined, restores: boolean): readonly Change[] {
+  #merge(changes: readonly ReceivedChange[], status: DeltaStatus | undefined, restores: boolean): readonly Change[] {
     const senders = status?.sender.summary;
     // The flush comes first, or a counter from after it would merge with its flushed predecessor.
     if (senders !== undefined) this.#adoptFlush(senders.flushedUpTo);
-    return changes.filter(change => this.#mergeOne(change, senders?.base ?? NO_STAMP, restores));
+    return changes.filter(change => this.#mergeOne(change, change.sendersBase ?? senders?.base ?? NO_STAMP, restores));
   }
 
   /** Does nothing if the delta has brought an expiry or a new value. */

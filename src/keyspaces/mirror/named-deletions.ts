@@ -8,8 +8,8 @@ import { namesDeletedBy } from '../crdt/named-fields.ts';
 const ERROR_REPLY = '-'.charCodeAt(0);
 
 /**
- * Makes `HDEL`, `SREM` and `ZREM` write a tombstone for each field that they name, like `DEL` for a string. An observed
- * remove would miss a write that was acknowledged by another node and is still on its way.
+ * Makes `HDEL`, `SREM` and `ZREM` write a tombstone for each named field that this node lacks. Another node may have
+ * acknowledged a write of it that is still on its way.
  */
 export function withNamedDeletions(call: KeyCall, effect: Effect): Effect {
   const { outcome } = effect;
@@ -18,7 +18,7 @@ export function withNamedDeletions(call: KeyCall, effect: Effect): Effect {
   const changes = new Map(effect.changes.map(change => [keyName(change.key), change]));
   for (const name of names) {
     const key = fieldKeyOf(call.key, name);
-    changes.set(keyName(key), { key, mutation: { kind: 'delete' } });
+    if (!changes.has(keyName(key))) changes.set(keyName(key), { key, mutation: { kind: 'delete' } });
   }
   return { ...effect, changes: [...changes.values()] };
 }

@@ -136,11 +136,13 @@ function partition(summary: SummaryVector, ranges: readonly KeyRange[]): readonl
 }
 
 function* candidatesIn(keyspace: MirrorKeyspace, ranges: readonly KeyRange[]): Generator<Candidate, undefined, void> {
-  const { log, store } = keyspace;
+  const { log, store, state } = keyspace;
   for (const range of ranges) {
     const known = range.summary;
-    // A node that claims nothing wants every record, also one that no write in the log accounts for.
-    if (known.greatest === NO_STAMP || !log.coversDelta(keyspace.summary, known)) yield* scan(store, range);
+    // The log omits repaired records, which a node that claims nothing needs. It also omits the pages of an unfinished
+    // catch-up. A node that resumes its own needs them, but they would make the delta useless to a complete one.
+    const needsUnlisted = state.hasGap ? ranges.length > 1 : known.greatest === NO_STAMP;
+    if (needsUnlisted || !log.coversDelta(keyspace.summary, known)) yield* scan(store, range);
     else
       for (const position of log.positionsMissingIn(known, range.from, range.to))
         yield { position, known, isListed: true, visited: 1 };

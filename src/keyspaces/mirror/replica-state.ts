@@ -87,7 +87,7 @@ export class ReplicaState {
       if (progress.position === END_OF_KEYS) {
         this.#summary.join(progress.summary);
         if (sender.isComplete && this.#summary.includes(this.#former)) this.#coverage = 'complete';
-      } else if (progress.position >= (this.#progress?.position ?? FIRST_POSITION)) this.#progress = progress;
+      } else if (this.#isFurther(progress)) this.#progress = progress;
     }
     this.#update();
   }
@@ -98,6 +98,10 @@ export class ReplicaState {
     this.#summary.join(this.#merged);
     this.#coverage = 'complete';
     this.#update();
+  }
+
+  #isFurther({ position, summary }: Progress): boolean {
+    return position >= (this.#progress?.position ?? FIRST_POSITION) && !this.#summary.includes(summary);
   }
 
   #update(): void {

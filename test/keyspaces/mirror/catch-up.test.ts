@@ -1,5 +1,12 @@
 import { describe, expect, it } from 'vitest';
+import { deltaLimits } from '../../../src/keyspaces/mirror/delta-limits.ts';
+import { IncomingDelta } from '../../../src/keyspaces/mirror/incoming-delta.ts';
+import { type DeltaPart, MirrorMessages } from '../../../src/keyspaces/mirror/messages.ts';
+import type { MirrorKeyspace } from '../../../src/keyspaces/mirror/mirror-keyspace.ts';
+import { OutgoingDelta } from '../../../src/keyspaces/mirror/outgoing-delta.ts';
+import { SummaryVector } from '../../../src/keyspaces/mirror/summary-vector.ts';
 import { MessageType } from '../../../src/wire/message-type.ts';
+import { RecordCodec } from '../../../src/wire/record-codec.ts';
 import { Client, LinkedNodes } from '../../node/linked-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { EVENTUAL, MIRROR } from '../leaderless/test-network.ts';
@@ -13,8 +20,12 @@ const KEYS = 150;
 
 let nodes: LinkedNodes;
 
-function start(durability: 'none' | 'sync' = 'none'): void {
+function startEmpty(durability: 'none' | 'sync' = 'none'): void {
   nodes = new LinkedNodes({ keyspaces: [EVENTUAL, { ...MIRROR, durability }], mirrorStagingBytes: STAGING_BYTES });
+}
+
+function start(durability?: 'none' | 'sync'): void {
+  startEmpty(durability);
   call('n3', 'SET old v');
   call('n3', 'INCRBY hits 500');
   nodes.advance(1_000);
@@ -37,6 +48,7 @@ function advanceUntil(isReached: () => boolean): void {
   }
 }
 
+const messagesOf = ({ store }: MirrorKeyspace): MirrorMessages => new MirrorMessages(new RecordCodec(store.actors));
 const isComplete = (name: string): boolean => keyspaceOf(nodes, name).isComplete;
 const keysOn = (name: string): number => keyspaceOf(nodes, name).store.keyCount;
 
@@ -91,6 +103,25 @@ describe('A mirror replica that lags a little', () => {
     asker(nodes, 'n1')('INCR hits', 'EXPIRE hits 100');
     nodes.advance(1_000);
     expect(asker(nodes, 'n2')('GET hits', 'TTL hits')).toBe('$1\r\n1\r\n:99\r\n');
+  });
+
+  it('judges a counter by the base that its sender had when it read it', () => {
+    start();
+    asker(nodes, 'n2')('INCRBY c 5', 'EXPIRE c 1000');
+    nodes.nowMs += 5;
+    asker(nodes, 'n1')('INCR c');
+    const [sender, receiver] = [keyspaceOf(nodes, 'n1'), keyspaceOf(nodes, 'n2')];
+    const limits = deltaLimits(STAGING_BYTES);
+    const sent = new OutgoingDelta(1, sender, limits, new SummaryVector(), []).makePart();
+    const { head } = messagesOf(sender).encode(MIRROR.db, { kind: 'delta', ...sent });
+    const whole = messagesOf(receiver).decode(Buffer.from(head)).message as DeltaPart;
+    const status = whole.status!;
+    const incoming = new IncomingDelta(receiver, limits.stagedBytes, false);
+    incoming.add({ ...whole, isLast: false, status: { ...status, progress: { ...status.progress, position: 0 } } }, 0);
+    // Before the last part, the sender gets the receiver's increment, and a survey raises its base.
+    const summary = new SummaryVector(status.sender.summary.greatest);
+    incoming.add({ ...whole, changes: [], status: { ...status, sender: { summary, isComplete: true } } }, 0);
+    expect(asker(nodes, 'n2')('GET c')).toBe('$1\r\n6\r\n');
   });
 
   it.each(['new keys', 'a hot key'])('slows a faster writer of %s, and sees its writes all the time', kind => {
@@ -223,6 +254,22 @@ describe('A mirror replica that lags far behind', () => {
     restart('n1');
     nodes.advance(30_000);
     expect(['n1', 'n2', 'n3'].map(name => call(name, 'DBSIZE'))).toEqual(Array(3).fill(`:${kept}`));
+  });
+
+  it.each([
+    ['that has earlier writes', start],
+    ['that has no write yet', startEmpty],
+  ])('passes its own writes to a node %s while it waits for a dead source', (_, begin) => {
+    begin();
+    nodes.lost = without('n1n2', 'n1n3', 'n2n3');
+    call('n3', 'SET own v');
+    // More than n2 would stage.
+    beginCatchUp('n1n2', 'n2n3');
+    advanceUntil(() => keysOn('n3') > KEYS - 20);
+    nodes.kill('n1');
+    nodes.lost = () => false;
+    nodes.advance(3_000);
+    expect([call('n2', 'GET own'), call('n2', 'EXISTS k0 k1 k2'), isComplete('n3')]).toEqual(['$1 v', ':0', false]);
   });
 
   it('catches up from a node of 0.4.0, which is sent nothing that it cannot read', () => {

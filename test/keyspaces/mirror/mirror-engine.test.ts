@@ -69,12 +69,12 @@ describe('A mirror keyspace of three nodes', () => {
     expect(asks.map(ask => ask('EXISTS k'))).toEqual(Array(3).fill(':1\r\n'));
   });
 
-  it('deletes the new value of a field on a node that has the old one, and nothing after WRONGTYPE', () => {
-    asks[0]!('HSET k f old g kept');
+  it('deletes a new field of a collection that it has, and nothing after WRONGTYPE', () => {
+    asks[0]!('HSET k g kept');
     nodes.advance(1_000);
     asks[0]!('HSET k f new');
     nodes.nowMs += 5;
-    expect(asks[1]!('HDEL k f', 'SREM k g')).toMatch(/^:1\r\n-WRONGTYPE/);
+    expect(asks[1]!('HDEL k f', 'SREM k g')).toMatch(/^:0\r\n-WRONGTYPE/);
     nodes.advance(1_000);
     expect(asks.map(ask => ask('HKEYS k'))).toEqual(Array(3).fill('*1\r\n$1\r\ng\r\n'));
     expect(keyspaceOf(nodes, 'n1').store.tombstoneCount).toBe(1);
@@ -443,5 +443,17 @@ describe('What a node of a mirror keyspace knows of others', () => {
     nodes.lost = () => false;
     nodes.advance(1_000);
     expect([first('GET k'), second('GET k')]).toEqual(Array(2).fill('$1\r\nv\r\n'));
+  });
+});
+
+describe('A mirror keyspace with a member down', () => {
+  it.each(['DEL missing$', 'HDEL h missing$'])('keeps the tombstones of %s within maxmemory', line => {
+    const maxMemoryBytes = 40_000;
+    const nodes = three({ keyspaces: [EVENTUAL, { ...MIRROR, maxMemoryBytes }] });
+    nodes.lost = without('n1n3', 'n2n3');
+    const ask = asker(nodes, 'n1');
+    for (let i = 0; i < 2_000; i++) ask(line.replace('$', String(i)));
+    expect(keyspaceOf(nodes, 'n1').store.usedBytes).toBeLessThan(maxMemoryBytes / 2);
+    expect(ask('SET k v')).toBe('+OK\r\n');
   });
 });
