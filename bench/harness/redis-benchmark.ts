@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { sha1Hex } from '../../src/lib/sha1.ts';
+import { sha1Hex } from '../../src/lib/sha.ts';
 
 /** The script of the case `EVALSHA`: a fixed-window rate limiter. */
 export const RATE_LIMITER = `

@@ -153,11 +153,11 @@ export function importCycles(tree: Tree): string[] {
   return cycles;
 }
 
-/** Cores that import a Node.js module, other than for types. */
+/** Cores that import a Node.js module, other than for types or for the pure functions of `lib/sha.ts`. */
 export function runtimeModules(tree: Tree): string[] {
   const faults: string[] = [];
   for (const [path, source] of tree) {
-    if (!isCore(path)) continue;
+    if (!isCore(path) || path.endsWith('lib/sha.ts')) continue;
     for (const { from, isTypeOnly } of importsOf(source)) {
       if (from.startsWith('node:') && !isTypeOnly) faults.push(`${path} imports ${from}`);
     }

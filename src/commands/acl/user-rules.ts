@@ -1,5 +1,5 @@
 import { equalsInConstantTime } from '../../lib/constant-time.ts';
-import { sha256Hex } from '../../lib/sha256.ts';
+import { sha256Hex } from '../../lib/sha.ts';
 import type { CommandCatalog } from '../core/description.ts';
 import { Permissions } from './permissions.ts';
 import { RuleError } from './rule-error.ts';

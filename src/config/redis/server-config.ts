@@ -1,4 +1,4 @@
-import { sha256Hex } from '../../lib/sha256.ts';
+import { sha256Hex } from '../../lib/sha.ts';
 import { isLoopback } from '../address.ts';
 import { type BindAddress, type Config, ConfigError } from '../config.ts';
 import { type ConfigSources, givenSettings, parseConfig, type Sourced } from '../parse-config.ts';

@@ -2,7 +2,7 @@ import { lineOf } from '../../commands/acl/acl-file.ts';
 import { MAX_RULE_BYTES, UserRules } from '../../commands/acl/user-rules.ts';
 import { DEFAULT_USER, type Login, type User, type Users } from '../../commands/acl/users.ts';
 import type { CommandTable } from '../../commands/core/command-table.ts';
-import { sha256Hex } from '../../lib/sha256.ts';
+import { sha256Hex } from '../../lib/sha.ts';
 import type { AclFile } from '../../ports/acl-file.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';

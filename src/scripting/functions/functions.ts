@@ -2,7 +2,7 @@ import { CommandError } from '../../commands/core/command-error.ts';
 import type { FunctionAccess, LibraryPolicy, ListedLibraries } from '../../commands/core/context.ts';
 import { matchesGlob } from '../../commands/core/glob.ts';
 import type { Executor } from '../../data/executor.ts';
-import { sha1Hex } from '../../lib/sha1.ts';
+import { sha1Hex } from '../../lib/sha.ts';
 import { Payload } from '../../rdb/payload.ts';
 import { keysAndArguments } from '../scripts/call-arguments.ts';
 import type { Execution } from '../scripts/execution.ts';

@@ -1,6 +1,6 @@
 import type { ByteReader } from '../../lib/byte-reader.ts';
 import type { ByteWriter } from '../../lib/byte-writer.ts';
-import { sha1Hex } from '../../lib/sha1.ts';
+import { sha1Hex } from '../../lib/sha.ts';
 import { SCRIPT_FLAGS, type ScriptFlag } from '../scripts/shebang.ts';
 
 export interface LibraryFunction {

@@ -1,6 +1,6 @@
 import { FORMER_REDIS_VERSION, isRedis72, REDIS_VERSION } from '../../commands/core/redis-version.ts';
 import { printfG } from '../../lib/printf-g.ts';
-import { sha1Hex } from '../../lib/sha1.ts';
+import { sha1Hex } from '../../lib/sha.ts';
 import { shortestDouble } from '../../lib/shortest-double.ts';
 import { toInt } from '../../lua/libraries/c-integers.ts';
 import { failArgument, type Library, numberAt, setFields } from '../../lua/libraries/library.ts';

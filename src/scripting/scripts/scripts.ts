@@ -1,7 +1,7 @@
 import type { ScriptAccess } from '../../commands/core/context.ts';
 import { NOT_AN_INTEGER } from '../../commands/core/errors.ts';
 import type { Executor } from '../../data/executor.ts';
-import { sha1Hex } from '../../lib/sha1.ts';
+import { sha1Hex } from '../../lib/sha.ts';
 import { keysAndArguments } from './call-arguments.ts';
 import type { Execution } from './execution.ts';
 import type { ScriptCache } from './script-cache.ts';

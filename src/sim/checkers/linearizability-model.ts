@@ -1,5 +1,5 @@
 import { assert } from '../../lib/assert.ts';
-import { sha1Hex } from '../../lib/sha1.ts';
+import { sha1Hex } from '../../lib/sha.ts';
 import {
   type Command,
   type Contents,

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { readerOf } from '../../../src/lib/byte-reader.ts';
 import { ByteWriter } from '../../../src/lib/byte-writer.ts';
-import { sha1Hex } from '../../../src/lib/sha1.ts';
+import { sha1Hex } from '../../../src/lib/sha.ts';
 import { Libraries, type Library, readLibrary, writeLibrary } from '../../../src/scripting/functions/libraries.ts';
 
 function library(name: string, functions: readonly string[], code = Buffer.from(name)): Library {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { sha1Hex } from '../../../src/lib/sha1.ts';
+import { sha1Hex } from '../../../src/lib/sha.ts';
 import { EVENTUAL } from '../../keyspaces/leaderless/test-network.ts';
 import { STRONG, StrongClient, threeStrong } from '../../keyspaces/strong/strong-nodes.ts';
 import type { Nodes } from '../../node/test-nodes.ts';
