@@ -33,8 +33,6 @@ const PERSISTENCE: ReadonlyMap<string, RegExp> = new Map([
 export class LiveConfig {
   /** What `CONFIG GET` shows. Always the same object. */
   readonly shown = new Map<string, string>();
-  /** What `CONFIG GET` showed at the start. */
-  readonly configured = new Map<string, string>();
   /** Always the same object, without getters, because every command reads it. */
   readonly requestLimits = { ...DEFAULT_REQUEST_LIMITS };
   readonly #log: Log;
@@ -57,7 +55,6 @@ export class LiveConfig {
   listensOn(clients: ClientAddresses): void {
     this.#clients = clients;
     this.#show();
-    for (const [name, value] of this.shown) this.configured.set(name, value);
   }
 
   /** Implements `SettingsPort.reconfigure`. */

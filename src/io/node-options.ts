@@ -63,7 +63,6 @@ export function nodeOptionsOf(live: LiveConfig, clients: ClientAddresses, bus: B
     tombstoneHorizonMs: config['tombstone-horizon'],
     version: packageVersion(),
     settings: live.shown,
-    configuredSettings: live.configured,
     configFile: config.redisConf?.file,
     renames: config.redisConf?.renames,
     tunables: config.redisConf?.tunables,

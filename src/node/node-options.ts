@@ -61,8 +61,6 @@ export interface NodeOptions extends LeaderlessOptions {
   readonly keyspaceEvents: string;
   /** What `CONFIG GET` returns. */
   readonly settings: ReadonlyMap<string, string>;
-  /** `settings` as configured, before any `CONFIG SET`. Undefined if they cannot change. */
-  readonly configuredSettings?: ReadonlyMap<string, string>;
   /** The absolute path of the redis.conf. */
   readonly configFile?: string | undefined;
   /** As `CommandRenames.text`. */

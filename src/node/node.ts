@@ -455,7 +455,6 @@ export class Node implements NodeStatus {
     this.#freeMemoryReports?.tick(nowMs);
     this.pubsub.tick();
     this.settings.tick();
-    if (this.#cluster !== undefined) this.clusterConfig.publish();
     this.storage?.tick(nowMs);
     this.#explainer?.tick();
     this.clientQueries.tick();
@@ -685,7 +684,7 @@ export class Node implements NodeStatus {
     if (events !== undefined) this.keyspaceEvents.select(events.value);
     this.storage?.persistSettings(this.settings.entries);
     this.users.adopt(entries);
-    this.clusterConfig.adopt();
+    this.clusterConfig.adopt(entries, this.#cluster === undefined);
     this.initialLoad.update();
   }
 

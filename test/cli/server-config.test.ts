@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { sendRequests } from '../../src/cli/resp-client.ts';
 import { TRANSLATED } from '../../src/config/redis/directives.ts';
 import { SLOW } from '../support/long.ts';
-import { DEADLINE_MS, until } from '../support/until.ts';
+import { DEADLINE_MS } from '../support/until.ts';
 import { freePorts } from './coterie-process.ts';
 import { run, temporaryDir } from './server-process.ts';
 import { startWithFile } from './server-with-file.ts';
@@ -51,24 +51,26 @@ it('a server without a data directory refuses appendonly, and keeps a new passwo
   expect(await run(port, 'PING', 'AUTH sesame')).toEqual([expect.stringMatching(/^-NOAUTH/), 'OK']);
 });
 
-it('the memory limit and policy change on all nodes, and outlast restarts until a file is edited', SLOW, async () => {
+it('the memory limit and policy change on all nodes, and the latest CONFIG SET outlasts restarts', SLOW, async () => {
   const base = await freePorts(3);
   const ports = [base, base + 1, base + 2];
   const files = ports.map(() => join(temporaryDir(), 'redis.conf'));
   const peers = ports.map(port => `127.0.0.1:${port + 10_000}`).join(' ');
-  const write = (i: number, more = '') =>
-    writeFileSync(files[i]!, `port ${ports[i]}\ndir ${join(files[i]!, '..')}\njoin ${peers}\n${more}`);
-  for (const i of ports.keys()) write(i);
+  for (const [i, file] of files.entries())
+    writeFileSync(file, `port ${ports[i]}\ndir ${join(file, '..')}\njoin ${peers}\n`);
   const servers = await Promise.all(files.map(file => startWithFile(file)));
   const shown = async () =>
     (await Promise.all(ports.map(port => run(port, 'CONFIG GET maxmemory maxmemory-policy')))).map(String);
   expect(await set(base, 'maxmemory', '8mb', 'maxmemory-policy', 'ALLKEYS-LRU')).toBe('OK');
   expect(await shown()).toEqual(ports.map(() => 'maxmemory,8388608,maxmemory-policy,allkeys-lru'));
 
+  expect(await run(base + 1, 'CONFIG REWRITE')).toEqual(['OK']);
+  const expected = ports.map(() => 'maxmemory,16777216,maxmemory-policy,allkeys-lru');
+  expect(await set(base, 'maxmemory', '16mb', 'notify-keyspace-events', 'Ex')).toBe('OK');
+  expect(await shown()).toEqual(expected);
+
   await servers[1]!.stop();
-  write(1, 'maxmemory 16mb\n');
+  expect(readFileSync(files[1]!, 'utf8')).toContain('maxmemory 8388608');
   await startWithFile(files[1]!);
-  await until('all have the edited limit', async () =>
-    (await shown()).every(text => text === 'maxmemory,16777216,maxmemory-policy,allkeys-lru'),
-  );
+  expect(await shown()).toEqual(expected);
 });

@@ -45,7 +45,8 @@ export function changeSettings({ args, reply, server, connection }: CommandConte
   }
   const problem = server.reconfigure(ofProcess);
   if (problem !== undefined) return refuse(problem.name, Buffer.from(problem.reason).toString('latin1'));
-  changes.push(done => server.shareSettings([...ofProcess.keys()], () => done()));
+  // First, so that no other change can delay it or fail while only this node has the new values.
+  changes.unshift(done => server.shareSettings([...ofProcess.keys()], () => done()));
   const fill = server.deferReply(connection);
   const changeFrom = (index: number, error?: string): void => {
     if (error !== undefined) fill(later => later.errorBytes(error));

@@ -1,84 +1,81 @@
 import type { SettingsPort } from '../../commands/server-ports/settings.ts';
 import type { Log } from '../../ports/log.ts';
 import type { NodeOptions } from '../node-options.ts';
+import type { SettingEntry } from './setting-messages.ts';
 import type { SharedSettings } from './shared-settings.ts';
 
-const VALUE = 'config:';
-/** Sorts before `VALUE`, so a node that restarts without a disk receives these entries first. */
-const CONFIGURED = 'config-of:';
+const PREFIX = 'config:';
 /** Precedes each value, because an empty entry is a tombstone. */
 const MARK = '=';
 
-type Options = Pick<NodeOptions, 'name' | 'preset' | 'settings' | 'configuredSettings'>;
+type Options = Pick<NodeOptions, 'preset' | 'settings'>;
 
 /**
  * The settings that decide which keys exist, and that `CONFIG SET` therefore changes on all nodes: eviction policies,
  * and under the preset, where any node may be the leader that evicts, also `maxmemory`.
  *
- * The latest change wins, whether by `CONFIG SET` or by editing a file. For that, each node records the value that it
- * was configured with. If it restarts with another, that one becomes the cluster's.
+ * As with users, the latest `CONFIG SET` overrides every node's configuration. A start never changes the cluster's
+ * value: a node cannot tell whether its file is newer than that value.
  */
 export class ClusterConfig {
-  readonly #options: Options;
-  readonly #settings: Pick<SharedSettings, 'entries' | 'set'>;
+  readonly #values: Options['settings'];
+  readonly #settings: Pick<SharedSettings, 'set'>;
   readonly #reconfigure: SettingsPort['reconfigure'];
   readonly #log: Log;
-  readonly #names: readonly string[];
-  /** Entries to publish once the node is a member. */
-  readonly #unpublished = new Map<string, string>();
+  readonly #sharedNames: RegExp;
 
   constructor(
     options: Options,
-    settings: Pick<SharedSettings, 'entries' | 'set'>,
+    settings: Pick<SharedSettings, 'set'>,
     reconfigure: SettingsPort['reconfigure'],
     log: Log,
   ) {
-    this.#options = options;
+    this.#values = options.settings;
     this.#settings = settings;
     this.#reconfigure = reconfigure;
     this.#log = log;
-    const shared = options.preset === undefined ? /^(db\d+\.)?maxmemory-policy$/ : /^(db\d+\.)?maxmemory(-policy)?$/;
-    this.#names = [...(options.configuredSettings?.keys() ?? [])].filter(name => shared.test(name));
+    this.#sharedNames =
+      options.preset === undefined ? /^(db\d+\.)?maxmemory-policy$/ : /^(db\d+\.)?maxmemory(-policy)?$/;
   }
 
   /** Implements `SettingsPort.shareSettings`. */
   share(names: readonly string[], done: () => void): void {
     const entries = names
-      .filter(name => this.#names.includes(name))
-      .map(name => [VALUE + name, MARK + this.#options.settings.get(name)] as const)
-      .filter(([key, value]) => this.#valueOf(key) !== value);
+      .filter(name => this.#isShared(name))
+      .map(name => [PREFIX + name, MARK + this.#values.get(name)] as const);
     if (entries.length === 0) done();
     else this.#settings.set(new Map(entries), done);
   }
 
-  /** Call this when shared settings have changed. */
-  adopt(): void {
-    this.#unpublished.clear();
-    for (const name of this.#names) {
-      const shared = this.#valueOf(VALUE + name);
-      if (shared === undefined) continue;
-      const key = `${CONFIGURED}${this.#options.name}:${name}`;
-      const [recorded, configured] = [this.#valueOf(key), MARK + this.#options.configuredSettings!.get(name)];
-      if (recorded !== configured) this.#unpublished.set(key, configured);
-      const isEdited = recorded !== undefined && recorded !== configured;
-      if (isEdited) this.#unpublished.set(VALUE + name, configured);
-      this.#apply(name, (isEdited ? configured : shared).slice(MARK.length));
+  /**
+   * Call this with the shared settings that have changed.
+   *
+   * @param isStarting whether the node's values are still those of its configuration.
+   */
+  adopt(entries: readonly SettingEntry[], isStarting: boolean): void {
+    for (const entry of entries) {
+      const name = entry.name.slice(PREFIX.length);
+      if (entry.name.startsWith(PREFIX) && this.#isShared(name))
+        this.#apply(name, entry.value.slice(MARK.length), isStarting);
     }
   }
 
-  /** Call this on each tick while the node is a member. */
-  publish(): void {
-    if (this.#unpublished.size > 0) this.#settings.set(new Map(this.#unpublished), () => {});
+  #isShared(name: string): boolean {
+    return this.#sharedNames.test(name) && this.#values.has(name);
   }
 
-  #valueOf(key: string): string | undefined {
-    return this.#settings.entries.get(key)?.value;
-  }
-
-  #apply(name: string, value: string): void {
-    if (this.#options.settings.get(name) === value) return;
-    const problem = this.#reconfigure(new Map([[name, value]]));
-    if (problem === undefined) this.#log.info("using the cluster's value of a setting", { name, value });
-    else this.#log.warn("cannot use the cluster's value of a setting", { name, value, reason: problem.reason });
+  #apply(setting: string, value: string, isStarting: boolean): void {
+    const former = this.#values.get(setting);
+    if (former === value) return;
+    const problem = this.#reconfigure(new Map([[setting, value]]));
+    if (problem !== undefined)
+      this.#log.warn("cannot use the cluster's value of a setting", { setting, value, reason: problem.reason });
+    else if (isStarting)
+      this.#log.warn('an earlier CONFIG SET overrides the configuration: to change this setting, run CONFIG SET', {
+        setting,
+        value,
+        configured: former,
+      });
+    else this.#log.info("using the cluster's value of a setting", { setting, value });
   }
 }

@@ -2,35 +2,31 @@ import { expect, it } from 'vitest';
 import { ClusterConfig } from '../../../src/node/settings/cluster-config.ts';
 import type { SettingEntry } from '../../../src/node/settings/setting-messages.ts';
 
-const LOG = { info: () => {}, warn: () => {}, error: () => {} };
-
 /** Nodes that share one map of entries, which outlasts their restarts. */
 function clusterOf(preset: string | undefined) {
   const entries = new Map<string, SettingEntry>();
   const running = new Map<string, ClusterConfig>();
   const set = (values: ReadonlyMap<string, string>, done: (unacknowledged: readonly string[]) => void): void => {
-    for (const [name, value] of values) entries.set(name, { name, value, atMs: 0, by: 'n1' });
-    for (const node of running.values()) node.adopt();
+    const changed = Array.from(values, ([name, value]) => ({ name, value, atMs: 0, by: 'n1' }));
+    for (const entry of changed) entries.set(entry.name, entry);
+    for (const node of running.values()) node.adopt(changed, false);
     done([]);
   };
-  const tick = (): void => {
-    for (const node of running.values()) node.publish();
-  };
   return function start(name: string, maxmemory = '0') {
-    const configuredSettings = new Map(Object.entries({ maxmemory, 'maxmemory-policy': 'noeviction', timeout: '0' }));
-    const settings = new Map(configuredSettings);
+    const settings = new Map(Object.entries({ maxmemory, 'maxmemory-policy': 'noeviction', timeout: '0' }));
     const reconfigure = (values: ReadonlyMap<string, string>): undefined => {
       for (const [setting, value] of values) settings.set(setting, value);
     };
-    const node = new ClusterConfig({ name, preset, settings, configuredSettings }, { entries, set }, reconfigure, LOG);
+    const warnings: unknown[] = [];
+    const log = { info() {}, warn: (_: string, fields?: object) => void warnings.push(fields), error() {} };
+    const node = new ClusterConfig({ preset, settings }, { set }, reconfigure, log);
     running.set(name, node);
-    node.adopt();
-    tick();
+    node.adopt([...entries.values()], true);
     const change = (values: Record<string, string>): void => {
       reconfigure(new Map(Object.entries(values)));
-      node.share(Object.keys(values), tick);
+      node.share(Object.keys(values), () => {});
     };
-    return { change, values: () => [...settings.values()].join() };
+    return { change, warnings, values: () => [...settings.values()].join() };
   };
 }
 
@@ -41,15 +37,15 @@ it.each([
   const start = clusterOf(preset);
   const [n1, n2] = [start('n1'), start('n2')];
   n1.change({ maxmemory: '8', 'maxmemory-policy': 'allkeys-lru', timeout: '5' });
-  expect(n2.values()).toBe(expected);
+  expect([n2.values(), n2.warnings]).toEqual([expected, []]);
 });
 
-it('a change outlasts restarts and reaches new nodes, until a node restarts with an edited value', () => {
+it('a change outlasts restarts and reaches new nodes, which warn if they are configured otherwise', () => {
   const start = clusterOf('redis');
   const n1 = start('n1', '1');
   start('n2', '2');
   n1.change({ maxmemory: '8' });
-  expect([start('n2', '2').values(), start('n3', '3').values()]).toEqual(['8,noeviction,0', '8,noeviction,0']);
-  start('n2', '9');
-  expect([n1.values(), start('n3', '3').values()]).toEqual(['9,noeviction,0', '9,noeviction,0']);
+  const nodes = [n1, start('n2', '9'), start('n3', '8')];
+  expect(nodes.map(node => node.values())).toEqual(nodes.map(() => '8,noeviction,0'));
+  expect(nodes.map(node => node.warnings)).toEqual([[], [{ setting: 'maxmemory', value: '8', configured: '9' }], []]);
 });
