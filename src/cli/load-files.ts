@@ -3,6 +3,7 @@ import { stat } from 'node:fs/promises';
 import { CommandRenames } from '../commands/core/command-renames.ts';
 import { RdbReader } from '../io/rdb/rdb-reader.ts';
 import type { RunningNode } from '../io/run-node.ts';
+import { tooFewDatabases } from '../lib/max-db.ts';
 import { readAofCommand } from '../rdb/aof.ts';
 import { MissingBytesError, RdbFormatError } from '../rdb/rdb-error.ts';
 import { CommandReplay } from './aof/command-replay.ts';
@@ -77,7 +78,7 @@ export async function loadFiles(
       try {
         if (!files.isAppendOnly || (await hasPreamble(reader))) await importFile(reader, importer);
         await importer.finish();
-        if (!files.isAppendOnly || (await replay(reader, replays[index]!, renames))) continue;
+        if (!files.isAppendOnly || (await replay(reader, replays[index]!, renames, sameNumbers.size))) continue;
         if (!files.allowsTruncation || index < files.paths.length - 1) throw new RdbFormatError('it ends too early');
         observer.warn(`${path} ends in an incomplete command or transaction, which is ignored, as in Redis`);
       } catch (error) {
@@ -89,7 +90,9 @@ export async function loadFiles(
     }
     const hasFields = [importer, ...replays].some(({ hasFieldExpiries }) => hasFieldExpiries);
     if (files.isAppendOnly) await restoreAllExpiries(connection, target, hasFields);
-    return importer.omissions;
+    const { omissions, omittedDatabases } = importer;
+    if (omissions.length === 0 || omittedDatabases.size === 0) return omissions;
+    return [tooFewDatabases(Math.max(...omittedDatabases), sameNumbers.size)];
   } finally {
     clearInterval(timer);
     target.close();
@@ -131,14 +134,19 @@ async function replay(
   reader: RdbReader,
   commands: CommandReplay,
   renames: CommandRenames | undefined,
+  databaseCount: number,
 ): Promise<boolean> {
   let isComplete = true;
   try {
     while ((await reader.peek(1)).length > 0) {
       const { offset } = reader;
       const args = await reader.read(readAofCommand);
+      if (args === undefined) continue;
       // Redis logs a command under its new name, unless it has rewritten the command.
-      if (args !== undefined) await commands.add(renames?.translate(args) ?? args, offset);
+      const command = renames?.translate(args) ?? args;
+      const db = command.length === 2 && /^select$/i.test(String(command[0])) ? Number(String(command[1])) : 0;
+      if (db >= databaseCount) throw new Failure(1, tooFewDatabases(db, databaseCount));
+      await commands.add(command, offset);
     }
   } catch (error) {
     if (!(error instanceof MissingBytesError)) throw error;

@@ -3,3 +3,10 @@ export const DEFAULT_DATABASES = 16;
 
 /** The highest database number. The setting `databases` extends a strong keyspace up to it. */
 export const MAX_DB = 255;
+
+/** The error for data in database `db`, on a node that has `count` databases. */
+export function tooFewDatabases(db: number, count: number): string {
+  return db > MAX_DB
+    ? `database ${db} is in use, but only databases 0 to ${MAX_DB} can exist: move its keys to one of those`
+    : `database ${db} is in use, but databases is ${count}: set databases to ${db + 1} or more`;
+}

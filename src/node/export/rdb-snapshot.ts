@@ -6,6 +6,7 @@ import type { Clock } from '../../ports/clock.ts';
 import { EXPIRING_HASH_VERSION } from '../../rdb/expiring-hashes.ts';
 import { RdbFileOutput } from '../../rdb/file-output.ts';
 import { WRITTEN_VERSION } from '../../rdb/payload.ts';
+import { hiddenKeysProblem } from '../hidden-databases.ts';
 import { type Pause, RETRYING, ScannedKeys, WAITING } from './scanned-keys.ts';
 
 /** How long the strong keyspaces may take to confirm that this node is up to date. */
@@ -113,6 +114,9 @@ export class RdbSnapshot {
   /** Yields once per time slice. @throws CopyError */
   *#file(auxiliary: Readonly<Record<string, string>>): Generator<Uint8Array | Pause, void> {
     const { databases, hasKeys, hasFieldExpiry } = this.#request;
+    // Another node may have more databases, and a backup without them would look complete.
+    const hidden = hasKeys ? hiddenKeysProblem(this.#keyspaces) : undefined;
+    if (hidden !== undefined) throw new CopyError(hidden);
     const copies = this.#copies as ReadonlyMap<Database, KeyspaceCopy>;
     const expiresFields = [...copies.values()].some(copy => copy.withFieldExpiry.some(db => databases.has(db)));
     // Redis refuses a later version than its own, so the file claims no more than it needs.

@@ -21,6 +21,7 @@ import { restoreGroup, type StoredGroup } from '../../raft-host/group-log.ts';
 import type { GroupDisk } from '../../topology/placement-group.ts';
 import { PLACEMENT_LOG } from '../../topology/placement-group.ts';
 import type { Cluster } from '../cluster.ts';
+import { hiddenKeysProblem } from '../hidden-databases.ts';
 import type { SettingEntry } from '../settings/setting-messages.ts';
 import { NodeDisk, type NodeDiskOptions } from './node-disk.ts';
 import { NodeTable, type StoredNode } from './node-table.ts';
@@ -348,6 +349,8 @@ export class NodeStorage {
     const startedMs = this.#clock.monotonicMs();
     this.#restoreEngines(stored.completeness, isDamaged, (failure, recovered) => {
       if (failure !== undefined) return this.#cannotRead(failure);
+      const hidden = hiddenKeysProblem(cluster.databases.values());
+      if (hidden !== undefined) return this.#setProblem('unusable', hidden);
       this.#logRecovered(recovered, this.#clock.monotonicMs() - startedMs);
       const { torn } = this.#raw;
       if (torn !== undefined)
