@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ServerNode } from '../commands/server-ports/cluster.ts';
+import type { ServerKeyspace } from '../commands/server-ports/keyspaces.ts';
 import type { Config } from '../config/config.ts';
 import type { DatasetOffer } from '../membership/bootstrap/initial-dataset.ts';
 import type { Saves } from '../node/export/saves.ts';
@@ -66,6 +67,8 @@ export interface RunningNode {
   openLoaderSession(onProgress: () => void): LoaderSession;
   /** The members of the cluster, as this node sees them. */
   members(): readonly ServerNode[];
+  /** This node's replicas. Empty until it knows its cluster. */
+  keyspaces(): readonly ServerKeyspace[];
   /**
    * Hands off its data and leaves the cluster. Resolves when the node has left, or with the reason if it cannot leave
    * or `leave-timeout` expires.
@@ -285,6 +288,7 @@ export async function runNode(
     turnedAway: turnedAway.promise,
     shutdownRequested: shutdownRequested.promise,
     initialLoad: node.initialLoad,
+    keyspaces: () => Array.from(node.cluster?.databases.values() ?? [], each => each.describe()),
     saves: node.saves,
     clusterId: () => node.cluster?.id,
     config: () => live.current,

@@ -4,8 +4,6 @@ import type { SharedSettings } from './settings/shared-settings.ts';
 
 /** The shared setting that holds the dataset's token once it is loaded. */
 const LOADED = 'initial-dataset';
-/** The shared setting that is `snapshot` if the files are one. Otherwise they count as an append-only file. */
-const FORMAT = 'initial-dataset-format';
 
 /**
  * Keeps clients out of a new cluster until one of its nodes has loaded the files of a Redis server.
@@ -14,13 +12,11 @@ const FORMAT = 'initial-dataset-format';
  * load, and a cluster that exists never accepts another one. The loader announces the end in a shared setting.
  */
 export class InitialLoad {
-  /** Whether clients get `LOADING`. */
-  isPending = false;
   /**
-   * Whether caches may exceed their memory limit. The commands of an append-only file assume that no key is evicted
-   * between them: an `INCR` would start from 0, and an `RPUSH` would rebuild part of a list.
+   * Whether clients get `LOADING`. No memory limit applies meanwhile, as in Redis: a full server must be able to load its
+   * own files, and the commands of an append-only file assume that no key is evicted between them.
    */
-  postponesEviction = false;
+  isPending = false;
   /** Undefined if the cluster began empty, or is not known yet. */
   dataset: InitialDataset | undefined;
   readonly #settings: SharedSettings;
@@ -43,12 +39,6 @@ export class InitialLoad {
   update(): void {
     const { entries } = this.#settings;
     this.isPending = this.dataset !== undefined && entries.get(LOADED)?.value !== this.dataset.token;
-    this.postponesEviction = this.isPending && entries.get(FORMAT)?.value !== 'snapshot';
-  }
-
-  /** Called by the loader before each attempt. */
-  begin(format: 'snapshot' | 'append-only'): void {
-    this.#settings.set(new Map([[FORMAT, format]]), () => {});
   }
 
   /** Opens the cluster to clients. Only the loader calls this, and it must never load again afterwards. */

@@ -1,5 +1,5 @@
 import type { Database } from '../keyspaces/database.ts';
-import { evictionPolicyOf, type KeyspacePolicy } from '../keyspaces/policy.ts';
+import type { KeyspacePolicy } from '../keyspaces/policy.ts';
 
 /** A keyspace's claim on the node's memory. */
 export interface Claim {
@@ -48,9 +48,9 @@ export class MemoryBudget {
 
   /**
    * @param totalBytes 0 means unlimited.
-   * @param postponesEviction whether keyspaces with an eviction policy have no limit for now.
+   * @param isSuspended whether no limit applies for now.
    */
-  constructor(keyspaces: readonly KeyspacePolicy[], totalBytes: () => number, postponesEviction: () => boolean) {
+  constructor(keyspaces: readonly KeyspacePolicy[], totalBytes: () => number, isSuspended: () => boolean) {
     this.#configured = keyspaces;
     this.#totalBytes = totalBytes;
     this.keyspaces = keyspaces.map((policy, index) => {
@@ -62,8 +62,7 @@ export class MemoryBudget {
           return policy.evictionPolicy;
         },
         get maxMemoryBytes() {
-          if (postponesEviction() && evictionPolicyOf(policy) !== 'noeviction') return 0;
-          return limitOf(policy.maxMemoryBytes);
+          return isSuspended() ? 0 : limitOf(policy.maxMemoryBytes);
         },
       };
     });

@@ -155,7 +155,7 @@ export class Node implements NodeStatus {
     this.#memoryBudget = new MemoryBudget(
       options.keyspaces,
       () => options.maxMemoryTotalBytes?.() ?? 0,
-      () => this.initialLoad.postponesEviction,
+      () => this.initialLoad.isPending,
     );
     this.#guard = new ClockGuard(
       ports.clock,

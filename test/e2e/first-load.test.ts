@@ -104,6 +104,20 @@ describe('The first start of coterie server', () => {
     expect(new Set(lengths)).toEqual(new Set([0, 2]));
   });
 
+  it.each([
+    ['noeviction', 'writes fail with OOM'],
+    ['volatile-lru', 'keys may be evicted'],
+  ])('loads a whole dump.rdb above maxmemory with %s, and warns', SLOW, async (policy, effect) => {
+    const [dir, port] = [temporaryDir(), await freePort()];
+    const first = await new ServerProcess(dir, port, '--save', '').ready();
+    await run(port, ...Array.from({ length: 2000 }, (_, i) => `SET k${i} ${'x'.repeat(1000)}`), 'SAVE');
+    await first.kill();
+    const limit = ['--maxmemory', '1mb', '--maxmemory-policy', policy];
+    const second = await new ServerProcess(dir, port, '--save', '', ...limit).ready();
+    expect(second.stdout).toContain(`exceeds the memory limit, so ${effect}`);
+    expect(await run(port, 'DBSIZE', 'SET k v')).toEqual([2000, expect.stringMatching(/^-OOM/)]);
+  });
+
   it('stops at a corrupt file, and starts empty only if told to', SLOW, async () => {
     const dir = dirWith(Buffer.concat([aofOf(...Array(1500).fill('INCR n')), Buffer.from('garbage'), aofOf('INCR n')]));
     const port = await freePort();

@@ -122,7 +122,6 @@ export class FirstLoad {
     if (this.#isEnabled && this.#files === undefined)
       throw new Failure(1, 'an earlier start began to load them, but they are gone from dir');
     const files = this.#files ?? NO_FILES;
-    node.initialLoad.begin(files.isAppendOnly ? 'append-only' : 'snapshot');
     const startedMs = performance.now();
     const omissions = await loadFiles(files, node, {
       progress: progress => this.#log.info('loading the files of Redis', { progress }),
@@ -133,6 +132,21 @@ export class FirstLoad {
     if (!this.#isEnabled) return this.#log.warn('discarded the incomplete load of the files of Redis');
     node.saves?.loaded(files.isAppendOnly ? 'aof' : 'rdb');
     this.#log.info('loaded the files of Redis', { files: files.paths, ms: Math.round(performance.now() - startedMs) });
+    this.#warnIfFull(node);
+  }
+
+  #warnIfFull(node: RunningNode): void {
+    const config = node.config();
+    for (const { db, usedBytes, evictionPolicy } of node.keyspaces()) {
+      const own = config.keyspaces.find(each => each.db === db)!.maxMemoryBytes || config.maxmemory;
+      const limitBytes = Math.min(...[own, config['maxmemory-total']].filter(bytes => bytes > 0));
+      if (usedBytes <= limitBytes) continue;
+      const effect = evictionPolicy === 'noeviction' ? 'writes fail with OOM' : 'keys may be evicted';
+      this.#log.warn(`the loaded data exceeds the memory limit, so ${effect}: raise maxmemory`, {
+        usedBytes,
+        limitBytes,
+      });
+    }
   }
 
   #persist(): void {
