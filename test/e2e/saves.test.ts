@@ -193,6 +193,20 @@ describe('coterie server', () => {
     expect([(await server.ended).status, has('last')]).toEqual([0, saves]);
   });
 
+  it('accepts writes after a failed background save, whatever stop-writes-on-bgsave-error says', SLOW, async () => {
+    const { port, dump, start } = await site();
+    const first = await start('--stop-writes-on-bgsave-error', 'yes').ready();
+    mkdirSync(dump);
+    expect(await run(port, 'BGSAVE')).toEqual([STARTED]);
+    await first.printed(/cannot save a snapshot/);
+    expect(await persistence(port)).toMatchObject({ rdb_last_bgsave_status: 'err' });
+    expect(await run(port, 'SET k later')).toEqual(['OK']);
+    await first.kill();
+    rmSync(dump, { recursive: true });
+    await start().ready();
+    expect(await run(port, 'GET k')).toEqual(['later']);
+  });
+
   it('reports a failed save, and does not stop while the file is the only copy', SLOW, async () => {
     const { dir, port, dump, start, has } = await site();
     const server = await start('--save', '', '--shutdown-on-sigterm', 'save').ready();
