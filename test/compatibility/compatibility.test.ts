@@ -4,11 +4,29 @@ import { hasRedis72, RedisProcess } from '../commands/redis-process.ts';
 import { isLong, SLOW } from '../support/long.ts';
 import { Comparison } from './comparison.ts';
 import { compatibilityDocument } from './document.ts';
+import { areEquivalent, callOf } from './known-differences.ts';
 import { compareScripts, compareSeed, PROTOCOLS, SUBJECTS } from './search.ts';
 
 const SEEDS = isLong ? 2_000 : 25;
 /** Each has 50 scripts. */
 const SCRIPT_SEEDS = isLong ? 2_000 : 20;
+
+/** Sequences that only a rare seed generates. Arguments are separated by spaces. */
+const RARE: Readonly<Record<string, readonly string[]>> = {
+  'names with a NUL': [
+    'CLIENT SETNAME 1\0\xff\n',
+    'CLIENT GETNAME',
+    'CLIENT SETNAME \n\0',
+    'HELLO 3 SETNAME \0\xff',
+    'CLIENT GETNAME',
+    'CLIENT SETINFO lib-ver 1\0',
+  ],
+  'wrong options of REPLCONF': [
+    'REPLCONF \x80\0\xff x',
+    `REPLCONF ${'x'.repeat(300)} x`,
+    'REPLCONF rdb-filter-only \x80\0\xff',
+  ],
+};
 
 describe.runIf(hasRedis72())('Random commands', () => {
   let redis: RedisProcess;
@@ -37,6 +55,12 @@ describe.runIf(hasRedis72())('Random commands', () => {
       },
     );
   }
+
+  it.each(Object.entries(RARE))('with %s get the replies of Redis 7.2', async (_, lines) => {
+    const commands = lines.map(line => line.split(' '));
+    const exchanges = await comparison.run(commands, 3, '3');
+    expect(exchanges.filter(exchange => !areEquivalent(callOf(exchange)))).toEqual([]);
+  });
 
   it.each(PROTOCOLS)('in scripts get the replies of Redis 7.2 in RESP%s', async protocol => {
     for (let seed = 1; seed <= SCRIPT_SEEDS; seed++) {

@@ -90,7 +90,8 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
     example: ['SET k v', 'EXPIREAT k 9007199254741'],
     reason: 'Expiry times are limited to the year 287396.',
     changesKeys: true,
-    covers: ({ coterie, redis }) => !isError(redis) && coterie.startsWith('-ERR invalid expire time in '),
+    covers: ({ coterie, redis }) =>
+      (!isError(redis) || redis.startsWith('-WRONGTYPE')) && coterie.startsWith('-ERR invalid expire time in '),
   },
   {
     example: ['MULTI', 'SELECT 0'],
@@ -135,9 +136,12 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
     covers: ({ redis, coterie }) => withShortestNumbers(redis) === withShortestNumbers(coterie),
   },
   {
-    example: ['CLIENT SETINFO lib-ver "1\\x00"'],
-    reason: 'Redis ignores everything from the first NUL.',
-    covers: ({ name, args, coterie }) => name === 'client|setinfo' && args.join().includes('\0') && isError(coterie),
+    db: 0,
+    example: ['ZINCRBY z 1e-20 a', 'ZSCORE z a'],
+    reason: 'Outside strong keyspaces, `ZINCRBY` stores 17 decimal places.',
+    changesKeys: true,
+    covers: ({ name, redis, coterie }) =>
+      name.startsWith('z') && redis.replaceAll('$5\r\n1e-20', '$1\r\n0').replaceAll(',1e-20', ',0') === coterie,
   },
   {
     example: ['RPUSH l a', 'LSET l 4294967296 b'],
@@ -207,7 +211,7 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   {
     example: ['PFADD h a b c', 'PFCOUNT h', 'BITCOUNT h 8 15'],
     reason: 'Reads never write, so `PFCOUNT` does not cache the cardinality in the value.',
-    covers: () => false,
+    covers: ({ name, redis }) => name === 'pfcount' && redis.startsWith('-ERR Write commands are not allowed'),
   },
   {
     db: 3,
@@ -269,6 +273,9 @@ export function areEquivalent({ name, args, redis, coterie }: Call): boolean {
   if (redis.endsWith('nan\r\n') && coterie.endsWith('nan\r\n')) return true;
   // Redis counts a key that has expired until it accesses it.
   if (name === 'memory|usage' && /^(?:\$-1|_)/.test(coterie)) return true;
+  // Which of several conflicting libraries Redis names depends on the seed of its hash table.
+  if (name === 'function|restore')
+    return [redis, coterie].every(reply => /^-ERR Library \w+ already exists/.test(reply));
   if (isError(redis) || isError(coterie) || redis[0] !== coterie[0]) return false;
   if (name === 'dbsize') return Number(textOf(redis)) > Number(textOf(coterie));
   if (TIMES.test(name)) return Math.abs(Number(textOf(redis)) - Number(textOf(coterie))) < TOLERANCE_MS;

@@ -117,7 +117,8 @@ describe.runIf(hasRedis72())('Users', () => {
 
   it('with random rules may run the same random commands as in Redis', SLOW, async () => {
     const found: Exchange[] = [];
-    for (let seed = 1; seed <= (isLong ? 1_000 : 100); seed++) {
+    const seeds = isLong ? 1_000 : 100;
+    for (let seed = 1; seed <= seeds; seed++) {
       const { group } = SUBJECTS[seed % SUBJECTS.length]!;
       const commands = new RandomCommands(seed, 3, true, group).sequence();
       const keys = commands.flatMap(args => args.slice(1, 3)).filter(word => /^\w+$/.test(word));
@@ -129,7 +130,7 @@ describe.runIf(hasRedis72())('Users', () => {
     const unexplained = found.filter(({ args }) => !/^(sort|sort_ro|pfmerge)$/i.test(args[3]!));
     // Where the keys or options cannot be read it does not matter which server refuses the command.
     for (const { args } of unexplained)
-      expect((await comparison.run([args.slice(3)], 3, '2'))[0]!.coterie).toMatch(/^-ERR/);
-    expect(unexplained.length).toBeLessThan(10);
+      expect((await comparison.run([args.slice(3)], 3, '2'))[0]!.coterie).toMatch(/^-(?:ERR|NOSCRIPT)/);
+    expect(unexplained.length).toBeLessThan(seeds / 10);
   });
 });

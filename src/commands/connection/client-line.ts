@@ -11,12 +11,17 @@ export function clientLine(connection: Connection, nowMs: number): string {
   const seconds = (sinceMs: number) => Math.max(0, Math.floor((nowMs - sinceMs) / 1000));
   const count = (kind: SubscriptionKind) => subscriptions?.count(kind) ?? 0;
   return [
-    `id=${id} addr=${address} laddr=${localAddress} fd=-1 name=${name}`,
+    `id=${id} addr=${address} laddr=${localAddress} fd=-1 name=${beforeNul(name)}`,
     `age=${seconds(openedMs)} idle=${seconds(lastHeardMs)} flags=${flagsOf(connection)} db=${db}`,
     `sub=${count('channel')} psub=${count('pattern')} ssub=${count('shard')} multi=${transaction?.commands.length ?? -1}`,
     `qbuf=${queuedBytes} qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=${queuedBytes}`,
-    `events=r cmd=${lastCommand} user=${connection.user.name} redir=${connection.tracking?.redirect ?? -1} resp=${protocol} lib-name=${libName} lib-ver=${libVersion}\n`,
+    `events=r cmd=${lastCommand} user=${connection.user.name} redir=${connection.tracking?.redirect ?? -1} resp=${protocol} lib-name=${beforeNul(libName)} lib-ver=${beforeNul(libVersion)}\n`,
   ].join(' ');
+}
+
+/** Redis stores a whole name, but validates and lists it as a C string. */
+function beforeNul(name: string): string {
+  return name.split('\0', 1)[0]!;
 }
 
 /** Extracts the client id from a `CLIENT LIST` line. */
@@ -50,7 +55,7 @@ const MAX_ATTRIBUTE_BYTES = 1024;
  */
 export function attributeError(what: string, value: Buffer): string | undefined {
   if (value.length > MAX_ATTRIBUTE_BYTES) return `ERR ${what} cannot be longer than ${MAX_ATTRIBUTE_BYTES} bytes.`;
-  if (value.every(byte => byte >= 0x21 && byte <= 0x7e)) return undefined;
+  if (/^[!-~]*$/.test(beforeNul(value.toString('latin1')))) return undefined;
   return `ERR ${what} cannot contain spaces, newlines or special characters.`;
 }
 

@@ -27,7 +27,7 @@ const GETNAME: ConnectionCommand = {
   summary: 'Return the name of this connection',
   run({ connection, reply }) {
     if (connection.name === '') reply.nullBulk();
-    else reply.bulkString(connection.name);
+    else reply.bulk(Buffer.from(connection.name, 'latin1'));
   },
 };
 

@@ -126,5 +126,5 @@ function keywordIn<T extends string>(argument: Buffer, keywords: readonly T[]): 
 }
 
 function unknownArgument(argument: Buffer): CommandError {
-  return new CommandError(`ERR unknown argument: ${echo(argument)}`);
+  return new CommandError(`ERR unknown argument: ${Buffer.from(echo(argument), 'latin1')}`);
 }

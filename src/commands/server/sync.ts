@@ -3,7 +3,7 @@
 import { databasesIn } from '../../lib/database-range.ts';
 import { type Command, type ConnectionCommand, OF_ADMIN } from '../core/command.ts';
 import type { Connection } from '../core/connection.ts';
-import { echo, NOT_AN_INTEGER, SYNTAX_ERROR } from '../core/errors.ts';
+import { NOT_AN_INTEGER, quote, SYNTAX_ERROR } from '../core/errors.ts';
 import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
 import type { RdbExportPort } from '../server-ports/rdb-export.ts';
 
@@ -45,7 +45,8 @@ const REPLCONF: ConnectionCommand<KeyspacesPort> = {
         if (value !== '0' && value !== '1') return reply.error(NOT_AN_INTEGER);
         options.isRdbOnly = value === '1';
       } else if (name === 'rdb-filter-only') {
-        if (value !== 'functions') return reply.error(`ERR Unsupported rdb-filter-only option: ${echo(args[i + 1]!)}`);
+        if (value !== 'functions')
+          return reply.errorBytes(`ERR Unsupported rdb-filter-only option: ${quote(args[i + 1]!)}`);
         options.hasKeys = false;
       } else if (name === 'rdb-field-expiry') {
         if (value !== '0' && value !== '1') return reply.error(NOT_AN_INTEGER);
@@ -55,7 +56,7 @@ const REPLCONF: ConnectionCommand<KeyspacesPort> = {
         if (typeof databases === 'string') return reply.error(databases);
         options.databases = databases;
       } else if (name !== 'listening-port' && name !== 'ip-address')
-        return reply.error(`ERR Unrecognized REPLCONF option: ${echo(args[i]!)}`);
+        return reply.errorBytes(`ERR Unrecognized REPLCONF option: ${quote(args[i]!)}`);
     }
     reply.ok();
   },

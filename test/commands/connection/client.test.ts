@@ -15,6 +15,14 @@ describe('CLIENT', () => {
     expect(session.run('CLIENT', 'LIST')).toBe(`$${line.length}\r\n${line}\r\n`);
   });
 
+  it('lists names only up to their first NUL', () => {
+    const session = new FakeSession();
+    session.run('CLIENT', 'SETNAME', 'me\0 id=1\n');
+    session.run('CLIENT', 'SETINFO', 'lib-name', 'a\0 b');
+    session.run('CLIENT', 'SETINFO', 'lib-ver', '\0\n');
+    expect(session.run('CLIENT', 'LIST')).toMatch(/ name=me age=.* lib-name=a lib-ver=\n\r\n$/);
+  });
+
   it('marks a connection with NO-EVICT or NO-TOUCH', () => {
     const session = new FakeSession();
     session.run('CLIENT', 'NO-EVICT', 'ON');
