@@ -4,6 +4,7 @@ import { appendFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../src/cli/process-tuning.ts';
 import { Connection } from './connection.ts';
+import { STRONG } from './outcome.ts';
 import { Finding, type Watchdog } from './watchdog.ts';
 
 export interface NodeSettings {
@@ -31,6 +32,8 @@ export class NodeProcess {
   readonly #watchdog: Watchdog;
   readonly #connections = new Set<Connection>();
   #child: ChildProcess | undefined;
+  /** How often it has disconnected the clients of the strong keyspace, because it was cut off from the majority. */
+  #cutOffs = 0;
 
   constructor(settings: NodeSettings, watchdog: Watchdog) {
     this.name = settings.name;
@@ -106,6 +109,23 @@ export class NodeProcess {
     }
   }
 
+  /** How often it had a reason to close all connections to this database. */
+  disconnections(db: number): number {
+    return this.stops + (db === STRONG ? this.#cutOffs : 0);
+  }
+
+  /**
+   * Waits for the reason of a closed connection, because the log may arrive after the close. Without one, the deadline
+   * makes it a finding.
+   *
+   * @param before `disconnections(db)` when the connection was opened.
+   */
+  explainClose(db: number, before: number, client: string): Promise<void> {
+    return this.#watchdog.until(`a reason why ${this.name} (database ${db}) closed the connection of ${client}`, () =>
+      this.disconnections(db) > before ? undefined : 'it was neither stopped nor cut off',
+    );
+  }
+
   disconnectClients(): void {
     for (const connection of this.#connections) connection.close();
   }
@@ -113,6 +133,7 @@ export class NodeProcess {
   #logged(line: string): void {
     if (line.includes('a script logged a message')) return;
     appendFileSync(this.settings.logFile, `${line}\n`);
+    if (line.includes('strong keyspace: disconnected its clients')) this.#cutOffs++;
     const isError = /^\{"level":"(?:error|fatal)"|a malformed message/.test(line);
     if (isError && !this.expectedErrors.some(pattern => pattern.test(line)))
       this.#watchdog.fail(new Finding(`${this.name} logged ${line}`));

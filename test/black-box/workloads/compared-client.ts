@@ -10,7 +10,6 @@ import type { Args } from '../resp.ts';
 import type { Rng } from '../rng.ts';
 import { MAX_VALUE_BYTES } from '../sizes.ts';
 import type { Stage } from '../stage.ts';
-import { Finding } from '../watchdog.ts';
 import { TwinConnection } from './twin-connection.ts';
 
 const MAX_ELEMENTS = 40_000;
@@ -38,7 +37,7 @@ export class ComparedClient implements Workload {
   readonly #commands: readonly RegisteredCommand[];
   readonly #expiring = new Set<string>();
   #node: NodeProcess;
-  #stopsSeen = 0;
+  #disconnectionsSeen = 0;
   #lossesSeen = 0;
   #twin: TwinConnection | undefined;
 
@@ -55,6 +54,7 @@ export class ComparedClient implements Workload {
   }
 
   async step(): Promise<void> {
+    if (this.#twin?.ours.isClosed) await this.#node.explainClose(this.#db, this.#disconnectionsSeen, this.name);
     const twin = this.#connect();
     if (twin === undefined) return this.#stage.watchdog.pause(BACKOFF_MS);
     const rng = this.#rng;
@@ -126,15 +126,12 @@ export class ComparedClient implements Workload {
 
   #connect(): TwinConnection | undefined {
     const { cluster } = this.#stage;
-    const wasStopped = this.#node.stops !== this.#stopsSeen;
-    if (this.#twin?.ours.isClosed === true && !wasStopped)
-      throw new Finding(`${this.#twin.ours.peer} closed the connection of ${this.name}`);
-    if (wasStopped) this.#disconnect();
+    if (this.#node.disconnections(this.#db) !== this.#disconnectionsSeen) this.#disconnect();
     if (this.#twin !== undefined) return this.#twin;
     this.#forgetLostWrites();
     if (this.#db === STRONG) this.#node = this.#rng.pick(cluster.nodes);
     if (!this.#node.isReady) return undefined;
-    this.#stopsSeen = this.#node.stops;
+    this.#disconnectionsSeen = this.#node.disconnections(this.#db);
     this.#twin = new TwinConnection(this.#stage, this.#node, this.#db, this.#pool, this.#rng, this.#expiring);
     return this.#twin;
   }

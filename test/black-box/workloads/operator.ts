@@ -36,12 +36,13 @@ export class Operator implements Workload {
   async step(): Promise<void> {
     const rng = this.#rng;
     const node = rng.pick(this.#stage.cluster.nodes);
-    const [stops, wasReady] = [node.stops, node.isReady];
-    await node.visit(rng.pick([...DATABASES, STRONG, STRONG]), async connection => {
+    const db = rng.pick([...DATABASES, STRONG, STRONG]);
+    const [disconnections, wasReady] = [node.disconnections(db), node.isReady];
+    await node.visit(db, async connection => {
       for (const args of [...times(3, () => this.#draw()), ['INFO', 'everything'], this.#explain()]) {
         const reply = await connection.call(...args);
-        if (reply === undefined && wasReady && node.stops === stops)
-          throw new Finding(`${connection.peer} closed the connection at ${shownCommand(args)}`);
+        if (reply === undefined && wasReady)
+          await node.explainClose(db, disconnections, `the operator at ${shownCommand(args)}`);
         if (succeeded(reply)) this.#stage.tally.add('server commands');
       }
       if (node.settings.dataDir !== undefined && rng.chance(0.02)) await this.#backUp(node, connection);
