@@ -22,6 +22,8 @@ func main() {
 		MasterName:    "mymaster",
 		SentinelAddrs: strings.Split(os.Getenv("SENTINELS"), ","),
 		DB:            db,
+		// With the default, a dial times out before the queries to a frozen sentinel do, and no other is tried.
+		ReadTimeout: time.Second,
 	})
 	for n := 0; ; n++ {
 		if err := client.SAdd(context.Background(), os.Getenv("KEY"), n).Err(); err != nil {
