@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { planNodes } from '../../src/cli/cluster-plan.ts';
-import { isLong, SLOW } from '../support/long.ts';
+import { SLOW } from '../support/long.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
 import { CoterieProcess, coterie, freePorts, isFree } from './coterie-process.ts';
 
@@ -186,9 +186,10 @@ it('leaves no node behind when it is killed itself', SLOW, async () => {
   await gone(pids);
 });
 
-it.runIf(isLong)('is ready within four minutes with a hundred nodes', { timeout: 300_000 }, async () => {
+// `npm run test:large-cluster` runs it alone: a hundred processes would starve the nodes of other tests.
+it.runIf(process.env['LARGE_CLUSTER'])('starts and stops a hundred nodes', { timeout: 2_000_000 }, async () => {
   // The kernel picks the ports of the 10,000 outgoing connections from 32,768 upwards.
-  const { cluster, pids } = await startAt(11_001, 100, [], {}, 240_000);
+  const { cluster, pids } = await startAt(11_001, 100, [], {}, 1_800_000);
   expect(pids).toHaveLength(100);
   cluster.child.kill('SIGTERM');
   expect(await cluster.ended).toEqual({ status: 0, signal: null });

@@ -4,7 +4,7 @@ import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { isLong } from '../support/long.ts';
 import { until } from '../support/until.ts';
-import { nodesSeenBy, SHORT_TIMEOUT, TestCluster, type TestNode } from './test-cluster.ts';
+import { nodesSeenBy, TestCluster, type TestNode } from './test-cluster.ts';
 
 const DB = 1;
 const KEYS = 4_000;
@@ -15,7 +15,7 @@ const PAUSE_MS = 5;
 /** The first attempt may hit the killed node, the second a node that still forwards to it. */
 const TRIES = 3;
 /** So slow that a node can be killed while slots move. */
-const RATE = [...SHORT_TIMEOUT, '--transfer-rate', '2mb'];
+const RATE = ['--transfer-rate', '2mb'];
 
 let cluster: TestCluster;
 
@@ -83,7 +83,6 @@ class Writer {
       client = new Redis(node.port, '127.0.0.1', {
         db: DB,
         maxRetriesPerRequest: 0,
-        commandTimeout: 3_000,
         retryStrategy: () => 50,
       });
       client.on('error', () => {});
@@ -120,7 +119,7 @@ it('grows and shrinks under load, with a node killed during each move, and loses
   for (let i = 0; i < KEYS; i += 500) {
     const pipeline = preload.pipeline();
     for (let j = i; j < i + 500; j++) pipeline.set(`key:${j}`, `${j}`.padEnd(VALUE_BYTES, '-'));
-    await pipeline.exec();
+    expect((await pipeline.exec())!.flatMap(([error]) => error ?? [])).toEqual([]);
   }
   const down = new Set<string>();
   const gone = new Set<string>();

@@ -24,6 +24,7 @@ function script(name: string, missing: Suite['missing'], ...args: readonly strin
 /** The longest come last. */
 export const SUITES: readonly Suite[] = [
   script('regions', () => []),
+  script('large-cluster', () => []),
   script('clients', () => [
     ...absent('go', 'java', 'mvn', 'cargo', 'python3', 'openssl'),
     ...unless(hasRedis72(), 'Redis 7.2'),
