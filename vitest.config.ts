@@ -2,6 +2,7 @@ import { existsSync, statfsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { configDefaults, defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { isLong } from './test/support/long.ts';
 
 /** Folders whose tests have real processes, sockets or disks. */
 const REAL = 'test/{black-box,cli,disk,e2e,io}/**/*.test.ts';
@@ -46,7 +47,7 @@ export default defineConfig({
     // Twice as many as CI has CPUs: tests of real nodes often wait.
     maxWorkers: 4,
     // Generous, for machines that are busy with something else as well.
-    testTimeout: 600_000,
+    testTimeout: isLong ? 7_200_000 : 600_000,
     hookTimeout: 600_000,
     env: { NODE_COMPILE_CACHE, COTERIE_POISON_BUFFERS: '1', ...(hasSpace(IN_MEMORY) && { TMPDIR: IN_MEMORY }) },
     // Node.js runs the sources itself, as it does in production: no test mocks a module.
