@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { findRegionViolation } from '../../bench/harness/region-runs.ts';
 import { NO_FAULTS, SimulatedClient, SimulatedCluster, simulate } from '../../src/sim/index.ts';
+import { connect } from '../../src/sim/simulated-client.ts';
 import { layOutRegions } from '../../src/sim/world/regions.ts';
 import { indexOf } from '../../src/sim/world/sim-process.ts';
 import { VirtualWorld } from '../../src/sim/world/virtual-world.ts';
@@ -62,6 +63,31 @@ test.for([[2, 1], [3]])(
     expect(near.call('GET', 'k19')).toBe('second');
   },
 );
+
+test('an unacknowledged write that another region has read and replaced does not come back', () => {
+  const world = new VirtualWorld({ seed: 1, nodes: 4, regions: [2, 2], regionRoundTripMs: 10, keyspaces: [5] });
+  world.startBootstrapMembers();
+  world.passUntil(() => world.machines.isSettled(), 60_000);
+  /** @returns undefined if there is no reply within 60 ms. */
+  const call = (node: string, level: string, ...command: string[]): unknown => {
+    const link = connect(world.machines.at(indexOf(node))!);
+    for (const args of [['SELECT', '5'], ['COTERIE', 'CONSISTENCY', 'READ', level, 'WRITE', level], command])
+      link.process.enter(() => link.connection!.request(args.map(arg => Buffer.from(arg))));
+    world.advance(60);
+    return link.replies[2];
+  };
+  for (const other of [0, 2, 3]) world.network.cut(other, 1);
+  expect(call('n1', 'local-quorum', 'SET', 'k', 'first')).toBeUndefined();
+  // A read of all regions brings the write there, as anti-entropy may.
+  call('n3', 'quorum', 'GET', 'k');
+  world.advance(100);
+  expect(call('n3', 'local-quorum', 'GET', 'k')).toBe('first');
+  for (const other of [2, 3]) world.network.heal(other, 1);
+  expect(call('n3', 'all', 'SET', 'k', 'second')).toBe('OK');
+  world.network.heal(0, 1);
+  world.advance(1_000);
+  expect(call('n3', 'local-quorum', 'GET', 'k')).toBe('second');
+});
 
 describe('SimulatedCluster', () => {
   test('delays messages between regions, and cuts and mends a region', SLOW, () => {

@@ -82,6 +82,8 @@ interface PendingWrite {
   sent: number;
   /** The keyspace's read counter (`SlotReads`) when `record` was timestamped. */
   stampedAtRead: number;
+  /** Whether `record` was retransmitted after a timeout. */
+  wasRetransmitted: boolean;
   /** The number of fallback replicas to write to besides the replicas, nearest reachable first. */
   fallbacks: number;
   lastSentMs: number;
@@ -385,6 +387,7 @@ export class WriteCoordinator {
       overtaken: write.overtaken,
       unreached,
       wasRead: keyspace.reads.hasReadSince(slot, write.stampedAtRead),
+      wasRetransmitted: write.wasRetransmitted,
     });
     if (step === 'restamp') this.#restamp(write, mutation, message.id);
     else if (step === 'fail') this.#fail(write, message.id, REPLACED);
@@ -425,6 +428,7 @@ export class WriteCoordinator {
       if (nowMs - write.lastSentMs < resendAfterMs) return;
       if (waitedMs >= resendAfterMs) {
         counters.resends++;
+        write.wasRetransmitted = true;
         if (this.#mayUseFallbacks(write)) write.fallbacks += write.quorum.missing;
         this.#resend(write, id);
       } else {
@@ -487,6 +491,7 @@ export class WriteCoordinator {
       | 'overtaken'
       | 'sent'
       | 'stampedAtRead'
+      | 'wasRetransmitted'
     >,
     waitedMs: number,
     extraMs = 0,
@@ -513,6 +518,7 @@ export class WriteCoordinator {
       overtaken: 0,
       sent: 0,
       stampedAtRead: keyspace.reads.now,
+      wasRetransmitted: false,
     };
     const id = this.#pending.add(write);
     this.#context.timers.writeStarted(id);
@@ -660,6 +666,7 @@ export class WriteCoordinator {
     write.overtaken = 0;
     write.sent = 0;
     write.stampedAtRead = keyspace.reads.now;
+    write.wasRetransmitted = false;
     quorum.restart();
     if (keyspace.durability.mayAcknowledge) this.#addOwn(quorum, keyspace, slot);
     else this.#awaitDisk(write, id);

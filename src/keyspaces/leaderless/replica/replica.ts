@@ -165,6 +165,8 @@ export class Replica {
   /** `behind` also waits for the disk: for an expiry the coordinator counts it as an acknowledgement. */
   #acknowledge(from: Peer, keyspace: Keyspace, slot: number, message: Replicate, outcome: MergeOutcome): void {
     const { id, key, record } = message;
+    // This node's own version comes back in a blocking read repair, whose read counts this node among its R replicas.
+    if (record.dot.actor === this.#context.self) keyspace.reads.record(slot);
     const status =
       outcome === 'behind'
         ? this.#mayHaveHeld(from, keyspace, slot, record)
