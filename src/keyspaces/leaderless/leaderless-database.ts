@@ -135,7 +135,7 @@ export class LeaderlessDatabase implements KeyedDatabase {
   run(operation: KeyOperation, sink: OutcomeSink, state?: LeaderlessSession): void {
     const keyspace = this.#keyspace;
     if (state === undefined) return this.#engine.run(keyspace, operation, sink);
-    const session = state.requirementOf(operation.slot, keyspace.store.hashOf(operation.key));
+    const session = state.requirementOf(operation.slot, operation.key);
     this.#engine.run(keyspace, { ...operation, session }, new SessionSink(keyspace, operation, state, sink));
   }
 

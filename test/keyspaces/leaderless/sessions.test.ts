@@ -1,6 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import { slotOf } from '../../../src/lib/slots.ts';
 import { SimulatedCluster } from '../../../src/sim/index.ts';
+import { bytesOf } from '../../../src/store/detached-found.ts';
+import { ANY_LENGTH } from '../../../src/store/operation.ts';
+import type { Outcome } from '../../../src/store/outcome.ts';
 import { SLOW } from '../../support/long.ts';
+import { EVENTUAL, TestNetwork } from './test-network.ts';
 
 /** Three nodes, of which `n1` has written `new` to a key that the others have as `old`. */
 function withNewerOn1(): SimulatedCluster {
@@ -116,6 +121,36 @@ describe('a session in database 0', () => {
     cluster.mend('n1', 'n3');
     cluster.advance(3_000);
     for (let i = 0; i < 100; i++) expect(moved.call('GET', `k${i}`)).toBe(`v${i}`);
+  });
+
+  it.each([3, 30])('that has read %i keys on a rebuilding node sees nothing older when that node forwards', count => {
+    const network = new TestNetwork({ nodes: 3, keyspaces: [EVENTUAL] });
+    const keys = Array.from({ length: count }, (_, i) => Buffer.from(`k${i}`));
+    for (const key of keys) network.set('n2', String(key), 'old', 0);
+    network.advance(20);
+    // Only reads pass: n1 cannot rebuild or repair, and coordinates because its forwarded reads get no response.
+    const passing = ['read', 'readReply'];
+    network.drop(({ type }) => !passing.includes(type));
+    network.restartEmpty('n1');
+    for (const key of keys) network.plant('n1', key, 'new', 0);
+    const database = network.node('n1').engine.databases.get(0)!;
+    const session = database.newSessionState();
+    const readAll = (): readonly string[] => {
+      const values: string[] = [];
+      const complete = (outcome: Outcome): void =>
+        void values.push(outcome.status === 'read' ? String(Buffer.from(bytesOf(outcome.found!))) : outcome.status);
+      for (const key of keys)
+        database.run(
+          { kind: 'read', db: 0, slot: slotOf(key), key, need: 1, maxValueBytes: ANY_LENGTH },
+          { complete },
+          session,
+        );
+      network.advance(400);
+      return values;
+    };
+    expect(readAll()).toEqual(keys.map(() => 'new'));
+    passing.push('forward', 'forwardReply');
+    expect(readAll()).toEqual(keys.map(() => 'new'));
   });
 
   it('on one connection survives the death of the node that has run its commands', () => {

@@ -67,19 +67,37 @@ export class LeaderlessSession implements SessionState {
   }
 
   /** What an operation on this key must not miss. */
-  requirementOf(slot: number, hash: number): SessionRequirement {
+  requirementOf(slot: number, key: Uint8Array): SessionRequirement {
     this.#dropSyncedHolders();
-    return { minimum: this.#versionOf(slot, hash), holders: this.#holders, afterStamp: this.#context.stamps.last };
+    return { minimum: this.#versionOf(slot, key), holders: this.#holders, afterStamp: this.#context.stamps.last };
   }
 
-  /** Versions seen here matter if the operation is forwarded: another node may own the slot by now. */
-  #versionOf(slot: number, hash: number): SeenVersion | undefined {
+  /**
+   * Versions seen here matter if the operation is forwarded: another node may own the slot by now, or this node may be
+   * rebuilding it or have a skewed clock.
+   */
+  #versionOf(slot: number, key: Uint8Array): SeenVersion | undefined {
     const { actors, clock, guard } = this.#context;
-    const [elsewhere, here] = [this.#elsewhere?.get(slot, hash), this.#here.get(slot, hash)];
-    if (here?.fields === undefined) return elsewhere ?? here;
-    if (this.#keyspace.canReadLocally(slot) && guard.cannotTimestampReason === undefined) return elsewhere ?? here;
+    const hash = this.#keyspace.store.hashOf(key);
+    const [elsewhere, tracked] = [this.#elsewhere?.get(slot, hash), this.#here.get(slot, hash)];
+    if (this.#keyspace.canReadLocally(slot) && guard.cannotTimestampReason === undefined) return elsewhere ?? tracked;
+    const here = tracked ?? this.#untrackedVersionOf(slot, key);
+    if (here === undefined) return elsewhere;
     const confirmed = this.#shared.fieldAcks.confirm(this.#keyspace, slot, here);
     return elsewhere === undefined ? confirmed : mergeSeen(actors, confirmed, elsewhere, clock.wallMs());
+  }
+
+  /** As a holder, this process may have served the session whatever it has of a key. */
+  #untrackedVersionOf(slot: number, key: Uint8Array): SeenVersion | undefined {
+    const { placement, syncWatermark, lastFlush } = this.#keyspace;
+    if (!this.#holdsUntracked || !placement.ownsSlot(slot)) return undefined;
+    const version = versionSeenHere(this.#context, this.#keyspace, slot, key) ?? lastFlush.seen;
+    return version !== undefined && version.expiryStamp > syncWatermark.upTo ? version : undefined;
+  }
+
+  /** Whether this process has served untracked versions that another owner may lack. */
+  get #holdsUntracked(): boolean {
+    return this.#isHolder || this.#heldUpTo > this.#keyspace.syncWatermark.upTo;
   }
 
   /** Checks and records a read of the local record. @returns false if the session may have seen a newer version. */
@@ -193,7 +211,6 @@ export class LeaderlessSession implements SessionState {
   }
 
   #encodeToken(): Uint8Array | undefined {
-    const { upTo } = this.#keyspace.syncWatermark;
     const { self } = this.#context;
     this.#dropSyncedHolders();
     this.#dropSynced();
@@ -202,8 +219,7 @@ export class LeaderlessSession implements SessionState {
       version: this.#shared.fieldAcks.confirm(this.#keyspace, key.slot, key.version),
     }));
     const keys = [...here, ...(this.#elsewhere?.entries() ?? [])];
-    const isSynced = !this.#isHolder && this.#heldUpTo <= upTo;
-    const holders = isSynced ? this.#holders : [...new Set([...this.#holders, self])];
+    const holders = this.#holdsUntracked ? [...new Set([...this.#holders, self])] : this.#holders;
     // A node that is cut off has not seen this node's timestamps, and must still order later writes after them.
     const heldUpTo = holders.length > 0 && this.#allDecodeHeldUpTo ? this.#context.stamps.last : undefined;
     return keys.length + holders.length === 0
