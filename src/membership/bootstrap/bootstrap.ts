@@ -519,6 +519,9 @@ export class Bootstrap {
     const { name, actor } = this.#options.self;
     const isAwaited = nonce === this.#nonce || this.#vote.isOf(proposal);
     if (this.#cluster !== undefined || !isAwaited || !isMember(cluster.topology, name)) return;
+    // The sender has not yet learned of a departure that another member has seen complete. This process would exit at
+    // the sender's next epoch, while its join commits.
+    if (this.#isJoining && cluster.topology.departing.some(member => member.name === name)) return;
     // Versions up to 0.3.0 know no presets, and welcome every former member.
     const difference = presetDifference(this.#options.preset, cluster.preset);
     if (difference !== undefined)

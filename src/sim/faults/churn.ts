@@ -1,6 +1,6 @@
 import { randomBelow, randomElement, shuffled } from '../../lib/random.ts';
 import { regionOf } from '../../lib/region.ts';
-import { allMembers, isMember, type Topology } from '../../membership/topology.ts';
+import { allMembers, isMember, type Topology, targetOf } from '../../membership/topology.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import type { Random } from '../../ports/random.ts';
 import type { RequestDone } from '../../topology/requests.ts';
@@ -61,6 +61,8 @@ export class Churn {
   readonly #crash: Crash;
   readonly #random: Random;
   #pending: PendingChange[] = [];
+  /** The machines whose last process has exited with the advice to restart it. */
+  readonly #dropped = new Set<number>();
   #isGrowing = true;
   #tides = 0;
 
@@ -131,6 +133,7 @@ export class Churn {
     const { time, machines } = this.#world;
     for (const index of machines.intendedMembers()) if (machines.at(index)?.node.hasLeft === true) this.#end(index);
     this.#pending = this.#pending.filter(({ index }) => !this.#isGone(index));
+    this.#restartRejoined();
     this.#switchPhase();
     for (const change of this.#pending) {
       if (time.nowMs - change.requestedMs < RETRY_MS) continue;
@@ -156,6 +159,7 @@ export class Churn {
 
   #start(index: number, replaces: NodeName | undefined): void {
     const { machines } = this.#world;
+    this.#dropped.delete(index);
     machines.addMember(index);
     machines.start(index, replaces);
   }
@@ -231,8 +235,22 @@ export class Churn {
 
   /** Stops a member that has left. It may join again later. */
   #end(index: number): void {
-    this.#world.machines.removeMember(index);
+    const { machines } = this.#world;
+    if (machines.at(index)!.node.ringChanges!.droppedBecause !== undefined) this.#dropped.add(index);
+    machines.removeMember(index);
     this.#crash(index, false);
+  }
+
+  /**
+   * A process that starts while its node departs also asks to join, and a member may get that request only after the
+   * departure. The process has exited by then, so the operator follows its advice.
+   */
+  #restartRejoined(): void {
+    for (const index of this.#dropped) {
+      const newest = this.#newest();
+      const isListed = newest !== undefined && targetOf(newest).some(({ name }) => name === nameOf(index));
+      if (isListed && !this.#isPending(index)) this.#start(index, undefined);
+    }
   }
 
   /** Whether the newest topology known to any node does not have this member. */

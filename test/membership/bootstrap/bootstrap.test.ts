@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { parseBootstrapMessage } from '../../../src/membership/bootstrap/bootstrap-messages.ts';
 import { clusterMember } from '../../../src/membership/cluster.ts';
-import { withMember } from '../../../src/membership/topology.ts';
+import { advanced, withMember, withoutDeparting, withoutMember } from '../../../src/membership/topology.ts';
 import { SLOW } from '../../support/long.ts';
 import { BootstrapBench } from './bootstrap-bench.ts';
 import { BootstrapNetwork } from './bootstrap-network.ts';
@@ -193,6 +193,30 @@ describe('Bootstrap', () => {
     const { events } = bench.node('c');
     expect(events).toEqual([{ type: 'joining', by: 'a' }]);
     expect(bench.joiners).toEqual(['c', 'c', 'c', 'c', 'c']);
+  });
+
+  it('keeps a node waiting for its join when a lagging member welcomes it as departing', () => {
+    const bench = new BootstrapBench();
+    for (const name of ['a', 'b', 'c']) bench.start(name, 3);
+    for (const [one, other] of ['ab', 'ac', 'bc']) bench.meet(one!, other!);
+    bench.bringToPropose('a');
+    bench.settle('propose', 'promise', 'welcome');
+    const { topology } = bench.node('a').core.cluster!;
+    const departing = advanced(advanced(withoutMember(topology, 'c', false)));
+    const departed = withoutDeparting(departing, 'c');
+    bench.node('a').core.follow(departed, done => done());
+    bench.node('b').core.follow(departing, done => done());
+
+    const { core } = bench.start('c', 3);
+    for (const name of ['a', 'b']) bench.meet(name, 'c');
+    bench.tick('c', 500);
+    bench.settle('hello', 'wait', 'welcome');
+    expect([bench.joiners.at(-1), core.cluster]).toEqual(['c', undefined]);
+
+    const joined = withMember(departed, departing.departing[0]!);
+    bench.node('a').core.follow(joined, done => done());
+    bench.settle('welcome');
+    expect(core.cluster?.topology).toEqual(joined);
   });
 
   it('stops dialling nodes that it had met or heard of before and that are gone', () => {
