@@ -74,6 +74,14 @@ export class FieldStores {
     }
   }
 
+  /** Checks the indexes until one has had live records: a flush or expiry may leave none for the end of the run. */
+  checkFirstRecords(): void {
+    if (this.recordsSeen > 0) return;
+    for (const process of this.#world.machines.running())
+      for (const collection of this.#collections)
+        if (storedKeyspace(process.node, collection.key.db) !== undefined) this.#checkIndex(process, collection);
+  }
+
   /** Sessions wait for what was lost with a node until it runs again, or is removed (`docs/using/sessions.md`). */
   giveUpLosses(): void {
     const { machines } = this.#world;
@@ -186,7 +194,9 @@ export class FieldStores {
 }
 
 function recordsOf({ node }: SimProcess, { db, slot, bytes }: SimKey, withTombstones = false): LiveRecord[] {
-  const { store } = storedKeyspace(node, db)!;
+  const store = storedKeyspace(node, db)?.store;
+  // A process that has not joined the cluster has no store.
+  if (store === undefined) return [];
   const records: LiveRecord[] = [];
   store.scan(slot, 0, Number.POSITIVE_INFINITY, ref => {
     const key = store.keyOf(ref);

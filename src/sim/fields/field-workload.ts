@@ -89,6 +89,7 @@ export class FieldWorkload implements ReportedWorkload, Checker {
   }
 
   inspect(): void {
+    this.#stores.checkFirstRecords();
     this.#stores.giveUpLosses();
   }
 
