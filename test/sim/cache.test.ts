@@ -9,7 +9,7 @@ import { expectSound } from './seeds.ts';
 const CACHE = { workload: 'cache', nodes: 3, clients: 6, durationMs: 10_000 } as const;
 
 // `npm run simulate -- cache` runs 200 seeds.
-describe('a simulated cache under faults', { timeout: 600_000 }, () => {
+describe('a simulated cache under faults', () => {
   it('returns no replaced value, and its replicas converge', SLOW, () => {
     expect(expectSound(1, { ...CACHE, keyspaces: [0, 1, 2] }).answersChecked).toBeGreaterThan(0);
   });

@@ -5,11 +5,10 @@ import { SLOW } from '../support/long.ts';
 import { seedRange } from './seed-range.ts';
 import { expectSound } from './seeds.ts';
 
-const LONG = { timeout: 600_000 };
 const MIRROR = 2;
 
 describe('mirror keyspaces', () => {
-  test.each(seedRange(200, 1))('keep every guarantee under all faults: seed %i', LONG, seed => {
+  test.each(seedRange(200, 1))('keep every guarantee under all faults: seed %i', seed => {
     expectSound(seed, { keyspaces: [MIRROR], faults: DEFAULT_RATES, durationMs: 40_000 });
   });
 

@@ -16,7 +16,7 @@ import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting.ts';
 
-describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
+describe('the simulator catches within 50 seeds', () => {
   test('a merge that prefers the older record', SLOW, () => {
     const { merge } = RecordStore.prototype;
     const older: typeof merge = function (this: RecordStore, slot, hash, key, record) {

@@ -8,7 +8,7 @@ import { expectCaught } from './planting.ts';
 
 const COUNTERS = { keyspaces: [1], workload: 'counters' } as const;
 
-describe('the simulator catches within 50 seeds, in counters,', { timeout: 600_000 }, () => {
+describe('the simulator catches within 50 seeds, in counters,', () => {
   test('an increment that is restamped, and counts twice', () => {
     const { write } = WriteCoordinator.prototype;
     let increments = 0;

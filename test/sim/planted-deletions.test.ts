@@ -13,7 +13,7 @@ import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting.ts';
 
-describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
+describe('the simulator catches within 50 seeds', () => {
   test('a tombstone that is collected by age alone', SLOW, () => {
     plantCollectionByAge();
     // If no read or inspection finds it earlier, the final check does.

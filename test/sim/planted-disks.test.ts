@@ -11,7 +11,7 @@ const SYNC = [6];
 const BATCHED = [7];
 const SYNC_ALONE = [8];
 
-describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
+describe('the simulator catches within 50 seeds', () => {
   test('a write that is acknowledged before it is flushed', () => {
     plant(Durability.prototype, 'mayAcknowledge', { get: () => true });
     const faults = { ...NO_FAULTS, 'power-cut': 20, 'torn-batch': 6, 'slow-flush': 20 };

@@ -20,7 +20,7 @@ function briefly(db: number, seed: number, faults: Partial<FaultRates> = {}): Pa
   return { ...fieldsIn(db), seed, nodes: 3, durationMs: 5_000, faults: { ...NO_FAULTS, ...faults } };
 }
 
-describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
+describe('the simulator catches within 50 seeds', () => {
   test('a deletion of a field that loses against the version that it has seen', SLOW, () => {
     const reviving: typeof merge = function (this: RecordStore, slot, hash, key, record) {
       const ref = this.find(slot, hash, key);

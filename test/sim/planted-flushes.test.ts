@@ -10,7 +10,7 @@ import { expectCaught } from './planting.ts';
 
 const FLUSHES = { workload: 'flushes' } as const;
 
-describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
+describe('the simulator catches within 50 seeds', () => {
   test('a flush that is acknowledged before other nodes know it', SLOW, () => {
     plant(LastFlush.prototype, 'isKnownTo', { value: () => true });
     // The bug matters only if some nodes are unreachable.

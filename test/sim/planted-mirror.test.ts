@@ -16,7 +16,7 @@ const MIRROR = { keyspaces: [2] };
 /** Otherwise it would notice most bugs first, and end the run before the other checkers have. */
 const withoutDigestCheck = (): void => plant(DigestCheck.prototype, 'receive', { value: () => {} });
 
-describe('the simulator catches within 50 seeds, in a mirror keyspace,', { timeout: 600_000 }, () => {
+describe('the simulator catches within 50 seeds, in a mirror keyspace,', () => {
   const { mergeDelta } = MirrorKeyspace.prototype;
   type Merge = Parameters<typeof mergeDelta>;
 

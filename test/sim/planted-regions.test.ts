@@ -13,7 +13,7 @@ import { expectCaught } from './planting.ts';
 
 const SMALL = { clients: 6, keys: 12, durationMs: 10_000 };
 
-describe('in several regions the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
+describe('in several regions the simulator catches within 50 seeds', () => {
   test('a local quorum that counts acknowledgements from other regions', () => {
     const { writeQuorum } = Keyspace.prototype;
     const anyTwo: typeof writeQuorum = function (this: Keyspace, slot, count) {

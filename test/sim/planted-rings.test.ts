@@ -30,7 +30,7 @@ const MANY_KEYS = 400;
 // Bugs of the Raft core alone (an unpersisted vote, an older term's entry committed by counting replicas) are planted
 // in test/raft/planted-bugs.test.ts. Accepting an old epoch does harm only together with several other faults, which
 // hardly ever coincide here: test/keyspaces/leaderless/ring-changes.test.ts has that schedule.
-describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
+describe('the simulator catches within 50 seeds', () => {
   test('a transfer that skips a slot', () => {
     const { mustTransfer } = Placement.prototype;
     const skipping: typeof mustTransfer = function (this: Placement, slot) {
@@ -101,7 +101,7 @@ function plantTombstonesLeftBehind(): void {
   plant(RecordStore.prototype, 'merge', { value: leaving });
 }
 
-test('the changes planted alongside the bugs break no guarantee by themselves', { timeout: 600_000 }, () => {
+test('the changes planted alongside the bugs break no guarantee by themselves', () => {
   plantSlowRepair();
   for (let seed = 1; seed <= (isLong ? 3 : 1); seed++) expectSound(seed, { ...CHURNING, keys: MANY_KEYS });
 });

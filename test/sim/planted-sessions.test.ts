@@ -6,7 +6,7 @@ import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting.ts';
 
-describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
+describe('the simulator catches within 50 seeds', () => {
   test('a session that forgets its reads', SLOW, () => {
     plantForgottenReads();
     expectCaught('step-back', { keyspaces: [0] });

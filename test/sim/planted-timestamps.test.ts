@@ -8,7 +8,7 @@ import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting.ts';
 
-describe('the simulator catches within 50 seeds', { timeout: 600_000 }, () => {
+describe('the simulator catches within 50 seeds', () => {
   test(
     'a dot that is used again after a restart with lost memory: an actor that is only a name, and a counter',
     SLOW,

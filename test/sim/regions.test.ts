@@ -8,7 +8,7 @@ import { VirtualWorld } from '../../src/sim/world/virtual-world.ts';
 import { SLOW } from '../support/long.ts';
 import { seedRange } from './seed-range.ts';
 
-test.each(seedRange(200, 3))('several regions keep every guarantee: seed %i', { ...SLOW, timeout: 600_000 }, seed => {
+test.each(seedRange(200, 3))('several regions keep every guarantee: seed %i', SLOW, seed => {
   expect(findRegionViolation(seed, 10_000).failure).toBeUndefined();
 });
 

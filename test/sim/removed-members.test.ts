@@ -4,9 +4,7 @@ import { Keyspace } from '../../src/keyspaces/leaderless/keyspace/keyspace.ts';
 import { plant } from '../support/plant.ts';
 import { expectSound, STEADY } from './seeds.ts';
 
-test('members that are removed because tombstones fill the memory resurrect no deleted key', {
-  timeout: 600_000,
-}, () => {
+test('members that are removed because tombstones fill the memory resurrect no deleted key', () => {
   plant(Keyspace.prototype, 'hasTooManyTombstones', { get: () => true });
   const lines: string[] = [];
   const small = { nodes: 4, clients: 8, keys: 20, durationMs: 30_000 };

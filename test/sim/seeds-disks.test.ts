@@ -3,8 +3,6 @@ import { allFaults, DISK_KINDS, type FaultRates, onDiskOf, parseFaults } from '.
 import { isLong, SLOW } from '../support/long.ts';
 import { expectSound } from './seeds.ts';
 
-const LONG = { timeout: 600_000 };
-
 /** Runs one seed, or the given number in `test:long`. Every requested fault must occur in each. */
 function expectSeedsSound(seeds: number, keyspaces: readonly number[], faults: FaultRates): void {
   for (let seed = 1; seed <= (isLong ? seeds : 1); seed++) {
@@ -14,7 +12,7 @@ function expectSeedsSound(seeds: number, keyspaces: readonly number[], faults: F
 }
 
 describe('five nodes with disks keep every guarantee', () => {
-  test('when what is acknowledged is on disk, and the power is cut', LONG, () => {
+  test('when what is acknowledged is on disk, and the power is cut', () => {
     expectSeedsSound(3, [6, 8], parseFaults('disk', onDiskOf([6, 8])) as FaultRates);
   });
 

@@ -4,9 +4,7 @@ import { isLong, SLOW } from '../support/long.ts';
 import { seedRange } from './seed-range.ts';
 import { expectSound } from './seeds.ts';
 
-const LONG = { timeout: 600_000 };
-
-test.each(seedRange(200, 2))('five nodes keep every guarantee under all faults: seed %i', LONG, seed => {
+test.each(seedRange(200, 2))('five nodes keep every guarantee under all faults: seed %i', seed => {
   const { availability } = expectSound(seed);
   expect(availability['fault-free'].operations).toBeGreaterThan(0);
   expect(availability['one-down'].operations).toBeGreaterThan(0);

@@ -123,5 +123,4 @@ test.each([
     expect([...cut.seen].sort()).toEqual(['flush', 'flushed', 'put']);
     expect(moments).toBeGreaterThan(3 * SCRIPT.length);
   },
-  600_000,
 );
