@@ -17,10 +17,10 @@ const COMMANDS = new Map<string, () => Promise<(shell: Shell) => Command>>([
   ['cluster', async () => (await import('./cluster.ts')).clusterCommand],
   ['status', async () => (await import('./status.ts')).statusCommand],
   ['leave', async () => (await import('./leave.ts')).leaveCommand],
-  ['backup', async () => (await import('./backup.ts')).backupCommand],
-  ['restore', async () => (await import('./restore.ts')).restoreCommand],
-  ['import', async () => (await import('./import.ts')).importCommand],
-  ['export', async () => (await import('./export.ts')).exportCommand],
+  ['backup', async () => (await import('./data-transfer/backup.ts')).backupCommand],
+  ['restore', async () => (await import('./data-transfer/restore.ts')).restoreCommand],
+  ['import', async () => (await import('./data-transfer/import.ts')).importCommand],
+  ['export', async () => (await import('./data-transfer/export.ts')).exportCommand],
   ['simulate', async () => (await import('./simulate.ts')).simulateCommand],
 ]);
 

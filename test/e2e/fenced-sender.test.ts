@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { sharedFence } from '../../src/cli/fence.ts';
-import { CheckpointedWriter } from '../../src/cli/follow/checkpointed-writer.ts';
-import { ClusterConnection } from '../../src/cli/follow/cluster-connection.ts';
+import { sharedFence } from '../../src/cli/data-transfer/fence.ts';
+import { CheckpointedWriter } from '../../src/cli/data-transfer/follow/checkpointed-writer.ts';
+import { ClusterConnection } from '../../src/cli/data-transfer/follow/cluster-connection.ts';
+import { RestoreTarget } from '../../src/cli/data-transfer/restore-target.ts';
+import { collectionPart } from '../../src/cli/data-transfer/value-parts.ts';
+import { ValueRestorer } from '../../src/cli/data-transfer/value-restorer.ts';
 import { type Connection, type Reply, type Request, RespConnection } from '../../src/cli/resp-client.ts';
-import { RestoreTarget } from '../../src/cli/restore-target.ts';
-import { collectionPart } from '../../src/cli/value-parts.ts';
-import { ValueRestorer } from '../../src/cli/value-restorer.ts';
 import { deliverLate, proxyTo } from './request-proxy.ts';
 import { TestCluster } from './test-cluster.ts';
 

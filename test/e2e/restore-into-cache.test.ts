@@ -1,8 +1,8 @@
 import { expect, it, onTestFinished } from 'vitest';
+import { RestoreTarget } from '../../src/cli/data-transfer/restore-target.ts';
+import { collectionPart } from '../../src/cli/data-transfer/value-parts.ts';
+import { ValueRestorer } from '../../src/cli/data-transfer/value-restorer.ts';
 import { type Reply, type Request, RespConnection } from '../../src/cli/resp-client.ts';
-import { RestoreTarget } from '../../src/cli/restore-target.ts';
-import { collectionPart } from '../../src/cli/value-parts.ts';
-import { ValueRestorer } from '../../src/cli/value-restorer.ts';
 import { startNode } from '../../src/index.ts';
 import { SLOW } from '../support/long.ts';
 

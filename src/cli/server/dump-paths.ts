@@ -6,7 +6,7 @@ import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { DumpKind, DumpNames, FoundDump } from '../../ports/dump-files.ts';
 import { readSaveMark } from '../../rdb/save-mark.ts';
-import { partsInManifest } from '../aof/aof-files.ts';
+import { partsInManifest } from '../data-transfer/aof/aof-files.ts';
 import { Failure } from '../failure.ts';
 
 const SAMPLE_BYTES = 4096;

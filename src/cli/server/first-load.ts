@@ -5,8 +5,8 @@ import type { RedisFiles } from '../../config/redis/translation.ts';
 import type { RunningNode } from '../../io/run-node.ts';
 import type { DatasetOffer } from '../../membership/bootstrap/initial-dataset.ts';
 import type { Log } from '../../ports/log.ts';
+import { type DataFiles, loadFiles } from '../data-transfer/load-files.ts';
 import { Failure } from '../failure.ts';
-import { type DataFiles, loadFiles } from '../load-files.ts';
 import { digestOf, findRedisFiles, fingerprintOf } from './redis-files.ts';
 import { readServerState, type ServerState, siblingWith, writeServerState } from './server-state.ts';
 

@@ -3,8 +3,8 @@ import { createReadStream, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { RedisFiles } from '../../config/redis/translation.ts';
 import type { Log } from '../../ports/log.ts';
-import { partsInManifest } from '../aof/aof-files.ts';
-import type { DataFiles } from '../load-files.ts';
+import { partsInManifest } from '../data-transfer/aof/aof-files.ts';
+import type { DataFiles } from '../data-transfer/load-files.ts';
 
 /** The files that Redis would load. Undefined if there are none. @throws Failure, or the system error. */
 export async function findRedisFiles(files: RedisFiles, log: Log): Promise<DataFiles | undefined> {

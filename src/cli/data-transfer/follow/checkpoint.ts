@@ -1,0 +1,45 @@
+import { z } from 'zod';
+import { CHECKPOINT_KEY } from '../../../lib/key-name.ts';
+import { Failure } from '../../failure.ts';
+
+const STREAM_POSITION = z.object({
+  replicationId: z.string(),
+  /** The offset of the next command or transaction of the source. */
+  offset: z.number(),
+  /** The source database that is selected at `offset`. */
+  db: z.number(),
+  /** How many requests of that command or transaction have been applied: a large one takes several batches. */
+  applied: z.number(),
+});
+
+const CHECKPOINT = z.object({
+  format: z.literal(1),
+  /** The source's address. */
+  source: z.string(),
+  /** Pairs of a source and a target database. */
+  databases: z.array(z.tuple([z.number(), z.number()])),
+  /** `snapshot`: the data is incomplete, and needs a full sync. `finish`: the expiry times are being restored. */
+  phase: z.enum(['snapshot', 'stream', 'finish']),
+  /** Absent in the phase `snapshot`. */
+  position: STREAM_POSITION.optional(),
+  /** Whether any key has got a postponed expiry. */
+  hasExpiries: z.boolean(),
+  /** The same for hash fields. */
+  hasFieldExpiries: z.boolean().optional(),
+  /** The source databases that have had keys or writes, but are not imported. */
+  omittedDatabases: z.array(z.number()).optional(),
+});
+
+export type StreamPosition = Readonly<z.infer<typeof STREAM_POSITION>>;
+
+/** The progress of an import, which is stored in the cluster together with the data. */
+export type Checkpoint = Readonly<z.infer<typeof CHECKPOINT>>;
+
+/** @throws Failure */
+export function parseCheckpoint(text: string): Checkpoint {
+  try {
+    return CHECKPOINT.parse(JSON.parse(text));
+  } catch {
+    throw new Failure(1, `the key ${CHECKPOINT_KEY} is not a checkpoint of this version: delete it, and use --replace`);
+  }
+}

@@ -1,0 +1,70 @@
+import type { RdbReader } from '../../io/rdb/rdb-reader.ts';
+import { isKnownVersion, KNOWN_VERSIONS, readHeader, readItem } from '../../rdb/file-items.ts';
+import { RdbFormatError } from '../../rdb/rdb-error.ts';
+import { OF_KEY_METADATA, skipModulePart } from '../../rdb/unsupported-values.ts';
+import { readValue } from './imported-value.ts';
+import type { Importer } from './importer.ts';
+
+/** Older files end without a checksum. */
+const FIRST_WITH_CHECKSUM = 5;
+const CHECKSUM_BYTES = 8;
+
+/** Receives the content of a file. */
+export type FileConsumer = Pick<Importer, 'add' | 'addLibrary' | 'omit' | 'mapFieldExpiry'>;
+
+/**
+ * Imports an RDB file.
+ *
+ * @param onAofBase called before the first key if the file is marked as the base of an append-only file.
+ * @returns the database in which the source's replication stream continues.
+ * @throws RdbFormatError if it is corrupt.
+ * @throws Failure
+ */
+export async function importFile(
+  reader: RdbReader,
+  importer: FileConsumer,
+  onAofBase?: () => Promise<void>,
+): Promise<{ readonly streamDb: number }> {
+  const version = await reader.read(readHeader);
+  try {
+    return await importItems(reader, version, importer, onAofBase);
+  } catch (error) {
+    // Most of a later version is readable, so it is rejected only now.
+    if (!(error instanceof RdbFormatError) || isKnownVersion(version)) throw error;
+    throw new RdbFormatError(`its RDB version ${version} is unknown (${error.message}); ${KNOWN_VERSIONS}`);
+  }
+}
+
+async function importItems(
+  reader: RdbReader,
+  version: number,
+  importer: FileConsumer,
+  onAofBase: (() => Promise<void>) | undefined,
+): Promise<{ readonly streamDb: number }> {
+  let db = 0;
+  let streamDb = 0;
+  for (;;) {
+    const item = await reader.read(input => readItem(input, version));
+    if (item.kind === 'end') break;
+    if (item.kind === 'database') db = item.db;
+    else if (item.kind === 'stream-database') streamDb = item.db;
+    else if (item.kind === 'aof-base') await onAofBase?.();
+    else if (item.kind === 'library') await importer.addLibrary(item.source);
+    else if (item.kind === 'key') {
+      if (item.hasMetadata) importer.omit(OF_KEY_METADATA, item.key, false);
+      await importer.add({ ...item, db }, await readValue(reader, item.encoding, version, importer.mapFieldExpiry));
+    } else {
+      while (await reader.read(skipModulePart));
+      importer.omit('auxiliary records of modules', Buffer.from(item.name), false);
+    }
+  }
+  if (version >= FIRST_WITH_CHECKSUM) await compareChecksum(reader);
+  return { streamDb };
+}
+
+async function compareChecksum(reader: RdbReader): Promise<void> {
+  const { checksum } = reader;
+  const stored = await reader.read(input => input.raw(CHECKSUM_BYTES));
+  // All zeros means that checksums were disabled (`rdbchecksum no`).
+  if (stored.some(byte => byte !== 0) && !stored.equals(checksum)) throw new RdbFormatError('the checksum is wrong');
+}

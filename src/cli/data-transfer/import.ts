@@ -1,0 +1,99 @@
+import { Command } from 'commander';
+import { Failure } from '../failure.ts';
+import { addNodeOptions, type NodeOptions, nodeOf } from '../node-address.ts';
+import type { Shell } from '../shell.ts';
+import { addTlsOptions, type TlsOptions } from '../tls-options.ts';
+import { defaultDatabaseMap, parseDatabaseMap } from './database-map.ts';
+import { finishImport, follow } from './follow/follow.ts';
+import { importPath, importRunning } from './import-source.ts';
+import { Importer } from './importer.ts';
+import { isRedisUrl, parseRedisUrl } from './redis-url.ts';
+import { RestoreTarget } from './restore-target.ts';
+
+interface Options extends NodeOptions {
+  readonly map?: string;
+  readonly follow?: true;
+  readonly replace?: true;
+  readonly finish?: true;
+  readonly sourceCacert?: string;
+  readonly sourceCert?: string;
+  readonly sourceKey?: string;
+  readonly sourceSni?: string;
+  readonly sourceInsecure?: true;
+}
+
+/** `coterie import`: copies the keys of a Redis server or RDB file into a running cluster. */
+export function importCommand(shell: Shell): Command {
+  const command = new Command('import')
+    .summary('import keys from Redis into a running cluster')
+    .description(
+      'Reads an RDB file, an append-only file or a running Redis server, and writes its keys to a running cluster through one node. Existing keys are overwritten. Exits with 1 if not everything was imported.',
+    )
+    .argument(
+      '[source]',
+      'an RDB or .aof file, an appendonlydir, or redis://[[user:]password@]host[:port][/database]; rediss:// for TLS',
+    )
+    .option(
+      '--map <from=to,…>',
+      'map source databases to cluster databases (default: the database in the URL, or 0, to the first strong keyspace; with preset redis, all to the same numbers)',
+    )
+    .option('--follow', 'keep applying the writes of a running Redis, as its replica; Ctrl-C cuts over')
+    .option('--replace', 'with --follow: first delete the keys and functions in the target databases')
+    .option('--finish', 'end a paused --follow without its source, and let its keys expire');
+  addTlsOptions(addNodeOptions(command), '--source-', "the source's");
+  return command.action((source: string | undefined, options: Options) => runImport(source, options, shell));
+}
+
+async function runImport(source: string | undefined, options: Options, shell: Shell): Promise<void> {
+  checkMode(source, options);
+  const { address, password } = nodeOf(options, shell.env);
+  const redis =
+    source !== undefined && isRedisUrl(source) ? parseRedisUrl(source, tlsOfSource(options), shell.env) : undefined;
+  const pairs = parseDatabaseMap(options.map);
+  const target = await RestoreTarget.open(address, password);
+  try {
+    const importer = new Importer(
+      target,
+      new Map(pairs.length > 0 ? pairs : defaultDatabaseMap(redis?.db, target.keyspaces)),
+    );
+    refuseOtherKeyspaces(importer, target);
+    if (options.follow || source === undefined) {
+      target.close();
+      const cluster = { address, password, keyspaces: target.keyspaces, databases: importer.databases };
+      return await (options.follow
+        ? follow(redis!, cluster, options.replace === true, shell)
+        : finishImport(cluster, shell));
+    }
+    try {
+      await (redis === undefined ? importPath(source, importer, shell) : importRunning(redis, importer, shell));
+      await importer.finish();
+    } catch (error) {
+      throw error instanceof Failure ? importer.failure(error.message) : error;
+    }
+    for (const line of target.report) shell.out(`${line}\n`);
+    shell.out(`left out: ${importer.expired} expired, ${importer.empty} empty\n`);
+    if (importer.omissions.length > 0) throw new Failure(1, ...importer.omissions);
+  } finally {
+    target.close();
+  }
+}
+
+function tlsOfSource({ sourceCacert, sourceCert, sourceKey, sourceSni, sourceInsecure }: Options): TlsOptions {
+  return { cacert: sourceCacert, cert: sourceCert, key: sourceKey, sni: sourceSni, insecure: sourceInsecure };
+}
+
+/** @throws Failure with status 2 */
+function checkMode(source: string | undefined, options: Options): void {
+  if (options.finish && (source !== undefined || options.follow))
+    throw new Failure(2, '--finish: expected neither a source nor --follow');
+  if (!options.finish && source === undefined) throw new Failure(2, "missing required argument 'source'");
+  if (options.follow && !isRedisUrl(source!))
+    throw new Failure(2, '--follow: a file has no later writes; expected redis://host[:port] as the source');
+  if (options.replace && !options.follow) throw new Failure(2, '--replace: has no effect alone; expected --follow too');
+}
+
+function refuseOtherKeyspaces({ databases }: Importer, { keyspaces }: RestoreTarget): void {
+  const missing = [...databases.values()].filter(db => !keyspaces.has(db));
+  if (missing.length === 0) return;
+  throw new Failure(1, `the cluster has no keyspace ${missing.join(', ')}; it has ${[...keyspaces.keys()].join(', ')}`);
+}

@@ -1,0 +1,174 @@
+import { BrokenCollectionError, type ElementArgs } from '../../io/backup/stored-collection.ts';
+import type { RdbReader } from '../../io/rdb/rdb-reader.ts';
+import { COLLECTION_ENCODINGS, type CollectionEncoding, type RdbElement } from '../../rdb/encodings.ts';
+import { expiringHashEncoding } from '../../rdb/expiring-hashes.ts';
+import { checkValueType } from '../../rdb/file-items.ts';
+import { RdbFormatError } from '../../rdb/rdb-error.ts';
+import type { RdbInput } from '../../rdb/rdb-input.ts';
+import {
+  isStream,
+  isStreamOfRedis8,
+  OF_REDIS_8,
+  readStreamGroup,
+  readStreamNode,
+  readStreamState,
+  type StreamEntry,
+  type StreamPart,
+  skipProducers,
+} from '../../rdb/streams.ts';
+import {
+  ARRAY,
+  MODULE_VALUE,
+  moduleTypeName,
+  skipArrayElement,
+  skipArrayHeader,
+  skipModulePart,
+} from '../../rdb/unsupported-values.ts';
+import { compactScore, ENCODING } from '../../rdb/value-output.ts';
+import { type KeyRequest, rdbStreamRequests } from './stream-requests.ts';
+import {
+  Batch,
+  type ChunkedValue,
+  collectionPart,
+  lengthOfArgs,
+  lengthOfRequest,
+  MAX_ARGUMENT_BYTES,
+  streamPart,
+  type ValuePart,
+} from './value-parts.ts';
+
+/** The maximum number of elements read at once. */
+const ELEMENTS_PER_READ = 1_000;
+
+const TOO_LONG = `collections with an element of more than ${MAX_ARGUMENT_BYTES >> 20} MiB`;
+
+/** A value that cannot be imported. */
+export interface Unsupported {
+  /** A description, such as `values of the module type ReJSON-RL`. */
+  readonly unsupported: string;
+}
+
+/**
+ * Reads an RDB value. A chunked value must be consumed completely before anything else is read.
+ *
+ * @param encoding the value's type byte.
+ * @param version the RDB version of the file or payload.
+ * @param mapFieldExpiry changes the expiry of each hash field, in Unix milliseconds.
+ * @throws RdbFormatError
+ */
+export async function readValue(
+  reader: RdbReader,
+  encoding: number,
+  version: number,
+  mapFieldExpiry = (atMs: number) => atMs,
+): Promise<Uint8Array | ChunkedValue | Unsupported> {
+  checkValueType(version, encoding);
+  if (encoding === ENCODING.string) return reader.read(input => input.string());
+  const collection = COLLECTION_ENCODINGS[encoding] ?? expiringHashEncoding(encoding, version);
+  if (collection !== undefined)
+    return { type: collection.type, parts: collectionParts(reader, collection, mapFieldExpiry) };
+  if (isStream(encoding) || isStreamOfRedis8(encoding)) return { type: 'stream', parts: streamParts(reader, encoding) };
+  if (encoding === MODULE_VALUE) {
+    const name = moduleTypeName(await reader.read(input => input.uint64()));
+    while (await reader.read(skipModulePart));
+    return { unsupported: `values of the module type ${name}` };
+  }
+  if (encoding === ARRAY) {
+    for (let left = await reader.read(skipArrayHeader); left > 0; )
+      left -= (await reader.readSome(Math.min(left, ELEMENTS_PER_READ), skipArrayElement)).length;
+    return { unsupported: 'arrays' };
+  }
+  throw new RdbFormatError(`unknown value type ${encoding}`);
+}
+
+type MapExpiry = (atMs: number) => number;
+
+function collectionParts(
+  reader: RdbReader,
+  encoding: CollectionEncoding,
+  mapExpiry: MapExpiry,
+): AsyncGenerator<ValuePart> {
+  return partsOf(elementsOf(reader, encoding, mapExpiry), lengthOfArgs, elements =>
+    collectionPart(encoding.type, elements),
+  );
+}
+
+async function* elementsOf(
+  reader: RdbReader,
+  encoding: CollectionEncoding,
+  mapExpiry: MapExpiry,
+): AsyncGenerator<Iterable<ElementArgs>> {
+  const { type, isCounted, readPart } = encoding.readHeader ? await reader.read(encoding.readHeader) : encoding;
+  for (let left = isCounted ? await reader.read(readCount) : 1; left > 0; ) {
+    const parts = await reader.readSome(Math.min(left, ELEMENTS_PER_READ), readPart);
+    left -= parts.length;
+    yield argsIn(type, parts, mapExpiry);
+  }
+}
+
+function* argsIn(
+  type: CollectionEncoding['type'],
+  parts: Iterable<Iterable<RdbElement>>,
+  mapExpiry: MapExpiry,
+): Generator<ElementArgs> {
+  for (const part of parts) for (const element of part) yield argsOf(type, element, mapExpiry);
+}
+
+function argsOf(
+  type: CollectionEncoding['type'],
+  { item, value, score, expiryAtMs }: RdbElement,
+  mapExpiry: MapExpiry,
+): ElementArgs {
+  if (expiryAtMs !== undefined) return [item, value!, String(mapExpiry(expiryAtMs))];
+  if (type === 'hash') return [item, value!];
+  return type === 'zset' ? [compactScore(score!), item] : [item];
+}
+
+function streamParts(reader: RdbReader, encoding: number): AsyncGenerator<ValuePart> {
+  return partsOf(streamRequests(reader, encoding), lengthOfRequest, streamPart);
+}
+
+/** The nodes are held until the groups have been read, which tell where the entries need placeholders. */
+async function* streamRequests(reader: RdbReader, encoding: number): AsyncGenerator<Iterable<KeyRequest>> {
+  const nodes: Iterable<StreamEntry>[] = [];
+  for (const count = await reader.read(readCount); nodes.length < count; )
+    nodes.push(...(await reader.readSome(Math.min(count - nodes.length, ELEMENTS_PER_READ), readStreamNode)));
+  const state = await reader.read(input => readStreamState(input, encoding));
+  const groups: (readonly StreamPart[] | undefined)[] = [];
+  for (let left = await reader.read(readCount); left > 0; left--)
+    groups.push(await reader.read(input => readStreamGroup(input, encoding)));
+  const hasProducers = isStreamOfRedis8(encoding) && (await reader.read(skipProducers));
+  if (hasProducers || groups.includes(undefined)) throw new BrokenCollectionError(OF_REDIS_8);
+  yield rdbStreamRequests(
+    entriesIn(nodes),
+    state,
+    groups.flatMap(parts => parts!),
+  );
+}
+
+function* entriesIn(nodes: Iterable<Iterable<StreamEntry>>): Generator<StreamEntry> {
+  for (const node of nodes) yield* node;
+}
+
+function readCount(input: RdbInput): number {
+  return input.length();
+}
+
+/** Groups items into batches. Oversized items are still consumed, because other values follow in the input. */
+async function* partsOf<T>(
+  items: AsyncIterable<Iterable<T>>,
+  lengthOf: (item: T) => number,
+  partOf: (items: readonly T[]) => ValuePart,
+): AsyncGenerator<ValuePart> {
+  const batch = new Batch(lengthOf);
+  let longest = 0;
+  for await (const some of items)
+    for (const item of some) {
+      longest = Math.max(longest, lengthOf(item));
+      const full = longest > MAX_ARGUMENT_BYTES ? [] : batch.add(item);
+      if (full.length > 0) yield partOf(full);
+    }
+  if (longest > MAX_ARGUMENT_BYTES) throw new BrokenCollectionError(TOO_LONG);
+  const last = batch.take();
+  if (last.length > 0) yield partOf(last);
+}

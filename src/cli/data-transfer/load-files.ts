@@ -1,0 +1,157 @@
+import { createReadStream } from 'node:fs';
+import { stat } from 'node:fs/promises';
+import { CommandRenames } from '../../commands/core/command-renames.ts';
+import { RdbReader } from '../../io/rdb/rdb-reader.ts';
+import type { RunningNode } from '../../io/run-node.ts';
+import { tooFewDatabases } from '../../lib/max-db.ts';
+import { readAofCommand } from '../../rdb/aof.ts';
+import { MissingBytesError, RdbFormatError } from '../../rdb/rdb-error.ts';
+import { Failure } from '../failure.ts';
+import { type Connection, throwOnError } from '../resp-client.ts';
+import { CommandReplay } from './aof/command-replay.ts';
+import { postponed, restoreExpiries, type Send, setsExpiry } from './aof/postponed-expiry.ts';
+import { restoreFieldExpiries, setsFieldExpiry } from './aof/postponed-fields.ts';
+import { Fence } from './fence.ts';
+import { importFile } from './import-file.ts';
+import { Importer } from './importer.ts';
+import { LocalConnection } from './local-connection.ts';
+import { transaction } from './restore-step.ts';
+import { RestoreTarget } from './restore-target.ts';
+
+const CHUNK_BYTES = 1 << 20;
+const REPORT_MS = 5_000;
+const TIMEOUT_MS = 60_000;
+
+export interface DataFiles {
+  /** One RDB file, or the parts of an append-only file in order. */
+  readonly paths: readonly string[];
+  readonly isAppendOnly: boolean;
+  /** Whether the last part may end in an incomplete command or transaction, as after a crash. */
+  readonly allowsTruncation: boolean;
+}
+
+export interface LoadObserver {
+  /** Called every few seconds, with text such as `12 of 80 MB`. */
+  progress(text: string): void;
+  warn(text: string): void;
+  readonly signal?: AbortSignal;
+}
+
+/**
+ * Replaces all data of a node's cluster with the contents of Redis's files. All databases must be one strong
+ * keyspace, which no client uses meanwhile.
+ *
+ * @returns what could not be loaded, one line per reason.
+ * @throws Failure, or the system error for an unreadable file.
+ */
+export async function loadFiles(
+  files: DataFiles,
+  node: RunningNode,
+  observer: LoadObserver,
+): Promise<readonly string[]> {
+  const sizes = await Promise.all(files.paths.map(async path => (await stat(path)).size));
+  const megabytes = (bytes: readonly number[]) => Math.round(bytes.reduce((sum, each) => sum + each, 0) / 1e6);
+  const readers: RdbReader[] = [];
+  const report = () => observer.progress(`${megabytes(readers.map(({ offset }) => offset))} of ${megabytes(sizes)} MB`);
+  const target = await RestoreTarget.over(LocalConnection.ofText(node, observer.signal), 'this node');
+  const connection = LocalConnection.ofBytes(node, observer.signal);
+  const fence = new Fence(requests => connection.send(requests), 0);
+  const timer = setInterval(report, REPORT_MS);
+  try {
+    // An interrupted load may have left data behind.
+    await target.select(0);
+    await target.add({
+      requests: transaction(['FLUSHALL'], ['FUNCTION', 'FLUSH']),
+      completesKey: false,
+      freesMemory: true,
+    });
+    await target.finish();
+    const sameNumbers = new Map([...target.keyspaces.keys()].map(db => [db, db]));
+    const importer = new Importer(target, sameNumbers, files.isAppendOnly ? postponed : undefined);
+    const renamed = node.config().redisConf?.renames;
+    const renames = renamed === undefined ? undefined : CommandRenames.parse(renamed);
+    const replays = files.paths.map(path => new CommandReplay(path, fence));
+    for (const [index, path] of files.paths.entries()) {
+      const stream = createReadStream(path, { highWaterMark: CHUNK_BYTES });
+      const reader = new RdbReader(stream);
+      readers.push(reader);
+      try {
+        if (!files.isAppendOnly || (await hasPreamble(reader))) await importFile(reader, importer);
+        await importer.finish();
+        if (!files.isAppendOnly || (await replay(reader, replays[index]!, renames, sameNumbers.size))) continue;
+        if (!files.allowsTruncation || index < files.paths.length - 1) throw new RdbFormatError('it ends too early');
+        observer.warn(`${path} ends in an incomplete command or transaction, which is ignored, as in Redis`);
+      } catch (error) {
+        if (!(error instanceof RdbFormatError)) throw error;
+        throw new Failure(1, `${path} cannot be read from byte ${reader.offset} on: ${error.message}`);
+      } finally {
+        stream.destroy();
+      }
+    }
+    const hasFields = [importer, ...replays].some(({ hasFieldExpiries }) => hasFieldExpiries);
+    if (files.isAppendOnly) await restoreAllExpiries(connection, target, hasFields);
+    const { omissions, omittedDatabases } = importer;
+    if (omissions.length === 0 || omittedDatabases.size === 0) return omissions;
+    return [tooFewDatabases(Math.max(...omittedDatabases), sameNumbers.size)];
+  } finally {
+    clearInterval(timer);
+    target.close();
+    connection.close();
+  }
+}
+
+/** @param connection only reads. @throws Failure */
+async function restoreAllExpiries(
+  connection: Connection<Buffer>,
+  target: RestoreTarget,
+  hasFields: boolean,
+): Promise<void> {
+  const send: Send = async requests => {
+    if (!setsExpiry(requests[0]!) && !setsFieldExpiry(requests[0]!))
+      return throwOnError(await connection.send(requests, TIMEOUT_MS));
+    for (const request of requests) await target.add({ requests: [request], completesKey: false });
+    await target.finish();
+    return [];
+  };
+  try {
+    for (const db of target.keyspaces.keys()) {
+      await send([['SELECT', String(db)]]);
+      await target.select(db);
+      await restoreExpiries(send);
+      if (hasFields) await restoreFieldExpiries(send);
+    }
+  } catch (error) {
+    throw new Failure(1, `cannot set the expiry times: ${(error as Error).message}`);
+  }
+}
+
+async function hasPreamble(reader: RdbReader): Promise<boolean> {
+  return /^(REDIS|VALKE)/.test((await reader.peek(5)).toString('latin1'));
+}
+
+/** Runs the commands in the rest of the file. @returns false if the file is truncated. */
+async function replay(
+  reader: RdbReader,
+  commands: CommandReplay,
+  renames: CommandRenames | undefined,
+  databaseCount: number,
+): Promise<boolean> {
+  let isComplete = true;
+  try {
+    while ((await reader.peek(1)).length > 0) {
+      const { offset } = reader;
+      const args = await reader.read(readAofCommand);
+      if (args === undefined) continue;
+      // Redis logs a command under its new name, unless it has rewritten the command.
+      const command = renames?.translate(args) ?? args;
+      const db = command.length === 2 && /^select$/i.test(String(command[0])) ? Number(String(command[1])) : 0;
+      if (db >= databaseCount) throw new Failure(1, tooFewDatabases(db, databaseCount));
+      await commands.add(command, offset);
+    }
+  } catch (error) {
+    if (!(error instanceof MissingBytesError)) throw error;
+    isComplete = false;
+  }
+  await commands.flush();
+  return isComplete && !commands.isInTransaction;
+}
