@@ -9,7 +9,7 @@ import { UserRules } from '../src/commands/acl/user-rules.ts';
 import { createCommandTable } from '../src/commands/all-commands.ts';
 import { PubSub } from '../src/node/pubsub/pubsub.ts';
 import { Subscriber } from '../src/node/pubsub/subscriber.ts';
-import { Peer } from '../src/placement/peer.ts';
+import { Peer } from '../src/peers/peer.ts';
 import { MessageType } from '../src/wire/message-type.ts';
 import { markdownTable } from './harness/report.ts';
 

@@ -1,7 +1,7 @@
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Command } from 'commander';
-import { isRetryable } from '../topology/requests.ts';
+import { isRetryable } from '../placement-group/requests.ts';
 import { authRequests, type Endpoint } from './endpoint.ts';
 import { Failure } from './failure.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from './node-address.ts';

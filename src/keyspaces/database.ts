@@ -3,7 +3,7 @@ import type { ServerKeyspace } from '../commands/server-ports/keyspaces.ts';
 import type { ExplainSubject, ReplicaVersion } from '../commands/server-ports/replication.ts';
 import { lastDbOf } from '../lib/database-range.ts';
 import { globalLevelOf } from '../lib/replica-count.ts';
-import type { Peer } from '../placement/peer.ts';
+import type { Peer } from '../peers/peer.ts';
 import type { KeyPage, ScanPosition } from '../store/key-page.ts';
 import type { KeyWatcher } from '../store/key-watcher.ts';
 import type { Mutation } from '../store/mutation.ts';

@@ -1,9 +1,9 @@
 import type { Steps } from '../lib/steps.ts';
-import type { Topology } from '../membership/topology.ts';
+import type { Peer } from '../peers/peer.ts';
 import type { EpochMembers } from '../placement/members.ts';
-import type { Peer } from '../placement/peer.ts';
 import type { NodeName } from '../ports/outbox.ts';
 import type { VoterCandidate } from '../raft-host/voters.ts';
+import type { Topology } from '../topology/topology.ts';
 import type { Database } from './database.ts';
 import type { EngineGauges, ReplicationLag } from './engine-stats.ts';
 import type { EngineStorage, StoragePorts } from './engine-storage.ts';

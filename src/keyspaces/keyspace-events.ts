@@ -1,7 +1,7 @@
 import { EVENTS_OF_CLASS, type EventClass, eventsOf, type KeyEvent } from '../commands/core/key-events.ts';
 import type { ChannelSpace } from '../lib/channel-space.ts';
 import { slotOf } from '../lib/slots.ts';
-import type { Peer } from '../placement/peer.ts';
+import type { Peer } from '../peers/peer.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { KeyOperation } from '../store/operation.ts';
 import type { OutcomeSink } from '../store/outcome.ts';

@@ -7,13 +7,13 @@ import { assert } from '../lib/assert.ts';
 import { MalformedMessageError } from '../lib/byte-reader.ts';
 import { databasesIn } from '../lib/database-range.ts';
 import { runAllSteps, type Steps } from '../lib/steps.ts';
-import { type ClusterIdentity, isSameRing, type Topology, targetOf } from '../membership/topology.ts';
+import { Peer } from '../peers/peer.ts';
 import { Members } from '../placement/members.ts';
-import { Peer } from '../placement/peer.ts';
-import type { RingCache } from '../placement/ring-cache.ts';
 import type { Clock } from '../ports/clock.ts';
 import { BUS_FEATURES, type BusFeature, type NodeName, type Outbox } from '../ports/outbox.ts';
 import type { Ring } from '../ring/ring.ts';
+import type { RingCache } from '../ring/ring-cache.ts';
+import { type ClusterIdentity, isSameRing, type Topology, targetOf } from '../topology/topology.ts';
 import { MessageType } from '../wire/message-type.ts';
 import { SessionTokens } from './sessions/session-tokens.ts';
 

@@ -2,7 +2,7 @@ import { Packr } from 'msgpackr';
 import { ByteWriter } from '../lib/byte-writer.ts';
 import { parseBootstrapMessage } from '../membership/bootstrap/bootstrap-messages.ts';
 import { parseSwimMessage } from '../membership/swim/swim-messages.ts';
-import { parseTopologyMessage } from '../topology/messages.ts';
+import { parseTopologyMessage } from '../placement-group/messages.ts';
 import { type Encoded, MessageType } from '../wire/message-type.ts';
 import { parseBackupMessage } from './admin/backup-messages.ts';
 import { parseClientMessage } from './admin/client-messages.ts';

@@ -1,6 +1,6 @@
 import type { Database } from '../keyspaces/database.ts';
 import type { SwimMessage } from '../membership/swim/swim-messages.ts';
-import type { Peer } from '../placement/peer.ts';
+import type { Peer } from '../peers/peer.ts';
 
 /** What `FreeMemoryReports` needs of the cluster. */
 export interface ReportedCluster {

@@ -3,8 +3,8 @@ import type { Database } from '../keyspaces/database.ts';
 import type { Eviction } from '../keyspaces/eviction/eviction.ts';
 import { evictionPolicyOf } from '../keyspaces/policy.ts';
 import { usesHits } from '../lib/eviction-policy.ts';
-import { bytes, db, type Parsed, parserOf } from '../membership/wire.ts';
-import type { Peer } from '../placement/peer.ts';
+import { bytes, db, type Parsed, parserOf } from '../lib/message-schemas.ts';
+import type { Peer } from '../peers/peer.ts';
 import { HitLog } from '../store/hit-log.ts';
 import { END_OF_KEYS, hashAt, type ScanPosition, slotAt } from '../store/key-page.ts';
 

@@ -1,9 +1,9 @@
 import type { BootstrapEvent } from '../membership/bootstrap/bootstrap.ts';
 import type { ClockVerdict } from '../membership/swim/clock-skew.ts';
 import type { MembershipEvent } from '../membership/swim/member.ts';
-import { allMembers, isMember, type Topology, targetOf } from '../membership/topology.ts';
 import type { Log } from '../ports/log.ts';
 import type { NodeName } from '../ports/outbox.ts';
+import { allMembers, isMember, type Topology, targetOf } from '../topology/topology.ts';
 
 /** How this node was admitted to its cluster. */
 interface Admission {

@@ -2,8 +2,8 @@ import type { MembershipEvent } from '../membership/swim/member.ts';
 import type { ProcessStart } from '../membership/swim/member-table.ts';
 import { Swim } from '../membership/swim/swim.ts';
 import type { SwimMessage } from '../membership/swim/swim-messages.ts';
-import { allMembers, type Topology } from '../membership/topology.ts';
 import type { NodeName, PeerIdentity } from '../ports/outbox.ts';
+import { allMembers, type Topology } from '../topology/topology.ts';
 import type { NodeOptions, NodePorts } from './node-options.ts';
 
 /** The interval of SWIM's ticks. */

@@ -5,7 +5,6 @@ import type { ReplicationLimits } from '../keyspaces/leaderless/keyspace/replica
 import type { LeaderlessOptions } from '../keyspaces/leaderless/leaderless-engine.ts';
 import type { DatasetOffer } from '../membership/bootstrap/initial-dataset.ts';
 import type { SwimTimings } from '../membership/swim/swim-options.ts';
-import type { RingCache } from '../placement/ring-cache.ts';
 import type { AclFile } from '../ports/acl-file.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Backups, Disk } from '../ports/disk.ts';
@@ -13,6 +12,7 @@ import type { DumpFiles } from '../ports/dump-files.ts';
 import type { Log } from '../ports/log.ts';
 import type { BusAddress, NodeName, Outbox } from '../ports/outbox.ts';
 import type { Random } from '../ports/random.ts';
+import type { RingCache } from '../ring/ring-cache.ts';
 import type { NodeDiskOptions } from './storage/node-disk.ts';
 import type { Vitals } from './vitals.ts';
 

@@ -20,11 +20,11 @@ import { CLOCK_UNKNOWN, type ClockVerdict } from '../membership/swim/clock-skew.
 import type { MemberState, MembershipEvent } from '../membership/swim/member.ts';
 import type { Swim } from '../membership/swim/swim.ts';
 import type { SwimMessage } from '../membership/swim/swim-messages.ts';
-import { allMembers, type ClusterIdentity, isOwner, type Topology } from '../membership/topology.ts';
-import { NO_LIMITS, type Peer } from '../placement/peer.ts';
+import { NO_LIMITS, type Peer } from '../peers/peer.ts';
 import type { LogFields } from '../ports/log.ts';
 import type { BusFeature, NodeName, PeerIdentity } from '../ports/outbox.ts';
 import { BUS_FEATURES } from '../ports/outbox.ts';
+import { allMembers, type ClusterIdentity, isOwner, type Topology } from '../topology/topology.ts';
 import { MessageType } from '../wire/message-type.ts';
 import { featureOfQuery } from './admin/client-messages.ts';
 import { ClientQueries } from './admin/client-queries.ts';

@@ -3,7 +3,19 @@ import type { KeyspacePolicy } from '../keyspaces/policy.ts';
 import { inRegion, regionOf, regionsOf } from '../lib/region.ts';
 import type { Steps } from '../lib/steps.ts';
 import type { NamedActor } from '../membership/bootstrap/bootstrap-messages.ts';
-import { clusterMember } from '../membership/cluster.ts';
+import type { MemberState } from '../membership/swim/member.ts';
+import { maxRoundTripMs } from '../peers/peer.ts';
+import { TopologyAgent } from '../placement-group/agent.ts';
+import type { TopologyCommand } from '../placement-group/commands.ts';
+import type { TopologyMessage } from '../placement-group/messages.ts';
+import type { GroupDisk } from '../placement-group/placement-group.ts';
+import type { RequestDone } from '../placement-group/requests.ts';
+import { TransferEta } from '../placement-group/transfer-eta.ts';
+import type { Log } from '../ports/log.ts';
+import type { NodeName, PeerIdentity } from '../ports/outbox.ts';
+import type { Random } from '../ports/random.ts';
+import type { ProcessFacts } from '../raft-host/group-members.ts';
+import { clusterMember } from '../topology/cluster.ts';
 import {
   lacksRegions,
   type RegionLimit,
@@ -11,8 +23,7 @@ import {
   replicaLimitOf,
   stricterLimit,
   usesRegions,
-} from '../membership/region-rules.ts';
-import type { MemberState } from '../membership/swim/member.ts';
+} from '../topology/region-rules.ts';
 import {
   allMembers,
   isMember,
@@ -21,18 +32,7 @@ import {
   STALE,
   type Topology,
   targetOf,
-} from '../membership/topology.ts';
-import { maxRoundTripMs } from '../placement/peer.ts';
-import type { Log } from '../ports/log.ts';
-import type { NodeName, PeerIdentity } from '../ports/outbox.ts';
-import type { Random } from '../ports/random.ts';
-import type { ProcessFacts } from '../raft-host/group-members.ts';
-import { TopologyAgent } from '../topology/agent.ts';
-import type { TopologyCommand } from '../topology/commands.ts';
-import type { TopologyMessage } from '../topology/messages.ts';
-import type { GroupDisk } from '../topology/placement-group.ts';
-import type { RequestDone } from '../topology/requests.ts';
-import { TransferEta } from '../topology/transfer-eta.ts';
+} from '../topology/topology.ts';
 import type { Cluster } from './cluster.ts';
 import { TombstoneHorizon } from './tombstone-horizon.ts';
 import { UnreachableMembers } from './unreachable-members.ts';

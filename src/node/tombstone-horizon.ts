@@ -1,8 +1,8 @@
-import type { Peer } from '../placement/peer.ts';
-import { removalCommand } from '../placement/removal-advice.ts';
+import type { Peer } from '../peers/peer.ts';
+import { removalCommand } from '../peers/removal-advice.ts';
+import type { RequestDone } from '../placement-group/requests.ts';
 import type { Log } from '../ports/log.ts';
 import type { NodeName } from '../ports/outbox.ts';
-import type { RequestDone } from '../topology/requests.ts';
 
 /** What the cluster knows about its members and tombstones. */
 export interface HorizonCluster {

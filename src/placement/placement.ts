@@ -1,9 +1,9 @@
 import { type ReplicaCount, type ReplicaCounts, resolveCount } from '../lib/replica-count.ts';
 import { SLOT_COUNT } from '../lib/slots.ts';
 import { SLOTS_PER_STEP, type Steps } from '../lib/steps.ts';
-import { MAX_MEMBERS } from '../membership/cluster.ts';
+import type { Peer } from '../peers/peer.ts';
 import type { SlotSet } from '../store/slot-set.ts';
-import type { Peer } from './peer.ts';
+import { MAX_MEMBERS } from '../topology/cluster.ts';
 import { PlacedSlots, type SlotFacts } from './placed-slots.ts';
 import { BOTH_SETS, MAX_REPLICAS, OWNS, SlotReplicaSets } from './replica-sets.ts';
 import { type PeeredRing, type Rings, replicaCountsOf } from './rings.ts';

@@ -1,8 +1,8 @@
 import { assert } from '../lib/assert.ts';
 import { SLOT_COUNT } from '../lib/slots.ts';
 import type { Steps } from '../lib/steps.ts';
+import type { Peer } from '../peers/peer.ts';
 import type { PreferenceTable } from '../ring/preference-table.ts';
-import type { Peer } from './peer.ts';
 import type { PeeredRing, Rings } from './rings.ts';
 
 /** Coordinators record responses as the bits of one 32-bit integer. */

@@ -1,6 +1,6 @@
 import type { ReplicaCounts } from '../lib/replica-count.ts';
+import type { Peer } from '../peers/peer.ts';
 import type { Ring } from '../ring/ring.ts';
-import type { Peer } from './peer.ts';
 
 /** A ring, and the peers of its members in the same order. */
 export interface PeeredRing {
@@ -8,7 +8,7 @@ export interface PeeredRing {
   readonly peers: readonly Peer[];
 }
 
-/** The rings of one epoch (`membership/topology.ts`). */
+/** The rings of one epoch (`topology/topology.ts`). */
 export interface Rings {
   readonly epoch: number;
   readonly phase: 'settled' | 'merge' | 'pass';

@@ -1,4 +1,4 @@
-import { fieldsOf, isActor, isBelow } from '../membership/wire.ts';
+import { fieldsOf, isActor, isBelow } from '../lib/message-schemas.ts';
 import type { Disk, DiskDone, DiskFailure } from '../ports/disk.ts';
 import type { MemberId } from '../raft/configuration.ts';
 import type { Effects, HardState } from '../raft/effects.ts';

@@ -1,8 +1,8 @@
 import { nodeOfActor } from '../clock/actors.ts';
 import { inRegion, regionOf, regionsOf } from '../lib/region.ts';
-import { allMembers, isMember, type Topology, targetOf } from '../membership/topology.ts';
 import type { NodeName } from '../ports/outbox.ts';
 import type { Configuration, MemberId } from '../raft/configuration.ts';
+import { allMembers, isMember, type Topology, targetOf } from '../topology/topology.ts';
 import { regionQuotas } from './region-quotas.ts';
 import { type VoterCandidate, type VoterPool, type VoterRegions, votersWanted } from './voters.ts';
 

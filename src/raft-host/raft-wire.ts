@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { actor, bytes, fieldsOf, isActor, isBelow, list, natural, parserOf } from '../membership/wire.ts';
+import { actor, bytes, fieldsOf, isActor, isBelow, list, natural, parserOf } from '../lib/message-schemas.ts';
 import { Configuration, MAX_MEMBERS } from '../raft/configuration.ts';
 import type { Entry, ProposalId } from '../raft/entry.ts';
 import type { Message } from '../raft/messages.ts';

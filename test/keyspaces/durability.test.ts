@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Durability } from '../../src/keyspaces/durability.ts';
 import { slotOf } from '../../src/lib/slots.ts';
-import { advanced, withoutMember } from '../../src/membership/topology.ts';
+import { advanced, withoutMember } from '../../src/topology/topology.ts';
 import {
   about,
   between,

@@ -9,7 +9,7 @@ import type { EngineHost } from '../../src/keyspaces/engine-host.ts';
 import type { EngineStorage } from '../../src/keyspaces/engine-storage.ts';
 import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
 import { slotOf } from '../../src/lib/slots.ts';
-import type { Peer } from '../../src/placement/peer.ts';
+import type { Peer } from '../../src/peers/peer.ts';
 import { ConflictJournal } from '../../src/store/conflict-journal.ts';
 import { DetachedFound } from '../../src/store/detached-found.ts';
 import { END_OF_KEYS, type KeyPage } from '../../src/store/key-page.ts';

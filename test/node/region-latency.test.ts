@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { decodeControl } from '../../src/node/control-messages.ts';
 import { recordRoundTrip, unmeasured } from '../../src/node/round-trips.ts';
-import { Peer } from '../../src/placement/peer.ts';
+import { Peer } from '../../src/peers/peer.ts';
 import { MessageType } from '../../src/wire/message-type.ts';
 import { EVENTUAL, MIRROR } from '../keyspaces/leaderless/test-network.ts';
 import { groupSeenBy, STRONG } from '../keyspaces/strong/strong-nodes.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { SLOT_COUNT } from '../../src/lib/slots.ts';
 import { runAllSteps } from '../../src/lib/steps.ts';
-import type { Peer } from '../../src/placement/peer.ts';
+import type { Peer } from '../../src/peers/peer.ts';
 import { PlacedSlots } from '../../src/placement/placed-slots.ts';
 import {
   haveSameOwners,

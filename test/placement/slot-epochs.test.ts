@@ -4,6 +4,10 @@ import { randomBelow } from '../../src/lib/random.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { SLOT_COUNT } from '../../src/lib/slots.ts';
 import { runAllSteps } from '../../src/lib/steps.ts';
+import { Peer } from '../../src/peers/peer.ts';
+import { Members } from '../../src/placement/members.ts';
+import { Placement } from '../../src/placement/placement.ts';
+import { RingCache } from '../../src/ring/ring-cache.ts';
 import {
   advanced,
   bootstrapTopology,
@@ -13,11 +17,7 @@ import {
   withMember,
   withoutMember,
   withReplacement,
-} from '../../src/membership/topology.ts';
-import { Members } from '../../src/placement/members.ts';
-import { Peer } from '../../src/placement/peer.ts';
-import { Placement } from '../../src/placement/placement.ts';
-import { RingCache } from '../../src/placement/ring-cache.ts';
+} from '../../src/topology/topology.ts';
 import { namesTo } from '../keyspaces/leaderless/rings.ts';
 
 const RINGS = new RingCache();

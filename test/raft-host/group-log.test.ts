@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
-import { bootstrapTopology } from '../../src/membership/topology.ts';
+import { encodeTopology } from '../../src/placement-group/commands.ts';
+import { PLACEMENT_LOG } from '../../src/placement-group/placement-group.ts';
 import type { DiskFailure } from '../../src/ports/disk.ts';
 import { Configuration } from '../../src/raft/configuration.ts';
 import type { Entry } from '../../src/raft/entry.ts';
@@ -11,9 +12,8 @@ import type { SimulatedDisk } from '../../src/sim/disk/simulated-disk.ts';
 import { NO_DISK_FAULTS, SimulatedDrive } from '../../src/sim/disk/simulated-drive.ts';
 import { VirtualTime } from '../../src/sim/world/virtual-clock.ts';
 import { DiskTable } from '../../src/store/disk-tables.ts';
-import { encodeTopology } from '../../src/topology/commands.ts';
-import { PLACEMENT_LOG } from '../../src/topology/placement-group.ts';
-import { member } from '../topology/group-network.ts';
+import { bootstrapTopology } from '../../src/topology/topology.ts';
+import { member } from '../placement-group/group-network.ts';
 
 const ID = 'n1.1';
 const VOTERS = new Configuration([ID, 'n2.2']);

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { bootstrapTopology, withMember, withoutMember } from '../../src/membership/topology.ts';
 import { Configuration } from '../../src/raft/configuration.ts';
 import { GroupMembers } from '../../src/raft-host/group-members.ts';
-import { member } from '../topology/group-network.ts';
+import { bootstrapTopology, withMember, withoutMember } from '../../src/topology/topology.ts';
+import { member } from '../placement-group/group-network.ts';
 
 const TOPOLOGY = bootstrapTopology(['n1', 'n2', 'n3'].map(member));
 const VOTERS = new Configuration(['n1.1', 'n2.1', 'n3.1']);

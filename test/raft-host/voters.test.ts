@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { SlowLearners } from '../../src/placement-group/slow-learners.ts';
 import { Configuration } from '../../src/raft/configuration.ts';
 import { chooseVoters, nextStep, type VoterCandidate, votersWanted } from '../../src/raft-host/voters.ts';
-import { SlowLearners } from '../../src/topology/slow-learners.ts';
 
 /** Parses `n1@z`: a node in a zone, with the id of its first process. */
 function candidates(...texts: string[]): VoterCandidate[] {

@@ -5,7 +5,7 @@ import { Keyspace } from '../../src/keyspaces/leaderless/keyspace/keyspace.ts';
 import { Relay } from '../../src/keyspaces/leaderless/replica/relay.ts';
 import { Cluster } from '../../src/node/cluster.ts';
 import { TombstoneHorizon } from '../../src/node/tombstone-horizon.ts';
-import { Peer } from '../../src/placement/peer.ts';
+import { Peer } from '../../src/peers/peer.ts';
 import { measureRegions, NO_FAULTS } from '../../src/sim/index.ts';
 import { missedTarget } from '../../src/sim/measurements/region-latency.ts';
 import { plant } from '../support/plant.ts';

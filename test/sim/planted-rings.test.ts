@@ -4,12 +4,12 @@ import { AntiEntropy } from '../../src/keyspaces/leaderless/anti-entropy/anti-en
 import { Keyspace } from '../../src/keyspaces/leaderless/keyspace/keyspace.ts';
 import { LeaderlessEngine } from '../../src/keyspaces/leaderless/leaderless-engine.ts';
 import { Replica } from '../../src/keyspaces/leaderless/replica/replica.ts';
-import type { Peer } from '../../src/placement/peer.ts';
+import type { Peer } from '../../src/peers/peer.ts';
 import { Placement } from '../../src/placement/placement.ts';
+import { applyCommand } from '../../src/placement-group/commands.ts';
+import { PlacementGroup } from '../../src/placement-group/placement-group.ts';
 import { NO_FAULTS, type SimulationOptions } from '../../src/sim/index.ts';
 import { RecordStore } from '../../src/store/record-store.ts';
-import { applyCommand } from '../../src/topology/commands.ts';
-import { PlacementGroup } from '../../src/topology/placement-group.ts';
 import { isLong } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting.ts';

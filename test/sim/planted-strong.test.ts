@@ -10,7 +10,7 @@ import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting-strong.ts';
 
-/** Bugs of the log on disk, such as an unpersisted vote, are in `test/topology/planted-logs.test.ts`. */
+/** Bugs of the log on disk, such as an unpersisted vote, are in `test/placement-group/planted-logs.test.ts`. */
 /** With strings only, a read more often races with a write that it could miss. */
 const STRINGS = { onlyStrings: true, keys: 5 };
 

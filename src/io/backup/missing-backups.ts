@@ -1,5 +1,5 @@
-import { allMembers } from '../../membership/topology.ts';
 import type { NodeName } from '../../ports/outbox.ts';
+import { allMembers } from '../../topology/topology.ts';
 import type { Backup } from './backup.ts';
 
 /**

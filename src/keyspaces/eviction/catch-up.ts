@@ -1,4 +1,4 @@
-import type { Peer } from '../../placement/peer.ts';
+import type { Peer } from '../../peers/peer.ts';
 
 /**
  * Whether this node may have missed acknowledged writes: from its start, or the loss of most members or of another

@@ -1,4 +1,4 @@
-import type { Peer } from '../../placement/peer.ts';
+import type { Peer } from '../../peers/peer.ts';
 import type { RecordStore } from '../../store/record-store.ts';
 
 /** A keyspace's eviction on this node, as the rest of the node sees it. */

@@ -2,7 +2,7 @@ import type { Unavailable } from '../../commands/core/context.ts';
 import type { ServerKeyspace } from '../../commands/server-ports/keyspaces.ts';
 import type { ExplainSubject, ReplicaVersion } from '../../commands/server-ports/replication.ts';
 import { slotOf } from '../../lib/slots.ts';
-import type { Peer } from '../../placement/peer.ts';
+import type { Peer } from '../../peers/peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { KeyPage, ScanPosition } from '../../store/key-page.ts';
 import type { KeyWatcher } from '../../store/key-watcher.ts';

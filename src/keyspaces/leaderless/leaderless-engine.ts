@@ -3,12 +3,12 @@ import type { QuarantinedRecord } from '../../commands/server-ports/replication.
 import { assert } from '../../lib/assert.ts';
 import { clientKeyOf } from '../../lib/field-key.ts';
 import type { Steps } from '../../lib/steps.ts';
-import type { Topology } from '../../membership/topology.ts';
-import type { Peer } from '../../placement/peer.ts';
+import type { Peer } from '../../peers/peer.ts';
 import { Placement } from '../../placement/placement.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import { isWrite, type KeyOperation } from '../../store/operation.ts';
 import type { OutcomeSink } from '../../store/outcome.ts';
+import type { Topology } from '../../topology/topology.ts';
 import { MessageType } from '../../wire/message-type.ts';
 import { RecordCodec } from '../../wire/record-codec.ts';
 import type { Engine, NextEpoch, ReplicaRepair, Sharding, TransferProgress } from '../engine.ts';

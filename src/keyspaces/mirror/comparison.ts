@@ -1,6 +1,6 @@
 import { SLOT_COUNT } from '../../lib/slots.ts';
-import type { Peer } from '../../placement/peer.ts';
-import { Polls, timeoutErrorOf } from '../../placement/polls.ts';
+import type { Peer } from '../../peers/peer.ts';
+import { Polls, timeoutErrorOf } from '../../peers/polls.ts';
 import type { ConvergenceResult } from '../database.ts';
 import type { EngineHost } from '../engine-host.ts';
 import { firstOperationId } from '../operation-id.ts';

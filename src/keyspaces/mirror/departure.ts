@@ -1,6 +1,6 @@
-import { type Topology, targetOf } from '../../membership/topology.ts';
-import type { Peer } from '../../placement/peer.ts';
+import type { Peer } from '../../peers/peer.ts';
 import type { Outcome, OutcomeSink } from '../../store/outcome.ts';
+import { type Topology, targetOf } from '../../topology/topology.ts';
 import type { Gossip } from './gossip.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import type { SummaryVector } from './summary-vector.ts';

@@ -1,10 +1,10 @@
 import { NO_STAMP } from '../../clock/hybrid-clock.ts';
 import { randomElement } from '../../lib/random.ts';
 import { transferMs } from '../../lib/transfer-ms.ts';
-import { lostMembers, type Topology } from '../../membership/topology.ts';
-import { maxRoundTripMs, type Peer } from '../../placement/peer.ts';
+import { maxRoundTripMs, type Peer } from '../../peers/peer.ts';
 import { FIRST_POSITION } from '../../store/key-page.ts';
 import { stampOf } from '../../store/versions.ts';
+import { lostMembers, type Topology } from '../../topology/topology.ts';
 import type { EngineHost } from '../engine-host.ts';
 import { firstOperationId } from '../operation-id.ts';
 import { CatchUp } from './catch-up.ts';

@@ -1,5 +1,5 @@
 import { MalformedMessageError } from '../../lib/byte-reader.ts';
-import type { Peer } from '../../placement/peer.ts';
+import type { Peer } from '../../peers/peer.ts';
 import type { VoterCandidate } from '../../raft-host/voters.ts';
 import { MessageType } from '../../wire/message-type.ts';
 import { RecordCodec } from '../../wire/record-codec.ts';

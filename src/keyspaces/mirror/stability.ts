@@ -1,6 +1,6 @@
 import { type Stamp, stampAt } from '../../clock/hybrid-clock.ts';
-import type { Peer } from '../../placement/peer.ts';
-import { Polls } from '../../placement/polls.ts';
+import type { Peer } from '../../peers/peer.ts';
+import { Polls } from '../../peers/polls.ts';
 import type { EngineHost } from '../engine-host.ts';
 import { firstOperationId } from '../operation-id.ts';
 import type { MirrorMessage, MirrorMessages } from './messages.ts';

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { GatherWriter } from '../../lib/gather-writer.ts';
-import { actor, list, name, natural, type Parsed, parserOf } from '../../membership/wire.ts';
+import { actor, list, name, natural, type Parsed, parserOf } from '../../lib/message-schemas.ts';
 import { MAX_MEMBERS } from '../../raft/configuration.ts';
 import type { Message } from '../../raft/messages.ts';
 import { LARGE_COMMAND_BYTES, pack, packMessage, unpack, unpackInPlace } from '../../raft-host/packed.ts';

@@ -1,5 +1,5 @@
 import { MalformedMessageError } from '../../lib/byte-reader.ts';
-import type { Peer } from '../../placement/peer.ts';
+import type { Peer } from '../../peers/peer.ts';
 import type { VoterCandidate } from '../../raft-host/voters.ts';
 import { MessageType } from '../../wire/message-type.ts';
 import type { Engine, NextEpoch, TransferProgress } from '../engine.ts';

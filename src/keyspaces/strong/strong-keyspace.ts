@@ -14,8 +14,7 @@ import {
 } from '../../data/command-version.ts';
 import { lastDbOf } from '../../lib/database-range.ts';
 import { isLfu } from '../../lib/eviction-policy.ts';
-import { allMembers, BOOTSTRAP_EPOCH, isMember, type Topology } from '../../membership/topology.ts';
-import type { Peer } from '../../placement/peer.ts';
+import type { Peer } from '../../peers/peer.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import type { MemberId } from '../../raft/configuration.ts';
 import { processOf } from '../../raft-host/group-members.ts';
@@ -23,6 +22,7 @@ import { chooseVoters, type VoterCandidate } from '../../raft-host/voters.ts';
 import { DEFAULT_SCRIPT_STEPS } from '../../scripting/scripts/execution.ts';
 import type { KeyWatcher } from '../../store/key-watcher.ts';
 import { OUT_OF_MEMORY, type OutcomeSink, outOfMemoryOn } from '../../store/outcome.ts';
+import { allMembers, BOOTSTRAP_EPOCH, isMember, type Topology } from '../../topology/topology.ts';
 import { describeEmpty, type OrderedDatabase } from '../database.ts';
 import type { Durability } from '../durability.ts';
 import type { EngineHost, ScriptingHost } from '../engine-host.ts';

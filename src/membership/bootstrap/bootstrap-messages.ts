@@ -1,8 +1,19 @@
 import { z } from 'zod';
+import {
+  actor,
+  db,
+  host,
+  list,
+  name,
+  orNothing,
+  type Parsed,
+  parserOf,
+  port,
+  uint32,
+} from '../../lib/message-schemas.ts';
 import type { NodeName } from '../../ports/outbox.ts';
-import { MAX_MEMBERS } from '../cluster.ts';
-import { cluster, regionLimit, tokens } from '../topology-wire.ts';
-import { actor, db, host, list, name, orNothing, type Parsed, parserOf, port, uint32 } from '../wire.ts';
+import { MAX_MEMBERS } from '../../topology/cluster.ts';
+import { cluster, regionLimit, tokens } from '../../topology/topology-wire.ts';
 import type { SharedKeyspace } from './shared-keyspaces.ts';
 
 /** A candidate's bus address, for nodes that have not met it yet. */

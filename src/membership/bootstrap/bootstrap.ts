@@ -2,7 +2,7 @@ import { assert } from '../../lib/assert.ts';
 import { randomHex } from '../../lib/random.ts';
 import type { NodeName, PeerIdentity } from '../../ports/outbox.ts';
 import { BOOTSTRAP_TOKENS, DEFAULT_TOKENS } from '../../ring/tokens.ts';
-import { clusterMember, isSameAddress } from '../cluster.ts';
+import { clusterMember, isSameAddress } from '../../topology/cluster.ts';
 import {
   lacksRegions,
   type RegionLimit,
@@ -11,7 +11,8 @@ import {
   tooManyRegions,
   tooOldForRegions,
   usesRegions,
-} from '../region-rules.ts';
+} from '../../topology/region-rules.ts';
+import type { InitialDataset } from '../../topology/topology.ts';
 import {
   allMembers,
   bootstrapTopology,
@@ -20,12 +21,12 @@ import {
   isOwner,
   regionConflictOf,
   type Topology,
-} from '../topology.ts';
+} from '../../topology/topology.ts';
 import type { BootstrapBody, BootstrapMessage, NamedActor, ProposalId } from './bootstrap-messages.ts';
 import type { BootstrapOptions, BootstrapPorts } from './bootstrap-ports.ts';
 import { BootstrapVote } from './bootstrap-vote.ts';
 import { type Candidate, Candidates } from './candidates.ts';
-import { chooseDataset, type InitialDataset } from './initial-dataset.ts';
+import { chooseDataset } from './initial-dataset.ts';
 import { Proposal } from './proposal.ts';
 import { differenceOf, presetDifference, type SharedKeyspace } from './shared-keyspaces.ts';
 

@@ -1,16 +1,11 @@
 import type { NodeName } from '../../ports/outbox.ts';
+import type { InitialDataset } from '../../topology/topology.ts';
 
 /** A node's offer to fill a new cluster with the files of the Redis server that it replaces. */
 export interface DatasetOffer {
   /** Equal for files with the same contents. */
   readonly digest: string;
   /** Random, and stored in the node's data directory: a node that has lost its disk must not load the files again. */
-  readonly token: string;
-}
-
-/** The offer that a cluster accepted at its bootstrap. */
-export interface InitialDataset {
-  readonly node: NodeName;
   readonly token: string;
 }
 

@@ -1,7 +1,8 @@
 import { z } from 'zod';
+import * as wire from '../../lib/message-schemas.ts';
 import type { NodeName } from '../../ports/outbox.ts';
-import { MAX_MEMBERS } from '../cluster.ts';
-import * as wire from '../wire.ts';
+import { MAX_MEMBERS } from '../../topology/cluster.ts';
+import { weight } from '../../topology/topology-wire.ts';
 import { type MemberState, STATUS_RANK } from './member.ts';
 
 /** The limit on witnesses per rumor. */
@@ -51,7 +52,7 @@ const rumor: z.ZodType<Rumor> = z.tuple([
   wire.host,
   wire.port,
   wire.zone,
-  wire.weight,
+  weight,
   wire.list(wire.name, MAX_WITNESSES),
 ]);
 const rumours = wire.list(rumor, MAX_MEMBERS);

@@ -2,7 +2,7 @@ import { randomBelow, randomChance } from '../../lib/random.ts';
 import { regionOf } from '../../lib/region.ts';
 import type { NodeName, PeerIdentity } from '../../ports/outbox.ts';
 import type { Random } from '../../ports/random.ts';
-import type { ClusterMember } from '../cluster.ts';
+import type { ClusterMember } from '../../topology/cluster.ts';
 import { ClockSkewDetector, type ClockVerdict } from './clock-skew.ts';
 import { LocalHealth } from './local-health.ts';
 import { eventsBetween, type MemberState, type MemberStatus, type MembershipEvent } from './member.ts';

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { IDENTIFIER } from '../../lib/identifier.ts';
-import { type Parsed, parserOf } from '../../membership/wire.ts';
+import { type Parsed, parserOf } from '../../lib/message-schemas.ts';
 
 const outcome = z.union([z.object({ path: z.string() }), z.object({ error: z.string() })]);
 

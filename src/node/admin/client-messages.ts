@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { SUBSCRIPTION_KINDS } from '../../commands/pubsub/subscriptions.ts';
 import { CLIENT_TYPES, type ClientFilter, type ClientQuery, MAX_IDS } from '../../commands/server-ports/clients.ts';
 import { CHANNEL_SPACES } from '../../lib/channel-space.ts';
-import { list, type Parsed, parserOf } from '../../membership/wire.ts';
+import { list, type Parsed, parserOf } from '../../lib/message-schemas.ts';
 import type { BusFeature } from '../../ports/outbox.ts';
 
 const text = z.string();

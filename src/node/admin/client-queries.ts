@@ -2,8 +2,8 @@ import { runLocalQuery } from '../../commands/connection/client-queries.ts';
 import type { Server } from '../../commands/core/server.ts';
 import type { ClientQuery, ClientQueryResponse } from '../../commands/server-ports/clients.ts';
 import { Fifo } from '../../lib/fifo.ts';
-import { Peer } from '../../placement/peer.ts';
-import { awaitReachable, type PollPorts, Polls } from '../../placement/polls.ts';
+import { Peer } from '../../peers/peer.ts';
+import { awaitReachable, type PollPorts, Polls } from '../../peers/polls.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import type { ClientMessage } from './client-messages.ts';
 

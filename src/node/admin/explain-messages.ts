@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import type { ReplicaConflict, ReplicaVersion } from '../../commands/server-ports/replication.ts';
-import { bytes, list, type Parsed, parserOf } from '../../membership/wire.ts';
+import { bytes, list, type Parsed, parserOf } from '../../lib/message-schemas.ts';
 
 const text = z.string();
 /** Safe to write as an integer reply. */

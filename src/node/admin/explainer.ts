@@ -1,8 +1,8 @@
 import type { ExplainSubject, ReplicaVersion } from '../../commands/server-ports/replication.ts';
 import { type Database, keysOf } from '../../keyspaces/database.ts';
 import { slotOf } from '../../lib/slots.ts';
-import type { Peer } from '../../placement/peer.ts';
-import { type PollPorts, Polls } from '../../placement/polls.ts';
+import type { Peer } from '../../peers/peer.ts';
+import { type PollPorts, Polls } from '../../peers/polls.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import type { ExplainMessage } from './explain-messages.ts';
 

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { list, natural, type Parsed, parserOf } from '../../membership/wire.ts';
+import { list, natural, type Parsed, parserOf } from '../../lib/message-schemas.ts';
 
 /** Injects or clears a fault: isolates one node, or cuts the link between two. The last order wins. */
 const order = z.object({

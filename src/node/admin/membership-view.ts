@@ -2,9 +2,9 @@ import type { Membership, ServerNode, ServerSlotRange } from '../../commands/ser
 import type { Database } from '../../keyspaces/database.ts';
 import { type HashKey, halfSipHash } from '../../lib/half-sip-hash.ts';
 import { inRegion } from '../../lib/region.ts';
-import { allMembers } from '../../membership/topology.ts';
-import type { Peer } from '../../placement/peer.ts';
+import type { Peer } from '../../peers/peer.ts';
 import type { NodeName, PeerIdentity } from '../../ports/outbox.ts';
+import { allMembers } from '../../topology/topology.ts';
 import type { Cluster } from '../cluster.ts';
 import type { NodeOptions } from '../node-options.ts';
 import type { NodeStatus } from '../node-status.ts';

@@ -1,6 +1,6 @@
 import { NO_REMOTE_BACKUP } from '../../commands/coterie/backup.ts';
-import type { Peer } from '../../placement/peer.ts';
-import { type PollPorts, Polls } from '../../placement/polls.ts';
+import type { Peer } from '../../peers/peer.ts';
+import { type PollPorts, Polls } from '../../peers/polls.ts';
 import type { BackupResult } from '../../ports/disk.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import type { BackupMessage } from './backup-messages.ts';

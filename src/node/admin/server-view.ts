@@ -10,9 +10,9 @@ import { LeaderlessEngine } from '../../keyspaces/leaderless/leaderless-engine.t
 import { mayEvictByAge } from '../../keyspaces/policy.ts';
 import { KEYSPACE_EVENTS, shownEventSelection } from '../../lib/keyspace-event-flags.ts';
 import { randomBelow, randomHex } from '../../lib/random.ts';
+import { withRecoveryAdvice } from '../../placement-group/requests.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import type { Outcome } from '../../store/outcome.ts';
-import { withRecoveryAdvice } from '../../topology/requests.ts';
 import type { RdbExports } from '../export/rdb-exports.ts';
 import type { Saves } from '../export/saves.ts';
 import type { InitialLoad } from '../initial-load.ts';

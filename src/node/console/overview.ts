@@ -1,4 +1,4 @@
-import type { Topology } from '../../membership/topology.ts';
+import type { Topology } from '../../topology/topology.ts';
 import type { HttpUser } from '../admin/http-auth.ts';
 import { diagnose } from './diagnosis/diagnose.ts';
 import { escapeBytes } from './escape-bytes.ts';

@@ -1,5 +1,5 @@
-import type { Peer } from '../../placement/peer.ts';
-import { awaitReachable, type PollPorts, Polls } from '../../placement/polls.ts';
+import type { Peer } from '../../peers/peer.ts';
+import { awaitReachable, type PollPorts, Polls } from '../../peers/polls.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import type { ObservedNode } from '../admin/observed-node.ts';
 import type { NodeOptions } from '../node-options.ts';

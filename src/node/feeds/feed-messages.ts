@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { list, natural, type Parsed, parserOf } from '../../membership/wire.ts';
+import { list, natural, type Parsed, parserOf } from '../../lib/message-schemas.ts';
 
 /** `commands` is for `MONITOR`, and `changes` for `CLIENT TRACKING`. */
 const feed = z.enum(['commands', 'changes']);

@@ -1,7 +1,7 @@
 import type { Connection, TrackingOptions } from '../../commands/core/connection.ts';
 import type { Tracking } from '../../commands/server-ports/clients.ts';
 import type { Database } from '../../keyspaces/database.ts';
-import type { Peer } from '../../placement/peer.ts';
+import type { Peer } from '../../peers/peer.ts';
 import type { KeyWatcher } from '../../store/key-watcher.ts';
 import type { Cluster } from '../cluster.ts';
 import { Feed, type FeedPorts } from './feed.ts';

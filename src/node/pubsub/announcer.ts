@@ -1,5 +1,5 @@
 import { Fifo } from '../../lib/fifo.ts';
-import { maxRoundTripMs, type Peer } from '../../placement/peer.ts';
+import { maxRoundTripMs, type Peer } from '../../peers/peer.ts';
 import type { InterestNotice } from '../../wire/pubsub-messages.ts';
 import { SlotCounts } from '../sessions/slot-counts.ts';
 import { Interest } from './interest.ts';

@@ -1,5 +1,5 @@
-import type { Peer } from '../../placement/peer.ts';
-import { type PollPorts, Polls } from '../../placement/polls.ts';
+import type { Peer } from '../../peers/peer.ts';
+import { type PollPorts, Polls } from '../../peers/polls.ts';
 
 /**
  * Sums the numbers of receivers that other members report for this node's publications. A member that does not respond

@@ -2,7 +2,7 @@ import type { Membership, ServerNode } from '../../commands/server-ports/cluster
 import type { Sentinel } from '../../commands/server-ports/sentinel.ts';
 import type { OrderedDatabase } from '../../keyspaces/database.ts';
 import { keyspaceWith } from '../../lib/database-range.ts';
-import type { Peer } from '../../placement/peer.ts';
+import type { Peer } from '../../peers/peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { BusAddress } from '../../ports/outbox.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { list, name, natural, type Parsed, parserOf } from '../../membership/wire.ts';
+import { list, name, natural, type Parsed, parserOf } from '../../lib/message-schemas.ts';
 
 export const MAX_ENTRIES_PER_MESSAGE = 256;
 

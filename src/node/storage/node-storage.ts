@@ -3,10 +3,10 @@ import { Durability, IN_MEMORY } from '../../keyspaces/durability.ts';
 import type { Completeness, EngineStorage, Recovered } from '../../keyspaces/engine-storage.ts';
 import type { DurabilityMode } from '../../keyspaces/policy.ts';
 import { Histogram } from '../../lib/histogram.ts';
-import { type LimitingKeyspace, regionLimitOf } from '../../membership/region-rules.ts';
 import type { MemberState, ProcessIncarnation } from '../../membership/swim/member.ts';
 import { FORMER_ACTORS, firstGeneration, type ProcessStart } from '../../membership/swim/member-table.ts';
-import { type ClusterIdentity, isMember, isOwner, regionConflictOf, type Topology } from '../../membership/topology.ts';
+import type { GroupDisk } from '../../placement-group/placement-group.ts';
+import { PLACEMENT_LOG } from '../../placement-group/placement-group.ts';
 import type { Clock } from '../../ports/clock.ts';
 import {
   type BackupResult,
@@ -18,8 +18,8 @@ import {
 import type { Log } from '../../ports/log.ts';
 import type { BusAddress, NodeName } from '../../ports/outbox.ts';
 import { restoreGroup, type StoredGroup } from '../../raft-host/group-log.ts';
-import type { GroupDisk } from '../../topology/placement-group.ts';
-import { PLACEMENT_LOG } from '../../topology/placement-group.ts';
+import { type LimitingKeyspace, regionLimitOf } from '../../topology/region-rules.ts';
+import { type ClusterIdentity, isMember, isOwner, regionConflictOf, type Topology } from '../../topology/topology.ts';
 import type { Cluster } from '../cluster.ts';
 import { hiddenKeysProblem } from '../hidden-databases.ts';
 import type { SettingEntry } from '../settings/setting-messages.ts';

@@ -1,16 +1,16 @@
 import { nodeOfActor } from '../../clock/actors.ts';
 import type { Completeness } from '../../keyspaces/engine-storage.ts';
 import { readerOf } from '../../lib/byte-reader.ts';
-import { usesRegions } from '../../membership/region-rules.ts';
+import * as wire from '../../lib/message-schemas.ts';
 import type { ProcessIncarnation } from '../../membership/swim/member.ts';
 import { FORMER_ACTORS } from '../../membership/swim/member-table.ts';
-import { allMembers, type ClusterIdentity } from '../../membership/topology.ts';
-import { parseCluster } from '../../membership/topology-wire.ts';
-import * as wire from '../../membership/wire.ts';
 import type { Disk, DiskFailure } from '../../ports/disk.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import { DEFAULT_TOKENS } from '../../ring/tokens.ts';
 import { DiskTable, REGIONS_SCHEMA } from '../../store/disk-tables.ts';
+import { usesRegions } from '../../topology/region-rules.ts';
+import { allMembers, type ClusterIdentity } from '../../topology/topology.ts';
+import { parseCluster } from '../../topology/topology-wire.ts';
 import { parseSettingEntry, type SettingEntry } from '../settings/setting-messages.ts';
 
 /** The node's own metadata on disk. */

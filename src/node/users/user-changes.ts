@@ -1,5 +1,5 @@
 import type { User, Users } from '../../commands/acl/users.ts';
-import type { Peer } from '../../placement/peer.ts';
+import type { Peer } from '../../peers/peer.ts';
 import type { Session } from '../sessions/session.ts';
 
 /**

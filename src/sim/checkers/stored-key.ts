@@ -1,6 +1,6 @@
 import { slotOf } from '../../lib/slots.ts';
-import { isMember, type Topology } from '../../membership/topology.ts';
 import { NEVER } from '../../store/record.ts';
+import { isMember, type Topology } from '../../topology/topology.ts';
 import type { SimProcess } from '../world/sim-process.ts';
 import { leaderlessOf, type StoredKeyspace, storedKeyspace } from './stored-keyspace.ts';
 

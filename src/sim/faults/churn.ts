@@ -1,9 +1,9 @@
 import { randomBelow, randomElement, shuffled } from '../../lib/random.ts';
 import { regionOf } from '../../lib/region.ts';
-import { allMembers, isMember, type Topology, targetOf } from '../../membership/topology.ts';
+import type { RequestDone } from '../../placement-group/requests.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import type { Random } from '../../ports/random.ts';
-import type { RequestDone } from '../../topology/requests.ts';
+import { allMembers, isMember, type Topology, targetOf } from '../../topology/topology.ts';
 import { sendCommands } from '../simulated-client.ts';
 import { regionAt } from '../world/regions.ts';
 import { indexOf, nameOf, type SimProcess } from '../world/sim-process.ts';

@@ -2,15 +2,15 @@ import type { HintOptions } from '../../keyspaces/leaderless/hinted-handoff/hint
 import type { CollectorOptions } from '../../keyspaces/leaderless/tombstones/tombstone-collector.ts';
 import { assert } from '../../lib/assert.ts';
 import { workMeter } from '../../lib/work-meter.ts';
-import type { Topology } from '../../membership/topology.ts';
 import { Node } from '../../node/node.ts';
 import { DEFAULT_HINTS, defaultNodeOptions, type NodeOptions } from '../../node/node-options.ts';
 import { LUA_MODULE } from '../../package/lua-module.ts';
-import type { RingCache } from '../../placement/ring-cache.ts';
 import type { Disk } from '../../ports/disk.ts';
 import type { Log, LogFields } from '../../ports/log.ts';
 import type { NodeName, PeerIdentity } from '../../ports/outbox.ts';
 import type { Random } from '../../ports/random.ts';
+import type { RingCache } from '../../ring/ring-cache.ts';
+import type { Topology } from '../../topology/topology.ts';
 import type { CacheLimits } from '../cache-limits.ts';
 import type { SimulatedDrive } from '../disk/simulated-drive.ts';
 import { type Drives, STORE } from '../disk/simulated-drive.ts';

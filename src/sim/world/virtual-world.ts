@@ -1,6 +1,6 @@
 import { SeededRandom } from '../../lib/seeded-random.ts';
-import type { Topology } from '../../membership/topology.ts';
-import { RingCache } from '../../placement/ring-cache.ts';
+import { RingCache } from '../../ring/ring-cache.ts';
+import type { Topology } from '../../topology/topology.ts';
 import { Epochs } from '../checkers/epochs.ts';
 import { Drives } from '../disk/simulated-drive.ts';
 import { type FaultCounts, NO_FAULTS } from '../faults/fault-kinds.ts';

@@ -12,12 +12,12 @@ import { FIRST_GENERATION } from '../../../src/keyspaces/strong/group/generation
 import { ReplicaDisk } from '../../../src/keyspaces/strong/storage/replica-disk.ts';
 import { fieldKeyOf } from '../../../src/lib/field-key.ts';
 import { slotOf } from '../../../src/lib/slots.ts';
-import { bootstrapTopology } from '../../../src/membership/topology.ts';
 import { NodeTable } from '../../../src/node/storage/node-table.ts';
 import type { Disk } from '../../../src/ports/disk.ts';
 import { unitsIn } from '../../../src/store/counter-crdt.ts';
 import { DiskTable } from '../../../src/store/disk-tables.ts';
 import { type StoredRecord, withIncrement } from '../../../src/store/record.ts';
+import { bootstrapTopology } from '../../../src/topology/topology.ts';
 import { testMachine } from '../../keyspaces/strong/test-machine.ts';
 
 /** A version of a key as a node has it on disk. */

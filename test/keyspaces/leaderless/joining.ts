@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
 import { slotOf } from '../../../src/lib/slots.ts';
-import { advanced, type Topology, withMember } from '../../../src/membership/topology.ts';
+import { advanced, type Topology, withMember } from '../../../src/topology/topology.ts';
 import { TestNetwork } from './test-network.ts';
 
 /** Keyspace 1: quorum reads and writes. */

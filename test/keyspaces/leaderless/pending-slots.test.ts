@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { SLOT_COUNT, slotOf } from '../../../src/lib/slots.ts';
-import { advanced, withoutMember } from '../../../src/membership/topology.ts';
+import { advanced, withoutMember } from '../../../src/topology/topology.ts';
 import { SLOW } from '../../support/long.ts';
 import { DB, joining, movingKey } from './joining.ts';
 import { about, between, type Envelope, ofType, only, read, TestNetwork, WRITTEN } from './test-network.ts';

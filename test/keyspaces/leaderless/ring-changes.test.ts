@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { SLOT_COUNT, slotOf } from '../../../src/lib/slots.ts';
-import { advanced, withMember, withoutMember } from '../../../src/membership/topology.ts';
 import { Placement } from '../../../src/placement/placement.ts';
+import { advanced, withMember, withoutMember } from '../../../src/topology/topology.ts';
 import { SLOW } from '../../support/long.ts';
 import { DB, finish, joining, movingKey, stillKey } from './joining.ts';
 import {

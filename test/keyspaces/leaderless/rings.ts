@@ -1,5 +1,5 @@
 import { DEFAULT_REGION } from '../../../src/lib/region.ts';
-import { Peer } from '../../../src/placement/peer.ts';
+import { Peer } from '../../../src/peers/peer.ts';
 import type { PeeredRing, Rings } from '../../../src/placement/rings.ts';
 import { Ring } from '../../../src/ring/ring.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { parseBootstrapMessage } from '../../../src/membership/bootstrap/bootstrap-messages.ts';
-import { clusterMember } from '../../../src/membership/cluster.ts';
-import { advanced, withMember, withoutDeparting, withoutMember } from '../../../src/membership/topology.ts';
+import { clusterMember } from '../../../src/topology/cluster.ts';
+import { advanced, withMember, withoutDeparting, withoutMember } from '../../../src/topology/topology.ts';
 import { SLOW } from '../../support/long.ts';
 import { BootstrapBench } from './bootstrap-bench.ts';
 import { BootstrapNetwork } from './bootstrap-network.ts';

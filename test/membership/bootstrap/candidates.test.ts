@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { Candidates } from '../../../src/membership/bootstrap/candidates.ts';
-import { MAX_MEMBERS } from '../../../src/membership/cluster.ts';
 import type { PeerIdentity } from '../../../src/ports/outbox.ts';
 import { identityOf } from '../../../src/sim/measurements/membership-network.ts';
+import { MAX_MEMBERS } from '../../../src/topology/cluster.ts';
 
 const withoutCluster = (name: string, actor = `${name}.1`): PeerIdentity => ({
   ...identityOf(name, actor),

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { clusterMember } from '../../../src/membership/cluster.ts';
 import type { MemberState } from '../../../src/membership/swim/member.ts';
 import { MemberTable, type ProcessStart } from '../../../src/membership/swim/member-table.ts';
 import { NUMBER_LIMIT, rumorOf } from '../../../src/membership/swim/swim-messages.ts';
 import { LAN_TIMINGS } from '../../../src/membership/swim/swim-options.ts';
 import { identityOf } from '../../../src/sim/measurements/membership-network.ts';
+import { clusterMember } from '../../../src/topology/cluster.ts';
 
 const NAMES = ['n1', 'n2', 'n3', 'n4', 'n5'];
 const [MIN_MS, MAX_MS] = [2_900, 2_900 * LAN_TIMINGS.maxSuspicionFactor];

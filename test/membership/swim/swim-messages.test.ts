@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
-import { clusterMember } from '../../../src/membership/cluster.ts';
 import type { MemberState, MembershipEvent } from '../../../src/membership/swim/member.ts';
 import { Swim } from '../../../src/membership/swim/swim.ts';
 import { type Rumor, rumorOf, type SwimMessage } from '../../../src/membership/swim/swim-messages.ts';
 import { identityOf } from '../../../src/sim/measurements/membership-network.ts';
+import { clusterMember } from '../../../src/topology/cluster.ts';
 
 interface Sent {
   readonly to: string;

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { randomBelow, randomChance, randomFraction } from '../../../src/lib/random.ts';
 import { survivesLogLoss } from '../../../src/sim/world/group-loss.ts';
+import { GroupNetwork } from '../../placement-group/group-network.ts';
 import { SLOW } from '../../support/long.ts';
-import { GroupNetwork } from '../../topology/group-network.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 

@@ -1,6 +1,6 @@
 import { bitsIn } from '../../../lib/bits.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
-import type { Peer } from '../../../placement/peer.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import type { Log } from '../../../ports/log.ts';
 import { isVersion, storedVersionOf } from '../../../store/versions.ts';
 import {

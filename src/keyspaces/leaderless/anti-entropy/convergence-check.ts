@@ -1,6 +1,6 @@
 import { SLOT_COUNT } from '../../../lib/slots.ts';
-import type { Peer } from '../../../placement/peer.ts';
-import { type PollPolicy, Polls } from '../../../placement/polls.ts';
+import type { Peer } from '../../../peers/peer.ts';
+import { type PollPolicy, Polls } from '../../../peers/polls.ts';
 import { ConvergenceReply, ConvergenceRequest } from '../../../wire/convergence-messages.ts';
 import type { ConvergenceResult } from '../../database.ts';
 import { firstOperationId } from '../../operation-id.ts';

@@ -1,4 +1,4 @@
-import type { Peer } from '../../../placement/peer.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import type { Log, LogFields } from '../../../ports/log.ts';
 import { childOf, digestOf } from '../../../wire/merkle-tree.ts';
 import type { Encoded } from '../../../wire/message-type.ts';

@@ -1,6 +1,6 @@
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
-import { MIN_HEDGE_DELAY_MS } from '../../../placement/latency.ts';
-import type { Peer } from '../../../placement/peer.ts';
+import { MIN_HEDGE_DELAY_MS } from '../../../peers/latency.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import type { ReadOperation } from '../../../store/operation.ts';
 import type { OutcomeSink } from '../../../store/outcome.ts';
 import { MAX_EXPECTED } from '../../../store/record-store.ts';

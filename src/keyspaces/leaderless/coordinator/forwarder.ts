@@ -1,8 +1,8 @@
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { milliseconds } from '../../../lib/milliseconds.ts';
 import { bytesTransferredIn, transferMs } from '../../../lib/transfer-ms.ts';
-import { MIN_HEDGE_DELAY_MS } from '../../../placement/latency.ts';
-import { maxRoundTripMs, type Peer } from '../../../placement/peer.ts';
+import { MIN_HEDGE_DELAY_MS } from '../../../peers/latency.ts';
+import { maxRoundTripMs, type Peer } from '../../../peers/peer.ts';
 import {
   ANY_LENGTH,
   isAtLocalLevel,

@@ -1,8 +1,8 @@
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { milliseconds } from '../../../lib/milliseconds.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
-import { MIN_HEDGE_DELAY_MS } from '../../../placement/latency.ts';
-import type { Peer } from '../../../placement/peer.ts';
+import { MIN_HEDGE_DELAY_MS } from '../../../peers/latency.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import { DetachedFound } from '../../../store/detached-found.ts';
 import type { ReadOperation } from '../../../store/operation.ts';
 import { type Found, type Outcome, type OutcomeSink, READ_NOTHING, staleError } from '../../../store/outcome.ts';

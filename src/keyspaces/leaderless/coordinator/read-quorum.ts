@@ -1,5 +1,5 @@
 import { isLocalLevel, type ReplicaCount } from '../../../lib/replica-count.ts';
-import type { Peer } from '../../../placement/peer.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import { isSameVersion, type KnownVersion } from '../../../store/versions.ts';
 import { isReady } from './replica-selection.ts';
 

@@ -1,5 +1,5 @@
 import { NO_STAMP, type Stamp } from '../../../clock/hybrid-clock.ts';
-import type { Peer } from '../../../placement/peer.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import { stampOf } from '../../../store/versions.ts';
 import type { FallbackRequest } from '../../../wire/hint-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';

@@ -1,5 +1,5 @@
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
-import type { Peer } from '../../../placement/peer.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import { HintHandoff } from '../../../wire/hint-messages.ts';
 import type { HintBacklog } from '../../engine-stats.ts';
 import { firstOperationId } from '../../operation-id.ts';

@@ -1,7 +1,7 @@
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
 import { resolveCount } from '../../../lib/replica-count.ts';
 import type { Steps } from '../../../lib/steps.ts';
-import type { Peer } from '../../../placement/peer.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import { NO_RECORD } from '../../../store/record-store.ts';

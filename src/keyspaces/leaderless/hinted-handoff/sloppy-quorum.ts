@@ -1,4 +1,4 @@
-import type { Peer } from '../../../placement/peer.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import type { StoredRecord } from '../../../store/record.ts';
 import { FallbackRequest } from '../../../wire/hint-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';

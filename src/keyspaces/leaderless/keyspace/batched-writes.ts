@@ -1,4 +1,4 @@
-import type { Peer } from '../../../placement/peer.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import { BatchedWritesWriter } from '../../../wire/batch-messages.ts';
 import type { Encoded } from '../../../wire/message-type.ts';
 import type { EngineHost } from '../../engine-host.ts';

@@ -3,7 +3,7 @@ import type { Dot } from '../../../clock/version-vector.ts';
 import type { CommandFailed } from '../../../commands/core/command-failures.ts';
 import { isLocalLevel, quorumsOverlap, type ReplicaCount, resolveCount } from '../../../lib/replica-count.ts';
 import { SLOT_COUNT } from '../../../lib/slots.ts';
-import type { Peer } from '../../../placement/peer.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import type { Placement } from '../../../placement/placement.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import type { ConflictJournal } from '../../../store/conflict-journal.ts';

@@ -1,4 +1,4 @@
-import type { Peer } from '../../../placement/peer.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import type { LargeValueNotice } from '../../../wire/replica-messages.ts';
 import type { ReplicationContext } from './replication-context.ts';
 

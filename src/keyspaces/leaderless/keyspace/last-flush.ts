@@ -1,6 +1,6 @@
 import { NO_STAMP } from '../../../clock/hybrid-clock.ts';
 import type { Dot } from '../../../clock/version-vector.ts';
-import type { Peer } from '../../../placement/peer.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import type { SeenVersion } from '../../../store/seen-version.ts';
 
 /** Per peer. More than the requests that it has in flight, which it retransmits if their responses are dropped. */

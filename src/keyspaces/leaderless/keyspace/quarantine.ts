@@ -1,7 +1,7 @@
 import type { ClockGuard } from '../../../clock/clock-guard.ts';
 import { clientKeyOf } from '../../../lib/field-key.ts';
 import { keyName } from '../../../lib/key-name.ts';
-import type { Peer } from '../../../placement/peer.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import type { StoredRecord } from '../../../store/record.ts';
 import { isSameDot } from '../../../store/record.ts';
 import { stampOf, storedVersionOf } from '../../../store/versions.ts';

@@ -2,7 +2,7 @@ import type { ActorIndex, Actors } from '../../../clock/actors.ts';
 import type { ClockGuard } from '../../../clock/clock-guard.ts';
 import type { HybridClock } from '../../../clock/hybrid-clock.ts';
 import { isFieldKey } from '../../../lib/field-key.ts';
-import type { Peer } from '../../../placement/peer.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { BusFeature } from '../../../ports/outbox.ts';
 import type { ProcessFacts } from '../../../raft-host/group-members.ts';

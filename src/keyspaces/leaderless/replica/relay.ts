@@ -1,4 +1,4 @@
-import type { Peer } from '../../../placement/peer.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import type { StoredRecord } from '../../../store/record.ts';
 import { NO_RECORD } from '../../../store/record-store.ts';
 import { stampOf } from '../../../store/versions.ts';

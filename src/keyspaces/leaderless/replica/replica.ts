@@ -1,6 +1,6 @@
 import { EMPTY_VECTOR } from '../../../clock/version-vector.ts';
 import { slotOf } from '../../../lib/slots.ts';
-import type { Peer } from '../../../placement/peer.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import { NEVER, type StoredRecord } from '../../../store/record.ts';
 import { MAX_EXPECTED, type MergeOutcome, NO_RECORD } from '../../../store/record-store.ts';
 import { isSameVersion, isVersion, type KnownVersion, stampOf, storedVersionOf } from '../../../store/versions.ts';

@@ -1,4 +1,4 @@
-import type { Peer } from '../../../placement/peer.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import type { DiskFailure } from '../../../ports/disk.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import { DiskTable } from '../../../store/disk-tables.ts';

@@ -1,7 +1,7 @@
 import type { Actors } from '../../../clock/actors.ts';
 import { MalformedMessageError } from '../../../lib/byte-reader.ts';
 import { isFieldKey } from '../../../lib/field-key.ts';
-import type { Peer } from '../../../placement/peer.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import type { Disk, DiskEntry, DiskFailure } from '../../../ports/disk.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import { DiskTable } from '../../../store/disk-tables.ts';

@@ -1,6 +1,6 @@
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
-import type { Peer } from '../../../placement/peer.ts';
-import { type PollPolicy, Polls } from '../../../placement/polls.ts';
+import type { Peer } from '../../../peers/peer.ts';
+import { type PollPolicy, Polls } from '../../../peers/polls.ts';
 import { BarrierReply, BarrierRequest } from '../../../wire/tombstone-messages.ts';
 import { firstOperationId } from '../../operation-id.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';

@@ -1,5 +1,5 @@
-import { maxRoundTripMs, type Peer } from '../../../placement/peer.ts';
-import { Polls } from '../../../placement/polls.ts';
+import { maxRoundTripMs, type Peer } from '../../../peers/peer.ts';
+import { Polls } from '../../../peers/polls.ts';
 import { type CollectReply, CollectRequest } from '../../../wire/tombstone-messages.ts';
 import { firstOperationId } from '../../operation-id.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';

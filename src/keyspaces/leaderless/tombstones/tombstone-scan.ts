@@ -1,4 +1,4 @@
-import type { Peer } from '../../../placement/peer.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import type { TombstoneEntry } from '../../../wire/tombstone-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { tombstonesFrom } from './tombstones.ts';

@@ -1,6 +1,6 @@
 import type { Unavailable } from '../../../commands/core/context.ts';
 import { SLOT_COUNT, slotOf } from '../../../lib/slots.ts';
-import type { Peer } from '../../../placement/peer.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import { type ScanPosition, scanPositionOf, slotAt } from '../../../store/key-page.ts';
 import { CountedKeys, CountKeys, emptyCounts } from '../../../wire/key-messages.ts';
 import { keysInSlot } from '../../crdt/all-keys.ts';

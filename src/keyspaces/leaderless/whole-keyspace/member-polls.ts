@@ -1,6 +1,6 @@
 import { isLocalLevel, type ReplicaCount } from '../../../lib/replica-count.ts';
-import type { Peer } from '../../../placement/peer.ts';
-import { Polls } from '../../../placement/polls.ts';
+import type { Peer } from '../../../peers/peer.ts';
+import { Polls } from '../../../peers/polls.ts';
 import { firstOperationId } from '../../operation-id.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 

@@ -1,4 +1,4 @@
-import type { Peer } from '../../../placement/peer.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import { type ScanPosition, slotAt } from '../../../store/key-page.ts';
 import type { ListedKeys } from '../../../wire/key-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';

@@ -1,7 +1,7 @@
 import type { Awaited } from '../../../commands/core/blocking.ts';
 import type { OrderedKeys } from '../../../commands/core/context.ts';
 import type { ChangeListener, KeyChange } from '../../../data/changes.ts';
-import type { Peer } from '../../../placement/peer.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import { awaitedBy } from './readiness.ts';
 

@@ -1,11 +1,11 @@
 import { nodeOfActor } from '../../../clock/actors.ts';
 import { regionOf, regionsOf } from '../../../lib/region.ts';
-import { allMembers, type Topology } from '../../../membership/topology.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import type { MemberId } from '../../../raft/configuration.ts';
 import { GroupMembers, type ProcessFacts } from '../../../raft-host/group-members.ts';
 import { nextStep, type VoterCandidate, votersWanted } from '../../../raft-host/voters.ts';
+import { allMembers, type Topology } from '../../../topology/topology.ts';
 import type { GroupStatus, MemberStatus, Report, StrongMessage } from '../messages.ts';
 import { compareGenerations, FIRST_GENERATION } from './generation.ts';
 import type { Group } from './group.ts';

@@ -1,4 +1,4 @@
-import type { Peer } from '../../../placement/peer.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import { extraMs, type Request } from '../../ordered-request.ts';
 import type { StrongMessage } from '../messages.ts';

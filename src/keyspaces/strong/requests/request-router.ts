@@ -1,5 +1,5 @@
 import { nodeOfActor } from '../../../clock/actors.ts';
-import type { Peer } from '../../../placement/peer.ts';
+import type { Peer } from '../../../peers/peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import type { Message } from '../../../raft/messages.ts';

@@ -4,7 +4,7 @@ import { OwnershipHandoff } from '../../../../src/keyspaces/leaderless/anti-entr
 import type { OfferCallback } from '../../../../src/keyspaces/leaderless/anti-entropy/sync-schedule.ts';
 import type { Keyspace } from '../../../../src/keyspaces/leaderless/keyspace/keyspace.ts';
 import type { ReplicationContext } from '../../../../src/keyspaces/leaderless/keyspace/replication-context.ts';
-import { Peer } from '../../../../src/placement/peer.ts';
+import { Peer } from '../../../../src/peers/peer.ts';
 
 /** A node with records of slots that it does not own, whose owners are given, and the offers that it makes. */
 function handoffOf(owners: Readonly<Record<number, string>>) {

@@ -6,7 +6,7 @@ import { SyncScheduler } from '../../../../src/keyspaces/leaderless/anti-entropy
 import type { Keyspace } from '../../../../src/keyspaces/leaderless/keyspace/keyspace.ts';
 import { randomBelow } from '../../../../src/lib/random.ts';
 import { SeededRandom } from '../../../../src/lib/seeded-random.ts';
-import { Peer } from '../../../../src/placement/peer.ts';
+import { Peer } from '../../../../src/peers/peer.ts';
 
 const KEYSPACE = {} as Keyspace;
 const PEERS = Array.from({ length: 5 }, (_, i) => new Peer(`n${i}`, false));

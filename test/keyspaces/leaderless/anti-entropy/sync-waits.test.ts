@@ -4,7 +4,7 @@ import { SyncRound } from '../../../../src/keyspaces/leaderless/anti-entropy/syn
 import { SyncSchedule } from '../../../../src/keyspaces/leaderless/anti-entropy/sync-schedule.ts';
 import { SyncWaits } from '../../../../src/keyspaces/leaderless/anti-entropy/sync-waits.ts';
 import type { Keyspace } from '../../../../src/keyspaces/leaderless/keyspace/keyspace.ts';
-import { Peer } from '../../../../src/placement/peer.ts';
+import { Peer } from '../../../../src/peers/peer.ts';
 
 /** Schedules for peers a and b, and the results of the calls that wait for them. */
 function waiting() {

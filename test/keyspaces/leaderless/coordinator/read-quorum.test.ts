@@ -7,7 +7,7 @@ import {
   ReadQuorum,
   type ReplicaState,
 } from '../../../../src/keyspaces/leaderless/coordinator/read-quorum.ts';
-import { Peer } from '../../../../src/placement/peer.ts';
+import { Peer } from '../../../../src/peers/peer.ts';
 import type { KnownVersion } from '../../../../src/store/versions.ts';
 
 const TOMBSTONE: Merged = { hasValue: false, isUnknown: false, isPrematurelyExpired: false };

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { ReplicationContext } from '../../../../src/keyspaces/leaderless/keyspace/replication-context.ts';
 import { DeliveryBarrier } from '../../../../src/keyspaces/leaderless/tombstones/delivery-barrier.ts';
-import { Peer } from '../../../../src/placement/peer.ts';
+import { Peer } from '../../../../src/peers/peer.ts';
 import { BarrierReply } from '../../../../src/wire/tombstone-messages.ts';
 
 /**

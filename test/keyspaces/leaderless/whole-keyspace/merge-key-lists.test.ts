@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { mergeKeyLists } from '../../../../src/keyspaces/leaderless/whole-keyspace/merge-key-lists.ts';
-import { Peer } from '../../../../src/placement/peer.ts';
+import { Peer } from '../../../../src/peers/peer.ts';
 
 const OWNERS = ['n1', 'n2', 'n3'].map(name => new Peer(name, name === 'n1'));
 

@@ -1,10 +1,10 @@
 import { randomBelow, randomChance, randomFraction } from '../../src/lib/random.ts';
-import { bootstrapTopology, type Topology } from '../../src/membership/topology.ts';
+import { applyCommand, decodeCommand, type TopologyCommand } from '../../src/placement-group/commands.ts';
 import type { MemberId } from '../../src/raft/configuration.ts';
 import type { Effects } from '../../src/raft/effects.ts';
 import type { Message } from '../../src/raft/messages.ts';
 import { Raft } from '../../src/raft/raft.ts';
-import { applyCommand, decodeCommand, type TopologyCommand } from '../../src/topology/commands.ts';
+import { bootstrapTopology, type Topology } from '../../src/topology/topology.ts';
 import { SILENT, type WatchedPeer } from '../raft/group.ts';
 import { Properties, PropertyViolated, type Watched } from '../raft/properties.ts';
 import { GroupNetwork, member, type Sent, type TestAgent } from './group-network.ts';

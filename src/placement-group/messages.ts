@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { MAX_MEMBERS } from '../membership/cluster.ts';
-import { actor, bytes, list, name, natural, orNothing, type Parsed, parserOf, uint32 } from '../membership/wire.ts';
+import { actor, bytes, list, name, natural, orNothing, type Parsed, parserOf, uint32 } from '../lib/message-schemas.ts';
 import { raftMessage } from '../raft-host/raft-wire.ts';
+import { MAX_MEMBERS } from '../topology/cluster.ts';
 import { command } from './commands.ts';
 
 const epoch = uint32;

@@ -1,5 +1,4 @@
 import { z } from 'zod';
-import { MAX_WEIGHT } from '../ring/tokens.ts';
 
 /**
  * Schemas for the values in control messages. A peer is authenticated, but may run another version or be faulty, so
@@ -14,7 +13,6 @@ export const zone = z.string().max(MAX_NAME_LENGTH);
 export const actor = z.string().min(1).max(MAX_ACTOR_LENGTH);
 export const host = z.string().min(1).max(255);
 export const port = z.int().min(0).max(65_535);
-export const weight = z.number().positive().max(MAX_WEIGHT);
 export const uint32 = z.uint32();
 /** A non-negative integer to which 1 can be added exactly. */
 export const natural = z.int().min(0).lt(Number.MAX_SAFE_INTEGER);

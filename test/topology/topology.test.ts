@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { ClusterMember } from '../../src/membership/cluster.ts';
+import type { ClusterMember } from '../../src/topology/cluster.ts';
 import {
   advanced,
   allMembers,
@@ -15,8 +15,8 @@ import {
   withoutDeparting,
   withoutMember,
   withReplacement,
-} from '../../src/membership/topology.ts';
-import { parseTopology } from '../../src/membership/topology-wire.ts';
+} from '../../src/topology/topology.ts';
+import { parseTopology } from '../../src/topology/topology-wire.ts';
 import { SLOW } from '../support/long.ts';
 
 function member(name: string, changes: Partial<ClusterMember> = {}): ClusterMember {

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { z } from 'zod';
-import { list, parserOf } from '../../src/membership/wire.ts';
+import { list, parserOf } from '../../src/lib/message-schemas.ts';
 
 it('a list without a limit is refused at its first malformed element', () => {
   const isText = vi.fn((value: unknown) => typeof value === 'string');

@@ -1,4 +1,3 @@
-import type { Topology } from '../membership/topology.ts';
 import type { Disk } from '../ports/disk.ts';
 import { Configuration, type MemberId } from '../raft/configuration.ts';
 import type { Entry } from '../raft/entry.ts';
@@ -13,6 +12,7 @@ import {
   type Results,
 } from '../raft-host/raft-member.ts';
 import { DiskTable } from '../store/disk-tables.ts';
+import type { Topology } from '../topology/topology.ts';
 import {
   applyCommand,
   decodeCommand,

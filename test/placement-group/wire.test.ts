@@ -1,11 +1,11 @@
 import { Packr } from 'msgpackr';
 import { describe, expect, it } from 'vitest';
-import { bootstrapTopology, withMember } from '../../src/membership/topology.ts';
+import { decodeCommand, decodeTopology, encodeCommand, encodeTopology } from '../../src/placement-group/commands.ts';
+import { parseTopologyMessage, type TopologyMessage } from '../../src/placement-group/messages.ts';
 import { Configuration } from '../../src/raft/configuration.ts';
 import type { MessageBody } from '../../src/raft/messages.ts';
 import { parseRaftMessage } from '../../src/raft-host/raft-wire.ts';
-import { decodeCommand, decodeTopology, encodeCommand, encodeTopology } from '../../src/topology/commands.ts';
-import { parseTopologyMessage, type TopologyMessage } from '../../src/topology/messages.ts';
+import { bootstrapTopology, withMember } from '../../src/topology/topology.ts';
 
 const packr = new Packr({ useRecords: false, mapsAsObjects: true });
 const onTheWire = (value: unknown): unknown => packr.unpack(packr.pack(value));

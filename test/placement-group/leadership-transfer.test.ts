@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { LeadershipTransfer } from '../../src/topology/leadership-transfer.ts';
+import { LeadershipTransfer } from '../../src/placement-group/leadership-transfer.ts';
 
 const VOTERS = ['n1.1', 'n3.1', 'n2.1'];
 

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { encodeTopology, type TopologyCommand } from '../../src/topology/commands.ts';
+import { encodeTopology, type TopologyCommand } from '../../src/placement-group/commands.ts';
 import { GroupNetwork, member } from './group-network.ts';
 
 const namesTo = (count: number) => Array.from({ length: count }, (_, i) => `n${i + 1}`);

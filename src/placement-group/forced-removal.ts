@@ -1,6 +1,6 @@
 import { regionOf, regionsOf } from '../lib/region.ts';
-import { allMembers, isOwner, type Topology, targetOf } from '../membership/topology.ts';
 import type { NodeName } from '../ports/outbox.ts';
+import { allMembers, isOwner, type Topology, targetOf } from '../topology/topology.ts';
 import { applyCommand } from './commands.ts';
 import type { TopologyMessage } from './messages.ts';
 import type { RequestDone } from './requests.ts';

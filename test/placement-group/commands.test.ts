@@ -1,7 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { MAX_MEMBERS } from '../../src/membership/cluster.ts';
-import { bootstrapTopology, STALE, type Topology, targetOf } from '../../src/membership/topology.ts';
-import { applyCommand, decodeTopology, encodeTopology, type TopologyCommand } from '../../src/topology/commands.ts';
+import {
+  applyCommand,
+  decodeTopology,
+  encodeTopology,
+  type TopologyCommand,
+} from '../../src/placement-group/commands.ts';
+import { MAX_MEMBERS } from '../../src/topology/cluster.ts';
+import { bootstrapTopology, STALE, type Topology, targetOf } from '../../src/topology/topology.ts';
 import { member } from './group-network.ts';
 
 /** A cluster with the most members that it may have. */

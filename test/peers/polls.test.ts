@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { Peer } from '../../src/placement/peer.ts';
-import { awaitReachable, type Poll, Polls } from '../../src/placement/polls.ts';
+import { Peer } from '../../src/peers/peer.ts';
+import { awaitReachable, type Poll, Polls } from '../../src/peers/polls.ts';
 
 /** A poll of a, b and c with the number 7. Requests to the `unlinked` members cannot be sent. */
 function poll(rules: Partial<Poll<string>>, unlinked: readonly string[] = []) {

@@ -1,12 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import {
-  advanced,
-  bootstrapTopology,
-  type Topology,
-  withMember,
-  withoutMember,
-} from '../../src/membership/topology.ts';
-import { ChangeDriver } from '../../src/topology/change-driver.ts';
+import { ChangeDriver } from '../../src/placement-group/change-driver.ts';
+import { advanced, bootstrapTopology, type Topology, withMember, withoutMember } from '../../src/topology/topology.ts';
 
 function member(name: string) {
   const at = { host: name, port: 1 };

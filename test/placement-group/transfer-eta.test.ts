@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { TransferEta } from '../../src/topology/transfer-eta.ts';
+import { TransferEta } from '../../src/placement-group/transfer-eta.ts';
 
 const progress = (left: number) => [{ name: 'n1', left, all: 1_000, leftovers: 0, bytes: 0 }];
 

@@ -2,7 +2,6 @@ import type { HashKey } from '../lib/half-sip-hash.ts';
 import { inRegion, regionOf } from '../lib/region.ts';
 import type { NodeName } from '../ports/outbox.ts';
 import type { RingMember } from '../ring/ring.ts';
-import type { InitialDataset } from './bootstrap/initial-dataset.ts';
 import { type ClusterMember, compareNames, isSameAddress } from './cluster.ts';
 import { changedRegion, type RegionLimit, tooManyRegions } from './region-rules.ts';
 
@@ -19,6 +18,12 @@ export interface ClusterIdentity {
   /** Undefined if the cluster began empty. */
   readonly dataset?: InitialDataset | undefined;
   readonly topology: Topology;
+}
+
+/** The offer of Redis's files that a cluster accepted at its bootstrap (`bootstrap/initial-dataset.ts`). */
+export interface InitialDataset {
+  readonly node: NodeName;
+  readonly token: string;
 }
 
 /**
@@ -56,7 +61,7 @@ export interface Topology {
   readonly forced?: ForcedEpoch | undefined;
 }
 
-/** The first epoch of a placement group that has replaced another one (`topology/forced-removal.ts`). */
+/** The first epoch of a placement group that has replaced another one (`placement-group/forced-removal.ts`). */
 export interface ForcedEpoch {
   readonly epoch: number;
   /** The member that bootstrapped the group, and the epoch at which it had joined. */

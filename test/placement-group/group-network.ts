@@ -1,15 +1,15 @@
 import { nodeOfActor } from '../../src/clock/actors.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
-import type { ClusterMember } from '../../src/membership/cluster.ts';
-import { bootstrapTopology, type Topology } from '../../src/membership/topology.ts';
+import { TopologyAgent } from '../../src/placement-group/agent.ts';
+import type { Progress, TopologyMessage } from '../../src/placement-group/messages.ts';
+import type { GroupDisk } from '../../src/placement-group/placement-group.ts';
+import { PLACEMENT_LOG } from '../../src/placement-group/placement-group.ts';
 import { restoreGroup } from '../../src/raft-host/group-log.ts';
 import type { SimulatedDisk } from '../../src/sim/disk/simulated-disk.ts';
 import { type DiskFaultRates, NO_DISK_FAULTS, SimulatedDrive } from '../../src/sim/disk/simulated-drive.ts';
 import { VirtualTime } from '../../src/sim/world/virtual-clock.ts';
-import { TopologyAgent } from '../../src/topology/agent.ts';
-import type { Progress, TopologyMessage } from '../../src/topology/messages.ts';
-import type { GroupDisk } from '../../src/topology/placement-group.ts';
-import { PLACEMENT_LOG } from '../../src/topology/placement-group.ts';
+import type { ClusterMember } from '../../src/topology/cluster.ts';
+import { bootstrapTopology, type Topology } from '../../src/topology/topology.ts';
 
 export function member(name: string): ClusterMember {
   const at = { host: name, port: 1 };

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { bootstrapTopology, type Topology } from '../../src/membership/topology.ts';
-import { EpochBarrier } from '../../src/topology/epoch-barrier.ts';
+import { EpochBarrier } from '../../src/placement-group/epoch-barrier.ts';
+import { bootstrapTopology, type Topology } from '../../src/topology/topology.ts';
 import { GroupNetwork, member } from './group-network.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Peer } from '../../src/placement/peer.ts';
+import { Peer } from '../../src/peers/peer.ts';
 
 const SOUND = { rebuilding: false, clockOff: false };
 

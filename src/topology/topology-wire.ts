@@ -1,9 +1,11 @@
 import { z } from 'zod';
-import { DEFAULT_TOKENS, isTokenNumber } from '../ring/tokens.ts';
+import { host, list, name, orNothing, parserOf, port, uint32, zone } from '../lib/message-schemas.ts';
+import { DEFAULT_TOKENS, isTokenNumber, MAX_WEIGHT } from '../ring/tokens.ts';
 import { type ClusterMember, MAX_MEMBERS } from './cluster.ts';
 import type { RegionLimit } from './region-rules.ts';
 import type { ClusterIdentity, Topology } from './topology.ts';
-import { host, list, name, orNothing, parserOf, port, uint32, weight, zone } from './wire.ts';
+
+export const weight = z.number().positive().max(MAX_WEIGHT);
 
 const address = z.object({ host, port });
 

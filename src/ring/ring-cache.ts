@@ -1,4 +1,4 @@
-import { Ring, type RingMember } from '../ring/ring.ts';
+import { Ring, type RingMember } from './ring.ts';
 
 /** A ring change needs two rings, and the nodes of a simulated cluster may be at different epochs. */
 const MAX_RINGS = 8;

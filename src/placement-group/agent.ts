@@ -1,11 +1,11 @@
 import { nodeOfActor } from '../clock/actors.ts';
 import { randomBelow } from '../lib/random.ts';
-import { MAX_MEMBERS } from '../membership/cluster.ts';
-import { allMembers, BOOTSTRAP_EPOCH, isSameRing, type Topology } from '../membership/topology.ts';
 import type { NodeName } from '../ports/outbox.ts';
 import type { Random } from '../ports/random.ts';
 import { GroupMembers, type ProcessFacts } from '../raft-host/group-members.ts';
 import { chooseVoters, nextStep, type VoterCandidate, votersWanted } from '../raft-host/voters.ts';
+import { MAX_MEMBERS } from '../topology/cluster.ts';
+import { allMembers, BOOTSTRAP_EPOCH, isSameRing, type Topology } from '../topology/topology.ts';
 import { ChangeDriver, type ChangeFacts } from './change-driver.ts';
 import { applyCommand, decodeTopology, encodeTopology, type TopologyCommand } from './commands.ts';
 import { EpochBarrier } from './epoch-barrier.ts';
