@@ -1,6 +1,6 @@
 import type { Origin } from '../commands/core/collections.ts';
 import type { RecordRef } from '../store/record-store.ts';
-import type { CrdtType, ValueType } from '../store/value-type.ts';
+import type { CrdtType, ValueType } from '../store/records/value-type.ts';
 import type { OpenCollection } from './collections/open-collection.ts';
 
 /** A key that has been written or deleted. Valid only during the call. */

@@ -1,8 +1,8 @@
-import { NEVER } from '../store/record.ts';
-import { MAX_INLINE_VALUE } from '../store/record-layout.ts';
+import { MAX_INLINE_VALUE } from '../store/memory/record-layout.ts';
+import { StoredFound } from '../store/operations/stored-found.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../store/record-store.ts';
-import { StoredFound } from '../store/stored-found.ts';
-import type { ValueSink, ValueType } from '../store/value-type.ts';
+import { NEVER } from '../store/records/record.ts';
+import type { ValueSink, ValueType } from '../store/records/value-type.ts';
 import type { Collections } from './collections/collections.ts';
 import { encodingOf } from './collections/open-collection.ts';
 import type { ExecutionContext } from './execution-context.ts';

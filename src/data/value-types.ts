@@ -1,6 +1,6 @@
 import type { ActorIndex, Actors } from '../clock/actors.ts';
 import { MalformedMessageError } from '../lib/byte-reader.ts';
-import type { ValueType } from '../store/value-type.ts';
+import type { ValueType } from '../store/records/value-type.ts';
 
 /** Snapshots store a type as its index in this list. */
 const ACTOR_NAMES: readonly (readonly [ValueType, string])[] = [

@@ -4,11 +4,11 @@ import type { ExplainSubject, ReplicaVersion } from '../commands/server-ports/re
 import { lastDbOf } from '../lib/database-range.ts';
 import { globalLevelOf } from '../lib/replica-count.ts';
 import type { Peer } from '../peers/peer.ts';
-import type { KeyPage, ScanPosition } from '../store/key-page.ts';
-import type { KeyWatcher } from '../store/key-watcher.ts';
-import type { Mutation } from '../store/mutation.ts';
-import type { KeyOperation } from '../store/operation.ts';
-import type { Found, OutcomeSink } from '../store/outcome.ts';
+import type { KeyWatcher } from '../store/observers.ts';
+import type { KeyPage, ScanPosition } from '../store/operations/key-page.ts';
+import type { Mutation } from '../store/operations/mutation.ts';
+import type { KeyOperation } from '../store/operations/operation.ts';
+import type { Found, OutcomeSink } from '../store/operations/outcome.ts';
 import type { CrdtCollections } from './crdt/crdt-collections.ts';
 import type { Durability } from './durability.ts';
 import type { Eviction } from './eviction/eviction.ts';

@@ -3,8 +3,8 @@ import type { ChannelSpace } from '../lib/channel-space.ts';
 import { slotOf } from '../lib/slots.ts';
 import type { Peer } from '../peers/peer.ts';
 import type { Clock } from '../ports/clock.ts';
-import type { KeyOperation } from '../store/operation.ts';
-import type { OutcomeSink } from '../store/outcome.ts';
+import type { KeyOperation } from '../store/operations/operation.ts';
+import type { OutcomeSink } from '../store/operations/outcome.ts';
 
 /** The longest channel name that the bus can carry. A longer key gets no `__keyspace@` notification. */
 const MAX_CHANNEL_BYTES = 65_535;

@@ -4,9 +4,9 @@ import { ByteWriter } from '../lib/byte-writer.ts';
 import { isFieldKey } from '../lib/field-key.ts';
 import type { Disk } from '../ports/disk.ts';
 import { type DiskTable, FIELDS_SCHEMA } from '../store/disk-tables.ts';
-import type { StoredRecord } from '../store/record.ts';
-import type { RecordJournal } from '../store/record-journal.ts';
-import { MAX_INLINE_VALUE } from '../store/record-layout.ts';
+import { MAX_INLINE_VALUE } from '../store/memory/record-layout.ts';
+import type { RecordJournal } from '../store/observers.ts';
+import type { StoredRecord } from '../store/records/record.ts';
 import { RecordCodec } from '../wire/record-codec.ts';
 
 export type RecordTableNumber = (typeof DiskTable)['record' | 'fallbackRecord'];

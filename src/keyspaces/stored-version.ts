@@ -4,8 +4,8 @@ import type { ExplainSubject, ReplicaConflict, ReplicaVersion } from '../command
 import { slotOf } from '../lib/slots.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { NodeName } from '../ports/outbox.ts';
-import type { ConflictJournal } from '../store/conflict-journal.ts';
-import { NEVER } from '../store/record.ts';
+import type { ConflictJournal } from '../store/records/conflict-journal.ts';
+import { NEVER } from '../store/records/record.ts';
 import type { StringsAndCollections } from './crdt/all-keys.ts';
 import { pendingExpiryOf } from './crdt/expiry-crdt.ts';
 import { fieldIn, typeOfName } from './crdt/field-names.ts';

@@ -6,7 +6,7 @@ import { usesHits } from '../lib/eviction-policy.ts';
 import { bytes, db, type Parsed, parserOf } from '../lib/message-schemas.ts';
 import type { Peer } from '../peers/peer.ts';
 import { HitLog } from '../store/hit-log.ts';
-import { END_OF_KEYS, hashAt, type ScanPosition, slotAt } from '../store/key-page.ts';
+import { END_OF_KEYS, hashAt, type ScanPosition, slotAt } from '../store/operations/key-page.ts';
 
 /** A slot (u16) and a hash (u32). */
 const HIT_BYTES = 6;

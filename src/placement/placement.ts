@@ -2,7 +2,7 @@ import { type ReplicaCount, type ReplicaCounts, resolveCount } from '../lib/repl
 import { SLOT_COUNT } from '../lib/slots.ts';
 import { SLOTS_PER_STEP, type Steps } from '../lib/steps.ts';
 import type { Peer } from '../peers/peer.ts';
-import type { SlotSet } from '../store/slot-set.ts';
+import type { SlotSet } from '../store/memory/slot-set.ts';
 import { MAX_MEMBERS } from '../topology/cluster.ts';
 import { PlacedSlots, type SlotFacts } from './placed-slots.ts';
 import { BOTH_SETS, MAX_REPLICAS, OWNS, SlotReplicaSets } from './replica-sets.ts';

@@ -8,28 +8,34 @@ import { assert } from '../lib/assert.ts';
 import { clientKeyOf, isFieldKey } from '../lib/field-key.ts';
 import type { HashKey } from '../lib/half-sip-hash.ts';
 import { slotOf } from '../lib/slots.ts';
-import type { ConflictJournal } from './conflict-journal.ts';
-import { type Counter, MAX_TOTALS } from './counter-crdt.ts';
-import { DroppedTables } from './dropped-tables.ts';
-import type { FieldObserver } from './field-observer.ts';
 import type { HitLog } from './hit-log.ts';
-import { KeyHasher } from './key-hasher.ts';
-import { KeyIndex } from './key-index.ts';
-import type { KeyWatcher } from './key-watcher.ts';
-import { PackedRecords, type RecordRef } from './packed-records.ts';
-import { afterFlush, DELETED, type Expiry, NEVER, type StoredRecord, withDeletion, withIncrement } from './record.ts';
-import type { RecordJournal } from './record-journal.ts';
-import { type MergeOutcome, RecordMerger } from './record-merger.ts';
-import { Slab } from './slab.ts';
-import { SlotAccounts } from './slot-accounts.ts';
-import type { SlotSet } from './slot-set.ts';
-import { LAST_HASH, NO_CELL } from './slot-table.ts';
-import { SlotWalk, visitFrom } from './slot-walk.ts';
-import type { ValueSink } from './value-type.ts';
+import { DroppedTables } from './memory/dropped-tables.ts';
+import { KeyHasher } from './memory/key-hasher.ts';
+import { KeyIndex } from './memory/key-index.ts';
+import { PackedRecords, type RecordRef } from './memory/packed-records.ts';
+import { Slab } from './memory/slab.ts';
+import { SlotAccounts } from './memory/slot-accounts.ts';
+import type { SlotSet } from './memory/slot-set.ts';
+import { LAST_HASH, NO_CELL } from './memory/slot-table.ts';
+import { SlotWalk, visitFrom } from './memory/slot-walk.ts';
+import type { FieldObserver, KeyWatcher, RecordJournal } from './observers.ts';
+import type { ConflictJournal } from './records/conflict-journal.ts';
+import { type Counter, MAX_TOTALS } from './records/counter-crdt.ts';
+import {
+  afterFlush,
+  DELETED,
+  type Expiry,
+  NEVER,
+  type StoredRecord,
+  withDeletion,
+  withIncrement,
+} from './records/record.ts';
+import { type MergeOutcome, RecordMerger } from './records/record-merger.ts';
+import type { ValueSink } from './records/value-type.ts';
 
-export { MAX_EXPECTED } from './key-index.ts';
-export type { RecordRef } from './packed-records.ts';
-export type { MergeOutcome } from './record-merger.ts';
+export { MAX_EXPECTED } from './memory/key-index.ts';
+export type { RecordRef } from './memory/packed-records.ts';
+export type { MergeOutcome } from './records/record-merger.ts';
 
 export const NO_RECORD: RecordRef = 0;
 

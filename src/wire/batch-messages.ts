@@ -1,6 +1,6 @@
 import { type ByteReader, MalformedMessageError } from '../lib/byte-reader.ts';
 import { ByteWriter } from '../lib/byte-writer.ts';
-import type { KnownVersion } from '../store/versions.ts';
+import type { KnownVersion } from '../store/records/versions.ts';
 import { readNatural } from './checked-reads.ts';
 import { type Encoded, MessageType } from './message-type.ts';
 import type { RecordCodec } from './record-codec.ts';

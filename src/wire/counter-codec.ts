@@ -3,7 +3,7 @@ import type { Stamp } from '../clock/hybrid-clock.ts';
 import type { Dot } from '../clock/version-vector.ts';
 import { type ByteReader, MalformedMessageError } from '../lib/byte-reader.ts';
 import type { ByteWriter } from '../lib/byte-writer.ts';
-import { type ActorTotal, type Counter, MAX_NUMBER_BYTES, markOf } from '../store/counter-crdt.ts';
+import { type ActorTotal, type Counter, MAX_NUMBER_BYTES, markOf } from '../store/records/counter-crdt.ts';
 import { readStamp } from './checked-reads.ts';
 
 const BASE = 1;

@@ -1,4 +1,4 @@
-import type { StoredRecord } from '../store/record.ts';
+import type { StoredRecord } from '../store/records/record.ts';
 import { bytes, type Field, natural, struct, u8, u32, type ValueOf } from './fields.ts';
 import { layout } from './layout.ts';
 import { BODY_THRESHOLD_BYTES, MessageType } from './message-type.ts';

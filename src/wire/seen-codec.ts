@@ -3,9 +3,9 @@ import type { Stamp } from '../clock/hybrid-clock.ts';
 import { type ByteReader, MalformedMessageError } from '../lib/byte-reader.ts';
 import { ByteWriter } from '../lib/byte-writer.ts';
 import { SLOT_COUNT } from '../lib/slots.ts';
-import type { SessionRequirement } from '../store/operation.ts';
-import { NEVER } from '../store/record.ts';
-import type { SeenFields, SeenVersion } from '../store/seen-version.ts';
+import type { SessionRequirement } from '../store/operations/operation.ts';
+import { NEVER } from '../store/records/record.ts';
+import type { SeenFields, SeenVersion } from '../store/records/seen-version.ts';
 import type { ActorCodec } from './actor-codec.ts';
 import { readNatural, readStamp } from './checked-reads.ts';
 

@@ -1,8 +1,8 @@
 import { type Digest, EMPTY_DIGEST } from '../digest/contribution.ts';
 import { MalformedMessageError } from '../lib/byte-reader.ts';
 import { slotOf } from '../lib/slots.ts';
-import type { StoredRecord } from '../store/record.ts';
-import type { KnownVersion } from '../store/versions.ts';
+import type { StoredRecord } from '../store/records/record.ts';
+import type { KnownVersion } from '../store/records/versions.ts';
 import { readSlot } from './checked-reads.ts';
 import type { Field, ValueOf } from './fields.ts';
 import { boolean, checked, concat, digest, last, list, natural, slot, struct, u8, u16, u32 } from './fields.ts';

@@ -1,4 +1,4 @@
-import type { KnownVersion } from '../store/versions.ts';
+import type { KnownVersion } from '../store/records/versions.ts';
 import { readSlot } from './checked-reads.ts';
 import { checked, type Field, f64, list, natural, rest, stamp, struct, u8, u32, type ValueOf, word } from './fields.ts';
 import { layout } from './layout.ts';

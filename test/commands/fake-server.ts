@@ -15,7 +15,7 @@ import { PubSub } from '../../src/node/pubsub/pubsub.ts';
 import { SlowLog } from '../../src/node/sessions/slow-log.ts';
 import type { BackupResult } from '../../src/ports/disk.ts';
 import type { ReplyWriter } from '../../src/resp/reply-writer.ts';
-import { END_OF_KEYS, type KeyPage } from '../../src/store/key-page.ts';
+import { END_OF_KEYS, type KeyPage } from '../../src/store/operations/key-page.ts';
 import { usersOfOneNode } from './users-of-one-node.ts';
 
 const POSITION_STEP = 2 ** 20;

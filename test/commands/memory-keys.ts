@@ -9,10 +9,10 @@ import type {
   Written,
 } from '../../src/commands/core/context.ts';
 import type { ReplyWriter } from '../../src/resp/reply-writer.ts';
-import { valueAfter } from '../../src/store/increment.ts';
-import { conditionHolds, type Mutation, refusalOf } from '../../src/store/mutation.ts';
-import type { Found } from '../../src/store/outcome.ts';
-import { NEVER } from '../../src/store/record.ts';
+import { valueAfter } from '../../src/store/operations/increment.ts';
+import { conditionHolds, type Mutation, refusalOf } from '../../src/store/operations/mutation.ts';
+import type { Found } from '../../src/store/operations/outcome.ts';
+import { NEVER } from '../../src/store/records/record.ts';
 
 interface Held {
   readonly value: Buffer;

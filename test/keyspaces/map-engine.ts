@@ -10,13 +10,13 @@ import type { EngineStorage } from '../../src/keyspaces/engine-storage.ts';
 import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
 import { slotOf } from '../../src/lib/slots.ts';
 import type { Peer } from '../../src/peers/peer.ts';
-import { ConflictJournal } from '../../src/store/conflict-journal.ts';
-import { DetachedFound } from '../../src/store/detached-found.ts';
-import { END_OF_KEYS, type KeyPage } from '../../src/store/key-page.ts';
-import type { KeyOperation } from '../../src/store/operation.ts';
-import { type Found, type OutcomeSink, WRITTEN } from '../../src/store/outcome.ts';
-import { NEVER } from '../../src/store/record.ts';
+import { DetachedFound } from '../../src/store/operations/detached-found.ts';
+import { END_OF_KEYS, type KeyPage } from '../../src/store/operations/key-page.ts';
+import type { KeyOperation } from '../../src/store/operations/operation.ts';
+import { type Found, type OutcomeSink, WRITTEN } from '../../src/store/operations/outcome.ts';
 import { RecordStore } from '../../src/store/record-store.ts';
+import { ConflictJournal } from '../../src/store/records/conflict-journal.ts';
+import { NEVER } from '../../src/store/records/record.ts';
 
 /** A keyspace that is a map in the memory of one node and replicates nothing. It supports `SET` and `DEL`. */
 class MapDatabase implements KeyedDatabase {

@@ -1,7 +1,7 @@
 import { describe, test } from 'vitest';
 import { LastFlush } from '../../src/keyspaces/leaderless/keyspace/last-flush.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
-import { END_OF_KEYS } from '../../src/store/key-page.ts';
+import { END_OF_KEYS } from '../../src/store/operations/key-page.ts';
 import { NO_RECORD, RecordStore } from '../../src/store/record-store.ts';
 import { ListedKeys } from '../../src/wire/key-messages.ts';
 import { SLOW } from '../support/long.ts';

@@ -2,8 +2,8 @@ import { Actors } from '../../src/clock/actors.ts';
 import { LeaderlessEngine } from '../../src/keyspaces/leaderless/leaderless-engine.ts';
 import type { SimKey } from '../../src/sim/checkers/stored-key.ts';
 import type { SimProcess } from '../../src/sim/world/sim-process.ts';
-import { NEVER } from '../../src/store/record.ts';
 import { RecordStore } from '../../src/store/record-store.ts';
+import { NEVER } from '../../src/store/records/record.ts';
 
 export interface TestProcessOptions {
   readonly name?: string;

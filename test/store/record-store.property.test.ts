@@ -2,9 +2,9 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { SLOT_COUNT } from '../../src/lib/slots.ts';
-import { NEVER, type StoredRecord } from '../../src/store/record.ts';
 import { RecordStore } from '../../src/store/record-store.ts';
-import { aRecord, plain, someActors } from './records.ts';
+import { NEVER, type StoredRecord } from '../../src/store/records/record.ts';
+import { aRecord, plain, someActors } from './records/records.ts';
 import { ReferenceStore } from './reference-store.ts';
 
 const HOME_ACTOR = 0;

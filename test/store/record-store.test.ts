@@ -5,10 +5,10 @@ import { EMPTY_DIGEST } from '../../src/digest/contribution.ts';
 import { halfSipHash } from '../../src/lib/half-sip-hash.ts';
 import { SLOT_COUNT, slotOf } from '../../src/lib/slots.ts';
 import { workMeter } from '../../src/lib/work-meter.ts';
-import { NEVER, type StoredRecord } from '../../src/store/record.ts';
+import { PAGE_BYTES } from '../../src/store/memory/size-classes.ts';
+import { Slab } from '../../src/store/memory/slab.ts';
 import { RecordStore } from '../../src/store/record-store.ts';
-import { PAGE_BYTES } from '../../src/store/size-classes.ts';
-import { Slab } from '../../src/store/slab.ts';
+import { NEVER, type StoredRecord } from '../../src/store/records/record.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 

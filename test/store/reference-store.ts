@@ -2,9 +2,9 @@ import type { Actors } from '../../src/clock/actors.ts';
 import type { Dot } from '../../src/clock/version-vector.ts';
 import { EMPTY_VECTOR } from '../../src/clock/version-vector.ts';
 import { contribution } from '../../src/digest/contribution.ts';
-import { compareDots, mergeRecords, NEVER, type StoredRecord } from '../../src/store/record.ts';
 import type { MergeOutcome } from '../../src/store/record-store.ts';
-import { plain } from './records.ts';
+import { compareDots, mergeRecords, NEVER, type StoredRecord } from '../../src/store/records/record.ts';
+import { plain } from './records/records.ts';
 
 /**
  * The reference implementation of `RecordStore`, by a Map and `mergeRecords`: slow and plainly correct. Keys are

@@ -4,8 +4,8 @@ import { contribution } from '../../src/digest/contribution.ts';
 import { randomBelow } from '../../src/lib/random.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { slotOf } from '../../src/lib/slots.ts';
-import { NEVER } from '../../src/store/record.ts';
 import { RecordStore } from '../../src/store/record-store.ts';
+import { NEVER } from '../../src/store/records/record.ts';
 import { SLOW } from '../support/long.ts';
 
 const SLOT = slotOf(Buffer.from('{one}'));

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Actors } from '../../src/clock/actors.ts';
-import { NEVER } from '../../src/store/record.ts';
 import { RecordStore } from '../../src/store/record-store.ts';
+import { NEVER } from '../../src/store/records/record.ts';
 
 const actors = new Actors();
 const actor = actors.intern('a');

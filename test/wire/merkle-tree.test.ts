@@ -3,8 +3,8 @@ import { Actors } from '../../src/clock/actors.ts';
 import { randomBelow } from '../../src/lib/random.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { slotOf } from '../../src/lib/slots.ts';
-import { NEVER } from '../../src/store/record.ts';
 import { RecordStore } from '../../src/store/record-store.ts';
+import { NEVER } from '../../src/store/records/record.ts';
 import { CHILDREN, childOf, digestOf, isBlock, ROOT_BLOCK, rangeOf, slotsOf } from '../../src/wire/merkle-tree.ts';
 
 const SLOTS = Uint16Array.from({ length: 8192 }, (_, i) => 2 * i);

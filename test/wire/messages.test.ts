@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EMPTY_DIGEST } from '../../src/digest/contribution.ts';
 import { slotOf } from '../../src/lib/slots.ts';
-import { ANY_LENGTH } from '../../src/store/operation.ts';
+import { ANY_LENGTH } from '../../src/store/operations/operation.ts';
 import { BatchedReadWriter } from '../../src/wire/batch-messages.ts';
 import { ConvergenceReply, ConvergenceRequest } from '../../src/wire/convergence-messages.ts';
 import { Flushed, LatestStampReply, LatestStampRequest } from '../../src/wire/flush-messages.ts';
@@ -35,7 +35,7 @@ import {
   u8,
   u32,
 } from '../keyspaces/leaderless/wire.ts';
-import { plain } from '../store/records.ts';
+import { plain } from '../store/records/records.ts';
 import { SLOW } from '../support/long.ts';
 
 describe('A message is decoded as it was encoded:', () => {

@@ -1,5 +1,5 @@
 import { MAX_COLLECTION_KEY_BYTES, MAX_FIELD_BYTES, MAX_FIELDS } from '../../keyspaces/crdt/limits.ts';
-import { CRDT_TYPES, type ValueType } from '../../store/value-type.ts';
+import { CRDT_TYPES, type ValueType } from '../../store/records/value-type.ts';
 import type { ChunkedValue, ValuePart } from './value-parts.ts';
 
 /**

@@ -1,6 +1,6 @@
 import type { StreamId } from '../../commands/streams/stream-id.ts';
 import type { BackupCollection, ElementArgs } from '../../io/backup/stored-collection.ts';
-import type { ValueType } from '../../store/value-type.ts';
+import type { ValueType } from '../../store/records/value-type.ts';
 import { entriesAddedBy, type KeyRequest, streamRequests } from './stream-requests.ts';
 
 /** The limits on elements and bytes in one command. A larger element is sent alone. */

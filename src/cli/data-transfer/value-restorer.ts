@@ -1,6 +1,6 @@
 import { BrokenCollectionError } from '../../io/backup/stored-collection.ts';
 import { sum } from '../../lib/sum.ts';
-import type { ValueType } from '../../store/value-type.ts';
+import type { ValueType } from '../../store/records/value-type.ts';
 import type { Request } from '../resp-client.ts';
 import { partsWithinLimits } from './crdt-limits.ts';
 import { uniqueKey } from './fence.ts';

@@ -1,4 +1,4 @@
-import { OUT_OF_MEMORY } from '../../store/outcome.ts';
+import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import type { KeyCommand, OrderedCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
 import type { OrderedCommandContext } from '../core/context.ts';

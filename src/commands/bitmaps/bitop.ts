@@ -1,5 +1,5 @@
-import { OUT_OF_MEMORY } from '../../store/outcome.ts';
-import { NEVER } from '../../store/record.ts';
+import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
+import { NEVER } from '../../store/records/record.ts';
 import { isKeyword } from '../core/arguments.ts';
 import type { OrderedCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';

@@ -1,4 +1,4 @@
-import { OUT_OF_MEMORY } from '../../store/outcome.ts';
+import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { parseInteger } from '../core/arguments.ts';
 import type { KeyCommand, OrderedCommand } from '../core/command.ts';
 import { bitAt, byteOfBit, NOT_A_BIT_OFFSET, OF_BITMAP, parseBitOffset, stringAt } from './bitmap-command.ts';

@@ -1,7 +1,7 @@
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
-import type { KeyPage, ScanPosition } from '../../store/key-page.ts';
-import type { Mutation } from '../../store/mutation.ts';
-import type { Found, Outcome } from '../../store/outcome.ts';
+import type { KeyPage, ScanPosition } from '../../store/operations/key-page.ts';
+import type { Mutation } from '../../store/operations/mutation.ts';
+import type { Found, Outcome } from '../../store/operations/outcome.ts';
 import type { Channels, Subscriptions } from '../pubsub/subscriptions.ts';
 import type { ExpiringHash, Hash, List, MemberSet, SortedMap, SortedSet } from './collections.ts';
 import type { Connection, Transaction } from './connection.ts';

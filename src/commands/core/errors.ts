@@ -1,8 +1,8 @@
 import { MAX_KEY_BYTES } from '../../lib/key-name.ts';
 import { MAX_PATTERN_BYTES } from './glob.ts';
 
-export { NOT_A_FLOAT, NOT_AN_INTEGER } from '../../store/increment.ts';
-export { WRONG_TYPE } from '../../store/value-type.ts';
+export { NOT_A_FLOAT, NOT_AN_INTEGER } from '../../store/operations/increment.ts';
+export { WRONG_TYPE } from '../../store/records/value-type.ts';
 
 /** The texts follow Redis 7. */
 export const SYNTAX_ERROR = 'ERR syntax error';

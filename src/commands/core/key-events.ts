@@ -1,5 +1,5 @@
-import type { Mutation } from '../../store/mutation.ts';
-import { NEVER } from '../../store/record.ts';
+import type { Mutation } from '../../store/operations/mutation.ts';
+import { NEVER } from '../../store/records/record.ts';
 
 /**
  * The keyspace events by class, which is the letter that selects them in `notify-keyspace-events`. A command

@@ -1,4 +1,4 @@
-import { NEVER } from '../../store/record.ts';
+import { NEVER } from '../../store/records/record.ts';
 import { isExpiring } from '../core/collections.ts';
 import { FIRST_ARGUMENT, type OrderedCommand } from '../core/command.ts';
 import type { OrderedCommandContext } from '../core/context.ts';

@@ -1,7 +1,7 @@
 import { isInfinite } from '../../lib/decimals.ts';
 import { parseShortInteger } from '../../resp/int64.ts';
-import { latin1Of, MAX_NUMBER_BYTES } from '../../store/counter-crdt.ts';
-import { type Increment, NOT_A_FLOAT, NOT_AN_INTEGER, sumWith } from '../../store/increment.ts';
+import { type Increment, NOT_A_FLOAT, NOT_AN_INTEGER, sumWith } from '../../store/operations/increment.ts';
+import { latin1Of, MAX_NUMBER_BYTES } from '../../store/records/counter-crdt.ts';
 import type { OrderedCommand } from '../core/command.ts';
 import type { OrderedCommandContext } from '../core/context.ts';
 import { OF_HASH } from './hset-hget.ts';

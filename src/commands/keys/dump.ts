@@ -12,8 +12,8 @@ import {
   TableOutput,
 } from '../../rdb/value-output.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
-import { bytesOf } from '../../store/detached-found.ts';
-import type { Found } from '../../store/outcome.ts';
+import { bytesOf } from '../../store/operations/detached-found.ts';
+import type { Found } from '../../store/operations/outcome.ts';
 import { type ExpiringHash, isExpiring, type SortedSet } from '../core/collections.ts';
 import { FIRST_ARGUMENT, type KeyCommand } from '../core/command.ts';
 import type { LongRead, OrderedKeys } from '../core/context.ts';

@@ -1,5 +1,5 @@
-import type { ExpireCondition } from '../../store/mutation.ts';
-import { NEVER } from '../../store/record.ts';
+import type { ExpireCondition } from '../../store/operations/mutation.ts';
+import { NEVER } from '../../store/records/record.ts';
 import { isKeyword, parseInteger } from '../core/arguments.ts';
 import { FIRST_ARGUMENT, type KeyCommand } from '../core/command.ts';
 import type { KeyCommandContext } from '../core/context.ts';

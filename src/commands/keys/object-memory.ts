@@ -1,8 +1,8 @@
-import { bytesOf } from '../../store/detached-found.ts';
-import type { Found } from '../../store/outcome.ts';
-import { NEVER } from '../../store/record.ts';
-import { HEADER_BYTES } from '../../store/record-layout.ts';
-import { blockUnitsOf, MAX_BLOCK_BYTES, sizeClassOf, UNIT_BYTES } from '../../store/size-classes.ts';
+import { HEADER_BYTES } from '../../store/memory/record-layout.ts';
+import { blockUnitsOf, MAX_BLOCK_BYTES, sizeClassOf, UNIT_BYTES } from '../../store/memory/size-classes.ts';
+import { bytesOf } from '../../store/operations/detached-found.ts';
+import type { Found } from '../../store/operations/outcome.ts';
+import { NEVER } from '../../store/records/record.ts';
 import { isKeyword, parseInteger } from '../core/arguments.ts';
 import { type Command, type ConnectionCommand, type KeyCommand, SECOND_ARGUMENT } from '../core/command.ts';
 import { container } from '../core/container.ts';

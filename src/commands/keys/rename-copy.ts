@@ -1,5 +1,5 @@
 import { DEFAULT_DATABASES } from '../../lib/max-db.ts';
-import { OUT_OF_MEMORY } from '../../store/outcome.ts';
+import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { isKeyword, NO_SUCH_DATABASE, parseDatabase } from '../core/arguments.ts';
 import { type OrderedCommand, TWO_KEYS } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';

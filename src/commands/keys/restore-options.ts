@@ -1,4 +1,4 @@
-import { NEVER } from '../../store/record.ts';
+import { NEVER } from '../../store/records/record.ts';
 import { integerOf, isKeyword } from '../core/arguments.ts';
 import { CommandError } from '../core/command-error.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';

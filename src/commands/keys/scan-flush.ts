@@ -1,4 +1,4 @@
-import { END_OF_KEYS, FIRST_POSITION, type KeyPage, type ScanPosition } from '../../store/key-page.ts';
+import { END_OF_KEYS, FIRST_POSITION, type KeyPage, type ScanPosition } from '../../store/operations/key-page.ts';
 import { isKeyword, parseName } from '../core/arguments.ts';
 import type { AllKeyspacesCommand, Command, KeyspaceCommand } from '../core/command.ts';
 import type { AnyContext, Unavailable } from '../core/context.ts';

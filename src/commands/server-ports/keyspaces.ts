@@ -1,4 +1,4 @@
-import type { KeyPage, ScanPosition } from '../../store/key-page.ts';
+import type { KeyPage, ScanPosition } from '../../store/operations/key-page.ts';
 
 export interface ServerKeyspace {
   /** The numbers of its first and last database. */
@@ -45,7 +45,7 @@ export interface DatabaseSize {
 export interface KeyspacesPort {
   keyspaces(): readonly ServerKeyspace[];
   keysInSlot(db: number, slot: number): number;
-  /** Lists about `limit` live keys from a scan position (`store/key-page.ts`). Calls `done` once, possibly later. */
+  /** Lists about `limit` live keys from a scan position (`store/operations/key-page.ts`). Calls `done` once, possibly later. */
   listKeys(
     db: number,
     from: ScanPosition,

@@ -1,4 +1,4 @@
-import { OUT_OF_MEMORY } from '../../store/outcome.ts';
+import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { CommandError } from '../core/command-error.ts';
 import type { OrderedCommandContext } from '../core/context.ts';
 import { MAX_REPLY_BYTES, replyTooLong } from '../core/errors.ts';

@@ -1,5 +1,5 @@
-import { bytesOf } from '../../store/detached-found.ts';
-import type { Found } from '../../store/outcome.ts';
+import { bytesOf } from '../../store/operations/detached-found.ts';
+import type { Found } from '../../store/operations/outcome.ts';
 import { FIRST_ARGUMENT, type OrderedCommand } from '../core/command.ts';
 import type { CrdtKeys, KeyCommandContext, OrderedKeys } from '../core/context.ts';
 import { needsOrder } from '../core/errors.ts';

@@ -1,4 +1,4 @@
-import { NEVER } from '../../store/record.ts';
+import { NEVER } from '../../store/records/record.ts';
 import { isKeyword, parseInteger } from '../core/arguments.ts';
 import { NOT_AN_INTEGER } from '../core/errors.ts';
 import { expiryAtMs, invalidExpireTime, OUT_OF_RANGE } from '../core/expiry-time.ts';

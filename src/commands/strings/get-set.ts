@@ -1,5 +1,5 @@
-import type { Mutation } from '../../store/mutation.ts';
-import { NEVER } from '../../store/record.ts';
+import type { Mutation } from '../../store/operations/mutation.ts';
+import { NEVER } from '../../store/records/record.ts';
 import { isKeyword } from '../core/arguments.ts';
 import {
   type Command,

@@ -1,5 +1,5 @@
 import { NO_BYTES } from '../../lib/own-bytes.ts';
-import { OUT_OF_MEMORY } from '../../store/outcome.ts';
+import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { parseInteger } from '../core/arguments.ts';
 import type { Command, KeyCommand, OrderedCommand } from '../core/command.ts';
 import { MAX_STRING_BYTES, NOT_AN_INTEGER, STRING_TOO_LONG } from '../core/errors.ts';

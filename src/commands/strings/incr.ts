@@ -1,6 +1,6 @@
 import { MIN_INT64, parseExactInt64, parseShortInteger } from '../../resp/int64.ts';
-import { latin1Of, MAX_NUMBER_BYTES } from '../../store/counter-crdt.ts';
-import { type Increment, sumOf } from '../../store/increment.ts';
+import { type Increment, sumOf } from '../../store/operations/increment.ts';
+import { latin1Of, MAX_NUMBER_BYTES } from '../../store/records/counter-crdt.ts';
 import type { KeyCommand } from '../core/command.ts';
 import type { KeyCommandContext } from '../core/context.ts';
 import { NOT_AN_INTEGER } from '../core/errors.ts';

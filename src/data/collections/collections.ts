@@ -2,8 +2,8 @@ import { CommandError } from '../../commands/core/command-error.ts';
 import { WRONG_TYPE } from '../../commands/core/errors.ts';
 import { assert } from '../../lib/assert.ts';
 import type { Steps } from '../../lib/steps.ts';
-import { NEVER } from '../../store/record.ts';
-import type { ValueType } from '../../store/value-type.ts';
+import { NEVER } from '../../store/records/record.ts';
+import type { ValueType } from '../../store/records/value-type.ts';
 import type { SharedState } from '../shared-state.ts';
 import type { WorkBudget } from '../work-budget.ts';
 import {

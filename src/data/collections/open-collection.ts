@@ -1,5 +1,5 @@
 import type { Origin } from '../../commands/core/collections.ts';
-import type { ValueType } from '../../store/value-type.ts';
+import type { ValueType } from '../../store/records/value-type.ts';
 import { digestWith } from '../running-digest.ts';
 import type { Encoding, Encodings, Packed, Tree } from './encodings.ts';
 import type { PageNumber } from './pages/page-memory.ts';

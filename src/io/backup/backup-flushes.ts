@@ -2,8 +2,8 @@ import type { Actors } from '../../clock/actors.ts';
 import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
 import type { RecordKey } from '../../keyspaces/record-table.ts';
 import { isFieldKey } from '../../lib/field-key.ts';
-import { afterFlush, type StoredRecord } from '../../store/record.ts';
-import { mergeRecordsAcrossLives } from '../../store/recreated-keys.ts';
+import { afterFlush, type StoredRecord } from '../../store/records/record.ts';
+import { mergeRecordsAcrossLives } from '../../store/records/recreated-keys.ts';
 import type { Backup } from './backup.ts';
 
 export interface Version {

@@ -23,7 +23,7 @@ import {
 } from '../../data/collections/tree/layout.ts';
 import { scoreOf } from '../../data/collections/tree/score-words.ts';
 import { MalformedMessageError } from '../../lib/byte-reader.ts';
-import { NEVER } from '../../store/record.ts';
+import { NEVER } from '../../store/records/record.ts';
 
 /**
  * An element as command arguments: a list item, a set member, field and value, or score and member. A field that

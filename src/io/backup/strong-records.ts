@@ -6,7 +6,7 @@ import { compareGenerations } from '../../keyspaces/strong/group/generation.ts';
 import type { StoredState } from '../../keyspaces/strong/storage/replica-disk.ts';
 import { MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { readLibrary } from '../../scripting/functions/libraries.ts';
-import { NEVER, type StoredRecord } from '../../store/record.ts';
+import { NEVER, type StoredRecord } from '../../store/records/record.ts';
 import type { Backup } from './backup.ts';
 import { type BackupKey, keyOfRecord } from './backup-key.ts';
 import { StoredCollection } from './stored-collection.ts';

@@ -4,7 +4,7 @@ import { slotOf } from '../../lib/slots.ts';
 import type { Node } from '../../node/node.ts';
 import { errorOf } from '../../node/sessions/pending-operations.ts';
 import { MINUS } from '../../resp/ascii.ts';
-import type { Outcome } from '../../store/outcome.ts';
+import type { Outcome } from '../../store/operations/outcome.ts';
 import { NO_MEMBER, whyNoKeyspaceResponds } from '../readiness-rule.ts';
 
 const EXISTS = Buffer.from('exists');

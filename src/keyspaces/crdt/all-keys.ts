@@ -1,5 +1,5 @@
 import { slotOf } from '../../lib/slots.ts';
-import { type PositionedKeys, pageOf, type ScanPosition } from '../../store/key-page.ts';
+import { type PositionedKeys, pageOf, type ScanPosition } from '../../store/operations/key-page.ts';
 import { NO_RECORD, type RecordStore } from '../../store/record-store.ts';
 import type { CrdtCollections } from './crdt-collections.ts';
 

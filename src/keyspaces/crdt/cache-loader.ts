@@ -1,8 +1,8 @@
 import { fieldKeyOf } from '../../lib/field-key.ts';
 import { keyName } from '../../lib/key-name.ts';
-import type { Call } from '../../store/operation.ts';
+import type { Call } from '../../store/operations/operation.ts';
 import { NO_RECORD, type RecordStore } from '../../store/record-store.ts';
-import type { CrdtType } from '../../store/value-type.ts';
+import type { CrdtType } from '../../store/records/value-type.ts';
 import type { CachedField, CollectionCache } from './collection-cache.ts';
 import { NO_VALUE, nameOf } from './field-names.ts';
 import type { FieldRecords, KeyState, LiveField } from './field-records.ts';

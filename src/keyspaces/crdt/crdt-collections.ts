@@ -8,14 +8,14 @@ import { fieldKeyOf } from '../../lib/field-key.ts';
 import { keyName } from '../../lib/key-name.ts';
 import { slotOf } from '../../lib/slots.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { ConflictJournal } from '../../store/conflict-journal.ts';
-import { DetachedFound } from '../../store/detached-found.ts';
-import { TOO_MANY_COUNTER_ACTORS } from '../../store/increment.ts';
-import type { Mutation } from '../../store/mutation.ts';
-import type { Call, KeyCall } from '../../store/operation.ts';
-import type { Found, Outcome } from '../../store/outcome.ts';
-import { NEVER } from '../../store/record.ts';
+import { DetachedFound } from '../../store/operations/detached-found.ts';
+import { TOO_MANY_COUNTER_ACTORS } from '../../store/operations/increment.ts';
+import type { Mutation } from '../../store/operations/mutation.ts';
+import type { Call, KeyCall } from '../../store/operations/operation.ts';
+import type { Found, Outcome } from '../../store/operations/outcome.ts';
 import { NO_RECORD, type RecordStore } from '../../store/record-store.ts';
+import type { ConflictJournal } from '../../store/records/conflict-journal.ts';
+import { NEVER } from '../../store/records/record.ts';
 import { CacheLoader } from './cache-loader.ts';
 import { CollectionCache } from './collection-cache.ts';
 import type { FieldEdit, KeyEdits } from './edit-recorder.ts';
@@ -99,7 +99,7 @@ export function commandTimeOf(clock: Clock, stamps: HybridClock): CommandTime {
 /**
  * The CRDT hashes, sets and sorted sets of an eventual, quorum or mirror keyspace (decision 0031). A collection is a
  * map of per-field CRDTs: a last-writer-wins (LWW) register with a counter for increments, where a deletion removes
- * only the version that it has observed and older ones. `store/record.ts` has their merge, and `expiry-crdt.ts` the CRDT
+ * only the version that it has observed and older ones. `store/records/record.ts` has their merge, and `expiry-crdt.ts` the CRDT
  * for the TTL.
  *
  * Each field is a record, so replication, repair and tombstone garbage collection treat fields like keys. This class

@@ -1,6 +1,6 @@
 import { slotOf } from '../../lib/slots.ts';
 import { workMeter } from '../../lib/work-meter.ts';
-import { NEVER } from '../../store/record.ts';
+import { NEVER } from '../../store/records/record.ts';
 import type { StringsAndCollections } from './all-keys.ts';
 import { FIELDS_PER_SWEEP } from './crdt-collections.ts';
 

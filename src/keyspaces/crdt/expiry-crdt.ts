@@ -13,7 +13,7 @@
  * revokes the cutoff. All times are Unix milliseconds.
  */
 import { type Stamp, wallMsOf } from '../../clock/hybrid-clock.ts';
-import { NEVER } from '../../store/record.ts';
+import { NEVER } from '../../store/records/record.ts';
 
 export interface KeyExpiry {
   /** When this time comes, all fields written before it expire, seen by the writer or not. `NEVER` after `PERSIST`. */

@@ -3,8 +3,8 @@ import { type CollectionRecords, Collections } from '../../data/collections/coll
 import type { OpenCollection } from '../../data/collections/open-collection.ts';
 import { PageTable } from '../../data/collections/pages/page-table.ts';
 import { SLOT_COUNT, slotOf } from '../../lib/slots.ts';
-import { NEVER } from '../../store/record.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../store/record-store.ts';
+import { NEVER } from '../../store/records/record.ts';
 import { TALLY_BYTES, Tally } from './tally.ts';
 
 const NO_NAMES = Buffer.alloc(0);

@@ -1,6 +1,6 @@
 import { isInfinite } from '../../lib/decimals.ts';
-import { latin1Of } from '../../store/counter-crdt.ts';
-import { CRDT_TYPES, type CrdtType } from '../../store/value-type.ts';
+import { latin1Of } from '../../store/records/counter-crdt.ts';
+import { CRDT_TYPES, type CrdtType } from '../../store/records/value-type.ts';
 
 /*
  * The records of a CRDT collection. A name starts with the type, which keeps concurrent writes of different types

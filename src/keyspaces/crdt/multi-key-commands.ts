@@ -1,6 +1,6 @@
 import { DOLLAR, MINUS } from '../../resp/ascii.ts';
-import type { Call } from '../../store/operation.ts';
-import type { Outcome } from '../../store/outcome.ts';
+import type { Call } from '../../store/operations/operation.ts';
+import type { Outcome } from '../../store/operations/outcome.ts';
 import type { CollectionCache } from './collection-cache.ts';
 import type { KeyEdits } from './edit-recorder.ts';
 import { fieldIn, typeOfName } from './field-names.ts';

@@ -1,7 +1,7 @@
 import { type KeyPositions, keyIndexes } from '../../commands/core/description.ts';
 import { knownCommand } from '../../data/command-lookup.ts';
-import type { Call } from '../../store/operation.ts';
-import type { CrdtType } from '../../store/value-type.ts';
+import type { Call } from '../../store/operations/operation.ts';
+import type { CrdtType } from '../../store/records/value-type.ts';
 import { nameOf } from './field-names.ts';
 import { MAX_FIELD_BYTES, MAX_FIELDS } from './limits.ts';
 

@@ -1,8 +1,8 @@
 import { textOfUnits } from '../../lib/decimals.ts';
 import { fieldKeyOf, isFieldKey, nameIn } from '../../lib/field-key.ts';
-import { unitsIn } from '../../store/counter-crdt.ts';
-import type { Mutation } from '../../store/mutation.ts';
-import { DELETED, NEVER } from '../../store/record.ts';
+import type { Mutation } from '../../store/operations/mutation.ts';
+import { unitsIn } from '../../store/records/counter-crdt.ts';
+import { DELETED, NEVER } from '../../store/records/record.ts';
 import type { Generation } from './expiry-crdt.ts';
 import { expiryNameOf, isExpiryName } from './field-names.ts';
 

@@ -1,7 +1,7 @@
 import type { Stamp } from '../../clock/hybrid-clock.ts';
 import type { Digest } from '../../digest/contribution.ts';
-import { NEVER } from '../../store/record.ts';
-import { CRDT_TYPES } from '../../store/value-type.ts';
+import { NEVER } from '../../store/records/record.ts';
+import { CRDT_TYPES } from '../../store/records/value-type.ts';
 import type { KeyExpiry } from './expiry-crdt.ts';
 import { typeOfName } from './field-names.ts';
 

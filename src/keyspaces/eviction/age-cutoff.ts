@@ -2,8 +2,8 @@ import type { Stamp } from '../../clock/hybrid-clock.ts';
 import { clientKeyOf } from '../../lib/field-key.ts';
 import { keyName } from '../../lib/key-name.ts';
 import { SLOT_COUNT } from '../../lib/slots.ts';
-import { afterFlush } from '../../store/record.ts';
 import type { RecordRef, RecordStore } from '../../store/record-store.ts';
+import { afterFlush } from '../../store/records/record.ts';
 
 const SAMPLED_RECORDS = 1_024;
 /** Coprime to the number of slots, so that the sample visits each at most once and is spread evenly. */

@@ -1,6 +1,6 @@
 import { type EvictionPolicy, isLfu, isVolatile, usesHits } from '../../lib/eviction-policy.ts';
 import { SLOT_COUNT } from '../../lib/slots.ts';
-import { EXACT_HITS } from '../../store/hit-counter.ts';
+import { EXACT_HITS } from '../../store/memory/hit-counter.ts';
 import type { RecordRef, RecordStore } from '../../store/record-store.ts';
 
 /** A store whose records are keys that may be evicted. */

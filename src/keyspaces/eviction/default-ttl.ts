@@ -1,6 +1,6 @@
-import type { Mutation } from '../../store/mutation.ts';
-import type { Found } from '../../store/outcome.ts';
-import { NEVER } from '../../store/record.ts';
+import type { Mutation } from '../../store/operations/mutation.ts';
+import type { Found } from '../../store/operations/outcome.ts';
+import { NEVER } from '../../store/records/record.ts';
 import type { RecordChange } from '../crdt/record-changes.ts';
 
 /**

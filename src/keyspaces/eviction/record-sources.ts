@@ -1,6 +1,6 @@
 import { slotOf } from '../../lib/slots.ts';
-import { NEVER } from '../../store/record.ts';
 import { NO_RECORD } from '../../store/record-store.ts';
+import { NEVER } from '../../store/records/record.ts';
 import type { StringsAndCollections } from '../crdt/all-keys.ts';
 import { isExpiryName } from '../crdt/field-names.ts';
 import { Tally } from '../crdt/tally.ts';

@@ -1,10 +1,10 @@
 import type { ActorIndex } from '../../clock/actors.ts';
 import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
 import type { Dot } from '../../clock/version-vector.ts';
-import type { Counter } from '../../store/counter-crdt.ts';
-import { type ScanPosition, slotAt } from '../../store/key-page.ts';
-import { dotsOf, type StoredRecord } from '../../store/record.ts';
-import { SlotSet } from '../../store/slot-set.ts';
+import { SlotSet } from '../../store/memory/slot-set.ts';
+import { type ScanPosition, slotAt } from '../../store/operations/key-page.ts';
+import type { Counter } from '../../store/records/counter-crdt.ts';
+import { dotsOf, type StoredRecord } from '../../store/records/record.ts';
 import type { SummaryVector } from './summary-vector.ts';
 
 /** Stands for the actors that have no entry in a summary vector: its `base` covers their writes. */

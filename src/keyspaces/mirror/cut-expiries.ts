@@ -1,6 +1,6 @@
 import type { Stamp } from '../../clock/hybrid-clock.ts';
-import { afterFlush, NEVER } from '../../store/record.ts';
 import type { RecordStore } from '../../store/record-store.ts';
+import { afterFlush, NEVER } from '../../store/records/record.ts';
 
 export interface CutExpiry {
   readonly slot: number;

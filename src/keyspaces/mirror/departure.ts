@@ -1,5 +1,5 @@
 import type { Peer } from '../../peers/peer.ts';
-import type { Outcome, OutcomeSink } from '../../store/outcome.ts';
+import type { Outcome, OutcomeSink } from '../../store/operations/outcome.ts';
 import { type Topology, targetOf } from '../../topology/topology.ts';
 import type { Gossip } from './gossip.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';

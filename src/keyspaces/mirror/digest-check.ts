@@ -2,7 +2,7 @@ import type { Digest } from '../../digest/contribution.ts';
 import { randomElement } from '../../lib/random.ts';
 import { SLOT_COUNT } from '../../lib/slots.ts';
 import type { Peer } from '../../peers/peer.ts';
-import { scanPositionOf } from '../../store/key-page.ts';
+import { scanPositionOf } from '../../store/operations/key-page.ts';
 import type { RecordStore } from '../../store/record-store.ts';
 import type { EngineHost } from '../engine-host.ts';
 import type { Gossip } from './gossip.ts';

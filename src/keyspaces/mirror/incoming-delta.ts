@@ -1,6 +1,6 @@
 import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
-import { END_OF_KEYS } from '../../store/key-page.ts';
-import { dotsOf } from '../../store/record.ts';
+import { END_OF_KEYS } from '../../store/operations/key-page.ts';
+import { dotsOf } from '../../store/records/record.ts';
 import { hasResets } from './change-log.ts';
 import type { DeltaPart, DeltaStatus } from './messages.ts';
 import type { MirrorKeyspace, ReceivedChange } from './mirror-keyspace.ts';

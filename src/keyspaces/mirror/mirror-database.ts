@@ -4,10 +4,10 @@ import type { ServerKeyspace } from '../../commands/server-ports/keyspaces.ts';
 import type { ExplainSubject, ReplicaVersion } from '../../commands/server-ports/replication.ts';
 import { slotOf } from '../../lib/slots.ts';
 import type { Peer } from '../../peers/peer.ts';
-import type { KeyPage, ScanPosition } from '../../store/key-page.ts';
-import type { KeyWatcher } from '../../store/key-watcher.ts';
-import { bytesToAdmit, type Mutation } from '../../store/mutation.ts';
-import { isWrite, type KeyCall, type KeyOperation } from '../../store/operation.ts';
+import type { KeyWatcher } from '../../store/observers.ts';
+import type { KeyPage, ScanPosition } from '../../store/operations/key-page.ts';
+import { bytesToAdmit, type Mutation } from '../../store/operations/mutation.ts';
+import { isWrite, type KeyCall, type KeyOperation } from '../../store/operations/operation.ts';
 import {
   type Found,
   hasType,
@@ -16,7 +16,7 @@ import {
   type OutcomeSink,
   outOfMemoryOn,
   WRITTEN,
-} from '../../store/outcome.ts';
+} from '../../store/operations/outcome.ts';
 import { keysInSlot, pageOfKeys, sizesOf } from '../crdt/all-keys.ts';
 import type { CrdtCollections, SweepStep } from '../crdt/crdt-collections.ts';
 import type { Sweep } from '../crdt/expired-collections.ts';

@@ -2,7 +2,7 @@ import { MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import type { DiskFailure } from '../../ports/disk.ts';
 import { DiskTable } from '../../store/disk-tables.ts';
-import { dotsOf } from '../../store/record.ts';
+import { dotsOf } from '../../store/records/record.ts';
 import { RecordCodec } from '../../wire/record-codec.ts';
 import type { EngineHost } from '../engine-host.ts';
 import type { Completeness, EngineStorage, Recovered, StoragePorts } from '../engine-storage.ts';

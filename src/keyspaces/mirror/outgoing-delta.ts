@@ -6,9 +6,9 @@ import {
   type ScanPosition,
   scanPositionOf,
   slotAt,
-} from '../../store/key-page.ts';
-import { dotsOf } from '../../store/record.ts';
+} from '../../store/operations/key-page.ts';
 import type { RecordRef, RecordStore } from '../../store/record-store.ts';
+import { dotsOf } from '../../store/records/record.ts';
 import { hasResets } from './change-log.ts';
 import type { DeltaLimits } from './delta-limits.ts';
 import type { Change, DeltaPart, KeyRange } from './messages.ts';

@@ -1,5 +1,5 @@
-import { END_OF_KEYS, FIRST_POSITION } from '../../store/key-page.ts';
-import { dotsOf, type StoredRecord } from '../../store/record.ts';
+import { END_OF_KEYS, FIRST_POSITION } from '../../store/operations/key-page.ts';
+import { dotsOf, type StoredRecord } from '../../store/records/record.ts';
 import type { DeltaStatus, Progress } from './messages.ts';
 import { SummaryVector } from './summary-vector.ts';
 

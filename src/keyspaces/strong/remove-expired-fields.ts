@@ -1,7 +1,7 @@
 import { OpenExpiringHash } from '../../data/collections/field-expiry/open-expiring-hash.ts';
 import { type Executor, SLICE_SIZE } from '../../data/executor.ts';
 import type { Steps } from '../../lib/steps.ts';
-import { NEVER } from '../../store/record.ts';
+import { NEVER } from '../../store/records/record.ts';
 
 /** `remove-expired-fields key…`: an internal command that deletes expired hash fields. From log version 3 on. */
 export const REMOVE_EXPIRED_FIELDS = 'remove-expired-fields';

@@ -6,7 +6,7 @@ import { digestWith } from '../../data/running-digest.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { Libraries } from '../../scripting/functions/libraries.ts';
 import { ScriptCache } from '../../scripting/scripts/script-cache.ts';
-import type { RecordJournal } from '../../store/record-journal.ts';
+import type { RecordJournal } from '../../store/observers.ts';
 import type { RecordStore } from '../../store/record-store.ts';
 import { storedIndexOf } from './placements.ts';
 

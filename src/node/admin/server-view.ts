@@ -12,7 +12,7 @@ import { KEYSPACE_EVENTS, shownEventSelection } from '../../lib/keyspace-event-f
 import { randomBelow, randomHex } from '../../lib/random.ts';
 import { withRecoveryAdvice } from '../../placement-group/requests.ts';
 import type { NodeName } from '../../ports/outbox.ts';
-import type { Outcome } from '../../store/outcome.ts';
+import type { Outcome } from '../../store/operations/outcome.ts';
 import type { RdbExports } from '../export/rdb-exports.ts';
 import type { Saves } from '../export/saves.ts';
 import type { InitialLoad } from '../initial-load.ts';

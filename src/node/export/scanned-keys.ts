@@ -5,10 +5,10 @@ import type { EncodedKey } from '../../rdb/file-output.ts';
 import { Payload } from '../../rdb/payload.ts';
 import { ENCODING, stringOf } from '../../rdb/value-output.ts';
 import { DOLLAR, LF } from '../../resp/ascii.ts';
-import { END_OF_KEYS, FIRST_POSITION, type ScanPosition } from '../../store/key-page.ts';
-import { ANY_LENGTH } from '../../store/operation.ts';
-import { isCollection, type Outcome } from '../../store/outcome.ts';
-import { NEVER } from '../../store/record.ts';
+import { END_OF_KEYS, FIRST_POSITION, type ScanPosition } from '../../store/operations/key-page.ts';
+import { ANY_LENGTH } from '../../store/operations/operation.ts';
+import { isCollection, type Outcome } from '../../store/operations/outcome.ts';
+import { NEVER } from '../../store/records/record.ts';
 import { errorOf } from '../sessions/pending-operations.ts';
 
 const KEYS_PER_PAGE = 200;

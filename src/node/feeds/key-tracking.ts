@@ -2,7 +2,7 @@ import type { Connection, TrackingOptions } from '../../commands/core/connection
 import type { Tracking } from '../../commands/server-ports/clients.ts';
 import type { Database } from '../../keyspaces/database.ts';
 import type { Peer } from '../../peers/peer.ts';
-import type { KeyWatcher } from '../../store/key-watcher.ts';
+import type { KeyWatcher } from '../../store/observers.ts';
 import type { Cluster } from '../cluster.ts';
 import { Feed, type FeedPorts } from './feed.ts';
 import type { FeedSession } from './feed-session.ts';

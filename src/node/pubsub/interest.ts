@@ -1,5 +1,5 @@
 import { SLOT_COUNT } from '../../lib/slots.ts';
-import { SlotSet } from '../../store/slot-set.ts';
+import { SlotSet } from '../../store/memory/slot-set.ts';
 import type { InterestNotice } from '../../wire/pubsub-messages.ts';
 
 /** The slots in which one node has subscribers. An over-approximation, since a slot has many channels. */

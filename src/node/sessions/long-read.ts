@@ -1,6 +1,6 @@
 import type { LongRead } from '../../commands/core/context.ts';
-import { bytesOf } from '../../store/detached-found.ts';
-import { isCollection, type Outcome, type OutcomeSink } from '../../store/outcome.ts';
+import { bytesOf } from '../../store/operations/detached-found.ts';
+import { isCollection, type Outcome, type OutcomeSink } from '../../store/operations/outcome.ts';
 import type { ClientCounters } from './client-counters.ts';
 import { errorOf } from './pending-operations.ts';
 import type { PendingReply } from './reply-queue.ts';

@@ -3,9 +3,9 @@ import { MAX_ELEMENTS_OF_COMMAND, TOO_MANY_ELEMENTS } from '../../keyspaces/crdt
 import { type Copy, dumpOf, type FollowUp, runOnCopies } from '../../keyspaces/crdt/multi-key-commands.ts';
 import { forEachLimit } from '../../lib/for-each-limit.ts';
 import { MINUS } from '../../resp/ascii.ts';
-import type { Call } from '../../store/operation.ts';
-import { isFailure, type Outcome, type OutcomeSink } from '../../store/outcome.ts';
-import { NEVER } from '../../store/record.ts';
+import type { Call } from '../../store/operations/operation.ts';
+import { isFailure, type Outcome, type OutcomeSink } from '../../store/operations/outcome.ts';
+import { NEVER } from '../../store/records/record.ts';
 
 /** What a command on several collections needs from its connection. */
 export interface CollectionsHost {

@@ -1,8 +1,8 @@
 import { replyTooLong } from '../../commands/core/errors.ts';
 import { Fifo } from '../../lib/fifo.ts';
-import { DetachedFound } from '../../store/detached-found.ts';
-import { isWrite, type KeyOperation, valueBytesOf } from '../../store/operation.ts';
-import { isCollection, type Outcome, type OutcomeSink, READ_NOTHING } from '../../store/outcome.ts';
+import { DetachedFound } from '../../store/operations/detached-found.ts';
+import { isWrite, type KeyOperation, valueBytesOf } from '../../store/operations/operation.ts';
+import { isCollection, type Outcome, type OutcomeSink, READ_NOTHING } from '../../store/operations/outcome.ts';
 import type { SlotCounts } from './slot-counts.ts';
 
 /** What a command needs from its connection. */

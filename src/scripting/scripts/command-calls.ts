@@ -9,7 +9,7 @@ import { MAX_KEY_BYTES } from '../../lib/key-name.ts';
 import type { Log } from '../../ports/log.ts';
 import { BlockPool } from '../../resp/block-pool.ts';
 import { ReplyWriter } from '../../resp/reply-writer.ts';
-import { OUT_OF_MEMORY } from '../../store/outcome.ts';
+import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import type { CallOptions, CallResult, ScriptHost } from './redis-library.ts';
 
 /**

@@ -1,5 +1,5 @@
 import { slotOf } from '../../lib/slots.ts';
-import { NEVER } from '../../store/record.ts';
+import { NEVER } from '../../store/records/record.ts';
 import { isMember, type Topology } from '../../topology/topology.ts';
 import type { SimProcess } from '../world/sim-process.ts';
 import { leaderlessOf, type StoredKeyspace, storedKeyspace } from './stored-keyspace.ts';

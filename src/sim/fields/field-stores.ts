@@ -3,9 +3,9 @@ import { cutOf, type Generation, generationIn, resolveGenerations } from '../../
 import { expiryNameOf, fieldIn, isExpiryName, registerIn, typeOfName } from '../../keyspaces/crdt/field-names.ts';
 import type { KeyspacePolicy } from '../../keyspaces/policy.ts';
 import { clientKeyOf, fieldKeyOf, isFieldKey, nameIn } from '../../lib/field-key.ts';
-import { latin1Of } from '../../store/counter-crdt.ts';
-import { NEVER } from '../../store/record.ts';
-import type { CrdtType } from '../../store/value-type.ts';
+import { latin1Of } from '../../store/records/counter-crdt.ts';
+import { NEVER } from '../../store/records/record.ts';
+import type { CrdtType } from '../../store/records/value-type.ts';
 import { CLOCKS_MS } from '../checkers/flushes.ts';
 import { heldByReplicas, keyId, type SimKey } from '../checkers/stored-key.ts';
 import { storedKeyspace } from '../checkers/stored-keyspace.ts';

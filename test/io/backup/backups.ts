@@ -14,9 +14,9 @@ import { fieldKeyOf } from '../../../src/lib/field-key.ts';
 import { slotOf } from '../../../src/lib/slots.ts';
 import { NodeTable } from '../../../src/node/storage/node-table.ts';
 import type { Disk } from '../../../src/ports/disk.ts';
-import { unitsIn } from '../../../src/store/counter-crdt.ts';
 import { DiskTable } from '../../../src/store/disk-tables.ts';
-import { type StoredRecord, withIncrement } from '../../../src/store/record.ts';
+import { unitsIn } from '../../../src/store/records/counter-crdt.ts';
+import { type StoredRecord, withIncrement } from '../../../src/store/records/record.ts';
 import { bootstrapTopology } from '../../../src/topology/topology.ts';
 import { testMachine } from '../../keyspaces/strong/test-machine.ts';
 

@@ -5,8 +5,8 @@ import { MergedKeys } from '../../../src/io/backup/merged-keys.ts';
 import { MergedRecords } from '../../../src/io/backup/merged-records.ts';
 import { valueOfExpiry } from '../../../src/keyspaces/crdt/expiry-crdt.ts';
 import { EXPIRY_NAME, nameOf } from '../../../src/keyspaces/crdt/field-names.ts';
-import { DELETED, NEVER } from '../../../src/store/record.ts';
-import type { CrdtType } from '../../../src/store/value-type.ts';
+import { DELETED, NEVER } from '../../../src/store/records/record.ts';
+import type { CrdtType } from '../../../src/store/records/value-type.ts';
 import { backupMaker, type Version } from './backups.ts';
 
 const maker = backupMaker();

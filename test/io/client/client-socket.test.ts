@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { DetachedFound } from '../../../src/store/detached-found.ts';
-import { READ_NOTHING } from '../../../src/store/outcome.ts';
-import { NEVER } from '../../../src/store/record.ts';
+import { DetachedFound } from '../../../src/store/operations/detached-found.ts';
+import { READ_NOTHING } from '../../../src/store/operations/outcome.ts';
+import { NEVER } from '../../../src/store/records/record.ts';
 import { SLOW } from '../../support/long.ts';
 import { DEADLINE_MS } from '../../support/until.ts';
 import { connected, LIMITS, MIB, readBytes } from './connected.ts';

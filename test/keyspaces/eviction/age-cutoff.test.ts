@@ -3,8 +3,8 @@ import { Actors } from '../../../src/clock/actors.ts';
 import { keysCutBy, nextFlushStamp } from '../../../src/keyspaces/eviction/age-cutoff.ts';
 import { slotOf } from '../../../src/lib/slots.ts';
 import { workMeter } from '../../../src/lib/work-meter.ts';
-import { NEVER } from '../../../src/store/record.ts';
 import { RecordStore } from '../../../src/store/record-store.ts';
+import { NEVER } from '../../../src/store/records/record.ts';
 
 const VALUE = Buffer.from('value');
 

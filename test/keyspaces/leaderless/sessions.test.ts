@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { slotOf } from '../../../src/lib/slots.ts';
 import { SimulatedCluster } from '../../../src/sim/index.ts';
-import { bytesOf } from '../../../src/store/detached-found.ts';
-import { ANY_LENGTH } from '../../../src/store/operation.ts';
-import type { Outcome } from '../../../src/store/outcome.ts';
+import { bytesOf } from '../../../src/store/operations/detached-found.ts';
+import { ANY_LENGTH } from '../../../src/store/operations/operation.ts';
+import type { Outcome } from '../../../src/store/operations/outcome.ts';
 import { SLOW } from '../../support/long.ts';
 import { EVENTUAL, TestNetwork } from './test-network.ts';
 

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { stampAt } from '../../../src/clock/hybrid-clock.ts';
 import type { MirrorKeyspace } from '../../../src/keyspaces/mirror/mirror-keyspace.ts';
 import type { NodeOptions } from '../../../src/node/node-options.ts';
-import { END_OF_KEYS } from '../../../src/store/key-page.ts';
+import { END_OF_KEYS } from '../../../src/store/operations/key-page.ts';
 import { MessageType } from '../../../src/wire/message-type.ts';
 import { client, type Envelope, linkAll, type Nodes, three } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../src/clock/actors.ts';
 import { ChangeLog } from '../../../src/keyspaces/mirror/change-log.ts';
 import { SummaryVector } from '../../../src/keyspaces/mirror/summary-vector.ts';
-import { END_OF_KEYS } from '../../../src/store/key-page.ts';
+import { END_OF_KEYS } from '../../../src/store/operations/key-page.ts';
 
 const ACTORS = 4;
 const STAMPS = 12;

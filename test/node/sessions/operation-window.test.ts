@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { SharedBudget } from '../../../src/node/sessions/operation-window.ts';
-import { DetachedFound } from '../../../src/store/detached-found.ts';
-import type { Outcome } from '../../../src/store/outcome.ts';
-import { NEVER } from '../../../src/store/record.ts';
+import { DetachedFound } from '../../../src/store/operations/detached-found.ts';
+import type { Outcome } from '../../../src/store/operations/outcome.ts';
+import { NEVER } from '../../../src/store/records/record.ts';
 import { type Begun, TestSession } from '../test-session.ts';
 
 const MIB = 1 << 20;

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { slotOf } from '../../../src/lib/slots.ts';
-import { DetachedFound } from '../../../src/store/detached-found.ts';
-import { ANY_LENGTH } from '../../../src/store/operation.ts';
-import { READ_NOTHING, WRITTEN } from '../../../src/store/outcome.ts';
-import { NEVER } from '../../../src/store/record.ts';
-import { StoredFound } from '../../../src/store/stored-found.ts';
+import { DetachedFound } from '../../../src/store/operations/detached-found.ts';
+import { ANY_LENGTH } from '../../../src/store/operations/operation.ts';
+import { READ_NOTHING, WRITTEN } from '../../../src/store/operations/outcome.ts';
+import { StoredFound } from '../../../src/store/operations/stored-found.ts';
+import { NEVER } from '../../../src/store/records/record.ts';
 import { SLOW } from '../../support/long.ts';
 import { TestSession } from '../test-session.ts';
 

@@ -1,8 +1,8 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { CommandFailures } from '../../../src/commands/core/command-failures.ts';
-import { DetachedFound } from '../../../src/store/detached-found.ts';
-import { READ_NOTHING, WRITTEN } from '../../../src/store/outcome.ts';
-import { NEVER } from '../../../src/store/record.ts';
+import { DetachedFound } from '../../../src/store/operations/detached-found.ts';
+import { READ_NOTHING, WRITTEN } from '../../../src/store/operations/outcome.ts';
+import { NEVER } from '../../../src/store/records/record.ts';
 import { FakeServer } from '../../commands/fake-server.ts';
 import { usersOfOneNode } from '../../commands/users-of-one-node.ts';
 import { TestSession } from '../test-session.ts';

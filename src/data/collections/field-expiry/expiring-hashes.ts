@@ -1,5 +1,5 @@
 import type { HashKey } from '../../../lib/half-sip-hash.ts';
-import { NEVER } from '../../../store/record.ts';
+import { NEVER } from '../../../store/records/record.ts';
 import { PageTable } from '../pages/page-table.ts';
 import { TreeSortedSet } from '../tree/tree-sorted-set.ts';
 

@@ -1,5 +1,5 @@
 import type { ExpiringHash, Origin } from '../../../commands/core/collections.ts';
-import { NEVER } from '../../../store/record.ts';
+import { NEVER } from '../../../store/records/record.ts';
 import { digestWith } from '../../running-digest.ts';
 import type { SharedState } from '../../shared-state.ts';
 import type { Encodings } from '../encodings.ts';

@@ -1,4 +1,4 @@
-import { NEVER } from '../../../store/record.ts';
+import { NEVER } from '../../../store/records/record.ts';
 import { hasDeadlines } from '../open-collection.ts';
 import { PackedHash } from '../packed/packed-hash.ts';
 import type { HashWithDeadlines } from './deadlines.ts';

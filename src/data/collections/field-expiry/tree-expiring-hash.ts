@@ -1,4 +1,4 @@
-import { NEVER } from '../../../store/record.ts';
+import { NEVER } from '../../../store/records/record.ts';
 import type { PageNumber } from '../pages/page-memory.ts';
 import type { PageTable } from '../pages/page-table.ts';
 import type { PageTree } from '../tree/page-tree.ts';

@@ -1,5 +1,5 @@
 import { assert } from '../../../lib/assert.ts';
-import { type BlockRef, byteOffset, NO_BLOCK, Slab } from '../../../store/slab.ts';
+import { type BlockRef, byteOffset, NO_BLOCK, Slab } from '../../../store/memory/slab.ts';
 
 /** Identifies a page for its whole lifetime. Numbers start at 1. */
 export type PageNumber = number;

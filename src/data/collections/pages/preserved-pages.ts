@@ -1,5 +1,5 @@
-import { MAX_BLOCK_BYTES } from '../../../store/size-classes.ts';
-import { byteOffset, NO_BLOCK, Slab } from '../../../store/slab.ts';
+import { MAX_BLOCK_BYTES } from '../../../store/memory/size-classes.ts';
+import { byteOffset, NO_BLOCK, Slab } from '../../../store/memory/slab.ts';
 import type { EncodedPage, PageNumber } from './page-memory.ts';
 
 /** Marks a page that did not exist when the snapshot began. */

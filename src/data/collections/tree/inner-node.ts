@@ -1,4 +1,4 @@
-import { wordOffset } from '../../../store/slab.ts';
+import { wordOffset } from '../../../store/memory/slab.ts';
 import type { PageMemory, PageNumber } from '../pages/page-memory.ts';
 
 /** The words of the header and of each child, so that children are aligned to 16 bytes. */

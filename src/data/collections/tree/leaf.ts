@@ -1,6 +1,6 @@
 import { assert } from '../../../lib/assert.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
-import { type BlockRef, wordOffset } from '../../../store/slab.ts';
+import { type BlockRef, wordOffset } from '../../../store/memory/slab.ts';
 import { NO_PAGE, type PageMemory, type PageNumber } from '../pages/page-memory.ts';
 import {
   copyBytes,

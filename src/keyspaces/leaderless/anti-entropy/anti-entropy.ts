@@ -2,7 +2,7 @@ import { bitsIn } from '../../../lib/bits.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import type { Log } from '../../../ports/log.ts';
-import { isVersion, storedVersionOf } from '../../../store/versions.ts';
+import { isVersion, storedVersionOf } from '../../../store/records/versions.ts';
 import {
   CHILDREN,
   childOf,

@@ -1,11 +1,11 @@
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { MIN_HEDGE_DELAY_MS } from '../../../peers/latency.ts';
 import type { Peer } from '../../../peers/peer.ts';
-import type { ReadOperation } from '../../../store/operation.ts';
-import type { OutcomeSink } from '../../../store/outcome.ts';
+import type { ReadOperation } from '../../../store/operations/operation.ts';
+import type { OutcomeSink } from '../../../store/operations/outcome.ts';
+import { StoredFound } from '../../../store/operations/stored-found.ts';
 import { MAX_EXPECTED } from '../../../store/record-store.ts';
-import { StoredFound } from '../../../store/stored-found.ts';
-import { isSameVersion, type KnownVersion, storedVersionOf } from '../../../store/versions.ts';
+import { isSameVersion, type KnownVersion, storedVersionOf } from '../../../store/records/versions.ts';
 import { type BatchedReadReply, BatchedReadWriter } from '../../../wire/batch-messages.ts';
 import { MessageType } from '../../../wire/message-type.ts';
 import type { RecordCodec } from '../../../wire/record-codec.ts';

@@ -1,18 +1,25 @@
 import { nodeOfActor } from '../../../clock/actors.ts';
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
-import { DetachedFound } from '../../../store/detached-found.ts';
-import { TOO_MANY_COUNTER_ACTORS } from '../../../store/increment.ts';
-import { asOf, conditionHolds, type Mutation, needsRead, refusalOf, resolveExpiry } from '../../../store/mutation.ts';
+import { DetachedFound } from '../../../store/operations/detached-found.ts';
+import { TOO_MANY_COUNTER_ACTORS } from '../../../store/operations/increment.ts';
+import {
+  asOf,
+  conditionHolds,
+  type Mutation,
+  needsRead,
+  refusalOf,
+  resolveExpiry,
+} from '../../../store/operations/mutation.ts';
 import {
   isWrite,
   type KeyCall,
   type KeyOperation,
   needsNoReplica,
   type WriteOperation,
-} from '../../../store/operation.ts';
-import { type Found, type Outcome, type OutcomeSink, WRITTEN } from '../../../store/outcome.ts';
-import { NEVER } from '../../../store/record.ts';
+} from '../../../store/operations/operation.ts';
+import { type Found, type Outcome, type OutcomeSink, WRITTEN } from '../../../store/operations/outcome.ts';
 import { NO_RECORD } from '../../../store/record-store.ts';
+import { NEVER } from '../../../store/records/record.ts';
 import type { BatchMessages } from '../../../wire/batch-messages.ts';
 import { collectionTime, commandTimeOf } from '../../crdt/crdt-collections.ts';
 import { forwardedFieldsMs } from '../../crdt/limits.ts';

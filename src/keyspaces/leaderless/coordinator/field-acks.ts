@@ -1,7 +1,7 @@
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
 import { SLOT_COUNT } from '../../../lib/slots.ts';
 import type { Peer } from '../../../peers/peer.ts';
-import type { SeenVersion } from '../../../store/seen-version.ts';
+import type { SeenVersion } from '../../../store/records/seen-version.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import type { WriteQuorum } from '../keyspace/write-quorum.ts';

@@ -3,7 +3,7 @@ import { keyName } from '../../../lib/key-name.ts';
 import { slotOf } from '../../../lib/slots.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import { Polls } from '../../../peers/polls.ts';
-import type { Call } from '../../../store/operation.ts';
+import type { Call } from '../../../store/operations/operation.ts';
 import { CompareFields, DifferingFields } from '../../../wire/field-messages.ts';
 import type { FieldsSummary } from '../../../wire/replica-messages.ts';
 import { collectionTime } from '../../crdt/crdt-collections.ts';

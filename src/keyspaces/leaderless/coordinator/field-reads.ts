@@ -4,7 +4,7 @@
  */
 import { nodeOfActor } from '../../../clock/actors.ts';
 import { forEachLimit } from '../../../lib/for-each-limit.ts';
-import type { SessionRequirement } from '../../../store/operation.ts';
+import type { SessionRequirement } from '../../../store/operations/operation.ts';
 import { isSameDigest } from '../../crdt/field-buckets.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { type OtherFields, summaryOf } from './field-comparisons.ts';

@@ -11,9 +11,15 @@ import {
   needsLocalQuorum,
   needsNoReplica,
   valueBytesOf,
-} from '../../../store/operation.ts';
-import { isFailure, OUT_OF_MEMORY, type Outcome, type OutcomeSink, outOfMemoryOn } from '../../../store/outcome.ts';
-import type { SeenVersion } from '../../../store/seen-version.ts';
+} from '../../../store/operations/operation.ts';
+import {
+  isFailure,
+  OUT_OF_MEMORY,
+  type Outcome,
+  type OutcomeSink,
+  outOfMemoryOn,
+} from '../../../store/operations/outcome.ts';
+import type { SeenVersion } from '../../../store/records/seen-version.ts';
 import type { Declined, Forward, ForwardMessages, ForwardReply } from '../../../wire/forward-messages.ts';
 import { MessageType } from '../../../wire/message-type.ts';
 import { forwardedFieldsMs } from '../../crdt/limits.ts';

@@ -18,9 +18,9 @@
  */
 import { NO_STAMP, type Stamp } from '../../../clock/hybrid-clock.ts';
 import { isFieldKey } from '../../../lib/field-key.ts';
-import type { ActorTotal } from '../../../store/counter-crdt.ts';
-import { isSameDot, type StoredRecord } from '../../../store/record.ts';
 import { NO_RECORD } from '../../../store/record-store.ts';
+import type { ActorTotal } from '../../../store/records/counter-crdt.ts';
+import { isSameDot, type StoredRecord } from '../../../store/records/record.ts';
 import type { Remnants } from '../../../wire/replica-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 

@@ -1,8 +1,8 @@
 import type { Digest } from '../../../digest/contribution.ts';
-import type { ReadOperation } from '../../../store/operation.ts';
-import type { Found } from '../../../store/outcome.ts';
+import type { ReadOperation } from '../../../store/operations/operation.ts';
+import type { Found } from '../../../store/operations/outcome.ts';
 import { NO_RECORD, type RecordRef } from '../../../store/record-store.ts';
-import { type KnownVersion, storedVersionOf } from '../../../store/versions.ts';
+import { type KnownVersion, storedVersionOf } from '../../../store/records/versions.ts';
 import { collectionTime } from '../../crdt/crdt-collections.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';

@@ -3,11 +3,17 @@ import { milliseconds } from '../../../lib/milliseconds.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
 import { MIN_HEDGE_DELAY_MS } from '../../../peers/latency.ts';
 import type { Peer } from '../../../peers/peer.ts';
-import { DetachedFound } from '../../../store/detached-found.ts';
-import type { ReadOperation } from '../../../store/operation.ts';
-import { type Found, type Outcome, type OutcomeSink, READ_NOTHING, staleError } from '../../../store/outcome.ts';
-import { StoredFound } from '../../../store/stored-found.ts';
-import { type KnownVersion, newestStampOf, versionOf } from '../../../store/versions.ts';
+import { DetachedFound } from '../../../store/operations/detached-found.ts';
+import type { ReadOperation } from '../../../store/operations/operation.ts';
+import {
+  type Found,
+  type Outcome,
+  type OutcomeSink,
+  READ_NOTHING,
+  staleError,
+} from '../../../store/operations/outcome.ts';
+import { StoredFound } from '../../../store/operations/stored-found.ts';
+import { type KnownVersion, newestStampOf, versionOf } from '../../../store/records/versions.ts';
 import type { BatchMessages } from '../../../wire/batch-messages.ts';
 import { MessageType } from '../../../wire/message-type.ts';
 import type { ReplicaReadReply } from '../../../wire/replica-messages.ts';

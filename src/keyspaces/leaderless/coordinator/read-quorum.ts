@@ -1,6 +1,6 @@
 import { isLocalLevel, type ReplicaCount } from '../../../lib/replica-count.ts';
 import type { Peer } from '../../../peers/peer.ts';
-import { isSameVersion, type KnownVersion } from '../../../store/versions.ts';
+import { isSameVersion, type KnownVersion } from '../../../store/records/versions.ts';
 import { isReady } from './replica-selection.ts';
 
 /**

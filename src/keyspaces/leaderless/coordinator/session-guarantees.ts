@@ -1,5 +1,5 @@
 import { type ActorIndex, nodeOfActor } from '../../../clock/actors.ts';
-import { holdsAtLeast, type SeenFields, seenIn } from '../../../store/seen-version.ts';
+import { holdsAtLeast, type SeenFields, seenIn } from '../../../store/records/seen-version.ts';
 import { isSameDigest } from '../../crdt/field-buckets.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';

@@ -7,9 +7,8 @@ import type { ReplicaCount } from '../../../lib/replica-count.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
 import { maxRoundTripMs, type Peer } from '../../../peers/peer.ts';
 import { removalCommand } from '../../../peers/removal-advice.ts';
-import { joinTotals } from '../../../store/counter-crdt.ts';
-import { unitsOf } from '../../../store/increment.ts';
-import { bytesToAdmit, type Mutation, needsRead, toleratesLaterWrites } from '../../../store/mutation.ts';
+import { unitsOf } from '../../../store/operations/increment.ts';
+import { bytesToAdmit, type Mutation, needsRead, toleratesLaterWrites } from '../../../store/operations/mutation.ts';
 import {
   isFailure,
   OUT_OF_MEMORY,
@@ -17,10 +16,11 @@ import {
   type OutcomeSink,
   outOfMemoryOn,
   WRITTEN,
-} from '../../../store/outcome.ts';
-import { NEVER, type StoredRecord, withReset } from '../../../store/record.ts';
-import { mergeAcrossLives } from '../../../store/recreated-keys.ts';
-import { isVersion, stampOf, storedVersionOf } from '../../../store/versions.ts';
+} from '../../../store/operations/outcome.ts';
+import { joinTotals } from '../../../store/records/counter-crdt.ts';
+import { NEVER, type StoredRecord, withReset } from '../../../store/records/record.ts';
+import { mergeAcrossLives } from '../../../store/records/recreated-keys.ts';
+import { isVersion, stampOf, storedVersionOf } from '../../../store/records/versions.ts';
 import type { Remnants, Replicated } from '../../../wire/replica-messages.ts';
 import { fieldsMs } from '../../crdt/limits.ts';
 import { bytesAddedBy, deletionOf, type RecordChange } from '../../crdt/record-changes.ts';

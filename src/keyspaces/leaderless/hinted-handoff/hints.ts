@@ -5,7 +5,7 @@ import type { Peer } from '../../../peers/peer.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import { NO_RECORD } from '../../../store/record-store.ts';
-import { mergeAcrossLives } from '../../../store/recreated-keys.ts';
+import { mergeAcrossLives } from '../../../store/records/recreated-keys.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { recordsUnder } from '../keyspace/slot-pages.ts';

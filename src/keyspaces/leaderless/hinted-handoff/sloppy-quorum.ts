@@ -1,5 +1,5 @@
 import type { Peer } from '../../../peers/peer.ts';
-import type { StoredRecord } from '../../../store/record.ts';
+import type { StoredRecord } from '../../../store/records/record.ts';
 import { FallbackRequest } from '../../../wire/hint-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';

@@ -1,6 +1,6 @@
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
 import { SLOT_COUNT } from '../../../lib/slots.ts';
-import { isSameVersion, type KnownVersion } from '../../../store/versions.ts';
+import { isSameVersion, type KnownVersion } from '../../../store/records/versions.ts';
 
 /**
  * The tombstones that this replica has recently garbage collected.

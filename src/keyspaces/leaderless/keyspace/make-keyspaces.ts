@@ -1,7 +1,7 @@
 import { runAllSteps } from '../../../lib/steps.ts';
 import { Placement } from '../../../placement/placement.ts';
-import { ConflictJournal } from '../../../store/conflict-journal.ts';
 import { RecordStore } from '../../../store/record-store.ts';
+import { ConflictJournal } from '../../../store/records/conflict-journal.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
 import { Keyspace } from './keyspace.ts';

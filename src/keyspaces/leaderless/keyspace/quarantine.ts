@@ -2,9 +2,9 @@ import type { ClockGuard } from '../../../clock/clock-guard.ts';
 import { clientKeyOf } from '../../../lib/field-key.ts';
 import { keyName } from '../../../lib/key-name.ts';
 import type { Peer } from '../../../peers/peer.ts';
-import type { StoredRecord } from '../../../store/record.ts';
-import { isSameDot } from '../../../store/record.ts';
-import { stampOf, storedVersionOf } from '../../../store/versions.ts';
+import type { StoredRecord } from '../../../store/records/record.ts';
+import { isSameDot } from '../../../store/records/record.ts';
+import { stampOf, storedVersionOf } from '../../../store/records/versions.ts';
 import type { Keyspace } from './keyspace.ts';
 import { sizeOf } from './slot-pages.ts';
 

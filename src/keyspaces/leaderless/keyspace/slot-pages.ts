@@ -1,5 +1,5 @@
 import type { RecordRef, RecordStore } from '../../../store/record-store.ts';
-import { isSameVersion, storedVersionOf } from '../../../store/versions.ts';
+import { isSameVersion, storedVersionOf } from '../../../store/records/versions.ts';
 import { BODY_THRESHOLD_BYTES } from '../../../wire/message-type.ts';
 import type { KeyedRecord, PageEntry, SyncPage, SyncPageReply } from '../../../wire/sync-messages.ts';
 

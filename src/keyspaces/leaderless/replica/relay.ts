@@ -1,7 +1,7 @@
 import type { Peer } from '../../../peers/peer.ts';
-import type { StoredRecord } from '../../../store/record.ts';
 import { NO_RECORD } from '../../../store/record-store.ts';
-import { stampOf } from '../../../store/versions.ts';
+import type { StoredRecord } from '../../../store/records/record.ts';
+import { stampOf } from '../../../store/records/versions.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';

@@ -1,9 +1,15 @@
 import { EMPTY_VECTOR } from '../../../clock/version-vector.ts';
 import { slotOf } from '../../../lib/slots.ts';
 import type { Peer } from '../../../peers/peer.ts';
-import { NEVER, type StoredRecord } from '../../../store/record.ts';
 import { MAX_EXPECTED, type MergeOutcome, NO_RECORD } from '../../../store/record-store.ts';
-import { isSameVersion, isVersion, type KnownVersion, stampOf, storedVersionOf } from '../../../store/versions.ts';
+import { NEVER, type StoredRecord } from '../../../store/records/record.ts';
+import {
+  isSameVersion,
+  isVersion,
+  type KnownVersion,
+  stampOf,
+  storedVersionOf,
+} from '../../../store/records/versions.ts';
 import type { BatchedRead, BatchMessages } from '../../../wire/batch-messages.ts';
 import { Hinted, type HintHandoff } from '../../../wire/hint-messages.ts';
 import type { ReplicaRead, ReplicaReadReply, Replicate, Replicated } from '../../../wire/replica-messages.ts';

@@ -2,8 +2,8 @@ import type { Actors } from '../../../clock/actors.ts';
 import { readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import type { Disk } from '../../../ports/disk.ts';
-import type { ConflictStore, KeyedLosingVersion } from '../../../store/conflict-journal.ts';
 import { DiskTable } from '../../../store/disk-tables.ts';
+import type { ConflictStore, KeyedLosingVersion } from '../../../store/records/conflict-journal.ts';
 import { RecordCodec } from '../../../wire/record-codec.ts';
 
 /**

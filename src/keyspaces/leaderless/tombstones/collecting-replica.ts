@@ -1,6 +1,6 @@
 import { NO_STAMP, type Stamp } from '../../../clock/hybrid-clock.ts';
 import type { Peer } from '../../../peers/peer.ts';
-import { newestStampOf } from '../../../store/versions.ts';
+import { newestStampOf } from '../../../store/records/versions.ts';
 import {
   type Collected,
   CollectReply,

@@ -1,6 +1,6 @@
-import { DELETED } from '../../../store/record.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../../store/record-store.ts';
-import { isSameVersion, storedVersionOf } from '../../../store/versions.ts';
+import { DELETED } from '../../../store/records/record.ts';
+import { isSameVersion, storedVersionOf } from '../../../store/records/versions.ts';
 import type { TombstoneEntry } from '../../../wire/tombstone-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 

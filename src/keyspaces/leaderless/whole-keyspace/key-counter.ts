@@ -1,7 +1,7 @@
 import type { Unavailable } from '../../../commands/core/context.ts';
 import { SLOT_COUNT, slotOf } from '../../../lib/slots.ts';
 import type { Peer } from '../../../peers/peer.ts';
-import { type ScanPosition, scanPositionOf, slotAt } from '../../../store/key-page.ts';
+import { type ScanPosition, scanPositionOf, slotAt } from '../../../store/operations/key-page.ts';
 import { CountedKeys, CountKeys, emptyCounts } from '../../../wire/key-messages.ts';
 import { keysInSlot } from '../../crdt/all-keys.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';

@@ -1,7 +1,7 @@
 import type { Unavailable } from '../../../commands/core/context.ts';
 import { SLOT_COUNT } from '../../../lib/slots.ts';
 import type { Peer } from '../../../peers/peer.ts';
-import { END_OF_KEYS, type KeyPage, type ScanPosition, slotAt } from '../../../store/key-page.ts';
+import { END_OF_KEYS, type KeyPage, type ScanPosition, slotAt } from '../../../store/operations/key-page.ts';
 import { ListedKeys, ListKeys } from '../../../wire/key-messages.ts';
 import { pageOfKeys } from '../../crdt/all-keys.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';

@@ -1,5 +1,5 @@
 import type { Peer } from '../../../peers/peer.ts';
-import { type ScanPosition, slotAt } from '../../../store/key-page.ts';
+import { type ScanPosition, slotAt } from '../../../store/operations/key-page.ts';
 import type { ListedKeys } from '../../../wire/key-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 

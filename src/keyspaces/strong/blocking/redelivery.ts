@@ -1,7 +1,7 @@
 import { LIMITS_VERSION } from '../../../data/command-version.ts';
 import { INTERNAL_INDEX } from '../../../data/databases.ts';
 import type { Clock } from '../../../ports/clock.ts';
-import { END_OF_KEYS, FIRST_POSITION } from '../../../store/key-page.ts';
+import { END_OF_KEYS, FIRST_POSITION } from '../../../store/operations/key-page.ts';
 import type { OrderedRequest } from '../../ordered-request.ts';
 import type { Group } from '../group/group.ts';
 import { internalRequest } from '../requests/internal-request.ts';

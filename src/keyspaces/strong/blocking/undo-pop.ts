@@ -7,7 +7,7 @@ import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { CR, DOLLAR, MINUS } from '../../../resp/ascii.ts';
-import { NEVER } from '../../../store/record.ts';
+import { NEVER } from '../../../store/records/record.ts';
 import { awaitedBy } from './readiness.ts';
 
 /** The first log version with undo records, and with delivery records in several parts. */

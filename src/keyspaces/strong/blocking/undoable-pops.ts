@@ -5,8 +5,8 @@ import type { Dataset } from '../../../data/dataset.ts';
 import type { Executor } from '../../../data/executor.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import type { Steps } from '../../../lib/steps.ts';
-import { END_OF_KEYS, FIRST_POSITION } from '../../../store/key-page.ts';
-import { NEVER } from '../../../store/record.ts';
+import { END_OF_KEYS, FIRST_POSITION } from '../../../store/operations/key-page.ts';
+import { NEVER } from '../../../store/records/record.ts';
 import { popAndRecord, pushBack, type RefusedPush, type RunCommand } from './undo-pop.ts';
 
 /*

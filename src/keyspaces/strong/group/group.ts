@@ -22,7 +22,7 @@ import {
   type RaftView,
   type Results,
 } from '../../../raft-host/raft-member.ts';
-import type { RecordJournal } from '../../../store/record-journal.ts';
+import type { RecordJournal } from '../../../store/observers.ts';
 import { bytesOf, type Request } from '../../ordered-request.ts';
 import type { GroupStatus } from '../messages.ts';
 import type { Replica } from '../replica.ts';

@@ -3,7 +3,7 @@ import type { Dataset } from '../../../data/dataset.ts';
 import { readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { LF, MINUS } from '../../../resp/ascii.ts';
-import type { KeyPage, ScanPosition } from '../../../store/key-page.ts';
+import type { KeyPage, ScanPosition } from '../../../store/operations/key-page.ts';
 
 /*
  * `SCAN`, `KEYS` and `RANDOMKEY` read a strong keyspace page by page. Each page is a linearizable read of the internal

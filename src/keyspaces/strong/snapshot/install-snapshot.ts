@@ -4,7 +4,7 @@ import type { Dataset } from '../../../data/dataset.ts';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../../lib/byte-reader.ts';
 import { readLibrary } from '../../../scripting/functions/libraries.ts';
 import { readScript } from '../../../scripting/scripts/script-cache.ts';
-import type { ValueType } from '../../../store/value-type.ts';
+import type { ValueType } from '../../../store/records/value-type.ts';
 import { ONLY_FIRST_DATABASE, readPlacements, readPosition } from '../placements.ts';
 import type { Replica } from '../replica.ts';
 import { FrameAssembler } from './frame-assembler.ts';

@@ -5,7 +5,7 @@ import type { Dataset } from '../../../data/dataset.ts';
 import { Executor } from '../../../data/executor.ts';
 import type { EncodedKey } from '../../../rdb/file-output.ts';
 import { ReplyWriter } from '../../../resp/reply-writer.ts';
-import { NEVER } from '../../../store/record.ts';
+import { NEVER } from '../../../store/records/record.ts';
 import { CopyError, type CopyFilter, type CopyStep, type KeyspaceCopy } from '../../keyspace-copy.ts';
 import { Replica } from '../replica.ts';
 import { SnapshotInstaller } from './install-snapshot.ts';

@@ -1,7 +1,7 @@
 // @module-tag slow
 import { describe, expect, it } from 'vitest';
 import { slotOf } from '../../../../src/lib/slots.ts';
-import { NEVER } from '../../../../src/store/record.ts';
+import { NEVER } from '../../../../src/store/records/record.ts';
 import { ANTI_ENTROPY, EVENTUAL, TestNetwork } from '../test-network.ts';
 
 const KEYS = 1_000_000;

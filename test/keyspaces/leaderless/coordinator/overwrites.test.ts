@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Mutation } from '../../../../src/store/mutation.ts';
+import type { Mutation } from '../../../../src/store/operations/mutation.ts';
 import { MessageType } from '../../../../src/wire/message-type.ts';
 import { RegionNodes } from '../../../node/region-nodes.ts';
 import { client, type Envelope, three } from '../../../node/test-nodes.ts';

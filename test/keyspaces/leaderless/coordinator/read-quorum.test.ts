@@ -8,7 +8,7 @@ import {
   type ReplicaState,
 } from '../../../../src/keyspaces/leaderless/coordinator/read-quorum.ts';
 import { Peer } from '../../../../src/peers/peer.ts';
-import type { KnownVersion } from '../../../../src/store/versions.ts';
+import type { KnownVersion } from '../../../../src/store/records/versions.ts';
 
 const TOMBSTONE: Merged = { hasValue: false, isUnknown: false, isPrematurelyExpired: false };
 const MERGED = {

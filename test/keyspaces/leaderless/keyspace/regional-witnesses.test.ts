@@ -7,8 +7,8 @@ import { runAllSteps } from '../../../../src/lib/steps.ts';
 import { Placement } from '../../../../src/placement/placement.ts';
 import type { Rings } from '../../../../src/placement/rings.ts';
 import { SIMULATED_KEYSPACES } from '../../../../src/sim/options.ts';
-import { ConflictJournal } from '../../../../src/store/conflict-journal.ts';
 import { RecordStore } from '../../../../src/store/record-store.ts';
+import { ConflictJournal } from '../../../../src/store/records/conflict-journal.ts';
 import { TestRings } from '../rings.ts';
 
 const SLOT = 0;

@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../../src/clock/actors.ts';
 import { describePage, recordsUnder, respondToPage } from '../../../../src/keyspaces/leaderless/keyspace/slot-pages.ts';
 import { slotOf } from '../../../../src/lib/slots.ts';
-import { NEVER } from '../../../../src/store/record.ts';
 import { RecordStore } from '../../../../src/store/record-store.ts';
+import { NEVER } from '../../../../src/store/records/record.ts';
 
 const SLOT = slotOf(Buffer.from('{one}'));
 const LAST_HASH = 0xffff_ffff;

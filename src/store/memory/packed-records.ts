@@ -1,0 +1,380 @@
+import type { ActorIndex } from '../../clock/actors.ts';
+import type { Stamp } from '../../clock/hybrid-clock.ts';
+import type { Dot } from '../../clock/version-vector.ts';
+import { EMPTY_VECTOR, type VersionVector } from '../../clock/version-vector.ts';
+import { assert } from '../../lib/assert.ts';
+import type { Counter } from '../records/counter-crdt.ts';
+import { type Expiry, NEVER, type StoredRecord } from '../records/record.ts';
+import type { RecordDraft, VectorDraft } from '../records/record-draft.ts';
+import type { ValueSink } from '../records/value-type.ts';
+import { HitCounter } from './hit-counter.ts';
+import { LargeTable } from './large-table.ts';
+import {
+  ACTOR_SHIFT,
+  EXPIRES,
+  EXPIRY_DOT,
+  expiryActorWord,
+  HAS_VALUE,
+  HITS_SHIFT,
+  LARGE,
+  largeWord,
+  MAX_ACTORS,
+  MAX_INLINE_KEY,
+  MAX_INLINE_VALUE,
+  prefixBytes,
+  SHAPE_MASK,
+  VECTOR_MASK,
+  vectorDouble,
+  vectorWord,
+} from './record-layout.ts';
+import { type BlockRef, byteOffset, doubleOffset, type Slab, type SlabPage, wordOffset } from './slab.ts';
+
+/** A record's position in the store; 0 for none. Valid until the store changes. */
+export type RecordRef = BlockRef;
+
+/** Up to this many bytes a loop is faster than `TypedArray.set`. */
+const SHORT_COPY = 16;
+/** Up to this many bytes a loop is faster than creating a view and copying that. */
+const SHORT_KEY = 64;
+const LENGTH_BITS = 16;
+const LENGTH_MASK = 0xffff;
+
+/** Encodes records into slab blocks and reads them field by field. `record-layout.ts` describes the format. */
+export class PackedRecords {
+  readonly #slab: Slab;
+  readonly #large = new LargeTable();
+  readonly #hitCounter = new HitCounter();
+
+  constructor(slab: Slab) {
+    this.#slab = slab;
+  }
+
+  /** Bytes of keys and values that are not in the slab. */
+  get largeBytes(): number {
+    return this.#large.bytes;
+  }
+
+  get hasCounters(): boolean {
+    return this.#large.counterCount > 0;
+  }
+
+  /** Packs the draft into a new block. */
+  add(key: Uint8Array, draft: RecordDraft): RecordRef {
+    const shape = shapeOf(key, draft);
+    const ref = this.#slab.allocate(packedBytes(shape, key, draft));
+    this.#write(ref, shape, key, draft);
+    return ref;
+  }
+
+  /** Packs the draft in place of `ref`, a record of the same key. @returns the record's new ref. */
+  replace(ref: RecordRef, key: Uint8Array, draft: RecordDraft): RecordRef {
+    const shape = shapeOf(key, draft);
+    if (
+      ((shape | this.#shapeOf(ref)) & LARGE) === 0 &&
+      !draft.valueInPlace &&
+      this.#slab.fits(ref, packedBytes(shape, key, draft))
+    ) {
+      this.#write(ref, shape, key, draft);
+      return ref;
+    }
+    const moved = this.add(key, draft);
+    this.remove(ref);
+    return moved;
+  }
+
+  remove(ref: RecordRef): void {
+    if (this.#shapeOf(ref) & LARGE) this.#large.remove(this.#largeIndex(ref));
+    this.#slab.free(ref);
+  }
+
+  /** Moves the record if its page is being evacuated. @returns the record's new ref. */
+  relocate(ref: RecordRef): RecordRef {
+    return this.#slab.isEvacuating(ref) ? this.#slab.move(ref) : ref;
+  }
+
+  /** Call after clearing the slab. */
+  clear(): void {
+    this.#large.clear();
+  }
+
+  hasValue(ref: RecordRef): boolean {
+    return (this.#shapeOf(ref) & HAS_VALUE) !== 0;
+  }
+
+  stampOf(ref: RecordRef): Stamp {
+    return this.#slab.pageOf(ref).doubles[doubleOffset(ref) + 1]!;
+  }
+
+  actorOf(ref: RecordRef): ActorIndex {
+    return (this.#slab.pageOf(ref).words[wordOffset(ref) + 1]! >>> ACTOR_SHIFT) & (MAX_ACTORS - 1);
+  }
+
+  hitsOf(ref: RecordRef): number {
+    return this.#slab.pageOf(ref).words[wordOffset(ref) + 1]! >>> HITS_SHIFT;
+  }
+
+  setHits(ref: RecordRef, hits: number): void {
+    const { words } = this.#slab.pageOf(ref);
+    const at = wordOffset(ref) + 1;
+    words[at] = (words[at]! & ((1 << HITS_SHIFT) - 1)) | (hits << HITS_SHIFT);
+  }
+
+  countHit(ref: RecordRef): void {
+    const { words } = this.#slab.pageOf(ref);
+    const at = wordOffset(ref) + 1;
+    if (this.#hitCounter.counts(words[at]! >>> HITS_SHIFT)) words[at]! += 1 << HITS_SHIFT;
+  }
+
+  dotOf(ref: RecordRef): Dot {
+    return { actor: this.actorOf(ref), stamp: this.stampOf(ref) };
+  }
+
+  /** Whether the record has an expiry register. `PERSIST` leaves one that says `NEVER`. */
+  hasExpiry(ref: RecordRef): boolean {
+    return (this.#shapeOf(ref) & EXPIRES) !== 0;
+  }
+
+  hasExpiryDot(ref: RecordRef): boolean {
+    return (this.#shapeOf(ref) & EXPIRY_DOT) !== 0;
+  }
+
+  /** Unix milliseconds; `NEVER` without an expiry. */
+  expiryAtMs(ref: RecordRef): number {
+    return this.hasExpiry(ref) ? this.#slab.pageOf(ref).doubles[doubleOffset(ref) + 2]! : NEVER;
+  }
+
+  /** The timestamp of the expiry's dot, which is the value's dot if both were written together. */
+  expiryStamp(ref: RecordRef): Stamp {
+    return this.hasExpiryDot(ref) ? this.#slab.pageOf(ref).doubles[doubleOffset(ref) + 3]! : this.stampOf(ref);
+  }
+
+  /** The actor of the expiry's dot, which is the value's dot if both were written together. */
+  expiryActor(ref: RecordRef): ActorIndex {
+    const shape = this.#shapeOf(ref);
+    if ((shape & EXPIRY_DOT) === 0) return this.actorOf(ref);
+    return this.#slab.pageOf(ref).words[wordOffset(ref) + expiryActorWord(shape)]!;
+  }
+
+  expiryOf(ref: RecordRef): Expiry | undefined {
+    if (!this.hasExpiry(ref)) return undefined;
+    const dot = { actor: this.expiryActor(ref), stamp: this.expiryStamp(ref) };
+    return { dot, atMs: this.expiryAtMs(ref) };
+  }
+
+  vectorOf(ref: RecordRef): VersionVector {
+    const shape = this.#shapeOf(ref);
+    const size = shape & VECTOR_MASK;
+    if (size === 0) return EMPTY_VECTOR;
+    const { doubles, words } = this.#slab.pageOf(ref);
+    const stamps = doubleOffset(ref) + vectorDouble(shape);
+    const actors = wordOffset(ref) + vectorWord(shape);
+    const vector = new Map<ActorIndex, Stamp>();
+    for (let i = 0; i < size; i++) vector.set(words[actors + i]!, doubles[stamps + i]!);
+    return vector;
+  }
+
+  joinVector(ref: RecordRef, into: VectorDraft): void {
+    const shape = this.#shapeOf(ref);
+    const { doubles, words } = this.#slab.pageOf(ref);
+    const stamps = doubleOffset(ref) + vectorDouble(shape);
+    const actors = wordOffset(ref) + vectorWord(shape);
+    for (let i = 0; i < (shape & VECTOR_MASK); i++) into.add(words[actors + i]!, doubles[stamps + i]!);
+  }
+
+  /** Whether the record's vector equals this one, which must be bounded and sorted. */
+  vectorIs(ref: RecordRef, vector: VectorDraft): boolean {
+    const shape = this.#shapeOf(ref);
+    if ((shape & VECTOR_MASK) !== vector.size) return false;
+    const { doubles, words } = this.#slab.pageOf(ref);
+    const stamps = doubleOffset(ref) + vectorDouble(shape);
+    const actors = wordOffset(ref) + vectorWord(shape);
+    for (let i = 0; i < vector.size; i++) {
+      if (words[actors + i] !== vector.actors[i] || doubles[stamps + i] !== vector.stamps[i]) return false;
+    }
+    return true;
+  }
+
+  /** Undefined if the key was never incremented. */
+  counterOf(ref: RecordRef): Counter | undefined {
+    if (this.#large.counterCount === 0) return undefined;
+    return this.#shapeOf(ref) & LARGE ? this.#large.counterAt(this.#largeIndex(ref)) : undefined;
+  }
+
+  /** A copy of the record. */
+  read(ref: RecordRef): StoredRecord {
+    const [dot, value, vector] = [this.dotOf(ref), this.valueOf(ref), this.vectorOf(ref)];
+    return { dot, value, vector, expiry: this.expiryOf(ref), counter: this.counterOf(ref) };
+  }
+
+  /** Prefetches the record's first two cache lines. */
+  load(ref: RecordRef): number {
+    const { words } = this.#slab.pageOf(ref);
+    const at = wordOffset(ref);
+    return words[at]! ^ words[(at + 16) & (words.length - 1)]!;
+  }
+
+  keyEquals(ref: RecordRef, key: Uint8Array): boolean {
+    const page = this.#slab.pageOf(ref);
+    const at = wordOffset(ref);
+    const shape = page.words[at + 1]! & SHAPE_MASK;
+    if ((shape & LARGE) !== 0 && key.length > MAX_INLINE_KEY) {
+      return this.#large.keyAt(this.#largeIndex(ref))?.equals(key) === true;
+    }
+    if ((page.words[at]! & LENGTH_MASK) !== key.length || this.#hasLargeKey(ref, shape)) return false;
+    const { bytes } = page;
+    const start = byteOffset(ref) + prefixBytes(shape);
+    for (let i = 0; i < key.length; i++) if (bytes[start + i] !== key[i]) return false;
+    return true;
+  }
+
+  /** A copy of the key. */
+  keyOf(ref: RecordRef): Buffer {
+    const shape = this.#shapeOf(ref);
+    const { bytes, words } = this.#slab.pageOf(ref);
+    const length = words[wordOffset(ref)]! & LENGTH_MASK;
+    if (shape & LARGE || length > SHORT_KEY) return Buffer.from(this.keyView(ref));
+    const key = Buffer.allocUnsafe(length);
+    const start = byteOffset(ref) + prefixBytes(shape);
+    for (let i = 0; i < length; i++) key[i] = bytes[start + i]!;
+    return key;
+  }
+
+  /** A view of the key, valid until the store changes. */
+  keyView(ref: RecordRef): Buffer {
+    const shape = this.#shapeOf(ref);
+    if (this.#hasLargeKey(ref, shape)) return this.#large.keyAt(this.#largeIndex(ref))!;
+    const page = this.#slab.pageOf(ref);
+    const start = byteOffset(ref) + prefixBytes(shape);
+    return page.bytes.subarray(start, start + (page.words[wordOffset(ref)]! & LENGTH_MASK));
+  }
+
+  /** Allocates no view. Arbitrary for an empty key. */
+  firstKeyByte(ref: RecordRef): number | undefined {
+    const shape = this.#shapeOf(ref);
+    if (shape & LARGE) return this.keyView(ref)[0];
+    return this.#slab.pageOf(ref).bytes[byteOffset(ref) + prefixBytes(shape)];
+  }
+
+  lengthWithoutValue(ref: RecordRef): number {
+    const shape = this.#shapeOf(ref);
+    const largeKey = shape & LARGE ? this.#large.keyAt(this.#largeIndex(ref)) : undefined;
+    return prefixBytes(shape) + (largeKey?.length ?? this.#slab.pageOf(ref).words[wordOffset(ref)]! & LENGTH_MASK);
+  }
+
+  /** Length in bytes; 0 without a value. */
+  valueLength(ref: RecordRef): number {
+    return this.#largeValue(ref)?.length ?? this.#slab.pageOf(ref).words[wordOffset(ref)]! >>> LENGTH_BITS;
+  }
+
+  /** Passes the value to the sink without allocating a view. The record must have a value. */
+  writeValue(ref: RecordRef, sink: ValueSink): void {
+    const large = this.#largeValue(ref);
+    if (large !== undefined) {
+      sink.bulk(large);
+      return;
+    }
+    const page = this.#slab.pageOf(ref);
+    const start = this.#valueStart(ref, page);
+    sink.bulkRange(page.bytes, start, start + (page.words[wordOffset(ref)]! >>> LENGTH_BITS));
+  }
+
+  /** A view of the value, valid until the store changes; undefined for a tombstone. */
+  valueView(ref: RecordRef): Buffer | undefined {
+    if (!this.hasValue(ref)) return undefined;
+    const large = this.#largeValue(ref);
+    if (large !== undefined) return large;
+    const page = this.#slab.pageOf(ref);
+    const start = this.#valueStart(ref, page);
+    return page.bytes.subarray(start, start + (page.words[wordOffset(ref)]! >>> LENGTH_BITS));
+  }
+
+  /** A value that the caller may keep: a copy, or the immutable large Buffer. Undefined for a tombstone. */
+  valueOf(ref: RecordRef): Uint8Array | undefined {
+    const view = this.valueView(ref);
+    return view === undefined || this.#largeValue(ref) !== undefined ? view : Buffer.from(view);
+  }
+
+  #shapeOf(ref: RecordRef): number {
+    return this.#slab.pageOf(ref).words[wordOffset(ref) + 1]! & SHAPE_MASK;
+  }
+
+  #valueStart(ref: RecordRef, page: SlabPage): number {
+    const at = wordOffset(ref);
+    return byteOffset(ref) + prefixBytes(page.words[at + 1]! & SHAPE_MASK) + (page.words[at]! & LENGTH_MASK);
+  }
+
+  #largeIndex(ref: RecordRef): number {
+    return this.#slab.pageOf(ref).words[wordOffset(ref) + largeWord(this.#shapeOf(ref))]!;
+  }
+
+  #largeValue(ref: RecordRef): Buffer | undefined {
+    return this.#shapeOf(ref) & LARGE ? this.#large.valueAt(this.#largeIndex(ref)) : undefined;
+  }
+
+  #hasLargeKey(ref: RecordRef, shape: number): boolean {
+    return (shape & LARGE) !== 0 && this.#large.keyAt(this.#largeIndex(ref)) !== undefined;
+  }
+
+  #write(ref: RecordRef, shape: number, key: Uint8Array, draft: RecordDraft): void {
+    const { bytes, words, doubles } = this.#slab.pageOf(ref);
+    const word = wordOffset(ref);
+    const double = doubleOffset(ref);
+    const keyLength = inlineKeyLength(key);
+    const valueLength = inlineValueLength(draft.value);
+    assert(draft.actor < MAX_ACTORS, 'Cannot pack a record: more than 2^20 actors are known');
+    words[word] = (valueLength << LENGTH_BITS) | keyLength;
+    words[word + 1] = (draft.actor << ACTOR_SHIFT) | shape;
+    doubles[double + 1] = draft.stamp;
+    if (shape & EXPIRES) doubles[double + 2] = draft.expiryAtMs;
+    if (shape & EXPIRY_DOT) {
+      doubles[double + 3] = draft.expiryStamp;
+      words[word + expiryActorWord(shape)] = draft.expiryActor;
+    }
+    if (shape & LARGE) {
+      words[word + largeWord(shape)] = this.#large.add(
+        keyLength < key.length ? key : undefined,
+        draft.value !== undefined && valueLength < draft.value.length ? draft.value : undefined,
+        draft.counter,
+      );
+    }
+    for (let i = 0; i < draft.vector.size; i++) {
+      doubles[double + vectorDouble(shape) + i] = draft.vector.stamps[i]!;
+      words[word + vectorWord(shape) + i] = draft.vector.actors[i]!;
+    }
+    const start = byteOffset(ref) + prefixBytes(shape);
+    copyInto(bytes, start, key, keyLength);
+    if (valueLength > 0) copyInto(bytes, start + keyLength, draft.value!, valueLength);
+  }
+}
+
+function copyInto(target: Buffer, start: number, source: Uint8Array, length: number): void {
+  if (length > SHORT_COPY) target.set(source, start);
+  else for (let i = 0; i < length; i++) target[start + i] = source[i]!;
+}
+
+function inlineKeyLength(key: Uint8Array): number {
+  return key.length > MAX_INLINE_KEY ? 0 : key.length;
+}
+
+function inlineValueLength(value: Uint8Array | undefined): number {
+  return value === undefined || value.length > MAX_INLINE_VALUE ? 0 : value.length;
+}
+
+function shapeOf(key: Uint8Array, draft: RecordDraft): number {
+  const { value } = draft;
+  return (
+    draft.vector.size |
+    (value === undefined ? 0 : HAS_VALUE) |
+    (draft.expires ? EXPIRES : 0) |
+    (draft.hasExpiryDot ? EXPIRY_DOT : 0) |
+    (key.length > MAX_INLINE_KEY ||
+    (value !== undefined && value.length > MAX_INLINE_VALUE) ||
+    draft.counter !== undefined
+      ? LARGE
+      : 0)
+  );
+}
+
+function packedBytes(shape: number, key: Uint8Array, draft: RecordDraft): number {
+  return prefixBytes(shape) + inlineKeyLength(key) + inlineValueLength(draft.value);
+}

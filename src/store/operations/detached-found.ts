@@ -1,0 +1,62 @@
+import type { ValueSink, ValueType } from '../records/value-type.ts';
+import { type Found, isCollection } from './outcome.ts';
+
+const NO_VALUE = new Uint8Array(0);
+
+/** A live value outside any store: another node's reply, or the value that a write replaced. */
+export class DetachedFound implements Found {
+  readonly length: number;
+  readonly expiryAtMs: number;
+  readonly type: ValueType | undefined;
+  readonly encoding: string | undefined;
+  readonly hits: number | undefined;
+  readonly #value: Uint8Array;
+
+  /** @param collection the type and encoding of a collection, which has no value here. */
+  constructor(
+    length: number,
+    expiryAtMs: number,
+    value: Uint8Array = NO_VALUE,
+    collection?: Pick<Found, 'type' | 'encoding' | 'hits'>,
+  ) {
+    this.type = collection?.type;
+    this.hits = collection?.hits;
+    this.encoding = collection?.encoding;
+    this.length = length;
+    this.expiryAtMs = expiryAtMs;
+    this.#value = value;
+  }
+
+  /** Returns a copy that outlives the store's next change; `withValue` false copies only length and expiry. */
+  static copyOf(found: Found, withValue: boolean): DetachedFound {
+    if (isCollection(found)) return new DetachedFound(found.length, found.expiryAtMs, NO_VALUE, found);
+    return new DetachedFound(found.length, found.expiryAtMs, withValue ? bytesOf(found) : NO_VALUE);
+  }
+
+  /** False for a string of which only length and expiry are known. */
+  get hasValue(): boolean {
+    return this.#value.length === this.length || isCollection(this);
+  }
+
+  writeValue(sink: ValueSink): void {
+    sink.bulk(this.#value);
+  }
+
+  valueInPlace(): Uint8Array {
+    return this.#value;
+  }
+}
+
+/** Returns the value's bytes, copied unless they are immutable. */
+export function bytesOf(found: Found): Uint8Array {
+  let value: Uint8Array = NO_VALUE;
+  found.writeValue({
+    bulk: bytes => {
+      value = bytes;
+    },
+    bulkRange: (source, start, end) => {
+      value = Buffer.from(source.subarray(start, end));
+    },
+  });
+  return value;
+}

@@ -1,0 +1,109 @@
+import { NEVER } from '../records/record.ts';
+import { WRONG_TYPE } from '../records/value-type.ts';
+import { type Increment, sumOf } from './increment.ts';
+import { type Found, isCollection, type Outcome } from './outcome.ts';
+
+/** A change to one key, before a coordinator timestamps it. */
+export type Mutation = (
+  | {
+      readonly kind: 'set';
+      readonly value: Uint8Array;
+      /** Unix milliseconds, `NEVER`, or `keep` for the key's current expiry. */
+      readonly expiry: number | 'keep';
+      readonly condition: 'always' | 'absent' | 'present';
+      /** The whole command has passed the memory check, so no node rejects it halfway. */
+      readonly isAdmitted?: boolean;
+      /** `keep` has found a key without an expiry, which a keyspace's default TTL must not change. */
+      readonly staysPersistent?: boolean;
+    }
+  | { readonly kind: 'delete' }
+  /** `atMs: NEVER` removes the expiry, and `DELETED` deletes a field. */
+  | { readonly kind: 'expire'; readonly atMs: number; readonly condition: ExpireCondition }
+  | Increment
+) & {
+  /** Whether the client wants the previous value. */
+  readonly returnBefore?: boolean;
+  /** The time for its timestamp, if not the present: a field uses the time at which its command read the key. */
+  readonly madeAtMs?: number;
+};
+
+/** `EXPIRE` without an option, with NX, XX, GT, LT, and with XX and LT. `PERSIST` uses `expiring`. */
+export type ExpireCondition = 'always' | 'not-expiring' | 'expiring' | 'later' | 'sooner' | 'expiring-sooner';
+
+/** Whether the outcome depends on the key's current value, so that the coordinator must read before it writes. */
+export function needsRead(mutation: Mutation): boolean {
+  if (mutation.kind !== 'set') return true;
+  return mutation.condition !== 'always' || mutation.expiry === 'keep' || mutation.returnBefore === true;
+}
+
+/**
+ * The bytes that must fit into the memory limit; undefined if the mutation is exempt. An increment may create its key,
+ * so it is rejected at the limit, as in Redis.
+ */
+export function bytesToAdmit(key: Uint8Array, mutation: Mutation): number | undefined {
+  if (mutation.kind === 'add') return key.length;
+  return mutation.kind === 'set' && mutation.isAdmitted !== true ? mutation.value.length : undefined;
+}
+
+/** The error if the mutation needs a string or a number, and the key holds something else. */
+export function refusalOf(
+  mutation: Mutation,
+  before: Found | undefined,
+): Extract<Outcome, { status: 'refused' }> | undefined {
+  const needsString = mutation.kind === 'add' || mutation.returnBefore === true;
+  if (needsString && isCollection(before)) return { status: 'refused', error: WRONG_TYPE };
+  const result = mutation.kind === 'add' ? sumOf(before, mutation) : undefined;
+  return result !== undefined && 'error' in result ? { status: 'refused', error: result.error } : undefined;
+}
+
+/** @param before the key's live value, or undefined if there is none. */
+export function conditionHolds(mutation: Mutation, before: Found | undefined): boolean {
+  if (mutation.kind === 'delete') return before !== undefined;
+  if (mutation.kind === 'expire') return before !== undefined && expiryConditionHolds(mutation, before.expiryAtMs);
+  if (mutation.kind === 'add') return true;
+  if (mutation.condition === 'absent') return before === undefined;
+  if (mutation.condition === 'present') return before !== undefined;
+  return true;
+}
+
+/**
+ * Whether a replica that already has a later write may accept the mutation, as if it had happened just before that
+ * write. Otherwise the coordinator retries with a new timestamp. An increment must never be retried so: it would count
+ * twice.
+ */
+export function toleratesLaterWrites({ kind }: Mutation): boolean {
+  return kind === 'expire' || kind === 'add';
+}
+
+/** Replaces `keep` by the key's current expiry, so that a retry with a new timestamp sets the same expiry. */
+export function resolveExpiry<M extends Mutation>(mutation: M, before: Found | undefined): M {
+  if (mutation.kind !== 'set' || mutation.expiry !== 'keep') return mutation;
+  if (before?.expiryAtMs === NEVER) return { ...mutation, expiry: NEVER, staysPersistent: true };
+  return { ...mutation, expiry: before?.expiryAtMs ?? NEVER };
+}
+
+/**
+ * Ties an increment to the time at which its key was read. If the key expired before the write, the counter would
+ * restart without a TTL, while the reply continued the old count and so told no client to set one.
+ */
+export function asOf(mutation: Mutation, wallMs: number): Mutation {
+  return mutation.kind === 'add' ? { ...mutation, readAtMs: wallMs } : mutation;
+}
+
+/** A key without expiry counts as expiring infinitely late (Redis's rule for GT and LT). */
+function expiryConditionHolds(mutation: { atMs: number; condition: ExpireCondition }, heldAtMs: number): boolean {
+  switch (mutation.condition) {
+    case 'always':
+      return true;
+    case 'not-expiring':
+      return heldAtMs === NEVER;
+    case 'expiring':
+      return heldAtMs !== NEVER;
+    case 'later':
+      return heldAtMs !== NEVER && mutation.atMs > heldAtMs;
+    case 'sooner':
+      return heldAtMs === NEVER || mutation.atMs < heldAtMs;
+    case 'expiring-sooner':
+      return heldAtMs !== NEVER && mutation.atMs < heldAtMs;
+  }
+}

@@ -1,0 +1,100 @@
+import type { ActorIndex } from '../../clock/actors.ts';
+import type { Stamp } from '../../clock/hybrid-clock.ts';
+import { isLocalLevel, type ReplicaCount } from '../../lib/replica-count.ts';
+import type { SeenVersion } from '../records/seen-version.ts';
+import { type Mutation, needsRead } from './mutation.ts';
+
+/** One client operation on one key, with the R and W of its connection. */
+export type KeyOperation = ReadOperation | WriteOperation | KeyCall;
+
+interface OperationBase {
+  readonly db: number;
+  readonly slot: number;
+  readonly key: Uint8Array;
+  /** Undefined for an operation without session guarantees. */
+  readonly session?: SessionRequirement | undefined;
+}
+
+/**
+ * What the client's session requires of an operation. The outcome reports the version that the session has then seen.
+ */
+export interface SessionRequirement {
+  /** The newest version of the key that the session has seen. The outcome is based on this or a newer one. */
+  readonly minimum: SeenVersion | undefined;
+  /**
+   * Actors that hold what the session has seen of other keys. Without `minimum`, each of them that owns the key
+   * must be queried.
+   */
+  readonly holders: readonly ActorIndex[];
+  /** A write gets a higher timestamp than this, and so supersedes everything that the session has seen. */
+  readonly afterStamp: Stamp;
+}
+
+export interface ReadOperation extends OperationBase {
+  readonly kind: 'read';
+  /** R. The coordinator resolves `quorum` and `all` against the slot's owners; the same holds for W. */
+  readonly need: ReplicaCount;
+  /**
+   * For a longer value, only length and expiry are sent to the client's node. 0 if the command does not need the value.
+   */
+  readonly maxValueBytes: number;
+}
+
+/** A `maxValueBytes` that no value exceeds. */
+export const ANY_LENGTH = 2 ** 32 - 1;
+
+export interface WriteOperation extends OperationBase {
+  readonly kind: 'write';
+  /** W. */
+  readonly need: ReplicaCount;
+  /** R for the read that precedes a conditional write. */
+  readonly readNeed: ReplicaCount;
+  readonly mutation: Mutation;
+}
+
+/** A command on hashes, sets or sorted sets, as the client sent it. */
+export interface Call {
+  readonly args: readonly Buffer[];
+  /** The RESP version of the reply. */
+  readonly protocol: 2 | 3;
+}
+
+/** A call on a single key. A replica of the key executes it and returns the reply. */
+export interface KeyCall extends OperationBase, Call {
+  readonly kind: 'call';
+  readonly isWrite: boolean;
+  /** W, and R for the preceding read. */
+  readonly need: ReplicaCount;
+  readonly readNeed: ReplicaCount;
+}
+
+/** Whether the operation may change its key. */
+export function isWrite(operation: KeyOperation): boolean {
+  return operation.kind === 'write' || (operation.kind === 'call' && operation.isWrite);
+}
+
+/** The operation's payload in bytes, excluding its key. */
+export function valueBytesOf(operation: KeyOperation): number {
+  if (operation.kind === 'call') return operation.args.reduce((sum, { length }) => sum + length, 0);
+  return operation.kind === 'write' && operation.mutation.kind === 'set' ? operation.mutation.value.length : 0;
+}
+
+/**
+ * Whether a node that does not store the key can coordinate the operation. True for blind writes: a plain SET, and DEL
+ * without the previous value.
+ */
+export function needsNoReplica(operation: KeyOperation): boolean {
+  if (operation.kind !== 'write') return false;
+  const { mutation } = operation;
+  return (mutation.kind === 'delete' && mutation.returnBefore !== true) || !needsRead(mutation);
+}
+
+/** Whether the operation's levels wait for no other region. */
+export function isAtLocalLevel(operation: KeyOperation): boolean {
+  return isLocalLevel(operation.need) && (operation.kind === 'read' || isLocalLevel(operation.readNeed));
+}
+
+/** Whether only a replica in the client's region can coordinate the operation. */
+export function needsLocalQuorum(operation: KeyOperation): boolean {
+  return operation.need === 'local-quorum' || (operation.kind !== 'read' && operation.readNeed === 'local-quorum');
+}

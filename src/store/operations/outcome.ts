@@ -1,0 +1,84 @@
+import type { SeenVersion } from '../records/seen-version.ts';
+import type { ValueSink, ValueType } from '../records/value-type.ts';
+
+/** A key's live value, from the store or from another node's reply. Valid only until the caller returns. */
+export interface Found {
+  /** In bytes. */
+  readonly length: number;
+  /** Unix milliseconds, or `NEVER`. */
+  readonly expiryAtMs: number;
+  /** May be absent for a string. */
+  readonly type?: ValueType | undefined;
+  /** The Redis encoding; absent for a string. */
+  readonly encoding?: string | undefined;
+  /** The key's hit counter on this node; absent if another node has served the key. */
+  readonly hits?: number | undefined;
+  /** Must not be called if only length and expiry were requested. */
+  writeValue(sink: ValueSink): void;
+  /** A temporary view of the value. Must not be called if only length and expiry were requested. */
+  valueInPlace(): Uint8Array;
+}
+
+export function isCollection(found: Found | undefined): boolean {
+  return found?.type !== undefined && found.type !== 'string';
+}
+
+/** Whether the key exists, and has `type` if that is given. */
+export function hasType(found: Found | undefined, type: string | undefined): boolean {
+  return found !== undefined && (type === undefined || type === (found.type ?? 'string'));
+}
+
+/** The outcome of an operation on one key. */
+export type Outcome =
+  | ({ readonly status: 'read'; readonly found: Found | undefined } & OfSession)
+  /** `applied`: the condition held. `before`: the previous live value, if the operation had to read it. */
+  | ({ readonly status: 'written'; readonly applied: boolean; readonly before: Found | undefined } & OfSession)
+  /** For a call: the encoded reply, which may be an error, and the key's previous expiry. */
+  | ({ readonly status: 'replied'; readonly reply: Buffer; readonly expiryAtMs: number } & OfSession)
+  /** Too few replicas responded. A write may still take effect later. */
+  | { readonly status: 'unavailable'; readonly reason: string }
+  /** Nothing was done. `error` is a complete RESP error with its code. */
+  | { readonly status: 'refused'; readonly error: string };
+
+interface OfSession {
+  /**
+   * The version that the client's session has now seen, or that there is no record. Set only for a forwarded operation.
+   */
+  readonly seen?: { readonly version: SeenVersion | undefined };
+}
+
+export type Failure = Extract<Outcome, { status: 'unavailable' | 'refused' }>;
+
+export function isFailure(outcome: Outcome): outcome is Failure {
+  return outcome.status === 'unavailable' || outcome.status === 'refused';
+}
+
+export const WRITTEN: Outcome = { status: 'written', applied: true, before: undefined };
+export const READ_NOTHING: Outcome = { status: 'read', found: undefined };
+
+/** Receives the outcome of an operation exactly once. */
+export interface OutcomeSink {
+  complete(outcome: Outcome): void;
+  /** Set only for a forwarded operation: extends the timeout of the forwarding node. */
+  extendDeadline?(extraMs: number): void;
+}
+
+/** The outcome of a write that exceeds this node's memory limit. */
+export const OUT_OF_MEMORY = {
+  status: 'refused',
+  error: "OOM command not allowed when used memory > 'maxmemory'.",
+} as const satisfies Outcome;
+
+/** The outcome of a write that exceeds the memory limit of these nodes. */
+export function outOfMemoryOn(nodes: readonly string[]): Extract<Outcome, { status: 'refused' }> {
+  return { status: 'refused', error: `${OUT_OF_MEMORY.error} There is no room on ${nodes.toSorted().join(', ')}` };
+}
+
+/**
+ * The outcome for a session that has seen a write which no reachable node has.
+ *
+ * @param missing a sentence that describes the write.
+ */
+export function staleError(missing: string): Extract<Outcome, { status: 'refused' }> {
+  return { status: 'refused', error: `STALE ${missing}` };
+}
