@@ -10,8 +10,8 @@
  * fraction of sets above the limit, if there is one.
  */
 import { writeFileSync } from 'node:fs';
-import { SLOT_COUNT } from '../src/lib/slots.ts';
 import { runAllSteps } from '../src/lib/steps.ts';
+import { SLOT_COUNT } from '../src/redis/slots.ts';
 import { finalMix, murmur3 } from '../src/ring/murmur3.ts';
 import { PreferenceTable, slotRanges } from '../src/ring/preference-table.ts';
 import { PreferenceLists, PreferenceWalk } from '../src/ring/preference-walk.ts';

@@ -1,4 +1,4 @@
-import { databasesIn } from '../lib/database-range.ts';
+import { databasesIn } from '../redis/databases.ts';
 import type { Reply } from './resp-client.ts';
 
 export interface ListedKeyspace {

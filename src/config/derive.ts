@@ -1,7 +1,6 @@
-import { databasesIn } from '../lib/database-range.ts';
 import { IDENTIFIER } from '../lib/identifier.ts';
-import { DEFAULT_DATABASES } from '../lib/max-db.ts';
 import type { BusAddress } from '../ports/outbox.ts';
+import { DEFAULT_DATABASES, databasesIn } from '../redis/databases.ts';
 import { formatAddress, isDnsName, isLoopback, isWildcard } from './address.ts';
 import type { Config, Machine, ReportProblem } from './config.ts';
 import { deriveClientPorts, deriveTls } from './derive-tls.ts';

@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import type { EvictionPolicy } from '../lib/eviction-policy.ts';
-import { DEFAULT_DATABASES } from '../lib/max-db.ts';
 import { CONSISTENCY_LEVELS, isLocalLevel, type ReplicaCount, resolveCount } from '../lib/replica-count.ts';
+import { DEFAULT_DATABASES } from '../redis/databases.ts';
+import type { EvictionPolicy } from '../redis/eviction-policy.ts';
 import { choice, countOr, duration, evictionPolicy, identifier, range, size, toggle } from './kinds.ts';
 import { derived, required, setting } from './setting.ts';
 

@@ -1,4 +1,4 @@
-import { MAX_DB } from '../lib/max-db.ts';
+import { MAX_DB } from '../redis/databases.ts';
 import type { RecordStore } from '../store/record-store.ts';
 import { Dataset } from './dataset.ts';
 import { SharedState } from './shared-state.ts';

@@ -2,7 +2,7 @@ import { CommandError } from '../commands/core/command-error.ts';
 import { WRONG_TYPE } from '../commands/core/errors.ts';
 import { Stream } from '../commands/streams/stream.ts';
 import { NO_BYTES, ownCopy } from '../lib/own-bytes.ts';
-import { SLOT_COUNT, slotOf } from '../lib/slots.ts';
+import { SLOT_COUNT, slotOf } from '../redis/slots.ts';
 import { MAX_INLINE_VALUE } from '../store/memory/record-layout.ts';
 import { bytesOf } from '../store/operations/detached-found.ts';
 import { type PositionedKeys, pageOf, type ScanPosition } from '../store/operations/key-page.ts';

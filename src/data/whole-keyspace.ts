@@ -1,5 +1,5 @@
 import type { KeyspaceAccess } from '../commands/core/context.ts';
-import { slotOf } from '../lib/slots.ts';
+import { slotOf } from '../redis/slots.ts';
 import type { ReplyWriter } from '../resp/reply-writer.ts';
 import { END_OF_KEYS, type KeyPage, type ScanPosition, scanPositionOf } from '../store/operations/key-page.ts';
 import type { Dataset } from './dataset.ts';

@@ -1,4 +1,4 @@
-import { SLOT_COUNT } from '../lib/slots.ts';
+import { SLOT_COUNT } from '../redis/slots.ts';
 import { type Digest, toggleInto } from './contribution.ts';
 import type { LeafDigests } from './merkle-leaves.ts';
 

@@ -1,9 +1,9 @@
 import type { Unavailable } from '../commands/core/context.ts';
 import type { ServerKeyspace } from '../commands/server-ports/keyspaces.ts';
 import type { ExplainSubject, ReplicaVersion } from '../commands/server-ports/replication.ts';
-import { lastDbOf } from '../lib/database-range.ts';
 import { globalLevelOf } from '../lib/replica-count.ts';
 import type { Peer } from '../peers/peer.ts';
+import { lastDbOf } from '../redis/databases.ts';
 import type { KeyWatcher } from '../store/observers.ts';
 import type { KeyPage, ScanPosition } from '../store/operations/key-page.ts';
 import type { Mutation } from '../store/operations/mutation.ts';

@@ -1,7 +1,7 @@
 import type { Blocking } from '../commands/core/blocking.ts';
 import type { ServerGroup } from '../commands/server-ports/replication.ts';
-import { type DatabaseRange, lastDbOf } from '../lib/database-range.ts';
 import { transferMs } from '../lib/transfer-ms.ts';
+import { type DatabaseRange, lastDbOf } from '../redis/databases.ts';
 
 /**
  * A request's database, in a keyspace that has several. The request carries their number too, so that replicas with

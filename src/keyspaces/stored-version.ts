@@ -1,9 +1,9 @@
 import type { Actors } from '../clock/actors.ts';
 import { wallMsOf } from '../clock/hybrid-clock.ts';
 import type { ExplainSubject, ReplicaConflict, ReplicaVersion } from '../commands/server-ports/replication.ts';
-import { slotOf } from '../lib/slots.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { NodeName } from '../ports/outbox.ts';
+import { slotOf } from '../redis/slots.ts';
 import type { ConflictJournal } from '../store/records/conflict-journal.ts';
 import { NEVER } from '../store/records/record.ts';
 import type { StringsAndCollections } from './crdt/all-keys.ts';

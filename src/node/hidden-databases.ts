@@ -1,5 +1,5 @@
 import type { Database } from '../keyspaces/database.ts';
-import { DEFAULT_DATABASES, tooFewDatabases } from '../lib/max-db.ts';
+import { DEFAULT_DATABASES, tooFewDatabases } from '../redis/databases.ts';
 
 /** What to change if this node's replicas have keys in databases that its setting `databases` hides from clients. */
 export function hiddenKeysProblem(keyspaces: Iterable<Database>): string | undefined {

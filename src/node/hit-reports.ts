@@ -2,9 +2,9 @@ import { z } from 'zod';
 import type { Database } from '../keyspaces/database.ts';
 import type { Eviction } from '../keyspaces/eviction/eviction.ts';
 import { evictionPolicyOf } from '../keyspaces/policy.ts';
-import { usesHits } from '../lib/eviction-policy.ts';
 import { bytes, db, type Parsed, parserOf } from '../lib/message-schemas.ts';
 import type { Peer } from '../peers/peer.ts';
+import { usesHits } from '../redis/eviction-policy.ts';
 import { HitLog } from '../store/hit-log.ts';
 import { END_OF_KEYS, hashAt, type ScanPosition, slotAt } from '../store/operations/key-page.ts';
 

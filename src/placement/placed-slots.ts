@@ -1,5 +1,5 @@
-import { SLOT_COUNT } from '../lib/slots.ts';
 import type { Peer } from '../peers/peer.ts';
+import { SLOT_COUNT } from '../redis/slots.ts';
 import { SlotSet } from '../store/memory/slot-set.ts';
 import { OWNS, type ReplicaSets, type SlotReplicaSets } from './replica-sets.ts';
 import { ContinuityCache, SlotEpochs } from './slot-epochs.ts';

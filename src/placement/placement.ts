@@ -1,7 +1,7 @@
 import { type ReplicaCount, type ReplicaCounts, resolveCount } from '../lib/replica-count.ts';
-import { SLOT_COUNT } from '../lib/slots.ts';
 import { SLOTS_PER_STEP, type Steps } from '../lib/steps.ts';
 import type { Peer } from '../peers/peer.ts';
+import { SLOT_COUNT } from '../redis/slots.ts';
 import type { SlotSet } from '../store/memory/slot-set.ts';
 import { MAX_MEMBERS } from '../topology/cluster.ts';
 import { PlacedSlots, type SlotFacts } from './placed-slots.ts';

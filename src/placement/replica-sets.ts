@@ -1,7 +1,7 @@
 import { assert } from '../lib/assert.ts';
-import { SLOT_COUNT } from '../lib/slots.ts';
 import type { Steps } from '../lib/steps.ts';
 import type { Peer } from '../peers/peer.ts';
+import { SLOT_COUNT } from '../redis/slots.ts';
 import type { PreferenceTable } from '../ring/preference-table.ts';
 import type { PeeredRing, Rings } from './rings.ts';
 

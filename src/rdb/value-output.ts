@@ -1,4 +1,4 @@
-import { printfG } from '../lib/printf-g.ts';
+import { printfG } from '../redis/printf-g.ts';
 import { PACKED } from './encodings.ts';
 import { ListpackBuilder } from './listpack-builder.ts';
 import { fits, integerIn, RdbOutput } from './rdb-output.ts';

@@ -1,5 +1,5 @@
 import { assert } from '../lib/assert.ts';
-import { shortestDouble } from '../lib/shortest-double.ts';
+import { shortestDouble } from '../redis/shortest-double.ts';
 import { COLON, CR, DOLLAR, LF, MINUS, PLUS, STAR } from './ascii.ts';
 import type { BlockPool } from './block-pool.ts';
 import { MAX_DECIMAL_BYTES, writeDecimal } from './decimal.ts';

@@ -1,5 +1,5 @@
-import { SLOT_COUNT } from '../lib/slots.ts';
 import { SLOTS_PER_STEP, type Steps } from '../lib/steps.ts';
+import { SLOT_COUNT } from '../redis/slots.ts';
 import type { PreferenceLists } from './preference-walk.ts';
 
 /** The preference lists of all slots, computed in advance. Routing reads them for every command. */

@@ -1,7 +1,7 @@
 import { assert } from '../lib/assert.ts';
 import { type InRegion, inRegion, regionOf, regionsOf } from '../lib/region.ts';
-import { SLOT_COUNT } from '../lib/slots.ts';
 import { runAllSteps, type Steps } from '../lib/steps.ts';
+import { SLOT_COUNT } from '../redis/slots.ts';
 import { PreferenceTable, type SlotRange, slotRanges } from './preference-table.ts';
 import { PreferenceLists, PreferenceWalk } from './preference-walk.ts';
 import { MAX_MEMBERS, TokenCircle } from './token-circle.ts';

@@ -1,5 +1,5 @@
-import { SLOT_COUNT } from '../lib/slots.ts';
 import { SLOTS_PER_STEP, type Steps } from '../lib/steps.ts';
+import { SLOT_COUNT } from '../redis/slots.ts';
 import { DISTANCE_BITS } from './tokens.ts';
 
 const OWNER_BITS = 32 - DISTANCE_BITS;

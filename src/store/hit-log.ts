@@ -1,4 +1,4 @@
-import { slotOf } from '../lib/slots.ts';
+import { slotOf } from '../redis/slots.ts';
 
 /** The limit of keys between two calls of `take`. Further hits are dropped. */
 const MAX_KEYS = 8_192;

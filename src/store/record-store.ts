@@ -7,7 +7,7 @@ import type { SlotDigests } from '../digest/slot-digests.ts';
 import { assert } from '../lib/assert.ts';
 import { clientKeyOf, isFieldKey } from '../lib/field-key.ts';
 import type { HashKey } from '../lib/half-sip-hash.ts';
-import { slotOf } from '../lib/slots.ts';
+import { slotOf } from '../redis/slots.ts';
 import type { HitLog } from './hit-log.ts';
 import { DroppedTables } from './memory/dropped-tables.ts';
 import { KeyHasher } from './memory/key-hasher.ts';

@@ -1,6 +1,6 @@
 import { MAX_STAMP, type Stamp } from '../clock/hybrid-clock.ts';
 import { type ByteReader, MalformedMessageError } from '../lib/byte-reader.ts';
-import { SLOT_COUNT } from '../lib/slots.ts';
+import { SLOT_COUNT } from '../redis/slots.ts';
 
 /** Returns `value` if it is a non-negative safe integer. @param what names the field in the error. */
 export function naturalOf(value: number, what: string): number {

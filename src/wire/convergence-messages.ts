@@ -1,4 +1,4 @@
-import { SLOT_COUNT } from '../lib/slots.ts';
+import { SLOT_COUNT } from '../redis/slots.ts';
 import { type Field, last, natural, struct, u8, u32, type ValueOf } from './fields.ts';
 import { layout } from './layout.ts';
 import { MessageType } from './message-type.ts';

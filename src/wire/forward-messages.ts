@@ -1,9 +1,9 @@
 import type { ActorIndex } from '../clock/actors.ts';
 import { type ByteReader, MalformedMessageError } from '../lib/byte-reader.ts';
 import { ByteWriter } from '../lib/byte-writer.ts';
-import { parseUnits } from '../lib/decimals.ts';
 import type { ReplicaCount } from '../lib/replica-count.ts';
-import { slotOf } from '../lib/slots.ts';
+import { parseUnits } from '../redis/decimals.ts';
+import { slotOf } from '../redis/slots.ts';
 import { DetachedFound } from '../store/operations/detached-found.ts';
 import type { ExpireCondition, Mutation } from '../store/operations/mutation.ts';
 import type { KeyCall, KeyOperation } from '../store/operations/operation.ts';

@@ -1,6 +1,6 @@
 import { type ByteReader, MalformedMessageError } from '../lib/byte-reader.ts';
 import { ByteWriter } from '../lib/byte-writer.ts';
-import { CHANNEL_SPACES, type ChannelSpace } from '../lib/channel-space.ts';
+import { CHANNEL_SPACES, type ChannelSpace } from '../redis/channel-space.ts';
 import { readNatural, readSlot, readWord } from './checked-reads.ts';
 import { BODY_THRESHOLD_BYTES, type Encoded, MessageType } from './message-type.ts';
 

@@ -1,6 +1,6 @@
 import { type ByteReader, MalformedMessageError } from '../lib/byte-reader.ts';
 import type { ByteWriter } from '../lib/byte-writer.ts';
-import { SLOT_COUNT } from '../lib/slots.ts';
+import { SLOT_COUNT } from '../redis/slots.ts';
 import type { Field } from './fields.ts';
 
 /** A byte for each slot, 0 or 1. The slots with a 1 are sent. */

@@ -1,6 +1,6 @@
 import { type Digest, EMPTY_DIGEST } from '../digest/contribution.ts';
 import { MalformedMessageError } from '../lib/byte-reader.ts';
-import { slotOf } from '../lib/slots.ts';
+import { slotOf } from '../redis/slots.ts';
 import type { StoredRecord } from '../store/records/record.ts';
 import type { KnownVersion } from '../store/records/versions.ts';
 import { readSlot } from './checked-reads.ts';

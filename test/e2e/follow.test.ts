@@ -10,7 +10,7 @@ import { ClusterConnection } from '../../src/cli/data-transfer/follow/cluster-co
 import { ReplicaLink } from '../../src/cli/data-transfer/follow/replica-link.ts';
 import { parseRedisUrl } from '../../src/cli/data-transfer/redis-url.ts';
 import { RespConnection } from '../../src/cli/resp-client.ts';
-import { CHECKPOINT_KEY } from '../../src/lib/key-name.ts';
+import { CHECKPOINT_KEY } from '../../src/redis/key-name.ts';
 import { CoterieProcess, coterie } from '../cli/coterie-process.ts';
 import { temporaryDir } from '../cli/server-process.ts';
 import { hasRedis, REDIS_CLI } from '../commands/redis-process.ts';

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Actors } from '../../src/clock/actors.ts';
 import { MirrorDatabase } from '../../src/keyspaces/mirror/mirror-database.ts';
-import { slotOf } from '../../src/lib/slots.ts';
 import type { Node } from '../../src/node/node.ts';
 import type { NodeOptions } from '../../src/node/node-options.ts';
+import { slotOf } from '../../src/redis/slots.ts';
 import { leaderlessOf } from '../../src/sim/checkers/stored-keyspace.ts';
 import type { RecordStore } from '../../src/store/record-store.ts';
 import { client, linkAll, type Nodes, three } from '../node/test-nodes.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Durability } from '../../src/keyspaces/durability.ts';
-import { slotOf } from '../../src/lib/slots.ts';
+import { slotOf } from '../../src/redis/slots.ts';
 import { advanced, withoutMember } from '../../src/topology/topology.ts';
 import {
   about,

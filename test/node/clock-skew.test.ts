@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { ClockGuard } from '../../src/clock/clock-guard.ts';
 import { wallMsOf } from '../../src/clock/hybrid-clock.ts';
-import { slotOf } from '../../src/lib/slots.ts';
+import { slotOf } from '../../src/redis/slots.ts';
 import { leaderlessOf } from '../../src/sim/checkers/stored-keyspace.ts';
 import { MessageType } from '../../src/wire/message-type.ts';
 import { SLOW } from '../support/long.ts';

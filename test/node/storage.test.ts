@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
-import { slotOf } from '../../src/lib/slots.ts';
 import type { Node } from '../../src/node/node.ts';
 import type { NodeOptions } from '../../src/node/node-options.ts';
+import { slotOf } from '../../src/redis/slots.ts';
 import { leaderlessOf } from '../../src/sim/checkers/stored-keyspace.ts';
 import { QUORUM, SLOPPY } from '../keyspaces/leaderless/test-network.ts';
 import { SLOW } from '../support/long.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { SLOT_COUNT } from '../../src/lib/slots.ts';
 import { runAllSteps } from '../../src/lib/steps.ts';
 import { Placement } from '../../src/placement/placement.ts';
+import { SLOT_COUNT } from '../../src/redis/slots.ts';
 import { namesTo, TestRings } from '../keyspaces/leaderless/rings.ts';
 import { SLOW } from '../support/long.ts';
 

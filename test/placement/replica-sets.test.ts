@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { SLOT_COUNT } from '../../src/lib/slots.ts';
 import { runAllSteps } from '../../src/lib/steps.ts';
 import type { Peer } from '../../src/peers/peer.ts';
 import { PlacedSlots } from '../../src/placement/placed-slots.ts';
@@ -13,6 +12,7 @@ import {
   SlotReplicaSets,
 } from '../../src/placement/replica-sets.ts';
 import type { Rings } from '../../src/placement/rings.ts';
+import { SLOT_COUNT } from '../../src/redis/slots.ts';
 import { namesTo, TestRings } from '../keyspaces/leaderless/rings.ts';
 
 const SELF = 'n1';

@@ -2,11 +2,11 @@
 import { describe, expect, it } from 'vitest';
 import { randomBelow } from '../../src/lib/random.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
-import { SLOT_COUNT } from '../../src/lib/slots.ts';
 import { runAllSteps } from '../../src/lib/steps.ts';
 import { Peer } from '../../src/peers/peer.ts';
 import { Members } from '../../src/placement/members.ts';
 import { Placement } from '../../src/placement/placement.ts';
+import { SLOT_COUNT } from '../../src/redis/slots.ts';
 import { RingCache } from '../../src/ring/ring-cache.ts';
 import {
   advanced,

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import RedisParser from 'redis-parser';
 import { describe, expect, it } from 'vitest';
-import { shortestDouble } from '../../src/lib/shortest-double.ts';
+import { shortestDouble } from '../../src/redis/shortest-double.ts';
 import { ReplyWriter } from '../../src/resp/reply-writer.ts';
 import { SLOW } from '../support/long.ts';
 import { type Decoded, decodeReplies } from './reference-reply-decoder.ts';

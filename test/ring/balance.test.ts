@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { SLOT_COUNT } from '../../src/lib/slots.ts';
+import { SLOT_COUNT } from '../../src/redis/slots.ts';
 import { Ring } from '../../src/ring/ring.ts';
 import { member, members } from './members.ts';
 

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { SLOT_COUNT } from '../../src/lib/slots.ts';
+import { SLOT_COUNT } from '../../src/redis/slots.ts';
 import type { Ring, RingMember } from '../../src/ring/ring.ts';
 
 export function member(name: string, zone = '', weight = 1): RingMember {

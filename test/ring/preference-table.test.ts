@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { SLOT_COUNT } from '../../src/lib/slots.ts';
 import { runAllSteps, type Steps } from '../../src/lib/steps.ts';
+import { SLOT_COUNT } from '../../src/redis/slots.ts';
 import type { PreferenceTable } from '../../src/ring/preference-table.ts';
 import { Ring } from '../../src/ring/ring.ts';
 import { SLOW } from '../support/long.ts';

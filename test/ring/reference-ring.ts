@@ -1,4 +1,4 @@
-import { SLOT_COUNT } from '../../src/lib/slots.ts';
+import { SLOT_COUNT } from '../../src/redis/slots.ts';
 import type { RingMember } from '../../src/ring/ring.ts';
 import { tokensOf } from '../../src/ring/tokens.ts';
 

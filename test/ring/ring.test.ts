@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { SLOT_COUNT } from '../../src/lib/slots.ts';
+import { SLOT_COUNT } from '../../src/redis/slots.ts';
 import { Ring, type RingMember } from '../../src/ring/ring.ts';
 import { SLOW } from '../support/long.ts';
 import { aMemberList, aSlot, aTokenNumber, member, namesAt } from './members.ts';

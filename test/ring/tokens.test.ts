@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { SLOT_COUNT } from '../../src/lib/slots.ts';
+import { SLOT_COUNT } from '../../src/redis/slots.ts';
 import { finalMix, murmur3 } from '../../src/ring/murmur3.ts';
 import { DISTANCE_BITS, tokenCount, tokensOf } from '../../src/ring/tokens.ts';
 

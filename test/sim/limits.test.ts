@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { SharedState } from '../../src/data/shared-state.ts';
 import { ClockHand } from '../../src/keyspaces/eviction/clock-hand.ts';
-import type { EvictionPolicy } from '../../src/lib/eviction-policy.ts';
 import { Session } from '../../src/node/sessions/session.ts';
+import type { EvictionPolicy } from '../../src/redis/eviction-policy.ts';
 import {
   DEFAULT_STRONG_FAULTS,
   DURABLE_STRONG_FAULTS,

@@ -6,7 +6,7 @@ import { LeaderlessEngine } from '../../src/keyspaces/leaderless/leaderless-engi
 import { type BarrierDone, DeliveryBarrier } from '../../src/keyspaces/leaderless/tombstones/delivery-barrier.ts';
 import { TombstoneBatch } from '../../src/keyspaces/leaderless/tombstones/tombstone-batch.ts';
 import { collectTombstone, tombstonesFrom } from '../../src/keyspaces/leaderless/tombstones/tombstones.ts';
-import { SLOT_COUNT } from '../../src/lib/slots.ts';
+import { SLOT_COUNT } from '../../src/redis/slots.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
 import { RecordStore } from '../../src/store/record-store.ts';
 import { SLOW } from '../support/long.ts';

@@ -1,7 +1,7 @@
 // @module-tag slow
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { SLOT_COUNT } from '../../src/lib/slots.ts';
+import { SLOT_COUNT } from '../../src/redis/slots.ts';
 import { RecordStore } from '../../src/store/record-store.ts';
 import { NEVER, type StoredRecord } from '../../src/store/records/record.ts';
 import { aRecord, plain, someActors } from './records/records.ts';

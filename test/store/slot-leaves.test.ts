@@ -3,7 +3,7 @@ import { Actors } from '../../src/clock/actors.ts';
 import { contribution } from '../../src/digest/contribution.ts';
 import { randomBelow } from '../../src/lib/random.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
-import { slotOf } from '../../src/lib/slots.ts';
+import { slotOf } from '../../src/redis/slots.ts';
 import { RecordStore } from '../../src/store/record-store.ts';
 import { NEVER } from '../../src/store/records/record.ts';
 import { SLOW } from '../support/long.ts';

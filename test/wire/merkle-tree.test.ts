@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Actors } from '../../src/clock/actors.ts';
 import { randomBelow } from '../../src/lib/random.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
-import { slotOf } from '../../src/lib/slots.ts';
+import { slotOf } from '../../src/redis/slots.ts';
 import { RecordStore } from '../../src/store/record-store.ts';
 import { NEVER } from '../../src/store/records/record.ts';
 import { CHILDREN, childOf, digestOf, isBlock, ROOT_BLOCK, rangeOf, slotsOf } from '../../src/wire/merkle-tree.ts';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EMPTY_DIGEST } from '../../src/digest/contribution.ts';
-import { slotOf } from '../../src/lib/slots.ts';
+import { slotOf } from '../../src/redis/slots.ts';
 import { ANY_LENGTH } from '../../src/store/operations/operation.ts';
 import { BatchedReadWriter } from '../../src/wire/batch-messages.ts';
 import { ConvergenceReply, ConvergenceRequest } from '../../src/wire/convergence-messages.ts';

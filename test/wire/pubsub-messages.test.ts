@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MalformedMessageError, readerOf } from '../../src/lib/byte-reader.ts';
-import { SLOT_COUNT } from '../../src/lib/slots.ts';
+import { SLOT_COUNT } from '../../src/redis/slots.ts';
 import type { Encoded } from '../../src/wire/message-type.ts';
 import { PubSubMessages } from '../../src/wire/pubsub-messages.ts';
 import { SLOW } from '../support/long.ts';

@@ -1,4 +1,4 @@
-import { DEFAULT_DATABASES } from '../../lib/max-db.ts';
+import { DEFAULT_DATABASES } from '../../redis/databases.ts';
 import { Failure } from '../failure.ts';
 import type { ListedKeyspace } from '../keyspace-list.ts';
 

@@ -20,7 +20,7 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import { RESTORE_PREFIX } from '../../lib/key-name.ts';
+import { RESTORE_PREFIX } from '../../redis/key-name.ts';
 import type { ListedKeyspace } from '../keyspace-list.ts';
 import type { Reply, Request } from '../resp-client.ts';
 import { type SendRequests, transaction } from './restore-step.ts';

@@ -1,9 +1,9 @@
 import { RdbReader } from '../../io/rdb/rdb-reader.ts';
-import { DEFAULT_DATABASES } from '../../lib/max-db.ts';
 import { isKnownVersion, KNOWN_VERSIONS } from '../../rdb/file-items.ts';
 import { Payload } from '../../rdb/payload.ts';
 import { RdbFormatError } from '../../rdb/rdb-error.ts';
 import { KEY_METADATA, OF_KEY_METADATA, skipKeyMetadata } from '../../rdb/unsupported-values.ts';
+import { DEFAULT_DATABASES } from '../../redis/databases.ts';
 import { Failure } from '../failure.ts';
 import { type Connection, type Reply, type Request, throwOnError } from '../resp-client.ts';
 import { readValue } from './imported-value.ts';

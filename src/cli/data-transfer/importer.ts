@@ -1,6 +1,6 @@
 import { BrokenCollectionError } from '../../io/backup/stored-collection.ts';
 import { isFieldKey } from '../../lib/field-key.ts';
-import { MAX_KEY_BYTES } from '../../lib/key-name.ts';
+import { MAX_KEY_BYTES } from '../../redis/key-name.ts';
 import { Failure } from '../failure.ts';
 import type { Unsupported } from './imported-value.ts';
 import { KeyOrigins } from './key-origins.ts';

@@ -6,7 +6,7 @@ import { MergedKeys } from '../../io/backup/merged-keys.ts';
 import { MergedRecords } from '../../io/backup/merged-records.ts';
 import { membersWithoutBackup } from '../../io/backup/missing-backups.ts';
 import { StrongRecords } from '../../io/backup/strong-records.ts';
-import { CHECKPOINT_KEY } from '../../lib/key-name.ts';
+import { CHECKPOINT_KEY } from '../../redis/key-name.ts';
 import { NEVER } from '../../store/records/record.ts';
 import { Failure } from '../failure.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from '../node-address.ts';

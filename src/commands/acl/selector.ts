@@ -1,5 +1,5 @@
-import { REDELIVERY_KEY } from '../../lib/key-name.ts';
-import { MAX_DB } from '../../lib/max-db.ts';
+import { MAX_DB } from '../../redis/databases.ts';
+import { REDELIVERY_KEY } from '../../redis/key-name.ts';
 import { parseInteger } from '../core/arguments.ts';
 import { type CommandCatalog, type CommandSpec, keyIndexes } from '../core/description.ts';
 import { AllowedCommands } from './allowed-commands.ts';

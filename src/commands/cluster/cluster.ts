@@ -1,4 +1,4 @@
-import { SLOT_COUNT, slotOf } from '../../lib/slots.ts';
+import { SLOT_COUNT, slotOf } from '../../redis/slots.ts';
 import { parseInteger } from '../core/arguments.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';

@@ -1,4 +1,4 @@
-import { MAX_DB } from '../../lib/max-db.ts';
+import { MAX_DB } from '../../redis/databases.ts';
 import { parseInt64, parseShortInteger } from '../../resp/int64.ts';
 import { CommandError } from './command-error.ts';
 import { NOT_AN_INTEGER } from './errors.ts';

@@ -1,4 +1,4 @@
-import { parseDouble } from '../../lib/parse-double.ts';
+import { parseDouble } from '../../redis/parse-double.ts';
 import { CommandError } from './command-error.ts';
 import type { OrderedKeys } from './context.ts';
 import { isRedis72 } from './redis-version.ts';

@@ -1,5 +1,5 @@
 import { isFieldKey } from '../../lib/field-key.ts';
-import { MAX_KEY_BYTES } from '../../lib/key-name.ts';
+import { MAX_KEY_BYTES } from '../../redis/key-name.ts';
 import { authorize } from '../acl/authorization.ts';
 import { isOnSentinelPort, isRefusable, refusalError } from '../sentinel/admission.ts';
 import { queueCommand, refuseExec } from '../transactions/multi-exec.ts';

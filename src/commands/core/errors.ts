@@ -1,4 +1,4 @@
-import { MAX_KEY_BYTES } from '../../lib/key-name.ts';
+import { MAX_KEY_BYTES } from '../../redis/key-name.ts';
 import { MAX_PATTERN_BYTES } from './glob.ts';
 
 export { NOT_A_FLOAT, NOT_AN_INTEGER } from '../../store/operations/increment.ts';

@@ -1,5 +1,5 @@
-import { keyspaceWith } from '../../lib/database-range.ts';
 import { CONSISTENCY_LEVELS } from '../../lib/replica-count.ts';
+import { keyspaceWith } from '../../redis/databases.ts';
 import { isKeyword, parseInteger } from '../core/arguments.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import type { Consistency } from '../core/connection.ts';

@@ -1,7 +1,7 @@
-import { keyspaceWith } from '../../lib/database-range.ts';
 import { regionOf } from '../../lib/region.ts';
 import type { RemoteMember } from '../../lib/remote-regions.ts';
-import { slotOf } from '../../lib/slots.ts';
+import { keyspaceWith } from '../../redis/databases.ts';
+import { slotOf } from '../../redis/slots.ts';
 import { isKeyword, parseInteger } from '../core/arguments.ts';
 import { type Command, type ConnectionCommand, SECOND_ARGUMENT } from '../core/command.ts';
 import { container } from '../core/container.ts';

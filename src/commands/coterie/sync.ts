@@ -1,4 +1,4 @@
-import { keyspaceWith } from '../../lib/database-range.ts';
+import { keyspaceWith } from '../../redis/databases.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { parseInteger } from '../core/arguments.ts';
 import type { ConnectionCommand } from '../core/command.ts';

@@ -1,4 +1,3 @@
-import { cos } from '../../lib/trigonometry.ts';
 import {
   type Bounds,
   boundsOf,
@@ -11,6 +10,7 @@ import {
   MAX_STEPS,
   radians,
 } from './geohash.ts';
+import { cos } from './trigonometry.ts';
 
 /** In metres. */
 export type Shape =

@@ -1,4 +1,4 @@
-import { asin, cos, sin } from '../../lib/trigonometry.ts';
+import { asin, cos, sin } from './trigonometry.ts';
 
 /** In degrees. */
 export interface GeoPoint {

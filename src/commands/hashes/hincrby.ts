@@ -1,4 +1,4 @@
-import { isInfinite } from '../../lib/decimals.ts';
+import { isInfinite } from '../../redis/decimals.ts';
 import { parseShortInteger } from '../../resp/int64.ts';
 import { type Increment, NOT_A_FLOAT, NOT_AN_INTEGER, sumWith } from '../../store/operations/increment.ts';
 import { latin1Of, MAX_NUMBER_BYTES } from '../../store/records/counter-crdt.ts';

@@ -1,4 +1,4 @@
-import { DEFAULT_DATABASES } from '../../lib/max-db.ts';
+import { DEFAULT_DATABASES } from '../../redis/databases.ts';
 import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { isKeyword, NO_SUCH_DATABASE, parseDatabase } from '../core/arguments.ts';
 import { type OrderedCommand, TWO_KEYS } from '../core/command.ts';

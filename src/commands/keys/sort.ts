@@ -1,5 +1,5 @@
 import { NO_BYTES } from '../../lib/own-bytes.ts';
-import { parseDouble } from '../../lib/parse-double.ts';
+import { parseDouble } from '../../redis/parse-double.ts';
 import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import type { List, MemberSet, SortedSet } from '../core/collections.ts';
 import { FIRST_ARGUMENT, type OrderedCommand } from '../core/command.ts';

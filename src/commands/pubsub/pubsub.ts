@@ -1,4 +1,4 @@
-import type { ChannelSpace } from '../../lib/channel-space.ts';
+import type { ChannelSpace } from '../../redis/channel-space.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { replyWithTexts } from '../connection/cluster-wide-replies.ts';
 import { type Command, EVERY_ARGUMENT, FIRST_ARGUMENT, type PublisherCommand } from '../core/command.ts';

@@ -1,5 +1,5 @@
-import { KEYSPACE_EVENTS, parseEventSelection } from '../../lib/keyspace-event-flags.ts';
-import { REDIS_TUNING } from '../../lib/redis-tuning.ts';
+import { KEYSPACE_EVENTS, parseEventSelection } from '../../redis/keyspace-event-flags.ts';
+import { REDIS_TUNING } from '../../redis/tuning-settings.ts';
 import { UserRules } from '../acl/user-rules.ts';
 import { DEFAULT_USER } from '../acl/users.ts';
 import { parseInteger } from '../core/arguments.ts';

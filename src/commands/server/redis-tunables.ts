@@ -1,4 +1,4 @@
-import { type NumberRange, REDIS_TUNING, RUNTIME_NUMBERS } from '../../lib/redis-tuning.ts';
+import { type NumberRange, REDIS_TUNING, RUNTIME_NUMBERS } from '../../redis/tuning-settings.ts';
 import type { ClientsPort } from '../server-ports/clients.ts';
 import type { SettingsPort } from '../server-ports/settings.ts';
 import type { StatsPort } from '../server-ports/stats.ts';

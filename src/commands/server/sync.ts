@@ -1,6 +1,6 @@
 // The part of Redis's replication protocol that `redis-cli --rdb` uses: a snapshot without the stream of writes.
 
-import { databasesIn } from '../../lib/database-range.ts';
+import { databasesIn } from '../../redis/databases.ts';
 import { type Command, type ConnectionCommand, OF_ADMIN } from '../core/command.ts';
 import type { Connection } from '../core/connection.ts';
 import { NOT_AN_INTEGER, quote, SYNTAX_ERROR } from '../core/errors.ts';

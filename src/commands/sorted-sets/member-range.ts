@@ -1,4 +1,4 @@
-import { parseDouble } from '../../lib/parse-double.ts';
+import { parseDouble } from '../../redis/parse-double.ts';
 import { MINUS, PLUS } from '../../resp/ascii.ts';
 import { integerOf, parseInteger } from '../core/arguments.ts';
 import type { SortedSet, Span } from '../core/collections.ts';

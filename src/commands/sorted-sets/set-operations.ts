@@ -1,5 +1,5 @@
 import { fnv1a } from '../../lib/fnv1a.ts';
-import { keyName } from '../../lib/key-name.ts';
+import { keyName } from '../../redis/key-name.ts';
 import { CommandError } from '../core/command-error.ts';
 import type { OrderedKeys } from '../core/context.ts';
 import { ScoredMembers } from './scored-members.ts';

@@ -1,4 +1,4 @@
-import { printfG } from '../../lib/printf-g.ts';
+import { printfG } from '../../redis/printf-g.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { SortedSet, Span } from '../core/collections.ts';
 import { FIRST_ARGUMENT } from '../core/command.ts';

@@ -1,6 +1,6 @@
-import { printfG } from '../../lib/printf-g.ts';
-import { shortestDouble } from '../../lib/shortest-double.ts';
 import { compactScore } from '../../rdb/value-output.ts';
+import { printfG } from '../../redis/printf-g.ts';
+import { shortestDouble } from '../../redis/shortest-double.ts';
 import type { OrderedCommand } from '../core/command.ts';
 import { parseRandomPairs, visitRandom } from '../core/random-elements.ts';
 import { isRedis72 } from '../core/redis-version.ts';

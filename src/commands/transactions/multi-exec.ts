@@ -1,4 +1,4 @@
-import { keyspaceWith } from '../../lib/database-range.ts';
+import { keyspaceWith } from '../../redis/databases.ts';
 import { parseInteger } from '../core/arguments.ts';
 import { type Command, type ConnectionCommand, EVERY_ARGUMENT, type PlainCommand } from '../core/command.ts';
 import type { Transaction } from '../core/connection.ts';

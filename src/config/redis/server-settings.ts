@@ -1,4 +1,4 @@
-import { type TuningSetting, toggle, word } from '../../lib/redis-tuning.ts';
+import { type TuningSetting, toggle, word } from '../../redis/tuning-settings.ts';
 
 const SHUTDOWN_FLAGS = ['default', 'save', 'nosave', 'now', 'force'];
 

@@ -1,9 +1,9 @@
 import type { ServerResponse } from 'node:http';
 import type { ReplicaVersion } from '../../commands/server-ports/replication.ts';
-import { databasesIn } from '../../lib/database-range.ts';
 import { keyViewOf, parseKey } from '../../node/console/key-view.ts';
 import { overviewOf } from '../../node/console/overview.ts';
 import { redisCliOf } from '../../node/console/shell-commands.ts';
+import { databasesIn } from '../../redis/databases.ts';
 import type { Exchange, Routes } from '../http/route.ts';
 import { respondText } from '../http/route.ts';
 import { readPage } from './page-files.ts';

@@ -1,8 +1,8 @@
 import type { Database, KeyedDatabase, OrderedDatabase } from '../../keyspaces/database.ts';
 import { milliseconds } from '../../lib/milliseconds.ts';
-import { slotOf } from '../../lib/slots.ts';
 import type { Node } from '../../node/node.ts';
 import { errorOf } from '../../node/sessions/pending-operations.ts';
+import { slotOf } from '../../redis/slots.ts';
 import { MINUS } from '../../resp/ascii.ts';
 import type { Outcome } from '../../store/operations/outcome.ts';
 import { NO_MEMBER, whyNoKeyspaceResponds } from '../readiness-rule.ts';

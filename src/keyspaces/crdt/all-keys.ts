@@ -1,4 +1,4 @@
-import { slotOf } from '../../lib/slots.ts';
+import { slotOf } from '../../redis/slots.ts';
 import { type PositionedKeys, pageOf, type ScanPosition } from '../../store/operations/key-page.ts';
 import { NO_RECORD, type RecordStore } from '../../store/record-store.ts';
 import type { CrdtCollections } from './crdt-collections.ts';

@@ -1,5 +1,5 @@
 import { fieldKeyOf } from '../../lib/field-key.ts';
-import { keyName } from '../../lib/key-name.ts';
+import { keyName } from '../../redis/key-name.ts';
 import type { Call } from '../../store/operations/operation.ts';
 import { NO_RECORD, type RecordStore } from '../../store/record-store.ts';
 import type { CrdtType } from '../../store/records/value-type.ts';

@@ -5,7 +5,7 @@ import { knownCommand } from '../../data/command-lookup.ts';
 import { NEWEST_VERSION } from '../../data/command-version.ts';
 import { Dataset } from '../../data/dataset.ts';
 import { Executor, SLICE_SIZE } from '../../data/executor.ts';
-import { keyName } from '../../lib/key-name.ts';
+import { keyName } from '../../redis/key-name.ts';
 import { BlockPool } from '../../resp/block-pool.ts';
 import { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { Call } from '../../store/operations/operation.ts';

@@ -5,9 +5,9 @@ import { type CommandFailed, RETHROW } from '../../commands/core/command-failure
 import type { KeyEvent } from '../../commands/core/key-events.ts';
 import { knownCommand } from '../../data/command-lookup.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
-import { keyName } from '../../lib/key-name.ts';
-import { slotOf } from '../../lib/slots.ts';
 import type { Clock } from '../../ports/clock.ts';
+import { keyName } from '../../redis/key-name.ts';
+import { slotOf } from '../../redis/slots.ts';
 import { DetachedFound } from '../../store/operations/detached-found.ts';
 import { TOO_MANY_COUNTER_ACTORS } from '../../store/operations/increment.ts';
 import type { Mutation } from '../../store/operations/mutation.ts';

@@ -1,6 +1,6 @@
 import type { Origin } from '../../commands/core/collections.ts';
 import type { ChangeListener, ElementChange } from '../../data/changes.ts';
-import { keyName } from '../../lib/key-name.ts';
+import { keyName } from '../../redis/key-name.ts';
 import { nameOf, valueOfScore } from './field-names.ts';
 
 export interface FieldEdit {

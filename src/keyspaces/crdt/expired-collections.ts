@@ -1,5 +1,5 @@
-import { slotOf } from '../../lib/slots.ts';
 import { workMeter } from '../../lib/work-meter.ts';
+import { slotOf } from '../../redis/slots.ts';
 import { NEVER } from '../../store/records/record.ts';
 import type { StringsAndCollections } from './all-keys.ts';
 import { FIELDS_PER_SWEEP } from './crdt-collections.ts';

@@ -1,5 +1,5 @@
 import type { Digest } from '../../digest/contribution.ts';
-import { keyName } from '../../lib/key-name.ts';
+import { keyName } from '../../redis/key-name.ts';
 
 /** A live field and the digest of its version. */
 export interface FieldVersion {

@@ -2,7 +2,7 @@ import type { ActorIndex } from '../../clock/actors.ts';
 import { type CollectionRecords, Collections } from '../../data/collections/collections.ts';
 import type { OpenCollection } from '../../data/collections/open-collection.ts';
 import { PageTable } from '../../data/collections/pages/page-table.ts';
-import { SLOT_COUNT, slotOf } from '../../lib/slots.ts';
+import { SLOT_COUNT, slotOf } from '../../redis/slots.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../store/record-store.ts';
 import { NEVER } from '../../store/records/record.ts';
 import { TALLY_BYTES, Tally } from './tally.ts';

@@ -1,4 +1,4 @@
-import { isInfinite } from '../../lib/decimals.ts';
+import { isInfinite } from '../../redis/decimals.ts';
 import { latin1Of } from '../../store/records/counter-crdt.ts';
 import { CRDT_TYPES, type CrdtType } from '../../store/records/value-type.ts';
 

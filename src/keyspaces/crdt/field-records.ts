@@ -1,8 +1,8 @@
 import { wallMsOf } from '../../clock/hybrid-clock.ts';
 import type { Digest } from '../../digest/contribution.ts';
 import { clientKeyOf, fieldKeyOf, nameIn } from '../../lib/field-key.ts';
-import { keyName } from '../../lib/key-name.ts';
-import { slotOf } from '../../lib/slots.ts';
+import { keyName } from '../../redis/key-name.ts';
+import { slotOf } from '../../redis/slots.ts';
 import type { FieldObserver } from '../../store/observers.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../store/record-store.ts';
 import { CRDT_TYPES, type CrdtType } from '../../store/records/value-type.ts';

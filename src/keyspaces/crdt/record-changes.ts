@@ -1,5 +1,5 @@
-import { textOfUnits } from '../../lib/decimals.ts';
 import { fieldKeyOf, isFieldKey, nameIn } from '../../lib/field-key.ts';
+import { textOfUnits } from '../../redis/decimals.ts';
 import type { Mutation } from '../../store/operations/mutation.ts';
 import { unitsIn } from '../../store/records/counter-crdt.ts';
 import { DELETED, NEVER } from '../../store/records/record.ts';

@@ -1,7 +1,7 @@
 import type { Stamp } from '../../clock/hybrid-clock.ts';
 import { clientKeyOf } from '../../lib/field-key.ts';
-import { keyName } from '../../lib/key-name.ts';
-import { SLOT_COUNT } from '../../lib/slots.ts';
+import { keyName } from '../../redis/key-name.ts';
+import { SLOT_COUNT } from '../../redis/slots.ts';
 import type { RecordRef, RecordStore } from '../../store/record-store.ts';
 import { afterFlush } from '../../store/records/record.ts';
 

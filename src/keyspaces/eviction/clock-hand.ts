@@ -1,5 +1,5 @@
-import { type EvictionPolicy, isLfu, isVolatile, usesHits } from '../../lib/eviction-policy.ts';
-import { SLOT_COUNT } from '../../lib/slots.ts';
+import { type EvictionPolicy, isLfu, isVolatile, usesHits } from '../../redis/eviction-policy.ts';
+import { SLOT_COUNT } from '../../redis/slots.ts';
 import { EXACT_HITS } from '../../store/memory/hit-counter.ts';
 import type { RecordRef, RecordStore } from '../../store/record-store.ts';
 

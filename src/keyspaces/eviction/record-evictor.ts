@@ -1,7 +1,7 @@
 import type { Stamp } from '../../clock/hybrid-clock.ts';
-import { isVolatile } from '../../lib/eviction-policy.ts';
-import { SLOT_COUNT, slotOf } from '../../lib/slots.ts';
 import type { Peer } from '../../peers/peer.ts';
+import { isVolatile } from '../../redis/eviction-policy.ts';
+import { SLOT_COUNT, slotOf } from '../../redis/slots.ts';
 import { NO_RECORD, type RecordStore } from '../../store/record-store.ts';
 import { type StringsAndCollections, sizesOf } from '../crdt/all-keys.ts';
 import type { Durability } from '../durability.ts';

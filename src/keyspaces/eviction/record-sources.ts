@@ -1,4 +1,4 @@
-import { slotOf } from '../../lib/slots.ts';
+import { slotOf } from '../../redis/slots.ts';
 import { NO_RECORD } from '../../store/record-store.ts';
 import { NEVER } from '../../store/records/record.ts';
 import type { StringsAndCollections } from '../crdt/all-keys.ts';

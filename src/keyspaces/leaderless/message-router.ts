@@ -1,6 +1,6 @@
 import { MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
-import { slotOf } from '../../lib/slots.ts';
 import type { Peer } from '../../peers/peer.ts';
+import { slotOf } from '../../redis/slots.ts';
 import { MAX_EXPECTED } from '../../store/record-store.ts';
 import { BatchMessages, decodeBatchedWrites } from '../../wire/batch-messages.ts';
 import { ConvergenceReply, ConvergenceRequest } from '../../wire/convergence-messages.ts';

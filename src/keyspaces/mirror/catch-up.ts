@@ -1,6 +1,6 @@
-import { SLOT_COUNT } from '../../lib/slots.ts';
 import type { Peer } from '../../peers/peer.ts';
 import { removalCommand } from '../../peers/removal-advice.ts';
+import { SLOT_COUNT } from '../../redis/slots.ts';
 import type { EngineHost } from '../engine-host.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
 

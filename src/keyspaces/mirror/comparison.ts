@@ -1,6 +1,6 @@
-import { SLOT_COUNT } from '../../lib/slots.ts';
 import type { Peer } from '../../peers/peer.ts';
 import { Polls, timeoutErrorOf } from '../../peers/polls.ts';
+import { SLOT_COUNT } from '../../redis/slots.ts';
 import type { ConvergenceResult } from '../database.ts';
 import type { EngineHost } from '../engine-host.ts';
 import { firstOperationId } from '../operation-id.ts';

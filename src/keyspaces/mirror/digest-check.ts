@@ -1,7 +1,7 @@
 import type { Digest } from '../../digest/contribution.ts';
 import { randomElement } from '../../lib/random.ts';
-import { SLOT_COUNT } from '../../lib/slots.ts';
 import type { Peer } from '../../peers/peer.ts';
+import { SLOT_COUNT } from '../../redis/slots.ts';
 import { scanPositionOf } from '../../store/operations/key-page.ts';
 import type { RecordStore } from '../../store/record-store.ts';
 import type { EngineHost } from '../engine-host.ts';

@@ -1,6 +1,6 @@
 import { type ByteReader, MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
-import { SLOT_COUNT } from '../../lib/slots.ts';
+import { SLOT_COUNT } from '../../redis/slots.ts';
 import { END_OF_KEYS, type ScanPosition } from '../../store/operations/key-page.ts';
 import type { StoredRecord } from '../../store/records/record.ts';
 import { readStamp } from '../../wire/checked-reads.ts';

@@ -2,7 +2,7 @@ import type { ActorIndex } from '../../clock/actors.ts';
 import { NO_STAMP, type Stamp, wallMsOf } from '../../clock/hybrid-clock.ts';
 import type { Dot } from '../../clock/version-vector.ts';
 import { Histogram } from '../../lib/histogram.ts';
-import { SLOT_COUNT, slotOf } from '../../lib/slots.ts';
+import { SLOT_COUNT, slotOf } from '../../redis/slots.ts';
 import { MAX_INLINE_VALUE } from '../../store/memory/record-layout.ts';
 import { DetachedFound } from '../../store/operations/detached-found.ts';
 import { TOO_MANY_COUNTER_ACTORS, unitsOf } from '../../store/operations/increment.ts';

@@ -1,5 +1,5 @@
 import { fieldKeyOf } from '../../lib/field-key.ts';
-import { keyName } from '../../lib/key-name.ts';
+import { keyName } from '../../redis/key-name.ts';
 import type { KeyCall } from '../../store/operations/operation.ts';
 import type { Effect } from '../crdt/crdt-collections.ts';
 import { MAX_COLLECTION_KEY_BYTES } from '../crdt/limits.ts';

@@ -1,8 +1,8 @@
 import type { Unavailable } from '../../commands/core/context.ts';
 import type { ReplicaVersion } from '../../commands/server-ports/replication.ts';
 import type { Dataset } from '../../data/dataset.ts';
-import { slotOf } from '../../lib/slots.ts';
 import type { NodeName } from '../../ports/outbox.ts';
+import { slotOf } from '../../redis/slots.ts';
 import { MINUS } from '../../resp/ascii.ts';
 import type { KeyPage, ScanPosition } from '../../store/operations/key-page.ts';
 import { type OutcomeSink, WRITTEN } from '../../store/operations/outcome.ts';

@@ -12,13 +12,13 @@ import {
   LIMITS_VERSION,
   NEWEST_VERSION,
 } from '../../data/command-version.ts';
-import { lastDbOf } from '../../lib/database-range.ts';
-import { isLfu } from '../../lib/eviction-policy.ts';
 import type { Peer } from '../../peers/peer.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import type { MemberId } from '../../raft/configuration.ts';
 import { processOf } from '../../raft-host/group-members.ts';
 import { chooseVoters, type VoterCandidate } from '../../raft-host/voters.ts';
+import { lastDbOf } from '../../redis/databases.ts';
+import { isLfu } from '../../redis/eviction-policy.ts';
 import { DEFAULT_SCRIPT_STEPS } from '../../scripting/scripts/execution.ts';
 import type { KeyWatcher } from '../../store/observers.ts';
 import { OUT_OF_MEMORY, type OutcomeSink, outOfMemoryOn } from '../../store/operations/outcome.ts';

@@ -1,4 +1,4 @@
-import { printfG } from '../../lib/printf-g.ts';
+import { printfG } from '../../redis/printf-g.ts';
 import type { Lua } from '../lua.ts';
 import { isInt } from './c-integers.ts';
 import { type JsonSettings, MAX_DEPTH } from './json-settings.ts';

@@ -1,9 +1,9 @@
 import { z } from 'zod';
 import { SUBSCRIPTION_KINDS } from '../../commands/pubsub/subscriptions.ts';
 import { CLIENT_TYPES, type ClientFilter, type ClientQuery, MAX_IDS } from '../../commands/server-ports/clients.ts';
-import { CHANNEL_SPACES } from '../../lib/channel-space.ts';
 import { list, type Parsed, parserOf } from '../../lib/message-schemas.ts';
 import type { BusFeature } from '../../ports/outbox.ts';
+import { CHANNEL_SPACES } from '../../redis/channel-space.ts';
 
 const text = z.string();
 const count = z.int().min(0);

@@ -1,9 +1,9 @@
 import type { ExplainSubject, ReplicaVersion } from '../../commands/server-ports/replication.ts';
 import { type Database, keysOf } from '../../keyspaces/database.ts';
-import { slotOf } from '../../lib/slots.ts';
 import type { Peer } from '../../peers/peer.ts';
 import { type PollPorts, Polls } from '../../peers/polls.ts';
 import type { NodeName } from '../../ports/outbox.ts';
+import { slotOf } from '../../redis/slots.ts';
 import type { ExplainMessage } from './explain-messages.ts';
 
 export interface ExplainerPorts extends PollPorts {

@@ -1,6 +1,6 @@
 import { stampAt } from '../../clock/hybrid-clock.ts';
 import type { ReplicaVersion } from '../../commands/server-ports/replication.ts';
-import { slotOf } from '../../lib/slots.ts';
+import { slotOf } from '../../redis/slots.ts';
 import { splitInlineArguments } from '../../resp/inline-arguments.ts';
 import { listOf, verb } from './diagnosis/phrases.ts';
 import { escapeBytes } from './escape-bytes.ts';

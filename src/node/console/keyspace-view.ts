@@ -1,7 +1,7 @@
 import type { ServerKeyspace } from '../../commands/server-ports/keyspaces.ts';
 import { quantileMicros } from '../../lib/histogram.ts';
-import { SLOT_COUNT } from '../../lib/slots.ts';
 import { sum } from '../../lib/sum.ts';
+import { SLOT_COUNT } from '../../redis/slots.ts';
 import { addCounts } from './add-counts.ts';
 import type { Member } from './member-view.ts';
 import { marginOf, type Quorum } from './quorum-margin.ts';

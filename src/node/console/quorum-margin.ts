@@ -1,4 +1,4 @@
-import { SLOT_COUNT } from '../../lib/slots.ts';
+import { SLOT_COUNT } from '../../redis/slots.ts';
 import type { Margin } from './views.ts';
 
 /** Consecutive slots with the same replicas. */

@@ -1,11 +1,11 @@
 import { NO_REPLICA, type RdbRequest } from '../../commands/server-ports/rdb-export.ts';
 import type { Database, OrderedDatabase } from '../../keyspaces/database.ts';
 import { CopyError, type KeyspaceCopy } from '../../keyspaces/keyspace-copy.ts';
-import { CHECKPOINT_KEY } from '../../lib/key-name.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { EXPIRING_HASH_VERSION } from '../../rdb/expiring-hashes.ts';
 import { RdbFileOutput } from '../../rdb/file-output.ts';
 import { WRITTEN_VERSION } from '../../rdb/payload.ts';
+import { CHECKPOINT_KEY } from '../../redis/key-name.ts';
 import { hiddenKeysProblem } from '../hidden-databases.ts';
 import { type Pause, RETRYING, ScannedKeys, WAITING } from './scanned-keys.ts';
 

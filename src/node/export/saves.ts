@@ -1,9 +1,9 @@
 import type { SaveCause, SavedFile, ServerSaves, ShutdownOptions } from '../../commands/server-ports/saves.ts';
 import type { Database } from '../../keyspaces/database.ts';
 import { CopyError } from '../../keyspaces/keyspace-copy.ts';
-import { databasesIn } from '../../lib/database-range.ts';
 import type { DumpFiles, DumpKind, DumpWriter } from '../../ports/dump-files.ts';
 import { saveFields } from '../../rdb/save-mark.ts';
+import { databasesIn } from '../../redis/databases.ts';
 import type { InitialLoad } from '../initial-load.ts';
 import type { NodeOptions, NodePorts } from '../node-options.ts';
 import type { NodeStatus } from '../node-status.ts';

@@ -1,9 +1,9 @@
 import type { KeyedDatabase } from '../../keyspaces/database.ts';
 import { CopyError, type CopyStep } from '../../keyspaces/keyspace-copy.ts';
-import { slotOf } from '../../lib/slots.ts';
 import type { EncodedKey } from '../../rdb/file-output.ts';
 import { Payload } from '../../rdb/payload.ts';
 import { ENCODING, stringOf } from '../../rdb/value-output.ts';
+import { slotOf } from '../../redis/slots.ts';
 import { DOLLAR, LF } from '../../resp/ascii.ts';
 import { END_OF_KEYS, FIRST_POSITION, type ScanPosition } from '../../store/operations/key-page.ts';
 import { ANY_LENGTH } from '../../store/operations/operation.ts';

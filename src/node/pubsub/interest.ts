@@ -1,4 +1,4 @@
-import { SLOT_COUNT } from '../../lib/slots.ts';
+import { SLOT_COUNT } from '../../redis/slots.ts';
 import { SlotSet } from '../../store/memory/slot-set.ts';
 import type { InterestNotice } from '../../wire/pubsub-messages.ts';
 

@@ -1,5 +1,5 @@
-import type { ChannelSpace } from '../../lib/channel-space.ts';
 import { ownCopy } from '../../lib/own-bytes.ts';
+import type { ChannelSpace } from '../../redis/channel-space.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 
 /** The memory overhead of a queued message, excluding its bytes. */

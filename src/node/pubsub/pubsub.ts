@@ -1,10 +1,10 @@
 import type { Channels, SubscriptionKind } from '../../commands/pubsub/subscriptions.ts';
 import { ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
-import type { ChannelSpace } from '../../lib/channel-space.ts';
-import { slotOf } from '../../lib/slots.ts';
 import type { Peer } from '../../peers/peer.ts';
 import type { PollPorts } from '../../peers/polls.ts';
 import type { Log } from '../../ports/log.ts';
+import type { ChannelSpace } from '../../redis/channel-space.ts';
+import { slotOf } from '../../redis/slots.ts';
 import { type Encoded, LONG_MESSAGE_BYTES, MessageType } from '../../wire/message-type.ts';
 import { type Publication, PubSubMessages } from '../../wire/pubsub-messages.ts';
 import { Announcer } from './announcer.ts';

@@ -1,11 +1,11 @@
 import type { Membership, ServerNode } from '../../commands/server-ports/cluster.ts';
 import type { Sentinel } from '../../commands/server-ports/sentinel.ts';
 import type { OrderedDatabase } from '../../keyspaces/database.ts';
-import { keyspaceWith } from '../../lib/database-range.ts';
 import type { Peer } from '../../peers/peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { BusAddress } from '../../ports/outbox.ts';
+import { keyspaceWith } from '../../redis/databases.ts';
 import type { Cluster } from '../cluster.ts';
 import type { NodeOptions } from '../node-options.ts';
 import type { Session } from '../sessions/session.ts';

@@ -1,6 +1,6 @@
 import { TABLE } from '../../data/command-lookup.ts';
-import { keyspaceWith } from '../../lib/database-range.ts';
 import type { Clock } from '../../ports/clock.ts';
+import { keyspaceWith } from '../../redis/databases.ts';
 import { BlockPool } from '../../resp/block-pool.ts';
 import type { NodeOptions } from '../node-options.ts';
 import type { NodeStatus } from '../node-status.ts';

@@ -12,11 +12,11 @@ import type {
 import { MAX_KEYS_OF_COMMAND, TOO_MANY_KEYS } from '../../keyspaces/crdt/limits.ts';
 import { type KeyedDatabase, NEEDS_PEERS } from '../../keyspaces/database.ts';
 import type { SessionState } from '../../keyspaces/session-state.ts';
-import { isLfu } from '../../lib/eviction-policy.ts';
 import { Fifo } from '../../lib/fifo.ts';
-import { keyName } from '../../lib/key-name.ts';
-import { slotOf } from '../../lib/slots.ts';
 import type { Clock } from '../../ports/clock.ts';
+import { isLfu } from '../../redis/eviction-policy.ts';
+import { keyName } from '../../redis/key-name.ts';
+import { slotOf } from '../../redis/slots.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { Mutation } from '../../store/operations/mutation.ts';
 import { ANY_LENGTH, type Call, type KeyOperation } from '../../store/operations/operation.ts';

@@ -1,7 +1,7 @@
 import { isRedis72 } from '../../commands/core/redis-version.ts';
-import { printfG } from '../../lib/printf-g.ts';
-import { shortestDouble } from '../../lib/shortest-double.ts';
 import type { Lua } from '../../lua/lua.ts';
+import { printfG } from '../../redis/printf-g.ts';
+import { shortestDouble } from '../../redis/shortest-double.ts';
 import { MAX_INT64, MIN_INT64 } from '../../resp/int64.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 

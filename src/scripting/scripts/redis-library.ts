@@ -1,12 +1,12 @@
 import { FORMER_REDIS_VERSION, isRedis72, REDIS_VERSION } from '../../commands/core/redis-version.ts';
-import { printfG } from '../../lib/printf-g.ts';
 import { sha1Hex } from '../../lib/sha.ts';
-import { shortestDouble } from '../../lib/shortest-double.ts';
 import { toInt } from '../../lua/libraries/c-integers.ts';
 import { failArgument, type Library, numberAt, setFields } from '../../lua/libraries/library.ts';
 import type { Lua } from '../../lua/lua.ts';
 import type { HostFunction } from '../../lua/machine.ts';
 import { stepsForBytes } from '../../lua/wasm.ts';
+import { printfG } from '../../redis/printf-g.ts';
+import { shortestDouble } from '../../redis/shortest-double.ts';
 import { pushReply } from './reply-to-lua.ts';
 
 /** Redis's log levels for `redis.log`. */

@@ -1,4 +1,4 @@
-import { slotOf } from '../../lib/slots.ts';
+import { slotOf } from '../../redis/slots.ts';
 import { NEVER } from '../../store/records/record.ts';
 import { isMember, type Topology } from '../../topology/topology.ts';
 import type { SimProcess } from '../world/sim-process.ts';

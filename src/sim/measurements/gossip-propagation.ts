@@ -2,7 +2,7 @@ import { MirrorEngine } from '../../keyspaces/mirror/mirror-engine.ts';
 import { assert } from '../../lib/assert.ts';
 import { randomElement, shuffled } from '../../lib/random.ts';
 import { SeededRandom } from '../../lib/seeded-random.ts';
-import { slotOf } from '../../lib/slots.ts';
+import { slotOf } from '../../redis/slots.ts';
 import { MessageType } from '../../wire/message-type.ts';
 import { NO_FAULTS } from '../faults/fault-kinds.ts';
 import type { SimProcess } from '../world/sim-process.ts';

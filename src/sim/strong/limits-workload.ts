@@ -1,6 +1,6 @@
-import { type EvictionPolicy, isVolatile } from '../../lib/eviction-policy.ts';
 import { randomBelow, randomChance, randomElement, randomFraction, randomLogUniform } from '../../lib/random.ts';
 import type { Random } from '../../ports/random.ts';
+import { type EvictionPolicy, isVolatile } from '../../redis/eviction-policy.ts';
 import { evictedKeysOf } from '../cache-limits.ts';
 import type { ViolationKind } from '../violation.ts';
 import type { Behaviour, Checker, Pace, Request, Workload } from '../workloads/workload.ts';

@@ -1,4 +1,4 @@
-import { EVICTION_POLICIES, type EvictionPolicy } from '../../lib/eviction-policy.ts';
+import { EVICTION_POLICIES, type EvictionPolicy } from '../../redis/eviction-policy.ts';
 import { Simulation } from '../simulation.ts';
 import type { Violation } from '../violation.ts';
 import { type LimitsCounts, LimitsWorkload, MAX_IN_FLIGHT_BYTES, MAX_MEMORY_BYTES } from './limits-workload.ts';

@@ -1,5 +1,5 @@
-import { SLOT_COUNT } from '../../lib/slots.ts';
 import { workMeter } from '../../lib/work-meter.ts';
+import { SLOT_COUNT } from '../../redis/slots.ts';
 import { CellMemory, type CellsRef } from './cell-memory.ts';
 import type { PackedRecords, RecordRef } from './packed-records.ts';
 import type { Slab } from './slab.ts';

@@ -4,7 +4,7 @@ import type { Digest } from '../../digest/contribution.ts';
 import { LeafDigests } from '../../digest/merkle-leaves.ts';
 import { SlotDigests } from '../../digest/slot-digests.ts';
 import { assert } from '../../lib/assert.ts';
-import { SLOT_COUNT } from '../../lib/slots.ts';
+import { SLOT_COUNT } from '../../redis/slots.ts';
 import { oldestStampOf } from '../records/counter-crdt.ts';
 import { NEVER } from '../records/record.ts';
 import type { PackedRecords, RecordRef } from './packed-records.ts';

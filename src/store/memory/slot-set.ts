@@ -1,4 +1,4 @@
-import { SLOT_COUNT } from '../../lib/slots.ts';
+import { SLOT_COUNT } from '../../redis/slots.ts';
 
 /** A set of slots as a bitmap, searched 32 slots at a time. */
 export class SlotSet {

@@ -1,5 +1,5 @@
-import { SLOT_COUNT } from '../../lib/slots.ts';
 import { workMeter } from '../../lib/work-meter.ts';
+import { SLOT_COUNT } from '../../redis/slots.ts';
 import type { KeyIndex } from './key-index.ts';
 import type { SlotSet } from './slot-set.ts';
 import { NO_CELL, type SlotTable } from './slot-table.ts';

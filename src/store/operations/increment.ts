@@ -1,5 +1,5 @@
 import { assert } from '../../lib/assert.ts';
-import { isInfinite, parseUnits, textOfUnits } from '../../lib/decimals.ts';
+import { isInfinite, parseUnits, textOfUnits } from '../../redis/decimals.ts';
 import { MAX_INT64, MIN_INT64, parseExactInt64 } from '../../resp/int64.ts';
 import { latin1Of, MAX_NUMBER_BYTES, MAX_TOTALS } from '../records/counter-crdt.ts';
 import { bytesOf } from './detached-found.ts';

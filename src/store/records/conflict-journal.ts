@@ -1,8 +1,8 @@
 import type { Stamp } from '../../clock/hybrid-clock.ts';
 import type { Dot } from '../../clock/version-vector.ts';
 import { clientKeyOf, isFieldKey, nameIn } from '../../lib/field-key.ts';
-import { keyName } from '../../lib/key-name.ts';
 import { ownCopy } from '../../lib/own-bytes.ts';
+import { keyName } from '../../redis/key-name.ts';
 
 /**
  * A version that lost to a concurrent one: neither writer had seen the other's version, and the later timestamp won.

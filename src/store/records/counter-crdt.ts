@@ -2,9 +2,9 @@ import type { ActorIndex, Actors } from '../../clock/actors.ts';
 import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
 import type { Dot } from '../../clock/version-vector.ts';
 import { toggleInto } from '../../digest/contribution.ts';
-import { parseUnits, textOfUnits } from '../../lib/decimals.ts';
+import { parseUnits, textOfUnits } from '../../redis/decimals.ts';
 
-/** One actor's share of a counter, in units of 10^−17 (`lib/decimals.ts`). */
+/** One actor's share of a counter, in units of 10^−17 (`redis/decimals.ts`). */
 export interface ActorTotal {
   readonly actor: ActorIndex;
   /**

@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { CHECKPOINT_KEY } from '../../../src/lib/key-name.ts';
 import { CACHES_KEY } from '../../../src/node/storage/node-table.ts';
+import { CHECKPOINT_KEY } from '../../../src/redis/key-name.ts';
 import { DiskTable } from '../../../src/store/disk-tables.ts';
 import { backupMaker, flipIn } from '../../io/backup/backups.ts';
 import { coterie } from '../coterie-process.ts';

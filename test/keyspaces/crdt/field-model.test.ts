@@ -4,7 +4,7 @@ import { CrdtCollections } from '../../../src/keyspaces/crdt/crdt-collections.ts
 import { nameOf } from '../../../src/keyspaces/crdt/field-names.ts';
 import { fieldKeyOf } from '../../../src/lib/field-key.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
-import { slotOf } from '../../../src/lib/slots.ts';
+import { slotOf } from '../../../src/redis/slots.ts';
 import { unitsOf } from '../../../src/store/operations/increment.ts';
 import { NO_RECORD, RecordStore } from '../../../src/store/record-store.ts';
 import { ConflictJournal } from '../../../src/store/records/conflict-journal.ts';

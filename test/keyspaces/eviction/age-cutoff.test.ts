@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../src/clock/actors.ts';
 import { keysCutBy, nextFlushStamp } from '../../../src/keyspaces/eviction/age-cutoff.ts';
-import { slotOf } from '../../../src/lib/slots.ts';
 import { workMeter } from '../../../src/lib/work-meter.ts';
+import { slotOf } from '../../../src/redis/slots.ts';
 import { RecordStore } from '../../../src/store/record-store.ts';
 import { NEVER } from '../../../src/store/records/record.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../src/clock/actors.ts';
-import { slotOf } from '../../../src/lib/slots.ts';
+import { slotOf } from '../../../src/redis/slots.ts';
 import { RecordStore } from '../../../src/store/record-store.ts';
 import { ConflictJournal } from '../../../src/store/records/conflict-journal.ts';
 import type { StoredRecord } from '../../../src/store/records/record.ts';

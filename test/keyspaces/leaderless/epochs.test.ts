@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
-import { slotOf } from '../../../src/lib/slots.ts';
 import { Placement } from '../../../src/placement/placement.ts';
+import { slotOf } from '../../../src/redis/slots.ts';
 import { advanced, withMember } from '../../../src/topology/topology.ts';
 import { DB, joining, movingKey, stillKey } from './joining.ts';
 import { between, type CopiedOutcome, ofType, only, QUORUM, read, TestNetwork, WRITTEN } from './test-network.ts';

@@ -1,5 +1,5 @@
 import { expect } from 'vitest';
-import { slotOf } from '../../../src/lib/slots.ts';
+import { slotOf } from '../../../src/redis/slots.ts';
 import { advanced, type Topology, withMember } from '../../../src/topology/topology.ts';
 import { TestNetwork } from './test-network.ts';
 

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../src/clock/actors.ts';
 import { MAX_STAMP } from '../../../src/clock/hybrid-clock.ts';
 import { ByteReader, MalformedMessageError } from '../../../src/lib/byte-reader.ts';
-import { slotOf } from '../../../src/lib/slots.ts';
+import { slotOf } from '../../../src/redis/slots.ts';
 import { DetachedFound } from '../../../src/store/operations/detached-found.ts';
 import type { KeyOperation } from '../../../src/store/operations/operation.ts';
 import { ANY_LENGTH } from '../../../src/store/operations/operation.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
-import { SLOT_COUNT, slotOf } from '../../../src/lib/slots.ts';
 import { Placement } from '../../../src/placement/placement.ts';
+import { SLOT_COUNT, slotOf } from '../../../src/redis/slots.ts';
 import { advanced, withMember, withoutMember } from '../../../src/topology/topology.ts';
 import { SLOW } from '../../support/long.ts';
 import { DB, finish, joining, movingKey, stillKey } from './joining.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { slotOf } from '../../../src/lib/slots.ts';
+import { slotOf } from '../../../src/redis/slots.ts';
 import { SimulatedCluster } from '../../../src/sim/index.ts';
 import { bytesOf } from '../../../src/store/operations/detached-found.ts';
 import { ANY_LENGTH } from '../../../src/store/operations/operation.ts';

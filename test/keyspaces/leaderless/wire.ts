@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { Actors } from '../../../src/clock/actors.ts';
 import { MAX_STAMP } from '../../../src/clock/hybrid-clock.ts';
 import { ByteReader } from '../../../src/lib/byte-reader.ts';
-import { slotOf } from '../../../src/lib/slots.ts';
+import { slotOf } from '../../../src/redis/slots.ts';
 import { bytesOf, DetachedFound } from '../../../src/store/operations/detached-found.ts';
 import type { Mutation } from '../../../src/store/operations/mutation.ts';
 import type { KeyOperation } from '../../../src/store/operations/operation.ts';

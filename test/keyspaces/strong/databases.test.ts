@@ -5,8 +5,8 @@ import { DEFAULT_LOG_LIMITS } from '../../../src/keyspaces/strong/group/log-limi
 import { datasetRanges } from '../../../src/keyspaces/strong/storage/dataset-ids.ts';
 import { StrongEngine } from '../../../src/keyspaces/strong/strong-engine.ts';
 import type { StrongKeyspace } from '../../../src/keyspaces/strong/strong-keyspace.ts';
-import { MAX_KEY_BYTES } from '../../../src/lib/key-name.ts';
 import { type EngineFactory, makeEngines } from '../../../src/node/make-engines.ts';
+import { MAX_KEY_BYTES } from '../../../src/redis/key-name.ts';
 import { MessageType } from '../../../src/wire/message-type.ts';
 import { linkAll, Nodes } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';

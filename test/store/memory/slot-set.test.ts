@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { SLOT_COUNT } from '../../../src/lib/slots.ts';
+import { SLOT_COUNT } from '../../../src/redis/slots.ts';
 import { SlotSet } from '../../../src/store/memory/slot-set.ts';
 
 const someSlots = fc.uniqueArray(fc.oneof(fc.nat(SLOT_COUNT - 1), fc.nat(70), fc.constantFrom(31, 32, SLOT_COUNT - 1)));

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { SLOT_COUNT, slotOf } from '../../../src/lib/slots.ts';
+import { SLOT_COUNT, slotOf } from '../../../src/redis/slots.ts';
 import { END_OF_KEYS, FIRST_POSITION, pageOf, type ScanPosition } from '../../../src/store/operations/key-page.ts';
 import { RecordStore } from '../../../src/store/record-store.ts';
 import { NEVER } from '../../../src/store/records/record.ts';

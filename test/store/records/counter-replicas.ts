@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect } from 'vitest';
 import { EMPTY_VECTOR } from '../../../src/clock/version-vector.ts';
-import { parseUnits } from '../../../src/lib/decimals.ts';
+import { parseUnits } from '../../../src/redis/decimals.ts';
 import {
   counterAfterOverwrite,
   mergeRecords,

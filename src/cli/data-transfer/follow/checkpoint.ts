@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { CHECKPOINT_KEY } from '../../../lib/key-name.ts';
+import { CHECKPOINT_KEY } from '../../../redis/key-name.ts';
 import { Failure } from '../../failure.ts';
 
 const STREAM_POSITION = z.object({

@@ -13,7 +13,7 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import { CHECKPOINT_KEY } from '../../../lib/key-name.ts';
+import { CHECKPOINT_KEY } from '../../../redis/key-name.ts';
 import { Failure } from '../../failure.ts';
 import type { Reply, Request } from '../../resp-client.ts';
 import { FENCE_EARLIER_RUNS, sharedFence } from '../fence.ts';

@@ -1,5 +1,5 @@
 import { formatAddress } from '../../../config/address.ts';
-import { CHECKPOINT_KEY } from '../../../lib/key-name.ts';
+import { CHECKPOINT_KEY } from '../../../redis/key-name.ts';
 import { authRequests, type Endpoint } from '../../endpoint.ts';
 import { Failure } from '../../failure.ts';
 import type { ListedKeyspace } from '../../keyspace-list.ts';

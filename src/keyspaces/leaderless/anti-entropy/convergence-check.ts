@@ -1,6 +1,6 @@
-import { SLOT_COUNT } from '../../../lib/slots.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import { type PollPolicy, Polls } from '../../../peers/polls.ts';
+import { SLOT_COUNT } from '../../../redis/slots.ts';
 import { ConvergenceReply, ConvergenceRequest } from '../../../wire/convergence-messages.ts';
 import type { ConvergenceResult } from '../../database.ts';
 import { firstOperationId } from '../../operation-id.ts';

@@ -1,5 +1,5 @@
-import { keyName } from '../../../lib/key-name.ts';
-import { slotOf } from '../../../lib/slots.ts';
+import { keyName } from '../../../redis/key-name.ts';
+import { slotOf } from '../../../redis/slots.ts';
 import { WRITTEN } from '../../../store/operations/outcome.ts';
 import { FIELDS_PER_SWEEP } from '../../crdt/crdt-collections.ts';
 import { SWEEP_AFTER_MS, type Sweep } from '../../crdt/expired-collections.ts';

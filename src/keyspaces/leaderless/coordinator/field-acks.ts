@@ -1,6 +1,6 @@
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
-import { SLOT_COUNT } from '../../../lib/slots.ts';
 import type { Peer } from '../../../peers/peer.ts';
+import { SLOT_COUNT } from '../../../redis/slots.ts';
 import type { SeenVersion } from '../../../store/records/seen-version.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';

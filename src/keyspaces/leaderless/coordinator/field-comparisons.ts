@@ -1,8 +1,8 @@
 import { fieldKeyOf } from '../../../lib/field-key.ts';
-import { keyName } from '../../../lib/key-name.ts';
-import { slotOf } from '../../../lib/slots.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import { Polls } from '../../../peers/polls.ts';
+import { keyName } from '../../../redis/key-name.ts';
+import { slotOf } from '../../../redis/slots.ts';
 import type { Call } from '../../../store/operations/operation.ts';
 import { CompareFields, DifferingFields } from '../../../wire/field-messages.ts';
 import type { FieldsSummary } from '../../../wire/replica-messages.ts';

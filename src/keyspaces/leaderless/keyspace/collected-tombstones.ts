@@ -1,5 +1,5 @@
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
-import { SLOT_COUNT } from '../../../lib/slots.ts';
+import { SLOT_COUNT } from '../../../redis/slots.ts';
 import { isSameVersion, type KnownVersion } from '../../../store/records/versions.ts';
 
 /**

@@ -1,7 +1,7 @@
 import type { ClockGuard } from '../../../clock/clock-guard.ts';
 import { clientKeyOf } from '../../../lib/field-key.ts';
-import { keyName } from '../../../lib/key-name.ts';
 import type { Peer } from '../../../peers/peer.ts';
+import { keyName } from '../../../redis/key-name.ts';
 import type { StoredRecord } from '../../../store/records/record.ts';
 import { isSameDot } from '../../../store/records/record.ts';
 import { stampOf, storedVersionOf } from '../../../store/records/versions.ts';

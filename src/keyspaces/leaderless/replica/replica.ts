@@ -1,6 +1,6 @@
 import { EMPTY_VECTOR } from '../../../clock/version-vector.ts';
-import { slotOf } from '../../../lib/slots.ts';
 import type { Peer } from '../../../peers/peer.ts';
+import { slotOf } from '../../../redis/slots.ts';
 import { MAX_EXPECTED, type MergeOutcome, NO_RECORD } from '../../../store/record-store.ts';
 import { NEVER, type StoredRecord } from '../../../store/records/record.ts';
 import {

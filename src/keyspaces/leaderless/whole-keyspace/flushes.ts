@@ -1,7 +1,7 @@
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
-import { SLOT_COUNT } from '../../../lib/slots.ts';
 import type { Peer } from '../../../peers/peer.ts';
+import { SLOT_COUNT } from '../../../redis/slots.ts';
 import { type OutcomeSink, WRITTEN } from '../../../store/operations/outcome.ts';
 import { Flushed, LatestStampReply, LatestStampRequest } from '../../../wire/flush-messages.ts';
 import { firstOperationId } from '../../operation-id.ts';

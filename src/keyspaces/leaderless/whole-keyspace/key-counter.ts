@@ -1,6 +1,6 @@
 import type { Unavailable } from '../../../commands/core/context.ts';
-import { SLOT_COUNT, slotOf } from '../../../lib/slots.ts';
 import type { Peer } from '../../../peers/peer.ts';
+import { SLOT_COUNT, slotOf } from '../../../redis/slots.ts';
 import { type ScanPosition, scanPositionOf, slotAt } from '../../../store/operations/key-page.ts';
 import { CountedKeys, CountKeys, emptyCounts } from '../../../wire/key-messages.ts';
 import { keysInSlot } from '../../crdt/all-keys.ts';

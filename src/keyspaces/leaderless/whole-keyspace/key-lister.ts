@@ -1,6 +1,6 @@
 import type { Unavailable } from '../../../commands/core/context.ts';
-import { SLOT_COUNT } from '../../../lib/slots.ts';
 import type { Peer } from '../../../peers/peer.ts';
+import { SLOT_COUNT } from '../../../redis/slots.ts';
 import { END_OF_KEYS, type KeyPage, type ScanPosition, slotAt } from '../../../store/operations/key-page.ts';
 import { ListedKeys, ListKeys } from '../../../wire/key-messages.ts';
 import { pageOfKeys } from '../../crdt/all-keys.ts';

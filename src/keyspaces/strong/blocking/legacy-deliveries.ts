@@ -3,8 +3,8 @@ import type { OrderedKeys } from '../../../commands/core/context.ts';
 import type { Databases } from '../../../data/databases.ts';
 import type { Dataset } from '../../../data/dataset.ts';
 import type { Executor } from '../../../data/executor.ts';
-import { REDELIVERY_KEY } from '../../../lib/key-name.ts';
 import type { Steps } from '../../../lib/steps.ts';
+import { REDELIVERY_KEY } from '../../../redis/key-name.ts';
 import type { OrderedRequest } from '../../ordered-request.ts';
 import { internalRequest } from '../requests/internal-request.ts';
 import {

@@ -1,8 +1,8 @@
 import { EVICTION_VERSION } from '../../../data/command-version.ts';
 import { type Dataset, KEY_BYTES } from '../../../data/dataset.ts';
-import { isVolatile } from '../../../lib/eviction-policy.ts';
-import { CHECKPOINT_KEY, REDELIVERY_KEY, RESTORE_PREFIX } from '../../../lib/key-name.ts';
 import type { Peer } from '../../../peers/peer.ts';
+import { isVolatile } from '../../../redis/eviction-policy.ts';
+import { CHECKPOINT_KEY, REDELIVERY_KEY, RESTORE_PREFIX } from '../../../redis/key-name.ts';
 import type { RecordStore } from '../../../store/record-store.ts';
 import { NEVER } from '../../../store/records/record.ts';
 import type { NodeHost } from '../../engine-host.ts';

@@ -1,6 +1,6 @@
 import { parseInteger } from '../../../commands/core/arguments.ts';
 import { isOnScripts, knownCommand } from '../../../data/command-lookup.ts';
-import { DEFAULT_DATABASES } from '../../../lib/max-db.ts';
+import { DEFAULT_DATABASES } from '../../../redis/databases.ts';
 import type { Request } from '../../ordered-request.ts';
 import { isHighDatabase } from '../placements.ts';
 

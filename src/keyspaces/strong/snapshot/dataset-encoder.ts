@@ -4,7 +4,7 @@ import type { Dataset } from '../../../data/dataset.ts';
 import type { ValueTypes } from '../../../data/value-types.ts';
 import { Fifo } from '../../../lib/fifo.ts';
 import { GatherWriter } from '../../../lib/gather-writer.ts';
-import { SLOT_COUNT } from '../../../lib/slots.ts';
+import { SLOT_COUNT } from '../../../redis/slots.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../../store/record-store.ts';
 import { LARGE_BYTES } from '../../record-table.ts';
 import { type Frame, framed, PAGES } from './frames.ts';

@@ -1,4 +1,4 @@
-import { DEFAULT_DATABASES, MAX_DB } from '../../../lib/max-db.ts';
+import { DEFAULT_DATABASES, MAX_DB } from '../../../redis/databases.ts';
 import { DiskTable, SPLIT_BATCHES_SCHEMA } from '../../../store/disk-tables.ts';
 
 /*

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { SLOT_COUNT, slotOf } from '../../../../src/lib/slots.ts';
+import { SLOT_COUNT, slotOf } from '../../../../src/redis/slots.ts';
 import { advanced, withoutMember } from '../../../../src/topology/topology.ts';
 import { SLOW } from '../../../support/long.ts';
 import { DB, finish, joining, movingKey } from '../joining.ts';

@@ -1,6 +1,6 @@
 // @module-tag slow
 import { describe, expect, it } from 'vitest';
-import { slotOf } from '../../../../src/lib/slots.ts';
+import { slotOf } from '../../../../src/redis/slots.ts';
 import { NEVER } from '../../../../src/store/records/record.ts';
 import { ANTI_ENTROPY, EVENTUAL, TestNetwork } from '../test-network.ts';
 

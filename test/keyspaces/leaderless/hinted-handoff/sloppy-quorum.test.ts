@@ -2,7 +2,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { stampAt } from '../../../../src/clock/hybrid-clock.ts';
 import { FallbackReplica } from '../../../../src/keyspaces/leaderless/hinted-handoff/fallback-replica.ts';
 import { SloppyQuorum } from '../../../../src/keyspaces/leaderless/hinted-handoff/sloppy-quorum.ts';
-import { slotOf } from '../../../../src/lib/slots.ts';
+import { slotOf } from '../../../../src/redis/slots.ts';
 import { advanced, withoutMember } from '../../../../src/topology/topology.ts';
 import { SLOW } from '../../../support/long.ts';
 import { ofType, only, QUORUM, read, SLOPPY, setTo, TestNetwork, WRITTEN } from '../test-network.ts';

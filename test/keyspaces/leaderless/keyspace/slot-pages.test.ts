@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../../src/clock/actors.ts';
 import { describePage, recordsUnder, respondToPage } from '../../../../src/keyspaces/leaderless/keyspace/slot-pages.ts';
-import { slotOf } from '../../../../src/lib/slots.ts';
+import { slotOf } from '../../../../src/redis/slots.ts';
 import { RecordStore } from '../../../../src/store/record-store.ts';
 import { NEVER } from '../../../../src/store/records/record.ts';
 

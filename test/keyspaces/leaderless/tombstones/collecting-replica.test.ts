@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { CollectingReplica } from '../../../../src/keyspaces/leaderless/tombstones/collecting-replica.ts';
 import type { DeliveryBarrier } from '../../../../src/keyspaces/leaderless/tombstones/delivery-barrier.ts';
-import { slotOf } from '../../../../src/lib/slots.ts';
+import { slotOf } from '../../../../src/redis/slots.ts';
 import { storedVersionOf } from '../../../../src/store/records/versions.ts';
 import type { CollectStep } from '../../../../src/wire/tombstone-messages.ts';
 import { TestNetwork } from '../test-network.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { COLLECTED_REMEMBERED } from '../../../../src/keyspaces/leaderless/keyspace/keyspace.ts';
-import { slotOf } from '../../../../src/lib/slots.ts';
+import { slotOf } from '../../../../src/redis/slots.ts';
 import type { CollectStep } from '../../../../src/wire/tombstone-messages.ts';
 import {
   COLLECTOR,

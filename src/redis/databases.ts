@@ -6,6 +6,12 @@ export interface DatabaseRange {
   readonly lastDb?: number;
 }
 
+/** The databases 0 to 15, which Redis has by default. Every keyspace begins at one of them. */
+export const DEFAULT_DATABASES = 16;
+
+/** The highest database number. The setting `databases` extends a strong keyspace up to it. */
+export const MAX_DB = 255;
+
 export function lastDbOf({ db, lastDb = db }: DatabaseRange): number {
   return lastDb;
 }
@@ -17,4 +23,11 @@ export function databasesIn(range: DatabaseRange): readonly number[] {
 /** The keyspace that has this database. */
 export function keyspaceWith<T extends DatabaseRange>(keyspaces: readonly T[], db: number): T | undefined {
   return keyspaces.find(keyspace => keyspace.db <= db && db <= lastDbOf(keyspace));
+}
+
+/** The error for data in database `db`, on a node that has `count` databases. */
+export function tooFewDatabases(db: number, count: number): string {
+  return db > MAX_DB
+    ? `database ${db} is in use, but only databases 0 to ${MAX_DB} can exist: move its keys to one of those`
+    : `database ${db} is in use, but databases is ${count}: set databases to ${db + 1} or more`;
 }

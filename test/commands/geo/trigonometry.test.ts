@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { asin, cos, sin } from '../../src/lib/trigonometry.ts';
+import { asin, cos, sin } from '../../../src/commands/geo/trigonometry.ts';
 
 const ROUNDING = 8 * Number.EPSILON;
 

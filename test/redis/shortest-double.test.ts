@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { shortestDouble } from '../../src/lib/shortest-double.ts';
+import { shortestDouble } from '../../src/redis/shortest-double.ts';
 
 describe('shortestDouble', () => {
   // The replies of Redis 7.2 to ZINCRBY.

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { printfG } from '../../src/lib/printf-g.ts';
+import { printfG } from '../../src/redis/printf-g.ts';
 
 it('%g formatting matches printf', () => {
   const bits = fc.sample(fc.double({ noNaN: true, noDefaultInfinity: true }), { numRuns: 300, seed: 5 });

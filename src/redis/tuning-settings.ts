@@ -1,4 +1,4 @@
-import { parseSize } from './units.ts';
+import { parseSize } from '../lib/units.ts';
 
 /**
  * A Redis setting that tunes a mechanism which Coterie does not have. Configuration files and `CONFIG SET` may set it,

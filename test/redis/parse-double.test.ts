@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { parseDouble } from '../../src/lib/parse-double.ts';
+import { parseDouble } from '../../src/redis/parse-double.ts';
 
 it('A number is read as C reads it, and a long text in linear time', () => {
   for (const [text, value] of [

@@ -1,5 +1,5 @@
+import { clientKeyOf } from '../lib/field-key.ts';
 import { crc16 } from './crc16.ts';
-import { clientKeyOf } from './field-key.ts';
 
 /** The number of slots that keys are divided into, as in Redis Cluster. */
 export const SLOT_COUNT = 16_384;
