@@ -1,8 +1,8 @@
 import type { ExpiringHash, Hash, List, MemberSet, SortedMap, SortedSet } from '../commands/core/collections.ts';
 import { CommandError, replyingErrors } from '../commands/core/command-error.ts';
 import type {
+  DatasetKeys,
   LongRead,
-  OrderedKeys,
   ReadMode,
   ReadReply,
   ReadsReply,
@@ -10,7 +10,7 @@ import type {
   WritesReply,
   Written,
 } from '../commands/core/context.ts';
-import { MAX_REPLY_BYTES, needsOrder, replyTooLong } from '../commands/core/errors.ts';
+import { MAX_REPLY_BYTES, needsStrong, replyTooLong } from '../commands/core/errors.ts';
 import { eventsOf, type KeyEvent } from '../commands/core/key-events.ts';
 import { SeededRandom } from '../lib/seeded-random.ts';
 import { parseShortInteger } from '../resp/int64.ts';
@@ -49,7 +49,7 @@ export interface RequestOptions {
  * Runs commands on a dataset, one at a time. Provides the reply writer, time slicing, keyspace notifications and a
  * deterministic random source.
  */
-export class Executor implements OrderedKeys {
+export class Executor implements DatasetKeys {
   /** The selected database. */
   dataset: Dataset;
   readonly #isCrdt: boolean;
@@ -362,7 +362,7 @@ export class Executor implements OrderedKeys {
   }
 
   #requireOrder(operation: string): void {
-    if (this.#isCrdt) throw new CommandError(needsOrder(operation));
+    if (this.#isCrdt) throw new CommandError(needsStrong(operation));
   }
 
   #reportReplaced(key: Buffer): void {

@@ -13,15 +13,15 @@ import type { CrdtCollections } from './crdt/crdt-collections.ts';
 import type { Durability } from './durability.ts';
 import type { Eviction } from './eviction/eviction.ts';
 import type { KeyspaceCopy } from './keyspace-copy.ts';
-import type { OrderedCommands } from './ordered-request.ts';
 import { evictionPolicyOf, type KeyspacePolicy } from './policy.ts';
 import type { SessionState } from './session-state.ts';
+import type { StrongCommands } from './strong-request.ts';
 
 /** `findHere` returns this if the read needs other nodes. The caller then uses `run`. */
 export const NEEDS_PEERS: unique symbol = Symbol('needs peers');
 
 /** One keyspace, as sessions, commands and `INFO` see it. Only the engine knows how it is replicated. */
-export type Database = KeyedDatabase | OrderedDatabase;
+export type Database = KeyedDatabase | StrongDatabase;
 
 /** A keyspace that replicates operations on single keys: `eventual`, `quorum` or `mirror`. */
 export interface KeyedDatabase extends AnyDatabase, DatabaseKeys {
@@ -61,8 +61,8 @@ export interface KeyedDatabase extends AnyDatabase, DatabaseKeys {
 }
 
 /** A linearizable keyspace, whose replicas run whole commands in one order. It counts and flushes all its databases. */
-export interface OrderedDatabase extends AnyDatabase, Pick<DatabaseKeys, 'countKeys' | 'flush'> {
-  readonly commands: OrderedCommands;
+export interface StrongDatabase extends AnyDatabase, Pick<DatabaseKeys, 'countKeys' | 'flush'> {
+  readonly commands: StrongCommands;
   /** @param db the number of one of the keyspace's databases. */
   keysOf(db: number): DatabaseKeys;
   /**

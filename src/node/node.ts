@@ -482,13 +482,13 @@ export class Node implements NodeStatus {
     this.clients.spikes.add('event-loop', ms, this.#guard.wallMs());
   }
 
-  /** Call this before closing the clients. @returns see `OrderedCommands.stopDelivering`. */
+  /** Call this before closing the clients. @returns see `StrongCommands.stopDelivering`. */
   stopDelivering(): boolean {
     const databases = [...(this.cluster?.databases.values() ?? [])];
     return databases.map(({ commands }) => commands?.stopDelivering()).includes(true);
   }
 
-  /** Call this before `leave`. @returns see `OrderedCommands.prepareShutdown`. */
+  /** Call this before `leave`. @returns see `StrongCommands.prepareShutdown`. */
   prepareShutdown(): boolean {
     const databases = [...(this.#cluster?.databases.values() ?? [])];
     return databases.map(({ commands }) => commands?.prepareShutdown()).includes(true);

@@ -20,7 +20,7 @@ export class FakeSession implements CommandContext {
   readonly connection = new FakeConnection(this.server.users.default);
   readonly isInExec = false;
   readonly keys: MemoryKeys;
-  readonly ordered = undefined;
+  readonly strong = undefined;
   readonly subscriptions: SessionSubscriptions;
   readonly #later: ((reply: ReplyWriter) => void)[] = [];
 

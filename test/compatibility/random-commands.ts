@@ -37,8 +37,8 @@ const COMMANDS = createCommandTable()
   .filter(({ fullName }) => !LEFT_OUT.test(fullName));
 
 /** Whether only strong keyspaces have the command. */
-function needsOrder({ definition }: RegisteredCommand): boolean {
-  return (definition.scope === 'ordered-keys' && !definition.crdt) || definition.group === 'scripting';
+function needsStrong({ definition }: RegisteredCommand): boolean {
+  return (definition.scope === 'dataset' && !definition.crdt) || definition.group === 'scripting';
 }
 
 /** Makes sequences of commands from one seed, each argument as latin1. */
@@ -57,7 +57,7 @@ export class RandomCommands {
     this.#db = db;
     this.#isStrong = isStrong;
     this.#ofStreams = group === 'stream';
-    const known = COMMANDS.filter(command => isStrong || !needsOrder(command));
+    const known = COMMANDS.filter(command => isStrong || !needsStrong(command));
     this.#ofGroup = known.filter(({ definition }) => definition.group === group);
     this.#onData = known.filter(({ isReplicable }) => isReplicable);
     this.#others = known.filter(({ isReplicable }) => !isReplicable);

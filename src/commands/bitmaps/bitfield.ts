@@ -1,16 +1,16 @@
 import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
-import type { KeyCommand, OrderedCommand } from '../core/command.ts';
+import type { DatasetCommand, KeyCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { OrderedCommandContext } from '../core/context.ts';
+import type { DatasetContext } from '../core/context.ts';
 import { byteOfBit, OF_BITMAP, stringAt } from './bitmap-command.ts';
 import { type BitFieldOperation, bytesWithField, parseBitFields, readField, resultOf } from './integer-fields.ts';
 
 const OF_FIELDS = { ...OF_BITMAP, arity: -2 } as const;
 
-export const BITFIELD: OrderedCommand = {
+export const BITFIELD: DatasetCommand = {
   ...OF_FIELDS,
   name: 'bitfield',
-  scope: 'ordered-keys',
+  scope: 'dataset',
   usage:
     'key [GET (encoding offset)|([OVERFLOW (WRAP|SAT|FAIL)] (SET (encoding offset value)|INCRBY (encoding offset increment)))]...',
   flags: ['write', 'denyoom'],
@@ -39,7 +39,7 @@ export const BITFIELD: OrderedCommand = {
 };
 
 /** Grows the string to fit all write operations, even those that then fail, as in Redis. @returns whether it grew. */
-function extendFor(operations: readonly BitFieldOperation[], { args, keys }: OrderedCommandContext): boolean {
+function extendFor(operations: readonly BitFieldOperation[], { args, keys }: DatasetContext): boolean {
   const written = operations.filter(({ kind }) => kind !== 'get').map(({ field }) => field.offset + field.width);
   const length = stringAt(keys, args[1]!).length;
   const needed = byteOfBit(written.reduce((greatest, end) => Math.max(greatest, end), 0) + 7);
@@ -50,11 +50,7 @@ function extendFor(operations: readonly BitFieldOperation[], { args, keys }: Ord
 }
 
 /** @returns whether the string has changed. */
-function run(
-  operation: BitFieldOperation,
-  { args, keys, reply }: OrderedCommandContext,
-  wasExtended: boolean,
-): boolean {
+function run(operation: BitFieldOperation, { args, keys, reply }: DatasetContext, wasExtended: boolean): boolean {
   const { kind, field } = operation;
   const value = stringAt(keys, args[1]!);
   const before = readField(value, field);

@@ -1,7 +1,7 @@
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { parseInteger } from '../core/arguments.ts';
 import { FIRST_ARGUMENT } from '../core/command.ts';
-import type { OrderedKeys } from '../core/context.ts';
+import type { DatasetKeys } from '../core/context.ts';
 import { MAX_STRING_BYTES } from '../core/errors.ts';
 
 /** Shared by the bitmap commands. Bit 0 is the most significant bit of the first byte. */
@@ -13,7 +13,7 @@ export const NOT_A_BIT_OFFSET = 'ERR bit offset is not an integer or out of rang
 export const BYTES_PER_STEP = 4_096;
 
 /** The key's string, empty if the key is missing. @throws CommandError if the key has another type. */
-export function stringAt(keys: OrderedKeys, key: Buffer): Uint8Array {
+export function stringAt(keys: DatasetKeys, key: Buffer): Uint8Array {
   return keys.findString(key)?.valueInPlace() ?? NO_BYTES;
 }
 

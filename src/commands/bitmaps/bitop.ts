@@ -1,9 +1,9 @@
 import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { NEVER } from '../../store/records/record.ts';
 import { isKeyword } from '../core/arguments.ts';
-import type { OrderedCommand } from '../core/command.ts';
+import type { DatasetCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { OrderedCommandContext } from '../core/context.ts';
+import type { DatasetContext } from '../core/context.ts';
 import type { KeyPositions } from '../core/description.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
@@ -14,10 +14,10 @@ const FROM_SECOND: KeyPositions = { first: 2, last: -1, step: 1 };
 const OPERATIONS = ['and', 'or', 'xor', 'not'] as const;
 type Operation = (typeof OPERATIONS)[number];
 
-export const BITOP: OrderedCommand = {
+export const BITOP: DatasetCommand = {
   ...OF_BITMAP,
   name: 'bitop',
-  scope: 'ordered-keys',
+  scope: 'dataset',
   usage: '(AND|OR|XOR|NOT) destkey key...',
   arity: -4,
   flags: ['write', 'denyoom'],
@@ -43,7 +43,7 @@ const COST_OF_BLOCK = 50;
 
 /** Stores the result, which is as long as the longest source. Shorter sources are padded with zeros. */
 function combine(
-  { args, keys, reply, keyspace }: OrderedCommandContext,
+  { args, keys, reply, keyspace }: DatasetContext,
   operation: Operation,
   sources: readonly Uint8Array[],
 ): void {

@@ -1,6 +1,6 @@
 import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { parseInteger } from '../core/arguments.ts';
-import type { KeyCommand, OrderedCommand } from '../core/command.ts';
+import type { DatasetCommand, KeyCommand } from '../core/command.ts';
 import { bitAt, byteOfBit, NOT_A_BIT_OFFSET, OF_BITMAP, parseBitOffset, stringAt } from './bitmap-command.ts';
 
 export const GETBIT: KeyCommand = {
@@ -21,10 +21,10 @@ export const GETBIT: KeyCommand = {
   },
 };
 
-export const SETBIT: OrderedCommand = {
+export const SETBIT: DatasetCommand = {
   ...OF_BITMAP,
   name: 'setbit',
-  scope: 'ordered-keys',
+  scope: 'dataset',
   usage: 'key offset value',
   arity: 4,
   flags: ['write', 'denyoom'],

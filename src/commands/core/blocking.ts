@@ -1,6 +1,6 @@
 import { parseDouble } from '../../redis/parse-double.ts';
 import { CommandError } from './command-error.ts';
-import type { OrderedKeys } from './context.ts';
+import type { DatasetKeys } from './context.ts';
 import { isRedis72 } from './redis-version.ts';
 
 /**
@@ -15,7 +15,7 @@ export interface Blocking {
   /** Whether an argument means "from now on", such as `$` in `XREAD`. */
   beginsNow?(args: readonly Buffer[]): boolean;
   /** Returns the arguments with "from now on" replaced by the current position. */
-  resolved?(args: readonly Buffer[], keys: OrderedKeys): readonly Buffer[];
+  resolved?(args: readonly Buffer[], keys: DatasetKeys): readonly Buffer[];
   /** Returns a write that takes nothing, and has the side effects of an attempt that found nothing. */
   whenBlocked?(args: readonly Buffer[]): readonly Buffer[];
   /**
@@ -34,7 +34,7 @@ export interface Awaited {
   /** The maximum number of elements that one client takes. */
   readonly maxCount: number;
   /** The number of elements available to this call in a key. */
-  countAt(keys: OrderedKeys, key: Buffer): number | 'other type';
+  countAt(keys: DatasetKeys, key: Buffer): number | 'other type';
 }
 
 /** For a command that pops one element from the first non-empty key. */

@@ -5,9 +5,9 @@ import type {
   AnyContext,
   CommandContext,
   DatabasesContext,
+  DatasetContext,
   KeyCommandContext,
   KeyspaceContext,
-  OrderedCommandContext,
   PublisherContext,
   ScriptContext,
 } from './context.ts';
@@ -43,7 +43,7 @@ export type Command =
   | ConnectionCommand<Server>
   | PlainCommand
   | KeyCommand
-  | OrderedCommand
+  | DatasetCommand
   | KeyspaceCommand
   | DatabasesCommand
   | AllKeyspacesCommand
@@ -72,14 +72,14 @@ export interface KeyCommand extends Description {
 }
 
 /**
- * An atomic read-modify-write, as the replicas of a strong keyspace run it. Other keyspaces support it only with
- * `crdt`: one replica then runs it on its local fields (`keyspaces/crdt`).
+ * A command that reads and writes a `Dataset` synchronously, as the replicas of a strong keyspace run it. Other keyspaces
+ * support it only with `crdt`: one replica then runs it on a dataset of its local fields (`keyspaces/crdt`).
  */
-export interface OrderedCommand extends Description {
-  readonly scope: 'ordered-keys';
+export interface DatasetCommand extends Description {
+  readonly scope: 'dataset';
   /** Only for blocking commands. */
   readonly blocking?: Blocking;
-  run(context: OrderedCommandContext): void;
+  run(context: DatasetContext): void;
 }
 
 /** A command on all keys of the keyspace. */

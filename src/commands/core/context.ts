@@ -68,14 +68,14 @@ export interface CrdtKeys extends KeyAccess {
 }
 
 /** Transactions in a strong keyspace. `watch` and `transact` reply once, in the connection's reply order. */
-export interface OrderedAccess {
+export interface StrongTransactions {
   watch(keys: readonly Buffer[]): void;
   /** Runs the commands unless a watched key has changed, and clears the watched keys. */
   transact(transaction: Transaction): void;
 }
 
-/** The keys of a keyspace whose replicas run commands serially, so a command can read and write atomically. */
-export interface OrderedKeys extends KeyAccess {
+/** The keys of one node's `Dataset`. Commands run on it serially, so each can read and write atomically. */
+export interface DatasetKeys extends KeyAccess {
   /** The highest version of the log entries applied so far (`command-version.ts`). The same on all replicas. */
   readonly logVersion: number;
   /** The key's live value, valid until any key changes. */
@@ -176,7 +176,7 @@ export interface KeyspaceAccess {
   random(bound: number): number;
   /** Accounts for work other than key and element access, such as pattern matching, in steps of about 40 ns. */
   countSteps(steps: number): void;
-  /** As in `OrderedKeys`, on a replica of a strong keyspace. */
+  /** As in `DatasetKeys`, on a replica of a strong keyspace. */
   readonly logVersion?: number;
   /** The limit on the bytes of keys in one reply. */
   readonly maxReplyBytes: number;
@@ -191,7 +191,7 @@ export interface DatabaseAccess {
   select(db: number): void;
   /** Runs the action with another database selected. It must not modify a collection. */
   in<T>(db: number, action: () => T): T;
-  /** Like `OrderedKeys.copy`, into the given database. */
+  /** Like `DatasetKeys.copy`, into the given database. */
   copy(from: Buffer, db: number, to: Buffer, done: () => void): void;
   swap(first: number, second: number): void;
   flushAll(): void;
@@ -247,11 +247,11 @@ export interface AnyContext {
 }
 
 export interface KeyCommandContext extends AnyContext {
-  readonly keys: CrdtKeys | OrderedKeys;
+  readonly keys: CrdtKeys | DatasetKeys;
 }
 
-export interface OrderedCommandContext extends KeyCommandContext {
-  readonly keys: OrderedKeys;
+export interface DatasetContext extends KeyCommandContext {
+  readonly keys: DatasetKeys;
   readonly keyspace: Pick<KeyspaceAccess, 'countSteps' | 'logVersion'>;
   /** Undefined outside of strong keyspaces. */
   readonly databases?: DatabaseAccess;
@@ -259,7 +259,7 @@ export interface OrderedCommandContext extends KeyCommandContext {
   readonly request?: { readonly hasFailedWrite: boolean } | undefined;
 }
 
-export interface DatabasesContext extends OrderedCommandContext {
+export interface DatabasesContext extends DatasetContext {
   readonly databases: DatabaseAccess;
 }
 
@@ -286,7 +286,7 @@ export interface CommandContext<Ports = unknown> extends KeyCommandContext, Keys
   readonly server: ServerBase & Ports;
   readonly subscriptions: Subscriptions;
   /** Undefined in a keyspace whose transactions are not atomic. */
-  readonly ordered: OrderedAccess | undefined;
+  readonly strong: StrongTransactions | undefined;
   /** Whether `runQueued` or `runSplit` is running this command. */
   readonly isInExec: boolean;
   /** Looks up a key without replying. Only for a barrier command. `done` is called once, with the result or an error. */
@@ -295,6 +295,6 @@ export interface CommandContext<Ports = unknown> extends KeyCommandContext, Keys
   unwatch(): boolean;
   /** Runs commands in order, and replies with an array of their replies. Later commands wait. */
   runQueued(commands: readonly (readonly Buffer[])[]): void;
-  /** Like `OrderedAccess.transact`, for a transaction that needs this node too. Later commands wait. */
+  /** Like `StrongTransactions.transact`, for a transaction that needs this node too. Later commands wait. */
   runSplit(transaction: Transaction): void;
 }

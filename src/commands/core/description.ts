@@ -91,7 +91,7 @@ export interface Description extends CommandFacts {
   readonly channels?: KeyPositions & { readonly arePatterns?: true };
   /**
    * The keyspace event for each modified key, if it differs from the command's name. If it depends on the arguments,
-   * the handler calls `OrderedKeys.notify`. `new`, and `del` for an emptied key, are automatic
+   * the handler calls `DatasetKeys.notify`. `new`, and `del` for an emptied key, are automatic
    * (`data/command-events.ts`). Add new names to `EVENTS_OF_CLASS`.
    *
    * Commands with the scope `keys` need none: their events follow from their mutations.

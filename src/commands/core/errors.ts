@@ -52,7 +52,7 @@ export function replyTooLong(maxBytes: number, bytes: number): string {
 export const WATCHED_ELSEWHERE = 'ERR the watched keys are in another database';
 
 /** @param what the rejected command or option, such as `WATCH`. */
-export function needsOrder(what: string): string {
+export function needsStrong(what: string): string {
   return `ERR ${what} needs ${STRONG_KEYSPACE}`;
 }
 

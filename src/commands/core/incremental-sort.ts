@@ -1,8 +1,8 @@
-import type { OrderedKeys } from './context.ts';
+import type { DatasetKeys } from './context.ts';
 
 /** A time-sliced merge sort of the indexes [0, count). It is stable, so slice boundaries do not affect the result. */
 export function sortInSlices(
-  keys: Pick<OrderedKeys, 'inSlices'>,
+  keys: Pick<DatasetKeys, 'inSlices'>,
   count: number,
   compare: (a: number, b: number) => number,
   done: (sorted: Uint32Array) => void,

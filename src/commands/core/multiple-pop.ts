@@ -1,6 +1,6 @@
 import { integerFrom, isKeyword } from './arguments.ts';
 import { CommandError } from './command-error.ts';
-import type { OrderedCommandContext } from './context.ts';
+import type { DatasetContext } from './context.ts';
 import { SYNTAX_ERROR } from './errors.ts';
 
 /** The arguments of LMPOP, ZMPOP and their blocking variants: `numkeys key… end [COUNT count]`. */
@@ -34,7 +34,7 @@ export function parseMultiplePop<E>(
 
 /** Calls `found` with the first non-empty key, or replies with null. @throws CommandError */
 export function findFirst<C extends { readonly size: number }>(
-  { keys, reply }: OrderedCommandContext,
+  { keys, reply }: DatasetContext,
   names: readonly Buffer[],
   open: (key: Buffer) => C,
   found: (key: Buffer, collection: C) => void,

@@ -2,7 +2,7 @@ import { sampleDistinct } from '../../lib/random-sample.ts';
 import { MAX_INT64, parseExactInt64 } from '../../resp/int64.ts';
 import { isKeyword, MAX_INTEGER_BYTES } from './arguments.ts';
 import { CommandError } from './command-error.ts';
-import type { OrderedKeys } from './context.ts';
+import type { DatasetKeys } from './context.ts';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from './errors.ts';
 import { eachInSlices } from './time-slicing.ts';
 
@@ -44,7 +44,7 @@ function parseExactCount(argument: Buffer): bigint {
  * @throws CommandError if the reply would be too large.
  */
 export function visitRandom(
-  keys: OrderedKeys,
+  keys: DatasetKeys,
   size: number,
   count: number,
   begin: (count: number) => void,

@@ -1,10 +1,10 @@
 import { assert } from '../../lib/assert.ts';
 import type { Blocking } from './blocking.ts';
-import { type Command, NO_KEYS, type OrderedCommand } from './command.ts';
+import { type Command, type DatasetCommand, NO_KEYS } from './command.ts';
 import { CommandNames } from './command-names.ts';
-import type { CommandContext, OrderedCommandContext, ReplicaContext } from './context.ts';
+import type { CommandContext, DatasetContext, ReplicaContext } from './context.ts';
 import { type CommandFlag, type CommandSpec, countedKeyIndexes, type KeyPositions, keyIndexes } from './description.ts';
-import { NEEDS_SCRIPTS, needsOrder } from './errors.ts';
+import { NEEDS_SCRIPTS, needsStrong } from './errors.ts';
 import { isKeyEvent, type KeyEvent } from './key-events.ts';
 import { isRedis72 } from './redis-version.ts';
 import type { Server } from './server.ts';
@@ -74,14 +74,14 @@ export class RegisteredCommand implements CommandSpec {
     this.#optionalKeyIndexes = definition.optionalKeyIndexes;
     const isElsewhere = this.#keyCountAt !== undefined || this.#optionalKeyIndexes !== undefined;
     this.hasKeys = (keys.first > 0 || isElsewhere) && !definition.keyFlags?.includes('not_key');
-    this.isReplicated = scope === 'keys' || scope === 'ordered-keys' || scope === 'databases' || scope === 'scripts';
+    this.isReplicated = scope === 'keys' || scope === 'dataset' || scope === 'databases' || scope === 'scripts';
     this.isReplicable = scope !== 'connection' || definition.runOnReplica !== undefined;
     const needsNode = scope === 'connection' || scope === 'channels';
     this.inTransaction = this.fullName === 'select' ? 'both' : needsNode ? 'node' : 'replicas';
     const isOnAllKeys = scope === 'keyspace' || scope === 'all-keyspaces';
     this.usesKeyspace = this.hasKeys || isOnAllKeys || scope === 'databases' || scope === 'scripts';
     this.needsCluster = this.usesKeyspace || scope === 'channels';
-    this.blocking = scope === 'ordered-keys' ? definition.blocking : undefined;
+    this.blocking = scope === 'dataset' ? definition.blocking : undefined;
     this.isBarrier =
       definition.isBarrier === true || isOnAllKeys || flags.includes('pubsub') || this.blocking !== undefined;
     this.isWrite = this.has('write') || (scope === 'scripts' && definition.mayWrite);
@@ -152,8 +152,8 @@ export class RegisteredCommand implements CommandSpec {
   }
 
   /** Runs a call for which `mayMerge` is true. */
-  runOnFields(context: OrderedCommandContext): void {
-    (this.definition as OrderedCommand).run(context);
+  runOnFields(context: DatasetContext): void {
+    (this.definition as DatasetCommand).run(context);
   }
 
   /** The Redis key flags of one key of this call. @param index 0 for the first key. */
@@ -199,8 +199,8 @@ function handlerOnReplica(definition: Command): (context: ReplicaContext) => voi
 function handlerOnNode(definition: Command): (context: CommandContext<Server>) => void {
   if (definition.scope === 'scripts')
     return definition.runWithoutScripts ?? (({ reply }) => reply.error(NEEDS_SCRIPTS));
-  if (definition.scope !== 'ordered-keys' && definition.scope !== 'databases') return definition.run;
+  if (definition.scope !== 'dataset' && definition.scope !== 'databases') return definition.run;
   if (definition.crdt) return ({ args, keys }) => keys.call(args);
-  const error = needsOrder(definition.name.toUpperCase());
+  const error = needsStrong(definition.name.toUpperCase());
   return ({ reply }) => reply.error(error);
 }

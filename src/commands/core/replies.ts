@@ -1,5 +1,5 @@
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
-import type { OrderedCommandContext, ReadReply, ReadsReply, WriteReply, WritesReply } from './context.ts';
+import type { DatasetContext, ReadReply, ReadsReply, WriteReply, WritesReply } from './context.ts';
 import { eachInSlices } from './time-slicing.ts';
 
 /** Replies that several commands share. The functions capture nothing, so that using them allocates nothing. */
@@ -48,16 +48,12 @@ export function replyBoolean(reply: ReplyWriter, isTrue: boolean): void {
 }
 
 /** Applies `action` to each argument after the key, and replies with the number of true results. */
-export function replyCountOfArguments(context: OrderedCommandContext, action: (argument: Buffer) => boolean): void {
+export function replyCountOfArguments(context: DatasetContext, action: (argument: Buffer) => boolean): void {
   replyCount(context, context.args.length - 2, i => action(context.args[2 + i]!));
 }
 
 /** Applies `action` to each index in [0, count), time-sliced, and replies with the number of true results. */
-export function replyCount(
-  { keys, reply }: OrderedCommandContext,
-  count: number,
-  action: (index: number) => boolean,
-): void {
+export function replyCount({ keys, reply }: DatasetContext, count: number, action: (index: number) => boolean): void {
   let counted = 0;
   const each = (index: number): void => {
     if (action(index)) counted++;
@@ -66,7 +62,7 @@ export function replyCount(
 }
 
 /** Replies with one element for each argument after the key. */
-export function replyForEach({ args, keys, reply }: OrderedCommandContext, write: (argument: Buffer) => void): void {
+export function replyForEach({ args, keys, reply }: DatasetContext, write: (argument: Buffer) => void): void {
   reply.array(args.length - 2);
   eachInSlices(keys, args.length - 2, i => write(args[2 + i]!));
 }

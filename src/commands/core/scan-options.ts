@@ -1,6 +1,6 @@
 import { parseUint64 } from '../../resp/int64.ts';
 import { isKeyword, parseInteger } from './arguments.ts';
-import type { KeyspaceAccess, OrderedCommandContext } from './context.ts';
+import type { DatasetContext, KeyspaceAccess } from './context.ts';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from './errors.ts';
 import { type MatchBudget, matchesKeyPattern } from './glob.ts';
 import { writeData } from './reply-map.ts';
@@ -96,7 +96,7 @@ type Scanned = readonly [name: Buffer, ...rest: Buffer[]];
  * @param scan adds the next elements to `found`, and returns the next cursor.
  */
 export function scanCollection<C extends { readonly size: number }>(
-  { args, reply, keyspace }: OrderedCommandContext,
+  { args, reply, keyspace }: DatasetContext,
   open: (key: Buffer) => C,
   scan: (collection: C, cursor: number, count: number, found: Scanned[]) => number,
 ): void {

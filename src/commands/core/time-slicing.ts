@@ -1,8 +1,8 @@
 import type { Span } from './collections.ts';
-import type { OrderedKeys } from './context.ts';
+import type { DatasetKeys } from './context.ts';
 
 /** Calls `each` for every index in [0, count), time-sliced. */
-export function eachInSlices(keys: OrderedKeys, count: number, each: (index: number) => void, done = () => {}): void {
+export function eachInSlices(keys: DatasetKeys, count: number, each: (index: number) => void, done = () => {}): void {
   const slice = (from: number, to: number): void => {
     for (let index = from; index < to; index++) each(index);
   };
@@ -11,7 +11,7 @@ export function eachInSlices(keys: OrderedKeys, count: number, each: (index: num
 
 /** Calls `each` for every item of an iterator, time-sliced. */
 export function takeInSlices<T>(
-  keys: OrderedKeys,
+  keys: DatasetKeys,
   items: Iterator<T, void>,
   each: (item: T) => void = () => {},
   done = () => {},
@@ -38,7 +38,7 @@ interface Positioned {
  * step, so call this before any other change to the collection.
  */
 export function removePositions(
-  keys: OrderedKeys,
+  keys: DatasetKeys,
   key: Buffer,
   elements: Positioned,
   range: Span,

@@ -1,12 +1,12 @@
-import { type OrderedCommand, SECOND_ARGUMENT } from '../core/command.ts';
+import { type DatasetCommand, SECOND_ARGUMENT } from '../core/command.ts';
 
 /**
  * A transaction goes on after an error, which only its reply reports. This command records the failure in the data, for
  * a client that may lose the reply, such as `coterie import --follow`.
  */
-export const DEL_IF_FAILED: OrderedCommand = {
+export const DEL_IF_FAILED: DatasetCommand = {
   name: 'deliffailed',
-  scope: 'ordered-keys',
+  scope: 'dataset',
   logVersion: 3,
   usage: 'key',
   arity: 3,

@@ -1,14 +1,14 @@
 import { isKeyword } from '../core/arguments.ts';
-import type { OrderedCommand } from '../core/command.ts';
+import type { DatasetCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { OrderedCommandContext } from '../core/context.ts';
+import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { replyForEach } from '../core/replies.ts';
 import { setScores } from '../sorted-sets/zadd.ts';
 import { distanceText, OF_GEO, parsePoint, unitFrom, writePoint } from './geo-command.ts';
 import { cellAt, decodePoint, distanceBetween, type GeoPoint, geohashOf, MAX_STEPS, scoreOf } from './geohash.ts';
 
-const GEOADD: OrderedCommand = {
+const GEOADD: DatasetCommand = {
   ...OF_GEO,
   name: 'geoadd',
   usage: 'key [NX|XX] [CH] (longitude latitude member)...',
@@ -42,7 +42,7 @@ const GEOADD: OrderedCommand = {
 
 const OF_READ = { ...OF_GEO, flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;
 
-const GEOPOS: OrderedCommand = {
+const GEOPOS: DatasetCommand = {
   ...OF_READ,
   name: 'geopos',
   usage: 'key [member]...',
@@ -52,7 +52,7 @@ const GEOPOS: OrderedCommand = {
     replyPoints(context, point => (point === undefined ? context.reply.nullArray() : writePoint(context.reply, point))),
 };
 
-const GEOHASH: OrderedCommand = {
+const GEOHASH: DatasetCommand = {
   ...OF_READ,
   name: 'geohash',
   usage: 'key [member]...',
@@ -65,7 +65,7 @@ const GEOHASH: OrderedCommand = {
     }),
 };
 
-function replyPoints(context: OrderedCommandContext, write: (point: GeoPoint | undefined) => void): void {
+function replyPoints(context: DatasetContext, write: (point: GeoPoint | undefined) => void): void {
   const members = context.keys.openSortedSet(context.args[1]!);
   replyForEach(context, member => {
     const score = members.score(member);
@@ -73,7 +73,7 @@ function replyPoints(context: OrderedCommandContext, write: (point: GeoPoint | u
   });
 }
 
-const GEODIST: OrderedCommand = {
+const GEODIST: DatasetCommand = {
   ...OF_READ,
   name: 'geodist',
   usage: 'key member1 member2 [M|KM|FT|MI]',
@@ -89,4 +89,4 @@ const GEODIST: OrderedCommand = {
   },
 };
 
-export const GEOADD_GEOPOS_COMMANDS: readonly OrderedCommand[] = [GEOADD, GEOPOS, GEOHASH, GEODIST];
+export const GEOADD_GEOPOS_COMMANDS: readonly DatasetCommand[] = [GEOADD, GEOPOS, GEOHASH, GEODIST];

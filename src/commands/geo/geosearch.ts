@@ -1,5 +1,5 @@
 import { isKeyword } from '../core/arguments.ts';
-import { type OrderedCommand, TWO_KEYS } from '../core/command.ts';
+import { type DatasetCommand, TWO_KEYS } from '../core/command.ts';
 import { OF_GEO } from './geo-command.ts';
 import { searchArea } from './search.ts';
 
@@ -8,7 +8,7 @@ const OF_SEARCH = { ...OF_GEO, flags: ['readonly'], keyFlags: ['RO', 'access'] }
 const UNIT = '(M|KM|FT|MI)';
 const AREA = `(FROMMEMBER member|FROMLONLAT (longitude latitude)) ((BYRADIUS radius ${UNIT})|(BYBOX width height ${UNIT}))`;
 
-const GEOSEARCH: OrderedCommand = {
+const GEOSEARCH: DatasetCommand = {
   ...OF_SEARCH,
   name: 'geosearch',
   usage: `key ${AREA} [ASC|DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]`,
@@ -17,7 +17,7 @@ const GEOSEARCH: OrderedCommand = {
   run: context => searchArea(context, { area: 'options', mayStore: false }),
 };
 
-const GEOSEARCHSTORE: OrderedCommand = {
+const GEOSEARCHSTORE: DatasetCommand = {
   ...OF_SEARCH,
   name: 'geosearchstore',
   usage: `destination source ${AREA} [ASC|DESC] [COUNT count [ANY]] [STOREDIST]`,
@@ -52,7 +52,7 @@ function storing(from: number) {
   } as const;
 }
 
-const GEORADIUS: OrderedCommand = {
+const GEORADIUS: DatasetCommand = {
   ...OF_SEARCH,
   ...storing(6),
   name: 'georadius',
@@ -62,7 +62,7 @@ const GEORADIUS: OrderedCommand = {
   run: context => searchArea(context, { area: 'point', mayStore: true }),
 };
 
-const GEORADIUS_RO: OrderedCommand = {
+const GEORADIUS_RO: DatasetCommand = {
   ...OF_SEARCH,
   name: 'georadius_ro',
   usage: FROM_POINT,
@@ -71,7 +71,7 @@ const GEORADIUS_RO: OrderedCommand = {
   run: context => searchArea(context, { area: 'point', mayStore: false }),
 };
 
-const GEORADIUSBYMEMBER: OrderedCommand = {
+const GEORADIUSBYMEMBER: DatasetCommand = {
   ...OF_SEARCH,
   ...storing(5),
   name: 'georadiusbymember',
@@ -81,7 +81,7 @@ const GEORADIUSBYMEMBER: OrderedCommand = {
   run: context => searchArea(context, { area: 'member', mayStore: true }),
 };
 
-const GEORADIUSBYMEMBER_RO: OrderedCommand = {
+const GEORADIUSBYMEMBER_RO: DatasetCommand = {
   ...OF_SEARCH,
   name: 'georadiusbymember_ro',
   usage: FROM_MEMBER,
@@ -90,7 +90,7 @@ const GEORADIUSBYMEMBER_RO: OrderedCommand = {
   run: context => searchArea(context, { area: 'member', mayStore: false }),
 };
 
-export const GEOSEARCH_COMMANDS: readonly OrderedCommand[] = [
+export const GEOSEARCH_COMMANDS: readonly DatasetCommand[] = [
   GEOSEARCH,
   GEOSEARCHSTORE,
   GEORADIUS,

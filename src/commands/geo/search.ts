@@ -1,5 +1,5 @@
 import type { SortedSet } from '../core/collections.ts';
-import type { OrderedCommandContext, OrderedKeys } from '../core/context.ts';
+import type { DatasetContext, DatasetKeys } from '../core/context.ts';
 import { sortInSlices } from '../core/incremental-sort.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import { ValueCopies } from '../core/value-copies.ts';
@@ -40,7 +40,7 @@ class FoundMembers {
 }
 
 /** Finds the members in an area, and replies with them or stores them. */
-export function searchArea(context: OrderedCommandContext, kind: SearchKind): void {
+export function searchArea(context: DatasetContext, kind: SearchKind): void {
   const { args, keys } = context;
   const members = keys.openSortedSet(args[kind.area === 'options' && kind.mayStore ? 2 : 1]!);
   const options = parseSearch(args, kind, members);
@@ -60,7 +60,7 @@ export function searchArea(context: OrderedCommandContext, kind: SearchKind): vo
 }
 
 function find(
-  keys: OrderedKeys,
+  keys: DatasetKeys,
   members: SortedSet,
   { centre, shape, isAny, count }: SearchOptions,
   done: (found: FoundMembers) => void,
@@ -92,7 +92,7 @@ function find(
 }
 
 function replyMembers(
-  { keys, reply }: OrderedCommandContext,
+  { keys, reply }: DatasetContext,
   { members, scores, distances }: FoundMembers,
   shown: number,
   { withDistance, withScore, withCoordinates, unit }: SearchOptions,
@@ -111,7 +111,7 @@ function replyMembers(
 }
 
 function storeMembers(
-  context: OrderedCommandContext,
+  context: DatasetContext,
   { members, scores, distances }: FoundMembers,
   shown: number,
   { destination, storesDistance, unit }: SearchOptions,

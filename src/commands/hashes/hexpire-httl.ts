@@ -1,7 +1,7 @@
 import { NEVER } from '../../store/records/record.ts';
 import { isExpiring } from '../core/collections.ts';
-import { FIRST_ARGUMENT, type OrderedCommand } from '../core/command.ts';
-import type { OrderedCommandContext } from '../core/context.ts';
+import { type DatasetCommand, FIRST_ARGUMENT } from '../core/command.ts';
+import type { DatasetContext } from '../core/context.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import {
   type ExpireCondition,
@@ -18,7 +18,7 @@ export const FIELD_EXPIRY_VERSION = 3;
 
 /** Only strong keyspaces have these commands. */
 export const OF_FIELD_EXPIRY = {
-  scope: 'ordered-keys',
+  scope: 'dataset',
   keys: FIRST_ARGUMENT,
   group: 'hash',
   logVersion: FIELD_EXPIRY_VERSION,
@@ -39,7 +39,7 @@ const DELETED = 2;
 
 /** Replies with an array that has one element for each field, which `write` writes. */
 export function replyForFields(
-  { args, keys, reply }: OrderedCommandContext,
+  { args, keys, reply }: DatasetContext,
   { first, count }: FieldList,
   write: (field: Buffer) => void,
   done?: () => void,
@@ -48,7 +48,7 @@ export function replyForFields(
   eachInSlices(keys, count, i => write(args[first + i]!), done);
 }
 
-function expireCommand(name: string, unit: TimeUnit, time: string, summary: string): OrderedCommand {
+function expireCommand(name: string, unit: TimeUnit, time: string, summary: string): DatasetCommand {
   return {
     ...OF_FIELD_EXPIRY,
     name,
@@ -96,7 +96,7 @@ function holds(condition: ExpireCondition | undefined, currentMs: number, atMs: 
 }
 
 /** Unlike `TTL`, these round up to whole seconds, as in Redis. */
-function ttlCommand(name: string, { unitMs, isRelative }: TimeUnit, summary: string): OrderedCommand {
+function ttlCommand(name: string, { unitMs, isRelative }: TimeUnit, summary: string): DatasetCommand {
   return {
     ...OF_FIELD_EXPIRY,
     name,
@@ -117,7 +117,7 @@ function ttlCommand(name: string, { unitMs, isRelative }: TimeUnit, summary: str
   };
 }
 
-const HPERSIST: OrderedCommand = {
+const HPERSIST: DatasetCommand = {
   ...OF_FIELD_EXPIRY,
   name: 'hpersist',
   summary: 'Remove the expiry of hash fields',
@@ -135,7 +135,7 @@ const HPERSIST: OrderedCommand = {
 
 const { ex, px, exat, pxat } = TIME_UNITS;
 
-export const HEXPIRE_HTTL_COMMANDS: readonly OrderedCommand[] = [
+export const HEXPIRE_HTTL_COMMANDS: readonly DatasetCommand[] = [
   expireCommand('hexpire', ex, 'seconds', 'Let hash fields expire after a number of seconds'),
   expireCommand('hpexpire', px, 'milliseconds', 'Let hash fields expire after a number of milliseconds'),
   expireCommand('hexpireat', exat, 'unix-time-seconds', 'Let hash fields expire at a Unix time in seconds'),

@@ -1,5 +1,5 @@
-import type { OrderedCommand } from '../core/command.ts';
-import type { OrderedCommandContext } from '../core/context.ts';
+import type { DatasetCommand } from '../core/command.ts';
+import type { DatasetContext } from '../core/context.ts';
 import { parseRandomPairs, visitRandom } from '../core/random-elements.ts';
 import { scanCollection } from '../core/scan-options.ts';
 import { OF_HASH } from './hset-hget.ts';
@@ -7,28 +7,28 @@ import { liveSize, withLiveFields } from './live-fields.ts';
 
 const OF_FIELDS = { ...OF_HASH, usage: 'key', arity: 2, flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;
 
-const HGETALL: OrderedCommand = {
+const HGETALL: DatasetCommand = {
   ...OF_FIELDS,
   name: 'hgetall',
   summary: 'Read a whole hash',
   run: context => replyFields(context, { fields: true, values: true }),
 };
 
-const HKEYS: OrderedCommand = {
+const HKEYS: DatasetCommand = {
   ...OF_FIELDS,
   name: 'hkeys',
   summary: 'List the field names of a hash',
   run: context => replyFields(context, { fields: true, values: false }),
 };
 
-const HVALS: OrderedCommand = {
+const HVALS: DatasetCommand = {
   ...OF_FIELDS,
   name: 'hvals',
   summary: 'List the values of a hash',
   run: context => replyFields(context, { fields: false, values: true }),
 };
 
-function replyFields({ args, keys, reply }: OrderedCommandContext, parts: Record<'fields' | 'values', boolean>): void {
+function replyFields({ args, keys, reply }: DatasetContext, parts: Record<'fields' | 'values', boolean>): void {
   const hash = keys.openHash(args[1]!);
   if (parts.fields && parts.values) reply.map(liveSize(hash));
   else reply.array(liveSize(hash));
@@ -39,7 +39,7 @@ function replyFields({ args, keys, reply }: OrderedCommandContext, parts: Record
   keys.inSlices(hash.size, (from, to) => hash.visit(from, to - from, write));
 }
 
-const HRANDFIELD: OrderedCommand = {
+const HRANDFIELD: DatasetCommand = {
   ...OF_FIELDS,
   name: 'hrandfield',
   usage: 'key [count [WITHVALUES]]',
@@ -70,7 +70,7 @@ const HRANDFIELD: OrderedCommand = {
   },
 };
 
-const HSCAN: OrderedCommand = {
+const HSCAN: DatasetCommand = {
   ...OF_FIELDS,
   name: 'hscan',
   usage: 'key cursor [MATCH pattern] [COUNT count]',
@@ -84,4 +84,4 @@ const HSCAN: OrderedCommand = {
     ),
 };
 
-export const HGETALL_HSCAN_COMMANDS: readonly OrderedCommand[] = [HGETALL, HKEYS, HVALS, HRANDFIELD, HSCAN];
+export const HGETALL_HSCAN_COMMANDS: readonly DatasetCommand[] = [HGETALL, HKEYS, HVALS, HRANDFIELD, HSCAN];

@@ -1,7 +1,7 @@
 import { NEVER } from '../../store/records/record.ts';
 import type { ExpiringHash } from '../core/collections.ts';
-import type { OrderedCommand } from '../core/command.ts';
-import type { OrderedCommandContext } from '../core/context.ts';
+import type { DatasetCommand } from '../core/command.ts';
+import type { DatasetContext } from '../core/context.ts';
 import { replyBulk } from '../core/replies.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import { type AccessOptions, parseAccessOptions, parseOnlyFields } from './field-arguments.ts';
@@ -9,7 +9,7 @@ import { OF_FIELD_EXPIRY, replyForFields } from './hexpire-httl.ts';
 
 const TIMES = 'EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds';
 
-const HGETDEL: OrderedCommand = {
+const HGETDEL: DatasetCommand = {
   ...OF_FIELD_EXPIRY,
   name: 'hgetdel',
   since: '8.0.0',
@@ -26,7 +26,7 @@ const HGETDEL: OrderedCommand = {
   },
 };
 
-const HGETEX: OrderedCommand = {
+const HGETEX: DatasetCommand = {
   ...OF_FIELD_EXPIRY,
   name: 'hgetex',
   since: '8.0.0',
@@ -55,7 +55,7 @@ const HGETEX: OrderedCommand = {
   },
 };
 
-const HSETEX: OrderedCommand = {
+const HSETEX: DatasetCommand = {
   ...OF_FIELD_EXPIRY,
   name: 'hsetex',
   since: '8.0.0',
@@ -79,7 +79,7 @@ const HSETEX: OrderedCommand = {
   },
 };
 
-function setFields(context: OrderedCommandContext, hash: ExpiringHash, { first, count, expiry }: AccessOptions): void {
+function setFields(context: DatasetContext, hash: ExpiringHash, { first, count, expiry }: AccessOptions): void {
   const { args, keys, reply, server } = context;
   const key = args[1]!;
   const isPast = typeof expiry === 'number' && expiry <= server.wallMs();
@@ -102,4 +102,4 @@ function setFields(context: OrderedCommandContext, hash: ExpiringHash, { first, 
   });
 }
 
-export const HGETEX_HSETEX_COMMANDS: readonly OrderedCommand[] = [HGETDEL, HGETEX, HSETEX];
+export const HGETEX_HSETEX_COMMANDS: readonly DatasetCommand[] = [HGETDEL, HGETEX, HSETEX];

@@ -2,8 +2,8 @@ import { isInfinite } from '../../redis/decimals.ts';
 import { parseShortInteger } from '../../resp/int64.ts';
 import { type Increment, NOT_A_FLOAT, NOT_AN_INTEGER, sumWith } from '../../store/operations/increment.ts';
 import { latin1Of, MAX_NUMBER_BYTES } from '../../store/records/counter-crdt.ts';
-import type { OrderedCommand } from '../core/command.ts';
-import type { OrderedCommandContext } from '../core/context.ts';
+import type { DatasetCommand } from '../core/command.ts';
+import type { DatasetContext } from '../core/context.ts';
 import { OF_HASH } from './hset-hget.ts';
 
 const OF_NUMBER = {
@@ -14,14 +14,14 @@ const OF_NUMBER = {
   keyFlags: ['RW', 'access', 'update'],
 } as const;
 
-const HINCRBY: OrderedCommand = {
+const HINCRBY: DatasetCommand = {
   ...OF_NUMBER,
   name: 'hincrby',
   summary: 'Increment a hash field by an integer',
   run: context => void (addShort(context) || addToField(context, true)),
 };
 
-const HINCRBYFLOAT: OrderedCommand = {
+const HINCRBYFLOAT: DatasetCommand = {
   ...OF_NUMBER,
   name: 'hincrbyfloat',
   summary: 'Increment a hash field by a floating-point number',
@@ -35,7 +35,7 @@ const OF_HASH_VALUE = new Map([
 ]);
 
 /** The common case, without BigInt. @returns false if a number is not a short integer; nothing has changed then. */
-function addShort({ args, keys, reply }: OrderedCommandContext): boolean {
+function addShort({ args, keys, reply }: DatasetContext): boolean {
   const amount = parseShortInteger(args[3]!);
   if (amount === undefined) return false;
   const hash = keys.openHash(args[1]!);
@@ -47,7 +47,7 @@ function addShort({ args, keys, reply }: OrderedCommandContext): boolean {
   return true;
 }
 
-function addToField({ args, keys, reply }: OrderedCommandContext, isInteger: boolean): void {
+function addToField({ args, keys, reply }: DatasetContext, isInteger: boolean): void {
   const [, key, field, increment] = args;
   const amount = increment!.length > MAX_NUMBER_BYTES ? '' : latin1Of(increment!);
   if (!isInteger && isInfinite(amount)) return reply.error('ERR value is NaN or Infinity');
@@ -63,4 +63,4 @@ function addToField({ args, keys, reply }: OrderedCommandContext, isInteger: boo
   else reply.bulkString(result.sum);
 }
 
-export const HINCRBY_COMMANDS: readonly OrderedCommand[] = [HINCRBY, HINCRBYFLOAT];
+export const HINCRBY_COMMANDS: readonly DatasetCommand[] = [HINCRBY, HINCRBYFLOAT];

@@ -1,18 +1,18 @@
-import { FIRST_ARGUMENT, type OrderedCommand } from '../core/command.ts';
-import type { OrderedCommandContext } from '../core/context.ts';
+import { type DatasetCommand, FIRST_ARGUMENT } from '../core/command.ts';
+import type { DatasetContext } from '../core/context.ts';
 import { wrongArity } from '../core/errors.ts';
 import { replyBoolean, replyBulk, replyCountOfArguments, replyForEach } from '../core/replies.ts';
 import { liveSize } from './live-fields.ts';
 
 export const OF_HASH = {
-  scope: 'ordered-keys',
+  scope: 'dataset',
   keys: FIRST_ARGUMENT,
   group: 'hash',
   crdt: true,
   logVersion: 2,
 } as const;
 
-const HSET: OrderedCommand = {
+const HSET: DatasetCommand = {
   ...OF_HASH,
   name: 'hset',
   usage: 'key (field value)...',
@@ -23,7 +23,7 @@ const HSET: OrderedCommand = {
   run: context => setFields(context, 'hset', added => context.reply.integer(added)),
 };
 
-const HMSET: OrderedCommand = {
+const HMSET: DatasetCommand = {
   ...HSET,
   name: 'hmset',
   event: 'hset',
@@ -32,7 +32,7 @@ const HMSET: OrderedCommand = {
 };
 
 /** @param done gets the number of new fields. */
-function setFields({ args, keys, reply }: OrderedCommandContext, name: string, done: (added: number) => void): void {
+function setFields({ args, keys, reply }: DatasetContext, name: string, done: (added: number) => void): void {
   if (args.length % 2 !== 0) return reply.error(wrongArity(name));
   const hash = keys.openHash(args[1]!);
   let added = 0;
@@ -45,7 +45,7 @@ function setFields({ args, keys, reply }: OrderedCommandContext, name: string, d
   );
 }
 
-const HSETNX: OrderedCommand = {
+const HSETNX: DatasetCommand = {
   ...OF_HASH,
   name: 'hsetnx',
   event: 'hset',
@@ -63,7 +63,7 @@ const HSETNX: OrderedCommand = {
   },
 };
 
-const HDEL: OrderedCommand = {
+const HDEL: DatasetCommand = {
   ...OF_HASH,
   name: 'hdel',
   usage: 'key field...',
@@ -77,7 +77,7 @@ const HDEL: OrderedCommand = {
   },
 };
 
-const HGET: OrderedCommand = {
+const HGET: DatasetCommand = {
   ...OF_HASH,
   name: 'hget',
   usage: 'key field',
@@ -88,7 +88,7 @@ const HGET: OrderedCommand = {
   run: ({ args, keys, reply }) => replyBulk(reply, keys.openHash(args[1]!).get(args[2]!)),
 };
 
-const HMGET: OrderedCommand = {
+const HMGET: DatasetCommand = {
   ...HGET,
   name: 'hmget',
   usage: 'key field...',
@@ -100,7 +100,7 @@ const HMGET: OrderedCommand = {
   },
 };
 
-const HEXISTS: OrderedCommand = {
+const HEXISTS: DatasetCommand = {
   ...HGET,
   name: 'hexists',
   keyFlags: ['RO'],
@@ -108,7 +108,7 @@ const HEXISTS: OrderedCommand = {
   run: ({ args, keys, reply }) => replyBoolean(reply, keys.openHash(args[1]!).get(args[2]!) !== undefined),
 };
 
-const HSTRLEN: OrderedCommand = {
+const HSTRLEN: DatasetCommand = {
   ...HGET,
   name: 'hstrlen',
   keyFlags: ['RO'],
@@ -116,7 +116,7 @@ const HSTRLEN: OrderedCommand = {
   run: ({ args, keys, reply }) => reply.integer(keys.openHash(args[1]!).get(args[2]!)?.length ?? 0),
 };
 
-const HLEN: OrderedCommand = {
+const HLEN: DatasetCommand = {
   ...HGET,
   name: 'hlen',
   usage: 'key',
@@ -126,7 +126,7 @@ const HLEN: OrderedCommand = {
   run: ({ args, keys, reply }) => reply.integer(liveSize(keys.openHash(args[1]!))),
 };
 
-export const HSET_HGET_COMMANDS: readonly OrderedCommand[] = [
+export const HSET_HGET_COMMANDS: readonly DatasetCommand[] = [
   HSET,
   HMSET,
   HSETNX,

@@ -1,5 +1,5 @@
 import { type Hash, isExpiring } from '../core/collections.ts';
-import type { OrderedKeys } from '../core/context.ts';
+import type { DatasetKeys } from '../core/context.ts';
 
 /** The number of fields that have not expired. */
 export function liveSize(hash: Hash): number {
@@ -10,7 +10,7 @@ export function liveSize(hash: Hash): number {
 export type LiveFields = Pick<Hash, 'size' | 'visit'>;
 
 /** Calls back, possibly in a later time slice. The work is proportional to the number of expired fields. */
-export function withLiveFields(keys: OrderedKeys, hash: Hash, use: (live: LiveFields) => void): void {
+export function withLiveFields(keys: DatasetKeys, hash: Hash, use: (live: LiveFields) => void): void {
   const size = liveSize(hash);
   if (!isExpiring(hash) || size === hash.size) return use(hash);
   const expired = new Uint32Array(hash.size - size);

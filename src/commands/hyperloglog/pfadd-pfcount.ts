@@ -1,12 +1,12 @@
-import { EVERY_ARGUMENT, FIRST_ARGUMENT, type OrderedCommand } from '../core/command.ts';
-import type { OrderedCommandContext, OrderedKeys } from '../core/context.ts';
+import { type DatasetCommand, EVERY_ARGUMENT, FIRST_ARGUMENT } from '../core/command.ts';
+import type { DatasetContext, DatasetKeys } from '../core/context.ts';
 import { replyBoolean } from '../core/replies.ts';
 import { cardinalityOf } from './cardinality.ts';
 import { HyperLogLog, REGISTERS } from './hyperloglog.ts';
 
-const OF_HYPERLOGLOG = { scope: 'ordered-keys', group: 'hyperloglog', logVersion: 2 } as const;
+const OF_HYPERLOGLOG = { scope: 'dataset', group: 'hyperloglog', logVersion: 2 } as const;
 
-const PFADD: OrderedCommand = {
+const PFADD: DatasetCommand = {
   ...OF_HYPERLOGLOG,
   name: 'pfadd',
   usage: 'key [element]...',
@@ -31,12 +31,12 @@ const PFADD: OrderedCommand = {
   },
 };
 
-function copyAt(keys: OrderedKeys, key: Buffer): HyperLogLog | undefined {
+function copyAt(keys: DatasetKeys, key: Buffer): HyperLogLog | undefined {
   const value = keys.findString(key)?.valueInPlace();
   return value && HyperLogLog.of(Buffer.from(value));
 }
 
-const PFCOUNT: OrderedCommand = {
+const PFCOUNT: DatasetCommand = {
   ...OF_HYPERLOGLOG,
   name: 'pfcount',
   usage: 'key...',
@@ -55,7 +55,7 @@ const PFCOUNT: OrderedCommand = {
   },
 };
 
-const PFMERGE: OrderedCommand = {
+const PFMERGE: DatasetCommand = {
   ...OF_HYPERLOGLOG,
   name: 'pfmerge',
   usage: 'destkey [sourcekey]...',
@@ -90,7 +90,7 @@ const COST_OF_MERGE = 1_000;
 
 /** Computes the maximum of each register over the command's keys, and whether any is dense. Skips missing keys. */
 function mergeAll(
-  { args, keys, keyspace }: OrderedCommandContext,
+  { args, keys, keyspace }: DatasetContext,
   done: (registers: Uint8Array, isOneDense: boolean) => void,
 ): void {
   const registers = new Uint8Array(REGISTERS);
@@ -109,4 +109,4 @@ function mergeAll(
   keys.inSlices((args.length - 1) * STEPS_PER_MERGE, merge, () => done(registers, isOneDense));
 }
 
-export const HYPERLOGLOG_COMMANDS: readonly OrderedCommand[] = [PFADD, PFCOUNT, PFMERGE];
+export const HYPERLOGLOG_COMMANDS: readonly DatasetCommand[] = [PFADD, PFCOUNT, PFMERGE];

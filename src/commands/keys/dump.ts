@@ -16,12 +16,12 @@ import { bytesOf } from '../../store/operations/detached-found.ts';
 import type { Found } from '../../store/operations/outcome.ts';
 import { type ExpiringHash, isExpiring, type SortedSet } from '../core/collections.ts';
 import { FIRST_ARGUMENT, type KeyCommand } from '../core/command.ts';
-import type { LongRead, OrderedKeys } from '../core/context.ts';
+import type { DatasetKeys, LongRead } from '../core/context.ts';
 import { MAX_REPLY_BYTES, replyTooLong } from '../core/errors.ts';
 import { visitReversed } from '../sorted-sets/sorted-set-command.ts';
 import { openStream } from '../streams/stream-command.ts';
 import { writeStream } from '../streams/stream-rdb.ts';
-import { isOrdered } from '../strings/compare-and-set.ts';
+import { isDataset } from '../strings/compare-and-set.ts';
 
 export const DUMP: KeyCommand = {
   name: 'dump',
@@ -37,7 +37,7 @@ export const DUMP: KeyCommand = {
   logVersion: 2,
   run({ args, keys, reply }) {
     const key = args[1]!;
-    if (isOrdered(keys)) return dumpInSlices(keys, key, reply);
+    if (isDataset(keys)) return dumpInSlices(keys, key, reply);
     keys.readInSlices(key, dumpString, args);
   },
 };
@@ -55,7 +55,7 @@ function dumpString(value: Uint8Array | undefined): LongRead {
   };
 }
 
-function dumpInSlices(keys: OrderedKeys, key: Buffer, reply: ReplyWriter): void {
+function dumpInSlices(keys: DatasetKeys, key: Buffer, reply: ReplyWriter): void {
   const found = keys.find(key);
   if (found === undefined) return reply.nullBulk();
   if (found.length > MAX_REPLY_BYTES) return reply.error(replyTooLong(MAX_REPLY_BYTES, found.length));
@@ -76,7 +76,7 @@ function dumpInSlices(keys: OrderedKeys, key: Buffer, reply: ReplyWriter): void 
  * @param keepsFieldExpiry false to encode the live fields of a hash as if they never expired.
  */
 export function encodeValue(
-  keys: OrderedKeys,
+  keys: DatasetKeys,
   key: Buffer,
   found: Found,
   done: (encoding: number, parts: readonly Uint8Array[]) => void,
@@ -96,7 +96,7 @@ export function encodeValue(
   );
 }
 
-function runSteps(keys: OrderedKeys, steps: Steps<void>, done: () => void): void {
+function runSteps(keys: DatasetKeys, steps: Steps<void>, done: () => void): void {
   keys.searchInSlices(Number.POSITIVE_INFINITY, () => steps.next().done === true, done);
 }
 
@@ -111,7 +111,7 @@ interface Source {
   write(from: number, count: number): void;
 }
 
-function sourceOf(keys: OrderedKeys, key: Buffer, { type, encoding }: Found, keepsFieldExpiry: boolean): Source {
+function sourceOf(keys: DatasetKeys, key: Buffer, { type, encoding }: Found, keepsFieldExpiry: boolean): Source {
   switch (type) {
     case 'list': {
       const list = keys.openList(key);

@@ -1,15 +1,15 @@
 import { DEFAULT_DATABASES } from '../../redis/databases.ts';
 import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { isKeyword, NO_SUCH_DATABASE, parseDatabase } from '../core/arguments.ts';
-import { type OrderedCommand, TWO_KEYS } from '../core/command.ts';
+import { type DatasetCommand, TWO_KEYS } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
 import type { DatabaseAccess } from '../core/context.ts';
 import { SAME_OBJECT, SYNTAX_ERROR } from '../core/errors.ts';
 
 const NO_SUCH_KEY = 'ERR no such key';
-const OF_KEYS = { scope: 'ordered-keys', keys: TWO_KEYS, laterKeyFlags: ['OW', 'update'], group: 'generic' } as const;
+const OF_KEYS = { scope: 'dataset', keys: TWO_KEYS, laterKeyFlags: ['OW', 'update'], group: 'generic' } as const;
 
-const RENAME: OrderedCommand = {
+const RENAME: DatasetCommand = {
   ...OF_KEYS,
   name: 'rename',
   crdt: true,
@@ -26,7 +26,7 @@ const RENAME: OrderedCommand = {
   },
 };
 
-const RENAMENX: OrderedCommand = {
+const RENAMENX: DatasetCommand = {
   ...OF_KEYS,
   name: 'renamenx',
   crdt: true,
@@ -45,7 +45,7 @@ const RENAMENX: OrderedCommand = {
   },
 };
 
-const COPY: OrderedCommand = {
+const COPY: DatasetCommand = {
   ...OF_KEYS,
   name: 'copy',
   crdt: true,
@@ -96,4 +96,4 @@ function parseCopyOptions(
   return { db, replaces };
 }
 
-export const RENAME_COPY_COMMANDS: readonly OrderedCommand[] = [RENAME, RENAMENX, COPY];
+export const RENAME_COPY_COMMANDS: readonly DatasetCommand[] = [RENAME, RENAMENX, COPY];

@@ -8,7 +8,7 @@ import { isStream, isStreamOfRedis8, streamParts } from '../../rdb/streams.ts';
 import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { NEVER } from '../../store/records/record.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { KeyCommandContext, OrderedKeys } from '../core/context.ts';
+import type { DatasetKeys, KeyCommandContext } from '../core/context.ts';
 import { takeInSlices } from '../core/time-slicing.ts';
 import { FIELD_EXPIRY_VERSION } from '../hashes/hexpire-httl.ts';
 import { Stream } from '../streams/stream.ts';
@@ -25,7 +25,7 @@ const BAD_FORMAT = 'ERR Bad data format';
  */
 export function restoreCollection(
   context: KeyCommandContext,
-  keys: OrderedKeys,
+  keys: DatasetKeys,
   payload: Payload,
   expiry: number,
 ): void {
@@ -55,7 +55,7 @@ export function restoreCollection(
 /** Fields that have expired are left out. Redis also uses these encodings for a hash whose fields once had an expiry. */
 function restoreExpiringHash(
   context: KeyCommandContext,
-  keys: OrderedKeys,
+  keys: DatasetKeys,
   expiry: number,
   read: () => Iterator<RdbElement, void>,
 ): void {
@@ -89,7 +89,7 @@ interface Parts<T> {
 
 function restoreParts<T>(
   { args, reply, server }: KeyCommandContext,
-  keys: OrderedKeys,
+  keys: DatasetKeys,
   expiry: number,
   { read, byteLength, fill }: Parts<T>,
 ): void {
@@ -111,7 +111,7 @@ function restoreParts<T>(
 
 /** Creates a collection, and returns a function that adds an element. */
 function filler(
-  keys: OrderedKeys,
+  keys: DatasetKeys,
   key: Buffer,
   { type }: Pick<CollectionEncoding, 'type'>,
   expiry: number,
@@ -152,6 +152,6 @@ export function rejectCorrupt<T>(read: () => T): T {
 }
 
 /** @throws CommandError */
-export function requireMemory(keys: OrderedKeys, bytes: number): void {
+export function requireMemory(keys: DatasetKeys, bytes: number): void {
   if (!keys.hasMemoryFor(bytes)) throw new CommandError(OUT_OF_MEMORY.error);
 }

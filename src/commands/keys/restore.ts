@@ -3,8 +3,8 @@ import { RdbInput } from '../../rdb/rdb-input.ts';
 import { ENCODING } from '../../rdb/value-output.ts';
 import { FIRST_ARGUMENT, type KeyCommand } from '../core/command.ts';
 import { CommandError, replyingErrors } from '../core/command-error.ts';
-import type { KeyCommandContext, OrderedKeys } from '../core/context.ts';
-import { isOrdered } from '../strings/compare-and-set.ts';
+import type { DatasetKeys, KeyCommandContext } from '../core/context.ts';
+import { isDataset } from '../strings/compare-and-set.ts';
 import { checkPayload } from './payload-check.ts';
 import { rejectCorrupt, requireMemory, restoreCollection } from './restore-collection.ts';
 import { parseRestoreOptions, parseTtl, type RestoreOptions, restoredExpiry } from './restore-options.ts';
@@ -32,7 +32,7 @@ export const RESTORE: KeyCommand = {
     const { args, keys, reply } = context;
     replyingErrors(reply, () => {
       const options = parseRestoreOptions(args);
-      if (isOrdered(keys)) restoreInSlices(context, keys, options);
+      if (isDataset(keys)) restoreInSlices(context, keys, options);
       else if (args[3]![0] === ENCODING.string) restoreString(context, options);
       else keys.call(args);
     });
@@ -62,7 +62,7 @@ function restoreString({ args, keys, server }: KeyCommandContext, { replaces, is
 /** On a replica. */
 function restoreInSlices(
   context: KeyCommandContext,
-  keys: OrderedKeys,
+  keys: DatasetKeys,
   { replaces, isAbsolute }: RestoreOptions,
 ): void {
   const { args, reply, server } = context;

@@ -1,7 +1,7 @@
 import { bytesOf } from '../../store/operations/detached-found.ts';
 import { integerOf, isKeyword } from '../core/arguments.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { OrderedKeys } from '../core/context.ts';
+import type { DatasetKeys } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 
 export interface SortOptions {
@@ -102,7 +102,7 @@ function parseSortPattern(pattern: Buffer): SortPattern {
 const ELEMENT = Buffer.from('#');
 
 /** Looks up the value for an element. It is valid until any key changes. */
-export function namedValue(keys: OrderedKeys, pattern: SortPattern, element: Buffer): Uint8Array | undefined {
+export function namedValue(keys: DatasetKeys, pattern: SortPattern, element: Buffer): Uint8Array | undefined {
   if (pattern === 'element') return element;
   if (pattern === 'nothing') return undefined;
   const key = Buffer.concat([pattern.before, element, pattern.after]);

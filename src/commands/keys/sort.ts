@@ -2,9 +2,9 @@ import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { parseDouble } from '../../redis/parse-double.ts';
 import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import type { List, MemberSet, SortedSet } from '../core/collections.ts';
-import { FIRST_ARGUMENT, type OrderedCommand } from '../core/command.ts';
+import { type DatasetCommand, FIRST_ARGUMENT } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { OrderedCommandContext, OrderedKeys } from '../core/context.ts';
+import type { DatasetContext, DatasetKeys } from '../core/context.ts';
 import { WRONG_TYPE } from '../core/errors.ts';
 import { sortInSlices } from '../core/incremental-sort.ts';
 import { replyBulk } from '../core/replies.ts';
@@ -18,7 +18,7 @@ const VALUES_OF_ELEMENTS = {
 };
 
 const OF_SORT = {
-  scope: 'ordered-keys',
+  scope: 'dataset',
   arity: -2,
   keys: FIRST_ARGUMENT,
   keyFlags: ['RO', 'access'],
@@ -28,7 +28,7 @@ const OF_SORT = {
   logVersion: 2,
 } as const;
 
-const SORT: OrderedCommand = {
+const SORT: DatasetCommand = {
   ...OF_SORT,
   name: 'sort',
   event: 'sortstore',
@@ -47,7 +47,7 @@ const SORT: OrderedCommand = {
   run: context => sort(context, parseSortOptions(context.args, true)),
 };
 
-const SORT_RO: OrderedCommand = {
+const SORT_RO: DatasetCommand = {
   ...OF_SORT,
   name: 'sort_ro',
   usage: 'key [BY pattern] [LIMIT (offset count)] [GET pattern]... [ASC|DESC] [ALPHA]',
@@ -63,7 +63,7 @@ interface Selection {
   at(index: number): Buffer;
 }
 
-function sort(context: OrderedCommandContext, options: SortOptions): void {
+function sort(context: DatasetContext, options: SortOptions): void {
   const { args, keys } = context;
   const source = openElements(keys, args[1]!);
   select(keys, source, options, selection =>
@@ -74,7 +74,7 @@ function sort(context: OrderedCommandContext, options: SortOptions): void {
   );
 }
 
-function openElements(keys: OrderedKeys, key: Buffer): List | MemberSet | SortedSet {
+function openElements(keys: DatasetKeys, key: Buffer): List | MemberSet | SortedSet {
   switch (keys.find(key)?.type) {
     case 'set':
       return keys.openSet(key);
@@ -89,7 +89,7 @@ function openElements(keys: OrderedKeys, key: Buffer): List | MemberSet | Sorted
 }
 
 function select(
-  keys: OrderedKeys,
+  keys: DatasetKeys,
   source: List | MemberSet | SortedSet,
   options: SortOptions,
   done: (selection: Selection) => void,
@@ -118,7 +118,7 @@ function select(
 }
 
 function copyElements(
-  keys: OrderedKeys,
+  keys: DatasetKeys,
   source: List | MemberSet | SortedSet,
   first: number,
   count: number,
@@ -134,7 +134,7 @@ type Compare = (a: number, b: number) => number;
 
 /** Builds a comparator on element indexes, and passes it to `done`. */
 function compareBy(
-  keys: OrderedKeys,
+  keys: DatasetKeys,
   elements: ValueCopies,
   { by, isAlpha }: Pick<SortOptions, 'by' | 'isAlpha'>,
   done: (compare: Compare) => void,
@@ -187,7 +187,7 @@ function scoreOf(value: Uint8Array | undefined): number {
 
 /** Resolves the `GET` patterns for each element. Without any, yields the elements. */
 function getValues(
-  keys: OrderedKeys,
+  keys: DatasetKeys,
   selection: Selection,
   { gets }: SortOptions,
   done: (values: ValueCopies) => void,
@@ -201,16 +201,16 @@ function getValues(
   eachInSlices(keys, selection.size * patterns.length, get, () => done(values));
 }
 
-function replyValues({ keys, reply }: OrderedCommandContext, values: ValueCopies): void {
+function replyValues({ keys, reply }: DatasetContext, values: ValueCopies): void {
   reply.array(values.size);
   eachInSlices(keys, values.size, i => replyBulk(reply, values.at(i)));
 }
 
-function storeValues({ keys, reply }: OrderedCommandContext, destination: Buffer, values: ValueCopies): void {
+function storeValues({ keys, reply }: DatasetContext, destination: Buffer, values: ValueCopies): void {
   if (!keys.hasMemoryFor(values.byteLength)) throw new CommandError(OUT_OF_MEMORY.error);
   const list = keys.newList(destination);
   const add = (i: number) => list.insert(i, values.at(i) ?? NO_BYTES);
   eachInSlices(keys, values.size, add, () => reply.integer(values.size));
 }
 
-export const SORT_COMMANDS: readonly OrderedCommand[] = [SORT, SORT_RO];
+export const SORT_COMMANDS: readonly DatasetCommand[] = [SORT, SORT_RO];

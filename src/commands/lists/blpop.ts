@@ -1,6 +1,6 @@
 import { awaitElements, type Blocking, lastTimeoutMsOf, timeoutMsOf } from '../core/blocking.ts';
-import { ALL_BUT_LAST, NO_KEYS, type OrderedCommand } from '../core/command.ts';
-import type { OrderedCommandContext } from '../core/context.ts';
+import { ALL_BUT_LAST, type DatasetCommand, NO_KEYS } from '../core/command.ts';
+import type { DatasetContext } from '../core/context.ts';
 import { findFirst, parseMultiplePop } from '../core/multiple-pop.ts';
 import { type End, endOf, OF_LIST, pop } from './list-command.ts';
 import { moveElement, OF_MOVE } from './lmove.ts';
@@ -16,7 +16,7 @@ const OF_POP = {
   keyFlags: ['RW', 'access', 'delete'],
 } as const;
 
-const BLPOP: OrderedCommand = {
+const BLPOP: DatasetCommand = {
   ...OF_POP,
   name: 'blpop',
   event: 'lpop',
@@ -25,7 +25,7 @@ const BLPOP: OrderedCommand = {
   run: context => popOne(context, 'left'),
 };
 
-const BRPOP: OrderedCommand = {
+const BRPOP: DatasetCommand = {
   ...OF_POP,
   name: 'brpop',
   event: 'rpop',
@@ -42,7 +42,7 @@ function blockingPop(push: string): Blocking {
   };
 }
 
-function popOne(context: OrderedCommandContext, end: End): void {
+function popOne(context: DatasetContext, end: End): void {
   const { args, keys, reply } = context;
   lastTimeoutMsOf(args, context.keys.logVersion);
   findFirst(
@@ -57,7 +57,7 @@ function popOne(context: OrderedCommandContext, end: End): void {
   );
 }
 
-const BLMPOP: OrderedCommand = {
+const BLMPOP: DatasetCommand = {
   ...OF_LIST,
   name: 'blmpop',
   usage: 'timeout numkeys key... (LEFT|RIGHT) [COUNT count]',
@@ -88,9 +88,9 @@ const OF_BLOCKING_MOVE = {
   formerly: { isNoScript: true },
   summary: 'Move an element from one list to another, blocking while the source is empty',
   blocking: { timeoutMsOf: lastTimeoutMsOf, awaited: args => awaitElements('list', [args[1]!]) },
-} as const satisfies Partial<OrderedCommand>;
+} as const satisfies Partial<DatasetCommand>;
 
-const BLMOVE: OrderedCommand = {
+const BLMOVE: DatasetCommand = {
   ...OF_BLOCKING_MOVE,
   name: 'blmove',
   usage: 'source destination (LEFT|RIGHT) (LEFT|RIGHT) timeout',
@@ -113,7 +113,7 @@ function endsOf([, , , from, to]: readonly Buffer[]): readonly [End, End] {
   return [endOf(from!), endOf(to!)];
 }
 
-const BRPOPLPUSH: OrderedCommand = {
+const BRPOPLPUSH: DatasetCommand = {
   ...OF_BLOCKING_MOVE,
   name: 'brpoplpush',
   usage: 'source destination timeout',
@@ -124,4 +124,4 @@ const BRPOPLPUSH: OrderedCommand = {
   },
 };
 
-export const BLPOP_COMMANDS: readonly OrderedCommand[] = [BLPOP, BRPOP, BLMPOP, BLMOVE, BRPOPLPUSH];
+export const BLPOP_COMMANDS: readonly DatasetCommand[] = [BLPOP, BRPOP, BLMPOP, BLMOVE, BRPOPLPUSH];

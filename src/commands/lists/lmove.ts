@@ -1,5 +1,5 @@
-import { type OrderedCommand, TWO_KEYS } from '../core/command.ts';
-import type { OrderedCommandContext } from '../core/context.ts';
+import { type DatasetCommand, TWO_KEYS } from '../core/command.ts';
+import type { DatasetContext } from '../core/context.ts';
 import { type End, endOf, OF_LIST, POPPED, PUSHED, pop, push } from './list-command.ts';
 
 export const OF_MOVE = {
@@ -10,7 +10,7 @@ export const OF_MOVE = {
   laterKeyFlags: ['RW', 'insert'],
 } as const;
 
-const LMOVE: OrderedCommand = {
+const LMOVE: DatasetCommand = {
   ...OF_MOVE,
   name: 'lmove',
   usage: 'source destination (LEFT|RIGHT) (LEFT|RIGHT)',
@@ -22,7 +22,7 @@ const LMOVE: OrderedCommand = {
   },
 };
 
-const RPOPLPUSH: OrderedCommand = {
+const RPOPLPUSH: DatasetCommand = {
   ...OF_MOVE,
   name: 'rpoplpush',
   usage: 'source destination',
@@ -32,7 +32,7 @@ const RPOPLPUSH: OrderedCommand = {
 };
 
 /** Moves an element from the source list to the destination, and replies with it, or with null. */
-export function moveElement({ args, keys, reply }: OrderedCommandContext, from: End, to: End): void {
+export function moveElement({ args, keys, reply }: DatasetContext, from: End, to: End): void {
   const [, source, destination] = args;
   const list = keys.openList(source!);
   if (list.size === 0) return reply.nullBulk();
@@ -46,4 +46,4 @@ export function moveElement({ args, keys, reply }: OrderedCommandContext, from: 
   reply.bulk(element);
 }
 
-export const LMOVE_COMMANDS: readonly OrderedCommand[] = [LMOVE, RPOPLPUSH];
+export const LMOVE_COMMANDS: readonly DatasetCommand[] = [LMOVE, RPOPLPUSH];

@@ -1,7 +1,7 @@
 import { integerFrom } from '../core/arguments.ts';
 import type { List } from '../core/collections.ts';
-import { NO_KEYS, type OrderedCommand } from '../core/command.ts';
-import type { OrderedCommandContext } from '../core/context.ts';
+import { type DatasetCommand, NO_KEYS } from '../core/command.ts';
+import type { DatasetContext } from '../core/context.ts';
 import { wrongArity } from '../core/errors.ts';
 import { findFirst, type MultiplePop, parseMultiplePop } from '../core/multiple-pop.ts';
 import { removePositions } from '../core/time-slicing.ts';
@@ -15,21 +15,21 @@ const OF_POP = {
   keyFlags: ['RW', 'access', 'delete'],
 } as const;
 
-const LPOP: OrderedCommand = {
+const LPOP: DatasetCommand = {
   ...OF_POP,
   name: 'lpop',
   summary: 'Pop elements from the head of a list',
   run: context => popFromKey(context, 'lpop', 'left'),
 };
 
-const RPOP: OrderedCommand = {
+const RPOP: DatasetCommand = {
   ...OF_POP,
   name: 'rpop',
   summary: 'Pop elements from the tail of a list',
   run: context => popFromKey(context, 'rpop', 'right'),
 };
 
-function popFromKey(context: OrderedCommandContext, name: string, end: End): void {
+function popFromKey(context: DatasetContext, name: string, end: End): void {
   const { args, keys, reply } = context;
   if (args.length > 3) return reply.error(wrongArity(name));
   const count = args.length === 3 ? integerFrom(0, args[2]!, 'ERR value is out of range, must be positive') : undefined;
@@ -41,7 +41,7 @@ function popFromKey(context: OrderedCommandContext, name: string, end: End): voi
 }
 
 /** Pops up to `count` elements, and replies with them in pop order. */
-function popElements({ keys, reply }: OrderedCommandContext, key: Buffer, list: List, end: End, count: number): void {
+function popElements({ keys, reply }: DatasetContext, key: Buffer, list: List, end: End, count: number): void {
   const { size } = list;
   const popped = Math.min(count, size);
   reply.array(popped);
@@ -61,7 +61,7 @@ function popElements({ keys, reply }: OrderedCommandContext, key: Buffer, list: 
   );
 }
 
-const LMPOP: OrderedCommand = {
+const LMPOP: DatasetCommand = {
   ...OF_LIST,
   name: 'lmpop',
   usage: 'numkeys key... (LEFT|RIGHT) [COUNT count]',
@@ -75,7 +75,7 @@ const LMPOP: OrderedCommand = {
 };
 
 /** Pops from the first non-empty key, and replies with its name and the elements. */
-export function popFromFirst(context: OrderedCommandContext, { names, end, count }: MultiplePop<End>): void {
+export function popFromFirst(context: DatasetContext, { names, end, count }: MultiplePop<End>): void {
   const { keys, reply } = context;
   const found = (key: Buffer, list: List): void => {
     reply.array(2);
@@ -85,4 +85,4 @@ export function popFromFirst(context: OrderedCommandContext, { names, end, count
   findFirst(context, names, key => keys.openList(key), found);
 }
 
-export const LPOP_COMMANDS: readonly OrderedCommand[] = [LPOP, RPOP, LMPOP];
+export const LPOP_COMMANDS: readonly DatasetCommand[] = [LPOP, RPOP, LMPOP];

@@ -1,14 +1,14 @@
 import { integerFrom, integerOf, isKeyword } from '../core/arguments.ts';
 import type { List } from '../core/collections.ts';
-import type { OrderedCommand } from '../core/command.ts';
+import type { DatasetCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { OrderedKeys } from '../core/context.ts';
+import type { DatasetKeys } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import { type End, OF_LIST } from './list-command.ts';
 
-const LPOS: OrderedCommand = {
+const LPOS: DatasetCommand = {
   ...OF_LIST,
   name: 'lpos',
   usage: 'key element [RANK rank] [COUNT num-matches] [MAXLEN len]',
@@ -67,7 +67,7 @@ function parsePositionOptions(args: readonly Buffer[], logVersion: number): Posi
   return { rank, count, maxLength: maxLength === 0 ? Number.POSITIVE_INFINITY : maxLength };
 }
 
-const LREM: OrderedCommand = {
+const LREM: DatasetCommand = {
   ...OF_LIST,
   name: 'lrem',
   usage: 'key count element',
@@ -103,7 +103,7 @@ function removeAll(list: List, positions: readonly number[]): void {
   }
 }
 
-const LINSERT: OrderedCommand = {
+const LINSERT: DatasetCommand = {
   ...OF_LIST,
   name: 'linsert',
   usage: 'key (BEFORE|AFTER) pivot element',
@@ -151,7 +151,7 @@ const EARLY_EXIT_VERSION = 3;
  * @param isEnough receives the matches of each range in search order, and may remove them.
  */
 function searchList(
-  keys: OrderedKeys,
+  keys: DatasetKeys,
   list: List,
   { element, end, maxLength = Number.POSITIVE_INFINITY }: Search,
   isEnough: (positions: readonly number[]) => boolean,
@@ -176,4 +176,4 @@ function searchList(
   keys.searchInSlices(Math.min(size, maxLength), searchSlice, done);
 }
 
-export const LPOS_LREM_COMMANDS: readonly OrderedCommand[] = [LPOS, LREM, LINSERT];
+export const LPOS_LREM_COMMANDS: readonly DatasetCommand[] = [LPOS, LREM, LINSERT];

@@ -1,7 +1,7 @@
 import { integerOf } from '../core/arguments.ts';
 import type { Span } from '../core/collections.ts';
-import type { OrderedCommand } from '../core/command.ts';
-import type { OrderedCommandContext } from '../core/context.ts';
+import type { DatasetCommand } from '../core/command.ts';
+import type { DatasetContext } from '../core/context.ts';
 import { replyBulk } from '../core/replies.ts';
 import { eachInSlices, removePositions } from '../core/time-slicing.ts';
 import { type End, OF_LIST, push } from './list-command.ts';
@@ -14,21 +14,21 @@ const OF_PUSH = {
   keyFlags: ['RW', 'insert'],
 } as const;
 
-const LPUSH: OrderedCommand = {
+const LPUSH: DatasetCommand = {
   ...OF_PUSH,
   name: 'lpush',
   summary: 'Push elements onto the head of a list',
   run: context => pushAll(context, 'left'),
 };
 
-const RPUSH: OrderedCommand = {
+const RPUSH: DatasetCommand = {
   ...OF_PUSH,
   name: 'rpush',
   summary: 'Push elements onto the tail of a list',
   run: context => pushAll(context, 'right'),
 };
 
-const LPUSHX: OrderedCommand = {
+const LPUSHX: DatasetCommand = {
   ...OF_PUSH,
   name: 'lpushx',
   event: 'lpush',
@@ -36,7 +36,7 @@ const LPUSHX: OrderedCommand = {
   run: context => pushToExisting(context, 'left'),
 };
 
-const RPUSHX: OrderedCommand = {
+const RPUSHX: DatasetCommand = {
   ...OF_PUSH,
   name: 'rpushx',
   event: 'rpush',
@@ -44,19 +44,19 @@ const RPUSHX: OrderedCommand = {
   run: context => pushToExisting(context, 'right'),
 };
 
-function pushToExisting(context: OrderedCommandContext, end: End): void {
+function pushToExisting(context: DatasetContext, end: End): void {
   const { args, keys, reply } = context;
   if (keys.openList(args[1]!).size === 0) reply.integer(0);
   else pushAll(context, end);
 }
 
-function pushAll({ args, keys, reply }: OrderedCommandContext, end: End): void {
+function pushAll({ args, keys, reply }: DatasetContext, end: End): void {
   const list = keys.openList(args[1]!);
   const add = (i: number) => push(list, end, args[2 + i]!);
   eachInSlices(keys, args.length - 2, add, () => reply.integer(list.size));
 }
 
-const LLEN: OrderedCommand = {
+const LLEN: DatasetCommand = {
   ...OF_LIST,
   name: 'llen',
   usage: 'key',
@@ -67,7 +67,7 @@ const LLEN: OrderedCommand = {
   run: ({ args, keys, reply }) => reply.integer(keys.openList(args[1]!).size),
 };
 
-const LINDEX: OrderedCommand = {
+const LINDEX: DatasetCommand = {
   ...OF_LIST,
   name: 'lindex',
   usage: 'key index',
@@ -81,7 +81,7 @@ const LINDEX: OrderedCommand = {
   },
 };
 
-const LSET: OrderedCommand = {
+const LSET: DatasetCommand = {
   ...OF_LIST,
   name: 'lset',
   usage: 'key index element',
@@ -111,7 +111,7 @@ function rangeOf(start: number, stop: number, size: number): Span {
   return { from, to: Math.max(from, to) };
 }
 
-const LRANGE: OrderedCommand = {
+const LRANGE: DatasetCommand = {
   ...OF_LIST,
   name: 'lrange',
   usage: 'key start stop',
@@ -129,7 +129,7 @@ const LRANGE: OrderedCommand = {
   },
 };
 
-const LTRIM: OrderedCommand = {
+const LTRIM: DatasetCommand = {
   ...OF_LIST,
   name: 'ltrim',
   usage: 'key start stop',
@@ -150,7 +150,7 @@ const LTRIM: OrderedCommand = {
   },
 };
 
-export const LPUSH_LRANGE_COMMANDS: readonly OrderedCommand[] = [
+export const LPUSH_LRANGE_COMMANDS: readonly DatasetCommand[] = [
   LPUSH,
   RPUSH,
   LPUSHX,

@@ -1,11 +1,11 @@
-import { type Command, FIRST_ARGUMENT, type OrderedCommand, TWO_KEYS } from '../core/command.ts';
+import { type Command, type DatasetCommand, FIRST_ARGUMENT, TWO_KEYS } from '../core/command.ts';
 import { replyBoolean, replyCountOfArguments, replyForEach } from '../core/replies.ts';
 import { scanCollection } from '../core/scan-options.ts';
 import { replyMembers } from './set-selection.ts';
 
-export const OF_SET = { scope: 'ordered-keys', keys: FIRST_ARGUMENT, group: 'set', crdt: true, logVersion: 2 } as const;
+export const OF_SET = { scope: 'dataset', keys: FIRST_ARGUMENT, group: 'set', crdt: true, logVersion: 2 } as const;
 
-const SADD: OrderedCommand = {
+const SADD: DatasetCommand = {
   ...OF_SET,
   name: 'sadd',
   usage: 'key member...',
@@ -19,7 +19,7 @@ const SADD: OrderedCommand = {
   },
 };
 
-const SREM: OrderedCommand = {
+const SREM: DatasetCommand = {
   ...OF_SET,
   name: 'srem',
   usage: 'key member...',
@@ -33,7 +33,7 @@ const SREM: OrderedCommand = {
   },
 };
 
-const SMOVE: OrderedCommand = {
+const SMOVE: DatasetCommand = {
   ...OF_SET,
   name: 'smove',
   usage: 'source destination member',
@@ -59,7 +59,7 @@ const SMOVE: OrderedCommand = {
   },
 };
 
-const SISMEMBER: OrderedCommand = {
+const SISMEMBER: DatasetCommand = {
   ...OF_SET,
   name: 'sismember',
   usage: 'key member',
@@ -70,7 +70,7 @@ const SISMEMBER: OrderedCommand = {
   run: ({ args, keys, reply }) => replyBoolean(reply, keys.openSet(args[1]!).has(args[2]!)),
 };
 
-const SMISMEMBER: OrderedCommand = {
+const SMISMEMBER: DatasetCommand = {
   ...OF_SET,
   name: 'smismember',
   usage: 'key member...',
@@ -84,7 +84,7 @@ const SMISMEMBER: OrderedCommand = {
   },
 };
 
-const SCARD: OrderedCommand = {
+const SCARD: DatasetCommand = {
   ...OF_SET,
   name: 'scard',
   usage: 'key',
@@ -95,7 +95,7 @@ const SCARD: OrderedCommand = {
   run: ({ args, keys, reply }) => reply.integer(keys.openSet(args[1]!).size),
 };
 
-const SMEMBERS: OrderedCommand = {
+const SMEMBERS: DatasetCommand = {
   ...OF_SET,
   name: 'smembers',
   usage: 'key',
@@ -106,7 +106,7 @@ const SMEMBERS: OrderedCommand = {
   run: ({ args, keys, reply }) => replyMembers(keys, reply, keys.openSet(args[1]!)),
 };
 
-const SSCAN: OrderedCommand = {
+const SSCAN: DatasetCommand = {
   ...OF_SET,
   name: 'sscan',
   usage: 'key cursor [MATCH pattern] [COUNT count]',

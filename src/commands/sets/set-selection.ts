@@ -1,6 +1,6 @@
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { MemberSet } from '../core/collections.ts';
-import type { OrderedKeys } from '../core/context.ts';
+import type { DatasetKeys } from '../core/context.ts';
 
 /** The part of a set that a selection needs. Slices are visited in order. */
 type Visited = Pick<MemberSet, 'size' | 'visit'>;
@@ -42,7 +42,7 @@ function joined(sets: readonly MemberSet[]): Visited {
 
 /** Visits the selected members, time-sliced. The more lookups a member takes, the smaller the slices. */
 function visitSelection(
-  keys: OrderedKeys,
+  keys: DatasetKeys,
   { set, has, lookups }: Selection,
   visitor: {
     each(member: Buffer, position: number): void;
@@ -66,13 +66,13 @@ function visitSelection(
 }
 
 /** Replies with all members of a set. */
-export function replyMembers(keys: OrderedKeys, reply: ReplyWriter, set: MemberSet, done = () => {}): void {
+export function replyMembers(keys: DatasetKeys, reply: ReplyWriter, set: MemberSet, done = () => {}): void {
   reply.set(set.size);
   keys.inSlices(set.size, (from, to) => set.visit(from, to - from, member => reply.bulk(member)), done);
 }
 
 /** Replies with the selected members. The count comes first, so the set is visited twice. */
-export function replySelection(keys: OrderedKeys, reply: ReplyWriter, selection: Selection): void {
+export function replySelection(keys: DatasetKeys, reply: ReplyWriter, selection: Selection): void {
   const { set } = selection;
   const isSelected = new Uint8Array(set.size);
   let selected = 0;
@@ -91,7 +91,7 @@ export function replySelection(keys: OrderedKeys, reply: ReplyWriter, selection:
 }
 
 /** Replies with the size of a selection. @param limit stops counting there; 0 means no limit. */
-export function replySize(keys: OrderedKeys, reply: ReplyWriter, selection: Selection, limit: number): void {
+export function replySize(keys: DatasetKeys, reply: ReplyWriter, selection: Selection, limit: number): void {
   const max = limit === 0 ? Number.POSITIVE_INFINITY : limit;
   let size = 0;
   visitSelection(keys, selection, {
@@ -101,7 +101,7 @@ export function replySize(keys: OrderedKeys, reply: ReplyWriter, selection: Sele
   });
 }
 
-export function addSelection(keys: OrderedKeys, selection: Selection, target: MemberSet, done: () => void): void {
+export function addSelection(keys: DatasetKeys, selection: Selection, target: MemberSet, done: () => void): void {
   const copies: Buffer[] = [];
   visitSelection(keys, selection, {
     each: member => copies.push(Buffer.from(member)),

@@ -1,7 +1,7 @@
 import { isKeyword, parseInteger } from '../core/arguments.ts';
 import type { MemberSet } from '../core/collections.ts';
-import { EVERY_ARGUMENT, NO_KEYS, type OrderedCommand } from '../core/command.ts';
-import type { OrderedCommandContext, OrderedKeys } from '../core/context.ts';
+import { type DatasetCommand, EVERY_ARGUMENT, NO_KEYS } from '../core/command.ts';
+import type { DatasetContext, DatasetKeys } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import { OF_SET } from './sadd-smembers.ts';
@@ -25,7 +25,7 @@ const OF_STORE = {
   laterKeyFlags: ['RO', 'access'],
 } as const;
 
-const SINTER: OrderedCommand = {
+const SINTER: DatasetCommand = {
   ...OF_SETS,
   name: 'sinter',
   summary: 'Return the intersection of sets',
@@ -33,7 +33,7 @@ const SINTER: OrderedCommand = {
     openSets(keys, args.slice(1), sets => replySelection(keys, reply, intersectionOf(sets))),
 };
 
-const SINTERSTORE: OrderedCommand = {
+const SINTERSTORE: DatasetCommand = {
   ...OF_STORE,
   name: 'sinterstore',
   keyFlags: ['RW', 'update'],
@@ -41,7 +41,7 @@ const SINTERSTORE: OrderedCommand = {
   run: context => openSets(context.keys, context.args.slice(2), sets => store(context, intersectionOf(sets))),
 };
 
-const SINTERCARD: OrderedCommand = {
+const SINTERCARD: DatasetCommand = {
   ...OF_SETS,
   name: 'sintercard',
   usage: 'numkeys key... [LIMIT limit]',
@@ -71,7 +71,7 @@ function parseLimit(options: readonly Buffer[]): number | string {
   return limit;
 }
 
-const SUNION: OrderedCommand = {
+const SUNION: DatasetCommand = {
   ...OF_SETS,
   name: 'sunion',
   summary: 'Return the union of sets',
@@ -82,14 +82,14 @@ const SUNION: OrderedCommand = {
     }),
 };
 
-const SUNIONSTORE: OrderedCommand = {
+const SUNIONSTORE: DatasetCommand = {
   ...OF_STORE,
   name: 'sunionstore',
   summary: 'Like SUNION, but store the result in a key',
   run: context => openSets(context.keys, context.args.slice(2), sets => store(context, allOf(sets))),
 };
 
-const SDIFF: OrderedCommand = {
+const SDIFF: DatasetCommand = {
   ...OF_SETS,
   name: 'sdiff',
   summary: 'Return the difference between the first set and the others',
@@ -97,7 +97,7 @@ const SDIFF: OrderedCommand = {
     openSets(keys, args.slice(1), sets => subtract(keys, sets, rest => replySelection(keys, reply, rest))),
 };
 
-const SDIFFSTORE: OrderedCommand = {
+const SDIFFSTORE: DatasetCommand = {
   ...OF_STORE,
   name: 'sdiffstore',
   summary: 'Like SDIFF, but store the result in a key',
@@ -106,14 +106,14 @@ const SDIFFSTORE: OrderedCommand = {
 };
 
 /** @throws CommandError if one of the keys has a value of another type. */
-function openSets(keys: OrderedKeys, names: readonly Buffer[], done: (sets: readonly MemberSet[]) => void): void {
+function openSets(keys: DatasetKeys, names: readonly Buffer[], done: (sets: readonly MemberSet[]) => void): void {
   const sets: MemberSet[] = [];
   const open = (i: number) => sets.push(keys.openSet(names[i]!));
   eachInSlices(keys, names.length, open, () => done(sets));
 }
 
 /** Stores the selection in the destination, which may be one of the sources, and replies with its size. */
-function store({ args, keys, reply }: OrderedCommandContext, selection: Selection): void {
+function store({ args, keys, reply }: DatasetContext, selection: Selection): void {
   const stored = keys.newSet(args[1]!);
   addSelection(keys, selection, stored, () => reply.integer(stored.size));
 }
@@ -132,7 +132,7 @@ function intersectionOf(sets: readonly MemberSet[]): Selection {
  * Selects the members that only the first set has. Looks up each in all other sets, or, if those are small, in their
  * union.
  */
-function subtract(keys: OrderedKeys, sets: readonly MemberSet[], done: (rest: Selection) => void): void {
+function subtract(keys: DatasetKeys, sets: readonly MemberSet[], done: (rest: Selection) => void): void {
   const [first, ...others] = sets as [MemberSet, ...MemberSet[]];
   const members = sets.reduce((sum, { size }) => sum + size, 0);
   // As in Redis: most lookups end early, because a member is in one of the larger sets.
@@ -147,7 +147,7 @@ function subtract(keys: OrderedKeys, sets: readonly MemberSet[], done: (rest: Se
   );
 }
 
-export const SINTER_SUNION_COMMANDS: readonly OrderedCommand[] = [
+export const SINTER_SUNION_COMMANDS: readonly DatasetCommand[] = [
   SINTER,
   SINTERSTORE,
   SINTERCARD,

@@ -1,14 +1,14 @@
 import { parseInteger } from '../core/arguments.ts';
 import type { MemberSet } from '../core/collections.ts';
-import type { OrderedCommand } from '../core/command.ts';
-import type { OrderedCommandContext } from '../core/context.ts';
+import type { DatasetCommand } from '../core/command.ts';
+import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { parseRandomCount, visitRandom } from '../core/random-elements.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import { OF_SET } from './sadd-smembers.ts';
 import { replyMembers } from './set-selection.ts';
 
-const SRANDMEMBER: OrderedCommand = {
+const SRANDMEMBER: DatasetCommand = {
   ...OF_SET,
   name: 'srandmember',
   usage: 'key [count]',
@@ -27,7 +27,7 @@ const SRANDMEMBER: OrderedCommand = {
   },
 };
 
-const SPOP: OrderedCommand = {
+const SPOP: DatasetCommand = {
   ...OF_SET,
   name: 'spop',
   usage: 'key [count]',
@@ -45,7 +45,7 @@ const SPOP: OrderedCommand = {
   },
 };
 
-function popSeveral({ args, keys, reply }: OrderedCommandContext): void {
+function popSeveral({ args, keys, reply }: DatasetContext): void {
   const key = args[1]!;
   const count = parseInteger(args[2]!);
   if (count === undefined || count < 0) return reply.error('ERR value is out of range, must be positive');
@@ -60,11 +60,11 @@ function popSeveral({ args, keys, reply }: OrderedCommandContext): void {
 }
 
 /** Removes a random member. @returns a copy of it. */
-function popAny(keys: OrderedCommandContext['keys'], set: MemberSet): Buffer {
+function popAny(keys: DatasetContext['keys'], set: MemberSet): Buffer {
   const popped: Buffer[] = [];
   set.visit(keys.random(set.size), 1, member => popped.push(Buffer.from(member)));
   set.delete(popped[0]!);
   return popped[0]!;
 }
 
-export const SPOP_COMMANDS: readonly OrderedCommand[] = [SRANDMEMBER, SPOP];
+export const SPOP_COMMANDS: readonly DatasetCommand[] = [SRANDMEMBER, SPOP];

@@ -1,6 +1,6 @@
 import { awaitElements, lastTimeoutMsOf, timeoutMsOf } from '../core/blocking.ts';
-import { ALL_BUT_LAST, NO_KEYS, type OrderedCommand } from '../core/command.ts';
-import type { OrderedCommandContext } from '../core/context.ts';
+import { ALL_BUT_LAST, type DatasetCommand, NO_KEYS } from '../core/command.ts';
+import type { DatasetContext } from '../core/context.ts';
 import { findFirst, parseMultiplePop } from '../core/multiple-pop.ts';
 import { OF_SORTED_SET, writeScore } from './sorted-set-command.ts';
 import { isMaxOf, popFromFirst, popMembers } from './zpop.ts';
@@ -15,7 +15,7 @@ const OF_POP = {
   keys: ALL_BUT_LAST,
   keyFlags: ['RW', 'access', 'delete'],
   blocking: { timeoutMsOf: lastTimeoutMsOf, awaited: args => awaitElements('zset', args.slice(1, -1)), undo },
-} as const satisfies Partial<OrderedCommand>;
+} as const satisfies Partial<DatasetCommand>;
 
 /** @param taken the key, then each member and its score. */
 function undo(_: readonly Buffer[], [key, ...taken]: readonly Buffer[]): readonly Buffer[] {
@@ -23,7 +23,7 @@ function undo(_: readonly Buffer[], [key, ...taken]: readonly Buffer[]): readonl
   return [Buffer.from('ZADD'), key!, ...pairs];
 }
 
-const BZPOPMIN: OrderedCommand = {
+const BZPOPMIN: DatasetCommand = {
   ...OF_POP,
   name: 'bzpopmin',
   event: 'zpopmin',
@@ -31,7 +31,7 @@ const BZPOPMIN: OrderedCommand = {
   run: context => popOne(context, false),
 };
 
-const BZPOPMAX: OrderedCommand = {
+const BZPOPMAX: DatasetCommand = {
   ...OF_POP,
   name: 'bzpopmax',
   event: 'zpopmax',
@@ -39,7 +39,7 @@ const BZPOPMAX: OrderedCommand = {
   run: context => popOne(context, true),
 };
 
-function popOne(context: OrderedCommandContext, isMax: boolean): void {
+function popOne(context: DatasetContext, isMax: boolean): void {
   const { args, keys, reply } = context;
   lastTimeoutMsOf(args, context.keys.logVersion);
   findFirst(
@@ -56,7 +56,7 @@ function popOne(context: OrderedCommandContext, isMax: boolean): void {
   );
 }
 
-const BZMPOP: OrderedCommand = {
+const BZMPOP: DatasetCommand = {
   ...OF_SORTED_SET,
   crdt: false,
   name: 'bzmpop',
@@ -79,4 +79,4 @@ const BZMPOP: OrderedCommand = {
   },
 };
 
-export const BZPOP_COMMANDS: readonly OrderedCommand[] = [BZPOPMIN, BZPOPMAX, BZMPOP];
+export const BZPOP_COMMANDS: readonly DatasetCommand[] = [BZPOPMIN, BZPOPMAX, BZMPOP];

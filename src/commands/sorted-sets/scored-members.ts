@@ -1,6 +1,6 @@
 import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { OrderedCommandContext } from '../core/context.ts';
+import type { DatasetContext } from '../core/context.ts';
 import { MAX_REPLY_BYTES, replyTooLong } from '../core/errors.ts';
 import { sortInSlices } from '../core/incremental-sort.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
@@ -46,7 +46,7 @@ export class ScoredMembers {
   }
 
   /** Replies with the members in sorted-set order. @throws CommandError if the reply would be too long. */
-  reply(context: OrderedCommandContext, withScores: boolean): void {
+  reply(context: DatasetContext, withScores: boolean): void {
     const { byteLength } = this.#members;
     if (byteLength > MAX_REPLY_BYTES) throw new CommandError(replyTooLong(MAX_REPLY_BYTES, byteLength));
     if (this.#isSorted) return this.#replyInOrder(context, withScores, index => index);
@@ -56,7 +56,7 @@ export class ScoredMembers {
     );
   }
 
-  #replyInOrder(context: OrderedCommandContext, withScores: boolean, indexOf: (rank: number) => number): void {
+  #replyInOrder(context: DatasetContext, withScores: boolean, indexOf: (rank: number) => number): void {
     const { keys, reply } = context;
     beginMembers(reply, this.size, withScores);
     eachInSlices(keys, this.size, rank => {
@@ -70,7 +70,7 @@ export class ScoredMembers {
    *
    * @throws CommandError if they exceed the memory limit.
    */
-  store({ keys, reply }: OrderedCommandContext, key: Buffer): void {
+  store({ keys, reply }: DatasetContext, key: Buffer): void {
     if (!keys.hasMemoryFor(this.#members.byteLength + MEMBER_BYTES * this.size))
       throw new CommandError(OUT_OF_MEMORY.error);
     const stored = keys.newSortedSet(key);

@@ -1,12 +1,12 @@
 import { fnv1a } from '../../lib/fnv1a.ts';
 import { keyName } from '../../redis/key-name.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { OrderedKeys } from '../core/context.ts';
+import type { DatasetKeys } from '../core/context.ts';
 import { ScoredMembers } from './scored-members.ts';
 import type { Aggregate, SetQuery, WeightedSet } from './weighted-sets.ts';
 
 /** Passes the result to `done`, possibly in a later event-loop iteration. */
-export type SetOperation = (keys: OrderedKeys, query: SetQuery, done: (result: ScoredMembers) => void) => void;
+export type SetOperation = (keys: DatasetKeys, query: SetQuery, done: (result: ScoredMembers) => void) => void;
 
 /** The maximum size of a JavaScript `Map` or `Set`. */
 const MAX_ENTRIES = 2 ** 24;
@@ -43,7 +43,7 @@ export const intersection: SetOperation = (keys, query, done) => {
 };
 
 /** Counts the members of the intersection, up to the limit. */
-export function countCommon(keys: OrderedKeys, query: SetQuery, done: (count: number) => void): void {
+export function countCommon(keys: DatasetKeys, query: SetQuery, done: (count: number) => void): void {
   let count = 0;
   const add = (): void => {
     count++;
@@ -86,7 +86,7 @@ export const difference: SetOperation = (keys, { sets }, done) => {
  * @param isEnough is called after each slice.
  */
 function visitCommon(
-  keys: OrderedKeys,
+  keys: DatasetKeys,
   { sets, aggregate }: SetQuery,
   each: (member: Buffer, score: number) => void,
   done: () => void,
@@ -107,7 +107,7 @@ function visitCommon(
 
 /** Visits all members of a set, time-sliced, at `cost` steps per member. */
 function visitAtCost(
-  keys: OrderedKeys,
+  keys: DatasetKeys,
   { members }: WeightedSet,
   cost: number,
   each: (member: Buffer, score: number) => void,
@@ -124,7 +124,7 @@ function visitAtCost(
 
 /** Visits the members of each set in turn, time-sliced. */
 function visitAll(
-  keys: OrderedKeys,
+  keys: DatasetKeys,
   sets: readonly WeightedSet[],
   each: (member: Buffer, score: number, set: WeightedSet) => void,
   done: () => void,

@@ -2,12 +2,12 @@ import { printfG } from '../../redis/printf-g.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { SortedSet, Span } from '../core/collections.ts';
 import { FIRST_ARGUMENT } from '../core/command.ts';
-import type { OrderedCommandContext, OrderedKeys } from '../core/context.ts';
+import type { DatasetContext, DatasetKeys } from '../core/context.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 
 /** Shared by the sorted set commands. */
 export const OF_SORTED_SET = {
-  scope: 'ordered-keys',
+  scope: 'dataset',
   keys: FIRST_ARGUMENT,
   group: 'sorted-set',
   crdt: true,
@@ -21,12 +21,7 @@ export function beginMembers(reply: ReplyWriter, count: number, withScores: bool
   reply.array(withScores && reply.protocol === 2 ? count * 2 : count);
 }
 
-export function writeMember(
-  context: OrderedCommandContext,
-  member: Uint8Array,
-  score: number,
-  withScores: boolean,
-): void {
+export function writeMember(context: DatasetContext, member: Uint8Array, score: number, withScores: boolean): void {
   const { reply } = context;
   if (withScores && reply.protocol === 3) reply.array(2);
   reply.bulk(member);
@@ -34,7 +29,7 @@ export function writeMember(
 }
 
 /** Redis 7.0 writes 17 digits, so 0.1 is `0.10000000000000001`. */
-export function writeScore({ keys, reply }: OrderedCommandContext, score: number): void {
+export function writeScore({ keys, reply }: DatasetContext, score: number): void {
   if (isRedis72(keys.logVersion)) reply.double(score);
   else reply.decimal(printfG(score, 17));
 }
@@ -48,7 +43,7 @@ export function visitReversed(members: SortedSet, from: number, count: number, e
 
 /** Visits all members of a span, time-sliced. */
 export function visitSpan(
-  keys: OrderedKeys,
+  keys: DatasetKeys,
   members: SortedSet,
   { from, to }: Span,
   isReversed: boolean,

@@ -1,7 +1,7 @@
 import { integerFrom, integerOf, isKeyword } from '../core/arguments.ts';
 import type { MemberSet, SortedSet } from '../core/collections.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { OrderedKeys } from '../core/context.ts';
+import type { DatasetKeys } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { parseScore } from './member-range.ts';
 
@@ -32,7 +32,7 @@ export type SetOption = 'weights' | 'aggregate' | 'withscores' | 'limit';
  * @throws CommandError on invalid input, possibly from a later slice.
  */
 export function openSets(
-  keys: OrderedKeys,
+  keys: DatasetKeys,
   args: readonly Buffer[],
   name: string,
   allowed: readonly SetOption[],
@@ -48,7 +48,7 @@ export function openSets(
   keys.inSlices(count, open, () => done(parseOptions(args.slice(1 + count), sets, allowed)));
 }
 
-function openAny(keys: OrderedKeys, key: Buffer): WeightedSet['members'] {
+function openAny(keys: DatasetKeys, key: Buffer): WeightedSet['members'] {
   return keys.find(key)?.type === 'set' ? withScores(keys.openSet(key)) : keys.openSortedSet(key);
 }
 

@@ -1,7 +1,7 @@
 import { isKeyword } from '../core/arguments.ts';
-import type { OrderedCommand } from '../core/command.ts';
+import type { DatasetCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { OrderedCommandContext } from '../core/context.ts';
+import type { DatasetContext } from '../core/context.ts';
 import { NOT_A_FLOAT, SYNTAX_ERROR } from '../core/errors.ts';
 import { parseScore } from './member-range.ts';
 import { OF_SORTED_SET, writeScore } from './sorted-set-command.ts';
@@ -9,7 +9,7 @@ import { OF_SORTED_SET, writeScore } from './sorted-set-command.ts';
 const OPTIONS = ['nx', 'xx', 'gt', 'lt', 'ch', 'incr'] as const;
 type Options = ReadonlySet<(typeof OPTIONS)[number]>;
 
-export const ZADD: OrderedCommand = {
+export const ZADD: DatasetCommand = {
   ...OF_SORTED_SET,
   name: 'zadd',
   usage: 'key [NX|XX] [GT|LT] [CH] [INCR] (score member)...',
@@ -21,7 +21,7 @@ export const ZADD: OrderedCommand = {
 };
 
 /** As in Redis this is `ZADD` with `INCR`, so it parses options in the position of the increment. */
-export const ZINCRBY: OrderedCommand = {
+export const ZINCRBY: DatasetCommand = {
   ...OF_SORTED_SET,
   name: 'zincrby',
   usage: 'key increment member',
@@ -32,7 +32,7 @@ export const ZINCRBY: OrderedCommand = {
   run: context => changeScores(context, true),
 };
 
-function changeScores(context: OrderedCommandContext, isIncrement: boolean): void {
+function changeScores(context: DatasetContext, isIncrement: boolean): void {
   const { args, keys } = context;
   const options = new Set<(typeof OPTIONS)[number]>(isIncrement ? ['incr'] : []);
   let first = 2;
@@ -76,7 +76,7 @@ function allows(options: Options, held: number | undefined, score: number): bool
 
 /** Sets the scores, and replies like `ZADD`. @param memberAt returns the member for each score. */
 export function setScores(
-  { args, keys, reply }: OrderedCommandContext,
+  { args, keys, reply }: DatasetContext,
   options: Options,
   scores: Float64Array,
   memberAt: (index: number) => Buffer,
@@ -101,7 +101,7 @@ export function setScores(
   keys.inSlices(scores.length, slice, () => reply.integer(options.has('ch') ? added + updated : added));
 }
 
-function increment(context: OrderedCommandContext, options: Options, member: Buffer, amount: number): void {
+function increment(context: DatasetContext, options: Options, member: Buffer, amount: number): void {
   const { args, keys, reply } = context;
   const members = keys.openSortedSet(args[1]!);
   const held = members.score(member);

@@ -1,8 +1,8 @@
 import { integerFrom, isKeyword } from '../core/arguments.ts';
 import type { SortedSet } from '../core/collections.ts';
-import { NO_KEYS, type OrderedCommand } from '../core/command.ts';
+import { type DatasetCommand, NO_KEYS } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { OrderedCommandContext } from '../core/context.ts';
+import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { findFirst, type MultiplePop, parseMultiplePop } from '../core/multiple-pop.ts';
 import { beginMembers, OF_SORTED_SET, visitReversed, writeMember, writeScore } from './sorted-set-command.ts';
@@ -15,21 +15,21 @@ const OF_POP = {
   keyFlags: ['RW', 'access', 'delete'],
 } as const;
 
-const ZPOPMIN: OrderedCommand = {
+const ZPOPMIN: DatasetCommand = {
   ...OF_POP,
   name: 'zpopmin',
   summary: 'Pop the lowest-scored members of a sorted set',
   run: context => popFromKey(context, false),
 };
 
-const ZPOPMAX: OrderedCommand = {
+const ZPOPMAX: DatasetCommand = {
   ...OF_POP,
   name: 'zpopmax',
   summary: 'Pop the highest-scored members of a sorted set',
   run: context => popFromKey(context, true),
 };
 
-function popFromKey(context: OrderedCommandContext, isMax: boolean): void {
+function popFromKey(context: DatasetContext, isMax: boolean): void {
   const { args, keys, reply } = context;
   if (args.length > 3) return reply.error(SYNTAX_ERROR);
   const count = args.length === 3 ? integerFrom(0, args[2]!, 'ERR value is out of range, must be positive') : undefined;
@@ -48,7 +48,7 @@ function popFromKey(context: OrderedCommandContext, isMax: boolean): void {
 
 /** Pops members from the lowest or the highest score. */
 export function popMembers(
-  { keys }: OrderedCommandContext,
+  { keys }: DatasetContext,
   members: SortedSet,
   count: number,
   isMax: boolean,
@@ -64,7 +64,7 @@ export function popMembers(
   keys.inSlices(count, slice);
 }
 
-const ZMPOP: OrderedCommand = {
+const ZMPOP: DatasetCommand = {
   ...OF_SORTED_SET,
   name: 'zmpop',
   usage: 'numkeys key... (MIN|MAX) [COUNT count]',
@@ -85,7 +85,7 @@ export function isMaxOf(argument: Buffer): boolean {
 }
 
 /** Pops from the first non-empty key, and replies with its name and the members. */
-export function popFromFirst(context: OrderedCommandContext, { names, end, count }: MultiplePop<boolean>): void {
+export function popFromFirst(context: DatasetContext, { names, end, count }: MultiplePop<boolean>): void {
   const { keys, reply } = context;
   const found = (key: Buffer, members: SortedSet): void => {
     const popped = Math.min(count, members.size);
@@ -102,4 +102,4 @@ export function popFromFirst(context: OrderedCommandContext, { names, end, count
   findFirst(context, names, key => keys.openSortedSet(key), found);
 }
 
-export const ZPOP_COMMANDS: readonly OrderedCommand[] = [ZPOPMIN, ZPOPMAX, ZMPOP];
+export const ZPOP_COMMANDS: readonly DatasetCommand[] = [ZPOPMIN, ZPOPMAX, ZMPOP];

@@ -1,13 +1,13 @@
 import { compactScore } from '../../rdb/value-output.ts';
 import { printfG } from '../../redis/printf-g.ts';
 import { shortestDouble } from '../../redis/shortest-double.ts';
-import type { OrderedCommand } from '../core/command.ts';
+import type { DatasetCommand } from '../core/command.ts';
 import { parseRandomPairs, visitRandom } from '../core/random-elements.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 import { scanCollection } from '../core/scan-options.ts';
 import { beginMembers, OF_SORTED_SET, writeMember } from './sorted-set-command.ts';
 
-const ZRANDMEMBER: OrderedCommand = {
+const ZRANDMEMBER: DatasetCommand = {
   ...OF_SORTED_SET,
   name: 'zrandmember',
   usage: 'key [count [WITHSCORES]]',
@@ -35,7 +35,7 @@ const ZRANDMEMBER: OrderedCommand = {
   },
 };
 
-const ZSCAN: OrderedCommand = {
+const ZSCAN: DatasetCommand = {
   ...OF_SORTED_SET,
   name: 'zscan',
   usage: 'key cursor [MATCH pattern] [COUNT count]',
@@ -57,4 +57,4 @@ const ZSCAN: OrderedCommand = {
   },
 };
 
-export const ZRANDMEMBER_ZSCAN_COMMANDS: readonly OrderedCommand[] = [ZRANDMEMBER, ZSCAN];
+export const ZRANDMEMBER_ZSCAN_COMMANDS: readonly DatasetCommand[] = [ZRANDMEMBER, ZSCAN];

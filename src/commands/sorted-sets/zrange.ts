@@ -1,7 +1,7 @@
 import { integerOf, isKeyword } from '../core/arguments.ts';
-import { type OrderedCommand, TWO_KEYS } from '../core/command.ts';
+import { type DatasetCommand, TWO_KEYS } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { OrderedCommandContext } from '../core/context.ts';
+import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { removePositions } from '../core/time-slicing.ts';
 import { applyLimit, lexRange, type MemberRange, rankRange, scoreRange } from './member-range.ts';
@@ -29,7 +29,7 @@ interface Query {
 
 const OF_RANGE = { ...OF_SORTED_SET, arity: -4, flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;
 
-const ZRANGE: OrderedCommand = {
+const ZRANGE: DatasetCommand = {
   ...OF_RANGE,
   name: 'zrange',
   usage: 'key start stop [BYSCORE|BYLEX] [REV] [LIMIT (offset count)] [WITHSCORES]',
@@ -37,7 +37,7 @@ const ZRANGE: OrderedCommand = {
   run: context => replyRange(context, {}),
 };
 
-const ZREVRANGE: OrderedCommand = {
+const ZREVRANGE: DatasetCommand = {
   ...OF_RANGE,
   name: 'zrevrange',
   usage: 'key start stop [WITHSCORES]',
@@ -45,7 +45,7 @@ const ZREVRANGE: OrderedCommand = {
   run: context => replyRange(context, { order: 'rank', isReversed: true }),
 };
 
-const ZRANGEBYSCORE: OrderedCommand = {
+const ZRANGEBYSCORE: DatasetCommand = {
   ...OF_RANGE,
   name: 'zrangebyscore',
   usage: 'key min max [WITHSCORES] [LIMIT (offset count)]',
@@ -53,7 +53,7 @@ const ZRANGEBYSCORE: OrderedCommand = {
   run: context => replyRange(context, { order: 'score', isReversed: false }),
 };
 
-const ZREVRANGEBYSCORE: OrderedCommand = {
+const ZREVRANGEBYSCORE: DatasetCommand = {
   ...OF_RANGE,
   name: 'zrevrangebyscore',
   usage: 'key max min [WITHSCORES] [LIMIT (offset count)]',
@@ -61,7 +61,7 @@ const ZREVRANGEBYSCORE: OrderedCommand = {
   run: context => replyRange(context, { order: 'score', isReversed: true }),
 };
 
-const ZRANGEBYLEX: OrderedCommand = {
+const ZRANGEBYLEX: DatasetCommand = {
   ...OF_RANGE,
   name: 'zrangebylex',
   usage: 'key min max [LIMIT (offset count)]',
@@ -69,7 +69,7 @@ const ZRANGEBYLEX: OrderedCommand = {
   run: context => replyRange(context, { order: 'lex', isReversed: false }),
 };
 
-const ZREVRANGEBYLEX: OrderedCommand = {
+const ZREVRANGEBYLEX: DatasetCommand = {
   ...OF_RANGE,
   name: 'zrevrangebylex',
   usage: 'key max min [LIMIT (offset count)]',
@@ -77,7 +77,7 @@ const ZREVRANGEBYLEX: OrderedCommand = {
   run: context => replyRange(context, { order: 'lex', isReversed: true }),
 };
 
-function replyRange(context: OrderedCommandContext, kind: Kind): void {
+function replyRange(context: DatasetContext, kind: Kind): void {
   const { args, keys, reply } = context;
   const { range, isReversed, withScores, offset, count } = parseQuery(args.slice(2), kind);
   const members = keys.openSortedSet(args[1]!);
@@ -87,7 +87,7 @@ function replyRange(context: OrderedCommandContext, kind: Kind): void {
   visitSpan(keys, members, span, isReversed, write, () => {});
 }
 
-const ZRANGESTORE: OrderedCommand = {
+const ZRANGESTORE: DatasetCommand = {
   ...OF_SORTED_SET,
   name: 'zrangestore',
   usage: 'dst src min max [BYSCORE|BYLEX] [REV] [LIMIT (offset count)]',
@@ -143,7 +143,7 @@ function parseRange(args: readonly Buffer[], order: Order, isReversed: boolean):
 
 const OF_REMOVAL = { ...OF_SORTED_SET, arity: 4, flags: ['write'], keyFlags: ['RW', 'delete'] } as const;
 
-const ZREMRANGEBYRANK: OrderedCommand = {
+const ZREMRANGEBYRANK: DatasetCommand = {
   ...OF_REMOVAL,
   name: 'zremrangebyrank',
   usage: 'key start stop',
@@ -151,7 +151,7 @@ const ZREMRANGEBYRANK: OrderedCommand = {
   run: context => removeRange(context, 'rank'),
 };
 
-const ZREMRANGEBYSCORE: OrderedCommand = {
+const ZREMRANGEBYSCORE: DatasetCommand = {
   ...OF_REMOVAL,
   name: 'zremrangebyscore',
   usage: 'key min max',
@@ -159,7 +159,7 @@ const ZREMRANGEBYSCORE: OrderedCommand = {
   run: context => removeRange(context, 'score'),
 };
 
-const ZREMRANGEBYLEX: OrderedCommand = {
+const ZREMRANGEBYLEX: DatasetCommand = {
   ...OF_REMOVAL,
   name: 'zremrangebylex',
   usage: 'key min max',
@@ -167,7 +167,7 @@ const ZREMRANGEBYLEX: OrderedCommand = {
   run: context => removeRange(context, 'lex'),
 };
 
-function removeRange({ args, keys, reply }: OrderedCommandContext, order: Order): void {
+function removeRange({ args, keys, reply }: DatasetContext, order: Order): void {
   const key = args[1]!;
   const range = parseRange(args.slice(2), order, false);
   const members = keys.openSortedSet(key);
@@ -176,7 +176,7 @@ function removeRange({ args, keys, reply }: OrderedCommandContext, order: Order)
   removePositions(keys, key, members, { from, to }, () => reply.integer(Math.max(0, to - from)));
 }
 
-export const ZRANGE_COMMANDS: readonly OrderedCommand[] = [
+export const ZRANGE_COMMANDS: readonly DatasetCommand[] = [
   ZRANGE,
   ZREVRANGE,
   ZRANGEBYSCORE,

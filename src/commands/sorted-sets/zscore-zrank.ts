@@ -1,6 +1,6 @@
 import { isKeyword } from '../core/arguments.ts';
-import type { OrderedCommand } from '../core/command.ts';
-import type { OrderedCommandContext } from '../core/context.ts';
+import type { DatasetCommand } from '../core/command.ts';
+import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR, wrongArity } from '../core/errors.ts';
 import { replyCountOfArguments, replyForEach } from '../core/replies.ts';
 import { lexRange, type MemberRange, scoreRange } from './member-range.ts';
@@ -8,7 +8,7 @@ import { OF_SORTED_SET, writeScore } from './sorted-set-command.ts';
 
 const OF_READ = { ...OF_SORTED_SET, flags: ['readonly', 'fast'], keyFlags: ['RO', 'access'] } as const;
 
-const ZREM: OrderedCommand = {
+const ZREM: DatasetCommand = {
   ...OF_SORTED_SET,
   name: 'zrem',
   usage: 'key member...',
@@ -22,7 +22,7 @@ const ZREM: OrderedCommand = {
   },
 };
 
-const ZCARD: OrderedCommand = {
+const ZCARD: DatasetCommand = {
   ...OF_READ,
   name: 'zcard',
   usage: 'key',
@@ -32,7 +32,7 @@ const ZCARD: OrderedCommand = {
   run: ({ args, keys, reply }) => reply.integer(keys.openSortedSet(args[1]!).size),
 };
 
-const ZSCORE: OrderedCommand = {
+const ZSCORE: DatasetCommand = {
   ...OF_READ,
   name: 'zscore',
   usage: 'key member',
@@ -41,7 +41,7 @@ const ZSCORE: OrderedCommand = {
   run: context => replyScore(context, context.keys.openSortedSet(context.args[1]!).score(context.args[2]!)),
 };
 
-const ZMSCORE: OrderedCommand = {
+const ZMSCORE: DatasetCommand = {
   ...OF_READ,
   name: 'zmscore',
   usage: 'key member...',
@@ -53,28 +53,28 @@ const ZMSCORE: OrderedCommand = {
   },
 };
 
-function replyScore(context: OrderedCommandContext, score: number | undefined): void {
+function replyScore(context: DatasetContext, score: number | undefined): void {
   if (score === undefined) context.reply.nullBulk();
   else writeScore(context, score);
 }
 
 const OF_RANK = { ...OF_READ, usage: 'key member [WITHSCORE]', arity: -3, formerly: { arity: 3 } } as const;
 
-const ZRANK: OrderedCommand = {
+const ZRANK: DatasetCommand = {
   ...OF_RANK,
   name: 'zrank',
   summary: "Return a member's rank in ascending order of scores",
   run: context => replyRank(context, rank => rank),
 };
 
-const ZREVRANK: OrderedCommand = {
+const ZREVRANK: DatasetCommand = {
   ...OF_RANK,
   name: 'zrevrank',
   summary: "Return a member's rank in descending order of scores",
   run: context => replyRank(context, (rank, size) => size - 1 - rank),
 };
 
-function replyRank(context: OrderedCommandContext, shown: (rank: number, size: number) => number): void {
+function replyRank(context: DatasetContext, shown: (rank: number, size: number) => number): void {
   const { args, keys, reply } = context;
   const withScore = args.length === 4;
   if (args.length > 4) return reply.error(wrongArity(args[0]!.toString('latin1').toLowerCase()));
@@ -89,26 +89,26 @@ function replyRank(context: OrderedCommandContext, shown: (rank: number, size: n
 
 const OF_COUNT = { ...OF_READ, usage: 'key min max', arity: 4 } as const;
 
-const ZCOUNT: OrderedCommand = {
+const ZCOUNT: DatasetCommand = {
   ...OF_COUNT,
   name: 'zcount',
   summary: 'Count the members in a range of scores',
   run: context => replyCount(context, scoreRange(context.args[2]!, context.args[3]!)),
 };
 
-const ZLEXCOUNT: OrderedCommand = {
+const ZLEXCOUNT: DatasetCommand = {
   ...OF_COUNT,
   name: 'zlexcount',
   summary: 'Count the members in a lexicographical range',
   run: context => replyCount(context, lexRange(context.args[2]!, context.args[3]!)),
 };
 
-function replyCount({ args, keys, reply }: OrderedCommandContext, range: MemberRange): void {
+function replyCount({ args, keys, reply }: DatasetContext, range: MemberRange): void {
   const { from, to } = range(keys.openSortedSet(args[1]!));
   reply.integer(Math.max(0, to - from));
 }
 
-export const ZSCORE_ZRANK_COMMANDS: readonly OrderedCommand[] = [
+export const ZSCORE_ZRANK_COMMANDS: readonly DatasetCommand[] = [
   ZREM,
   ZCARD,
   ZSCORE,

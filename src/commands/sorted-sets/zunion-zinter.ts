@@ -1,5 +1,5 @@
-import { NO_KEYS, type OrderedCommand } from '../core/command.ts';
-import type { OrderedCommandContext } from '../core/context.ts';
+import { type DatasetCommand, NO_KEYS } from '../core/command.ts';
+import type { DatasetContext } from '../core/context.ts';
 import { countCommon, difference, intersection, type SetOperation, union } from './set-operations.ts';
 import { OF_SORTED_SET } from './sorted-set-command.ts';
 import { openSets, type SetOption } from './weighted-sets.ts';
@@ -25,7 +25,7 @@ const OF_STORE = {
 const OPTIONS = '[WEIGHTS weight...] [AGGREGATE (SUM|MIN|MAX)]';
 const WEIGHTED: readonly SetOption[] = ['weights', 'aggregate'];
 
-const ZUNION: OrderedCommand = {
+const ZUNION: DatasetCommand = {
   ...OF_READ,
   name: 'zunion',
   usage: `numkeys key... ${OPTIONS} [WITHSCORES]`,
@@ -33,7 +33,7 @@ const ZUNION: OrderedCommand = {
   run: context => replyResult(context, 'zunion', union, [...WEIGHTED, 'withscores']),
 };
 
-const ZINTER: OrderedCommand = {
+const ZINTER: DatasetCommand = {
   ...OF_READ,
   name: 'zinter',
   usage: `numkeys key... ${OPTIONS} [WITHSCORES]`,
@@ -41,7 +41,7 @@ const ZINTER: OrderedCommand = {
   run: context => replyResult(context, 'zinter', intersection, [...WEIGHTED, 'withscores']),
 };
 
-const ZDIFF: OrderedCommand = {
+const ZDIFF: DatasetCommand = {
   ...OF_READ,
   name: 'zdiff',
   usage: 'numkeys key... [WITHSCORES]',
@@ -50,7 +50,7 @@ const ZDIFF: OrderedCommand = {
 };
 
 function replyResult(
-  context: OrderedCommandContext,
+  context: DatasetContext,
   name: string,
   operation: SetOperation,
   options: readonly SetOption[],
@@ -61,7 +61,7 @@ function replyResult(
   );
 }
 
-const ZINTERCARD: OrderedCommand = {
+const ZINTERCARD: DatasetCommand = {
   ...OF_READ,
   name: 'zintercard',
   usage: 'numkeys key... [LIMIT limit]',
@@ -73,7 +73,7 @@ const ZINTERCARD: OrderedCommand = {
   },
 };
 
-const ZUNIONSTORE: OrderedCommand = {
+const ZUNIONSTORE: DatasetCommand = {
   ...OF_STORE,
   name: 'zunionstore',
   usage: `destination numkeys key... ${OPTIONS}`,
@@ -81,7 +81,7 @@ const ZUNIONSTORE: OrderedCommand = {
   run: context => storeResult(context, 'zunionstore', union, WEIGHTED),
 };
 
-const ZINTERSTORE: OrderedCommand = {
+const ZINTERSTORE: DatasetCommand = {
   ...OF_STORE,
   name: 'zinterstore',
   usage: `destination numkeys key... ${OPTIONS}`,
@@ -89,7 +89,7 @@ const ZINTERSTORE: OrderedCommand = {
   run: context => storeResult(context, 'zinterstore', intersection, WEIGHTED),
 };
 
-const ZDIFFSTORE: OrderedCommand = {
+const ZDIFFSTORE: DatasetCommand = {
   ...OF_STORE,
   name: 'zdiffstore',
   usage: 'destination numkeys key...',
@@ -98,7 +98,7 @@ const ZDIFFSTORE: OrderedCommand = {
 };
 
 function storeResult(
-  context: OrderedCommandContext,
+  context: DatasetContext,
   name: string,
   operation: SetOperation,
   options: readonly SetOption[],
@@ -109,7 +109,7 @@ function storeResult(
   );
 }
 
-export const ZUNION_ZINTER_COMMANDS: readonly OrderedCommand[] = [
+export const ZUNION_ZINTER_COMMANDS: readonly DatasetCommand[] = [
   ZUNION,
   ZINTER,
   ZDIFF,

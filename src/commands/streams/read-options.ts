@@ -1,7 +1,7 @@
 import { parseTimeout } from '../connection/client-pause.ts';
 import { integerOf, isKeyword } from '../core/arguments.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { OrderedKeys } from '../core/context.ts';
+import type { DatasetKeys } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 
@@ -32,7 +32,7 @@ const onlyForGroups = (option: string): string =>
 export function parseRead(
   args: readonly Buffer[],
   isGroup: boolean,
-  replica?: Pick<OrderedKeys, 'isInScript' | 'logVersion'>,
+  replica?: Pick<DatasetKeys, 'isInScript' | 'logVersion'>,
 ): ReadOptions {
   const logVersion = replica?.logVersion ?? 0;
   let blockMs: number | undefined;

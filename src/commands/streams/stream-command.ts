@@ -1,7 +1,7 @@
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { FIRST_ARGUMENT } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { OrderedCommandContext, OrderedKeys } from '../core/context.ts';
+import type { DatasetContext, DatasetKeys } from '../core/context.ts';
 import { echo } from '../core/errors.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
@@ -19,10 +19,10 @@ import {
 import { activeMsOf, NEVER_ACTIVE } from './stream-values.ts';
 
 /** Shared by the stream commands. */
-export const OF_STREAM = { scope: 'ordered-keys', keys: FIRST_ARGUMENT, group: 'stream', logVersion: 2 } as const;
+export const OF_STREAM = { scope: 'dataset', keys: FIRST_ARGUMENT, group: 'stream', logVersion: 2 } as const;
 
 /** Opens the key's stream until the command ends. @throws CommandError if the key has another type. */
-export function openStream(keys: OrderedKeys, key: Buffer): Stream {
+export function openStream(keys: DatasetKeys, key: Buffer): Stream {
   return new Stream(keys.openStream(key));
 }
 
@@ -32,7 +32,7 @@ export function openStream(keys: OrderedKeys, key: Buffer): Stream {
  * @param isActive whether entries become pending for it, which also updates its active time.
  */
 export function touchConsumer(
-  { keys, server }: OrderedCommandContext,
+  { keys, server }: DatasetContext,
   key: Buffer,
   group: ConsumerGroup,
   name: Buffer,
@@ -46,7 +46,7 @@ export function touchConsumer(
 }
 
 /** Parses IDs, time-sliced: a command may have a million. @throws CommandError */
-export function parseIds(keys: OrderedKeys, texts: readonly Buffer[], done: (ids: readonly StreamId[]) => void): void {
+export function parseIds(keys: DatasetKeys, texts: readonly Buffer[], done: (ids: readonly StreamId[]) => void): void {
   const ids: StreamId[] = [];
   const parse = (i: number) => ids.push(parseId(texts[i]!));
   eachInSlices(keys, texts.length, parse, () => done(ids));
@@ -120,7 +120,7 @@ export function cText(argument: Buffer): string {
 
 /** Writes `count` entries starting at a position, without the array header. */
 export function writeEntries(
-  keys: OrderedKeys,
+  keys: DatasetKeys,
   reply: ReplyWriter,
   stream: Stream,
   position: number,

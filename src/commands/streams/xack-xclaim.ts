@@ -1,7 +1,7 @@
 import { integerFrom, integerOf, isKeyword } from '../core/arguments.ts';
-import type { OrderedCommand } from '../core/command.ts';
+import type { DatasetCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { OrderedCommandContext } from '../core/context.ts';
+import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 import { replyCount } from '../core/replies.ts';
@@ -21,7 +21,7 @@ import {
 } from './stream-command.ts';
 import { FIRST_ID, parseId, type StreamId } from './stream-id.ts';
 
-const XACK: OrderedCommand = {
+const XACK: DatasetCommand = {
   ...OF_STREAM,
   name: 'xack',
   usage: 'key group id...',
@@ -54,13 +54,13 @@ class Claim {
   readonly claimed: StreamId[] = [];
   /** Pending IDs whose entries have been deleted from the stream. */
   readonly deleted: StreamId[] = [];
-  readonly #context: OrderedCommandContext;
+  readonly #context: DatasetContext;
   readonly #stream: Stream;
   readonly #group: ConsumerGroup;
   readonly #options: ClaimOptions;
   readonly #nowMs: number;
 
-  constructor(context: OrderedCommandContext, stream: Stream, group: ConsumerGroup, options: ClaimOptions) {
+  constructor(context: DatasetContext, stream: Stream, group: ConsumerGroup, options: ClaimOptions) {
     this.#context = context;
     this.#stream = stream;
     this.#group = group;
@@ -101,7 +101,7 @@ class Claim {
   }
 }
 
-const XCLAIM: OrderedCommand = {
+const XCLAIM: DatasetCommand = {
   ...OF_STREAM,
   name: 'xclaim',
   usage:
@@ -186,7 +186,7 @@ const DEFAULT_COUNT = 100;
 const MAX_COUNT = 2 ** 59 - 1;
 const COUNT_OUT_OF_RANGE = 'ERR COUNT must be > 0';
 
-const XAUTOCLAIM: OrderedCommand = {
+const XAUTOCLAIM: DatasetCommand = {
   ...OF_STREAM,
   name: 'xautoclaim',
   usage: 'key group consumer min-idle-time start [COUNT count] [JUSTID]',
@@ -242,4 +242,4 @@ function countOf(argument: Buffer): number {
   return count;
 }
 
-export const XACK_XCLAIM_COMMANDS: readonly OrderedCommand[] = [XACK, XCLAIM, XAUTOCLAIM];
+export const XACK_XCLAIM_COMMANDS: readonly DatasetCommand[] = [XACK, XCLAIM, XAUTOCLAIM];

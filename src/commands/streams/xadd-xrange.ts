@@ -1,8 +1,8 @@
 import { STAR } from '../../resp/ascii.ts';
 import { integerOf, isKeyword, isSymbol } from '../core/arguments.ts';
-import type { OrderedCommand } from '../core/command.ts';
+import type { DatasetCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { OrderedCommandContext, OrderedKeys } from '../core/context.ts';
+import type { DatasetContext, DatasetKeys } from '../core/context.ts';
 import { SYNTAX_ERROR, wrongArity } from '../core/errors.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 import { replyCount } from '../core/replies.ts';
@@ -13,7 +13,7 @@ import { parseTrimOptions, type Trim, trimmedCount } from './trim-options.ts';
 
 const TRIM_USAGE = '(MAXLEN|MINID) [=|~] threshold [LIMIT count]';
 
-const XADD: OrderedCommand = {
+const XADD: DatasetCommand = {
   ...OF_STREAM,
   name: 'xadd',
   usage: `key [NOMKSTREAM] [${TRIM_USAGE}] (*|ID) (field value)...`,
@@ -63,7 +63,7 @@ function newId(
   return lastId + 1n;
 }
 
-function removeFirst(keys: OrderedKeys, stream: Stream, trim: Trim, done: (count: number) => void): void {
+function removeFirst(keys: DatasetKeys, stream: Stream, trim: Trim, done: (count: number) => void): void {
   const count = trimmedCount(stream, trim);
   keys.inSlices(
     count,
@@ -72,7 +72,7 @@ function removeFirst(keys: OrderedKeys, stream: Stream, trim: Trim, done: (count
   );
 }
 
-const XTRIM: OrderedCommand = {
+const XTRIM: DatasetCommand = {
   ...OF_STREAM,
   name: 'xtrim',
   usage: `key ${TRIM_USAGE}`,
@@ -88,7 +88,7 @@ const XTRIM: OrderedCommand = {
   },
 };
 
-const XDEL: OrderedCommand = {
+const XDEL: DatasetCommand = {
   ...OF_STREAM,
   name: 'xdel',
   usage: 'key id...',
@@ -104,7 +104,7 @@ const XDEL: OrderedCommand = {
   },
 };
 
-const XLEN: OrderedCommand = {
+const XLEN: DatasetCommand = {
   ...OF_STREAM,
   name: 'xlen',
   usage: 'key',
@@ -117,7 +117,7 @@ const XLEN: OrderedCommand = {
 
 const OF_RANGE = { ...OF_STREAM, arity: -4, flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;
 
-const XRANGE: OrderedCommand = {
+const XRANGE: DatasetCommand = {
   ...OF_RANGE,
   name: 'xrange',
   usage: 'key start end [COUNT count]',
@@ -125,7 +125,7 @@ const XRANGE: OrderedCommand = {
   run: context => replyRange(context, false),
 };
 
-const XREVRANGE: OrderedCommand = {
+const XREVRANGE: DatasetCommand = {
   ...OF_RANGE,
   name: 'xrevrange',
   usage: 'key end start [COUNT count]',
@@ -133,7 +133,7 @@ const XREVRANGE: OrderedCommand = {
   run: context => replyRange(context, true),
 };
 
-function replyRange({ args, keys, reply }: OrderedCommandContext, isReversed: boolean): void {
+function replyRange({ args, keys, reply }: DatasetContext, isReversed: boolean): void {
   const { from, to } = isReversed ? parseIdRange(args[3]!, args[2]!) : parseIdRange(args[2]!, args[3]!);
   const maxCount = parseCount(args.slice(4));
   const stream = openStream(keys, args[1]!);
@@ -162,7 +162,7 @@ function parseCount(options: readonly Buffer[]): number {
   return count;
 }
 
-const XSETID: OrderedCommand = {
+const XSETID: DatasetCommand = {
   ...OF_STREAM,
   name: 'xsetid',
   usage: 'key last-id [ENTRIESADDED entries_added] [MAXDELETEDID max_deleted_entry_id]',
@@ -207,4 +207,4 @@ function parseCounters(args: readonly Buffer[], id: StreamId): { entriesAdded?: 
   return found;
 }
 
-export const XADD_XRANGE_COMMANDS: readonly OrderedCommand[] = [XADD, XTRIM, XDEL, XLEN, XRANGE, XREVRANGE, XSETID];
+export const XADD_XRANGE_COMMANDS: readonly DatasetCommand[] = [XADD, XTRIM, XDEL, XLEN, XRANGE, XREVRANGE, XSETID];

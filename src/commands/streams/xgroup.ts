@@ -1,9 +1,9 @@
 import { DOLLAR } from '../../resp/ascii.ts';
 import { integerOf, isKeyword, isSymbol } from '../core/arguments.ts';
-import { type OrderedCommand, SECOND_ARGUMENT } from '../core/command.ts';
+import { type DatasetCommand, SECOND_ARGUMENT } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
 import { container } from '../core/container.ts';
-import type { OrderedCommandContext, OrderedKeys } from '../core/context.ts';
+import type { DatasetContext, DatasetKeys } from '../core/context.ts';
 import { wrongSubcommandCall } from '../core/errors.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 import { replyBoolean } from '../core/replies.ts';
@@ -18,7 +18,7 @@ const OF_GROUP = { ...OF_STREAM, keys: SECOND_ARGUMENT, flags: ['write'] } as co
 const NEEDS_KEY =
   'ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically.';
 
-const CREATE: OrderedCommand = {
+const CREATE: DatasetCommand = {
   ...OF_GROUP,
   name: 'create',
   usage: 'key groupname (ID|$) [MKSTREAM] [ENTRIESREAD entries_read]',
@@ -37,7 +37,7 @@ const CREATE: OrderedCommand = {
   },
 };
 
-const SETID: OrderedCommand = {
+const SETID: DatasetCommand = {
   ...OF_GROUP,
   name: 'setid',
   usage: 'key groupname (ID|$) [ENTRIESREAD entries_read]',
@@ -73,7 +73,7 @@ function parseOptions(
   return { entriesRead, mayCreate };
 }
 
-const DESTROY: OrderedCommand = {
+const DESTROY: DatasetCommand = {
   ...OF_GROUP,
   name: 'destroy',
   usage: 'key groupname',
@@ -91,7 +91,7 @@ const DESTROY: OrderedCommand = {
 };
 
 /** Deletes the consumers and the PEL of a deleted group, time-sliced. */
-function removeRemains(keys: OrderedKeys, stream: Stream, group: ConsumerGroup, done: () => void): void {
+function removeRemains(keys: DatasetKeys, stream: Stream, group: ConsumerGroup, done: () => void): void {
   const { remains } = group;
   if (remains === undefined) return done();
   keys.inSlices(
@@ -101,7 +101,7 @@ function removeRemains(keys: OrderedKeys, stream: Stream, group: ConsumerGroup, 
   );
 }
 
-const CREATECONSUMER: OrderedCommand = {
+const CREATECONSUMER: DatasetCommand = {
   ...OF_GROUP,
   name: 'createconsumer',
   usage: 'key groupname consumername',
@@ -120,7 +120,7 @@ const CREATECONSUMER: OrderedCommand = {
   },
 };
 
-const DELCONSUMER: OrderedCommand = {
+const DELCONSUMER: DatasetCommand = {
   ...OF_GROUP,
   name: 'delconsumer',
   usage: 'key groupname consumername',
@@ -152,7 +152,7 @@ function findGroup({
   args,
   keys,
   reply,
-}: OrderedCommandContext): { readonly stream: Stream; readonly group: ConsumerGroup } | undefined {
+}: DatasetContext): { readonly stream: Stream; readonly group: ConsumerGroup } | undefined {
   const stream = openStream(keys, args[2]!);
   const group = stream.group(args[3]!);
   if (group !== undefined) return { stream, group };
@@ -162,7 +162,7 @@ function findGroup({
 }
 
 /** The `NOGROUP` error of `XGROUP` and `XINFO`. */
-export function refuseNamedGroup(reply: OrderedCommandContext['reply'], [, , key, group]: readonly Buffer[]): void {
+export function refuseNamedGroup(reply: DatasetContext['reply'], [, , key, group]: readonly Buffer[]): void {
   reply.errorBytes(`NOGROUP No such consumer group '${cText(group!)}' for key name '${cText(key!)}'`);
 }
 

@@ -1,7 +1,7 @@
 import type { Steps } from '../../lib/steps.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { integerOf, isKeyword } from '../core/arguments.ts';
-import { type OrderedCommand, SECOND_ARGUMENT } from '../core/command.ts';
+import { type DatasetCommand, SECOND_ARGUMENT } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import { wrongSubcommandCall } from '../core/errors.ts';
 import { isRedis72 } from '../core/redis-version.ts';
@@ -21,7 +21,7 @@ const NO_KEY = 'ERR no such key';
 
 const DEFAULT_COUNT = 10;
 
-const STREAM: OrderedCommand = {
+const STREAM: DatasetCommand = {
   ...OF_INFO,
   name: 'stream',
   usage: 'key [FULL [COUNT count]]',
@@ -142,7 +142,7 @@ function* writePending(reply: ReplyWriter, group: ConsumerGroup, maxCount: numbe
   }
 }
 
-const GROUPS: OrderedCommand = {
+const GROUPS: DatasetCommand = {
   ...OF_INFO,
   name: 'groups',
   usage: 'key',
@@ -161,7 +161,7 @@ const GROUPS: OrderedCommand = {
   },
 };
 
-const CONSUMERS: OrderedCommand = {
+const CONSUMERS: DatasetCommand = {
   ...OF_INFO,
   name: 'consumers',
   usage: 'key groupname',

@@ -1,7 +1,7 @@
 import { integerOf, isKeyword } from '../core/arguments.ts';
-import type { OrderedCommand } from '../core/command.ts';
+import type { DatasetCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { OrderedCommandContext } from '../core/context.ts';
+import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
@@ -9,7 +9,7 @@ import type { ConsumerGroup } from './consumer-group.ts';
 import { type IdRange, OF_STREAM, openStream, parseIdRange, refuseGroup, writeId } from './stream-command.ts';
 import { LAST_ID, type StreamId, textOfId } from './stream-id.ts';
 
-const XPENDING: OrderedCommand = {
+const XPENDING: DatasetCommand = {
   ...OF_STREAM,
   name: 'xpending',
   usage: 'key group [[IDLE min-idle-time] start end count [consumer]]',
@@ -45,7 +45,7 @@ function parseFilter(args: readonly Buffer[]): Filter | undefined {
   return { minIdleMs, count: maxCount, ...parseIdRange(start!, end!), consumer };
 }
 
-function replySummary({ keys, reply }: OrderedCommandContext, group: ConsumerGroup): void {
+function replySummary({ keys, reply }: DatasetContext, group: ConsumerGroup): void {
   const count = group.pendingCount();
   reply.array(4);
   reply.integer(count);
@@ -66,7 +66,7 @@ function replySummary({ keys, reply }: OrderedCommandContext, group: ConsumerGro
 }
 
 function replyPending(
-  { keys, reply, server }: OrderedCommandContext,
+  { keys, reply, server }: DatasetContext,
   group: ConsumerGroup,
   { from, to, minIdleMs, count, consumer: name }: Filter,
 ): void {
@@ -92,4 +92,4 @@ function replyPending(
   });
 }
 
-export const XPENDING_COMMANDS: readonly OrderedCommand[] = [XPENDING];
+export const XPENDING_COMMANDS: readonly DatasetCommand[] = [XPENDING];

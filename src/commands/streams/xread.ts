@@ -2,9 +2,9 @@ import { DOLLAR } from '../../resp/ascii.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { isKeyword, isSymbol } from '../core/arguments.ts';
 import type { Awaited, Blocking } from '../core/blocking.ts';
-import { NO_KEYS, type OrderedCommand } from '../core/command.ts';
+import { type DatasetCommand, NO_KEYS } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { OrderedCommandContext, OrderedKeys } from '../core/context.ts';
+import type { DatasetContext, DatasetKeys } from '../core/context.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import type { Consumer, ConsumerGroup } from './consumer-group.ts';
@@ -24,7 +24,7 @@ import { LAST_ID, parseId, type StreamId, textOfId } from './stream-id.ts';
 
 const OF_READ = { ...OF_STREAM, keys: NO_KEYS, keyFlags: ['RO', 'access'], optionalKeyIndexes: streamIndexes } as const;
 
-const XREAD: OrderedCommand = {
+const XREAD: DatasetCommand = {
   ...OF_READ,
   name: 'xread',
   complexity: 'O(N)',
@@ -41,7 +41,7 @@ const XREAD: OrderedCommand = {
   run: context => readStreams(context, parseRead(context.args, false, context.keys)),
 };
 
-const XREADGROUP: OrderedCommand = {
+const XREADGROUP: DatasetCommand = {
   ...OF_READ,
   name: 'xreadgroup',
   usage: 'GROUP (group consumer) [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS (key... id...)',
@@ -124,7 +124,7 @@ function awaitedDeliveries({ count, keys }: ReadOptions, name: Buffer): Awaited 
 }
 
 /** Replaces `$` with the stream's last ID at the time when the client blocks. */
-function resolvedRead(args: readonly Buffer[], held: OrderedKeys): readonly Buffer[] {
+function resolvedRead(args: readonly Buffer[], held: DatasetKeys): readonly Buffer[] {
   const { keys, ids } = parseRead(args, false);
   const lastId = (key: Buffer): Buffer => Buffer.from(textOfId(openStream(held, key).state.lastId));
   const resolved = ids.map((id, i) => (isSymbol(id, DOLLAR) ? lastId(keys[i]!) : id));
@@ -148,7 +148,7 @@ interface Part {
   readonly isHistory: boolean;
 }
 
-function readStreams(context: OrderedCommandContext, options: ReadOptions): void {
+function readStreams(context: DatasetContext, options: ReadOptions): void {
   const { keys, reply } = context;
   const { reader } = options;
   const parts: Part[] = [];
@@ -182,7 +182,7 @@ function readStreams(context: OrderedCommandContext, options: ReadOptions): void
   });
 }
 
-function readParts(context: OrderedCommandContext, options: ReadOptions, parts: readonly Part[]): void {
+function readParts(context: DatasetContext, options: ReadOptions, parts: readonly Part[]): void {
   const { keys, reply } = context;
   if (parts.length === 0) return reply.nullArray();
   if (reply.protocol === 2) reply.array(parts.length);
@@ -257,7 +257,7 @@ class PartReader {
   readonly #logVersion: number;
   #done = 0;
 
-  constructor(context: OrderedCommandContext, { reader, noAck }: ReadOptions, part: Part) {
+  constructor(context: DatasetContext, { reader, noAck }: ReadOptions, part: Part) {
     const { keys, reply, server } = context;
     this.#reply = reply;
     this.#nowMs = server.wallMs();
@@ -318,4 +318,4 @@ class PartReader {
   }
 }
 
-export const XREAD_COMMANDS: readonly OrderedCommand[] = [XREAD, XREADGROUP];
+export const XREAD_COMMANDS: readonly DatasetCommand[] = [XREAD, XREADGROUP];

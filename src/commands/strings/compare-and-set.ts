@@ -1,8 +1,8 @@
 import { bytesOf } from '../../store/operations/detached-found.ts';
 import type { Found } from '../../store/operations/outcome.ts';
-import { FIRST_ARGUMENT, type OrderedCommand } from '../core/command.ts';
-import type { CrdtKeys, KeyCommandContext, OrderedKeys } from '../core/context.ts';
-import { needsOrder } from '../core/errors.ts';
+import { type DatasetCommand, FIRST_ARGUMENT } from '../core/command.ts';
+import type { CrdtKeys, DatasetKeys, KeyCommandContext } from '../core/context.ts';
+import { needsStrong } from '../core/errors.ts';
 import { replyOkIfApplied, replyValue, replyValueBefore } from '../core/replies.ts';
 import type { SetOptions } from './set-options.ts';
 
@@ -10,7 +10,7 @@ import type { SetOptions } from './set-options.ts';
 
 /** `SET key value IFEQ expected …`. */
 export function setIfEqual({ args, keys, reply }: KeyCommandContext, options: SetOptions, expected: Buffer): void {
-  if (!isOrdered(keys)) return reply.error(needsOrder('SET with IFEQ'));
+  if (!isDataset(keys)) return reply.error(needsStrong('SET with IFEQ'));
   const [, key, value] = args;
   const { expiry, returnBefore } = options;
   const found = keys.findString(key!);
@@ -21,9 +21,9 @@ export function setIfEqual({ args, keys, reply }: KeyCommandContext, options: Se
   else reply.nullBulk();
 }
 
-const DELIFEQ: OrderedCommand = {
+const DELIFEQ: DatasetCommand = {
   name: 'delifeq',
-  scope: 'ordered-keys',
+  scope: 'dataset',
   usage: 'key value',
   arity: 3,
   flags: ['write', 'fast'],
@@ -40,7 +40,7 @@ const DELIFEQ: OrderedCommand = {
 };
 
 /** Whether these are the keys of a strong keyspace, on one of its replicas. */
-export function isOrdered(keys: CrdtKeys | OrderedKeys): keys is OrderedKeys {
+export function isDataset(keys: CrdtKeys | DatasetKeys): keys is DatasetKeys {
   return 'find' in keys;
 }
 
@@ -48,4 +48,4 @@ function isEqual(found: Found | undefined, expected: Buffer): boolean {
   return found?.length === expected.length && expected.equals(bytesOf(found));
 }
 
-export const COMPARE_AND_SET_COMMANDS: readonly OrderedCommand[] = [DELIFEQ];
+export const COMPARE_AND_SET_COMMANDS: readonly DatasetCommand[] = [DELIFEQ];

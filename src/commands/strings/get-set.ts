@@ -3,11 +3,11 @@ import { NEVER } from '../../store/records/record.ts';
 import { isKeyword } from '../core/arguments.ts';
 import {
   type Command,
+  type DatasetCommand,
   EVERY_ARGUMENT,
   EVERY_OTHER_ARGUMENT,
   FIRST_ARGUMENT,
   type KeyCommand,
-  type OrderedCommand,
 } from '../core/command.ts';
 import type { KeyCommandContext } from '../core/context.ts';
 import { lastOccurrences } from '../core/distinct-keys.ts';
@@ -112,10 +112,10 @@ const STRLEN: KeyCommand = {
     keys.read(args[1]!, 'length', (reply, found) => reply.integer(found === undefined ? 0 : found.length)),
 };
 
-const MSETNX: OrderedCommand = {
+const MSETNX: DatasetCommand = {
   name: 'msetnx',
   event: 'set',
-  scope: 'ordered-keys',
+  scope: 'dataset',
   usage: '(key value)...',
   arity: -3,
   flags: ['write', 'denyoom'],

@@ -1,7 +1,7 @@
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { parseInteger } from '../core/arguments.ts';
-import type { Command, KeyCommand, OrderedCommand } from '../core/command.ts';
+import type { Command, DatasetCommand, KeyCommand } from '../core/command.ts';
 import { MAX_STRING_BYTES, NOT_AN_INTEGER, STRING_TOO_LONG } from '../core/errors.ts';
 import { OF_STRING } from './get-set.ts';
 
@@ -32,10 +32,10 @@ const GETRANGE: KeyCommand = { ...OF_PART, name: 'getrange' };
 /** The former name of `GETRANGE`. */
 const SUBSTR: KeyCommand = { ...OF_PART, name: 'substr', logVersion: 2 };
 
-const APPEND: OrderedCommand = {
+const APPEND: DatasetCommand = {
   ...OF_STRING,
   name: 'append',
-  scope: 'ordered-keys',
+  scope: 'dataset',
   usage: 'key value',
   arity: 3,
   flags: ['write', 'denyoom', 'fast'],
@@ -49,10 +49,10 @@ const APPEND: OrderedCommand = {
   },
 };
 
-const SETRANGE: OrderedCommand = {
+const SETRANGE: DatasetCommand = {
   ...OF_STRING,
   name: 'setrange',
-  scope: 'ordered-keys',
+  scope: 'dataset',
   usage: 'key offset value',
   arity: 4,
   flags: ['write', 'denyoom'],

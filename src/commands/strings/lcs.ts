@@ -1,8 +1,8 @@
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { integerOf, isKeyword } from '../core/arguments.ts';
-import { type OrderedCommand, TWO_KEYS } from '../core/command.ts';
+import { type DatasetCommand, TWO_KEYS } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { OrderedCommandContext, OrderedKeys } from '../core/context.ts';
+import type { DatasetContext, DatasetKeys } from '../core/context.ts';
 import { MAX_STRING_BYTES, SYNTAX_ERROR } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
 import { CommonSubsequence } from './common-subsequence.ts';
@@ -15,9 +15,9 @@ interface Options {
   readonly minLength: number;
 }
 
-export const LCS: OrderedCommand = {
+export const LCS: DatasetCommand = {
   name: 'lcs',
-  scope: 'ordered-keys',
+  scope: 'dataset',
   usage: 'key1 key2 [LEN] [IDX] [MINMATCHLEN len] [WITHMATCHLEN]',
   arity: -3,
   flags: ['readonly'],
@@ -49,7 +49,7 @@ export const LCS: OrderedCommand = {
 /** The cost of one step, in the steps of `countSteps`. */
 const COST_OF_STEP = 30;
 
-function stringAt(keys: OrderedKeys, key: Buffer): Uint8Array {
+function stringAt(keys: DatasetKeys, key: Buffer): Uint8Array {
   const found = keys.find(key);
   if (found === undefined) return NO_BYTES;
   if (found.type !== 'string') throw new CommandError('ERR The specified keys must contain string values');
@@ -72,7 +72,7 @@ function parseOptions(args: readonly Buffer[]): Options {
   return { wantsLength, wantsRanges, withLengths: given.has('withmatchlen'), minLength };
 }
 
-function replyWith({ reply }: OrderedCommandContext, common: CommonSubsequence, options: Options): void {
+function replyWith({ reply }: DatasetContext, common: CommonSubsequence, options: Options): void {
   if (!options.wantsRanges) return reply.bulk(common.bytes);
   const shown = common.ranges.filter(({ length }) => length >= options.minLength);
   const matches = shown.map(({ inA, inB, length }) => {

@@ -3,7 +3,7 @@ import { parseInteger } from '../core/arguments.ts';
 import { type Command, type ConnectionCommand, EVERY_ARGUMENT, type PlainCommand } from '../core/command.ts';
 import type { Transaction } from '../core/connection.ts';
 import type { CommandContext } from '../core/context.ts';
-import { needsOrder, notBootstrapped, WATCHED_ELSEWHERE } from '../core/errors.ts';
+import { needsStrong, notBootstrapped, WATCHED_ELSEWHERE } from '../core/errors.ts';
 import type { RegisteredCommand } from '../core/registered-command.ts';
 import type { ClusterPort } from '../server-ports/cluster.ts';
 import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
@@ -40,10 +40,10 @@ const MULTI: ConnectionCommand<ClusterPort> = {
   name: 'multi',
   arity: 1,
   summary: 'Begin a transaction: queue commands until EXEC',
-  run({ connection, ordered, reply, server }) {
+  run({ connection, strong, reply, server }) {
     if (connection.transaction !== undefined) return reply.error('ERR MULTI calls can not be nested');
     const isBootstrapped = server.membership.cluster !== undefined;
-    const isAtomic = ordered !== undefined;
+    const isAtomic = strong !== undefined;
     // A client pipelines the whole transaction without waiting for this reply, so it must begin in any case.
     connection.transaction = {
       commands: [],
@@ -67,18 +67,18 @@ const EXEC: ConnectionCommand = {
   arity: 1,
   summary: 'Run the commands that the transaction has queued',
   run(context) {
-    const { connection, ordered, reply } = context;
+    const { connection, strong, reply } = context;
     const { transaction } = connection;
     if (transaction === undefined) return reply.error('ERR EXEC without MULTI');
     connection.transaction = undefined;
     if (transaction.isAborted) {
       context.unwatch();
       reply.error(ABORTED);
-    } else if (ordered === undefined) {
+    } else if (strong === undefined) {
       if (context.unwatch()) reply.error(WATCHED_ELSEWHERE);
       else context.runQueued(transaction.commands);
     } else if (transaction.hasNodeCommands || transaction.db !== connection.db) context.runSplit(transaction);
-    else ordered.transact(transaction);
+    else strong.transact(transaction);
   },
 };
 
@@ -104,10 +104,10 @@ const WATCH: ConnectionCommand = {
   keys: EVERY_ARGUMENT,
   keyFlags: ['RO'],
   summary: 'Make the next EXEC fail if any of the given keys changes first',
-  run({ args, connection, ordered, reply }) {
+  run({ args, connection, strong, reply }) {
     if (connection.transaction !== undefined) reply.error('ERR WATCH inside MULTI is not allowed');
-    else if (ordered !== undefined) ordered.watch(args.slice(1));
-    else reply.error(needsOrder('WATCH'));
+    else if (strong !== undefined) strong.watch(args.slice(1));
+    else reply.error(needsStrong('WATCH'));
   },
 };
 

@@ -1,4 +1,4 @@
-import type { Database, KeyedDatabase, OrderedDatabase } from '../../keyspaces/database.ts';
+import type { Database, KeyedDatabase, StrongDatabase } from '../../keyspaces/database.ts';
 import { milliseconds } from '../../lib/milliseconds.ts';
 import type { Node } from '../../node/node.ts';
 import { errorOf } from '../../node/sessions/pending-operations.ts';
@@ -38,7 +38,7 @@ async function probe(node: Node): Promise<string | undefined> {
 
 async function errorsOf(node: Node, database: Database, keys: readonly string[]): Promise<readonly string[]> {
   const read = (key: Buffer) =>
-    database.commands === undefined ? readKeyed(node, database, key) : readOrdered(node, database, key);
+    database.commands === undefined ? readKeyed(node, database, key) : readStrong(node, database, key);
   const errors = await Promise.all(keys.map(key => read(Buffer.from(key))));
   return errors.filter(error => error !== undefined);
 }
@@ -54,7 +54,7 @@ function readKeyed(node: Node, database: KeyedDatabase, key: Buffer): Promise<st
 }
 
 /** @returns the error, if there is one. */
-function readOrdered(node: Node, database: OrderedDatabase, key: Buffer): Promise<string | undefined> {
+function readStrong(node: Node, database: StrongDatabase, key: Buffer): Promise<string | undefined> {
   const request = { protocol: 2, isRead: true, commands: [[EXISTS, key]], watched: undefined } as const;
   return new Promise(resolve => {
     const complete = (reply: Buffer): void =>

@@ -1,4 +1,4 @@
-import { needsOrder } from '../../commands/core/errors.ts';
+import { needsStrong } from '../../commands/core/errors.ts';
 
 /**
  * Commands cannot grow a collection further. At this size `DEL`, which writes a tombstone per field, blocks the node
@@ -24,8 +24,8 @@ export function forwardedFieldsMs(count: number): number {
   return 2 * fieldsMs(count);
 }
 
-export const TOO_MANY_FIELDS = needsOrder(`a collection of more than ${MAX_FIELDS} elements`);
-export const KEY_IS_TOO_LONG = needsOrder(`a collection with a key of more than ${MAX_COLLECTION_KEY_BYTES} bytes`);
-export const FIELD_IS_TOO_LONG = needsOrder(`a field or member of more than ${MAX_FIELD_BYTES} bytes`);
-export const TOO_MANY_ELEMENTS = needsOrder(`a command on more than ${MAX_ELEMENTS_OF_COMMAND} elements`);
-export const TOO_MANY_KEYS = needsOrder(`a command on more than ${MAX_KEYS_OF_COMMAND} collections`);
+export const TOO_MANY_FIELDS = needsStrong(`a collection of more than ${MAX_FIELDS} elements`);
+export const KEY_IS_TOO_LONG = needsStrong(`a collection with a key of more than ${MAX_COLLECTION_KEY_BYTES} bytes`);
+export const FIELD_IS_TOO_LONG = needsStrong(`a field or member of more than ${MAX_FIELD_BYTES} bytes`);
+export const TOO_MANY_ELEMENTS = needsStrong(`a command on more than ${MAX_ELEMENTS_OF_COMMAND} elements`);
+export const TOO_MANY_KEYS = needsStrong(`a command on more than ${MAX_KEYS_OF_COMMAND} collections`);

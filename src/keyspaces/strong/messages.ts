@@ -7,7 +7,7 @@ import type { Message } from '../../raft/messages.ts';
 import { LARGE_COMMAND_BYTES, pack, packMessage, unpack, unpackInPlace } from '../../raft-host/packed.ts';
 import { parseRaftMessage } from '../../raft-host/raft-wire.ts';
 import { type Encoded, MessageType } from '../../wire/message-type.ts';
-import type { Request } from '../ordered-request.ts';
+import type { Request } from '../strong-request.ts';
 import { awaitedBy } from './blocking/readiness.ts';
 import type { BlockedClient } from './blocking/wait-queue.ts';
 import type { Generation } from './group/generation.ts';

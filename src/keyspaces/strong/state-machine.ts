@@ -27,7 +27,7 @@ import type { KeyWatcher } from '../../store/observers.ts';
 import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { MAX_EXPECTED, RecordStore } from '../../store/record-store.ts';
 import type { NodeHost, ScriptingHost } from '../engine-host.ts';
-import { bytesOf, type Request } from '../ordered-request.ts';
+import { bytesOf, type Request } from '../strong-request.ts';
 import { CONFIRM, confirm, HAND_OVER, handOver, PUT_BACK, putBack } from './blocking/legacy-deliveries.ts';
 import { HAS_ELEMENTS, RESOLVE, replyHasElements, replyResolved } from './blocking/readiness.ts';
 import { MAY_HAVE_LOST, type RefusedPush } from './blocking/undo-pop.ts';

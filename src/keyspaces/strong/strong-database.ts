@@ -8,7 +8,7 @@ import type { KeyPage, ScanPosition } from '../../store/operations/key-page.ts';
 import { type OutcomeSink, WRITTEN } from '../../store/operations/outcome.ts';
 import { NEVER } from '../../store/records/record.ts';
 import type { DatabaseKeys } from '../database.ts';
-import type { OrderedRequest } from '../ordered-request.ts';
+import type { StrongRequest } from '../strong-request.ts';
 import { type COUNT_ALL, internalRequest } from './requests/internal-request.ts';
 import { listingCommand, pageIn, unavailableIn } from './requests/key-listing.ts';
 
@@ -16,13 +16,13 @@ export interface DatabasePorts {
   readonly node: NodeName;
   /** This node's replica of the database. */
   dataset(): Dataset;
-  submit(request: OrderedRequest): void;
+  submit(request: StrongRequest): void;
 }
 
 export type CountDone = Parameters<DatabaseKeys['countKeys']>[0];
 
 /** One database of a strong keyspace, for the commands on all of its keys. */
-export class StrongDatabase implements DatabaseKeys {
+export class StrongDatabaseKeys implements DatabaseKeys {
   readonly #dbIndex: number;
   readonly #ports: DatabasePorts;
 
@@ -69,13 +69,13 @@ export class StrongDatabase implements DatabaseKeys {
   }
 }
 
-export function countRequest(command: 'dbsize' | typeof COUNT_ALL, dbIndex: number, done: CountDone): OrderedRequest {
+export function countRequest(command: 'dbsize' | typeof COUNT_ALL, dbIndex: number, done: CountDone): StrongRequest {
   return internalRequest('read', dbIndex, [Buffer.from(command)], reply =>
     done(unavailableIn(reply) ?? { count: Number(reply.toString('latin1', 1)) }),
   );
 }
 
-export function flushRequest(command: 'flushdb' | 'flushall', dbIndex: number, sink: OutcomeSink): OrderedRequest {
+export function flushRequest(command: 'flushdb' | 'flushall', dbIndex: number, sink: OutcomeSink): StrongRequest {
   return internalRequest('write', dbIndex, [Buffer.from(command)], reply => {
     const error = reply.toString('utf8', 1, reply.length - 2);
     sink.complete(reply[0] === MINUS ? { status: 'refused', error } : WRITTEN);

@@ -23,17 +23,17 @@ import { DEFAULT_SCRIPT_STEPS } from '../../scripting/scripts/execution.ts';
 import type { KeyWatcher } from '../../store/observers.ts';
 import { OUT_OF_MEMORY, type OutcomeSink, outOfMemoryOn } from '../../store/operations/outcome.ts';
 import { allMembers, BOOTSTRAP_EPOCH, isMember, type Topology } from '../../topology/topology.ts';
-import { describeEmpty, type OrderedDatabase } from '../database.ts';
+import { describeEmpty, type StrongDatabase } from '../database.ts';
 import type { Durability } from '../durability.ts';
 import type { EngineHost, ScriptingHost } from '../engine-host.ts';
+import type { KeyspacePolicy } from '../policy.ts';
 import {
   type BlockedRequest,
   type BlockingRequest,
   bytesOf,
-  type OrderedCommands,
-  type OrderedRequest,
-} from '../ordered-request.ts';
-import type { KeyspacePolicy } from '../policy.ts';
+  type StrongCommands,
+  type StrongRequest,
+} from '../strong-request.ts';
 import { BlockedClients } from './blocking/blocked-clients.ts';
 import { Redelivery } from './blocking/redelivery.ts';
 import { MAY_HAVE_LOST, UNDO_VERSION } from './blocking/undo-pop.ts';
@@ -59,7 +59,7 @@ import { VersionGate } from './requests/version-gate.ts';
 import { ReplicaCopy } from './snapshot/replica-copy.ts';
 import { REPLICAS_DIFFER } from './state-digests.ts';
 import { StateMachine } from './state-machine.ts';
-import { type CountDone, countRequest, flushRequest, StrongDatabase } from './strong-database.ts';
+import { type CountDone, countRequest, flushRequest, StrongDatabaseKeys } from './strong-database.ts';
 
 /** A request's timeout, as a multiple of `request-timeout`. It outlasts an election. */
 const TIMEOUT_FACTOR = 5;
@@ -82,7 +82,7 @@ function mayOvertake(message: StrongMessage): boolean {
 }
 
 /** One strong keyspace on this node: its clients' requests, and its Raft member if it has one. */
-export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
+export class StrongKeyspace implements StrongDatabase, StrongCommands {
   readonly policy: KeyspacePolicy;
   readonly durability: Durability;
   readonly group: Group;
@@ -418,7 +418,7 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
 
   // Requests
 
-  get commands(): OrderedCommands {
+  get commands(): StrongCommands {
     return this;
   }
 
@@ -459,7 +459,7 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
     );
   }
 
-  submit(given: OrderedRequest): void {
+  submit(given: StrongRequest): void {
     const request = this.#withSettings(given);
     const version = this.group.commandVersion;
     const mayNeedMore =
@@ -473,21 +473,21 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
   }
 
   /** Adds the settings that a request's effect depends on, because other replicas may have different ones. */
-  #withSettings(given: OrderedRequest): OrderedRequest {
+  #withSettings(given: StrongRequest): StrongRequest {
     const { ttlMs, scriptSteps = DEFAULT_SCRIPT_STEPS } = this.policy;
     const request = ttlMs && !given.isRead ? { ...given, ttlMs } : given;
     return scriptSteps !== DEFAULT_SCRIPT_STEPS && isOnScripts(given) ? { ...request, scriptSteps } : request;
   }
 
   /** For a request whose meaning depends on the log version. It must not run while that is unknown. */
-  #submitWhenSettled(request: () => OrderedRequest): void {
+  #submitWhenSettled(request: () => StrongRequest): void {
     this.#gate.whenSettled(isSettled => {
       if (isSettled) this.#submitNow(request());
       else request().complete(errorReply(`UNAVAILABLE ${this.#unavailableReason()}`));
     });
   }
 
-  #submitNow(given: OrderedRequest): void {
+  #submitNow(given: StrongRequest): void {
     const version = this.group.commandVersion;
     const hasHighDatabases = version >= HIGH_DATABASES_VERSION;
     if (!hasHighDatabases && namesHighDatabase(this.policy.db, given)) return given.complete(this.#tooNew());
@@ -649,9 +649,9 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
     };
   }
 
-  keysOf(db: number): StrongDatabase {
+  keysOf(db: number): StrongDatabaseKeys {
     const dbIndex = db - this.policy.db;
-    return new StrongDatabase(dbIndex, {
+    return new StrongDatabaseKeys(dbIndex, {
       node: this.#host.self.name,
       dataset: () => this.group.machine.databases.forReading(dbIndex),
       submit: request => this.submit(request),
@@ -673,7 +673,7 @@ export class StrongKeyspace implements OrderedDatabase, OrderedCommands {
   }
 
   /** Submits a request on all databases. In earlier log versions only the first one can have keys. */
-  #submitForAll(requestFor: (hasSeveral: boolean) => OrderedRequest): void {
+  #submitForAll(requestFor: (hasSeveral: boolean) => StrongRequest): void {
     if (lastDbOf(this.policy) === this.policy.db) return this.submit(requestFor(false));
     const isSupported = (): boolean => this.group.commandVersion >= DATABASES_VERSION;
     if (isSupported()) this.submit(requestFor(true));

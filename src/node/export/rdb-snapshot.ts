@@ -1,5 +1,5 @@
 import { NO_REPLICA, type RdbRequest } from '../../commands/server-ports/rdb-export.ts';
-import type { Database, OrderedDatabase } from '../../keyspaces/database.ts';
+import type { Database, StrongDatabase } from '../../keyspaces/database.ts';
 import { CopyError, type KeyspaceCopy } from '../../keyspaces/keyspace-copy.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { EXPIRING_HASH_VERSION } from '../../rdb/expiring-hashes.ts';
@@ -93,7 +93,7 @@ export class RdbSnapshot {
   }
 
   #requestCopies(): void {
-    const strong = this.#keyspaces.filter((each): each is OrderedDatabase => each.commands !== undefined);
+    const strong = this.#keyspaces.filter((each): each is StrongDatabase => each.commands !== undefined);
     const startIfReady = (): void => {
       if (this.#chunks !== undefined || !strong.every(each => typeof this.#copies.get(each) === 'object')) return;
       this.#chunks = this.#file(this.#sink.begin());

@@ -1,6 +1,6 @@
 import type { Membership, ServerNode } from '../../commands/server-ports/cluster.ts';
 import type { Sentinel } from '../../commands/server-ports/sentinel.ts';
-import type { OrderedDatabase } from '../../keyspaces/database.ts';
+import type { StrongDatabase } from '../../keyspaces/database.ts';
 import type { Peer } from '../../peers/peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
@@ -95,7 +95,7 @@ export class NodeSentinel implements Sentinel {
     const cluster = this.#host.cluster();
     if (cluster === undefined) return;
     const nowMs = this.#host.clock.monotonicMs();
-    const database = this.#db === undefined ? undefined : (cluster.databases.get(this.#db) as OrderedDatabase);
+    const database = this.#db === undefined ? undefined : (cluster.databases.get(this.#db) as StrongDatabase);
     const master = agreedMaster(cluster, database);
     if (master !== undefined) this.#confirm(master, nowMs);
     if (database !== undefined) this.#checkCutOff(cluster, database, master !== undefined, nowMs);
@@ -133,7 +133,7 @@ export class NodeSentinel implements Sentinel {
     return membership.nodes(this.#db ?? 0).find(({ name }) => name === peer.name) ?? membership.self;
   }
 
-  #checkCutOff(cluster: Cluster, database: OrderedDatabase, hasLeader: boolean, nowMs: number): void {
+  #checkCutOff(cluster: Cluster, database: StrongDatabase, hasLeader: boolean, nowMs: number): void {
     const wasCutOff = this.#detector.reason !== undefined;
     if (hasLeader) this.#detector.sawLeader(nowMs);
     else this.#detector.sawNoLeader(votersOf(cluster, database), nowMs);
@@ -154,7 +154,7 @@ export class NodeSentinel implements Sentinel {
   }
 
   /** Closes the connections to the keyspace, as a crash would, except those of operators. @returns their number. */
-  #evict(database: OrderedDatabase, nowMs: number): number {
+  #evict(database: StrongDatabase, nowMs: number): number {
     const evicted = [...this.#host.sessions()].filter(
       ({ connection, latency }) => connection.firstDb === this.#db && !latency?.command.isOperational,
     );
@@ -168,7 +168,7 @@ export class NodeSentinel implements Sentinel {
 }
 
 /** The master that all nodes of the majority name; undefined if this node knows of none. */
-function agreedMaster(cluster: Cluster, database: OrderedDatabase | undefined): Peer | undefined {
+function agreedMaster(cluster: Cluster, database: StrongDatabase | undefined): Peer | undefined {
   if (database === undefined) return reachesMajority(cluster.peers) ? firstReachable(cluster) : undefined;
   const { reachableLeader } = database.commands;
   return reachableLeader === undefined ? undefined : cluster.peerOf(reachableLeader);
@@ -184,7 +184,7 @@ function firstReachable({ peers, self }: Cluster): Peer {
 }
 
 /** A node that has never heard from a leader knows no voters. Any member may be one. */
-function votersOf(cluster: Cluster, database: OrderedDatabase): readonly Peer[] {
+function votersOf(cluster: Cluster, database: StrongDatabase): readonly Peer[] {
   const voters = database.replicasOf(0);
   return voters.length > 0 ? voters : cluster.peers;
 }

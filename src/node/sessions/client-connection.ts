@@ -1,9 +1,9 @@
 import type { Login, User } from '../../commands/acl/users.ts';
 import type { Connection, Consistency, TrackingState, Transaction } from '../../commands/core/connection.ts';
-import type { Database, KeyedDatabase, OrderedDatabase } from '../../keyspaces/database.ts';
-import { type BlockedRequest, type Selection, selectionOf } from '../../keyspaces/ordered-request.ts';
+import type { Database, KeyedDatabase, StrongDatabase } from '../../keyspaces/database.ts';
 import type { DurabilityMode } from '../../keyspaces/policy.ts';
 import type { SessionState } from '../../keyspaces/session-state.ts';
+import { type BlockedRequest, type Selection, selectionOf } from '../../keyspaces/strong-request.ts';
 import { assert } from '../../lib/assert.ts';
 import { globalLevelOf, resolveCount } from '../../lib/replica-count.ts';
 import { type KeyspaceDirectory, ObservedVersions } from './observed-versions.ts';
@@ -170,7 +170,7 @@ export class ClientConnection implements Connection {
   }
 
   /** The selected keyspace, if it is strong and so executes whole commands in log order. */
-  get ordered(): OrderedDatabase | undefined {
+  get strong(): StrongDatabase | undefined {
     const { database } = this;
     return database?.commands === undefined ? undefined : database;
   }

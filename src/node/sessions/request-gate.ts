@@ -1,11 +1,11 @@
 import type { KeyspaceEvents } from '../../keyspaces/keyspace-events.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { NodeStatus } from '../node-status.ts';
-import type { OrderedRunner } from './ordered-session.ts';
 import type { OperationRunner } from './session-keys.ts';
+import type { StrongRunner } from './strong-session.ts';
 
 /** Passes clients' requests to the keyspaces, unless this node is no longer a member. Adds keyspace notifications. */
-export function requestGate(node: NodeStatus, events: KeyspaceEvents, clock: Clock): OperationRunner & OrderedRunner {
+export function requestGate(node: NodeStatus, events: KeyspaceEvents, clock: Clock): OperationRunner & StrongRunner {
   return {
     run(database, operation, sink, session) {
       const reason = node.unavailableReason;

@@ -8,7 +8,7 @@ import { redact } from '../../commands/core/redaction.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import type { Server } from '../../commands/core/server.ts';
 import type { LatencySpikes } from '../../commands/server/latency-spikes.ts';
-import type { RequestSource } from '../../keyspaces/ordered-request.ts';
+import type { RequestSource } from '../../keyspaces/strong-request.ts';
 import type { BlockPool } from '../../resp/block-pool.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { KeyTracking } from '../feeds/key-tracking.ts';
@@ -20,7 +20,6 @@ import type { ClientPause } from './client-pause.ts';
 import type { CommandLatencies, CommandLatency } from './command-latencies.ts';
 import type { InFlightBytes } from './in-flight-bytes.ts';
 import type { KeyspaceDirectory } from './observed-versions.ts';
-import { type OrderedRunner, OrderedSession } from './ordered-session.ts';
 import { writeReply } from './pending-operations.ts';
 import { QueuedCommands } from './queued-commands.ts';
 import { ReplyQueue, type ReplyTimer } from './reply-queue.ts';
@@ -28,10 +27,11 @@ import { type KeysEnvironment, SessionKeys } from './session-keys.ts';
 import { SessionSubscriptions } from './session-subscriptions.ts';
 import type { SlowLog } from './slow-log.ts';
 import { SplitTransaction } from './split-transaction.ts';
+import { type StrongRunner, StrongSession } from './strong-session.ts';
 
 /** What all sessions of a node share. */
 export interface SessionEnvironment extends KeysEnvironment {
-  readonly runner: KeysEnvironment['runner'] & OrderedRunner;
+  readonly runner: KeysEnvironment['runner'] & StrongRunner;
   readonly server: Server;
   readonly keyspaces: KeyspaceDirectory;
   readonly pubsub: PubSub;
@@ -72,7 +72,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
   latency: CommandLatency | undefined;
   readonly #environment: SessionEnvironment;
   readonly #replies: ReplyQueue;
-  readonly #ordered: OrderedSession;
+  readonly #strong: StrongSession;
   readonly #onProgress: () => void;
   /**
    * A reply written while its command executes is not reported as progress, since the caller of `execute` continues
@@ -112,11 +112,11 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     const progressed = (): void => {
       if (!this.#isExecuting) onProgress();
     };
-    this.#ordered = new OrderedSession(this.connection, runner, this.#replies, this, progressed, server.renames?.text);
+    this.#strong = new StrongSession(this.connection, runner, this.#replies, this, progressed, server.renames?.text);
   }
 
-  get ordered(): OrderedSession | undefined {
-    return this.connection.database?.commands && this.#ordered;
+  get strong(): StrongSession | undefined {
+    return this.connection.database?.commands && this.#strong;
   }
 
   get subscriptions(): SessionSubscriptions {
@@ -184,7 +184,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
 
   /** Whether a transaction or a command on keys is still running. Both continue after the client has disconnected. */
   get isRunning(): boolean {
-    return this.isInTransaction || ((this.keys.hasInFlight || this.#ordered.hasInFlight) && !this.#hasFailed);
+    return this.isInTransaction || ((this.keys.hasInFlight || this.#strong.hasInFlight) && !this.#hasFailed);
   }
 
   get #unreadBytes(): number {
@@ -201,7 +201,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
    */
   received(bytes: number): void {
     this.#environment.counters.totalNetInputBytes += bytes;
-    this.#ordered.onInput();
+    this.#strong.onInput();
     this.connection.lastHeardMs = Math.max(this.connection.openedMs, this.#environment.tickedMs);
   }
 
@@ -244,11 +244,11 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
   }
 
   exists(key: Buffer, done: (result: boolean | string) => void): void {
-    (this.ordered ?? this.keys).exists(key, done);
+    (this.strong ?? this.keys).exists(key, done);
   }
 
   unwatch(): boolean {
-    return this.#ordered.unwatch();
+    return this.#strong.unwatch();
   }
 
   runQueued(commands: readonly (readonly Buffer[])[]): void {
@@ -259,14 +259,14 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
 
   runSplit({ commands, isRead, mayGrow }: Transaction): void {
     const split = new SplitTransaction(commands, this.#environment.table);
-    if (split.replicated.length === 0 && !this.#ordered.isWatching) return this.runQueued(commands);
+    if (split.replicated.length === 0 && !this.#strong.isWatching) return this.runQueued(commands);
     const queued = new QueuedCommands();
     const run = (replies: Buffer | undefined): void => {
       queued.start(replies === undefined ? [] : split.stepsAfter(replies));
       // Not left to `resume`, so that the transactions of this node's clients publish in commit order.
       if (!this.#isExecuting) this.#runQueued();
     };
-    this.#ordered.transact({ commands: split.replicated, isRead, mayGrow }, { length: commands.length, run });
+    this.#strong.transact({ commands: split.replicated, isRead, mayGrow }, { length: commands.length, run });
     this.#queued = queued;
   }
 
@@ -370,7 +370,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     this.#replies.markCurrent();
     const errorsBefore = this.errorReplies;
     try {
-      if (command.isReplicated && this.ordered !== undefined) this.#ordered.run(args, command);
+      if (command.isReplicated && this.strong !== undefined) this.#strong.run(args, command);
       else command.run(this);
     } catch (error) {
       this.#replies.failCurrent(this.failed(args, error));
@@ -403,7 +403,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     latency.add(ms);
     if (spikes.thresholdMs > 0) spikes.add(command.has('fast') ? 'fast-command' : 'command', ms, clock.wallMs());
     // An EXEC's commands are logged instead of it, except in a strong keyspace, which runs them as one.
-    if (slowLog.isSlow(ms) && (!command.has('skip_slowlog') || this.ordered !== undefined))
+    if (slowLog.isSlow(ms) && (!command.has('skip_slowlog') || this.strong !== undefined))
       slowLog.add(redact(command.fullName, args), ms, clock.wallMs(), this.connection);
     return ms;
   }
@@ -447,7 +447,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     this.#environment.monitors.end(this.connection);
     this.#environment.tracking.end(this.connection);
     this.connection.subscriptions?.close();
-    this.#ordered.close();
+    this.#strong.close();
     // A transaction that has started runs to completion.
     if (this.#queued !== undefined) this.#onProgress();
   }

@@ -215,7 +215,7 @@ export class CommandCalls implements ScriptHost {
    */
   #isTooNew({ fullName, definition: { scope, logVersion = FIRST_VERSION } }: RegisteredCommand): boolean {
     const isNew =
-      scope === 'ordered-keys' || scope === 'keys' || (scope === 'scripts' && !FOUND_IN_FIRST_VERSION.has(fullName));
+      scope === 'dataset' || scope === 'keys' || (scope === 'scripts' && !FOUND_IN_FIRST_VERSION.has(fullName));
     return isNew && logVersion > this.#policy.version;
   }
 

@@ -4,7 +4,7 @@ import type { Command } from '../checkers/linearizability.ts';
 import { type CommandOptions, RandomCommands } from './random-commands.ts';
 
 /** One operation: a command, or `EXEC` with the commands since `MULTI`. */
-export interface StrongRequest {
+export interface RandomRequest {
   readonly command: Command;
   readonly queued: readonly Command[];
 }
@@ -32,13 +32,13 @@ export class RandomRequests {
     this.#commands = new RandomCommands(random, [], options);
   }
 
-  next(): readonly StrongRequest[] {
+  next(): readonly RandomRequest[] {
     if (!this.#isWatching) this.#commands.keys = this.#keysNow();
     if (!randomChance(this.#random, PIPELINED)) return [this.#one()];
     return Array.from({ length: 2 + randomBelow(this.#random, LONGEST_PIPELINE - 1) }, () => this.#one());
   }
 
-  #one(): StrongRequest {
+  #one(): RandomRequest {
     if (this.#isWatching || randomChance(this.#random, TRANSACTIONS)) {
       this.#isWatching = false;
       return { command: ['EXEC'], queued: this.#commands.nextTransaction() };

@@ -2,7 +2,7 @@ import { randomBelow, randomChance, randomElement } from '../../lib/random.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Command, Reply } from '../checkers/linearizability.ts';
 import { toReply } from './client-replies.ts';
-import type { StrongRequest } from './random-requests.ts';
+import type { RandomRequest } from './random-requests.ts';
 
 /*
  * To the checker, several databases are one whose keys are named `database/key`. A command on two databases names the
@@ -26,7 +26,7 @@ export class SeveralDatabases {
     this.#keys = keys;
   }
 
-  spread({ command, queued }: StrongRequest): StrongRequest {
+  spread({ command, queued }: RandomRequest): RandomRequest {
     const spreadOne = (each: Command): Command =>
       each[0] !== 'WATCH' && randomChance(this.#random, ACROSS) ? this.#across() : this.#inOne(each);
     return { command: command[0] === 'EXEC' ? command : spreadOne(command), queued: queued.map(spreadOne) };
@@ -78,7 +78,7 @@ function unqualified(command: Command, db: string, otherDb = db): Command {
 }
 
 /** Like `toReply`, for a request that was sent with `withSelect`. */
-export function toQualifiedReply(reply: unknown, request: StrongRequest): Reply {
+export function toQualifiedReply(reply: unknown, request: RandomRequest): Reply {
   const { command, queued } = request;
   if (command[0] !== 'EXEC' || !Array.isArray(reply)) return qualified(toReply(reply, request), command);
   // Every other reply is that of a SELECT.

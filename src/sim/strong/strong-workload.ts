@@ -9,7 +9,7 @@ import { nameOf } from '../world/sim-process.ts';
 import type { VirtualWorld } from '../world/virtual-world.ts';
 import { toArgs, toReply } from './client-replies.ts';
 import { RaftTarget } from './raft-group.ts';
-import { RandomRequests, type StrongRequest } from './random-requests.ts';
+import { type RandomRequest, RandomRequests } from './random-requests.ts';
 import { qualifiedKeys, SeveralDatabases, toQualifiedReply, withSelect } from './several-databases.ts';
 
 export interface StrongWorkloadOptions {
@@ -109,7 +109,7 @@ export class StrongWorkload implements Workload {
     return this.#keys.at(-1)!;
   }
 
-  #begin(connection: Connection, request: StrongRequest, ended?: (operation: ClientOperation) => void): Request {
+  #begin(connection: Connection, request: RandomRequest, ended?: (operation: ClientOperation) => void): Request {
     const { time } = this.#world;
     const { command, queued } = request;
     const operation: Recorded = {

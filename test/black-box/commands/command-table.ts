@@ -28,7 +28,7 @@ const DRAWN = ALL.filter(
 );
 
 function isOnData({ definition: { scope } }: RegisteredCommand): boolean {
-  return scope === 'keys' || scope === 'ordered-keys' || scope === 'keyspace';
+  return scope === 'keys' || scope === 'dataset' || scope === 'keyspace';
 }
 
 /** Commands about the server, its scripts and its clients. Redis replies differently to them. */
@@ -37,7 +37,7 @@ export const SERVER_COMMANDS: readonly RegisteredCommand[] = DRAWN.filter(comman
 /** The commands on data that a keyspace supports. */
 export function dataCommands(db: number): readonly RegisteredCommand[] {
   const isSupported = ({ definition }: RegisteredCommand) =>
-    db === STRONG || definition.scope !== 'ordered-keys' || definition.crdt === true;
+    db === STRONG || definition.scope !== 'dataset' || definition.crdt === true;
   return DRAWN.filter(command => isOnData(command) && isSupported(command));
 }
 

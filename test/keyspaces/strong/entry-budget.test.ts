@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { Request } from '../../../src/keyspaces/ordered-request.ts';
+import type { Request } from '../../../src/keyspaces/strong-request.ts';
 import { applyOn, requestOf, runOn, testMachine } from './test-machine.ts';
 
 const read = (line: string): Request => ({ ...requestOf(line), isRead: true });

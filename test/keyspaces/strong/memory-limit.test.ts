@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { CommandVersion } from '../../../src/data/command-version.ts';
-import type { Request } from '../../../src/keyspaces/ordered-request.ts';
+import type { Request } from '../../../src/keyspaces/strong-request.ts';
 import { applyOn, requestOf, runOn, testMachine, transactionOf } from './test-machine.ts';
 
 const OOM = "OOM command not allowed when used memory > 'maxmemory'.";

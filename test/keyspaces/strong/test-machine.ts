@@ -1,8 +1,8 @@
 import { Actors } from '../../../src/clock/actors.ts';
 import { RETHROW } from '../../../src/commands/core/command-failures.ts';
 import { type CommandVersion, NEWEST_VERSION } from '../../../src/data/command-version.ts';
-import type { Request } from '../../../src/keyspaces/ordered-request.ts';
 import { StateMachine, type StateMachinePorts } from '../../../src/keyspaces/strong/state-machine.ts';
+import type { Request } from '../../../src/keyspaces/strong-request.ts';
 import { LUA_MODULE } from '../../../src/package/lua-module.ts';
 
 /** A replica without keys, whose log and publications go nowhere. */

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { NEWEST_VERSION } from '../../../src/data/command-version.ts';
 import { GrowingValues } from '../../../src/data/growing-values.ts';
-import type { Request } from '../../../src/keyspaces/ordered-request.ts';
 import type { StrongKeyspace } from '../../../src/keyspaces/strong/strong-keyspace.ts';
+import type { Request } from '../../../src/keyspaces/strong-request.ts';
 import { runAllSteps } from '../../../src/lib/steps.ts';
 import { slotOf } from '../../../src/redis/slots.ts';
 import { SLOW } from '../../support/long.ts';

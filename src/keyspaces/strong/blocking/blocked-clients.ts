@@ -2,7 +2,7 @@ import { isRedis72 } from '../../../commands/core/redis-version.ts';
 import type { CommandVersion } from '../../../data/command-version.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import { MINUS } from '../../../resp/ascii.ts';
-import type { BlockedRequest, BlockingRequest, OrderedRequest } from '../../ordered-request.ts';
+import type { BlockedRequest, BlockingRequest, StrongRequest } from '../../strong-request.ts';
 import { internalRequest } from '../requests/internal-request.ts';
 import { Deliveries, type DeliveryPorts } from './deliveries.ts';
 import { awaitedBy, HAS_ELEMENTS, RESOLVE } from './readiness.ts';
@@ -22,7 +22,7 @@ export interface BlockedPorts extends DeliveryPorts {
   /** Registers blocked clients with the leader. The message may be lost. */
   wait(clients: readonly BlockedClient[], areAll: boolean): void;
   leave(ids: readonly number[]): void;
-  submit(request: OrderedRequest): void;
+  submit(request: StrongRequest): void;
 }
 
 /**

@@ -1,7 +1,7 @@
 import { INTERNAL_INDEX } from '../../../data/databases.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import { MINUS } from '../../../resp/ascii.ts';
-import type { OrderedRequest } from '../../ordered-request.ts';
+import type { StrongRequest } from '../../strong-request.ts';
 import { internalRequest } from '../requests/internal-request.ts';
 import { errorIn } from './undo-pop.ts';
 import { RECORD_TTL_MS, recordId, UNDO_POP } from './undoable-pops.ts';
@@ -13,7 +13,7 @@ export interface DeliveryPorts {
   /** `redelivery-window`; 0 for at-most-once delivery. */
   readonly windowMs: number;
   /** Submits a request without the limits that apply to clients. */
-  submitInternal(request: OrderedRequest): void;
+  submitInternal(request: StrongRequest): void;
   /** Reports that elements of this key may have been lost. */
   mayHaveLost(dbIndex: number, key: Buffer, reason: string): void;
 }

@@ -1,11 +1,11 @@
 import type { Hash } from '../../../commands/core/collections.ts';
-import type { OrderedKeys } from '../../../commands/core/context.ts';
+import type { DatasetKeys } from '../../../commands/core/context.ts';
 import type { Databases } from '../../../data/databases.ts';
 import type { Dataset } from '../../../data/dataset.ts';
 import type { Executor } from '../../../data/executor.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { REDELIVERY_KEY } from '../../../redis/key-name.ts';
-import type { OrderedRequest } from '../../ordered-request.ts';
+import type { StrongRequest } from '../../strong-request.ts';
 import { internalRequest } from '../requests/internal-request.ts';
 import {
   encodeCommand,
@@ -41,7 +41,7 @@ const HSET = Buffer.from('hset');
 const HDEL = Buffer.from('hdel');
 
 /** The hash of delivery records; undefined if there are none. */
-function deliveryRecords(keys: OrderedKeys): Hash | undefined {
+function deliveryRecords(keys: DatasetKeys): Hash | undefined {
   return keys.find(REDELIVERY_KEY)?.type === 'hash' ? keys.openHash(REDELIVERY_KEY) : undefined;
 }
 
@@ -144,9 +144,9 @@ export class LegacyDeliveryTimers {
 
   /** The requests that push back overdue records. If they are lost, those records' timers restart. */
   putBacks(
-    machine: { readonly databases: Databases; keysAt(dbIndex: number): OrderedKeys },
+    machine: { readonly databases: Databases; keysAt(dbIndex: number): DatasetKeys },
     nowMs: number,
-  ): readonly OrderedRequest[] {
+  ): readonly StrongRequest[] {
     const seenMs = new Map<string, number>();
     const requests = withRecords(machine.databases).flatMap(({ dbIndex }) => {
       const overdue: Buffer[] = [];

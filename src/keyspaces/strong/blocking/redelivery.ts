@@ -2,7 +2,7 @@ import { LIMITS_VERSION } from '../../../data/command-version.ts';
 import { INTERNAL_INDEX } from '../../../data/databases.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import { END_OF_KEYS, FIRST_POSITION } from '../../../store/operations/key-page.ts';
-import type { OrderedRequest } from '../../ordered-request.ts';
+import type { StrongRequest } from '../../strong-request.ts';
 import type { Group } from '../group/group.ts';
 import { internalRequest } from '../requests/internal-request.ts';
 import { LegacyDeliveryTimers } from './legacy-deliveries.ts';
@@ -73,7 +73,7 @@ export class Redelivery {
     if (requests.length > 0) this.#group.propose(requests, () => {});
   };
 
-  #undosOf(ids: readonly Buffer[], nowMs: number): readonly OrderedRequest[] {
+  #undosOf(ids: readonly Buffer[], nowMs: number): readonly StrongRequest[] {
     return ids.flatMap(id => {
       const { actor, windowMs } = ownerOf(id);
       if (windowMs === 0 || this.#ports.isPresent(actor)) return [];

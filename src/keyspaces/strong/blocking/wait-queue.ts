@@ -1,5 +1,5 @@
 import type { Awaited } from '../../../commands/core/blocking.ts';
-import type { OrderedKeys } from '../../../commands/core/context.ts';
+import type { DatasetKeys } from '../../../commands/core/context.ts';
 import type { ChangeListener, KeyChange } from '../../../data/changes.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
@@ -19,7 +19,7 @@ export interface WaitQueuePorts {
   readonly clock: Clock;
   /** Whether an entry is being applied, so that keys must not be read. `serve` is called afterwards. */
   isBusy(): boolean;
-  keysAt(dbIndex: number): OrderedKeys;
+  keysAt(dbIndex: number): DatasetKeys;
   /** Tells the node to wake these clients. */
   wake(to: Peer, ids: readonly number[]): void;
 }

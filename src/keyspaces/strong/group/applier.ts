@@ -1,6 +1,6 @@
 import type { Entry } from '../../../raft/entry.ts';
 import type { Results } from '../../../raft-host/raft-member.ts';
-import type { Request } from '../../ordered-request.ts';
+import type { Request } from '../../strong-request.ts';
 import { type BatchResult, decodeBatch } from '../requests/batch.ts';
 import type { StateMachine } from '../state-machine.ts';
 

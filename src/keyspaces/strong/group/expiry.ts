@@ -1,6 +1,6 @@
 import type { Dataset } from '../../../data/dataset.ts';
 import { sum } from '../../../lib/sum.ts';
-import type { OrderedRequest } from '../../ordered-request.ts';
+import type { StrongRequest } from '../../strong-request.ts';
 import { REMOVE_EXPIRED_FIELDS } from '../remove-expired-fields.ts';
 import { internalRequest, REMOVE_EXPIRED } from '../requests/internal-request.ts';
 import { ExpiryEffort } from './expiry-effort.ts';
@@ -87,7 +87,7 @@ class DatasetExpiry {
     this.#dataset = dataset;
   }
 
-  keyRequests(nowMs: number, share: number, budget: KeyBudget): readonly OrderedRequest[] {
+  keyRequests(nowMs: number, share: number, budget: KeyBudget): readonly StrongRequest[] {
     const { store } = this.#dataset;
     const limit = share * this.#keyEffort.next(this.#hasKeyBacklog, store.expiringCount);
     const expired = store.findExpired(nowMs, limit);
@@ -96,7 +96,7 @@ class DatasetExpiry {
   }
 
   /** Fields get an expiry only from log version 3 on, so all replicas know the command. */
-  fieldRequests(nowMs: number, share: number, budget: KeyBudget): readonly OrderedRequest[] {
+  fieldRequests(nowMs: number, share: number, budget: KeyBudget): readonly StrongRequest[] {
     const { collections, bytes } = this.#dataset;
     const hasBacklog = collections.expiringHashes.due(this.#searchedMs, 1).length > 0;
     const factor = this.#fieldEffort.next(hasBacklog, bytes);
@@ -111,7 +111,7 @@ class DatasetExpiry {
   }
 
   /** One request, or none if it would have no keys. */
-  #requests(command: string, keys: readonly Buffer[], budget: KeyBudget): readonly OrderedRequest[] {
+  #requests(command: string, keys: readonly Buffer[], budget: KeyBudget): readonly StrongRequest[] {
     const named = keys.filter(key => budget.take(key));
     return named.length === 0
       ? []

@@ -23,7 +23,7 @@ import {
   type Results,
 } from '../../../raft-host/raft-member.ts';
 import type { RecordJournal } from '../../../store/observers.ts';
-import { bytesOf, type Request } from '../../ordered-request.ts';
+import { bytesOf, type Request } from '../../strong-request.ts';
 import type { GroupStatus } from '../messages.ts';
 import type { Replica } from '../replica.ts';
 import { type Batch, type BatchDone, type BatchResult, encodeBatch, setHeader, versionOf } from '../requests/batch.ts';

@@ -1,7 +1,7 @@
 import { parseInteger } from '../../../commands/core/arguments.ts';
 import { isOnScripts, knownCommand } from '../../../data/command-lookup.ts';
 import { DEFAULT_DATABASES } from '../../../redis/databases.ts';
-import type { Request } from '../../ordered-request.ts';
+import type { Request } from '../../strong-request.ts';
 import { isHighDatabase } from '../placements.ts';
 
 // Databases above 15 are unavailable while a voter runs a log version before `HIGH_DATABASES_VERSION`.

@@ -1,5 +1,5 @@
 import { type CommandVersion, LIMITS_VERSION } from '../../../data/command-version.ts';
-import { argumentsIn, bytesOf, type Request } from '../../ordered-request.ts';
+import { argumentsIn, bytesOf, type Request } from '../../strong-request.ts';
 
 /** The limit on a request before log version 4: 0.4.0 would lose its leader over a larger entry. */
 const MAX_OLD_REQUEST_BYTES = 16 << 20;

@@ -9,7 +9,7 @@ import {
   NEWEST_VERSION,
 } from '../../../data/command-version.ts';
 import type { BusFeature } from '../../../ports/outbox.ts';
-import type { Request } from '../../ordered-request.ts';
+import type { Request } from '../../strong-request.ts';
 
 /** A 0.3.0 leader appends a forwarded entry unchanged, so followers must choose up to this version themselves. */
 const HIGHEST_OWN_CHOICE: CommandVersion = 2;

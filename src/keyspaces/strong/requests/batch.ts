@@ -4,7 +4,7 @@ import { ByteReader } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { runAllSteps, type Steps } from '../../../lib/steps.ts';
 import type { Outcome } from '../../../raft-host/raft-member.ts';
-import type { Caller, Request, WatchedKey } from '../../ordered-request.ts';
+import type { Caller, Request, WatchedKey } from '../../strong-request.ts';
 import { readDbIndex, writeDbIndex } from '../placements.ts';
 
 /** The requests of one log entry. */

@@ -7,7 +7,7 @@ import { isRedis72 } from '../../../commands/core/redis-version.ts';
 import type { RegisteredCommand } from '../../../commands/core/registered-command.ts';
 import { TABLE } from '../../../data/command-lookup.ts';
 import { DATABASES_VERSION } from '../../../data/command-version.ts';
-import type { Caller } from '../../ordered-request.ts';
+import type { Caller } from '../../strong-request.ts';
 
 /** Parsing ACL rules takes far longer than most commands, so this many results are cached. */
 const MAX_CACHED = 256;

@@ -1,5 +1,5 @@
 import type { Clock } from '../../../ports/clock.ts';
-import { argumentsIn, bytesOf, extraMsFor, type OrderedRequest, type RequestSource } from '../../ordered-request.ts';
+import { argumentsIn, bytesOf, extraMsFor, type RequestSource, type StrongRequest } from '../../strong-request.ts';
 import type { BatchDone, BatchOutcome } from './batch.ts';
 import { FairQueue, type Queued } from './fair-queue.ts';
 import { errorReply } from './internal-request.ts';
@@ -12,9 +12,9 @@ export interface BatchRunner {
    * @param done called once, unless this returns false.
    * @returns false if that is not possible now. Then nothing has been proposed.
    */
-  write(requests: readonly OrderedRequest[], done: BatchDone): boolean;
+  write(requests: readonly StrongRequest[], done: BatchDone): boolean;
   /** Like `write`, for read-only requests. */
-  read(requests: readonly OrderedRequest[], done: BatchDone): boolean;
+  read(requests: readonly StrongRequest[], done: BatchDone): boolean;
   /** The write has timed out. Cancels it if that is still possible. */
   withdraw(done: BatchDone): void;
   /** Whether the voters are making progress with a long entry. */
@@ -28,7 +28,7 @@ interface Waiting extends Queued {
    * Cleared after the reply. V8 keeps much of an old batch until the next full garbage collection, and retaining the
    * requests with it cost a third of the time of a read.
    */
-  request: OrderedRequest | undefined;
+  request: StrongRequest | undefined;
   /** When it was submitted, on the monotonic clock. */
   readonly sinceMs: number;
   /** What its size adds to the timeout. */
@@ -233,7 +233,7 @@ export class CommandQueue {
     );
   }
 
-  submit(request: OrderedRequest): void {
+  submit(request: StrongRequest): void {
     const bytes = bytesOf(request);
     const extraMs = extraMsFor(bytes, argumentsIn(request));
     const lane = request.isRead && !request.isAfterWrite ? this.#reads : this.#writes;

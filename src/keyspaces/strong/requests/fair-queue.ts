@@ -1,5 +1,5 @@
 import { Fifo } from '../../../lib/fifo.ts';
-import type { RequestSource } from '../../ordered-request.ts';
+import type { RequestSource } from '../../strong-request.ts';
 
 export interface Queued {
   readonly source: RequestSource;

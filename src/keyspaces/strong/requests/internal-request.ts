@@ -1,5 +1,5 @@
 import { INTERNAL_INDEX } from '../../../data/databases.ts';
-import type { OrderedRequest, Selection } from '../../ordered-request.ts';
+import type { Selection, StrongRequest } from '../../strong-request.ts';
 
 /** A request that the keyspace issues itself. `complete` gets the reply in RESP2. */
 export function internalRequest(
@@ -7,7 +7,7 @@ export function internalRequest(
   dbIndex: number,
   args: readonly Buffer[],
   complete: (reply: Buffer) => void = () => {},
-): OrderedRequest {
+): StrongRequest {
   const isRead = kind === 'read';
   const count = dbIndex === INTERNAL_INDEX ? 1 : dbIndex + 1;
   const selection: Selection | undefined = dbIndex === 0 ? undefined : { dbIndex, count };

@@ -1,6 +1,6 @@
 import type { Peer } from '../../../peers/peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
-import { extraMs, type Request } from '../../ordered-request.ts';
+import { extraMs, type Request } from '../../strong-request.ts';
 import type { StrongMessage } from '../messages.ts';
 import type { BatchDone, BatchOutcome } from './batch.ts';
 

@@ -3,7 +3,7 @@ import type { Peer } from '../../../peers/peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import type { Message } from '../../../raft/messages.ts';
-import { bytesOf, type Request } from '../../ordered-request.ts';
+import { bytesOf, type Request } from '../../strong-request.ts';
 import type { Evictor } from '../group/evictor.ts';
 import type { Group } from '../group/group.ts';
 import { VoterMonitor } from '../group/voter-monitor.ts';

@@ -69,7 +69,7 @@ export interface RequestSource {
 }
 
 /** A client's request. */
-export interface OrderedRequest extends Request {
+export interface StrongRequest extends Request {
   /** Absent for the keyspace's own requests. The requests of one source run in order. */
   readonly source?: RequestSource;
   /** Whether the connection has a write in flight, which a read must not overtake. */
@@ -116,12 +116,12 @@ export interface BlockedRequest {
 }
 
 /** The commands of a linearizable keyspace. */
-export interface OrderedCommands {
+export interface StrongCommands {
   /** Whether this node has a voter that cannot serve requests, and so may be stale for a long time. */
   readonly lags: boolean;
   /** The name of the leader's node, while this node is in contact with it in both directions. */
   readonly reachableLeader: string | undefined;
-  submit(request: OrderedRequest): void;
+  submit(request: StrongRequest): void;
   wait(request: BlockingRequest): BlockedRequest;
   /** Fails the requests of this node's clients now. Those that have not left this node will never run. */
   abortRequests(): void;

@@ -1,19 +1,19 @@
 import type { Blocking } from '../../commands/core/blocking.ts';
 import { CommandError } from '../../commands/core/command-error.ts';
 import type { Transaction } from '../../commands/core/connection.ts';
-import type { OrderedAccess } from '../../commands/core/context.ts';
+import type { StrongTransactions } from '../../commands/core/context.ts';
 import { WATCHED_ELSEWHERE } from '../../commands/core/errors.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { isOnScripts } from '../../data/command-lookup.ts';
-import type { OrderedDatabase } from '../../keyspaces/database.ts';
+import type { StrongDatabase } from '../../keyspaces/database.ts';
 import {
   bytesOf,
   type Caller,
-  type OrderedRequest,
   type Request,
   type RequestSource,
+  type StrongRequest,
   type WatchedKey,
-} from '../../keyspaces/ordered-request.ts';
+} from '../../keyspaces/strong-request.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import { COLON, MINUS, STAR } from '../../resp/ascii.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
@@ -22,16 +22,16 @@ import { writeReply } from './pending-operations.ts';
 import type { ReplyQueue } from './reply-queue.ts';
 
 /** Submits whole commands to a strong keyspace. */
-export interface OrderedRunner {
-  submit(database: OrderedDatabase, request: OrderedRequest): void;
+export interface StrongRunner {
+  submit(database: StrongDatabase, request: StrongRequest): void;
 }
 
 type WriteReply = (reply: ReplyWriter, bytes: Buffer) => void;
 
 /** One object serves the session and the keyspace. Copying it with a spread cost a seventh of the time of a `SET`. */
-interface SessionRequest extends OrderedRequest {
+interface SessionRequest extends StrongRequest {
   isAfterWrite: boolean;
-  readonly database: OrderedDatabase;
+  readonly database: StrongDatabase;
   /** Set for a transaction after `WATCH`. It waits for all earlier replies, which carry the watched versions. */
   readonly guard: Watched | undefined;
 }
@@ -45,7 +45,7 @@ export interface Remainder {
 }
 
 interface Watched {
-  readonly database: OrderedDatabase;
+  readonly database: StrongDatabase;
   /** A WATCH adds its keys when its reply arrives, possibly while the EXEC is already waiting. */
   readonly keys: WatchedKey[];
   /** The keys in latin1, each after the index of its database. */
@@ -71,9 +71,9 @@ const TOO_MANY_WATCHED = `ERR the watched keys of a client have at most ${MAX_WA
  * A connection's requests to strong keyspaces, executed in the order sent. A read needs no log entry unless a write is
  * in flight, and a write waits for earlier reads.
  */
-export class OrderedSession implements OrderedAccess {
+export class StrongSession implements StrongTransactions {
   readonly #connection: ClientConnection;
-  readonly #runner: OrderedRunner;
+  readonly #runner: StrongRunner;
   readonly #replies: ReplyQueue;
   readonly #source: RequestSource;
   readonly #onProgress: () => void;
@@ -90,7 +90,7 @@ export class OrderedSession implements OrderedAccess {
 
   constructor(
     connection: ClientConnection,
-    runner: OrderedRunner,
+    runner: StrongRunner,
     replies: ReplyQueue,
     source: RequestSource,
     onProgress: () => void,
@@ -137,7 +137,7 @@ export class OrderedSession implements OrderedAccess {
   /** Runs a blocking command. The connection has no other request in flight, and starts none until it returns. */
   #block(args: readonly Buffer[], command: RegisteredCommand, timeoutMs: number): void {
     const connection = this.#connection;
-    const { protocol, ordered, selection } = connection;
+    const { protocol, strong, selection } = connection;
     if (connection.hasEndedInput) return connection.closeAfterReply();
     const pending = this.#replies.defer(false, 0);
     let hasEnded = false;
@@ -158,7 +158,7 @@ export class OrderedSession implements OrderedAccess {
       mayGrow: command.mayGrow,
       complete,
     };
-    const blocked = ordered!.commands.wait(request);
+    const blocked = strong!.commands.wait(request);
     if (!hasEnded) connection.blocked = blocked;
   }
 
@@ -180,7 +180,7 @@ export class OrderedSession implements OrderedAccess {
     { commands, isRead, mayGrow }: Pick<Transaction, 'isRead' | 'mayGrow'> & Pick<Request, 'commands'>,
     remainder?: Remainder,
   ): void {
-    const { protocol, ordered: database, selection } = this.#connection;
+    const { protocol, strong: database, selection } = this.#connection;
     const watched = this.#watched;
     this.#watched = undefined;
     if (watched !== undefined && watched.database !== database) {
@@ -202,7 +202,7 @@ export class OrderedSession implements OrderedAccess {
   }
 
   watch(keys: readonly Buffer[]): void {
-    const database = this.#connection.ordered!;
+    const database = this.#connection.strong!;
     this.#watched ??= { database, keys: [], names: new Set(), bytes: 0, hasFailed: false };
     const watched = this.#watched;
     if (watched.database !== database) {
@@ -225,8 +225,8 @@ export class OrderedSession implements OrderedAccess {
 
   /** As in `CommandContext`. */
   exists(key: Buffer, done: (result: boolean | string) => void): void {
-    const { ordered, selection } = this.#connection;
-    this.#runner.submit(ordered!, {
+    const { strong, selection } = this.#connection;
+    this.#runner.submit(strong!, {
       protocol: 2,
       isRead: true,
       commands: [[...OBJECT_REFCOUNT, key]],
@@ -256,7 +256,7 @@ export class OrderedSession implements OrderedAccess {
       this.#runHeld();
       this.#onProgress();
     };
-    const database = this.#connection.ordered!;
+    const database = this.#connection.strong!;
     const own: SessionRequest = {
       protocol,
       isRead,

@@ -1,24 +1,24 @@
 // @module-tag slow
 import { expect, it } from 'vitest';
 import type { Database } from '../../../src/keyspaces/database.ts';
-import type { OrderedRequest } from '../../../src/keyspaces/ordered-request.ts';
+import type { StrongRequest } from '../../../src/keyspaces/strong-request.ts';
 import type { ClientConnection } from '../../../src/node/sessions/client-connection.ts';
-import { OrderedSession } from '../../../src/node/sessions/ordered-session.ts';
 import { ReplyQueue } from '../../../src/node/sessions/reply-queue.ts';
+import { StrongSession } from '../../../src/node/sessions/strong-session.ts';
 import { BlockPool } from '../../../src/resp/block-pool.ts';
 import { usersOfOneNode } from '../../commands/users-of-one-node.ts';
 
 /** A session with a keyspace in which no key exists, and the requests that arrive there. */
 function sessionOnNothing() {
-  const requests: OrderedRequest[] = [];
-  const submit = (_: Database, request: OrderedRequest): void => {
+  const requests: StrongRequest[] = [];
+  const submit = (_: Database, request: StrongRequest): void => {
     requests.push(request);
     const keys = request.commands[0]!.length - 1;
     request.complete(Buffer.from(`*${keys}\r\n${':0\r\n'.repeat(keys)}`));
   };
   const replies = new ReplyQueue(new BlockPool());
-  const connection = { protocol: 2, db: 0, ordered: {}, user: usersOfOneNode().default } as ClientConnection;
-  const session = new OrderedSession(connection, { submit }, replies, { isCongested: false }, () => {});
+  const connection = { protocol: 2, db: 0, strong: {}, user: usersOfOneNode().default } as ClientConnection;
+  const session = new StrongSession(connection, { submit }, replies, { isCongested: false }, () => {});
   return { session, requests, output: () => Buffer.concat(replies.ready.takeSegments()).toString() };
 }
 
