@@ -60,7 +60,7 @@ export function isStreamOfRedis8(encoding: number): boolean {
 }
 
 /** Describes the streams that can be read, but not recreated. */
-export const OF_REDIS_8 = 'streams that use IDMP or XNACK';
+export const REDIS_8_STREAMS = 'streams that use IDMP or XNACK';
 
 /** Skips what follows the groups since Redis 8.6. @returns whether the stream has idempotent producers. */
 export function skipProducers(input: RdbInput): boolean {
@@ -87,10 +87,11 @@ export function* streamParts(input: RdbInput, encoding: number): Generator<Strea
   yield readStreamState(input, encoding);
   for (let left = input.length(); left > 0; left--) {
     const parts = readStreamGroup(input, encoding);
-    if (parts === undefined) throw new UnsupportedError(`${OF_REDIS_8} are not supported`);
+    if (parts === undefined) throw new UnsupportedError(`${REDIS_8_STREAMS} are not supported`);
     yield* parts;
   }
-  if (isStreamOfRedis8(encoding) && skipProducers(input)) throw new UnsupportedError(`${OF_REDIS_8} are not supported`);
+  if (isStreamOfRedis8(encoding) && skipProducers(input))
+    throw new UnsupportedError(`${REDIS_8_STREAMS} are not supported`);
   if (input.remaining > 0) throw new RdbFormatError('there is more than one value');
 }
 

@@ -28,7 +28,7 @@ export function skipArrayElement(input: RdbInput): void {
 export const KEY_METADATA = 243;
 
 /** Describes what `skipKeyMetadata` leaves out. */
-export const OF_KEY_METADATA = 'sets of metadata that modules attach to keys';
+export const KEY_METADATA_SETS = 'sets of metadata that modules attach to keys';
 
 /** Skips what follows `KEY_METADATA`: for each class, 4 bytes that identify it, and the module's data. */
 export function skipKeyMetadata(input: RdbInput): void {

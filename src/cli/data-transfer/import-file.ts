@@ -1,7 +1,7 @@
 import type { RdbReader } from '../../io/rdb/rdb-reader.ts';
 import { isKnownVersion, KNOWN_VERSIONS, readHeader, readItem } from '../../rdb/file-items.ts';
 import { RdbFormatError } from '../../rdb/rdb-error.ts';
-import { OF_KEY_METADATA, skipModulePart } from '../../rdb/unsupported-values.ts';
+import { KEY_METADATA_SETS, skipModulePart } from '../../rdb/unsupported-values.ts';
 import { readValue } from './imported-value.ts';
 import type { Importer } from './importer.ts';
 
@@ -51,7 +51,7 @@ async function importItems(
     else if (item.kind === 'aof-base') await onAofBase?.();
     else if (item.kind === 'library') await importer.addLibrary(item.source);
     else if (item.kind === 'key') {
-      if (item.hasMetadata) importer.omit(OF_KEY_METADATA, item.key, false);
+      if (item.hasMetadata) importer.omit(KEY_METADATA_SETS, item.key, false);
       await importer.add({ ...item, db }, await readValue(reader, item.encoding, version, importer.mapFieldExpiry));
     } else {
       while (await reader.read(skipModulePart));

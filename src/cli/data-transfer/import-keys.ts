@@ -2,7 +2,7 @@ import { RdbReader } from '../../io/rdb/rdb-reader.ts';
 import { isKnownVersion, KNOWN_VERSIONS } from '../../rdb/file-items.ts';
 import { Payload } from '../../rdb/payload.ts';
 import { RdbFormatError } from '../../rdb/rdb-error.ts';
-import { KEY_METADATA, OF_KEY_METADATA, skipKeyMetadata } from '../../rdb/unsupported-values.ts';
+import { KEY_METADATA, KEY_METADATA_SETS, skipKeyMetadata } from '../../rdb/unsupported-values.ts';
 import { DEFAULT_DATABASES } from '../../redis/databases.ts';
 import { Failure } from '../failure.ts';
 import { type Connection, type Reply, type Request, throwOnError } from '../resp-client.ts';
@@ -110,7 +110,7 @@ async function importBatch(
       if (value[0] === KEY_METADATA) {
         await reader.read(input => input.u8());
         await reader.read(skipKeyMetadata);
-        importer.omit(OF_KEY_METADATA, key, false);
+        importer.omit(KEY_METADATA_SETS, key, false);
       }
       const encoding = await reader.read(input => input.u8());
       await importer.add({ db, key, expiryAtMs }, await readValue(reader, encoding, version));

@@ -8,7 +8,7 @@ import type { RdbInput } from '../../rdb/rdb-input.ts';
 import {
   isStream,
   isStreamOfRedis8,
-  OF_REDIS_8,
+  REDIS_8_STREAMS,
   readStreamGroup,
   readStreamNode,
   readStreamState,
@@ -138,7 +138,7 @@ async function* streamRequests(reader: RdbReader, encoding: number): AsyncGenera
   for (let left = await reader.read(readCount); left > 0; left--)
     groups.push(await reader.read(input => readStreamGroup(input, encoding)));
   const hasProducers = isStreamOfRedis8(encoding) && (await reader.read(skipProducers));
-  if (hasProducers || groups.includes(undefined)) throw new BrokenCollectionError(OF_REDIS_8);
+  if (hasProducers || groups.includes(undefined)) throw new BrokenCollectionError(REDIS_8_STREAMS);
   yield rdbStreamRequests(
     entriesIn(nodes),
     state,

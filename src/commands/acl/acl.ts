@@ -1,6 +1,6 @@
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { isKeyword, parseInteger, parseName } from '../core/arguments.ts';
-import { type Command, type ConnectionCommand, OF_ADMIN } from '../core/command.ts';
+import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import { echo, NOT_AN_INTEGER, quote, wrongArity, wrongSubcommandCall } from '../core/errors.ts';
 import { writeLatin1, writeTexts } from '../core/replies.ts';
@@ -12,11 +12,11 @@ import type { Selector } from './selector.ts';
 import { USER_CHANGES } from './setuser.ts';
 import type { AclLogEntry } from './users.ts';
 
-const OF_ANY_USER = { ...OF_ADMIN, flags: ['noscript', 'loading', 'stale'] } as const;
-const OF_ALL_USERS = { ...OF_ADMIN, arity: 2 } as const;
+const ANY_USER_DEFAULTS = { ...ADMIN_DEFAULTS, flags: ['noscript', 'loading', 'stale'] } as const;
+const ALL_USERS_DEFAULTS = { ...ADMIN_DEFAULTS, arity: 2 } as const;
 
 const WHOAMI: ConnectionCommand = {
-  ...OF_ANY_USER,
+  ...ANY_USER_DEFAULTS,
   name: 'whoami',
   arity: 2,
   summary: 'Return the username of this connection',
@@ -24,7 +24,7 @@ const WHOAMI: ConnectionCommand = {
 };
 
 const USERS: ConnectionCommand<ClientsPort> = {
-  ...OF_ALL_USERS,
+  ...ALL_USERS_DEFAULTS,
   name: 'users',
   summary: 'List all usernames',
   run: ({ reply, server }) =>
@@ -35,14 +35,14 @@ const USERS: ConnectionCommand<ClientsPort> = {
 };
 
 const LIST: ConnectionCommand<ClientsPort> = {
-  ...OF_ALL_USERS,
+  ...ALL_USERS_DEFAULTS,
   name: 'list',
   summary: 'Show all users as lines of an aclfile',
   run: ({ reply, server }) => writeTexts(reply, server.users.all().map(lineOf)),
 };
 
 const GETUSER: ConnectionCommand<ClientsPort> = {
-  ...OF_ADMIN,
+  ...ADMIN_DEFAULTS,
   name: 'getuser',
   usage: 'username',
   arity: 3,
@@ -73,7 +73,7 @@ function fieldsOf({ commands, keys, channels, databases }: Selector): readonly s
 }
 
 const CAT: ConnectionCommand<ClientsPort> = {
-  ...OF_ANY_USER,
+  ...ANY_USER_DEFAULTS,
   name: 'cat',
   usage: '[categoryname]',
   arity: -2,
@@ -94,7 +94,7 @@ const CAT: ConnectionCommand<ClientsPort> = {
 const MAX_PASSWORD_BITS = 4096;
 
 const GENPASS: ConnectionCommand<ClientsPort> = {
-  ...OF_ANY_USER,
+  ...ANY_USER_DEFAULTS,
   name: 'genpass',
   usage: '[bits]',
   arity: -2,
@@ -112,7 +112,7 @@ const GENPASS: ConnectionCommand<ClientsPort> = {
 };
 
 const DRYRUN: ConnectionCommand<ClientsPort> = {
-  ...OF_ADMIN,
+  ...ADMIN_DEFAULTS,
   name: 'dryrun',
   usage: 'username command [arg...]',
   arity: -4,
@@ -131,7 +131,7 @@ const DRYRUN: ConnectionCommand<ClientsPort> = {
 };
 
 const LOG: ConnectionCommand<ClientsPort> = {
-  ...OF_ADMIN,
+  ...ADMIN_DEFAULTS,
   name: 'log',
   usage: '[count|RESET]',
   arity: -2,

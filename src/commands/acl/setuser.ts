@@ -1,12 +1,12 @@
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { parseName } from '../core/arguments.ts';
-import { type Command, type ConnectionCommand, OF_ADMIN } from '../core/command.ts';
+import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
 import type { ClientsPort } from '../server-ports/clients.ts';
 import { MAX_RULE_BYTES, TOO_MANY_RULES, UserRules } from './user-rules.ts';
 import { DEFAULT_USER, type Users, usernameError } from './users.ts';
 
-const OF_CHANGE = { ...OF_ADMIN, isBarrier: true } as const;
+const CHANGE_DEFAULTS = { ...ADMIN_DEFAULTS, isBarrier: true } as const;
 
 /** Replies once all nodes have applied the change. */
 function replyWhenDone(
@@ -19,7 +19,7 @@ function replyWhenDone(
 }
 
 const SETUSER: ConnectionCommand<ClientsPort> = {
-  ...OF_CHANGE,
+  ...CHANGE_DEFAULTS,
   name: 'setuser',
   usage: 'username [rule...]',
   arity: -3,
@@ -40,7 +40,7 @@ const SETUSER: ConnectionCommand<ClientsPort> = {
 };
 
 const DELUSER: ConnectionCommand<ClientsPort> = {
-  ...OF_CHANGE,
+  ...CHANGE_DEFAULTS,
   name: 'deluser',
   usage: 'username...',
   arity: -3,
@@ -58,17 +58,17 @@ const DELUSER: ConnectionCommand<ClientsPort> = {
   },
 };
 
-const OF_FILE = { ...OF_CHANGE, arity: 2 } as const;
+const FILE_DEFAULTS = { ...CHANGE_DEFAULTS, arity: 2 } as const;
 
 const LOAD: ConnectionCommand<ClientsPort> = {
-  ...OF_FILE,
+  ...FILE_DEFAULTS,
   name: 'load',
   summary: 'Reload the aclfile on all nodes, discarding changes by SETUSER and DELUSER',
   run: context => replyWhenDone(context, (users, done) => users.load(done)),
 };
 
 const SAVE: ConnectionCommand<ClientsPort> = {
-  ...OF_FILE,
+  ...FILE_DEFAULTS,
   name: 'save',
   summary: 'Write the users to the aclfile on all nodes',
   run: context => replyWhenDone(context, (users, done) => users.save(done)),

@@ -3,7 +3,7 @@ import { isKeyword, parseInteger } from '../core/arguments.ts';
 import type { KeyCommand } from '../core/command.ts';
 import type { LongRead } from '../core/context.ts';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../core/errors.ts';
-import { BYTES_PER_STEP, bitAt, byteOfBit, OF_BITMAP } from './bitmap-command.ts';
+import { BITMAP_DEFAULTS, BYTES_PER_STEP, bitAt, byteOfBit } from './bitmap-command.ts';
 
 /** A half-open range of bits; empty if `to <= from`. */
 interface BitSpan {
@@ -11,10 +11,10 @@ interface BitSpan {
   readonly to: number;
 }
 
-const OF_SEARCH = { ...OF_BITMAP, scope: 'keys', flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;
+const SEARCH_DEFAULTS = { ...BITMAP_DEFAULTS, scope: 'keys', flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;
 
 export const BITCOUNT: KeyCommand = {
-  ...OF_SEARCH,
+  ...SEARCH_DEFAULTS,
   name: 'bitcount',
   usage: 'key [start end [BYTE|BIT]]',
   arity: -2,
@@ -28,7 +28,7 @@ export const BITCOUNT: KeyCommand = {
 };
 
 export const BITPOS: KeyCommand = {
-  ...OF_SEARCH,
+  ...SEARCH_DEFAULTS,
   name: 'bitpos',
   usage: 'key bit [start [end [BYTE|BIT]]]',
   arity: -3,

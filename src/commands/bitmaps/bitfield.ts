@@ -2,13 +2,13 @@ import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import type { DatasetCommand, KeyCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { byteOfBit, OF_BITMAP, stringAt } from './bitmap-command.ts';
+import { BITMAP_DEFAULTS, byteOfBit, stringAt } from './bitmap-command.ts';
 import { type BitFieldOperation, bytesWithField, parseBitFields, readField, resultOf } from './integer-fields.ts';
 
-const OF_FIELDS = { ...OF_BITMAP, arity: -2 } as const;
+const FIELDS_DEFAULTS = { ...BITMAP_DEFAULTS, arity: -2 } as const;
 
 export const BITFIELD: DatasetCommand = {
-  ...OF_FIELDS,
+  ...FIELDS_DEFAULTS,
   name: 'bitfield',
   scope: 'dataset',
   usage:
@@ -63,7 +63,7 @@ function run(operation: BitFieldOperation, { args, keys, reply }: DatasetContext
 }
 
 export const BITFIELD_RO: KeyCommand = {
-  ...OF_FIELDS,
+  ...FIELDS_DEFAULTS,
   name: 'bitfield_ro',
   scope: 'keys',
   usage: 'key [GET (encoding offset)]...',

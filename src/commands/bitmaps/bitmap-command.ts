@@ -5,7 +5,7 @@ import type { DatasetKeys } from '../core/context.ts';
 import { MAX_STRING_BYTES } from '../core/errors.ts';
 
 /** Shared by the bitmap commands. Bit 0 is the most significant bit of the first byte. */
-export const OF_BITMAP = { keys: FIRST_ARGUMENT, group: 'bitmap', logVersion: 2 } as const;
+export const BITMAP_DEFAULTS = { keys: FIRST_ARGUMENT, group: 'bitmap', logVersion: 2 } as const;
 
 export const NOT_A_BIT_OFFSET = 'ERR bit offset is not an integer or out of range';
 

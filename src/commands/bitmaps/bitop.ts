@@ -7,7 +7,7 @@ import type { DatasetContext } from '../core/context.ts';
 import type { KeyPositions } from '../core/description.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
-import { BYTES_PER_STEP, OF_BITMAP, stringAt } from './bitmap-command.ts';
+import { BITMAP_DEFAULTS, BYTES_PER_STEP, stringAt } from './bitmap-command.ts';
 
 const FROM_SECOND: KeyPositions = { first: 2, last: -1, step: 1 };
 
@@ -15,7 +15,7 @@ const OPERATIONS = ['and', 'or', 'xor', 'not'] as const;
 type Operation = (typeof OPERATIONS)[number];
 
 export const BITOP: DatasetCommand = {
-  ...OF_BITMAP,
+  ...BITMAP_DEFAULTS,
   name: 'bitop',
   scope: 'dataset',
   usage: '(AND|OR|XOR|NOT) destkey key...',

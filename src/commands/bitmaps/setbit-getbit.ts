@@ -1,10 +1,10 @@
 import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { parseInteger } from '../core/arguments.ts';
 import type { DatasetCommand, KeyCommand } from '../core/command.ts';
-import { bitAt, byteOfBit, NOT_A_BIT_OFFSET, OF_BITMAP, parseBitOffset, stringAt } from './bitmap-command.ts';
+import { BITMAP_DEFAULTS, bitAt, byteOfBit, NOT_A_BIT_OFFSET, parseBitOffset, stringAt } from './bitmap-command.ts';
 
 export const GETBIT: KeyCommand = {
-  ...OF_BITMAP,
+  ...BITMAP_DEFAULTS,
   name: 'getbit',
   scope: 'keys',
   usage: 'key offset',
@@ -22,7 +22,7 @@ export const GETBIT: KeyCommand = {
 };
 
 export const SETBIT: DatasetCommand = {
-  ...OF_BITMAP,
+  ...BITMAP_DEFAULTS,
   name: 'setbit',
   scope: 'dataset',
   usage: 'key offset value',

@@ -10,10 +10,10 @@ import { clusterNodesText } from './cluster-nodes.ts';
 import { isLive, rangesInRegionOf, type ServedRange, servedRanges, writeShards, writeSlots } from './cluster-slots.ts';
 
 /** Shared by most subcommands of CLUSTER. */
-const OF_CLUSTER = { scope: 'connection', flags: ['stale'], group: 'cluster' } as const;
+const CLUSTER_DEFAULTS = { scope: 'connection', flags: ['stale'], group: 'cluster' } as const;
 
 const MYID: ConnectionCommand<ClusterPort> = {
-  ...OF_CLUSTER,
+  ...CLUSTER_DEFAULTS,
   name: 'myid',
   arity: 2,
   summary: "Return this node's id in the CLUSTER commands",
@@ -29,7 +29,7 @@ const MYSHARDID: ConnectionCommand<ClusterPort> = {
 };
 
 const INFO: ConnectionCommand<ClusterPort> = {
-  ...OF_CLUSTER,
+  ...CLUSTER_DEFAULTS,
   name: 'info',
   arity: 2,
   summary: "Summarize the cluster's health, size and epoch",
@@ -64,7 +64,7 @@ function clusterInfo(context: CommandContext<ClusterPort>): Readonly<Record<stri
 }
 
 const SLOTS: ConnectionCommand<ClusterPort> = {
-  ...OF_CLUSTER,
+  ...CLUSTER_DEFAULTS,
   name: 'slots',
   flags: ['loading', 'stale'],
   arity: 2,
@@ -73,7 +73,7 @@ const SLOTS: ConnectionCommand<ClusterPort> = {
 };
 
 const SHARDS: ConnectionCommand<ClusterPort> = {
-  ...OF_CLUSTER,
+  ...CLUSTER_DEFAULTS,
   name: 'shards',
   flags: ['loading', 'stale'],
   arity: 2,
@@ -82,7 +82,7 @@ const SHARDS: ConnectionCommand<ClusterPort> = {
 };
 
 const NODES: ConnectionCommand<ClusterPort> = {
-  ...OF_CLUSTER,
+  ...CLUSTER_DEFAULTS,
   name: 'nodes',
   arity: 2,
   summary: 'Describe the members and their slots, one on each line',
@@ -100,7 +100,7 @@ function served({ connection, server }: CommandContext<ClusterPort>): ServedRang
 }
 
 const KEYSLOT: ConnectionCommand = {
-  ...OF_CLUSTER,
+  ...CLUSTER_DEFAULTS,
   name: 'keyslot',
   usage: 'key',
   arity: 3,
@@ -109,7 +109,7 @@ const KEYSLOT: ConnectionCommand = {
 };
 
 const COUNTKEYSINSLOT: ConnectionCommand<KeyspacesPort> = {
-  ...OF_CLUSTER,
+  ...CLUSTER_DEFAULTS,
   name: 'countkeysinslot',
   usage: 'slot',
   arity: 3,

@@ -5,12 +5,12 @@ import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
 import { NOT_AN_INTEGER, quote, SYNTAX_ERROR, wrongSubcommandCall } from '../core/errors.ts';
 import type { ClientFilter, ClientsPort } from '../server-ports/clients.ts';
-import { OF_CLIENT_ADMIN } from './client-command.ts';
+import { CLIENT_ADMIN_DEFAULTS } from './client-command.ts';
 import { matchesFilter, parseClientType } from './client-queries.ts';
 import { replyWithSum } from './cluster-wide-replies.ts';
 
 export const KILL: ConnectionCommand<ClientsPort> = {
-  ...OF_CLIENT_ADMIN,
+  ...CLIENT_ADMIN_DEFAULTS,
   name: 'kill',
   usage:
     '(ip:port|[ID client-id] [TYPE (NORMAL|MASTER|REPLICA|PUBSUB)] [USER username] [ADDR ip:port] [LADDR ip:port] [SKIPME (YES|NO)])',
@@ -78,7 +78,7 @@ function parseFilter(name: Buffer, value: Buffer, users: Users): ClientFilter | 
 const UNBLOCKED = 'UNBLOCKED client unblocked via CLIENT UNBLOCK';
 
 export const UNBLOCK: ConnectionCommand<ClientsPort> = {
-  ...OF_CLIENT_ADMIN,
+  ...CLIENT_ADMIN_DEFAULTS,
   name: 'unblock',
   usage: 'client-id [TIMEOUT|ERROR]',
   arity: -3,

@@ -5,10 +5,10 @@ import type { CommandContext } from '../core/context.ts';
 import { wrongSubcommandCall } from '../core/errors.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 import type { ClientsPort } from '../server-ports/clients.ts';
-import { OF_CLIENT_ADMIN } from './client-command.ts';
+import { CLIENT_ADMIN_DEFAULTS } from './client-command.ts';
 
 export const PAUSE: ConnectionCommand<ClientsPort> = {
-  ...OF_CLIENT_ADMIN,
+  ...CLIENT_ADMIN_DEFAULTS,
   name: 'pause',
   usage: 'timeout [WRITE|ALL]',
   arity: -3,
@@ -37,7 +37,7 @@ export function parseTimeout(argument: Buffer, logVersion = Number.POSITIVE_INFI
 }
 
 export const UNPAUSE: ConnectionCommand<ClientsPort> = {
-  ...OF_CLIENT_ADMIN,
+  ...CLIENT_ADMIN_DEFAULTS,
   name: 'unpause',
   arity: 2,
   summary: 'End a CLIENT PAUSE early',

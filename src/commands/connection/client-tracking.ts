@@ -8,12 +8,12 @@ import { MAX_PATTERN_BYTES } from '../core/glob.ts';
 import { replyOutcome, writeLatin1, writeTexts } from '../core/replies.ts';
 import type { ClientsPort, Tracking } from '../server-ports/clients.ts';
 import type { ClusterPort } from '../server-ports/cluster.ts';
-import { OF_CLIENT } from './client-command.ts';
+import { CLIENT_DEFAULTS } from './client-command.ts';
 
 const MAX_PREFIXES = 1_000;
 
 const TRACKING: ConnectionCommand<ClusterPort & ClientsPort> = {
-  ...OF_CLIENT,
+  ...CLIENT_DEFAULTS,
   name: 'tracking',
   usage: '(ON|OFF) [REDIRECT client-id] [PREFIX prefix]... [BCAST] [OPTIN] [OPTOUT] [NOLOOP]',
   arity: -3,
@@ -104,7 +104,7 @@ function overlapIn(added: readonly string[], existing: readonly string[]): strin
 }
 
 const CACHING: ConnectionCommand = {
-  ...OF_CLIENT,
+  ...CLIENT_DEFAULTS,
   name: 'caching',
   usage: '(YES|NO)',
   arity: 3,
@@ -126,7 +126,7 @@ const CACHING: ConnectionCommand = {
 };
 
 const GETREDIR: ConnectionCommand = {
-  ...OF_CLIENT,
+  ...CLIENT_DEFAULTS,
   name: 'getredir',
   arity: 2,
   summary: "Return the id of the client that receives this connection's invalidations",
@@ -134,7 +134,7 @@ const GETREDIR: ConnectionCommand = {
 };
 
 const TRACKINGINFO: ConnectionCommand = {
-  ...OF_CLIENT,
+  ...CLIENT_DEFAULTS,
   name: 'trackinginfo',
   arity: 2,
   summary: 'Show how this connection tracks keys',

@@ -4,7 +4,7 @@ import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
 import { quote, SYNTAX_ERROR } from '../core/errors.ts';
 import { type ClientFilter, type ClientsPort, MAX_IDS } from '../server-ports/clients.ts';
-import { OF_CLIENT, OF_CLIENT_ADMIN } from './client-command.ts';
+import { CLIENT_ADMIN_DEFAULTS, CLIENT_DEFAULTS } from './client-command.ts';
 import { KILL, UNBLOCK } from './client-kill.ts';
 import { attributeError, CLIENT_NAMES, clientLine, idIn } from './client-line.ts';
 import { PAUSE, UNPAUSE } from './client-pause.ts';
@@ -13,7 +13,7 @@ import { TRACKING_COMMANDS } from './client-tracking.ts';
 import { replyWithTexts } from './cluster-wide-replies.ts';
 
 const ID: ConnectionCommand = {
-  ...OF_CLIENT,
+  ...CLIENT_DEFAULTS,
   name: 'id',
   arity: 2,
   summary: 'Return the id of this connection',
@@ -21,7 +21,7 @@ const ID: ConnectionCommand = {
 };
 
 const GETNAME: ConnectionCommand = {
-  ...OF_CLIENT,
+  ...CLIENT_DEFAULTS,
   name: 'getname',
   arity: 2,
   summary: 'Return the name of this connection',
@@ -32,7 +32,7 @@ const GETNAME: ConnectionCommand = {
 };
 
 const SETNAME: ConnectionCommand = {
-  ...OF_CLIENT,
+  ...CLIENT_DEFAULTS,
   name: 'setname',
   usage: 'connection-name',
   arity: 3,
@@ -47,7 +47,7 @@ const SETNAME: ConnectionCommand = {
 
 /** Client libraries send it, and treat an error as a sign of an older server. */
 const SETINFO: ConnectionCommand = {
-  ...OF_CLIENT,
+  ...CLIENT_DEFAULTS,
   name: 'setinfo',
   usage: '(LIB-NAME libname|LIB-VER libver)',
   arity: 4,
@@ -66,7 +66,7 @@ const SETINFO: ConnectionCommand = {
 };
 
 const INFO: ConnectionCommand = {
-  ...OF_CLIENT,
+  ...CLIENT_DEFAULTS,
   name: 'info',
   arity: 2,
   summary: "Show this connection's line of CLIENT LIST",
@@ -74,7 +74,7 @@ const INFO: ConnectionCommand = {
 };
 
 const LIST: ConnectionCommand<ClientsPort> = {
-  ...OF_CLIENT_ADMIN,
+  ...CLIENT_ADMIN_DEFAULTS,
   name: 'list',
   usage: '[TYPE (NORMAL|MASTER|REPLICA|PUBSUB)|ID client-id...]',
   arity: -2,
@@ -122,7 +122,7 @@ function listByIds(context: CommandContext<ClientsPort>, ids: readonly number[])
 }
 
 const NO_EVICT: ConnectionCommand = {
-  ...OF_CLIENT_ADMIN,
+  ...CLIENT_ADMIN_DEFAULTS,
   name: 'no-evict',
   usage: '(ON|OFF)',
   arity: 3,
@@ -134,7 +134,7 @@ const NO_EVICT: ConnectionCommand = {
 };
 
 const NO_TOUCH: ConnectionCommand = {
-  ...OF_CLIENT,
+  ...CLIENT_DEFAULTS,
   name: 'no-touch',
   usage: '(ON|OFF)',
   arity: 3,
@@ -153,7 +153,7 @@ function runToggle({ args, reply }: CommandContext, set: (isOn: boolean) => void
 }
 
 const REPLY: ConnectionCommand = {
-  ...OF_CLIENT,
+  ...CLIENT_DEFAULTS,
   name: 'reply',
   usage: '(ON|OFF|SKIP)',
   arity: 3,

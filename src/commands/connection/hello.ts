@@ -12,7 +12,7 @@ const NOT_AUTHENTICATED =
   'NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time';
 
 /** Shared by the commands that need no authentication. */
-export const OF_LOGIN = {
+export const LOGIN_DEFAULTS = {
   scope: 'connection',
   flags: ['noscript', 'loading', 'stale', 'fast', 'no_auth', 'allow_busy'],
   group: 'connection',
@@ -20,7 +20,7 @@ export const OF_LOGIN = {
 
 /** `HELLO [version [AUTH user password] [SETNAME name]]` (networking.c, `helloCommand`). */
 export const HELLO: ConnectionCommand<ClientsPort> = {
-  ...OF_LOGIN,
+  ...LOGIN_DEFAULTS,
   name: 'hello',
   usage: '[protover [AUTH username password] [SETNAME clientname]]',
   arity: -1,

@@ -4,7 +4,7 @@ import type { Command, ConnectionCommand, PlainCommand } from '../core/command.t
 import { databaseIn } from '../core/database-argument.ts';
 import { SYNTAX_ERROR, wrongArity } from '../core/errors.ts';
 import type { ClientsPort } from '../server-ports/clients.ts';
-import { authenticate, HELLO, OF_LOGIN, WRONG_PASSWORD } from './hello.ts';
+import { authenticate, HELLO, LOGIN_DEFAULTS, WRONG_PASSWORD } from './hello.ts';
 
 const NOTHING = Buffer.alloc(0);
 
@@ -65,7 +65,7 @@ const SELECT: Command = {
 };
 
 const AUTH: ConnectionCommand<ClientsPort> = {
-  ...OF_LOGIN,
+  ...LOGIN_DEFAULTS,
   name: 'auth',
   usage: '[username] password',
   arity: -2,
@@ -85,7 +85,7 @@ const AUTH: ConnectionCommand<ClientsPort> = {
 };
 
 const QUIT: ConnectionCommand = {
-  ...OF_LOGIN,
+  ...LOGIN_DEFAULTS,
   name: 'quit',
   arity: -1,
   summary: 'Reply OK and close the connection',
@@ -96,7 +96,7 @@ const QUIT: ConnectionCommand = {
 };
 
 const RESET: ConnectionCommand<ClientsPort> = {
-  ...OF_LOGIN,
+  ...LOGIN_DEFAULTS,
   name: 'reset',
   arity: 1,
   summary: 'Reset this connection to its initial state',

@@ -26,7 +26,7 @@ export const EVERY_ARGUMENT: KeyPositions = { first: 1, last: -1, step: 1 };
 export const EVERY_OTHER_ARGUMENT: KeyPositions = { first: 1, last: -1, step: 2 };
 
 /** Shared by the commands that administer a node. */
-export const OF_ADMIN = {
+export const ADMIN_DEFAULTS = {
   scope: 'connection',
   flags: ['admin', 'noscript', 'loading', 'stale'],
   group: 'server',

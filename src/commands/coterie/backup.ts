@@ -4,7 +4,7 @@ import { isKeyword, parseName } from '../core/arguments.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import { NO_DISK, SYNTAX_ERROR } from '../core/errors.ts';
 import type { StoragePort } from '../server-ports/storage.ts';
-import { OF_COTERIE_ADMIN } from './coterie-command.ts';
+import { COTERIE_ADMIN_DEFAULTS } from './coterie-command.ts';
 
 /** The error prefix if the request was not sent to the member. A direct request to its client port may still work. */
 export const NO_REMOTE_BACKUP = 'UNAVAILABLE cannot forward the backup';
@@ -14,7 +14,7 @@ export const NO_REMOTE_BACKUP = 'UNAVAILABLE cannot forward the backup';
  * not the client, determines where backups are stored.
  */
 export const BACKUP: ConnectionCommand<StoragePort> = {
-  ...OF_COTERIE_ADMIN,
+  ...COTERIE_ADMIN_DEFAULTS,
   name: 'backup',
   usage: 'name [NODE node]',
   arity: -3,

@@ -1,11 +1,11 @@
 import { type ConnectionCommand, SECOND_ARGUMENT } from '../core/command.ts';
 import { type ReplyFields, writeData } from '../core/reply-map.ts';
 import type { ReplicaConflict, ReplicationPort, ReplicaVersion } from '../server-ports/replication.ts';
-import { OF_COTERIE } from './coterie-command.ts';
+import { COTERIE_DEFAULTS } from './coterie-command.ts';
 
 /** `COTERIE CONFLICTS key`: the versions that lost on any replica, deduplicated. */
 export const CONFLICTS: ConnectionCommand<ReplicationPort> = {
-  ...OF_COTERIE,
+  ...COTERIE_DEFAULTS,
   name: 'conflicts',
   usage: 'key',
   arity: 3,

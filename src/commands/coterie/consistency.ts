@@ -7,11 +7,11 @@ import type { CommandContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
 import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
-import { OF_COTERIE } from './coterie-command.ts';
+import { COTERIE_DEFAULTS } from './coterie-command.ts';
 
 /** `COTERIE CONSISTENCY [READ count] [WRITE count]`: R and W of this connection, until it selects another keyspace. */
 export const CONSISTENCY: ConnectionCommand<KeyspacesPort> = {
-  ...OF_COTERIE,
+  ...COTERIE_DEFAULTS,
   name: 'consistency',
   usage: '[READ count] [WRITE count]',
   arity: -2,

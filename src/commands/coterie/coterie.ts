@@ -15,7 +15,7 @@ import type { ReplicationPort, ReplicaVersion } from '../server-ports/replicatio
 import { BACKUP } from './backup.ts';
 import { CONFLICTS } from './conflicts.ts';
 import { CONSISTENCY } from './consistency.ts';
-import { OF_COTERIE, OF_COTERIE_ADMIN } from './coterie-command.ts';
+import { COTERIE_ADMIN_DEFAULTS, COTERIE_DEFAULTS } from './coterie-command.ts';
 import { DEL_IF_FAILED } from './del-if-failed.ts';
 import { LINK } from './fault-injection.ts';
 import { NODE } from './node.ts';
@@ -32,7 +32,7 @@ function addressOf({ host, port }: ServerNode['client']): string {
 }
 
 const NODES: ConnectionCommand<ClusterPort> = {
-  ...OF_COTERIE,
+  ...COTERIE_DEFAULTS,
   name: 'nodes',
   arity: 2,
   summary: 'List the members of the cluster as this node sees them',
@@ -101,7 +101,7 @@ function describeRemote(member: RemoteMember | undefined): ReplyFields {
 }
 
 const RING: ConnectionCommand<ClusterPort & KeyspacesPort> = {
-  ...OF_COTERIE,
+  ...COTERIE_DEFAULTS,
   name: 'ring',
   usage: 'key',
   arity: 3,
@@ -133,7 +133,7 @@ function locationOf({ args, connection, server }: CommandContext<ClusterPort & K
 
 /** The reply waits for the other replicas, in the connection's reply order. */
 const EXPLAIN: ConnectionCommand<ClusterPort & KeyspacesPort & ReplicationPort> = {
-  ...OF_COTERIE,
+  ...COTERIE_DEFAULTS,
   name: 'explain',
   usage: 'key',
   arity: 3,
@@ -169,7 +169,7 @@ function describeVersion(version: ReplicaVersion): ReplyFields {
 }
 
 const GROUPS: ConnectionCommand<ClusterPort & ReplicationPort> = {
-  ...OF_COTERIE_ADMIN,
+  ...COTERIE_ADMIN_DEFAULTS,
   name: 'groups',
   usage: '[BOOTSTRAP db|PLACEMENT [FORCE]]',
   arity: -2,
@@ -214,7 +214,7 @@ function bootstrapGroup({ args, connection, reply, server }: CommandContext<Clus
 }
 
 const KEYSPACES: ConnectionCommand<KeyspacesPort> = {
-  ...OF_COTERIE,
+  ...COTERIE_DEFAULTS,
   name: 'keyspaces',
   arity: 2,
   summary: 'List the keyspaces with their policies and their usage on this node',

@@ -3,13 +3,16 @@ import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
 import { echo, FAULTS_ARE_OFF, SYNTAX_ERROR } from '../core/errors.ts';
 import type { ClusterPort } from '../server-ports/cluster.ts';
-import { OF_COTERIE_ADMIN } from './coterie-command.ts';
+import { COTERIE_ADMIN_DEFAULTS } from './coterie-command.ts';
 
-const OF_FAULT_INJECTION = { ...OF_COTERIE_ADMIN, complexity: 'O(N) where N is the number of members' } as const;
+const FAULT_INJECTION_DEFAULTS = {
+  ...COTERIE_ADMIN_DEFAULTS,
+  complexity: 'O(N) where N is the number of members',
+} as const;
 
 /** `COTERIE LINK DOWN|UP node node`. */
 export const LINK: ConnectionCommand<ClusterPort> = {
-  ...OF_FAULT_INJECTION,
+  ...FAULT_INJECTION_DEFAULTS,
   name: 'link',
   usage: '(DOWN|UP) node node',
   arity: 5,

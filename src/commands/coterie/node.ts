@@ -3,7 +3,7 @@ import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
 import { echo, SYNTAX_ERROR } from '../core/errors.ts';
 import type { ClusterPort } from '../server-ports/cluster.ts';
-import { OF_COTERIE_ADMIN } from './coterie-command.ts';
+import { COTERIE_ADMIN_DEFAULTS } from './coterie-command.ts';
 import { injectFault } from './fault-injection.ts';
 
 /**
@@ -11,7 +11,7 @@ import { injectFault } from './fault-injection.ts';
  * has moved.
  */
 export const NODE: ConnectionCommand<ClusterPort> = {
-  ...OF_COTERIE_ADMIN,
+  ...COTERIE_ADMIN_DEFAULTS,
   name: 'node',
   usage: '(LEAVE|FORGET|DOWN|UP) [node]',
   arity: -3,

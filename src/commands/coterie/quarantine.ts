@@ -3,11 +3,11 @@ import { type ConnectionCommand, THIRD_ARGUMENT } from '../core/command.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
 import type { ReplicationPort } from '../server-ports/replication.ts';
-import { OF_COTERIE_ADMIN } from './coterie-command.ts';
+import { COTERIE_ADMIN_DEFAULTS } from './coterie-command.ts';
 
 /** `COTERIE QUARANTINE LIST|CLEAR|DROP key`: records whose timestamps are too far in the future. */
 export const QUARANTINE: ConnectionCommand<ReplicationPort> = {
-  ...OF_COTERIE_ADMIN,
+  ...COTERIE_ADMIN_DEFAULTS,
   name: 'quarantine',
   usage: '(LIST|CLEAR|DROP key)',
   arity: -3,

@@ -4,14 +4,14 @@ import type { ConnectionCommand } from '../core/command.ts';
 import { echo, SYNTAX_ERROR } from '../core/errors.ts';
 import type { ClusterPort } from '../server-ports/cluster.ts';
 import type { ReplicationPort, ServerGroup } from '../server-ports/replication.ts';
-import { OF_COTERIE_ADMIN } from './coterie-command.ts';
+import { COTERIE_ADMIN_DEFAULTS } from './coterie-command.ts';
 
 const LOST =
   'writes that the region acknowledged at local levels, at ONE or in mirror keyspaces and had not yet sent are lost';
 
 /** `COTERIE REGION FORGET region [region ...] [FORCE]`. Replies once the ring change is committed, with what is lost. */
 export const REGION: ConnectionCommand<ClusterPort & ReplicationPort> = {
-  ...OF_COTERIE_ADMIN,
+  ...COTERIE_ADMIN_DEFAULTS,
   name: 'region',
   logVersion: 3,
   usage: 'FORGET region [region ...] [FORCE]',

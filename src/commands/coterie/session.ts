@@ -2,11 +2,11 @@ import type { ConnectionCommand } from '../core/command.ts';
 import { notBootstrapped, wrongArity } from '../core/errors.ts';
 import { replyOutcome } from '../core/replies.ts';
 import type { ClusterPort } from '../server-ports/cluster.ts';
-import { OF_COTERIE } from './coterie-command.ts';
+import { COTERIE_DEFAULTS } from './coterie-command.ts';
 
 /** `COTERIE SESSION [token]`: transfers a session to another connection, possibly on another node. */
 export const SESSION: ConnectionCommand<ClusterPort> = {
-  ...OF_COTERIE,
+  ...COTERIE_DEFAULTS,
   name: 'session',
   usage: '[token]',
   arity: -2,

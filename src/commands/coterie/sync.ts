@@ -6,10 +6,10 @@ import type { CommandContext } from '../core/context.ts';
 import { wrongArity } from '../core/errors.ts';
 import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
 import type { ReplicationPort } from '../server-ports/replication.ts';
-import { OF_COTERIE } from './coterie-command.ts';
+import { COTERIE_DEFAULTS } from './coterie-command.ts';
 
 export const CONVERGED: ConnectionCommand<KeyspacesPort & ReplicationPort> = {
-  ...OF_COTERIE,
+  ...COTERIE_DEFAULTS,
   name: 'converged',
   usage: '[db]',
   arity: -2,
@@ -25,7 +25,7 @@ export const CONVERGED: ConnectionCommand<KeyspacesPort & ReplicationPort> = {
 };
 
 export const SYNC: ConnectionCommand<KeyspacesPort & ReplicationPort> = {
-  ...OF_COTERIE,
+  ...COTERIE_DEFAULTS,
   name: 'sync',
   usage: '[db]',
   arity: -2,

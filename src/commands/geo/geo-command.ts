@@ -7,7 +7,13 @@ import { parseScore } from '../sorted-sets/member-range.ts';
 import { type GeoPoint, isOnMap } from './geohash.ts';
 
 /** Shared by the geo commands. Points are members of a sorted set, with their geohash as the score. */
-export const OF_GEO = { scope: 'dataset', keys: FIRST_ARGUMENT, group: 'geo', crdt: true, logVersion: 2 } as const;
+export const GEO_DEFAULTS = {
+  scope: 'dataset',
+  keys: FIRST_ARGUMENT,
+  group: 'geo',
+  crdt: true,
+  logVersion: 2,
+} as const;
 
 /** In metres. */
 const UNITS = { m: 1, km: 1_000, ft: 0.3048, mi: 1_609.34 } as const;

@@ -5,11 +5,11 @@ import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { replyForEach } from '../core/replies.ts';
 import { setScores } from '../sorted-sets/zadd.ts';
-import { distanceText, OF_GEO, parsePoint, unitFrom, writePoint } from './geo-command.ts';
+import { distanceText, GEO_DEFAULTS, parsePoint, unitFrom, writePoint } from './geo-command.ts';
 import { cellAt, decodePoint, distanceBetween, type GeoPoint, geohashOf, MAX_STEPS, scoreOf } from './geohash.ts';
 
 const GEOADD: DatasetCommand = {
-  ...OF_GEO,
+  ...GEO_DEFAULTS,
   name: 'geoadd',
   usage: 'key [NX|XX] [CH] (longitude latitude member)...',
   arity: -5,
@@ -40,10 +40,10 @@ const GEOADD: DatasetCommand = {
   },
 };
 
-const OF_READ = { ...OF_GEO, flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;
+const READ_DEFAULTS = { ...GEO_DEFAULTS, flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;
 
 const GEOPOS: DatasetCommand = {
-  ...OF_READ,
+  ...READ_DEFAULTS,
   name: 'geopos',
   usage: 'key [member]...',
   arity: -2,
@@ -53,7 +53,7 @@ const GEOPOS: DatasetCommand = {
 };
 
 const GEOHASH: DatasetCommand = {
-  ...OF_READ,
+  ...READ_DEFAULTS,
   name: 'geohash',
   usage: 'key [member]...',
   arity: -2,
@@ -74,7 +74,7 @@ function replyPoints(context: DatasetContext, write: (point: GeoPoint | undefine
 }
 
 const GEODIST: DatasetCommand = {
-  ...OF_READ,
+  ...READ_DEFAULTS,
   name: 'geodist',
   usage: 'key member1 member2 [M|KM|FT|MI]',
   arity: -4,

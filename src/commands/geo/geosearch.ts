@@ -1,15 +1,15 @@
 import { isKeyword } from '../core/arguments.ts';
 import { type DatasetCommand, TWO_KEYS } from '../core/command.ts';
-import { OF_GEO } from './geo-command.ts';
+import { GEO_DEFAULTS } from './geo-command.ts';
 import { searchArea } from './search.ts';
 
-const OF_SEARCH = { ...OF_GEO, flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;
+const SEARCH_DEFAULTS = { ...GEO_DEFAULTS, flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;
 
 const UNIT = '(M|KM|FT|MI)';
 const AREA = `(FROMMEMBER member|FROMLONLAT (longitude latitude)) ((BYRADIUS radius ${UNIT})|(BYBOX width height ${UNIT}))`;
 
 const GEOSEARCH: DatasetCommand = {
-  ...OF_SEARCH,
+  ...SEARCH_DEFAULTS,
   name: 'geosearch',
   usage: `key ${AREA} [ASC|DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]`,
   arity: -7,
@@ -18,7 +18,7 @@ const GEOSEARCH: DatasetCommand = {
 };
 
 const GEOSEARCHSTORE: DatasetCommand = {
-  ...OF_SEARCH,
+  ...SEARCH_DEFAULTS,
   name: 'geosearchstore',
   usage: `destination source ${AREA} [ASC|DESC] [COUNT count [ANY]] [STOREDIST]`,
   arity: -8,
@@ -53,7 +53,7 @@ function storing(from: number) {
 }
 
 const GEORADIUS: DatasetCommand = {
-  ...OF_SEARCH,
+  ...SEARCH_DEFAULTS,
   ...storing(6),
   name: 'georadius',
   usage: `${FROM_POINT} [STORE key] [STOREDIST key]`,
@@ -63,7 +63,7 @@ const GEORADIUS: DatasetCommand = {
 };
 
 const GEORADIUS_RO: DatasetCommand = {
-  ...OF_SEARCH,
+  ...SEARCH_DEFAULTS,
   name: 'georadius_ro',
   usage: FROM_POINT,
   arity: -6,
@@ -72,7 +72,7 @@ const GEORADIUS_RO: DatasetCommand = {
 };
 
 const GEORADIUSBYMEMBER: DatasetCommand = {
-  ...OF_SEARCH,
+  ...SEARCH_DEFAULTS,
   ...storing(5),
   name: 'georadiusbymember',
   usage: `${FROM_MEMBER} [STORE key] [STOREDIST key]`,
@@ -82,7 +82,7 @@ const GEORADIUSBYMEMBER: DatasetCommand = {
 };
 
 const GEORADIUSBYMEMBER_RO: DatasetCommand = {
-  ...OF_SEARCH,
+  ...SEARCH_DEFAULTS,
   name: 'georadiusbymember_ro',
   usage: FROM_MEMBER,
   arity: -5,

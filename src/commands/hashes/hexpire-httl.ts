@@ -17,7 +17,7 @@ import {
 export const FIELD_EXPIRY_VERSION = 3;
 
 /** Only strong keyspaces have these commands. */
-export const OF_FIELD_EXPIRY = {
+export const FIELD_EXPIRY_DEFAULTS = {
   scope: 'dataset',
   keys: FIRST_ARGUMENT,
   group: 'hash',
@@ -50,7 +50,7 @@ export function replyForFields(
 
 function expireCommand(name: string, unit: TimeUnit, time: string, summary: string): DatasetCommand {
   return {
-    ...OF_FIELD_EXPIRY,
+    ...FIELD_EXPIRY_DEFAULTS,
     name,
     usage: `key ${time} [NX|XX|GT|LT] FIELDS numfields field...`,
     arity: -6,
@@ -98,7 +98,7 @@ function holds(condition: ExpireCondition | undefined, currentMs: number, atMs: 
 /** Unlike `TTL`, these round up to whole seconds, as in Redis. */
 function ttlCommand(name: string, { unitMs, isRelative }: TimeUnit, summary: string): DatasetCommand {
   return {
-    ...OF_FIELD_EXPIRY,
+    ...FIELD_EXPIRY_DEFAULTS,
     name,
     flags: ['readonly', 'fast'],
     keyFlags: ['RO', 'access'],
@@ -118,7 +118,7 @@ function ttlCommand(name: string, { unitMs, isRelative }: TimeUnit, summary: str
 }
 
 const HPERSIST: DatasetCommand = {
-  ...OF_FIELD_EXPIRY,
+  ...FIELD_EXPIRY_DEFAULTS,
   name: 'hpersist',
   summary: 'Remove the expiry of hash fields',
   run(context) {

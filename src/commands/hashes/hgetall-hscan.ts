@@ -2,27 +2,33 @@ import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { parseRandomPairs, visitRandom } from '../core/random-elements.ts';
 import { scanCollection } from '../core/scan-options.ts';
-import { OF_HASH } from './hset-hget.ts';
+import { HASH_DEFAULTS } from './hset-hget.ts';
 import { liveSize, withLiveFields } from './live-fields.ts';
 
-const OF_FIELDS = { ...OF_HASH, usage: 'key', arity: 2, flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;
+const FIELDS_DEFAULTS = {
+  ...HASH_DEFAULTS,
+  usage: 'key',
+  arity: 2,
+  flags: ['readonly'],
+  keyFlags: ['RO', 'access'],
+} as const;
 
 const HGETALL: DatasetCommand = {
-  ...OF_FIELDS,
+  ...FIELDS_DEFAULTS,
   name: 'hgetall',
   summary: 'Read a whole hash',
   run: context => replyFields(context, { fields: true, values: true }),
 };
 
 const HKEYS: DatasetCommand = {
-  ...OF_FIELDS,
+  ...FIELDS_DEFAULTS,
   name: 'hkeys',
   summary: 'List the field names of a hash',
   run: context => replyFields(context, { fields: true, values: false }),
 };
 
 const HVALS: DatasetCommand = {
-  ...OF_FIELDS,
+  ...FIELDS_DEFAULTS,
   name: 'hvals',
   summary: 'List the values of a hash',
   run: context => replyFields(context, { fields: false, values: true }),
@@ -40,7 +46,7 @@ function replyFields({ args, keys, reply }: DatasetContext, parts: Record<'field
 }
 
 const HRANDFIELD: DatasetCommand = {
-  ...OF_FIELDS,
+  ...FIELDS_DEFAULTS,
   name: 'hrandfield',
   usage: 'key [count [WITHVALUES]]',
   arity: -2,
@@ -71,7 +77,7 @@ const HRANDFIELD: DatasetCommand = {
 };
 
 const HSCAN: DatasetCommand = {
-  ...OF_FIELDS,
+  ...FIELDS_DEFAULTS,
   name: 'hscan',
   usage: 'key cursor [MATCH pattern] [COUNT count]',
   arity: -3,

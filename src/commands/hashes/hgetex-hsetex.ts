@@ -5,12 +5,12 @@ import type { DatasetContext } from '../core/context.ts';
 import { replyBulk } from '../core/replies.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import { type AccessOptions, parseAccessOptions, parseOnlyFields } from './field-arguments.ts';
-import { OF_FIELD_EXPIRY, replyForFields } from './hexpire-httl.ts';
+import { FIELD_EXPIRY_DEFAULTS, replyForFields } from './hexpire-httl.ts';
 
 const TIMES = 'EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds';
 
 const HGETDEL: DatasetCommand = {
-  ...OF_FIELD_EXPIRY,
+  ...FIELD_EXPIRY_DEFAULTS,
   name: 'hgetdel',
   since: '8.0.0',
   event: 'hdel',
@@ -27,7 +27,7 @@ const HGETDEL: DatasetCommand = {
 };
 
 const HGETEX: DatasetCommand = {
-  ...OF_FIELD_EXPIRY,
+  ...FIELD_EXPIRY_DEFAULTS,
   name: 'hgetex',
   since: '8.0.0',
   usage: `key [${TIMES}|PERSIST] FIELDS numfields field...`,
@@ -56,7 +56,7 @@ const HGETEX: DatasetCommand = {
 };
 
 const HSETEX: DatasetCommand = {
-  ...OF_FIELD_EXPIRY,
+  ...FIELD_EXPIRY_DEFAULTS,
   name: 'hsetex',
   since: '8.0.0',
   usage: `key [FNX|FXX] [${TIMES}|KEEPTTL] FIELDS numfields (field value)...`,

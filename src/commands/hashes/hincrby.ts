@@ -4,10 +4,10 @@ import { type Increment, NOT_A_FLOAT, NOT_AN_INTEGER, sumWith } from '../../stor
 import { latin1Of, MAX_NUMBER_BYTES } from '../../store/records/counter-crdt.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { OF_HASH } from './hset-hget.ts';
+import { HASH_DEFAULTS } from './hset-hget.ts';
 
-const OF_NUMBER = {
-  ...OF_HASH,
+const NUMBER_DEFAULTS = {
+  ...HASH_DEFAULTS,
   usage: 'key field increment',
   arity: 4,
   flags: ['write', 'denyoom', 'fast'],
@@ -15,21 +15,21 @@ const OF_NUMBER = {
 } as const;
 
 const HINCRBY: DatasetCommand = {
-  ...OF_NUMBER,
+  ...NUMBER_DEFAULTS,
   name: 'hincrby',
   summary: 'Increment a hash field by an integer',
   run: context => void (addShort(context) || addToField(context, true)),
 };
 
 const HINCRBYFLOAT: DatasetCommand = {
-  ...OF_NUMBER,
+  ...NUMBER_DEFAULTS,
   name: 'hincrbyfloat',
   summary: 'Increment a hash field by a floating-point number',
   run: context => addToField(context, false),
 };
 
 /** Redis's errors for a field that does not hold a number. */
-const OF_HASH_VALUE = new Map([
+const HASH_VALUE_ERRORS = new Map([
   [NOT_AN_INTEGER, 'ERR hash value is not an integer'],
   [NOT_A_FLOAT, 'ERR hash value is not a float'],
 ]);
@@ -57,7 +57,7 @@ function addToField({ args, keys, reply }: DatasetContext, isInteger: boolean): 
   if ('error' in first) return reply.error(first.error);
   const hash = keys.openHash(key!);
   const result = sumWith(hash.get(field!), delta);
-  if ('error' in result) return reply.error(OF_HASH_VALUE.get(result.error) ?? result.error);
+  if ('error' in result) return reply.error(HASH_VALUE_ERRORS.get(result.error) ?? result.error);
   hash.set(field!, Buffer.from(result.sum), 'sum');
   if (isInteger) reply.integer(BigInt(result.sum));
   else reply.bulkString(result.sum);

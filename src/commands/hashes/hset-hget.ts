@@ -4,7 +4,7 @@ import { wrongArity } from '../core/errors.ts';
 import { replyBoolean, replyBulk, replyCountOfArguments, replyForEach } from '../core/replies.ts';
 import { liveSize } from './live-fields.ts';
 
-export const OF_HASH = {
+export const HASH_DEFAULTS = {
   scope: 'dataset',
   keys: FIRST_ARGUMENT,
   group: 'hash',
@@ -13,7 +13,7 @@ export const OF_HASH = {
 } as const;
 
 const HSET: DatasetCommand = {
-  ...OF_HASH,
+  ...HASH_DEFAULTS,
   name: 'hset',
   usage: 'key (field value)...',
   arity: -4,
@@ -46,7 +46,7 @@ function setFields({ args, keys, reply }: DatasetContext, name: string, done: (a
 }
 
 const HSETNX: DatasetCommand = {
-  ...OF_HASH,
+  ...HASH_DEFAULTS,
   name: 'hsetnx',
   event: 'hset',
   usage: 'key field value',
@@ -64,7 +64,7 @@ const HSETNX: DatasetCommand = {
 };
 
 const HDEL: DatasetCommand = {
-  ...OF_HASH,
+  ...HASH_DEFAULTS,
   name: 'hdel',
   usage: 'key field...',
   arity: -3,
@@ -78,7 +78,7 @@ const HDEL: DatasetCommand = {
 };
 
 const HGET: DatasetCommand = {
-  ...OF_HASH,
+  ...HASH_DEFAULTS,
   name: 'hget',
   usage: 'key field',
   arity: 3,

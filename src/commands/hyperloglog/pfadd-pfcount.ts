@@ -4,10 +4,10 @@ import { replyBoolean } from '../core/replies.ts';
 import { cardinalityOf } from './cardinality.ts';
 import { HyperLogLog, REGISTERS } from './hyperloglog.ts';
 
-const OF_HYPERLOGLOG = { scope: 'dataset', group: 'hyperloglog', logVersion: 2 } as const;
+const HYPERLOGLOG_DEFAULTS = { scope: 'dataset', group: 'hyperloglog', logVersion: 2 } as const;
 
 const PFADD: DatasetCommand = {
-  ...OF_HYPERLOGLOG,
+  ...HYPERLOGLOG_DEFAULTS,
   name: 'pfadd',
   usage: 'key [element]...',
   arity: -2,
@@ -37,7 +37,7 @@ function copyAt(keys: DatasetKeys, key: Buffer): HyperLogLog | undefined {
 }
 
 const PFCOUNT: DatasetCommand = {
-  ...OF_HYPERLOGLOG,
+  ...HYPERLOGLOG_DEFAULTS,
   name: 'pfcount',
   usage: 'key...',
   arity: -2,
@@ -56,7 +56,7 @@ const PFCOUNT: DatasetCommand = {
 };
 
 const PFMERGE: DatasetCommand = {
-  ...OF_HYPERLOGLOG,
+  ...HYPERLOGLOG_DEFAULTS,
   name: 'pfmerge',
   usage: 'destkey [sourcekey]...',
   arity: -2,

@@ -11,12 +11,17 @@ import { replyApplied } from '../core/replies.ts';
 const NO_KEY = -2;
 const NO_EXPIRY = -1;
 
-const OF_EXPIRY = { scope: 'keys', keys: FIRST_ARGUMENT, group: 'generic' } as const;
-const OF_QUERY = { ...OF_EXPIRY, arity: 2, flags: ['readonly', 'fast'], keyFlags: ['RO', 'access'] } as const;
-const SETS = { ...OF_EXPIRY, arity: -3, flags: ['write', 'fast'], keyFlags: ['RW', 'update'] } as const;
+const EXPIRY_DEFAULTS = { scope: 'keys', keys: FIRST_ARGUMENT, group: 'generic' } as const;
+const QUERY_DEFAULTS = {
+  ...EXPIRY_DEFAULTS,
+  arity: 2,
+  flags: ['readonly', 'fast'],
+  keyFlags: ['RO', 'access'],
+} as const;
+const SETS = { ...EXPIRY_DEFAULTS, arity: -3, flags: ['write', 'fast'], keyFlags: ['RW', 'update'] } as const;
 
 const TTL: KeyCommand = {
-  ...OF_QUERY,
+  ...QUERY_DEFAULTS,
   name: 'ttl',
   usage: 'key',
   summary: "Return a key's remaining TTL in seconds",
@@ -24,7 +29,7 @@ const TTL: KeyCommand = {
 };
 
 const PTTL: KeyCommand = {
-  ...OF_QUERY,
+  ...QUERY_DEFAULTS,
   name: 'pttl',
   usage: 'key',
   summary: "Return a key's remaining TTL in milliseconds",
@@ -32,7 +37,7 @@ const PTTL: KeyCommand = {
 };
 
 const EXPIRETIME: KeyCommand = {
-  ...OF_QUERY,
+  ...QUERY_DEFAULTS,
   name: 'expiretime',
   usage: 'key',
   summary: "Return a key's expiry time in Unix seconds",
@@ -40,7 +45,7 @@ const EXPIRETIME: KeyCommand = {
 };
 
 const PEXPIRETIME: KeyCommand = {
-  ...OF_QUERY,
+  ...QUERY_DEFAULTS,
   name: 'pexpiretime',
   usage: 'key',
   summary: "Return a key's expiry time in Unix milliseconds",

@@ -20,7 +20,7 @@ const SHARED = 2 ** 31 - 1;
 /** A key's share of its slot's hash table: two words, at a load factor of 3/16 to 3/4, typically 1/2. */
 const TABLE_BYTES = 16;
 
-const OF_OBJECT = {
+const OBJECT_DEFAULTS = {
   scope: 'keys',
   arity: 3,
   usage: 'key',
@@ -57,14 +57,14 @@ const replyUntracked =
   };
 
 const ENCODING: KeyCommand = {
-  ...OF_OBJECT,
+  ...OBJECT_DEFAULTS,
   name: 'encoding',
   summary: 'Return the encoding that Redis would use for a value',
   run: ({ args, keys }) => keys.read(args[2]!, 'object', replyEncoding),
 };
 
 const REFCOUNT: KeyCommand = {
-  ...OF_OBJECT,
+  ...OBJECT_DEFAULTS,
   name: 'refcount',
   summary: 'Return the reference count that Redis would report for a value',
   run: ({ args, keys }) => keys.read(args[2]!, 'object', replyReferences),
@@ -80,14 +80,14 @@ const replyNotLfu = replyUntracked(
 );
 
 const FREQ: KeyCommand = {
-  ...OF_OBJECT,
+  ...OBJECT_DEFAULTS,
   name: 'freq',
   summary: "Return the key's logarithmic hit counter on this node, under an LFU policy",
   run: ({ args, keys }) => keys.read(args[2]!, 'key', keys.showsHits ? replyHits : replyNotLfu),
 };
 
 const IDLETIME: ConnectionCommand<ClientsPort> = {
-  ...OF_OBJECT,
+  ...OBJECT_DEFAULTS,
   name: 'idletime',
   scope: 'connection',
   isBarrier: true,

@@ -7,10 +7,15 @@ import type { DatabaseAccess } from '../core/context.ts';
 import { SAME_OBJECT, SYNTAX_ERROR } from '../core/errors.ts';
 
 const NO_SUCH_KEY = 'ERR no such key';
-const OF_KEYS = { scope: 'dataset', keys: TWO_KEYS, laterKeyFlags: ['OW', 'update'], group: 'generic' } as const;
+const TWO_KEY_DEFAULTS = {
+  scope: 'dataset',
+  keys: TWO_KEYS,
+  laterKeyFlags: ['OW', 'update'],
+  group: 'generic',
+} as const;
 
 const RENAME: DatasetCommand = {
-  ...OF_KEYS,
+  ...TWO_KEY_DEFAULTS,
   name: 'rename',
   crdt: true,
   usage: 'key newkey',
@@ -27,7 +32,7 @@ const RENAME: DatasetCommand = {
 };
 
 const RENAMENX: DatasetCommand = {
-  ...OF_KEYS,
+  ...TWO_KEY_DEFAULTS,
   name: 'renamenx',
   crdt: true,
   usage: 'key newkey',
@@ -46,7 +51,7 @@ const RENAMENX: DatasetCommand = {
 };
 
 const COPY: DatasetCommand = {
-  ...OF_KEYS,
+  ...TWO_KEY_DEFAULTS,
   name: 'copy',
   crdt: true,
   event: 'copy_to',

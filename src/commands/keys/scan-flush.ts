@@ -11,7 +11,7 @@ import { INVALID_CURSOR, matching, parseCursor, parseScanOptions, patternOf, TOO
 const PAGE_KEYS = 1000;
 
 /** One node replies for the cluster, so the tips omit `request_policy`, which would make clients query every node. */
-const OF_WHOLE_KEYSPACE = {
+const WHOLE_KEYSPACE_DEFAULTS = {
   flags: ['readonly'],
   categories: ['keyspace'],
   group: 'generic',
@@ -20,7 +20,7 @@ const OF_WHOLE_KEYSPACE = {
 
 /** The cursor is a position in the order of all keys. */
 const SCAN: KeyspaceCommand = {
-  ...OF_WHOLE_KEYSPACE,
+  ...WHOLE_KEYSPACE_DEFAULTS,
   name: 'scan',
   logVersion: 2,
   usage: 'cursor [MATCH pattern] [COUNT count] [TYPE type]',
@@ -46,7 +46,7 @@ const SCAN: KeyspaceCommand = {
 
 /** Reads the keyspace page by page, so that other clients are served in between. */
 const KEYS: KeyspaceCommand = {
-  ...OF_WHOLE_KEYSPACE,
+  ...WHOLE_KEYSPACE_DEFAULTS,
   name: 'keys',
   logVersion: 2,
   usage: 'pattern',
@@ -86,7 +86,7 @@ const SAMPLE_SIZE = 16;
 
 /** Picks a random scan position, then one of the keys that follow it. */
 const RANDOMKEY: KeyspaceCommand = {
-  ...OF_WHOLE_KEYSPACE,
+  ...WHOLE_KEYSPACE_DEFAULTS,
   name: 'randomkey',
   logVersion: 2,
   arity: 1,
@@ -110,7 +110,7 @@ const RANDOMKEY: KeyspaceCommand = {
 
 /** Counts each key once, however many replicas have it. */
 const DBSIZE: KeyspaceCommand = {
-  ...OF_WHOLE_KEYSPACE,
+  ...WHOLE_KEYSPACE_DEFAULTS,
   name: 'dbsize',
   arity: 1,
   flags: ['readonly', 'fast'],
@@ -129,7 +129,7 @@ const DBSIZE: KeyspaceCommand = {
 };
 
 /** `ASYNC` and `SYNC` behave alike: the keys vanish at once, and their memory is freed incrementally. */
-const OF_FLUSH = {
+const FLUSH_DEFAULTS = {
   usage: '[ASYNC|SYNC]',
   arity: -1,
   flags: ['write'],
@@ -139,7 +139,7 @@ const OF_FLUSH = {
 } as const satisfies Partial<Command>;
 
 const FLUSHDB: KeyspaceCommand = {
-  ...OF_FLUSH,
+  ...FLUSH_DEFAULTS,
   name: 'flushdb',
   scope: 'keyspace',
   summary: 'Empty the selected database, on all nodes',
@@ -151,7 +151,7 @@ const FLUSHDB: KeyspaceCommand = {
 };
 
 const FLUSHALL: AllKeyspacesCommand = {
-  ...OF_FLUSH,
+  ...FLUSH_DEFAULTS,
   name: 'flushall',
   scope: 'all-keyspaces',
   logVersion: 3,

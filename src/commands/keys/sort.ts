@@ -17,7 +17,7 @@ const VALUES_OF_ELEMENTS = {
   flags: ['RO', 'access'],
 };
 
-const OF_SORT = {
+const SORT_DEFAULTS = {
   scope: 'dataset',
   arity: -2,
   keys: FIRST_ARGUMENT,
@@ -29,7 +29,7 @@ const OF_SORT = {
 } as const;
 
 const SORT: DatasetCommand = {
-  ...OF_SORT,
+  ...SORT_DEFAULTS,
   name: 'sort',
   event: 'sortstore',
   usage: 'key [BY pattern] [LIMIT (offset count)] [GET pattern]... [ASC|DESC] [ALPHA] [STORE destination]',
@@ -48,7 +48,7 @@ const SORT: DatasetCommand = {
 };
 
 const SORT_RO: DatasetCommand = {
-  ...OF_SORT,
+  ...SORT_DEFAULTS,
   name: 'sort_ro',
   usage: 'key [BY pattern] [LIMIT (offset count)] [GET pattern]... [ASC|DESC] [ALPHA]',
   flags: ['readonly', 'movablekeys'],

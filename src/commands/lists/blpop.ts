@@ -2,12 +2,12 @@ import { awaitElements, type Blocking, lastTimeoutMsOf, timeoutMsOf } from '../c
 import { ALL_BUT_LAST, type DatasetCommand, NO_KEYS } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { findFirst, parseMultiplePop } from '../core/multiple-pop.ts';
-import { type End, endOf, OF_LIST, pop } from './list-command.ts';
-import { moveElement, OF_MOVE } from './lmove.ts';
+import { type End, endOf, LIST_DEFAULTS, pop } from './list-command.ts';
+import { MOVE_DEFAULTS, moveElement } from './lmove.ts';
 import { popFromFirst } from './lpop.ts';
 
-const OF_POP = {
-  ...OF_LIST,
+const POP_DEFAULTS = {
+  ...LIST_DEFAULTS,
   usage: 'key... timeout',
   arity: -3,
   flags: ['write', 'blocking'],
@@ -17,7 +17,7 @@ const OF_POP = {
 } as const;
 
 const BLPOP: DatasetCommand = {
-  ...OF_POP,
+  ...POP_DEFAULTS,
   name: 'blpop',
   event: 'lpop',
   summary: 'Pop the head of the first non-empty list, blocking while all are empty',
@@ -26,7 +26,7 @@ const BLPOP: DatasetCommand = {
 };
 
 const BRPOP: DatasetCommand = {
-  ...OF_POP,
+  ...POP_DEFAULTS,
   name: 'brpop',
   event: 'rpop',
   summary: 'Pop the tail of the first non-empty list, blocking while all are empty',
@@ -58,7 +58,7 @@ function popOne(context: DatasetContext, end: End): void {
 }
 
 const BLMPOP: DatasetCommand = {
-  ...OF_LIST,
+  ...LIST_DEFAULTS,
   name: 'blmpop',
   usage: 'timeout numkeys key... (LEFT|RIGHT) [COUNT count]',
   arity: -5,
@@ -82,8 +82,8 @@ const BLMPOP: DatasetCommand = {
   },
 };
 
-const OF_BLOCKING_MOVE = {
-  ...OF_MOVE,
+const BLOCKING_MOVE_DEFAULTS = {
+  ...MOVE_DEFAULTS,
   flags: ['write', 'denyoom', 'blocking'],
   formerly: { isNoScript: true },
   summary: 'Move an element from one list to another, blocking while the source is empty',
@@ -91,12 +91,12 @@ const OF_BLOCKING_MOVE = {
 } as const satisfies Partial<DatasetCommand>;
 
 const BLMOVE: DatasetCommand = {
-  ...OF_BLOCKING_MOVE,
+  ...BLOCKING_MOVE_DEFAULTS,
   name: 'blmove',
   usage: 'source destination (LEFT|RIGHT) (LEFT|RIGHT) timeout',
   arity: 6,
   blocking: {
-    ...OF_BLOCKING_MOVE.blocking,
+    ...BLOCKING_MOVE_DEFAULTS.blocking,
     awaited(args) {
       endsOf(args);
       return awaitElements('list', [args[1]!]);
@@ -114,7 +114,7 @@ function endsOf([, , , from, to]: readonly Buffer[]): readonly [End, End] {
 }
 
 const BRPOPLPUSH: DatasetCommand = {
-  ...OF_BLOCKING_MOVE,
+  ...BLOCKING_MOVE_DEFAULTS,
   name: 'brpoplpush',
   usage: 'source destination timeout',
   arity: 4,

@@ -5,7 +5,7 @@ import { CommandError } from '../core/command-error.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 
 /** Shared by most list commands. */
-export const OF_LIST = { scope: 'dataset', keys: FIRST_ARGUMENT, group: 'list', logVersion: 2 } as const;
+export const LIST_DEFAULTS = { scope: 'dataset', keys: FIRST_ARGUMENT, group: 'list', logVersion: 2 } as const;
 
 export type End = 'left' | 'right';
 

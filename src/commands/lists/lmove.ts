@@ -1,9 +1,9 @@
 import { type DatasetCommand, TWO_KEYS } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { type End, endOf, OF_LIST, POPPED, PUSHED, pop, push } from './list-command.ts';
+import { type End, endOf, LIST_DEFAULTS, POPPED, PUSHED, pop, push } from './list-command.ts';
 
-export const OF_MOVE = {
-  ...OF_LIST,
+export const MOVE_DEFAULTS = {
+  ...LIST_DEFAULTS,
   keys: TWO_KEYS,
   flags: ['write', 'denyoom'],
   keyFlags: ['RW', 'access', 'delete'],
@@ -11,7 +11,7 @@ export const OF_MOVE = {
 } as const;
 
 const LMOVE: DatasetCommand = {
-  ...OF_MOVE,
+  ...MOVE_DEFAULTS,
   name: 'lmove',
   usage: 'source destination (LEFT|RIGHT) (LEFT|RIGHT)',
   arity: 5,
@@ -23,7 +23,7 @@ const LMOVE: DatasetCommand = {
 };
 
 const RPOPLPUSH: DatasetCommand = {
-  ...OF_MOVE,
+  ...MOVE_DEFAULTS,
   name: 'rpoplpush',
   usage: 'source destination',
   arity: 3,

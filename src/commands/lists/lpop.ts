@@ -5,10 +5,10 @@ import type { DatasetContext } from '../core/context.ts';
 import { wrongArity } from '../core/errors.ts';
 import { findFirst, type MultiplePop, parseMultiplePop } from '../core/multiple-pop.ts';
 import { removePositions } from '../core/time-slicing.ts';
-import { type End, endOf, OF_LIST, POPPED, pop } from './list-command.ts';
+import { type End, endOf, LIST_DEFAULTS, POPPED, pop } from './list-command.ts';
 
-const OF_POP = {
-  ...OF_LIST,
+const POP_DEFAULTS = {
+  ...LIST_DEFAULTS,
   usage: 'key [count]',
   arity: -2,
   flags: ['write', 'fast'],
@@ -16,14 +16,14 @@ const OF_POP = {
 } as const;
 
 const LPOP: DatasetCommand = {
-  ...OF_POP,
+  ...POP_DEFAULTS,
   name: 'lpop',
   summary: 'Pop elements from the head of a list',
   run: context => popFromKey(context, 'lpop', 'left'),
 };
 
 const RPOP: DatasetCommand = {
-  ...OF_POP,
+  ...POP_DEFAULTS,
   name: 'rpop',
   summary: 'Pop elements from the tail of a list',
   run: context => popFromKey(context, 'rpop', 'right'),
@@ -62,7 +62,7 @@ function popElements({ keys, reply }: DatasetContext, key: Buffer, list: List, e
 }
 
 const LMPOP: DatasetCommand = {
-  ...OF_LIST,
+  ...LIST_DEFAULTS,
   name: 'lmpop',
   usage: 'numkeys key... (LEFT|RIGHT) [COUNT count]',
   arity: -4,

@@ -6,10 +6,10 @@ import type { DatasetKeys } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
-import { type End, OF_LIST } from './list-command.ts';
+import { type End, LIST_DEFAULTS } from './list-command.ts';
 
 const LPOS: DatasetCommand = {
-  ...OF_LIST,
+  ...LIST_DEFAULTS,
   name: 'lpos',
   usage: 'key element [RANK rank] [COUNT num-matches] [MAXLEN len]',
   arity: -3,
@@ -68,7 +68,7 @@ function parsePositionOptions(args: readonly Buffer[], logVersion: number): Posi
 }
 
 const LREM: DatasetCommand = {
-  ...OF_LIST,
+  ...LIST_DEFAULTS,
   name: 'lrem',
   usage: 'key count element',
   arity: 4,
@@ -104,7 +104,7 @@ function removeAll(list: List, positions: readonly number[]): void {
 }
 
 const LINSERT: DatasetCommand = {
-  ...OF_LIST,
+  ...LIST_DEFAULTS,
   name: 'linsert',
   usage: 'key (BEFORE|AFTER) pivot element',
   arity: 5,

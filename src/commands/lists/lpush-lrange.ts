@@ -4,10 +4,10 @@ import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { replyBulk } from '../core/replies.ts';
 import { eachInSlices, removePositions } from '../core/time-slicing.ts';
-import { type End, OF_LIST, push } from './list-command.ts';
+import { type End, LIST_DEFAULTS, push } from './list-command.ts';
 
-const OF_PUSH = {
-  ...OF_LIST,
+const PUSH_DEFAULTS = {
+  ...LIST_DEFAULTS,
   usage: 'key element...',
   arity: -3,
   flags: ['write', 'denyoom', 'fast'],
@@ -15,21 +15,21 @@ const OF_PUSH = {
 } as const;
 
 const LPUSH: DatasetCommand = {
-  ...OF_PUSH,
+  ...PUSH_DEFAULTS,
   name: 'lpush',
   summary: 'Push elements onto the head of a list',
   run: context => pushAll(context, 'left'),
 };
 
 const RPUSH: DatasetCommand = {
-  ...OF_PUSH,
+  ...PUSH_DEFAULTS,
   name: 'rpush',
   summary: 'Push elements onto the tail of a list',
   run: context => pushAll(context, 'right'),
 };
 
 const LPUSHX: DatasetCommand = {
-  ...OF_PUSH,
+  ...PUSH_DEFAULTS,
   name: 'lpushx',
   event: 'lpush',
   summary: 'Like LPUSH, but only if the list exists',
@@ -37,7 +37,7 @@ const LPUSHX: DatasetCommand = {
 };
 
 const RPUSHX: DatasetCommand = {
-  ...OF_PUSH,
+  ...PUSH_DEFAULTS,
   name: 'rpushx',
   event: 'rpush',
   summary: 'Like RPUSH, but only if the list exists',
@@ -57,7 +57,7 @@ function pushAll({ args, keys, reply }: DatasetContext, end: End): void {
 }
 
 const LLEN: DatasetCommand = {
-  ...OF_LIST,
+  ...LIST_DEFAULTS,
   name: 'llen',
   usage: 'key',
   arity: 2,
@@ -68,7 +68,7 @@ const LLEN: DatasetCommand = {
 };
 
 const LINDEX: DatasetCommand = {
-  ...OF_LIST,
+  ...LIST_DEFAULTS,
   name: 'lindex',
   usage: 'key index',
   arity: 3,
@@ -82,7 +82,7 @@ const LINDEX: DatasetCommand = {
 };
 
 const LSET: DatasetCommand = {
-  ...OF_LIST,
+  ...LIST_DEFAULTS,
   name: 'lset',
   usage: 'key index element',
   arity: 4,
@@ -112,7 +112,7 @@ function rangeOf(start: number, stop: number, size: number): Span {
 }
 
 const LRANGE: DatasetCommand = {
-  ...OF_LIST,
+  ...LIST_DEFAULTS,
   name: 'lrange',
   usage: 'key start stop',
   arity: 4,
@@ -130,7 +130,7 @@ const LRANGE: DatasetCommand = {
 };
 
 const LTRIM: DatasetCommand = {
-  ...OF_LIST,
+  ...LIST_DEFAULTS,
   name: 'ltrim',
   usage: 'key start stop',
   arity: 4,

@@ -10,7 +10,7 @@ import type { ClientsPort } from '../server-ports/clients.ts';
 import type { SubscriptionKind } from './subscriptions.ts';
 
 /** Shared by the subscribe and unsubscribe commands. */
-const OF_SUBSCRIBER = {
+const SUBSCRIBER_DEFAULTS = {
   scope: 'connection',
   flags: ['pubsub', 'noscript', 'loading', 'stale'],
   group: 'pubsub',
@@ -31,7 +31,7 @@ const unsubscribe =
 
 const SUBSCRIBER_COMMANDS: readonly Command[] = [
   {
-    ...OF_SUBSCRIBER,
+    ...SUBSCRIBER_DEFAULTS,
     name: 'subscribe',
     channels: EVERY_ARGUMENT,
     usage: 'channel...',
@@ -40,7 +40,7 @@ const SUBSCRIBER_COMMANDS: readonly Command[] = [
     run: subscribe('channel'),
   },
   {
-    ...OF_SUBSCRIBER,
+    ...SUBSCRIBER_DEFAULTS,
     name: 'unsubscribe',
     usage: '[channel...]',
     arity: -1,
@@ -48,7 +48,7 @@ const SUBSCRIBER_COMMANDS: readonly Command[] = [
     run: unsubscribe('channel'),
   },
   {
-    ...OF_SUBSCRIBER,
+    ...SUBSCRIBER_DEFAULTS,
     name: 'psubscribe',
     channels: { ...EVERY_ARGUMENT, arePatterns: true },
     usage: 'pattern...',
@@ -57,7 +57,7 @@ const SUBSCRIBER_COMMANDS: readonly Command[] = [
     run: subscribe('pattern'),
   },
   {
-    ...OF_SUBSCRIBER,
+    ...SUBSCRIBER_DEFAULTS,
     name: 'punsubscribe',
     usage: '[pattern...]',
     arity: -1,
@@ -65,7 +65,7 @@ const SUBSCRIBER_COMMANDS: readonly Command[] = [
     run: unsubscribe('pattern'),
   },
   {
-    ...OF_SUBSCRIBER,
+    ...SUBSCRIBER_DEFAULTS,
     ...SHARD_CHANNELS,
     name: 'ssubscribe',
     channels: EVERY_ARGUMENT,
@@ -75,7 +75,7 @@ const SUBSCRIBER_COMMANDS: readonly Command[] = [
     run: subscribe('shard'),
   },
   {
-    ...OF_SUBSCRIBER,
+    ...SUBSCRIBER_DEFAULTS,
     ...SHARD_CHANNELS,
     name: 'sunsubscribe',
     usage: '[shardchannel...]',
@@ -85,7 +85,7 @@ const SUBSCRIBER_COMMANDS: readonly Command[] = [
   },
 ];
 
-const OF_PUBLISHER = {
+const PUBLISHER_DEFAULTS = {
   scope: 'channels',
   channels: FIRST_ARGUMENT,
   arity: 3,
@@ -110,7 +110,7 @@ const publisherOf = (space: ChannelSpace): Pick<PublisherCommand, 'run' | 'runOn
 });
 
 const PUBLISH: PublisherCommand = {
-  ...OF_PUBLISHER,
+  ...PUBLISHER_DEFAULTS,
   name: 'publish',
   usage: 'channel message',
   summary: "Send a message to a channel's subscribers on all nodes",
@@ -118,7 +118,7 @@ const PUBLISH: PublisherCommand = {
 };
 
 const SPUBLISH: PublisherCommand = {
-  ...OF_PUBLISHER,
+  ...PUBLISHER_DEFAULTS,
   ...SHARD_CHANNELS,
   name: 'spublish',
   usage: 'shardchannel message',
@@ -128,7 +128,7 @@ const SPUBLISH: PublisherCommand = {
 };
 
 /** Shared by the PUBSUB subcommands, which report on the clients of all nodes. */
-const OF_PUBSUB = { scope: 'connection', flags: ['pubsub', 'loading', 'stale'], group: 'pubsub' } as const;
+const PUBSUB_DEFAULTS = { scope: 'connection', flags: ['pubsub', 'loading', 'stale'], group: 'pubsub' } as const;
 
 const activeChannels =
   (space: ChannelSpace) =>
@@ -189,7 +189,7 @@ function replyCounts(reply: ReplyWriter, channels: readonly Buffer[], counts: re
 
 const SUBCOMMANDS: readonly Command[] = [
   {
-    ...OF_PUBSUB,
+    ...PUBSUB_DEFAULTS,
     name: 'channels',
     usage: '[pattern]',
     arity: -2,
@@ -197,7 +197,7 @@ const SUBCOMMANDS: readonly Command[] = [
     run: activeChannels('channel'),
   },
   {
-    ...OF_PUBSUB,
+    ...PUBSUB_DEFAULTS,
     name: 'numsub',
     usage: '[channel...]',
     arity: -2,
@@ -205,7 +205,7 @@ const SUBCOMMANDS: readonly Command[] = [
     run: subscriberCounts('channel'),
   },
   {
-    ...OF_PUBSUB,
+    ...PUBSUB_DEFAULTS,
     name: 'numpat',
     arity: 2,
     summary: 'Count the distinct patterns that have subscribers on any node',
@@ -218,7 +218,7 @@ const SUBCOMMANDS: readonly Command[] = [
     },
   },
   {
-    ...OF_PUBSUB,
+    ...PUBSUB_DEFAULTS,
     name: 'shardchannels',
     usage: '[pattern]',
     arity: -2,
@@ -226,7 +226,7 @@ const SUBCOMMANDS: readonly Command[] = [
     run: activeChannels('shard'),
   },
   {
-    ...OF_PUBSUB,
+    ...PUBSUB_DEFAULTS,
     name: 'shardnumsub',
     usage: '[shardchannel...]',
     arity: -2,

@@ -2,11 +2,11 @@ import { isKeyword } from '../core/arguments.ts';
 import type { Command, ConnectionCommand, ScriptCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 
-export const OF_SCRIPTS = { scope: 'scripts', group: 'scripting' } as const;
+export const SCRIPT_DEFAULTS = { scope: 'scripts', group: 'scripting' } as const;
 
 /** Shared by `EVAL` and `FCALL`. */
 export const EVALUATION = {
-  ...OF_SCRIPTS,
+  ...SCRIPT_DEFAULTS,
   mayWrite: true,
   arity: -3,
   flags: ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys', 'movablekeys'],
@@ -53,7 +53,7 @@ const EVALSHA_RO: ScriptCommand = {
 };
 
 const LOAD: ScriptCommand = {
-  ...OF_SCRIPTS,
+  ...SCRIPT_DEFAULTS,
   name: 'load',
   mayWrite: true,
   usage: 'script',
@@ -64,7 +64,7 @@ const LOAD: ScriptCommand = {
 };
 
 const EXISTS: ScriptCommand = {
-  ...OF_SCRIPTS,
+  ...SCRIPT_DEFAULTS,
   name: 'exists',
   mayWrite: false,
   usage: 'sha1...',
@@ -75,7 +75,7 @@ const EXISTS: ScriptCommand = {
 };
 
 const FLUSH: ScriptCommand = {
-  ...OF_SCRIPTS,
+  ...SCRIPT_DEFAULTS,
   name: 'flush',
   mayWrite: true,
   usage: '[ASYNC|SYNC]',
@@ -92,7 +92,7 @@ const FLUSH: ScriptCommand = {
 
 /** A script always finishes or is aborted before its node reads the next command, so there is never one to kill. */
 export const KILL_SCRIPT: ConnectionCommand = {
-  ...OF_SCRIPTS,
+  ...SCRIPT_DEFAULTS,
   name: 'kill',
   scope: 'connection',
   arity: 2,

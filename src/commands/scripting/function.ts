@@ -3,16 +3,16 @@ import type { Command, ConnectionCommand, ScriptCommand } from '../core/command.
 import { container } from '../core/container.ts';
 import type { AnyContext, LibraryPolicy, ListedLibraries } from '../core/context.ts';
 import { echo, wrongSubcommandCall } from '../core/errors.ts';
-import { EVALUATION, KILL_SCRIPT, OF_SCRIPTS, READ_ONLY } from './eval.ts';
+import { EVALUATION, KILL_SCRIPT, READ_ONLY, SCRIPT_DEFAULTS } from './eval.ts';
 
 /** Redis echoes the whole option, which may be misplaced code. */
 const MAX_ECHOED_OPTION = 1_024;
 
-const OF_FUNCTIONS = { ...OF_SCRIPTS, logVersion: 2 } as const;
+const FUNCTION_DEFAULTS = { ...SCRIPT_DEFAULTS, logVersion: 2 } as const;
 
 const FCALL: ScriptCommand = {
   ...EVALUATION,
-  ...OF_FUNCTIONS,
+  ...FUNCTION_DEFAULTS,
   name: 'fcall',
   usage: 'function numkeys [key...] [arg...]',
   keyNotes: 'The code may read and write any of its keys',
@@ -30,7 +30,7 @@ const FCALL_RO: ScriptCommand = {
 };
 
 const LOAD: ScriptCommand = {
-  ...OF_FUNCTIONS,
+  ...FUNCTION_DEFAULTS,
   name: 'load',
   mayWrite: true,
   usage: '[REPLACE] function-code',
@@ -46,7 +46,7 @@ const LOAD: ScriptCommand = {
 };
 
 const DELETE: ScriptCommand = {
-  ...OF_FUNCTIONS,
+  ...FUNCTION_DEFAULTS,
   name: 'delete',
   mayWrite: true,
   usage: 'library-name',
@@ -57,7 +57,7 @@ const DELETE: ScriptCommand = {
 };
 
 const FLUSH: ScriptCommand = {
-  ...OF_FUNCTIONS,
+  ...FUNCTION_DEFAULTS,
   name: 'flush',
   mayWrite: true,
   usage: '[ASYNC|SYNC]',
@@ -76,7 +76,7 @@ function flush({ args, reply }: AnyContext, run: () => void): void {
 }
 
 const LIST: ScriptCommand = {
-  ...OF_FUNCTIONS,
+  ...FUNCTION_DEFAULTS,
   name: 'list',
   mayWrite: false,
   usage: '[LIBRARYNAME library-name-pattern] [WITHCODE]',
@@ -108,7 +108,7 @@ function listedBy(options: readonly Buffer[]): ListedLibraries | string {
 }
 
 const STATS: ScriptCommand = {
-  ...OF_FUNCTIONS,
+  ...FUNCTION_DEFAULTS,
   name: 'stats',
   mayWrite: false,
   arity: 2,
@@ -118,7 +118,7 @@ const STATS: ScriptCommand = {
 };
 
 const DUMP: ScriptCommand = {
-  ...OF_FUNCTIONS,
+  ...FUNCTION_DEFAULTS,
   name: 'dump',
   mayWrite: false,
   arity: 2,
@@ -130,7 +130,7 @@ const DUMP: ScriptCommand = {
 const POLICIES: readonly LibraryPolicy[] = ['flush', 'replace', 'append'];
 
 const RESTORE: ScriptCommand = {
-  ...OF_FUNCTIONS,
+  ...FUNCTION_DEFAULTS,
   name: 'restore',
   mayWrite: true,
   usage: 'serialized-value [FLUSH|APPEND|REPLACE]',

@@ -1,7 +1,7 @@
 import type { RegisteredCommand } from '../core/registered-command.ts';
 
 /** The commands of `sentinel-port`: those of a Redis Sentinel, except for administration and publishing. */
-const OF_SENTINELS = new Set([
+const SENTINEL_PORT_COMMANDS = new Set([
   'auth',
   'client',
   'command',
@@ -23,7 +23,7 @@ const ALSO_REFUSED = new Set(['hello', 'ping', 'multi', 'exec']);
 
 /** @param command undefined if there is none; a container for its subcommands. */
 export function isOnSentinelPort(command: RegisteredCommand | undefined): boolean {
-  return command !== undefined && OF_SENTINELS.has(command.name);
+  return command !== undefined && SENTINEL_PORT_COMMANDS.has(command.name);
 }
 
 /** Whether a node that refuses clients rejects this command. Operators can still inspect and repair the node. */

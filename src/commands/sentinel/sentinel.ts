@@ -1,5 +1,5 @@
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
-import { type Command, type ConnectionCommand, OF_ADMIN } from '../core/command.ts';
+import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
 import { type ReplyFields, writeData } from '../core/reply-map.ts';
@@ -16,15 +16,15 @@ type Ports = ClusterPort & SentinelPort;
 /** node-redis queries the next sentinel after an error, but not after a master that is down. */
 const NO_MASTER = 'IDONTKNOW this node is cut off from the majority: ask another sentinel';
 
-const OF_SENTINEL = {
-  ...OF_ADMIN,
+const SENTINEL_DEFAULTS = {
+  ...ADMIN_DEFAULTS,
   since: '2.8.4',
   group: 'sentinel',
   complexity: 'O(N) where N is the number of nodes',
 } as const;
 
 const GET_MASTER: ConnectionCommand<Ports> = {
-  ...OF_SENTINEL,
+  ...SENTINEL_DEFAULTS,
   name: 'get-master-addr-by-name',
   usage: 'master-name',
   arity: 3,
@@ -36,7 +36,7 @@ const GET_MASTER: ConnectionCommand<Ports> = {
 };
 
 const MASTERS: ConnectionCommand<Ports> = {
-  ...OF_SENTINEL,
+  ...SENTINEL_DEFAULTS,
   name: 'masters',
   arity: 2,
   summary: 'Describe the only master',
@@ -48,7 +48,7 @@ const MASTERS: ConnectionCommand<Ports> = {
 };
 
 const MASTER: ConnectionCommand<Ports> = {
-  ...OF_SENTINEL,
+  ...SENTINEL_DEFAULTS,
   name: 'master',
   usage: 'master-name',
   arity: 3,
@@ -62,7 +62,7 @@ const MASTER: ConnectionCommand<Ports> = {
 };
 
 const SENTINELS: ConnectionCommand<ClusterPort> = {
-  ...OF_SENTINEL,
+  ...SENTINEL_DEFAULTS,
   name: 'sentinels',
   usage: 'master-name',
   arity: 3,
@@ -76,7 +76,7 @@ const SENTINELS: ConnectionCommand<ClusterPort> = {
 };
 
 const noReplicas = (name: string): ConnectionCommand => ({
-  ...OF_SENTINEL,
+  ...SENTINEL_DEFAULTS,
   name,
   usage: 'master-name',
   arity: 3,

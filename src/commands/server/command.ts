@@ -11,7 +11,7 @@ import type { ServerBase } from '../core/server.ts';
 import { categoriesOf, commandDocs, commandInfo, setOfNames } from './command-details.ts';
 
 /** Shared by the subcommands of COMMAND. */
-const OF_COMMAND = {
+const COMMAND_DEFAULTS = {
   scope: 'connection',
   flags: ['loading', 'stale'],
   categories: ['connection'],
@@ -22,11 +22,11 @@ const OF_COMMAND = {
 export function commandCommand(table: () => CommandTable): ConnectionCommand {
   const others = subcommands(table);
   return {
-    ...OF_COMMAND,
+    ...COMMAND_DEFAULTS,
     name: 'command',
     arity: -1,
     summary: 'Describe the arity, flags and keys of every command',
-    subcommands: [...others, { ...helpCommand('command', 'server', helpLines(others)), ...OF_COMMAND }],
+    subcommands: [...others, { ...helpCommand('command', 'server', helpLines(others)), ...COMMAND_DEFAULTS }],
     run: ({ reply, server }) => writeData(reply, enabled(table().all, server).map(commandInfo)),
   };
 }
@@ -34,14 +34,14 @@ export function commandCommand(table: () => CommandTable): ConnectionCommand {
 function subcommands(table: () => CommandTable): ConnectionCommand[] {
   return [
     {
-      ...OF_COMMAND,
+      ...COMMAND_DEFAULTS,
       name: 'count',
       arity: 2,
       summary: 'Count the commands that this node supports',
       run: ({ reply, server }) => reply.integer(enabled(table().all, server).length),
     },
     {
-      ...OF_COMMAND,
+      ...COMMAND_DEFAULTS,
       name: 'info',
       usage: '[command-name...]',
       arity: -2,
@@ -49,7 +49,7 @@ function subcommands(table: () => CommandTable): ConnectionCommand[] {
       run: context => replyInfo(context, table()),
     },
     {
-      ...OF_COMMAND,
+      ...COMMAND_DEFAULTS,
       name: 'docs',
       usage: '[command-name...]',
       arity: -2,
@@ -57,7 +57,7 @@ function subcommands(table: () => CommandTable): ConnectionCommand[] {
       run: context => replyDocs(context, table()),
     },
     {
-      ...OF_COMMAND,
+      ...COMMAND_DEFAULTS,
       name: 'getkeys',
       usage: 'command [arg...]',
       arity: -3,
@@ -66,7 +66,7 @@ function subcommands(table: () => CommandTable): ConnectionCommand[] {
       run: context => replyKeys(context, table(), false),
     },
     {
-      ...OF_COMMAND,
+      ...COMMAND_DEFAULTS,
       name: 'getkeysandflags',
       usage: 'command [arg...]',
       arity: -3,
@@ -75,7 +75,7 @@ function subcommands(table: () => CommandTable): ConnectionCommand[] {
       run: context => replyKeys(context, table(), true),
     },
     {
-      ...OF_COMMAND,
+      ...COMMAND_DEFAULTS,
       name: 'list',
       usage: '[FILTERBY (MODULE module-name|ACLCAT category|PATTERN pattern)]',
       arity: -2,

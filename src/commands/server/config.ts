@@ -1,4 +1,4 @@
-import { type Command, type ConnectionCommand, OF_ADMIN } from '../core/command.ts';
+import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
 import { isGlob, matchesGlob } from '../core/glob.ts';
@@ -8,7 +8,7 @@ import { changeSettings } from './config-set.ts';
 import { type ConfigPorts, settingsOf } from './redis-tunables.ts';
 
 const GET: ConnectionCommand<ConfigPorts> = {
-  ...OF_ADMIN,
+  ...ADMIN_DEFAULTS,
   name: 'get',
   usage: 'parameter...',
   arity: -3,
@@ -37,7 +37,7 @@ function getSettings({ args, reply, server }: CommandContext<ConfigPorts>): void
 }
 
 const RESETSTAT: ConnectionCommand<StatsPort> = {
-  ...OF_ADMIN,
+  ...ADMIN_DEFAULTS,
   name: 'resetstat',
   arity: 2,
   summary: "Reset this node's INFO counters to 0",
@@ -48,7 +48,7 @@ const RESETSTAT: ConnectionCommand<StatsPort> = {
 };
 
 const SET: ConnectionCommand<ConfigPorts> = {
-  ...OF_ADMIN,
+  ...ADMIN_DEFAULTS,
   name: 'set',
   usage: 'parameter value [parameter value ...]',
   arity: -4,
@@ -57,7 +57,7 @@ const SET: ConnectionCommand<ConfigPorts> = {
 };
 
 const REWRITE: ConnectionCommand<ConfigPorts> = {
-  ...OF_ADMIN,
+  ...ADMIN_DEFAULTS,
   name: 'rewrite',
   arity: 2,
   summary: "Write the changed settings to this node's redis.conf",

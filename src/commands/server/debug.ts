@@ -1,4 +1,4 @@
-import { type Command, type ConnectionCommand, OF_ADMIN } from '../core/command.ts';
+import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import { FAULTS_ARE_OFF } from '../core/errors.ts';
 import type { ClientsPort } from '../server-ports/clients.ts';
@@ -7,11 +7,11 @@ import type { ClusterPort } from '../server-ports/cluster.ts';
 /** A day: more than any test waits. */
 const MAX_SECONDS = 86_400;
 
-const OF_DEBUG = { ...OF_ADMIN, since: '1.0.0', complexity: 'O(1)' } as const;
+const DEBUG_DEFAULTS = { ...ADMIN_DEFAULTS, since: '1.0.0', complexity: 'O(1)' } as const;
 
 /** Pauses only the clients: the node keeps taking part in the cluster. */
 const SLEEP: ConnectionCommand<ClusterPort & ClientsPort> = {
-  ...OF_DEBUG,
+  ...DEBUG_DEFAULTS,
   name: 'sleep',
   usage: 'seconds',
   arity: 3,
@@ -28,7 +28,7 @@ const SLEEP: ConnectionCommand<ClusterPort & ClientsPort> = {
 
 /** The tests of client libraries use it. */
 const ERROR: ConnectionCommand<ClusterPort> = {
-  ...OF_DEBUG,
+  ...DEBUG_DEFAULTS,
   name: 'error',
   usage: 'message',
   arity: 3,

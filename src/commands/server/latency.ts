@@ -2,7 +2,7 @@ import { type Histogram, upperMicrosOf } from '../../lib/histogram.ts';
 import { milliseconds } from '../../lib/milliseconds.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { parseName } from '../core/arguments.ts';
-import { type Command, type ConnectionCommand, OF_ADMIN } from '../core/command.ts';
+import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import { quote } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
@@ -10,7 +10,7 @@ import type { StatsPort } from '../server-ports/stats.ts';
 import type { LatencyEvent, LatencySpikes, SpikeHistory } from './latency-spikes.ts';
 
 const LATEST: ConnectionCommand<StatsPort> = {
-  ...OF_ADMIN,
+  ...ADMIN_DEFAULTS,
   name: 'latest',
   arity: 2,
   summary: 'List the latest and the highest latency spike of each event',
@@ -24,7 +24,7 @@ const LATEST: ConnectionCommand<StatsPort> = {
 };
 
 const HISTORY: ConnectionCommand<StatsPort> = {
-  ...OF_ADMIN,
+  ...ADMIN_DEFAULTS,
   name: 'history',
   usage: 'event',
   arity: 3,
@@ -37,7 +37,7 @@ const HISTORY: ConnectionCommand<StatsPort> = {
 };
 
 const RESET: ConnectionCommand<StatsPort> = {
-  ...OF_ADMIN,
+  ...ADMIN_DEFAULTS,
   name: 'reset',
   usage: '[event...]',
   arity: -2,
@@ -49,7 +49,7 @@ const RESET: ConnectionCommand<StatsPort> = {
 };
 
 const GRAPH: ConnectionCommand<StatsPort> = {
-  ...OF_ADMIN,
+  ...ADMIN_DEFAULTS,
   name: 'graph',
   usage: 'event',
   arity: 3,
@@ -80,7 +80,7 @@ function summaryOf(event: string, { spikes, maxMs }: SpikeHistory): string {
 }
 
 const DOCTOR: ConnectionCommand<StatsPort> = {
-  ...OF_ADMIN,
+  ...ADMIN_DEFAULTS,
   name: 'doctor',
   arity: 2,
   summary: "Report this node's latency spikes and their likely causes",
@@ -106,7 +106,7 @@ function reportOn({ thresholdMs, byEvent }: LatencySpikes): string {
 }
 
 const HISTOGRAM: ConnectionCommand<StatsPort> = {
-  ...OF_ADMIN,
+  ...ADMIN_DEFAULTS,
   name: 'histogram',
   usage: '[command...]',
   arity: -2,

@@ -1,8 +1,8 @@
-import { type ConnectionCommand, OF_ADMIN } from '../core/command.ts';
+import { ADMIN_DEFAULTS, type ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 
 const LIST: ConnectionCommand = {
-  ...OF_ADMIN,
+  ...ADMIN_DEFAULTS,
   name: 'list',
   logVersion: 3,
   arity: 2,

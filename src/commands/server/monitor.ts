@@ -1,8 +1,8 @@
-import { type ConnectionCommand, OF_ADMIN } from '../core/command.ts';
+import { ADMIN_DEFAULTS, type ConnectionCommand } from '../core/command.ts';
 import type { ClientsPort } from '../server-ports/clients.ts';
 
 export const MONITOR: ConnectionCommand<ClientsPort> = {
-  ...OF_ADMIN,
+  ...ADMIN_DEFAULTS,
   name: 'monitor',
   arity: 1,
   isBarrier: true,

@@ -13,7 +13,7 @@ const REWRITE_IN_PROGRESS = 'ERR Background append only file rewriting already i
 const NEEDS_SCHEDULE =
   "ERR Another child process is active (AOF?): can't BGSAVE right now. Use BGSAVE SCHEDULE in order to schedule a BGSAVE whenever possible.";
 
-const OF_SAVING = {
+const SAVE_DEFAULTS = {
   scope: 'connection',
   flags: ['admin', 'noscript', 'no_async_loading'],
   group: 'server',
@@ -23,10 +23,10 @@ const OF_SAVING = {
 
 /** Other clients are served in the meantime. */
 const SAVE: ConnectionCommand<StoragePort> = {
-  ...OF_SAVING,
+  ...SAVE_DEFAULTS,
   name: 'save',
   arity: 1,
-  flags: [...OF_SAVING.flags, 'no_multi'],
+  flags: [...SAVE_DEFAULTS.flags, 'no_multi'],
   summary: "Write the RDB file or flush this node's changes, and reply when that is done",
   run({ connection, reply, server }) {
     const { disk, saves } = server;
@@ -40,7 +40,7 @@ const SAVE: ConnectionCommand<StoragePort> = {
 };
 
 const BGSAVE: ConnectionCommand<StoragePort> = {
-  ...OF_SAVING,
+  ...SAVE_DEFAULTS,
   name: 'bgsave',
   usage: '[SCHEDULE]',
   arity: -1,
@@ -65,7 +65,7 @@ const BGSAVE: ConnectionCommand<StoragePort> = {
 };
 
 const BGREWRITEAOF: ConnectionCommand<StoragePort> = {
-  ...OF_SAVING,
+  ...SAVE_DEFAULTS,
   name: 'bgrewriteaof',
   logVersion: 4,
   arity: 1,

@@ -7,12 +7,12 @@ import { writeData } from '../core/reply-map.ts';
 import type { ClientsPort } from '../server-ports/clients.ts';
 import type { StatsPort } from '../server-ports/stats.ts';
 
-const OF_SLOWLOG = { scope: 'connection', flags: ['admin', 'loading', 'stale'], group: 'server' } as const;
+const SLOWLOG_DEFAULTS = { scope: 'connection', flags: ['admin', 'loading', 'stale'], group: 'server' } as const;
 
 const DEFAULT_COUNT = 10;
 
 const GET: ConnectionCommand<ClientsPort & StatsPort> = {
-  ...OF_SLOWLOG,
+  ...SLOWLOG_DEFAULTS,
   name: 'get',
   usage: '[count]',
   arity: -2,
@@ -37,7 +37,7 @@ function get({ args, connection, reply, server }: CommandContext<ClientsPort & S
 }
 
 const LEN: ConnectionCommand<StatsPort> = {
-  ...OF_SLOWLOG,
+  ...SLOWLOG_DEFAULTS,
   name: 'len',
   arity: 2,
   summary: "Count the entries of this node's slow log",
@@ -45,7 +45,7 @@ const LEN: ConnectionCommand<StatsPort> = {
 };
 
 const RESET: ConnectionCommand<StatsPort> = {
-  ...OF_SLOWLOG,
+  ...SLOWLOG_DEFAULTS,
   name: 'reset',
   arity: 2,
   summary: "Empty this node's slow log",

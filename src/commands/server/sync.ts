@@ -1,7 +1,7 @@
 // The part of Redis's replication protocol that `redis-cli --rdb` uses: a snapshot without the stream of writes.
 
 import { databasesIn } from '../../redis/databases.ts';
-import { type Command, type ConnectionCommand, OF_ADMIN } from '../core/command.ts';
+import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import type { Connection } from '../core/connection.ts';
 import { NOT_AN_INTEGER, quote, SYNTAX_ERROR } from '../core/errors.ts';
 import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
@@ -24,12 +24,12 @@ interface SyncOptions {
 const OPTIONS = new WeakMap<Connection, SyncOptions>();
 
 const REPLCONF: ConnectionCommand<KeyspacesPort> = {
-  ...OF_ADMIN,
+  ...ADMIN_DEFAULTS,
   name: 'replconf',
   logVersion: 3,
   usage: '[option value]...',
   arity: -1,
-  flags: [...OF_ADMIN.flags, 'allow_busy'],
+  flags: [...ADMIN_DEFAULTS.flags, 'allow_busy'],
   summary: 'Set the options of a following SYNC',
   run({ args, connection, reply, server }) {
     if (args.length % 2 === 0) return reply.error(SYNTAX_ERROR);
@@ -63,7 +63,7 @@ const REPLCONF: ConnectionCommand<KeyspacesPort> = {
 };
 
 const SYNC: ConnectionCommand<KeyspacesPort & RdbExportPort> = {
-  ...OF_ADMIN,
+  ...ADMIN_DEFAULTS,
   name: 'sync',
   logVersion: 3,
   arity: 1,

@@ -9,7 +9,7 @@ import { writeData } from '../core/reply-map.ts';
 import type { ClientsPort } from '../server-ports/clients.ts';
 import type { ClusterPort } from '../server-ports/cluster.ts';
 
-const OF_WAIT = {
+const WAIT_DEFAULTS = {
   scope: 'connection',
   flags: [],
   categories: ['connection'],
@@ -19,7 +19,7 @@ const OF_WAIT = {
 
 /** A write is acknowledged only after W nodes hold it, so there is nothing to wait for. Replies with W − 1. */
 const WAIT: ConnectionCommand = {
-  ...OF_WAIT,
+  ...WAIT_DEFAULTS,
   name: 'wait',
   usage: 'numreplicas timeout',
   arity: 3,
@@ -44,7 +44,7 @@ function replyReplicas({ args, reply }: AnyContext, replicas: number): void {
  * does not confirm it counts as a missing copy, because it may be one of the W.
  */
 const WAITAOF: ConnectionCommand<ClientsPort & ClusterPort> = {
-  ...OF_WAIT,
+  ...WAIT_DEFAULTS,
   name: 'waitaof',
   logVersion: 3,
   usage: 'numlocal numreplicas timeout',

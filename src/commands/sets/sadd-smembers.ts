@@ -3,10 +3,16 @@ import { replyBoolean, replyCountOfArguments, replyForEach } from '../core/repli
 import { scanCollection } from '../core/scan-options.ts';
 import { replyMembers } from './set-selection.ts';
 
-export const OF_SET = { scope: 'dataset', keys: FIRST_ARGUMENT, group: 'set', crdt: true, logVersion: 2 } as const;
+export const SET_DEFAULTS = {
+  scope: 'dataset',
+  keys: FIRST_ARGUMENT,
+  group: 'set',
+  crdt: true,
+  logVersion: 2,
+} as const;
 
 const SADD: DatasetCommand = {
-  ...OF_SET,
+  ...SET_DEFAULTS,
   name: 'sadd',
   usage: 'key member...',
   arity: -3,
@@ -20,7 +26,7 @@ const SADD: DatasetCommand = {
 };
 
 const SREM: DatasetCommand = {
-  ...OF_SET,
+  ...SET_DEFAULTS,
   name: 'srem',
   usage: 'key member...',
   arity: -3,
@@ -34,7 +40,7 @@ const SREM: DatasetCommand = {
 };
 
 const SMOVE: DatasetCommand = {
-  ...OF_SET,
+  ...SET_DEFAULTS,
   name: 'smove',
   usage: 'source destination member',
   arity: 4,
@@ -60,7 +66,7 @@ const SMOVE: DatasetCommand = {
 };
 
 const SISMEMBER: DatasetCommand = {
-  ...OF_SET,
+  ...SET_DEFAULTS,
   name: 'sismember',
   usage: 'key member',
   arity: 3,
@@ -71,7 +77,7 @@ const SISMEMBER: DatasetCommand = {
 };
 
 const SMISMEMBER: DatasetCommand = {
-  ...OF_SET,
+  ...SET_DEFAULTS,
   name: 'smismember',
   usage: 'key member...',
   arity: -3,
@@ -85,7 +91,7 @@ const SMISMEMBER: DatasetCommand = {
 };
 
 const SCARD: DatasetCommand = {
-  ...OF_SET,
+  ...SET_DEFAULTS,
   name: 'scard',
   usage: 'key',
   arity: 2,
@@ -96,7 +102,7 @@ const SCARD: DatasetCommand = {
 };
 
 const SMEMBERS: DatasetCommand = {
-  ...OF_SET,
+  ...SET_DEFAULTS,
   name: 'smembers',
   usage: 'key',
   arity: 2,
@@ -107,7 +113,7 @@ const SMEMBERS: DatasetCommand = {
 };
 
 const SSCAN: DatasetCommand = {
-  ...OF_SET,
+  ...SET_DEFAULTS,
   name: 'sscan',
   usage: 'key cursor [MATCH pattern] [COUNT count]',
   arity: -3,

@@ -4,11 +4,11 @@ import { type DatasetCommand, EVERY_ARGUMENT, NO_KEYS } from '../core/command.ts
 import type { DatasetContext, DatasetKeys } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
-import { OF_SET } from './sadd-smembers.ts';
+import { SET_DEFAULTS } from './sadd-smembers.ts';
 import { addSelection, allOf, replyMembers, replySelection, replySize, type Selection } from './set-selection.ts';
 
-const OF_SETS = {
-  ...OF_SET,
+const SET_ALGEBRA_DEFAULTS = {
+  ...SET_DEFAULTS,
   usage: 'key...',
   arity: -2,
   flags: ['readonly'],
@@ -16,8 +16,8 @@ const OF_SETS = {
   keyFlags: ['RO', 'access'],
 } as const;
 
-const OF_STORE = {
-  ...OF_SETS,
+const STORE_DEFAULTS = {
+  ...SET_ALGEBRA_DEFAULTS,
   usage: 'destination key...',
   arity: -3,
   flags: ['write', 'denyoom'],
@@ -26,7 +26,7 @@ const OF_STORE = {
 } as const;
 
 const SINTER: DatasetCommand = {
-  ...OF_SETS,
+  ...SET_ALGEBRA_DEFAULTS,
   name: 'sinter',
   summary: 'Return the intersection of sets',
   run: ({ args, keys, reply }) =>
@@ -34,7 +34,7 @@ const SINTER: DatasetCommand = {
 };
 
 const SINTERSTORE: DatasetCommand = {
-  ...OF_STORE,
+  ...STORE_DEFAULTS,
   name: 'sinterstore',
   keyFlags: ['RW', 'update'],
   summary: 'Like SINTER, but store the result in a key',
@@ -42,7 +42,7 @@ const SINTERSTORE: DatasetCommand = {
 };
 
 const SINTERCARD: DatasetCommand = {
-  ...OF_SETS,
+  ...SET_ALGEBRA_DEFAULTS,
   name: 'sintercard',
   usage: 'numkeys key... [LIMIT limit]',
   arity: -3,
@@ -72,7 +72,7 @@ function parseLimit(options: readonly Buffer[]): number | string {
 }
 
 const SUNION: DatasetCommand = {
-  ...OF_SETS,
+  ...SET_ALGEBRA_DEFAULTS,
   name: 'sunion',
   summary: 'Return the union of sets',
   run: ({ args, keys, reply }) =>
@@ -83,14 +83,14 @@ const SUNION: DatasetCommand = {
 };
 
 const SUNIONSTORE: DatasetCommand = {
-  ...OF_STORE,
+  ...STORE_DEFAULTS,
   name: 'sunionstore',
   summary: 'Like SUNION, but store the result in a key',
   run: context => openSets(context.keys, context.args.slice(2), sets => store(context, allOf(sets))),
 };
 
 const SDIFF: DatasetCommand = {
-  ...OF_SETS,
+  ...SET_ALGEBRA_DEFAULTS,
   name: 'sdiff',
   summary: 'Return the difference between the first set and the others',
   run: ({ args, keys, reply }) =>
@@ -98,7 +98,7 @@ const SDIFF: DatasetCommand = {
 };
 
 const SDIFFSTORE: DatasetCommand = {
-  ...OF_STORE,
+  ...STORE_DEFAULTS,
   name: 'sdiffstore',
   summary: 'Like SDIFF, but store the result in a key',
   run: context =>

@@ -5,11 +5,11 @@ import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { parseRandomCount, visitRandom } from '../core/random-elements.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
-import { OF_SET } from './sadd-smembers.ts';
+import { SET_DEFAULTS } from './sadd-smembers.ts';
 import { replyMembers } from './set-selection.ts';
 
 const SRANDMEMBER: DatasetCommand = {
-  ...OF_SET,
+  ...SET_DEFAULTS,
   name: 'srandmember',
   usage: 'key [count]',
   arity: -2,
@@ -28,7 +28,7 @@ const SRANDMEMBER: DatasetCommand = {
 };
 
 const SPOP: DatasetCommand = {
-  ...OF_SET,
+  ...SET_DEFAULTS,
   name: 'spop',
   usage: 'key [count]',
   arity: -2,

@@ -2,11 +2,11 @@ import { awaitElements, lastTimeoutMsOf, timeoutMsOf } from '../core/blocking.ts
 import { ALL_BUT_LAST, type DatasetCommand, NO_KEYS } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { findFirst, parseMultiplePop } from '../core/multiple-pop.ts';
-import { OF_SORTED_SET, writeScore } from './sorted-set-command.ts';
+import { SORTED_SET_DEFAULTS, writeScore } from './sorted-set-command.ts';
 import { isMaxOf, popFromFirst, popMembers } from './zpop.ts';
 
-const OF_POP = {
-  ...OF_SORTED_SET,
+const POP_DEFAULTS = {
+  ...SORTED_SET_DEFAULTS,
   crdt: false,
   usage: 'key... timeout',
   arity: -3,
@@ -24,7 +24,7 @@ function undo(_: readonly Buffer[], [key, ...taken]: readonly Buffer[]): readonl
 }
 
 const BZPOPMIN: DatasetCommand = {
-  ...OF_POP,
+  ...POP_DEFAULTS,
   name: 'bzpopmin',
   event: 'zpopmin',
   summary: 'Pop the lowest-scored member of the first non-empty sorted set, blocking while all are empty',
@@ -32,7 +32,7 @@ const BZPOPMIN: DatasetCommand = {
 };
 
 const BZPOPMAX: DatasetCommand = {
-  ...OF_POP,
+  ...POP_DEFAULTS,
   name: 'bzpopmax',
   event: 'zpopmax',
   summary: 'Pop the highest-scored member of the first non-empty sorted set, blocking while all are empty',
@@ -57,7 +57,7 @@ function popOne(context: DatasetContext, isMax: boolean): void {
 }
 
 const BZMPOP: DatasetCommand = {
-  ...OF_SORTED_SET,
+  ...SORTED_SET_DEFAULTS,
   crdt: false,
   name: 'bzmpop',
   usage: 'timeout numkeys key... (MIN|MAX) [COUNT count]',

@@ -6,7 +6,7 @@ import type { DatasetContext, DatasetKeys } from '../core/context.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 
 /** Shared by the sorted set commands. */
-export const OF_SORTED_SET = {
+export const SORTED_SET_DEFAULTS = {
   scope: 'dataset',
   keys: FIRST_ARGUMENT,
   group: 'sorted-set',

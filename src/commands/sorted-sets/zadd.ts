@@ -4,13 +4,13 @@ import { CommandError } from '../core/command-error.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { NOT_A_FLOAT, SYNTAX_ERROR } from '../core/errors.ts';
 import { parseScore } from './member-range.ts';
-import { OF_SORTED_SET, writeScore } from './sorted-set-command.ts';
+import { SORTED_SET_DEFAULTS, writeScore } from './sorted-set-command.ts';
 
 const OPTIONS = ['nx', 'xx', 'gt', 'lt', 'ch', 'incr'] as const;
 type Options = ReadonlySet<(typeof OPTIONS)[number]>;
 
 export const ZADD: DatasetCommand = {
-  ...OF_SORTED_SET,
+  ...SORTED_SET_DEFAULTS,
   name: 'zadd',
   usage: 'key [NX|XX] [GT|LT] [CH] [INCR] (score member)...',
   arity: -4,
@@ -22,7 +22,7 @@ export const ZADD: DatasetCommand = {
 
 /** As in Redis this is `ZADD` with `INCR`, so it parses options in the position of the increment. */
 export const ZINCRBY: DatasetCommand = {
-  ...OF_SORTED_SET,
+  ...SORTED_SET_DEFAULTS,
   name: 'zincrby',
   usage: 'key increment member',
   arity: 4,

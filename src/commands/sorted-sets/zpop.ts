@@ -5,10 +5,10 @@ import { CommandError } from '../core/command-error.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { findFirst, type MultiplePop, parseMultiplePop } from '../core/multiple-pop.ts';
-import { beginMembers, OF_SORTED_SET, visitReversed, writeMember, writeScore } from './sorted-set-command.ts';
+import { beginMembers, SORTED_SET_DEFAULTS, visitReversed, writeMember, writeScore } from './sorted-set-command.ts';
 
-const OF_POP = {
-  ...OF_SORTED_SET,
+const POP_DEFAULTS = {
+  ...SORTED_SET_DEFAULTS,
   usage: 'key [count]',
   arity: -2,
   flags: ['write', 'fast'],
@@ -16,14 +16,14 @@ const OF_POP = {
 } as const;
 
 const ZPOPMIN: DatasetCommand = {
-  ...OF_POP,
+  ...POP_DEFAULTS,
   name: 'zpopmin',
   summary: 'Pop the lowest-scored members of a sorted set',
   run: context => popFromKey(context, false),
 };
 
 const ZPOPMAX: DatasetCommand = {
-  ...OF_POP,
+  ...POP_DEFAULTS,
   name: 'zpopmax',
   summary: 'Pop the highest-scored members of a sorted set',
   run: context => popFromKey(context, true),
@@ -65,7 +65,7 @@ export function popMembers(
 }
 
 const ZMPOP: DatasetCommand = {
-  ...OF_SORTED_SET,
+  ...SORTED_SET_DEFAULTS,
   name: 'zmpop',
   usage: 'numkeys key... (MIN|MAX) [COUNT count]',
   arity: -4,

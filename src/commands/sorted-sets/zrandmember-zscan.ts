@@ -5,10 +5,10 @@ import type { DatasetCommand } from '../core/command.ts';
 import { parseRandomPairs, visitRandom } from '../core/random-elements.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 import { scanCollection } from '../core/scan-options.ts';
-import { beginMembers, OF_SORTED_SET, writeMember } from './sorted-set-command.ts';
+import { beginMembers, SORTED_SET_DEFAULTS, writeMember } from './sorted-set-command.ts';
 
 const ZRANDMEMBER: DatasetCommand = {
-  ...OF_SORTED_SET,
+  ...SORTED_SET_DEFAULTS,
   name: 'zrandmember',
   usage: 'key [count [WITHSCORES]]',
   arity: -2,
@@ -36,7 +36,7 @@ const ZRANDMEMBER: DatasetCommand = {
 };
 
 const ZSCAN: DatasetCommand = {
-  ...OF_SORTED_SET,
+  ...SORTED_SET_DEFAULTS,
   name: 'zscan',
   usage: 'key cursor [MATCH pattern] [COUNT count]',
   arity: -3,

@@ -6,7 +6,7 @@ import { SYNTAX_ERROR } from '../core/errors.ts';
 import { removePositions } from '../core/time-slicing.ts';
 import { applyLimit, lexRange, type MemberRange, rankRange, scoreRange } from './member-range.ts';
 import { ScoredMembers } from './scored-members.ts';
-import { beginMembers, OF_SORTED_SET, visitSpan, writeMember } from './sorted-set-command.ts';
+import { beginMembers, SORTED_SET_DEFAULTS, visitSpan, writeMember } from './sorted-set-command.ts';
 
 type Order = 'rank' | 'score' | 'lex';
 
@@ -27,10 +27,10 @@ interface Query {
   readonly count: number;
 }
 
-const OF_RANGE = { ...OF_SORTED_SET, arity: -4, flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;
+const RANGE_DEFAULTS = { ...SORTED_SET_DEFAULTS, arity: -4, flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;
 
 const ZRANGE: DatasetCommand = {
-  ...OF_RANGE,
+  ...RANGE_DEFAULTS,
   name: 'zrange',
   usage: 'key start stop [BYSCORE|BYLEX] [REV] [LIMIT (offset count)] [WITHSCORES]',
   summary: 'Read a range of a sorted set by rank, score or lexicographical order',
@@ -38,7 +38,7 @@ const ZRANGE: DatasetCommand = {
 };
 
 const ZREVRANGE: DatasetCommand = {
-  ...OF_RANGE,
+  ...RANGE_DEFAULTS,
   name: 'zrevrange',
   usage: 'key start stop [WITHSCORES]',
   summary: 'Read a range of ranks in descending order',
@@ -46,7 +46,7 @@ const ZREVRANGE: DatasetCommand = {
 };
 
 const ZRANGEBYSCORE: DatasetCommand = {
-  ...OF_RANGE,
+  ...RANGE_DEFAULTS,
   name: 'zrangebyscore',
   usage: 'key min max [WITHSCORES] [LIMIT (offset count)]',
   summary: 'Read a range of scores in ascending order',
@@ -54,7 +54,7 @@ const ZRANGEBYSCORE: DatasetCommand = {
 };
 
 const ZREVRANGEBYSCORE: DatasetCommand = {
-  ...OF_RANGE,
+  ...RANGE_DEFAULTS,
   name: 'zrevrangebyscore',
   usage: 'key max min [WITHSCORES] [LIMIT (offset count)]',
   summary: 'Read a range of scores in descending order',
@@ -62,7 +62,7 @@ const ZREVRANGEBYSCORE: DatasetCommand = {
 };
 
 const ZRANGEBYLEX: DatasetCommand = {
-  ...OF_RANGE,
+  ...RANGE_DEFAULTS,
   name: 'zrangebylex',
   usage: 'key min max [LIMIT (offset count)]',
   summary: 'Read a lexicographical range in ascending order',
@@ -70,7 +70,7 @@ const ZRANGEBYLEX: DatasetCommand = {
 };
 
 const ZREVRANGEBYLEX: DatasetCommand = {
-  ...OF_RANGE,
+  ...RANGE_DEFAULTS,
   name: 'zrevrangebylex',
   usage: 'key max min [LIMIT (offset count)]',
   summary: 'Read a lexicographical range in descending order',
@@ -88,7 +88,7 @@ function replyRange(context: DatasetContext, kind: Kind): void {
 }
 
 const ZRANGESTORE: DatasetCommand = {
-  ...OF_SORTED_SET,
+  ...SORTED_SET_DEFAULTS,
   name: 'zrangestore',
   usage: 'dst src min max [BYSCORE|BYLEX] [REV] [LIMIT (offset count)]',
   arity: -5,
@@ -141,10 +141,10 @@ function parseRange(args: readonly Buffer[], order: Order, isReversed: boolean):
   return order === 'score' ? scoreRange(min, max) : lexRange(min, max);
 }
 
-const OF_REMOVAL = { ...OF_SORTED_SET, arity: 4, flags: ['write'], keyFlags: ['RW', 'delete'] } as const;
+const REMOVAL_DEFAULTS = { ...SORTED_SET_DEFAULTS, arity: 4, flags: ['write'], keyFlags: ['RW', 'delete'] } as const;
 
 const ZREMRANGEBYRANK: DatasetCommand = {
-  ...OF_REMOVAL,
+  ...REMOVAL_DEFAULTS,
   name: 'zremrangebyrank',
   usage: 'key start stop',
   summary: 'Delete the members between two ranks',
@@ -152,7 +152,7 @@ const ZREMRANGEBYRANK: DatasetCommand = {
 };
 
 const ZREMRANGEBYSCORE: DatasetCommand = {
-  ...OF_REMOVAL,
+  ...REMOVAL_DEFAULTS,
   name: 'zremrangebyscore',
   usage: 'key min max',
   summary: 'Delete the members between two scores',
@@ -160,7 +160,7 @@ const ZREMRANGEBYSCORE: DatasetCommand = {
 };
 
 const ZREMRANGEBYLEX: DatasetCommand = {
-  ...OF_REMOVAL,
+  ...REMOVAL_DEFAULTS,
   name: 'zremrangebylex',
   usage: 'key min max',
   summary: 'Delete the members in a lexicographical range',

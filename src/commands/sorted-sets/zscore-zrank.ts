@@ -4,12 +4,12 @@ import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR, wrongArity } from '../core/errors.ts';
 import { replyCountOfArguments, replyForEach } from '../core/replies.ts';
 import { lexRange, type MemberRange, scoreRange } from './member-range.ts';
-import { OF_SORTED_SET, writeScore } from './sorted-set-command.ts';
+import { SORTED_SET_DEFAULTS, writeScore } from './sorted-set-command.ts';
 
-const OF_READ = { ...OF_SORTED_SET, flags: ['readonly', 'fast'], keyFlags: ['RO', 'access'] } as const;
+const READ_DEFAULTS = { ...SORTED_SET_DEFAULTS, flags: ['readonly', 'fast'], keyFlags: ['RO', 'access'] } as const;
 
 const ZREM: DatasetCommand = {
-  ...OF_SORTED_SET,
+  ...SORTED_SET_DEFAULTS,
   name: 'zrem',
   usage: 'key member...',
   arity: -3,
@@ -23,7 +23,7 @@ const ZREM: DatasetCommand = {
 };
 
 const ZCARD: DatasetCommand = {
-  ...OF_READ,
+  ...READ_DEFAULTS,
   name: 'zcard',
   usage: 'key',
   arity: 2,
@@ -33,7 +33,7 @@ const ZCARD: DatasetCommand = {
 };
 
 const ZSCORE: DatasetCommand = {
-  ...OF_READ,
+  ...READ_DEFAULTS,
   name: 'zscore',
   usage: 'key member',
   arity: 3,
@@ -42,7 +42,7 @@ const ZSCORE: DatasetCommand = {
 };
 
 const ZMSCORE: DatasetCommand = {
-  ...OF_READ,
+  ...READ_DEFAULTS,
   name: 'zmscore',
   usage: 'key member...',
   arity: -3,
@@ -58,17 +58,17 @@ function replyScore(context: DatasetContext, score: number | undefined): void {
   else writeScore(context, score);
 }
 
-const OF_RANK = { ...OF_READ, usage: 'key member [WITHSCORE]', arity: -3, formerly: { arity: 3 } } as const;
+const RANK_DEFAULTS = { ...READ_DEFAULTS, usage: 'key member [WITHSCORE]', arity: -3, formerly: { arity: 3 } } as const;
 
 const ZRANK: DatasetCommand = {
-  ...OF_RANK,
+  ...RANK_DEFAULTS,
   name: 'zrank',
   summary: "Return a member's rank in ascending order of scores",
   run: context => replyRank(context, rank => rank),
 };
 
 const ZREVRANK: DatasetCommand = {
-  ...OF_RANK,
+  ...RANK_DEFAULTS,
   name: 'zrevrank',
   summary: "Return a member's rank in descending order of scores",
   run: context => replyRank(context, (rank, size) => size - 1 - rank),
@@ -87,17 +87,17 @@ function replyRank(context: DatasetContext, shown: (rank: number, size: number) 
   if (withScore) writeScore(context, members.score(args[2]!)!);
 }
 
-const OF_COUNT = { ...OF_READ, usage: 'key min max', arity: 4 } as const;
+const COUNT_DEFAULTS = { ...READ_DEFAULTS, usage: 'key min max', arity: 4 } as const;
 
 const ZCOUNT: DatasetCommand = {
-  ...OF_COUNT,
+  ...COUNT_DEFAULTS,
   name: 'zcount',
   summary: 'Count the members in a range of scores',
   run: context => replyCount(context, scoreRange(context.args[2]!, context.args[3]!)),
 };
 
 const ZLEXCOUNT: DatasetCommand = {
-  ...OF_COUNT,
+  ...COUNT_DEFAULTS,
   name: 'zlexcount',
   summary: 'Count the members in a lexicographical range',
   run: context => replyCount(context, lexRange(context.args[2]!, context.args[3]!)),

@@ -1,11 +1,11 @@
 import { type DatasetCommand, NO_KEYS } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { countCommon, difference, intersection, type SetOperation, union } from './set-operations.ts';
-import { OF_SORTED_SET } from './sorted-set-command.ts';
+import { SORTED_SET_DEFAULTS } from './sorted-set-command.ts';
 import { openSets, type SetOption } from './weighted-sets.ts';
 
-const OF_READ = {
-  ...OF_SORTED_SET,
+const READ_DEFAULTS = {
+  ...SORTED_SET_DEFAULTS,
   arity: -3,
   flags: ['readonly', 'movablekeys'],
   keys: NO_KEYS,
@@ -13,8 +13,8 @@ const OF_READ = {
   keyFlags: ['RO', 'access'],
 } as const;
 
-const OF_STORE = {
-  ...OF_SORTED_SET,
+const STORE_DEFAULTS = {
+  ...SORTED_SET_DEFAULTS,
   arity: -4,
   flags: ['write', 'denyoom', 'movablekeys'],
   keyCountAt: 2,
@@ -26,7 +26,7 @@ const OPTIONS = '[WEIGHTS weight...] [AGGREGATE (SUM|MIN|MAX)]';
 const WEIGHTED: readonly SetOption[] = ['weights', 'aggregate'];
 
 const ZUNION: DatasetCommand = {
-  ...OF_READ,
+  ...READ_DEFAULTS,
   name: 'zunion',
   usage: `numkeys key... ${OPTIONS} [WITHSCORES]`,
   summary: 'Return the union of sorted sets, with aggregated scores',
@@ -34,7 +34,7 @@ const ZUNION: DatasetCommand = {
 };
 
 const ZINTER: DatasetCommand = {
-  ...OF_READ,
+  ...READ_DEFAULTS,
   name: 'zinter',
   usage: `numkeys key... ${OPTIONS} [WITHSCORES]`,
   summary: 'Return the intersection of sorted sets, with aggregated scores',
@@ -42,7 +42,7 @@ const ZINTER: DatasetCommand = {
 };
 
 const ZDIFF: DatasetCommand = {
-  ...OF_READ,
+  ...READ_DEFAULTS,
   name: 'zdiff',
   usage: 'numkeys key... [WITHSCORES]',
   summary: 'Return the difference between the first sorted set and the others',
@@ -62,7 +62,7 @@ function replyResult(
 }
 
 const ZINTERCARD: DatasetCommand = {
-  ...OF_READ,
+  ...READ_DEFAULTS,
   name: 'zintercard',
   usage: 'numkeys key... [LIMIT limit]',
   summary: 'Count the members of the intersection of sorted sets',
@@ -74,7 +74,7 @@ const ZINTERCARD: DatasetCommand = {
 };
 
 const ZUNIONSTORE: DatasetCommand = {
-  ...OF_STORE,
+  ...STORE_DEFAULTS,
   name: 'zunionstore',
   usage: `destination numkeys key... ${OPTIONS}`,
   summary: 'Like ZUNION, but store the result in a key',
@@ -82,7 +82,7 @@ const ZUNIONSTORE: DatasetCommand = {
 };
 
 const ZINTERSTORE: DatasetCommand = {
-  ...OF_STORE,
+  ...STORE_DEFAULTS,
   name: 'zinterstore',
   usage: `destination numkeys key... ${OPTIONS}`,
   summary: 'Like ZINTER, but store the result in a key',
@@ -90,7 +90,7 @@ const ZINTERSTORE: DatasetCommand = {
 };
 
 const ZDIFFSTORE: DatasetCommand = {
-  ...OF_STORE,
+  ...STORE_DEFAULTS,
   name: 'zdiffstore',
   usage: 'destination numkeys key...',
   summary: 'Like ZDIFF, but store the result in a key',

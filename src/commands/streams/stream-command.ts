@@ -19,7 +19,7 @@ import {
 import { activeMsOf, NEVER_ACTIVE } from './stream-values.ts';
 
 /** Shared by the stream commands. */
-export const OF_STREAM = { scope: 'dataset', keys: FIRST_ARGUMENT, group: 'stream', logVersion: 2 } as const;
+export const STREAM_DEFAULTS = { scope: 'dataset', keys: FIRST_ARGUMENT, group: 'stream', logVersion: 2 } as const;
 
 /** Opens the key's stream until the command ends. @throws CommandError if the key has another type. */
 export function openStream(keys: DatasetKeys, key: Buffer): Stream {

@@ -10,11 +10,11 @@ import type { ConsumerGroup } from './consumer-group.ts';
 import type { Stream } from './stream.ts';
 import {
   cText,
-  OF_STREAM,
   openStream,
   parseIds,
   parseRangeStart,
   refuseGroup,
+  STREAM_DEFAULTS,
   touchConsumer,
   writeEntryOf,
   writeId,
@@ -22,7 +22,7 @@ import {
 import { FIRST_ID, parseId, type StreamId } from './stream-id.ts';
 
 const XACK: DatasetCommand = {
-  ...OF_STREAM,
+  ...STREAM_DEFAULTS,
   name: 'xack',
   usage: 'key group id...',
   arity: -4,
@@ -102,7 +102,7 @@ class Claim {
 }
 
 const XCLAIM: DatasetCommand = {
-  ...OF_STREAM,
+  ...STREAM_DEFAULTS,
   name: 'xclaim',
   usage:
     'key group consumer min-idle-time id... [IDLE ms] [TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID]',
@@ -187,7 +187,7 @@ const MAX_COUNT = 2 ** 59 - 1;
 const COUNT_OUT_OF_RANGE = 'ERR COUNT must be > 0';
 
 const XAUTOCLAIM: DatasetCommand = {
-  ...OF_STREAM,
+  ...STREAM_DEFAULTS,
   name: 'xautoclaim',
   usage: 'key group consumer min-idle-time start [COUNT count] [JUSTID]',
   arity: -6,

@@ -7,14 +7,22 @@ import { SYNTAX_ERROR, wrongArity } from '../core/errors.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 import { replyCount } from '../core/replies.ts';
 import type { Entry, Stream } from './stream.ts';
-import { OF_STREAM, openStream, parseIdRange, parseIds, writeEntries, writeEntry, writeId } from './stream-command.ts';
+import {
+  openStream,
+  parseIdRange,
+  parseIds,
+  STREAM_DEFAULTS,
+  writeEntries,
+  writeEntry,
+  writeId,
+} from './stream-command.ts';
 import { idAt, LAST_ID, lastOfMillisecond, parseId, parseNewId, type StreamId } from './stream-id.ts';
 import { parseTrimOptions, type Trim, trimmedCount } from './trim-options.ts';
 
 const TRIM_USAGE = '(MAXLEN|MINID) [=|~] threshold [LIMIT count]';
 
 const XADD: DatasetCommand = {
-  ...OF_STREAM,
+  ...STREAM_DEFAULTS,
   name: 'xadd',
   usage: `key [NOMKSTREAM] [${TRIM_USAGE}] (*|ID) (field value)...`,
   arity: -5,
@@ -73,7 +81,7 @@ function removeFirst(keys: DatasetKeys, stream: Stream, trim: Trim, done: (count
 }
 
 const XTRIM: DatasetCommand = {
-  ...OF_STREAM,
+  ...STREAM_DEFAULTS,
   name: 'xtrim',
   usage: `key ${TRIM_USAGE}`,
   arity: -4,
@@ -89,7 +97,7 @@ const XTRIM: DatasetCommand = {
 };
 
 const XDEL: DatasetCommand = {
-  ...OF_STREAM,
+  ...STREAM_DEFAULTS,
   name: 'xdel',
   usage: 'key id...',
   arity: -3,
@@ -105,7 +113,7 @@ const XDEL: DatasetCommand = {
 };
 
 const XLEN: DatasetCommand = {
-  ...OF_STREAM,
+  ...STREAM_DEFAULTS,
   name: 'xlen',
   usage: 'key',
   arity: 2,
@@ -115,10 +123,10 @@ const XLEN: DatasetCommand = {
   run: ({ args, keys, reply }) => reply.integer(openStream(keys, args[1]!).length),
 };
 
-const OF_RANGE = { ...OF_STREAM, arity: -4, flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;
+const RANGE_DEFAULTS = { ...STREAM_DEFAULTS, arity: -4, flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;
 
 const XRANGE: DatasetCommand = {
-  ...OF_RANGE,
+  ...RANGE_DEFAULTS,
   name: 'xrange',
   usage: 'key start end [COUNT count]',
   summary: 'Read a stream between two IDs, the oldest entry first',
@@ -126,7 +134,7 @@ const XRANGE: DatasetCommand = {
 };
 
 const XREVRANGE: DatasetCommand = {
-  ...OF_RANGE,
+  ...RANGE_DEFAULTS,
   name: 'xrevrange',
   usage: 'key end start [COUNT count]',
   summary: 'Read a stream between two IDs, the newest entry first',
@@ -163,7 +171,7 @@ function parseCount(options: readonly Buffer[]): number {
 }
 
 const XSETID: DatasetCommand = {
-  ...OF_STREAM,
+  ...STREAM_DEFAULTS,
   name: 'xsetid',
   usage: 'key last-id [ENTRIESADDED entries_added] [MAXDELETEDID max_deleted_entry_id]',
   arity: -3,

@@ -9,17 +9,17 @@ import { isRedis72 } from '../core/redis-version.ts';
 import { replyBoolean } from '../core/replies.ts';
 import type { ConsumerGroup } from './consumer-group.ts';
 import type { Stream } from './stream.ts';
-import { cText, OF_STREAM, openStream } from './stream-command.ts';
+import { cText, openStream, STREAM_DEFAULTS } from './stream-command.ts';
 import { parseId, parseIdOrEnd } from './stream-id.ts';
 import { NEVER_ACTIVE, UNKNOWN } from './stream-values.ts';
 
-const OF_GROUP = { ...OF_STREAM, keys: SECOND_ARGUMENT, flags: ['write'] } as const;
+const GROUP_DEFAULTS = { ...STREAM_DEFAULTS, keys: SECOND_ARGUMENT, flags: ['write'] } as const;
 
 const NEEDS_KEY =
   'ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically.';
 
 const CREATE: DatasetCommand = {
-  ...OF_GROUP,
+  ...GROUP_DEFAULTS,
   name: 'create',
   usage: 'key groupname (ID|$) [MKSTREAM] [ENTRIESREAD entries_read]',
   arity: -5,
@@ -38,7 +38,7 @@ const CREATE: DatasetCommand = {
 };
 
 const SETID: DatasetCommand = {
-  ...OF_GROUP,
+  ...GROUP_DEFAULTS,
   name: 'setid',
   usage: 'key groupname (ID|$) [ENTRIESREAD entries_read]',
   arity: -5,
@@ -74,7 +74,7 @@ function parseOptions(
 }
 
 const DESTROY: DatasetCommand = {
-  ...OF_GROUP,
+  ...GROUP_DEFAULTS,
   name: 'destroy',
   usage: 'key groupname',
   arity: 4,
@@ -102,7 +102,7 @@ function removeRemains(keys: DatasetKeys, stream: Stream, group: ConsumerGroup, 
 }
 
 const CREATECONSUMER: DatasetCommand = {
-  ...OF_GROUP,
+  ...GROUP_DEFAULTS,
   name: 'createconsumer',
   usage: 'key groupname consumername',
   arity: 5,
@@ -121,7 +121,7 @@ const CREATECONSUMER: DatasetCommand = {
 };
 
 const DELCONSUMER: DatasetCommand = {
-  ...OF_GROUP,
+  ...GROUP_DEFAULTS,
   name: 'delconsumer',
   usage: 'key groupname consumername',
   arity: 5,

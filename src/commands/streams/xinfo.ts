@@ -10,19 +10,24 @@ import { eachInSlices, takeInSlices } from '../core/time-slicing.ts';
 import type { Consumer, ConsumerGroup } from './consumer-group.ts';
 import { lagOf } from './read-counter.ts';
 import { NODE_ENTRIES, type Stream } from './stream.ts';
-import { OF_STREAM, openStream, writeEntry } from './stream-command.ts';
+import { openStream, STREAM_DEFAULTS, writeEntry } from './stream-command.ts';
 import { FIRST_ID, textOfId } from './stream-id.ts';
 import { activeMsOf, NEVER_ACTIVE, UNKNOWN } from './stream-values.ts';
 import { refuseNamedGroup } from './xgroup.ts';
 
-const OF_INFO = { ...OF_STREAM, keys: SECOND_ARGUMENT, flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;
+const INFO_DEFAULTS = {
+  ...STREAM_DEFAULTS,
+  keys: SECOND_ARGUMENT,
+  flags: ['readonly'],
+  keyFlags: ['RO', 'access'],
+} as const;
 
 const NO_KEY = 'ERR no such key';
 
 const DEFAULT_COUNT = 10;
 
 const STREAM: DatasetCommand = {
-  ...OF_INFO,
+  ...INFO_DEFAULTS,
   name: 'stream',
   usage: 'key [FULL [COUNT count]]',
   arity: -3,
@@ -143,7 +148,7 @@ function* writePending(reply: ReplyWriter, group: ConsumerGroup, maxCount: numbe
 }
 
 const GROUPS: DatasetCommand = {
-  ...OF_INFO,
+  ...INFO_DEFAULTS,
   name: 'groups',
   usage: 'key',
   arity: 3,
@@ -162,7 +167,7 @@ const GROUPS: DatasetCommand = {
 };
 
 const CONSUMERS: DatasetCommand = {
-  ...OF_INFO,
+  ...INFO_DEFAULTS,
   name: 'consumers',
   usage: 'key groupname',
   arity: 4,

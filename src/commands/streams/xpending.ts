@@ -6,11 +6,11 @@ import { SYNTAX_ERROR } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import type { ConsumerGroup } from './consumer-group.ts';
-import { type IdRange, OF_STREAM, openStream, parseIdRange, refuseGroup, writeId } from './stream-command.ts';
+import { type IdRange, openStream, parseIdRange, refuseGroup, STREAM_DEFAULTS, writeId } from './stream-command.ts';
 import { LAST_ID, type StreamId, textOfId } from './stream-id.ts';
 
 const XPENDING: DatasetCommand = {
-  ...OF_STREAM,
+  ...STREAM_DEFAULTS,
   name: 'xpending',
   usage: 'key group [[IDLE min-idle-time] start end count [consumer]]',
   arity: -3,

@@ -12,9 +12,9 @@ import { afterDelivery } from './read-counter.ts';
 import { parseRead, type ReadOptions } from './read-options.ts';
 import type { Stream } from './stream.ts';
 import {
-  OF_STREAM,
   openStream,
   refuseGroup,
+  STREAM_DEFAULTS,
   touchConsumer,
   writeEntry,
   writeEntryOf,
@@ -22,10 +22,15 @@ import {
 } from './stream-command.ts';
 import { LAST_ID, parseId, type StreamId, textOfId } from './stream-id.ts';
 
-const OF_READ = { ...OF_STREAM, keys: NO_KEYS, keyFlags: ['RO', 'access'], optionalKeyIndexes: streamIndexes } as const;
+const READ_DEFAULTS = {
+  ...STREAM_DEFAULTS,
+  keys: NO_KEYS,
+  keyFlags: ['RO', 'access'],
+  optionalKeyIndexes: streamIndexes,
+} as const;
 
 const XREAD: DatasetCommand = {
-  ...OF_READ,
+  ...READ_DEFAULTS,
   name: 'xread',
   complexity: 'O(N)',
   usage: '[COUNT count] [BLOCK milliseconds] STREAMS (key... id...)',
@@ -42,7 +47,7 @@ const XREAD: DatasetCommand = {
 };
 
 const XREADGROUP: DatasetCommand = {
-  ...OF_READ,
+  ...READ_DEFAULTS,
   name: 'xreadgroup',
   usage: 'GROUP (group consumer) [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS (key... id...)',
   arity: -7,

@@ -16,10 +16,10 @@ import { replyOk, replyOkIfApplied, replyValue, replyValueBefore, replyValues } 
 import { setIfEqual } from './compare-and-set.ts';
 import { parseSetOptions } from './set-options.ts';
 
-export const OF_STRING = { scope: 'keys', keys: FIRST_ARGUMENT, group: 'string' } as const;
+export const STRING_DEFAULTS = { scope: 'keys', keys: FIRST_ARGUMENT, group: 'string' } as const;
 
 const GET: KeyCommand = {
-  ...OF_STRING,
+  ...STRING_DEFAULTS,
   name: 'get',
   usage: 'key',
   arity: 2,
@@ -32,7 +32,7 @@ const GET: KeyCommand = {
 const hasGetOption = (args: readonly Buffer[]): boolean => args.some((option, i) => i >= 3 && isKeyword(option, 'get'));
 
 const SET: KeyCommand = {
-  ...OF_STRING,
+  ...STRING_DEFAULTS,
   name: 'set',
   usage:
     'key value [NX|XX|IFEQ comparison-value] [GET] [EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL]',
@@ -61,7 +61,7 @@ function setWithOptions(context: KeyCommandContext): void {
 }
 
 const MGET: KeyCommand = {
-  ...OF_STRING,
+  ...STRING_DEFAULTS,
   name: 'mget',
   usage: 'key...',
   arity: -2,
@@ -73,7 +73,7 @@ const MGET: KeyCommand = {
 };
 
 const MSET: KeyCommand = {
-  ...OF_STRING,
+  ...STRING_DEFAULTS,
   name: 'mset',
   event: 'set',
   usage: '(key value)...',
@@ -101,7 +101,7 @@ const MSET: KeyCommand = {
 };
 
 const STRLEN: KeyCommand = {
-  ...OF_STRING,
+  ...STRING_DEFAULTS,
   name: 'strlen',
   usage: 'key',
   arity: 2,

@@ -3,10 +3,10 @@ import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { parseInteger } from '../core/arguments.ts';
 import type { Command, DatasetCommand, KeyCommand } from '../core/command.ts';
 import { MAX_STRING_BYTES, NOT_AN_INTEGER, STRING_TOO_LONG } from '../core/errors.ts';
-import { OF_STRING } from './get-set.ts';
+import { STRING_DEFAULTS } from './get-set.ts';
 
-const OF_PART = {
-  ...OF_STRING,
+const PART_DEFAULTS = {
+  ...STRING_DEFAULTS,
   usage: 'key start end',
   arity: 4,
   flags: ['readonly'],
@@ -27,13 +27,13 @@ const OF_PART = {
   },
 } as const satisfies Partial<KeyCommand>;
 
-const GETRANGE: KeyCommand = { ...OF_PART, name: 'getrange' };
+const GETRANGE: KeyCommand = { ...PART_DEFAULTS, name: 'getrange' };
 
 /** The former name of `GETRANGE`. */
-const SUBSTR: KeyCommand = { ...OF_PART, name: 'substr', logVersion: 2 };
+const SUBSTR: KeyCommand = { ...PART_DEFAULTS, name: 'substr', logVersion: 2 };
 
 const APPEND: DatasetCommand = {
-  ...OF_STRING,
+  ...STRING_DEFAULTS,
   name: 'append',
   scope: 'dataset',
   usage: 'key value',
@@ -50,7 +50,7 @@ const APPEND: DatasetCommand = {
 };
 
 const SETRANGE: DatasetCommand = {
-  ...OF_STRING,
+  ...STRING_DEFAULTS,
   name: 'setrange',
   scope: 'dataset',
   usage: 'key offset value',

@@ -4,12 +4,16 @@ import { latin1Of, MAX_NUMBER_BYTES } from '../../store/records/counter-crdt.ts'
 import type { KeyCommand } from '../core/command.ts';
 import type { KeyCommandContext } from '../core/context.ts';
 import { NOT_AN_INTEGER } from '../core/errors.ts';
-import { OF_STRING } from './get-set.ts';
+import { STRING_DEFAULTS } from './get-set.ts';
 
-const OF_COUNTER = { ...OF_STRING, keyFlags: ['RW', 'access', 'update'], flags: ['write', 'denyoom', 'fast'] } as const;
+const COUNTER_DEFAULTS = {
+  ...STRING_DEFAULTS,
+  keyFlags: ['RW', 'access', 'update'],
+  flags: ['write', 'denyoom', 'fast'],
+} as const;
 
 const INCR: KeyCommand = {
-  ...OF_COUNTER,
+  ...COUNTER_DEFAULTS,
   name: 'incr',
   usage: 'key',
   arity: 2,
@@ -18,7 +22,7 @@ const INCR: KeyCommand = {
 };
 
 const DECR: KeyCommand = {
-  ...OF_COUNTER,
+  ...COUNTER_DEFAULTS,
   name: 'decr',
   usage: 'key',
   arity: 2,
@@ -27,7 +31,7 @@ const DECR: KeyCommand = {
 };
 
 const INCRBY: KeyCommand = {
-  ...OF_COUNTER,
+  ...COUNTER_DEFAULTS,
   name: 'incrby',
   usage: 'key increment',
   arity: 3,
@@ -40,7 +44,7 @@ const INCRBY: KeyCommand = {
 };
 
 const DECRBY: KeyCommand = {
-  ...OF_COUNTER,
+  ...COUNTER_DEFAULTS,
   name: 'decrby',
   usage: 'key decrement',
   arity: 3,
@@ -55,7 +59,7 @@ const DECRBY: KeyCommand = {
 };
 
 const INCRBYFLOAT: KeyCommand = {
-  ...OF_COUNTER,
+  ...COUNTER_DEFAULTS,
   name: 'incrbyfloat',
   usage: 'key increment',
   arity: 3,

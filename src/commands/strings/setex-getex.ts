@@ -5,10 +5,10 @@ import type { KeyCommandContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { replyApplied, replyOkIfApplied, replyValue, replyValueBefore } from '../core/replies.ts';
 import { ExpiryOption, parseExpiry } from './expiry-option.ts';
-import { OF_STRING } from './get-set.ts';
+import { STRING_DEFAULTS } from './get-set.ts';
 
 const SETEX: KeyCommand = {
-  ...OF_STRING,
+  ...STRING_DEFAULTS,
   name: 'setex',
   usage: 'key seconds value',
   arity: 4,
@@ -19,7 +19,7 @@ const SETEX: KeyCommand = {
 };
 
 const PSETEX: KeyCommand = {
-  ...OF_STRING,
+  ...STRING_DEFAULTS,
   name: 'psetex',
   usage: 'key milliseconds value',
   arity: 4,
@@ -36,7 +36,7 @@ function setExpiring({ args, keys, reply, server }: KeyCommandContext, name: str
 }
 
 const SETNX: KeyCommand = {
-  ...OF_STRING,
+  ...STRING_DEFAULTS,
   name: 'setnx',
   usage: 'key value',
   arity: 3,
@@ -48,7 +48,7 @@ const SETNX: KeyCommand = {
 };
 
 const GETSET: KeyCommand = {
-  ...OF_STRING,
+  ...STRING_DEFAULTS,
   name: 'getset',
   keyMiss: true,
   usage: 'key value',
@@ -63,7 +63,7 @@ const GETSET: KeyCommand = {
 };
 
 const GETDEL: KeyCommand = {
-  ...OF_STRING,
+  ...STRING_DEFAULTS,
   name: 'getdel',
   keyMiss: true,
   usage: 'key',
@@ -75,7 +75,7 @@ const GETDEL: KeyCommand = {
 };
 
 const GETEX: KeyCommand = {
-  ...OF_STRING,
+  ...STRING_DEFAULTS,
   name: 'getex',
   keyMiss: true,
   usage: 'key [EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|PERSIST]',

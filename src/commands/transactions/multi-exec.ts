@@ -29,14 +29,14 @@ const NOT_QUEUED: ReadonlySet<string> = new Set(['exec', 'discard', 'multi', 'wa
 /** Commands that change how later ones run. In an atomic transaction the replicas would already have run those. */
 const AFFECTS_LATER: ReadonlySet<string> = new Set(['auth', 'hello', 'client|tracking', 'client|caching']);
 
-const OF_TRANSACTION = {
+const TRANSACTION_DEFAULTS = {
   scope: 'connection',
   flags: ['noscript', 'loading', 'stale', 'fast', 'allow_busy'],
   group: 'transactions',
 } as const;
 
 const MULTI: ConnectionCommand<ClusterPort> = {
-  ...OF_TRANSACTION,
+  ...TRANSACTION_DEFAULTS,
   name: 'multi',
   arity: 1,
   summary: 'Begin a transaction: queue commands until EXEC',
@@ -61,7 +61,7 @@ const MULTI: ConnectionCommand<ClusterPort> = {
 };
 
 const EXEC: ConnectionCommand = {
-  ...OF_TRANSACTION,
+  ...TRANSACTION_DEFAULTS,
   flags: ['noscript', 'loading', 'stale', 'skip_slowlog'],
   name: 'exec',
   arity: 1,
@@ -83,7 +83,7 @@ const EXEC: ConnectionCommand = {
 };
 
 const DISCARD: ConnectionCommand = {
-  ...OF_TRANSACTION,
+  ...TRANSACTION_DEFAULTS,
   name: 'discard',
   arity: 1,
   summary: 'Discard a transaction without running its commands',
@@ -97,7 +97,7 @@ const DISCARD: ConnectionCommand = {
 };
 
 const WATCH: ConnectionCommand = {
-  ...OF_TRANSACTION,
+  ...TRANSACTION_DEFAULTS,
   name: 'watch',
   usage: 'key...',
   arity: -2,
@@ -112,7 +112,7 @@ const WATCH: ConnectionCommand = {
 };
 
 const UNWATCH: PlainCommand = {
-  ...OF_TRANSACTION,
+  ...TRANSACTION_DEFAULTS,
   name: 'unwatch',
   scope: 'none',
   logVersion: 2,
