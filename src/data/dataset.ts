@@ -4,9 +4,9 @@ import { Stream } from '../commands/streams/stream.ts';
 import { NO_BYTES, ownCopy } from '../lib/own-bytes.ts';
 import { SLOT_COUNT, slotOf } from '../redis/slots.ts';
 import { MAX_INLINE_VALUE } from '../store/memory/record-layout.ts';
-import { bytesOf } from '../store/operations/detached-found.ts';
+import { bytesOf } from '../store/operations/detached-value.ts';
 import { type PositionedKeys, pageOf, type ScanPosition } from '../store/operations/key-page.ts';
-import type { Found } from '../store/operations/outcome.ts';
+import type { LiveValue } from '../store/operations/outcome.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../store/record-store.ts';
 import { NEVER } from '../store/records/record.ts';
 import type { ValueType } from '../store/records/value-type.ts';
@@ -15,8 +15,8 @@ import { type CollectionRecords, Collections } from './collections/collections.t
 import type { OpenCollection } from './collections/open-collection.ts';
 import { PageTable } from './collections/pages/page-table.ts';
 import { FIRST_VERSION } from './command-version.ts';
+import { DatasetValue } from './dataset-value.ts';
 import type { ExecutionContext } from './execution-context.ts';
-import { FoundValue } from './found-value.ts';
 import { GrowingValues } from './growing-values.ts';
 import { SharedState } from './shared-state.ts';
 import { ValueTypes } from './value-types.ts';
@@ -63,7 +63,7 @@ export class Dataset implements CollectionRecords {
   readonly slotsWithRemovals = new Set<number>();
   #store: RecordStore;
   #collections: Collections;
-  readonly #found: FoundValue;
+  readonly #found: DatasetValue;
   readonly #growing = new GrowingValues();
   readonly #removedAt = new Float64Array(SLOT_COUNT);
   #listeners: readonly ChangeListener[] = [];
@@ -80,7 +80,7 @@ export class Dataset implements CollectionRecords {
     this.shared = shared;
     this.work = shared.work;
     this.types = new ValueTypes(store.actors);
-    this.#found = new FoundValue(this);
+    this.#found = new DatasetValue(this);
   }
 
   #newCollections(): Collections {
@@ -135,18 +135,18 @@ export class Dataset implements CollectionRecords {
   }
 
   /** The key's live value. Valid until the next lookup. */
-  find(key: Buffer): Found | undefined {
+  find(key: Buffer): LiveValue | undefined {
     const ref = this.#liveRef(this.#slotOf(key), key);
     return ref === NO_RECORD ? undefined : this.#found.at(this.#store, ref);
   }
 
   /** Like `find`, but the result stays valid across other lookups. */
-  findStable(key: Buffer): Found | undefined {
+  findStable(key: Buffer): LiveValue | undefined {
     const ref = this.#liveRef(this.#slotOf(key), key);
-    return ref === NO_RECORD ? undefined : new FoundValue(this).at(this.#store, ref);
+    return ref === NO_RECORD ? undefined : new DatasetValue(this).at(this.#store, ref);
   }
 
-  findString(key: Buffer): Found | undefined {
+  findString(key: Buffer): LiveValue | undefined {
     const found = this.find(key);
     if (found !== undefined && found.type !== 'string') throw new CommandError(WRONG_TYPE);
     return found;

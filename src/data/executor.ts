@@ -15,10 +15,10 @@ import { eventsOf, type KeyEvent } from '../commands/core/key-events.ts';
 import { SeededRandom } from '../lib/seeded-random.ts';
 import { parseShortInteger } from '../resp/int64.ts';
 import type { ReplyWriter } from '../resp/reply-writer.ts';
-import { bytesOf, DetachedFound } from '../store/operations/detached-found.ts';
+import { bytesOf, DetachedValue } from '../store/operations/detached-value.ts';
 import { type Increment, valueAfter } from '../store/operations/increment.ts';
 import { conditionHolds, type Mutation, refusalOf, resolveExpiry } from '../store/operations/mutation.ts';
-import type { Found } from '../store/operations/outcome.ts';
+import type { LiveValue } from '../store/operations/outcome.ts';
 import { NEVER } from '../store/records/record.ts';
 import type { CrdtType } from '../store/records/value-type.ts';
 import type { ChangeListener } from './changes.ts';
@@ -202,11 +202,11 @@ export class Executor implements DatasetKeys {
     return this.#random.uint32() % bound;
   }
 
-  find(key: Buffer): Found | undefined {
+  find(key: Buffer): LiveValue | undefined {
     return this.dataset.find(key);
   }
 
-  findString(key: Buffer): Found | undefined {
+  findString(key: Buffer): LiveValue | undefined {
     return this.dataset.findString(key);
   }
 
@@ -397,7 +397,7 @@ export class Executor implements DatasetKeys {
   }
 
   readAll(keys: readonly Buffer[], wantsValue: boolean, project: ReadsReply): void {
-    const found: (Found | undefined)[] = [];
+    const found: (LiveValue | undefined)[] = [];
     let bytes = 0;
     this.#forEach(
       keys,
@@ -483,7 +483,7 @@ export class Executor implements DatasetKeys {
   #change(key: Buffer, mutation: Mutation): Written {
     const found = this.find(key);
     const applied = conditionHolds(mutation, found);
-    const before = found && DetachedFound.copyOf(found, mutation.returnBefore === true);
+    const before = found && DetachedValue.copyOf(found, mutation.returnBefore === true);
     // Commands run serially here, so an increment needs no CRDT counter.
     if (mutation.kind === 'add') this.dataset.put(key, valueAfter(found, mutation), 'keep');
     else if (applied) this.#apply(key, resolveExpiry(mutation, found));

@@ -8,7 +8,7 @@ import type { KeyWatcher } from '../store/observers.ts';
 import type { KeyPage, ScanPosition } from '../store/operations/key-page.ts';
 import type { Mutation } from '../store/operations/mutation.ts';
 import type { KeyOperation } from '../store/operations/operation.ts';
-import type { Found, OutcomeSink } from '../store/operations/outcome.ts';
+import type { LiveValue, OutcomeSink } from '../store/operations/outcome.ts';
 import type { CrdtCollections } from './crdt/crdt-collections.ts';
 import type { Durability } from './durability.ts';
 import type { Eviction } from './eviction/eviction.ts';
@@ -41,7 +41,7 @@ export interface KeyedDatabase extends AnyDatabase, DatabaseKeys {
    * @param need R.
    * @returns the live string, or undefined for a missing key; valid until the caller returns.
    */
-  findHere(slot: number, key: Buffer, need: number, session?: SessionState): Found | undefined | typeof NEEDS_PEERS;
+  findHere(slot: number, key: Buffer, need: number, session?: SessionState): LiveValue | undefined | typeof NEEDS_PEERS;
   /**
    * The fast path of a `SET` without options. If this node's acknowledgement suffices, it stores the value and returns
    * true; otherwise it does nothing. The caller sends the reply, through `durability.complete` if

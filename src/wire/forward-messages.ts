@@ -4,10 +4,10 @@ import { ByteWriter } from '../lib/byte-writer.ts';
 import type { ReplicaCount } from '../lib/replica-count.ts';
 import { parseUnits } from '../redis/decimals.ts';
 import { slotOf } from '../redis/slots.ts';
-import { DetachedFound } from '../store/operations/detached-found.ts';
+import { DetachedValue } from '../store/operations/detached-value.ts';
 import type { ExpireCondition, Mutation } from '../store/operations/mutation.ts';
 import type { KeyCall, KeyOperation } from '../store/operations/operation.ts';
-import type { Found, Outcome } from '../store/operations/outcome.ts';
+import type { LiveValue, Outcome } from '../store/operations/outcome.ts';
 import { CRDT_TYPES, type CrdtType } from '../store/records/value-type.ts';
 import type { ActorCodec } from './actor-codec.ts';
 import { naturalOf, readNatural, readWord } from './checked-reads.ts';
@@ -183,10 +183,10 @@ export class ForwardMessages {
     out.u8(OUTCOMES.indexOf(outcome.status));
     switch (outcome.status) {
       case 'read':
-        return this.#endFound(outcome.found, maxValueBytes);
+        return this.#endLiveValue(outcome.found, maxValueBytes);
       case 'written':
         out.u8(outcome.applied ? 1 : 0);
-        return this.#endFound(outcome.before, maxValueBytes);
+        return this.#endLiveValue(outcome.before, maxValueBytes);
       case 'replied':
         out.f64(outcome.expiryAtMs);
         return this.#end(outcome.reply);
@@ -214,10 +214,10 @@ export class ForwardMessages {
     const id = readNatural(input, 'an operation number');
     switch (readWord(input, OUTCOMES, 'an outcome')) {
       case 'read':
-        return { id, outcome: { status: 'read', found: readFound(input) } };
+        return { id, outcome: { status: 'read', found: readLiveValue(input) } };
       case 'written': {
         const applied = input.u8() === 1;
-        return { id, outcome: { status: 'written', applied, before: readFound(input) } };
+        return { id, outcome: { status: 'written', applied, before: readLiveValue(input) } };
       }
       case 'replied':
         return { id, outcome: { status: 'replied', expiryAtMs: readNatural(input, 'a time'), reply: input.rest() } };
@@ -268,7 +268,7 @@ export class ForwardMessages {
     }
   }
 
-  #endFound(found: Found | undefined, maxValueBytes: number): Encoded {
+  #endLiveValue(found: LiveValue | undefined, maxValueBytes: number): Encoded {
     const out = this.#out;
     const type = CRDT_TYPES.indexOf(found?.type as CrdtType);
     out.u8(found === undefined ? NOTHING : type < 0 ? STRING : COLLECTION + type);
@@ -351,12 +351,12 @@ function readCall(input: ByteReader): Pick<KeyCall, 'isWrite' | 'protocol' | 'ar
   return { isWrite, protocol, args };
 }
 
-function readFound(input: ByteReader): Found | undefined {
+function readLiveValue(input: ByteReader): LiveValue | undefined {
   const code = input.u8();
   if (code === NOTHING) return undefined;
   const length = readNatural(input, 'a length');
   const expiryAtMs = readNatural(input, 'a time');
   const type = CRDT_TYPES[code - COLLECTION];
-  if (type === undefined) return new DetachedFound(length, expiryAtMs, input.rest());
-  return new DetachedFound(length, expiryAtMs, undefined, { type, encoding: input.rest().toString('latin1') });
+  if (type === undefined) return new DetachedValue(length, expiryAtMs, input.rest());
+  return new DetachedValue(length, expiryAtMs, undefined, { type, encoding: input.rest().toString('latin1') });
 }

@@ -11,7 +11,7 @@ import type {
 import type { ReplyWriter } from '../../src/resp/reply-writer.ts';
 import { valueAfter } from '../../src/store/operations/increment.ts';
 import { conditionHolds, type Mutation, refusalOf } from '../../src/store/operations/mutation.ts';
-import type { Found } from '../../src/store/operations/outcome.ts';
+import type { LiveValue } from '../../src/store/operations/outcome.ts';
 import { NEVER } from '../../src/store/records/record.ts';
 
 interface Held {
@@ -86,7 +86,7 @@ export class MemoryKeys implements CrdtKeys {
     this.#schedule(reply => project(reply, outcomes));
   }
 
-  #find(key: Buffer, wantsValue: boolean): Found | undefined {
+  #find(key: Buffer, wantsValue: boolean): LiveValue | undefined {
     const held = this.held.get(nameOf(key));
     if (held === undefined || (held.expiryAtMs !== NEVER && held.expiryAtMs <= this.#wallMs())) return undefined;
     return {
@@ -108,7 +108,7 @@ export class MemoryKeys implements CrdtKeys {
     return { status: 'written', applied, before };
   }
 
-  #store(name: string, mutation: Mutation, before: Found | undefined): void {
+  #store(name: string, mutation: Mutation, before: LiveValue | undefined): void {
     if (mutation.kind === 'delete') this.held.delete(name);
     else if (mutation.kind === 'expire') {
       this.held.set(name, { value: this.held.get(name)!.value, expiryAtMs: mutation.atMs });

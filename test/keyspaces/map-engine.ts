@@ -10,10 +10,10 @@ import type { EngineStorage } from '../../src/keyspaces/engine-storage.ts';
 import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
 import type { Peer } from '../../src/peers/peer.ts';
 import { slotOf } from '../../src/redis/slots.ts';
-import { DetachedFound } from '../../src/store/operations/detached-found.ts';
+import { DetachedValue } from '../../src/store/operations/detached-value.ts';
 import { END_OF_KEYS, type KeyPage } from '../../src/store/operations/key-page.ts';
 import type { KeyOperation } from '../../src/store/operations/operation.ts';
-import { type Found, type OutcomeSink, WRITTEN } from '../../src/store/operations/outcome.ts';
+import { type LiveValue, type OutcomeSink, WRITTEN } from '../../src/store/operations/outcome.ts';
 import { RecordStore } from '../../src/store/record-store.ts';
 import { ConflictJournal } from '../../src/store/records/conflict-journal.ts';
 import { NEVER } from '../../src/store/records/record.ts';
@@ -39,9 +39,9 @@ class MapDatabase implements KeyedDatabase {
     return [this.#self];
   }
 
-  findHere(_slot: number, key: Uint8Array): Found | undefined {
+  findHere(_slot: number, key: Uint8Array): LiveValue | undefined {
     const value = this.#values.get(Buffer.from(key).toString('latin1'));
-    return value && new DetachedFound(value.length, NEVER, value);
+    return value && new DetachedValue(value.length, NEVER, value);
   }
 
   setHere(_slot: number, key: Uint8Array, value: Buffer): boolean {

@@ -16,7 +16,7 @@ const MAX_QUEUED_BYTES = 2 << 20;
 /** The file is fsynced as it grows. One fsync at the end would hold up those of the WAL. */
 const SYNC_BYTES = 8 << 20;
 
-type Found = Readonly<Record<DumpKind, ExistingDump | undefined>>;
+type ExistingDumps = Readonly<Record<DumpKind, ExistingDump | undefined>>;
 
 /**
  * Writes snapshots to Redis's files in `dir`, and makes sure that neither those files nor the data directory is
@@ -27,7 +27,7 @@ type Found = Readonly<Record<DumpKind, ExistingDump | undefined>>;
  *   would lose newer data, so the node refuses to start and lets the operator choose.
  */
 export class DumpDirectory implements DumpFiles {
-  readonly found: Found;
+  readonly found: ExistingDumps;
   readonly #config: Config;
   readonly #files: RedisFiles;
   readonly #log: Log;
@@ -39,7 +39,7 @@ export class DumpDirectory implements DumpFiles {
   readonly #keptDirName = `before-coterie-${new Date().toISOString().replace(/[-:]|\.\d+/g, '')}`;
   #isAdopted = false;
 
-  private constructor(config: Config, files: RedisFiles, found: Found, log: Log) {
+  private constructor(config: Config, files: RedisFiles, found: ExistingDumps, log: Log) {
     this.found = found;
     this.#config = config;
     this.#files = files;

@@ -1,7 +1,7 @@
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { KeyPage, ScanPosition } from '../../store/operations/key-page.ts';
 import type { Mutation } from '../../store/operations/mutation.ts';
-import type { Found, Outcome } from '../../store/operations/outcome.ts';
+import type { LiveValue, Outcome } from '../../store/operations/outcome.ts';
 import type { Channels, Subscriptions } from '../pubsub/subscriptions.ts';
 import type { ExpiringHash, Hash, List, MemberSet, SortedMap, SortedSet } from './collections.ts';
 import type { Connection, Transaction } from './connection.ts';
@@ -9,9 +9,9 @@ import type { KeyEvent } from './key-events.ts';
 import type { ServerBase } from './server.ts';
 
 /** Writes the reply to a read. `found` is valid only during the call. Avoid closures: reads should not allocate. */
-export type ReadReply = (reply: ReplyWriter, found: Found | undefined) => void;
+export type ReadReply = (reply: ReplyWriter, found: LiveValue | undefined) => void;
 export type WriteReply = (reply: ReplyWriter, outcome: Written) => void;
-export type ReadsReply = (reply: ReplyWriter, found: readonly (Found | undefined)[]) => void;
+export type ReadsReply = (reply: ReplyWriter, found: readonly (LiveValue | undefined)[]) => void;
 export type WritesReply = (reply: ReplyWriter, outcomes: readonly Written[]) => void;
 
 export type Written = Extract<Outcome, { status: 'written' }>;
@@ -35,7 +35,7 @@ export type ReadMode = 'value' | 'length' | 'key' | 'object';
  * later, in the connection's reply order: `project` writes the reply on success; otherwise it is an error.
  */
 export interface KeyAccess {
-  /** Whether the keyspace has an LFU policy, and the command may see `Found.hits`. */
+  /** Whether the keyspace has an LFU policy, and the command may see `LiveValue.hits`. */
   readonly showsHits?: boolean;
   /** For `length` and `key`, `writeValue` must not be called. */
   read(key: Buffer, wanted: ReadMode, project: ReadReply): void;
@@ -79,9 +79,9 @@ export interface DatasetKeys extends KeyAccess {
   /** The highest version of the log entries applied so far (`command-version.ts`). The same on all replicas. */
   readonly logVersion: number;
   /** The key's live value, valid until any key changes. */
-  find(key: Buffer): Found | undefined;
+  find(key: Buffer): LiveValue | undefined;
   /** Like `find`. @throws CommandError if the value is not a string. */
-  findString(key: Buffer): Found | undefined;
+  findString(key: Buffer): LiveValue | undefined;
   /**
    * Opens the key's hash, empty if the key is missing, until the command ends. Changes are then stored, and an empty
    * hash is deleted. Reopen a key after it has been modified.

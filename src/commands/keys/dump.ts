@@ -12,8 +12,8 @@ import {
   TableOutput,
 } from '../../rdb/value-output.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
-import { bytesOf } from '../../store/operations/detached-found.ts';
-import type { Found } from '../../store/operations/outcome.ts';
+import { bytesOf } from '../../store/operations/detached-value.ts';
+import type { LiveValue } from '../../store/operations/outcome.ts';
 import { type ExpiringHash, isExpiring, type SortedSet } from '../core/collections.ts';
 import { FIRST_ARGUMENT, type KeyCommand } from '../core/command.ts';
 import type { DatasetKeys, LongRead } from '../core/context.ts';
@@ -78,7 +78,7 @@ function dumpInSlices(keys: DatasetKeys, key: Buffer, reply: ReplyWriter): void 
 export function encodeValue(
   keys: DatasetKeys,
   key: Buffer,
-  found: Found,
+  found: LiveValue,
   done: (encoding: number, parts: readonly Uint8Array[]) => void,
   keepsFieldExpiry = true,
 ): void {
@@ -111,7 +111,7 @@ interface Source {
   write(from: number, count: number): void;
 }
 
-function sourceOf(keys: DatasetKeys, key: Buffer, { type, encoding }: Found, keepsFieldExpiry: boolean): Source {
+function sourceOf(keys: DatasetKeys, key: Buffer, { type, encoding }: LiveValue, keepsFieldExpiry: boolean): Source {
   switch (type) {
     case 'list': {
       const list = keys.openList(key);

@@ -1,7 +1,7 @@
 import { HEADER_BYTES } from '../../store/memory/record-layout.ts';
 import { blockUnitsOf, MAX_BLOCK_BYTES, sizeClassOf, UNIT_BYTES } from '../../store/memory/size-classes.ts';
-import { bytesOf } from '../../store/operations/detached-found.ts';
-import type { Found } from '../../store/operations/outcome.ts';
+import { bytesOf } from '../../store/operations/detached-value.ts';
+import type { LiveValue } from '../../store/operations/outcome.ts';
 import { NEVER } from '../../store/records/record.ts';
 import { isKeyword, parseInteger } from '../core/arguments.ts';
 import { type Command, type ConnectionCommand, type KeyCommand, SECOND_ARGUMENT } from '../core/command.ts';
@@ -32,7 +32,7 @@ const OBJECT_DEFAULTS = {
 } as const;
 
 /** The encoding that Redis would use for the string. Tools query it. */
-function encodingOf(found: Found): 'int' | 'embstr' | 'raw' {
+function encodingOf(found: LiveValue): 'int' | 'embstr' | 'raw' {
   if (found.length > MAX_EMBEDDED_BYTES) return 'raw';
   return parseInteger(Buffer.from(bytesOf(found))) === undefined ? 'embstr' : 'int';
 }
@@ -140,7 +140,7 @@ const USAGE: KeyCommand = {
 };
 
 /** The memory of the key on one replica: its block and its hash table entry. */
-function memoryOf(key: Buffer, { length, expiryAtMs }: Found): number {
+function memoryOf(key: Buffer, { length, expiryAtMs }: LiveValue): number {
   const bytes = HEADER_BYTES + (expiryAtMs === NEVER ? 0 : 8) + key.length + length;
   const block = bytes > MAX_BLOCK_BYTES ? bytes : blockUnitsOf(sizeClassOf(bytes)) * UNIT_BYTES;
   return block + TABLE_BYTES;

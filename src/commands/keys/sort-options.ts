@@ -1,4 +1,4 @@
-import { bytesOf } from '../../store/operations/detached-found.ts';
+import { bytesOf } from '../../store/operations/detached-value.ts';
 import { integerOf, isKeyword } from '../core/arguments.ts';
 import { CommandError } from '../core/command-error.ts';
 import type { DatasetKeys } from '../core/context.ts';

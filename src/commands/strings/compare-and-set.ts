@@ -1,5 +1,5 @@
-import { bytesOf } from '../../store/operations/detached-found.ts';
-import type { Found } from '../../store/operations/outcome.ts';
+import { bytesOf } from '../../store/operations/detached-value.ts';
+import type { LiveValue } from '../../store/operations/outcome.ts';
 import { type DatasetCommand, FIRST_ARGUMENT } from '../core/command.ts';
 import type { CrdtKeys, DatasetKeys, KeyCommandContext } from '../core/context.ts';
 import { needsStrong } from '../core/errors.ts';
@@ -44,7 +44,7 @@ export function isDataset(keys: CrdtKeys | DatasetKeys): keys is DatasetKeys {
   return 'find' in keys;
 }
 
-function isEqual(found: Found | undefined, expected: Buffer): boolean {
+function isEqual(found: LiveValue | undefined, expected: Buffer): boolean {
   return found?.length === expected.length && expected.equals(bytesOf(found));
 }
 

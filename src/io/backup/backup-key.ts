@@ -3,9 +3,9 @@ import { NEVER, type StoredRecord } from '../../store/records/record.ts';
 import type { BackupCollection } from './stored-collection.ts';
 
 /** A key restored from backups, as a client would see it now. */
-export type BackupKey = Pick<RecordKey, 'db' | 'key'> & (LiveValue | { readonly state: 'deleted' | 'expired' });
+export type BackupKey = Pick<RecordKey, 'db' | 'key'> & (LiveKey | { readonly state: 'deleted' | 'expired' });
 
-interface LiveValue {
+interface LiveKey {
   readonly state: 'live';
   readonly value: Uint8Array | BackupCollection;
   /** Unix milliseconds, or `NEVER`. */

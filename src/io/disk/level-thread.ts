@@ -6,7 +6,7 @@ import { poison } from '../../lib/poison.ts';
 import type { DiskDone, DiskFailure, DiskReader } from '../../ports/disk.ts';
 import { BlockReader, type FilledBlock } from './batch-block.ts';
 import { failureOf } from './level-failure.ts';
-import type { FoundStore, LogPart } from './logged-store.ts';
+import type { LogPart, StoreCondition } from './logged-store.ts';
 import type { Segment } from './wal-segment.ts';
 
 /** A request to LevelDB's thread. */
@@ -23,7 +23,7 @@ export type ThreadRequest =
 /** The damage found at open, and the segment in which the WAL continues. */
 export interface OpenedStore {
   readonly kind: 'opened';
-  readonly found: FoundStore;
+  readonly found: StoreCondition;
   readonly segment: Segment;
   readonly schema: number;
 }

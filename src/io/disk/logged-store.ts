@@ -15,7 +15,7 @@ export interface LogPart {
 }
 
 /** The damage found at open. */
-export type FoundStore = Pick<Disk, 'lost' | 'torn' | 'isCopy'>;
+export type StoreCondition = Pick<Disk, 'lost' | 'torn' | 'isCopy'>;
 
 /**
  * A LevelStore behind the write-ahead log (`wal-segment.ts`). A flush writes only to the WAL. LevelDB applies one
@@ -35,7 +35,7 @@ export class LoggedStore {
   readonly #unapplied: LogPart[] = [];
   /** The offset up to which the current segment is applied. */
   #end = 0;
-  readonly found: FoundStore;
+  readonly found: StoreCondition;
   /** The segment in which the WAL continues. It exists and is empty. */
   readonly next: Segment;
   /** The store's schema version when it was opened. */

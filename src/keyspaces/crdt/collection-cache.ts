@@ -9,7 +9,7 @@ import { keyName } from '../../redis/key-name.ts';
 import { BlockPool } from '../../resp/block-pool.ts';
 import { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { Call } from '../../store/operations/operation.ts';
-import type { Found } from '../../store/operations/outcome.ts';
+import type { LiveValue } from '../../store/operations/outcome.ts';
 import type { RecordStore } from '../../store/record-store.ts';
 import { NEVER } from '../../store/records/record.ts';
 import type { CrdtType } from '../../store/records/value-type.ts';
@@ -82,7 +82,7 @@ export class CollectionCache {
     return this.#dataset.reservedBytes;
   }
 
-  find(key: Buffer): Found | undefined {
+  find(key: Buffer): LiveValue | undefined {
     return this.#dataset.find(key);
   }
 

@@ -8,11 +8,11 @@ import { fieldKeyOf } from '../../lib/field-key.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { keyName } from '../../redis/key-name.ts';
 import { slotOf } from '../../redis/slots.ts';
-import { DetachedFound } from '../../store/operations/detached-found.ts';
+import { DetachedValue } from '../../store/operations/detached-value.ts';
 import { TOO_MANY_COUNTER_ACTORS } from '../../store/operations/increment.ts';
 import type { Mutation } from '../../store/operations/mutation.ts';
 import type { Call, KeyCall } from '../../store/operations/operation.ts';
-import type { Found, Outcome } from '../../store/operations/outcome.ts';
+import type { LiveValue, Outcome } from '../../store/operations/outcome.ts';
 import { NO_RECORD, type RecordStore } from '../../store/record-store.ts';
 import type { ConflictJournal } from '../../store/records/conflict-journal.ts';
 import { NEVER } from '../../store/records/record.ts';
@@ -159,14 +159,14 @@ export class CrdtCollections implements FieldListener {
   }
 
   /** The key's collection, if clients see one. */
-  find(key: Uint8Array, nowMs: number, wantsEncoding = false): Found | undefined {
+  find(key: Uint8Array, nowMs: number, wantsEncoding = false): LiveValue | undefined {
     if (this.records.index === undefined) return undefined;
     const state = this.stateOf(key, nowMs);
     const { type } = state.visible;
     if (type === undefined) return undefined;
     const encoding = wantsEncoding ? this.#loader.encodingOf(this.cache, state) : '';
     const collection = { type, encoding, hits: this.records.index.hitsOf(key) };
-    return new DetachedFound(state.tally!.bytes, pendingExpiryOf(state.tally!, nowMs), undefined, collection);
+    return new DetachedValue(state.tally!.bytes, pendingExpiryOf(state.tally!, nowMs), undefined, collection);
   }
 
   /**
@@ -176,7 +176,13 @@ export class CrdtCollections implements FieldListener {
    * @param string the key's live string.
    * @param self the actor for increments.
    */
-  call(call: KeyCall, string: Found | undefined, time: CommandTime, self: ActorIndex, wantsEvents: boolean): Effect {
+  call(
+    call: KeyCall,
+    string: LiveValue | undefined,
+    time: CommandTime,
+    self: ActorIndex,
+    wantsEvents: boolean,
+  ): Effect {
     if (call.args.length > MAX_ARGUMENTS && mayGrow(call)) return refusal(TOO_MANY_FIELDS);
     const state = this.stateOf(call.key, time.nowMs);
     if (state.visible.type !== undefined) this.records.index!.countHit(call.key);
@@ -190,7 +196,7 @@ export class CrdtCollections implements FieldListener {
 
   #run(
     call: KeyCall,
-    string: Found | undefined,
+    string: LiveValue | undefined,
     state: KeyState,
     lastStamp: Stamp,
     self: ActorIndex,
@@ -236,7 +242,12 @@ export class CrdtCollections implements FieldListener {
    *
    * @param before what clients see of the key at `nowMs`.
    */
-  changesFor(bytes: Uint8Array, mutation: Mutation, before: Found | undefined, nowMs: number): readonly RecordChange[] {
+  changesFor(
+    bytes: Uint8Array,
+    mutation: Mutation,
+    before: LiveValue | undefined,
+    nowMs: number,
+  ): readonly RecordChange[] {
     const state = this.stateOf(bytes, nowMs);
     const { key, visible } = state;
     const isOfCollection = mutation.kind === 'expire' && before?.type !== undefined;
@@ -315,7 +326,7 @@ export class CrdtCollections implements FieldListener {
   }
 
   /** @returns how many of the collection's fields were not loaded. */
-  #load(call: Call, string: Found | undefined, state: KeyState): number {
+  #load(call: Call, string: LiveValue | undefined, state: KeyState): number {
     if (string === undefined) return this.#loader.load(this.cache, call, state);
     this.cache.drop(state.key);
     this.cache.putString(state.key, string.valueInPlace());

@@ -1,5 +1,5 @@
 import type { Mutation } from '../../store/operations/mutation.ts';
-import type { Found } from '../../store/operations/outcome.ts';
+import type { LiveValue } from '../../store/operations/outcome.ts';
 import { NEVER } from '../../store/records/record.ts';
 import type { RecordChange } from '../crdt/record-changes.ts';
 
@@ -13,7 +13,7 @@ import type { RecordChange } from '../crdt/record-changes.ts';
 export function withDefaultExpiry(
   changes: readonly RecordChange[],
   written: Mutation,
-  before: Found | undefined,
+  before: LiveValue | undefined,
   atMs: number,
 ): readonly RecordChange[] {
   return changes.flatMap((change): readonly RecordChange[] => {

@@ -8,8 +8,8 @@ import type { KeyWatcher } from '../../store/observers.ts';
 import type { KeyPage, ScanPosition } from '../../store/operations/key-page.ts';
 import type { Mutation } from '../../store/operations/mutation.ts';
 import type { KeyOperation } from '../../store/operations/operation.ts';
-import { type Found, OUT_OF_MEMORY, type OutcomeSink, outOfMemoryOn } from '../../store/operations/outcome.ts';
-import { StoredFound } from '../../store/operations/stored-found.ts';
+import { type LiveValue, OUT_OF_MEMORY, type OutcomeSink, outOfMemoryOn } from '../../store/operations/outcome.ts';
+import { StoredValue } from '../../store/operations/stored-value.ts';
 import { NEVER } from '../../store/records/record.ts';
 import { keysInSlot, sizesOf } from '../crdt/all-keys.ts';
 import type { CrdtCollections } from '../crdt/crdt-collections.ts';
@@ -42,7 +42,7 @@ export class LeaderlessDatabase implements KeyedDatabase {
   readonly #keyspace: Keyspace;
   readonly #engine: EngineParts;
   readonly #clock: Clock;
-  readonly #found = new StoredFound();
+  readonly #found = new StoredValue();
 
   constructor(keyspace: Keyspace, engine: EngineParts) {
     this.policy = keyspace.policy;
@@ -77,7 +77,12 @@ export class LeaderlessDatabase implements KeyedDatabase {
     this.#keyspace.store.lookAhead(keys);
   }
 
-  findHere(slot: number, key: Buffer, need: number, state?: LeaderlessSession): Found | undefined | typeof NEEDS_PEERS {
+  findHere(
+    slot: number,
+    key: Buffer,
+    need: number,
+    state?: LeaderlessSession,
+  ): LiveValue | undefined | typeof NEEDS_PEERS {
     const keyspace = this.#keyspace;
     if (need !== 1 || !keyspace.canReadLocally(slot)) return NEEDS_PEERS;
     const { store } = keyspace;

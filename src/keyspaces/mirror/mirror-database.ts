@@ -9,8 +9,8 @@ import type { KeyPage, ScanPosition } from '../../store/operations/key-page.ts';
 import { bytesToAdmit, type Mutation } from '../../store/operations/mutation.ts';
 import { isWrite, type KeyCall, type KeyOperation } from '../../store/operations/operation.ts';
 import {
-  type Found,
   hasType,
+  type LiveValue,
   OUT_OF_MEMORY,
   type Outcome,
   type OutcomeSink,
@@ -186,7 +186,12 @@ export class MirrorDatabase implements KeyedDatabase {
     this.keyspace.store.lookAhead(keys);
   }
 
-  findHere(slot: number, key: Buffer, _need: number, session?: MirrorSession): Found | undefined | typeof NEEDS_PEERS {
+  findHere(
+    slot: number,
+    key: Buffer,
+    _need: number,
+    session?: MirrorSession,
+  ): LiveValue | undefined | typeof NEEDS_PEERS {
     return this.#mustWait(session) || this.collections.has(slot, key)
       ? NEEDS_PEERS
       : this.keyspace.findString(slot, key);

@@ -4,13 +4,13 @@ import type { Dot } from '../../clock/version-vector.ts';
 import { Histogram } from '../../lib/histogram.ts';
 import { SLOT_COUNT, slotOf } from '../../redis/slots.ts';
 import { MAX_INLINE_VALUE } from '../../store/memory/record-layout.ts';
-import { DetachedFound } from '../../store/operations/detached-found.ts';
+import { DetachedValue } from '../../store/operations/detached-value.ts';
 import { TOO_MANY_COUNTER_ACTORS, unitsOf } from '../../store/operations/increment.ts';
 import { FIRST_POSITION, type ScanPosition, scanPositionOf, slotAt } from '../../store/operations/key-page.ts';
 import { asOf, conditionHolds, type Mutation, refusalOf, resolveExpiry } from '../../store/operations/mutation.ts';
 import type { KeyCall } from '../../store/operations/operation.ts';
-import type { Found, Outcome } from '../../store/operations/outcome.ts';
-import { StoredFound } from '../../store/operations/stored-found.ts';
+import type { LiveValue, Outcome } from '../../store/operations/outcome.ts';
+import { StoredValue } from '../../store/operations/stored-value.ts';
 import { NO_RECORD, RecordStore } from '../../store/record-store.ts';
 import { ConflictJournal } from '../../store/records/conflict-journal.ts';
 import { dotsOf, NEVER } from '../../store/records/record.ts';
@@ -58,7 +58,7 @@ export class MirrorKeyspace {
   evictor!: RecordEvictor;
   readonly #host: EngineHost;
   readonly #self: ActorIndex;
-  readonly #found = new StoredFound();
+  readonly #found = new StoredValue();
   #journal: StateJournal | undefined;
   #stableUpTo: Stamp = NO_STAMP;
   #redundantCopies = 0;
@@ -145,13 +145,18 @@ export class MirrorKeyspace {
   }
 
   /** The key's live value. Valid until the store changes. */
-  find(slot: number, key: Uint8Array, wantsEncoding = false, wallMs = this.#host.clock.wallMs()): Found | undefined {
+  find(
+    slot: number,
+    key: Uint8Array,
+    wantsEncoding = false,
+    wallMs = this.#host.clock.wallMs(),
+  ): LiveValue | undefined {
     const string = this.findString(slot, key, wallMs);
     if (string !== undefined || !this.collections.has(slot, key)) return string;
     return this.collections.find(key, collectionTime(wallMs, this.#host.stamps), wantsEncoding);
   }
 
-  findString(slot: number, key: Uint8Array, wallMs?: number): Found | undefined {
+  findString(slot: number, key: Uint8Array, wallMs?: number): LiveValue | undefined {
     const ref = this.store.find(slot, this.store.hashOf(key), key);
     return ref !== NO_RECORD && this.store.isLive(ref, wallMs ?? this.#host.clock.wallMs())
       ? this.#found.at(this.store, ref)
@@ -169,7 +174,7 @@ export class MirrorKeyspace {
     if (mutation.kind === 'add' && !this.store.canIncrement(slot, this.store.hashOf(key), key, this.#self))
       return TOO_MANY_COUNTER_ACTORS;
     const applied = conditionHolds(mutation, found);
-    const before = found && DetachedFound.copyOf(found, mutation.returnBefore === true);
+    const before = found && DetachedValue.copyOf(found, mutation.returnBefore === true);
     const resolved = asOf(resolveExpiry(mutation, found), wallMs);
     // A key that is missing or expired here may be live on another node, so its deletion writes too, memory permitting.
     const writes = applied || (mutation.kind === 'delete' && !this.hasTooManyTombstones);
@@ -179,7 +184,7 @@ export class MirrorKeyspace {
     return { status: 'written', applied, before };
   }
 
-  #applyWrite(slot: number, changes: readonly RecordChange[], written: Mutation, before: Found | undefined): void {
+  #applyWrite(slot: number, changes: readonly RecordChange[], written: Mutation, before: LiveValue | undefined): void {
     const { ttlMs } = this.policy;
     if (!ttlMs) return this.applyAll(slot, changes);
     this.applyAll(slot, withDefaultExpiry(changes, written, before, Math.floor(this.#host.clock.wallMs()) + ttlMs));

@@ -19,7 +19,7 @@ interface StoredSummary extends StoredState {
 }
 
 /** The result of reading one keyspace from disk. */
-interface Found {
+interface LoadResult {
   records: number;
   /** The disk keys of corrupt records. */
   readonly damaged: Uint8Array[];
@@ -50,7 +50,7 @@ export class MirrorStorage implements EngineStorage {
     const next = (index: number): void => {
       const keyspace = this.#keyspaces[index];
       if (keyspace === undefined) return done(undefined, sum);
-      const found: Found = { records: 0, damaged: [] };
+      const found: LoadResult = { records: 0, damaged: [] };
       this.#restoreOne(keyspace, found, failure => {
         if (failure !== undefined) return done(failure, sum);
         this.#follow(keyspace);
@@ -81,7 +81,7 @@ export class MirrorStorage implements EngineStorage {
     keyspace.setJournal(new SummaryTable(this.#ports, db, this.#host));
   }
 
-  #restoreOne(keyspace: MirrorKeyspace, found: Found, done: (failure: DiskFailure | undefined) => void): void {
+  #restoreOne(keyspace: MirrorKeyspace, found: LoadResult, done: (failure: DiskFailure | undefined) => void): void {
     if (!keyspace.durability.isOnDisk) return done(undefined);
     this.#readSummary(keyspace.policy.db, (failure, stored) => {
       if (failure !== undefined || stored === undefined) return done(failure);
@@ -106,7 +106,7 @@ export class MirrorStorage implements EngineStorage {
   #readRecords(
     keyspace: MirrorKeyspace,
     { summary, actor, coverage, progress }: StoredSummary,
-    found: Found,
+    found: LoadResult,
     done: (failure: DiskFailure | undefined) => void,
   ): void {
     const { disk } = this.#ports;

@@ -1,5 +1,5 @@
 import type { LongRead } from '../../commands/core/context.ts';
-import { bytesOf } from '../../store/operations/detached-found.ts';
+import { bytesOf } from '../../store/operations/detached-value.ts';
 import { isCollection, type Outcome, type OutcomeSink } from '../../store/operations/outcome.ts';
 import type { ClientCounters } from './client-counters.ts';
 import { errorOf } from './pending-operations.ts';

@@ -1,6 +1,6 @@
 import { replyTooLong } from '../../commands/core/errors.ts';
 import { Fifo } from '../../lib/fifo.ts';
-import { DetachedFound } from '../../store/operations/detached-found.ts';
+import { DetachedValue } from '../../store/operations/detached-value.ts';
 import { isWrite, type KeyOperation, valueBytesOf } from '../../store/operations/operation.ts';
 import { isCollection, type Outcome, type OutcomeSink, READ_NOTHING } from '../../store/operations/outcome.ts';
 import type { SlotCounts } from './slot-counts.ts';
@@ -128,7 +128,7 @@ export class MultiKeyCommand {
     if (wantsValue && isCollection(outcome.found)) return READ_NOTHING;
     if (wantsValue) this.#foundBytes += outcome.found.length;
     if (this.#foundBytes > this.#host.maxReplyBytes) return this.#refuse();
-    return { status: 'read', found: DetachedFound.copyOf(outcome.found, wantsValue) };
+    return { status: 'read', found: DetachedValue.copyOf(outcome.found, wantsValue) };
   }
 
   /** Releases the values found so far (invariant 10). */
@@ -192,6 +192,6 @@ export function firstReadMaxBytes(reads: number): number {
 function readAgain(operation: KeyOperation, outcome: Outcome): KeyOperation | undefined {
   if (operation.kind !== 'read' || operation.maxValueBytes === 0 || outcome.status !== 'read') return undefined;
   const { found } = outcome;
-  if (!(found instanceof DetachedFound) || found.hasValue) return undefined;
+  if (!(found instanceof DetachedValue) || found.hasValue) return undefined;
   return { ...operation, maxValueBytes: found.length };
 }

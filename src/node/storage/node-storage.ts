@@ -46,7 +46,7 @@ export interface NodeStorageOptions extends NodeDiskOptions {
 }
 
 /** Receives the cluster recovered from disk, with its records loaded. */
-type FoundCluster = (identity: ClusterIdentity, cluster: Cluster) => void;
+type ClusterReceiver = (identity: ClusterIdentity, cluster: Cluster) => void;
 
 /**
  * A node's data on disk. It mirrors the node's memory, and is read once, before the node participates in the cluster.
@@ -149,7 +149,7 @@ export class NodeStorage {
   load(
     foundSettings: (entries: readonly SettingEntry[]) => void,
     makeCluster: (identity: ClusterIdentity) => Cluster,
-    found: FoundCluster,
+    found: ClusterReceiver,
   ): void {
     if (this.#raw.isCopy) return this.#setProblem('unusable', CANNOT_START_FROM_BACKUP);
     this.#table.read((stored, isDamaged, failure) => {
@@ -334,7 +334,7 @@ export class NodeStorage {
     this.#raw.close(failure => done(failure?.message));
   }
 
-  #loadRecords(stored: StoredNode, isDamaged: boolean, cluster: Cluster, found: FoundCluster): void {
+  #loadRecords(stored: StoredNode, isDamaged: boolean, cluster: Cluster, found: ClusterReceiver): void {
     const { atMs } = this.#start;
     // A store with a gap may not have the generation of its last process.
     const generation = this.#raw.lost === undefined ? (stored.generation ?? atMs) : atMs;

@@ -2,8 +2,8 @@ import { assert } from '../../lib/assert.ts';
 import { isInfinite, parseUnits, textOfUnits } from '../../redis/decimals.ts';
 import { MAX_INT64, MIN_INT64, parseExactInt64 } from '../../resp/int64.ts';
 import { latin1Of, MAX_NUMBER_BYTES, MAX_TOTALS } from '../records/counter-crdt.ts';
-import { bytesOf } from './detached-found.ts';
-import type { Found, Outcome } from './outcome.ts';
+import { bytesOf } from './detached-value.ts';
+import type { LiveValue, Outcome } from './outcome.ts';
 
 /** Increments a key's number. A missing key counts as 0. The key keeps its TTL. */
 export interface Increment {
@@ -37,7 +37,7 @@ export const TOO_MANY_COUNTER_ACTORS = {
 type Sum = { readonly sum: string } | { readonly error: string };
 
 /** The sum as text, or the error for the client. @param before the key's live value. */
-export function sumOf(before: Found | undefined, increment: Increment): Sum {
+export function sumOf(before: LiveValue | undefined, increment: Increment): Sum {
   return sumWith(before && (before.length > MAX_NUMBER_BYTES ? NO_NUMBER : bytesOf(before)), increment);
 }
 
@@ -68,7 +68,7 @@ export function unitsOf({ amount }: Increment): bigint {
 }
 
 /** The key's value after the increment, which the caller has validated. */
-export function valueAfter(before: Found | undefined, increment: Increment): Buffer {
+export function valueAfter(before: LiveValue | undefined, increment: Increment): Buffer {
   const result = sumOf(before, increment);
   assert('sum' in result, 'Cannot add: the value is no number');
   return Buffer.from(result.sum);

@@ -1,7 +1,7 @@
 import { NEVER } from '../records/record.ts';
 import { WRONG_TYPE } from '../records/value-type.ts';
 import { type Increment, sumOf } from './increment.ts';
-import { type Found, isCollection, type Outcome } from './outcome.ts';
+import { isCollection, type LiveValue, type Outcome } from './outcome.ts';
 
 /** A change to one key, before a coordinator timestamps it. */
 export type Mutation = (
@@ -48,7 +48,7 @@ export function bytesToAdmit(key: Uint8Array, mutation: Mutation): number | unde
 /** The error if the mutation needs a string or a number, and the key holds something else. */
 export function refusalOf(
   mutation: Mutation,
-  before: Found | undefined,
+  before: LiveValue | undefined,
 ): Extract<Outcome, { status: 'refused' }> | undefined {
   const needsString = mutation.kind === 'add' || mutation.returnBefore === true;
   if (needsString && isCollection(before)) return { status: 'refused', error: WRONG_TYPE };
@@ -57,7 +57,7 @@ export function refusalOf(
 }
 
 /** @param before the key's live value, or undefined if there is none. */
-export function conditionHolds(mutation: Mutation, before: Found | undefined): boolean {
+export function conditionHolds(mutation: Mutation, before: LiveValue | undefined): boolean {
   if (mutation.kind === 'delete') return before !== undefined;
   if (mutation.kind === 'expire') return before !== undefined && expiryConditionHolds(mutation, before.expiryAtMs);
   if (mutation.kind === 'add') return true;
@@ -76,7 +76,7 @@ export function toleratesLaterWrites({ kind }: Mutation): boolean {
 }
 
 /** Replaces `keep` by the key's current expiry, so that a retry with a new timestamp sets the same expiry. */
-export function resolveExpiry<M extends Mutation>(mutation: M, before: Found | undefined): M {
+export function resolveExpiry<M extends Mutation>(mutation: M, before: LiveValue | undefined): M {
   if (mutation.kind !== 'set' || mutation.expiry !== 'keep') return mutation;
   if (before?.expiryAtMs === NEVER) return { ...mutation, expiry: NEVER, staysPersistent: true };
   return { ...mutation, expiry: before?.expiryAtMs ?? NEVER };

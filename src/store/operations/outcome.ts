@@ -2,7 +2,7 @@ import type { SeenVersion } from '../records/seen-version.ts';
 import type { ValueSink, ValueType } from '../records/value-type.ts';
 
 /** A key's live value, from the store or from another node's reply. Valid only until the caller returns. */
-export interface Found {
+export interface LiveValue {
   /** In bytes. */
   readonly length: number;
   /** Unix milliseconds, or `NEVER`. */
@@ -19,20 +19,20 @@ export interface Found {
   valueInPlace(): Uint8Array;
 }
 
-export function isCollection(found: Found | undefined): boolean {
+export function isCollection(found: LiveValue | undefined): boolean {
   return found?.type !== undefined && found.type !== 'string';
 }
 
 /** Whether the key exists, and has `type` if that is given. */
-export function hasType(found: Found | undefined, type: string | undefined): boolean {
+export function hasType(found: LiveValue | undefined, type: string | undefined): boolean {
   return found !== undefined && (type === undefined || type === (found.type ?? 'string'));
 }
 
 /** The outcome of an operation on one key. */
 export type Outcome =
-  | ({ readonly status: 'read'; readonly found: Found | undefined } & OfSession)
+  | ({ readonly status: 'read'; readonly found: LiveValue | undefined } & OfSession)
   /** `applied`: the condition held. `before`: the previous live value, if the operation had to read it. */
-  | ({ readonly status: 'written'; readonly applied: boolean; readonly before: Found | undefined } & OfSession)
+  | ({ readonly status: 'written'; readonly applied: boolean; readonly before: LiveValue | undefined } & OfSession)
   /** For a call: the encoded reply, which may be an error, and the key's previous expiry. */
   | ({ readonly status: 'replied'; readonly reply: Buffer; readonly expiryAtMs: number } & OfSession)
   /** Too few replicas responded. A write may still take effect later. */

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { DetachedFound } from '../../../src/store/operations/detached-found.ts';
+import { DetachedValue } from '../../../src/store/operations/detached-value.ts';
 import { READ_NOTHING } from '../../../src/store/operations/outcome.ts';
 import { NEVER } from '../../../src/store/records/record.ts';
 import { SLOW } from '../../support/long.ts';
@@ -9,7 +9,7 @@ import { connected, LIMITS, MIB, readBytes } from './connected.ts';
 
 const echo = (text: string) => `*2\r\n$4\r\nECHO\r\n$${text.length}\r\n${text}\r\n`;
 const zeros = (bytes: number) =>
-  ({ status: 'read', found: new DetachedFound(bytes, NEVER, Buffer.alloc(bytes)) }) as const;
+  ({ status: 'read', found: new DetachedValue(bytes, NEVER, Buffer.alloc(bytes)) }) as const;
 
 describe('a client that reads nothing', () => {
   it('before it has sent a pipeline of 60 MB can send all of it, and gets every reply', SLOW, async () => {

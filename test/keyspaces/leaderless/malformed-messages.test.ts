@@ -4,7 +4,7 @@ import { Actors } from '../../../src/clock/actors.ts';
 import { MAX_STAMP } from '../../../src/clock/hybrid-clock.ts';
 import { ByteReader, MalformedMessageError } from '../../../src/lib/byte-reader.ts';
 import { slotOf } from '../../../src/redis/slots.ts';
-import { DetachedFound } from '../../../src/store/operations/detached-found.ts';
+import { DetachedValue } from '../../../src/store/operations/detached-value.ts';
 import type { KeyOperation } from '../../../src/store/operations/operation.ts';
 import { ANY_LENGTH } from '../../../src/store/operations/operation.ts';
 import { NEVER, type StoredRecord } from '../../../src/store/records/record.ts';
@@ -260,7 +260,7 @@ describe('Bytes that no encoder has written', () => {
       }
       expect(at('replicated', -8)).toBe('refused');
       expect(at('forward', -8)).toBe('refused');
-      const found = new DetachedFound(3, NEVER, KEY);
+      const found = new DetachedValue(3, NEVER, KEY);
       for (const offset of [1 + 8 + 1 + 1, 1 + 8 + 1 + 1 + 8]) {
         const copy = Buffer.from(forward.out.encodeReply(1, { status: 'read', found }, ANY_LENGTH).head);
         copy.writeDoubleBE(number, offset);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { slotOf } from '../../../src/redis/slots.ts';
 import { SimulatedCluster } from '../../../src/sim/index.ts';
-import { bytesOf } from '../../../src/store/operations/detached-found.ts';
+import { bytesOf } from '../../../src/store/operations/detached-value.ts';
 import { ANY_LENGTH } from '../../../src/store/operations/operation.ts';
 import type { Outcome } from '../../../src/store/operations/outcome.ts';
 import { SLOW } from '../../support/long.ts';

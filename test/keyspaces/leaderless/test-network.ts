@@ -19,7 +19,7 @@ import type { Log, LogFields } from '../../../src/ports/log.ts';
 import type { BusFeature } from '../../../src/ports/outbox.ts';
 import { slotOf } from '../../../src/redis/slots.ts';
 import { RingCache } from '../../../src/ring/ring-cache.ts';
-import { bytesOf } from '../../../src/store/operations/detached-found.ts';
+import { bytesOf } from '../../../src/store/operations/detached-value.ts';
 import type { Mutation } from '../../../src/store/operations/mutation.ts';
 import { ANY_LENGTH } from '../../../src/store/operations/operation.ts';
 import type { Outcome } from '../../../src/store/operations/outcome.ts';

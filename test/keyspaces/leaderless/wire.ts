@@ -3,10 +3,10 @@ import { Actors } from '../../../src/clock/actors.ts';
 import { MAX_STAMP } from '../../../src/clock/hybrid-clock.ts';
 import { ByteReader } from '../../../src/lib/byte-reader.ts';
 import { slotOf } from '../../../src/redis/slots.ts';
-import { bytesOf, DetachedFound } from '../../../src/store/operations/detached-found.ts';
+import { bytesOf, DetachedValue } from '../../../src/store/operations/detached-value.ts';
 import type { Mutation } from '../../../src/store/operations/mutation.ts';
 import type { KeyOperation } from '../../../src/store/operations/operation.ts';
-import type { Found, Outcome } from '../../../src/store/operations/outcome.ts';
+import type { LiveValue, Outcome } from '../../../src/store/operations/outcome.ts';
 import { NEVER, type StoredRecord } from '../../../src/store/records/record.ts';
 import { BatchMessages } from '../../../src/wire/batch-messages.ts';
 import { type Declined, ForwardMessages } from '../../../src/wire/forward-messages.ts';
@@ -122,10 +122,10 @@ export const anOperation: fc.Arbitrary<KeyOperation> = fc.oneof(
     .map(fields => ({ ...fields, slot: slotOf(fields.key) })),
 );
 
-const aFound: fc.Arbitrary<Found | undefined> = optional(
+const aFound: fc.Arbitrary<LiveValue | undefined> = optional(
   fc
     .record({ value: aValue, expiryAtMs: anExpiryTime })
-    .map(({ value, expiryAtMs }) => new DetachedFound(value.length, expiryAtMs, value)),
+    .map(({ value, expiryAtMs }) => new DetachedValue(value.length, expiryAtMs, value)),
 );
 export const anOutcome: fc.Arbitrary<Outcome | Declined> = fc.oneof(
   aFound.map(found => ({ status: 'read' as const, found })),
@@ -135,7 +135,7 @@ export const anOutcome: fc.Arbitrary<Outcome | Declined> = fc.oneof(
   fc.string({ maxLength: 50 }).map(reason => ({ status: 'declined' as const, reason })),
 );
 
-const plainFound = (found: Found | undefined, withValue: boolean) =>
+const plainFound = (found: LiveValue | undefined, withValue: boolean) =>
   found && [found.length, found.expiryAtMs, withValue ? Buffer.from(bytesOf(found)).toString('latin1') : ''];
 
 export function plainOutcome(outcome: Outcome | Declined, withValue: boolean) {

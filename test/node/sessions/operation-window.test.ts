@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { SharedBudget } from '../../../src/node/sessions/operation-window.ts';
-import { DetachedFound } from '../../../src/store/operations/detached-found.ts';
+import { DetachedValue } from '../../../src/store/operations/detached-value.ts';
 import type { Outcome } from '../../../src/store/operations/outcome.ts';
 import { NEVER } from '../../../src/store/records/record.ts';
 import { type Begun, TestSession } from '../test-session.ts';
@@ -53,7 +53,7 @@ it('A pipeline of reads fetches long values a few at a time, and replies in orde
     mostInFlight = Math.max(mostInFlight, client.begun.slice(i).filter(getsValue).length);
     const read = client.begun[i]!;
     const value = getsValue(read) ? Buffer.from(keyOf(read).padEnd(MIB)) : undefined;
-    read.complete({ status: 'read', found: new DetachedFound(MIB, NEVER, value) });
+    read.complete({ status: 'read', found: new DetachedValue(MIB, NEVER, value) });
   }
   expect(mostInFlight).toBe(8);
   expect(client.output().match(/k\d+/g)).toEqual(Array.from({ length: count }, (_, i) => `k${i}`));

@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
 import { slotOf } from '../../../src/redis/slots.ts';
-import { DetachedFound } from '../../../src/store/operations/detached-found.ts';
+import { DetachedValue } from '../../../src/store/operations/detached-value.ts';
 import { ANY_LENGTH } from '../../../src/store/operations/operation.ts';
 import { READ_NOTHING, WRITTEN } from '../../../src/store/operations/outcome.ts';
-import { StoredFound } from '../../../src/store/operations/stored-found.ts';
+import { StoredValue } from '../../../src/store/operations/stored-value.ts';
 import { NEVER } from '../../../src/store/records/record.ts';
 import { SLOW } from '../../support/long.ts';
 import { TestSession } from '../test-session.ts';
 
 const value = (text: string) =>
-  ({ status: 'read', found: new DetachedFound(text.length, NEVER, Buffer.from(text)) }) as const;
+  ({ status: 'read', found: new DetachedValue(text.length, NEVER, Buffer.from(text)) }) as const;
 
 function plant(client: TestSession, key: string, content: string | undefined, db = 0, expiryAtMs = NEVER): void {
   const { store } = client.keyspaces.get(db)!;
@@ -189,7 +189,7 @@ describe('A long-running read', () => {
   it('continues in later event-loop iterations, and no other command of its connection starts meanwhile', () => {
     const client = new TestSession();
     client.execute('BITCOUNT k');
-    client.begun[0]!.complete({ status: 'read', found: new DetachedFound(9 * MIB, NEVER, Buffer.alloc(9 * MIB, 1)) });
+    client.begun[0]!.complete({ status: 'read', found: new DetachedValue(9 * MIB, NEVER, Buffer.alloc(9 * MIB, 1)) });
     expect([client.output(), client.execute('GET another')]).toEqual(['', false]);
     client.session.resume();
     expect(client.output()).toBe('');
@@ -200,7 +200,7 @@ describe('A long-running read', () => {
   it('may be the DUMP of a long string', () => {
     const client = new TestSession();
     client.execute('DUMP k');
-    client.begun[0]!.complete({ status: 'read', found: new DetachedFound(3 * MIB, NEVER, Buffer.alloc(3 * MIB, 1)) });
+    client.begun[0]!.complete({ status: 'read', found: new DetachedValue(3 * MIB, NEVER, Buffer.alloc(3 * MIB, 1)) });
     expect(client.output()).toBe('');
     for (let i = 0; i < 3; i++) client.session.resume();
     expect(client.output()).toHaveLength(3 * MIB + 28);
@@ -257,7 +257,7 @@ describe('MGET', () => {
   function find(client: TestSession, i: number, length: number): void {
     const { operation, complete } = client.begun[i]!;
     const isWanted = operation.kind === 'read' && length <= operation.maxValueBytes;
-    const found = new DetachedFound(length, NEVER, Buffer.alloc(isWanted ? length : 0, 'v'));
+    const found = new DetachedValue(length, NEVER, Buffer.alloc(isWanted ? length : 0, 'v'));
     complete({ status: 'read', found });
   }
 
@@ -315,7 +315,7 @@ describe('MGET', () => {
     client.execute('MGET k l');
     store.putValue(slotOf(key), store.hashOf(key), key, Buffer.alloc(5 * MIB), 1000, 0, NEVER);
     const ref = store.find(slotOf(key), store.hashOf(key), key);
-    client.begun[0]!.complete({ status: 'read', found: new StoredFound().at(store, ref) });
+    client.begun[0]!.complete({ status: 'read', found: new StoredValue().at(store, ref) });
     client.begun[1]!.complete(READ_NOTHING);
     expect(client.begun).toHaveLength(2);
     expect(client.output()).toHaveLength('*2\r\n$5242880\r\n\r\n$-1\r\n'.length + 5 * MIB);

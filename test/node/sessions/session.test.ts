@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { CommandFailures } from '../../../src/commands/core/command-failures.ts';
-import { DetachedFound } from '../../../src/store/operations/detached-found.ts';
+import { DetachedValue } from '../../../src/store/operations/detached-value.ts';
 import { READ_NOTHING, WRITTEN } from '../../../src/store/operations/outcome.ts';
 import { NEVER } from '../../../src/store/records/record.ts';
 import { FakeServer } from '../../commands/fake-server.ts';
@@ -8,7 +8,7 @@ import { usersOfOneNode } from '../../commands/users-of-one-node.ts';
 import { TestSession } from '../test-session.ts';
 
 const value = (text: string) =>
-  ({ status: 'read', found: new DetachedFound(text.length, NEVER, Buffer.from(text)) }) as const;
+  ({ status: 'read', found: new DetachedValue(text.length, NEVER, Buffer.from(text)) }) as const;
 
 describe('The order of commands on a connection', () => {
   it('is also the order of the replies, whatever the order in which the operations are decided', () => {

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { DetachedFound } from '../../../src/store/operations/detached-found.ts';
+import { DetachedValue } from '../../../src/store/operations/detached-value.ts';
 import {
   conditionHolds,
   type ExpireCondition,
   type Mutation,
   needsRead,
 } from '../../../src/store/operations/mutation.ts';
-import type { Found } from '../../../src/store/operations/outcome.ts';
+import type { LiveValue } from '../../../src/store/operations/outcome.ts';
 import { NEVER } from '../../../src/store/records/record.ts';
 
 const SET: Mutation & { kind: 'set' } = {
@@ -18,7 +18,7 @@ const SET: Mutation & { kind: 'set' } = {
 };
 
 /** An existing value with this expiry. */
-const held = (expiryAtMs: number): Found => new DetachedFound(1, expiryAtMs, Buffer.from('v'));
+const held = (expiryAtMs: number): LiveValue => new DetachedValue(1, expiryAtMs, Buffer.from('v'));
 
 describe('A mutation must read before it writes', () => {
   it.each<[string, Mutation, boolean]>([

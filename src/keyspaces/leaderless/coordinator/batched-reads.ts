@@ -3,7 +3,7 @@ import { MIN_HEDGE_DELAY_MS } from '../../../peers/latency.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import type { ReadOperation } from '../../../store/operations/operation.ts';
 import type { OutcomeSink } from '../../../store/operations/outcome.ts';
-import { StoredFound } from '../../../store/operations/stored-found.ts';
+import { StoredValue } from '../../../store/operations/stored-value.ts';
 import { MAX_EXPECTED } from '../../../store/record-store.ts';
 import { isSameVersion, type KnownVersion, storedVersionOf } from '../../../store/records/versions.ts';
 import { type BatchedReadReply, BatchedReadWriter } from '../../../wire/batch-messages.ts';
@@ -59,7 +59,7 @@ export class BatchedReads {
   readonly #records: RecordCodec;
   readonly #readUnbatched: (read: ClientRead, startedMs: number) => void;
   readonly #pending: DeadlineQueue<Batch>;
-  readonly #found = new StoredFound();
+  readonly #found = new StoredValue();
   readonly #next = new Map<Peer, NextMessage>();
   #willSend = false;
   #size = 0;

@@ -1,6 +1,6 @@
 import { nodeOfActor } from '../../../clock/actors.ts';
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
-import { DetachedFound } from '../../../store/operations/detached-found.ts';
+import { DetachedValue } from '../../../store/operations/detached-value.ts';
 import { TOO_MANY_COUNTER_ACTORS } from '../../../store/operations/increment.ts';
 import {
   asOf,
@@ -17,7 +17,7 @@ import {
   needsNoReplica,
   type WriteOperation,
 } from '../../../store/operations/operation.ts';
-import { type Found, type Outcome, type OutcomeSink, WRITTEN } from '../../../store/operations/outcome.ts';
+import { type LiveValue, type Outcome, type OutcomeSink, WRITTEN } from '../../../store/operations/outcome.ts';
 import { NO_RECORD } from '../../../store/record-store.ts';
 import { NEVER } from '../../../store/records/record.ts';
 import type { BatchMessages } from '../../../wire/batch-messages.ts';
@@ -155,7 +155,7 @@ export class Coordinator {
     keyspace: Keyspace,
     operation: WriteOperation,
     mutation: Mutation,
-    before: Found | undefined,
+    before: LiveValue | undefined,
     outcome: Outcome,
     sink: OutcomeSink,
     readAtMs?: number,
@@ -203,7 +203,7 @@ export class Coordinator {
     keyspace: Keyspace,
     { slot, key, need }: WriteOperation,
     mutation: Mutation,
-    before: Found | undefined,
+    before: LiveValue | undefined,
     outcome: Outcome,
     sink: OutcomeSink,
   ): void {
@@ -217,7 +217,7 @@ export class Coordinator {
     { policy: { ttlMs } }: Keyspace,
     changes: readonly RecordChange[],
     written: Mutation,
-    before: Found | undefined,
+    before: LiveValue | undefined,
   ): readonly RecordChange[] {
     return ttlMs
       ? withDefaultExpiry(changes, written, before, Math.floor(this.#context.clock.wallMs()) + ttlMs)
@@ -314,7 +314,7 @@ export class Coordinator {
     if (mutation.kind === 'add' && !store.canIncrement(slot, store.hashOf(key), key, this.#context.self))
       return sink.complete(TOO_MANY_COUNTER_ACTORS);
     const applied = conditionHolds(mutation, before);
-    const kept = before && DetachedFound.copyOf(before, mutation.returnBefore === true);
+    const kept = before && DetachedValue.copyOf(before, mutation.returnBefore === true);
     const outcome = { status: 'written', applied, before: kept } as const;
     if (!applied && !this.#mustLeaveTombstone(keyspace, operation, result)) return sink.complete(outcome);
     this.#write(keyspace, operation, asOf(resolveExpiry(mutation, before), wallMs), before, outcome, sink, nowMs);

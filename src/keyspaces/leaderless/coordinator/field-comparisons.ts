@@ -24,7 +24,7 @@ export interface OtherFields {
 }
 
 /** Receives the field keys to read, or an error text for the client. */
-type Found = (fieldKeys: readonly Buffer[] | string) => void;
+type FieldsReceiver = (fieldKeys: readonly Buffer[] | string) => void;
 
 /**
  * Finds the fields of a collection in which other replicas differ from this node, after their read responses have shown
@@ -47,7 +47,13 @@ export class FieldComparisons {
   }
 
   /** `done` is called once, possibly synchronously. */
-  find(keyspace: Keyspace, bytes: Uint8Array, wanted: FieldsToRead, others: readonly OtherFields[], done: Found): void {
+  find(
+    keyspace: Keyspace,
+    bytes: Uint8Array,
+    wanted: FieldsToRead,
+    others: readonly OtherFields[],
+    done: FieldsReceiver,
+  ): void {
     const { clock, stamps, epoch, codec, limits, send } = this.#context;
     const { key, tally, visible } = keyspace.collections.stateOf(bytes, collectionTime(clock.wallMs(), stamps));
     const { type } = visible;

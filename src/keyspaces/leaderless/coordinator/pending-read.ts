@@ -1,6 +1,6 @@
 import type { Digest } from '../../../digest/contribution.ts';
 import type { ReadOperation } from '../../../store/operations/operation.ts';
-import type { Found } from '../../../store/operations/outcome.ts';
+import type { LiveValue } from '../../../store/operations/outcome.ts';
 import { NO_RECORD, type RecordRef } from '../../../store/record-store.ts';
 import { type KnownVersion, storedVersionOf } from '../../../store/records/versions.ts';
 import { collectionTime } from '../../crdt/crdt-collections.ts';
@@ -24,7 +24,7 @@ export interface ReadResult {
   /** Whether a replica has reported fields that differ from the local ones. */
   readonly didFieldsDiffer?: boolean;
   /** After blocking read repair: the version that R replicas hold. The local store may have a newer one by now. */
-  readonly repaired?: { readonly found: Found | undefined };
+  readonly repaired?: { readonly found: LiveValue | undefined };
 }
 
 export type ReadContinuation = (result: ReadResult) => void;

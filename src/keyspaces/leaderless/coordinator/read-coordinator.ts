@@ -3,16 +3,16 @@ import { milliseconds } from '../../../lib/milliseconds.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
 import { MIN_HEDGE_DELAY_MS } from '../../../peers/latency.ts';
 import type { Peer } from '../../../peers/peer.ts';
-import { DetachedFound } from '../../../store/operations/detached-found.ts';
+import { DetachedValue } from '../../../store/operations/detached-value.ts';
 import type { ReadOperation } from '../../../store/operations/operation.ts';
 import {
-  type Found,
+  type LiveValue,
   type Outcome,
   type OutcomeSink,
   READ_NOTHING,
   staleError,
 } from '../../../store/operations/outcome.ts';
-import { StoredFound } from '../../../store/operations/stored-found.ts';
+import { StoredValue } from '../../../store/operations/stored-value.ts';
 import { type KnownVersion, newestStampOf, versionOf } from '../../../store/records/versions.ts';
 import type { BatchMessages } from '../../../wire/batch-messages.ts';
 import { MessageType } from '../../../wire/message-type.ts';
@@ -63,7 +63,7 @@ const FOUND: ReadResult = { status: 'found', reason: '', everyReplicaResponded: 
 export class ReadCoordinator {
   readonly #context: ReplicationContext;
   readonly #pending: DeadlineQueue<PendingRead>;
-  readonly #found = new StoredFound();
+  readonly #found = new StoredValue();
   readonly #writes: WriteCoordinator;
   readonly #sessions: SessionGuarantees;
   readonly batched: BatchedReads;
@@ -111,13 +111,13 @@ export class ReadCoordinator {
   }
 
   /** The key's collection in this node's store, if it has no live string. */
-  localCollection({ collections }: Keyspace, key: Uint8Array, wantsEncoding = false): Found | undefined {
+  localCollection({ collections }: Keyspace, key: Uint8Array, wantsEncoding = false): LiveValue | undefined {
     const { clock, stamps } = this.#context;
     return collections.find(key, collectionTime(clock.wallMs(), stamps), wantsEncoding);
   }
 
   /** The key's live string in this node's store. The next call reuses the returned object. */
-  liveHere(keyspace: Keyspace, slot: number, key: Uint8Array, wallMs?: number): StoredFound | undefined {
+  liveHere(keyspace: Keyspace, slot: number, key: Uint8Array, wallMs?: number): StoredValue | undefined {
     const store = keyspace.storeOf(slot);
     const ref = store.find(slot, store.hashOf(key), key);
     if (ref === 0 || !store.isLive(ref, wallMs ?? this.#context.clock.wallMs())) return undefined;
@@ -332,7 +332,7 @@ export class ReadCoordinator {
   #blockingReadRepair(read: PendingRead, result: ReadResult, holders: number): void {
     const { keyspace, slot, key } = read.here;
     const found = this.liveHere(keyspace, slot, key);
-    const repaired = { found: found && DetachedFound.copyOf(found, true) };
+    const repaired = { found: found && DetachedValue.copyOf(found, true) };
     this.#context.counters.blockingRepairs++;
     const waitedMs = this.#context.timers.waitedMs(read.startedMs, this.#context.clock.monotonicMs());
     this.#writes.ensureHeld(keyspace, slot, key, read.request.need, holders, waitedMs, {

@@ -6,7 +6,7 @@ import type { Keyspace } from '../keyspace/keyspace.ts';
 type List = Pick<ListedKeys, 'keys' | 'positions' | 'counts'>;
 
 /** A key at the current merge position. */
-interface Found {
+interface MergedKey {
   readonly key: Buffer;
   /** Owners that list it and count towards R. */
   listed: number;
@@ -46,8 +46,8 @@ export function mergeKeyLists(rules: Rules, lists: ReadonlyMap<Peer, List>, end:
 }
 
 /** Takes the keys at this position from all lists. There are several only if their hashes collide. */
-function takeAt(position: ScanPosition, cursors: readonly { readonly list: List; at: number }[]): readonly Found[] {
-  const found: Found[] = [];
+function takeAt(position: ScanPosition, cursors: readonly { readonly list: List; at: number }[]): readonly MergedKey[] {
+  const found: MergedKey[] = [];
   for (const cursor of cursors) {
     const { keys, positions, counts } = cursor.list;
     for (; positions[cursor.at] === position; cursor.at++) {

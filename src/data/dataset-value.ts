@@ -1,5 +1,5 @@
 import { MAX_INLINE_VALUE } from '../store/memory/record-layout.ts';
-import { StoredFound } from '../store/operations/stored-found.ts';
+import { StoredValue } from '../store/operations/stored-value.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../store/record-store.ts';
 import { NEVER } from '../store/records/record.ts';
 import type { ValueSink, ValueType } from '../store/records/value-type.ts';
@@ -17,7 +17,7 @@ interface ValueSource {
 }
 
 /** The result of a lookup: a view of a live value, with its expiry as a Unix time. */
-export class FoundValue extends StoredFound {
+export class DatasetValue extends StoredValue {
   readonly #source: ValueSource;
   #ref = NO_RECORD;
   type: ValueType = 'string';

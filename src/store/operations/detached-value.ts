@@ -1,10 +1,10 @@
 import type { ValueSink, ValueType } from '../records/value-type.ts';
-import { type Found, isCollection } from './outcome.ts';
+import { isCollection, type LiveValue } from './outcome.ts';
 
 const NO_VALUE = new Uint8Array(0);
 
 /** A live value outside any store: another node's reply, or the value that a write replaced. */
-export class DetachedFound implements Found {
+export class DetachedValue implements LiveValue {
   readonly length: number;
   readonly expiryAtMs: number;
   readonly type: ValueType | undefined;
@@ -17,7 +17,7 @@ export class DetachedFound implements Found {
     length: number,
     expiryAtMs: number,
     value: Uint8Array = NO_VALUE,
-    collection?: Pick<Found, 'type' | 'encoding' | 'hits'>,
+    collection?: Pick<LiveValue, 'type' | 'encoding' | 'hits'>,
   ) {
     this.type = collection?.type;
     this.hits = collection?.hits;
@@ -28,9 +28,9 @@ export class DetachedFound implements Found {
   }
 
   /** Returns a copy that outlives the store's next change; `withValue` false copies only length and expiry. */
-  static copyOf(found: Found, withValue: boolean): DetachedFound {
-    if (isCollection(found)) return new DetachedFound(found.length, found.expiryAtMs, NO_VALUE, found);
-    return new DetachedFound(found.length, found.expiryAtMs, withValue ? bytesOf(found) : NO_VALUE);
+  static copyOf(found: LiveValue, withValue: boolean): DetachedValue {
+    if (isCollection(found)) return new DetachedValue(found.length, found.expiryAtMs, NO_VALUE, found);
+    return new DetachedValue(found.length, found.expiryAtMs, withValue ? bytesOf(found) : NO_VALUE);
   }
 
   /** False for a string of which only length and expiry are known. */
@@ -48,7 +48,7 @@ export class DetachedFound implements Found {
 }
 
 /** Returns the value's bytes, copied unless they are immutable. */
-export function bytesOf(found: Found): Uint8Array {
+export function bytesOf(found: LiveValue): Uint8Array {
   let value: Uint8Array = NO_VALUE;
   found.writeValue({
     bulk: bytes => {

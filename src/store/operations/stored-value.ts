@@ -1,9 +1,9 @@
 import type { RecordRef, RecordStore } from '../record-store.ts';
 import type { ValueSink } from '../records/value-type.ts';
-import type { Found } from './outcome.ts';
+import type { LiveValue } from './outcome.ts';
 
-/** A live record of the store as a `Found`. One object serves all reads, so that a hit allocates nothing. */
-export class StoredFound implements Found {
+/** A live record of the store as a `LiveValue`. One object serves all reads, so that a hit allocates nothing. */
+export class StoredValue implements LiveValue {
   #store: RecordStore | undefined;
   #ref: RecordRef = 0;
 
