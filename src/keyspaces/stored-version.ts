@@ -30,14 +30,14 @@ export function describeVersion(
   const lost = what === 'conflicts' ? { conflicts: conflictsOf(key, conflicts, actors) } : {};
   const ref = store.find(slotOf(key), store.hashOf(key), key);
   const isString = ref !== 0 && store.isLive(ref, clock.wallMs());
-  const { tally, visible, nowMs } = collections.stateOf(key, clock.wallMs());
-  if (tally !== undefined && !isString) {
-    const expiryAtMs = pendingExpiryOf(tally, nowMs);
+  const { stats, visible, nowMs } = collections.stateOf(key, clock.wallMs());
+  if (stats !== undefined && !isString) {
+    const expiryAtMs = pendingExpiryOf(stats, nowMs);
     return {
       node,
       status: visible.type === undefined ? 'tombstone' : 'value',
-      digest: tally.digest.map(word => word.toString(16).padStart(8, '0')).join(''),
-      writtenMs: wallMsOf(tally.newest),
+      digest: stats.digest.map(word => word.toString(16).padStart(8, '0')).join(''),
+      writtenMs: wallMsOf(stats.newest),
       ...(visible.type !== undefined && { type: visible.type, elements: visible.size }),
       ...(expiryAtMs !== NEVER && { expiryAtMs }),
       ...lost,

@@ -672,10 +672,10 @@ export class RecordStore {
   ): number {
     const table = this.#index.tableOf(slot);
     if (table === undefined) return -1;
-    const { generation } = this.#index;
+    const { changeCount } = this.#index;
     const visitCell = (cell: number): void => {
       visit(table.refAt(cell), table.hashAt(cell));
-      assert(this.#index.generation === generation, 'Cannot continue a scan: its visitor has changed the store');
+      assert(this.#index.changeCount === changeCount, 'Cannot continue a scan: its visitor has changed the store');
     };
     return visitFrom(table, fromHash, limit, visitCell, toHash).hash;
   }

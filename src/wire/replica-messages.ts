@@ -66,7 +66,7 @@ export interface ReplicaReadReply {
 export interface FieldsSummary {
   /** The digest of its live fields and its expiry. */
   readonly digest: Digest;
-  /** Undefined if all fields have expired, or the key has expiry registers of later generations. */
+  /** Undefined if all fields have expired, or the key has expiry registers of later lifetimes. */
   readonly type: CrdtType | undefined;
 }
 

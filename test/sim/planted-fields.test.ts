@@ -71,7 +71,7 @@ describe('the simulator catches within 50 seeds', () => {
     const { sweep } = CrdtCollections.prototype;
     const hasty: typeof sweep = function (this: CrdtCollections, key, knownUpToMs) {
       const step = sweep.call(this, key, knownUpToMs);
-      const registers = this.records.generationsOf(key, this.records.index?.tallyOf(key));
+      const registers = this.records.lifetimesOf(key, this.records.index?.statsOf(key));
       if (step.changes.length === 0) return step;
       return { changes: registers.map(each => expiryDeletionOf(key, each)), deletes: 'expiry' };
     };
@@ -85,7 +85,7 @@ describe('the simulator catches within 50 seeds', () => {
       const effect = call.call(this, operation, string, moment, ...rest);
       if (effect.changes.length === 0) return effect;
       const { key, visible } = this.stateOf(operation.key, moment.nowMs);
-      const expired = this.records.fieldsOf(key).filter(field => this.records.hasExpired(field, visible.cutMs));
+      const expired = this.records.fieldsOf(key).filter(field => this.records.hasExpired(field, visible.cutoffMs));
       return { ...effect, changes: [...expired.map(({ fieldKey }) => deletionOf(fieldKey)), ...effect.changes] };
     };
     plant(CrdtCollections.prototype, 'call', { value: trusting });
@@ -98,7 +98,7 @@ describe('the simulator catches within 50 seeds', () => {
       const changes = changesFor.call(this, bytes, mutation, before, nowMs);
       if (mutation.kind !== 'expire' || changes[0]?.mutation.kind !== 'set') return changes;
       const { key, visible } = this.stateOf(bytes, nowMs);
-      return [expiryChangeOf(key, 0, valueOfExpiry({ atMs: mutation.atMs, cutMs: visible.cutMs }), nowMs)];
+      return [expiryChangeOf(key, 0, valueOfExpiry({ atMs: mutation.atMs, cutoffMs: visible.cutoffMs }), nowMs)];
     };
     plant(CrdtCollections.prototype, 'changesFor', { value: overwriting });
     expectCaught('lost-write', { ...partitionedFields(2), seed: 11 });
@@ -111,12 +111,12 @@ describe('the simulator catches within 50 seeds', () => {
     const { call } = CrdtCollections.prototype;
     const meddling: typeof call = function (this: CrdtCollections, operation, string, moment, ...rest) {
       const effect = call.call(this, operation, string, moment, ...rest);
-      const { key, tally } = this.stateOf(operation.key, moment.nowMs);
-      if (effect.changes.length === 0 || tally === undefined || tally.atMs <= moment.nowMs) return effect;
+      const { key, stats } = this.stateOf(operation.key, moment.nowMs);
+      if (effect.changes.length === 0 || stats === undefined || stats.atMs <= moment.nowMs) return effect;
       const change = expiryChangeOf(
         key,
         0,
-        valueOfExpiry({ atMs: changed(tally.atMs), cutMs: tally.cutMs }),
+        valueOfExpiry({ atMs: changed(stats.atMs), cutoffMs: stats.cutoffMs }),
         moment.nowMs,
       );
       return { ...effect, changes: [...effect.changes, change] };

@@ -62,15 +62,15 @@ export class MergedKeys {
 
   #collectionAt({ db, key }: RecordKey, nowMs: number): BackupKey {
     const { records } = this.#collections;
-    const { tally, visible } = this.#collections.stateOf(key, nowMs);
+    const { stats, visible } = this.#collections.stateOf(key, nowMs);
     const { type } = visible;
-    if (type === undefined) return { db, key, state: tally?.expired ? 'expired' : 'deleted' };
+    if (type === undefined) return { db, key, state: stats?.expired ? 'expired' : 'deleted' };
     const elements = records
       .liveOf(key)
       .filter(field => records.isVisible(field, visible))
       .map(({ name, ref }) => elementArgsOf(type, fieldIn(name), this.#store.valueOf(ref)!));
     const value = { type, read: () => elements };
-    return { db, key, state: 'live', value, expiryAtMs: pendingExpiryOf(tally!, nowMs) };
+    return { db, key, state: 'live', value, expiryAtMs: pendingExpiryOf(stats!, nowMs) };
   }
 }
 

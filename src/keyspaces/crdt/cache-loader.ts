@@ -35,12 +35,12 @@ export class CacheLoader {
   load(cache: CollectionCache, call: Call, state: KeyState): number {
     if (isCached(cache, state)) return 0;
     const records = this.#records;
-    const { key, tally, visible } = state;
+    const { key, stats, visible } = state;
     const { type } = visible;
-    const names = type !== undefined && tally!.bytes > MAX_BYTES_LOADED_WHOLE ? namesIn(call, type) : undefined;
+    const names = type !== undefined && stats!.bytes > MAX_BYTES_LOADED_WHOLE ? namesIn(call, type) : undefined;
     if (type === undefined || names === undefined) {
       const fields = type === undefined ? [] : records.fieldsOf(key).filter(field => records.isVisible(field, visible));
-      cache.load(key, this.#withValues(fields), visible.cutMs);
+      cache.load(key, this.#withValues(fields), visible.cutoffMs);
       return 0;
     }
     const named = names.map(name => ({ name, ref: records.find(fieldKeyOf(key, name)) }));
@@ -74,7 +74,7 @@ export class CacheLoader {
 }
 
 function isCached(cache: CollectionCache, { key, visible }: KeyState): boolean {
-  return cache.cutOf(key) === visible.cutMs && cache.find(key)?.type === visible.type;
+  return cache.cutoffOf(key) === visible.cutoffMs && cache.find(key)?.type === visible.type;
 }
 
 /** Returns a field name that is not in `names`. */

@@ -42,7 +42,7 @@ export interface CachedField {
 interface Entry {
   readonly key: Buffer;
   /** The cache has the key's fields of one type that were written at or after this time. */
-  readonly cutMs: number;
+  readonly cutoffMs: number;
 }
 
 /** The result of a command. */
@@ -87,18 +87,18 @@ export class CollectionCache {
   }
 
   /** The expiry cutoff with which the key was loaded; undefined if it is not cached. */
-  cutOf(key: Buffer): number | undefined {
-    return this.#entries.get(keyName(key))?.cutMs;
+  cutoffOf(key: Buffer): number | undefined {
+    return this.#entries.get(keyName(key))?.cutoffMs;
   }
 
   /** Replaces the key with all its fields that are visible at this expiry cutoff. */
-  load(key: Buffer, fields: readonly CachedField[], cutMs: number): void {
+  load(key: Buffer, fields: readonly CachedField[], cutoffMs: number): void {
     this.drop(key);
     const before = this.#dataset.bytes;
     this.put(key, fields);
     const [name, bytes] = [keyName(key), this.#dataset.bytes - before];
     if (bytes > (this.#largest?.bytes ?? 0)) this.#largest = { name, bytes };
-    this.#entries.set(name, { key: Buffer.from(key), cutMs });
+    this.#entries.set(name, { key: Buffer.from(key), cutoffMs });
   }
 
   /** Call after a command. Marks a fully loaded key as most recently used, and drops any other. */

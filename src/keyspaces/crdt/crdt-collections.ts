@@ -20,14 +20,14 @@ import { CacheLoader } from './cache-loader.ts';
 import { CollectionCache } from './collection-cache.ts';
 import type { FieldEdit, KeyEdits } from './edit-recorder.ts';
 import {
-  cutOf,
+  cutoffOf,
   hasPassed,
-  MAX_GENERATIONS,
+  MAX_LIFETIMES,
   NO_EXPIRY,
   newestFirst,
-  obsoleteGenerations,
+  obsoleteLifetimes,
   pendingExpiryOf,
-  resolveGenerations,
+  resolveLifetimes,
   valueOfExpiry,
 } from './expiry-crdt.ts';
 import { ALREADY_DUE } from './field-index.ts';
@@ -113,13 +113,13 @@ export class CrdtCollections implements FieldListener {
   readonly #store: RecordStore;
   readonly #conflicts: ConflictJournal;
   readonly #failed: CommandFailed;
-  readonly #mayOpenGeneration: () => boolean;
+  readonly #mayOpenLifetime: () => boolean;
   readonly #loader: CacheLoader;
   #cache: CollectionCache | undefined;
 
-  /** @param mayOpenGeneration false while a member runs 0.3.0, which would ignore the TTL of a later generation. */
-  constructor(store: RecordStore, conflicts: ConflictJournal, failed = RETHROW, mayOpenGeneration = () => true) {
-    this.#mayOpenGeneration = mayOpenGeneration;
+  /** @param mayOpenLifetime false while a member runs 0.3.0, which would ignore the TTL of a later lifetime. */
+  constructor(store: RecordStore, conflicts: ConflictJournal, failed = RETHROW, mayOpenLifetime = () => true) {
+    this.#mayOpenLifetime = mayOpenLifetime;
     this.#failed = failed;
     this.#store = store;
     this.#conflicts = conflicts;
@@ -149,13 +149,13 @@ export class CrdtCollections implements FieldListener {
 
   /** The number of the key's live fields, including hidden ones: the records that a `DEL` writes. */
   fieldCount(slot: number, key: Uint8Array): number {
-    return this.has(slot, key) ? this.records.index!.tallyOf(key)!.fields : 0;
+    return this.has(slot, key) ? this.records.index!.statsOf(key)!.fields : 0;
   }
 
   stateOf(bytes: Uint8Array, nowMs: number): KeyState {
     const key = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-    const tally = this.records.index?.tallyOf(key);
-    return { key, nowMs, tally, visible: this.records.visibleOf(key, tally, nowMs) };
+    const stats = this.records.index?.statsOf(key);
+    return { key, nowMs, stats, visible: this.records.visibleOf(key, stats, nowMs) };
   }
 
   /** The key's collection, if clients see one. */
@@ -166,7 +166,7 @@ export class CrdtCollections implements FieldListener {
     if (type === undefined) return undefined;
     const encoding = wantsEncoding ? this.#loader.encodingOf(this.cache, state) : '';
     const collection = { type, encoding, hits: this.records.index.hitsOf(key) };
-    return new DetachedValue(state.tally!.bytes, pendingExpiryOf(state.tally!, nowMs), undefined, collection);
+    return new DetachedValue(state.stats!.bytes, pendingExpiryOf(state.stats!, nowMs), undefined, collection);
   }
 
   /**
@@ -187,7 +187,7 @@ export class CrdtCollections implements FieldListener {
     const state = this.stateOf(call.key, time.nowMs);
     if (state.visible.type !== undefined) this.records.index!.countHit(call.key);
     const effect = this.#run(call, string, state, time.lastStamp, self, wantsEvents);
-    const atMs = pendingExpiryOf(state.tally ?? NO_EXPIRY, time.nowMs);
+    const atMs = pendingExpiryOf(state.stats ?? NO_EXPIRY, time.nowMs);
     const isStraddling = atMs !== NEVER && wallMsOf(time.lastStamp + effect.changes.length) >= atMs;
     if (!isStraddling || bytesAddedBy(effect.changes) === undefined) return effect;
     this.cache.drop(state.key);
@@ -203,8 +203,8 @@ export class CrdtCollections implements FieldListener {
     wantsEvents: boolean,
   ): Effect {
     const { cache } = this;
-    const { key, nowMs, tally, visible } = state;
-    const expiryAtMs = pendingExpiryOf(tally ?? NO_EXPIRY, nowMs);
+    const { key, nowMs, stats, visible } = state;
+    const expiryAtMs = pendingExpiryOf(stats ?? NO_EXPIRY, nowMs);
     if (string === undefined && visible.type !== undefined && isSizeQuery(call, visible.type))
       return {
         outcome: { status: 'replied', reply: Buffer.from(`:${visible.size}\r\n`), expiryAtMs },
@@ -216,7 +216,8 @@ export class CrdtCollections implements FieldListener {
     const edited = edits.find(each => each.key.equals(key));
     // Only a faulty node would send a call that names other keys.
     for (const each of edits) if (each !== edited) cache.drop(each.key);
-    const base = string === undefined ? state : { ...state, visible: { ...NOTHING_VISIBLE, cutMs: visible.cutMs } };
+    const base =
+      string === undefined ? state : { ...state, visible: { ...NOTHING_VISIBLE, cutoffMs: visible.cutoffMs } };
     const changes = edited ? this.#changesOf(call, base, edited, unloaded, lastStamp, self) : [];
     if (typeof changes === 'string' || edited?.isReplaced) cache.drop(key);
     else cache.touch(key);
@@ -257,7 +258,7 @@ export class CrdtCollections implements FieldListener {
     const overwrites = mutation.kind !== 'add' && !(mutation.kind === 'set' && mutation.condition === 'absent');
     const fields = this.records
       .fieldsOf(key)
-      .filter(each => overwrites || !this.records.hasExpired(each, visible.cutMs));
+      .filter(each => overwrites || !this.records.hasExpired(each, visible.cutoffMs));
     const deletions = fields.map(({ fieldKey }) => deletionOf(fieldKey));
     return isOfCollection ? deletions : [{ key, mutation }, ...deletions];
   }
@@ -266,32 +267,33 @@ export class CrdtCollections implements FieldListener {
    * The next step in the garbage collection of an expired key: first its expired fields, then obsolete expiry
    * registers.
    *
-   * @param knownUpToMs see `settledMs` of `obsoleteGenerations`.
+   * @param knownUpToMs see `settledMs` of `obsoleteLifetimes`.
    */
   sweep(key: Buffer, knownUpToMs: number): SweepStep {
     const { records } = this;
-    const tally = records.index?.tallyOf(key);
-    if (!tally?.needsSweep) return NOTHING_TO_SWEEP;
-    const generations = records.generationsOf(key, tally);
-    const known = generations.filter(({ sinceMs }) => sinceMs <= knownUpToMs);
-    const latestCutMs = known.length === 0 ? Number.POSITIVE_INFINITY : cutOf(resolveGenerations(known), knownUpToMs);
-    const cutMs = latestCutMs <= knownUpToMs ? latestCutMs : tally.unsweptCutMs;
-    if (cutMs > knownUpToMs) return NOTHING_TO_SWEEP;
-    const limit = tally.expiredBeforeMs >= cutMs ? Math.min(FIELDS_PER_SWEEP, tally.expired) : FIELDS_PER_SWEEP;
-    const expired = cutMs === 0 ? [] : records.someOf(key, limit, field => records.hasExpired(field, cutMs));
+    const stats = records.index?.statsOf(key);
+    if (!stats?.needsSweep) return NOTHING_TO_SWEEP;
+    const lifetimes = records.lifetimesOf(key, stats);
+    const known = lifetimes.filter(({ sinceMs }) => sinceMs <= knownUpToMs);
+    const latestCutoffMs =
+      known.length === 0 ? Number.POSITIVE_INFINITY : cutoffOf(resolveLifetimes(known), knownUpToMs);
+    const cutoffMs = latestCutoffMs <= knownUpToMs ? latestCutoffMs : stats.unsweptCutoffMs;
+    if (cutoffMs > knownUpToMs) return NOTHING_TO_SWEEP;
+    const limit = stats.expiredBeforeMs >= cutoffMs ? Math.min(FIELDS_PER_SWEEP, stats.expired) : FIELDS_PER_SWEEP;
+    const expired = cutoffMs === 0 ? [] : records.someOf(key, limit, field => records.hasExpired(field, cutoffMs));
     const deletes = expired.length === FIELDS_PER_SWEEP ? 'some' : 'all';
-    if (deletes === 'all') tally.unsweptCutMs = tally.cutMs;
-    records.index!.put(key, tally);
+    if (deletes === 'all') stats.unsweptCutoffMs = stats.cutoffMs;
+    records.index!.put(key, stats);
     if (expired.length > 0) return { changes: expired.map(({ fieldKey }) => deletionOf(fieldKey)), deletes };
-    const obsolete = latestCutMs === cutMs ? obsoleteGenerations(generations, knownUpToMs, tally.fields > 0) : [];
+    const obsolete = latestCutoffMs === cutoffMs ? obsoleteLifetimes(lifetimes, knownUpToMs, stats.fields > 0) : [];
     if (obsolete.length === 0) return NOTHING_TO_SWEEP;
     return { changes: obsolete.map(each => expiryDeletionOf(key, each)), deletes: 'expiry' };
   }
 
   /** Schedules the key's next step at once, after a step that deleted only `some` fields. */
   sweepAgain(key: Buffer): void {
-    const tally = this.records.index?.tallyOf(key);
-    if (tally !== undefined) this.records.index!.put(key, tally, ALREADY_DUE);
+    const stats = this.records.index?.statsOf(key);
+    if (stats !== undefined) this.records.index!.put(key, stats, ALREADY_DUE);
   }
 
   /** Frees memory incrementally. */
@@ -302,27 +304,27 @@ export class CrdtCollections implements FieldListener {
 
   fieldChanged(key: Buffer, name: Buffer, value: Buffer | undefined, writeMs: number): void {
     const cache = this.#cache;
-    const cutMs = cache?.cutOf(key);
-    if (cache === undefined || cutMs === undefined || cache.find(key)?.type !== (typeOfName(name) ?? 'none')) return;
-    cache.put(key, [{ name, value: writeMs < cutMs ? undefined : value }]);
+    const cutoffMs = cache?.cutoffOf(key);
+    if (cache === undefined || cutoffMs === undefined || cache.find(key)?.type !== (typeOfName(name) ?? 'none')) return;
+    cache.put(key, [{ name, value: writeMs < cutoffMs ? undefined : value }]);
   }
 
   fieldsDropped(): void {
     this.#cache = undefined;
   }
 
-  /** Sets the key's expiry: in the newest generation, or in a new one if that has expired. */
-  #expiryChange({ key, nowMs, tally, visible }: KeyState, atMs: number): RecordChange {
+  /** Sets the key's expiry: in the newest lifetime, or in a new one if that has expired. */
+  #expiryChange({ key, nowMs, stats, visible }: KeyState, atMs: number): RecordChange {
     const write = (register: number, sinceMs = register): RecordChange => {
-      const value = valueOfExpiry({ atMs, cutMs: visible.cutMs }, sinceMs === register ? undefined : sinceMs);
+      const value = valueOfExpiry({ atMs, cutoffMs: visible.cutoffMs }, sinceMs === register ? undefined : sinceMs);
       return expiryChangeOf(key, register, value, nowMs);
     };
-    const isExpired = tally !== undefined && hasPassed(tally.atMs, nowMs);
-    if (!(isExpired || tally?.hasGenerations) || !this.#mayOpenGeneration()) return write(0);
-    const generations = newestFirst(this.records.generationsOf(key, tally));
-    if (!isExpired) return write(generations[0]!.register, generations[0]!.sinceMs);
+    const isExpired = stats !== undefined && hasPassed(stats.atMs, nowMs);
+    if (!(isExpired || stats?.hasLifetimes) || !this.#mayOpenLifetime()) return write(0);
+    const lifetimes = newestFirst(this.records.lifetimesOf(key, stats));
+    if (!isExpired) return write(lifetimes[0]!.register, lifetimes[0]!.sinceMs);
     // The newest registers decide the cutoff, and the other side of a partition may still extend one of the oldest.
-    return write(generations.length < MAX_GENERATIONS ? nowMs : generations[MAX_GENERATIONS / 2]!.register, nowMs);
+    return write(lifetimes.length < MAX_LIFETIMES ? nowMs : lifetimes[MAX_LIFETIMES / 2]!.register, nowMs);
   }
 
   /** @returns how many of the collection's fields were not loaded. */
@@ -342,7 +344,7 @@ export class CrdtCollections implements FieldListener {
     lastStamp: Stamp,
     self: ActorIndex,
   ): RecordChange[] | string {
-    const { key, nowMs, tally, visible } = state;
+    const { key, nowMs, stats, visible } = state;
     const edits = isReplaced ? this.cache.fieldsOf(key) : [...fields.values()];
     const written = edits.filter(({ value }) => value !== undefined);
     const size = this.cache.sizeOf(key) + unloaded;
@@ -356,9 +358,9 @@ export class CrdtCollections implements FieldListener {
       // The expiry of `RESTORE` must come after the timestamp of its last field.
       const lastMs = wallMsOf(lastStamp + changes.length + 2 + written.length);
       const atMs = expiryAtMs === NEVER ? NEVER : Math.max(expiryAtMs, lastMs + 1);
-      if (atMs !== pendingExpiryOf(tally ?? NO_EXPIRY, nowMs)) changes.push(this.#expiryChange(state, atMs));
+      if (atMs !== pendingExpiryOf(stats ?? NO_EXPIRY, nowMs)) changes.push(this.#expiryChange(state, atMs));
     }
-    for (const edit of tally === undefined ? written : edits) {
+    for (const edit of stats === undefined ? written : edits) {
       const change = this.#changeOf(state, edit);
       if (
         change?.mutation.kind === 'add' &&
@@ -379,19 +381,19 @@ export class CrdtCollections implements FieldListener {
    * - A replica is down, so nothing is swept, and expired fields have piled up while the key was recreated repeatedly.
    */
   #deletionsBefore(
-    { key, nowMs, tally, visible }: KeyState,
+    { key, nowMs, stats, visible }: KeyState,
     isReplaced: boolean,
     isOverwrite: boolean,
     written: readonly FieldEdit[],
   ): RecordChange[] {
     const { records } = this;
-    if (tally === undefined || !(isReplaced || visible.hidesOtherType || tally.expired > 0)) return [];
+    if (stats === undefined || !(isReplaced || visible.hidesOtherType || stats.expired > 0)) return [];
     const namesWith = (isIncrement: boolean): Buffer[] =>
       written.filter(({ origin }) => (origin !== undefined) === isIncrement).map(({ name }) => name);
     const toDelete = new Map<string, Buffer>();
-    const hasTooManyExpired = tally.expired > MAX_FIELDS && tally.expiredBeforeMs === tally.cutMs;
+    const hasTooManyExpired = stats.expired > MAX_FIELDS && stats.expiredBeforeMs === stats.cutoffMs;
     for (const field of isReplaced || visible.hidesOtherType || hasTooManyExpired ? records.fieldsOf(key) : []) {
-      const hasExpired = records.hasExpired(field, visible.cutMs);
+      const hasExpired = records.hasExpired(field, visible.cutoffMs);
       const isOfOtherType = !hasExpired && !records.isVisible(field, visible);
       if (isOfOtherType)
         this.#conflicts.add(field.fieldKey, this.#store.dotOf(field.ref), this.#store.valueOf(field.ref));
@@ -402,7 +404,7 @@ export class CrdtCollections implements FieldListener {
     for (const name of namesWith(true)) {
       const fieldKey = fieldKeyOf(key, name);
       const ref = records.find(fieldKey);
-      if (ref !== NO_RECORD && !this.#store.isTombstone(ref) && records.hasExpired({ name, ref }, visible.cutMs))
+      if (ref !== NO_RECORD && !this.#store.isTombstone(ref) && records.hasExpired({ name, ref }, visible.cutoffMs))
         toDelete.set(keyName(name), fieldKey);
     }
     return [...toDelete.values()].map(fieldKey => deletionOf(fieldKey, nowMs));

@@ -52,15 +52,15 @@ export class ExpiredCollections {
     let budget = RECORDS_PER_TICK;
     const lastUnits = workMeter.units + UNITS_PER_TICK;
     for (const key of index.findDue(nowMs, ENTRIES_PER_TICK)) {
-      const tally = index.tallyOf(key);
-      if (tally === undefined) continue;
-      if (tally.atMs !== NEVER && tally.atMs <= nowMs && !tally.hasPassed) this.#markExpired(key, nowMs);
+      const stats = index.statsOf(key);
+      if (stats === undefined) continue;
+      if (stats.atMs !== NEVER && stats.atMs <= nowMs && !stats.hasPassed) this.#markExpired(key, nowMs);
       else if (budget > 0 && workMeter.units < lastUnits) {
-        index.put(key, tally, nowMs + SWEEP_AFTER_MS);
+        index.put(key, stats, nowMs + SWEEP_AFTER_MS);
         const status = this.#sweep(key);
-        if (status === 'begun') budget -= 1 + Math.min(tally.expired, FIELDS_PER_SWEEP);
+        if (status === 'begun') budget -= 1 + Math.min(stats.expired, FIELDS_PER_SWEEP);
         if (status !== 'busy') continue;
-        index.put(key, tally, nowMs);
+        index.put(key, stats, nowMs);
         budget = 0;
       }
     }
@@ -68,12 +68,12 @@ export class ExpiredCollections {
 
   #markExpired(key: Buffer, nowMs: number): void {
     const { store, collections } = this.#keyspace;
-    const { isCounted } = collections.records.index!.tallyOf(key)!;
-    const tally = collections.stateOf(key, nowMs).tally!;
-    tally.hasPassed = 1;
+    const { isCounted } = collections.records.index!.statsOf(key)!;
+    const stats = collections.stateOf(key, nowMs).stats!;
+    stats.hasPassed = 1;
     // A key that keeps expiring must not postpone the sweep of its earlier fields each time.
-    const sinceMs = tally.unsweptCutMs || nowMs;
-    collections.records.index!.put(key, tally, Math.max(nowMs, sinceMs + SWEEP_AFTER_MS));
+    const sinceMs = stats.unsweptCutoffMs || nowMs;
+    collections.records.index!.put(key, stats, Math.max(nowMs, sinceMs + SWEEP_AFTER_MS));
     if (!isCounted) return;
     this.count++;
     store.watcher?.changed(slotOf(key), key);

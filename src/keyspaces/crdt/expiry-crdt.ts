@@ -1,15 +1,15 @@
 /**
- * The CRDT for the expiry of a collection: one last-writer-wins (LWW) register per *generation* of the key.
+ * The CRDT for the expiry of a collection: one last-writer-wins (LWW) register per *lifetime* of the key.
  *
- * `EXPIRE` and `PERSIST` overwrite the newest register. Once that register's time has passed, they open a new generation
+ * `EXPIRE` and `PERSIST` overwrite the newest register. Once that register's time has passed, they open a new lifetime
  * instead, because this node may have missed an extension, and overwriting it would expire live fields everywhere:
  *
- *     n1, n2   PEXPIREAT 3 │ PERSIST at 2                        generation 0: never
- *     n3                   │ partitioned   HSET, EXPIRE at 4     generation 4: cutoff 3
+ *     n1, n2   PEXPIREAT 3 │ PERSIST at 2                        lifetime 0: never
+ *     n3                   │ partitioned   HSET, EXPIRE at 4     lifetime 4: cutoff 3
  *
  * Replicas merge each register like any other record, and derive the key's expiry from the set of registers. The newest
- * write decides the TTL. The fields of an earlier generation are gone only if its last write had run out when the next
- * generation began, so they would also be gone had one node run all these writes in timestamp order. Above, the `PERSIST`
+ * write decides the TTL. The fields of an earlier lifetime are gone only if its last write had run out when the next
+ * lifetime began, so they would also be gone had one node run all these writes in timestamp order. Above, the `PERSIST`
  * revokes the cutoff. All times are Unix milliseconds.
  */
 import { type Stamp, wallMsOf } from '../../clock/hybrid-clock.ts';
@@ -19,43 +19,43 @@ export interface KeyExpiry {
   /** When this time comes, all fields written before it expire, seen by the writer or not. `NEVER` after `PERSIST`. */
   readonly atMs: number;
   /** Fields written before this time have already expired; 0 if there was no earlier expiry. */
-  readonly cutMs: number;
+  readonly cutoffMs: number;
 }
 
-/** One register. Its `cutMs` is the writer's view, and counts only while no earlier generation is stored. */
-export interface Generation extends KeyExpiry {
-  /** When it was opened; 0 for the first generation, which is the only one that 0.3.0 knows. */
+/** One register. Its `cutoffMs` is the writer's view, and counts only while no earlier lifetime is stored. */
+export interface Lifetime extends KeyExpiry {
+  /** When it was opened; 0 for the first lifetime, which is the only one that 0.3.0 knows. */
   readonly sinceMs: number;
-  /** Names the record: the `sinceMs` of the first generation that it has held. */
+  /** Names the record: the `sinceMs` of the first lifetime that it has held. */
   readonly register: number;
   readonly stamp: Stamp;
 }
 
-export const NO_EXPIRY: KeyExpiry = { atMs: NEVER, cutMs: 0 };
+export const NO_EXPIRY: KeyExpiry = { atMs: NEVER, cutoffMs: 0 };
 
 /** Neither registers nor tombstones are collected while a replica is down, so at this limit a register is reused. */
-export const MAX_GENERATIONS = 8;
+export const MAX_LIFETIMES = 8;
 
 const EXPIRY_BYTES = 16;
 
 /** @param sinceMs only for a reused register. */
-export function valueOfExpiry({ atMs, cutMs }: KeyExpiry, sinceMs?: number): Buffer {
+export function valueOfExpiry({ atMs, cutoffMs }: KeyExpiry, sinceMs?: number): Buffer {
   const value = Buffer.allocUnsafe(sinceMs === undefined ? EXPIRY_BYTES : EXPIRY_BYTES + 8);
   value.writeDoubleBE(atMs);
-  value.writeDoubleBE(cutMs, 8);
+  value.writeDoubleBE(cutoffMs, 8);
   if (sinceMs !== undefined) value.writeDoubleBE(sinceMs, EXPIRY_BYTES);
   return value;
 }
 
-export function generationIn(register: number, value: Buffer, stamp: Stamp): Generation {
+export function lifetimeIn(register: number, value: Buffer, stamp: Stamp): Lifetime {
   if (value.length < EXPIRY_BYTES) return { ...NO_EXPIRY, sinceMs: register, register, stamp };
   const sinceMs = value.length < EXPIRY_BYTES + 8 ? register : value.readDoubleBE(EXPIRY_BYTES);
-  return { atMs: value.readDoubleBE(), cutMs: value.readDoubleBE(8), sinceMs, register, stamp };
+  return { atMs: value.readDoubleBE(), cutoffMs: value.readDoubleBE(8), sinceMs, register, stamp };
 }
 
 /** Fields written before the returned time have expired. */
-export function cutOf({ atMs, cutMs }: KeyExpiry, nowMs: number): number {
-  return hasPassed(atMs, nowMs) ? atMs : cutMs;
+export function cutoffOf({ atMs, cutoffMs }: KeyExpiry, nowMs: number): number {
+  return hasPassed(atMs, nowMs) ? atMs : cutoffMs;
 }
 
 /** When the key will expire; `NEVER` if no expiry is pending. */
@@ -67,27 +67,27 @@ export function hasPassed(atMs: number, nowMs: number): boolean {
   return atMs !== NEVER && atMs <= nowMs;
 }
 
-export function newestFirst(generations: readonly Generation[]): readonly Generation[] {
-  return generations.toSorted((a, b) => b.stamp - a.stamp || b.sinceMs - a.sinceMs);
+export function newestFirst(lifetimes: readonly Lifetime[]): readonly Lifetime[] {
+  return lifetimes.toSorted((a, b) => b.stamp - a.stamp || b.sinceMs - a.sinceMs);
 }
 
 /** The expiry of a key with these registers. */
-export function resolveGenerations(generations: readonly Generation[]): KeyExpiry {
-  const { chain, cutMs } = chainOf(generations);
-  return { atMs: chain[0]?.atMs ?? NEVER, cutMs };
+export function resolveLifetimes(lifetimes: readonly Lifetime[]): KeyExpiry {
+  const { chain, cutoffMs } = chainOf(lifetimes);
+  return { atMs: chain[0]?.atMs ?? NEVER, cutoffMs };
 }
 
-/** Follows each generation to its predecessor, the last written among those opened earlier, until one had expired. */
-function chainOf(generations: readonly Generation[]): { chain: readonly Generation[]; cutMs: number } {
-  const chain: Generation[] = [];
-  for (const generation of newestFirst(generations)) {
+/** Follows each lifetime to its predecessor, the last written among those opened earlier, until one had expired. */
+function chainOf(lifetimes: readonly Lifetime[]): { chain: readonly Lifetime[]; cutoffMs: number } {
+  const chain: Lifetime[] = [];
+  for (const lifetime of newestFirst(lifetimes)) {
     const successor = chain.at(-1);
-    if (successor !== undefined && generation.sinceMs > successor.sinceMs) continue;
-    chain.push(generation);
-    if (successor !== undefined && hasPassed(generation.atMs, successor.sinceMs))
-      return { chain, cutMs: generation.atMs };
+    if (successor !== undefined && lifetime.sinceMs > successor.sinceMs) continue;
+    chain.push(lifetime);
+    if (successor !== undefined && hasPassed(lifetime.atMs, successor.sinceMs))
+      return { chain, cutoffMs: lifetime.atMs };
   }
-  return { chain, cutMs: chain.at(-1)?.cutMs ?? 0 };
+  return { chain, cutoffMs: chain.at(-1)?.cutoffMs ?? 0 };
 }
 
 /**
@@ -96,21 +96,22 @@ function chainOf(generations: readonly Generation[]): { chain: readonly Generati
  *
  * @param settledMs all replicas have the writes up to this time, and this node has what they wrote before receiving them.
  */
-export function obsoleteGenerations(
-  generations: readonly Generation[],
+export function obsoleteLifetimes(
+  lifetimes: readonly Lifetime[],
   settledMs: number,
   hasFields: boolean,
-): readonly Generation[] {
-  const known = generations.filter(({ sinceMs }) => sinceMs <= settledMs);
-  const { chain, cutMs } = chainOf(known);
+): readonly Lifetime[] {
+  const known = lifetimes.filter(({ sinceMs }) => sinceMs <= settledMs);
+  const { chain, cutoffMs } = chainOf(known);
   const [newest, oldest] = [chain[0], chain.at(-1)];
   if (newest === undefined || oldest === undefined) return [];
-  const settled = (list: readonly Generation[]): readonly Generation[] =>
+  const settled = (list: readonly Lifetime[]): readonly Lifetime[] =>
     list.filter(({ stamp }) => wallMsOf(stamp) <= settledMs);
   const isExpired = hasPassed(newest.atMs, settledMs);
-  if (generations.length === 1) return isExpired || (newest.atMs === NEVER && cutMs <= settledMs) ? settled(known) : [];
+  if (lifetimes.length === 1)
+    return isExpired || (newest.atMs === NEVER && cutoffMs <= settledMs) ? settled(known) : [];
   const unused = known.filter(each => (isExpired ? each !== newest : !chain.includes(each)));
   if (unused.length > 0) return settled(unused);
   // A register that revokes its successor's cutoff must stay.
-  return oldest !== newest && (!hasFields || chain.at(-2)!.cutMs <= cutMs) ? settled([oldest]) : [];
+  return oldest !== newest && (!hasFields || chain.at(-2)!.cutoffMs <= cutoffMs) ? settled([oldest]) : [];
 }

@@ -5,7 +5,7 @@ import { PageTable } from '../../data/collections/pages/page-table.ts';
 import { SLOT_COUNT, slotOf } from '../../redis/slots.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../store/record-store.ts';
 import { NEVER } from '../../store/records/record.ts';
-import { TALLY_BYTES, Tally } from './tally.ts';
+import { CollectionStats, STATS_BYTES } from './collection-stats.ts';
 
 const NO_NAMES = Buffer.alloc(0);
 
@@ -16,10 +16,10 @@ export const ALREADY_DUE = 1;
 const COMPACTED_PER_STEP = 500;
 
 /**
- * A local, in-memory index from each collection's key to its `Tally`, the names of its live records, and the time at
+ * A local, in-memory index from each collection's key to its `CollectionStats`, the names of its live records, and the time at
  * which it next expires or needs a sweep. It is neither replicated nor persisted.
  *
- * Each entry is a record in a separate store. Its value is the tally, followed by the names encoded as a Redis set.
+ * Each entry is a record in a separate store. Its value is the stats, followed by the names encoded as a Redis set.
  */
 export class FieldIndex implements CollectionRecords {
   readonly entries: RecordStore;
@@ -69,9 +69,9 @@ export class FieldIndex implements CollectionRecords {
   }
 
   /** Returns a copy; undefined if the key has no field records. */
-  tallyOf(key: Uint8Array): Tally | undefined {
+  statsOf(key: Uint8Array): CollectionStats | undefined {
     const ref = this.#find(key);
-    return ref === NO_RECORD ? undefined : this.#tallyAt(ref);
+    return ref === NO_RECORD ? undefined : this.#statsAt(ref);
   }
 
   /** The collection's hit counter. The key must have an entry. */
@@ -92,13 +92,13 @@ export class FieldIndex implements CollectionRecords {
   }
 
   /** The `register` of each of the key's live expiry registers. */
-  registersOf(key: Buffer, tally: Tally): readonly number[] {
-    if (!tally.hasGenerations) return tally.expiries === 0 ? [] : [0];
+  registersOf(key: Buffer, stats: CollectionStats): readonly number[] {
+    if (!stats.hasLifetimes) return stats.expiries === 0 ? [] : [0];
     const bytes = this.#registers.valueInPlace(this.#registers.find(slotOf(key), this.#registers.hashOf(key), key));
     return Array.from({ length: bytes.length / 8 }, (_, i) => bytes.readDoubleBE(8 * i));
   }
 
-  /** Replaces the list that `registersOf` has returned. The caller updates the tally. */
+  /** Replaces the list that `registersOf` has returned. The caller updates the stats. */
   setRegisters(key: Buffer, before: readonly number[], registers: readonly number[]): void {
     const [slot, hash] = [slotOf(key), this.#registers.hashOf(key)];
     this.#surplusIn[slot]! += registers.length - before.length;
@@ -118,23 +118,23 @@ export class FieldIndex implements CollectionRecords {
   }
 
   /**
-   * Stores the tally, or removes the entry if there are no records.
+   * Stores the stats, or removes the entry if there are no records.
    *
    * @param dueAtMs when `findDue` should return the key if it needs a sweep. Unchanged by default.
    */
-  put(key: Buffer, tally: Tally, dueAtMs?: number): void {
+  put(key: Buffer, stats: CollectionStats, dueAtMs?: number): void {
     const slot = slotOf(key);
     const hash = this.entries.hashOf(key);
     let ref = this.entries.find(slot, hash, key);
-    const before = ref === NO_RECORD ? undefined : this.#tallyAt(ref);
+    const before = ref === NO_RECORD ? undefined : this.#statsAt(ref);
     if (before !== undefined) this.#count(slot, before, -1);
-    if (tally.records === 0) return void this.entries.remove(slot, hash, key);
-    this.#count(slot, tally, 1);
-    if (ref === NO_RECORD) ref = this.#putValue(key, Buffer.alloc(TALLY_BYTES), NEVER);
-    tally.write(this.entries.valueInPlace(ref));
+    if (stats.records === 0) return void this.entries.remove(slot, hash, key);
+    this.#count(slot, stats, 1);
+    if (ref === NO_RECORD) ref = this.#putValue(key, Buffer.alloc(STATS_BYTES), NEVER);
+    stats.write(this.entries.valueInPlace(ref));
     const storedMs = this.entries.expiryAtMs(ref);
     const sweepAtMs = dueAtMs ?? (before?.needsSweep ? storedMs : ALREADY_DUE);
-    const atMs = tally.hasStaleExpiry ? sweepAtMs : tally.needsSweep ? Math.min(sweepAtMs, tally.atMs) : tally.atMs;
+    const atMs = stats.hasStaleExpiry ? sweepAtMs : stats.needsSweep ? Math.min(sweepAtMs, stats.atMs) : stats.atMs;
     if (atMs !== storedMs) this.entries.setExpiry(slot, hash, key, atMs, ++this.#version, this.#actor);
   }
 
@@ -145,7 +145,7 @@ export class FieldIndex implements CollectionRecords {
 
   dropSlot(slot: number): void {
     this.entries.scan(slot, 0, Number.POSITIVE_INFINITY, ref => {
-      this.#count(slot, this.#tallyAt(ref), -1);
+      this.#count(slot, this.#statsAt(ref), -1);
       const names = this.#namesAt(ref);
       if (names.length > 0) this.#names.replaced(names, undefined);
     });
@@ -185,9 +185,9 @@ export class FieldIndex implements CollectionRecords {
     const ref = this.#find(key);
     const held = this.entries.valueInPlace(ref);
     // A large set is a tree, whose root does not change.
-    if (names.compare(held, TALLY_BYTES) === 0) return;
+    if (names.compare(held, STATS_BYTES) === 0) return;
     const hits = this.entries.hitsOf(ref);
-    const value = Buffer.concat([held.subarray(0, TALLY_BYTES), names]);
+    const value = Buffer.concat([held.subarray(0, STATS_BYTES), names]);
     // A command counts as one hit, however many names it changes.
     this.entries.setHits(this.#putValue(key, value, this.entries.expiryAtMs(ref)), hits);
   }
@@ -197,23 +197,23 @@ export class FieldIndex implements CollectionRecords {
     return entries.putValue(slotOf(key), entries.hashOf(key), key, value, ++this.#version, this.#actor, dueAtMs);
   }
 
-  #count(slot: number, tally: Tally, change: 1 | -1): void {
-    const surplus = change * (tally.fields - (tally.isCounted ? 1 : 0));
+  #count(slot: number, stats: CollectionStats, change: 1 | -1): void {
+    const surplus = change * (stats.fields - (stats.isCounted ? 1 : 0));
     this.#surplusIn[slot]! += surplus;
     this.#surplus += surplus;
-    if (tally.isExpiring) this.#expiringCount += change;
-    this.#expiredBytes += change * tally.expiredBytes;
+    if (stats.isExpiring) this.#expiringCount += change;
+    this.#expiredBytes += change * stats.expiredBytes;
   }
 
   #find(key: Uint8Array): RecordRef {
     return this.entries.find(slotOf(key), this.entries.hashOf(key), key);
   }
 
-  #tallyAt(ref: RecordRef): Tally {
-    return Tally.read(this.entries.valueInPlace(ref));
+  #statsAt(ref: RecordRef): CollectionStats {
+    return CollectionStats.read(this.entries.valueInPlace(ref));
   }
 
   #namesAt(ref: RecordRef): Buffer {
-    return this.entries.valueInPlace(ref).subarray(TALLY_BYTES);
+    return this.entries.valueInPlace(ref).subarray(STATS_BYTES);
   }
 }

@@ -7,23 +7,23 @@ import { CRDT_TYPES, type CrdtType } from '../../store/records/value-type.ts';
  * apart.
  *
  *     name            value
- *     0               the key's expiry: `atMs` f64 · `cutMs` f64, and `sinceMs` f64 if the register was reused
- *     0 · number f64  the same for a later generation of the key (`expiry-crdt.ts`)
+ *     0               the key's expiry: `atMs` f64 · `cutoffMs` f64, and `sinceMs` f64 if the register was reused
+ *     0 · number f64  the same for a later lifetime of the key (`expiry-crdt.ts`)
  *     1 · field       the value of a hash field
  *     2 · member      empty: a set member
  *     3 · member      the score as text, which `ZINCRBY` increments like `INCRBYFLOAT`
  */
 
 export const EXPIRY_NAME = Buffer.of(0);
-const GENERATION_NAME_BYTES = 9;
+const LIFETIME_NAME_BYTES = 9;
 
 export function isExpiryName(name: Uint8Array): boolean {
-  return name[0] === 0 && (name.length === 1 || name.length === GENERATION_NAME_BYTES);
+  return name[0] === 0 && (name.length === 1 || name.length === LIFETIME_NAME_BYTES);
 }
 
 export function expiryNameOf(register: number): Buffer {
   if (register === 0) return EXPIRY_NAME;
-  const name = Buffer.alloc(GENERATION_NAME_BYTES);
+  const name = Buffer.alloc(LIFETIME_NAME_BYTES);
   name.writeDoubleBE(register, 1);
   return name;
 }

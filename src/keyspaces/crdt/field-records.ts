@@ -6,11 +6,11 @@ import { slotOf } from '../../redis/slots.ts';
 import type { FieldObserver } from '../../store/observers.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../store/record-store.ts';
 import { CRDT_TYPES, type CrdtType } from '../../store/records/value-type.ts';
-import { cutOf, type Generation, generationIn, resolveGenerations } from './expiry-crdt.ts';
+import { CollectionStats, type LiveRecord } from './collection-stats.ts';
+import { cutoffOf, type Lifetime, lifetimeIn, resolveLifetimes } from './expiry-crdt.ts';
 import { FieldBuckets, MAX_BUCKETS } from './field-buckets.ts';
 import { FieldIndex } from './field-index.ts';
 import { expiryNameOf, isExpiryName, registerIn, typeOfName } from './field-names.ts';
-import { type LiveRecord, Tally } from './tally.ts';
 
 /** A collection's record that is not a tombstone. Valid until the store changes. */
 export interface LiveField {
@@ -26,18 +26,18 @@ export interface VisibleRecords {
   readonly type: CrdtType | undefined;
   readonly size: number;
   /** The expiry cutoff: fields written before this time have expired. */
-  readonly cutMs: number;
+  readonly cutoffMs: number;
   /** Whether there are fields of another type that have not expired. */
   readonly hidesOtherType: boolean;
 }
 
-export const NOTHING_VISIBLE: VisibleRecords = { type: undefined, size: 0, cutMs: 0, hidesOtherType: false };
+export const NOTHING_VISIBLE: VisibleRecords = { type: undefined, size: 0, cutoffMs: 0, hidesOtherType: false };
 
 /** A key's state at one point in time. */
 export interface KeyState {
   readonly key: Buffer;
   readonly nowMs: number;
-  readonly tally: Tally | undefined;
+  readonly stats: CollectionStats | undefined;
   readonly visible: VisibleRecords;
 }
 
@@ -93,13 +93,13 @@ export class FieldRecords implements FieldObserver {
   }
 
   /** The key's live expiry registers. */
-  generationsOf(key: Buffer, tally: Tally | undefined): readonly Generation[] {
-    return tally === undefined ? [] : this.#index!.registersOf(key, tally).map(each => this.#generationAt(key, each));
+  lifetimesOf(key: Buffer, stats: CollectionStats | undefined): readonly Lifetime[] {
+    return stats === undefined ? [] : this.#index!.registersOf(key, stats).map(each => this.#lifetimeAt(key, each));
   }
 
-  #generationAt(key: Buffer, register: number): Generation {
+  #lifetimeAt(key: Buffer, register: number): Lifetime {
     const ref = this.find(fieldKeyOf(key, expiryNameOf(register)));
-    return generationIn(register, this.#store.valueInPlace(ref), this.#store.stampOf(ref));
+    return lifetimeIn(register, this.#store.valueInPlace(ref), this.#store.stampOf(ref));
   }
 
   /** Returns up to `limit` matching fields, and reads the index only until it has found them. */
@@ -116,9 +116,9 @@ export class FieldRecords implements FieldObserver {
   /** The record keys of the key's deleted fields. Tombstones are not indexed, so this scans the slot. */
   deletedOf(key: Uint8Array): readonly Buffer[] {
     const store = this.#store;
-    const tally = this.#index?.tallyOf(key);
+    const stats = this.#index?.statsOf(key);
     const fieldKeys: Buffer[] = [];
-    if (tally === undefined || tally.records === tally.fields + tally.expiries) return fieldKeys;
+    if (stats === undefined || stats.records === stats.fields + stats.expiries) return fieldKeys;
     store.scan(slotOf(key), 0, Number.POSITIVE_INFINITY, ref => {
       if (store.isTombstone(ref) && store.isField(ref)) fieldKeys.push(store.keyOf(ref));
     });
@@ -146,34 +146,34 @@ export class FieldRecords implements FieldObserver {
    * Clients see the unexpired fields. If nodes have concurrently created the key with different types, the type that
    * was written last wins.
    */
-  visibleOf(key: Buffer, tally: Tally | undefined, nowMs: number): VisibleRecords {
-    if (tally === undefined) return NOTHING_VISIBLE;
-    const cutMs = cutOf(tally, nowMs);
-    if (this.#countExpired(key, tally, cutMs)) this.#index!.put(key, tally);
-    const size = tally.fields - tally.expired;
-    if (size === 0) return { ...NOTHING_VISIBLE, cutMs };
-    if (tally.isOfOneType)
-      return { type: CRDT_TYPES.find(type => tally[type] > 0), size, cutMs, hidesOtherType: false };
+  visibleOf(key: Buffer, stats: CollectionStats | undefined, nowMs: number): VisibleRecords {
+    if (stats === undefined) return NOTHING_VISIBLE;
+    const cutoffMs = cutoffOf(stats, nowMs);
+    if (this.#countExpired(key, stats, cutoffMs)) this.#index!.put(key, stats);
+    const size = stats.fields - stats.expired;
+    if (size === 0) return { ...NOTHING_VISIBLE, cutoffMs };
+    if (stats.isOfOneType)
+      return { type: CRDT_TYPES.find(type => stats[type] > 0), size, cutoffMs, hidesOtherType: false };
     const store = this.#store;
-    const fields = this.fieldsOf(key).filter(field => !this.hasExpired(field, cutMs));
+    const fields = this.fieldsOf(key).filter(field => !this.hasExpired(field, cutoffMs));
     const isLater = (a: LiveField, b: LiveField): boolean =>
       (store.stampOf(a.ref) - store.stampOf(b.ref) || a.name[0]! - b.name[0]!) > 0;
     const type = typeOfName(fields.reduce((a, b) => (isLater(a, b) ? a : b)).name);
     const visible = fields.filter(({ name }) => typeOfName(name) === type);
-    return { type, size: visible.length, cutMs, hidesOtherType: visible.length < size };
+    return { type, size: visible.length, cutoffMs, hidesOtherType: visible.length < size };
   }
 
   /**
-   * Recounts `tally.expired`. Usually all fields have expired, and none is visited.
+   * Recounts `stats.expired`. Usually all fields have expired, and none is visited.
    *
-   * @returns whether the tally has changed.
+   * @returns whether the stats have changed.
    */
-  #countExpired(key: Buffer, tally: Tally, cutMs: number): boolean {
-    if (cutMs === tally.expiredBeforeMs) return false;
-    if (tally.lastWriteMs < cutMs) tally.expired = tally.fields;
-    else if (tally.expired > 0 || cutMs > tally.expiredBeforeMs)
-      tally.expired = this.fieldsOf(key).filter(field => this.hasExpired(field, cutMs)).length;
-    tally.expiredBeforeMs = cutMs;
+  #countExpired(key: Buffer, stats: CollectionStats, cutoffMs: number): boolean {
+    if (cutoffMs === stats.expiredBeforeMs) return false;
+    if (stats.lastWriteMs < cutoffMs) stats.expired = stats.fields;
+    else if (stats.expired > 0 || cutoffMs > stats.expiredBeforeMs)
+      stats.expired = this.fieldsOf(key).filter(field => this.hasExpired(field, cutoffMs)).length;
+    stats.expiredBeforeMs = cutoffMs;
     return true;
   }
 
@@ -182,12 +182,15 @@ export class FieldRecords implements FieldObserver {
     return this.liveOf(key).filter(({ name }) => typeOfName(name) !== undefined);
   }
 
-  isVisible(field: Pick<LiveField, 'name' | 'ref'>, { type, cutMs }: Pick<VisibleRecords, 'type' | 'cutMs'>): boolean {
-    return type !== undefined && typeOfName(field.name) === type && !this.hasExpired(field, cutMs);
+  isVisible(
+    field: Pick<LiveField, 'name' | 'ref'>,
+    { type, cutoffMs }: Pick<VisibleRecords, 'type' | 'cutoffMs'>,
+  ): boolean {
+    return type !== undefined && typeOfName(field.name) === type && !this.hasExpired(field, cutoffMs);
   }
 
-  hasExpired({ name, ref }: Pick<LiveField, 'name' | 'ref'>, cutMs: number): boolean {
-    return typeOfName(name) !== undefined && wallMsOf(this.#store.stampOf(ref)) < cutMs;
+  hasExpired({ name, ref }: Pick<LiveField, 'name' | 'ref'>, cutoffMs: number): boolean {
+    return typeOfName(name) !== undefined && wallMsOf(this.#store.stampOf(ref)) < cutoffMs;
   }
 
   // `FieldObserver`
@@ -203,30 +206,30 @@ export class FieldRecords implements FieldObserver {
     const before = this.#before;
     this.#before = undefined;
     this.#index ??= new FieldIndex(store);
-    const tally = this.#index.tallyOf(key) ?? new Tally();
+    const stats = this.#index.statsOf(key) ?? new CollectionStats();
     const live = this.#liveRecordAt(hash, ref);
     const value = live && store.valueInPlace(ref);
-    tally.records += (ref === NO_RECORD ? 0 : 1) - (before === undefined ? 0 : 1);
-    if (ref !== NO_RECORD) tally.newest = Math.max(tally.newest, store.newestStampOf(ref));
-    if (before?.live !== undefined) tally.remove(name, before.live);
-    if (live !== undefined) tally.add(name, live);
+    stats.records += (ref === NO_RECORD ? 0 : 1) - (before === undefined ? 0 : 1);
+    if (ref !== NO_RECORD) stats.newest = Math.max(stats.newest, store.newestStampOf(ref));
+    if (before?.live !== undefined) stats.remove(name, before.live);
+    if (live !== undefined) stats.add(name, live);
     for (const deleted of [before?.deleted, this.#tombstoneAt(hash, ref)])
-      if (deleted !== undefined) tally.toggleDeleted(deleted);
-    if (isExpiryName(name)) this.#expiryChanged(key, tally, registerIn(name), live !== undefined);
+      if (deleted !== undefined) stats.toggleDeleted(deleted);
+    if (isExpiryName(name)) this.#expiryChanged(key, stats, registerIn(name), live !== undefined);
     // The names are stored in the entry, which is created with the first record and removed with the last.
     if (live === undefined && before?.live !== undefined) this.#index.setName(key, name, false);
-    this.#index.put(key, tally);
+    this.#index.put(key, stats);
     if (live !== undefined && before?.live === undefined) this.#index.setName(key, name, true);
     if (this.#buckets.size > 0) this.#buckets.get(keyName(key))?.set(name, hash, live?.digest);
     this.#listener.fieldChanged(key, name, value, live?.writeMs ?? 0);
   }
 
-  #expiryChanged(key: Buffer, tally: Tally, register: number, isLive: boolean): void {
-    const before = this.#index!.registersOf(key, tally);
+  #expiryChanged(key: Buffer, stats: CollectionStats, register: number, isLive: boolean): void {
+    const before = this.#index!.registersOf(key, stats);
     const registers = [...before.filter(each => each !== register), ...(isLive ? [register] : [])];
     if (registers.length !== before.length) this.#index!.setRegisters(key, before, registers);
-    tally.setExpiry(resolveGenerations(registers.map(each => this.#generationAt(key, each))), registers);
-    this.#countExpired(key, tally, tally.hasPassed ? tally.atMs : tally.cutMs);
+    stats.setExpiry(resolveLifetimes(registers.map(each => this.#lifetimeAt(key, each))), registers);
+    this.#countExpired(key, stats, stats.hasPassed ? stats.atMs : stats.cutoffMs);
   }
 
   slotDropped(slot: number): void {

@@ -3,7 +3,7 @@ import { textOfUnits } from '../../redis/decimals.ts';
 import type { Mutation } from '../../store/operations/mutation.ts';
 import { unitsIn } from '../../store/records/counter-crdt.ts';
 import { DELETED, NEVER } from '../../store/records/record.ts';
-import type { Generation } from './expiry-crdt.ts';
+import type { Lifetime } from './expiry-crdt.ts';
 import { expiryNameOf, isExpiryName } from './field-names.ts';
 
 /** A change to the record of a field, of a collection's expiry, or of the key itself. */
@@ -42,7 +42,7 @@ export function expiryChangeOf(key: Uint8Array, register: number, value: Buffer,
   return writeOf(fieldKeyOf(key, expiryNameOf(register)), value, madeAtMs);
 }
 
-export function expiryDeletionOf(key: Uint8Array, { register }: Generation): RecordChange {
+export function expiryDeletionOf(key: Uint8Array, { register }: Lifetime): RecordChange {
   return deletionOf(fieldKeyOf(key, expiryNameOf(register)));
 }
 

@@ -2,8 +2,8 @@ import { slotOf } from '../../redis/slots.ts';
 import { NO_RECORD } from '../../store/record-store.ts';
 import { NEVER } from '../../store/records/record.ts';
 import type { StringsAndCollections } from '../crdt/all-keys.ts';
+import { CollectionStats } from '../crdt/collection-stats.ts';
 import { isExpiryName } from '../crdt/field-names.ts';
-import { Tally } from '../crdt/tally.ts';
 import type { VictimSource } from './clock-hand.ts';
 
 /** A record's share of its hash table, and its padding. */
@@ -34,7 +34,7 @@ export function sourcesOf(
   const others: VictimSource = {
     store: entries,
     candidateAt(slot, ref) {
-      const { fields, expiries, newest, atMs, lastWriteMs, bytes } = Tally.read(entries.valueInPlace(ref));
+      const { fields, expiries, newest, atMs, lastWriteMs, bytes } = CollectionStats.read(entries.valueInPlace(ref));
       if (fields + expiries === 0 || !isEvictable(slot) || mayLackFields(slot)) return undefined;
       const overhead = entries.bytesOf(ref) + (fields + expiries) * RECORD_OVERHEAD_BYTES;
       // Fields that were written after the expiry have no TTL.

@@ -1,5 +1,5 @@
 import { type Stamp, wallMsOf } from '../../clock/hybrid-clock.ts';
-import { cutOf, type Generation, generationIn, resolveGenerations } from '../../keyspaces/crdt/expiry-crdt.ts';
+import { cutoffOf, type Lifetime, lifetimeIn, resolveLifetimes } from '../../keyspaces/crdt/expiry-crdt.ts';
 import { expiryNameOf, fieldIn, isExpiryName, registerIn, typeOfName } from '../../keyspaces/crdt/field-names.ts';
 import type { KeyspacePolicy } from '../../keyspaces/policy.ts';
 import { clientKeyOf, fieldKeyOf, isFieldKey, nameIn } from '../../lib/field-key.ts';
@@ -92,7 +92,7 @@ export class FieldStores {
     this.#awaitedLosses = this.#awaitedLosses.filter(isDown);
   }
 
-  /** The first expiry register of the key, and those of later generations that these processes store. */
+  /** The first expiry register of the key, and those of later lifetimes that these processes store. */
   expiryRecordsOf({ key, expiry }: Collection, processes = this.#world.machines.running()): readonly SimKey[] {
     const names = processes.flatMap(each => recordsOf(each, key, true).filter(isExpiry)).map(({ name }) => name);
     return [...new Set([0, ...names.map(registerIn)])].map(register => {
@@ -109,8 +109,8 @@ export class FieldStores {
         this.#fail('misplaced', collection, `has fields on ${process.name}`);
     }
     const records = recordsOf(this.#ownersOf(collection)[0]!, collection.key);
-    const cutMs = cutOf(resolveGenerations(generationsIn(records)), this.#world.time.wallMs);
-    return contentsSince(cutMs, records, collection.type);
+    const cutoffMs = cutoffOf(resolveLifetimes(lifetimesIn(records)), this.#world.time.wallMs);
+    return contentsSince(cutoffMs, records, collection.type);
   }
 
   /**
@@ -122,19 +122,19 @@ export class FieldStores {
     const soonMs = world.machines.fastestWallMs() + CLOCKS_MS;
     const due = this.#collections.flatMap(collection => {
       const records = recordsOf(this.#ownersOf(collection)[0]!, collection.key);
-      const generations = generationsIn(records);
-      if (generations.length === 0) return [];
-      const expiry = resolveGenerations(generations);
+      const lifetimes = lifetimesIn(records);
+      if (lifetimes.length === 0) return [];
+      const expiry = resolveLifetimes(lifetimes);
       // A register that has revoked a cut stays as long as the fields that it has saved.
-      const hasRevoked = generations.some(({ cutMs }) => cutMs > expiry.cutMs) && generations.length > 1;
-      const cutMs = cutOf(expiry, soonMs);
-      return { collection, records, cutMs, isSpent: expiry.atMs === NEVER ? !hasRevoked : expiry.atMs <= soonMs };
+      const hasRevoked = lifetimes.some(({ cutoffMs }) => cutoffMs > expiry.cutoffMs) && lifetimes.length > 1;
+      const cutoffMs = cutoffOf(expiry, soonMs);
+      return { collection, records, cutoffMs, isSpent: expiry.atMs === NEVER ? !hasRevoked : expiry.atMs <= soonMs };
     });
-    for (const { collection, records, cutMs, isSpent } of due) {
+    for (const { collection, records, cutoffMs, isSpent } of due) {
       const { key, type } = collection;
       const isSwept = (): boolean =>
         this.#ownersOf(collection).every(owner =>
-          recordsOf(owner, key).every(each => (isExpiry(each) ? !isSpent : isSpent || each.writtenMs >= cutMs)),
+          recordsOf(owner, key).every(each => (isExpiry(each) ? !isSpent : isSpent || each.writtenMs >= cutoffMs)),
         );
       if (world.passUntil(isSwept, SWEEP_BOUND_MS) === undefined)
         return this.#fail('not-collected', collection, `still has what has expired after ${SWEEP_BOUND_MS} ms`);
@@ -145,7 +145,7 @@ export class FieldStores {
         const late = new Set(held.filter(({ stamp }) => !stamps.has(stamp)).map(({ name }) => String(name)));
         const isEarly = ({ name }: LiveRecord): boolean => !late.has(String(name));
         const contents = contentsOf(held.filter(isEarly), type);
-        const left = contentsSince(cutMs, records.filter(isEarly), type);
+        const left = contentsSince(cutoffMs, records.filter(isEarly), type);
         if (textOf(contents) === textOf(left)) continue;
         const kind = contents.size < left.size ? 'lost-write' : 'come-back';
         this.#fail(
@@ -174,13 +174,14 @@ export class FieldStores {
     };
     const names = (list: readonly { name: Buffer }[]): string => String(list.map(({ name }) => String(name)).sort());
     compare('index', names(records.liveOf(key.bytes)), names(live));
-    const tally = records.index?.tallyOf(key.bytes);
-    const since = (cutMs: number): LiveRecord[] => live.filter(each => !isExpiry(each) && each.writtenMs >= cutMs);
-    compare('tally', tally?.[type] ?? 0, held.size);
-    if (tally !== undefined)
-      compare('tally of unexpired fields', tally.fields - tally.expired, since(tally.expiredBeforeMs).length);
+    const stats = records.index?.statsOf(key.bytes);
+    const since = (cutoffMs: number): LiveRecord[] =>
+      live.filter(each => !isExpiry(each) && each.writtenMs >= cutoffMs);
+    compare('stats', stats?.[type] ?? 0, held.size);
+    if (stats !== undefined)
+      compare('stats of unexpired fields', stats.fields - stats.expired, since(stats.expiredBeforeMs).length);
     if (cache.find(key.bytes)?.type !== type) return;
-    const unexpired = contentsOf(since(cache.cutOf(key.bytes)!), type);
+    const unexpired = contentsOf(since(cache.cutoffOf(key.bytes)!), type);
     compare('cache', textOf(contentsOf(cache.fieldsOf(key.bytes), type)), textOf(unexpired));
   }
 
@@ -207,15 +208,15 @@ function recordsOf({ node }: SimProcess, { db, slot, bytes }: SimKey, withTombst
   return records;
 }
 
-function generationsIn(records: readonly LiveRecord[]): readonly Generation[] {
+function lifetimesIn(records: readonly LiveRecord[]): readonly Lifetime[] {
   return records
     .filter(isExpiry)
-    .map(({ name, value, stamp }) => generationIn(registerIn(name), Buffer.from(value!), stamp));
+    .map(({ name, value, stamp }) => lifetimeIn(registerIn(name), Buffer.from(value!), stamp));
 }
 
-function contentsSince(cutMs: number, records: readonly LiveRecord[], type: CrdtType): Contents {
+function contentsSince(cutoffMs: number, records: readonly LiveRecord[], type: CrdtType): Contents {
   return contentsOf(
-    records.filter(({ writtenMs }) => writtenMs >= cutMs),
+    records.filter(({ writtenMs }) => writtenMs >= cutoffMs),
     type,
   );
 }

@@ -34,7 +34,7 @@ export class KeyIndex {
   readonly #shrinkAt = new Map<number, number>();
   /** The last slot that `relocateTables` has visited. */
   #relocated = 0;
-  #generation = 0;
+  #changeCount = 0;
   /** A reusable view of the table being accessed. */
   readonly #table = new SlotTable();
 
@@ -62,8 +62,8 @@ export class KeyIndex {
   }
 
   /** Changes whenever cells may have moved. */
-  get generation(): number {
-    return this.#generation;
+  get changeCount(): number {
+    return this.#changeCount;
   }
 
   /** Records in the slot. */
@@ -148,7 +148,7 @@ export class KeyIndex {
       this.#resize(slot, count, 2 * this.#spillOf(slot));
     if (moved > MAX_SHIFT) this.#spread(slot, count);
     this.#counts[slot] = count;
-    this.#generation++;
+    this.#changeCount++;
     this.slots.add(slot);
   }
 
@@ -166,7 +166,7 @@ export class KeyIndex {
   /** Removes a cell, and the slot's table if it was the last one. */
   remove(slot: number, cell: number): void {
     this.#show(slot, this.#table).remove(cell);
-    this.#generation++;
+    this.#changeCount++;
     const count = --this.#counts[slot]!;
     if (count === 0) this.#memory.free(this.drop(slot));
     else if (count < EMPTIEST * this.#tables[2 * slot + 1]!) this.#shrink(slot, count);
@@ -190,7 +190,7 @@ export class KeyIndex {
     this.#tables[2 * slot + 1] = 0;
     this.#counts[slot] = 0;
     this.#shrinkAt.delete(slot);
-    this.#generation++;
+    this.#changeCount++;
     this.slots.delete(slot);
     return ref;
   }
@@ -223,7 +223,7 @@ export class KeyIndex {
     this.#tables.fill(0);
     this.#counts.fill(0);
     this.#shrinkAt.clear();
-    this.#generation++;
+    this.#changeCount++;
     this.slots.clear();
   }
 

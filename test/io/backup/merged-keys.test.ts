@@ -26,13 +26,13 @@ function deletionOf({ value: _, ...version }: Version): Version {
   return { ...version, expiryAtMs: DELETED };
 }
 
-function expiry(ms: number, atMs: number, cutMs = 0): Version {
+function expiry(ms: number, atMs: number, cutoffMs = 0): Version {
   return {
     db: 0,
     key: 'k',
     name: EXPIRY_NAME,
     stamp: at(ms),
-    value: valueOfExpiry({ atMs, cutMs }).toString('latin1'),
+    value: valueOfExpiry({ atMs, cutoffMs }).toString('latin1'),
   };
 }
 

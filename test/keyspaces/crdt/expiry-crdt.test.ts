@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
 import { stampAt } from '../../../src/clock/hybrid-clock.ts';
 import {
-  cutOf,
-  type Generation,
+  cutoffOf,
   hasPassed,
+  type Lifetime,
   newestFirst,
-  obsoleteGenerations,
-  resolveGenerations,
+  obsoleteLifetimes,
+  resolveLifetimes,
 } from '../../../src/keyspaces/crdt/expiry-crdt.ts';
 import { randomBelow, randomChance, randomElement } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
@@ -14,12 +14,12 @@ import { NEVER } from '../../../src/store/records/record.ts';
 import { SLOW } from '../../support/long.ts';
 
 /** A replica's registers, by number. */
-type Replica = Map<number, Generation>;
+type Replica = Map<number, Lifetime>;
 
 const START_MS = 1_800_000_000_000;
 const END_MS = START_MS + 60;
 
-function merge(into: Replica, from: Iterable<Generation>): void {
+function merge(into: Replica, from: Iterable<Lifetime>): void {
   for (const each of from) if (each.stamp > (into.get(each.register)?.stamp ?? 0)) into.set(each.register, each);
 }
 
@@ -28,57 +28,57 @@ function run(
   seed: number,
   syncChance: number,
   limit = Number.POSITIVE_INFINITY,
-): { merged: Generation[]; serialCuts: number[] } {
+): { merged: Lifetime[]; serialCutoffs: number[] } {
   const random = new SeededRandom(seed);
   const replicas: Replica[] = [new Map(), new Map(), new Map()];
-  const serialCuts = [0];
+  const serialCutoffs = [0];
   let serialAtMs = NEVER;
   for (let nowMs = START_MS; nowMs < END_MS; nowMs += 1 + randomBelow(random, 6)) {
     const replica = randomElement(random, replicas)!;
     for (const other of replicas) if (randomChance(random, syncChance)) merge(replica, other.values());
     const held = newestFirst([...replica.values()]);
-    const expiry = resolveGenerations(held);
+    const expiry = resolveLifetimes(held);
     const isOver = hasPassed(expiry.atMs, nowMs);
     const sinceMs = isOver ? nowMs : (held[0]?.sinceMs ?? 0);
     const opened = held.length < limit ? nowMs : held[limit >> 1]!.register;
     const register = isOver ? opened : (held[0]?.register ?? 0);
     const atMs = randomChance(random, 0.1) ? NEVER : nowMs + 1 + randomBelow(random, 15);
-    replica.set(register, { register, sinceMs, atMs, cutMs: cutOf(expiry, nowMs), stamp: stampAt(nowMs) });
-    if (hasPassed(serialAtMs, nowMs)) serialCuts.push(serialAtMs);
+    replica.set(register, { register, sinceMs, atMs, cutoffMs: cutoffOf(expiry, nowMs), stamp: stampAt(nowMs) });
+    if (hasPassed(serialAtMs, nowMs)) serialCutoffs.push(serialAtMs);
     serialAtMs = atMs;
   }
   const merged: Replica = new Map();
   for (const replica of replicas) merge(merged, replica.values());
-  return { merged: [...merged.values()], serialCuts };
+  return { merged: [...merged.values()], serialCutoffs };
 }
 
 const SEEDS = Array.from({ length: 2_000 }, (_, i) => i + 1);
 
 it('expires a key only where one node that ran all writes in timestamp order would', () => {
   for (const seed of SEEDS) {
-    const { merged, serialCuts } = run(seed, 0.2);
-    expect(serialCuts, `seed ${seed}`).toContain(resolveGenerations(merged).cutMs);
-    expect(resolveGenerations(merged.toReversed())).toEqual(resolveGenerations(merged));
+    const { merged, serialCutoffs } = run(seed, 0.2);
+    expect(serialCutoffs, `seed ${seed}`).toContain(resolveLifetimes(merged).cutoffMs);
+    expect(resolveLifetimes(merged.toReversed())).toEqual(resolveLifetimes(merged));
   }
 });
 
 it('expires a key exactly where that node would if every writer has seen all earlier writes', () => {
   for (const seed of SEEDS) {
-    const { merged, serialCuts } = run(seed, 1, 2 + (seed % 7));
-    expect(resolveGenerations(merged).cutMs, `seed ${seed}`).toBe(serialCuts.at(-1));
+    const { merged, serialCutoffs } = run(seed, 1, 2 + (seed % 7));
+    expect(resolveLifetimes(merged).cutoffMs, `seed ${seed}`).toBe(serialCutoffs.at(-1));
   }
 });
 
 it('expires no further field and keeps the TTL when obsolete registers are deleted, in any order', SLOW, () => {
   for (const seed of SEEDS) {
     let { merged } = run(seed, 0.2);
-    const before = resolveGenerations(merged);
+    const before = resolveLifetimes(merged);
     for (let steps = merged.length; steps > 0; steps--) {
-      const obsolete = obsoleteGenerations(merged, END_MS, true);
+      const obsolete = obsoleteLifetimes(merged, END_MS, true);
       for (const deleted of seed % 2 === 0 ? obsolete : obsolete.toReversed()) {
         merged = merged.filter(each => each !== deleted);
-        const after = resolveGenerations(merged);
-        expect(cutOf(after, END_MS), `seed ${seed}`).toBeLessThanOrEqual(cutOf(before, END_MS));
+        const after = resolveLifetimes(merged);
+        expect(cutoffOf(after, END_MS), `seed ${seed}`).toBeLessThanOrEqual(cutoffOf(before, END_MS));
         if (before.atMs > END_MS) expect(after.atMs).toBe(before.atMs);
       }
     }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { MAX_GENERATIONS } from '../../../src/keyspaces/crdt/expiry-crdt.ts';
+import { MAX_LIFETIMES } from '../../../src/keyspaces/crdt/expiry-crdt.ts';
 import { SLOW } from '../../support/long.ts';
 import { EVENTUAL } from '../leaderless/test-network.ts';
 import { CrdtNodes, pairs } from './crdt-nodes.ts';
@@ -113,14 +113,14 @@ describe.each([0, 2])('the expiry of a collection in database %i', db => {
       expect(nodes.expiryCount('n3', db, 'h')).toBe(1);
     });
 
-    it('keeps the extended generation only, however often it recreates the key', SLOW, () => {
+    it('keeps the extended lifetime only, however often it recreates the key', SLOW, () => {
       const nodes = new CrdtNodes();
       const client = nodes.client('n1', `SELECT ${db}`, 'HSET h old 1', 'PEXPIRE h 100');
       nodes.advance(200);
       for (const line of ['HSET h a 1', 'PEXPIRE h 1500']) client.call(line);
       nodes.advance(1_000);
       nodes.whileCut(db, (most, alone) => {
-        for (let round = 0; round < 3 * MAX_GENERATIONS; round++) {
+        for (let round = 0; round < 3 * MAX_LIFETIMES; round++) {
           expect(most.call('PEXPIRE h 1500')).toBe(':1');
           nodes.advance(1_000);
           for (const line of ['HSET h b 1', 'PEXPIRE h 500']) alone.call(line);
@@ -137,11 +137,11 @@ describe.each([0, 2])('the expiry of a collection in database %i', db => {
     const nodes = new CrdtNodes();
     nodes.disconnect('n3');
     const client = nodes.at('n1', db);
-    for (let round = 0; round < 3 * MAX_GENERATIONS; round++) {
+    for (let round = 0; round < 3 * MAX_LIFETIMES; round++) {
       nodes.advance(200);
       for (const line of ['SADD s m', 'PEXPIRE s 100']) client.call(line);
     }
-    expect([nodes.expiryCount('n1', db, 's'), client.call('DBSIZE')]).toEqual([MAX_GENERATIONS, ':1']);
+    expect([nodes.expiryCount('n1', db, 's'), client.call('DBSIZE')]).toEqual([MAX_LIFETIMES, ':1']);
     expect(nodes.nodes.get('n1')!.cluster!.databases.get(db)!.describe().tombstones).toBe(0);
     for (const line of ['SADD s other', 'PERSIST s']) client.call(line);
     nodes.connect('n3');
@@ -317,7 +317,7 @@ it('expired fields that wait for a member count as tombstones do', () => {
   expect(cluster!.hasTooManyTombstones).toBe(true);
 });
 
-it('a quorum read of one field finds the TTL of a generation that its coordinator has missed', () => {
+it('a quorum read of one field finds the TTL of a lifetime that its coordinator has missed', () => {
   const nodes = new CrdtNodes();
   const client = nodes.client('n1', 'SELECT 1', 'HSET h a 1', 'PEXPIRE h 100');
   nodes.advance(200);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { CollectionStats } from '../../../src/keyspaces/crdt/collection-stats.ts';
 import { FieldBuckets } from '../../../src/keyspaces/crdt/field-buckets.ts';
-import { Tally } from '../../../src/keyspaces/crdt/tally.ts';
 import { MessageType } from '../../../src/wire/message-type.ts';
 import type { Client } from '../../node/linked-nodes.ts';
 import { SLOW } from '../../support/long.ts';
@@ -100,7 +100,7 @@ it('a command on thousands of fields waits longer for its quorum than request-ti
 
 describe('a planted bug is detected in these replies', () => {
   it('a digest that treats different fields as equal', () => {
-    plant(Tally.prototype, 'digest', { get: () => [1, 1] });
+    plant(CollectionStats.prototype, 'digest', { get: () => [1, 1] });
     expect(replyAfterMissedWrites('HGET h b')).toBe('$-1');
   });
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Tally } from '../../../src/keyspaces/crdt/tally.ts';
+import { CollectionStats } from '../../../src/keyspaces/crdt/collection-stats.ts';
 import { FieldAcks } from '../../../src/keyspaces/leaderless/coordinator/field-acks.ts';
 import { SessionGuarantees } from '../../../src/keyspaces/leaderless/coordinator/session-guarantees.ts';
 import { UnsharedSlots } from '../../../src/keyspaces/leaderless/keyspace/sync-watermark.ts';
@@ -241,7 +241,7 @@ describe('a planted bug is detected in these replies', () => {
   });
 
   it('a digest without the deletions', () => {
-    plant(Tally.prototype, 'toggleDeleted', { value: () => {} });
+    plant(CollectionStats.prototype, 'toggleDeleted', { value: () => {} });
     expect(afterDeathOfOnlyDeletion()).toBe('a');
   });
 

@@ -55,15 +55,15 @@ export class FieldComparisons {
     done: FieldsReceiver,
   ): void {
     const { clock, stamps, epoch, codec, limits, send } = this.#context;
-    const { key, tally, visible } = keyspace.collections.stateOf(bytes, collectionTime(clock.wallMs(), stamps));
+    const { key, stats, visible } = keyspace.collections.stateOf(bytes, collectionTime(clock.wallMs(), stamps));
     const { type } = visible;
     // Whether the key exists depends on all fields, unless all replicas report that it does.
-    const isAgreed = !tally?.hasGenerations && others.every(({ summary }) => summary?.type === type);
+    const isAgreed = !stats?.hasLifetimes && others.every(({ summary }) => summary?.type === type);
     if (type !== undefined && wanted !== 'all' && isAgreed) {
       const names = wanted === undefined ? [] : namesIn(wanted, type);
       if (names !== undefined) return done([EXPIRY_NAME, ...names].map(name => fieldKeyOf(key, name)));
     }
-    const own = keyspace.collections.records.bucketsOf(key, bucketCountFor(tally?.fields ?? 0));
+    const own = keyspace.collections.records.bucketsOf(key, bucketCountFor(stats?.fields ?? 0));
     const { digests } = own;
     const fieldKeys = new Map<string, Buffer>();
     this.#polls.begin({
@@ -103,8 +103,8 @@ export function summaryOf(
   key: Uint8Array,
 ): FieldsSummary | undefined {
   if (!collections.has(slot, key)) return undefined;
-  const { tally, visible } = collections.stateOf(key, collectionTime(clock.wallMs(), stamps));
-  if (tally!.fields + tally!.expiries === 0) return undefined;
-  // The coordinator cannot guess the names of later generations. Without a type it compares all records.
-  return { digest: tally!.digest, type: tally!.hasGenerations ? undefined : visible.type };
+  const { stats, visible } = collections.stateOf(key, collectionTime(clock.wallMs(), stamps));
+  if (stats!.fields + stats!.expiries === 0) return undefined;
+  // The coordinator cannot guess the names of later lifetimes. Without a type it compares all records.
+  return { digest: stats!.digest, type: stats!.hasLifetimes ? undefined : visible.type };
 }

@@ -45,7 +45,7 @@ export class SessionGuarantees {
     if (minimum.stamp <= store.flushedUpTo) return true;
     if (fields.digest === undefined) return false;
     return (
-      minimum.actor === self || isSameDigest(fields.digest, collections.records.index?.tallyOf(here.key)?.digestOfAll)
+      minimum.actor === self || isSameDigest(fields.digest, collections.records.index?.statsOf(here.key)?.digestOfAll)
     );
   }
 

@@ -18,7 +18,7 @@ export function versionSeenHere(
   const ofRecord = seenIn(store, store.find(slot, store.hashOf(key), key));
   if (!keyspace.collections.has(slot, key)) return ofRecord;
   if (ofRecord !== undefined && ofRecord.absentAtMs > clock.wallMs()) return ofRecord;
-  const { newest, digestOfAll } = keyspace.collections.records.index!.tallyOf(key)!;
+  const { newest, digestOfAll } = keyspace.collections.records.index!.statsOf(key)!;
   const stamp = Math.max(newest, ofRecord?.expiryStamp ?? 0);
   const fields = { digest: digestOfAll, isShared: false };
   return { stamp, actor: self, expiryStamp: stamp, absentAtMs: Number.POSITIVE_INFINITY, fields };

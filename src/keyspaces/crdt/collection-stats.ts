@@ -5,7 +5,7 @@ import { CRDT_TYPES } from '../../store/records/value-type.ts';
 import type { KeyExpiry } from './expiry-crdt.ts';
 import { typeOfName } from './field-names.ts';
 
-/** What a live record contributes to a tally. */
+/** What a live record contributes to a collection's stats. */
 export interface LiveRecord {
   readonly digest: Digest;
   readonly bytes: number;
@@ -13,15 +13,15 @@ export interface LiveRecord {
   readonly writeMs: number;
 }
 
-export const TALLY_BYTES = 88;
+export const STATS_BYTES = 88;
 
-/** An aligned scratch buffer: a tally's bytes are unaligned in the store. */
-const BYTES = Buffer.alloc(TALLY_BYTES);
+/** An aligned scratch buffer: the stats' bytes are unaligned in the store. */
+const BYTES = Buffer.alloc(STATS_BYTES);
 const WORDS = new Uint32Array(BYTES.buffer, 0, 8);
 const DOUBLES = new Float64Array(BYTES.buffer, 32, 7);
 
 /** Aggregates of one collection's records, which answer most queries about the key without visiting its fields. */
-export class Tally implements KeyExpiry {
+export class CollectionStats implements KeyExpiry {
   /** Including tombstones. */
   records = 0;
   /** Live fields by type. */
@@ -34,8 +34,8 @@ export class Tally implements KeyExpiry {
   deletedWord = 0;
   /** The number of live expiry registers; 2 stands for two or more. */
   expiries = 0;
-  /** 1 if one of the registers belongs to a later generation than the first. */
-  hasGenerations = 0;
+  /** 1 if one of the registers belongs to a later lifetime than the first. */
+  hasLifetimes = 0;
   /** 1 once this node has detected that `atMs` has passed. */
   hasPassed = 0;
   bytes = 0;
@@ -45,38 +45,38 @@ export class Tally implements KeyExpiry {
   lastWriteMs = 0;
   /** The number of live fields written before `expiredBeforeMs`. */
   expired = 0;
-  /** The `cutMs` for which `expired` was last counted (`FieldRecords.visibleOf`). */
+  /** The `cutoffMs` for which `expired` was last counted (`FieldRecords.visibleOf`). */
   expiredBeforeMs = 0;
   atMs = NEVER;
-  cutMs = 0;
+  cutoffMs = 0;
   /**
-   * The earliest `cutMs` that is not yet swept; 0 if there is none. If a key expires and is recreated every second, its
+   * The earliest `cutoffMs` that is not yet swept; 0 if there is none. If a key expires and is recreated every second, its
    * latest cutoff is always too recent to sweep, but this one is not.
    */
-  unsweptCutMs = 0;
+  unsweptCutoffMs = 0;
 
-  static read(bytes: Buffer): Tally {
-    bytes.copy(BYTES, 0, 0, TALLY_BYTES);
-    const tally = new Tally();
-    tally.records = WORDS[0]!;
-    tally.hash = WORDS[1]!;
-    tally.set = WORDS[2]!;
-    tally.zset = WORDS[3]!;
-    tally.digestLow = WORDS[4]!;
-    tally.digestHigh = WORDS[5]!;
-    tally.deletedWord = WORDS[6]!;
-    tally.expiries = WORDS[7]! & 3;
-    tally.hasGenerations = (WORDS[7]! >> 2) & 1;
-    tally.hasPassed = (WORDS[7]! >> 3) & 1;
-    tally.expired = WORDS[7]! >>> 4;
-    tally.bytes = DOUBLES[0]!;
-    tally.newest = DOUBLES[1]!;
-    tally.expiredBeforeMs = DOUBLES[2]!;
-    tally.lastWriteMs = DOUBLES[3]!;
-    tally.atMs = DOUBLES[4]!;
-    tally.cutMs = DOUBLES[5]!;
-    tally.unsweptCutMs = DOUBLES[6]!;
-    return tally;
+  static read(bytes: Buffer): CollectionStats {
+    bytes.copy(BYTES, 0, 0, STATS_BYTES);
+    const stats = new CollectionStats();
+    stats.records = WORDS[0]!;
+    stats.hash = WORDS[1]!;
+    stats.set = WORDS[2]!;
+    stats.zset = WORDS[3]!;
+    stats.digestLow = WORDS[4]!;
+    stats.digestHigh = WORDS[5]!;
+    stats.deletedWord = WORDS[6]!;
+    stats.expiries = WORDS[7]! & 3;
+    stats.hasLifetimes = (WORDS[7]! >> 2) & 1;
+    stats.hasPassed = (WORDS[7]! >> 3) & 1;
+    stats.expired = WORDS[7]! >>> 4;
+    stats.bytes = DOUBLES[0]!;
+    stats.newest = DOUBLES[1]!;
+    stats.expiredBeforeMs = DOUBLES[2]!;
+    stats.lastWriteMs = DOUBLES[3]!;
+    stats.atMs = DOUBLES[4]!;
+    stats.cutoffMs = DOUBLES[5]!;
+    stats.unsweptCutoffMs = DOUBLES[6]!;
+    return stats;
   }
 
   write(bytes: Buffer): void {
@@ -88,7 +88,7 @@ export class Tally implements KeyExpiry {
       this.digestLow,
       this.digestHigh,
       this.deletedWord,
-      this.expiries | (this.hasGenerations << 2) | (this.hasPassed << 3) | (this.expired << 4),
+      this.expiries | (this.hasLifetimes << 2) | (this.hasPassed << 3) | (this.expired << 4),
     ]);
     DOUBLES.set([
       this.bytes,
@@ -96,8 +96,8 @@ export class Tally implements KeyExpiry {
       this.expiredBeforeMs,
       this.lastWriteMs,
       this.atMs,
-      this.cutMs,
-      this.unsweptCutMs,
+      this.cutoffMs,
+      this.unsweptCutoffMs,
     ]);
     bytes.set(BYTES);
   }
@@ -118,8 +118,10 @@ export class Tally implements KeyExpiry {
 
   /** Whether the key counts for `DBSIZE`. Like a string, it counts until this node detects its expiry. */
   get isCounted(): boolean {
-    const cutMs = this.hasPassed ? this.atMs : this.cutMs;
-    return cutMs === this.expiredBeforeMs ? this.fields > this.expired : this.fields > 0 && this.lastWriteMs >= cutMs;
+    const cutoffMs = this.hasPassed ? this.atMs : this.cutoffMs;
+    return cutoffMs === this.expiredBeforeMs
+      ? this.fields > this.expired
+      : this.fields > 0 && this.lastWriteMs >= cutoffMs;
   }
 
   /** Estimated bytes of the expired fields. */
@@ -138,7 +140,7 @@ export class Tally implements KeyExpiry {
 
   /** Whether the sweeper has something to delete: a spent expiry, or registers and fields from before the key was recreated. */
   get needsSweep(): boolean {
-    return this.hasStaleExpiry || this.expiries > 1 || (this.cutMs > 0 && this.expired > 0);
+    return this.hasStaleExpiry || this.expiries > 1 || (this.cutoffMs > 0 && this.expired > 0);
   }
 
   get isOfOneType(): boolean {
@@ -161,13 +163,13 @@ export class Tally implements KeyExpiry {
   }
 
   /** @param registers the `sinceMs` of each live register. */
-  setExpiry({ atMs, cutMs }: KeyExpiry, registers: readonly number[]): void {
+  setExpiry({ atMs, cutoffMs }: KeyExpiry, registers: readonly number[]): void {
     this.expiries = Math.min(registers.length, 2);
-    this.hasGenerations = registers.some(sinceMs => sinceMs > 0) ? 1 : 0;
+    this.hasLifetimes = registers.some(sinceMs => sinceMs > 0) ? 1 : 0;
     if (atMs !== this.atMs) this.hasPassed = 0;
     this.atMs = atMs;
-    this.cutMs = cutMs;
-    this.unsweptCutMs = Math.min(this.unsweptCutMs || cutMs, cutMs);
+    this.cutoffMs = cutoffMs;
+    this.unsweptCutoffMs = Math.min(this.unsweptCutoffMs || cutoffMs, cutoffMs);
   }
 
   #count(name: Uint8Array, { digest, bytes, writeMs }: LiveRecord, change: 1 | -1): void {
