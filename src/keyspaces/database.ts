@@ -1,4 +1,5 @@
 import type { Unavailable } from '../commands/core/context.ts';
+import type { KeyOperation } from '../commands/core/key-operation.ts';
 import type { ServerKeyspace } from '../commands/server-ports/keyspaces.ts';
 import type { ExplainSubject, ReplicaVersion } from '../commands/server-ports/replication.ts';
 import { globalLevelOf } from '../lib/replica-count.ts';
@@ -7,7 +8,6 @@ import { lastDbOf } from '../redis/databases.ts';
 import type { KeyWatcher } from '../store/observers.ts';
 import type { KeyPage, ScanPosition } from '../store/operations/key-page.ts';
 import type { Mutation } from '../store/operations/mutation.ts';
-import type { KeyOperation } from '../store/operations/operation.ts';
 import type { LiveValue, OutcomeSink } from '../store/operations/outcome.ts';
 import type { CrdtCollections } from './crdt/crdt-collections.ts';
 import type { Durability } from './durability.ts';

@@ -1,9 +1,9 @@
 import { EVENTS_OF_CLASS, type EventClass, eventsOf, type KeyEvent } from '../commands/core/key-events.ts';
+import type { KeyOperation } from '../commands/core/key-operation.ts';
 import type { Peer } from '../peers/peer.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { ChannelSpace } from '../redis/channel-space.ts';
 import { slotOf } from '../redis/slots.ts';
-import type { KeyOperation } from '../store/operations/operation.ts';
 import type { OutcomeSink } from '../store/operations/outcome.ts';
 
 /** The longest channel name that the bus can carry. A longer key gets no `__keyspace@` notification. */

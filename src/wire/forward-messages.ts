@@ -1,4 +1,6 @@
 import type { ActorIndex } from '../clock/actors.ts';
+import type { Call, KeyCall, KeyOperation } from '../commands/core/key-operation.ts';
+import { knownCommand } from '../data/command-lookup.ts';
 import { type ByteReader, MalformedMessageError } from '../lib/byte-reader.ts';
 import { ByteWriter } from '../lib/byte-writer.ts';
 import type { ReplicaCount } from '../lib/replica-count.ts';
@@ -6,7 +8,6 @@ import { parseUnits } from '../redis/decimals.ts';
 import { slotOf } from '../redis/slots.ts';
 import { DetachedValue } from '../store/operations/detached-value.ts';
 import type { ExpireCondition, Mutation } from '../store/operations/mutation.ts';
-import type { KeyCall, KeyOperation } from '../store/operations/operation.ts';
 import type { LiveValue, Outcome } from '../store/operations/outcome.ts';
 import { CRDT_TYPES, type CrdtType } from '../store/records/value-type.ts';
 import type { ActorCodec } from './actor-codec.ts';
@@ -343,12 +344,12 @@ function readNumber(input: ByteReader): string {
   return text;
 }
 
-function readCall(input: ByteReader): Pick<KeyCall, 'isWrite' | 'protocol' | 'args'> {
+function readCall(input: ByteReader): Call & Pick<KeyCall, 'isWrite'> {
   const isWrite = input.u8() === 1;
   const protocol = input.u8() === 3 ? 3 : 2;
   const args = Array.from({ length: input.count(4) }, () => input.bytes());
   if (args.length === 0) throw new MalformedMessageError('Cannot read a call: it has no command');
-  return { isWrite, protocol, args };
+  return { isWrite, protocol, command: knownCommand(args), args };
 }
 
 function readLiveValue(input: ByteReader): LiveValue | undefined {

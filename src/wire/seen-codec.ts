@@ -1,9 +1,9 @@
 import type { ActorIndex } from '../clock/actors.ts';
 import type { Stamp } from '../clock/hybrid-clock.ts';
+import type { SessionRequirement } from '../commands/core/key-operation.ts';
 import { type ByteReader, MalformedMessageError } from '../lib/byte-reader.ts';
 import { ByteWriter } from '../lib/byte-writer.ts';
 import { SLOT_COUNT } from '../redis/slots.ts';
-import type { SessionRequirement } from '../store/operations/operation.ts';
 import { NEVER } from '../store/records/record.ts';
 import type { SeenFields, SeenVersion } from '../store/records/seen-version.ts';
 import type { ActorCodec } from './actor-codec.ts';

@@ -81,7 +81,7 @@ export class FakeSession implements CommandContext {
     this.reply.array(commands.length);
     for (const args of commands) {
       this.args = args;
-      TABLE.resolve(this)?.run(this);
+      this.#dispatch();
     }
   }
 
@@ -92,7 +92,13 @@ export class FakeSession implements CommandContext {
   /** Runs a command without completing deferred replies. */
   start(...args: readonly Argument[]): void {
     this.args = args.map(argument => (typeof argument === 'string' ? Buffer.from(argument, 'latin1') : argument));
-    TABLE.resolve(this)?.run(this);
+    this.#dispatch();
+  }
+
+  #dispatch(): void {
+    const command = TABLE.resolve(this);
+    if (command?.isOnFields) this.keys.call(this.args);
+    else command?.run(this);
   }
 
   /** Completes deferred replies and returns all replies since the last call. */

@@ -1,4 +1,5 @@
 import { Actors } from '../../src/clock/actors.ts';
+import type { KeyOperation } from '../../src/commands/core/key-operation.ts';
 import type { ServerKeyspace } from '../../src/commands/server-ports/keyspaces.ts';
 import type { ReplicaVersion } from '../../src/commands/server-ports/replication.ts';
 import { CrdtCollections } from '../../src/keyspaces/crdt/crdt-collections.ts';
@@ -12,7 +13,6 @@ import type { Peer } from '../../src/peers/peer.ts';
 import { slotOf } from '../../src/redis/slots.ts';
 import { DetachedValue } from '../../src/store/operations/detached-value.ts';
 import { END_OF_KEYS, type KeyPage } from '../../src/store/operations/key-page.ts';
-import type { KeyOperation } from '../../src/store/operations/operation.ts';
 import { type LiveValue, type OutcomeSink, WRITTEN } from '../../src/store/operations/outcome.ts';
 import { RecordStore } from '../../src/store/record-store.ts';
 import { ConflictJournal } from '../../src/store/records/conflict-journal.ts';

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { ANY_LENGTH } from '../../src/commands/core/key-operation.ts';
 import { EMPTY_DIGEST } from '../../src/digest/contribution.ts';
 import { slotOf } from '../../src/redis/slots.ts';
-import { ANY_LENGTH } from '../../src/store/operations/operation.ts';
 import { BatchedReadWriter } from '../../src/wire/batch-messages.ts';
 import { ConvergenceReply, ConvergenceRequest } from '../../src/wire/convergence-messages.ts';
 import { Flushed, LatestStampReply, LatestStampRequest } from '../../src/wire/flush-messages.ts';

@@ -24,6 +24,8 @@ export class RegisteredCommand implements CommandSpec {
   readonly hasKeys: boolean;
   /** Whether the command runs on the replicas when the client has selected a strong keyspace. */
   readonly isReplicated: boolean;
+  /** Whether other keyspaces run it too, at one replica of its CRDT collections (`runOnFields`) instead of with `run`. */
+  readonly isOnFields: boolean;
   /** Whether the replicas of a strong keyspace can run the command, at least in a script. */
   readonly isReplicable: boolean;
   /** Where the command runs in a transaction of a strong keyspace. */
@@ -75,6 +77,7 @@ export class RegisteredCommand implements CommandSpec {
     const isElsewhere = this.#keyCountAt !== undefined || this.#optionalKeyIndexes !== undefined;
     this.hasKeys = (keys.first > 0 || isElsewhere) && !definition.keyFlags?.includes('not_key');
     this.isReplicated = scope === 'keys' || scope === 'dataset' || scope === 'databases' || scope === 'scripts';
+    this.isOnFields = definition.crdt === true && (scope === 'dataset' || scope === 'databases');
     this.isReplicable = scope !== 'connection' || definition.runOnReplica !== undefined;
     const needsNode = scope === 'connection' || scope === 'channels';
     this.inTransaction = this.fullName === 'select' ? 'both' : needsNode ? 'node' : 'replicas';
@@ -136,7 +139,7 @@ export class RegisteredCommand implements CommandSpec {
     return arity < 0 ? argumentCount >= -arity : argumentCount === arity;
   }
 
-  /** Runs the command on the client's node. */
+  /** Runs the command on the client's node. Not for one that `isOnFields`. */
   run(context: CommandContext<Server>): void {
     this.#run(context);
   }
@@ -200,7 +203,6 @@ function handlerOnNode(definition: Command): (context: CommandContext<Server>) =
   if (definition.scope === 'scripts')
     return definition.runWithoutScripts ?? (({ reply }) => reply.error(NEEDS_SCRIPTS));
   if (definition.scope !== 'dataset' && definition.scope !== 'databases') return definition.run;
-  if (definition.crdt) return ({ args, keys }) => keys.call(args);
   const error = needsStrong(definition.name.toUpperCase());
   return ({ reply }) => reply.error(error);
 }

@@ -1,6 +1,6 @@
+import type { Call } from '../../commands/core/key-operation.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
 import { keyName } from '../../redis/key-name.ts';
-import type { Call } from '../../store/operations/operation.ts';
 import { NO_RECORD, type RecordStore } from '../../store/record-store.ts';
 import type { CrdtType } from '../../store/records/value-type.ts';
 import type { CachedField, CollectionCache } from './collection-cache.ts';

@@ -1,14 +1,13 @@
 import type { CommandFailed } from '../../commands/core/command-failures.ts';
 import type { KeyEvent } from '../../commands/core/key-events.ts';
+import type { Call } from '../../commands/core/key-operation.ts';
 import { CommandEvents } from '../../data/command-events.ts';
-import { knownCommand } from '../../data/command-lookup.ts';
 import { NEWEST_VERSION } from '../../data/command-version.ts';
 import { Dataset } from '../../data/dataset.ts';
 import { Executor, SLICE_SIZE } from '../../data/executor.ts';
 import { keyName } from '../../redis/key-name.ts';
 import { BlockPool } from '../../resp/block-pool.ts';
 import { ReplyWriter } from '../../resp/reply-writer.ts';
-import type { Call } from '../../store/operations/operation.ts';
 import type { LiveValue } from '../../store/operations/outcome.ts';
 import type { RecordStore } from '../../store/record-store.ts';
 import { NEVER } from '../../store/records/record.ts';
@@ -177,10 +176,9 @@ export class CollectionCache {
   }
 
   /** Runs a command on hashes, sets or sorted sets to completion. */
-  run({ args, protocol }: Call, nowMs: number, wantsEvents = false): Run {
+  run({ command, args, protocol }: Call, nowMs: number, wantsEvents = false): Run {
     const keys = this.#executor;
     const reply = this.#reply;
-    const command = knownCommand(args);
     const server = { wallMs: () => nowMs, wallMicros: () => 1000 * nowMs };
     const context = { args, reply, keys, server, keyspace: { countSteps: () => {} } };
     reply.protocol = protocol;

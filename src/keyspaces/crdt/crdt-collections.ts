@@ -3,7 +3,7 @@ import { type HybridClock, type Stamp, stampAt, wallMsOf } from '../../clock/hyb
 import { isKeyword } from '../../commands/core/arguments.ts';
 import { type CommandFailed, RETHROW } from '../../commands/core/command-failures.ts';
 import type { KeyEvent } from '../../commands/core/key-events.ts';
-import { knownCommand } from '../../data/command-lookup.ts';
+import type { Call, KeyCall } from '../../commands/core/key-operation.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { keyName } from '../../redis/key-name.ts';
@@ -11,7 +11,6 @@ import { slotOf } from '../../redis/slots.ts';
 import { DetachedValue } from '../../store/operations/detached-value.ts';
 import { TOO_MANY_COUNTER_ACTORS } from '../../store/operations/increment.ts';
 import type { Mutation } from '../../store/operations/mutation.ts';
-import type { Call, KeyCall } from '../../store/operations/operation.ts';
 import type { LiveValue, Outcome } from '../../store/operations/outcome.ts';
 import { NO_RECORD, type RecordStore } from '../../store/record-store.ts';
 import type { ConflictJournal } from '../../store/records/conflict-journal.ts';
@@ -183,7 +182,7 @@ export class CrdtCollections implements FieldListener {
     self: ActorIndex,
     wantsEvents: boolean,
   ): Effect {
-    if (call.args.length > MAX_ARGUMENTS && mayGrow(call)) return refusal(TOO_MANY_FIELDS);
+    if (call.args.length > MAX_ARGUMENTS && call.command?.mayGrow) return refusal(TOO_MANY_FIELDS);
     const state = this.stateOf(call.key, time.nowMs);
     if (state.visible.type !== undefined) this.records.index!.countHit(call.key);
     const effect = this.#run(call, string, state, time.lastStamp, self, wantsEvents);
@@ -432,12 +431,8 @@ function exceededLimit({ key, visible }: KeyState, written: readonly FieldEdit[]
 }
 
 /** Whether the call is `RESTORE … REPLACE`, which also stores the results of multi-key commands. */
-function overwrites({ args }: Call): boolean {
-  return isKeyword(args[0]!, 'restore') && args.slice(4).some(option => isKeyword(option, 'replace'));
-}
-
-function mayGrow({ args }: Call): boolean {
-  return knownCommand(args)?.has('denyoom') === true;
+function overwrites({ command, args }: Call): boolean {
+  return command?.fullName === 'restore' && args.slice(4).some(option => isKeyword(option, 'replace'));
 }
 
 function refusal(error: string): Effect {

@@ -1,5 +1,6 @@
+import type { Call } from '../../commands/core/key-operation.ts';
+import { knownCommand } from '../../data/command-lookup.ts';
 import { DOLLAR, MINUS } from '../../resp/ascii.ts';
-import type { Call } from '../../store/operations/operation.ts';
 import type { Outcome } from '../../store/operations/outcome.ts';
 import type { CollectionCache } from './collection-cache.ts';
 import type { KeyEdits } from './edit-recorder.ts';
@@ -71,8 +72,9 @@ function followUpOf(cache: CollectionCache, { key, isReplaced, fields }: KeyEdit
   return { key, args: [...callOf(command, key).args, ...edits.map(({ name }) => fieldIn(name))], adds };
 }
 
-function callOf(...args: readonly (string | number | Buffer)[]): Call {
-  return { args: args.map(each => (Buffer.isBuffer(each) ? each : Buffer.from(String(each)))), protocol: 3 };
+function callOf(...parts: readonly (string | number | Buffer)[]): Call {
+  const args = parts.map(each => (Buffer.isBuffer(each) ? each : Buffer.from(String(each))));
+  return { command: knownCommand(args), args, protocol: 3 };
 }
 
 /** The payload of an encoded bulk string; undefined for a RESP3 null. */

@@ -1,6 +1,5 @@
 import { type KeyPositions, keyIndexes } from '../../commands/core/description.ts';
-import { knownCommand } from '../../data/command-lookup.ts';
-import type { Call } from '../../store/operations/operation.ts';
+import type { Call } from '../../commands/core/key-operation.ts';
 import type { CrdtType } from '../../store/records/value-type.ts';
 import { nameOf } from './field-names.ts';
 import { MAX_FIELD_BYTES, MAX_FIELDS } from './limits.ts';
@@ -33,7 +32,7 @@ const DELETIONS = new Map<string | undefined, CrdtType>([
 
 /** The record names that `HDEL`, `SREM` or `ZREM` deletes, whether or not they exist. Undefined as for `namesIn`. */
 export function namesDeletedBy(call: Call): readonly Buffer[] | undefined {
-  const type = DELETIONS.get(knownCommand(call.args)?.fullName);
+  const type = DELETIONS.get(call.command?.fullName);
   return type && namesIn(call, type);
 }
 
@@ -41,26 +40,27 @@ export function namesDeletedBy(call: Call): readonly Buffer[] | undefined {
  * The record names that a call may access if its key has this type. Undefined if it may access any field, or names more
  * than `MAX_FIELDS`.
  */
-export function namesIn({ args }: Call, type: CrdtType): readonly Buffer[] | undefined {
-  const positions = positionsIn(args);
+export function namesIn(call: Call, type: CrdtType): readonly Buffer[] | undefined {
+  const { args } = call;
+  const positions = positionsIn(call);
   if (positions === undefined || args.length > positions.first + positions.step * MAX_FIELDS) return undefined;
   const fields = keyIndexes(positions, args.length).map(index => args[index]!);
   return fields.filter(({ length }) => length <= MAX_FIELD_BYTES).map(field => nameOf(type, field));
 }
 
 /** Whether the call accesses only the fields that it names. */
-export function namesFields({ args }: Call): boolean {
-  return positionsIn(args) !== undefined;
+export function namesFields(call: Call): boolean {
+  return positionsIn(call) !== undefined;
 }
 
 /** Whether the call only returns the size of a collection of this type. */
-export function isSizeQuery({ args }: Call, type: CrdtType): boolean {
-  return args.length === 2 && knownCommand(args)?.fullName === SIZE_COMMANDS[type];
+export function isSizeQuery({ command, args }: Call, type: CrdtType): boolean {
+  return args.length === 2 && command?.fullName === SIZE_COMMANDS[type];
 }
 
 /** The last argument of `ZADD` and `GEOADD` is a member, whatever their options. */
-function positionsIn(args: readonly Buffer[]): KeyPositions | undefined {
-  const command = knownCommand(args)?.fullName;
-  if (command === 'zadd') return at(3 + (args.length % 2), -1, 2);
-  return command === 'geoadd' ? at(2 + (args.length % 3), -1, 3) : POSITIONS.get(command);
+function positionsIn({ command, args }: Call): KeyPositions | undefined {
+  const name = command?.fullName;
+  if (name === 'zadd') return at(3 + (args.length % 2), -1, 2);
+  return name === 'geoadd' ? at(2 + (args.length % 3), -1, 3) : POSITIONS.get(name);
 }

@@ -1,4 +1,5 @@
 import type { Unavailable } from '../../commands/core/context.ts';
+import type { KeyOperation } from '../../commands/core/key-operation.ts';
 import type { ServerKeyspace } from '../../commands/server-ports/keyspaces.ts';
 import type { ExplainSubject, ReplicaVersion } from '../../commands/server-ports/replication.ts';
 import type { Peer } from '../../peers/peer.ts';
@@ -7,7 +8,6 @@ import { slotOf } from '../../redis/slots.ts';
 import type { KeyWatcher } from '../../store/observers.ts';
 import type { KeyPage, ScanPosition } from '../../store/operations/key-page.ts';
 import type { Mutation } from '../../store/operations/mutation.ts';
-import type { KeyOperation } from '../../store/operations/operation.ts';
 import { type LiveValue, OUT_OF_MEMORY, type OutcomeSink, outOfMemoryOn } from '../../store/operations/outcome.ts';
 import { StoredValue } from '../../store/operations/stored-value.ts';
 import { NEVER } from '../../store/records/record.ts';

@@ -1,4 +1,5 @@
 import { NO_STAMP } from '../../clock/hybrid-clock.ts';
+import { isWrite, type KeyOperation } from '../../commands/core/key-operation.ts';
 import type { QuarantinedRecord } from '../../commands/server-ports/replication.ts';
 import { assert } from '../../lib/assert.ts';
 import { clientKeyOf } from '../../lib/field-key.ts';
@@ -6,7 +7,6 @@ import type { Steps } from '../../lib/steps.ts';
 import type { Peer } from '../../peers/peer.ts';
 import { Placement } from '../../placement/placement.ts';
 import type { NodeName } from '../../ports/outbox.ts';
-import { isWrite, type KeyOperation } from '../../store/operations/operation.ts';
 import type { OutcomeSink } from '../../store/operations/outcome.ts';
 import type { Topology } from '../../topology/topology.ts';
 import { MessageType } from '../../wire/message-type.ts';

@@ -1,5 +1,6 @@
 import { stampAt, wallMsOf } from '../../clock/hybrid-clock.ts';
 import type { Unavailable } from '../../commands/core/context.ts';
+import { isWrite, type KeyCall, type KeyOperation } from '../../commands/core/key-operation.ts';
 import type { ServerKeyspace } from '../../commands/server-ports/keyspaces.ts';
 import type { ExplainSubject, ReplicaVersion } from '../../commands/server-ports/replication.ts';
 import type { Peer } from '../../peers/peer.ts';
@@ -7,7 +8,6 @@ import { slotOf } from '../../redis/slots.ts';
 import type { KeyWatcher } from '../../store/observers.ts';
 import type { KeyPage, ScanPosition } from '../../store/operations/key-page.ts';
 import { bytesToAdmit, type Mutation } from '../../store/operations/mutation.ts';
-import { isWrite, type KeyCall, type KeyOperation } from '../../store/operations/operation.ts';
 import {
   hasType,
   type LiveValue,

@@ -1,6 +1,7 @@
 import type { ActorIndex } from '../../clock/actors.ts';
 import { NO_STAMP, type Stamp, wallMsOf } from '../../clock/hybrid-clock.ts';
 import type { Dot } from '../../clock/version-vector.ts';
+import type { KeyCall } from '../../commands/core/key-operation.ts';
 import { Histogram } from '../../lib/histogram.ts';
 import { SLOT_COUNT, slotOf } from '../../redis/slots.ts';
 import { MAX_INLINE_VALUE } from '../../store/memory/record-layout.ts';
@@ -8,7 +9,6 @@ import { DetachedValue } from '../../store/operations/detached-value.ts';
 import { TOO_MANY_COUNTER_ACTORS, unitsOf } from '../../store/operations/increment.ts';
 import { FIRST_POSITION, type ScanPosition, scanPositionOf, slotAt } from '../../store/operations/key-page.ts';
 import { asOf, conditionHolds, type Mutation, refusalOf, resolveExpiry } from '../../store/operations/mutation.ts';
-import type { KeyCall } from '../../store/operations/operation.ts';
 import type { LiveValue, Outcome } from '../../store/operations/outcome.ts';
 import { StoredValue } from '../../store/operations/stored-value.ts';
 import { NO_RECORD, RecordStore } from '../../store/record-store.ts';

@@ -1,6 +1,6 @@
+import type { KeyCall } from '../../commands/core/key-operation.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
 import { keyName } from '../../redis/key-name.ts';
-import type { KeyCall } from '../../store/operations/operation.ts';
 import type { Effect } from '../crdt/crdt-collections.ts';
 import { MAX_COLLECTION_KEY_BYTES } from '../crdt/limits.ts';
 import { namesDeletedBy } from '../crdt/named-fields.ts';

@@ -1,3 +1,5 @@
+import { ANY_LENGTH } from '../../commands/core/key-operation.ts';
+import { knownCommand } from '../../data/command-lookup.ts';
 import type { KeyedDatabase } from '../../keyspaces/database.ts';
 import { CopyError, type CopyStep } from '../../keyspaces/keyspace-copy.ts';
 import type { EncodedKey } from '../../rdb/file-output.ts';
@@ -6,7 +8,6 @@ import { ENCODING, stringOf } from '../../rdb/value-output.ts';
 import { slotOf } from '../../redis/slots.ts';
 import { DOLLAR, LF } from '../../resp/ascii.ts';
 import { END_OF_KEYS, FIRST_POSITION, type ScanPosition } from '../../store/operations/key-page.ts';
-import { ANY_LENGTH } from '../../store/operations/operation.ts';
 import { isCollection, type Outcome } from '../../store/operations/outcome.ts';
 import { NEVER } from '../../store/records/record.ts';
 import { errorOf } from '../sessions/pending-operations.ts';
@@ -134,7 +135,8 @@ export class ScannedKeys {
       const { value } = new Payload(Buffer.from(bulk));
       done({ key, expiryAtMs: expiryOf(outcome), encoding: value[0]!, parts: [value.subarray(1)] });
     };
-    const call = { kind: 'call', args: [DUMP, key], protocol: 2, isWrite: false } as const;
+    const args = [DUMP, key];
+    const call = { kind: 'call', command: knownCommand(args), args, protocol: 2, isWrite: false } as const;
     this.#database.run({ ...call, db, slot: slotOf(key), key, need, readNeed: need }, { complete });
   }
 

@@ -1,9 +1,10 @@
+import type { Call } from '../../commands/core/key-operation.ts';
+import { knownCommand } from '../../data/command-lookup.ts';
 import type { CrdtCollections } from '../../keyspaces/crdt/crdt-collections.ts';
 import { MAX_ELEMENTS_OF_COMMAND, TOO_MANY_ELEMENTS } from '../../keyspaces/crdt/limits.ts';
 import { type Copy, dumpOf, type FollowUp, runOnCopies } from '../../keyspaces/crdt/multi-key-commands.ts';
 import { forEachLimit } from '../../lib/for-each-limit.ts';
 import { MINUS } from '../../resp/ascii.ts';
-import type { Call } from '../../store/operations/operation.ts';
 import { isFailure, type Outcome, type OutcomeSink } from '../../store/operations/outcome.ts';
 import { NEVER } from '../../store/records/record.ts';
 
@@ -51,7 +52,7 @@ function runFollowUps(
   sink: OutcomeSink,
 ): void {
   if (first === undefined) return sink.complete(outcome);
-  host.run(first.key, first.args && { args: first.args, protocol: 2 }, true, {
+  host.run(first.key, first.args && { command: knownCommand(first.args), args: first.args, protocol: 2 }, true, {
     complete: written => {
       if (isFailure(written) || (written.status === 'replied' && written.reply[0] === MINUS)) sink.complete(written);
       else runFollowUps(host, rest, outcome, sink);

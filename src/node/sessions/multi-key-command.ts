@@ -1,7 +1,7 @@
 import { replyTooLong } from '../../commands/core/errors.ts';
+import { isWrite, type KeyOperation, valueBytesOf } from '../../commands/core/key-operation.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import { DetachedValue } from '../../store/operations/detached-value.ts';
-import { isWrite, type KeyOperation, valueBytesOf } from '../../store/operations/operation.ts';
 import { isCollection, type Outcome, type OutcomeSink, READ_NOTHING } from '../../store/operations/outcome.ts';
 import type { SlotCounts } from './slot-counts.ts';
 

@@ -9,6 +9,8 @@ import type {
   WritesReply,
   Written,
 } from '../../commands/core/context.ts';
+import { ANY_LENGTH, type Call, type KeyOperation } from '../../commands/core/key-operation.ts';
+import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { MAX_KEYS_OF_COMMAND, TOO_MANY_KEYS } from '../../keyspaces/crdt/limits.ts';
 import { type KeyedDatabase, NEEDS_PEERS } from '../../keyspaces/database.ts';
 import type { SessionState } from '../../keyspaces/session-state.ts';
@@ -19,7 +21,6 @@ import { keyName } from '../../redis/key-name.ts';
 import { slotOf } from '../../redis/slots.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { Mutation } from '../../store/operations/mutation.ts';
-import { ANY_LENGTH, type Call, type KeyOperation } from '../../store/operations/operation.ts';
 import { isFailure, type Outcome, type OutcomeSink, WRITTEN } from '../../store/operations/outcome.ts';
 import { NEVER } from '../../store/records/record.ts';
 import { WRONG_TYPE } from '../../store/records/value-type.ts';
@@ -167,7 +168,7 @@ export class SessionKeys implements CrdtKeys {
   ): void {
     const pending = this.#replies.defer();
     const pause = (command: PausedCommand): void => this.pause(command);
-    const call = forCollection && this.#callOf(forCollection, pending);
+    const call = forCollection && this.#callOf(this.#table.lookupCall(forCollection)!, forCollection, pending);
     const onCollection = call ?? (() => pending.fill(reply => reply.error(WRONG_TYPE)));
     const read = new PendingLongRead(pending, begin, this.#counters, pause, onCollection);
     this.#run(readOf(this.#connection, slotOf(key), key, ANY_LENGTH), read);
@@ -212,14 +213,13 @@ export class SessionKeys implements CrdtKeys {
     this.#runAll(slots, operationOf, (reply, outcomes) => project(reply, outcomes as readonly Written[]));
   }
 
-  call(args: readonly Buffer[]): void {
-    this.#callOf(args, this.#replies.defer())();
+  call(args: readonly Buffer[], command = this.#table.lookupCall(args)!): void {
+    this.#callOf(command, args, this.#replies.defer())();
   }
 
   /** Returns a function that runs the command with the connection's current settings, even if called later. */
-  #callOf(args: readonly Buffer[], pending: PendingReply): () => void {
-    const command = this.#table.lookupCall(args)!;
-    const call = { args, protocol: this.#connection.protocol };
+  #callOf(command: RegisteredCommand, args: readonly Buffer[], pending: PendingReply): () => void {
+    const call = { command, args, protocol: this.#connection.protocol };
     const host = this.#collectionsHost();
     const named = command.keyIndexes(args).map(index => args[index]!);
     const keys = named.length === 1 ? named : [...new Map(named.map(key => [keyName(key), key])).values()];
@@ -318,8 +318,19 @@ function callOf(
   call: Call,
   isWrite: boolean,
 ): KeyOperation {
-  const { args, protocol } = call;
-  return { kind: 'call', db, slot: slotOf(key), key, args, protocol, isWrite, need: writeCount, readNeed: readCount };
+  const { command, args, protocol } = call;
+  return {
+    kind: 'call',
+    db,
+    slot: slotOf(key),
+    key,
+    command,
+    args,
+    protocol,
+    isWrite,
+    need: writeCount,
+    readNeed: readCount,
+  };
 }
 
 /** A loop, because `Uint16Array.from` takes ten times as long. */

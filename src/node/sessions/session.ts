@@ -371,6 +371,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     const errorsBefore = this.errorReplies;
     try {
       if (command.isReplicated && this.strong !== undefined) this.#strong.run(args, command);
+      else if (command.isOnFields) this.keys.call(args, command);
       else command.run(this);
     } catch (error) {
       this.#replies.failCurrent(this.failed(args, error));

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../src/clock/actors.ts';
+import { knownCommand } from '../../../src/data/command-lookup.ts';
 import { CrdtCollections } from '../../../src/keyspaces/crdt/crdt-collections.ts';
 import { nameOf } from '../../../src/keyspaces/crdt/field-names.ts';
 import { fieldKeyOf } from '../../../src/lib/field-key.ts';
@@ -89,7 +90,7 @@ class Replica {
     const args = line.split(' ').map(word => Buffer.from(word));
     const call = { kind: 'call', db: 0, slot: SLOT, key: KEY, args, protocol: 2, isWrite: true } as const;
     return this.#collections.call(
-      { ...call, need: 1, readNeed: 1 },
+      { ...call, command: knownCommand(args), need: 1, readNeed: 1 },
       undefined,
       { nowMs: 1, lastStamp: 0 },
       actors.intern(this.#name),

@@ -106,7 +106,16 @@ const EXAMPLES: Readonly<Record<string, () => Encoded>> = {
     return forward.encodeReply(7, { status: 'written', applied: true, before: undefined, seen: { version } }, 0);
   },
   'forward of a call': () =>
-    forward.encodeForward(7, n1, 1, { kind: 'call', db: 0, slot, key, need: 1, readNeed: 1, ...call }),
+    forward.encodeForward(7, n1, 1, {
+      kind: 'call',
+      db: 0,
+      slot,
+      key,
+      need: 1,
+      readNeed: 1,
+      command: undefined,
+      ...call,
+    }),
   'reply to a call': () =>
     forward.encodeReply(7, { status: 'replied', reply: Buffer.from(':1\r\n'), expiryAtMs: 0 }, 0),
   'read reply with fields': () =>

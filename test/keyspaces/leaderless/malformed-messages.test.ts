@@ -2,11 +2,11 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../src/clock/actors.ts';
 import { MAX_STAMP } from '../../../src/clock/hybrid-clock.ts';
+import type { KeyOperation } from '../../../src/commands/core/key-operation.ts';
+import { ANY_LENGTH } from '../../../src/commands/core/key-operation.ts';
 import { ByteReader, MalformedMessageError } from '../../../src/lib/byte-reader.ts';
 import { slotOf } from '../../../src/redis/slots.ts';
 import { DetachedValue } from '../../../src/store/operations/detached-value.ts';
-import type { KeyOperation } from '../../../src/store/operations/operation.ts';
-import { ANY_LENGTH } from '../../../src/store/operations/operation.ts';
 import { NEVER, type StoredRecord } from '../../../src/store/records/record.ts';
 import { BatchedReadWriter, BatchedWritesWriter, decodeBatchedWrites } from '../../../src/wire/batch-messages.ts';
 import { ConvergenceReply, ConvergenceRequest } from '../../../src/wire/convergence-messages.ts';
@@ -193,7 +193,15 @@ const samples = (): readonly Buffer[] => {
     () => layouts.out.encode(LatestStampRequest, { id: 1, epoch: 1, db: 1 }),
     () => layouts.out.encode(LatestStampReply, { id: 1, stamp: 7, counts: true }),
     () => layouts.out.encode(Flushed, { db: 1, wantsAnswer: true, flush: RECORD.dot }),
-    () => forward.out.encodeForward(1, 0, 1, { ...set, kind: 'call', isWrite: true, protocol: 3, args: [KEY, KEY] }),
+    () =>
+      forward.out.encodeForward(1, 0, 1, {
+        ...set,
+        kind: 'call',
+        command: undefined,
+        isWrite: true,
+        protocol: 3,
+        args: [KEY, KEY],
+      }),
     () => layouts.out.encode(CompareFields, { id: 1, epoch: 1, db: 1, key: KEY, digests: [[1, 2]] }),
     () => layouts.out.encode(DifferingFields, { id: 1, buckets: [3], fields: [{ name: KEY, digest: [1, 2] }] }),
   ];

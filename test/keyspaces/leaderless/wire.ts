@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { Actors } from '../../../src/clock/actors.ts';
 import { MAX_STAMP } from '../../../src/clock/hybrid-clock.ts';
+import type { KeyOperation } from '../../../src/commands/core/key-operation.ts';
 import { ByteReader } from '../../../src/lib/byte-reader.ts';
 import { slotOf } from '../../../src/redis/slots.ts';
 import { bytesOf, DetachedValue } from '../../../src/store/operations/detached-value.ts';
 import type { Mutation } from '../../../src/store/operations/mutation.ts';
-import type { KeyOperation } from '../../../src/store/operations/operation.ts';
 import type { LiveValue, Outcome } from '../../../src/store/operations/outcome.ts';
 import { NEVER, type StoredRecord } from '../../../src/store/records/record.ts';
 import { BatchMessages } from '../../../src/wire/batch-messages.ts';

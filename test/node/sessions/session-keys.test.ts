@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { ANY_LENGTH } from '../../../src/commands/core/key-operation.ts';
 import { slotOf } from '../../../src/redis/slots.ts';
 import { DetachedValue } from '../../../src/store/operations/detached-value.ts';
-import { ANY_LENGTH } from '../../../src/store/operations/operation.ts';
 import { READ_NOTHING, WRITTEN } from '../../../src/store/operations/outcome.ts';
 import { StoredValue } from '../../../src/store/operations/stored-value.ts';
 import { NEVER } from '../../../src/store/records/record.ts';

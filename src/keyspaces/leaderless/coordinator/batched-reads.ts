@@ -1,7 +1,7 @@
+import type { ReadOperation } from '../../../commands/core/key-operation.ts';
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { MIN_HEDGE_DELAY_MS } from '../../../peers/latency.ts';
 import type { Peer } from '../../../peers/peer.ts';
-import type { ReadOperation } from '../../../store/operations/operation.ts';
 import type { OutcomeSink } from '../../../store/operations/outcome.ts';
 import { StoredValue } from '../../../store/operations/stored-value.ts';
 import { MAX_EXPECTED } from '../../../store/record-store.ts';

@@ -1,5 +1,12 @@
 import { nodeOfActor } from '../../../clock/actors.ts';
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
+import {
+  isWrite,
+  type KeyCall,
+  type KeyOperation,
+  needsNoReplica,
+  type WriteOperation,
+} from '../../../commands/core/key-operation.ts';
 import { DetachedValue } from '../../../store/operations/detached-value.ts';
 import { TOO_MANY_COUNTER_ACTORS } from '../../../store/operations/increment.ts';
 import {
@@ -10,13 +17,6 @@ import {
   refusalOf,
   resolveExpiry,
 } from '../../../store/operations/mutation.ts';
-import {
-  isWrite,
-  type KeyCall,
-  type KeyOperation,
-  needsNoReplica,
-  type WriteOperation,
-} from '../../../store/operations/operation.ts';
 import { type LiveValue, type Outcome, type OutcomeSink, WRITTEN } from '../../../store/operations/outcome.ts';
 import { NO_RECORD } from '../../../store/record-store.ts';
 import { NEVER } from '../../../store/records/record.ts';

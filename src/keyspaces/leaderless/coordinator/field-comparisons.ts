@@ -1,9 +1,9 @@
+import type { Call } from '../../../commands/core/key-operation.ts';
 import { fieldKeyOf } from '../../../lib/field-key.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import { Polls } from '../../../peers/polls.ts';
 import { keyName } from '../../../redis/key-name.ts';
 import { slotOf } from '../../../redis/slots.ts';
-import type { Call } from '../../../store/operations/operation.ts';
 import { CompareFields, DifferingFields } from '../../../wire/field-messages.ts';
 import type { FieldsSummary } from '../../../wire/replica-messages.ts';
 import { collectionTime } from '../../crdt/crdt-collections.ts';

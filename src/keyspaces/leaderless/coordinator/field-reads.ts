@@ -3,8 +3,8 @@
  * fields that differ, and each is read like a key of its own.
  */
 import { nodeOfActor } from '../../../clock/actors.ts';
+import type { SessionRequirement } from '../../../commands/core/key-operation.ts';
 import { forEachLimit } from '../../../lib/for-each-limit.ts';
-import type { SessionRequirement } from '../../../store/operations/operation.ts';
 import { isSameDigest } from '../../crdt/field-buckets.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { type OtherFields, summaryOf } from './field-comparisons.ts';

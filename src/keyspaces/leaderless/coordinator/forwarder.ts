@@ -1,8 +1,3 @@
-import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
-import { milliseconds } from '../../../lib/milliseconds.ts';
-import { bytesTransferredIn, transferMs } from '../../../lib/transfer-ms.ts';
-import { MIN_HEDGE_DELAY_MS } from '../../../peers/latency.ts';
-import { maxRoundTripMs, type Peer } from '../../../peers/peer.ts';
 import {
   ANY_LENGTH,
   isAtLocalLevel,
@@ -11,7 +6,12 @@ import {
   needsLocalQuorum,
   needsNoReplica,
   valueBytesOf,
-} from '../../../store/operations/operation.ts';
+} from '../../../commands/core/key-operation.ts';
+import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
+import { milliseconds } from '../../../lib/milliseconds.ts';
+import { bytesTransferredIn, transferMs } from '../../../lib/transfer-ms.ts';
+import { MIN_HEDGE_DELAY_MS } from '../../../peers/latency.ts';
+import { maxRoundTripMs, type Peer } from '../../../peers/peer.ts';
 import {
   isFailure,
   OUT_OF_MEMORY,

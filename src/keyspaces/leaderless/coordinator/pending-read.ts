@@ -1,5 +1,5 @@
+import type { ReadOperation } from '../../../commands/core/key-operation.ts';
 import type { Digest } from '../../../digest/contribution.ts';
-import type { ReadOperation } from '../../../store/operations/operation.ts';
 import type { LiveValue } from '../../../store/operations/outcome.ts';
 import { NO_RECORD, type RecordRef } from '../../../store/record-store.ts';
 import { type KnownVersion, storedVersionOf } from '../../../store/records/versions.ts';

@@ -1,10 +1,10 @@
+import type { ReadOperation } from '../../../commands/core/key-operation.ts';
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { milliseconds } from '../../../lib/milliseconds.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
 import { MIN_HEDGE_DELAY_MS } from '../../../peers/latency.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import { DetachedValue } from '../../../store/operations/detached-value.ts';
-import type { ReadOperation } from '../../../store/operations/operation.ts';
 import {
   type LiveValue,
   type Outcome,

@@ -1,4 +1,4 @@
-import type { KeyOperation } from '../../../store/operations/operation.ts';
+import type { KeyOperation } from '../../../commands/core/key-operation.ts';
 import { isFailure, type Outcome, type OutcomeSink } from '../../../store/operations/outcome.ts';
 import type { SeenVersion } from '../../../store/records/seen-version.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';

@@ -1,7 +1,7 @@
 import type { Unavailable } from '../../../commands/core/context.ts';
+import type { KeyOperation } from '../../../commands/core/key-operation.ts';
 import { forEachLimit } from '../../../lib/for-each-limit.ts';
 import { slotOf } from '../../../redis/slots.ts';
-import type { KeyOperation } from '../../../store/operations/operation.ts';
 import { hasType, type Outcome, type OutcomeSink } from '../../../store/operations/outcome.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../../src/clock/actors.ts';
+import { ANY_LENGTH } from '../../../../src/commands/core/key-operation.ts';
 import { MAX_PAYLOAD_BYTES } from '../../../../src/io/bus/frame.ts';
 import type { DurabilityMode } from '../../../../src/keyspaces/policy.ts';
 import { slotOf } from '../../../../src/redis/slots.ts';
-import { ANY_LENGTH } from '../../../../src/store/operations/operation.ts';
 import { ForwardMessages } from '../../../../src/wire/forward-messages.ts';
 import { LONG_MESSAGE_BYTES } from '../../../../src/wire/message-type.ts';
 import { RecordCodec } from '../../../../src/wire/record-codec.ts';

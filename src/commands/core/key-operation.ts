@@ -1,8 +1,9 @@
 import type { ActorIndex } from '../../clock/actors.ts';
 import type { Stamp } from '../../clock/hybrid-clock.ts';
 import { isLocalLevel, type ReplicaCount } from '../../lib/replica-count.ts';
-import type { SeenVersion } from '../records/seen-version.ts';
-import { type Mutation, needsRead } from './mutation.ts';
+import { type Mutation, needsRead } from '../../store/operations/mutation.ts';
+import type { SeenVersion } from '../../store/records/seen-version.ts';
+import type { RegisteredCommand } from './registered-command.ts';
 
 /** One client operation on one key, with the R and W of its connection. */
 export type KeyOperation = ReadOperation | WriteOperation | KeyCall;
@@ -54,6 +55,8 @@ export interface WriteOperation extends OperationBase {
 
 /** A command on hashes, sets or sorted sets, as the client sent it. */
 export interface Call {
+  /** Looked up once, where the call enters this node. Undefined if a peer has sent a command that this node lacks. */
+  readonly command: RegisteredCommand | undefined;
   readonly args: readonly Buffer[];
   /** The RESP version of the reply. */
   readonly protocol: 2 | 3;
