@@ -10,6 +10,7 @@ import { type Reply, sendRequests } from './resp-client.ts';
 import { waitUntilRedundant } from './safe-restart.ts';
 import type { Shell } from './shell.ts';
 import { AccessDenied, stopCauseOf } from './stateful-set.ts';
+import { errorCodeOf } from './transient-errors.ts';
 
 const TIMEOUT_MS = 30_000;
 const POLL_MS = 250;
@@ -86,7 +87,7 @@ async function advance(
     (await sendRequests(address, [...authRequests(address, password), request], TIMEOUT_MS)).at(-1);
   // Until it has read its disk, a member does not know that it is one.
   const read = await call('EXISTS', 'coterie-probe');
-  if (read instanceof Error && read.message.startsWith('LOADING')) return 'the node is loading its data';
+  if (errorCodeOf(read!) === 'LOADING') return 'the node is loading its data';
   const nodes = await listNodes(address, password, TIMEOUT_MS);
   const self = nodes.find(node => node.get('myself') === 'yes');
   const [name, ring] = [self?.get('name'), self?.get('ring') ?? 'none'];

@@ -114,9 +114,13 @@ export async function sendRequests(
   }
 }
 
+export function firstErrorIn(replies: readonly Reply<unknown>[]): Error | undefined {
+  return replies.find(reply => reply instanceof Error);
+}
+
 /** The replies, if none is an error. @throws the first error */
 export function throwOnError<Text>(replies: readonly Reply<Text>[]): readonly Reply<Text>[] {
-  const error = replies.find(reply => reply instanceof Error);
+  const error = firstErrorIn(replies);
   if (error !== undefined) throw error;
   return replies;
 }
@@ -125,4 +129,10 @@ export function throwOnError<Text>(replies: readonly Reply<Text>[]): readonly Re
 export function textOf(reply: Reply<Buffer>): Reply {
   if (Array.isArray(reply)) return reply.map(textOf);
   return (reply instanceof Buffer ? reply.toString() : reply) as Reply;
+}
+
+/** @param map a flat list of names and values. */
+export function fieldOf(map: Reply, name: string): Reply | undefined {
+  const list = map as readonly Reply[];
+  return list[list.findIndex((each, i) => i % 2 === 0 && each === name) + 1];
 }

@@ -7,7 +7,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { authRequests, type Endpoint } from './endpoint.ts';
 import { listNodes, type NodeEntry, statusOf } from './node-list.ts';
-import { type Reply, sendRequests, throwOnError } from './resp-client.ts';
+import { fieldOf, type Reply, sendRequests, throwOnError } from './resp-client.ts';
 
 const TIMEOUT_MS = 5_000;
 const POLL_MS = 1_000;
@@ -87,10 +87,4 @@ async function listGroups(address: Endpoint, password: string): Promise<GroupEnt
       applied: Number(fieldOf(member, 'applied')),
     })),
   }));
-}
-
-/** @param map a flat list of names and values. */
-function fieldOf(map: Reply, name: string): Reply | undefined {
-  const list = map as readonly Reply[];
-  return list[list.findIndex((each, i) => i % 2 === 0 && each === name) + 1];
 }

@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { postponed } from '../../src/cli/data-transfer/aof/postponed-expiry.ts';
-import { CheckpointedWriter } from '../../src/cli/data-transfer/follow/checkpointed-writer.ts';
+import { CheckpointStore } from '../../src/cli/data-transfer/follow/checkpoint-store.ts';
 import { ClusterConnection } from '../../src/cli/data-transfer/follow/cluster-connection.ts';
 import { ReplicaLink } from '../../src/cli/data-transfer/follow/replica-link.ts';
 import { parseRedisUrl } from '../../src/cli/data-transfer/redis-url.ts';
@@ -36,12 +36,12 @@ beforeEach(() => target.flushall());
 
 describe('A batch of an import', () => {
   const CHECKPOINT = { format: 1, source: 's', databases: [], phase: 'snapshot', hasExpiries: false } as const;
-  const increment = (writer: CheckpointedWriter) => writer.commit([['INCR', 'n']], { ...CHECKPOINT, databases: [] });
+  const increment = (writer: CheckpointStore) => writer.commit([['INCR', 'n']], { ...CHECKPOINT, databases: [] });
 
-  async function writerAt(port: number): Promise<CheckpointedWriter> {
+  async function writerAt(port: number): Promise<CheckpointStore> {
     const connection = new ClusterConnection({ host: '127.0.0.1', port }, '', 0, () => {});
     onTestFinished(() => connection.close());
-    const writer = new CheckpointedWriter(connection, 0, 0);
+    const writer = new CheckpointStore(connection, 0, 0);
     await writer.open();
     return writer;
   }
@@ -95,6 +95,21 @@ describe('A batch of an import', () => {
   it('does not run after another importer has taken over', async () => {
     const first = await writerAt(port);
     await increment(first);
+    await increment(await writerAt(port));
+    await expect(increment(first)).rejects.toThrow('belongs to another import now');
+    expect(await target.get('n')).toBe('2');
+  });
+
+  it('does not run after another importer has taken over, although a read has replaced the connection', async () => {
+    let reads = 0;
+    const proxy = await proxyTo(port, 'DBSIZE', (read, node, client) =>
+      ++reads === 1 ? client.destroy() : node.write(read),
+    );
+    const connection = new ClusterConnection({ host: '127.0.0.1', port: proxy }, '', 0, () => {});
+    onTestFinished(() => connection.close());
+    const first = new CheckpointStore(connection, 0, 0);
+    await increment(first);
+    await connection.repeat([['DBSIZE']]);
     await increment(await writerAt(port));
     await expect(increment(first)).rejects.toThrow('belongs to another import now');
     expect(await target.get('n')).toBe('2');

@@ -11,7 +11,7 @@ import { type Connection, throwOnError } from '../resp-client.ts';
 import { CommandReplay } from './aof/command-replay.ts';
 import { postponed, restoreExpiries, type Send, setsExpiry } from './aof/postponed-expiry.ts';
 import { restoreFieldExpiries, setsFieldExpiry } from './aof/postponed-fields.ts';
-import { Fence } from './fence.ts';
+import { FencedWriter } from './fenced-writer.ts';
 import { importFile } from './import-file.ts';
 import { Importer } from './importer.ts';
 import { LocalConnection } from './local-connection.ts';
@@ -55,7 +55,7 @@ export async function loadFiles(
   const report = () => observer.progress(`${megabytes(readers.map(({ offset }) => offset))} of ${megabytes(sizes)} MB`);
   const target = await RestoreTarget.over(LocalConnection.ofText(node, observer.signal), 'this node');
   const connection = LocalConnection.ofBytes(node, observer.signal);
-  const fence = new Fence(requests => connection.send(requests), 0);
+  const writer = new FencedWriter(requests => connection.send(requests), 0);
   const timer = setInterval(report, REPORT_MS);
   try {
     // An interrupted load may have left data behind.
@@ -70,7 +70,7 @@ export async function loadFiles(
     const importer = new Importer(target, sameNumbers, files.isAppendOnly ? postponed : undefined);
     const renamed = node.config().redisConf?.renames;
     const renames = renamed === undefined ? undefined : CommandRenames.parse(renamed);
-    const replays = files.paths.map(path => new CommandReplay(path, fence));
+    const replays = files.paths.map(path => new CommandReplay(path, writer));
     for (const [index, path] of files.paths.entries()) {
       const stream = createReadStream(path, { highWaterMark: CHUNK_BYTES });
       const reader = new RdbReader(stream);

@@ -19,11 +19,6 @@ export interface Step {
 /** Sends pipelined requests. @throws Failure */
 export type SendRequests<Text = string> = (requests: readonly Request[]) => Promise<readonly Reply<Text>[]>;
 
-/** An outcome after which the sender can safely take the same steps again. */
-export class RetryableError extends Error {
-  override readonly name = 'RetryableError';
-}
-
 export function transaction(...requests: readonly Request[]): readonly Request[] {
   return [['MULTI'], ...requests, ['EXEC']];
 }
@@ -31,9 +26,4 @@ export function transaction(...requests: readonly Request[]): readonly Request[]
 /** The requests of a step, without `MULTI` and `EXEC`. */
 export function commandsOf({ requests }: Step): readonly Request[] {
   return requests.length === 1 ? requests : requests.slice(1, -1);
-}
-
-/** The last reply, or the first error: after an error, `EXEC` only reports that the transaction was aborted. */
-export function outcomeOf(replies: readonly Reply[]): Reply {
-  return replies.flat().find(reply => reply instanceof Error) ?? replies.at(-1)!;
 }

@@ -4,20 +4,23 @@ import { authRequests, type Endpoint } from '../endpoint.ts';
 import { Failure } from '../failure.ts';
 import { keyspacesIn, type ListedKeyspace } from '../keyspace-list.ts';
 import { noResponse } from '../node-list.ts';
-import { type Connection, type Reply, type Request, RespConnection, throwOnError } from '../resp-client.ts';
-import { Fence, fenceDatabase } from './fence.ts';
-import { FencedSender } from './fenced-sender.ts';
-import { outcomeOf, RetryableError, type SendRequests, type Step } from './restore-step.ts';
+import {
+  type Connection,
+  firstErrorIn,
+  type Reply,
+  type Request,
+  RespConnection,
+  throwOnError,
+} from '../resp-client.ts';
+import { errorCodeOf, transientKindOf } from '../transient-errors.ts';
+import { FencedWriter, fenceDatabase } from './fenced-writer.ts';
+import { commandsOf, type SendRequests, type Step } from './restore-step.ts';
 
 const TIMEOUT_MS = 60_000;
 /** The limits on steps and bytes in one batch. A larger step is sent alone. */
 const MAX_BATCH = 500;
 const MAX_BATCH_BYTES = 1 << 20;
-/**
- * Transient errors: the node is starting, or replicas are unreachable. A retry never duplicates an effect of such a
- * request. Retries continue for 15 s.
- */
-const RETRYABLE = /^(?:UNAVAILABLE|CLUSTERDOWN|LOADING) /;
+/** Retries continue for 15 s. */
 const RETRY_MS = 250;
 const MAX_TRIES = 60;
 
@@ -59,15 +62,14 @@ export class RestoreTarget {
   /** Like `on`, for a node. Its strong keyspaces may have elections meanwhile. */
   static #onNode(connection: Connection, name: string, keyspaces: ReadonlyMap<number, ListedKeyspace>): RestoreTarget {
     const sendRequests = requestsOver(connection, name);
-    const senders = new Map<string, FencedSender>();
+    const senders = new Map<string, StepSender>();
     const send: StepSender = async (steps, db) => {
       const keyspace = keyspaces.get(db)!;
       if (!keyspace.isStrong || steps[0]!.requests[0]![0] === 'SELECT') return sendPipelined(sendRequests, steps);
       const sender =
-        senders.get(keyspace.name) ??
-        new FencedSender(new Fence(sendRequests, await fenceDatabase(sendRequests, keyspaces, db)));
+        senders.get(keyspace.name) ?? fencedSender(sendRequests, await fenceDatabase(sendRequests, keyspaces, db));
       senders.set(keyspace.name, sender);
-      return (await sender.fence.isPermitted(db)) ? sender.send(steps, db) : sendPipelined(sendRequests, steps);
+      return sender(steps, db);
     };
     return new RestoreTarget(name, keyspaces, send, () => connection.close());
   }
@@ -203,15 +205,59 @@ function requestsOver(connection: Connection, name: string): SendRequests {
     });
 }
 
-async function sendPipelined(send: SendRequests, steps: readonly Step[]): Promise<readonly Reply[]> {
-  const replies = await send(steps.flatMap(step => step.requests));
-  let end = 0;
-  return steps.map(({ requests: { length } }) => {
-    end += length;
-    return outcomeOf(replies.slice(end - length, end));
-  });
+/** An outcome after which the same steps can safely be sent again, although its code does not say so. */
+class RetryableError extends Error {
+  override readonly name = 'RetryableError';
 }
 
 function isRetryable(error: Error): boolean {
-  return error instanceof RetryableError || RETRYABLE.test(error.message);
+  return error instanceof RetryableError || transientKindOf(error) === 'unavailable';
+}
+
+async function sendPipelined(send: SendRequests, steps: readonly Step[]): Promise<readonly Reply[]> {
+  const requests = steps.map(step => step.requests);
+  return outcomesOf(requests, await send(requests.flat()));
+}
+
+/**
+ * Sends batches through a fence if the user may, so that they can be retried after `INDETERMINATE`. A batch that must
+ * not run twice leaves its number as a mark, which its retry finds.
+ */
+function fencedSender(send: SendRequests, fenceDb: number): StepSender {
+  const writer = new FencedWriter(send, fenceDb);
+  let batches = 0;
+  /** The first step of the last batch, by which a retry is recognized. */
+  let first: Step | undefined;
+  return async (steps, db) => {
+    if (!(await writer.isPermitted(db))) return sendPipelined(send, steps);
+    if (steps[0] !== first) batches++;
+    first = steps[0]!;
+    const mark = first.runsOnce ? String(batches) : undefined;
+    const commands = steps.map(commandsOf);
+    const outcome = await writer.write(db, commands.flat(), { mark, hasRun: stored => stored === mark });
+    const forAll = (reply: Reply): readonly Reply[] => steps.map(() => reply);
+    if (outcome.kind === 'ran-before') return forAll('OK');
+    if (outcome.kind === 'aborted') return forAll(new RetryableError('that a watched key has changed'));
+    if (outcome.kind === 'ran') {
+      const fenceError = firstErrorIn(outcome.fenceReplies);
+      return fenceError === undefined ? outcomesOf(commands, outcome.replies) : forAll(fenceError);
+    }
+    const { error } = outcome;
+    const freesMemory = first.freesMemory && errorCodeOf(error) === 'OOM';
+    // The outcome of this does not matter, because the step is retried in full.
+    if (freesMemory) await writer.write(db, commands.flat(), { isBare: true });
+    return forAll(
+      freesMemory || transientKindOf(error) === 'indeterminate' ? new RetryableError(error.message) : error,
+    );
+  };
+}
+
+/** For each step its last reply, or its first error: after an error, `EXEC` only reports that it was aborted. */
+function outcomesOf(steps: readonly (readonly Request[])[], replies: readonly Reply[]): readonly Reply[] {
+  let end = 0;
+  return steps.map(({ length }) => {
+    end += length;
+    const own = replies.slice(end - length, end);
+    return firstErrorIn(own.flat()) ?? own.at(-1)!;
+  });
 }

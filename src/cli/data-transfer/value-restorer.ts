@@ -3,7 +3,7 @@ import { sum } from '../../lib/sum.ts';
 import type { ValueType } from '../../store/records/value-type.ts';
 import type { Request } from '../resp-client.ts';
 import { partsWithinLimits } from './crdt-limits.ts';
-import { uniqueKey } from './fence.ts';
+import { uniqueKey } from './fenced-writer.ts';
 import { type Step, transaction } from './restore-step.ts';
 import type { RestoreTarget } from './restore-target.ts';
 import { type ChunkedValue, longString, MAX_ARGUMENT_BYTES, type ValuePart } from './value-parts.ts';

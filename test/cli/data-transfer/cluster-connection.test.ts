@@ -2,7 +2,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { ClusterConnection } from '../../../src/cli/data-transfer/follow/cluster-connection.ts';
 import { refuseUnfinishedImport } from '../../../src/cli/data-transfer/follow/unfinished-import.ts';
 import { until } from '../../support/until.ts';
-import { FakeCluster, fields } from '../fake-cluster.ts';
+import { array, FakeCluster, fields } from '../fake-cluster.ts';
 
 const STRONG = { db: '0', name: 'strong', policy: 'strong' };
 
@@ -49,11 +49,17 @@ it('an import moves past a node with a full disk, and past one that has not been
 
 it('an export does not take an unavailable checkpoint for a missing one', async () => {
   const node = await startNode();
-  const check = (error: string): Promise<void> => {
-    node.answer = ([command]) => (command === 'GET' ? `-${error}\r\n` : undefined);
+  const check = (error: string, leader = '', logVersion = '1'): Promise<void> => {
+    const groups = array([fields({ db: '0', name: 'strong', leader, 'log-version': logVersion })]);
+    node.answer = ([command]) => (command === 'GET' ? `-${error}\r\n` : command === 'COTERIE' ? groups : undefined);
     return refuseUnfinishedImport(addressOf(node), '', new Map([[0, { name: 'strong', isStrong: true }]]), [0]);
   };
   await expect(check('UNAVAILABLE no leader')).rejects.toThrow('no leader');
+  await expect(check('UNAVAILABLE no majority', 'n1', '3')).rejects.toThrow('no majority');
   await check('NOPERM No permissions to access a key');
-  await check('UNAVAILABLE a voter runs a version that cannot run this command or transaction: upgrade it first');
+  await check(
+    'UNAVAILABLE a voter runs a version that cannot run this command or transaction: upgrade it first',
+    'n1',
+    '2',
+  );
 });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { postponed } from '../../../src/cli/data-transfer/aof/postponed-expiry.ts';
-import { bytesOfRequest, MAX_BATCH_BYTES } from '../../../src/cli/data-transfer/follow/checkpointed-writer.ts';
+import { bytesOfRequest, MAX_BATCH_BYTES } from '../../../src/cli/data-transfer/follow/checkpoint-store.ts';
 import { type StreamBatch, StreamBatcher } from '../../../src/cli/data-transfer/follow/stream-batcher.ts';
 import { ExpiringHashOutput } from '../../../src/rdb/expiring-hashes.ts';
 import { Payload } from '../../../src/rdb/payload.ts';

@@ -1,6 +1,6 @@
 import { Failure } from '../../failure.ts';
 import type { Request } from '../../resp-client.ts';
-import type { Fence } from '../fence.ts';
+import type { FencedWriter, WriteOutcome } from '../fenced-writer.ts';
 import { withPostponedExpiry } from './postponed-expiry.ts';
 import { setsFieldExpiry, withPostponedFields } from './postponed-fields.ts';
 import { replayable } from './replayable.ts';
@@ -9,6 +9,8 @@ const MAX_BATCH = 1_000;
 const MAX_BATCH_BYTES = 1 << 20;
 /** The scripts of a transaction share one step limit, so each of these ends its batch. */
 const RUNS_SCRIPT = /^(?:EVAL|EVALSHA|FCALL)$/;
+/** The writer's connection has this database selected. */
+const SELECT_FIRST: Request = ['SELECT', '0'];
 
 interface Logged {
   readonly name: string;
@@ -23,9 +25,9 @@ interface Logged {
  */
 export class CommandReplay {
   readonly #path: string;
-  readonly #fence: Fence<Buffer>;
+  readonly #writer: FencedWriter<Buffer>;
   /** The `SELECT` that is in effect before the batch. Every file begins in database 0. */
-  #select: Request = ['SELECT', '0'];
+  #select = SELECT_FIRST;
   #batch: { readonly request: Request; readonly logged: Logged }[] = [];
   #batchBytes = 0;
   /** The commands since a `MULTI`. They run only if the file also has their `EXEC`. */
@@ -33,9 +35,9 @@ export class CommandReplay {
   /** Whether any command has set the expiry of a hash field. */
   hasFieldExpiries = false;
 
-  constructor(path: string, fence: Fence<Buffer>) {
+  constructor(path: string, writer: FencedWriter<Buffer>) {
     this.#path = path;
-    this.#fence = fence;
+    this.#writer = writer;
   }
 
   get isInTransaction(): boolean {
@@ -72,14 +74,25 @@ export class CommandReplay {
     this.#batch = [];
     this.#batchBytes = 0;
     if (batch.length === 0) return;
-    const failed = await this.#fence.runOnce([this.#select, ...batch.map(({ request }) => request)]);
+    const failed = await this.#write([this.#select, ...batch.map(({ request }) => request), SELECT_FIRST]);
     this.#select = batch.findLast(({ logged }) => logged.name === 'SELECT')?.request ?? this.#select;
     if (failed === undefined) return;
     // A failure of the whole batch is reported at its first command.
-    const { name, offset } = (batch[(failed.index ?? 0) - 1] ?? batch[0]!).logged;
+    const { name, offset } = (batch.find(({ request }) => request === failed.request) ?? batch[0]!).logged;
     // The error for an unknown command quotes its arguments, which are user data.
     const error = failed.error.message.replace(/, with args beginning with.*/s, '');
     const advice = error.includes(' MiB') ? '; if Redis no longer has that value, run BGREWRITEAOF there first' : '';
     throw new Failure(1, `${this.#path}: ${name} at byte ${offset} failed: ${error}${advice}`);
+  }
+
+  /** @returns the first error, with its request if it has one. */
+  async #write(requests: readonly Request[]): Promise<Extract<WriteOutcome<Buffer>, { kind: 'failed' }> | undefined> {
+    for (;;) {
+      const outcome = await this.#writer.write(0, requests);
+      if (outcome.kind === 'failed') return outcome;
+      if (outcome.kind !== 'ran') continue;
+      const at = outcome.replies.findIndex(reply => reply instanceof Error);
+      return at < 0 ? undefined : { kind: 'failed', error: outcome.replies[at] as Error, request: requests[at] };
+    }
   }
 }

@@ -15,11 +15,11 @@ import { RestoreTarget } from '../restore-target.ts';
 import type { Checkpoint, StreamPosition } from './checkpoint.ts';
 import {
   bytesOfRequest,
-  type CheckpointedWriter,
+  type CheckpointStore,
   MAX_BATCH_BYTES,
   RejectedError,
   START_AGAIN,
-} from './checkpointed-writer.ts';
+} from './checkpoint-store.ts';
 import type { History } from './replica-link.ts';
 import { StreamBatcher } from './stream-batcher.ts';
 
@@ -36,7 +36,7 @@ until cursor == '0'`;
 
 /** Applies the snapshot and the writes of a source to the cluster, and keeps the checkpoint. */
 export class Applier {
-  readonly #writer: CheckpointedWriter;
+  readonly #checkpoints: CheckpointStore;
   readonly #keyspaces: ReadonlyMap<number, ListedKeyspace>;
   readonly #databases: ReadonlyMap<number, number>;
   /** As stored in the cluster. */
@@ -48,8 +48,8 @@ export class Applier {
   /** Whether all complete commands and transactions that have been read from the spool are applied. */
   isReading = false;
 
-  constructor(writer: CheckpointedWriter, keyspaces: ReadonlyMap<number, ListedKeyspace>, checkpoint: Checkpoint) {
-    this.#writer = writer;
+  constructor(checkpoints: CheckpointStore, keyspaces: ReadonlyMap<number, ListedKeyspace>, checkpoint: Checkpoint) {
+    this.#checkpoints = checkpoints;
     this.#keyspaces = keyspaces;
     this.#databases = new Map(checkpoint.databases);
     this.checkpoint = checkpoint;
@@ -64,7 +64,7 @@ export class Applier {
     const hasExpiries = changes.hasExpiries ?? (this.checkpoint.hasExpiries || requests.some(setsExpiry));
     const hasFieldExpiries = this.checkpoint.hasFieldExpiries || requests.some(setsFieldExpiry);
     const checkpoint = { ...this.checkpoint, ...changes, hasExpiries, hasFieldExpiries };
-    const replies = await this.#writer.commit(requests, checkpoint).catch((error: unknown) => {
+    const replies = await this.#checkpoints.commit(requests, checkpoint).catch((error: unknown) => {
       throw failureOf(error);
     });
     this.checkpoint = checkpoint;
@@ -107,7 +107,7 @@ export class Applier {
     const keys = [...this.#databases.values()].flatMap(db => [['SELECT', String(db)], flush]);
     const requests = [...keys, ['FUNCTION', 'FLUSH']];
     try {
-      checkReplies(requests, await this.#writer.commit(requests, undefined));
+      checkReplies(requests, await this.#checkpoints.commit(requests, undefined));
     } catch (error) {
       const isRenamed = error instanceof RejectedError && error.message.startsWith("ERR unknown command 'FLUSHDB'");
       if (!isRenamed) throw failureOf(error);

@@ -4,15 +4,13 @@ import { authRequests, connectTo, type Endpoint } from '../../endpoint.ts';
 import { Failure } from '../../failure.ts';
 import { keyspacesIn, type ListedKeyspace } from '../../keyspace-list.ts';
 import { otherNodes } from '../../node-list.ts';
-import { type Reply, type Request, RespConnection, textOf, throwOnError } from '../../resp-client.ts';
+import { firstErrorIn, type Reply, type Request, RespConnection, textOf, throwOnError } from '../../resp-client.ts';
+import { errorCodeOf, transientKindOf } from '../../transient-errors.ts';
 
 const LOGIN_TIMEOUT_MS = 5_000;
 const TIMEOUT_MS = 60_000;
 const RETRY_MS = 250;
 const DISCOVERY_MS = 5_000;
-
-/** Errors of a cluster without a leader, with full memory or a full disk, or of a node that is starting or stopping. */
-const TRANSIENT = /^(?:UNAVAILABLE|INDETERMINATE|CLUSTERDOWN|LOADING|OOM|MISCONF) /;
 
 /** Why a node that lists this keyspace cannot take the writes of a source; undefined if it can. */
 export function obstacleIn({ name, hasDefaultTtl }: ListedKeyspace): string | undefined {
@@ -34,6 +32,8 @@ export class ClusterConnection {
   #isClosed = false;
   /** The kinds of failure, by their first word, that have been logged since the last progress. */
   readonly #failures = new Set<string>();
+  /** Called when a failed connection is dropped, and with it the keys that it watches. */
+  onDisconnect: () => void = () => {};
 
   /** @param db selected on each new connection. */
   constructor(address: Endpoint, password: string, db: number, log: (text: string) => void) {
@@ -70,7 +70,7 @@ export class ClusterConnection {
     if (this.#isClosed) throw new Failure(1, 'the import was stopped');
     try {
       const replies = await (this.#connection ?? (await this.#connect())).send(requests, TIMEOUT_MS);
-      const transient = replies.find(reply => reply instanceof Error && TRANSIENT.test(reply.message));
+      const transient = replies.find(reply => transientKindOf(reply) !== undefined);
       if (transient !== undefined) throw transient;
       if (isProgress && this.#failures.size > 0) {
         this.#log(`continuing through ${formatAddress(this.#nodes[0]!)}`);
@@ -81,12 +81,13 @@ export class ClusterConnection {
       const node = this.#nodes.shift()!;
       this.#nodes.push(node);
       const { message } = error as Error;
-      const kind = message.split(' ', 1)[0]!;
+      const kind = errorCodeOf(error as Error)!;
       if (!this.#failures.has(kind) && !this.#isClosed)
         this.#log(`${formatAddress(node)} has failed (${message}), retrying`);
       this.#failures.add(kind);
       this.#connection?.close();
       this.#connection = undefined;
+      this.onDisconnect();
       await wait(RETRY_MS);
       return undefined;
     }
@@ -103,7 +104,7 @@ export class ClusterConnection {
   /** Like `send`. @throws Failure for any other error reply. */
   async repeat(requests: readonly Request[], isProgress = true): Promise<readonly Reply<Buffer>[]> {
     const replies = await this.send(requests, isProgress);
-    const error = replies.find(reply => reply instanceof Error);
+    const error = firstErrorIn(replies);
     if (error !== undefined) throw new Failure(1, `the cluster replied ${error.message}`);
     return replies;
   }

@@ -8,13 +8,13 @@ import type { Shell } from '../../shell.ts';
 import { onStopSignals } from '../../signals.ts';
 import { restoreExpiries, type Send, setsExpiry } from '../aof/postponed-expiry.ts';
 import { restoreFieldExpiries, setsFieldExpiry } from '../aof/postponed-fields.ts';
-import { fenceDatabase } from '../fence.ts';
+import { fenceDatabase } from '../fenced-writer.ts';
 import type { RedisUrl } from '../redis-url.ts';
 import { EXCEPT_EVICTED } from '../restore-target.ts';
 import { batchesOf } from '../value-parts.ts';
 import { Applier } from './applier.ts';
 import type { Checkpoint } from './checkpoint.ts';
-import { bytesOfRequest, CheckpointedWriter } from './checkpointed-writer.ts';
+import { bytesOfRequest, CheckpointStore } from './checkpoint-store.ts';
 import { ClusterConnection, obstacleIn } from './cluster-connection.ts';
 import { reportStatus } from './follow-status.ts';
 import { Follower } from './follower.ts';
@@ -36,7 +36,7 @@ export interface FollowTarget {
 /** An import's connection to the cluster, and the checkpoint that it found there. */
 interface OpenImport {
   readonly cluster: ClusterConnection;
-  readonly writer: CheckpointedWriter;
+  readonly checkpoints: CheckpointStore;
   readonly stored: Checkpoint | undefined;
 }
 
@@ -49,7 +49,7 @@ interface OpenImport {
  */
 export async function follow(source: RedisUrl, target: FollowTarget, replaces: boolean, shell: Shell): Promise<void> {
   const log = (text: string): void => shell.err(`coterie: ${text}\n`);
-  await withImport(target, log, async ({ cluster, writer, stored }) => {
+  await withImport(target, log, async ({ cluster, checkpoints, stored }) => {
     const name = formatAddress(source.address);
     const databases = [...target.databases];
     const resumed = replaces ? undefined : stored;
@@ -60,7 +60,7 @@ export async function follow(source: RedisUrl, target: FollowTarget, replaces: b
     if (!replaces && stored === undefined) await refuseData(cluster, target);
     if (mayEvict(target)) log(MAY_EVICT);
     const fresh = { format: 1, databases, phase: 'snapshot', hasExpiries: false } as const;
-    const applier = new Applier(writer, target.keyspaces, { ...(resumed ?? fresh), source: name });
+    const applier = new Applier(checkpoints, target.keyspaces, { ...(resumed ?? fresh), source: name });
     const follower = new Follower(applier, {
       source,
       hasData: replaces || stored !== undefined,
@@ -96,7 +96,7 @@ export async function follow(source: RedisUrl, target: FollowTarget, replaces: b
       stopReports();
       follower.stop();
     }
-    await Promise.race([finish(applier, cluster, writer, log), paused.promise]);
+    await Promise.race([finish(applier, cluster, checkpoints, log), paused.promise]);
     shell.out(`safe to switch: the cluster has all writes of ${name}, ${extentOf(applier, target)}\n`);
   });
 }
@@ -104,12 +104,12 @@ export async function follow(source: RedisUrl, target: FollowTarget, replaces: b
 /** `coterie import --finish`: ends an import without its source. @throws Failure */
 export async function finishImport(target: FollowTarget, shell: Shell): Promise<void> {
   const log = (text: string): void => shell.err(`coterie: ${text}\n`);
-  await withImport(target, log, async ({ cluster, writer, stored }) => {
+  await withImport(target, log, async ({ cluster, checkpoints, stored }) => {
     if (stored === undefined) throw new Failure(1, 'these databases hold no import: give the --map that it had');
     if (stored.position === undefined || stored.position.applied > 0)
       throw new Failure(1, `the import from ${stored.source} is incomplete: resume it with --follow`);
-    const applier = new Applier(writer, target.keyspaces, stored);
-    await finish(applier, cluster, writer, log);
+    const applier = new Applier(checkpoints, target.keyspaces, stored);
+    await finish(applier, cluster, checkpoints, log);
     shell.out(`finished: the cluster has the writes of ${stored.source} ${extentOf(applier, target)}\n`);
   });
 }
@@ -143,10 +143,10 @@ async function withImport(
   const cluster = new ClusterConnection(address, password, home, log);
   try {
     const fenceDb = await fenceDatabase(requests => cluster.send(requests), keyspaces, home);
-    const writer = new CheckpointedWriter(cluster, home, fenceDb);
-    const stored = await writer.open();
+    const checkpoints = new CheckpointStore(cluster, home, fenceDb);
+    const stored = await checkpoints.open();
     await cluster.discoverNodes();
-    await action({ cluster, writer, stored });
+    await action({ cluster, checkpoints, stored });
   } finally {
     cluster.close();
   }
@@ -170,7 +170,7 @@ async function sizesOf(cluster: ClusterConnection, { databases }: FollowTarget):
 async function finish(
   applier: Applier,
   cluster: ClusterConnection,
-  writer: CheckpointedWriter,
+  checkpoints: CheckpointStore,
   log: (text: string) => void,
 ): Promise<void> {
   // Once keys expire, the stream cannot be resumed.
@@ -179,17 +179,19 @@ async function finish(
   let keys = 0;
   const timer = setInterval(() => log(`restoring expiry times: ${keys} keys`), REPORT_MS).unref();
   for (const [, db] of hasExpiries ? databases : [])
-    await restoreExpiries(fencedSend(cluster, writer, db), count => (keys += count));
-  for (const [, db] of hasFieldExpiries ? databases : []) await restoreFieldExpiries(fencedSend(cluster, writer, db));
+    await restoreExpiries(fencedSend(cluster, checkpoints, db), count => (keys += count));
+  for (const [, db] of hasFieldExpiries ? databases : [])
+    await restoreFieldExpiries(fencedSend(cluster, checkpoints, db));
   clearInterval(timer);
-  await writer.commit([], undefined);
+  await checkpoints.commit([], undefined);
 }
 
 /** An old expiry time that ran after the cut-over would delete what a client has written since. */
-function fencedSend(cluster: ClusterConnection, writer: CheckpointedWriter, db: number): Send {
+function fencedSend(cluster: ClusterConnection, checkpoints: CheckpointStore, db: number): Send {
   return async requests => {
     if (!setsExpiry(requests[0]!) && !setsFieldExpiry(requests[0]!)) return cluster.repeatIn(db, requests);
-    for (const batch of batchesOf(requests, bytesOfRequest)) await writer.repeat([['SELECT', String(db)], ...batch]);
+    for (const batch of batchesOf(requests, bytesOfRequest))
+      await checkpoints.repeat([['SELECT', String(db)], ...batch]);
     return [];
   };
 }

@@ -1,6 +1,6 @@
 import type { Request } from '../../resp-client.ts';
 import type { StreamPosition } from './checkpoint.ts';
-import { bytesOfRequest, MAX_BATCH_BYTES } from './checkpointed-writer.ts';
+import { bytesOfRequest, MAX_BATCH_BYTES } from './checkpoint-store.ts';
 import { isOnKeys, type TargetRequest, translate } from './translate.ts';
 
 /** A source transaction with more requests than this is split, which bounds the memory of both sides. */

@@ -4,12 +4,13 @@ import { authRequests, type Endpoint } from '../../endpoint.ts';
 import { Failure } from '../../failure.ts';
 import type { ListedKeyspace } from '../../keyspace-list.ts';
 import { noResponse } from '../../node-list.ts';
-import { sendRequests } from '../../resp-client.ts';
+import { fieldOf, type Reply, type Request, sendRequests } from '../../resp-client.ts';
+import { transientKindOf } from '../../transient-errors.ts';
 import { parseCheckpoint } from './checkpoint.ts';
 
 const TIMEOUT_MS = 60_000;
-/** The checkpoint may exist. It cannot while a voter needs an upgrade, which some databases then report. */
-const UNREADABLE = /^(?:UNAVAILABLE|CLUSTERDOWN|LOADING) (?!.*upgrade it first)/;
+/** `import --follow` needs this log version, for `COTERIE DELIFFAILED`. */
+const FOLLOW_LOG_VERSION = 3;
 
 /**
  * Until an import has ended, its databases may be incomplete, and their expiry times are postponed by centuries.
@@ -25,18 +26,21 @@ export async function refuseUnfinishedImport(
 ): Promise<void> {
   const login = authRequests(address, password);
   const names = new Set(databases.map(db => keyspaces.get(db)?.name));
-  const reads = [...keyspaces]
-    .filter(([, { name, isStrong }]) => isStrong && names.has(name))
-    .flatMap(([db]) => [
-      ['SELECT', String(db)],
-      ['GET', CHECKPOINT_KEY],
-    ]);
+  const strong = [...keyspaces].flatMap(([db, { name, isStrong }]) => (isStrong && names.has(name) ? db : []));
+  const reads = strong.flatMap(db => [
+    ['SELECT', String(db)],
+    ['GET', CHECKPOINT_KEY],
+  ]);
   if (reads.length === 0) return;
-  const replies = await sendRequests(address, [...login, ...reads], TIMEOUT_MS).catch(error =>
-    noResponse(address, error),
-  );
-  const unreadable = replies.find(reply => reply instanceof Error && UNREADABLE.test(reply.message));
-  if (unreadable instanceof Error) throw new Failure(1, `${formatAddress(address)}: ${unreadable.message}`);
+  const send = (requests: readonly Request[]) =>
+    sendRequests(address, [...login, ...requests], TIMEOUT_MS).catch(error => noResponse(address, error));
+  const replies = await send(reads);
+  for (const [i, reply] of replies.slice(login.length).entries()) {
+    if (transientKindOf(reply) !== 'unavailable') continue;
+    const groups = (await send([['COTERIE', 'GROUPS']])).at(-1);
+    if (!predatesImports(groups, keyspaces.get(strong[i >> 1]!)!))
+      throw new Failure(1, `${formatAddress(address)}: ${(reply as Error).message}`);
+  }
   for (const text of replies.slice(login.length).filter((_, i) => i % 2 === 1)) {
     const checkpoint = typeof text === 'string' ? parseCheckpoint(text) : undefined;
     const [, db] = checkpoint?.databases.find(([, to]) => databases.includes(to)) ?? [];
@@ -46,4 +50,15 @@ export async function refuseUnfinishedImport(
         `the import from ${checkpoint!.source} into database ${db} has not ended, so its keys would never expire: cut over first, or use import --finish`,
       );
   }
+}
+
+/**
+ * Whether the keyspace has a leader, but a voter that needs an upgrade. Some of its databases are then unavailable, and
+ * none has a checkpoint.
+ */
+function predatesImports(groups: Reply | undefined, { name }: ListedKeyspace): boolean {
+  const group = Array.isArray(groups) ? groups.find(each => fieldOf(each, 'name') === name) : undefined;
+  return (
+    group !== undefined && fieldOf(group, 'leader') !== '' && Number(fieldOf(group, 'log-version')) < FOLLOW_LOG_VERSION
+  );
 }

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { sharedFence } from '../../src/cli/data-transfer/fence.ts';
-import { CheckpointedWriter } from '../../src/cli/data-transfer/follow/checkpointed-writer.ts';
+import { sharedFence } from '../../src/cli/data-transfer/fenced-writer.ts';
+import { CheckpointStore } from '../../src/cli/data-transfer/follow/checkpoint-store.ts';
 import { ClusterConnection } from '../../src/cli/data-transfer/follow/cluster-connection.ts';
 import { RestoreTarget } from '../../src/cli/data-transfer/restore-target.ts';
 import { collectionPart } from '../../src/cli/data-transfer/value-parts.ts';
@@ -148,7 +148,7 @@ describe('a client that keeps writing keys with a TTL in the slots of the fence'
   it('does not stop import --follow', async () => {
     const connection = new ClusterConnection(await busyNode(), '', 9, () => connection.close());
     onTestFinished(() => connection.close());
-    const writer = new CheckpointedWriter(connection, 9, 0);
+    const writer = new CheckpointStore(connection, 9, 0);
     for (const n of [1, 2]) expect(await writer.commit([['INCR', 'n']], { ...CHECKPOINT, databases: [] })).toEqual([n]);
   });
 });
@@ -165,7 +165,7 @@ describe('a batch that a stalled node holds has no effect after a later run', ()
       const connection = new ClusterConnection({ host: '127.0.0.1', port }, '', db, () => {});
       onTestFinished(() => connection.close());
       if (user !== undefined) await connection.repeat([['AUTH', user, 'any']]);
-      const writer = new CheckpointedWriter(connection, db, user === undefined ? 0 : db);
+      const writer = new CheckpointStore(connection, db, user === undefined ? 0 : db);
       await writer.commit([['SET', 'string', 'restored']], { ...CHECKPOINT, databases: [[0, db]] });
     },
   };
