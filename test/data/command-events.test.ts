@@ -6,7 +6,7 @@ import { testMachine } from '../keyspaces/strong/test-machine.ts';
 function eventsOf(lines: readonly string[], isReplying = true): readonly string[] {
   const events: string[] = [];
   const machine = testMachine({
-    events: {
+    keyspaceEvents: {
       hasCommandEvents: true,
       has: event => event !== 'keymiss',
       publish: (_, key, event) => events.push(`${event} ${key}`),

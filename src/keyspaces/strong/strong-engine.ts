@@ -9,6 +9,7 @@ import type { EngineStorage, StoragePorts } from '../engine-storage.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import { DEFAULT_LOG_LIMITS } from './group/log-limits.ts';
 import { databaseOf, decodeStrong } from './messages.ts';
+import type { Shard } from './shard.ts';
 import { StrongStorage } from './storage/strong-storage.ts';
 import { StrongKeyspace } from './strong-keyspace.ts';
 
@@ -16,7 +17,7 @@ import { StrongKeyspace } from './strong-keyspace.ts';
 export class StrongEngine implements Engine {
   readonly messageTypes = [MessageType.strong];
   readonly databases: ReadonlyMap<number, StrongKeyspace>;
-
+  readonly #shards: readonly Shard[];
   readonly #host: EngineHost;
 
   constructor(
@@ -29,45 +30,47 @@ export class StrongEngine implements Engine {
     this.databases = new Map(
       policies.map(policy => [policy.db, new StrongKeyspace(policy, host, requestTimeoutMs, logLimits)]),
     );
+    this.#shards = [...this.databases.values()].map(({ shard }) => shard);
   }
 
   bootstrapped(bootstrapMembers: readonly VoterCandidate[]): void {
-    for (const keyspace of this.databases.values()) keyspace.bootstrapped(bootstrapMembers);
+    for (const shard of this.#shards) shard.bootstrapped(bootstrapMembers);
   }
 
   receive(from: Peer, message: Buffer): void {
     const db = databaseOf(message);
     const keyspace = db === undefined ? undefined : this.databases.get(db);
     if (keyspace === undefined) throw new MalformedMessageError(`This node has no strong keyspace ${db}`);
-    keyspace.receive(from, decodeStrong(message));
+    keyspace.shard.receive(from, decodeStrong(message));
   }
 
   linkDown(peer: Peer): void {
-    for (const keyspace of this.databases.values()) keyspace.linkDown(peer);
+    for (const shard of this.#shards) shard.linkDown(peer);
   }
 
   tick(): void {
-    for (const keyspace of this.databases.values()) keyspace.tick();
+    for (const shard of this.#shards) shard.tick();
+    for (const keyspace of this.databases.values()) keyspace.watchNewKeys();
   }
 
   // Strong keyspaces are not on the ring: their leaders choose the voters.
 
   adopt({ topology }: NextEpoch): void {
-    for (const keyspace of this.databases.values()) keyspace.adopt(topology);
+    for (const shard of this.#shards) shard.adopt(topology);
   }
 
   progress(isLeaving: boolean): Partial<TransferProgress> {
-    const delaying = [...this.databases.values()].filter(({ delaysDeparture }) => delaysDeparture);
+    const delaying = this.#shards.filter(({ delaysDeparture }) => delaysDeparture);
     return { leftovers: isLeaving ? delaying.length : 0 };
   }
 
   get isHeldByOthers(): boolean {
-    return [...this.databases.values()].every(({ isOnlyVoter }) => !isOnlyVoter);
+    return this.#shards.every(({ group }) => !group.isOnlyVoter);
   }
 
   /** A group with a leader has all committed writes on a live majority. */
   isHeldWithout(): boolean {
-    return [...this.databases.values()].every(({ hasLeader, isBootstrapped }) => hasLeader || !isBootstrapped);
+    return this.#shards.every(({ view }) => view.hasLeader || !view.isBootstrapped);
   }
 
   openStorage(ports: StoragePorts): EngineStorage {
@@ -76,8 +79,7 @@ export class StrongEngine implements Engine {
 
   gauges(): Partial<EngineGauges> {
     let expiredKeys = 0;
-    for (const { group } of this.databases.values())
-      expiredKeys += group.machine.databases.sum(({ store }) => store.expiredCount);
+    for (const { group } of this.#shards) expiredKeys += group.machine.databases.sum(({ store }) => store.expiredCount);
     return { expiredKeys };
   }
 }

@@ -10,7 +10,7 @@ import { testMachine } from './test-machine.ts';
 const TABLE = createCommandTable();
 const OUTLETS = {
   // Only the replica that replies collects events to publish.
-  events: { hasCommandEvents: true, has: () => true, publish: () => {} },
+  keyspaceEvents: { hasCommandEvents: true, has: () => true, publish: () => {} },
 };
 const SEEDS = Array.from({ length: 60 }, (_, i) => i + 1);
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { CommandVersion } from '../../../src/data/command-version.ts';
 import { DEFAULT_LOG_LIMITS } from '../../../src/keyspaces/strong/group/log-limits.ts';
-import { REMOVE_EXPIRED_FIELDS } from '../../../src/keyspaces/strong/remove-expired-fields.ts';
+import { REMOVE_EXPIRED_FIELDS } from '../../../src/keyspaces/strong/requests/internal-request.ts';
 import type { StateMachine } from '../../../src/keyspaces/strong/state-machine.ts';
 import { StrongEngine } from '../../../src/keyspaces/strong/strong-engine.ts';
 import type { StrongKeyspace } from '../../../src/keyspaces/strong/strong-keyspace.ts';
@@ -153,7 +153,7 @@ describe('Hash fields that expire', () => {
   it('publish hexpired when a write replaces one before its removal', () => {
     const published: string[] = [];
     const publish = (_db: number, _key: Buffer, event: string) => published.push(event);
-    const machine = testMachine({ events: { hasCommandEvents: true, has: () => false, publish } });
+    const machine = testMachine({ keyspaceEvents: { hasCommandEvents: true, has: () => false, publish } });
     runAt(machine, 1, 'HSETEX h PX 5 FIELDS 1 a v');
     runAt(machine, 6, 'HSET h a w');
     expect(published).toEqual(['new', 'hset', 'hexpire', 'hexpired', 'hset']);

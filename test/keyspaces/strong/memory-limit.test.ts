@@ -94,7 +94,7 @@ it.each(["'SETRANGE', i, 1e6, 'x'", "'RPUSH', 'list', ARGV[1]"])(
 
 it('A script frees the collections that it replaces while it runs', () => {
   const usedBytes: number[] = [];
-  const machine = testMachine({ called: () => void usedBytes.push(machine.databases.usedBytes) });
+  const machine = testMachine({ calledByScript: () => void usedBytes.push(machine.databases.usedBytes) });
   runOn(machine, ['RPUSH', 'list', ...Array.from({ length: 500 }, () => 'x'.repeat(1_000))]);
   runOn(machine, script("for _ = 1, 50 do redis.call('COPY', 'list', 'copy', 'REPLACE') end"));
   expect(Math.max(...usedBytes)).toBeLessThan(5 * usedBytes[0]!);

@@ -10,10 +10,19 @@ import { NEVER } from '../../../store/records/record.ts';
 import { popAndRecord, pushBack, type RefusedPush, type RunCommand } from './undo-pop.ts';
 
 /*
- * The life cycle of a blocking pop, such as `BLPOP`.
+ * The life cycle of a blocking pop, such as `BLPOP jobs 5`.
  *
- * The client waits in the leader's `WaitQueue`. When it is woken, its node proposes `undoable-pop`, which pops and
- * stores a record of the elements in a dataset that clients cannot see. The record exists until the pop is settled:
+ *     client's node (`BlockedClients`)                       leader (`WaitQueue`)
+ *     1. registers the client ───────────── wait ──────────→ queues it under its keys, in memory
+ *     2.                      ←──────────── call ─────────── a key has elements: wakes the oldest clients
+ *     3. proposes `undoable-pop` ────────── log ───────────→ every replica pops, and stores a record
+ *     4. replies, and settles the pop ───── leave ─────────→ forgets the client
+ *
+ * If another client was faster in step 3, the client blocks again and keeps its position. The node registers its clients
+ * again every second, so a lost message or a new leader only delays them. At the timeout, a linearizable read checks
+ * that the keys are empty before the client gets the null reply.
+ *
+ * The record holds the popped elements, in a dataset that clients cannot see. It exists until the pop is settled:
  *
  *     undoable-pop ─┬─ the client has the reply ───────────→ DEL of the record     by the client's node
  *                   ├─ the client is gone, or no outcome ──→ undo-pop              by the client's node
@@ -81,7 +90,8 @@ export function* undoPop(
   databases: Databases,
   [, id]: readonly Buffer[],
   run: RunCommand,
-): Steps<RefusedPush | undefined> {
+  onRefused: (refused: RefusedPush) => void,
+): Steps<void> {
   const records = databases.at(INTERNAL_INDEX);
   const record = records.find(id!)?.type === 'list' ? records.collections.open(id!, 'list') : undefined;
   let refused: RefusedPush | undefined;
@@ -92,9 +102,9 @@ export function* undoPop(
     refused = (yield* pushBack(keys, item.subarray(1), run)) ?? refused;
   }
   records.put(id!, NO_BYTES, records.shared.nowMs + RECORD_TTL_MS);
-  if (refused === undefined) keys.reply.ok();
-  else keys.reply.error(refused.error);
-  return refused;
+  if (refused === undefined) return keys.reply.ok();
+  keys.reply.error(refused.error);
+  onRefused(refused);
 }
 
 /** Deletes the records of pops from a flushed dataset, by default from any, so that their elements cannot return. */

@@ -9,8 +9,7 @@ import type { NodeHost } from '../../engine-host.ts';
 import { ClockHand, type VictimSource } from '../../eviction/clock-hand.ts';
 import { type Eviction, VICTIMS_PER_STEP } from '../../eviction/eviction.ts';
 import { evictionPolicyOf, type KeyspacePolicy } from '../../policy.ts';
-import { evictCommand } from '../requests/evict-command.ts';
-import { internalRequest } from '../requests/internal-request.ts';
+import { EVICT, internalRequest } from '../requests/internal-request.ts';
 import type { Group } from './group.ts';
 import { KeyBudget } from './key-budget.ts';
 
@@ -176,7 +175,11 @@ export class Evictor implements Eviction {
     const named = victims.filter(({ key }) => budget.take(key));
     const requests = [...Map.groupBy(named, ({ source }) => source.dbIndex)].map(([dbIndex, ofDatabase]) => {
       const keys = ofDatabase.map(({ key }) => key);
-      return internalRequest('write', dbIndex, evictCommand(databases.shared.version, keys));
+      return internalRequest('write', dbIndex, [
+        Buffer.from(EVICT),
+        Buffer.from(String(databases.shared.version)),
+        ...keys,
+      ]);
     });
     const leftBytes = named.reduce((left, victim) => left - victim.bytes, bytes);
     this.#expectedBytes = Math.min(leftBytes, bytes - neededBytes);

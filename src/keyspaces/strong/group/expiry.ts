@@ -1,9 +1,7 @@
 import type { Dataset } from '../../../data/dataset.ts';
 import { sum } from '../../../lib/sum.ts';
 import type { StrongRequest } from '../../strong-request.ts';
-import { REMOVE_EXPIRED_FIELDS } from '../remove-expired-fields.ts';
-import { internalRequest, REMOVE_EXPIRED } from '../requests/internal-request.ts';
-import { ExpiryEffort } from './expiry-effort.ts';
+import { internalRequest, REMOVE_EXPIRED, REMOVE_EXPIRED_FIELDS } from '../requests/internal-request.ts';
 import type { Group } from './group.ts';
 import { KeyBudget } from './key-budget.ts';
 
@@ -116,5 +114,32 @@ class DatasetExpiry {
     return named.length === 0
       ? []
       : [internalRequest('write', this.#dataset.dbIndex, [Buffer.from(command), ...named])];
+  }
+}
+
+/** At most 160,000 records are then examined at once, which takes some tens of milliseconds. */
+const MAX_FACTOR = 32;
+
+/**
+ * Scales the work of active expiry in one database to the write rate. The leader has one expiry entry in flight, so with
+ * a fixed amount per entry, clients that write faster would fill memory with expired data.
+ *
+ * The factor doubles while a backlog does not shrink, and halves once there is none. So a mass expiry alone does not
+ * raise it, and delays clients' commands no more than usual.
+ */
+class ExpiryEffort {
+  #factor = 1;
+  #size = Number.POSITIVE_INFINITY;
+
+  /**
+   * @param hasBacklog whether the last entry has left expired data behind.
+   * @param size the amount of data that can expire, in any unit.
+   * @returns the factor for the next entry.
+   */
+  next(hasBacklog: boolean, size: number): number {
+    if (!hasBacklog) this.#factor = Math.max(1, this.#factor / 2);
+    else if (size >= this.#size) this.#factor = Math.min(MAX_FACTOR, this.#factor * 2);
+    this.#size = size;
+    return this.#factor;
   }
 }

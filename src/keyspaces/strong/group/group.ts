@@ -26,7 +26,15 @@ import type { RecordJournal } from '../../../store/observers.ts';
 import { bytesOf, type Request } from '../../strong-request.ts';
 import type { GroupStatus } from '../messages.ts';
 import type { Replica } from '../replica.ts';
-import { type Batch, type BatchDone, type BatchResult, encodeBatch, setHeader, versionOf } from '../requests/batch.ts';
+import {
+  type Batch,
+  type BatchDone,
+  type BatchResult,
+  encodeBatch,
+  encodeLargeBatch,
+  setHeader,
+  versionOf,
+} from '../requests/batch.ts';
 import { errorReply } from '../requests/internal-request.ts';
 import { SnapshotInstaller } from '../snapshot/install-snapshot.ts';
 import { OutgoingSnapshots } from '../snapshot/outgoing-snapshots.ts';
@@ -35,7 +43,6 @@ import type { StateMachine } from '../state-machine.ts';
 import type { ReplicaDisk, RestoredReplica } from '../storage/replica-disk.ts';
 import { Applier, type EntryFailure } from './applier.ts';
 import { compareGenerations, FIRST_GENERATION, type Generation } from './generation.ts';
-import { encodeLargeBatch } from './large-batch.ts';
 import { LogClock } from './log-clock.ts';
 import { DEFAULT_LOG_LIMITS, type LogLimits, maxLogBytes } from './log-limits.ts';
 import { MAX_ENTRY_BYTES } from './request-size.ts';
@@ -68,7 +75,7 @@ interface IncomingReplica {
 export interface GroupPorts extends MemberPorts {
   readonly clock: Clock;
   /** The keyspace's memory limit on this node in bytes; 0 means unlimited. */
-  readonly limitBytes: number;
+  limitBytes(): number;
   makeMachine(): StateMachine;
   /** The nodes in the group, as far as this node knows, even if it is not one of them. */
   members(): readonly NodeName[];
@@ -477,7 +484,7 @@ export class Group extends RaftMember<BatchResult> {
       setHeader(data, {
         version: this.versions.append(this.raft!.term),
         time: this.clock.next(this.#machine.databases.shared.context.time.ms),
-        limitBytes: this.#ports.limitBytes,
+        limitBytes: this.#ports.limitBytes(),
       });
     return { snapshots: this.#snapshots, complete };
   }

@@ -2,6 +2,8 @@ import { type CommandVersion, FIRST_VERSION, higherVersion, knownVersion } from 
 import type { LogTime } from '../../../data/execution-context.ts';
 import { ByteReader } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
+import { concatInSlices } from '../../../lib/concat-in-slices.ts';
+import { GatherWriter } from '../../../lib/gather-writer.ts';
 import { runAllSteps, type Steps } from '../../../lib/steps.ts';
 import type { Outcome } from '../../../raft-host/raft-member.ts';
 import type { Caller, Request, WatchedKey } from '../../strong-request.ts';
@@ -200,3 +202,14 @@ export interface BatchResult {
 
 export type BatchOutcome = Outcome<BatchResult>;
 export type BatchDone = (outcome: BatchOutcome) => void;
+
+/** A shorter argument is cheaper to copy at once than to reference. */
+const MIN_REFERENCED_BYTES = 128;
+
+/** `encodeBatch` in time slices. The requests must not change meanwhile. */
+export function* encodeLargeBatch(batch: Batch): Steps<Buffer> {
+  const out = new GatherWriter(MIN_REFERENCED_BYTES);
+  writeBatch(out, batch);
+  const length = out.totalLength;
+  return yield* concatInSlices(out.takeParts(), length);
+}

@@ -36,11 +36,6 @@ export class CallerPermissions {
     this.#caller = caller;
   }
 
-  /** 0 if the request does not name its client. */
-  get clientId(): number {
-    return this.#caller?.clientId ?? 0;
-  }
-
   /** Applies the `rename-command` directives of the client's node; see `CommandRenames.translate`. */
   translate(args: readonly Buffer[]): readonly Buffer[] | undefined {
     const text = this.#caller?.renames;

@@ -31,5 +31,11 @@ export function errorReply(text: string): Buffer {
 /** `remove-expired key…`: an internal command that deletes the keys if they have expired. */
 export const REMOVE_EXPIRED = 'remove-expired';
 
+/** `remove-expired-fields key…`: an internal command that deletes expired hash fields. From log version 3 on. */
+export const REMOVE_EXPIRED_FIELDS = 'remove-expired-fields';
+
+/** `evict version key…`: an internal command that deletes the keys, unless they have changed since that version. */
+export const EVICT = 'evict';
+
 /** An internal command that counts the keys of all databases. From log version 3 on. */
 export const COUNT_ALL = 'count-all';

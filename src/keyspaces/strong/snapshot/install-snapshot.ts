@@ -7,8 +7,7 @@ import { readScript } from '../../../scripting/scripts/script-cache.ts';
 import type { ValueType } from '../../../store/records/value-type.ts';
 import { ONLY_FIRST_DATABASE, readPlacements, readPosition } from '../placements.ts';
 import type { Replica } from '../replica.ts';
-import { FrameAssembler } from './frame-assembler.ts';
-import { DATASET, PAGES } from './frames.ts';
+import { DATASET, FrameAssembler, PAGES } from './frames.ts';
 
 /** @param position the dataset's, in `Databases.all`. */
 type OnPage = (position: number, page: PageNumber, content: Uint8Array) => void;

@@ -1,9 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { LIMITS_VERSION } from '../../../../src/data/command-version.ts';
 import { DEFAULT_BUS_LIMITS } from '../../../../src/io/bus/limits.ts';
-import { encodeLargeBatch } from '../../../../src/keyspaces/strong/group/large-batch.ts';
 import { MAX_ENTRY_BYTES, sizeErrorOf } from '../../../../src/keyspaces/strong/group/request-size.ts';
-import { encodeBatch } from '../../../../src/keyspaces/strong/requests/batch.ts';
+import { encodeBatch, encodeLargeBatch } from '../../../../src/keyspaces/strong/requests/batch.ts';
 import type { Request } from '../../../../src/keyspaces/strong-request.ts';
 import { bytesOf } from '../../../../src/keyspaces/strong-request.ts';
 import { linkAll, Nodes } from '../../../node/test-nodes.ts';

@@ -1,0 +1,199 @@
+import type { ReplicaContext } from '../../commands/core/context.ts';
+import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
+import { isOnScripts, knownCommand, replicatedCommand } from '../../data/command-lookup.ts';
+import { DatabaseSelection } from '../../data/database-selection.ts';
+import type { Databases } from '../../data/databases.ts';
+import { Executor } from '../../data/executor.ts';
+import type { SharedState } from '../../data/shared-state.ts';
+import { WholeKeyspace } from '../../data/whole-keyspace.ts';
+import { assert } from '../../lib/assert.ts';
+import type { Steps } from '../../lib/steps.ts';
+import { BlockPool } from '../../resp/block-pool.ts';
+import { ReplyWriter } from '../../resp/reply-writer.ts';
+import { Functions } from '../../scripting/functions/functions.ts';
+import { Execution } from '../../scripting/scripts/execution.ts';
+import { Scripts } from '../../scripting/scripts/scripts.ts';
+import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
+import type { ScriptingHost } from '../engine-host.ts';
+import type { Request } from '../strong-request.ts';
+import { dropRecords } from './blocking/undoable-pops.ts';
+import { INTERNAL_COMMANDS, type InternalContext } from './internal-commands.ts';
+import type { Replica } from './replica.ts';
+import { CallerPermissions } from './requests/caller-permissions.ts';
+import { type SideEffectPorts, SideEffects } from './side-effects.ts';
+
+export interface RunnerPorts extends SideEffectPorts, Pick<ScriptingHost, 'lua'> {}
+
+/** Once the replies to a log entry reach this size, further reads in it are rejected. A single transaction can do that. */
+const MAX_REPLY_BYTES = 1 << 30;
+const REPLIES_TOO_LONG = `ERR the replies to these commands have more than ${MAX_REPLY_BYTES} bytes: send fewer at once`;
+
+/** Whether the command leaves the replica unchanged. Even a read-only script may be added to the cache. */
+export function isRead({ definition }: RegisteredCommand): boolean {
+  return definition.scope !== 'scripts' && definition.flags.includes('readonly');
+}
+
+export function firstKeyOf(args: readonly Buffer[], command = knownCommand(args)): Buffer | undefined {
+  return command?.keys.first === 1 ? args[1] : undefined;
+}
+
+/** Runs single commands on a replica, with their client's permissions and in time slices. */
+export class CommandRunner {
+  readonly reply = new ReplyWriter(new BlockPool());
+  readonly request = { hasFailedWrite: false };
+  readonly executor: Executor;
+  readonly selection: DatabaseSelection;
+  readonly execution: Execution;
+  readonly effects: SideEffects;
+  readonly #databases: Databases;
+  readonly #shared: SharedState;
+  readonly #permissions: CallerPermissions;
+  /** For replies that an internal command inspects first. */
+  readonly #innerReply = new ReplyWriter();
+  /** The part of a command's context that never changes. */
+  readonly #services: Omit<ReplicaContext, 'args' | 'reply' | 'keys'>;
+  readonly #internalContext: InternalContext;
+
+  constructor(replica: Replica, ports: RunnerPorts) {
+    const { databases } = replica;
+    const { shared } = databases;
+    const executor = new Executor(databases.at(0), this.reply);
+    const selection = new DatabaseSelection(databases, executor, ports.firstDb, () => dropRecords(databases));
+    const effects = new SideEffects(replica, executor, selection, ports);
+    this.executor = executor;
+    this.selection = selection;
+    this.effects = effects;
+    this.#databases = databases;
+    this.#shared = shared;
+    this.#permissions = new CallerPermissions(
+      () => selection.selected,
+      refusal => effects.denied(refusal),
+      () => shared.context.logVersion,
+    );
+    const run = (command: RegisteredCommand, args: readonly Buffer[]): void => {
+      effects.calledByScript(command, args);
+      // A script may replace large collections many times before it ends.
+      while (this.freeOverdue());
+      this.#run(command, args);
+    };
+    const { log, lua } = ports;
+    this.execution = new Execution({ executor, permissions: this.#permissions, run, log, lua });
+    this.#services = {
+      request: this.request,
+      databases: selection,
+      keyspace: new WholeKeyspace(executor),
+      scripts: new Scripts(executor, replica.scripts, this.execution),
+      functions: new Functions(executor, replica.libraries, this.execution),
+      server: { wallMs: () => shared.nowMs, wallMicros: () => shared.nowMs * 1_000 },
+      channels: {
+        publish: (space, channel, payload) => {
+          this.execution.published(payload.length);
+          effects.publish(space, channel, payload);
+        },
+      },
+    };
+    this.#internalContext = {
+      keys: executor,
+      databases,
+      effects,
+      run: args => this.#runInner(args),
+      pause: () => this.runToEnd(),
+    };
+  }
+
+  beginRequest(request: Request, isReplying: boolean): void {
+    const { protocol, isRead, caller, selection, ttlMs = 0 } = request;
+    this.selection.begin(selection?.dbIndex ?? 0, selection?.count ?? 1, isRead);
+    this.#permissions.begin(caller);
+    this.request.hasFailedWrite = false;
+    this.#shared.defaultTtlMs = ttlMs;
+    this.reply.protocol = protocol;
+    const events = this.effects.beginRequest(request, isReplying);
+    this.executor.beginRequest({ isLocal: isRead && !isOnScripts(request), events });
+  }
+
+  /** Starts a client's command, or rejects it. If `mustPause` afterwards, `runToEnd` finishes it. */
+  start(command: RegisteredCommand, args: readonly Buffer[]): void {
+    const denied = this.#permissions.check(command, args, 'multi');
+    if (denied !== undefined) this.reply.errorBytes(denied);
+    else if (!this.#hasMemoryFor(command, args)) this.reply.error(OUT_OF_MEMORY.error);
+    else if (this.reply.byteLength >= MAX_REPLY_BYTES && isRead(command)) this.reply.error(REPLIES_TOO_LONG);
+    else this.#run(command, args);
+  }
+
+  /** Checks a single command, and before log version 4 each command of a transaction. */
+  #hasMemoryFor(command: RegisteredCommand, args: readonly Buffer[]): boolean {
+    if (this.#shared.context.limitBytes === 0 || !command.mayGrow) return true;
+    return this.#shared.hasMemoryFor(args.reduce((bytes, { length }) => bytes + length, 0));
+  }
+
+  #run(command: RegisteredCommand, args: readonly Buffer[]): void {
+    const executor = this.executor;
+    const { databases, keyspace, scripts, functions, server, channels, request } = this.#services;
+    const context = {
+      args,
+      reply: executor.reply,
+      keys: executor,
+      databases,
+      keyspace,
+      scripts,
+      functions,
+      server,
+      channels,
+      request,
+    };
+    this.effects.beginCommand(command, args);
+    executor.run(() => command.runOnReplica(context), firstKeyOf(args, command));
+    this.effects.endCommand(command, args);
+  }
+
+  /** Runs a command that only the keyspace itself can send. */
+  *runInternal(args: readonly Buffer[]): Steps<void> {
+    const name = args[0]!.toString('latin1');
+    const handler = INTERNAL_COMMANDS.get(name);
+    // Replying with an error instead would make this replica diverge.
+    assert(handler !== undefined, `Cannot run ${name}: a later version of this program has put it into the log`);
+    const steps = handler(this.#internalContext, args);
+    if (steps !== undefined) yield* steps;
+  }
+
+  /** Runs a command to completion. @returns its reply. */
+  *#runInner(args: readonly Buffer[]): Steps<Buffer> {
+    this.#innerReply.protocol = this.reply.protocol;
+    this.executor.redirected(this.#innerReply, () => this.#run(replicatedCommand(args)!, args));
+    yield* this.runToEnd(this.#innerReply);
+    const reply = Buffer.concat(this.#innerReply.takeSegments());
+    this.#innerReply.recycle();
+    return reply;
+  }
+
+  /** @returns as `Dataset.freeOverdue`. */
+  freeOverdue(): boolean {
+    // In that kind of read, pages may be half-way to the disk, and must not be freed.
+    if (this.#shared.context.local?.expiresKeys) return false;
+    for (const dataset of this.#databases.all) if (dataset.freeOverdue()) return true;
+    return false;
+  }
+
+  /** Whether the current command is unfinished, or the time slice is used up. */
+  get mustPause(): boolean {
+    return this.execution.isPaused || this.executor.isRunning || this.#shared.work.isSpent;
+  }
+
+  *runToEnd(reply = this.reply): Steps<void> {
+    while (this.mustPause) {
+      yield;
+      this.#shared.work.renew();
+      if (this.execution.isPaused) this.execution.resume();
+      else if (this.executor.isRunning) this.executor.redirected(reply, () => this.executor.proceed());
+    }
+  }
+
+  /** Aborts the current command and discards its partial reply. */
+  abandon(replyStart: number): void {
+    this.execution.abandon();
+    this.executor.abandon();
+    this.reply.truncate(replyStart);
+    this.#innerReply.truncate(0);
+  }
+}

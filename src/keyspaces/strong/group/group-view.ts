@@ -1,0 +1,206 @@
+import { nodeOfActor } from '../../../clock/actors.ts';
+import type { ServerGroup } from '../../../commands/server-ports/replication.ts';
+import type { Peer } from '../../../peers/peer.ts';
+import type { NodeName } from '../../../ports/outbox.ts';
+import type { MemberId } from '../../../raft/configuration.ts';
+import { processOf } from '../../../raft-host/group-members.ts';
+import { allMembers, type Topology } from '../../../topology/topology.ts';
+import type { EngineHost } from '../../engine-host.ts';
+import type { KeyspacePolicy } from '../../policy.ts';
+import type { Poll } from '../messages.ts';
+import type { Group } from './group.ts';
+import type { Voters } from './voters.ts';
+
+/** The leader polls every node twice a second. After this long without a poll it counts as out of contact. */
+const SILENCE_MS = 1_500;
+
+/** What this node knows about a group's leader and voters, whether or not it is a member. */
+export class GroupView {
+  topology: Topology;
+  readonly #group: Group;
+  readonly #voters: Voters;
+  readonly #policy: KeyspacePolicy;
+  readonly #host: EngineHost;
+  #lastPoll: { readonly from: Peer; readonly poll: Poll; readonly atMs: number } | undefined;
+
+  constructor(group: Group, voters: Voters, policy: KeyspacePolicy, host: EngineHost) {
+    this.topology = host.topology;
+    this.#group = group;
+    this.#voters = voters;
+    this.#policy = policy;
+    this.#host = host;
+  }
+
+  // The leader
+
+  /** @returns false if the poll comes from a deposed leader. */
+  polled(from: Peer, poll: Poll): boolean {
+    if (poll.term < (this.#group.raft?.term ?? 0)) return false;
+    if (this.#pollingLeader !== undefined && poll.term < this.#lastPoll!.poll.term) return false;
+    this.#lastPoll = { from, poll, atMs: this.#host.clock.monotonicMs() };
+    return true;
+  }
+
+  /** The other node that has polled this one recently. */
+  get #pollingLeader(): Peer | undefined {
+    const last = this.#lastPoll;
+    return last !== undefined && this.#host.clock.monotonicMs() - last.atMs < SILENCE_MS ? last.from : undefined;
+  }
+
+  get leader(): NodeName | undefined {
+    if (this.#group.isSilent) return this.#pollingLeader?.name;
+    const leader = this.#group.leader ?? this.#voters.status.leader;
+    return leader && nodeOfActor(leader);
+  }
+
+  /** A silent member may still consider itself the leader after the others have elected a new one. */
+  get servesAsLeader(): boolean {
+    return this.#group.leads && !this.#group.isSilent;
+  }
+
+  get leaderPeer(): Peer | undefined {
+    const { leader } = this;
+    return leader === undefined ? undefined : this.#host.peerOf(leader);
+  }
+
+  /** Whether messages get to the leader and back. */
+  get reachesLeader(): boolean {
+    if (this.servesAsLeader) return true;
+    const peer = this.#pollingLeader;
+    return peer?.linked === true && this.#lastPoll!.poll.isUnheard !== true && peer.name === this.leader;
+  }
+
+  /** Whether this node leads, or has recently heard from a leader. */
+  get hasHeardLeader(): boolean {
+    return this.#group.leads || this.#pollingLeader !== undefined;
+  }
+
+  /** Whether the leader was applying a long entry at its last poll. The other voters are then applying it too. */
+  get isLeaderBusy(): boolean {
+    return this.#pollingLeader !== undefined && this.#lastPoll!.poll.isApplying === true;
+  }
+
+  get #shownLeader(): NodeName | undefined {
+    if (this.#group.failedIndex !== undefined) return this.#pollingLeader?.name;
+    const { leader } = this.#voters.status;
+    return leader && nodeOfActor(leader);
+  }
+
+  /** Whether the group has a live leader, as far as this node knows. */
+  get hasLeader(): boolean {
+    if (this.#group.failedIndex !== undefined) return this.#pollingLeader !== undefined;
+    const [leader] = this.#voters.nodes;
+    return this.#group.raft === undefined
+      ? leader !== undefined && this.isReachable(leader)
+      : this.#group.leader !== undefined;
+  }
+
+  // The voters
+
+  /** Whether this node knows of any voter. */
+  get isBootstrapped(): boolean {
+    return this.#voters.nodes.length > 0;
+  }
+
+  get voterCount(): number {
+    return this.#voters.nodes.length;
+  }
+
+  voters(): readonly Peer[] {
+    return this.#voters.nodes.flatMap(name => this.#host.peerOf(name) ?? []);
+  }
+
+  reachableOthers(): readonly Peer[] {
+    return this.voters().filter(({ isSelf, reachable }) => !isSelf && reachable);
+  }
+
+  /**
+   * A member is permanently lost if its process has exited without a disk, or its node was removed from the cluster.
+   */
+  #isLost(id: MemberId): boolean {
+    const hasEnded = !this.#group.isDurable && this.#host.processes.isGone(processOf(id));
+    return hasEnded || this.#isForgotten(nodeOfActor(id));
+  }
+
+  #isForgotten(name: NodeName): boolean {
+    return this.#host.peerOf(name) === undefined || this.topology.change?.lost.includes(name) === true;
+  }
+
+  isReachable(name: string): boolean {
+    const peer = this.#host.peerOf(name);
+    return peer?.isSelf === true || peer?.reachable === true;
+  }
+
+  // For clients and operators
+
+  /** Why requests cannot run now, for error replies. */
+  unavailableReason(): string {
+    const { failedIndex } = this.#group;
+    if (failedIndex !== undefined && !this.hasLeader)
+      return `the keyspace has stopped at log entry ${failedIndex} because of an internal error: see the log of this node`;
+    const voters = this.#voters.status.members.filter(({ isVoter }) => isVoter);
+    if (voters.length === 0)
+      return `this node knows no voter of the keyspace: if there is none, run COTERIE GROUPS BOOTSTRAP ${this.#policy.db}`;
+    const reachable = voters.filter(({ id }) => !this.#isLost(id) && this.isReachable(nodeOfActor(id)));
+    const lost = voters.filter(({ id }) => this.#isLost(id));
+    const advice =
+      lost.length * 2 < voters.length
+        ? ''
+        : `; ${lost.length} are lost for good, and COTERIE GROUPS BOOTSTRAP ${this.#policy.db} restarts the group from one node's data`;
+    return `${this.hasLeader ? 'no answer in time' : 'no leader'}: ${reachable.length} of ${voters.length} voters reachable${advice}`;
+  }
+
+  /** The error for `COTERIE GROUPS BOOTSTRAP` if a new group is unnecessary, or may lose writes. */
+  rebootstrapError(isForced: boolean): string | undefined {
+    if (this.hasLeader) return `ERR the keyspace has a leader, ${this.#shownLeader}: it needs no new group`;
+    if (this.#group.hasDiscardedKeys && this.#group.isDurable)
+      return 'ERR this node was receiving a snapshot, and has its data only on disk: restart it first';
+    if (this.#group.hasDiscardedKeys && !isForced)
+      return 'ERR this node was receiving a snapshot, and has none of the data: run the command on another voter, or add the word FORCE to start empty';
+    const unreachable = isForced ? [] : this.#mayReturn();
+    if (unreachable.length > 0)
+      return `ERR ${unreachable.join(' and ')} may come back, with later writes: to give those up, add the word FORCE`;
+    const voters = isForced || this.#group.raft !== undefined ? [] : this.#survivingVoters();
+    if (voters.length > 0)
+      return `ERR this node has none of the data: run the command on ${voters.join(' or ')}, or add the word FORCE to start empty`;
+    return undefined;
+  }
+
+  /** The nodes whose voters still have their logs, as far as this node knows. */
+  #survivingVoters(): readonly string[] {
+    const { members } = this.#voters.status;
+    return members.filter(({ id, isVoter }) => isVoter && !this.#isLost(id)).map(({ id }) => nodeOfActor(id));
+  }
+
+  /** The unreachable nodes that could still restore the group, as far as this node knows. */
+  #mayReturn(): readonly string[] {
+    const left = this.#survivingVoters();
+    if (left.length * 2 > this.#voters.nodes.length) return left.filter(name => name !== this.#host.self.name);
+    // The voters may have changed since, and any unreachable node could be one: a leader polls all nodes that it
+    // reaches.
+    return allMembers(this.topology).flatMap(({ name }) =>
+      this.isReachable(name) || this.#isForgotten(name) ? [] : name,
+    );
+  }
+
+  describe(): ServerGroup {
+    const { raft, id } = this.#group;
+    const { members } = this.#voters.status;
+    return {
+      db: this.#policy.db,
+      name: this.#policy.name,
+      leader: this.#shownLeader,
+      failedIndex: this.#group.failedIndex,
+      term: raft?.term ?? 0,
+      logVersion: this.#group.commandVersion,
+      commit: raft?.log.commit ?? 0,
+      logBytes: raft?.log.bytes ?? 0,
+      lastEntry: { term: raft?.log.lastTerm ?? 0, index: raft?.log.last ?? 0 },
+      members: members.map(member => ({
+        node: nodeOfActor(member.id),
+        isVoter: member.isVoter,
+        applied: member.id === id ? (raft?.log.applied ?? 0) : member.applied,
+      })),
+    };
+  }
+}

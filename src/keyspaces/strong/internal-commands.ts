@@ -1,0 +1,111 @@
+import { replyingErrors } from '../../commands/core/command-error.ts';
+import { OpenExpiringHash } from '../../data/collections/field-expiry/open-expiring-hash.ts';
+import type { Databases } from '../../data/databases.ts';
+import { type Executor, SLICE_SIZE } from '../../data/executor.ts';
+import type { Steps } from '../../lib/steps.ts';
+import { NEVER } from '../../store/records/record.ts';
+import { CONFIRM, confirm, HAND_OVER, handOver, PUT_BACK, putBack } from './blocking/legacy-deliveries.ts';
+import { HAS_ELEMENTS, RESOLVE, replyHasElements, replyResolved } from './blocking/readiness.ts';
+import type { RunCommand } from './blocking/undo-pop.ts';
+import { UNDO_POP, UNDOABLE_POP, undoablePop, undoPop } from './blocking/undoable-pops.ts';
+import { COUNT_ALL, EVICT, REMOVE_EXPIRED, REMOVE_EXPIRED_FIELDS } from './requests/internal-request.ts';
+import { LIST_KEYS, listKeys } from './requests/key-listing.ts';
+import type { SideEffects } from './side-effects.ts';
+
+/** What an internal command runs on. */
+export interface InternalContext {
+  /** The selected database, and the reply. */
+  readonly keys: Executor;
+  readonly databases: Databases;
+  readonly effects: SideEffects;
+  /** Runs an ordinary command to completion. */
+  readonly run: RunCommand;
+  /** Yields if the time slice is used up. */
+  pause(): Steps<void>;
+}
+
+/** A handler that may take several time slices returns its steps. */
+type Handler = (context: InternalContext, args: readonly Buffer[]) => Steps<void> | void;
+
+/** The commands that a keyspace puts into its log, or reads with. Clients cannot send them. */
+export const INTERNAL_COMMANDS: ReadonlyMap<string, Handler> = new Map<string, Handler>([
+  ['watch', replyVersions],
+  [REMOVE_EXPIRED, removeExpired],
+  [REMOVE_EXPIRED_FIELDS, removeExpiredFields],
+  [EVICT, evict],
+  [COUNT_ALL, ({ keys, databases }) => keys.reply.integer(databases.keyCount)],
+  [LIST_KEYS, ({ keys }, args) => keys.reply.bulk(listKeys(keys.dataset, args))],
+  [HAS_ELEMENTS, ({ keys }, args) => replyHasElements(keys, args.slice(1))],
+  [RESOLVE, ({ keys }, args) => replyingErrors(keys.reply, () => replyResolved(keys, args.slice(1)))],
+  [UNDOABLE_POP, ({ keys, databases, run }, args) => undoablePop(keys, databases, args, run)],
+  [
+    UNDO_POP,
+    ({ keys, databases, run, effects }, args) => undoPop(keys, databases, args, run, push => effects.lost(push)),
+  ],
+  // Only 0.3.0 and 0.4.0 propose these.
+  [HAND_OVER, ({ keys, run }, args) => handOver(keys, args, run)],
+  [
+    PUT_BACK,
+    ({ keys, databases, run, effects }, args) => putBack(keys, databases, args, run, push => effects.lost(push)),
+  ],
+  [CONFIRM, ({ keys, databases, run }, args) => confirm(keys, databases, args, run)],
+]);
+
+/** For `WATCH`. The session keeps the versions. */
+function replyVersions({ keys: { reply, dataset } }: InternalContext, [, ...watched]: readonly Buffer[]): void {
+  reply.array(watched.length);
+  for (const key of watched) reply.integer(dataset.versionOf(key));
+}
+
+/** A key that has changed since it was chosen may have lost its expiry, or be another one after `SWAPDB`. */
+function evict(
+  { keys: { reply, dataset }, effects }: InternalContext,
+  [, version, ...chosen]: readonly Buffer[],
+): void {
+  const chosenAt = Number(version!.toString('latin1'));
+  for (const key of chosen) {
+    if (!dataset.has(key)) dataset.removeExpired(key);
+    else if (dataset.versionOf(key) <= chosenAt && dataset.remove(key)) effects.evicted(key);
+  }
+  reply.ok();
+}
+
+function* removeExpired({ keys, pause }: InternalContext, args: readonly Buffer[]): Steps<void> {
+  const { work } = keys.dataset;
+  for (let i = 1; i < args.length; i++) {
+    keys.dataset.removeExpired(args[i]!);
+    work.spend(1);
+    if (work.isSpent) yield* pause();
+  }
+  keys.reply.ok();
+}
+
+/**
+ * The fields that one command deletes, so that clients' commands run between the parts of a mass expiry. Changing it
+ * needs a new log version.
+ */
+const MAX_REMOVED = 10_000;
+
+function* removeExpiredFields({ keys: executor, pause }: InternalContext, [, ...keys]: readonly Buffer[]): Steps<void> {
+  const { work } = executor.dataset;
+  let left = MAX_REMOVED;
+  executor.events?.begin('hexpired', []);
+  for (const key of keys)
+    for (let removed = SLICE_SIZE; removed === SLICE_SIZE && left > 0; left -= removed) {
+      removed = removeSome(executor, key, Math.min(left, SLICE_SIZE));
+      if (work.isSpent) yield* pause();
+    }
+  executor.reply.ok();
+}
+
+/** The key may have changed since the leader named it. @returns the number of fields deleted. */
+function removeSome(executor: Executor, key: Buffer, limit: number): number {
+  let removed = 0;
+  executor.run(() => {
+    const hash = executor.find(key)?.type === 'hash' ? executor.openHash(key) : undefined;
+    if (hash instanceof OpenExpiringHash) removed = hash.removeExpired(limit);
+    // An expired key would otherwise be named again and again, until it is removed.
+    else executor.dataset.collections.expiringHashes.set(key, NEVER);
+  });
+  return removed;
+}

@@ -1,0 +1,418 @@
+import { nodeOfActor } from '../../clock/actors.ts';
+import { describeFailure } from '../../commands/core/command-failures.ts';
+import type { ServerGroup } from '../../commands/server-ports/replication.ts';
+import { TABLE } from '../../data/command-lookup.ts';
+import { type CommandVersion, FIRST_VERSION, NEWEST_VERSION } from '../../data/command-version.ts';
+import type { Peer } from '../../peers/peer.ts';
+import type { NodeName } from '../../ports/outbox.ts';
+import type { MemberId } from '../../raft/configuration.ts';
+import { chooseVoters, type VoterCandidate } from '../../raft-host/voters.ts';
+import { isLfu } from '../../redis/eviction-policy.ts';
+import { BOOTSTRAP_EPOCH, isMember, type Topology } from '../../topology/topology.ts';
+import type { EngineHost, ScriptingHost } from '../engine-host.ts';
+import type { KeyspacePolicy } from '../policy.ts';
+import type { BlockedRequest, BlockingRequest, StrongCommands, StrongRequest } from '../strong-request.ts';
+import { BlockedClients } from './blocking/blocked-clients.ts';
+import { Redelivery } from './blocking/redelivery.ts';
+import { MAY_HAVE_LOST } from './blocking/undo-pop.ts';
+import { WaitQueue } from './blocking/wait-queue.ts';
+import { WaitReports } from './blocking/wait-reports.ts';
+import { Evictor } from './group/evictor.ts';
+import { Expiry } from './group/expiry.ts';
+import { Group, type GroupPorts, TICK_MS } from './group/group.ts';
+import { GroupLogger } from './group/group-logger.ts';
+import { GroupView } from './group/group-view.ts';
+import type { LogLimits } from './group/log-limits.ts';
+import { versionByFeatures } from './group/version-negotiation.ts';
+import { LeadershipTransfer, replicasWanted, Voters } from './group/voters.ts';
+import { encodeStrong, type Poll, type Report, type StrongMessage } from './messages.ts';
+import { Admission } from './requests/admission.ts';
+import { CommandQueue } from './requests/command-queue.ts';
+import { errorReply } from './requests/internal-request.ts';
+import { RequestRouter } from './requests/request-router.ts';
+import { ReplicaCopy } from './snapshot/replica-copy.ts';
+import { REPLICAS_DIFFER } from './state-digests.ts';
+import { StateMachine } from './state-machine.ts';
+
+/** A request's timeout, as a multiple of `request-timeout`. It outlasts an election. */
+const TIMEOUT_FACTOR = 5;
+
+const ENTRY_FAILED =
+  'a log entry has failed with an internal error, and this voter of a strong keyspace has stopped: see "A log entry fails" in docs/using/strong.md';
+
+/**
+ * Short messages may overtake long ones, which keeps heartbeats flowing during a large transfer. But Raft rejects
+ * entries that arrive out of order, and they would have to be resent.
+ */
+function mayOvertake(message: StrongMessage): boolean {
+  if (message.type !== 'raft') return message.type !== 'run' && message.type !== 'ran';
+  const { type } = message.message;
+  return type !== 'append' && type !== 'forward' && type !== 'snapshot' && type !== 'timeout-now';
+}
+
+/**
+ * One Raft group of a strong keyspace, as this node takes part in it: its member if it has one, its clients' requests,
+ * and the leader's background work. This class wires those parts together, and passes messages and ticks to them.
+ *
+ *     submit → Admission → CommandQueue → RequestRouter → Group (Raft) → Applier → StateMachine
+ *                                              └→ another node's voter
+ */
+export class Shard implements StrongCommands {
+  readonly group: Group;
+  readonly view: GroupView;
+  readonly admission: Admission;
+  readonly eviction: Evictor;
+  readonly #policy: KeyspacePolicy;
+  readonly #host: EngineHost;
+  readonly #replicas: number;
+  readonly #queue: CommandQueue;
+  readonly #expiry: Expiry;
+  readonly #redelivery: Redelivery;
+  readonly #voters: Voters;
+  readonly #router: RequestRouter;
+  readonly #transfer: LeadershipTransfer;
+  readonly #logger: GroupLogger;
+  /** On the leader: the blocked clients of all nodes. */
+  readonly #waits: WaitQueue;
+  readonly #blocked: BlockedClients;
+  /** Members that have been reported as diverged. */
+  readonly #diverged = new Set<MemberId>();
+  #hasLeft = false;
+  #nextTickMs = 0;
+
+  constructor(
+    policy: KeyspacePolicy,
+    host: EngineHost & ScriptingHost,
+    requestTimeoutMs: number,
+    logLimits: LogLimits,
+  ) {
+    const { clock, actor } = host;
+    const timeoutMs = TIMEOUT_FACTOR * requestTimeoutMs;
+    this.#policy = policy;
+    this.#host = host;
+    this.#waits = new WaitQueue({
+      clock,
+      isBusy: () => this.group.isApplying,
+      keysAt: dbIndex => this.group.machine.keysAt(dbIndex),
+      wake: (to, ids) => this.#deliver(to, { type: 'call', ids }),
+    });
+    const group = new Group(actor, this.#groupPorts(host), logLimits);
+    this.group = group;
+    this.#replicas = policy.replicas === 'all' ? Number.POSITIVE_INFINITY : policy.replicas;
+    this.#voters = new Voters(
+      group,
+      this.#replicas,
+      host.processes,
+      (to, message) => void this.#sendTo(to, message),
+      () => this.#transferLeadership(),
+      (event, fields) => host.log.warn(event, { db: policy.db, ...fields }),
+    );
+    const view = new GroupView(group, this.#voters, policy, host);
+    this.view = view;
+    const eviction = new Evictor(group, policy, host, () => view.leaderPeer);
+    this.eviction = eviction;
+    this.#router = new RequestRouter(group, {
+      actor,
+      clock,
+      timeoutMs,
+      unavailableReason: () => view.unavailableReason(),
+      isLeaderBusy: () => view.isLeaderBusy,
+      eviction,
+      otherVoters: () => view.reachableOthers(),
+      peerOf: name => host.peerOf(name),
+      send: (to, message) => this.#send(to, message),
+    });
+    this.#queue = new CommandQueue(this.#router, clock, timeoutMs, host.soon);
+    this.admission = new Admission({ policy, group, view, eviction, queue: this.#queue }, clock, timeoutMs);
+    this.#blocked = this.#makeBlockedClients();
+    this.#redelivery = new Redelivery(group, {
+      clock,
+      isPresent: owner => host.processes.actorOf(nodeOfActor(owner)) === owner && view.isReachable(nodeOfActor(owner)),
+    });
+    this.#expiry = new Expiry(group);
+    this.#transfer = new LeadershipTransfer(group);
+    this.#logger = new GroupLogger(group, policy.db, host.log);
+  }
+
+  #groupPorts(host: EngineHost & ScriptingHost): GroupPorts {
+    const { db } = this.#policy;
+    return {
+      clock: host.clock,
+      random: host.random,
+      limitBytes: () => this.eviction.limitBytes,
+      makeMachine: () =>
+        new StateMachine(host.actors, host.hashKey, {
+          ...host,
+          firstDb: db,
+          listenerOf: dataset => this.#waits.listenerOf(dataset),
+          evicted: () => this.eviction.evictedKeys++,
+          isLfu: () => isLfu(this.#policy.evictionPolicy),
+        }),
+      applied: () => {
+        this.#waits.serve();
+        this.eviction.check();
+      },
+      failed: ({ index, args, error }) =>
+        host.log.error(ENTRY_FAILED, { db, index, ...describeFailure(TABLE, args, error) }),
+      later: action => host.later(action),
+      members: () => this.group.configuration?.members().map(nodeOfActor) ?? this.#voters.nodes,
+      versionOf: name => this.#versionOf(name),
+      send: (to, message) => void this.#sendTo(to, { type: 'raft', generation: this.group.generation, message }),
+    };
+  }
+
+  #makeBlockedClients(): BlockedClients {
+    const { actor, clock, log, soon } = this.#host;
+    const { db, redeliveryWindowMs = 0 } = this.#policy;
+    const reports = new WaitReports({
+      soon,
+      wait: (clients, areAll) => this.#sendToLeader({ type: 'wait', actor, areAll, clients }),
+      leave: ids => this.#sendToLeader({ type: 'leave', actor, ids }),
+    });
+    return new BlockedClients({
+      clock,
+      actor,
+      windowMs: redeliveryWindowMs,
+      leader: () => this.view.leader,
+      reachesLeader: () => this.view.reachesLeader,
+      version: () => this.group.commandVersion,
+      mayHaveLost: (dbIndex, key, reason) => log.warn(MAY_HAVE_LOST, { db: db + dbIndex, key: key.toString(), reason }),
+      admit: (request, done) => {
+        const error = this.#departureError;
+        if (error === undefined) this.admission.admitBlocking(request, done);
+        else done(errorReply(error));
+      },
+      wait: (clients, areAll) => reports.wait(clients, areAll),
+      leave: ids => reports.leave(ids),
+      submit: request => this.submit(request),
+      submitInternal: request => this.#queue.submit(request),
+    });
+  }
+
+  #versionOf(name: NodeName): CommandVersion {
+    const peer = this.#host.peerOf(name);
+    if (peer === undefined) return FIRST_VERSION;
+    if (peer.isSelf) return NEWEST_VERSION;
+    // A member that is down counts with its last release. Otherwise it would hold back eviction and the newer commands.
+    const { linked, features = [] } = peer;
+    return versionByFeatures(feature => (linked ? this.#host.supports(peer, feature) : features.includes(feature)));
+  }
+
+  // Requests
+
+  submit(request: StrongRequest): void {
+    this.admission.submit(request);
+  }
+
+  wait(request: BlockingRequest): BlockedRequest {
+    return this.#blocked.wait(request);
+  }
+
+  abortRequests(): void {
+    this.admission.gate.abort();
+    this.#queue.abort();
+  }
+
+  get reachableLeader(): NodeName | undefined {
+    return this.view.reachesLeader ? this.view.leader : undefined;
+  }
+
+  get lags(): boolean {
+    return this.group.isVoter && !this.#router.canRunHere;
+  }
+
+  copy(done: (copy: ReplicaCopy | undefined) => void): void {
+    const begin = (isUpToDate: boolean): void =>
+      done(isUpToDate ? new ReplicaCopy(this.group.machine.replica, this.#policy.db) : undefined);
+    if (!this.#router.canRunHere || !this.group.whenUpToDate(begin)) done(undefined);
+  }
+
+  describeGroup(): ServerGroup {
+    return this.view.describe();
+  }
+
+  // Bootstrap
+
+  /**
+   * Bootstraps the group if this process is one of the first voters, which are chosen from the cluster's bootstrap
+   * members.
+   */
+  bootstrapped(bootstrapMembers: readonly VoterCandidate[]): void {
+    const voters = chooseVoters(bootstrapMembers, replicasWanted(this.#replicas, bootstrapMembers.length));
+    if (this.view.topology.epoch !== BOOTSTRAP_EPOCH || !voters.includes(this.#host.actor)) return;
+    this.group.bootstrap(voters);
+    // The version cannot rise while a voter is down, and the newer commands would be unavailable for that long.
+    this.admission.gate.isEager = true;
+    if (!this.#host.durabilityOf(this.#policy.durability).isOnDisk) {
+      this.#host.log.info(
+        'a strong keyspace is in memory only: it is lost if a majority of its voters stop at the same time',
+        {
+          db: this.#policy.db,
+          voters: voters.length,
+        },
+      );
+    }
+  }
+
+  rebootstrap(isForced: boolean): string | undefined {
+    const error = this.view.rebootstrapError(isForced);
+    if (error !== undefined) return error;
+    this.#host.log.warn('a client has bootstrapped a strong keyspace again from the data of this node', {
+      db: this.#policy.db,
+      keys: this.group.machine.databases.keyCount,
+    });
+    this.group.rebootstrap();
+    return undefined;
+  }
+
+  // Messages and ticks
+
+  receive(from: Peer, message: StrongMessage): void {
+    switch (message.type) {
+      case 'raft':
+        return this.group.isCurrent(message.generation) ? this.#router.receiveRaft(message.message) : undefined;
+      case 'poll':
+        return this.#polled(from, message);
+      case 'report':
+        this.#compare(message);
+        return this.#voters.reported(from.name, message);
+      case 'run':
+        return this.#router.runFor(from, message);
+      case 'ran':
+        return this.#router.ran(from, message.id, message.outcome);
+      case 'wait':
+        if (this.view.servesAsLeader) this.#waits.wait(from, message.actor, message.clients, message.areAll);
+        return;
+      case 'call':
+        return this.#blocked.wake(message.ids);
+      case 'leave':
+        this.#waits.leave(message.actor, message.ids);
+        // Elements that were reserved for these clients are free for others.
+        return this.#waits.serve();
+    }
+  }
+
+  #polled(from: Peer, poll: Poll): void {
+    if (!this.group.isCurrent(poll.generation)) return;
+    this.group.learnMembers(poll);
+    this.#voters.polled(poll);
+    const isFromLeader = this.view.polled(from, poll);
+    if (isFromLeader) this.group.versions.learn(poll.commandVersion ?? FIRST_VERSION);
+    if (isFromLeader && poll.time !== undefined && !this.group.leads) this.group.clock.synchronize(poll.time);
+    this.#send(from, this.#report());
+  }
+
+  #sendToLeader(message: StrongMessage): void {
+    const leader = this.view.leaderPeer;
+    if (leader !== undefined) this.#deliver(leader, message);
+  }
+
+  /** Sends a message about blocked clients. The receiver may be this node. */
+  #deliver(to: Peer, message: StrongMessage): void {
+    if (to.isSelf) this.receive(to, message);
+    else this.#send(to, message);
+  }
+
+  /** On the leader: checks a follower's digest against its own. */
+  #compare({ member, checkpoint }: Report): void {
+    if (checkpoint === undefined || !this.group.leads || this.#diverged.has(member)) return;
+    if (!this.group.digests.differFrom(checkpoint)) return;
+    this.#diverged.add(member);
+    this.#host.log.error(
+      `${REPLICAS_DIFFER}, although both have run the same commands: compare keys with COTERIE EXPLAIN, then start the wrong node with an empty data-dir`,
+      { db: this.#policy.db, node: nodeOfActor(member), index: checkpoint.index },
+    );
+  }
+
+  adopt(topology: Topology): void {
+    this.view.topology = topology;
+    this.#hasLeft = !isMember(topology, this.#host.self.name);
+    this.#router.membersChanged();
+  }
+
+  linkDown(peer: Peer): void {
+    this.#router.linkDown(peer);
+  }
+
+  tick(): void {
+    const nowMs = this.#host.clock.monotonicMs();
+    if (nowMs >= this.#nextTickMs) {
+      this.#nextTickMs = nowMs + TICK_MS;
+      this.group.tick();
+      this.#logger.tick();
+      this.#router.groupTick();
+      this.admission.refreshFreeMemory();
+      this.#voters.tick(this.#report(), this.view.topology, nowMs);
+    }
+    if (!this.#host.clock.isExpiryPaused()) this.#expiry.tick();
+    this.eviction.check();
+    this.#redelivery.tick();
+    if (this.view.servesAsLeader) this.#waits.tick();
+    else this.#waits.clear();
+    const departureError = this.#departureError;
+    if (departureError !== undefined) this.#blocked.unblockAll(departureError);
+    this.#blocked.tick();
+    this.group.compact();
+    this.#router.tick();
+    this.admission.gate.tick();
+    this.#queue.tick();
+  }
+
+  #report(): StrongMessage & { readonly type: 'report' } {
+    const { id, isDurable, raft } = this.group;
+    const applied = raft?.log.applied ?? 0;
+    const { latest } = this.group.digests;
+    const { leaderRegion } = this.#policy;
+    const member = { member: id, keepsLog: isDurable, ...(leaderRegion !== undefined && { leaderRegion }) };
+    return { type: 'report', actor: this.#host.actor, ...member, applied, checkpoint: latest };
+  }
+
+  #sendTo(name: string, message: StrongMessage): boolean {
+    const peer = this.#host.peerOf(name);
+    return peer !== undefined && this.#send(peer, message);
+  }
+
+  #send(to: Peer, message: StrongMessage): boolean {
+    const encoded = encodeStrong(this.#policy.db, message);
+    return mayOvertake(message) ? this.#host.send(to, encoded) : this.#host.sendOrdered(to, encoded);
+  }
+
+  // Shutdown and departure
+
+  prepareShutdown(): boolean {
+    // A former member hears of no leader, so it would wait in vain for its successor.
+    return (!this.#hasLeft && this.#transferLeadership()) || !this.#blocked.arePopsSettled;
+  }
+
+  stopDelivering(): boolean {
+    return this.#blocked.stopDelivering();
+  }
+
+  /** Whether a leaving node must stay: the group has yet to remove it, or its last pops are unsettled. */
+  get delaysDeparture(): boolean {
+    return this.#hasMember || (this.#departureError !== undefined && !this.#blocked.isIdle);
+  }
+
+  /**
+   * The error for blocking commands once this node is about to leave the cluster. Afterwards no leader would wake its
+   * clients, and it could neither learn the outcome of a pop nor undo it.
+   */
+  get #departureError(): string | undefined {
+    if (this.#hasLeft) return 'UNAVAILABLE this node has left the cluster';
+    const { name } = this.#host.self;
+    const isDeparting = !this.#hasMember && this.view.topology.departing.some(member => member.name === name);
+    return isDeparting ? 'UNAVAILABLE this node is leaving the cluster' : undefined;
+  }
+
+  #transferLeadership(): boolean {
+    const { members } = this.#voters.status;
+    return this.#transfer.proceed(
+      members.filter(({ id }) => id !== this.group.id && this.view.isReachable(nodeOfActor(id))),
+    );
+  }
+
+  /** Whether this node has a member that has not been removed. */
+  get #hasMember(): boolean {
+    return this.group.raft !== undefined;
+  }
+}
