@@ -109,9 +109,9 @@ export class ClockGuard implements Clock {
     if (state === 'off') return `is off by ${milliseconds(offsetMs)}`;
     if (state === 'doubtful' && offsetMs === 0) return 'has not been compared with that of another node yet';
     if (state === 'doubtful')
-      return `differs by ${milliseconds(offsetMs)} from another, and too few are seen to tell which is right`;
+      return `differs by ${milliseconds(offsetMs)} from that of another node, and too few nodes are reachable to tell which is right`;
     if (this.isTooFarAhead(lastStamp))
-      return `was off, and its stamps are ${milliseconds(this.aheadMs(lastStamp))} ahead`;
+      return `was skewed, and its timestamps are ${milliseconds(this.aheadMs(lastStamp))} ahead`;
     return undefined;
   }
 

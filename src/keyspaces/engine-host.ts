@@ -91,6 +91,6 @@ export function refusalForOldMembers(
   if (!isIncrement && !(operation.kind === 'call' && operation.isWrite)) return undefined;
   const old = peers.find(peer => !peer.isSelf && peer.linked && !supports(peer, isIncrement ? 'counters' : 'fields'));
   if (old === undefined) return undefined;
-  const what = isIncrement ? 'cannot count here' : 'has no hashes, sets and sorted sets here';
+  const what = isIncrement ? 'has no counters in this keyspace' : 'has no hashes, sets or sorted sets in this keyspace';
   return { status: 'unavailable', reason: `${old.name} runs a version that ${what}: upgrade it first` };
 }

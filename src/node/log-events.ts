@@ -18,14 +18,14 @@ export function logBootstrap(log: Log, event: BootstrapEvent, admission?: Admiss
   if (event.type === 'refused') return log.error('rejected by the cluster', { by: event.by, reason: event.reason });
   if (event.type === 'other-keyspaces') {
     const { by, difference } = event;
-    return log.error('cannot found a cluster with a node that has other keyspaces: give all nodes the same ones', {
+    return log.error('cannot bootstrap a cluster with a node that has other keyspaces: give all nodes the same ones', {
       node: by,
       difference,
     });
   }
   if (event.type === 'other-datasets') {
     return log.error(
-      'cannot found a cluster of nodes with different Redis files: set load-redis-files to no on all but the node with the current data',
+      'cannot bootstrap a cluster of nodes with different Redis files: set load-redis-files to no on all but the node with the current data',
       { nodes: event.nodes },
     );
   }

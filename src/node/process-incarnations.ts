@@ -48,6 +48,6 @@ export class ProcessIncarnations {
   }
 
   superseded({ name, identity: { bus } }: MemberState): void {
-    this.#supersededBecause = `another node has been started as ${name}, at ${formatAddress(bus)}, and has taken this one's place`;
+    this.#supersededBecause = `another node has been started as ${name}, at ${formatAddress(bus)}, and replaces this one`;
   }
 }

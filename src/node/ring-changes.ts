@@ -278,7 +278,7 @@ export class RingChanges {
     const reason = this.#rejections.get(actor);
     this.#rejections.delete(actor);
     if (replaces !== undefined && this.#ports.processes.actorOf(replaces) !== undefined)
-      return `${replaces} is alive, so ${name} cannot take its place`;
+      return `${replaces} is alive, so ${name} cannot replace it`;
     const obstacle = usesRegions([peer]) ? this.#obstacleToRegions() : undefined;
     if (obstacle !== undefined) return obstacle;
     if (reason === undefined && !this.#joinRequests.has(name) && this.#joinRequests.size < MAX_JOIN_REQUESTS) {

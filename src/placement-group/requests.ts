@@ -16,7 +16,9 @@ interface Request {
   wasBusy: boolean;
 }
 
-export const NO_MAJORITY = 'the placement group has no majority that can be reached: the ring stands still';
+export const NO_MAJORITY = 'the placement group cannot reach a majority, so the ring cannot change';
+/** How nodes of 0.4.0 begin `NO_MAJORITY`. */
+const FORMER_NO_MAJORITY = 'the placement group has no majority';
 
 /** Monotonic milliseconds. */
 const RETRY_MS = 500;
@@ -47,7 +49,7 @@ export class Requests {
 
   /** @param done is called once. */
   add(command: TopologyCommand, done: RequestDone, nowMs: number): void {
-    if (this.#pending.size >= MAX_REQUESTS) return done('too many changes of the ring are being asked for');
+    if (this.#pending.size >= MAX_REQUESTS) return done('too many ring changes are pending');
     const untilMs = nowMs + REQUEST_TIMEOUT_MS;
     this.#pending.set(this.#nextId, { command, done, untilMs, sentMs: Number.NEGATIVE_INFINITY, wasBusy: false });
     this.#nextId = (this.#nextId + 1) >>> 0;
@@ -90,9 +92,9 @@ export class Requests {
   }
 }
 
-/** Whether a request that failed with this error may succeed on retry. */
+/** Whether a request that failed with this error may succeed on retry. Advice may follow the error. */
 export function isRetryable(error: string): boolean {
-  return [NO_MAJORITY, BUSY, STALE].includes(error);
+  return [NO_MAJORITY, FORMER_NO_MAJORITY, BUSY, STALE].some(start => error.startsWith(start));
 }
 
 /** For an operator's request: adds the way out to the error of a frozen ring. */

@@ -130,7 +130,7 @@ export function withMember(topology: Topology, member: ClusterMember, requestEpo
   const target = targetOf(topology);
   const known = target.find(({ name }) => name === member.name);
   if (topology.departing.some(({ name }) => name === member.name))
-    throw new TopologyError(`${member.name} is about to depart: wait until it has`);
+    throw new TopologyError(`${member.name} is leaving the cluster: wait until it has left`);
   if (known === undefined) checkNotStale(topology, requestEpoch);
   reject(changedRegion(allMembers(topology), member));
   const place = known?.place ?? freePlace(topology, member);
@@ -214,7 +214,7 @@ export function withoutDeparting(topology: Topology, name: NodeName): Topology {
 /** Moves the current change to its next phase. */
 export function advanced(topology: Topology): Topology {
   const { epoch, members, change, departing } = topology;
-  if (change === undefined) throw new TopologyError('no change is under way');
+  if (change === undefined) throw new TopologyError('no change is in progress');
   if (change.phase === 'merge') return { ...topology, epoch: epoch + 1, change: { ...change, phase: 'pass' } };
   const stays = new Set(change.members.map(({ name }) => name));
   const remain = targetOf(topology);

@@ -64,9 +64,9 @@ describe('A node', () => {
     [
       { state: 'doubtful', offsetMs: 5_000, latestMs: 0 },
       0,
-      'differs by 5000 ms from another, and too few are seen to tell which is right',
+      'differs by 5000 ms from that of another node, and too few nodes are reachable to tell which is right',
     ],
-    [ok(), LIMIT_MS + 1, 'was off, and its stamps are 2001 ms ahead'],
+    [ok(), LIMIT_MS + 1, 'was skewed, and its timestamps are 2001 ms ahead'],
   ])('may not with %o and timestamps %i ms ahead: its clock %s', (standing, aheadMs, reason) => {
     expect(guarded(standing, NOW_MS + aheadMs).guard.cannotTimestampReason).toBe(reason);
   });

@@ -64,7 +64,7 @@ export class FakeConnection implements Connection {
   }
 
   restoreSession(token: string): string | undefined {
-    return token.startsWith('session-of-') ? undefined : 'ERR this is no session token of this cluster';
+    return token.startsWith('session-of-') ? undefined : 'ERR the session token is invalid or from another cluster';
   }
 
   setConsistency(which: 'read' | 'write', count: Consistency | undefined): void {

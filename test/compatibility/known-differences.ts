@@ -50,8 +50,7 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
     example: [`EVAL "return redis.call('GET', KEYS[1])" 1 k`],
     reason: 'Scripts and `WATCH` need a linearizable (`strong`) keyspace.',
     changesKeys: true,
-    covers: ({ coterie }) =>
-      coterie.endsWith(' one order of all commands: SELECT 3, or start the nodes with --preset redis\r\n'),
+    covers: ({ coterie }) => coterie.endsWith(' is linearizable: SELECT 3, or start the nodes with --preset redis\r\n'),
   },
   {
     example: ['MOVE a 0'],

@@ -116,7 +116,7 @@ describe('LevelDisk in a process that crashes', () => {
       if (opening === 2) disk.put(Buffer.of(1), Buffer.of(1));
       await closed(disk);
     }
-    expect(output[0]).toMatch(/wal-\d+ is damaged at \d+, and more was written behind that/);
+    expect(output[0]).toMatch(/wal-\d+ is damaged at \d+, and more was written after it/);
     expect(output).toEqual([output[0], output[0], output[0], undefined]);
   });
 

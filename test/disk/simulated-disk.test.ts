@@ -17,7 +17,7 @@ describeDisk(
         const store = drive.store(name);
         store.loseTail(1);
         store.lost = undefined;
-        store.torn = 'the last batch is broken off';
+        store.torn = 'the last batch is truncated';
       },
       pathOf: name => name,
       setSchemaVersion: async (name, version) => {

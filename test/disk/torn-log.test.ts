@@ -61,7 +61,7 @@ describe('A log whose last batch was unacknowledged when the power failed', () =
   async function expectOnlyTorn(store: LevelStore, what: string): Promise<void> {
     expect([store.lost, store.torn], what).toEqual([
       undefined,
-      expect.stringContaining(`broken off at ${durableBytes}`),
+      expect.stringContaining(`truncated at ${durableBytes}`),
     ]);
     expect(await contentsOf(store), what).toEqual(expected);
     await store.close();
@@ -142,7 +142,7 @@ describe('A log whose last batch was unacknowledged when the power failed', () =
       writeFileSync(later, await aLaterBatch());
       truncateSync(torn, allBytes - 10);
       const store = await openStore(broken);
-      expect(store.lost).toContain('is broken off');
+      expect(store.lost).toContain('is truncated');
       await store.close();
     },
   );

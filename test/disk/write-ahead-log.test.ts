@@ -117,7 +117,7 @@ describe('The write-ahead log', () => {
       flipBit(segment, at);
       const damaged = readFileSync(segment);
       const disk = await open(broken);
-      expect(disk.lost).toMatch(/^wal-\d+ is damaged at \d+, and more was written behind that$/);
+      expect(disk.lost).toMatch(/^wal-\d+ is damaged at \d+, and more was written after it$/);
       expect(readFileSync(`${segment}.damaged`).equals(damaged)).toBe(true);
       expect((await scanAll(disk)).entries).toEqual(upTo(BATCHES));
       await closed(disk);

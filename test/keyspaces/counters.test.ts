@@ -110,7 +110,9 @@ describe.each([0, 1, 2])('A counter in database %i', db => {
 
   it('refuses increments while a node of version 0.1.0 is a member, which could not read them', () => {
     nodes.unknownFeatures.add('counters');
-    expect(asks[0]!('INCR k')).toBe('-UNAVAILABLE n2 runs a version that cannot count here: upgrade it first\r\n');
+    expect(asks[0]!('INCR k')).toBe(
+      '-UNAVAILABLE n2 runs a version that has no counters in this keyspace: upgrade it first\r\n',
+    );
     nodes.unknownFeatures.clear();
     expect(asks[0]!('INCR k')).toBe(':1\r\n');
   });
@@ -124,7 +126,7 @@ describe.each([0, 1, 2])('A counter in database %i', db => {
         store.addUnits(slotOf(bytes), store.hashOf(bytes), bytes, 10n ** 17n, dot, 0);
       }
     }
-    expect(asks[0]!('INCR k')).toMatch(/^-ERR 1000 processes have added to this key/);
+    expect(asks[0]!('INCR k')).toMatch(/^-ERR 1000 processes have incremented this key/);
     expect(asks[0]!('GETDEL k', 'INCRBY other 1000')).toBe(`${bulk('1000')}:1000\r\n`);
   });
 

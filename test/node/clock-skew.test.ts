@@ -191,7 +191,7 @@ describe('A node of three that starts while another is down', () => {
       nodes.advance(200);
       nodes.nodes.get('n3')!.linkDown('n1');
       expect(run(nodes, 'n3', 'SET k v')).toMatch(
-        /^-UNAVAILABLE the clock of n3 differs by 3600\d{3} ms from another, and too few are seen to tell which is right\r\n$/,
+        /^-UNAVAILABLE the clock of n3 differs by 3600\d{3} ms from that of another node, and too few nodes are reachable to tell which is right\r\n$/,
       );
     },
   );

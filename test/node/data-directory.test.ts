@@ -61,7 +61,7 @@ describe('A data directory', () => {
     nodes.advance(300);
     expect(unusable.storage!.problem).toEqual({
       found: 'corrupt',
-      reason: 'it does not say which cluster it belongs to',
+      reason: 'its cluster identity is unreadable',
     });
   });
 

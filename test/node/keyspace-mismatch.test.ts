@@ -106,7 +106,7 @@ describe('A node that', () => {
     linkAll(nodes);
     nodes.advance(15_000);
     expect([...nodes.nodes.values()].map(({ cluster }) => cluster)).toEqual([undefined, undefined, undefined]);
-    const logged = 'cannot found a cluster with a node that has other keyspaces: give all nodes the same ones';
+    const logged = 'cannot bootstrap a cluster with a node that has other keyspaces: give all nodes the same ones';
     expect(nodes.logged.sort()).toEqual([`n1: ${logged}`, `n2: ${logged}`, `n3: ${logged}`, `n3: ${logged}`]);
     nodes.kill('n3');
     start(nodes, 'n3', [EVENTUAL, QUORUM]);

@@ -33,7 +33,7 @@ describe.each([
     run(nodes, nodes.nodes.get('n1')!, 'SET k old');
     nodes.advance(2_000);
     killAll(nodes, killed);
-    if (isTorn) for (const name of killed) nodes.drives.get(name)!.store(STORE).torn = 'the last batch is broken off';
+    if (isTorn) for (const name of killed) nodes.drives.get(name)!.store(STORE).torn = 'the last batch is truncated';
     for (const name of killed) if (name !== 'n3') nodes.add(name, withDisks(durability));
     nodes.advance(isTorn || durability === 'batched' ? LONG_MS : 20);
     nodes.link('n1', 'n2');
@@ -61,7 +61,7 @@ describe.each([
 
   it('reports what it waits for', () => {
     const nodes = withoutThird('batched');
-    const remedy = 'must still merge data that n3 may have. Start n3, or give that up with COTERIE NODE FORGET';
+    const remedy = 'must still merge data that n3 may have. Start n3, or abandon that data with COTERIE NODE FORGET';
     for (const command of ['GET k', 'SET k new'])
       expect(run(nodes, nodes.nodes.get('n1')!, command, 0, 1_000)).toMatch(
         new RegExp(`^-UNAVAILABLE [01] of 2 replicas [^:]+: (n1 and )?n2 ${remedy}`),

@@ -69,16 +69,16 @@ describe('maxmemory of another node', () => {
     const { run } = twoLimited(3);
     const replies = run('n3', ...numbered(30).map(key => `SET ${key} ${large(100)}`));
     expect(replies.slice(0, 9)).toEqual(Array(9).fill('+OK\r\n'));
-    expect(new Set(replies.slice(11))).toEqual(new Set([`${OOM.trimEnd()} There is no room on n1, n2\r\n`]));
+    expect(new Set(replies.slice(11))).toEqual(new Set([`${OOM.trimEnd()} The memory limit is reached on n1, n2\r\n`]));
     const freed = run('n3', 'DEL key:0 key:1 key:2', `SET again ${large(100)}`, `SET large ${large(500)} EX 100`);
-    expect(freed).toEqual([':3\r\n', '+OK\r\n', expect.stringContaining('There is no room on n1, n2')]);
+    expect(freed).toEqual([':3\r\n', '+OK\r\n', expect.stringContaining('The memory limit is reached on n1, n2')]);
   });
 
   it('names the only replica of a key, which refuses the write itself', () => {
     const { run } = twoLimited(1);
     const replies = run('n3', ...numbered(20).map(key => `SET ${key} ${large(1100)}`));
     expect(new Set(replies)).toEqual(
-      new Set(['+OK\r\n', ...['n1', 'n2'].map(name => `${OOM.trimEnd()} There is no room on ${name}\r\n`)]),
+      new Set(['+OK\r\n', ...['n1', 'n2'].map(name => `${OOM.trimEnd()} The memory limit is reached on ${name}\r\n`)]),
     );
   });
 

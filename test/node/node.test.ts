@@ -152,7 +152,7 @@ describe('A node', () => {
     const redis = client(nodes.add('n1'));
     nodes.advance(200);
     redis.execute('GET k');
-    expect(redis.output()).toBe('-CLUSTERDOWN The cluster has not been founded: 1 of 3 members seen\r\n');
+    expect(redis.output()).toBe('-CLUSTERDOWN The cluster has not been bootstrapped: 1 of 3 members seen\r\n');
   });
 
   it('with expect-nodes 1 looks for other nodes first, and logs that', () => {
@@ -160,7 +160,7 @@ describe('A node', () => {
     const redis = client(nodes.add('n1', { expectNodes: 1 }));
     nodes.advance(9_000);
     redis.execute('GET k');
-    expect(redis.output()).toContain('has not been founded: 1 of 1 members seen, looking for more\r\n');
+    expect(redis.output()).toContain('has not been bootstrapped: 1 of 1 members seen, looking for more\r\n');
     nodes.advance(2_000);
     redis.execute('GET k');
     expect(redis.output()).toContain('$-1\r\n');

@@ -1,11 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import type { NodeOptions } from '../../src/node/node-options.ts';
+import { isRetryable } from '../../src/placement-group/requests.ts';
 import { MIRROR, QUORUM } from '../keyspaces/leaderless/test-network.ts';
 import { SLOW } from '../support/long.ts';
 import { RegionNodes } from './region-nodes.ts';
 
 const BOOTSTRAP = 'COTERIE GROUPS BOOTSTRAP PLACEMENT';
-const FROZEN = /^-ERR the placement group has no majority .*COTERIE GROUPS BOOTSTRAP PLACEMENT/;
+const FROZEN = /^-ERR the placement group cannot reach a majority, .*COTERIE GROUPS BOOTSTRAP PLACEMENT/;
 const DURABLE: Partial<NodeOptions> = { keyspaces: [{ ...QUORUM, db: 0, durability: 'sync' }, MIRROR] };
 
 function threeNodes(): RegionNodes {
@@ -28,7 +29,9 @@ describe(BOOTSTRAP, () => {
     nodes.stop('x2', 'x3');
     for (const name of ['x2', 'x3']) nodes.drives.delete(name);
     for (const name of ['x2', 'x3']) nodes.start(name);
-    expect(nodes.form().call('x1', 'COTERIE NODE LEAVE x3')).toMatch(FROZEN);
+    const refusal = nodes.form().call('x1', 'COTERIE NODE LEAVE x3');
+    expect(refusal).toMatch(FROZEN);
+    expect(isRetryable(refusal.replace('-ERR ', '')), 'coterie leave keeps waiting').toBe(true);
     expect(nodes.call('x2', BOOTSTRAP)).toBe('+OK');
     expect(nodes.call('x2', 'COTERIE NODE LEAVE x3')).toBe('+OK');
     expect(nodes.form('x1 x2').call('x2', 'GET k')).toBe('$1 v');

@@ -123,7 +123,7 @@ describe('COTERIE REGION FORGET', () => {
       nodes.call('b1', 'SET deleted v');
       nodes.advance(1_000);
       expect(cutOff(nodes, 'a').call('b1', 'COTERIE REGION FORGET a')).toMatch(
-        /^-ERR the placement group has no majority .*; if the region is lost for good, add the word FORCE$/,
+        /^-ERR the placement group cannot reach a majority, .*; if the region is lost for good, add the word FORCE$/,
       );
       // The old group goes on, and takes the same epoch numbers that the survivors would.
       nodes.start('a3', { weight: 2 });

@@ -163,7 +163,7 @@ describe('A node of three that restarts with its disk', () => {
     nodes.advance(2_000);
     nodes.kill('n3');
     const store = nodes.drives.get('n3')!.store(STORE);
-    store.torn = 'the last batch is broken off';
+    store.torn = 'the last batch is truncated';
     const n3 = restartThird(nodes, DURABLE);
     expect([n3.storage!.problem, storeOf(n3).store.keyCount]).toEqual([undefined, 1]);
     expect(storeOf(n3).rebuild.slotsLeft).toBeGreaterThan(0);
@@ -186,7 +186,7 @@ describe('A node of three that restarts with its disk', () => {
     // Twice, because a node that serves a key must still serve it after the next power cut.
     for (const _ of [1, 2]) {
       for (const name of nodes.nodes.keys()) nodes.kill(name);
-      if (isTorn) for (const drive of nodes.drives.values()) drive.store(STORE).torn = 'the last batch is broken off';
+      if (isTorn) for (const drive of nodes.drives.values()) drive.store(STORE).torn = 'the last batch is truncated';
       for (const name of ['n1', 'n2']) nodes.add(name, changes);
       nodes.advance(20);
       nodes.link('n1', 'n2');
@@ -270,7 +270,7 @@ describe('A node of three that restarts with its disk', () => {
     run(nodes, nodes.nodes.get('n1')!, 'SET a 1');
     nodes.advance(2_000);
     for (const name of ['n1', 'n2', 'n3']) nodes.kill(name);
-    for (const name of ['n1', 'n2', 'n3']) nodes.drives.get(name)!.store(STORE).torn = 'the last batch is broken off';
+    for (const name of ['n1', 'n2', 'n3']) nodes.drives.get(name)!.store(STORE).torn = 'the last batch is truncated';
     const again = ['n1', 'n2', 'n3'].map(name => nodes.add(name, DURABLE));
     nodes.advance(20);
     linkAll(nodes);

@@ -120,7 +120,7 @@ describe('COTERIE BACKUP', () => {
     bench.pass();
     expect(bench.asked).toEqual(['monday']);
     expect(persistence(node, 'rdb_changes_since_last_save')).toBe('0');
-    expect(ask(node, 'COTERIE BACKUP tuesday')).toBe('-ERR a backup is under way\r\n');
+    expect(ask(node, 'COTERIE BACKUP tuesday')).toBe('-ERR a backup is in progress\r\n');
     expect(asking.output()).toBe('');
     bench.finish!({ path: '/b/monday/n1' });
     expect(asking.output()).toBe('$12\r\n/b/monday/n1\r\n');
@@ -156,7 +156,7 @@ describe('COTERIE BACKUP', () => {
 
   it('is refused before there is a cluster, and while the node is being stopped', () => {
     expect(ask(bench.start('n1', false), 'COTERIE BACKUP x')).toBe(
-      '-ERR this node is of no cluster yet, and has nothing to back up\r\n',
+      '-ERR this node is not in a cluster yet, and has nothing to back up\r\n',
     );
     const other = new Bench();
     const node = other.start();

@@ -55,7 +55,7 @@ describe('When expired keys fill the memory while a node is down', () => {
   it('the error names the node, and after the horizon the cluster continues without it', SLOW, () => {
     const { nodes, n1, n2, n3 } = withOneCutOff();
     expect(fillWithExpired(nodes, n1)).toMatch(
-      /^-OOM command not allowed when used memory > 'maxmemory'\. \d+ deleted or expired keys stay in memory until n3 can be reached: start what is down, or remove it with COTERIE NODE FORGET$/,
+      /^-OOM command not allowed when used memory > 'maxmemory'\. \d+ deleted or expired keys stay in memory until n3 can be reached: start the down nodes, or remove them with COTERIE NODE FORGET$/,
     );
     expect(nodes.logged).toContain(
       'n1: tombstones are filling the memory until all nodes are back: restart the down nodes, or remove them with COTERIE NODE FORGET',

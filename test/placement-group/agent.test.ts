@@ -219,7 +219,7 @@ describe('The placement group', () => {
     for (const name of namesTo(3)) if (name !== last) network.stop(name);
     const { outcome } = ask(network, last!, leave('n1'));
     network.pass(15_000);
-    expect(outcome).toEqual(['the placement group has no majority that can be reached: the ring stands still']);
+    expect(outcome).toEqual(['the placement group cannot reach a majority, so the ring cannot change']);
     expect(network.node(last!).agent.topology.epoch).toBe(1);
   });
 });
@@ -280,7 +280,7 @@ describe('A request', () => {
   it('is refused when too many are pending', () => {
     const network = new GroupNetwork(['n1', 'n2', 'n3']);
     const asked = Array.from({ length: 65 }, (_, i) => ask(network, 'n1', leave(`x${i}`)));
-    expect(asked[64]!.outcome).toEqual(['too many changes of the ring are being asked for']);
+    expect(asked[64]!.outcome).toEqual(['too many ring changes are pending']);
     expect(asked[63]!.outcome).toEqual([]);
   });
 });

@@ -408,7 +408,7 @@ describe('A leader', () => {
     expect(log.slice(log.first, log.last).filter(({ kind }) => kind === 'command')).toEqual([]);
     expect(network.node('n1').agent.topology).toEqual(later);
     expect(network.node('n1').agent.group.topology).toEqual(topology);
-    expect(outcomes).toEqual(['the placement group has no majority that can be reached: the ring stands still']);
+    expect(outcomes).toEqual(['the placement group cannot reach a majority, so the ring cannot change']);
   });
 });
 

@@ -107,7 +107,7 @@ describe("The placement group's log on a disk", () => {
     bootstrapped(empty(2, 1));
     expect(
       found(store => {
-        store.torn = 'the last batch is broken off';
+        store.torn = 'the last batch is truncated';
       }),
     ).toMatchObject({ ...GOOD, stored: { entries: [empty(2, 1)] } });
   });

@@ -44,7 +44,7 @@ describe('A topology', () => {
     const pass = advanced(merge);
     expect([merge, pass, advanced(pass)].map(summaryOf)).toEqual(['2 abc merge abcd', '3 abc pass abcd', '4 abcd']);
     expect(merge.change?.members[3]).toMatchObject({ name: 'd', joinedAt: 2 });
-    expect(() => advanced(advanced(pass))).toThrow('no change is under way');
+    expect(() => advanced(advanced(pass))).toThrow('no change is in progress');
   });
 
   it('removes a member in four steps, the last one when it has handed off its records', () => {
@@ -127,7 +127,7 @@ describe('A topology', () => {
     const alone = bootstrapTopology([member('a')]);
     expect(() => withoutMember(alone, 'a', false)).toThrow('a is the last member');
     const departing = advanced(advanced(withoutMember(THREE, 'b', false)));
-    expect(() => withMember(departing, member('b'))).toThrow('b is about to depart');
+    expect(() => withMember(departing, member('b'))).toThrow('b is leaving the cluster');
   });
 
   it('changes an address without moving slots', () => {

@@ -31,13 +31,12 @@ export function notForSubscribers(fullName: string): string {
 }
 
 export function notBootstrapped({ bootstrapStatus }: { readonly bootstrapStatus: string }): string {
-  return `CLUSTERDOWN The cluster has not been founded: ${bootstrapStatus}`;
+  return `CLUSTERDOWN The cluster has not been bootstrapped: ${bootstrapStatus}`;
 }
 
 export const FAULTS_ARE_OFF = 'ERR fault commands are disabled: set fault-commands to yes on every node to allow them';
 
-const STRONG_KEYSPACE =
-  'a strong keyspace, which has one order of all commands: SELECT 3, or start the nodes with --preset redis';
+const STRONG_KEYSPACE = 'a strong keyspace, which is linearizable: SELECT 3, or start the nodes with --preset redis';
 
 export const NEEDS_SCRIPTS = `ERR scripts need ${STRONG_KEYSPACE}`;
 

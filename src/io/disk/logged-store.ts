@@ -225,7 +225,7 @@ function findingsInLog(
     expected = segment.number + 1;
     const { badAt, hasLaterRecords, records } = checked;
     if (torn !== undefined && records !== undefined) {
-      lost.push(`${torn}, and more was written behind that`);
+      lost.push(`${torn}, and more was written after it`);
       torn = undefined;
     }
     // Each process counts its records from 0, and begins with a new segment.
@@ -233,8 +233,8 @@ function findingsInLog(
     if (nextRecord > 0 && first !== nextRecord && first !== 0)
       lost.push(`the end of the one before ${name} is missing`);
     nextRecord = afterLast;
-    if (hasLaterRecords) lost.push(`${name} is damaged at ${badAt}, and more was written behind that`);
-    else if (badAt !== undefined) torn = `${name} is broken off at ${badAt}`;
+    if (hasLaterRecords) lost.push(`${name} is damaged at ${badAt}, and more was written after it`);
+    else if (badAt !== undefined) torn = `${name} is truncated at ${badAt}`;
   }
   if (last !== undefined && segments.length === 0) lost.push(`wal-${expected} is missing`);
   return { lost: lost.length === 0 ? undefined : lost.join('; '), torn: lost.length === 0 ? torn : undefined };

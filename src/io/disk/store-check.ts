@@ -73,10 +73,10 @@ function readLogs(path: string, firstLog: number): Findings {
     const found = readLog(join(path, name), reading, torn !== undefined);
     if (found.end === 'broken')
       return {
-        lost: `${torn ?? `${name} is damaged at ${found.at}`}, and more was written behind that`,
+        lost: `${torn ?? `${name} is damaged at ${found.at}`}, and more was written after it`,
         torn: undefined,
       };
-    if (found.end === 'torn') torn ??= `${name} is broken off at ${found.at}`;
+    if (found.end === 'torn') torn ??= `${name} is truncated at ${found.at}`;
   }
   return { lost: undefined, torn };
 }

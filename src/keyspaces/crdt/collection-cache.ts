@@ -187,7 +187,7 @@ export class CollectionCache {
     keys.events?.begin(command?.event, []);
     const error = this.#runToEnd(args, () => {
       if (command?.mayMerge(args)) command.runOnFields(context);
-      else reply.error('ERR this is no command on hashes, sets or sorted sets');
+      else reply.error('ERR this is not a command on hashes, sets or sorted sets');
     });
     if (error !== undefined) {
       keys.abandon();

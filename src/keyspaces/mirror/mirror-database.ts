@@ -45,7 +45,7 @@ import { WaitingTokens } from './waiting-tokens.ts';
 /** How many nodes `CLUSTER SLOTS` lists per slot, although all nodes store it. */
 const LISTED_REPLICAS = 3;
 
-const INCOMPLETE: Unavailable = { unavailable: 'this node is still getting the keys from another one' };
+const INCOMPLETE: Unavailable = { unavailable: 'this node is still copying the keys from another node' };
 
 export interface MirrorOptions {
   readonly requestTimeoutMs: number;

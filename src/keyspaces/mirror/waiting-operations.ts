@@ -60,6 +60,6 @@ export class WaitingOperations {
   #rejectionOf({ session }: Waiting): Outcome {
     if (this.#keyspace.isComplete && session?.isSatisfied === false) return staleError(session.missing);
     const { db } = this.#keyspace.policy;
-    return { status: 'refused', error: `LOADING this node is getting the keys of database ${db} from another one` };
+    return { status: 'refused', error: `LOADING this node is copying the keys of database ${db} from another node` };
   }
 }

@@ -9,7 +9,7 @@ export function differenceOf(found: readonly SharedKeyspace[], wanted: readonly 
     const [replicas, others] = [has.get(db), needs.get(db)];
     if (replicas === others) return [];
     if (replicas === undefined) return `${db} (replicas: ${others}) is missing`;
-    return others === undefined ? `${db} is one too many` : `${db} has replicas: ${replicas}, not ${others}`;
+    return others === undefined ? `${db} is not in the cluster` : `${db} has replicas: ${replicas}, not ${others}`;
   });
   return differences.length === 0 ? undefined : differences.join('; ');
 }

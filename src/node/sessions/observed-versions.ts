@@ -3,8 +3,8 @@ import type { SessionState } from '../../keyspaces/session-state.ts';
 import { MalformedMessageError } from '../../lib/byte-reader.ts';
 import type { SessionTokens } from './session-tokens.ts';
 
-const UNKNOWN = 'ERR this is no session token of this cluster';
-const STALE_RING = 'STALE this node has not heard of the last change of the ring yet: try again, or ask another node';
+const UNKNOWN = 'ERR the session token is invalid or from another cluster';
+const STALE_RING = 'STALE this node has not learned of the last ring change yet: try again, or ask another node';
 
 /** The keyspaces that a connection can select. `get` and `tokens` return undefined until the cluster is known. */
 export interface KeyspaceDirectory {

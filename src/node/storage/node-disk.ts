@@ -79,7 +79,7 @@ export class NodeDisk implements FlushPort {
     if (problem !== undefined) return `MISCONF Errors writing to the data directory: ${problem.message}`;
     if (!this.hasBufferSpace)
       return `UNAVAILABLE ${this.#disk.pendingBytes} bytes wait for the disk, more than disk-queue-limit allows`;
-    return this.#waitingCount > MAX_WAITING ? `UNAVAILABLE ${this.#waitingCount} answers wait for the disk` : undefined;
+    return this.#waitingCount > MAX_WAITING ? `UNAVAILABLE ${this.#waitingCount} replies wait for the disk` : undefined;
   }
 
   /** Why changes cannot become durable now; undefined if they can. */

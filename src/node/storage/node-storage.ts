@@ -195,7 +195,7 @@ export class NodeStorage {
    */
   #reasonToSetAside(stored: StoredNode | undefined, isDamaged: boolean): string | undefined {
     const { lost } = this.#raw;
-    if (stored === undefined) return lost ?? (isDamaged ? 'it does not say which cluster it belongs to' : undefined);
+    if (stored === undefined) return lost ?? (isDamaged ? 'its cluster identity is unreadable' : undefined);
     if (!isMember(stored.cluster.topology, this.#name)) return `${this.#name} is no longer a member of the cluster`;
     if (stored.isSuperseded) return `another process has replaced ${this.#name}`;
     if (lost === undefined) return undefined;
@@ -303,8 +303,8 @@ export class NodeStorage {
   #backupRefusal(): string | undefined {
     if (this.#backups === undefined) return 'this node makes no backups';
     if (this.#isClosing) return STOPPING;
-    if (this.#identity === undefined) return 'this node is of no cluster yet, and has nothing to back up';
-    return this.#isBackingUp ? 'a backup is under way' : undefined;
+    if (this.#identity === undefined) return 'this node is not in a cluster yet, and has nothing to back up';
+    return this.#isBackingUp ? 'a backup is in progress' : undefined;
   }
 
   /** Calls back once all current data is durable; never if the disk fails. */

@@ -141,7 +141,7 @@ export class ClusterUsers implements Users {
     if (refusal !== undefined) return done(refusal);
     this.#host.settings.set(values, unacknowledged => {
       if (unacknowledged.length === 0) done();
-      else done(`INDETERMINATE the change is under way, but ${unacknowledged.join(', ')} did not confirm it in time`);
+      else done(`INDETERMINATE the change is in progress, but ${unacknowledged.join(', ')} did not confirm it in time`);
     });
   }
 

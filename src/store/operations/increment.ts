@@ -31,7 +31,7 @@ const NOT_FINITE = 'ERR increment would produce NaN or Infinity';
 /** The outcome if `RecordStore.canIncrement` is false. */
 export const TOO_MANY_COUNTER_ACTORS = {
   status: 'refused',
-  error: `ERR ${MAX_TOTALS} processes have added to this key, which is the most: take its value with GETDEL, and add that to another key`,
+  error: `ERR ${MAX_TOTALS} processes have incremented this key, which is the limit: read it with GETDEL, and add the value to another key`,
 } as const satisfies Outcome;
 
 type Sum = { readonly sum: string } | { readonly error: string };

@@ -71,7 +71,10 @@ export const OUT_OF_MEMORY = {
 
 /** The outcome of a write that exceeds the memory limit of these nodes. */
 export function outOfMemoryOn(nodes: readonly string[]): Extract<Outcome, { status: 'refused' }> {
-  return { status: 'refused', error: `${OUT_OF_MEMORY.error} There is no room on ${nodes.toSorted().join(', ')}` };
+  return {
+    status: 'refused',
+    error: `${OUT_OF_MEMORY.error} The memory limit is reached on ${nodes.toSorted().join(', ')}`,
+  };
 }
 
 /**

@@ -185,7 +185,7 @@ describe('until its cluster is bootstrapped, a node', () => {
   }
 
   it('refuses every command with keys, and gives the reason', () => {
-    const refusal = '-CLUSTERDOWN The cluster has not been founded: 2 of 3 members seen\r\n';
+    const refusal = '-CLUSTERDOWN The cluster has not been bootstrapped: 2 of 3 members seen\r\n';
     for (const args of [
       ['GET', 'k'],
       ['SET', 'k', 'v'],

@@ -141,8 +141,8 @@ describe('COTERIE BACKUP', () => {
 
   it('gives the reason if it fails', () => {
     const { session } = sessionWithDisk();
-    session.server.made = { error: 'ERR a backup is under way' };
-    expect(session.run('COTERIE', 'BACKUP', 'monday')).toBe('-ERR a backup is under way\r\n');
+    session.server.made = { error: 'ERR a backup is in progress' };
+    expect(session.run('COTERIE', 'BACKUP', 'monday')).toBe('-ERR a backup is in progress\r\n');
   });
 
   it.each(['', '.', '..', '../x', 'a/b', '/etc', '-x', '.hidden', 'a\0b', 'a\nb', 'ä', 'x'.repeat(65)])(

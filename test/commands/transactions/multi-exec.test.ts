@@ -6,7 +6,7 @@ const partOfBlock = (text: string): Buffer => Buffer.alloc(8192, text).subarray(
 describe('A transaction outside of a strong keyspace', () => {
   it('watches no keys, and the error names the database that does', () => {
     expect(new FakeSession().run('WATCH', 'k')).toBe(
-      '-ERR WATCH needs a strong keyspace, which has one order of all commands: SELECT 3, or start the nodes with --preset redis\r\n',
+      '-ERR WATCH needs a strong keyspace, which is linearizable: SELECT 3, or start the nodes with --preset redis\r\n',
     );
   });
 

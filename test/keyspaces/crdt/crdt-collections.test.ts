@@ -173,7 +173,7 @@ describe.each([0, 1, 2])('collections in database %i', db => {
     nodes.outdated.add('n3');
     const client = nodes.at('n1', db);
     expect(client.call('HSET h f v')).toBe(
-      '-UNAVAILABLE n3 runs a version that has no hashes, sets and sorted sets here: upgrade it first',
+      '-UNAVAILABLE n3 runs a version that has no hashes, sets or sorted sets in this keyspace: upgrade it first',
     );
     expect([client.call('HGETALL h'), client.call('SET k v')]).toEqual(['*0', '+OK']);
   });

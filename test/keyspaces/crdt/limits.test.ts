@@ -5,8 +5,7 @@ import { plant } from '../../support/plant.ts';
 import { EVENTUAL, MIRROR } from '../leaderless/test-network.ts';
 import { CrdtNodes, pairs } from './crdt-nodes.ts';
 
-const SELECT_3 =
-  'needs a strong keyspace, which has one order of all commands: SELECT 3, or start the nodes with --preset redis';
+const SELECT_3 = 'needs a strong keyspace, which is linearizable: SELECT 3, or start the nodes with --preset redis';
 
 /** The replies to commands on a hash that has space for one more field. */
 function repliesAtLimit(): readonly string[] {

@@ -8,7 +8,7 @@ import type { Client } from '../../node/linked-nodes.ts';
 import { plant } from '../../support/plant.ts';
 import { CrdtNodes, plain } from './crdt-nodes.ts';
 
-const STALE = /^-STALE this session has seen fields of the key on n\d, and the replicas in reach may lack some$/;
+const STALE = /^-STALE this session has seen fields of the key on n\d, and the reachable replicas may lack some$/;
 
 /** Runs an action while these nodes receive no data. Membership gossip continues. */
 function whileDeaf<T>(nodes: CrdtNodes, deaf: readonly string[], action: () => T): T {

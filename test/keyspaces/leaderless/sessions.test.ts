@@ -89,7 +89,9 @@ describe('a session in database 0', () => {
     const own = cluster.client('n1').call('COTERIE', 'SESSION') as string;
     const client = cluster.client('n2');
     for (const token of [foreign, own.slice(0, -1), `${own}A`, `B${own.slice(1)}`, 'x', ''])
-      expect(() => client.call('COTERIE', 'SESSION', token)).toThrow('ERR this is no session token of this cluster');
+      expect(() => client.call('COTERIE', 'SESSION', token)).toThrow(
+        'ERR the session token is invalid or from another cluster',
+      );
     expect(client.call('COTERIE', 'SESSION', own)).toBe('OK');
   });
 

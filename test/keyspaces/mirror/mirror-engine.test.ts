@@ -196,7 +196,7 @@ describe('A mirror keyspace of three nodes', () => {
     const ask = asker(nodes, 'n3');
     expect(ask('GET k')).toBe('');
     nodes.advance(2_000);
-    expect(ask()).toBe('-LOADING this node is getting the keys of database 2 from another one\r\n');
+    expect(ask()).toBe('-LOADING this node is copying the keys of database 2 from another node\r\n');
     expect(ask('GET k')).toBe('');
     nodes.lost = () => false;
     nodes.advance(1_000);

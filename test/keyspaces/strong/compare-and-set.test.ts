@@ -38,7 +38,7 @@ describe('Valkey’s compare-and-set', () => {
     const { execute, output } = client(three().nodes.get('n1')!);
     execute('SET k v IFEQ w');
     expect(output()).toBe(
-      '-ERR SET with IFEQ needs a strong keyspace, which has one order of all commands: SELECT 3, or start the nodes with --preset redis\r\n',
+      '-ERR SET with IFEQ needs a strong keyspace, which is linearizable: SELECT 3, or start the nodes with --preset redis\r\n',
     );
     execute('DELIFEQ k v');
     expect(output()).toMatch(/^-ERR DELIFEQ needs a strong keyspace/);

@@ -79,7 +79,7 @@ export class BootstrapNetwork {
         dial: address => this.#dial(node, core, address),
         disconnect: () => {},
         supportsRegions: () => true,
-        join: () => 'the ring stands still',
+        join: () => 'the ring cannot change',
         event: event => this.#event(node, event),
       },
     );

@@ -77,7 +77,7 @@ export function runSchedule(options: ScheduleOptions): Outcome {
         dial: () => {},
         disconnect: () => {},
         supportsRegions: () => true,
-        join: () => 'the ring stands still',
+        join: () => 'the ring cannot change',
         event: event => {
           if (event.type === 'bootstrapped') bootstraps++;
           trace.push(

@@ -17,5 +17,5 @@ it('The difference between two lists of keyspaces names each keyspace that diffe
       ],
       wanted,
     ),
-  ).toBe('1 has replicas: 2, not 3; 2 (replicas: 1) is missing; 10 is one too many');
+  ).toBe('1 has replicas: 2, not 3; 2 (replicas: 1) is missing; 10 is not in the cluster');
 });

@@ -12,6 +12,6 @@ it('a node accepts no session from one that knows a later ring', () => {
     token = made!;
   });
   expect([5, 6].map(epoch => memoriesAt(epoch).restore(token))).toEqual([undefined, undefined]);
-  expect(memoriesAt(4).restore(token)).toMatch(/^STALE this node has not heard of the last change of the ring/);
-  expect(memoriesAt(5, new SessionTokens([3, 4])).restore(token)).toMatch(/^ERR this is no session token/);
+  expect(memoriesAt(4).restore(token)).toMatch(/^STALE this node has not learned of the last ring change/);
+  expect(memoriesAt(5, new SessionTokens([3, 4])).restore(token)).toMatch(/^ERR the session token is invalid/);
 });

@@ -197,7 +197,7 @@ describe('Before bootstrap', () => {
     const client = new TestSession({ server, initial: { db: 1, user: usersOfOneNode().default } }, false);
     server.cluster = undefined;
     client.execute('GET k');
-    expect(client.output()).toBe('-CLUSTERDOWN The cluster has not been founded: 2 of 3 members seen\r\n');
+    expect(client.output()).toBe('-CLUSTERDOWN The cluster has not been bootstrapped: 2 of 3 members seen\r\n');
     expect(client.session.connection.readNeed).toBe(1);
     server.cluster = { id: 'c1', epoch: 1, size: 3 };
     client.found();

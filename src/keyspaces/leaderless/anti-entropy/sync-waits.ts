@@ -24,7 +24,7 @@ export class SyncWaits {
 
   /** Requests a round of each schedule. `done` is called once, possibly synchronously. */
   add(schedules: readonly SyncSchedule[], done: SyncDone): void {
-    if (this.#waits.size >= MAX_WAITS) return done('too many syncs are under way');
+    if (this.#waits.size >= MAX_WAITS) return done('too many syncs are in progress');
     for (const schedule of schedules) this.#requestRound(schedule);
     this.#waits.add({ rounds: new Map(schedules.map(schedule => [schedule, schedule.next])), done });
     this.settle();

@@ -250,7 +250,7 @@ export class Coordinator {
   /** Coordinates while no replica is reachable. This node knows only the records that it holds for them. */
   #coordinateAsFallback(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink): void {
     if (operation.kind !== 'write' || !needsNoReplica(operation)) {
-      return sink.complete({ status: 'unavailable', reason: 'no replica is reachable to look at the key' });
+      return sink.complete({ status: 'unavailable', reason: 'no replica is reachable to read the key' });
     }
     const { slot, key, mutation } = operation;
     const applied = mutation.kind !== 'delete' || this.reads.liveHere(keyspace, slot, key) !== undefined;

@@ -23,7 +23,7 @@ export function rebuildAdvice(replicas: readonly Peer[]): string {
   const down = replicas.filter(({ isAwaited }) => !isAwaited);
   if (incomplete.length === 0 || down.length === 0) return '';
   const [lacking, missing] = [incomplete, down].map(peers => peers.map(({ name }) => name).join(' and '));
-  return `: ${lacking} must still merge data that ${missing} may have. Start ${missing}, or give that up with COTERIE NODE FORGET`;
+  return `: ${lacking} must still merge data that ${missing} may have. Start ${missing}, or abandon that data with COTERIE NODE FORGET`;
 }
 
 export const NO_LOCAL_REPLICAS = 'this region has no replicas while it joins or leaves the cluster';

@@ -75,10 +75,10 @@ export class SessionGuarantees {
     const node = nodeOfActor(this.#context.actors.nameOf(this.awaitedBy(read)!));
     const { minimum } = read.request.session!;
     if (minimum?.fields !== undefined)
-      return `this session has seen fields of the key on ${node}, and the replicas in reach may lack some`;
+      return `this session has seen fields of the key on ${node}, and the reachable replicas may lack some`;
     return minimum === undefined
       ? `this session may have seen a newer version of the key on ${node}, which does not answer`
-      : `this session has seen a newer version of the key: ${node} wrote it, and no replica in reach has it`;
+      : `this session has seen a newer version of the key: ${node} wrote it, and no reachable replica has it`;
   }
 
   /** Whether the owners that have responded have, between them, all the fields that the session has seen on `actor`. */

@@ -602,7 +602,7 @@ export class WriteCoordinator {
     if (unreachablePeers.length === 0 || !hasTooManyTombstones) return OUT_OF_MEMORY;
     const names = unreachablePeers.map(({ name }) => name).join(', ');
     const cause = `${store.tombstoneCount} deleted or expired keys stay in memory until ${names} can be reached`;
-    const advice = `start what is down, or remove it with ${removalCommand(unreachablePeers, this.#context.peers)}`;
+    const advice = `start the down nodes, or remove them with ${removalCommand(unreachablePeers, this.#context.peers)}`;
     return { status: 'refused', error: `${OUT_OF_MEMORY.error} ${cause}: ${advice}` };
   }
 
@@ -757,7 +757,8 @@ const REPLACED: Outcome = {
   reason: 'another write has replaced this one before it was acknowledged; clients may have seen it',
 };
 
-const NO_MEMORY_FOR_HINTS = 'no replica is reachable, and hint-max-bytes leaves no room to keep the write for them';
+const NO_MEMORY_FOR_HINTS =
+  'no replica is reachable, and the write cannot be kept as a hint because hint-max-bytes is reached';
 
 function withoutQuorum({ quorum, timeoutMs, writers }: PendingWrite): Outcome {
   const { have, need } = quorum.tally;

@@ -75,7 +75,7 @@ describe('A call that waits for a round with every replica', () => {
     const { wait } = waiting();
     expect(Array.from({ length: 65 }, wait).map(String)).toEqual([
       ...Array(64).fill(''),
-      'too many syncs are under way',
+      'too many syncs are in progress',
     ]);
   });
 
