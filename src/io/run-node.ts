@@ -167,7 +167,7 @@ export async function runNode(
   const bus = new Bus(
     {
       listen: { host: config.busBind, port: config.busPort },
-      identity: () => node.identity(),
+      identity: () => node.member.identity(),
       get secret() {
         return busGuard.secret;
       },
@@ -194,7 +194,7 @@ export async function runNode(
       heard: peer => node.heard(peer),
       message: (from, message) => node.receive(from, message),
       refused: (_, reason) => claim.refused(reason, SYSTEM_CLOCK.monotonicMs()),
-      isAlive: peer => node.isAlive(peer),
+      isAlive: peer => node.member.isAlive(peer),
       isMember: name => node.cluster?.peers.some(peer => peer.name === name) === true,
       expectedElsewhere: reason => {
         if (isSingleNodeCluster() && !isRestored())
@@ -254,13 +254,13 @@ export async function runNode(
     pressure.set(node, node.storage?.disk.isBehind === true);
     const others = node.cluster?.peers.filter(peer => !peer.isSelf);
     const isLinked = others?.some(peer => peer.linked) === true;
-    if (needsSeeds(others) && !node.hasLeft) seeds.start();
+    if (needsSeeds(others) && !node.member.hasLeft) seeds.start();
     else seeds.stop();
     // One accepted link proves that this node owns its name, even if a third node disagrees.
     if (isLinked) claim.accepted();
     if (isSingleNodeCluster()) accidentalBootstrap.alone(nowMs);
     const mistake = claim.lostBecause(nowMs) ?? accidentalBootstrap.exitReason;
-    const lost = node.supersededBecause ?? node.storage?.lostBecause ?? node.ringChanges?.droppedBecause;
+    const lost = node.member.supersededBecause ?? node.storage?.lostBecause ?? node.member.ringChanges?.droppedBecause;
     const reason = lost ?? mistake ?? busGuard.check();
     if (reason === undefined) return;
     ticker.stop();
@@ -328,12 +328,12 @@ export async function runNode(
 
   function leave(): Promise<string | undefined> {
     return new Promise(resolve => {
-      const { ringChanges } = node;
+      const { ringChanges } = node.member;
       if (ringChanges === undefined) return resolve('it is not a member of a cluster');
       const startedMs = SYSTEM_CLOCK.monotonicMs();
       let reason: string | undefined;
       const check = setInterval(() => {
-        if (node.hasLeft) return end(undefined);
+        if (node.member.hasLeft) return end(undefined);
         if (SYSTEM_CLOCK.monotonicMs() - startedMs >= config['leave-timeout'])
           return end(`leave-timeout expired${reason === undefined ? '' : `: ${reason}`}`);
         if (reason !== undefined) request();
@@ -370,7 +370,7 @@ export async function runNode(
     if (!isPrepared) log.warn('stopping before a strong keyspace has transferred leadership or settled its pops', {});
     if (!isHandedOff) log.warn('stopping before the last writes are replicated: raise shutdown-timeout', {});
     await withoutClients?.();
-    node.leave();
+    node.member.leave();
     ticker.stop();
     seeds.stop();
     if (node.cluster?.peers.some(({ isSelf, reachable }) => !isSelf && reachable))

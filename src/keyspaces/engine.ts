@@ -38,16 +38,23 @@ export interface Engine {
   readonly databases: ReadonlyMap<number, Database>;
   /** The first bytes of the data messages for this engine (`wire/message-type.ts`). */
   readonly messageTypes: readonly number[];
+  readonly membership: EngineMembership;
   readonly sharding?: Sharding;
   readonly repair?: ReplicaRepair;
 
   /** @throws MalformedMessageError */
   receive(from: Peer, message: Buffer): void;
-  /** The link to the peer is down, so pending requests will get no response. */
-  linkDown(peer: Peer): void;
   /** Call this every few tens of milliseconds. */
   tick(): void;
+  /** Called once, and only if the node has a disk. */
+  openStorage(ports: StoragePorts): EngineStorage;
+  gauges(): Partial<EngineGauges>;
+}
 
+/** How an engine follows the members of the cluster as they join, fail and leave. */
+export interface EngineMembership {
+  /** The link to the peer is down, so pending requests will get no response. */
+  linkDown(peer: Peer): void;
   /** Called once, on the bootstrap members, right after they have formed the cluster. */
   bootstrapped?(bootstrapMembers: readonly VoterCandidate[]): void;
   /** Switches to a later epoch. `Sharding.prepare` has finished for it. */
@@ -67,15 +74,11 @@ export interface Engine {
    * reachable and complete, no ring change is in progress, and every key has another replica.
    */
   isHeldWithout(lost: Peer): boolean;
-
-  /** Called once, and only if the node has a disk. */
-  openStorage(ports: StoragePorts): EngineStorage;
-  gauges(): Partial<EngineGauges>;
 }
 
 /** The capability of an engine whose keys are partitioned by the ring. */
 export interface Sharding {
-  /** Computes what `Engine.adopt` needs for the next epoch. */
+  /** Computes what `EngineMembership.adopt` needs for the next epoch. */
   prepare(next: NextEpoch): Steps<void>;
   /** The members that must receive slots before the ring change can proceed. */
   receivers(): ReadonlySet<NodeName>;

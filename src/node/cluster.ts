@@ -172,7 +172,7 @@ export class Cluster {
     const peer = this.peerOf(name);
     if (peer === undefined || peer.isSelf) return;
     peer.linked = false;
-    for (const engine of this.engines) engine.linkDown(peer);
+    for (const engine of this.engines) engine.membership.linkDown(peer);
   }
 
   peerReturned(peer: Peer): void {
@@ -204,7 +204,7 @@ export class Cluster {
     this.#recordDeparted(next.removed);
     this.#members.adopt(next.members);
     for (const peer of next.removed) peer.linked = false;
-    for (const engine of this.engines) engine.adopt(next);
+    for (const engine of this.engines) engine.membership.adopt(next);
   }
 
   #recordDeparted(gone: readonly Peer[]): void {
@@ -217,7 +217,7 @@ export class Cluster {
   /** This node's remaining share of the ring change, over all keyspaces. */
   progress(): TransferProgress {
     const isLeaving = !targetOf(this.#topology).some(({ name }) => name === this.self.name);
-    const parts = this.engines.map(engine => engine.progress(isLeaving));
+    const parts = this.engines.map(engine => engine.membership.progress(isLeaving));
     return sumOf({ left: 0, all: 0, leftovers: 0, bytes: 0 }, parts);
   }
 
@@ -242,11 +242,11 @@ export class Cluster {
   }
 
   get isHeldByOthers(): boolean {
-    return this.engines.every(({ isHeldByOthers }) => isHeldByOthers);
+    return this.engines.every(({ membership }) => membership.isHeldByOthers);
   }
 
   isHeldWithout(lost: Peer): boolean {
-    return this.engines.every(engine => engine.isHeldWithout(lost));
+    return this.engines.every(engine => engine.membership.isHeldWithout(lost));
   }
 
   get hasTooManyTombstones(): boolean {

@@ -1,24 +1,29 @@
-import type { NodeName, PeerIdentity } from '../ports/outbox.ts';
+import type { Log, LogFields } from '../ports/log.ts';
+import type { NodeName, Outbox, PeerIdentity } from '../ports/outbox.ts';
 import type { FaultInjector } from './admin/fault-injection.ts';
 import type { FaultMessage } from './admin/fault-messages.ts';
+import { type ControlMessage, encodeControl } from './control-messages.ts';
 
 export interface PeerLinkEvents {
   /** The link to the peer is ready to send, and no injected fault cuts it. */
   up(peer: PeerIdentity): void;
   down(name: NodeName): void;
-  /** Sends all fault orders to the peer. */
-  sendFaults(name: NodeName, message: FaultMessage): void;
+  faultsChanged(): void;
 }
 
 /** This node's links to its peers, as the rest of the node sees them: a link cut by fault injection counts as down. */
 export class PeerLinks {
   readonly #faults: FaultInjector;
+  readonly #outbox: Outbox;
+  readonly #log: Log;
   readonly #events: PeerLinkEvents;
   /** The connected peers, and the subset whose link is not cut. */
   readonly #connected = new Map<NodeName, PeerIdentity>();
   readonly #linked = new Set<NodeName>();
 
-  constructor(faults: FaultInjector, events: PeerLinkEvents) {
+  constructor(faults: FaultInjector, outbox: Outbox, log: Log, events: PeerLinkEvents) {
+    this.#outbox = outbox;
+    this.#log = log;
     this.#faults = faults;
     this.#events = events;
   }
@@ -33,9 +38,16 @@ export class PeerLinks {
     return this.#linked.has(name) ? this.#connected.get(name) : undefined;
   }
 
+  /** @returns false if the message was certainly not sent. */
+  send(to: NodeName, message: ControlMessage, isOrdered = false): boolean {
+    if (message.kind !== 'drill' && this.#faults.isCut(to)) return false;
+    const { head } = encodeControl(message);
+    return isOrdered ? this.#outbox.sendOrdered(to, head) : this.#outbox.send(to, head);
+  }
+
   connected(peer: PeerIdentity): void {
     this.#connected.set(peer.name, peer);
-    if (!this.#faults.isEmpty) this.#events.sendFaults(peer.name, this.#faults.message);
+    if (!this.#faults.isEmpty) this.#sendFaults(peer.name);
     if (!this.#faults.isCut(peer.name)) this.#up(peer);
   }
 
@@ -49,10 +61,26 @@ export class PeerLinks {
     for (const peer of this.#connected.values()) if (!this.#faults.isCut(peer.name)) this.#up(peer);
   }
 
-  /** Called when the orders have changed. Sends them to all peers, and reports the links that they cut or restore. */
-  applyOrders(): void {
+  /** Isolates a node or cuts the link between two, or undoes that. */
+  injectFault(about: readonly NodeName[], down: boolean, wallMs: number): void {
+    this.#faults.issue(about, down, wallMs);
+    this.#applyFaults({ about, down });
+  }
+
+  receiveFaults(message: FaultMessage): void {
+    if (this.#faults.merge(message)) this.#applyFaults({ by: 'another node' });
+  }
+
+  #sendFaults(to: NodeName): void {
+    this.send(to, { kind: 'drill', message: this.#faults.message });
+  }
+
+  /** Sends the changed orders to all peers, and reports the links that they cut or restore. */
+  #applyFaults(fields: LogFields): void {
+    this.#events.faultsChanged();
+    this.#log.warn('a fault command has changed the injected faults', { ...fields, inForce: this.#faults.activeCount });
     for (const [name, peer] of this.#connected) {
-      this.#events.sendFaults(name, this.#faults.message);
+      this.#sendFaults(name);
       if (!this.#faults.isCut(name)) {
         if (!this.#linked.has(name)) this.#up(peer);
       } else if (this.#linked.delete(name)) this.#events.down(name);

@@ -162,7 +162,7 @@ export class RingChanges {
       return { name, id: actor, ...inRegion(region), zone };
     });
     this.agent.bootstrapGroup(candidates);
-    for (const engine of this.#cluster.engines) engine.bootstrapped?.(candidates);
+    for (const engine of this.#cluster.engines) engine.membership.bootstrapped?.(candidates);
   }
 
   /** The node's ring status in the current epoch. */

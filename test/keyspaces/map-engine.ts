@@ -5,7 +5,7 @@ import type { ReplicaVersion } from '../../src/commands/server-ports/replication
 import { CrdtCollections } from '../../src/keyspaces/crdt/crdt-collections.ts';
 import { type Database, describeEmpty, type KeyedDatabase } from '../../src/keyspaces/database.ts';
 import { IN_MEMORY } from '../../src/keyspaces/durability.ts';
-import type { Engine } from '../../src/keyspaces/engine.ts';
+import type { Engine, EngineMembership } from '../../src/keyspaces/engine.ts';
 import type { EngineHost } from '../../src/keyspaces/engine-host.ts';
 import type { EngineStorage } from '../../src/keyspaces/engine-storage.ts';
 import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
@@ -90,7 +90,8 @@ class MapDatabase implements KeyedDatabase {
 }
 
 /** The smallest engine: it has no peers, no disk and no part in ring changes. */
-export class MapEngine implements Engine {
+export class MapEngine implements Engine, EngineMembership {
+  readonly membership = this;
   readonly databases: ReadonlyMap<number, Database>;
   readonly messageTypes = [];
   readonly isHeldByOthers = false;

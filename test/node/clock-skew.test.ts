@@ -47,21 +47,21 @@ afterEach(() => {
 describe('A node whose clock is skewed', () => {
   it('logs that, shows it in INFO and notifies the other nodes, until the clock is right again', () => {
     const nodes = judged();
-    for (const node of nodes.nodes.values()) expect(node.clockVerdict.state).toBe('ok');
+    for (const node of nodes.nodes.values()) expect(node.member.clockVerdict.state).toBe('ok');
     nodes.wallOffsetsMs.set('n2', HOUR_MS);
     nodes.advance(5_000);
     const n2 = nodes.nodes.get('n2')!;
-    expect(n2.clockVerdict.state).toBe('off');
-    expect(Math.abs(n2.clockVerdict.offsetMs - HOUR_MS)).toBeLessThan(500);
+    expect(n2.member.clockVerdict.state).toBe('off');
+    expect(Math.abs(n2.member.clockVerdict.offsetMs - HOUR_MS)).toBeLessThan(500);
     expect(nodes.logged).toContain('n2: the clock of this node is off, so it cannot timestamp writes: set the clock');
-    expect(nodes.nodes.get('n1')!.memberOf('n2')!.clockOff).toBe(true);
-    expect(nodes.nodes.get('n1')!.clockVerdict.state).toBe('ok');
+    expect(nodes.nodes.get('n1')!.member.memberOf('n2')!.clockOff).toBe(true);
+    expect(nodes.nodes.get('n1')!.member.clockVerdict.state).toBe('ok');
     expect(run(nodes, 'n2', 'INFO')).toContain('clock_state:off');
     nodes.wallOffsetsMs.set('n2', 0);
     nodes.advance(5_000);
-    expect(n2.clockVerdict.state).toBe('ok');
+    expect(n2.member.clockVerdict.state).toBe('ok');
     expect(nodes.logged).toContain('n2: the clock of this node is back in sync');
-    expect(nodes.nodes.get('n1')!.memberOf('n2')!.clockOff).toBe(false);
+    expect(nodes.nodes.get('n1')!.member.memberOf('n2')!.clockOff).toBe(false);
   });
 
   it.each([HOUR_MS, -HOUR_MS])(
@@ -151,7 +151,7 @@ describe('A node that starts with a skewed clock', () => {
       }
       nodes.advance(20);
     }
-    expect(nodes.nodes.get('n3')!.clockVerdict.state).toBe('off');
+    expect(nodes.nodes.get('n3')!.member.clockVerdict.state).toBe('off');
   });
 });
 
@@ -239,7 +239,7 @@ describe('Clocks that are all set back together', () => {
     const n3 = nodes.add('n3');
     for (const other of ['n1', 'n2']) nodes.link(other, 'n3');
     nodes.advance(15_000);
-    expect(n3.clockVerdict.state).toBe('ok');
+    expect(n3.member.clockVerdict.state).toBe('ok');
     expect(writtenMs(nodes, 'n3', 'k')).toBeDefined();
     run(nodes, 'n1', 'SELECT 1', 'SET k after');
     expect(leaderlessOf(n3)!.context.quarantine.size).toBe(0);
@@ -282,7 +282,7 @@ describe('Clocks of a large, quiet cluster that are all set back together', () =
     // It learns the others' clocks before it rebuilds its data.
     nodes.lost = ({ bytes }) => bytes[0] === MessageType.syncOpen;
     nodes.advance(5_000);
-    expect([node.clockVerdict.state, node.cluster!.rebuildingSlots > 0]).toEqual(['ok', true]);
+    expect([node.member.clockVerdict.state, node.cluster!.rebuildingSlots > 0]).toEqual(['ok', true]);
     nodes.lost = () => false;
     nodes.advance(15_000);
     expect([leaderlessOf(node)!.context.quarantine.size, node.cluster!.rebuildingSlots]).toEqual([0, 0]);
@@ -312,7 +312,7 @@ describe('max-clock-drift', () => {
     nodes.advance(5_000);
     nodes.wallOffsetsMs.set('n2', 1_000);
     nodes.advance(5_000);
-    expect(nodes.nodes.get('n2')!.clockVerdict.state).toBe(state);
+    expect(nodes.nodes.get('n2')!.member.clockVerdict.state).toBe(state);
   });
 });
 

@@ -125,8 +125,8 @@ describe('A data directory', () => {
     const n2 = nodes.add('n2', { ...ALONE, alone: false });
     nodes.link('n1', 'n2');
     nodes.advance(10_000);
-    expect([again, n2].map(node => node.ringChanges?.ringStatusOf('n2'))).toEqual(['member', 'member']);
-    expect(again.ringChanges!.agent.group.topology).toEqual(again.cluster!.topology);
+    expect([again, n2].map(node => node.member.ringChanges?.ringStatusOf('n2'))).toEqual(['member', 'member']);
+    expect(again.member.ringChanges!.agent.group.topology).toEqual(again.cluster!.topology);
   });
 
   it(
@@ -163,7 +163,7 @@ describe('A data directory', () => {
       nodes.add(name, { ...ALONE, alone: false });
       for (const other of ['n1', ...others.slice(0, i)]) nodes.link(other, name);
       nodes.advance(10_000);
-      expect(n1.ringChanges!.ringStatusOf(name)).toBe('member');
+      expect(n1.member.ringChanges!.ringStatusOf(name)).toBe('member');
     }
     nodes.kill('n1');
     for (const name of others) nodes.nodes.get(name)!.linkDown('n1');
@@ -183,7 +183,7 @@ describe('A data directory', () => {
     nodes.link('n1', 'n2');
     nodes.advance(10_000);
     expect(again.cluster!.topology).toEqual(nodes.nodes.get('n2')!.cluster!.topology);
-    expect(['n1', 'n2'].map(name => again.ringChanges!.ringStatusOf(name))).toEqual(['member', 'member']);
+    expect(['n1', 'n2'].map(name => again.member.ringChanges!.ringStatusOf(name))).toEqual(['member', 'member']);
   });
 
   it.each([
@@ -200,7 +200,7 @@ describe('A data directory', () => {
       for (const name of ['n2', 'n3']) nodes.link('n1', name);
       nodes.advance(20_000);
       const all = ['n1', 'n2', 'n3'].map(name => nodes.nodes.get(name)!);
-      const groups = all.map(node => node.ringChanges!.agent.group);
+      const groups = all.map(node => node.member.ringChanges!.agent.group);
       expect(groups.map(({ topology }) => topology)).toEqual(all.map(() => all[1]!.cluster!.topology));
       expect(groups.map(({ configuration }) => configuration!.voters)).toEqual(
         groups.map(() => expect.arrayContaining(all.map(({ actor }) => actor))),

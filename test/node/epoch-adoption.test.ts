@@ -6,7 +6,7 @@ describe('A node that learns of another ring', () => {
     const nodes = three();
     const [n1, n3] = [nodes.nodes.get('n1')!, nodes.nodes.get('n3')!];
     client(n3).execute('COTERIE NODE LEAVE');
-    const { agent } = n1.ringChanges!;
+    const { agent } = n1.member.ringChanges!;
     const epochs = [agent.topology.epoch];
     let turnsBehind = 0;
     for (let turn = 0; turn < 500; turn++) {
@@ -29,13 +29,13 @@ describe('A node that learns of another ring', () => {
     const turnsFor = (stepMs: number): number => {
       const nodes = three();
       const node = nodes.nodes.get('n1')!;
-      const { agent } = node.ringChanges!;
+      const { agent } = node.member.ringChanges!;
       const { topology } = agent;
       agent.learn({ ...topology, epoch: 2, members: topology.members.slice(0, 2) });
       agent.sawEpoch('n2', 2);
       nodes.msALook = stepMs;
       for (let turn = 1; ; turn++) {
-        node.ringChanges!.prepareNext();
+        node.member.ringChanges!.prepareNext();
         if (agent.topology.epoch === 2) return turn;
       }
     };
@@ -44,7 +44,7 @@ describe('A node that learns of another ring', () => {
 
   it('adopts the epoch at once if the ring is the same', () => {
     const nodes = three();
-    const { agent } = nodes.nodes.get('n1')!.ringChanges!;
+    const { agent } = nodes.nodes.get('n1')!.member.ringChanges!;
     const { topology } = agent;
     agent.learn({ ...topology, epoch: topology.epoch + 1 });
     expect(agent.topology.epoch).toBe(topology.epoch + 1);
@@ -53,22 +53,22 @@ describe('A node that learns of another ring', () => {
   it('adopts two epochs, each once, if it waits to adopt the first and learns of the second, which has the same ring', () => {
     const nodes = three();
     const node = nodes.nodes.get('n1')!;
-    const { agent } = node.ringChanges!;
+    const { agent } = node.member.ringChanges!;
     const { topology } = agent;
     const [stay, leave] = [topology.members.slice(0, 2), topology.members.slice(2)];
     const departing = { ...topology, epoch: 2, members: stay, departing: leave };
     agent.learn(departing);
-    for (let turn = 0; turn < 50; turn++) node.ringChanges!.prepareNext();
+    for (let turn = 0; turn < 50; turn++) node.member.ringChanges!.prepareNext();
     expect(agent.topology.epoch).toBe(1);
     agent.learn({ ...departing, epoch: 3, departing: [] });
-    for (let turn = 0; turn < 50; turn++) node.ringChanges!.prepareNext();
+    for (let turn = 0; turn < 50; turn++) node.member.ringChanges!.prepareNext();
     expect([agent.topology.epoch, node.cluster!.topology.epoch]).toEqual([3, 3]);
     expect(nodes.logged.filter(event => event === 'n1: the ring is at a new epoch')).toHaveLength(2);
   });
 
   it('prepares for the latest epoch next if it has learned of several meanwhile', () => {
     const nodes = three();
-    const { agent } = nodes.nodes.get('n1')!.ringChanges!;
+    const { agent } = nodes.nodes.get('n1')!.member.ringChanges!;
     const { topology } = agent;
     const settled = (epoch: number, count: number) => ({
       ...topology,

@@ -21,7 +21,7 @@ describe('A node that', () => {
     const nodes = three();
     start(nodes, 'n4', keyspaces);
     nodes.advance(15_000);
-    const { agent } = nodes.nodes.get('n1')!.ringChanges!;
+    const { agent } = nodes.nodes.get('n1')!.member.ringChanges!;
     expect(agent.topology.epoch).toBe(1);
     expect(nodes.logged.filter(logged => logged.startsWith('n4'))).toEqual(['n4: rejected by the cluster']);
     nodes.kill('n4');
@@ -89,7 +89,7 @@ describe('A node that', () => {
   it('restarts with other keyspaces while it joins may not join, and its join is cancelled', SLOW, () => {
     const nodes = three();
     start(nodes, 'n4', [EVENTUAL, QUORUM]);
-    const { agent } = nodes.nodes.get('n1')!.ringChanges!;
+    const { agent } = nodes.nodes.get('n1')!.member.ringChanges!;
     for (let turn = 0; turn < 500 && agent.topology.change === undefined; turn++) nodes.advance(20);
     nodes.kill('n4');
     start(nodes, 'n4', [EVENTUAL]);

@@ -56,8 +56,8 @@ export class LinkedNodes extends Nodes {
       if (other === name) continue;
       this.broken.delete(`${name}>${other}`);
       this.broken.delete(`${other}>${name}`);
-      node.heard(this.nodes.get(name)!.identity());
-      this.nodes.get(name)!.heard(node.identity());
+      node.heard(this.nodes.get(name)!.member.identity());
+      this.nodes.get(name)!.heard(node.member.identity());
       this.link(name, other);
     }
   }

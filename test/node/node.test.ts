@@ -140,7 +140,7 @@ describe('A node', () => {
       const newcomer = nodes.add(node, { replaces: replaced });
       for (const name of nodes.nodes.keys()) if (name !== node) nodes.link(node, name);
       nodes.advance(5_000);
-      expect(newcomer.ringChanges!.ringStatusOf(node)).toBe('member');
+      expect(newcomer.member.ringChanges!.ringStatusOf(node)).toBe('member');
       return nodes.logged.filter(line => line.includes('replace'));
     };
     expect(replaces('n4', 'n3')).toEqual([]);
@@ -429,7 +429,7 @@ describe('A malformed message', () => {
 
   it('is not logged if the node sent it to itself', () => {
     const nodes = three();
-    const self: PeerIdentity = nodes.nodes.get('n1')!.identity();
+    const self: PeerIdentity = nodes.nodes.get('n1')!.member.identity();
     nodes.nodes.get('n1')!.receive(self.name, Buffer.of(1, 2, 3));
     expect(nodes.logged).not.toContain('n1: a peer sent a malformed message');
   });

@@ -54,7 +54,7 @@ describe(BOOTSTRAP, () => {
     expect(nodes.call('x1', `${BOOTSTRAP} FORCE`)).toBe('+OK');
     nodes.heal('x1');
     const names = ['x1', 'x2', 'x3'];
-    const agents = () => names.map(name => nodes.node(name).ringChanges!.agent);
+    const agents = () => names.map(name => nodes.node(name).member.ringChanges!.agent);
     nodes.until(() =>
       agents().every(({ topology, group }) => topology.forced && group.configuration?.voters.length === 3),
     );

@@ -50,7 +50,7 @@ describe('The reason why a node may not join', () => {
     const nodes = new Nodes();
     const node = nodes.add('n1', { alone: true, expectNodes: 1 });
     nodes.advance(200);
-    const ringChanges = node.ringChanges!;
+    const ringChanges = node.member.ringChanges!;
     vi.spyOn(ringChanges.agent, 'request').mockImplementation((_, done) => done('no room'));
     return peer => ringChanges.requestJoin(peer, undefined);
   }

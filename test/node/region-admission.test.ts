@@ -126,7 +126,7 @@ describe('Keyspaces that do not allow the regions', () => {
     const nodes = new RegionNodes('a1 b1', { keyspaces: [EVENTUAL] }).form();
     const b1 = nodes.start('b1', { keyspaces: [SEVEN] });
     nodes.form().start('c1', LATER);
-    nodes.until(() => b1.supersededBecause !== undefined);
-    expect([b1.supersededBecause, nodes.members('b1')]).toEqual([TOO_MANY, 'a1 b1']);
+    nodes.until(() => b1.member.supersededBecause !== undefined);
+    expect([b1.member.supersededBecause, nodes.members('b1')]).toEqual([TOO_MANY, 'a1 b1']);
   });
 });

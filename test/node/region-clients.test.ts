@@ -48,7 +48,7 @@ describe('A cluster client', () => {
     };
     expect(['SLOTS', 'SHARDS', 'NODES'].map(listedBy)).toEqual(['b1,b2', 'b1,b2', 'b1,b2']);
     nodes.stop('b2');
-    nodes.until(() => nodes.node('b1').memberOf('b2')!.status === 'dead');
+    nodes.until(() => nodes.node('b1').member.memberOf('b2')!.status === 'dead');
     expect(['SLOTS', 'SHARDS', 'NODES'].map(listedBy)).toEqual(['b1', 'b1', 'b1,b2']);
     expect(nodes.call('b1', 'CLUSTER SLOTS')).toMatch(/^\*1 \*3 :0 :16383 /);
   });

@@ -22,7 +22,7 @@ describe.each(LAYOUTS.slice(0, isLong ? undefined : 1))(
     const nodes = new RegionNodes('', { keyspaces: [EVENTUAL, MIRROR, STRONG], expectNodes: names.split(' ').length });
     /** The messages of one kind from one node to another. */
     const sent = new Map<string, number>();
-    const terms = () => [groupSeenBy(nodes, 'a1').term, nodes.node('a1').ringChanges!.agent.group.term];
+    const terms = () => [groupSeenBy(nodes, 'a1').term, nodes.node('a1').member.ringChanges!.agent.group.term];
     let firstTerms: readonly number[];
 
     beforeAll(() => {
@@ -82,13 +82,13 @@ describe.each(LAYOUTS.slice(0, isLong ? undefined : 1))(
 
     it('a node leaves with one request, and confirms its mirror writes meanwhile', () => {
       const name = ['b1', 'a2'].find(
-        each => !nodes.node(each).ringChanges!.agent.group.leads && groupSeenBy(nodes, each).leader !== each,
+        each => !nodes.node(each).member.ringChanges!.agent.group.leads && groupSeenBy(nodes, each).leader !== each,
       )!;
       expect(terms()).toEqual(firstTerms);
       sent.clear();
       expect(nodes.call(name, 'COTERIE NODE LEAVE')).toBe('+OK');
       expect([...sent].filter(([what]) => what.startsWith('request')).map(([, count]) => count)).toEqual([1]);
-      nodes.until(() => nodes.node(name).ringChanges!.ringStatusOf(name) !== 'member');
+      nodes.until(() => nodes.node(name).member.ringChanges!.ringStatusOf(name) !== 'member');
       for (let i = 0; i < 2; i++) expect(nodes.call(name, 'SET k v', 2)).toBe('+OK');
     });
 
@@ -103,7 +103,7 @@ describe('A member of a new region', () => {
     const nodes = new RegionNodes('a1 a2 a3', { keyspaces: [MIRROR], membership: { probeIntervalMs: 600_000 } }).form();
     nodes.roundTripMs = 200;
     nodes.start('b1', { expectNodes: 99 });
-    nodes.until(() => nodes.node('a1').memberOf('b1')?.status === 'alive');
+    nodes.until(() => nodes.node('a1').member.memberOf('b1')?.status === 'alive');
     nodes.advance(400);
     expect(nodes.node('a1').cluster!.peerOf('b1')!.roundTripMs).toBe(200);
   });

@@ -21,7 +21,7 @@ function cutOff(nodes: RegionNodes, region: string): RegionNodes {
   nodes.cut(region);
   const names = [...nodes.nodes.keys()];
   const inside = names.filter(name => name.startsWith(region));
-  const isDead = (name: string, to: string) => /dead|unknown/.test(nodes.node(to).memberOf(name)!.status);
+  const isDead = (name: string, to: string) => /dead|unknown/.test(nodes.node(to).member.memberOf(name)!.status);
   nodes.until(() => inside.every(a => names.every(b => inside.includes(b) || (isDead(a, b) && isDead(b, a)))));
   return nodes;
 }
@@ -109,8 +109,8 @@ describe('COTERIE REGION FORGET', () => {
     nodes.form('b1');
     for (const db of [0, 1, 2, 3]) expect(nodes.call('b1', 'DEL deleted', db)).toBe(':1');
     nodes.heal('a');
-    nodes.until(() => nodes.node('a1').hasLeft && nodes.node('a2').hasLeft);
-    expect(nodes.node('a1').ringChanges!.droppedBecause).toBe(REMOVED);
+    nodes.until(() => nodes.node('a1').member.hasLeft && nodes.node('a2').member.hasLeft);
+    expect(nodes.node('a1').member.ringChanges!.droppedBecause).toBe(REMOVED);
     nodes.advance(2_000);
     for (const db of [0, 1, 2, 3]) expect(nodes.call('b1', 'MGET kept deleted unsent', db)).toBe('*3 $1 v $-1 $-1');
   });
@@ -135,12 +135,12 @@ describe('COTERIE REGION FORGET', () => {
       const survivors = ['b1', 'b2', 'b3'];
       nodes.until(() => survivors.every(name => storeOf(nodes.node(name)).store.tombstoneCount === 0));
       nodes.until(() =>
-        survivors.every(name => nodes.node(name).ringChanges!.agent.group.configuration?.voters.length === 3),
+        survivors.every(name => nodes.node(name).member.ringChanges!.agent.group.configuration?.voters.length === 3),
       );
       nodes.advance(1_200);
       nodes.stop(...survivors);
       for (const name of survivors) nodes.start(name);
-      nodes.until(() => ['a1', 'a2', 'a3'].every(name => nodes.node(name).hasLeft));
+      nodes.until(() => ['a1', 'a2', 'a3'].every(name => nodes.node(name).member.hasLeft));
       nodes.advance(1_200);
       expect(nodes.start('a1').storage!.problem?.reason).toBe('a1 is no longer a member of the cluster');
       nodes.stop('a1', 'a2', 'a3');
@@ -186,7 +186,7 @@ describe('COTERIE REGION FORGET', () => {
     const old = nodes.node('b1');
     cutOff(nodes, 'b').call('a1', 'COTERIE REGION FORGET b');
     nodes.form('a1 a2').start('b1', { expectNodes: 99 });
-    old.ringChanges!.agent.learn(nodes.form().node('a1').cluster!.topology);
-    expect(old.unavailableReason).toContain('another node has joined with its name');
+    old.member.ringChanges!.agent.learn(nodes.form().node('a1').cluster!.topology);
+    expect(old.member.unavailableReason).toContain('another node has joined with its name');
   });
 });

@@ -34,8 +34,8 @@ export class RegionNodes extends Nodes {
     if (this.nodes.has(name)) this.stop(name);
     const region = name[0] === 'x' ? undefined : name[0];
     const node = this.add(name, { ...this.#options, region, ...changes });
-    if (node.isLoading) this.advance(100);
-    if (!node.isLoading) for (const other of this.nodes.keys()) if (other !== name) this.#connect(name, other);
+    if (node.member.isLoading) this.advance(100);
+    if (!node.member.isLoading) for (const other of this.nodes.keys()) if (other !== name) this.#connect(name, other);
     return node;
   }
 
@@ -68,8 +68,8 @@ export class RegionNodes extends Nodes {
   #connect(a: string, b: string): void {
     this.broken.delete(`${a}>${b}`);
     this.broken.delete(`${b}>${a}`);
-    this.node(a).heard(this.node(b).identity());
-    this.node(b).heard(this.node(a).identity());
+    this.node(a).heard(this.node(b).member.identity());
+    this.node(b).heard(this.node(a).member.identity());
     this.link(a, b);
   }
 
@@ -95,7 +95,7 @@ export class RegionNodes extends Nodes {
     const isReady = (name: string): boolean => {
       const { cluster } = this.node(name);
       const isSettled = cluster?.topology.change === undefined && cluster?.rebuildingSlots === 0;
-      const seesAll = names.split(' ').every(other => this.node(name).memberOf(other)?.status === 'alive');
+      const seesAll = names.split(' ').every(other => this.node(name).member.memberOf(other)?.status === 'alive');
       return isSettled && seesAll && this.members(name) === names;
     };
     this.until(() => names.split(' ').every(isReady));

@@ -8,7 +8,7 @@ const ledFrom = (leaderRegion: string) => ({ keyspaces: [{ ...STRONG, leaderRegi
 
 /** The regions of the voters of the strong keyspace and of the placement group. */
 function voterRegions(nodes: RegionNodes, seenBy: string): string {
-  const placement = nodes.node(seenBy).ringChanges!.agent.group.configuration!.voters;
+  const placement = nodes.node(seenBy).member.ringChanges!.agent.group.configuration!.voters;
   const regions = (names: readonly string[]) => names.map(name => name[0]).sort();
   return `${regions(votersSeenBy(nodes, seenBy)).join('')} ${regions(placement).join('')}`;
 }

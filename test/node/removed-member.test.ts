@@ -18,11 +18,11 @@ describe('A process whose node was removed from the ring', () => {
     nodes.advance(20_000);
     expect(say(nodes, nodes.nodes.get('n1')!, 'COTERIE NODE FORGET n3')).toBe('+OK\r\n');
     nodes.advance(5_000);
-    expect(dropped.ringChanges!.droppedBecause).toBeUndefined();
+    expect(dropped.member.ringChanges!.droppedBecause).toBeUndefined();
     nodes.lost = () => false;
     linkAll(nodes);
     nodes.advance(10_000);
-    expect(dropped.ringChanges!.droppedBecause).toContain('removed from the ring while it was unreachable');
+    expect(dropped.member.ringChanges!.droppedBecause).toContain('removed from the ring while it was unreachable');
     expect(say(nodes, dropped, 'CLUSTER MYID')).toMatch(/^\$40\r\n[0-9a-f]{40}\r\n$/);
     expect(say(nodes, dropped, 'COTERIE NODE LEAVE')).toBe('-ERR this node has left the cluster\r\n');
   });
@@ -32,7 +32,7 @@ describe('A process whose node was removed from the ring', () => {
     const left = nodes.nodes.get('n3')!;
     expect(say(nodes, left, 'COTERIE NODE LEAVE')).toBe('+OK\r\n');
     nodes.advance(20_000);
-    expect([left.hasLeft, left.ringChanges!.droppedBecause]).toEqual([true, undefined]);
+    expect([left.member.hasLeft, left.member.ringChanges!.droppedBecause]).toEqual([true, undefined]);
     expect(say(nodes, left, 'GET k')).toBe('-UNAVAILABLE this node has left the cluster\r\n');
   });
 
@@ -42,19 +42,22 @@ describe('A process whose node was removed from the ring', () => {
   ])('%s if it was started while its node was leaving and %s', SLOW, (_end, _why, isAsked) => {
     const nodes = three();
     client(nodes.nodes.get('n3')!).execute('COTERIE NODE LEAVE');
-    while (nodes.nodes.get('n1')!.ringChanges!.ringStatusOf('n3') !== 'leaving') nodes.advance(20);
+    while (nodes.nodes.get('n1')!.member.ringChanges!.ringStatusOf('n3') !== 'leaving') nodes.advance(20);
     nodes.kill('n3');
     const later = nodes.add('n3');
     for (const name of ['n1', 'n2']) {
-      nodes.nodes.get(name)!.heard(later.identity());
+      nodes.nodes.get(name)!.heard(later.member.identity());
       nodes.link('n3', name);
     }
     nodes.advance(1_000);
-    expect(later.ringChanges!.ringStatusOf('n3')).toMatch(/leaving|departing/);
+    expect(later.member.ringChanges!.ringStatusOf('n3')).toMatch(/leaving|departing/);
     if (isAsked) expect(say(nodes, later, 'COTERIE NODE LEAVE')).toBe('+OK\r\n');
     nodes.advance(30_000);
     const reason = 'it was started while it was leaving the cluster: restart it to rejoin';
-    expect([later.hasLeft, later.ringChanges!.droppedBecause]).toEqual([true, isAsked ? undefined : reason]);
+    expect([later.member.hasLeft, later.member.ringChanges!.droppedBecause]).toEqual([
+      true,
+      isAsked ? undefined : reason,
+    ]);
   });
 
   it('stays out if it was told to leave while it joined, even if all that it had sent arrives once more', () => {
@@ -68,24 +71,27 @@ describe('A process whose node was removed from the ring', () => {
     nodes.areSlow = true;
     const left = nodes.add('n4');
     for (const name of ['n1', 'n2', 'n3']) {
-      nodes.nodes.get(name)!.heard(left.identity());
+      nodes.nodes.get(name)!.heard(left.member.identity());
       nodes.link('n4', name);
     }
-    while (n1.ringChanges!.ringStatusOf('n4') !== 'joining') nodes.advance(20);
+    while (n1.member.ringChanges!.ringStatusOf('n4') !== 'joining') nodes.advance(20);
     const whileJoining = [...sent];
     expect(say(nodes, n1, 'COTERIE NODE LEAVE n4')).toBe('+OK\r\n');
     nodes.advance(20_000);
-    expect([left.hasLeft, n1.ringChanges!.ringStatusOf('n4')]).toEqual([true, 'none']);
+    expect([left.member.hasLeft, n1.member.ringChanges!.ringStatusOf('n4')]).toEqual([true, 'none']);
 
     // The members disconnect, and what they had not read yet arrives then.
     for (const name of ['n1', 'n2', 'n3']) {
-      expect(nodes.dialled.get(name)).not.toContain(left.identity().bus.host);
+      expect(nodes.dialled.get(name)).not.toContain(left.member.identity().bus.host);
       nodes.nodes.get(name)!.linkDown('n4');
     }
-    const { epoch } = n1.ringChanges!.agent.topology;
+    const { epoch } = n1.member.ringChanges!.agent.topology;
     for (const { from, to, bytes } of whileJoining) nodes.nodes.get(to)!.receive(from, bytes);
     nodes.advance(5_000);
-    expect([n1.ringChanges!.ringStatusOf('n4'), n1.ringChanges!.agent.topology.epoch]).toEqual(['none', epoch]);
+    expect([n1.member.ringChanges!.ringStatusOf('n4'), n1.member.ringChanges!.agent.topology.epoch]).toEqual([
+      'none',
+      epoch,
+    ]);
   });
 
   it('adopts no later changes of the ring', () => {
@@ -93,11 +99,11 @@ describe('A process whose node was removed from the ring', () => {
     const left = nodes.nodes.get('n3')!;
     say(nodes, left, 'COTERIE NODE LEAVE');
     nodes.advance(20_000);
-    const { epoch } = left.ringChanges!.agent.topology;
+    const { epoch } = left.member.ringChanges!.agent.topology;
     expect(say(nodes, nodes.nodes.get('n1')!, 'COTERIE NODE LEAVE n2')).toBe('+OK\r\n');
     nodes.advance(20_000);
-    expect(left.ringChanges!.agent.latest.epoch).toBeGreaterThan(epoch);
-    expect([left.hasLeft, left.ringChanges!.droppedBecause]).toEqual([true, undefined]);
+    expect(left.member.ringChanges!.agent.latest.epoch).toBeGreaterThan(epoch);
+    expect([left.member.hasLeft, left.member.ringChanges!.droppedBecause]).toEqual([true, undefined]);
   });
 
   it('ignores messages for a later process with its name', () => {
@@ -112,12 +118,12 @@ describe('A process whose node was removed from the ring', () => {
       return false;
     };
     for (const name of ['n1', 'n2']) {
-      nodes.nodes.get(name)!.heard(later.identity());
+      nodes.nodes.get(name)!.heard(later.member.identity());
       nodes.link('n3', name);
     }
     nodes.advance(10_000);
-    expect(later.ringChanges!.ringStatusOf('n3')).toBe('member');
-    expect([later.supersededBecause, left.hasLeft]).toEqual([undefined, true]);
+    expect(later.member.ringChanges!.ringStatusOf('n3')).toBe('member');
+    expect([later.member.supersededBecause, left.member.hasLeft]).toEqual([undefined, true]);
   });
 
   it('admits no node, because its member list may be out of date', SLOW, () => {
@@ -133,6 +139,9 @@ describe('A process whose node was removed from the ring', () => {
     expect(later.cluster?.id).toBeUndefined();
     nodes.link('n2', 'n1');
     nodes.advance(10_000);
-    expect([later.ringChanges!.ringStatusOf('n2'), later.ringChanges!.droppedBecause]).toEqual(['member', undefined]);
+    expect([later.member.ringChanges!.ringStatusOf('n2'), later.member.ringChanges!.droppedBecause]).toEqual([
+      'member',
+      undefined,
+    ]);
   });
 });

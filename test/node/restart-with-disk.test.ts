@@ -19,7 +19,7 @@ describe('A node of three that restarts with its disk', () => {
     nodes.advance(2_000);
     nodes.kill('n3');
     const n3 = restartThird(nodes, DURABLE);
-    expect(n3.isLoading).toBe(false);
+    expect(n3.member.isLoading).toBe(false);
     expect(storeOf(n3, 0).rebuild.slotsLeft).toBe(0);
     expect(storeOf(n3, 1).rebuild.slotsLeft).toBeGreaterThan(0);
     meetThird(nodes);
@@ -51,8 +51,8 @@ describe('A node of three that restarts with its disk', () => {
     nodes.lost = () => false;
     meetThird(nodes);
     nodes.advance(1_000);
-    expect(n3.supersededBecause).toBeUndefined();
-    expect(['n1', 'n2'].map(name => nodes.nodes.get(name)!.isAlive(n3.identity()))).toEqual([true, true]);
+    expect(n3.member.supersededBecause).toBeUndefined();
+    expect(['n1', 'n2'].map(name => nodes.nodes.get(name)!.member.isAlive(n3.member.identity()))).toEqual([true, true]);
   });
 
   it('must exit if its disk proves damaged while it runs, unless other nodes lack some of its data', () => {
@@ -80,7 +80,7 @@ describe('A node of three that restarts with its disk', () => {
     nodes.kill('n3');
     nodes.drives.delete('n3');
     nodes.wallOffsetsMs.set('n3', -60_000);
-    const generationOf = (node: Node) => node.memberOf('n3')!.generation;
+    const generationOf = (node: Node) => node.member.memberOf('n3')!.generation;
     const n3 = restartThird(nodes, DURABLE);
     meetThird(nodes);
     nodes.advance(8_000);
@@ -111,12 +111,15 @@ describe('A node of three that restarts with its disk', () => {
       nodes.advance(3_000);
       return n3;
     };
-    expect(restart().supersededBecause).toContain('another node has been started as n3');
+    expect(restart().member.supersededBecause).toContain('another node has been started as n3');
     nodes.kill('n3');
     expect(restartThird(nodes, DURABLE).storage!.problem).toMatchObject({ reason: 'another process has replaced n3' });
     nodes.drives.get('n3')!.setAside(STORE);
     const last = restart();
-    expect([last.supersededBecause, nodes.nodes.get('n1')!.isAlive(last.identity())]).toEqual([undefined, true]);
+    expect([last.member.supersededBecause, nodes.nodes.get('n1')!.member.isAlive(last.member.identity())]).toEqual([
+      undefined,
+      true,
+    ]);
   });
 
   it('contacts no other node while its disk is full, because the next process would not know of this one', SLOW, () => {
@@ -135,10 +138,10 @@ describe('A node of three that restarts with its disk', () => {
     expect(nodes.logged).toContain('n3: cannot write to the data directory: writes are rejected until it recovers');
     drive.isFull = false;
     nodes.advance(1_500);
-    expect(n3.isLoading).toBe(false);
+    expect(n3.member.isLoading).toBe(false);
     meetThird(nodes);
     nodes.advance(8_000);
-    expect([n3.supersededBecause, n3.cluster!.rebuildingSlots]).toEqual([undefined, 0]);
+    expect([n3.member.supersededBecause, n3.cluster!.rebuildingSlots]).toEqual([undefined, 0]);
   });
 
   it('rebuilds all slots if an entry was damaged, and gets the entry back', () => {
@@ -297,8 +300,8 @@ describe('A node of three that restarts with its disk', () => {
         ['n2', 'n4'],
       ] as const)
         nodes.link(a, b);
-      for (let s = 0; s < 90 && n1!.ringChanges!.ringStatusOf('n4') !== 'member'; s++) nodes.advance(1_000);
-      expect(n1!.ringChanges!.ringStatusOf('n4')).toBe('member');
+      for (let s = 0; s < 90 && n1!.member.ringChanges!.ringStatusOf('n4') !== 'member'; s++) nodes.advance(1_000);
+      expect(n1!.member.ringChanges!.ringStatusOf('n4')).toBe('member');
       const isAlive = () => n1!.cluster!.peerOf('n3')!.alive;
       expect(isAlive()).toBe(false);
       nodes.add('n3', changes);

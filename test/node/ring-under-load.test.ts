@@ -32,11 +32,11 @@ describe('While the ring changes', () => {
     const leaver = nodes.nodes.get('n3')!;
     const writers = new Writers();
     client(leaver).execute('COTERIE NODE LEAVE');
-    for (let turn = 0; turn < 1_000 && !leaver.hasLeft; turn++) {
+    for (let turn = 0; turn < 1_000 && !leaver.member.hasLeft; turn++) {
       writers.begin(leaver, 2);
       nodes.advance(20);
     }
-    expect(leaver.hasLeft).toBe(true);
+    expect(leaver.member.hasLeft).toBe(true);
     nodes.advance(2_000);
     expect(writers.answers()).toEqual(['+OK']);
   });
@@ -57,30 +57,30 @@ describe('While the ring changes', () => {
     const nodes = three();
     const n1 = nodes.nodes.get('n1')!;
     const stranger = nodes.add('n4');
-    stranger.linkUp(n1.identity());
-    n1.heard(stranger.identity());
+    stranger.linkUp(n1.member.identity());
+    n1.heard(stranger.member.identity());
     for (let turn = 0; turn < 100; turn++) {
       nodes.advance(100);
-      expect(n1.ringChanges!.agent.topology.epoch).toBe(1);
+      expect(n1.member.ringChanges!.agent.topology.epoch).toBe(1);
     }
     nodes.link('n4', 'n1');
     nodes.advance(1_000);
-    expect(n1.ringChanges!.agent.topology.epoch).toBeGreaterThan(1);
+    expect(n1.member.ringChanges!.agent.topology.epoch).toBeGreaterThan(1);
   });
 
   it('a joining node waits 30 s for an owner that has no link to it', SLOW, () => {
     const nodes = three();
-    const [leader] = [...nodes.nodes].find(([, { ringChanges }]) => ringChanges!.agent.group.leads)!;
+    const [leader] = [...nodes.nodes].find(([, { member }]) => member.ringChanges!.agent.group.leads)!;
     const deaf = leader === 'n1' ? 'n2' : 'n1';
     const others = ['n1', 'n2', 'n3'].filter(name => name !== deaf);
     const joiner = nodes.add('n4');
     nodes.broken.add(`${deaf}>n4`);
-    joiner.linkUp(nodes.nodes.get(deaf)!.identity());
+    joiner.linkUp(nodes.nodes.get(deaf)!.member.identity());
     for (const name of others) nodes.link('n4', name);
     nodes.advance(25_000);
-    expect(joiner.ringChanges!.ringStatusOf('n4')).toBe('joining');
+    expect(joiner.member.ringChanges!.ringStatusOf('n4')).toBe('joining');
     nodes.advance(15_000);
-    expect(joiner.ringChanges!.ringStatusOf('n4')).toBe('member');
+    expect(joiner.member.ringChanges!.ringStatusOf('n4')).toBe('member');
   });
 
   it('a joining node computes its placements before it becomes a member', () => {
@@ -112,9 +112,9 @@ describe('While the ring changes', () => {
     const [n1, n3] = [nodes.nodes.get('n1')!, nodes.nodes.get('n3')!];
     nodes.add('n4');
     for (const name of ['n1', 'n2', 'n3']) nodes.link('n4', name);
-    const { epoch } = n1.ringChanges!.agent.topology;
-    for (let turn = 0; turn < 500 && n1.ringChanges!.agent.topology.epoch === epoch; turn++) nodes.advance(20);
-    expect(n1.ringChanges!.agent.topology.change?.phase).toBe('merge');
+    const { epoch } = n1.member.ringChanges!.agent.topology;
+    for (let turn = 0; turn < 500 && n1.member.ringChanges!.agent.topology.epoch === epoch; turn++) nodes.advance(20);
+    expect(n1.member.ringChanges!.agent.topology.change?.phase).toBe('merge');
     nodes.kill('n2');
     for (const name of ['n1', 'n3', 'n4']) nodes.nodes.get(name)!.linkDown('n2');
     const writers = new Writers();

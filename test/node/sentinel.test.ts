@@ -22,7 +22,7 @@ class Sentinels extends LinkedNodes {
 
   /** `host port`. */
   addressOf(name: string): string {
-    const { host, port } = this.nodes.get(name)!.identity().client;
+    const { host, port } = this.nodes.get(name)!.member.identity().client;
     return `${host} ${port}`;
   }
 

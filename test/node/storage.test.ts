@@ -82,7 +82,7 @@ describe('A node that restarts with its disk', () => {
     const again = restart(nodes, 'n1');
     const lastStep = vi.spyOn(again.storage!, 'retryUntilDurable').mockImplementationOnce(() => {});
     nodes.advance(100);
-    expect(again.isLoading).toBe(true);
+    expect(again.member.isLoading).toBe(true);
     const { execute, output } = client(again);
     for (const command of ['GET a', 'SET a 1', 'PING', 'DBSIZE']) execute(command);
     expect(output()).toBe('-LOADING Redis is loading the dataset in memory\r\n'.repeat(4));
@@ -167,7 +167,7 @@ describe('The old records of a keyspace that is in memory only now', () => {
     () => {
       const { nodes, left, complete } = forgetting(120_000);
       const n1 = nodes.add('n1', IN_MEMORY);
-      while (n1.isLoading) nodes.advance(100);
+      while (n1.member.isLoading) nodes.advance(100);
       const deleted = left.map((count, i) => (left[i - 1] ?? 120_001) - count);
       expect(left.at(-1)).toBe(0);
       expect(Math.max(...deleted)).toBeLessThan(60_000);
@@ -187,7 +187,7 @@ describe('The old records of a keyspace that is in memory only now', () => {
     });
     expect(store.entries.has('\x01\x03\x01')).toBe(true);
     const n1 = nodes.add('n1', IN_MEMORY);
-    while (n1.isLoading) nodes.advance(20);
+    while (n1.member.isLoading) nodes.advance(20);
     expect(completeWithout.length).toBeGreaterThan(1);
     expect(completeWithout[0]).toBe(false);
   });

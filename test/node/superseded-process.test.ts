@@ -59,8 +59,8 @@ function forgottenKey(options: Partial<NodeOptions> = {}) {
 function heal(nodes: Nodes, former: Node): void {
   nodes.nodes.set('n3', former);
   for (const name of ['n1', 'n2']) {
-    nodes.nodes.get(name)!.heard(former.identity());
-    former.heard(nodes.nodes.get(name)!.identity());
+    nodes.nodes.get(name)!.heard(former.member.identity());
+    former.heard(nodes.nodes.get(name)!.member.identity());
   }
   linkAll(nodes);
 }
@@ -70,7 +70,7 @@ describe('A process that comes back after another has taken its name', () => {
     const { nodes, former } = forgottenKey();
     heal(nodes, former);
     nodes.advance(15_000);
-    expect(former.supersededBecause).toContain('another node has been started as n3, at ');
+    expect(former.member.supersededBecause).toContain('another node has been started as n3, at ');
     expect(['n1', 'n2'].map(name => holds(nodes.nodes.get(name)!))).toEqual([false, false]);
     expect(run(nodes, 'GET k')).toBe('$-1\r\n');
     const session = client(former);
@@ -88,7 +88,7 @@ describe('A process that comes back after another has taken its name', () => {
     for (const peer of former.cluster!.peers)
       context.send(peer, context.messages.encodeReplicate(0, context.epoch, 1, KEY, record));
     nodes.settle();
-    expect(former.supersededBecause).toBeUndefined();
+    expect(former.member.supersededBecause).toBeUndefined();
     expect(['n1', 'n2'].map(name => holds(nodes.nodes.get(name)!))).toEqual([false, false]);
   });
 
@@ -111,7 +111,7 @@ describe('A process that comes back after another has taken its name', () => {
     heal(nodes, former);
     nodes.advance(15_000);
     expect(['n1', 'n2'].map(name => holds(nodes.nodes.get(name)!))).toEqual([false, false]);
-    expect(former.supersededBecause).toContain('another node has been started as n3');
+    expect(former.member.supersededBecause).toContain('another node has been started as n3');
     nodes.kill('n3');
     const next = nodes.add('n3', ON_DISK);
     nodes.advance(20);

@@ -175,8 +175,8 @@ export class Nodes {
   }
 
   link(a: string, b: string): void {
-    this.nodes.get(a)!.linkUp(this.nodes.get(b)!.identity());
-    this.nodes.get(b)!.linkUp(this.nodes.get(a)!.identity());
+    this.nodes.get(a)!.linkUp(this.nodes.get(b)!.member.identity());
+    this.nodes.get(b)!.linkUp(this.nodes.get(a)!.member.identity());
   }
 
   settle(): void {

@@ -75,11 +75,11 @@ describe('When expired keys fill the memory while a node is down', () => {
     expect(nodes.logged).toContain(
       'n3: the cluster lacks the changes that this node could not replicate before its removal: with a data-dir they remain in the store that the next start sets aside',
     );
-    expect(n3.ringChanges!.droppedBecause).toContain('removed from the ring while it was unreachable');
+    expect(n3.member.ringChanges!.droppedBecause).toContain('removed from the ring while it was unreachable');
     nodes.kill('n3');
     const later = nodes.add('n3', OPTIONS);
     for (const node of [n1, n2]) {
-      node.heard(later.identity());
+      node.heard(later.member.identity());
       nodes.link('n3', node.actor.split('.')[0]!);
     }
     nodes.advance(10_000);

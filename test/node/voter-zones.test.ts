@@ -21,7 +21,7 @@ function cutOff(nodes: Nodes, zone: string): void {
 function voterZones(nodes: Nodes): readonly string[] {
   const node = nodes.nodes.get('n1')!;
   const strong = node.server.groups()[0]!.members.filter(({ isVoter }) => isVoter);
-  const placement = node.ringChanges!.agent.group.configuration!.voters;
+  const placement = node.member.ringChanges!.agent.group.configuration!.voters;
   return [strong.map(({ node }) => node), placement.map(id => id.split('.')[0]!)].map(names =>
     names
       .map(name => ZONES[name])

@@ -24,8 +24,8 @@ export function whyNotReady(node: Node): Promise<string | undefined> {
 }
 
 async function probe(node: Node): Promise<string | undefined> {
-  const { cluster, ringChanges } = node;
-  if (node.isLoading) return 'it is reading its disk';
+  const { cluster, ringChanges } = node.member;
+  if (node.member.isLoading) return 'it is reading its disk';
   if (node.initialLoad.isPending) return 'the cluster is loading the files of Redis';
   if (cluster === undefined) return `${NO_MEMBER}: ${node.server.membership.bootstrapStatus}`;
   if (ringChanges?.ringStatusOf(cluster.self.name) !== 'member') return NO_MEMBER;

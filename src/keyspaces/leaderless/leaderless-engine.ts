@@ -11,7 +11,7 @@ import type { OutcomeSink } from '../../store/operations/outcome.ts';
 import type { Topology } from '../../topology/topology.ts';
 import { MessageType } from '../../wire/message-type.ts';
 import { RecordCodec } from '../../wire/record-codec.ts';
-import type { Engine, NextEpoch, ReplicaRepair, Sharding, TransferProgress } from '../engine.ts';
+import type { Engine, EngineMembership, NextEpoch, ReplicaRepair, Sharding, TransferProgress } from '../engine.ts';
 import { type EngineHost, refusalForOldMembers } from '../engine-host.ts';
 import type { EngineGauges, ReplicationLag } from '../engine-stats.ts';
 import type { EngineStorage, StoragePorts } from '../engine-storage.ts';
@@ -62,7 +62,8 @@ export interface LeaderlessOptions extends KeyspacesOptions {
  * Key-value Store", 2007: last-write-wins records on N replicas of the ring, any of which coordinates. This class wires
  * up the components, passes messages and ticks to them, and moves them from one ring epoch to the next.
  */
-export class LeaderlessEngine implements Engine, Sharding, ReplicaRepair {
+export class LeaderlessEngine implements Engine, EngineMembership, Sharding, ReplicaRepair {
+  readonly membership = this;
   readonly sharding = this;
   readonly repair = this;
   readonly messageTypes = Object.values(MessageType).filter(

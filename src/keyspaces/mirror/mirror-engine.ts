@@ -3,7 +3,7 @@ import type { Peer } from '../../peers/peer.ts';
 import type { VoterCandidate } from '../../raft-host/voters.ts';
 import { MessageType } from '../../wire/message-type.ts';
 import { RecordCodec } from '../../wire/record-codec.ts';
-import type { Engine, NextEpoch, ReplicaRepair, TransferProgress } from '../engine.ts';
+import type { Engine, EngineMembership, NextEpoch, ReplicaRepair, TransferProgress } from '../engine.ts';
 import type { EngineHost } from '../engine-host.ts';
 import type { EngineGauges, ReplicationLag } from '../engine-stats.ts';
 import type { EngineStorage, StoragePorts } from '../engine-storage.ts';
@@ -13,7 +13,8 @@ import { MirrorDatabase, type MirrorOptions } from './mirror-database.ts';
 import { MirrorStorage } from './mirror-storage.ts';
 
 /** The engine of `mirror` keyspaces. They are not partitioned by the ring: every member stores every key. */
-export class MirrorEngine implements Engine, ReplicaRepair {
+export class MirrorEngine implements Engine, EngineMembership, ReplicaRepair {
+  readonly membership = this;
   readonly repair = this;
   readonly messageTypes = [MessageType.mirror];
   readonly databases: ReadonlyMap<number, MirrorDatabase>;

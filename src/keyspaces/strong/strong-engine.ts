@@ -2,7 +2,7 @@ import { MalformedMessageError } from '../../lib/byte-reader.ts';
 import type { Peer } from '../../peers/peer.ts';
 import type { VoterCandidate } from '../../raft-host/voters.ts';
 import { MessageType } from '../../wire/message-type.ts';
-import type { Engine, NextEpoch, TransferProgress } from '../engine.ts';
+import type { Engine, EngineMembership, NextEpoch, TransferProgress } from '../engine.ts';
 import type { EngineHost, ScriptingHost } from '../engine-host.ts';
 import type { EngineGauges } from '../engine-stats.ts';
 import type { EngineStorage, StoragePorts } from '../engine-storage.ts';
@@ -14,7 +14,8 @@ import { StrongStorage } from './storage/strong-storage.ts';
 import { StrongKeyspace } from './strong-keyspace.ts';
 
 /** The engine of `strong` keyspaces. Each is a Raft group (D. Ongaro, 2014) that replicates a log of commands. */
-export class StrongEngine implements Engine {
+export class StrongEngine implements Engine, EngineMembership {
+  readonly membership = this;
   readonly messageTypes = [MessageType.strong];
   readonly databases: ReadonlyMap<number, StrongKeyspace>;
   readonly #shards: readonly Shard[];

@@ -6,9 +6,8 @@ import type { Peer } from '../../peers/peer.ts';
 import type { NodeName, PeerIdentity } from '../../ports/outbox.ts';
 import { allMembers } from '../../topology/topology.ts';
 import type { Cluster } from '../cluster.ts';
+import type { ClusterMember } from '../cluster-member.ts';
 import type { NodeOptions } from '../node-options.ts';
-import type { NodeStatus } from '../node-status.ts';
-import type { FaultInjector } from './fault-injection.ts';
 
 interface KeyspaceView {
   readonly version: number;
@@ -18,23 +17,21 @@ interface KeyspaceView {
 
 /** The members and their slots, as commands see them. */
 export class MembershipView implements Membership {
-  readonly #node: NodeStatus;
-  readonly #faults: FaultInjector;
+  readonly #member: ClusterMember;
   readonly #options: NodeOptions;
   #cluster: Membership['cluster'];
-  /** The cached view of each keyspace, valid until `NodeStatus.viewVersion` changes. */
+  /** The cached view of each keyspace, valid until `ClusterMember.viewVersion` changes. */
   readonly #views = new Map<number, KeyspaceView>();
   /** Ids for Redis Cluster's commands, by node name. */
   readonly #nodeIds = new Map<NodeName, string>();
 
-  constructor(node: NodeStatus, faults: FaultInjector, options: NodeOptions) {
-    this.#node = node;
-    this.#faults = faults;
+  constructor(member: ClusterMember, options: NodeOptions) {
+    this.#member = member;
     this.#options = options;
   }
 
   get cluster(): Membership['cluster'] {
-    const cluster = this.#node.cluster;
+    const cluster = this.#member.cluster;
     if (cluster === undefined) return undefined;
     const { epoch, members } = cluster.topology;
     if (this.#cluster?.epoch !== epoch) this.#cluster = { id: cluster.id, epoch, size: members.length };
@@ -42,7 +39,7 @@ export class MembershipView implements Membership {
   }
 
   get bootstrapStatus(): string {
-    const { candidatesSeen } = this.#node;
+    const { candidatesSeen } = this.#member;
     const { expectNodes } = this.#options;
     return `${candidatesSeen} of ${expectNodes} members seen${candidatesSeen < expectNodes ? '' : ', looking for more'}`;
   }
@@ -50,7 +47,7 @@ export class MembershipView implements Membership {
   get self(): ServerNode {
     const self = this.nodes(this.#options.defaultKeyspace).find(node => node.isSelf);
     // A node that has left is not listed, but still replies.
-    return self ?? this.#describe(this.#node.identity(), undefined, 0, 0);
+    return self ?? this.#describe(this.#member.identity(), undefined, 0, 0);
   }
 
   nodes(db: number): readonly ServerNode[] {
@@ -72,11 +69,11 @@ export class MembershipView implements Membership {
 
   /** Undefined until the cluster is known. */
   #databaseOf(db: number): Database | undefined {
-    return this.#node.cluster?.databaseOf(db);
+    return this.#member.cluster?.databaseOf(db);
   }
 
   #viewOf(db: number): KeyspaceView {
-    const version = this.#node.viewVersion;
+    const version = this.#member.viewVersion;
     let view = this.#views.get(db);
     if (view?.version !== version) {
       view = { version, nodes: this.#nodesOf(db), ranges: undefined };
@@ -86,21 +83,21 @@ export class MembershipView implements Membership {
   }
 
   #nodesOf(db: number): readonly ServerNode[] {
-    const cluster = this.#node.cluster;
-    if (cluster === undefined) return [this.#describe(this.#node.identity(), undefined, 0, 0)];
+    const cluster = this.#member.cluster;
+    if (cluster === undefined) return [this.#describe(this.#member.identity(), undefined, 0, 0)];
     const counts = this.#slotCounts(cluster, db);
     const members = allMembers(cluster.topology);
     return cluster.peers.map(peer => {
       const entry = members.find(member => member.name === peer.name)!;
-      const gossiped = this.#node.memberOf(peer.name)?.identity;
-      const identity = peer.isSelf ? this.#node.identity() : (gossiped ?? { ...entry, actor: '', clusterId: '' });
+      const gossiped = this.#member.memberOf(peer.name)?.identity;
+      const identity = peer.isSelf ? this.#member.identity() : (gossiped ?? { ...entry, actor: '', clusterId: '' });
       const { primary, replica } = counts.get(peer)!;
       return this.#describe(identity, peer, primary, replica);
     });
   }
 
   #rangesOf(db: number, nodes: readonly ServerNode[]): readonly ServerSlotRange[] {
-    const cluster = this.#node.cluster;
+    const cluster = this.#member.cluster;
     const database = this.#databaseOf(db);
     if (cluster === undefined || database === undefined) return [];
     const { owners } = cluster;
@@ -115,7 +112,7 @@ export class MembershipView implements Membership {
   #describe(identity: PeerIdentity, peer: Peer | undefined, primarySlots: number, replicaSlots: number): ServerNode {
     const { name, actor, client, bus, zone, weight } = identity;
     const isSelf = name === this.#options.name;
-    const member = this.#node.memberOf(name);
+    const member = this.#member.memberOf(name);
     return {
       name,
       clusterNodeId: this.#nodeId(name),
@@ -129,12 +126,12 @@ export class MembershipView implements Membership {
       status: isSelf ? 'alive' : (member?.status ?? 'unknown'),
       linked: isSelf || (peer?.linked ?? false),
       refilling: peer?.rebuilding ?? false,
-      heldDown: this.#faults.isDown(name),
+      heldDown: this.#member.faults.isDown(name),
       clockOff: peer?.clockOff ?? false,
-      ring: this.#node.ringChanges?.ringStatusOf(name) ?? 'none',
+      ring: this.#member.ringChanges?.ringStatusOf(name) ?? 'none',
       primarySlots,
       replicaSlots,
-      version: isSelf ? this.#options.version : this.#node.versionOf(name),
+      version: isSelf ? this.#options.version : this.#member.versionOf(name),
     };
   }
 

@@ -10,7 +10,6 @@ import { LeaderlessEngine } from '../../keyspaces/leaderless/leaderless-engine.t
 import { mayEvictByAge } from '../../keyspaces/policy.ts';
 import { randomBelow, randomHex } from '../../lib/random.ts';
 import { withRecoveryAdvice } from '../../placement-group/requests.ts';
-import type { NodeName } from '../../ports/outbox.ts';
 import { KEYSPACE_EVENTS, shownEventSelection } from '../../redis/keyspace-event-flags.ts';
 import type { Outcome } from '../../store/operations/outcome.ts';
 import type { RdbExports } from '../export/rdb-exports.ts';
@@ -29,7 +28,6 @@ import type { NodeStorage } from '../storage/node-storage.ts';
 import type { ClusterUsers } from '../users/cluster-users.ts';
 import type { ClientQueries } from './client-queries.ts';
 import type { Explainer } from './explainer.ts';
-import type { FaultInjector } from './fault-injection.ts';
 import { MembershipView } from './membership-view.ts';
 import type { MemoryUsage } from './memory-usage.ts';
 import type { RemoteBackups } from './remote-backups.ts';
@@ -44,7 +42,7 @@ interface ServerParts extends NodeStatus {
   readonly remoteBackups: RemoteBackups;
   readonly rdbExports: RdbExports;
   readonly saves: Saves | undefined;
-  readonly explainer: Explainer | undefined;
+  readonly explainer: Explainer;
   readonly memoryUsage: MemoryUsage;
   readonly users: ClusterUsers;
   readonly settings: SharedSettings;
@@ -54,8 +52,6 @@ interface ServerParts extends NodeStatus {
   readonly pubsub: PubSub;
   readonly sentinel: NodeSentinel;
   readonly keyspaceEvents: KeyspaceEvents;
-  readonly faults: FaultInjector;
-  injectFault(about: readonly NodeName[], down: boolean): void;
 }
 
 /**
@@ -65,7 +61,7 @@ interface ServerParts extends NodeStatus {
 export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePorts, startedWallMs: number): Server {
   const { clock } = ports;
   const { storage } = node;
-  const membership = new MembershipView(node, node.faults, options);
+  const membership = new MembershipView(node.member, options);
   /** Only leaderless keyspaces have a quarantine. */
   const leaderless = () => node.cluster?.engines.find(engine => engine instanceof LeaderlessEngine);
   /** Undefined until the cluster is known. */
@@ -74,13 +70,13 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
   const keyspaces: Server['keyspaces'] = () =>
     options.keyspaces.map(policy => databaseOf(policy.db)?.describe() ?? describeEmpty(policy));
   const count = (target: () => Pick<DatabaseKeys, 'countKeys'>, done: Parameters<Server['countKeys']>[1]): void => {
-    const unavailable = node.unavailableReason;
+    const unavailable = node.member.unavailableReason;
     if (unavailable === undefined) target().countKeys(done);
     else done({ unavailable });
   };
   const flush = (target: () => Pick<DatabaseKeys, 'flush'>, done: (error: string | undefined) => void): void => {
     const complete = (outcome: Outcome): void => done(outcome.status === 'written' ? undefined : errorOf(outcome));
-    const reason = node.unavailableReason;
+    const reason = node.member.unavailableReason;
     if (reason === undefined) target().flush({ complete });
     else complete({ status: 'unavailable', reason });
   };
@@ -101,7 +97,7 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     shutDown: () => ports.stop?.(),
 
     // The disk
-    isLoading: () => node.isLoading || node.initialLoad.isPending,
+    isLoading: () => node.member.isLoading || node.initialLoad.isPending,
     disk: storage?.disk,
     saves: node.saves,
     backup(name, done) {
@@ -117,24 +113,32 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     // The members
     membership,
     clusterEnabled: options.clusterEnabled,
-    movesOf: name => node.ringChanges?.movesOf(name),
+    movesOf: name => node.member.ringChanges?.movesOf(name),
     remoteMembers: () => remoteMembersOf(node.cluster),
     leave: (name, done) =>
-      node.ringChanges ? node.ringChanges.leave(name, withRecoveryAdvice(done)) : done(membership.bootstrapStatus),
+      node.member.ringChanges
+        ? node.member.ringChanges.leave(name, withRecoveryAdvice(done))
+        : done(membership.bootstrapStatus),
     forget: (name, done) =>
-      node.ringChanges ? node.ringChanges.forget(name, withRecoveryAdvice(done)) : done(membership.bootstrapStatus),
+      node.member.ringChanges
+        ? node.member.ringChanges.forget(name, withRecoveryAdvice(done))
+        : done(membership.bootstrapStatus),
     bootstrapPlacementGroup: (isForced, done) =>
-      node.ringChanges ? node.ringChanges.bootstrapPlacementGroup(isForced, done) : done(membership.bootstrapStatus),
+      node.member.ringChanges
+        ? node.member.ringChanges.bootstrapPlacementGroup(isForced, done)
+        : done(membership.bootstrapStatus),
     forgetRegions: (regions, isForced, done) =>
-      node.ringChanges ? node.ringChanges.forgetRegions(regions, isForced, done) : done(membership.bootstrapStatus),
+      node.member.ringChanges
+        ? node.member.ringChanges.forgetRegions(regions, isForced, done)
+        : done(membership.bootstrapStatus),
     faultCommands: options.faultCommands,
-    injectFault: (about, down) => node.injectFault(about, down),
+    injectFault: (about, down) => node.member.links.injectFault(about, down, clock.wallMs()),
 
     // The keyspaces
     keyspaces,
     keysInSlot: (db, slot) => (node.cluster === undefined ? 0 : keysIn(db).keysInSlot(slot)),
     listKeys(db, from, limit, done, type) {
-      const unavailable = node.unavailableReason;
+      const unavailable = node.member.unavailableReason;
       if (unavailable === undefined) keysIn(db).listKeys(from, limit, done, type);
       else done({ unavailable });
     },
@@ -144,7 +148,7 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     flushKeyspace: (db, done) => flush(() => databaseOf(db)!, done),
     explain(db, key, what, done) {
       if (databaseOf(db) === undefined) done([]);
-      else node.explainer!.explain(db, key, what, done);
+      else node.explainer.explain(db, key, what, done);
     },
     converged(db, done) {
       const database = databaseOf(db);
@@ -240,9 +244,9 @@ function statisticsOf(node: ServerParts, ports: NodePorts): Record<string, strin
     trackingTotalPrefixes: clients.prefixCount,
     usedCpuSys: cpu.system,
     usedCpuUser: cpu.user,
-    clockState: node.clockVerdict.state,
-    clockOffsetMs: node.clockVerdict.offsetMs,
-    drills: node.faults.activeCount,
+    clockState: node.member.clockVerdict.state,
+    clockOffsetMs: node.member.clockVerdict.offsetMs,
+    drills: node.member.faults.activeCount,
     internalErrors: node.clients.failures.count,
   };
 }

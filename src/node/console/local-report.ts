@@ -30,7 +30,8 @@ export function localReport(node: ObservedNode, meter: LoadMeter, durations: Pro
 }
 
 function healthOf(node: ObservedNode, meter: LoadMeter, durations: ProblemDurations): Health {
-  const { server, vitals, cluster, clockVerdict } = node;
+  const { server, vitals } = node;
+  const { cluster, clockVerdict } = node.member;
   const gauges = cluster?.gauges();
   const unlinked = cluster?.peers.filter(({ alive, suspect, linked }) => alive && !suspect && !linked) ?? [];
   const [certificate] = vitals?.certificates().toSorted((a, b) => a.expiresMs - b.expiresMs) ?? [];
@@ -58,7 +59,7 @@ function healthOf(node: ObservedNode, meter: LoadMeter, durations: ProblemDurati
   };
 }
 
-function groupsOf({ server, ringChanges }: ObservedNode): GroupReport[] {
+function groupsOf({ server, member: { ringChanges } }: ObservedNode): GroupReport[] {
   const groups: GroupReport[] = server.groups().map(({ db, term, commit, leader, members, failedIndex }) => {
     const voters = members.filter(({ isVoter }) => isVoter).map(({ node }) => node);
     return { db, term, commit, leader, voters, ...(failedIndex !== undefined && { failedIndex }) };

@@ -50,7 +50,8 @@ function clusterViewOf(node: ConsoleNode, members: readonly Member[]): ClusterVi
   };
 }
 
-function outsideOf({ isLoading, cluster, server, unavailableReason }: ConsoleNode): ClusterView['outside'] {
+function outsideOf({ member, server }: ConsoleNode): ClusterView['outside'] {
+  const { isLoading, cluster, unavailableReason } = member;
   if (isLoading) return { state: 'loading', reason: 'it is reading its disk' };
   if (cluster === undefined) return { state: 'unfounded', reason: server.membership.bootstrapStatus };
   return unavailableReason === undefined ? undefined : { state: 'out', reason: unavailableReason };

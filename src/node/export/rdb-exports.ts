@@ -24,7 +24,8 @@ export class RdbExports {
 
   /** As `RdbExportPort.sendRdb`. */
   begin(connection: Connection, request: RdbRequest): string | undefined {
-    const { cluster, clients, unavailableReason } = this.#node;
+    const { cluster, unavailableReason } = this.#node.member;
+    const { clients } = this.#node;
     const { clock, log, random } = this.#ports;
     if (cluster === undefined || unavailableReason !== undefined)
       return `UNAVAILABLE ${unavailableReason ?? 'the cluster is not bootstrapped yet'}`;

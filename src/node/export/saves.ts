@@ -95,7 +95,7 @@ export class Saves implements ServerSaves {
   }
 
   refusal(): string | undefined {
-    const { unavailableReason } = this.#node;
+    const { unavailableReason } = this.#node.member;
     if (this.#isLoading) return 'UNAVAILABLE this node has no data yet';
     return unavailableReason === undefined ? missingReplica(this.#keyspaces) : `UNAVAILABLE ${unavailableReason}`;
   }
@@ -177,7 +177,8 @@ export class Saves implements ServerSaves {
   }
 
   get #isLoading(): boolean {
-    const { cluster, isLoading, initialLoad } = this.#node;
+    const { cluster, isLoading } = this.#node.member;
+    const { initialLoad } = this.#node;
     return cluster === undefined || isLoading || initialLoad.isPending;
   }
 

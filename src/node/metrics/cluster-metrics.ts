@@ -13,7 +13,7 @@ export const CLUSTER_METRICS: readonly Metric[] = [
     labels: ['node', 'zone', 'version', 'cluster_id'],
     help: 'Always 1.',
     read: ({ node }) => {
-      const { name, zone, clusterId } = node.identity();
+      const { name, zone, clusterId } = node.member.identity();
       return [[1, name, zone, node.server.version, clusterId]];
     },
   },
@@ -21,7 +21,7 @@ export const CLUSTER_METRICS: readonly Metric[] = [
     type: 'gauge',
     name: 'node_loading',
     help: '1 while the node loads its data or waits for a cluster.',
-    read: ({ node }) => node.isLoading || node.cluster === undefined,
+    read: ({ node }) => node.member.isLoading || node.cluster === undefined,
   },
   {
     type: 'gauge',
@@ -42,7 +42,7 @@ export const CLUSTER_METRICS: readonly Metric[] = [
     type: 'gauge',
     name: 'clock_offset_seconds',
     help: "This node's clock minus the median of the members' clocks.",
-    read: ({ node }) => node.clockVerdict.offsetMs / 1000,
+    read: ({ node }) => node.member.clockVerdict.offsetMs / 1000,
   },
   {
     type: 'gauge',
@@ -87,23 +87,23 @@ export const CLUSTER_METRICS: readonly Metric[] = [
     type: 'gauge',
     name: 'placement_leader',
     help: '1 if this node leads the placement group, which commits ring changes.',
-    read: ({ node }) => node.ringChanges?.agent.group.leads,
+    read: ({ node }) => node.member.ringChanges?.agent.group.leads,
   },
   {
     type: 'gauge',
     name: 'placement_term',
     help: 'The Raft term of the placement group, on its members.',
-    read: ({ node }) => node.ringChanges?.agent.group.raft?.term,
+    read: ({ node }) => node.member.ringChanges?.agent.group.raft?.term,
   },
 ];
 
 function membersByStatus({ node }: Scrape): readonly Sample<number>[] | undefined {
   const all = node.cluster?.peers.map(({ name, isSelf }) =>
-    isSelf ? 'alive' : (node.memberOf(name)?.status ?? 'unknown'),
+    isSelf ? 'alive' : (node.member.memberOf(name)?.status ?? 'unknown'),
   );
   return all && STATUSES.map(status => [all.filter(each => each === status).length, status]);
 }
 
 function movesOf({ node }: Scrape): ServerMoves | undefined {
-  return node.server.movesOf(node.identity().name);
+  return node.server.movesOf(node.member.identity().name);
 }

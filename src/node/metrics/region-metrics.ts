@@ -13,7 +13,7 @@ export const REGION_METRICS: readonly Metric[] = [
     name: 'region_info',
     labels: ['node_region'],
     help: 'Always 1, in a cluster with several regions.',
-    read: ({ node, regions }) => (regions.length === 0 ? undefined : [[1, regionOf(node.identity())]]),
+    read: ({ node, regions }) => (regions.length === 0 ? undefined : [[1, regionOf(node.member.identity())]]),
   },
   {
     type: 'gauge',

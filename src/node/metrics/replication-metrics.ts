@@ -124,7 +124,7 @@ export const REPLICATION_METRICS: readonly Metric[] = [
 ];
 
 function leads({ node }: Scrape, { leader, term }: ServerGroup): boolean {
-  return term > 0 && leader === node.identity().name;
+  return term > 0 && leader === node.member.identity().name;
 }
 
 /** The groups of which this node is a member. */

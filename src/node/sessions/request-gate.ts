@@ -8,17 +8,17 @@ import type { StrongRunner } from './strong-session.ts';
 export function requestGate(node: NodeStatus, events: KeyspaceEvents, clock: Clock): OperationRunner & StrongRunner {
   return {
     run(database, operation, sink, session) {
-      const reason = node.unavailableReason;
+      const reason = node.member.unavailableReason;
       if (reason !== undefined) sink.complete({ status: 'unavailable', reason });
       else database.run(operation, events.publishingAfterWrite(operation, sink, clock), session);
     },
     submit(database, request) {
-      const reason = node.unavailableReason;
+      const reason = node.member.unavailableReason;
       if (reason !== undefined) request.complete(Buffer.from(`-UNAVAILABLE ${reason}\r\n`));
       else database.commands.submit(request);
     },
     setHere(database, slot, key, value, need, session) {
-      const mayWrite = node.unavailableReason === undefined && !events.hasCommandEvents;
+      const mayWrite = node.member.unavailableReason === undefined && !events.hasCommandEvents;
       return mayWrite && database.setHere?.(slot, key, value, need, session) === true;
     },
   };

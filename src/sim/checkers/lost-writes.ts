@@ -113,7 +113,7 @@ export class LostWrites implements OperationObserver {
   }
 
   #heldByOwners(key: SimKey): readonly Held[] {
-    return heldByReplicas(this.#processes(), key).held.filter(({ process }) => !process.node.hasLeft);
+    return heldByReplicas(this.#processes(), key).held.filter(({ process }) => !process.node.member.hasLeft);
   }
 
   #stateOf(key: SimKey): KeyState {

@@ -112,9 +112,9 @@ export class StringChecker implements Checker, OperationObserver {
   processEnded(process: SimProcess, diskLost: boolean): void {
     const { node, index } = process;
     this.#hasLostLocalQuorum = this.#scopes?.processEnded(process) === true;
-    const isRemoved = node.ringChanges?.droppedBecause !== undefined;
+    const isRemoved = node.member.ringChanges?.droppedBecause !== undefined;
     this.flushes.lost();
-    if (node.hasLeft && !isRemoved) return;
+    if (node.member.hasLeft && !isRemoved) return;
     this.lostWrites.lost(diskLost || isRemoved || !this.#machines.intendedMembers().includes(index));
     this.counterSums.lost(this.#keys.filter(isCounted));
   }

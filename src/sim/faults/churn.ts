@@ -131,7 +131,8 @@ export class Churn {
   /** Call this a few times a second. Retries incomplete changes, and stops nodes that have left. */
   tick(): void {
     const { time, machines } = this.#world;
-    for (const index of machines.intendedMembers()) if (machines.at(index)?.node.hasLeft === true) this.#end(index);
+    for (const index of machines.intendedMembers())
+      if (machines.at(index)?.node.member.hasLeft === true) this.#end(index);
     this.#pending = this.#pending.filter(({ index }) => !this.#isGone(index));
     this.#restartRejoined();
     this.#switchPhase();
@@ -222,7 +223,7 @@ export class Churn {
     const region = regionAt(this.#world.regions, index);
     if (kind !== 'leave' && this.#isRegionLost(region))
       return sendCommands(process, [['COTERIE', 'REGION', 'FORGET', region]], error => done(error.message));
-    process.enter(() => process.node.ringChanges?.[kind === 'leave' ? 'leave' : 'forget'](name, done));
+    process.enter(() => process.node.member.ringChanges?.[kind === 'leave' ? 'leave' : 'forget'](name, done));
   }
 
   /** Whether all members of the region are permanently lost. */
@@ -236,7 +237,7 @@ export class Churn {
   /** Stops a member that has left. It may join again later. */
   #end(index: number): void {
     const { machines } = this.#world;
-    if (machines.at(index)!.node.ringChanges!.droppedBecause !== undefined) this.#dropped.add(index);
+    if (machines.at(index)!.node.member.ringChanges!.droppedBecause !== undefined) this.#dropped.add(index);
     machines.removeMember(index);
     this.#crash(index, false);
   }
@@ -261,7 +262,7 @@ export class Churn {
 
   /** The newest topology that any node has adopted. */
   #newest(): Topology | undefined {
-    const topologies = this.#members().map(({ node }) => node.ringChanges!.agent.topology);
+    const topologies = this.#members().map(({ node }) => node.member.ringChanges!.agent.topology);
     return topologies.reduce<Topology | undefined>(
       (a, b) => (a !== undefined && a.epoch >= b.epoch ? a : b),
       undefined,
@@ -278,7 +279,7 @@ export class Churn {
 
   #isMember(index: number): boolean {
     const process = this.#world.machines.at(index);
-    return !this.#isPending(index) && process?.node.ringChanges !== undefined && !process.node.hasLeft;
+    return !this.#isPending(index) && process?.node.member.ringChanges !== undefined && !process.node.member.hasLeft;
   }
 
   #isPending(index: number): boolean {
@@ -286,6 +287,8 @@ export class Churn {
   }
 
   #members(): SimProcess[] {
-    return this.#world.machines.running().filter(({ node }) => node.ringChanges !== undefined && !node.hasLeft);
+    return this.#world.machines
+      .running()
+      .filter(({ node }) => node.member.ringChanges !== undefined && !node.member.hasLeft);
   }
 }

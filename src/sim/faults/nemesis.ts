@@ -332,7 +332,7 @@ export class Nemesis {
   #supervise(process: SimProcess): void {
     this.#world.time.in(RETRY_MS, () => {
       if (!process.running) return;
-      if (process.node.supersededBecause === undefined) return this.#supervise(process);
+      if (process.node.member.supersededBecause === undefined) return this.#supervise(process);
       this.#victims.end(process.index, 'restart', false);
       this.#startLater(process.index, RETRY_MS, () => {});
     });

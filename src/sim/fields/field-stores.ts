@@ -54,9 +54,9 @@ export class FieldStores {
   processEnded(process: SimProcess, diskLost: boolean): void {
     const { machines, time } = this.#world;
     const { node, index } = process;
-    const isRemoved = node.ringChanges?.droppedBecause !== undefined;
-    const isDiskGone = diskLost || !(node.hasLeft || machines.intendedMembers().includes(index));
-    const others = machines.running().filter(other => !other.node.hasLeft);
+    const isRemoved = node.member.ringChanges?.droppedBecause !== undefined;
+    const isDiskGone = diskLost || !(node.member.hasLeft || machines.intendedMembers().includes(index));
+    const others = machines.running().filter(other => !other.node.member.hasLeft);
     for (const collection of this.#collections) {
       const { db } = collection.key;
       if (storedKeyspace(node, db) === undefined) continue;

@@ -3,7 +3,7 @@ import type { VirtualWorld } from '../world/virtual-world.ts';
 
 /** The machines of the placement group's running voters, as its leader knows them. Empty without a leader. */
 export function placementVoters({ machines }: VirtualWorld): readonly number[] {
-  const groups = machines.running().map(({ index, node }) => ({ index, group: node.ringChanges?.agent.group }));
+  const groups = machines.running().map(({ index, node }) => ({ index, group: node.member.ringChanges?.agent.group }));
   const voters = groups.find(({ group }) => group?.leads)?.group?.configuration?.voters ?? [];
   return groups.filter(({ group }) => group !== undefined && voters.includes(group.id)).map(({ index }) => index);
 }

@@ -122,7 +122,7 @@ export class Machines {
           this.#unseenBy(process).length === 0 &&
           !distrustsClock(process, this.#world.keyspaces) &&
           isRingStable(process) &&
-          !process.node.hasLeft,
+          !process.node.member.hasLeft,
       )
     );
   }
@@ -140,7 +140,7 @@ export class Machines {
 
   #unsettledAt(process: SimProcess): string | undefined {
     const { name, node } = process;
-    if (node.supersededBecause !== undefined) return `${name} has to exit: ${node.supersededBecause}`;
+    if (node.member.supersededBecause !== undefined) return `${name} has to exit: ${node.member.supersededBecause}`;
     const unseen = this.#unseenBy(process);
     const slots = node.cluster?.rebuildingSlots;
     const clock = distrustsClock(process, this.#world.keyspaces) ? ', does not trust its clock' : '';
@@ -180,13 +180,13 @@ export class Machines {
   }
 
   #mayLoseVoter(): boolean {
-    return survivesLogLoss(this.running().flatMap(({ node }) => node.ringChanges?.agent ?? []));
+    return survivesLogLoss(this.running().flatMap(({ node }) => node.member.ringChanges?.agent ?? []));
   }
 
   #group(): string {
     return this.running()
       .map(({ name, node }) => {
-        const group = node.ringChanges?.agent.group;
+        const group = node.member.ringChanges?.agent.group;
         const voters = group?.configuration?.voters.join(' ') ?? 'nobody';
         return `${name} ${group?.leads === true ? 'leads' : `follows ${group?.leader ?? 'nobody'}`} in term ${group?.term ?? 0} (${voters})`;
       })
@@ -196,7 +196,7 @@ export class Machines {
   #sees(process: SimProcess, index: number): boolean {
     const other = this.#processes[index];
     if (other === undefined || !this.#world.network.isLinked(process.index, index)) return false;
-    const member = process.node.memberOf(other.name);
+    const member = process.node.member.memberOf(other.name);
     return member?.status === 'alive' && member.actor === other.node.actor && !member.rebuilding;
   }
 }
@@ -213,7 +213,7 @@ export function randomClocks(
 }
 
 function hasAllData(process: SimProcess | undefined): boolean {
-  const { cluster, hasLeft } = process?.node ?? {};
+  const { cluster, hasLeft } = process?.node.member ?? {};
   return (
     cluster !== undefined &&
     cluster.rebuildingSlots === 0 &&

@@ -150,7 +150,7 @@ export class SimProcess implements Endpoint {
   }
 
   identity(): PeerIdentity {
-    return this.node.identity();
+    return this.node.member.identity();
   }
 
   /**
@@ -166,7 +166,7 @@ export class SimProcess implements Endpoint {
 
   /** Shuts the process down gracefully: it notifies its peers and closes its disk. */
   stop(): void {
-    this.node.leave();
+    this.node.member.leave();
     this.#end(false);
     this.node.storage?.close(() => {});
   }
@@ -246,7 +246,7 @@ export class SimProcess implements Endpoint {
       this.#drive!.setAside(STORE);
       this.#node = this.#makeNode();
     }
-    if (this.#isListening || this.node.isLoading) return;
+    if (this.#isListening || this.node.member.isLoading) return;
     this.#isListening = true;
     const { network, machineCount } = this.#world;
     network.open(this);

@@ -204,7 +204,7 @@ describe('when the node that has served a session is gone, the session', () => {
     const token = tokenWithUnsharedField(nodes);
     nodes.client('n1', 'HSET h other 1', 'COTERIE NODE LEAVE');
     nodes.advance(15_000);
-    expect(nodes.nodes.get('n1')!.hasLeft).toBe(true);
+    expect(nodes.nodes.get('n1')!.member.hasLeft).toBe(true);
     expect(fieldsFor(resume(nodes, 'n3', token))).toBe('late other own');
   });
 

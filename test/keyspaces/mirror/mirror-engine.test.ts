@@ -338,7 +338,7 @@ describe('A node of a mirror keyspace', () => {
     const nodes = three(WITH_MIRROR);
     const ask = asker(nodes, 'n3');
     client(nodes.nodes.get('n3')!).execute('COTERIE NODE LEAVE');
-    while (nodes.nodes.get('n3')!.ringChanges!.ringStatusOf('n3') !== 'leaving') nodes.advance(20);
+    while (nodes.nodes.get('n3')!.member.ringChanges!.ringStatusOf('n3') !== 'leaving') nodes.advance(20);
     nodes.lost = ({ bytes }) => bytes[0] !== MessageType.mirror;
     for (let i = 0; i < 10; i++) {
       ask(`SET k${i} v`);
@@ -349,7 +349,7 @@ describe('A node of a mirror keyspace', () => {
 });
 
 describe('A node that leaves with a mirror keyspace', () => {
-  const hasLeft = (nodes: Nodes, name: string): boolean => nodes.nodes.get(name)!.ringChanges!.hasLeft;
+  const hasLeft = (nodes: Nodes, name: string): boolean => nodes.nodes.get(name)!.member.ringChanges!.hasLeft;
 
   it('departs while clients keep writing to it and to the others', () => {
     const nodes = three(WITH_MIRROR);
@@ -371,7 +371,7 @@ describe('A node that leaves with a mirror keyspace', () => {
     nodes.lost = without('n1n2', 'n1n3');
     expect(third('SET before v')).toBe('+OK\r\n');
     for (const name of ['n2', 'n3']) client(nodes.nodes.get('n1')!).execute(`COTERIE NODE LEAVE ${name}`);
-    while (nodes.nodes.get('n3')!.ringChanges!.ringStatusOf('n3') === 'member') nodes.advance(20);
+    while (nodes.nodes.get('n3')!.member.ringChanges!.ringStatusOf('n3') === 'member') nodes.advance(20);
     third('SET during v');
     nodes.advance(10_000);
     expect(third()).toMatch(/^-UNAVAILABLE/);

@@ -126,9 +126,9 @@ describe('a strong keyspace on three nodes', () => {
     const client = new StrongClient(nodes, outsider);
     expect(client.call('INCR hits')).toBe(':1\r\n');
     const leaving = voters[0]!;
-    nodes.nodes.get(leaving)!.ringChanges!.leave(leaving, () => {});
+    nodes.nodes.get(leaving)!.member.ringChanges!.leave(leaving, () => {});
     nodes.advance(60_000);
-    expect(nodes.nodes.get(leaving)!.hasLeft).toBe(true);
+    expect(nodes.nodes.get(leaving)!.member.hasLeft).toBe(true);
     nodes.kill(leaving);
     expect(client.call('INCR hits')).toBe(':2\r\n');
     expect(votersSeenBy(nodes, outsider).toSorted()).toEqual(names.filter(name => name !== leaving));
@@ -243,7 +243,7 @@ describe('a strong keyspace on three nodes', () => {
     };
     nodes.kill('n3');
     nodes.advance(12_000);
-    nodes.nodes.get('n1')!.ringChanges!.forget('n3', () => {});
+    nodes.nodes.get('n1')!.member.ringChanges!.forget('n3', () => {});
     countOn(10_000);
     expect(votersSeenBy(nodes, 'n1').toSorted()).toEqual(['n1', 'n2']);
     nodes.add('n4', { keyspaces: [EVENTUAL, STRONG], expectNodes: 9 });

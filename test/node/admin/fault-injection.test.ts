@@ -6,7 +6,7 @@ import { client, linkAll, Nodes, three } from '../test-nodes.ts';
 function statuses(nodes: Nodes, seenBy: string): Record<string, string | undefined> {
   const node = nodes.nodes.get(seenBy)!;
   const others = ['n1', 'n2', 'n3'].filter(name => name !== seenBy);
-  return Object.fromEntries(others.map(name => [name, node.memberOf(name)?.status]));
+  return Object.fromEntries(others.map(name => [name, node.member.memberOf(name)?.status]));
 }
 
 function run(nodes: Nodes, name: string, ...lines: string[]): string {
@@ -63,7 +63,7 @@ describe('A fault command', () => {
     nodes.lost = () => false;
     const [n2, n3] = ['n2', 'n3'].map(name => nodes.nodes.get(name)!);
     expect(n3!.cluster!.peerOf('n2')!.linked).toBe(true);
-    nodes.nodes.get('n1')!.linkUp(n3!.identity());
+    nodes.nodes.get('n1')!.linkUp(n3!.member.identity());
     nodes.settle();
     expect(n3!.cluster!.peerOf('n2')!.linked).toBe(false);
     expect(n2!.cluster!.peerOf('n3')!.linked).toBe(false);
@@ -80,12 +80,12 @@ describe('A node that is to be isolated', () => {
     run(nodes, 'n1', 'SET k v');
     const { store } = leaderlessOf(n2!)!.keyspaces.get(0)!;
     expect(store.keyCount).toBe(0);
-    const before = n2!.memberOf('n1')!;
+    const before = n2!.member.memberOf('n1')!;
     n1!.cluster!.beginRebuild();
     nodes.lost = envelope => envelope.from === 'n2' || envelope.to === 'n3';
     nodes.advance(300);
-    expect(n1!.memberOf('n1')!.incarnation).toBeGreaterThan(before.incarnation);
-    expect(n2!.memberOf('n1')!.incarnation).toBe(before.incarnation);
+    expect(n1!.member.memberOf('n1')!.incarnation).toBeGreaterThan(before.incarnation);
+    expect(n2!.member.memberOf('n1')!.incarnation).toBe(before.incarnation);
   });
 
   it('ignores the fault command if its fault-commands setting is off', () => {
@@ -94,8 +94,8 @@ describe('A node that is to be isolated', () => {
     linkAll(nodes);
     nodes.advance(3_000);
     run(nodes, 'n1', 'COTERIE NODE DOWN n3');
-    expect(nodes.nodes.get('n1')!.faults.activeCount).toBe(1);
-    expect(nodes.nodes.get('n3')!.faults.activeCount).toBe(0);
+    expect(nodes.nodes.get('n1')!.member.faults.activeCount).toBe(1);
+    expect(nodes.nodes.get('n3')!.member.faults.activeCount).toBe(0);
     expect(run(nodes, 'n3', 'COTERIE NODE DOWN n1')).toMatch(/^-ERR fault commands are disabled/);
   });
 });

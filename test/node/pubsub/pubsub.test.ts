@@ -142,7 +142,7 @@ describe('A subscription', () => {
     const subscriber = clientOf(nodes, 'n1');
     expect(subscriber.run('SUBSCRIBE news')).toBe('*3 $9 subscribe $4 news :1');
     nodes.lost = () => false;
-    node.linkUp(nodes.nodes.get('n2')!.identity());
+    node.linkUp(nodes.nodes.get('n2')!.member.identity());
     nodes.settle();
     publisher.run('PUBLISH news hello');
     expect(subscriber.received()).toBe(message('news', 'hello'));

@@ -11,12 +11,12 @@ const jobsIn = (replies: string): readonly string[] => replies.match(/job\d+/g) 
 function leave(nodes: Nodes, meanwhile = (): void => {}): void {
   const node = nodes.nodes.get('n3')!;
   const untilMs = nodes.nowMs + 60_000;
-  node.ringChanges!.leave('n3', () => {});
-  while (!node.hasLeft && nodes.nowMs < untilMs) {
+  node.member.ringChanges!.leave('n3', () => {});
+  while (!node.member.hasLeft && nodes.nowMs < untilMs) {
     nodes.advance(20);
     meanwhile();
   }
-  expect(node.hasLeft).toBe(true);
+  expect(node.member.hasLeft).toBe(true);
 }
 
 describe('A node that leaves the cluster', () => {

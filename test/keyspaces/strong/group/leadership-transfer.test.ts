@@ -9,7 +9,7 @@ function stop(nodes: Nodes, name: string): number {
   const fromMs = nodes.nowMs;
   const node = nodes.nodes.get(name)!;
   while (node.prepareShutdown()) nodes.advance(20);
-  node.leave();
+  node.member.leave();
   nodes.kill(name);
   for (const other of nodes.nodes.values()) other.linkDown(name);
   return nodes.nowMs - fromMs;
@@ -35,9 +35,9 @@ it('A leader that leaves the cluster transfers leadership first', SLOW, () => {
   nodes.advance(8_000);
   const leader = groupSeenBy(nodes, 'n1').leader!;
   const client = new StrongClient(nodes, names.find(name => name !== leader)!);
-  nodes.nodes.get(leader)!.ringChanges!.leave(leader, () => {});
+  nodes.nodes.get(leader)!.member.ringChanges!.leave(leader, () => {});
   let i = 0;
-  while (!nodes.nodes.get(leader)!.hasLeft) expect(client.call('INCR n')).toBe(`:${++i}\r\n`);
+  while (!nodes.nodes.get(leader)!.member.hasLeft) expect(client.call('INCR n')).toBe(`:${++i}\r\n`);
 });
 
 it('A node does not wait for another leader if there can be none', () => {
