@@ -7,6 +7,9 @@ export function factsIn(line: string, reply: string): string {
   if (/^\w+ HELP$/.test(line)) return subcommandsIn(reply);
   // Coterie's payloads have the RDB version of Redis 7.0, and so another checksum.
   if (line === 'FUNCTION DUMP') return reply.slice(0, -'vvchecksum\r\n'.length);
+  // On a busy machine, a second may pass between two commands.
+  if (/^TTL /.test(line))
+    return reply.replace(/(?<=^:)\d+/, seconds => `up to ${10 * Math.ceil(Number(seconds) / 10)}`);
   return reply;
 }
 
