@@ -1,7 +1,7 @@
 import { Command, CommanderError } from 'commander';
 import { packageVersion } from '../io/package-version.ts';
 import { AclFileError } from '../io/system-acl-file.ts';
-import { TlsError } from '../io/tls/tls-error.ts';
+import { TlsError } from '../io/tls/pem-files.ts';
 import { Failure } from './failure.ts';
 import { hintAtServer } from './server/hints.ts';
 import type { Shell } from './shell.ts';

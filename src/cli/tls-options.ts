@@ -1,8 +1,7 @@
 import type { ConnectionOptions } from 'node:tls';
 import type { Command } from 'commander';
 import { contextOf } from '../io/tls/credentials.ts';
-import { type NamedFile, readCaCertificates, readKeyPair } from '../io/tls/pem-files.ts';
-import { TlsError } from '../io/tls/tls-error.ts';
+import { type NamedFile, readCaCertificates, readKeyPair, TlsError } from '../io/tls/pem-files.ts';
 
 /** The TLS options, named as in redis-cli. */
 export interface TlsOptions {

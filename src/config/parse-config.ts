@@ -5,7 +5,6 @@ import { deriveConfig } from './derive.ts';
 import { bareName, environmentName, readEnvironment } from './environment.ts';
 import { keyspaceSchema } from './keyspace.ts';
 import { nearest } from './nearest.ts';
-import { REDIS_PRESET } from './presets.ts';
 import type { NodeSettings } from './program-settings.ts';
 import { configSchema } from './schema.ts';
 import { settings } from './setting.ts';
@@ -35,6 +34,16 @@ export interface Sourced {
 
 /** Settings by name. */
 type Sources = ReadonlyMap<string, Sourced>;
+
+/** The defaults that `preset: redis` replaces, written as in the file. Every other source overrides them. */
+const REDIS_PRESET = {
+  keyspaces: [{ db: '0-15', name: 'redis', policy: 'strong' }],
+  'cluster-enabled': 'no',
+  // A strong command waits five times as long for a leader, which outlasts an election on a busy machine.
+  'request-timeout': '2s',
+  // Without it, Celery and Sidekiq lose a job that is in flight when their node crashes.
+  'redelivery-window': '2s',
+} as const;
 
 /** Builds a node's configuration from its sources. A pure function. */
 export function parseConfig(sources: ConfigSources): Config | ConfigError {

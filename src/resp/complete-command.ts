@@ -1,10 +1,13 @@
 import { CR, DOLLAR, LF, NINE, STAR, ZERO } from './ascii.ts';
-import { commandName } from './command-name.ts';
 
 /** `endOfCompleteCommand` leaves the command to `CommandFramer`. */
 export const NOT_COMPLETE = -1;
 
 const MAX_DIGITS = 7;
+
+const MAX_KNOWN_BYTES = 16;
+const KNOWN_NAMES = 64;
+const KNOWN: Buffer[] = new Array(KNOWN_NAMES).fill(Buffer.alloc(0));
 
 /**
  * The fast path of framing: finds the end of a multibulk command that is complete in `bytes`. It reads only headers and
@@ -71,4 +74,26 @@ function readNumber(bytes: Uint8Array, at: number, size: number): number {
     digits++;
   }
   return bytes[at + digits + 1] === LF ? (value << 3) | digits : -1;
+}
+
+/**
+ * The command name in `bytes[begin, end)`. Clients repeat a few names, and creating a view for each would cost a tenth
+ * of a `GET`. So recent names are interned, and the same Buffer is returned for each.
+ */
+function commandName(bytes: Buffer, begin: number, end: number): Buffer {
+  const length = end - begin;
+  if (length === 0 || length > MAX_KNOWN_BYTES) return bytes.subarray(begin, end);
+  const index = (bytes[begin]! ^ (bytes[end - 1]! << 2) ^ length) & (KNOWN_NAMES - 1);
+  const known = KNOWN[index]!;
+  if (isAt(bytes, begin, known, length)) return known;
+  const name = Buffer.allocUnsafeSlow(length);
+  bytes.copy(name, 0, begin, end);
+  KNOWN[index] = name;
+  return name;
+}
+
+function isAt(bytes: Buffer, begin: number, name: Buffer, length: number): boolean {
+  if (name.length !== length) return false;
+  for (let i = 0; i < length; i++) if (bytes[begin + i] !== name[i]) return false;
+  return true;
 }

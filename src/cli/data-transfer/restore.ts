@@ -4,10 +4,11 @@ import { Backup, BackupError } from '../../io/backup/backup.ts';
 import type { BackupKey } from '../../io/backup/backup-key.ts';
 import { MergedKeys } from '../../io/backup/merged-keys.ts';
 import { MergedRecords } from '../../io/backup/merged-records.ts';
-import { membersWithoutBackup } from '../../io/backup/missing-backups.ts';
 import { StrongRecords } from '../../io/backup/strong-records.ts';
+import type { NodeName } from '../../ports/outbox.ts';
 import { CHECKPOINT_KEY } from '../../redis/key-name.ts';
 import { NEVER } from '../../store/records/record.ts';
+import { allMembers } from '../../topology/topology.ts';
 import { Failure } from '../failure.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from '../node-address.ts';
 import type { Shell } from '../shell.ts';
@@ -182,4 +183,16 @@ async function damageIn(backups: readonly Backup[], damaged: number): Promise<re
     else if (missing > 0) lines.push(`${backup.path} is damaged: ${missing} entries are missing`);
   }
   return lines;
+}
+
+/**
+ * The members of the cluster that have none of these backups, by the latest topology in them. Joining and departing
+ * members count, because they hold keys too. Those that were declared lost could not have been backed up.
+ */
+function membersWithoutBackup(backups: readonly Pick<Backup, 'node' | 'topology'>[]): NodeName[] {
+  const { topology } = backups.reduce((a, b) => (b.topology.epoch > a.topology.epoch ? b : a));
+  const accountedFor = new Set([...backups.map(({ node }) => node), ...(topology.change?.lost ?? [])]);
+  return allMembers(topology)
+    .map(({ name }) => name)
+    .filter(name => !accountedFor.has(name));
 }

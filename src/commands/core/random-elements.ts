@@ -1,4 +1,3 @@
-import { sampleDistinct } from '../../lib/random-sample.ts';
 import { MAX_INT64, parseExactInt64 } from '../../resp/int64.ts';
 import { isKeyword, MAX_INTEGER_BYTES } from './arguments.ts';
 import { CommandError } from './command-error.ts';
@@ -11,6 +10,9 @@ const MAX_REPEATED = 10_000_000;
 
 /** With values or scores, Redis halves the allowed range of the count. */
 const MAX_PAIRS = MAX_INT64 / 2n;
+
+/** Up to this many samples, a `Set` takes less memory than a byte for each number. */
+const FEW_SAMPLES = 1_000;
 
 /** Parses the count of `SRANDMEMBER`. A negative count allows repetitions. @throws CommandError */
 export function parseRandomCount(argument: Buffer): number {
@@ -58,4 +60,41 @@ export function visitRandom(
   const random = (bound: number): number => keys.random(bound);
   const nextPosition = count < 0 ? () => random(size) : sampleDistinct(size, visited, random);
   eachInSlices(keys, visited, () => visit(nextPosition(), 1));
+}
+
+/**
+ * Sampling without replacement: returns a function that yields `count` distinct integers below `bound`, one per call.
+ * Each set is equally likely, but not each order (R. W. Floyd, in J. Bentley, "A Sample of Brilliance", Communications
+ * of the ACM 30(9), 1987).
+ *
+ * @param random returns a random integer below its argument.
+ */
+function sampleDistinct(bound: number, count: number, random: (bound: number) => number): () => number {
+  const drawn = count <= FEW_SAMPLES ? new Set<number>() : new Marks(bound);
+  let next = bound - count;
+  return () => {
+    const draw = random(next + 1);
+    // All earlier samples are below `next`.
+    const chosen = drawn.has(draw) ? next : draw;
+    drawn.add(chosen);
+    next++;
+    return chosen;
+  };
+}
+
+/** A set of integers below a bound. */
+class Marks {
+  readonly #marks: Uint8Array;
+
+  constructor(bound: number) {
+    this.#marks = new Uint8Array(bound);
+  }
+
+  has(number: number): boolean {
+    return this.#marks[number] === 1;
+  }
+
+  add(number: number): void {
+    this.#marks[number] = 1;
+  }
 }

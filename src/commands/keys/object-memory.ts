@@ -8,8 +8,10 @@ import { type Command, type ConnectionCommand, type KeyCommand, SECOND_ARGUMENT 
 import { container } from '../core/container.ts';
 import type { ReadReply } from '../core/context.ts';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../core/errors.ts';
+import { writeFields } from '../core/reply-map.ts';
 import type { ClientsPort } from '../server-ports/clients.ts';
-import { MEMORY_STATS } from './memory-stats.ts';
+import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
+import type { ProcessPort } from '../server-ports/process.ts';
 
 /** The longest value that Redis embeds in its object (`embstr`). */
 const MAX_EMBEDDED_BYTES = 44;
@@ -19,6 +21,45 @@ const SHARED = 2 ** 31 - 1;
 
 /** A key's share of its slot's hash table: two words, at a load factor of 3/16 to 3/4, typically 1/2. */
 const TABLE_BYTES = 16;
+
+/** The figures of `INFO memory` under Redis's other names. Those of its allocator and its hash tables are left out. */
+const MEMORY_STATS: ConnectionCommand<KeyspacesPort & ProcessPort> = {
+  name: 'stats',
+  scope: 'connection',
+  logVersion: 3,
+  arity: 2,
+  flags: [],
+  summary: "Break down this node's memory usage",
+  group: 'server',
+  run({ reply, server }) {
+    const { residentBytes, usedBytes, peakBytes, clientBytes } = server.memory();
+    const keyspaces = server.keyspaces();
+    const datasetBytes = keyspaces.reduce((sum, keyspace) => sum + keyspace.usedBytes, 0);
+    const keys = keyspaces.reduce((sum, keyspace) => sum + keyspace.keys, 0);
+    const counts = {
+      'peak.allocated': peakBytes,
+      'total.allocated': usedBytes,
+      'replication.backlog': 0,
+      'clients.slaves': 0,
+      'clients.normal': clientBytes,
+      'overhead.total': usedBytes - datasetBytes,
+      'keys.count': keys,
+      'keys.bytes-per-key': keys === 0 ? 0 : Math.round(datasetBytes / keys),
+      'dataset.bytes': datasetBytes,
+      'fragmentation.bytes': residentBytes - usedBytes,
+    };
+    const ratios = Object.entries({
+      'dataset.percentage': (100 * datasetBytes) / Math.max(1, usedBytes),
+      'peak.percentage': (100 * usedBytes) / Math.max(1, peakBytes),
+      fragmentation: residentBytes / Math.max(1, usedBytes),
+    });
+    writeFields(reply, counts, ratios.length);
+    for (const [name, ratio] of ratios) {
+      reply.bulkString(name);
+      reply.double(ratio);
+    }
+  },
+};
 
 const OBJECT_DEFAULTS = {
   scope: 'keys',

@@ -1,4 +1,6 @@
-import { createServer, type Server, type Socket } from 'node:net';
+import { once } from 'node:events';
+import { chmodSync, lstatSync, rmSync } from 'node:fs';
+import { connect, createServer, type Server, type Socket } from 'node:net';
 import { isLoopback } from '../../config/address.ts';
 import type { BindAddress } from '../../config/config.ts';
 import type { Requirement } from '../../config/kinds.ts';
@@ -13,7 +15,6 @@ import { TlsAcceptor } from '../tls/tls-acceptor.ts';
 import { type ClientLimits, type ClientSocketHost, ClientSocketPump } from './client-socket.ts';
 import { FanOut } from './fan-out.ts';
 import { withSharedReadBuffer } from './shared-read-buffer.ts';
-import { listenOnUnixSocket, type UnixSocket } from './unix-socket.ts';
 
 export interface ClientServerOptions {
   readonly host: string;
@@ -57,6 +58,12 @@ const NO_SUCH_ADDRESS = ['EADDRNOTAVAIL', 'EAFNOSUPPORT', 'EPROTONOSUPPORT'];
 /** Clients recognise the beginning of this text of Redis. */
 const DENIED =
   '-DENIED Redis is running in protected mode: the default user has no password, so only clients on this machine may connect. Set a password (requirepass), or set protected-mode to no if the network is trusted.\r\n';
+
+interface UnixSocket {
+  readonly path: string;
+  /** The permission bits; 0 leaves them to the umask. */
+  readonly mode: number;
+}
 
 /** The ports that Redis clients connect to. */
 export class ClientServer {
@@ -271,4 +278,27 @@ export class ClientServer {
 /** A Unix socket has no local address. A TCP socket whose peer has already disconnected has no remote one. */
 function isRemote({ localAddress, remoteAddress = '' }: Socket): boolean {
   return localAddress !== undefined && !isLoopback(remoteAddress.replace(/^::ffff:/, ''));
+}
+
+/**
+ * Listens on a Unix socket. It replaces the socket of a process that has crashed, but no other file.
+ *
+ * @throws the system error if the path is unavailable.
+ */
+async function listenOnUnixSocket(server: Server, { path, mode }: UnixSocket): Promise<void> {
+  if (await isAbandoned(path)) rmSync(path, { force: true });
+  await once(server.listen({ path, backlog: 511 }), 'listening');
+  if (mode !== 0) chmodSync(path, mode);
+}
+
+async function isAbandoned(path: string): Promise<boolean> {
+  try {
+    if (!lstatSync(path).isSocket()) return false;
+    const socket = connect(path);
+    await once(socket, 'connect');
+    socket.destroy();
+    return false;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'ECONNREFUSED';
+  }
 }

@@ -1,12 +1,21 @@
+import { readdirSync, readFileSync } from 'node:fs';
 import type { ServerResponse } from 'node:http';
+import { extname } from 'node:path';
 import type { ReplicaVersion } from '../../commands/server-ports/replication.ts';
 import { keyViewOf, parseKey } from '../../node/console/key-view.ts';
 import { overviewOf } from '../../node/console/overview.ts';
 import { redisCliOf } from '../../node/console/shell-commands.ts';
 import { databasesIn } from '../../redis/databases.ts';
-import type { Exchange, Routes } from '../http/route.ts';
-import { respondText } from '../http/route.ts';
-import { readPage } from './page-files.ts';
+import { type Exchange, type Routes, respondText } from '../http/route.ts';
+
+const TYPES: Readonly<Record<string, string>> = { '.html': 'text/html', '.css': 'text/css', '.js': 'text/javascript' };
+
+interface PageFile {
+  /** The URL path. */
+  readonly path: string;
+  readonly type: string;
+  readonly body: string;
+}
 
 /** The page runs only its own scripts, talks only to its node, and cannot turn a string into markup. */
 const CONTENT_SECURITY_POLICY = [
@@ -82,4 +91,18 @@ function send(response: ServerResponse, type: string, body: string): void {
     'cache-control': 'no-store',
   });
   response.end(body);
+}
+
+/**
+ * Reads the static files in `console/`, beside `package.json`. They are read at startup, so they still match this
+ * process after an upgrade replaces them.
+ */
+function readPage(): readonly PageFile[] {
+  const folder = new URL('console/', import.meta.resolve('coterie/package.json'));
+  return readdirSync(folder).flatMap(name => {
+    const type = TYPES[extname(name)];
+    if (type === undefined) return [];
+    const path = name === 'index.html' ? '/' : `/console/${name}`;
+    return [{ path, type, body: readFileSync(new URL(name, folder), 'utf8') }];
+  });
 }

@@ -1,5 +1,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import { setImmediate } from 'node:timers/promises';
+import { CONTENT_TYPE, exposition } from '../../node/metrics/exposition.ts';
 import type { Node } from '../../node/node.ts';
 import type { Log } from '../../ports/log.ts';
 import type { BusAddress } from '../../ports/outbox.ts';
@@ -8,10 +10,8 @@ import { listen } from '../listen.ts';
 import type { Certificates } from '../tls/certificates.ts';
 import { TlsAcceptor } from '../tls/tls-acceptor.ts';
 import { authenticate } from './basic-auth.ts';
-import { serveMetrics } from './metrics-route.ts';
 import { whyNotReady } from './readiness.ts';
-import type { Routes } from './route.ts';
-import { respondText } from './route.ts';
+import { type Exchange, type Routes, respondText } from './route.ts';
 
 export interface HttpLimits {
   /** Beyond this the oldest connection is closed, so that idle ones cannot lock out a health probe. */
@@ -33,6 +33,8 @@ export const DEFAULT_HTTP_LIMITS: HttpLimits = {
 };
 
 const METRICS_PATH = '/metrics';
+
+const INFO = [Buffer.from('INFO')];
 
 /** The port for metrics, health and the console. */
 export class HttpServer {
@@ -155,4 +157,28 @@ export class HttpServer {
     const reason = error instanceof Error ? error.stack : String(error);
     this.#log.error('an HTTP request has failed: please report this', { path, reason });
   }
+}
+
+/** Serves `/metrics`, one chunk per event-loop iteration, with backpressure. */
+async function serveMetrics({ request, response, node, authenticate }: Exchange): Promise<void> {
+  const user = authenticate();
+  if (user === undefined) return;
+  if (!user.may(INFO)) return respondText(response, 403, 'metrics are for users who may run INFO');
+  response.writeHead(200, { 'content-type': CONTENT_TYPE, 'cache-control': 'no-store' });
+  for (const chunk of request.method === 'HEAD' ? [] : exposition(node)) {
+    if (!response.write(chunk)) await drainedOrClosed(response);
+    await setImmediate();
+    if (response.destroyed) return;
+  }
+  response.end();
+}
+
+function drainedOrClosed(response: ServerResponse): Promise<void> {
+  return new Promise(resolve => {
+    const end = (): void => {
+      response.off('drain', end).off('close', end);
+      resolve();
+    };
+    response.on('drain', end).on('close', end);
+  });
 }

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { TlsConfig, TlsFiles } from '../../config/config.ts';
 import type { Log } from '../../ports/log.ts';
 import { type Credentials, readCredentials } from './credentials.ts';
-import { TlsError } from './tls-error.ts';
+import { TlsError } from './pem-files.ts';
 
 const POLL_INTERVAL_MS = 1_000;
 

@@ -8,8 +8,7 @@ import {
 } from 'node:tls';
 import type { TlsConfig, TlsFiles } from '../../config/config.ts';
 import type { CertificateInfo } from '../../node/vitals.ts';
-import { fileError, type NamedFile, readCaCertificates, readKeyPair } from './pem-files.ts';
-import { TlsError } from './tls-error.ts';
+import { fileError, type NamedFile, readCaCertificates, readKeyPair, TlsError } from './pem-files.ts';
 
 /** One validated set of certificates and keys, ready for handshakes. */
 export interface Credentials {

@@ -1,7 +1,6 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { decodeConfigFile } from '../../config/config-text.ts';
-import { TlsError } from './tls-error.ts';
 
 /** A file, and the setting or option that names it. */
 export interface NamedFile {
@@ -103,4 +102,9 @@ function readBytes(file: NamedFile): Buffer {
     throw fileError(file, `cannot be read (${(error as NodeJS.ErrnoException).code}); expected a PEM file`);
   }
   throw fileError(file, 'is no regular file of at most 4 MiB; expected a PEM file');
+}
+
+/** A TLS setting or file is unusable. The one-line message gives the location, the problem and what is expected. */
+export class TlsError extends Error {
+  override readonly name = 'TlsError';
 }

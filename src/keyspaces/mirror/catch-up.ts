@@ -1,5 +1,5 @@
 import type { Peer } from '../../peers/peer.ts';
-import { removalCommand } from '../../peers/removal-advice.ts';
+import { removalCommand } from '../../peers/peer.ts';
 import { SLOT_COUNT } from '../../redis/slots.ts';
 import type { EngineHost } from '../engine-host.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';

@@ -1,15 +1,16 @@
+import { regionOf } from '../../lib/region.ts';
+import { maxKnown, remoteRegionsOf } from '../../lib/remote-regions.ts';
+import { sum } from '../../lib/sum.ts';
 import type { Topology } from '../../topology/topology.ts';
 import type { HttpUser } from '../admin/http-auth.ts';
 import { diagnose } from './diagnosis/diagnose.ts';
 import { escapeBytes } from './escape-bytes.ts';
-import { groupViewOf } from './group-view.ts';
 import { keyspaceViewOf } from './keyspace-view.ts';
 import { type Member, membersOf } from './member-view.ts';
-import { regionsViewOf } from './regions-view.ts';
-import { REPORT_LIMITS } from './report-messages.ts';
+import { type GroupReport, REPORT_LIMITS, type Report } from './report-messages.ts';
 import type { ConsoleNode } from './reports.ts';
 import { redisCliOf } from './shell-commands.ts';
-import type { ClusterView, Overview, RingView, SlowView } from './views.ts';
+import type { ClusterView, GroupView, Overview, RegionsView, RingView, SlowView, VoterView } from './views.ts';
 
 export interface Reader extends Pick<HttpUser, 'name' | 'hasLoggedIn'> {
   readonly maySeeSlowCommands: boolean;
@@ -78,4 +79,58 @@ function slowCommandsOf(members: readonly Member[]): readonly SlowView[] {
     .toSorted((a, b) => a.agoMs - b.agoMs)
     .slice(0, REPORT_LIMITS.slowCommands)
     .map(slow => ({ ...slow, call: escapeBytes(slow.call) }));
+}
+
+/**
+ * A Raft group according to its most up-to-date member: the leader of the latest term, if it reports.
+ *
+ * @param db undefined for the placement group.
+ * @param isOnDisk whether the voters persist their logs.
+ * @returns undefined if no report mentions the group.
+ */
+function groupViewOf(db: number | undefined, isOnDisk: boolean, members: readonly Member[]): GroupView | undefined {
+  const groupIn = (report: Report | undefined): GroupReport | undefined => report?.groups.find(each => each.db === db);
+  const [best] = members
+    .flatMap(({ view, last, current }) => {
+      const group = groupIn(last);
+      if (group === undefined) return [];
+      return [{ group, isCurrent: current !== undefined && group.term > 0, leads: group.leader === view.name }];
+    })
+    .toSorted((a, b) => +b.isCurrent - +a.isCurrent || b.group.term - a.group.term || +b.leads - +a.leads);
+  if (best === undefined) return undefined;
+  const { term, commit, leader } = best.group;
+
+  const voters = best.group.voters.toSorted().map((node): VoterView => {
+    const member = members.find(({ view }) => view.name === node);
+    if (member === undefined) return { node, state: 'lost', behind: undefined };
+    if (member.view.contact === 'down') return { node, state: 'down', behind: undefined };
+    const { current } = member;
+    if (current === undefined) return { node, state: 'votes', behind: undefined };
+    const own = groupIn(current);
+    if (own === undefined || own.term === 0) return { node, state: 'lost', behind: undefined };
+    if (own.failedIndex !== undefined) return { node, state: 'failed', behind: undefined };
+    const isRefusing = isOnDisk && current.health.refusal !== undefined;
+    return { node, state: isRefusing ? 'refusing' : 'votes', behind: Math.max(0, commit - own.commit) };
+  });
+  const voting = voters.filter(({ state }) => state === 'votes');
+  const hasMajority = 2 * voting.length > voters.length;
+  const leads = hasMajority && voting.some(({ node }) => node === leader);
+  return { db, term, leader: leads ? leader : undefined, voters, hasMajority };
+}
+
+/** Replication from this node's region to each other one. Undefined if there is no other. */
+function regionsViewOf({ server }: ConsoleNode, members: readonly Member[]): RegionsView | undefined {
+  const own = regionOf(server.membership.self);
+  const reports = members.filter(({ view }) => regionOf(view) === own).flatMap(({ current }) => current?.regions ?? []);
+  const others = remoteRegionsOf(server.remoteMembers()).map(region => {
+    const reported = reports.filter(({ name }) => name === region.name);
+    return {
+      ...region,
+      lagMs: maxKnown(reported.map(({ lagMs }) => lagMs)),
+      hints: sum(reported.map(({ hints }) => hints)),
+      tombstones: sum(reported.map(({ tombstones }) => tombstones)),
+      tombstoneBytes: sum(reported.map(({ tombstoneBytes }) => tombstoneBytes)),
+    };
+  });
+  return others.length === 0 ? undefined : { own, others };
 }

@@ -4,11 +4,23 @@ import { matchesGlob } from '../../commands/core/glob.ts';
 import type { Executor } from '../../data/executor.ts';
 import { sha1Hex } from '../../lib/sha.ts';
 import { Payload } from '../../rdb/payload.ts';
+import { LF } from '../../resp/ascii.ts';
+import { splitInlineArguments } from '../../resp/inline-arguments.ts';
 import { keysAndArguments } from '../scripts/call-arguments.ts';
 import type { Execution } from '../scripts/execution.ts';
 import { Libraries, type Library, type LibraryFunction } from './libraries.ts';
-import { parseLibraryCode, sourceOf } from './library-code.ts';
 import { codesIn, payloadOf } from './library-payload.ts';
+
+/** The pattern for library and function names. */
+const NAME = /^\w+$/;
+const MAX_NAME_LENGTH = 1_000;
+
+/** A parsed library, whose first line is `#!lua name=…`. */
+interface LibraryCode {
+  readonly name: string;
+  /** The code without the shebang, but with its newline, so that errors report the right line. */
+  readonly source: Buffer;
+}
 
 /** `FCALL` and `FUNCTION`, as the replicas of a strong keyspace execute them. */
 export class Functions implements FunctionAccess {
@@ -158,4 +170,33 @@ export class Functions implements FunctionAccess {
 function add(added: readonly Library[], to: Libraries): void {
   const error = to.add(added);
   if (error !== undefined) throw new CommandError(`ERR ${error}`);
+}
+
+/** @throws CommandError if the first line is malformed (functions.c, `functionExtractLibMetaData`). */
+function parseLibraryCode(code: Buffer): LibraryCode {
+  const fail = (text: string): never => {
+    throw new CommandError(`ERR ${text}`);
+  };
+  if (code.toString('latin1', 0, 2) !== '#!') return fail('Missing library metadata');
+  const end = code.indexOf(LF);
+  const tokens = end < 0 ? undefined : splitInlineArguments(code.subarray(0, end));
+  if (tokens === undefined) return fail('Invalid library metadata');
+  const [engine, ...options] = tokens.map(String) as [string, ...string[]];
+  const other = options.find(option => !/^name=/i.test(option));
+  if (other !== undefined) return fail(`Invalid metadata value given: ${other}`);
+  if (options.length > 1) return fail('Invalid metadata value, name argument was given multiple times');
+  const name = options[0]?.slice('name='.length);
+  if (name === undefined) return fail('Library name was not given');
+  if (!NAME.test(name))
+    return fail(
+      'Library names can only contain letters, numbers, or underscores(_) and must be at least one character long',
+    );
+  if (name.length > MAX_NAME_LENGTH) return fail(`Library names have at most ${MAX_NAME_LENGTH} characters`);
+  if (engine.toLowerCase() !== '#!lua') return fail(`Engine '${engine.slice(2)}' not found`);
+  return { name, source: sourceOf(code) };
+}
+
+/** The code without its first line. */
+function sourceOf(code: Buffer): Buffer {
+  return code.subarray(code.indexOf(LF));
 }

@@ -1,11 +1,13 @@
 import { setTimeout as wait } from 'node:timers/promises';
+import { RdbReader } from '../../../io/rdb/rdb-reader.ts';
 import { DiscardedError, type Spool } from '../../../io/rdb/spool.ts';
 import { RdbFormatError } from '../../../rdb/rdb-error.ts';
 import { Failure } from '../../failure.ts';
+import { importFile } from '../import-file.ts';
+import { drain } from '../importer.ts';
 import type { RedisUrl } from '../redis-url.ts';
 import { Acknowledger } from './acknowledger.ts';
 import type { Applier } from './applier.ts';
-import { countKeys } from './count-keys.ts';
 import { type History, ReplicaLink } from './replica-link.ts';
 
 /** The source counts as idle after this long without a write. */
@@ -177,4 +179,19 @@ export class Follower {
       if (isUnchanged()) return;
     }
   }
+}
+
+/** The number of keys that an RDB file has in the source databases of a map. @throws RdbFormatError */
+async function countKeys(file: AsyncIterable<Buffer>, databases: ReadonlyMap<number, number>): Promise<number> {
+  let keys = 0;
+  await importFile(new RdbReader(file), {
+    async add({ db }, value) {
+      if (databases.has(db)) keys++;
+      if ('parts' in value) await drain(value.parts);
+    },
+    async addLibrary() {},
+    omit() {},
+    mapFieldExpiry: atMs => atMs,
+  });
+  return keys;
 }

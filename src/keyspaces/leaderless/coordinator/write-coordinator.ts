@@ -5,8 +5,7 @@ import { isFieldKey } from '../../../lib/field-key.ts';
 import { milliseconds } from '../../../lib/milliseconds.ts';
 import type { ReplicaCount } from '../../../lib/replica-count.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
-import { maxRoundTripMs, type Peer } from '../../../peers/peer.ts';
-import { removalCommand } from '../../../peers/removal-advice.ts';
+import { maxRoundTripMs, type Peer, removalCommand } from '../../../peers/peer.ts';
 import { unitsOf } from '../../../store/operations/increment.ts';
 import { bytesToAdmit, type Mutation, needsRead, toleratesLaterWrites } from '../../../store/operations/mutation.ts';
 import {
