@@ -2,9 +2,9 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { expect, inject, it, onTestFinished } from 'vitest';
+import { hasRedisCli } from '../commands/redis-process.ts';
 import { SLOW } from '../support/long.ts';
 import { readFile } from '../support/read-file.ts';
-import { findExecutable } from '../support/tools.ts';
 import { freePorts } from './coterie-process.ts';
 import { temporaryDir } from './server-process.ts';
 
@@ -38,21 +38,17 @@ function withPorts(page: string, first: number): string {
     .replace(/^name ….*/m, header => header.replaceAll(/ +/g, '…'));
 }
 
-it.skipIf(!findExecutable('redis-cli'))(
-  'The tutorial prints what it shows',
-  { ...SLOW, timeout: 300_000 },
-  async () => {
-    const steps = stepsOf(withPorts(readFile('docs/using/tutorial.md'), await freePorts(3)));
-    const script = PRELUDE + steps.map(({ command }) => `${command}\nprintf -- '${NEXT_COMMAND}'\n`).join('');
-    const env = { PATH: process.env['PATH'], NODE: process.execPath, PROGRAM: inject('program') };
-    const shell = spawn('bash', ['-c', script], { cwd: temporaryDir(), env, detached: true });
-    const closed = once(shell, 'close');
-    onTestFinished(() => {
-      if (shell.exitCode === null) process.kill(-shell.pid!, 'SIGKILL');
-    });
-    const [stdout, stderr] = await Promise.all([text(shell.stdout), text(shell.stderr), closed]);
-    const outputs = stdout.split(NEXT_COMMAND);
-    expect(steps.length).toBeGreaterThan(10);
-    for (const [i, { command, output }] of steps.entries()) expect(outputs[i], `${command}\n${stderr}`).toMatch(output);
-  },
-);
+it.runIf(hasRedisCli())('The tutorial prints what it shows', SLOW, async () => {
+  const steps = stepsOf(withPorts(readFile('docs/using/tutorial.md'), await freePorts(3)));
+  const script = PRELUDE + steps.map(({ command }) => `${command}\nprintf -- '${NEXT_COMMAND}'\n`).join('');
+  const env = { PATH: process.env['PATH'], NODE: process.execPath, PROGRAM: inject('program') };
+  const shell = spawn('bash', ['-c', script], { cwd: temporaryDir(), env, detached: true });
+  const closed = once(shell, 'close');
+  onTestFinished(() => {
+    if (shell.exitCode === null) process.kill(-shell.pid!, 'SIGKILL');
+  });
+  const [stdout, stderr] = await Promise.all([text(shell.stdout), text(shell.stderr), closed]);
+  const outputs = stdout.split(NEXT_COMMAND);
+  expect(steps.length).toBeGreaterThan(10);
+  for (const [i, { command, output }] of steps.entries()) expect(outputs[i], `${command}\n${stderr}`).toMatch(output);
+});
