@@ -1,5 +1,6 @@
 import type { Awaited } from '../../../commands/core/blocking.ts';
 import { CommandError } from '../../../commands/core/command-error.ts';
+import { isRedis72 } from '../../../commands/core/redis-version.ts';
 import { knownCommand } from '../../../data/command-lookup.ts';
 import type { Executor } from '../../../data/executor.ts';
 
@@ -24,7 +25,7 @@ export function replyHasElements(keys: Executor, args: readonly Buffer[]): void 
   const awaited = awaitedBy(args)!;
   const counts = awaited.keys.map(key => awaited.countAt(keys, key));
   if (counts.some(count => count !== 'other type' && count > 0)) keys.reply.integer(1);
-  else keys.reply.integer(keys.logVersion >= 3 && counts.includes('other type') ? 2 : 0);
+  else keys.reply.integer(isRedis72(keys.logVersion) && counts.includes('other type') ? 2 : 0);
 }
 
 export function replyResolved(keys: Executor, args: readonly Buffer[]): void {

@@ -1,25 +1,16 @@
 import { isOnScripts } from '../../../data/command-lookup.ts';
-import {
-  BLOCKING_VERSION,
-  DATABASES_VERSION,
-  HIGH_DATABASES_VERSION,
-  LIMITS_VERSION,
-} from '../../../data/command-version.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import { DEFAULT_SCRIPT_STEPS } from '../../../scripting/scripts/execution.ts';
 import { OUT_OF_MEMORY, outOfMemoryOn } from '../../../store/operations/outcome.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
 import { type BlockingRequest, bytesOf, type StrongRequest } from '../../strong-request.ts';
-import { UNDO_VERSION } from '../blocking/undo-pop.ts';
 import type { Evictor } from '../group/evictor.ts';
 import type { Group } from '../group/group.ts';
 import type { GroupView } from '../group/group-view.ts';
-import { needsLargeEntry, sizeErrorOf } from '../group/request-size.ts';
-import { fitsVersion } from '../group/version-negotiation.ts';
-import { isHighDatabase } from '../placements.ts';
+import { sizeErrorOf } from '../group/request-size.ts';
 import type { CommandQueue } from './command-queue.ts';
-import { mayUseHighDatabase, namesHighDatabase, withoutHighDatabases } from './high-databases.ts';
 import { errorReply, internalRequest } from './internal-request.ts';
+import { adaptTo, mayNeedLaterVersion, versionForBlocking } from './old-versions.ts';
 import { VersionGate } from './version-gate.ts';
 
 const TOO_NEW = 'UNAVAILABLE a voter runs a version that cannot run this command or transaction: upgrade it first';
@@ -65,13 +56,8 @@ export class Admission {
 
   submit(given: StrongRequest): void {
     const request = this.#withSettings(given);
-    const version = this.#group.commandVersion;
-    const mayNeedMore =
-      !fitsVersion(version, request) ||
-      needsLargeEntry(version, request) ||
-      (version < HIGH_DATABASES_VERSION && mayUseHighDatabase(this.#policy.db, request)) ||
-      (version < DATABASES_VERSION && request.selection !== undefined && isOnScripts(request));
-    if (mayNeedMore) this.submitWhenSettled(() => request);
+    if (mayNeedLaterVersion(this.#group.commandVersion, this.#policy.db, request))
+      this.submitWhenSettled(() => request);
     else if (this.gate.isHolding) this.gate.whenSettled(() => this.#submitNow(request));
     else this.#submitNow(request);
   }
@@ -93,14 +79,8 @@ export class Admission {
 
   #submitNow(given: StrongRequest): void {
     const version = this.#group.commandVersion;
-    const hasHighDatabases = version >= HIGH_DATABASES_VERSION;
-    if (!hasHighDatabases && namesHighDatabase(this.#policy.db, given)) return given.complete(this.#tooNew());
-    const request = hasHighDatabases ? given : withoutHighDatabases(this.#policy.db, given);
-    if (version < LIMITS_VERSION && request.scriptSteps !== undefined)
-      return this.#submitNow({ ...request, scriptSteps: undefined });
-    if (!fitsVersion(version, request)) return request.complete(this.#tooNew());
-    if (version < DATABASES_VERSION && request.selection !== undefined)
-      return this.#submitNow({ ...request, selection: undefined });
+    const request = adaptTo(version, this.#policy.db, given);
+    if (request === undefined) return given.complete(this.#tooNew());
     const mayGrowByScript = !request.mayGrow && !request.isRead && isOnScripts(request);
     const bytes = bytesOf(request);
     const sizeError = sizeErrorOf(version, request, bytes);
@@ -131,13 +111,9 @@ export class Admission {
     this.#leastFreeBytes = Math.min(...freeBytes);
   }
 
-  /** An older voter does not know the messages about blocked clients, their databases, or how to undo a pop. */
-  admitBlocking({ selection, blocking }: BlockingRequest, done: (error: Buffer | undefined) => void): void {
-    const needed = Math.max(
-      selection?.dbIndex ? DATABASES_VERSION : BLOCKING_VERSION,
-      isHighDatabase(this.#policy.db, selection?.dbIndex ?? 0) ? HIGH_DATABASES_VERSION : 0,
-      blocking.undo ? UNDO_VERSION : 0,
-    );
+  /** Calls back with an error if a voter's release cannot serve the blocking command. */
+  admitBlocking(request: BlockingRequest, done: (error: Buffer | undefined) => void): void {
+    const needed = versionForBlocking(this.#policy.db, request);
     const isSupported = (): boolean => this.#group.commandVersion >= needed;
     if (isSupported()) done(undefined);
     else this.gate.whenSettled(() => done(isSupported() ? undefined : this.#tooNew()));
