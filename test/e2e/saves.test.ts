@@ -6,6 +6,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statfsSync,
   statSync,
   writeFileSync,
 } from 'node:fs';
@@ -245,6 +246,41 @@ describe('coterie server', () => {
     small.resize(20 << 20);
     expect(await run(port, 'SAVE')).toEqual(['OK']);
     expect(await persistence(port)).toMatchObject({ rdb_last_bgsave_status: 'ok' });
+  });
+
+  it.runIf(mayMount).each([
+    ['file', 12, []],
+    ['copy for the append-only file', 22, ['--appendonly', 'yes']],
+  ])('fails a save whose %s would leave too little space for the data directory', SLOW, async (_, freeMib, args) => {
+    const port = (await freePorts(1))[0]!;
+    const small = new SmallFileSystem(join(temporaryDir(), 'small'), 100 << 20);
+    onTestFinished(() => small.unmount());
+    const first = await new ServerProcess(small.path, port, ...args).ready();
+    await run(port, 'SETRANGE k 8000000 x');
+    // The restart empties the WAL, whose size would still change.
+    await shutDown(first, port, 'NOSAVE');
+    await new ServerProcess(small.path, port, ...args).ready();
+    const { blocks, bfree, bsize } = statfsSync(small.path);
+    small.resize((blocks - bfree) * bsize + (freeMib << 20));
+    expect(await run(port, 'SAVE', 'SET a 1')).toEqual([
+      expect.stringContaining('reserved for the data directory'),
+      'OK',
+    ]);
+    small.resize(100 << 20);
+    expect(await run(port, 'SAVE')).toEqual(['OK']);
+  });
+
+  it.runIf(mayMount)('names the full disk in the errors of writes', SLOW, async () => {
+    const port = (await freePorts(1))[0]!;
+    const small = new SmallFileSystem(join(temporaryDir(), 'small'), 20 << 20);
+    onTestFinished(() => small.unmount());
+    await new ServerProcess(small.path, port, '--request-timeout', '200ms').ready();
+    small.fill();
+    expect(await run(port, `SET k ${'x'.repeat(4 << 20)}`)).toEqual([expect.stringMatching(/^-/)]);
+    await until('the disk has failed', async () => (await persistence(port))['aof_last_write_status'] === 'err');
+    expect(await run(port, 'SET k v')).toEqual([
+      expect.stringMatching(/^-UNAVAILABLE Errors writing to the data directory: .*no space left/i),
+    ]);
   });
 });
 

@@ -10,6 +10,7 @@ import type { Log } from '../../ports/log.ts';
 import { Failure } from '../failure.ts';
 import { type ExistingDump, findDump, inspect, manifestPath, snapshotPath } from './dump-paths.ts';
 import { dataDirOfCluster, readSaveRecord, type SaveRecord, writeSaveRecord } from './save-record.ts';
+import { SpaceReserve } from './space-reserve.ts';
 
 /** Backpressure: the snapshot waits while this much has not been written. */
 const MAX_QUEUED_BYTES = 2 << 20;
@@ -159,8 +160,12 @@ export class DumpDirectory implements DumpFiles {
       if (kinds.includes('aof') && (await mkdir(dirname(manifestPath(names)), { recursive: true })))
         await syncPath(names.dir);
       await removeTemporaries();
-      await writeChunks(first!, chunks);
-      for (const copy of copies) await copyDurably(first!, copy);
+      const reserve = await SpaceReserve.of(dirname(first!), this.#config['data-dir']);
+      const bytes = await writeChunks(first!, chunks, reserve);
+      for (const copy of copies) {
+        await reserve.check(bytes);
+        await copyDurably(first!, copy);
+      }
       for (const [i, kind] of kinds.entries()) await this.#publish(temporaries[i]!, names, kind, mark);
     } finally {
       await removeTemporaries();
@@ -204,11 +209,13 @@ export class DumpDirectory implements DumpFiles {
   }
 }
 
-async function writeChunks(path: string, chunks: AsyncIterable<Buffer>): Promise<void> {
+/** @returns the size of the file. */
+async function writeChunks(path: string, chunks: AsyncIterable<Buffer>, reserve: SpaceReserve): Promise<number> {
   const file = await open(path, 'wx');
   try {
     let unsyncedBytes = 0;
     for await (const chunk of chunks) {
+      await reserve.check(chunk.length);
       await file.writeFile(chunk);
       unsyncedBytes += chunk.length;
       if (unsyncedBytes < SYNC_BYTES) continue;
@@ -216,6 +223,7 @@ async function writeChunks(path: string, chunks: AsyncIterable<Buffer>): Promise
       unsyncedBytes = 0;
     }
     await file.sync();
+    return (await file.stat()).size;
   } finally {
     await file.close();
   }

@@ -138,6 +138,8 @@ export class GroupView {
     const { failedIndex } = this.#group;
     if (failedIndex !== undefined && !this.hasLeader)
       return `the keyspace has stopped at log entry ${failedIndex} because of an internal error: see the log of this node`;
+    const { refusal } = this.#host.durabilityOf(this.#policy.durability);
+    if (refusal !== undefined && this.#group.isOnlyVoter) return refusal.replace(/^\w+ /, '');
     const voters = this.#voters.status.members.filter(({ isVoter }) => isVoter);
     if (voters.length === 0)
       return `this node knows no voter of the keyspace: if there is none, run COTERIE GROUPS BOOTSTRAP ${this.#policy.db}`;
