@@ -102,6 +102,39 @@ describe('A save', () => {
     expect([second(), written[1]!.has('later')]).toEqual(['', true]);
   });
 
+  it('does not advance LASTSAVE while a BGSAVE waits for a newer snapshot', () => {
+    const { nodes, written, send } = cluster();
+    const before = send('LASTSAVE')();
+    send('SAVE');
+    expect(send('BGSAVE')()).toBe('+Background saving started\r\n');
+    nodes.advance(2_000);
+    written[0]!.events.closed(undefined);
+    expect(send('LASTSAVE')()).toBe(before);
+    written[1]!.events.closed(undefined);
+    expect(send('LASTSAVE')()).not.toBe(before);
+  });
+
+  it('shows a scheduled BGREWRITEAOF as in progress', () => {
+    const { written, send, info } = cluster();
+    send('BGSAVE');
+    send('BGREWRITEAOF');
+    expect([info('aof_rewrite_scheduled'), info('aof_rewrite_in_progress')]).toEqual(['1', '1']);
+    for (const i of [0, 1]) {
+      written[i]!.events.closed(undefined);
+      expect(info('aof_rewrite_in_progress')).toBe(String(1 - i));
+    }
+  });
+
+  it('in the background gives way to the save of SHUTDOWN', () => {
+    const { nodes, written, send } = cluster({}, 0);
+    send('BGREWRITEAOF');
+    send('SHUTDOWN SAVE');
+    expect(written[0]!.state).toBe('aborted');
+    written[0]!.events.closed('aborted');
+    nodes.advance(40);
+    expect(written[1]!.kinds).toEqual(['rdb', 'aof']);
+  });
+
   it('fails without a leader, and leaves the file alone', () => {
     const { nodes, written, send, info } = cluster();
     for (const name of ['n2', 'n3']) nodes.kill(name);
@@ -143,6 +176,24 @@ describe('A save rule', () => {
     written[1]!.events.closed(undefined);
     send('MSET a 2 b 2');
     expect([savesAfter(4_800), savesAfter(400)]).toEqual([2, 3]);
+  });
+
+  it.each([
+    ['BGSAVE', '+Background saving started\r\n'],
+    ['BGREWRITEAOF', '+Background append only file rewriting started\r\n'],
+    ['SAVE', ''],
+  ])('gives way to %s, which gets a newer snapshot of all its files', (command, reply) => {
+    const { nodes, written, send, info } = cluster({ save: '1 1', appendonly: 'yes' }, 0);
+    send('SET a 1');
+    nodes.advance(200);
+    send('SET k later');
+    expect([send(command)(), written[0]!.state]).toEqual([reply, 'aborted']);
+    written[0]!.events.closed('aborted');
+    expect(info('rdb_last_bgsave_status')).toBe('ok');
+    const file = written[1]!;
+    file.capacity = Number.POSITIVE_INFINITY;
+    nodes.advance(40);
+    expect([file.state, file.has('later'), file.kinds.toSorted()]).toEqual(['committed', true, ['aof', 'rdb']]);
   });
 
   it('also replaces the append-only file', () => {

@@ -27,6 +27,8 @@ export interface ShutdownOptions {
 export interface ServerSaves {
   /** The causes of the snapshot that is being written; empty if there is none. */
   readonly running: ReadonlySet<SaveCause>;
+  /** Like `running`, but empty if a rule has started the snapshot, since any request replaces such a one. */
+  readonly requested: ReadonlySet<SaveCause>;
   /** The causes of the snapshot that follows it. */
   readonly scheduled: ReadonlySet<SaveCause>;
   /** For how long the snapshot has been in progress; undefined if there is none. */

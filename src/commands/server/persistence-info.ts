@@ -58,9 +58,11 @@ function flushFields(of: Server): Fields {
 function rewriteFields(saves: ServerSaves | undefined): Fields {
   const file = saves?.describe('aof');
   const isRewriting = saves?.running.has('bgrewriteaof') === true;
+  const isScheduled = saves?.scheduled.has('bgrewriteaof') === true;
   return {
-    aof_rewrite_in_progress: Number(isRewriting),
-    aof_rewrite_scheduled: Number(saves?.scheduled.has('bgrewriteaof') === true),
+    // A job may wait only for this field, because the file of a Redis is current even before the rewrite.
+    aof_rewrite_in_progress: Number(isRewriting || isScheduled),
+    aof_rewrite_scheduled: Number(isScheduled),
     aof_last_rewrite_time_sec: secondsOrNever(file?.lastDurationMs),
     aof_current_rewrite_time_sec: secondsOrNever(isRewriting ? saves!.runningForMs : undefined),
     aof_last_bgrewrite_status: file?.consecutiveFailures ? 'err' : 'ok',

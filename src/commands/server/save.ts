@@ -31,7 +31,7 @@ const SAVE: ConnectionCommand<StoragePort> = {
   run({ connection, reply, server }) {
     const { disk, saves } = server;
     if (saves === undefined && disk === undefined) return reply.error(NO_DISK);
-    if (saves?.running.has('bgsave') || disk?.isSaving) return reply.error(IN_PROGRESS);
+    if (saves?.requested.has('bgsave') || disk?.isSaving) return reply.error(IN_PROGRESS);
     const fill = server.deferReply(connection);
     const done = (error: string | undefined): void => fill(later => replyOutcome(later, error));
     if (saves === undefined) disk!.save(done);
@@ -55,9 +55,9 @@ const BGSAVE: ConnectionCommand<StoragePort> = {
       disk.saveInBackground();
       return reply.simple('Background saving started');
     }
-    const refusal = saves.running.has('bgsave') ? IN_PROGRESS : saves.refusal();
+    const refusal = saves.requested.has('bgsave') ? IN_PROGRESS : saves.refusal();
     if (refusal !== undefined) return reply.error(refusal);
-    const isPostponed = isInExec || saves.running.has('bgrewriteaof');
+    const isPostponed = isInExec || saves.requested.has('bgrewriteaof');
     if (isPostponed && !isInExec && !maySchedule) return reply.error(NEEDS_SCHEDULE);
     saves.request('bgsave');
     reply.simple(isPostponed ? 'Background saving scheduled' : 'Background saving started');
@@ -72,9 +72,9 @@ const BGREWRITEAOF: ConnectionCommand<StoragePort> = {
   summary: 'Start to replace the append-only file with a snapshot, and reply at once',
   run({ isInExec, reply, server: { saves } }) {
     if (saves === undefined) return reply.error('ERR only coterie server has an append-only file');
-    const refusal = saves.running.has('bgrewriteaof') ? REWRITE_IN_PROGRESS : saves.refusal();
+    const refusal = saves.requested.has('bgrewriteaof') ? REWRITE_IN_PROGRESS : saves.refusal();
     if (refusal !== undefined) return reply.error(refusal);
-    const isPostponed = isInExec || saves.running.size > 0;
+    const isPostponed = isInExec || saves.requested.size > 0;
     saves.request('bgrewriteaof');
     reply.simple(`Background append only file rewriting ${isPostponed ? 'scheduled' : 'started'}`);
   },

@@ -48,13 +48,16 @@ export class DumpStatus {
     this.#savedWallMs = wallMs;
   }
 
-  /** @param version undefined if the attempt has failed. */
-  attempted(version: DataVersion | undefined, durationMs: number, wallMs: number): void {
+  /**
+   * @param version undefined if the attempt has failed.
+   * @param keepsTime whether the time of the last save stays as it is.
+   */
+  attempted(version: DataVersion | undefined, durationMs: number, wallMs: number, keepsTime: boolean): void {
     this.#last = { durationMs, endedWallMs: wallMs };
     this.#failures = version === undefined ? this.#failures + 1 : 0;
     if (version === undefined) return;
     this.#saves++;
-    this.isAt(version, wallMs);
+    this.isAt(version, keepsTime ? this.#savedWallMs : wallMs);
   }
 
   /** The number of changes that the file lacks. A file of another cluster, or of Redis, lacks all of them. */

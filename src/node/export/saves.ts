@@ -19,6 +19,7 @@ const RULE_INTERVAL_MS = 100;
 const SHUTDOWN_START_TIMEOUT_MS = 2_000;
 const NO_LEADER = 'UNAVAILABLE no leader has confirmed that this node has all writes';
 const CANCELLED = 'ERR the server is shutting down';
+const REPLACED = 'ERR a newer snapshot replaces this one';
 const WRITE_FAILED = 'ERR cannot write the file';
 const NONE: ReadonlySet<SaveCause> = new Set();
 
@@ -31,6 +32,8 @@ interface Job {
   readonly kinds: Set<DumpKind>;
   readonly waiting: ((error: string | undefined) => void)[];
   startTimeoutMs: number;
+  /** Whether a save rule has started it, and no client. */
+  readonly isAutomatic: boolean;
 }
 
 interface RunningJob extends Job {
@@ -77,6 +80,10 @@ export class Saves implements ServerSaves {
     return this.#running?.causes ?? NONE;
   }
 
+  get requested(): ReadonlySet<SaveCause> {
+    return this.#running?.isAutomatic ? NONE : this.running;
+  }
+
   get scheduled(): ReadonlySet<SaveCause> {
     return this.#next?.causes ?? NONE;
   }
@@ -101,7 +108,9 @@ export class Saves implements ServerSaves {
   }
 
   request(cause: SaveCause, done?: (error: string | undefined) => void): void {
-    this.#enqueue(cause, cause === 'bgrewriteaof' ? ['aof'] : this.#allKinds, START_TIMEOUT_MS, done);
+    this.#enqueue(cause, this.#kindsOf(cause), START_TIMEOUT_MS, done);
+    // A busy node is often saving by a rule, which must not make a backup job fail or copy an older snapshot.
+    if (this.#running?.isAutomatic) this.#replace(this.#running);
   }
 
   prepareShutdown(options: ShutdownOptions, done: (mayStop: boolean) => void): void {
@@ -112,12 +121,15 @@ export class Saves implements ServerSaves {
       done(true);
     };
     if (kinds.length === 0 || options.isForced) return proceed([]);
+    const running = this.#running;
     this.#enqueue('save', kinds, options.saves ? START_TIMEOUT_MS : SHUTDOWN_START_TIMEOUT_MS, error => {
       if (error === undefined) proceed(kinds);
       else if (options.saves || this.#ports.disk === undefined || error.startsWith(WRITE_FAILED)) done(false);
       // No snapshot can be taken, as on the last nodes of a cluster, but the data directory has everything.
       else proceed([]);
     });
+    // As in Redis, a shutdown does not wait for a background save.
+    if (running?.waiting.length === 0) this.#replace(running);
   }
 
   /** Like `prepareShutdown`. If the data directory has all data, the save waits until the clients have moved on. */
@@ -163,8 +175,9 @@ export class Saves implements ServerSaves {
     this.#wasAppendOnly = isAppendOnly(settings);
     const isDue = (kind: DumpKind): boolean =>
       this.#status[kind].isDue(rulesOf(settings, kind), this.#missingChanges(kind), this.#ports.clock.wallMs());
-    if (isDue('rdb')) this.request('bgsave');
-    if (isSwitchedOn || (this.#running === undefined && isDue('aof'))) this.request('bgrewriteaof');
+    if (isSwitchedOn) this.request('bgrewriteaof');
+    else if (isDue('rdb')) this.#startByRule('bgsave');
+    else if (isDue('aof')) this.#startByRule('bgrewriteaof');
   }
 
   get #keyspaces(): readonly Database[] {
@@ -190,6 +203,10 @@ export class Saves implements ServerSaves {
     return isAppendOnly(this.#options.settings) ? KINDS : ['rdb'];
   }
 
+  #kindsOf(cause: SaveCause): readonly DumpKind[] {
+    return cause === 'bgrewriteaof' ? ['aof'] : this.#allKinds;
+  }
+
   #missingChanges(kind: DumpKind): number {
     return this.#status[kind].missingChanges(versionOf(this.#keyspaces), this.#node.cluster?.id);
   }
@@ -203,13 +220,26 @@ export class Saves implements ServerSaves {
 
   /** A running snapshot may lack writes that were acknowledged before this request, so the request joins the next. */
   #enqueue(cause: SaveCause, kinds: readonly DumpKind[], startTimeoutMs: number, done?: Job['waiting'][0]): void {
-    this.#next ??= { causes: new Set(), kinds: new Set(), waiting: [], startTimeoutMs };
+    this.#next ??= { causes: new Set(), kinds: new Set(), waiting: [], startTimeoutMs, isAutomatic: false };
     const job = this.#next;
     job.causes.add(cause);
     for (const kind of kinds) job.kinds.add(kind);
     job.startTimeoutMs = Math.max(job.startTimeoutMs, startTimeoutMs);
     if (done !== undefined) job.waiting.push(done);
     this.#startNext();
+  }
+
+  #startByRule(cause: SaveCause): void {
+    const [causes, kinds] = [new Set([cause]), new Set(this.#kindsOf(cause))];
+    this.#next = { causes, kinds, waiting: [], startTimeoutMs: START_TIMEOUT_MS, isAutomatic: true };
+    this.#startNext();
+  }
+
+  /** Aborts a background save. The next one writes its files too. */
+  #replace(running: RunningJob): void {
+    for (const kind of running.kinds) this.#next!.kinds.add(kind);
+    for (const cause of this.requested) this.#next!.causes.add(cause);
+    this.#abort(running, REPLACED);
   }
 
   #startNext(): void {
@@ -269,20 +299,26 @@ export class Saves implements ServerSaves {
 
   /** @param result the version that the files have now, or an error reply. */
   #end(job: RunningJob, result: DataVersion | string): void {
+    job.snapshot?.cancel();
+    this.#running = undefined;
+    if (result !== REPLACED) this.#report(job, result);
+    this.#startNext();
+    for (const done of job.waiting) done(typeof result === 'string' ? result : undefined);
+  }
+
+  #report(job: RunningJob, result: DataVersion | string): void {
     const { clock, log } = this.#ports;
     const [version, error] = typeof result === 'string' ? [undefined, result] : [result, undefined];
     const files = [...job.kinds].join();
     const ms = Math.round(clock.monotonicMs() - job.startedMs);
-    job.snapshot?.cancel();
-    this.#running = undefined;
-    for (const kind of job.kinds) this.#status[kind].attempted(version, ms, clock.wallMs());
+    // The client of a waiting `BGSAVE` would take a new `LASTSAVE` for the end of its own snapshot.
+    const keepsTime = this.scheduled.has('bgsave');
+    for (const kind of job.kinds) this.#status[kind].attempted(version, ms, clock.wallMs(), keepsTime);
     // Scripts look for this line of Redis.
     if (error === undefined) log.info('DB saved on disk', { files, ms });
     else if (error !== CANCELLED && (error !== this.#loggedError || job.waiting.length > 0))
       log.error('cannot save a snapshot', { files, reason: withoutCode(error) });
     this.#loggedError = error;
-    this.#startNext();
-    for (const done of job.waiting) done(error);
   }
 }
 
