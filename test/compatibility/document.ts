@@ -25,9 +25,9 @@ const OTHER_REPLIES = `
 
 - The order of \`KEYS\`, \`SCAN\` and \`UNSUBSCRIBE\` replies differs, as do the server details in \`INFO\`, \`CLIENT LIST\`, \`COMMAND\`, \`ROLE\` and \`MEMORY\`.
 - \`SCAN\`, \`KEYS\`, \`DBSIZE\`, \`PUBSUB\`, \`CLIENT LIST\`, \`CLIENT KILL\` and \`CLIENT UNBLOCK\` cover the whole cluster. Use a standalone client for them: a cluster client that sums over all nodes, as go-redis does in \`DBSize\` and \`Scan\`, counts each key once per node.
-- \`CLIENT PAUSE\` and most of \`INFO\` cover one node. To stop all writes and expiry, pause every node.
+- \`CLIENT PAUSE\` and most of \`INFO\` cover one node. To stop all writes and expiry, pause every node; eviction continues.
 - \`INFO\` omits fields that do not apply. Unless \`cluster-enabled\` is \`no\`, it reports \`cluster_enabled:1\` until the client selects another database.
-- \`SAVE\`, \`BGSAVE\` and \`BGREWRITEAOF\` write [Redis's files](replacing-redis.md#backups) only under \`coterie server\`.
+- \`SAVE\`, \`BGSAVE\` and \`BGREWRITEAOF\` write [Redis's files](replacing-redis.md#backups), and \`CONFIG REWRITE\` works, only under \`coterie server\`.
 - \`WAIT\` returns immediately, because writes are acknowledged only once W replicas have them.
 - \`WAITAOF\` counts the copies that are on disk on any nodes, the first as local, and does not wait for more than W. With \`durability: batched\` it flushes all nodes first, and subtracts those that do not respond. It cannot detect that a node crashed and restarted since the write.
 - \`CLIENT TRACKING\` tracks the declared keys of a script, not the keys that it reads.
@@ -35,7 +35,7 @@ const OTHER_REPLIES = `
 - While a voter runs Coterie 0.3.0 or older, its \`strong\` keyspace replies as Redis 7.0 does.
 - \`OBJECT IDLETIME\` is an [estimate](eviction.md).
 - Some errors quote only 128 bytes of an argument.
-- Keys are limited to 512 KiB, and databases to 256.
+- Keys are limited to 512 KiB, and databases to 256. A \`maxmemory\` is at least 1 MiB.
 `;
 
 const OTHER_SCRIPTS = `
