@@ -14,8 +14,13 @@ export function keyName(key: Uint8Array): string {
  */
 export const REDELIVERY_KEY = Buffer.from('coterie:unconfirmed');
 
-/** The progress of `coterie import --follow`, in its lowest target database (`cli/data-transfer/follow/checkpoint.ts`). */
+/**
+ * The progress of `coterie import --follow`, in its lowest target database (`cli/data-transfer/follow/checkpoint.ts`).
+ */
 export const CHECKPOINT_KEY = Buffer.from('coterie:import-checkpoint');
 
-/** Begins the names of the temporary keys of an import or a restore (`cli/data-transfer/fenced-writer.ts`, `cli/data-transfer/value-restorer.ts`). */
+/**
+ * Begins the names of the temporary keys of an import or a restore (`cli/data-transfer/fenced-writer.ts`,
+ * `cli/data-transfer/value-restorer.ts`).
+ */
 export const RESTORE_PREFIX = 'coterie-restore:';

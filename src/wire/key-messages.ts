@@ -6,8 +6,8 @@ import { MessageType } from './message-type.ts';
 import { readSlotRuns, slotMarks, writeSlotRuns } from './slot-runs.ts';
 
 /**
- * Requests the live keys of the slots that a member owns, starting at the scan position `from` (`store/operations/key-page.ts`).
- * The member examines `limit` records.
+ * Requests the live keys of the slots that a member owns, starting at the scan position `from`
+ * (`store/operations/key-page.ts`). The member examines `limit` records.
  */
 export const ListKeys = layout(
   MessageType.listKeys,

@@ -45,7 +45,10 @@ export interface DatabaseSize {
 export interface KeyspacesPort {
   keyspaces(): readonly ServerKeyspace[];
   keysInSlot(db: number, slot: number): number;
-  /** Lists about `limit` live keys from a scan position (`store/operations/key-page.ts`). Calls `done` once, possibly later. */
+  /**
+   * Lists about `limit` live keys from a scan position (`store/operations/key-page.ts`). Calls `done` once, possibly
+   * later.
+   */
   listKeys(
     db: number,
     from: ScanPosition,

@@ -50,8 +50,8 @@ export class CollectionStats implements KeyExpiry {
   atMs = NEVER;
   cutoffMs = 0;
   /**
-   * The earliest `cutoffMs` that is not yet swept; 0 if there is none. If a key expires and is recreated every second, its
-   * latest cutoff is always too recent to sweep, but this one is not.
+   * The earliest `cutoffMs` that is not yet swept; 0 if there is none. If a key expires and is recreated every second,
+   * its latest cutoff is always too recent to sweep, but this one is not.
    */
   unsweptCutoffMs = 0;
 

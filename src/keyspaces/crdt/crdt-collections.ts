@@ -98,8 +98,8 @@ export function commandTimeOf(clock: Clock, stamps: HybridClock): CommandTime {
 /**
  * The CRDT hashes, sets and sorted sets of an eventual, quorum or mirror keyspace (decision 0031). A collection is a
  * map of per-field CRDTs: a last-writer-wins (LWW) register with a counter for increments, where a deletion removes
- * only the version that it has observed and older ones. `store/records/record.ts` has their merge, and `expiry-crdt.ts` the CRDT
- * for the TTL.
+ * only the version that it has observed and older ones. `store/records/record.ts` has their merge, and `expiry-crdt.ts`
+ * the CRDT for the TTL.
  *
  * Each field is a record, so replication, repair and tombstone garbage collection treat fields like keys. This class
  * turns records into what commands see, and commands into changes of records. A live string hides the fields of its

@@ -16,8 +16,8 @@ export const ALREADY_DUE = 1;
 const COMPACTED_PER_STEP = 500;
 
 /**
- * A local, in-memory index from each collection's key to its `CollectionStats`, the names of its live records, and the time at
- * which it next expires or needs a sweep. It is neither replicated nor persisted.
+ * A local, in-memory index from each collection's key to its `CollectionStats`, the names of its live records, and the
+ * time at which it next expires or needs a sweep. It is neither replicated nor persisted.
  *
  * Each entry is a record in a separate store. Its value is the stats, followed by the names encoded as a Redis set.
  */

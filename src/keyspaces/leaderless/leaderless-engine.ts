@@ -3,11 +3,13 @@ import { isWrite, type KeyOperation } from '../../commands/core/key-operation.ts
 import type { QuarantinedRecord } from '../../commands/server-ports/replication.ts';
 import { assert } from '../../lib/assert.ts';
 import { clientKeyOf } from '../../lib/field-key.ts';
-import type { Steps } from '../../lib/steps.ts';
+import { runAllSteps, type Steps } from '../../lib/steps.ts';
 import type { Peer } from '../../peers/peer.ts';
 import { Placement } from '../../placement/placement.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import type { OutcomeSink } from '../../store/operations/outcome.ts';
+import { RecordStore } from '../../store/record-store.ts';
+import { ConflictJournal } from '../../store/records/conflict-journal.ts';
 import type { Topology } from '../../topology/topology.ts';
 import { MessageType } from '../../wire/message-type.ts';
 import { RecordCodec } from '../../wire/record-codec.ts';
@@ -16,6 +18,7 @@ import { type EngineHost, refusalForOldMembers } from '../engine-host.ts';
 import type { EngineGauges, ReplicationLag } from '../engine-stats.ts';
 import type { EngineStorage, StoragePorts } from '../engine-storage.ts';
 import { RecordEvictor } from '../eviction/record-evictor.ts';
+import type { KeyspacePolicy } from '../policy.ts';
 import { StoreMaintenance } from '../store-maintenance.ts';
 import { AntiEntropy, type AntiEntropyOptions } from './anti-entropy/anti-entropy.ts';
 import { ConvergenceCheck } from './anti-entropy/convergence-check.ts';
@@ -30,8 +33,7 @@ import { type HintOptions, Hints } from './hinted-handoff/hints.ts';
 import { BatchedWrites } from './keyspace/batched-writes.ts';
 import type { ReplicationCounters } from './keyspace/counters.ts';
 import { HeldVersions } from './keyspace/held-versions.ts';
-import type { Keyspace } from './keyspace/keyspace.ts';
-import { type KeyspacesOptions, makeKeyspaces } from './keyspace/make-keyspaces.ts';
+import { Keyspace } from './keyspace/keyspace.ts';
 import { Quarantine, type QuarantineEntry } from './keyspace/quarantine.ts';
 import { applyRemoteRecord, type ReplicationContext, type ReplicationLimits } from './keyspace/replication-context.ts';
 import { RequestTimers } from './keyspace/request-timers.ts';
@@ -55,6 +57,12 @@ export interface LeaderlessOptions extends KeyspacesOptions {
   readonly antiEntropy: AntiEntropyOptions;
   readonly hints: HintOptions;
   readonly collector: CollectorOptions;
+}
+
+interface KeyspacesOptions {
+  readonly keyspaces: readonly KeyspacePolicy[];
+  /** The memory limit of each keyspace's conflict journal. */
+  readonly conflictJournalBytes: number;
 }
 
 /**
@@ -487,4 +495,24 @@ function epochFields(
   peers: readonly Peer[],
 ): Pick<ReplicationContext, 'epoch' | 'peers' | 'isSettled'> {
   return { epoch, peers, isSettled: change === undefined && departing.length === 0 };
+}
+
+/** Makes empty keyspaces, by database number. Those with the same N share their placement. */
+function makeKeyspaces(
+  { keyspaces, conflictJournalBytes }: KeyspacesOptions,
+  host: EngineHost,
+): ReadonlyMap<number, Keyspace> {
+  const { members, hashKey, actors, commandFailed } = host;
+  const placements = new Map<number | 'all', Placement>();
+  const make = (policy: KeyspacePolicy): Keyspace => {
+    const { replicas } = policy;
+    const placement = placements.get(replicas) ?? runAllSteps(Placement.make(members.rings, replicas));
+    placements.set(replicas, placement);
+    const conflicts = new ConflictJournal(conflictJournalBytes);
+    const store = new RecordStore({ actors, hashKey, conflicts });
+    return new Keyspace(policy, store, placement, conflicts, host.durabilityOf(policy.durability), commandFailed, () =>
+      host.allSupport('generations'),
+    );
+  };
+  return new Map(keyspaces.map(policy => [policy.db, make(policy)]));
 }
