@@ -49,7 +49,7 @@ fi
 echo '# A Compose file for Redis'
 use_image() { sed "s|image: redis:7|image: $1|" test/image/compose.redis.yaml >"$work/compose.yaml"; }
 cli() { swapped exec -T client redis-cli -h redis -a sesame --no-auth-warning "$@"; }
-files() { swapped exec -T redis sh -c 'stat -c "%n %u %a %Y" appendonlydir/* dump.rdb && cat appendonlydir/* dump.rdb | sha1sum'; }
+files_in() { swapped exec -T redis sh -c "cd $1"' && stat -c "%n %u %a %Y" appendonlydir/* dump.rdb && cat appendonlydir/* dump.rdb | sha1sum'; }
 use_image $REDIS_IMAGE
 swapped up --detach
 cli RPUSH jobs a b >/dev/null
@@ -59,7 +59,7 @@ cli RPUSH jobs c >/dev/null
 swapped stop
 use_image $image
 swapped up --detach
-before=$(files | paste -sd' ')
+before=$(files_in . | paste -sd' ')
 expect 'the data is there' 'a b c' cli LRANGE jobs 0 -1
 expect 'in every database' ann cli -n 5 HGET user name
 expect 'a client needs the password' 'NOAUTH Authentication required. ' swapped exec -T client redis-cli -h redis PING
@@ -67,7 +67,7 @@ expect 'the server runs as the owner of the volume' 999 user_of "$(swapped ps -q
 cli LPOP jobs >/dev/null
 swapped up --detach --force-recreate
 expect 'a new container has the later writes' 'b c' cli LRANGE jobs 0 -1
-expect 'the files of Redis are untouched' "$before" files
+expect 'the files of Redis are kept when a save replaces them' "$before" files_in 'before-coterie-*'
 joined up --detach
 voters() { cli COTERIE GROUPS | grep -A1 voter | grep -c yes; }
 expect 'two more nodes join' 3 voters
