@@ -3,6 +3,7 @@ import { removalCommand } from '../../peers/peer.ts';
 import { SLOT_COUNT } from '../../redis/slots.ts';
 import type { EngineHost } from '../engine-host.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
+import { SummaryVector } from './summary-vector.ts';
 
 const REPORT_INTERVAL_MS = 10_000;
 
@@ -13,8 +14,10 @@ const REPORT_INTERVAL_MS = 10_000;
 export class CatchUp {
   readonly #keyspace: MirrorKeyspace;
   readonly #host: EngineHost;
-  /** The members whose whole delta has not completed this replica. */
+  /** The members whose whole delta has not completed this replica, although it already lacked all of `#gap`. */
   readonly #exhausted = new Set<Peer>();
+  /** `ReplicaState.gap` at the end of the last delta. */
+  #gap = new SummaryVector();
   /** When to log the progress; undefined while the replica is complete. */
   #reportMs: number | undefined;
   #hasReported = false;
@@ -26,8 +29,12 @@ export class CatchUp {
 
   /** Call after each part of a delta. */
   partArrived(from: Peer, isLast: boolean): void {
-    if (isLast && !this.#keyspace.isComplete) this.#exhausted.add(from);
-    else this.#exhausted.delete(from);
+    if (!isLast || this.#keyspace.isComplete) return void this.#exhausted.delete(from);
+    // A member that is itself catching up relays pages, whose writes another member may have made since its own delta.
+    const { gap } = this.#keyspace.state;
+    if (!this.#gap.includes(gap)) this.#exhausted.clear();
+    this.#gap = gap;
+    this.#exhausted.add(from);
   }
 
   /** The peer may have passed its writes to any other member before it failed, so all are asked again. */

@@ -142,7 +142,9 @@ function* candidatesIn(keyspace: MirrorKeyspace, ranges: readonly KeyRange[]): G
     // The log omits repaired records, which a node that claims nothing needs. It also omits the pages of an unfinished
     // catch-up. A node that resumes its own needs them, but they would make the delta useless to a complete one.
     const needsUnlisted = state.hasGap ? ranges.length > 1 : known.greatest === NO_STAMP;
-    if (needsUnlisted || !log.coversDelta(keyspace.summary, known)) yield* scan(store, range);
+    // A damaged replica has records that neither its log nor its summary vector shows, and may be their only source.
+    if (needsUnlisted || state.coverage === 'damaged' || !log.coversDelta(keyspace.summary, known))
+      yield* scan(store, range);
     else
       for (const position of log.positionsMissingIn(known, range.from, range.to))
         yield { position, known, isListed: true, visited: 1 };

@@ -1,3 +1,4 @@
+import { NO_STAMP } from '../../clock/hybrid-clock.ts';
 import { END_OF_KEYS, FIRST_POSITION } from '../../store/operations/key-page.ts';
 import { dotsOf, type StoredRecord } from '../../store/records/record.ts';
 import type { DeltaStatus, Progress } from './messages.ts';
@@ -53,11 +54,16 @@ export class ReplicaState {
     return this.#isComplete;
   }
 
-  /** Whether the store has writes whose causes it may never have had. */
-  get hasGap(): boolean {
+  /** Each actor's latest write in the store whose causes the store may never have had. */
+  get gap(): SummaryVector {
     const had = this.#summary.copy();
     had.join(this.#former);
-    return !had.includes(this.#merged);
+    const beyond = [...this.#merged.entries].filter(([actor, stamp]) => !had.has({ actor, stamp }));
+    return new SummaryVector(NO_STAMP, beyond);
+  }
+
+  get hasGap(): boolean {
+    return this.gap.entries.size > 0;
   }
 
   get stored(): StoredState {

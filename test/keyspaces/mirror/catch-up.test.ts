@@ -8,6 +8,7 @@ import { SummaryVector } from '../../../src/keyspaces/mirror/summary-vector.ts';
 import { MessageType } from '../../../src/wire/message-type.ts';
 import { RecordCodec } from '../../../src/wire/record-codec.ts';
 import { Client, LinkedNodes } from '../../node/linked-nodes.ts';
+import { STORE } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { EVENTUAL, MIRROR } from '../leaderless/test-network.ts';
 import { asker, keyspaceOf, without } from './mirror-nodes.ts';
@@ -240,6 +241,35 @@ describe('A mirror replica that lags far behind', () => {
       expect(isComplete('n1') || isComplete('n3')).toBe(true);
       return ['n1', 'n3'].every(name => isComplete(name) && keysOn(name) === 2 * KEYS + 2);
     });
+  });
+
+  it('asks a member again once another has relayed pages of its later writes', SLOW, () => {
+    start();
+    beginCatchUp('n1n2');
+    nodes.lost = without('n1n2', 'n1n3');
+    nodes.advance(3_000);
+    // n3 has now asked n2 in vain. Only n1 hears of the next writes of n2, and only in part.
+    nodes.lost = without('n1n2', 'n1n3', 'n2n3');
+    write('n2', KEYS, 'later');
+    nodes.lost = without('n1n3', 'n2n3');
+    advanceUntil(() => !isComplete('n1'));
+    nodes.lost = without('n1n2', 'n2n3');
+    nodes.advance(30_000);
+    expect(call('n3', 'GET old')).toMatch(/^-LOADING/);
+    nodes.lost = () => false;
+    advanceUntil(() => isComplete('n3'));
+    expect(call('n3', 'DBSIZE')).toBe(`:${2 * KEYS + 2}`);
+  });
+
+  it('gets the rest from a source that has restarted with a corrupt entry', SLOW, () => {
+    start('sync');
+    beginCatchUp('n1n2');
+    nodes.kill('n1');
+    const store = nodes.drives.get('n1')!.store(STORE);
+    store.damage([...store.entries.keys()].findLast(key => key.endsWith('old'))!);
+    restart('n1');
+    advanceUntil(() => isComplete('n3'));
+    expect(call('n3', 'DBSIZE')).toBe(`:${KEYS + 2}`);
   });
 
   it('waits for a dead source without stopping the others, and keeps what it has once that is back empty', SLOW, () => {
