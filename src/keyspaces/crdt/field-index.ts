@@ -9,6 +9,9 @@ import { CollectionStats, STATS_BYTES } from './collection-stats.ts';
 
 const NO_NAMES = Buffer.alloc(0);
 
+/** An entry without its key and names: the stats, a record's header and its share of the table. */
+const EMPTY_ENTRY_BYTES = STATS_BYTES + 64;
+
 /** A due time that is always in the past. 0 would mean never. */
 export const ALREADY_DUE = 1;
 
@@ -32,7 +35,7 @@ export class FieldIndex implements CollectionRecords {
   readonly #surplusIn = new Int32Array(SLOT_COUNT);
   #surplus = 0;
   #expiringCount = 0;
-  #expiredBytes = 0;
+  #garbageBytes = 0;
 
   /** @param store the keyspace's store. */
   constructor(store: RecordStore) {
@@ -63,9 +66,9 @@ export class FieldIndex implements CollectionRecords {
     return this.#expiringCount;
   }
 
-  /** Estimated bytes of expired fields that are not yet swept. */
-  get expiredBytes(): number {
-    return this.#expiredBytes;
+  /** Estimated bytes of expired fields that are not yet swept, and of the entries of keys that have only tombstones. */
+  get garbageBytes(): number {
+    return this.#garbageBytes;
   }
 
   /** Returns a copy; undefined if the key has no field records. */
@@ -127,9 +130,9 @@ export class FieldIndex implements CollectionRecords {
     const hash = this.entries.hashOf(key);
     let ref = this.entries.find(slot, hash, key);
     const before = ref === NO_RECORD ? undefined : this.#statsAt(ref);
-    if (before !== undefined) this.#count(slot, before, -1);
+    if (before !== undefined) this.#count(slot, key, before, -1);
     if (stats.records === 0) return void this.entries.remove(slot, hash, key);
-    this.#count(slot, stats, 1);
+    this.#count(slot, key, stats, 1);
     if (ref === NO_RECORD) ref = this.#putValue(key, Buffer.alloc(STATS_BYTES), NEVER);
     stats.write(this.entries.valueInPlace(ref));
     const storedMs = this.entries.expiryAtMs(ref);
@@ -145,7 +148,7 @@ export class FieldIndex implements CollectionRecords {
 
   dropSlot(slot: number): void {
     this.entries.scan(slot, 0, Number.POSITIVE_INFINITY, ref => {
-      this.#count(slot, this.#statsAt(ref), -1);
+      this.#count(slot, this.entries.keyInPlace(ref), this.#statsAt(ref), -1);
       const names = this.#namesAt(ref);
       if (names.length > 0) this.#names.replaced(names, undefined);
     });
@@ -197,12 +200,13 @@ export class FieldIndex implements CollectionRecords {
     return entries.putValue(slotOf(key), entries.hashOf(key), key, value, ++this.#version, this.#actor, dueAtMs);
   }
 
-  #count(slot: number, stats: CollectionStats, change: 1 | -1): void {
+  #count(slot: number, key: Buffer, stats: CollectionStats, change: 1 | -1): void {
     const surplus = change * (stats.fields - (stats.isCounted ? 1 : 0));
     this.#surplusIn[slot]! += surplus;
     this.#surplus += surplus;
     if (stats.isExpiring) this.#expiringCount += change;
-    this.#expiredBytes += change * stats.expiredBytes;
+    const isDeleted = stats.fields + stats.expiries === 0;
+    this.#garbageBytes += change * (isDeleted ? EMPTY_ENTRY_BYTES + key.length : stats.expiredBytes);
   }
 
   #find(key: Uint8Array): RecordRef {

@@ -447,13 +447,17 @@ describe('What a node of a mirror keyspace knows of others', () => {
 });
 
 describe('A mirror keyspace with a member down', () => {
-  it.each(['DEL missing$', 'HDEL h missing$'])('keeps the tombstones of %s within maxmemory', line => {
-    const maxMemoryBytes = 40_000;
-    const nodes = three({ keyspaces: [EVENTUAL, { ...MIRROR, maxMemoryBytes }] });
-    nodes.lost = without('n1n3', 'n2n3');
-    const ask = asker(nodes, 'n1');
-    for (let i = 0; i < 2_000; i++) ask(line.replace('$', String(i)));
-    expect(keyspaceOf(nodes, 'n1').store.usedBytes).toBeLessThan(maxMemoryBytes / 2);
-    expect(ask('SET k v')).toBe('+OK\r\n');
-  });
+  it.each(['DEL missing$', 'HDEL h missing$', 'HDEL missing$ f'])(
+    'keeps the tombstones of %s within maxmemory',
+    line => {
+      const maxMemoryBytes = 40_000;
+      const nodes = three({ keyspaces: [EVENTUAL, { ...MIRROR, maxMemoryBytes }] });
+      nodes.lost = without('n1n3', 'n2n3');
+      const ask = asker(nodes, 'n1');
+      for (let i = 0; i < 2_000; i++) ask(line.replace('$', String(i)));
+      const { store, collections } = keyspaceOf(nodes, 'n1');
+      expect(store.usedBytes + collections.usedBytes).toBeLessThan(maxMemoryBytes / 2);
+      expect(ask('SET k v')).toBe('+OK\r\n');
+    },
+  );
 });
