@@ -63,3 +63,15 @@ it('an export does not take an unavailable checkpoint for a missing one', async 
     '2',
   );
 });
+
+it.each([
+  ['a database above 15 while a voter runs 0.4.0', 16, { 'log-version': '3' }],
+  ['a database of a 0.4.0 node while a voter runs 0.3.0', 1, {}],
+])('an export looks for no checkpoint in %s', async (_, db, version) => {
+  const node = await startNode();
+  const groups = array([fields({ db: '0', name: 'strong', leader: 'n1', ...version })]);
+  const error = '-UNAVAILABLE a voter runs a version that cannot run this command or transaction: upgrade it first\r\n';
+  node.answer = ([command]) => (command === 'GET' ? error : command === 'COTERIE' ? groups : undefined);
+  const keyspaces = new Map([[db, { name: 'strong', isStrong: true }]]);
+  await expect(refuseUnfinishedImport(addressOf(node), '', keyspaces, [db])).resolves.toBeUndefined();
+});

@@ -1,4 +1,6 @@
 import { formatAddress } from '../../../config/address.ts';
+import { HIGH_DATABASES_VERSION } from '../../../data/command-version.ts';
+import { DEFAULT_DATABASES } from '../../../redis/databases.ts';
 import { CHECKPOINT_KEY } from '../../../redis/key-name.ts';
 import { authRequests, type Endpoint } from '../../endpoint.ts';
 import { Failure } from '../../failure.ts';
@@ -38,8 +40,10 @@ export async function refuseUnfinishedImport(
   for (const [i, reply] of replies.slice(login.length).entries()) {
     if (transientKindOf(reply) !== 'unavailable') continue;
     const groups = (await send([['COTERIE', 'GROUPS']])).at(-1);
-    if (!predatesImports(groups, keyspaces.get(strong[i >> 1]!)!))
-      throw new Failure(1, `${formatAddress(address)}: ${(reply as Error).message}`);
+    const db = strong[i >> 1]!;
+    const { message } = reply as Error;
+    if (!awaitsUpgrade(groups, keyspaces.get(db)!, db, message))
+      throw new Failure(1, `${formatAddress(address)}: ${message}`);
   }
   for (const text of replies.slice(login.length).filter((_, i) => i % 2 === 1)) {
     const checkpoint = typeof text === 'string' ? parseCheckpoint(text) : undefined;
@@ -52,13 +56,12 @@ export async function refuseUnfinishedImport(
   }
 }
 
-/**
- * Whether the keyspace has a leader, but a voter that needs an upgrade. Some of its databases are then unavailable, and
- * none has a checkpoint.
- */
-function predatesImports(groups: Reply | undefined, { name }: ListedKeyspace): boolean {
+/** Whether the keyspace has a leader, but a voter that is too old for an import into this database. It has no checkpoint then. */
+function awaitsUpgrade(groups: Reply | undefined, { name }: ListedKeyspace, db: number, error: string): boolean {
   const group = Array.isArray(groups) ? groups.find(each => fieldOf(each, 'name') === name) : undefined;
-  return (
-    group !== undefined && fieldOf(group, 'leader') !== '' && Number(fieldOf(group, 'log-version')) < FOLLOW_LOG_VERSION
-  );
+  if (group === undefined || fieldOf(group, 'leader') === '') return false;
+  const version = Number(fieldOf(group, 'log-version'));
+  // A node of 0.4.0 does not report the version. Only its wording tells.
+  if (Number.isNaN(version)) return error.endsWith('upgrade it first');
+  return version < (db < DEFAULT_DATABASES ? FOLLOW_LOG_VERSION : HIGH_DATABASES_VERSION);
 }
