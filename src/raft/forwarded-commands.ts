@@ -1,3 +1,4 @@
+import { getOrCreate } from '../lib/get-or-create.ts';
 import { PROPOSAL_WINDOW } from './proposals.ts';
 import type { ProposalRefusal } from './refusal.ts';
 
@@ -38,11 +39,7 @@ export class ForwardedCommands {
   }
 
   remember(origin: string, floor: number, number: number, outcome: ForwardOutcome): void {
-    let known = this.#origins.get(origin);
-    if (known === undefined) {
-      known = { floor, outcomes: new Map() };
-      this.#origins.set(origin, known);
-    }
+    const known = getOrCreate(this.#origins, origin, () => ({ floor, outcomes: new Map() }));
     known.outcomes.set(number, outcome);
   }
 }

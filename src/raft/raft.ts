@@ -31,7 +31,7 @@ import type { SnapshotMeta } from './snapshot.ts';
  * delayed, or come from a node that is not a member.
  */
 export class Raft {
-  readonly #id: MemberId;
+  readonly id: MemberId;
   readonly #actor: string;
   readonly #limits: RaftLimits;
   readonly #ports: RaftPorts;
@@ -52,12 +52,12 @@ export class Raft {
    */
   constructor(options: RaftOptions, ports: RaftPorts, durable: DurableState) {
     const { hardState, snapshot, entries, applied } = durable;
-    this.#id = options.id;
+    this.id = options.id;
     this.#actor = options.actor;
     this.#limits = limitsOf(options);
     this.#ports = ports;
     this.#log = new Log(snapshot, entriesAfter(snapshot, entries), applied, hardState.floor);
-    this.#election = new Election(this.#id, this.#log, hardState, this.#limits.electionTicks, {
+    this.#election = new Election(this.id, this.#log, hardState, this.#limits.electionTicks, {
       random: ports.random,
       send: (to, body, term) => this.#send(to, body, term),
       won: () => this.#becomeLeader(),
@@ -66,10 +66,6 @@ export class Raft {
     this.#persistedHardState = hardState;
     this.#follower = new Follower(this.#log, this.#limits.discardsBeforeSnapshot, (to, body) => this.#send(to, body));
     this.#proposals = new Proposals(options.actor);
-  }
-
-  get id(): MemberId {
-    return this.#id;
   }
 
   get term(): number {
@@ -257,7 +253,7 @@ export class Raft {
   #flush(): void {
     if (this.#leader !== undefined) {
       const number = this.#reads.takeDue();
-      if (number !== undefined) this.#leader.read({ member: this.#id, origin: this.#actor, number });
+      if (number !== undefined) this.#leader.read({ member: this.id, origin: this.#actor, number });
       this.#leader.flush();
       this.#advanceLeader();
     } else if (this.leaderId !== undefined) this.#forwardToLeader(this.leaderId);
@@ -301,7 +297,7 @@ export class Raft {
   /** Handles a well-formed message from another member. */
   receive(message: Message): void {
     const { from, to, term } = message;
-    if (to !== this.#id || from === this.#id) return;
+    if (to !== this.id || from === this.id) return;
     if (term < this.term) return this.#replyStaleTerm(message);
     if (term > this.term && !this.#election.onLaterTerm(message)) return;
     if (message.type === 'pre-vote') this.#election.onPreVote(message);
@@ -383,7 +379,7 @@ export class Raft {
 
   #becomeLeader(): void {
     this.#leader = new Leader({
-      id: this.#id,
+      id: this.id,
       term: this.term,
       log: this.#log,
       limits: this.#limits,
@@ -401,7 +397,7 @@ export class Raft {
 
   #send(to: MemberId, body: MessageBody, term = this.term): void {
     if (this.#messages.length >= this.#limits.maxWaitingMessages) return;
-    this.#messages.push({ ...body, from: this.#id, to, term });
+    this.#messages.push({ ...body, from: this.id, to, term });
   }
 }
 

@@ -43,17 +43,13 @@ export class SimulatedClient {
 
   #connect(process: SimProcess): void {
     const link = connect(process);
-    if (this.#db !== 0) this.#select(link);
-    this.#link = link;
-  }
-
-  #select(link: Link): void {
     try {
-      this.#send(link, ['SELECT', String(this.#db)]);
+      if (this.#db !== 0) this.#send(link, ['SELECT', String(this.#db)]);
     } catch (error) {
       disconnect(link);
       throw error;
     }
+    this.#link = link;
   }
 
   #send(link: Link, args: readonly string[]): SimulatedReply {

@@ -2,7 +2,7 @@ import type { ConvergenceResult } from '../keyspaces/database.ts';
 import { randomElement, randomFraction } from '../lib/random.ts';
 import { SeededRandom } from '../lib/seeded-random.ts';
 import { AvailabilityCheck, type Condition, type Covers } from './checkers/availability.ts';
-import { Convergence, checkNoHealing } from './checkers/convergence.ts';
+import { checkNoHealing, firstDifference } from './checkers/convergence.ts';
 import { checkActivity } from './checkers/idleness.ts';
 import type { SimKey } from './checkers/stored-key.ts';
 import { STORE } from './disk/simulated-drive.ts';
@@ -233,9 +233,8 @@ export class Simulation {
   #awaitConvergence(keys: readonly SimKey[], boundMs: number): boolean {
     const world = this.#world;
     if (world.isDone) return false;
-    const convergence = new Convergence(keys);
     const processes = world.machines.running();
-    const difference = () => convergence.firstDifference(processes, world.machines.fastestWallMs());
+    const difference = () => firstDifference(processes, keys, world.machines.fastestWallMs());
     const tookMs = world.passUntil(() => difference() === undefined, boundMs);
     if (world.isDone) return false;
     if (tookMs !== undefined) {

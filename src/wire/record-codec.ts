@@ -1,7 +1,6 @@
 import type { ActorIndex, Actors } from '../clock/actors.ts';
 import type { Stamp } from '../clock/hybrid-clock.ts';
-import type { Dot } from '../clock/version-vector.ts';
-import { EMPTY_VECTOR, type VersionVector } from '../clock/version-vector.ts';
+import { type Dot, EMPTY_VECTOR, type VersionVector } from '../clock/version-vector.ts';
 import { type ByteReader, MalformedMessageError } from '../lib/byte-reader.ts';
 import type { ByteWriter } from '../lib/byte-writer.ts';
 import { isFieldKey } from '../lib/field-key.ts';

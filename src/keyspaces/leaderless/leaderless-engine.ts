@@ -52,14 +52,11 @@ import { KeyCounter } from './whole-keyspace/key-counter.ts';
 import { KeyLister } from './whole-keyspace/key-lister.ts';
 import type { MemberPolls } from './whole-keyspace/member-polls.ts';
 
-export interface LeaderlessOptions extends KeyspacesOptions {
+export interface LeaderlessOptions {
   readonly replication: ReplicationLimits;
   readonly antiEntropy: AntiEntropyOptions;
   readonly hints: HintOptions;
   readonly collector: CollectorOptions;
-}
-
-interface KeyspacesOptions {
   readonly keyspaces: readonly KeyspacePolicy[];
   /** The memory limit of each keyspace's conflict journal. */
   readonly conflictJournalBytes: number;
@@ -92,9 +89,11 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
   readonly lister: KeyLister;
   readonly keyCounter: KeyCounter;
   readonly flushes: Flushes;
+  readonly replica: Replica;
+  readonly collectingReplica: CollectingReplica;
+  readonly barrier: DeliveryBarrier;
+  readonly hintReplay: HintReplay;
   readonly #polls: readonly Pick<MemberPolls<unknown>, 'tick' | 'ringChanged' | 'linkDown'>[];
-  readonly #barrier: DeliveryBarrier;
-  readonly #hintReplay: HintReplay;
   readonly #futureEpoch = new FutureEpochQueue();
   readonly #router: MessageRouter;
   readonly #batchedWrites: BatchedWrites;
@@ -115,7 +114,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     this.#batchedWrites = new BatchedWrites(host, peer => this.antiEntropy.syncSoon(peer));
     this.context = this.#makeContext(options, counters, codecs);
     this.hints = new Hints(this.context, options.hints, log, peer => this.antiEntropy.syncSoon(peer));
-    this.#hintReplay = new HintReplay(this.context, this.hints, options.hints.replayRate);
+    this.hintReplay = new HintReplay(this.context, this.hints, options.hints.replayRate);
     this.fallback = new FallbackReplica(this.context, this.hints);
     this.coordinator = new Coordinator(this.context, this.hints, codecs.batches, (keyspace, operation, sink) =>
       this.forwarder.forward(keyspace, operation, sink),
@@ -148,7 +147,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     this.keyCounter = new KeyCounter(this.context, this.lister);
     this.flushes = new Flushes(this.context, this.hints);
     this.#polls = [this.lister.polls, this.keyCounter.polls, this.flushes.polls];
-    this.#barrier = new DeliveryBarrier(this.context, {
+    this.barrier = new DeliveryBarrier(this.context, {
       minStamp: () =>
         this.handoff.any ? NO_STAMP : Math.min(this.coordinator.minUndeliveredStamp(), this.#futureEpoch.minStamp()),
       confirm: upTo => {
@@ -157,24 +156,10 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
       },
       whenDurable: done => host.whenDurable(done),
     });
-    const collectingReplica = new CollectingReplica(this.context, this.#barrier);
-    this.collector = new TombstoneCollector(this.context, collectingReplica, options.collector);
-    const replica = new Replica(this.context, codecs.batches, this.coordinator.writes.relay);
-    const { coordinator, forwarder, antiEntropy, fallback, collector, convergence, lister, keyCounter, flushes } = this;
-    const own = { replica, hintReplay: this.#hintReplay, barrier: this.#barrier, collectingReplica };
-    const receivers = {
-      ...own,
-      coordinator,
-      forwarder,
-      antiEntropy,
-      fallback,
-      collector,
-      convergence,
-      lister,
-      keyCounter,
-      flushes,
-    };
-    this.#router = new MessageRouter(codecs, receivers, this.#futureEpoch);
+    this.collectingReplica = new CollectingReplica(this.context, this.barrier);
+    this.collector = new TombstoneCollector(this.context, this.collectingReplica, options.collector);
+    this.replica = new Replica(this.context, codecs.batches, this.coordinator.writes.relay);
+    this.#router = new MessageRouter(codecs, this, this.#futureEpoch);
     for (const keyspace of keyspaces) keyspace.evictor = this.#makeEvictor(keyspace);
     this.databases = new Map(keyspaces.map(keyspace => [keyspace.db, new LeaderlessDatabase(keyspace, this)]));
   }
@@ -242,7 +227,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     const { topology, members, removed, hasSameRing } = next;
     this.#prepared = undefined;
     Object.assign(this.context, epochFields(topology, members.peers));
-    this.#barrier.abort();
+    this.barrier.abort();
     this.collector.ringChanged();
     if (hasSameRing) for (const { placement } of this.keyspaces.values()) placement.extendTo(topology.epoch);
     else this.#placeKeyspaces(placements);
@@ -253,7 +238,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
   }
 
   #placeKeyspaces(placements: ReadonlyMap<number | 'all', Placement>): void {
-    this.#hintReplay.beforeRingChange();
+    this.hintReplay.beforeRingChange();
     for (const keyspace of this.keyspaces.values()) keyspace.adoptPlacement(placements.get(keyspace.policy.replicas)!);
   }
 
@@ -315,9 +300,9 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     // The peer may have been the relay for writes that the rest of its region now lacks.
     for (const other of this.context.peers)
       if (other.isRemote && other.region === peer.region && other.reachable) this.antiEntropy.syncSoon(other);
-    this.#hintReplay.onLinkDown(peer);
+    this.hintReplay.onLinkDown(peer);
     this.forwarder.onLinkDown(peer);
-    this.#barrier.abort();
+    this.barrier.abort();
     this.collector.onLinkDown(peer);
     this.convergence.onLinkDown(peer);
     this.flushes.linkDown(peer);
@@ -341,11 +326,11 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     this.coordinator.tick();
     this.forwarder.tick();
     this.hints.tick();
-    this.#hintReplay.tick();
+    this.hintReplay.tick();
     this.antiEntropy.tick();
     this.#watermarkWaits.tick();
     this.handoff.tick();
-    this.#barrier.tick();
+    this.barrier.tick();
     this.collector.tick();
     this.convergence.tick();
     this.flushes.tick();
@@ -388,7 +373,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
 
   /** `tick` does the work: it replays the writes that a link has refused, and repairs those that it has lost. */
   handOffWrites(): boolean {
-    return this.antiEntropy.expediteRepairs() || this.#hintReplay.hasDeliverable;
+    return this.antiEntropy.expediteRepairs() || this.hintReplay.hasDeliverable;
   }
 
   isHeldWithout(lost: Peer): boolean {
@@ -426,7 +411,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
   }
 
   lag(): ReplicationLag {
-    return { hints: this.#hintReplay.backlogs(), antiEntropy: this.antiEntropy.ages() };
+    return { hints: this.hintReplay.backlogs(), antiEntropy: this.antiEntropy.ages() };
   }
 
   /** Records that are neither served nor acknowledged, because their timestamps are too far in the future. */
@@ -499,7 +484,7 @@ function epochFields(
 
 /** Makes empty keyspaces, by database number. Those with the same N share their placement. */
 function makeKeyspaces(
-  { keyspaces, conflictJournalBytes }: KeyspacesOptions,
+  { keyspaces, conflictJournalBytes }: LeaderlessOptions,
   host: EngineHost,
 ): ReadonlyMap<number, Keyspace> {
   const { members, hashKey, actors, commandFailed } = host;

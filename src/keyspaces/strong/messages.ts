@@ -12,8 +12,7 @@ import { awaitedBy } from './blocking/readiness.ts';
 import type { BlockedClient } from './blocking/wait-queue.ts';
 import type { Generation } from './group/generation.ts';
 import { readDbIndex, writeDbIndex } from './placements.ts';
-import type { BatchOutcome } from './requests/batch.ts';
-import { readRequests, writeRequests } from './requests/batch.ts';
+import { type BatchOutcome, readRequests, writeRequests } from './requests/batch.ts';
 
 /**
  * The messages of one strong keyspace:

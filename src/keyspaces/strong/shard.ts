@@ -24,7 +24,7 @@ import { GroupLogger } from './group/group-logger.ts';
 import { GroupView } from './group/group-view.ts';
 import type { LogLimits } from './group/log-limits.ts';
 import { versionByFeatures } from './group/version-negotiation.ts';
-import { LeadershipTransfer, replicasWanted, Voters } from './group/voters.ts';
+import { replicasWanted, Voters } from './group/voters.ts';
 import { encodeStrong, type Poll, type Report, type StrongMessage } from './messages.ts';
 import { Admission } from './requests/admission.ts';
 import { CommandQueue } from './requests/command-queue.ts';
@@ -64,13 +64,11 @@ export class Shard implements StrongCommands {
   readonly eviction: Evictor;
   readonly #policy: KeyspacePolicy;
   readonly #host: EngineHost;
-  readonly #replicas: number;
   readonly #queue: CommandQueue;
   readonly #expiry: Expiry;
   readonly #redelivery: Redelivery;
   readonly #voters: Voters;
   readonly #router: RequestRouter;
-  readonly #transfer: LeadershipTransfer;
   readonly #logger: GroupLogger;
   /** On the leader: the blocked clients of all nodes. */
   readonly #waits: WaitQueue;
@@ -98,39 +96,21 @@ export class Shard implements StrongCommands {
     });
     const group = new Group(actor, this.#groupPorts(host), logLimits);
     this.group = group;
-    this.#replicas = policy.replicas === 'all' ? Number.POSITIVE_INFINITY : policy.replicas;
-    this.#voters = new Voters(
-      group,
-      this.#replicas,
-      host.processes,
-      (to, message) => void this.#sendTo(to, message),
-      () => this.#transferLeadership(),
-      (event, fields) => host.log.warn(event, { db: policy.db, ...fields }),
-    );
+    this.#voters = new Voters(group, policy, host, (to, message) => void this.#sendTo(to, message));
     const view = new GroupView(group, this.#voters, policy, host);
     this.view = view;
-    const eviction = new Evictor(group, policy, host, () => view.leaderPeer);
-    this.eviction = eviction;
-    this.#router = new RequestRouter(group, {
-      actor,
-      clock,
-      timeoutMs,
-      unavailableReason: () => view.unavailableReason(),
-      isLeaderBusy: () => view.isLeaderBusy,
-      eviction,
-      otherVoters: () => view.reachableOthers(),
-      peerOf: name => host.peerOf(name),
-      send: (to, message) => this.#send(to, message),
-    });
+    this.eviction = new Evictor(group, policy, host, () => view.leaderPeer);
+    const context = { policy, host, group, view, eviction: this.eviction, timeoutMs, send: this.#send.bind(this) };
+    this.#router = new RequestRouter(context);
     this.#queue = new CommandQueue(this.#router, clock, timeoutMs, host.soon);
-    this.admission = new Admission({ policy, group, view, eviction, queue: this.#queue }, clock, timeoutMs);
+    this.admission = new Admission(context, this.#queue);
     this.#blocked = this.#makeBlockedClients();
     this.#redelivery = new Redelivery(group, {
       clock,
-      isPresent: owner => host.processes.actorOf(nodeOfActor(owner)) === owner && view.isReachable(nodeOfActor(owner)),
+      isPresent: owner =>
+        host.processes.actorOf(nodeOfActor(owner)) === owner && this.#voters.isReachable(nodeOfActor(owner)),
     });
     this.#expiry = new Expiry(group);
-    this.#transfer = new LeadershipTransfer(group);
     this.#logger = new GroupLogger(group, policy.db, host.log);
   }
 
@@ -162,13 +142,9 @@ export class Shard implements StrongCommands {
   }
 
   #makeBlockedClients(): BlockedClients {
-    const { actor, clock, log, soon } = this.#host;
+    const { actor, clock, log } = this.#host;
     const { db, redeliveryWindowMs = 0 } = this.#policy;
-    const reports = new WaitReports({
-      soon,
-      wait: (clients, areAll) => this.#sendToLeader({ type: 'wait', actor, areAll, clients }),
-      leave: ids => this.#sendToLeader({ type: 'leave', actor, ids }),
-    });
+    const reports = new WaitReports(this.#host, message => this.#sendToLeader(message));
     return new BlockedClients({
       clock,
       actor,
@@ -238,7 +214,7 @@ export class Shard implements StrongCommands {
    * members.
    */
   bootstrapped(bootstrapMembers: readonly VoterCandidate[]): void {
-    const voters = chooseVoters(bootstrapMembers, replicasWanted(this.#replicas, bootstrapMembers.length));
+    const voters = chooseVoters(bootstrapMembers, replicasWanted(this.#policy, bootstrapMembers.length));
     if (this.view.topology.epoch !== BOOTSTRAP_EPOCH || !voters.includes(this.#host.actor)) return;
     this.group.bootstrap(voters);
     // The version cannot rise while a voter is down, and the newer commands would be unavailable for that long.
@@ -279,7 +255,7 @@ export class Shard implements StrongCommands {
       case 'run':
         return this.#router.runFor(from, message);
       case 'ran':
-        return this.#router.ran(from, message.id, message.outcome);
+        return this.#router.remote.ran(from, message.id, message.outcome);
       case 'wait':
         if (this.view.servesAsLeader) this.#waits.wait(from, message.actor, message.clients, message.areAll);
         return;
@@ -331,7 +307,7 @@ export class Shard implements StrongCommands {
   }
 
   linkDown(peer: Peer): void {
-    this.#router.linkDown(peer);
+    this.#router.remote.linkDown(peer);
   }
 
   tick(): void {
@@ -353,7 +329,7 @@ export class Shard implements StrongCommands {
     if (departureError !== undefined) this.#blocked.unblockAll(departureError);
     this.#blocked.tick();
     this.group.compact();
-    this.#router.tick();
+    this.#router.remote.tick();
     this.admission.gate.tick();
     this.#queue.tick();
   }
@@ -381,7 +357,7 @@ export class Shard implements StrongCommands {
 
   prepareShutdown(): boolean {
     // A former member hears of no leader, so it would wait in vain for its successor.
-    return (!this.#hasLeft && this.#transferLeadership()) || !this.#blocked.arePopsSettled;
+    return (!this.#hasLeft && this.#voters.transferLeadership()) || !this.#blocked.arePopsSettled;
   }
 
   stopDelivering(): boolean {
@@ -402,13 +378,6 @@ export class Shard implements StrongCommands {
     const { name } = this.#host.self;
     const isDeparting = !this.#hasMember && this.view.topology.departing.some(member => member.name === name);
     return isDeparting ? 'UNAVAILABLE this node is leaving the cluster' : undefined;
-  }
-
-  #transferLeadership(): boolean {
-    const { members } = this.#voters.status;
-    return this.#transfer.proceed(
-      members.filter(({ id }) => id !== this.group.id && this.view.isReachable(nodeOfActor(id))),
-    );
   }
 
   /** Whether this node has a member that has not been removed. */

@@ -1,6 +1,5 @@
 import type { Unavailable } from '../../commands/core/context.ts';
 import type { ReplicaVersion } from '../../commands/server-ports/replication.ts';
-import type { Dataset } from '../../data/dataset.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import { slotOf } from '../../redis/slots.ts';
 import { MINUS } from '../../resp/ascii.ts';
@@ -11,46 +10,42 @@ import type { DatabaseKeys } from '../database.ts';
 import type { StrongRequest } from '../strong-request.ts';
 import { type COUNT_ALL, internalRequest } from './requests/internal-request.ts';
 import { listingCommand, pageIn, unavailableIn } from './requests/key-listing.ts';
-
-export interface DatabasePorts {
-  readonly node: NodeName;
-  /** This node's replica of the database. */
-  dataset(): Dataset;
-  submit(request: StrongRequest): void;
-}
+import type { Shard } from './shard.ts';
 
 export type CountDone = Parameters<DatabaseKeys['countKeys']>[0];
 
 /** One database of a strong keyspace, for the commands on all of its keys. */
 export class StrongDatabaseKeys implements DatabaseKeys {
   readonly #dbIndex: number;
-  readonly #ports: DatabasePorts;
+  readonly #shard: Shard;
+  readonly #node: NodeName;
 
-  constructor(dbIndex: number, ports: DatabasePorts) {
+  constructor(dbIndex: number, shard: Shard, node: NodeName) {
     this.#dbIndex = dbIndex;
-    this.#ports = ports;
+    this.#shard = shard;
+    this.#node = node;
   }
 
   keysInSlot(slot: number): number {
-    return this.#ports.dataset().store.slotCount(slot);
+    return this.#shard.group.machine.databases.forReading(this.#dbIndex).store.slotCount(slot);
   }
 
   listKeys(from: ScanPosition, limit: number, done: (page: KeyPage | Unavailable) => void, type?: string): void {
     const command = listingCommand(from, limit, type);
-    this.#ports.submit(internalRequest('read', this.#dbIndex, command, reply => done(pageIn(reply))));
+    this.#shard.submit(internalRequest('read', this.#dbIndex, command, reply => done(pageIn(reply))));
   }
 
   countKeys(done: CountDone): void {
-    this.#ports.submit(countRequest('dbsize', this.#dbIndex, done));
+    this.#shard.submit(countRequest('dbsize', this.#dbIndex, done));
   }
 
   flush(sink: OutcomeSink): void {
-    this.#ports.submit(flushRequest('flushdb', this.#dbIndex, sink));
+    this.#shard.submit(flushRequest('flushdb', this.#dbIndex, sink));
   }
 
   versionHere(key: Uint8Array): ReplicaVersion {
-    const { node } = this.#ports;
-    const dataset = this.#ports.dataset();
+    const node = this.#node;
+    const dataset = this.#shard.group.machine.databases.forReading(this.#dbIndex);
     const held = dataset.sizeOf(Buffer.from(key));
     if (held === undefined) return { node, status: 'absent', refilling: false };
     const { store } = dataset;

@@ -96,12 +96,7 @@ export class StrongKeyspace implements StrongDatabase {
   }
 
   keysOf(db: number): StrongDatabaseKeys {
-    const dbIndex = db - this.policy.db;
-    return new StrongDatabaseKeys(dbIndex, {
-      node: this.#node,
-      dataset: () => this.group.machine.databases.forReading(dbIndex),
-      submit: request => this.shard.submit(request),
-    });
+    return new StrongDatabaseKeys(db - this.policy.db, this.shard, this.#node);
   }
 
   copy(done: (copy: ReplicaCopy | undefined) => void): void {

@@ -14,59 +14,58 @@ export interface Difference {
 }
 
 /**
- * Checks that connected replicas converge once writes stop (invariant 6). It compares values, dots and expiries byte
- * for byte, not the digests on which anti-entropy relies.
+ * The first key whose replicas differ, although they must converge once writes stop (invariant 6). All must be running.
+ * It compares values, dots and expiries byte for byte, not the digests on which anti-entropy relies.
  *
  * **No false positives:** a value that has expired by *any* clock may be dropped on one replica but not another, so it
  * counts as dropped everywhere. Anti-entropy must find every other difference, and the timeout allows several rounds
  * with every peer.
  */
-export class Convergence {
-  readonly #keys: readonly SimKey[];
-
-  constructor(keys: readonly SimKey[]) {
-    this.#keys = keys;
+export function firstDifference(
+  processes: readonly SimProcess[],
+  keys: readonly SimKey[],
+  fastestWallMs: number,
+): Difference | undefined {
+  for (const key of keys) {
+    const difference = differenceAt(processes, key, fastestWallMs);
+    if (difference !== undefined) return difference;
   }
+  return undefined;
+}
 
-  /** The first key whose replicas differ. All replicas must be running. */
-  firstDifference(processes: readonly SimProcess[], fastestWallMs: number): Difference | undefined {
-    for (const key of this.#keys) {
-      const difference = differenceAt(processes, key, fastestWallMs);
-      if (difference !== undefined) return difference;
-    }
-    return undefined;
-  }
+/** The content that all replicas hold; undefined for nil. */
+export function agreedContent(
+  processes: readonly SimProcess[],
+  key: SimKey,
+  fastestWallMs: number,
+): Content | undefined {
+  const keyspace = storedKeyspace(processes[0]!.node, key.db)!;
+  const replicas = keyspace.placement.replicasOf(key.slot);
+  const process = replicas.flatMap(replica => processes.find(({ name }) => name === replica.name) ?? [])[0]!;
+  const content = contentOf(process, storedKeyspace(process.node, key.db)!, key);
+  return content?.value === undefined || isExpired(content, fastestWallMs) ? undefined : content;
+}
 
-  /** The content that all replicas hold; undefined for nil. */
-  agreed(processes: readonly SimProcess[], key: SimKey, fastestWallMs: number): Content | undefined {
-    const keyspace = storedKeyspace(processes[0]!.node, key.db)!;
-    const replicas = keyspace.placement.replicasOf(key.slot);
-    const process = replicas.flatMap(replica => processes.find(({ name }) => name === replica.name) ?? [])[0]!;
-    const content = contentOf(process, storedKeyspace(process.node, key.db)!, key);
-    return content?.value === undefined || isExpired(content, fastestWallMs) ? undefined : content;
-  }
-
-  /**
-   * Checks that each node holds only keys of the workload, each in the right slot, and only if it is a replica of that
-   * slot.
-   */
-  checkPlacement(processes: readonly SimProcess[], report: Report): void {
-    const known = new Set(this.#keys.map(({ name }) => name));
-    for (const process of processes) {
-      for (const db of new Set(this.#keys.map(key => key.db))) {
-        const { store, placement } = storedKeyspace(process.node, db)!;
-        for (let slot = 0; slot < SLOT_COUNT; slot++) {
-          if (store.slotRecords(slot) === 0) continue;
-          store.scan(slot, 0, Number.POSITIVE_INFINITY, ref => {
-            const key = store.keyOf(ref);
-            const name = key.toString();
-            if (known.has(name) && slotOf(key) === slot && placement.ownsSlot(slot)) return;
-            report({
-              kind: 'misplaced',
-              what: `${process.name} holds ${JSON.stringify(name)} in slot ${slot} of db ${db}`,
-            });
+/**
+ * Checks that each node holds only keys of the workload, each in the right slot, and only if it is a replica of that
+ * slot.
+ */
+export function checkPlacement(processes: readonly SimProcess[], keys: readonly SimKey[], report: Report): void {
+  const known = new Set(keys.map(({ name }) => name));
+  for (const process of processes) {
+    for (const db of new Set(keys.map(key => key.db))) {
+      const { store, placement } = storedKeyspace(process.node, db)!;
+      for (let slot = 0; slot < SLOT_COUNT; slot++) {
+        if (store.slotRecords(slot) === 0) continue;
+        store.scan(slot, 0, Number.POSITIVE_INFINITY, ref => {
+          const key = store.keyOf(ref);
+          const name = key.toString();
+          if (known.has(name) && slotOf(key) === slot && placement.ownsSlot(slot)) return;
+          report({
+            kind: 'misplaced',
+            what: `${process.name} holds ${JSON.stringify(name)} in slot ${slot} of db ${db}`,
           });
-        }
+        });
       }
     }
   }

@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../lib/get-or-create.ts';
 import type { Report } from '../violation.ts';
 import type { OperationObserver } from '../workloads/history.ts';
 import type { Operation } from '../workloads/operation.ts';
@@ -54,11 +55,6 @@ export class CounterSums implements OperationObserver {
   }
 
   #of({ id }: SimKey): Sums {
-    let sums = this.#sums.get(id);
-    if (sums === undefined) {
-      sums = { sent: 0, acknowledged: 0 };
-      this.#sums.set(id, sums);
-    }
-    return sums;
+    return getOrCreate(this.#sums, id, () => ({ sent: 0, acknowledged: 0 }));
   }
 }

@@ -28,7 +28,8 @@ interface LowerBound {
 export class Deletions {
   readonly #report: Report;
   readonly #bounds = new Map<string, LowerBound>();
-  #collected = 0;
+  /** How often a key that was deleted on all replicas was later seen garbage-collected on all of them. */
+  collected = 0;
 
   constructor(report: Report) {
     this.#report = report;
@@ -37,11 +38,6 @@ export class Deletions {
   /** Call this on a power cut, when only data on disk survives. Collected versions had been on all disks. */
   forgetHeld(): void {
     for (const [id, { isCollected }] of this.#bounds) if (!isCollected) this.#bounds.delete(id);
-  }
-
-  /** How often a key that was deleted on all replicas was later seen garbage-collected on all of them. */
-  get collected(): number {
-    return this.#collected;
   }
 
   /**
@@ -84,7 +80,7 @@ export class Deletions {
     // If all new owners restarted empty just after a ring change, the former owners have yet to hand off the key.
     if (held.length === 0 && bound !== undefined && !bound.isCollected && newestElsewhere < bound.stamp) {
       bound.isCollected = true;
-      this.#collected++;
+      this.collected++;
     }
     if (held.length < replicas) return;
     const stamp = Math.min(...held.map(each => each.stamp));

@@ -49,7 +49,6 @@ export class Epochs {
     return { added: steps.filter(step => step > 0).length, removed: steps.filter(step => step < 0).length };
   }
 
-  /** The process has adopted a topology. */
   adopted(process: SimProcess, topology: Topology): void {
     const last = this.#last.get(process);
     this.#last.set(process, topology);

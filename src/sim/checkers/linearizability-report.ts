@@ -68,7 +68,6 @@ function argumentsOf(operation: ClientOperation): readonly string[] {
   return commandsOf(operation).flatMap(([, ...args]) => args);
 }
 
-/** The strings in a reply. */
 function stringsIn(reply: Reply): ReadonlySet<string> {
   if (Array.isArray(reply)) return new Set(reply.flatMap(each => [...stringsIn(each)]));
   return new Set(typeof reply === 'string' ? [reply] : []);

@@ -44,7 +44,8 @@ export class LinearizabilitySearch {
   readonly #penalties: SearchPenalties;
   readonly #tasks: TaskQueue;
   #stepsLeft: number;
-  #obstacle: Obstacle = { position: -1, replies: [] };
+  /** The operation that no order explains, once `run` has returned false. */
+  obstacle: Obstacle = { position: -1, replies: [] };
 
   constructor(history: PartialHistory, penalties: SearchPenalties, maxSteps: number) {
     this.#history = history;
@@ -56,11 +57,6 @@ export class LinearizabilitySearch {
     this.#kinds = history.uncertain.map(({ command, queued, transaction }) =>
       JSON.stringify([command, queued, transaction]),
     );
-  }
-
-  /** The operation that no order explains, once `run` has returned false. */
-  get obstacle(): Obstacle {
-    return this.#obstacle;
   }
 
   /** @returns whether a linearization exists, or undefined if the step budget ran out. */
@@ -182,9 +178,9 @@ export class LinearizabilitySearch {
   }
 
   #recordObstacle(position: number, reply: Reply): void {
-    if (position < this.#obstacle.position) return;
-    if (position > this.#obstacle.position) this.#obstacle = { position, replies: [] };
-    const { replies } = this.#obstacle;
+    if (position < this.obstacle.position) return;
+    if (position > this.obstacle.position) this.obstacle = { position, replies: [] };
+    const { replies } = this.obstacle;
     if (!replies.some(other => isSame(other, reply))) replies.push(reply);
   }
 

@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../lib/get-or-create.ts';
 import type { Report } from '../violation.ts';
 import type { OperationObserver } from '../workloads/history.ts';
 import { mayRemove, type Operation, valueIdOf, writesValues } from '../workloads/operation.ts';
@@ -47,7 +48,8 @@ export class LostWrites implements OperationObserver {
   /** Whether any key may be gone. An older value is still a violation. */
   readonly #evicts: boolean;
   readonly #states = new Map<string, KeyState>();
-  #checked = 0;
+  /** The number of acknowledged writes verified at the ends of rounds. */
+  checked = 0;
 
   /** @param dbs the keyspaces without overlapping quorums. @param processes returns the running processes. */
   constructor(
@@ -60,11 +62,6 @@ export class LostWrites implements OperationObserver {
     this.#dbs = dbs;
     this.#processes = processes;
     this.#report = report;
-  }
-
-  /** The number of acknowledged writes verified at the ends of rounds. */
-  get checked(): number {
-    return this.#checked;
   }
 
   began(operation: Operation): void {
@@ -96,7 +93,7 @@ export class LostWrites implements OperationObserver {
   checkFinal({ db, name, id }: SimKey, held: Content | undefined): void {
     const { expected, mayBeGone = false } = this.#states.get(id) ?? {};
     if (expected === undefined) return;
-    this.#checked++;
+    this.checked++;
     if (held === undefined ? mayBeGone : stampOf(held) >= expected.stamp) return;
     const found = held === undefined ? 'nothing' : `${valueIdOf(held.value!)} (${held.dot})`;
     const what = `in the end the replicas hold ${found} at ${name}, but ${expected.value} (@${expected.stamp}) was acknowledged, and a node that held it or something newer survived`;
@@ -117,12 +114,7 @@ export class LostWrites implements OperationObserver {
   }
 
   #stateOf(key: SimKey): KeyState {
-    let state = this.#states.get(key.id);
-    if (state === undefined) {
-      state = { key, expected: undefined, mayBeGone: this.#evicts };
-      this.#states.set(key.id, state);
-    }
-    return state;
+    return getOrCreate(this.#states, key.id, () => ({ key, expected: undefined, mayBeGone: this.#evicts }));
   }
 }
 

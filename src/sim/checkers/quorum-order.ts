@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../lib/get-or-create.ts';
 import type { Report, ViolationKind } from '../violation.ts';
 import type { OperationObserver } from '../workloads/history.ts';
 import { ANY_VALUE, mayRemove, type Operation, writesValues } from '../workloads/operation.ts';
@@ -12,7 +13,6 @@ interface KeyState {
    * completed before it are superseded.
    */
   lowerBound: number;
-  /** The operation that set the lower bound. */
   lowerBoundBy: Operation | undefined;
   /** Operations that can explain nil: how many may still take effect, and the latest completion of the others. */
   openRemovals: number;
@@ -72,7 +72,8 @@ export class QuorumOrder implements OperationObserver {
   readonly #lowerBounds = new Map<number, readonly number[]>();
   /** Writes of other regions. */
   readonly #remote = new WeakSet<Operation>();
-  #checked = 0;
+  /** The number of values and nils checked against a lower bound. */
+  checked = 0;
 
   /**
    * @param strict the keyspaces with overlapping quorums. In others the lower bound stays 0, and any value that was
@@ -85,11 +86,6 @@ export class QuorumOrder implements OperationObserver {
     this.#strict = strict;
     this.#repairing = repairing;
     this.#report = report;
-  }
-
-  /** The number of values and nils checked against a lower bound. */
-  get checked(): number {
-    return this.#checked;
   }
 
   began(operation: Operation): void {
@@ -135,22 +131,17 @@ export class QuorumOrder implements OperationObserver {
   }
 
   #stateOf(id: string): KeyState {
-    let state = this.#keys.get(id);
-    if (state === undefined) {
-      state = {
-        writes: new Map(),
-        lowerBound: 0,
-        lowerBoundBy: undefined,
-        openRemovals: 0,
-        removedUntil: 0,
-        openExpiries: 0,
-        expiredUntil: 0,
-        openWrites: 0,
-        writtenUntil: 0,
-      };
-      this.#keys.set(id, state);
-    }
-    return state;
+    return getOrCreate(this.#keys, id, () => ({
+      writes: new Map(),
+      lowerBound: 0,
+      lowerBoundBy: undefined,
+      openRemovals: 0,
+      removedUntil: 0,
+      openExpiries: 0,
+      expiredUntil: 0,
+      openWrites: 0,
+      writtenUntil: 0,
+    }));
   }
 
   #checkReply(operation: Operation, key: SimKey, state: KeyState, lowerBound: number, i: number): void {
@@ -161,7 +152,7 @@ export class QuorumOrder implements OperationObserver {
 
   /** @param by the operation that saw `found`; undefined for the converged value. */
   #check(key: SimKey, state: KeyState, lowerBound: number, found: string | undefined, by: Operation | undefined): void {
-    this.#checked++;
+    this.checked++;
     if (found === undefined) {
       // A DEL in flight can explain nil, but not its own reply.
       const own = by?.command === 'del' ? 1 : 0;

@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../lib/get-or-create.ts';
 import { type ClientOperation, codeOf } from './linearizability-history.ts';
 import { type Evidence, ValueOrder, type Version } from './value-order.ts';
 
@@ -87,12 +88,7 @@ class SessionGuarantees {
   }
 
   #sessionOf({ connection }: ClientOperation): SessionState {
-    let session = this.#sessions.get(connection);
-    if (session === undefined) {
-      session = { seen: NOTHING, last: new Map() };
-      this.#sessions.set(connection, session);
-    }
-    return session;
+    return getOrCreate(this.#sessions, connection, () => ({ seen: NOTHING, last: new Map() }));
   }
 
   #send(operation: ClientOperation): void {

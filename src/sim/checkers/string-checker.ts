@@ -10,7 +10,7 @@ import type { Checker } from '../workloads/workload.ts';
 import type { Machines } from '../world/machines.ts';
 import type { SimProcess } from '../world/sim-process.ts';
 import type { TimedLine } from '../world/virtual-world.ts';
-import { Convergence } from './convergence.ts';
+import { agreedContent, checkPlacement } from './convergence.ts';
 import { CounterSums } from './counter-sums.ts';
 import { Deletions } from './deletions.ts';
 import { Dots } from './dots.ts';
@@ -21,20 +21,11 @@ import { SessionHistory } from './session-history.ts';
 import { type HeldByReplicas, heldByReplicas, isSameHeld, isSameRecord, type SimKey } from './stored-key.ts';
 
 /** Filters out increments, because one dot of a counter covers many values. */
-class ValuesOnly implements OperationObserver {
-  readonly #observers: readonly OperationObserver[];
-
-  constructor(observers: readonly OperationObserver[]) {
-    this.#observers = observers;
-  }
-
-  began(operation: Operation): void {
-    if (operation.command !== 'incrby') for (const observer of this.#observers) observer.began(operation);
-  }
-
-  ended(operation: Operation): void {
-    if (operation.command !== 'incrby') for (const observer of this.#observers) observer.ended(operation);
-  }
+function valuesOnly(observer: OperationObserver): OperationObserver {
+  return {
+    began: operation => operation.command !== 'incrby' && observer.began(operation),
+    ended: operation => operation.command !== 'incrby' && observer.ended(operation),
+  };
 }
 
 /** Runs all checkers of strings and counters. It observes every operation, and inspects the stores. */
@@ -46,7 +37,6 @@ export class StringChecker implements Checker, OperationObserver {
   readonly dots: Dots;
   readonly deletions: Deletions;
   readonly counterSums: CounterSums;
-  readonly convergence: Convergence;
   readonly flushes: Flushes;
   readonly sessions: SessionHistory;
   /** The number of acknowledged writes, by keyspace. */
@@ -94,14 +84,13 @@ export class StringChecker implements Checker, OperationObserver {
     this.dots = new Dots(report);
     if (evicts) this.dots.flushed();
     this.deletions = new Deletions(report);
-    this.convergence = new Convergence(this.#keys);
     this.flushes = new Flushes(() => machines.running(), report);
     this.counterSums = new CounterSums(
       db => strict.includes(db) || (local.includes(db) && !this.#hasLostLocalQuorum),
       report,
     );
-    const ofValues = new ValuesOnly([this.order, this.localOrder, this.lostWrites, this.flushes, this.sessions]);
-    this.history = new History([ofValues, this.counterSums, this]);
+    const ofValues = [this.order, this.localOrder, this.lostWrites, this.flushes, this.sessions].map(valuesOnly);
+    this.history = new History([...ofValues, this.counterSums, this]);
   }
 
   /**
@@ -162,12 +151,12 @@ export class StringChecker implements Checker, OperationObserver {
   /** Checks the converged state of all keys, as if it were read. */
   checkConverged(): void {
     const processes = this.#machines.running();
-    this.convergence.checkPlacement(processes, this.#report);
+    checkPlacement(processes, this.#keys, this.#report);
     this.inspect();
     for (const db of this.#idleCaches) this.#report({ kind: 'idle', what: `nothing was evicted in keyspace ${db}` });
     const wallMs = this.#machines.fastestWallMs();
     for (const key of this.#keys) {
-      const agreed = this.convergence.agreed(processes, key, wallMs);
+      const agreed = agreedContent(processes, key, wallMs);
       if (isCounted(key)) {
         this.counterSums.checkFinal(key, agreed);
         continue;

@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../lib/get-or-create.ts';
 import type { ClientOperation } from './linearizability-history.ts';
 
 /** Two operations of one client that show which of two values is the older one. */
@@ -21,12 +22,7 @@ export class ValueOrder {
 
   versionOf(key: string, value: string): Version {
     const id = `${key} ${value}`;
-    let version = this.#versions.get(id);
-    if (version === undefined) {
-      version = { key, value, newer: new Map() };
-      this.#versions.set(id, version);
-    }
-    return version;
+    return getOrCreate(this.#versions, id, () => ({ key, value, newer: new Map() }));
   }
 
   /** Adds an edge: a client that has seen `newer` must not see `older` any more. */

@@ -64,7 +64,8 @@ export class Churn {
   /** The machines whose last process has exited with the advice to restart it. */
   readonly #dropped = new Set<number>();
   #isGrowing = true;
-  #tides = 0;
+  /** How often the ring has switched between growing and shrinking. */
+  tides = 0;
 
   constructor(world: VirtualWorld, crash: Crash, random: Random) {
     this.#world = world;
@@ -80,11 +81,6 @@ export class Churn {
   /** Whether a member is permanently lost and its slots have not been taken over yet. */
   get hasLostMember(): boolean {
     return this.#pending.some(({ kind }) => kind !== 'leave');
-  }
-
-  /** How often the ring has switched between growing and shrinking. */
-  get tides(): number {
-    return this.#tides;
   }
 
   /** Describes the incomplete changes. */
@@ -274,7 +270,7 @@ export class Churn {
     const owners = this.#newest()?.members.length;
     if (owners === undefined || (this.#isGrowing ? owners < machines.count : owners > MIN_MEMBERS)) return;
     this.#isGrowing = !this.#isGrowing;
-    this.#tides++;
+    this.tides++;
   }
 
   #isMember(index: number): boolean {

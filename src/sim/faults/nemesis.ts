@@ -6,7 +6,6 @@ import { memberRegions, RegionCut } from '../regions/region-cut.ts';
 import { regionAt } from '../world/regions.ts';
 import { nameOf, type SimProcess } from '../world/sim-process.ts';
 import type { VirtualWorld } from '../world/virtual-world.ts';
-import { type DiskEpisode, DiskEpisodes } from './disk-episodes.ts';
 import { EPISODES, type EpisodeKind, type FaultRates } from './fault-kinds.ts';
 
 /** How a process terminates. All but `crash` need a disk. */
@@ -66,6 +65,8 @@ const BROKEN_MAX_MS = 10_000;
 /** How long a disk is full or slow. */
 const DISK_MIN_MS = 200;
 const DISK_MAX_MS = 8_000;
+/** The fraction of a slow disk's flushes that are slow. */
+const SLOW_FLUSHES = 0.5;
 /** Shorter than any flush, so a crash this long after the start of a flush interrupts it. */
 const INTO_FLUSH_MS = 0.2;
 
@@ -80,7 +81,8 @@ export class Nemesis {
   readonly #world: VirtualWorld;
   readonly #victims: Victims;
   readonly #target: Target | undefined;
-  readonly #disks: DiskEpisodes;
+  /** The machines whose disks are full or slow. */
+  readonly #faultyDisks = new Set<number>();
   readonly #random: Random;
   readonly #rates: FaultRates;
   /** The functions that heal the active faults, oldest first. */
@@ -100,7 +102,6 @@ export class Nemesis {
     this.#world = world;
     this.#victims = victims;
     this.#target = target;
-    this.#disks = new DiskEpisodes(world);
     this.#random = world.root.fork();
     this.#rates = rates;
   }
@@ -376,11 +377,21 @@ export class Nemesis {
     this.#recordStart('power-cut');
   }
 
-  #injectDiskFault(episode: DiskEpisode): Outcome {
+  #injectDiskFault(episode: 'full-disk' | 'slow-flush'): Outcome {
     const index = this.#pickVictim(this.#running());
-    const end = index === undefined ? undefined : this.#disks.begin(episode, index);
-    if (end === undefined) return 'not now';
-    this.#runLater(this.#between(DISK_MIN_MS, DISK_MAX_MS), end);
+    if (index === undefined || this.#faultyDisks.has(index)) return 'not now';
+    const drive = this.#world.drives!.at(index);
+    const turn = (isOn: boolean): void => {
+      this.#world.log(`${episode} ${isOn ? 'begins' : 'ends'} at ${nameOf(index)}`);
+      if (episode === 'full-disk') drive.isFull = isOn;
+      else drive.rates = { ...drive.rates, 'slow-flush': isOn ? SLOW_FLUSHES : 0 };
+    };
+    this.#faultyDisks.add(index);
+    turn(true);
+    this.#runLater(this.#between(DISK_MIN_MS, DISK_MAX_MS), () => {
+      this.#faultyDisks.delete(index);
+      turn(false);
+    });
     return 'begun';
   }
 

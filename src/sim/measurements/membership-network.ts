@@ -13,8 +13,8 @@ import { FRAME_HEADER_BYTES } from '../world/virtual-network.ts';
 const TICK_MS = 100;
 /** As in a local network, a message takes 1, 2 or 3 ms. */
 const DELAYS = 3;
-/** A membership event, and the node that emitted it. */
 
+/** A membership event, and the node that emitted it. */
 export interface Observed extends MembershipEvent {
   readonly by: NodeName;
 }

@@ -5,9 +5,8 @@ import { evictedKeysOf } from '../cache-limits.ts';
 import type { ViolationKind } from '../violation.ts';
 import type { Behaviour, Checker, Pace, Request, Workload } from '../workloads/workload.ts';
 import type { VirtualWorld } from '../world/virtual-world.ts';
-import type { Args } from './queue-requests.ts';
+import { type Args, request } from './queue-requests.ts';
 import { RaftTarget } from './raft-group.ts';
-import { request } from './request.ts';
 
 export const MAX_MEMORY_BYTES = 64 << 10;
 export const MAX_IN_FLIGHT_BYTES = 1 << 10;

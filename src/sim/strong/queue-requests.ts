@@ -1,5 +1,6 @@
 import { randomBelow, randomChance, randomElement, randomLogUniform, shuffled } from '../../lib/random.ts';
 import type { Random } from '../../ports/random.ts';
+import type { Request } from '../workloads/workload.ts';
 
 export type Args = readonly string[];
 
@@ -79,4 +80,20 @@ export class QueueRequests {
   #payload(): string {
     return payload(`${this.#prefix}${++this.#labels}`, randomLogUniform(this.#random, MAX_PAYLOAD_BYTES));
   }
+}
+
+/** @param onReply receives a non-error reply. @param ended is always called, with undefined if the reply was lost. */
+export function request(
+  commands: readonly Args[],
+  onReply?: (reply: unknown) => void,
+  ended?: (reply: unknown) => void,
+): Request {
+  return {
+    commands: commands.map(args => args.map(arg => Buffer.from(arg))),
+    ended: (outcome, reply) => {
+      ended?.(reply);
+      if (outcome === 'ok') onReply?.(reply);
+    },
+    describe: () => commands.map(args => args.slice(0, 2).join(' ')).join(', '),
+  };
 }

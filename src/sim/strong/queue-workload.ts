@@ -3,9 +3,8 @@ import type { SeededRandom } from '../../lib/seeded-random.ts';
 import type { Report } from '../violation.ts';
 import type { Behaviour, Checker, Connection, Pace, Request, Workload } from '../workloads/workload.ts';
 import type { VirtualWorld } from '../world/virtual-world.ts';
-import { EXPIRING, labelOf, QUEUES, QueueRequests, STREAM } from './queue-requests.ts';
+import { EXPIRING, labelOf, QUEUES, QueueRequests, request, STREAM } from './queue-requests.ts';
 import { RaftTarget } from './raft-group.ts';
-import { request } from './request.ts';
 
 /** Writers are active in the first part of each period. In the rest, elections find an idle log. */
 const PERIOD_MS = 16_000;

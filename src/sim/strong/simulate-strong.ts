@@ -4,7 +4,7 @@ import { isReading, outcomeOf } from '../checkers/linearizability-history.ts';
 import { type FaultCounts, type FaultRates, NO_FAULTS } from '../faults/fault-kinds.ts';
 import { Simulation } from '../simulation.ts';
 import { checkRegions, nodesIn, type RegionOptions } from '../world/regions.ts';
-import type { World } from '../world/sim-process.ts';
+import type { NodeSettings } from '../world/sim-process.ts';
 import { VirtualWorld } from '../world/virtual-world.ts';
 import { KEYS_MS, StrongWorkload, type StrongWorkloadOptions } from './strong-workload.ts';
 
@@ -123,7 +123,7 @@ export function simulateStrong(options: Partial<StrongSimulationOptions> = {}): 
  */
 export function strongWorld(
   options: StrongSimulationOptions,
-  limits: Pick<World, 'cache' | 'maxInFlightBytes'> = {},
+  limits: NodeSettings = {},
 ): {
   world: VirtualWorld;
   faults: FaultRates;

@@ -15,15 +15,11 @@ const MAX_OPERATIONS_PER_KEY = 300;
 export class History {
   readonly #observers: readonly OperationObserver[];
   readonly #byKey = new Map<string, Operation[]>();
-  #order = 0;
+  /** The current position in the sequence of invocations and completions. */
+  order = 0;
 
   constructor(observers: readonly OperationObserver[]) {
     this.#observers = observers;
-  }
-
-  /** The current position in the sequence of invocations and completions. */
-  get order(): number {
-    return this.#order;
   }
 
   begin(
@@ -46,7 +42,7 @@ export class History {
       amount,
       node,
       startMs: nowMs,
-      startOrder: ++this.#order,
+      startOrder: ++this.order,
       endMs: Number.POSITIVE_INFINITY,
       endOrder: Number.POSITIVE_INFINITY,
       outcome: undefined,
@@ -63,7 +59,7 @@ export class History {
   end(operation: Operation, outcome: OperationOutcome, nowMs: number): void {
     operation.outcome = outcome;
     operation.endMs = nowMs;
-    const order = ++this.#order;
+    const order = ++this.order;
     if (outcome === 'ok') operation.endOrder = order;
     for (const observer of this.#observers) observer.ended(operation);
   }

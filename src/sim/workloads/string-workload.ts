@@ -36,11 +36,11 @@ export class StringWorkload implements ReportedWorkload {
    * connections.
    */
   behaviourOf(index: number, random: SeededRandom): Behaviour {
-    const { keyspaces, cache, time } = this.#world;
+    const { keyspaces, settings, time } = this.#world;
     const db = keyspaces[index % keyspaces.length]!;
     const rank = Math.floor(index / keyspaces.length);
     const keys = this.keys.filter(key => key.db === db);
-    const requests = new StringRequests(random, keys, `c${index}`, rank % 2 === 1, cache !== undefined);
+    const requests = new StringRequests(random, keys, `c${index}`, rank % 2 === 1, settings.cache !== undefined);
     return {
       db,
       pace: STEADY_PACE,

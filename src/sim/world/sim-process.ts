@@ -12,8 +12,7 @@ import type { Random } from '../../ports/random.ts';
 import type { RingCache } from '../../ring/ring-cache.ts';
 import type { Topology } from '../../topology/topology.ts';
 import type { CacheLimits } from '../cache-limits.ts';
-import type { SimulatedDrive } from '../disk/simulated-drive.ts';
-import { type Drives, STORE } from '../disk/simulated-drive.ts';
+import { type Drives, type SimulatedDrive, STORE } from '../disk/simulated-drive.ts';
 import { BALLAST_KEYSPACE, NODE_KEYSPACES } from '../options.ts';
 import type { Regions } from './regions.ts';
 import { ServerConnection } from './server-connection.ts';
@@ -45,6 +44,19 @@ export const REGION_HORIZON_MS = 7_000;
  */
 const SCARCE_HINTS: HintOptions = { ...DEFAULT_HINTS, maxBytes: 300_000, maxAgeMs: 5_000 };
 
+/** What a run may change in the settings of all nodes. */
+export interface NodeSettings {
+  /** The number of databases of a strong keyspace; by default one. */
+  readonly databases?: number | undefined;
+  readonly mirrorStagingBytes?: number | undefined;
+  /** Makes every keyspace a cache. */
+  readonly cache?: CacheLimits | undefined;
+  /** The bytes at which a connection gets backpressure; by default as in a real node. */
+  readonly maxInFlightBytes?: number | undefined;
+  /** The `leader-region` of strong keyspaces. */
+  readonly leaderRegion?: string | undefined;
+}
+
 /** What a process needs from the simulation. */
 export interface World {
   readonly time: VirtualTime;
@@ -58,17 +70,9 @@ export interface World {
   readonly machineCount: number;
   /** Database numbers. */
   readonly keyspaces: readonly number[];
-  /** The number of databases of a strong keyspace; by default one. */
-  readonly databases?: number | undefined;
-  readonly mirrorStagingBytes?: number | undefined;
-  /** Makes every keyspace a cache. */
-  readonly cache?: CacheLimits | undefined;
-  /** The bytes at which a connection gets backpressure; by default as in a real node. */
-  readonly maxInFlightBytes?: number | undefined;
+  readonly settings: NodeSettings;
   /** Undefined if all machines are in the default region. */
   readonly regions?: Regions | undefined;
-  /** The `leader-region` of strong keyspaces. */
-  readonly leaderRegion?: string | undefined;
   /** Whether nodes also have `BALLAST_KEYSPACE`. */
   readonly hasBallast?: boolean;
   log(line: string): void;
@@ -328,21 +332,9 @@ export function indexOf(name: NodeName): number {
 /** A node that joins later must never bootstrap a cluster: it would have to see this many nodes first. */
 const NEVER_BOOTSTRAPS = 1_000;
 
-function optionsOf(
-  index: number,
-  {
-    nodes,
-    keyspaces: dbs,
-    databases = 1,
-    cache,
-    maxInFlightBytes,
-    mirrorStagingBytes,
-    regions,
-    leaderRegion,
-    hasBallast,
-  }: World,
-  replaces: NodeName | undefined,
-): NodeOptions {
+function optionsOf(index: number, world: World, replaces: NodeName | undefined): NodeOptions {
+  const { nodes, keyspaces: dbs, regions, hasBallast } = world;
+  const { databases = 1, cache, maxInFlightBytes, mirrorStagingBytes, leaderRegion } = world.settings;
   const keyspaces = NODE_KEYSPACES.filter(({ db }) => dbs.includes(db)).map(policy => ({
     ...policy,
     ...cache,

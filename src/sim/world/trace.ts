@@ -22,13 +22,9 @@ export type TraceKind = (typeof TraceKind)[keyof typeof TraceKind];
 export class Trace {
   #low = 0x811c9dc5;
   #high = 0x6c62272e;
-  #events = 0;
+  events = 0;
   readonly #time = new Float64Array(1);
   readonly #timeWords = new Uint32Array(this.#time.buffer);
-
-  get events(): number {
-    return this.#events;
-  }
 
   /** 16 hexadecimal digits. */
   get hash(): string {
@@ -37,7 +33,7 @@ export class Trace {
 
   /** @param from index of a node or client, like `to`; -1 for none. */
   record(kind: TraceKind, atMs: number, from: number, to: number, bytes?: Uint8Array): void {
-    this.#events++;
+    this.events++;
     this.#time[0] = atMs;
     this.#word(kind | (from << 8) | (to << 20));
     this.#word(this.#timeWords[0]!);

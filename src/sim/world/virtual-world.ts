@@ -9,13 +9,13 @@ import { onDiskOf, type SimulationOptions } from '../options.ts';
 import type { Report, Violation } from '../violation.ts';
 import { Machines, randomClocks } from './machines.ts';
 import { layOutRegions, type RegionOptions } from './regions.ts';
-import type { SimProcess, World } from './sim-process.ts';
+import type { NodeSettings, SimProcess, World } from './sim-process.ts';
 import { Trace } from './trace.ts';
 import { VirtualTime } from './virtual-clock.ts';
 import { VirtualNetwork } from './virtual-network.ts';
 
 export type WorldOptions = Pick<SimulationOptions, 'seed' | 'nodes' | 'keyspaces'> &
-  Pick<World, 'databases' | 'cache' | 'maxInFlightBytes' | 'mirrorStagingBytes' | 'leaderRegion'> &
+  NodeSettings &
   RegionOptions &
   Partial<Pick<SimulationOptions, 'machines' | 'faults' | 'log'>>;
 
@@ -39,12 +39,8 @@ export class VirtualWorld implements World {
   readonly nodes: number;
   readonly machineCount: number;
   readonly keyspaces: readonly number[];
-  readonly databases: number | undefined;
-  readonly cache: World['cache'];
-  readonly maxInFlightBytes: World['maxInFlightBytes'];
-  readonly mirrorStagingBytes: World['mirrorStagingBytes'];
+  readonly settings: NodeSettings;
   readonly regions: World['regions'];
-  readonly leaderRegion: string | undefined;
   readonly hasBallast: boolean;
   /** Each further component forks its random stream from this one. */
   readonly root: SeededRandom;
@@ -63,17 +59,13 @@ export class VirtualWorld implements World {
   #thrown: unknown;
 
   constructor(options: WorldOptions) {
-    const { seed, nodes, keyspaces, databases, cache, machines = nodes, faults = NO_FAULTS, log } = options;
+    const { seed, nodes, keyspaces, machines = nodes, faults = NO_FAULTS, log } = options;
     const count = faults.churn > 0 ? Math.max(nodes, machines) : nodes;
     this.nodes = nodes;
     this.machineCount = count;
     this.keyspaces = keyspaces;
-    this.databases = databases;
-    this.cache = cache;
-    this.maxInFlightBytes = options.maxInFlightBytes;
-    this.mirrorStagingBytes = options.mirrorStagingBytes;
+    this.settings = options;
     this.regions = layOutRegions(nodes, count, options);
-    this.leaderRegion = options.leaderRegion;
     this.hasBallast = faults['region-outage'] > 0;
     this.#log = log;
     this.root = new SeededRandom(seed);

@@ -1,7 +1,6 @@
 import type { ActorIndex } from '../../clock/actors.ts';
 import type { Stamp } from '../../clock/hybrid-clock.ts';
-import type { Dot } from '../../clock/version-vector.ts';
-import { EMPTY_VECTOR, type VersionVector } from '../../clock/version-vector.ts';
+import { type Dot, EMPTY_VECTOR, type VersionVector } from '../../clock/version-vector.ts';
 import { assert } from '../../lib/assert.ts';
 import type { Counter } from '../records/counter-crdt.ts';
 import { type Expiry, NEVER, type StoredRecord } from '../records/record.ts';

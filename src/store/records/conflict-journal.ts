@@ -51,7 +51,8 @@ export class ConflictJournal {
   /** By `keyName`, then by `dotName`; oldest first. */
   readonly #byKey = new Map<string, Map<string, Entry>>();
   #byteLength = 0;
-  #addedCount = 0;
+  /** Versions added since the start, including those dropped since. */
+  addedCount = 0;
   #nextSequence = 1;
   #store: ConflictStore | undefined;
 
@@ -68,11 +69,6 @@ export class ConflictJournal {
     return this.#byteLength;
   }
 
-  /** Versions added since the start, including those dropped since. */
-  get addedCount(): number {
-    return this.#addedCount;
-  }
-
   /** Notifies `store` of each entry that is added or dropped from now on. */
   setStore(store: ConflictStore): void {
     this.#store = store;
@@ -87,7 +83,7 @@ export class ConflictJournal {
   /** Copies the key and the value. */
   add(key: Uint8Array, dot: Dot, value: Uint8Array | undefined): void {
     if (this.#byKey.get(keyName(clientKeyOf(key)))?.has(dotName(dot)) === true) return;
-    this.#addedCount++;
+    this.addedCount++;
     this.#keep(this.#nextSequence++, { key, dot, value }, true);
   }
 

@@ -1,5 +1,4 @@
-import type { Stamp } from '../../clock/hybrid-clock.ts';
-import { NO_STAMP } from '../../clock/hybrid-clock.ts';
+import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
 import type { Dot } from '../../clock/version-vector.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../record-store.ts';
 import type { Counter } from './counter-crdt.ts';

@@ -6,7 +6,7 @@ import { Actors } from '../../../src/clock/actors.ts';
 import type { Executor } from '../../../src/data/executor.ts';
 import { BlockWriter } from '../../../src/io/disk/batch-block.ts';
 import { LevelStore } from '../../../src/io/disk/level-store.ts';
-import { FlushTable } from '../../../src/keyspaces/leaderless/storage/flush-table.ts';
+import { writeFlush } from '../../../src/keyspaces/leaderless/storage/flush-table.ts';
 import { RecordTable } from '../../../src/keyspaces/record-table.ts';
 import { FIRST_GENERATION } from '../../../src/keyspaces/strong/group/generation.ts';
 import { ReplicaDisk } from '../../../src/keyspaces/strong/storage/replica-disk.ts';
@@ -18,6 +18,7 @@ import { DiskTable } from '../../../src/store/disk-tables.ts';
 import { unitsIn } from '../../../src/store/records/counter-crdt.ts';
 import { type StoredRecord, withIncrement } from '../../../src/store/records/record.ts';
 import { bootstrapTopology } from '../../../src/topology/topology.ts';
+import { RecordCodec } from '../../../src/wire/record-codec.ts';
 import { testMachine } from '../../keyspaces/strong/test-machine.ts';
 
 /** A version of a key as a node has it on disk. */
@@ -96,7 +97,7 @@ export class BackupMaker {
       table.recordStored(slotOf(key), key, recordOf(actors, version));
     }
     for (const [db, stamp] of Object.entries(flushes))
-      new FlushTable(disk, actors).flushed(Number(db), { actor: actors.intern('n1.00'), stamp });
+      writeFlush(disk, new RecordCodec(actors), Number(db), { actor: actors.intern('n1.00'), stamp });
     if (fillStrong !== undefined) writeStrong(disk, actors, fillStrong, this.origin);
     const path = join(this.root, `backup${number}`, 'n1');
     await store.write(batch.take());

@@ -1,11 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import { Convergence, type Difference } from '../../../src/sim/checkers/convergence.ts';
+import {
+  agreedContent,
+  checkPlacement,
+  type Difference,
+  firstDifference,
+} from '../../../src/sim/checkers/convergence.ts';
 import { toSimKey } from '../../../src/sim/checkers/stored-key.ts';
 import type { Violation } from '../../../src/sim/violation.ts';
 import { TestProcess } from '../test-process.ts';
 
 const KEY = toSimKey(1, 'k');
-const convergence = new Convergence([toSimKey(1, 'absent'), KEY]);
+const KEYS = [toSimKey(1, 'absent'), KEY];
 const NOW_MS = 1_000;
 
 function replica(name = 'n1'): TestProcess {
@@ -13,8 +18,9 @@ function replica(name = 'n1'): TestProcess {
 }
 
 function difference(...processes: readonly TestProcess[]): Difference | undefined {
-  return convergence.firstDifference(
+  return firstDifference(
     processes.map(({ process }) => process),
+    KEYS,
     NOW_MS,
   );
 }
@@ -62,7 +68,7 @@ describe('The convergence checker', () => {
 
   it("returns the first replica's value as the agreed one, and nil for deleted or expired keys", () => {
     const agreed = (held: TestProcess): string | undefined =>
-      convergence.agreed([replica('n2').process, held.process], KEY, NOW_MS)?.value?.toString();
+      agreedContent([replica('n2').process, held.process], KEY, NOW_MS)?.value?.toString();
     expect(agreed(replica().put(KEY, 'a', 7))).toBe('a');
     expect(agreed(replica())).toBeUndefined();
     expect(agreed(replica().put(KEY, undefined, 7))).toBeUndefined();
@@ -74,8 +80,9 @@ describe('The convergence checker', () => {
 describe('The placement checker', () => {
   function misplaced(...processes: readonly TestProcess[]): readonly string[] {
     const violations: Violation[] = [];
-    convergence.checkPlacement(
+    checkPlacement(
       processes.map(({ process }) => process),
+      KEYS,
       violation => violations.push(violation),
     );
     return violations.map(({ kind, what }) => `${kind}: ${what}`);

@@ -47,7 +47,7 @@ export class PackedSortedSet implements SortedSet {
 
   rank(member: Uint8Array): number | undefined {
     const at = this.elements.find(member);
-    return at < 0 ? undefined : this.#positionOf(at);
+    return at < 0 ? undefined : this.#countWhile(other => other < at);
   }
 
   countBelow(score: number, orEqual: boolean): number {
@@ -92,10 +92,6 @@ export class PackedSortedSet implements SortedSet {
       if (held > score || (held === score && Buffer.compare(elements.at(at), member) > 0)) break;
     }
     return at;
-  }
-
-  #positionOf(offset: number): number {
-    return this.#countWhile(at => at < offset);
   }
 
   #countWhile(holds: (at: number) => boolean): number {

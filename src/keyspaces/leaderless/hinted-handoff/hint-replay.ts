@@ -1,4 +1,5 @@
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
+import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import { HintHandoff } from '../../../wire/hint-messages.ts';
 import type { HintBacklog } from '../../engine-stats.ts';
@@ -195,11 +196,6 @@ export class HintReplay {
   }
 
   #windowOf(peer: Peer): Window {
-    let window = this.#windows.get(peer);
-    if (window === undefined) {
-      window = { records: 0, bytes: 0, bytesPerMs: BACKGROUND_BYTES_PER_MS };
-      this.#windows.set(peer, window);
-    }
-    return window;
+    return getOrCreate(this.#windows, peer, () => ({ records: 0, bytes: 0, bytesPerMs: BACKGROUND_BYTES_PER_MS }));
   }
 }

@@ -1,4 +1,5 @@
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
+import { getOrCreate } from '../../../lib/get-or-create.ts';
 import { resolveCount } from '../../../lib/replica-count.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import type { Peer } from '../../../peers/peer.ts';
@@ -378,12 +379,7 @@ export class Hints {
   }
 
   #queueOf(peer: Peer): HintQueue {
-    let queue = this.#queues.get(peer);
-    if (queue === undefined) {
-      queue = new HintQueue();
-      this.#queues.set(peer, queue);
-    }
-    return queue;
+    return getOrCreate(this.#queues, peer, () => new HintQueue());
   }
 
   #hasMemory(moreBytes: number): boolean {

@@ -2,8 +2,7 @@ import type { ClockGuard } from '../../../clock/clock-guard.ts';
 import { clientKeyOf } from '../../../lib/field-key.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import { keyName } from '../../../redis/key-name.ts';
-import type { StoredRecord } from '../../../store/records/record.ts';
-import { isSameDot } from '../../../store/records/record.ts';
+import { isSameDot, type StoredRecord } from '../../../store/records/record.ts';
 import { stampOf, storedVersionOf } from '../../../store/records/versions.ts';
 import type { Keyspace } from './keyspace.ts';
 import { sizeOf } from './slot-pages.ts';
@@ -34,7 +33,8 @@ export class Quarantine {
   /** By database number and `keyName`. */
   readonly #held = new Map<string, QuarantineEntry>();
   #byteLength = 0;
-  #overflowed = 0;
+  /** The number of records rejected because the quarantine was full. */
+  overflowed = 0;
   #nextCheckMs = 0;
 
   constructor(guard: ClockGuard) {
@@ -43,11 +43,6 @@ export class Quarantine {
 
   get size(): number {
     return this.#held.size;
-  }
-
-  /** The number of records rejected because the quarantine was full. */
-  get overflowed(): number {
-    return this.#overflowed;
   }
 
   /** Quarantines the record if its timestamp is too far ahead. @returns whether it is. */
@@ -59,7 +54,7 @@ export class Quarantine {
     const bytes = sizeOf({ key, record });
     const freeBytes = MAX_BYTES - this.#byteLength + (held === undefined ? 0 : sizeOf(held));
     if (bytes > freeBytes || (held === undefined && this.#held.size >= MAX_RECORDS)) {
-      this.#overflowed++;
+      this.overflowed++;
       return true;
     }
     this.#remove(id);

@@ -1,6 +1,5 @@
 import type { ActorIndex } from '../../../clock/actors.ts';
-import type { Stamp } from '../../../clock/hybrid-clock.ts';
-import { NO_STAMP } from '../../../clock/hybrid-clock.ts';
+import { NO_STAMP, type Stamp } from '../../../clock/hybrid-clock.ts';
 import type { SeenFields, SeenVersion } from '../../../store/records/seen-version.ts';
 
 /** Each entry has three numbers: its key, a timestamp, and a payload (actor and tombstone bit, or the expiry time). */

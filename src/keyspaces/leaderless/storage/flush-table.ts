@@ -1,32 +1,20 @@
-import type { Actors } from '../../../clock/actors.ts';
 import type { Dot } from '../../../clock/version-vector.ts';
 import { readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import type { Disk } from '../../../ports/disk.ts';
 import { DiskTable } from '../../../store/disk-tables.ts';
-import { RecordCodec } from '../../../wire/record-codec.ts';
+import type { RecordCodec } from '../../../wire/record-codec.ts';
 
 /**
- * The last flush of each keyspace on disk. It is written together with the removal of the records.
+ * Stores the last flush of a keyspace. It is written together with the removal of the records.
  *
  *     key    table u8 · db u8
  *     value  the flush's dot
  */
-export class FlushTable {
-  readonly #disk: Disk;
-  readonly #codec: RecordCodec;
-  readonly #out = new ByteWriter(256);
-
-  constructor(disk: Disk, actors: Actors) {
-    this.#disk = disk;
-    this.#codec = new RecordCodec(actors);
-  }
-
-  flushed(db: number, { actor, stamp }: Dot): void {
-    this.#out.reset();
-    this.#codec.writeDot(this.#out, actor, stamp);
-    this.#disk.put(Uint8Array.of(DiskTable.flush, db), this.#out.view());
-  }
+export function writeFlush(disk: Disk, codec: RecordCodec, db: number, { actor, stamp }: Dot): void {
+  const out = new ByteWriter(256);
+  codec.writeDot(out, actor, stamp);
+  disk.put(Uint8Array.of(DiskTable.flush, db), out.view());
 }
 
 /** @throws MalformedMessageError */

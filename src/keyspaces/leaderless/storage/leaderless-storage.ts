@@ -2,6 +2,7 @@ import type { Peer } from '../../../peers/peer.ts';
 import type { DiskFailure } from '../../../ports/disk.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import { DiskTable } from '../../../store/disk-tables.ts';
+import { RecordCodec } from '../../../wire/record-codec.ts';
 import type { Completeness, EngineStorage, Recovered, StoragePorts } from '../../engine-storage.ts';
 import { RecordTable, type RecordTableNumber } from '../../record-table.ts';
 import type { OwnershipHandoff } from '../anti-entropy/ownership-handoff.ts';
@@ -9,7 +10,7 @@ import type { Hints } from '../hinted-handoff/hints.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { ConflictTable } from './conflict-table.ts';
-import { FlushTable } from './flush-table.ts';
+import { writeFlush } from './flush-table.ts';
 import { HintTable } from './hint-table.ts';
 import { Recovery } from './recovery.ts';
 
@@ -97,9 +98,9 @@ export class LeaderlessStorage implements EngineStorage {
     for (const keyspace of this.#keyspaces()) {
       if (!keyspace.durability.isOnDisk) continue;
       const tableOf = (table: RecordTableNumber) => new RecordTable(this.#ports.disk, table, keyspace.db, actors);
-      const flushes = new FlushTable(this.#ports.disk, actors);
+      const codec = new RecordCodec(actors);
       keyspace.setJournals(tableOf(DiskTable.record), tableOf(DiskTable.fallbackRecord), flush =>
-        flushes.flushed(keyspace.db, flush),
+        writeFlush(this.#ports.disk, codec, keyspace.db, flush),
       );
     }
   }

@@ -1,4 +1,3 @@
-import type { Actors } from '../../../clock/actors.ts';
 import { MalformedMessageError } from '../../../lib/byte-reader.ts';
 import { isFieldKey } from '../../../lib/field-key.ts';
 import type { Peer } from '../../../peers/peer.ts';
@@ -36,7 +35,6 @@ export class Recovery {
   readonly #peerOf: (name: NodeName) => Peer | undefined;
   readonly #codec: RecordCodec;
   readonly #reader: RecordReader;
-  readonly #actors: Actors;
   readonly #onDamage: () => void;
   readonly #obsolete: ObsoleteSlots[] = [];
   #records = 0;
@@ -55,9 +53,8 @@ export class Recovery {
     this.#context = context;
     this.#hints = hints;
     this.#peerOf = peerOf;
-    this.#actors = context.actors;
-    this.#codec = new RecordCodec(this.#actors);
-    this.#reader = new RecordReader(this.#actors);
+    this.#codec = new RecordCodec(context.actors);
+    this.#reader = new RecordReader(context.actors);
   }
 
   /** @param done gets the reason if the disk could not be read. */
@@ -90,13 +87,13 @@ export class Recovery {
   #deleteObsolete(done: () => void): void {
     const range = this.#obsolete.shift();
     if (range !== undefined) {
-      new RecordTable(this.#disk, range.table, range.db, this.#actors).deleteSlots(range.from, range.to + 1);
+      new RecordTable(this.#disk, range.table, range.db, this.#context.actors).deleteSlots(range.from, range.to + 1);
       return this.#disk.flush(() => this.#deleteObsolete(done));
     }
     for (const { db, durability } of this.#context.keyspaces.values()) {
       if (durability.isOnDisk) continue;
       for (const table of [DiskTable.record, DiskTable.fallbackRecord] as const)
-        new RecordTable(this.#disk, table, db, this.#actors).cleared();
+        new RecordTable(this.#disk, table, db, this.#context.actors).cleared();
     }
     done();
   }
@@ -168,7 +165,7 @@ export class Recovery {
     // This node became an owner of the slot, but stopped before it had moved the fallback record to its own records.
     mergeAcrossLives(keyspace.store, slot, hash, key, record);
     const merged = keyspace.store.read(keyspace.store.find(slot, hash, key));
-    new RecordTable(this.#disk, DiskTable.record, db, this.#actors).recordStored(slot, key, merged);
+    new RecordTable(this.#disk, DiskTable.record, db, this.#context.actors).recordStored(slot, key, merged);
     this.#disk.delete(found.key);
   }
 

@@ -1,12 +1,7 @@
 import { NO_STAMP, type Stamp } from '../../../clock/hybrid-clock.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import { newestStampOf } from '../../../store/records/versions.ts';
-import {
-  type Collected,
-  CollectReply,
-  type CollectRequest,
-  type CollectStep,
-} from '../../../wire/tombstone-messages.ts';
+import { type Collected, CollectReply, type CollectRequest } from '../../../wire/tombstone-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
 import type { DeliveryBarrier } from './delivery-barrier.ts';
@@ -48,13 +43,13 @@ export class CollectingReplica {
         const upToMs = guard.mayDropExpired ? wallMs : 0;
         const held = Uint8Array.from(entries, entry => (holdsTombstone(keyspace, entry, upToMs) ? 1 : 0));
         // Once other replicas have removed the tombstone, an older value must not reappear from this node's disk.
-        return keyspace.durability.whenDurable(() => respond(reply(id, step, lowWatermark, held)));
+        return keyspace.durability.whenDurable(() => respond({ id, step, lowWatermark, held }));
       }
       case 'settle':
         return this.#barrier.raise(settled => {
           if (settled === undefined) return;
           this.#onLowWatermark(settled);
-          respond(reply(id, step, settled, NOTHING));
+          respond({ id, step, lowWatermark: settled, held: NOTHING });
         });
       case 'remove': {
         for (const entry of entries) {
@@ -62,7 +57,7 @@ export class CollectingReplica {
             this.#context.counters.tombstonesCollected++;
           }
         }
-        return respond(reply(id, step, lowWatermark, NOTHING));
+        return respond({ id, step, lowWatermark, held: NOTHING });
       }
     }
   }
@@ -84,7 +79,3 @@ export class CollectingReplica {
 }
 
 const NOTHING = new Uint8Array(0);
-
-function reply(id: number, step: CollectStep, lowWatermark: number, held: Uint8Array): CollectReply {
-  return { id, step, lowWatermark, held };
-}

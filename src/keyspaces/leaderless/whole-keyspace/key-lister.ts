@@ -38,12 +38,9 @@ export class KeyLister {
     this.polls.begin({
       level: keyspace.policy.read,
       send: (peer, id) => {
-        const { epoch, supports, send } = this.#context;
+        const { epoch, supports, send, codec } = this.#context;
         const own = this.#limitOfMember(keyspace, limit);
-        return (
-          supports(peer, 'keys') &&
-          send(peer, this.#context.codec.encode(ListKeys, { id, epoch, db, from, limit: own }))
-        );
+        return supports(peer, 'keys') && send(peer, codec.encode(ListKeys, { id, epoch, db, from, limit: own }));
       },
       localResponse: () => this.#localReply(keyspace, from, this.#limitOfMember(keyspace, limit)),
       shortfall: replies => {
@@ -58,10 +55,8 @@ export class KeyLister {
   onList(from: Peer, { id, epoch, db, from: position, limit }: ListKeys): void {
     const keyspace = this.#context.keyspaces.get(db);
     if (keyspace === undefined || !isOfThisEpoch(this.#context, from, epoch)) return;
-    this.#context.send(
-      from,
-      this.#context.codec.encode(ListedKeys, { id, ...this.#localReply(keyspace, position, limit) }),
-    );
+    const reply = this.#localReply(keyspace, position, limit);
+    this.#context.send(from, this.#context.codec.encode(ListedKeys, { id, ...reply }));
   }
 
   onListed(from: Peer, { id, ...reply }: ListedKeys): void {

@@ -24,7 +24,6 @@ const PEXPIRE = Buffer.from('pexpire');
 const UNDERSCORE = 0x5f;
 const COMMA = 0x2c;
 
-/** Whether the reply is null. */
 export function isNullReply(reply: Buffer): boolean {
   return reply[0] === UNDERSCORE || (reply[0] !== MINUS && reply[1] === MINUS);
 }

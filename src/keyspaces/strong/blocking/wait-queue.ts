@@ -1,6 +1,7 @@
 import type { Awaited } from '../../../commands/core/blocking.ts';
 import type { DatasetKeys } from '../../../commands/core/context.ts';
 import type { ChangeListener, KeyChange } from '../../../data/changes.ts';
+import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import { awaitedBy } from './readiness.ts';
@@ -88,11 +89,7 @@ export class WaitQueue {
    */
   wait(node: Peer, actor: string, clients: readonly BlockedClient[], areAll: boolean): void {
     const nowMs = this.#ports.clock.monotonicMs();
-    let process = this.#processes.get(actor);
-    if (process === undefined) {
-      process = { heardMs: nowMs, clients: new Map() };
-      this.#processes.set(actor, process);
-    }
+    const process = getOrCreate(this.#processes, actor, () => ({ heardMs: nowMs, clients: new Map() }));
     process.heardMs = nowMs;
     const known = process.clients;
     if (areAll) {

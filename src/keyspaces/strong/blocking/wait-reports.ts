@@ -1,30 +1,27 @@
+import type { NodeHost } from '../../engine-host.ts';
+import type { StrongMessage } from '../messages.ts';
 import type { BlockedClient } from './wait-queue.ts';
-
-export interface ReportPorts {
-  /** Runs the action at the end of this event-loop iteration, before messages are sent. */
-  soon(action: () => void): void;
-  wait(clients: readonly BlockedClient[], areAll: boolean): void;
-  leave(ids: readonly number[]): void;
-}
 
 /**
  * Combines what the leader must hear about this node's blocked clients into two messages per event-loop iteration. The
  * leader then goes through the clients of a key once for all of them.
  */
 export class WaitReports {
-  readonly #ports: ReportPorts;
+  readonly #host: NodeHost;
+  readonly #sendToLeader: (message: StrongMessage) => void;
   #waiting: BlockedClient[] = [];
   #left: number[] = [];
   #willSend = false;
 
-  constructor(ports: ReportPorts) {
-    this.#ports = ports;
+  constructor(host: NodeHost, sendToLeader: (message: StrongMessage) => void) {
+    this.#host = host;
+    this.#sendToLeader = sendToLeader;
   }
 
   wait(clients: readonly BlockedClient[], areAll: boolean): void {
     if (areAll) {
       this.#send();
-      this.#ports.wait(clients, true);
+      this.#sendToLeader({ type: 'wait', actor: this.#host.actor, areAll, clients });
     } else {
       this.#waiting.push(...clients);
       this.#sendSoon();
@@ -39,7 +36,7 @@ export class WaitReports {
   #sendSoon(): void {
     if (this.#willSend) return;
     this.#willSend = true;
-    this.#ports.soon(() => {
+    this.#host.soon(() => {
       this.#willSend = false;
       this.#send();
     });
@@ -51,7 +48,8 @@ export class WaitReports {
     const waiting = this.#waiting.filter(({ id }) => !gone.has(id));
     this.#waiting = [];
     this.#left = [];
-    if (left.length > 0) this.#ports.leave(left);
-    if (waiting.length > 0) this.#ports.wait(waiting, false);
+    if (left.length > 0) this.#sendToLeader({ type: 'leave', actor: this.#host.actor, ids: left });
+    if (waiting.length > 0)
+      this.#sendToLeader({ type: 'wait', actor: this.#host.actor, areAll: false, clients: waiting });
   }
 }

@@ -40,7 +40,7 @@ export class Evictor implements Eviction {
   evictedKeys = 0;
   readonly #group: Group;
   readonly #policy: KeyspacePolicy;
-  readonly #host: Pick<NodeHost, 'clock' | 'soon'>;
+  readonly #host: NodeHost;
   readonly #leader: () => Peer | undefined;
   readonly #hand = new ClockHand();
   #isScheduled = false;
@@ -54,12 +54,7 @@ export class Evictor implements Eviction {
   /** Proposals that wait until eviction has caught up, oldest first. */
   readonly #held: (() => void)[] = [];
 
-  constructor(
-    group: Group,
-    policy: KeyspacePolicy,
-    host: Pick<NodeHost, 'clock' | 'soon'>,
-    leader: () => Peer | undefined,
-  ) {
+  constructor(group: Group, policy: KeyspacePolicy, host: NodeHost, leader: () => Peer | undefined) {
     this.#group = group;
     this.#policy = policy;
     this.#host = host;

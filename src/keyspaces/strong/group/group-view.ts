@@ -91,7 +91,7 @@ export class GroupView {
     if (this.#group.failedIndex !== undefined) return this.#pollingLeader !== undefined;
     const [leader] = this.#voters.nodes;
     return this.#group.raft === undefined
-      ? leader !== undefined && this.isReachable(leader)
+      ? leader !== undefined && this.#voters.isReachable(leader)
       : this.#group.leader !== undefined;
   }
 
@@ -126,11 +126,6 @@ export class GroupView {
     return this.#host.peerOf(name) === undefined || this.topology.change?.lost.includes(name) === true;
   }
 
-  isReachable(name: string): boolean {
-    const peer = this.#host.peerOf(name);
-    return peer?.isSelf === true || peer?.reachable === true;
-  }
-
   // For clients and operators
 
   /** Why requests cannot run now, for error replies. */
@@ -143,7 +138,7 @@ export class GroupView {
     const voters = this.#voters.status.members.filter(({ isVoter }) => isVoter);
     if (voters.length === 0)
       return `this node knows no voter of the keyspace: if there is none, run COTERIE GROUPS BOOTSTRAP ${this.#policy.db}`;
-    const reachable = voters.filter(({ id }) => !this.#isLost(id) && this.isReachable(nodeOfActor(id)));
+    const reachable = voters.filter(({ id }) => !this.#isLost(id) && this.#voters.isReachable(nodeOfActor(id)));
     const lost = voters.filter(({ id }) => this.#isLost(id));
     const advice =
       lost.length * 2 < voters.length
@@ -181,7 +176,7 @@ export class GroupView {
     // The voters may have changed since, and any unreachable node could be one: a leader polls all nodes that it
     // reaches.
     return allMembers(this.topology).flatMap(({ name }) =>
-      this.isReachable(name) || this.#isForgotten(name) ? [] : name,
+      this.#voters.isReachable(name) || this.#isForgotten(name) ? [] : name,
     );
   }
 

@@ -1,11 +1,12 @@
 import { nodeOfActor } from '../../../clock/actors.ts';
 import { regionOf, regionsOf } from '../../../lib/region.ts';
-import type { Log } from '../../../ports/log.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import type { MemberId } from '../../../raft/configuration.ts';
-import { GroupMembers, type ProcessFacts } from '../../../raft-host/group-members.ts';
+import { GroupMembers } from '../../../raft-host/group-members.ts';
 import { nextStep, type VoterCandidate, votersWanted } from '../../../raft-host/voters.ts';
 import { allMembers, type Topology } from '../../../topology/topology.ts';
+import type { EngineHost } from '../../engine-host.ts';
+import type { KeyspacePolicy } from '../../policy.ts';
 import type { GroupStatus, MemberStatus, Report, StrongMessage } from '../messages.ts';
 import { compareGenerations, FIRST_GENERATION } from './generation.ts';
 import type { Group } from './group.ts';
@@ -18,8 +19,8 @@ const MAX_UNANSWERED_POLLS = 2;
  * The number of voters in a cluster of this size. An even number tolerates no more failures than the next lower one,
  * but two are better than one: every acknowledged write is then on both nodes.
  */
-export function replicasWanted(replicas: number, members: number): number {
-  const limit = Math.min(replicas, members);
+export function replicasWanted({ replicas }: KeyspacePolicy, members: number): number {
+  const limit = replicas === 'all' ? members : Math.min(replicas, members);
   return limit === 2 ? 2 : votersWanted(limit);
 }
 
@@ -30,15 +31,15 @@ export function replicasWanted(replicas: number, members: number): number {
  */
 export class Voters {
   readonly #group: Group;
-  readonly #replicas: number;
-  readonly #facts: ProcessFacts;
+  readonly #policy: KeyspacePolicy;
+  readonly #host: EngineHost;
   /** What the nodes have reported in `#term`. */
   #members: GroupMembers;
   /** The last term in which this node was the leader. */
   #term = 0;
   readonly #send: (to: NodeName, message: StrongMessage) => void;
-  readonly #transferLeadership: () => boolean;
-  readonly #warn: Log['warn'];
+  /** The voters that `transferLeadership` has sent `TimeoutNow`. */
+  readonly #transferTargets = new Set<MemberId>();
   #leaderRegion = new LeaderRegion();
   /** The values of `leader-region` that this node has last warned of. */
   #warnedOf = '';
@@ -50,22 +51,17 @@ export class Voters {
   /** On the leader: each member's applied index. */
   readonly #applied = new Map<MemberId, number>();
 
-  /** @param transferLeadership starts a leadership transfer, and returns false if no voter can take over. */
   constructor(
     group: Group,
-    replicas: number,
-    facts: ProcessFacts,
+    policy: KeyspacePolicy,
+    host: EngineHost,
     send: (to: NodeName, message: StrongMessage) => void,
-    transferLeadership: () => boolean,
-    warn: Log['warn'],
   ) {
-    this.#warn = warn;
     this.#group = group;
-    this.#replicas = replicas;
-    this.#facts = facts;
-    this.#members = new GroupMembers(this.#facts, group.isDurable);
+    this.#policy = policy;
+    this.#host = host;
+    this.#members = new GroupMembers(host.processes, group.isDurable);
     this.#send = send;
-    this.#transferLeadership = transferLeadership;
   }
 
   /** The nodes of the voters, as far as this node knows; the leader first. */
@@ -117,7 +113,7 @@ export class Voters {
       // A node may have a new member id since this node's last term. With a stale report, that member would count as
       // gone.
       this.#term = raft!.term;
-      this.#members = new GroupMembers(this.#facts, this.#group.isDurable);
+      this.#members = new GroupMembers(this.#host.processes, this.#group.isDurable);
       this.#nextPollMs = nowMs;
       this.#unanswered.clear();
       this.#leaderRegion = new LeaderRegion();
@@ -130,14 +126,36 @@ export class Voters {
     if (names.length > 0) this.#poll(names.filter(name => name !== selfName));
     if (isDue) this.#nextPollMs = nowMs + POLL_MS;
     // On every tick, not only on polls: until a dead voter is replaced, one more failure stops the group.
-    const wantedOf = (members: number): number => replicasWanted(this.#replicas, members);
+    const wantedOf = (members: number): number => replicasWanted(this.#policy, members);
     const electorate = this.#members.voterPool(topology, configuration!, wantedOf);
     const members = configuration!.members();
     const living = electorate.living.filter(({ id, name }) => members.includes(id) || this.#group.canAdd(name));
     const step = nextStep(configuration!, { ...electorate, living });
     if (step === undefined) return this.#moveLeader(living, topology, nowMs);
     // A leader transfers leadership instead of removing itself, which would cost an election timeout.
-    if (step.member !== this.#group.id || !this.#transferLeadership()) this.#group.changeMembers(step);
+    if (step.member !== this.#group.id || !this.transferLeadership()) this.#group.changeMembers(step);
+  }
+
+  /**
+   * Transfers leadership (Ongaro's thesis, §3.10) to the most up-to-date voter, so that clients need not wait for an
+   * election timeout. If it does not take over within one, the next voter is tried.
+   *
+   * @returns whether a transfer is in progress, for which this process should wait a little longer.
+   */
+  transferLeadership(): boolean {
+    const { leads, leader } = this.#group;
+    const tried = this.#transferTargets;
+    // This member's vote may be needed until a new leader is elected.
+    if (!leads) return tried.size > 0 && leader === undefined;
+    const others = this.status.members.filter(({ id, isVoter }) => isVoter && id !== this.#group.id && !tried.has(id));
+    const [next] = others.filter(({ id }) => this.isReachable(nodeOfActor(id))).sort((a, b) => b.applied - a.applied);
+    if (next !== undefined && this.#group.transferLeadership(next.id)) tried.add(next.id);
+    return this.#group.raft?.transferTarget !== undefined;
+  }
+
+  isReachable(name: NodeName): boolean {
+    const peer = this.#host.peerOf(name);
+    return peer?.isSelf === true || peer?.reachable === true;
   }
 
   #moveLeader(living: readonly VoterCandidate[], topology: Topology, nowMs: number): void {
@@ -156,7 +174,8 @@ export class Voters {
     const region = this.#members.leaderRegion(topology);
     const named = region === undefined ? this.#members.reportedLeaderRegions() : [];
     if (named.length > 0 && named.join() !== this.#warnedOf)
-      this.#warn('leader-region is ignored: set it to the same, existing region on every node', {
+      this.#host.log.warn('leader-region is ignored: set it to the same, existing region on every node', {
+        db: this.#policy.db,
         named,
         regions: regionsOf(topology.members),
       });
@@ -174,35 +193,5 @@ export class Voters {
       const commandVersion = this.#group.commandVersionFor(name);
       this.#send(name, { type: 'poll', ...poll, commandVersion, isUnheard: unanswered >= MAX_UNANSWERED_POLLS });
     }
-  }
-}
-
-/**
- * Transfers leadership before this process exits (Ongaro's thesis, §3.10), so that clients need not wait for an
- * election timeout.
- */
-export class LeadershipTransfer {
-  readonly #group: Group;
-  /** The voters that have been sent `TimeoutNow`. */
-  readonly #targets = new Set<MemberId>();
-
-  constructor(group: Group) {
-    this.#group = group;
-  }
-
-  /**
-   * Picks the most up-to-date voter. If it does not take over within an election timeout, the next one is tried.
-   *
-   * @param others the reachable members.
-   * @returns whether this process should wait a little longer.
-   */
-  proceed(others: readonly MemberStatus[]): boolean {
-    const { leads, leader } = this.#group;
-    // This member's vote may be needed until a new leader is elected.
-    if (!leads) return this.#targets.size > 0 && leader === undefined;
-    const voters = others.filter(({ isVoter, id }) => isVoter && !this.#targets.has(id));
-    const [next] = voters.sort((a, b) => b.applied - a.applied);
-    if (next !== undefined && this.#group.transferLeadership(next.id)) this.#targets.add(next.id);
-    return this.#group.raft?.transferTarget !== undefined;
   }
 }

@@ -1,8 +1,7 @@
 import type { Peer } from '../../../peers/peer.ts';
-import type { Clock } from '../../../ports/clock.ts';
 import { extraMs, type Request } from '../../strong-request.ts';
-import type { StrongMessage } from '../messages.ts';
 import type { BatchDone, BatchOutcome } from './batch.ts';
+import type { ShardContext } from './shard-context.ts';
 
 interface InFlight {
   readonly peer: Peer;
@@ -18,25 +17,20 @@ interface InFlight {
  * previous ones. The others are first probed with an empty read.
  */
 export class RemoteVoter {
-  readonly #actor: string;
-  readonly #clock: Clock;
-  readonly #timeoutMs: number;
-  readonly #send: (to: Peer, message: StrongMessage) => boolean;
+  readonly #shard: ShardContext;
   readonly #inFlight = new Map<number, InFlight>();
   /** The voters that served their last request or probe. */
   readonly #serving = new Set<Peer>();
   #lastId = 0;
   #busyUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(actor: string, clock: Clock, timeoutMs: number, send: (to: Peer, message: StrongMessage) => boolean) {
-    this.#actor = actor;
-    this.#clock = clock;
-    this.#timeoutMs = timeoutMs;
-    this.#send = send;
+  constructor(shard: ShardContext) {
+    this.#shard = shard;
   }
 
   /** Forwards the requests to the first voter that is known to serve. @returns false if there is none yet. */
-  run(voters: readonly Peer[], isRead: boolean, requests: readonly Request[], done: BatchDone): boolean {
+  run(isRead: boolean, requests: readonly Request[], done: BatchDone): boolean {
+    const voters = this.#shard.view.reachableOthers();
     if (voters.some(voter => this.#serving.has(voter) && this.#forward(voter, isRead, requests, done))) return true;
     const pending = new Set([...this.#inFlight.values()].map(({ peer }) => peer));
     for (const voter of voters) if (!pending.has(voter)) this.#forward(voter, true, [], () => {});
@@ -44,9 +38,10 @@ export class RemoteVoter {
   }
 
   #forward(peer: Peer, isRead: boolean, requests: readonly Request[], done: BatchDone): boolean {
+    const { host, timeoutMs, send } = this.#shard;
     const id = ++this.#lastId;
-    if (!this.#send(peer, { type: 'run', actor: this.#actor, id, isRead, requests })) return false;
-    const deadlineMs = this.#clock.monotonicMs() + this.#timeoutMs + extraMs(requests);
+    if (!send(peer, { type: 'run', actor: host.actor, id, isRead, requests })) return false;
+    const deadlineMs = host.clock.monotonicMs() + timeoutMs + extraMs(requests);
     this.#inFlight.set(id, { peer, isRead, done, deadlineMs });
     return true;
   }
@@ -65,11 +60,11 @@ export class RemoteVoter {
     this.#fail(pending => pending.peer === peer);
   }
 
-  /** @param areVotersBusy whether they are applying a long entry. That restarts the timeouts, as in `CommandQueue`. */
-  tick(areVotersBusy: boolean): void {
+  /** While the voters apply a long entry, the timeouts restart, as in `CommandQueue`. */
+  tick(): void {
     if (this.#inFlight.size === 0) return;
-    const nowMs = this.#clock.monotonicMs();
-    if (areVotersBusy) this.#busyUntilMs = nowMs + this.#timeoutMs;
+    const nowMs = this.#shard.host.clock.monotonicMs();
+    if (this.#shard.view.isLeaderBusy) this.#busyUntilMs = nowMs + this.#shard.timeoutMs;
     if (nowMs >= this.#busyUntilMs) this.#fail(({ deadlineMs }) => deadlineMs <= nowMs);
   }
 

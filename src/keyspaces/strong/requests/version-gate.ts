@@ -1,17 +1,10 @@
 import { Fifo } from '../../../lib/fifo.ts';
-import type { Clock } from '../../../ports/clock.ts';
+import type { CommandQueue } from './command-queue.ts';
+import { internalRequest } from './internal-request.ts';
+import type { ShardContext } from './shard-context.ts';
 
-export interface VersionGatePorts {
-  readonly clock: Clock;
-  /** How long a request may be held. */
-  readonly timeoutMs: number;
-  /** Whether this node leads, or has heard from a leader, which announces the version. */
-  knowsLeader(): boolean;
-  /** As `VersionNegotiation.canRise`. */
-  canRise(): boolean;
-  /** Proposes an entry without effect. */
-  probe(done: () => void): void;
-}
+/** An entry without effect, which carries the new version. */
+const PROBE = [Buffer.from('ping')];
 
 /**
  * Holds requests that need a higher log version than this node knows, for as long as that is about to change: the node
@@ -19,14 +12,16 @@ export interface VersionGatePorts {
  * none overtakes another.
  */
 export class VersionGate {
-  readonly #ports: VersionGatePorts;
+  readonly #shard: ShardContext;
+  readonly #queue: CommandQueue;
   readonly #held = new Fifo<{ readonly untilMs: number; readonly proceed: (isSettled: boolean) => void }>();
   #isProbing = false;
   /** Whether to raise the version without waiting for a request that needs it. */
   isEager = false;
 
-  constructor(ports: VersionGatePorts) {
-    this.#ports = ports;
+  constructor(shard: ShardContext, queue: CommandQueue) {
+    this.#shard = shard;
+    this.#queue = queue;
   }
 
   get isHolding(): boolean {
@@ -36,23 +31,24 @@ export class VersionGate {
   /** Calls back when the version has settled, or with false when the timeout has passed. */
   whenSettled(proceed: (isSettled: boolean) => void): void {
     if (!this.isHolding && this.#isSettled) return proceed(true);
-    this.#held.put({ untilMs: this.#ports.clock.monotonicMs() + this.#ports.timeoutMs, proceed });
+    this.#held.put({ untilMs: this.#shard.host.clock.monotonicMs() + this.#shard.timeoutMs, proceed });
   }
 
   get #isSettled(): boolean {
-    return this.#ports.knowsLeader() && !this.#ports.canRise();
+    return this.#shard.view.hasHeardLeader && !this.#shard.group.versions.canRise;
   }
 
   tick(): void {
-    if ((this.isHolding || this.isEager) && !this.#isProbing && this.#ports.canRise()) {
+    if ((this.isHolding || this.isEager) && !this.#isProbing && this.#shard.group.versions.canRise) {
       this.#isProbing = true;
-      this.#ports.probe(() => {
+      const probe = internalRequest('write', 0, PROBE, () => {
         this.#isProbing = false;
       });
+      this.#queue.submit(probe);
     }
     if (!this.isHolding) return;
     if (this.#isSettled) this.#release(Number.POSITIVE_INFINITY, true);
-    else this.#release(this.#ports.clock.monotonicMs(), false);
+    else this.#release(this.#shard.host.clock.monotonicMs(), false);
   }
 
   /** Lets all held requests time out now. */

@@ -65,7 +65,6 @@ export interface ModelCommand {
   readonly isRead?: true;
 }
 
-/** An error reply. */
 export class RedisError extends Error {
   override readonly name = 'RedisError';
 }

@@ -1,5 +1,4 @@
-import type { Command, ModelKeys, Reply } from './command.ts';
-import { firstKey, firstTwo, type ModelCommand } from './command.ts';
+import { type Command, firstKey, firstTwo, type ModelCommand, type ModelKeys, type Reply } from './command.ts';
 
 const allButLast = (args: Command): readonly string[] => args.slice(0, -1);
 

@@ -1,5 +1,4 @@
-import type { Command, ModelKeys, Reply } from './command.ts';
-import { firstKey, type ModelCommand, pairsOf } from './command.ts';
+import { type Command, firstKey, type ModelCommand, type ModelKeys, pairsOf, type Reply } from './command.ts';
 
 export const SORTED_SETS: Readonly<Record<string, ModelCommand>> = {
   ZADD: {

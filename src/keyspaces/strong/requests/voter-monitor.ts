@@ -1,20 +1,10 @@
+import type { Group } from '../group/group.ts';
+import type { RemoteVoter } from './remote-voter.ts';
+
 /** Ticks without a response from the local voter before another voter is probed. An election may take this long. */
 const PROBE_AFTER_TICKS = 20;
 /** After an election, another voter may respond this many ticks before the local one. */
 const LEAD_TICKS = 5;
-
-export interface VoterMonitorPorts {
-  /** The local voter's applied index. Undefined while it is applying a long entry. */
-  applied(): number | undefined;
-  /** Starts a linearizable read on the local voter. @returns false if it knows no leader. */
-  readHere(done: (isUpToDate: boolean) => void): boolean;
-  /** Starts a linearizable read on another voter. @returns false if none is reachable. */
-  readElsewhere(done: (isUpToDate: boolean) => void): boolean;
-  /** Fails the reads that wait for the local voter, so that another voter can run them. */
-  failReads(): void;
-  /** Fails the writes that wait for the local voter. */
-  failWrites(): void;
-}
 
 /**
  * Detects that the local voter has fallen behind, so that clients' requests can go to another one.
@@ -26,7 +16,8 @@ export interface VoterMonitorPorts {
  * A pending write may yet be applied, so it is not failed while the voter is still applying entries.
  */
 export class VoterMonitor {
-  readonly #ports: VoterMonitorPorts;
+  readonly #group: Group;
+  readonly #remote: RemoteVoter;
   #isBehind = true;
   #isReadingHere = false;
   #isReadingElsewhere = false;
@@ -37,8 +28,9 @@ export class VoterMonitor {
   #applied: number | undefined;
   #ticksSinceApplied = 0;
 
-  constructor(ports: VoterMonitorPorts) {
-    this.#ports = ports;
+  constructor(group: Group, remote: RemoteVoter) {
+    this.#group = group;
+    this.#remote = remote;
   }
 
   /** Whether requests should go to other voters. A new voter is behind until its first successful probe. */
@@ -52,9 +44,10 @@ export class VoterMonitor {
     this.#restart();
   }
 
-  /** Call this at each tick of the group. @param isAwaited whether requests are waiting for the local voter. */
-  tick(isAwaited: boolean): void {
-    const applied = this.#ports.applied();
+  /** Call this at each tick of the group. */
+  tick(): void {
+    const { isAwaited, isApplying, isAdvancing, raft } = this.#group;
+    const applied = isApplying || isAdvancing ? undefined : raft?.log.applied;
     const isAtWork = applied === undefined || applied !== this.#applied;
     this.#applied = applied;
     this.#ticksSinceApplied = isAtWork ? 0 : this.#ticksSinceApplied + 1;
@@ -62,18 +55,18 @@ export class VoterMonitor {
     if (!this.#isReadingHere) this.#readHere();
     this.#ticks++;
     if (this.#isBehind) {
-      if (this.#ticksSinceApplied >= PROBE_AFTER_TICKS) this.#ports.failWrites();
+      if (this.#ticksSinceApplied >= PROBE_AFTER_TICKS) this.#group.failProposals();
     } else if (this.#otherVoterRespondedAt === undefined) {
       if (this.#ticks >= PROBE_AFTER_TICKS && !this.#isReadingElsewhere) this.#readElsewhere();
     } else if (this.#ticks - this.#otherVoterRespondedAt >= LEAD_TICKS) {
       this.#isBehind = true;
-      this.#ports.failReads();
+      this.#group.failReads();
     }
   }
 
   #readHere(): void {
     this.#isReadingHere = true;
-    const hasBegun = this.#ports.readHere(isUpToDate => {
+    const hasBegun = this.#group.whenUpToDate(isUpToDate => {
       this.#isReadingHere = false;
       if (!isUpToDate) return;
       this.#isBehind = false;
@@ -83,9 +76,9 @@ export class VoterMonitor {
   }
 
   #readElsewhere(): void {
-    this.#isReadingElsewhere = this.#ports.readElsewhere(isUpToDate => {
+    this.#isReadingElsewhere = this.#remote.run(true, [], ({ status }) => {
       this.#isReadingElsewhere = false;
-      if (isUpToDate && this.#ticks >= PROBE_AFTER_TICKS) this.#otherVoterRespondedAt = this.#ticks;
+      if (status === 'applied' && this.#ticks >= PROBE_AFTER_TICKS) this.#otherVoterRespondedAt = this.#ticks;
     });
   }
 
