@@ -35,7 +35,7 @@ export class TestProcess {
     });
     const topology = { epoch, members: replicas.map(replica => ({ name: replica })), departing: [] };
     const cluster = { engines: [engine], topology };
-    this.process = { name, node: { cluster } } as unknown as SimProcess;
+    this.process = { name, node: { cluster, member: { hasLeft: false } } } as unknown as SimProcess;
   }
 
   /** Holds the value, or a tombstone where it is undefined, from now on. */
