@@ -26,7 +26,7 @@ const EXCHANGE_ROUND_TRIPS = 8;
 /** How long a peer is not pulled from after it has sent a delta that this node cannot use. */
 const REFUSAL_MS = 5_000;
 
-/** How long a peer that requests no further part still slows this node's writes, beyond the time of the transfer. */
+/** How long a peer that requests or sends no further part still slows this node's writes, beyond the time of the transfer. */
 const THROTTLE_MS = 1_000;
 
 /** A pull in flight. */
@@ -40,6 +40,13 @@ interface Pull {
   parts: number;
   /** Backpressure: the next part is requested only when the disk has caught up. */
   waitsForDisk: boolean;
+  /**
+   * The limit for this node's own writes meanwhile. Their readers are probably busy with the same delta, and slow only
+   * the node that they fetch from. So all nodes together may write half of what this one fetches.
+   */
+  writeLimit: number;
+  /** Until when that limit applies. */
+  throttlesUntilMs: number;
 }
 
 /** A pull that this node is answering. */
@@ -85,7 +92,7 @@ export class Gossip {
   /** The keys to fetch again in the next pull from a member. */
   readonly #repairs = new Map<Peer, readonly KeyRange[]>();
   readonly #answers = new Map<Peer, Answer>();
-  /** The lowest `writeLimit` of the answers in progress. */
+  /** The lowest `writeLimit` of the pull and the answers in progress. */
   #writeLimit = Number.POSITIVE_INFINITY;
   /** Each member's last known summary vector. */
   readonly #known = new Map<Peer, SummaryVector>();
@@ -203,7 +210,9 @@ export class Gossip {
     const ranges = repairs ?? this.#fetchedRange(peer);
     if (!this.#send(peer, ranges ? { kind: 'pullRanges', id, summary, ranges } : { kind: 'pull', id, summary })) return;
     const delta = new IncomingDelta(this.#keyspace, this.#limits.stagedBytes, repairs !== undefined);
-    this.#pull = { id, from: peer, untilMs: this.#deadlineMs(peer, 0), delta, parts: 0, waitsForDisk: false };
+    const writeLimit = this.#keyspace.writtenBytes + this.#limits.writeAllowanceBytes;
+    const untilMs = this.#deadlineMs(peer, 0);
+    this.#pull = { id, from: peer, untilMs, delta, parts: 0, waitsForDisk: false, writeLimit, throttlesUntilMs: 0 };
   }
 
   /** Pulls from a random one of these members, unless a pull is in flight. */
@@ -289,7 +298,8 @@ export class Gossip {
 
   #updateWriteLimit(): void {
     const nowMs = this.#host.clock.monotonicMs();
-    this.#writeLimit = Number.POSITIVE_INFINITY;
+    const pull = this.#pull;
+    this.#writeLimit = pull !== undefined && nowMs < pull.throttlesUntilMs ? pull.writeLimit : Number.POSITIVE_INFINITY;
     for (const { delta, untilMs } of this.#answers.values())
       if (nowMs < untilMs) this.#writeLimit = Math.min(this.#writeLimit, delta.writeLimit);
   }
@@ -302,6 +312,9 @@ export class Gossip {
     const needsMore = pull.delta.add(part, bytes);
     this.#catchUp.partArrived(from, part.isLast);
     pull.untilMs = this.#deadlineMs(from, part.nextBytes);
+    pull.writeLimit += bytes / (2 * (this.#peers.length + 1));
+    pull.throttlesUntilMs =
+      this.#host.clock.monotonicMs() + THROTTLE_MS + from.roundTripMs + transferMs(part.nextBytes);
     if (needsMore) return this.#requestNextPart(pull);
     // Only now: a timeout discards the staged parts, so the next attempt needs the longer one throughout.
     if (part.isLast) this.#backoffsMs.delete(from);

@@ -148,6 +148,23 @@ describe('A mirror replica that lags a little', () => {
     expect(keysOn('n1') - seen).toBeLessThan(60);
   });
 
+  it.each(['n1 n2', 'n1 n2 n3'])('slows bursts on %s at once, and no node has to catch up', writing => {
+    start();
+    nodes.areSlow = true;
+    const writers = writing.split(' ').flatMap(name => [new Client(nodes, name), new Client(nodes, name)]);
+    for (const writer of writers) writer.call('SELECT 2');
+    let sent = 0;
+    for (let turn = 0; turn < 1_000; turn++) {
+      for (const writer of writers) {
+        expect(writer.received()).toMatch(/^(\+OK)?$/);
+        if (!writer.session.isWaiting) writer.send(`SET k${sent++} ${VALUE}`);
+      }
+      nodes.advance(20);
+      expect(['n1', 'n2', 'n3'].filter(name => !isComplete(name))).toEqual([]);
+    }
+    expect(sent).toBeGreaterThan(500);
+  });
+
   it('does not slow the writer once it stops fetching', () => {
     start();
     nodes.areSlow = true;
