@@ -9,4 +9,10 @@ export class Failure extends Error {
     this.status = status;
     this.lines = lines;
   }
+
+  /** Keeps the error that this failure reports, for `isInterruption`. */
+  causedBy(cause: unknown): this {
+    this.cause = cause;
+    return this;
+  }
 }

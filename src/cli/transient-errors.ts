@@ -1,3 +1,4 @@
+import { Failure } from './failure.ts';
 import type { Reply } from './resp-client.ts';
 
 /**
@@ -26,4 +27,15 @@ export function errorCodeOf(reply: Reply<unknown>): string | undefined {
 /** Undefined for a permanent error, and for a reply that is no error. */
 export function transientKindOf(reply: Reply<unknown>): TransientKind | undefined {
   return KINDS.get(errorCodeOf(reply));
+}
+
+/** The node in this process has closed a `LocalConnection`, as it does when it is cut off. */
+export class ConnectionClosed extends Failure {}
+
+/** Whether an election or a partition has caused the failure. */
+export function isInterruption(error: unknown): error is Failure {
+  if (!(error instanceof Failure)) return false;
+  const kind = error.cause instanceof Error ? transientKindOf(error.cause) : undefined;
+  if (kind === 'unavailable' || kind === 'indeterminate') return true;
+  return error instanceof ConnectionClosed || isInterruption(error.cause);
 }

@@ -118,6 +118,11 @@ describe('The first start of coterie server', () => {
     expect(await run(port, 'DBSIZE', 'SET k v')).toEqual([2000, expect.stringMatching(/^-OOM/)]);
   });
 
+  it('does not start over after a permanent error whose text has the code of a transient one', SLOW, async () => {
+    const failed = new ServerProcess(dirWith(aofOf('UNAVAILABLE k')), await freePort(), ...AOF);
+    expect([(await failed.ended).status, failed.stderr]).toEqual([1, expect.stringContaining('unknown command')]);
+  });
+
   it('stops at a corrupt file, and starts empty only if told to', SLOW, async () => {
     const dir = dirWith(Buffer.concat([aofOf(...Array(1500).fill('INCR n')), Buffer.from('garbage'), aofOf('INCR n')]));
     const port = await freePort();

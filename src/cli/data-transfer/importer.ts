@@ -2,6 +2,7 @@ import { BrokenCollectionError } from '../../io/backup/stored-collection.ts';
 import { isFieldKey } from '../../lib/field-key.ts';
 import { MAX_KEY_BYTES } from '../../redis/key-name.ts';
 import { Failure } from '../failure.ts';
+import { isInterruption } from '../transient-errors.ts';
 import type { Unsupported } from './imported-value.ts';
 import { KeyOrigins } from './key-origins.ts';
 import { Omissions } from './omissions.ts';
@@ -40,6 +41,8 @@ export class Importer {
   hasAllKeys = true;
   /** The source databases that have keys, but are not mapped. */
   readonly omittedDatabases = new Set<number>();
+  /** Set if a function library was omitted only because of an election or a partition. */
+  interruption: Failure | undefined;
 
   /** @param mapExpiry changes each expiry time, in Unix milliseconds. */
   constructor(target: RestoreTarget, databases: ReadonlyMap<number, number>, mapExpiry = (atMs: number) => atMs) {
@@ -100,6 +103,7 @@ export class Importer {
         await this.#target.request(['FUNCTION', 'LOAD', 'REPLACE', source]);
       } catch (error) {
         if (!(error instanceof Failure)) throw error;
+        if (isInterruption(error)) this.interruption = error;
         this.omit(`function libraries (${error.message})`, source);
       }
     }

@@ -88,6 +88,7 @@ export async function loadFiles(
         stream.destroy();
       }
     }
+    if (importer.interruption !== undefined) throw importer.interruption;
     const hasFields = [importer, ...replays].some(({ hasFieldExpiries }) => hasFieldExpiries);
     if (files.isAppendOnly) await restoreAllExpiries(connection, target, hasFields);
     const { omissions, omittedDatabases } = importer;
@@ -121,7 +122,7 @@ async function restoreAllExpiries(
       if (hasFields) await restoreFieldExpiries(send);
     }
   } catch (error) {
-    throw new Failure(1, `cannot set the expiry times: ${(error as Error).message}`);
+    throw new Failure(1, `cannot set the expiry times: ${(error as Error).message}`).causedBy(error);
   }
 }
 

@@ -1,8 +1,8 @@
 import RedisParser from 'redis-parser';
 import type { LoaderSession } from '../../io/loader-session.ts';
 import type { RunningNode } from '../../io/run-node.ts';
-import { Failure } from '../failure.ts';
 import type { Connection, Reply, Request } from '../resp-client.ts';
+import { ConnectionClosed } from '../transient-errors.ts';
 
 /** Limited so that the node keeps responding to its peers. */
 const MAX_COMMANDS_PER_ITERATION = 1_000;
@@ -42,7 +42,7 @@ export class LocalConnection<Text extends string | Buffer> implements Connection
     return new LocalConnection(node, true, signal);
   }
 
-  /** @throws Failure if the connection is closed. */
+  /** @throws ConnectionClosed */
   send(requests: readonly Request[]): Promise<readonly Reply<Text>[]> {
     const result = Promise.withResolvers<readonly Reply<Text>[]>();
     this.#pending = { requests, started: 0, replies: [], result };
@@ -69,7 +69,7 @@ export class LocalConnection<Text extends string | Buffer> implements Connection
     const { session } = this.#session;
     if (this.#isClosed || session.isClosed || session.connection.isClosing) {
       this.#pending = undefined;
-      return pending.result.reject(new Failure(1, 'the connection to the node was closed'));
+      return pending.result.reject(new ConnectionClosed(1, 'the connection to the node was closed'));
     }
     session.resume();
     const end = Math.min(pending.requests.length, pending.started + MAX_COMMANDS_PER_ITERATION);

@@ -191,7 +191,7 @@ export class RestoreTarget {
       const errors = replies.filter(reply => reply instanceof Error);
       if (errors.length === 0) return;
       const final = errors.find(error => !isRetryable(error)) ?? (tries === MAX_TRIES && errors[0]);
-      if (final) throw new Failure(1, `${this.#endpoint} replied ${final.message}`);
+      if (final) throw new Failure(1, `${this.#endpoint} replied ${final.message}`).causedBy(final);
       left = left.filter((_, i) => replies[i] instanceof Error);
       await wait(RETRY_MS);
     }
@@ -201,7 +201,7 @@ export class RestoreTarget {
 function requestsOver(connection: Connection, name: string): SendRequests {
   return requests =>
     connection.send(requests, TIMEOUT_MS).catch((error: Error) => {
-      throw new Failure(1, `${name} stopped responding: ${error.message}`);
+      throw new Failure(1, `${name} stopped responding: ${error.message}`).causedBy(error);
     });
 }
 

@@ -7,13 +7,12 @@ import type { DatasetOffer } from '../../membership/bootstrap/initial-dataset.ts
 import type { Log } from '../../ports/log.ts';
 import { type DataFiles, loadFiles } from '../data-transfer/load-files.ts';
 import { Failure } from '../failure.ts';
+import { isInterruption } from '../transient-errors.ts';
 import { digestOf, findRedisFiles, fingerprintOf } from './redis-files.ts';
 import { readServerState, type ServerState, siblingWith, writeServerState } from './server-state.ts';
 
 const POLL_MS = 20;
 const RETRY_MS = 1_000;
-/** The errors of a load that an election or a partition has interrupted. */
-const INTERRUPTED = /\b(?:UNAVAILABLE|INDETERMINATE)\b|the connection to the node was closed/;
 const NO_FILES: DataFiles = { paths: [], isAppendOnly: false, allowsTruncation: false };
 const REMEDY =
   'the files are unchanged. Correct this and start again, or start empty with load-redis-files no and use coterie import';
@@ -110,9 +109,8 @@ export class FirstLoad {
       try {
         return await this.#load(node, signal);
       } catch (error) {
-        const reason = error instanceof Failure ? error.lines.join('; ') : '';
-        if (signal.aborted || !INTERRUPTED.test(reason)) throw error;
-        this.#log.warn('the load of the files of Redis was interrupted, and starts over', { reason });
+        if (signal.aborted || !isInterruption(error)) throw error;
+        this.#log.warn('the load of the files of Redis was interrupted, and starts over', { reason: error.message });
         await sleep(RETRY_MS, undefined, { signal });
       }
     }

@@ -82,7 +82,7 @@ export class CommandReplay {
     // The error for an unknown command quotes its arguments, which are user data.
     const error = failed.error.message.replace(/, with args beginning with.*/s, '');
     const advice = error.includes(' MiB') ? '; if Redis no longer has that value, run BGREWRITEAOF there first' : '';
-    throw new Failure(1, `${this.#path}: ${name} at byte ${offset} failed: ${error}${advice}`);
+    throw new Failure(1, `${this.#path}: ${name} at byte ${offset} failed: ${error}${advice}`).causedBy(failed.error);
   }
 
   /** @returns the first error, with its request if it has one. */
