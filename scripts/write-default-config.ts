@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
-import { defaultFile } from '../src/config/default-file.ts';
-import { withDirectiveTable } from '../src/config/redis/directive-docs.ts';
+import { defaultFile } from './default-file.ts';
+import { withDirectiveTable } from './directive-docs.ts';
 
 // Run by `npm run config:write`. Tests fail if these files are not up to date.
 writeFileSync(new URL('../config/coterie.yaml', import.meta.url), defaultFile());

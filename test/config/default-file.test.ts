@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { defaultFile } from '../../src/config/default-file.ts';
+import { defaultFile } from '../../scripts/default-file.ts';
 import { parseConfig } from '../../src/config/parse-config.ts';
 import { configSchema, SECTIONS } from '../../src/config/schema.ts';
 

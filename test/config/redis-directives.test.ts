@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { withDirectiveTable } from '../../scripts/directive-docs.ts';
 import { type Config, ConfigError } from '../../src/config/config.ts';
 import { parseConfig } from '../../src/config/parse-config.ts';
-import { withDirectiveTable } from '../../src/config/redis/directive-docs.ts';
 import { parseDirectives, parseServerArguments } from '../../src/config/redis/directive-syntax.ts';
 import { TRANSLATED, UNSUPPORTED, WITHOUT_EFFECT } from '../../src/config/redis/directives.ts';
 import { type ServerHost, serverConfig } from '../../src/config/redis/server-config.ts';

@@ -41,18 +41,13 @@ export const LAYERS: Readonly<Record<string, number>> = {
 /** Folders that may do I/O: sockets, files, timers, the clock, the environment. */
 const SHELLS: readonly string[] = ['package', 'io', 'cli', 'main.ts', 'server-main.ts'];
 
-/**
- * Entry points: the command line, the package's exports, what `scripts/write-default-config.ts` calls, and worker
- * threads.
- */
+/** Entry points: the command line, the package's exports, and worker threads. */
 export const ENTRIES: readonly string[] = [
   'main.ts',
   'server-main.ts',
   'index.ts',
-  'config/redis/directive-docs.ts',
   'cli/simulate-worker.ts',
   'sim/index.ts',
-  'config/default-file.ts',
   'io/disk/file-sync-worker.ts',
   'io/disk/level-probe.ts',
   'io/disk/level-worker.ts',

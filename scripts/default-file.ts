@@ -1,7 +1,7 @@
 import type { z } from 'zod';
-import { keyspaceSchema } from './keyspace.ts';
-import { DEFAULT_KEYSPACES, SECTIONS } from './schema.ts';
-import { type Setting, settings } from './setting.ts';
+import { keyspaceSchema } from '../src/config/keyspace.ts';
+import { DEFAULT_KEYSPACES, SECTIONS } from '../src/config/schema.ts';
+import { type Setting, settings } from '../src/config/setting.ts';
 
 const WIDTH = 110;
 
