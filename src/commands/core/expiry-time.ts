@@ -1,5 +1,21 @@
 import { MINUS } from '../../resp/ascii.ts';
 import { MIN_INT64 } from '../../resp/int64.ts';
+
+export interface TimeUnit {
+  readonly unitMs: 1 | 1000;
+  readonly isRelative: boolean;
+}
+
+/** The ways to give a time, by the name of their option in `SET`. */
+export const TIME_UNITS = {
+  ex: { unitMs: 1000, isRelative: true },
+  px: { unitMs: 1, isRelative: true },
+  exat: { unitMs: 1000, isRelative: false },
+  pxat: { unitMs: 1, isRelative: false },
+} as const satisfies Record<string, TimeUnit>;
+
+export const TIME_OPTIONS = ['ex', 'px', 'exat', 'pxat'] as const;
+
 /** Returned by `expiryAtMs` for a time beyond the range. */
 export const OUT_OF_RANGE = -1;
 

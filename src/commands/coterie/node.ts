@@ -2,6 +2,7 @@ import { isKeyword, parseName } from '../core/arguments.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
 import { echo, SYNTAX_ERROR } from '../core/errors.ts';
+import { replyOutcome } from '../core/replies.ts';
 import type { ClusterPort } from '../server-ports/cluster.ts';
 import { COTERIE_ADMIN_DEFAULTS } from './coterie-command.ts';
 import { injectFault } from './fault-injection.ts';
@@ -37,7 +38,5 @@ function changeRing(
   if (named !== undefined && !names.includes(name))
     return reply.errorBytes(`ERR unknown node '${echo(named)}': the members are ${names.join(', ')}`);
   const fill = server.deferReply(connection);
-  server[change](name, error => {
-    fill(later => (error === undefined ? later.ok() : later.error(`ERR ${error}`)));
-  });
+  server[change](name, error => fill(later => replyOutcome(later, error && `ERR ${error}`)));
 }

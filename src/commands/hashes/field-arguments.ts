@@ -1,3 +1,4 @@
+import { TIME_OPTIONS, TIME_UNITS, type TimeUnit } from '../core/expiry-time.ts';
 // The arguments of the commands that take `FIELDS numfields field…`. The error texts are those of Redis 8.8.
 
 import { MAX_FIELD_EXPIRY_MS } from '../../rdb/expiring-hashes.ts';
@@ -12,19 +13,6 @@ export interface FieldList {
   readonly count: number;
 }
 
-export interface TimeUnit {
-  readonly unitMs: 1 | 1000;
-  readonly isRelative: boolean;
-}
-
-export const TIME_UNITS = {
-  ex: { unitMs: 1000, isRelative: true },
-  px: { unitMs: 1, isRelative: true },
-  exat: { unitMs: 1000, isRelative: false },
-  pxat: { unitMs: 1, isRelative: false },
-} as const satisfies Record<string, TimeUnit>;
-
-const TIME_OPTIONS = ['ex', 'px', 'exat', 'pxat'] as const;
 const CONDITIONS = ['nx', 'xx', 'gt', 'lt'] as const;
 
 export type ExpireCondition = (typeof CONDITIONS)[number];

@@ -2,6 +2,7 @@ import { NEVER } from '../../store/records/record.ts';
 import { isExpiring } from '../core/collections.ts';
 import { type DatasetCommand, FIRST_ARGUMENT } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
+import { TIME_UNITS, type TimeUnit } from '../core/expiry-time.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import {
   type ExpireCondition,
@@ -9,8 +10,6 @@ import {
   parseExpireOptions,
   parseFieldExpiry,
   parseOnlyFields,
-  TIME_UNITS,
-  type TimeUnit,
 } from './field-arguments.ts';
 
 /** The first log version in which hash fields can expire. */

@@ -13,28 +13,13 @@ const FIELDS_DEFAULTS = {
   keyFlags: ['RO', 'access'],
 } as const;
 
-const HGETALL: DatasetCommand = {
-  ...FIELDS_DEFAULTS,
-  name: 'hgetall',
-  summary: 'Read a whole hash',
-  run: context => replyFields(context, { fields: true, values: true }),
-};
+type Parts = Record<'fields' | 'values', boolean>;
 
-const HKEYS: DatasetCommand = {
-  ...FIELDS_DEFAULTS,
-  name: 'hkeys',
-  summary: 'List the field names of a hash',
-  run: context => replyFields(context, { fields: true, values: false }),
-};
+function readCommand(name: string, parts: Parts, summary: string): DatasetCommand {
+  return { ...FIELDS_DEFAULTS, name, summary, run: context => replyFields(context, parts) };
+}
 
-const HVALS: DatasetCommand = {
-  ...FIELDS_DEFAULTS,
-  name: 'hvals',
-  summary: 'List the values of a hash',
-  run: context => replyFields(context, { fields: false, values: true }),
-};
-
-function replyFields({ args, keys, reply }: DatasetContext, parts: Record<'fields' | 'values', boolean>): void {
+function replyFields({ args, keys, reply }: DatasetContext, parts: Parts): void {
   const hash = keys.openHash(args[1]!);
   if (parts.fields && parts.values) reply.map(liveSize(hash));
   else reply.array(liveSize(hash));
@@ -90,4 +75,10 @@ const HSCAN: DatasetCommand = {
     ),
 };
 
-export const HGETALL_HSCAN_COMMANDS: readonly DatasetCommand[] = [HGETALL, HKEYS, HVALS, HRANDFIELD, HSCAN];
+export const HGETALL_HSCAN_COMMANDS: readonly DatasetCommand[] = [
+  readCommand('hgetall', { fields: true, values: true }, 'Read a whole hash'),
+  readCommand('hkeys', { fields: true, values: false }, 'List the field names of a hash'),
+  readCommand('hvals', { fields: false, values: true }, 'List the values of a hash'),
+  HRANDFIELD,
+  HSCAN,
+];

@@ -4,7 +4,14 @@ import { isKeyword, parseInteger } from '../core/arguments.ts';
 import { FIRST_ARGUMENT, type KeyCommand } from '../core/command.ts';
 import type { KeyCommandContext } from '../core/context.ts';
 import { echo, NOT_AN_INTEGER } from '../core/errors.ts';
-import { expiryAtMs, invalidExpireTime, OUT_OF_RANGE, underflowsInt64 } from '../core/expiry-time.ts';
+import {
+  expiryAtMs,
+  invalidExpireTime,
+  OUT_OF_RANGE,
+  TIME_UNITS,
+  type TimeUnit,
+  underflowsInt64,
+} from '../core/expiry-time.ts';
 import { replyApplied } from '../core/replies.ts';
 
 /** The replies of TTL and PTTL for an absent key, and for a key without expiry. */
@@ -12,92 +19,39 @@ const NO_KEY = -2;
 const NO_EXPIRY = -1;
 
 const EXPIRY_DEFAULTS = { scope: 'keys', keys: FIRST_ARGUMENT, group: 'generic' } as const;
-const QUERY_DEFAULTS = {
-  ...EXPIRY_DEFAULTS,
-  arity: 2,
-  flags: ['readonly', 'fast'],
-  keyFlags: ['RO', 'access'],
-} as const;
-const SETS = { ...EXPIRY_DEFAULTS, arity: -3, flags: ['write', 'fast'], keyFlags: ['RW', 'update'] } as const;
-
-const TTL: KeyCommand = {
-  ...QUERY_DEFAULTS,
-  name: 'ttl',
-  usage: 'key',
-  summary: "Return a key's remaining TTL in seconds",
-  run: context => replyTimeToLive(context, toSeconds),
-};
-
-const PTTL: KeyCommand = {
-  ...QUERY_DEFAULTS,
-  name: 'pttl',
-  usage: 'key',
-  summary: "Return a key's remaining TTL in milliseconds",
-  run: context => replyTimeToLive(context, leftMs => leftMs),
-};
-
-const EXPIRETIME: KeyCommand = {
-  ...QUERY_DEFAULTS,
-  name: 'expiretime',
-  usage: 'key',
-  summary: "Return a key's expiry time in Unix seconds",
-  run: context => replyExpiry(context, toSeconds),
-};
-
-const PEXPIRETIME: KeyCommand = {
-  ...QUERY_DEFAULTS,
-  name: 'pexpiretime',
-  usage: 'key',
-  summary: "Return a key's expiry time in Unix milliseconds",
-  run: context => replyExpiry(context, atMs => atMs),
-};
+const WRITE_DEFAULTS = { ...EXPIRY_DEFAULTS, arity: -3, flags: ['write', 'fast'], keyFlags: ['RW', 'update'] } as const;
 
 /** Rounded as in Redis. */
 const toSeconds = (ms: number): number => Math.floor((ms + 500) / 1000);
 
-function replyTimeToLive(context: KeyCommandContext, inUnit: (leftMs: number) => number): void {
-  replyExpiry(context, atMs => inUnit(Math.max(0, Math.floor(atMs - context.server.wallMs()))));
+function ttlCommand(name: string, { unitMs, isRelative }: TimeUnit, summary: string): KeyCommand {
+  return {
+    ...EXPIRY_DEFAULTS,
+    name,
+    usage: 'key',
+    arity: 2,
+    flags: ['readonly', 'fast'],
+    keyFlags: ['RO', 'access'],
+    summary,
+    run: ({ args, keys, server }) =>
+      keys.read(args[1]!, 'key', (reply, found) => {
+        if (found === undefined) return reply.integer(NO_KEY);
+        if (found.expiryAtMs === NEVER) return reply.integer(NO_EXPIRY);
+        const ms = isRelative ? Math.max(0, Math.floor(found.expiryAtMs - server.wallMs())) : found.expiryAtMs;
+        reply.integer(unitMs === 1 ? ms : toSeconds(ms));
+      }),
+  };
 }
 
-function replyExpiry({ args, keys }: KeyCommandContext, show: (atMs: number) => number): void {
-  keys.read(args[1]!, 'key', (reply, found) => {
-    if (found === undefined) reply.integer(NO_KEY);
-    else if (found.expiryAtMs === NEVER) reply.integer(NO_EXPIRY);
-    else reply.integer(show(found.expiryAtMs));
-  });
+function expireCommand(name: string, { unitMs, isRelative }: TimeUnit, time: string, summary: string): KeyCommand {
+  return {
+    ...WRITE_DEFAULTS,
+    name,
+    usage: `key ${time} [NX|XX|GT|LT]`,
+    summary,
+    run: context => expire(context, name, unitMs, isRelative ? context.server.wallMs() : 0),
+  };
 }
-
-const EXPIRE: KeyCommand = {
-  ...SETS,
-  name: 'expire',
-  usage: 'key seconds [NX|XX|GT|LT]',
-  summary: 'Expire a key after a number of seconds',
-  run: context => expire(context, 'expire', 1000, context.server.wallMs()),
-};
-
-const PEXPIRE: KeyCommand = {
-  ...SETS,
-  name: 'pexpire',
-  usage: 'key milliseconds [NX|XX|GT|LT]',
-  summary: 'Expire a key after a number of milliseconds',
-  run: context => expire(context, 'pexpire', 1, context.server.wallMs()),
-};
-
-const EXPIREAT: KeyCommand = {
-  ...SETS,
-  name: 'expireat',
-  usage: 'key unix-time-seconds [NX|XX|GT|LT]',
-  summary: 'Expire a key at a Unix time in seconds',
-  run: context => expire(context, 'expireat', 1000, 0),
-};
-
-const PEXPIREAT: KeyCommand = {
-  ...SETS,
-  name: 'pexpireat',
-  usage: 'key unix-time-milliseconds [NX|XX|GT|LT]',
-  summary: 'Expire a key at a Unix time in milliseconds',
-  run: context => expire(context, 'pexpireat', 1, 0),
-};
 
 /**
  * A time in the past is stored like any other: the expired record is a tombstone, so the key is gone at once. The reply
@@ -138,7 +92,7 @@ function parseExpireCondition(args: readonly Buffer[]): ExpireCondition | { read
 }
 
 const PERSIST: KeyCommand = {
-  ...SETS,
+  ...WRITE_DEFAULTS,
   name: 'persist',
   usage: 'key',
   arity: 2,
@@ -146,14 +100,16 @@ const PERSIST: KeyCommand = {
   run: ({ args, keys }) => keys.write(args[1]!, { kind: 'expire', atMs: NEVER, condition: 'expiring' }, replyApplied),
 };
 
+const { ex, px, exat, pxat } = TIME_UNITS;
+
 export const EXPIRE_COMMANDS: readonly KeyCommand[] = [
-  TTL,
-  PTTL,
-  EXPIRETIME,
-  PEXPIRETIME,
-  EXPIRE,
-  PEXPIRE,
-  EXPIREAT,
-  PEXPIREAT,
+  ttlCommand('ttl', ex, "Return a key's remaining TTL in seconds"),
+  ttlCommand('pttl', px, "Return a key's remaining TTL in milliseconds"),
+  ttlCommand('expiretime', exat, "Return a key's expiry time in Unix seconds"),
+  ttlCommand('pexpiretime', pxat, "Return a key's expiry time in Unix milliseconds"),
+  expireCommand('expire', ex, 'seconds', 'Expire a key after a number of seconds'),
+  expireCommand('pexpire', px, 'milliseconds', 'Expire a key after a number of milliseconds'),
+  expireCommand('expireat', exat, 'unix-time-seconds', 'Expire a key at a Unix time in seconds'),
+  expireCommand('pexpireat', pxat, 'unix-time-milliseconds', 'Expire a key at a Unix time in milliseconds'),
   PERSIST,
 ];

@@ -32,13 +32,9 @@ const RENAME: DatasetCommand = {
 };
 
 const RENAMENX: DatasetCommand = {
-  ...TWO_KEY_DEFAULTS,
+  ...RENAME,
   name: 'renamenx',
-  crdt: true,
-  usage: 'key newkey',
-  arity: 3,
   flags: ['write', 'fast'],
-  keyFlags: ['RW', 'access', 'delete'],
   laterKeyFlags: ['OW', 'insert'],
   summary: 'Rename a key unless the destination exists',
   run({ args, keys, reply }) {

@@ -1,44 +1,34 @@
-import { awaitElements, type Blocking, lastTimeoutMsOf, timeoutMsOf } from '../core/blocking.ts';
+import { awaitElements, lastTimeoutMsOf, timeoutMsOf } from '../core/blocking.ts';
 import { ALL_BUT_LAST, type DatasetCommand, NO_KEYS } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { findFirst, parseMultiplePop } from '../core/multiple-pop.ts';
-import { type End, endOf, LIST_DEFAULTS, pop } from './list-command.ts';
+import { type End, endOf, LIST_DEFAULTS, POPPED, pop } from './list-command.ts';
 import { MOVE_DEFAULTS, moveElement } from './lmove.ts';
 import { popFromFirst } from './lpop.ts';
 
-const POP_DEFAULTS = {
-  ...LIST_DEFAULTS,
-  usage: 'key... timeout',
-  arity: -3,
-  flags: ['write', 'blocking'],
-  formerly: { isNoScript: true },
-  keys: ALL_BUT_LAST,
-  keyFlags: ['RW', 'access', 'delete'],
-} as const;
+// These handlers never block. `keyspaces/strong/blocking/undoable-pops.ts` describes the life cycle of a blocking pop.
 
-const BLPOP: DatasetCommand = {
-  ...POP_DEFAULTS,
-  name: 'blpop',
-  event: 'lpop',
-  summary: 'Pop the head of the first non-empty list, blocking while all are empty',
-  blocking: blockingPop('LPUSH'),
-  run: context => popOne(context, 'left'),
-};
+/** The command that returns popped elements to their end of the list. */
+const PUSH_BACK = { left: 'LPUSH', right: 'RPUSH' } as const;
 
-const BRPOP: DatasetCommand = {
-  ...POP_DEFAULTS,
-  name: 'brpop',
-  event: 'rpop',
-  summary: 'Pop the tail of the first non-empty list, blocking while all are empty',
-  blocking: blockingPop('RPUSH'),
-  run: context => popOne(context, 'right'),
-};
-
-function blockingPop(push: string): Blocking {
+function popCommand(name: string, end: End, summary: string): DatasetCommand {
   return {
-    timeoutMsOf: lastTimeoutMsOf,
-    awaited: args => awaitElements('list', args.slice(1, -1)),
-    undo: (_, taken) => [Buffer.from(push), ...taken],
+    ...LIST_DEFAULTS,
+    name,
+    event: POPPED[end],
+    usage: 'key... timeout',
+    arity: -3,
+    flags: ['write', 'blocking'],
+    formerly: { isNoScript: true },
+    keys: ALL_BUT_LAST,
+    keyFlags: ['RW', 'access', 'delete'],
+    summary,
+    blocking: {
+      timeoutMsOf: lastTimeoutMsOf,
+      awaited: args => awaitElements('list', args.slice(1, -1)),
+      undo: (_, taken) => [Buffer.from(PUSH_BACK[end]), ...taken],
+    },
+    run: context => popOne(context, end),
   };
 }
 
@@ -71,7 +61,7 @@ const BLMPOP: DatasetCommand = {
     timeoutMsOf: args => timeoutMsOf(args[1]!),
     awaited: args => awaitElements('list', parseMultiplePop(args, 2, endOf).names),
     undo(args, [key, ...elements]) {
-      const push = parseMultiplePop(args, 2, endOf).end === 'left' ? 'LPUSH' : 'RPUSH';
+      const push = PUSH_BACK[parseMultiplePop(args, 2, endOf).end];
       return [Buffer.from(push), key!, ...elements.toReversed()];
     },
   },
@@ -124,4 +114,10 @@ const BRPOPLPUSH: DatasetCommand = {
   },
 };
 
-export const BLPOP_COMMANDS: readonly DatasetCommand[] = [BLPOP, BRPOP, BLMPOP, BLMOVE, BRPOPLPUSH];
+export const BLPOP_COMMANDS: readonly DatasetCommand[] = [
+  popCommand('blpop', 'left', 'Pop the head of the first non-empty list, blocking while all are empty'),
+  popCommand('brpop', 'right', 'Pop the tail of the first non-empty list, blocking while all are empty'),
+  BLMPOP,
+  BLMOVE,
+  BRPOPLPUSH,
+];

@@ -7,27 +7,18 @@ import { findFirst, type MultiplePop, parseMultiplePop } from '../core/multiple-
 import { removePositions } from '../core/time-slicing.ts';
 import { type End, endOf, LIST_DEFAULTS, POPPED, pop } from './list-command.ts';
 
-const POP_DEFAULTS = {
-  ...LIST_DEFAULTS,
-  usage: 'key [count]',
-  arity: -2,
-  flags: ['write', 'fast'],
-  keyFlags: ['RW', 'access', 'delete'],
-} as const;
-
-const LPOP: DatasetCommand = {
-  ...POP_DEFAULTS,
-  name: 'lpop',
-  summary: 'Pop elements from the head of a list',
-  run: context => popFromKey(context, 'lpop', 'left'),
-};
-
-const RPOP: DatasetCommand = {
-  ...POP_DEFAULTS,
-  name: 'rpop',
-  summary: 'Pop elements from the tail of a list',
-  run: context => popFromKey(context, 'rpop', 'right'),
-};
+function popCommand(name: string, end: End, summary: string): DatasetCommand {
+  return {
+    ...LIST_DEFAULTS,
+    name,
+    usage: 'key [count]',
+    arity: -2,
+    flags: ['write', 'fast'],
+    keyFlags: ['RW', 'access', 'delete'],
+    summary,
+    run: context => popFromKey(context, name, end),
+  };
+}
 
 function popFromKey(context: DatasetContext, name: string, end: End): void {
   const { args, keys, reply } = context;
@@ -85,4 +76,8 @@ export function popFromFirst(context: DatasetContext, { names, end, count }: Mul
   findFirst(context, names, key => keys.openList(key), found);
 }
 
-export const LPOP_COMMANDS: readonly DatasetCommand[] = [LPOP, RPOP, LMPOP];
+export const LPOP_COMMANDS: readonly DatasetCommand[] = [
+  popCommand('lpop', 'left', 'Pop elements from the head of a list'),
+  popCommand('rpop', 'right', 'Pop elements from the tail of a list'),
+  LMPOP,
+];

@@ -4,45 +4,21 @@ import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { replyBulk } from '../core/replies.ts';
 import { eachInSlices, removePositions } from '../core/time-slicing.ts';
-import { type End, LIST_DEFAULTS, push } from './list-command.ts';
+import { type End, LIST_DEFAULTS, PUSHED, push } from './list-command.ts';
 
-const PUSH_DEFAULTS = {
-  ...LIST_DEFAULTS,
-  usage: 'key element...',
-  arity: -3,
-  flags: ['write', 'denyoom', 'fast'],
-  keyFlags: ['RW', 'insert'],
-} as const;
-
-const LPUSH: DatasetCommand = {
-  ...PUSH_DEFAULTS,
-  name: 'lpush',
-  summary: 'Push elements onto the head of a list',
-  run: context => pushAll(context, 'left'),
-};
-
-const RPUSH: DatasetCommand = {
-  ...PUSH_DEFAULTS,
-  name: 'rpush',
-  summary: 'Push elements onto the tail of a list',
-  run: context => pushAll(context, 'right'),
-};
-
-const LPUSHX: DatasetCommand = {
-  ...PUSH_DEFAULTS,
-  name: 'lpushx',
-  event: 'lpush',
-  summary: 'Like LPUSH, but only if the list exists',
-  run: context => pushToExisting(context, 'left'),
-};
-
-const RPUSHX: DatasetCommand = {
-  ...PUSH_DEFAULTS,
-  name: 'rpushx',
-  event: 'rpush',
-  summary: 'Like RPUSH, but only if the list exists',
-  run: context => pushToExisting(context, 'right'),
-};
+function pushCommand(name: string, end: End, handler: typeof pushAll, summary: string): DatasetCommand {
+  return {
+    ...LIST_DEFAULTS,
+    name,
+    event: PUSHED[end],
+    usage: 'key element...',
+    arity: -3,
+    flags: ['write', 'denyoom', 'fast'],
+    keyFlags: ['RW', 'insert'],
+    summary,
+    run: context => handler(context, end),
+  };
+}
 
 function pushToExisting(context: DatasetContext, end: End): void {
   const { args, keys, reply } = context;
@@ -151,10 +127,10 @@ const LTRIM: DatasetCommand = {
 };
 
 export const LPUSH_LRANGE_COMMANDS: readonly DatasetCommand[] = [
-  LPUSH,
-  RPUSH,
-  LPUSHX,
-  RPUSHX,
+  pushCommand('lpush', 'left', pushAll, 'Push elements onto the head of a list'),
+  pushCommand('rpush', 'right', pushAll, 'Push elements onto the tail of a list'),
+  pushCommand('lpushx', 'left', pushToExisting, 'Like LPUSH, but only if the list exists'),
+  pushCommand('rpushx', 'right', pushToExisting, 'Like RPUSH, but only if the list exists'),
   LLEN,
   LINDEX,
   LSET,

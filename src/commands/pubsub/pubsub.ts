@@ -19,70 +19,41 @@ const SUBSCRIBER_DEFAULTS = {
 /** Cluster clients route a shard channel by its slot, like a key. Here any node accepts it. */
 const SHARD_CHANNELS = { keys: EVERY_ARGUMENT, keyFlags: ['not_key'] } as const;
 
-const subscribe =
-  (kind: SubscriptionKind) =>
-  ({ args, subscriptions }: CommandContext): void =>
-    subscriptions.subscribe(kind, args.slice(1));
+/** The name of the arguments in a command's usage. */
+const ARGUMENT_NAMES = { channel: 'channel', pattern: 'pattern', shard: 'shardchannel' } as const;
 
-const unsubscribe =
-  (kind: SubscriptionKind) =>
-  ({ args, subscriptions }: CommandContext): void =>
-    subscriptions.unsubscribe(kind, args.slice(1));
+function subscribeCommand(name: string, kind: SubscriptionKind, summary: string): Command {
+  return {
+    ...SUBSCRIBER_DEFAULTS,
+    ...(kind === 'shard' && SHARD_CHANNELS),
+    name,
+    channels: kind === 'pattern' ? { ...EVERY_ARGUMENT, arePatterns: true } : EVERY_ARGUMENT,
+    usage: `${ARGUMENT_NAMES[kind]}...`,
+    arity: -2,
+    summary,
+    run: ({ args, subscriptions }: CommandContext) => subscriptions.subscribe(kind, args.slice(1)),
+  };
+}
+
+function unsubscribeCommand(name: string, kind: SubscriptionKind, summary: string): Command {
+  return {
+    ...SUBSCRIBER_DEFAULTS,
+    ...(kind === 'shard' && SHARD_CHANNELS),
+    name,
+    usage: `[${ARGUMENT_NAMES[kind]}...]`,
+    arity: -1,
+    summary,
+    run: ({ args, subscriptions }: CommandContext) => subscriptions.unsubscribe(kind, args.slice(1)),
+  };
+}
 
 const SUBSCRIBER_COMMANDS: readonly Command[] = [
-  {
-    ...SUBSCRIBER_DEFAULTS,
-    name: 'subscribe',
-    channels: EVERY_ARGUMENT,
-    usage: 'channel...',
-    arity: -2,
-    summary: 'Subscribe to channels, and receive their messages from all nodes',
-    run: subscribe('channel'),
-  },
-  {
-    ...SUBSCRIBER_DEFAULTS,
-    name: 'unsubscribe',
-    usage: '[channel...]',
-    arity: -1,
-    summary: 'Unsubscribe from the given channels, or from all',
-    run: unsubscribe('channel'),
-  },
-  {
-    ...SUBSCRIBER_DEFAULTS,
-    name: 'psubscribe',
-    channels: { ...EVERY_ARGUMENT, arePatterns: true },
-    usage: 'pattern...',
-    arity: -2,
-    summary: 'Subscribe to all channels that match the given patterns',
-    run: subscribe('pattern'),
-  },
-  {
-    ...SUBSCRIBER_DEFAULTS,
-    name: 'punsubscribe',
-    usage: '[pattern...]',
-    arity: -1,
-    summary: 'Unsubscribe from the given patterns, or from all',
-    run: unsubscribe('pattern'),
-  },
-  {
-    ...SUBSCRIBER_DEFAULTS,
-    ...SHARD_CHANNELS,
-    name: 'ssubscribe',
-    channels: EVERY_ARGUMENT,
-    usage: 'shardchannel...',
-    arity: -2,
-    summary: 'Like SUBSCRIBE, for shard channels',
-    run: subscribe('shard'),
-  },
-  {
-    ...SUBSCRIBER_DEFAULTS,
-    ...SHARD_CHANNELS,
-    name: 'sunsubscribe',
-    usage: '[shardchannel...]',
-    arity: -1,
-    summary: 'Like UNSUBSCRIBE, for shard channels',
-    run: unsubscribe('shard'),
-  },
+  subscribeCommand('subscribe', 'channel', 'Subscribe to channels, and receive their messages from all nodes'),
+  unsubscribeCommand('unsubscribe', 'channel', 'Unsubscribe from the given channels, or from all'),
+  subscribeCommand('psubscribe', 'pattern', 'Subscribe to all channels that match the given patterns'),
+  unsubscribeCommand('punsubscribe', 'pattern', 'Unsubscribe from the given patterns, or from all'),
+  subscribeCommand('ssubscribe', 'shard', 'Like SUBSCRIBE, for shard channels'),
+  unsubscribeCommand('sunsubscribe', 'shard', 'Like UNSUBSCRIBE, for shard channels'),
 ];
 
 const PUBLISHER_DEFAULTS = {

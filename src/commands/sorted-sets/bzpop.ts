@@ -5,39 +5,29 @@ import { findFirst, parseMultiplePop } from '../core/multiple-pop.ts';
 import { SORTED_SET_DEFAULTS, writeScore } from './sorted-set-command.ts';
 import { isMaxOf, popFromFirst, popMembers } from './zpop.ts';
 
-const POP_DEFAULTS = {
-  ...SORTED_SET_DEFAULTS,
-  crdt: false,
-  usage: 'key... timeout',
-  arity: -3,
-  flags: ['write', 'blocking', 'fast'],
-  formerly: { isNoScript: true },
-  keys: ALL_BUT_LAST,
-  keyFlags: ['RW', 'access', 'delete'],
-  blocking: { timeoutMsOf: lastTimeoutMsOf, awaited: args => awaitElements('zset', args.slice(1, -1)), undo },
-} as const satisfies Partial<DatasetCommand>;
+function popCommand(name: string, isMax: boolean): DatasetCommand {
+  return {
+    ...SORTED_SET_DEFAULTS,
+    crdt: false,
+    name,
+    event: isMax ? 'zpopmax' : 'zpopmin',
+    usage: 'key... timeout',
+    arity: -3,
+    flags: ['write', 'blocking', 'fast'],
+    formerly: { isNoScript: true },
+    keys: ALL_BUT_LAST,
+    keyFlags: ['RW', 'access', 'delete'],
+    summary: `Pop the ${isMax ? 'highest' : 'lowest'}-scored member of the first non-empty sorted set, blocking while all are empty`,
+    blocking: { timeoutMsOf: lastTimeoutMsOf, awaited: args => awaitElements('zset', args.slice(1, -1)), undo },
+    run: context => popOne(context, isMax),
+  };
+}
 
 /** @param taken the key, then each member and its score. */
 function undo(_: readonly Buffer[], [key, ...taken]: readonly Buffer[]): readonly Buffer[] {
   const pairs = taken.map((_, i) => taken[i % 2 === 0 ? i + 1 : i - 1]!);
   return [Buffer.from('ZADD'), key!, ...pairs];
 }
-
-const BZPOPMIN: DatasetCommand = {
-  ...POP_DEFAULTS,
-  name: 'bzpopmin',
-  event: 'zpopmin',
-  summary: 'Pop the lowest-scored member of the first non-empty sorted set, blocking while all are empty',
-  run: context => popOne(context, false),
-};
-
-const BZPOPMAX: DatasetCommand = {
-  ...POP_DEFAULTS,
-  name: 'bzpopmax',
-  event: 'zpopmax',
-  summary: 'Pop the highest-scored member of the first non-empty sorted set, blocking while all are empty',
-  run: context => popOne(context, true),
-};
 
 function popOne(context: DatasetContext, isMax: boolean): void {
   const { args, keys, reply } = context;
@@ -79,4 +69,8 @@ const BZMPOP: DatasetCommand = {
   },
 };
 
-export const BZPOP_COMMANDS: readonly DatasetCommand[] = [BZPOPMIN, BZPOPMAX, BZMPOP];
+export const BZPOP_COMMANDS: readonly DatasetCommand[] = [
+  popCommand('bzpopmin', false),
+  popCommand('bzpopmax', true),
+  BZMPOP,
+];

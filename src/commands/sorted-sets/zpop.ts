@@ -7,27 +7,18 @@ import { SYNTAX_ERROR } from '../core/errors.ts';
 import { findFirst, type MultiplePop, parseMultiplePop } from '../core/multiple-pop.ts';
 import { beginMembers, SORTED_SET_DEFAULTS, visitReversed, writeMember, writeScore } from './sorted-set-command.ts';
 
-const POP_DEFAULTS = {
-  ...SORTED_SET_DEFAULTS,
-  usage: 'key [count]',
-  arity: -2,
-  flags: ['write', 'fast'],
-  keyFlags: ['RW', 'access', 'delete'],
-} as const;
-
-const ZPOPMIN: DatasetCommand = {
-  ...POP_DEFAULTS,
-  name: 'zpopmin',
-  summary: 'Pop the lowest-scored members of a sorted set',
-  run: context => popFromKey(context, false),
-};
-
-const ZPOPMAX: DatasetCommand = {
-  ...POP_DEFAULTS,
-  name: 'zpopmax',
-  summary: 'Pop the highest-scored members of a sorted set',
-  run: context => popFromKey(context, true),
-};
+function popCommand(name: string, isMax: boolean): DatasetCommand {
+  return {
+    ...SORTED_SET_DEFAULTS,
+    name,
+    usage: 'key [count]',
+    arity: -2,
+    flags: ['write', 'fast'],
+    keyFlags: ['RW', 'access', 'delete'],
+    summary: `Pop the ${isMax ? 'highest' : 'lowest'}-scored members of a sorted set`,
+    run: context => popFromKey(context, isMax),
+  };
+}
 
 function popFromKey(context: DatasetContext, isMax: boolean): void {
   const { args, keys, reply } = context;
@@ -102,4 +93,8 @@ export function popFromFirst(context: DatasetContext, { names, end, count }: Mul
   findFirst(context, names, key => keys.openSortedSet(key), found);
 }
 
-export const ZPOP_COMMANDS: readonly DatasetCommand[] = [ZPOPMIN, ZPOPMAX, ZMPOP];
+export const ZPOP_COMMANDS: readonly DatasetCommand[] = [
+  popCommand('zpopmin', false),
+  popCommand('zpopmax', true),
+  ZMPOP,
+];

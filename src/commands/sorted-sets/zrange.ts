@@ -37,45 +37,19 @@ const ZRANGE: DatasetCommand = {
   run: context => replyRange(context, {}),
 };
 
-const ZREVRANGE: DatasetCommand = {
-  ...RANGE_DEFAULTS,
-  name: 'zrevrange',
-  usage: 'key start stop [WITHSCORES]',
-  summary: 'Read a range of ranks in descending order',
-  run: context => replyRange(context, { order: 'rank', isReversed: true }),
-};
+const RANGE_NAMES = { rank: 'range of ranks', score: 'range of scores', lex: 'lexicographical range' } as const;
 
-const ZRANGEBYSCORE: DatasetCommand = {
-  ...RANGE_DEFAULTS,
-  name: 'zrangebyscore',
-  usage: 'key min max [WITHSCORES] [LIMIT (offset count)]',
-  summary: 'Read a range of scores in ascending order',
-  run: context => replyRange(context, { order: 'score', isReversed: false }),
-};
-
-const ZREVRANGEBYSCORE: DatasetCommand = {
-  ...RANGE_DEFAULTS,
-  name: 'zrevrangebyscore',
-  usage: 'key max min [WITHSCORES] [LIMIT (offset count)]',
-  summary: 'Read a range of scores in descending order',
-  run: context => replyRange(context, { order: 'score', isReversed: true }),
-};
-
-const ZRANGEBYLEX: DatasetCommand = {
-  ...RANGE_DEFAULTS,
-  name: 'zrangebylex',
-  usage: 'key min max [LIMIT (offset count)]',
-  summary: 'Read a lexicographical range in ascending order',
-  run: context => replyRange(context, { order: 'lex', isReversed: false }),
-};
-
-const ZREVRANGEBYLEX: DatasetCommand = {
-  ...RANGE_DEFAULTS,
-  name: 'zrevrangebylex',
-  usage: 'key max min [LIMIT (offset count)]',
-  summary: 'Read a lexicographical range in descending order',
-  run: context => replyRange(context, { order: 'lex', isReversed: true }),
-};
+/** Like `ZRANGE`, but the name fixes the order and the direction. */
+function fixedRangeCommand(
+  name: string,
+  order: Order,
+  direction: 'ascending' | 'descending',
+  usage: string,
+): DatasetCommand {
+  const kind = { order, isReversed: direction === 'descending' };
+  const summary = `Read a ${RANGE_NAMES[order]} in ${direction} order`;
+  return { ...RANGE_DEFAULTS, name, usage, summary, run: context => replyRange(context, kind) };
+}
 
 function replyRange(context: DatasetContext, kind: Kind): void {
   const { args, keys, reply } = context;
@@ -141,31 +115,18 @@ function parseRange(args: readonly Buffer[], order: Order, isReversed: boolean):
   return order === 'score' ? scoreRange(min, max) : lexRange(min, max);
 }
 
-const REMOVAL_DEFAULTS = { ...SORTED_SET_DEFAULTS, arity: 4, flags: ['write'], keyFlags: ['RW', 'delete'] } as const;
-
-const ZREMRANGEBYRANK: DatasetCommand = {
-  ...REMOVAL_DEFAULTS,
-  name: 'zremrangebyrank',
-  usage: 'key start stop',
-  summary: 'Delete the members between two ranks',
-  run: context => removeRange(context, 'rank'),
-};
-
-const ZREMRANGEBYSCORE: DatasetCommand = {
-  ...REMOVAL_DEFAULTS,
-  name: 'zremrangebyscore',
-  usage: 'key min max',
-  summary: 'Delete the members between two scores',
-  run: context => removeRange(context, 'score'),
-};
-
-const ZREMRANGEBYLEX: DatasetCommand = {
-  ...REMOVAL_DEFAULTS,
-  name: 'zremrangebylex',
-  usage: 'key min max',
-  summary: 'Delete the members in a lexicographical range',
-  run: context => removeRange(context, 'lex'),
-};
+function removalCommand(name: string, order: Order, usage: string, summary: string): DatasetCommand {
+  return {
+    ...SORTED_SET_DEFAULTS,
+    name,
+    usage,
+    arity: 4,
+    flags: ['write'],
+    keyFlags: ['RW', 'delete'],
+    summary,
+    run: context => removeRange(context, order),
+  };
+}
 
 function removeRange({ args, keys, reply }: DatasetContext, order: Order): void {
   const key = args[1]!;
@@ -178,13 +139,13 @@ function removeRange({ args, keys, reply }: DatasetContext, order: Order): void 
 
 export const ZRANGE_COMMANDS: readonly DatasetCommand[] = [
   ZRANGE,
-  ZREVRANGE,
-  ZRANGEBYSCORE,
-  ZREVRANGEBYSCORE,
-  ZRANGEBYLEX,
-  ZREVRANGEBYLEX,
+  fixedRangeCommand('zrevrange', 'rank', 'descending', 'key start stop [WITHSCORES]'),
+  fixedRangeCommand('zrangebyscore', 'score', 'ascending', 'key min max [WITHSCORES] [LIMIT (offset count)]'),
+  fixedRangeCommand('zrevrangebyscore', 'score', 'descending', 'key max min [WITHSCORES] [LIMIT (offset count)]'),
+  fixedRangeCommand('zrangebylex', 'lex', 'ascending', 'key min max [LIMIT (offset count)]'),
+  fixedRangeCommand('zrevrangebylex', 'lex', 'descending', 'key max min [LIMIT (offset count)]'),
   ZRANGESTORE,
-  ZREMRANGEBYRANK,
-  ZREMRANGEBYSCORE,
-  ZREMRANGEBYLEX,
+  removalCommand('zremrangebyrank', 'rank', 'key start stop', 'Delete the members between two ranks'),
+  removalCommand('zremrangebyscore', 'score', 'key min max', 'Delete the members between two scores'),
+  removalCommand('zremrangebylex', 'lex', 'key min max', 'Delete the members in a lexicographical range'),
 ];

@@ -1,5 +1,4 @@
 import { type DatasetCommand, NO_KEYS } from '../core/command.ts';
-import type { DatasetContext } from '../core/context.ts';
 import { countCommon, difference, intersection, type SetOperation, union } from './set-operations.ts';
 import { SORTED_SET_DEFAULTS } from './sorted-set-command.ts';
 import { openSets, type SetOption } from './weighted-sets.ts';
@@ -13,52 +12,48 @@ const READ_DEFAULTS = {
   keyFlags: ['RO', 'access'],
 } as const;
 
-const STORE_DEFAULTS = {
-  ...SORTED_SET_DEFAULTS,
-  arity: -4,
-  flags: ['write', 'denyoom', 'movablekeys'],
-  keyCountAt: 2,
-  keyFlags: ['OW', 'update'],
-  laterKeyFlags: ['RO', 'access'],
-} as const;
+/** The options of an operation, and their syntax. */
+interface Options {
+  readonly names: readonly SetOption[];
+  readonly usage: string;
+}
 
-const OPTIONS = '[WEIGHTS weight...] [AGGREGATE (SUM|MIN|MAX)]';
-const WEIGHTED: readonly SetOption[] = ['weights', 'aggregate'];
+const WEIGHTED: Options = { names: ['weights', 'aggregate'], usage: ' [WEIGHTS weight...] [AGGREGATE (SUM|MIN|MAX)]' };
+const UNWEIGHTED: Options = { names: [], usage: '' };
 
-const ZUNION: DatasetCommand = {
-  ...READ_DEFAULTS,
-  name: 'zunion',
-  usage: `numkeys key... ${OPTIONS} [WITHSCORES]`,
-  summary: 'Return the union of sorted sets, with aggregated scores',
-  run: context => replyResult(context, 'zunion', union, [...WEIGHTED, 'withscores']),
-};
+function readCommand(name: string, operation: SetOperation, options: Options, summary: string): DatasetCommand {
+  return {
+    ...READ_DEFAULTS,
+    name,
+    usage: `numkeys key...${options.usage} [WITHSCORES]`,
+    summary,
+    run(context) {
+      const { args, keys } = context;
+      openSets(keys, args.slice(1), name, [...options.names, 'withscores'], query =>
+        operation(keys, query, result => result.reply(context, query.withScores)),
+      );
+    },
+  };
+}
 
-const ZINTER: DatasetCommand = {
-  ...READ_DEFAULTS,
-  name: 'zinter',
-  usage: `numkeys key... ${OPTIONS} [WITHSCORES]`,
-  summary: 'Return the intersection of sorted sets, with aggregated scores',
-  run: context => replyResult(context, 'zinter', intersection, [...WEIGHTED, 'withscores']),
-};
-
-const ZDIFF: DatasetCommand = {
-  ...READ_DEFAULTS,
-  name: 'zdiff',
-  usage: 'numkeys key... [WITHSCORES]',
-  summary: 'Return the difference between the first sorted set and the others',
-  run: context => replyResult(context, 'zdiff', difference, ['withscores']),
-};
-
-function replyResult(
-  context: DatasetContext,
-  name: string,
-  operation: SetOperation,
-  options: readonly SetOption[],
-): void {
-  const { args, keys } = context;
-  openSets(keys, args.slice(1), name, options, query =>
-    operation(keys, query, result => result.reply(context, query.withScores)),
-  );
+function storeCommand(name: string, operation: SetOperation, options: Options, summary: string): DatasetCommand {
+  return {
+    ...SORTED_SET_DEFAULTS,
+    name,
+    usage: `destination numkeys key...${options.usage}`,
+    arity: -4,
+    flags: ['write', 'denyoom', 'movablekeys'],
+    keyCountAt: 2,
+    keyFlags: ['OW', 'update'],
+    laterKeyFlags: ['RO', 'access'],
+    summary,
+    run(context) {
+      const { args, keys } = context;
+      openSets(keys, args.slice(2), name, options.names, query =>
+        operation(keys, query, result => result.store(context, args[1]!)),
+      );
+    },
+  };
 }
 
 const ZINTERCARD: DatasetCommand = {
@@ -73,48 +68,12 @@ const ZINTERCARD: DatasetCommand = {
   },
 };
 
-const ZUNIONSTORE: DatasetCommand = {
-  ...STORE_DEFAULTS,
-  name: 'zunionstore',
-  usage: `destination numkeys key... ${OPTIONS}`,
-  summary: 'Like ZUNION, but store the result in a key',
-  run: context => storeResult(context, 'zunionstore', union, WEIGHTED),
-};
-
-const ZINTERSTORE: DatasetCommand = {
-  ...STORE_DEFAULTS,
-  name: 'zinterstore',
-  usage: `destination numkeys key... ${OPTIONS}`,
-  summary: 'Like ZINTER, but store the result in a key',
-  run: context => storeResult(context, 'zinterstore', intersection, WEIGHTED),
-};
-
-const ZDIFFSTORE: DatasetCommand = {
-  ...STORE_DEFAULTS,
-  name: 'zdiffstore',
-  usage: 'destination numkeys key...',
-  summary: 'Like ZDIFF, but store the result in a key',
-  run: context => storeResult(context, 'zdiffstore', difference, []),
-};
-
-function storeResult(
-  context: DatasetContext,
-  name: string,
-  operation: SetOperation,
-  options: readonly SetOption[],
-): void {
-  const { args, keys } = context;
-  openSets(keys, args.slice(2), name, options, query =>
-    operation(keys, query, result => result.store(context, args[1]!)),
-  );
-}
-
 export const ZUNION_ZINTER_COMMANDS: readonly DatasetCommand[] = [
-  ZUNION,
-  ZINTER,
-  ZDIFF,
+  readCommand('zunion', union, WEIGHTED, 'Return the union of sorted sets, with aggregated scores'),
+  readCommand('zinter', intersection, WEIGHTED, 'Return the intersection of sorted sets, with aggregated scores'),
+  readCommand('zdiff', difference, UNWEIGHTED, 'Return the difference between the first sorted set and the others'),
   ZINTERCARD,
-  ZUNIONSTORE,
-  ZINTERSTORE,
-  ZDIFFSTORE,
+  storeCommand('zunionstore', union, WEIGHTED, 'Like ZUNION, but store the result in a key'),
+  storeCommand('zinterstore', intersection, WEIGHTED, 'Like ZINTER, but store the result in a key'),
+  storeCommand('zdiffstore', difference, UNWEIGHTED, 'Like ZDIFF, but store the result in a key'),
 ];

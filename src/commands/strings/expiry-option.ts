@@ -1,15 +1,7 @@
 import { NEVER } from '../../store/records/record.ts';
 import { isKeyword, parseInteger } from '../core/arguments.ts';
 import { NOT_AN_INTEGER } from '../core/errors.ts';
-import { expiryAtMs, invalidExpireTime, OUT_OF_RANGE } from '../core/expiry-time.ts';
-
-/** The options that take a time, with its unit and whether it is relative. */
-const TIMES = [
-  { keyword: 'ex', unitMs: 1000, fromNow: true },
-  { keyword: 'px', unitMs: 1, fromNow: true },
-  { keyword: 'exat', unitMs: 1000, fromNow: false },
-  { keyword: 'pxat', unitMs: 1, fromNow: false },
-] as const;
+import { expiryAtMs, invalidExpireTime, OUT_OF_RANGE, TIME_OPTIONS, TIME_UNITS } from '../core/expiry-time.ts';
 
 /**
  * Parses the expiry options of SET and GETEX: at most one kind of time, or a keyword instead. Any of them may be
@@ -18,7 +10,7 @@ const TIMES = [
 export class ExpiryOption {
   readonly #keyword: string;
   #isKeywordGiven = false;
-  #kind: (typeof TIMES)[number] | undefined;
+  #kind: keyof typeof TIME_UNITS | undefined;
   #time: Buffer | undefined;
 
   /** @param keyword may replace a time, in lower case. */
@@ -36,7 +28,7 @@ export class ExpiryOption {
 
   /** @returns the number of arguments consumed; 0 if the option is unknown or conflicts with an earlier one. */
   parse(args: readonly Buffer[], at: number): number {
-    const kind = TIMES.find(({ keyword }) => isKeyword(args[at]!, keyword));
+    const kind = TIME_OPTIONS.find(keyword => isKeyword(args[at]!, keyword));
     if (kind !== undefined && !this.#isKeywordGiven && (this.#kind ?? kind) === kind && at + 1 < args.length) {
       this.#kind = kind;
       this.#time = args[at + 1]!;
@@ -50,8 +42,8 @@ export class ExpiryOption {
   /** @returns Unix milliseconds, `NEVER` if no time was given, or a complete RESP error. */
   atMs(nowMs: number, command: string): number | string {
     if (this.#kind === undefined) return NEVER;
-    const { unitMs, fromNow } = this.#kind;
-    return parseExpiry(this.#time!, unitMs, fromNow ? nowMs : 0, command);
+    const { unitMs, isRelative } = TIME_UNITS[this.#kind];
+    return parseExpiry(this.#time!, unitMs, isRelative ? nowMs : 0, command);
   }
 }
 

@@ -7,32 +7,21 @@ import { replyApplied, replyOkIfApplied, replyValue, replyValueBefore } from '..
 import { ExpiryOption, parseExpiry } from './expiry-option.ts';
 import { STRING_DEFAULTS } from './get-set.ts';
 
-const SETEX: KeyCommand = {
-  ...STRING_DEFAULTS,
-  name: 'setex',
-  usage: 'key seconds value',
-  arity: 4,
-  flags: ['write', 'denyoom'],
-  keyFlags: ['OW', 'update'],
-  summary: 'Set a string with a TTL in seconds',
-  run: context => setExpiring(context, 'setex', 1000),
-};
-
-const PSETEX: KeyCommand = {
-  ...STRING_DEFAULTS,
-  name: 'psetex',
-  usage: 'key milliseconds value',
-  arity: 4,
-  flags: ['write', 'denyoom'],
-  keyFlags: ['OW', 'update'],
-  summary: 'Set a string with a TTL in milliseconds',
-  run: context => setExpiring(context, 'psetex', 1),
-};
-
-function setExpiring({ args, keys, reply, server }: KeyCommandContext, name: string, unitMs: 1 | 1000): void {
-  const expiry = parseExpiry(args[2]!, unitMs, server.wallMs(), name);
-  if (typeof expiry === 'string') reply.error(expiry);
-  else keys.write(args[1]!, { kind: 'set', value: args[3]!, expiry, condition: 'always' }, replyOkIfApplied);
+function setexCommand(name: string, unitMs: 1 | 1000, unit: string): KeyCommand {
+  return {
+    ...STRING_DEFAULTS,
+    name,
+    usage: `key ${unit} value`,
+    arity: 4,
+    flags: ['write', 'denyoom'],
+    keyFlags: ['OW', 'update'],
+    summary: `Set a string with a TTL in ${unit}`,
+    run({ args, keys, reply, server }) {
+      const expiry = parseExpiry(args[2]!, unitMs, server.wallMs(), name);
+      if (typeof expiry === 'string') reply.error(expiry);
+      else keys.write(args[1]!, { kind: 'set', value: args[3]!, expiry, condition: 'always' }, replyOkIfApplied);
+    },
+  };
 }
 
 const SETNX: KeyCommand = {
@@ -111,4 +100,11 @@ function getAndExpire({ args, keys, reply, server }: KeyCommandContext): void {
   keys.write(args[1]!, mutation, replyValueBefore);
 }
 
-export const SETEX_GETEX_COMMANDS: readonly KeyCommand[] = [SETEX, PSETEX, SETNX, GETSET, GETDEL, GETEX];
+export const SETEX_GETEX_COMMANDS: readonly KeyCommand[] = [
+  setexCommand('setex', 1000, 'seconds'),
+  setexCommand('psetex', 1, 'milliseconds'),
+  SETNX,
+  GETSET,
+  GETDEL,
+  GETEX,
+];

@@ -18,6 +18,9 @@ import { popAndRecord, pushBack, type RefusedPush, type RunCommand } from './und
  *     3. proposes `undoable-pop` ────────── log ───────────→ every replica pops, and stores a record
  *     4. replies, and settles the pop ───── leave ─────────→ forgets the client
  *
+ * A pop takes these steps even if its list has elements already, so it cannot overtake an older client. Only in a
+ * transaction or a script does it run at once, without blocking.
+ *
  * If another client was faster in step 3, the client blocks again and keeps its position. The node registers its clients
  * again every second, so a lost message or a new leader only delays them. At the timeout, a linearizable read checks
  * that the keys are empty before the client gets the null reply.
