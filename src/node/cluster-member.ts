@@ -7,8 +7,7 @@ import type { MemberState, MembershipEvent } from '../membership/swim/member.ts'
 import { Swim } from '../membership/swim/swim.ts';
 import type { SwimMessage } from '../membership/swim/swim-messages.ts';
 import { NO_LIMITS, type Peer } from '../peers/peer.ts';
-import type { BusFeature, NodeName, PeerIdentity } from '../ports/outbox.ts';
-import { BUS_FEATURES } from '../ports/outbox.ts';
+import { BUS_FEATURES, type BusFeature, type NodeName, type PeerIdentity } from '../ports/outbox.ts';
 import { allMembers, type ClusterIdentity, isOwner, type Topology } from '../topology/topology.ts';
 import { FaultInjector } from './admin/fault-injection.ts';
 import type { Cluster } from './cluster.ts';

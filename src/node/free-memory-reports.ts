@@ -1,12 +1,6 @@
-import type { Database } from '../keyspaces/database.ts';
 import type { SwimMessage } from '../membership/swim/swim-messages.ts';
 import type { Peer } from '../peers/peer.ts';
-
-/** What `FreeMemoryReports` needs of the cluster. */
-export interface ReportedCluster {
-  readonly peers: readonly Peer[];
-  readonly databases: ReadonlyMap<number, Database>;
-}
+import type { Cluster } from './cluster.ts';
 
 /** Returns false if the message was certainly not sent. */
 type Send = (to: Peer, message: SwimMessage) => boolean;
@@ -23,7 +17,7 @@ const INTERVAL_PER_MEMBER_MS = 1;
  * message without rumors, which 0.1.0 nodes ignore. A node without a limit reports nothing.
  */
 export class FreeMemoryReports {
-  readonly #cluster: ReportedCluster;
+  readonly #cluster: Pick<Cluster, 'peers' | 'databases'>;
   readonly #send: Send;
   /** The last report, by database number. */
   #reported: ReadonlyMap<number, number> = new Map();
@@ -31,7 +25,7 @@ export class FreeMemoryReports {
   #hasHadLimit = false;
   #nextMs = 0;
 
-  constructor(cluster: ReportedCluster, send: Send) {
+  constructor(cluster: Pick<Cluster, 'peers' | 'databases'>, send: Send) {
     this.#cluster = cluster;
     this.#send = send;
   }

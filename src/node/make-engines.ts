@@ -17,16 +17,10 @@ export type EngineFactory = (
 /** The engines of this release. */
 export const makeEngines: EngineFactory = (options, host, counters) => {
   const { keyspaces, replication, conflictJournalBytes, mirrorStagingBytes } = options;
-  const { requestTimeoutMs, sessionTimeoutMs } = replication;
   const of = (...policies: KeyspacePolicy['policy'][]) => keyspaces.filter(({ policy }) => policies.includes(policy));
   return [
     new LeaderlessEngine({ ...options, keyspaces: of('eventual', 'quorum') }, host, counters),
-    new MirrorEngine(of('mirror'), host, {
-      requestTimeoutMs,
-      sessionTimeoutMs,
-      conflictJournalBytes,
-      mirrorStagingBytes,
-    }),
-    new StrongEngine(of('strong'), host, requestTimeoutMs),
+    new MirrorEngine(of('mirror'), host, { ...replication, conflictJournalBytes, mirrorStagingBytes }),
+    new StrongEngine(of('strong'), host, replication.requestTimeoutMs),
   ];
 };

@@ -1,5 +1,4 @@
-import type { Peer } from '../peers/peer.ts';
-import { removalCommand } from '../peers/peer.ts';
+import { type Peer, removalCommand } from '../peers/peer.ts';
 import type { RequestDone } from '../placement-group/requests.ts';
 import type { Log } from '../ports/log.ts';
 import type { NodeName } from '../ports/outbox.ts';

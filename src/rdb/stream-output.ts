@@ -1,7 +1,6 @@
 import { ListpackBuilder } from './listpack-builder.ts';
 import { RdbOutput } from './rdb-output.ts';
-import type { StreamState } from './streams.ts';
-import { SAME_FIELDS } from './streams.ts';
+import { SAME_FIELDS, type StreamState } from './streams.ts';
 import { countOf } from './value-output.ts';
 
 /** Redis starts a new node when one has this many entries, or would have this many bytes. */

@@ -1,8 +1,8 @@
-import { globSync, readFileSync } from 'node:fs';
+import { globSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
 import { writeDurably } from '../../io/disk/durable-files.ts';
-import { Failure } from '../failure.ts';
+import { readStateFile } from './server-state.ts';
 
 const FILE = 'saves.json';
 
@@ -20,14 +20,7 @@ export type SaveRecord = Readonly<z.output<typeof record>>;
 
 /** Undefined until the node has served clients, and in a directory of 0.4.0. @throws Failure */
 export function readSaveRecord(dataDir: string): SaveRecord | undefined {
-  const path = join(dataDir, FILE);
-  try {
-    return record.parse(JSON.parse(readFileSync(path, 'utf8')));
-  } catch (error) {
-    const { code = 'damaged' } = error as NodeJS.ErrnoException;
-    if (code === 'ENOENT') return undefined;
-    throw new Failure(1, `${path} cannot be read (${code}): correct its permissions, or delete it`);
-  }
+  return readStateFile(join(dataDir, FILE), record, 'delete it');
 }
 
 /** @throws the system error. */

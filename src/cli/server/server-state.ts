@@ -18,13 +18,17 @@ export type ServerState = Readonly<z.output<typeof state>>;
 
 /** Undefined at the first start. @throws Failure */
 export function readServerState(dataDir: string): ServerState | undefined {
-  const path = join(dataDir, FILE);
+  return readStateFile(join(dataDir, FILE), state, 'restore it');
+}
+
+/** Reads a JSON file of the data directory; undefined if there is none. @throws Failure */
+export function readStateFile<T>(path: string, schema: z.ZodType<T>, remedy: string): T | undefined {
   try {
-    return state.parse(JSON.parse(readFileSync(path, 'utf8')));
+    return schema.parse(JSON.parse(readFileSync(path, 'utf8')));
   } catch (error) {
     const { code = 'damaged' } = error as NodeJS.ErrnoException;
     if (code === 'ENOENT') return undefined;
-    throw new Failure(1, `${path} cannot be read (${code}): correct its permissions, or restore it`);
+    throw new Failure(1, `${path} cannot be read (${code}): correct its permissions, or ${remedy}`);
   }
 }
 

@@ -18,6 +18,7 @@ import type { InitialLoad } from '../initial-load.ts';
 import type { NodeOptions, NodePorts } from '../node-options.ts';
 import type { NodeStatus } from '../node-status.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
+import type { RingChanges } from '../ring-changes.ts';
 import type { NodeSentinel } from '../sentinel/node-sentinel.ts';
 import type { Clients } from '../sessions/clients.ts';
 import { errorOf } from '../sessions/pending-operations.ts';
@@ -69,6 +70,8 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
   const keysIn = (db: number): DatabaseKeys => keysOf(databaseOf(db)!, db);
   const keyspaces: Server['keyspaces'] = () =>
     options.keyspaces.map(policy => databaseOf(policy.db)?.describe() ?? describeEmpty(policy));
+  const changeRing = (refuse: (error: string) => void, change: (ring: RingChanges) => void): void =>
+    node.member.ringChanges ? change(node.member.ringChanges) : refuse(membership.bootstrapStatus);
   const count = (target: () => Pick<DatabaseKeys, 'countKeys'>, done: Parameters<Server['countKeys']>[1]): void => {
     const unavailable = node.member.unavailableReason;
     if (unavailable === undefined) target().countKeys(done);
@@ -115,22 +118,10 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     clusterEnabled: options.clusterEnabled,
     movesOf: name => node.member.ringChanges?.movesOf(name),
     remoteMembers: () => remoteMembersOf(node.cluster),
-    leave: (name, done) =>
-      node.member.ringChanges
-        ? node.member.ringChanges.leave(name, withRecoveryAdvice(done))
-        : done(membership.bootstrapStatus),
-    forget: (name, done) =>
-      node.member.ringChanges
-        ? node.member.ringChanges.forget(name, withRecoveryAdvice(done))
-        : done(membership.bootstrapStatus),
-    bootstrapPlacementGroup: (isForced, done) =>
-      node.member.ringChanges
-        ? node.member.ringChanges.bootstrapPlacementGroup(isForced, done)
-        : done(membership.bootstrapStatus),
-    forgetRegions: (regions, isForced, done) =>
-      node.member.ringChanges
-        ? node.member.ringChanges.forgetRegions(regions, isForced, done)
-        : done(membership.bootstrapStatus),
+    leave: (name, done) => changeRing(done, ring => ring.leave(name, withRecoveryAdvice(done))),
+    forget: (name, done) => changeRing(done, ring => ring.forget(name, withRecoveryAdvice(done))),
+    bootstrapPlacementGroup: (isForced, done) => changeRing(done, ring => ring.bootstrapPlacementGroup(isForced, done)),
+    forgetRegions: (regions, isForced, done) => changeRing(done, ring => ring.forgetRegions(regions, isForced, done)),
     faultCommands: options.faultCommands,
     injectFault: (about, down) => node.member.links.injectFault(about, down, clock.wallMs()),
 

@@ -1,4 +1,4 @@
-import type { Metric } from './metric.ts';
+import { fromInfo, type Metric } from './metric.ts';
 
 /** Exported before their first error, because Prometheus sees no increase in the first sample of a series. */
 const FAULT_CODES = ['UNAVAILABLE', 'INDETERMINATE', 'STALE', 'OOM', 'MISCONF'].map(code => [code, 0] as const);
@@ -46,40 +46,15 @@ export const CLIENT_METRICS: readonly Metric[] = [
     help: 'Clients in a blocking command.',
     read: ({ node }) => [...node.server.connections()].filter(({ blocked }) => blocked !== undefined).length,
   },
-  {
-    type: 'counter',
-    name: 'connections_accepted_total',
-    help: 'Accepted client connections.',
-    read: ({ node }) => node.clients.counters.totalConnectionsReceived,
-  },
-  {
-    type: 'counter',
-    name: 'connections_rejected_total',
-    help: 'Connections rejected because of maxclients.',
-    read: ({ node }) => node.clients.counters.rejectedConnections,
-  },
-  {
-    type: 'counter',
-    name: 'client_received_bytes_total',
-    help: 'Bytes received from clients.',
-    read: ({ node }) => node.clients.counters.totalNetInputBytes,
-  },
-  {
-    type: 'counter',
-    name: 'client_sent_bytes_total',
-    help: 'Bytes sent to clients.',
-    read: ({ node }) => node.clients.counters.totalNetOutputBytes,
-  },
-  {
-    type: 'counter',
-    name: 'key_hits_total',
-    help: 'Key lookups that found the key.',
-    read: ({ node }) => node.clients.counters.keyspaceHits,
-  },
-  {
-    type: 'counter',
-    name: 'key_misses_total',
-    help: 'Key lookups that did not find the key.',
-    read: ({ node }) => node.clients.counters.keyspaceMisses,
-  },
+  fromInfo('counter', 'connections_accepted_total', 'totalConnectionsReceived', 'Accepted client connections.'),
+  fromInfo(
+    'counter',
+    'connections_rejected_total',
+    'rejectedConnections',
+    'Connections rejected because of maxclients.',
+  ),
+  fromInfo('counter', 'client_received_bytes_total', 'totalNetInputBytes', 'Bytes received from clients.'),
+  fromInfo('counter', 'client_sent_bytes_total', 'totalNetOutputBytes', 'Bytes sent to clients.'),
+  fromInfo('counter', 'key_hits_total', 'keyspaceHits', 'Key lookups that found the key.'),
+  fromInfo('counter', 'key_misses_total', 'keyspaceMisses', 'Key lookups that did not find the key.'),
 ];

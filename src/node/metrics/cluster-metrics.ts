@@ -1,6 +1,6 @@
 import type { ServerMoves } from '../../commands/server-ports/cluster.ts';
 import type { MemberStatus } from '../../membership/swim/member.ts';
-import type { Metric, Sample } from './metric.ts';
+import { fromInfo, type Metric, type Sample } from './metric.ts';
 import type { Scrape } from './scrape.ts';
 
 const STATUSES: readonly MemberStatus[] = ['alive', 'suspect', 'dead', 'left', 'unknown'];
@@ -77,12 +77,7 @@ export const CLUSTER_METRICS: readonly Metric[] = [
     help: 'Slots that this node no longer owns, but still has records of.',
     read: scrape => movesOf(scrape)?.slotsToHandOver ?? 0,
   },
-  {
-    type: 'counter',
-    name: 'ring_transferred_bytes_total',
-    help: 'Bytes of records transferred by ring changes.',
-    read: ({ node }) => node.counters.transferBytes,
-  },
+  fromInfo('counter', 'ring_transferred_bytes_total', 'transferBytes', 'Bytes of records transferred by ring changes.'),
   {
     type: 'gauge',
     name: 'placement_leader',

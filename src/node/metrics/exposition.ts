@@ -1,4 +1,5 @@
 import { BUCKETS, type Histogram, upperMicrosOf } from '../../lib/histogram.ts';
+import type { Node } from '../node.ts';
 import { CLIENT_METRICS } from './client-metrics.ts';
 import { CLUSTER_METRICS } from './cluster-metrics.ts';
 import { KEYSPACE_METRICS } from './keyspace-metrics.ts';
@@ -6,7 +7,7 @@ import type { Metric, Sample } from './metric.ts';
 import { PROCESS_METRICS } from './process-metrics.ts';
 import { REGION_METRICS } from './region-metrics.ts';
 import { REPLICATION_METRICS } from './replication-metrics.ts';
-import { Scrape, type ScrapedNode } from './scrape.ts';
+import { Scrape } from './scrape.ts';
 
 // Prometheus's text format, version 0.0.4: https://prometheus.io/docs/instrumenting/exposition_formats/
 
@@ -34,7 +35,7 @@ const BOUNDS = Array.from({ length: BUCKETS }, (_, bucket) => {
  * Renders a node's metrics as text, in chunks. All commands in four keyspaces produce several megabytes, so the caller
  * yields between chunks. Each histogram is a consistent snapshot.
  */
-export function* exposition(node: ScrapedNode): Generator<string, void, void> {
+export function* exposition(node: Node): Generator<string, void, void> {
   const scrape = new Scrape(node);
   let chunk = '';
   for (const metric of METRICS) {

@@ -1,5 +1,4 @@
-import type { Metric, Sample } from './metric.ts';
-import type { Scrape } from './scrape.ts';
+import { fromInfo, type Metric } from './metric.ts';
 
 /** Metrics of the data on this node. Each replica counts its own copy. */
 export const KEYSPACE_METRICS: readonly Metric[] = [
@@ -11,41 +10,16 @@ export const KEYSPACE_METRICS: readonly Metric[] = [
     read: ({ keyspaces }) =>
       keyspaces.map(({ name, db, policy, durability }) => [1, name, `${db}`, policy, durability]),
   },
-  {
-    type: 'gauge',
-    name: 'keyspace_keys',
-    labels: ['keyspace'],
-    help: 'Keys on this node.',
-    read: eachKeyspace('keys'),
-  },
-  {
-    type: 'gauge',
-    name: 'keyspace_expiring_keys',
-    labels: ['keyspace'],
-    help: 'Keys on this node that have an expiry.',
-    read: eachKeyspace('expiring'),
-  },
-  {
-    type: 'gauge',
-    name: 'keyspace_tombstones',
-    labels: ['keyspace'],
-    help: 'Tombstones, which are kept until every member has seen the deletion.',
-    read: eachKeyspace('tombstones'),
-  },
-  {
-    type: 'gauge',
-    name: 'keyspace_used_bytes',
-    labels: ['keyspace'],
-    help: 'Memory used by records on this node.',
-    read: eachKeyspace('usedBytes'),
-  },
-  {
-    type: 'gauge',
-    name: 'keyspace_limit_bytes',
-    labels: ['keyspace'],
-    help: 'The memory limit of the keyspace; 0 for none.',
-    read: eachKeyspace('maxMemoryBytes'),
-  },
+  perKeyspace('gauge', 'keyspace_keys', 'keys', 'Keys on this node.'),
+  perKeyspace('gauge', 'keyspace_expiring_keys', 'expiring', 'Keys on this node that have an expiry.'),
+  perKeyspace(
+    'gauge',
+    'keyspace_tombstones',
+    'tombstones',
+    'Tombstones, which are kept until every member has seen the deletion.',
+  ),
+  perKeyspace('gauge', 'keyspace_used_bytes', 'usedBytes', 'Memory used by records on this node.'),
+  perKeyspace('gauge', 'keyspace_limit_bytes', 'maxMemoryBytes', 'The memory limit of the keyspace; 0 for none.'),
   {
     type: 'gauge',
     name: 'keyspace_evicts',
@@ -54,42 +28,38 @@ export const KEYSPACE_METRICS: readonly Metric[] = [
     read: ({ keyspaces }) =>
       keyspaces.map(({ name, evictionPolicy }) => [Number(evictionPolicy.startsWith('allkeys')), name]),
   },
-  {
-    type: 'counter',
-    name: 'evicted_keys_total',
-    labels: ['keyspace'],
-    help: 'Keys evicted to stay within the memory limit.',
-    read: eachKeyspace('evictedKeys'),
-  },
-  {
-    type: 'gauge',
-    name: 'keyspace_rebuilding_slots',
-    labels: ['keyspace'],
-    help: 'Slots that this node has lost, and not yet merged from other replicas.',
-    read: eachKeyspace('rebuildingSlots'),
-  },
-  {
-    type: 'counter',
-    name: 'expired_keys_total',
-    help: 'Values that have expired on this node.',
-    read: scrape => scrape.statistic('expiredKeys'),
-  },
-  {
-    type: 'counter',
-    name: 'conflicts_total',
-    help: 'Versions that have lost to a concurrent write.',
-    read: scrape => scrape.statistic('conflicts'),
-  },
-  {
-    type: 'gauge',
-    name: 'quarantined_records',
-    help: 'Records that are not served because their timestamps are in the future.',
-    read: scrape => scrape.statistic('quarantined'),
-  },
+  perKeyspace('counter', 'evicted_keys_total', 'evictedKeys', 'Keys evicted to stay within the memory limit.'),
+  perKeyspace(
+    'gauge',
+    'keyspace_rebuilding_slots',
+    'rebuildingSlots',
+    'Slots that this node has lost, and not yet merged from other replicas.',
+  ),
+  fromInfo('counter', 'expired_keys_total', 'expiredKeys', 'Values that have expired on this node.'),
+  fromInfo('counter', 'conflicts_total', 'conflicts', 'Versions that have lost to a concurrent write.'),
+  fromInfo(
+    'gauge',
+    'quarantined_records',
+    'quarantined',
+    'Records that are not served because their timestamps are in the future.',
+  ),
 ];
 
-function eachKeyspace(
-  field: 'keys' | 'expiring' | 'tombstones' | 'usedBytes' | 'maxMemoryBytes' | 'rebuildingSlots' | 'evictedKeys',
-): (from: Scrape) => readonly Sample<number>[] {
-  return ({ keyspaces }) => keyspaces.map(keyspace => [keyspace[field], keyspace.name]);
+type NumberField =
+  | 'keys'
+  | 'expiring'
+  | 'tombstones'
+  | 'usedBytes'
+  | 'maxMemoryBytes'
+  | 'rebuildingSlots'
+  | 'evictedKeys';
+
+function perKeyspace(type: 'counter' | 'gauge', name: string, field: NumberField, help: string): Metric {
+  return {
+    type,
+    name,
+    labels: ['keyspace'],
+    help,
+    read: ({ keyspaces }) => keyspaces.map(keyspace => [keyspace[field], keyspace.name]),
+  };
 }

@@ -1,5 +1,5 @@
 import type { Histogram } from '../../lib/histogram.ts';
-import type { Scrape } from './scrape.ts';
+import type { Scrape, Statistic } from './scrape.ts';
 
 /** The value of one time series, and the values of its labels. */
 export type Sample<Value> = readonly [value: Value, ...labels: string[]];
@@ -17,3 +17,8 @@ interface MetricOf<Type extends string, Value> {
 
 /** A Prometheus metric. True is 1, and false is 0. */
 export type Metric = MetricOf<'counter' | 'gauge', number | boolean> | MetricOf<'histogram', Histogram>;
+
+/** A metric that exports one statistic of `INFO`. */
+export function fromInfo(type: 'counter' | 'gauge', name: string, statistic: Statistic, help: string): Metric {
+  return { type, name, help, read: scrape => scrape.statistic(statistic) };
+}

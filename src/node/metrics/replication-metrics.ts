@@ -1,5 +1,5 @@
 import type { ServerGroup } from '../../commands/server-ports/replication.ts';
-import type { Metric, Sample } from './metric.ts';
+import { fromInfo, type Metric, type Sample } from './metric.ts';
 import type { Scrape } from './scrape.ts';
 
 /** Metrics of replication lag and repair. */
@@ -18,18 +18,8 @@ export const REPLICATION_METRICS: readonly Metric[] = [
     help: 'Age of the oldest pending hint for the member; 0 if there is none.',
     read: ({ lag }) => lag.hints.map(({ ageSeconds, peer }) => [ageSeconds, peer]),
   },
-  {
-    type: 'gauge',
-    name: 'hints_bytes',
-    help: 'Memory used by hints; limited by hint-max-bytes.',
-    read: scrape => scrape.statistic('hintsBytes'),
-  },
-  {
-    type: 'counter',
-    name: 'hints_replayed_total',
-    help: 'Records delivered by hinted handoff.',
-    read: ({ node }) => node.counters.hintsReplayed,
-  },
+  fromInfo('gauge', 'hints_bytes', 'hintsBytes', 'Memory used by hints; limited by hint-max-bytes.'),
+  fromInfo('counter', 'hints_replayed_total', 'hintsReplayed', 'Records delivered by hinted handoff.'),
   {
     type: 'counter',
     name: 'hints_dropped_total',
@@ -47,24 +37,19 @@ export const REPLICATION_METRICS: readonly Metric[] = [
     help: 'Time since the start of the last complete anti-entropy round with the member.',
     read: scrape => scrape.lag.antiEntropy.map(({ ageMs, db, peer }) => [ageMs / 1000, scrape.nameOf(db), peer]),
   },
-  {
-    type: 'counter',
-    name: 'anti_entropy_records_total',
-    help: 'Records received through anti-entropy.',
-    read: ({ node }) => node.counters.syncRecords,
-  },
-  {
-    type: 'counter',
-    name: 'read_repairs_total',
-    help: 'Stale replicas that were sent a newer version after a read.',
-    read: ({ node }) => node.counters.readRepairs,
-  },
-  {
-    type: 'counter',
-    name: 'forwarded_operations_total',
-    help: 'Operations that this node has forwarded to a replica of their key.',
-    read: ({ node }) => node.counters.forwarded,
-  },
+  fromInfo('counter', 'anti_entropy_records_total', 'syncRecords', 'Records received through anti-entropy.'),
+  fromInfo(
+    'counter',
+    'read_repairs_total',
+    'readRepairs',
+    'Stale replicas that were sent a newer version after a read.',
+  ),
+  fromInfo(
+    'counter',
+    'forwarded_operations_total',
+    'forwarded',
+    'Operations that this node has forwarded to a replica of their key.',
+  ),
   {
     type: 'histogram',
     name: 'mirror_lag_seconds',
@@ -93,27 +78,9 @@ export const REPLICATION_METRICS: readonly Metric[] = [
     help: '1 if this node is the Raft leader of the strong keyspace.',
     read: scrape => scrape.groups.map(group => [leads(scrape, group), group.name]),
   },
-  {
-    type: 'gauge',
-    name: 'raft_term',
-    labels: ['keyspace'],
-    help: 'The Raft term, on members of the group. Each election increments it.',
-    read: scrape => ownGroups(scrape).map(({ term, name }) => [term, name]),
-  },
-  {
-    type: 'gauge',
-    name: 'raft_commit_index',
-    labels: ['keyspace'],
-    help: 'The last entry that this member knows to be committed.',
-    read: scrape => ownGroups(scrape).map(({ commit, name }) => [commit, name]),
-  },
-  {
-    type: 'gauge',
-    name: 'raft_log_bytes',
-    labels: ['keyspace'],
-    help: "Size of this member's log.",
-    read: scrape => ownGroups(scrape).map(({ logBytes, name }) => [logBytes, name]),
-  },
+  perOwnGroup('raft_term', 'term', 'The Raft term, on members of the group. Each election increments it.'),
+  perOwnGroup('raft_commit_index', 'commit', 'The last entry that this member knows to be committed.'),
+  perOwnGroup('raft_log_bytes', 'logBytes', "Size of this member's log."),
   {
     type: 'gauge',
     name: 'raft_lag_entries',
@@ -127,9 +94,15 @@ function leads({ node }: Scrape, { leader, term }: ServerGroup): boolean {
   return term > 0 && leader === node.member.identity().name;
 }
 
-/** The groups of which this node is a member. */
-function ownGroups({ groups }: Scrape): readonly ServerGroup[] {
-  return groups.filter(({ term }) => term > 0);
+/** A gauge for each Raft group of which this node is a member. */
+function perOwnGroup(name: string, field: 'term' | 'commit' | 'logBytes', help: string): Metric {
+  return {
+    type: 'gauge',
+    name,
+    labels: ['keyspace'],
+    help,
+    read: ({ groups }) => groups.filter(({ term }) => term > 0).map(group => [group[field], group.name]),
+  };
 }
 
 /** While a node's previous process is being replaced, the node has two members. The more advanced one counts. */

@@ -2,19 +2,19 @@ import type { ServerKeyspace } from '../../commands/server-ports/keyspaces.ts';
 import type { ServerMemory } from '../../commands/server-ports/process.ts';
 import type { ServerGroup } from '../../commands/server-ports/replication.ts';
 import type { EngineGauges, ReplicationLag } from '../../keyspaces/engine-stats.ts';
-import type { ReplicationCounters } from '../../keyspaces/leaderless/keyspace/counters.ts';
 import { type RemoteRegion, remoteRegionsOf } from '../../lib/remote-regions.ts';
 import { keyspaceWith } from '../../redis/databases.ts';
-import type { ObservedNode } from '../admin/observed-node.ts';
-import type { NodeStorage } from '../storage/node-storage.ts';
-import type { ClusterUsers } from '../users/cluster-users.ts';
+import type { Node } from '../node.ts';
 
-/** The `INFO` statistics that are not fields of `Node.counters` or `Node.clients.counters`. */
-type Statistic = keyof EngineGauges | 'usedCpuSys' | 'usedCpuUser';
+/** The names in `Server.statistics`. */
+export type Statistic =
+  | keyof (Node['counters'] & Node['clients']['counters'] & EngineGauges)
+  | 'usedCpuSys'
+  | 'usedCpuUser';
 
 /** One scrape of a node. Values that several metrics share are measured once. */
 export class Scrape {
-  readonly node: ScrapedNode;
+  readonly node: Node;
   readonly keyspaces: readonly ServerKeyspace[];
   readonly groups: readonly ServerGroup[];
   readonly memory: ServerMemory;
@@ -23,7 +23,7 @@ export class Scrape {
   readonly regions: readonly RemoteRegion[];
   readonly #statistics: Readonly<Record<string, string | number>>;
 
-  constructor(node: ScrapedNode) {
+  constructor(node: Node) {
     const { server, cluster } = node;
     this.node = node;
     this.keyspaces = server.keyspaces();
@@ -47,10 +47,4 @@ export class Scrape {
   nameOf(db: number): string {
     return keyspaceWith(this.keyspaces, db)!.name;
   }
-}
-
-export interface ScrapedNode extends ObservedNode {
-  readonly counters: ReplicationCounters;
-  readonly users: ClusterUsers;
-  readonly storage: NodeStorage | undefined;
 }

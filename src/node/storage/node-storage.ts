@@ -5,8 +5,7 @@ import type { DurabilityMode } from '../../keyspaces/policy.ts';
 import { Histogram } from '../../lib/histogram.ts';
 import type { MemberState, ProcessIncarnation } from '../../membership/swim/member.ts';
 import { FORMER_ACTORS, firstGeneration, type ProcessStart } from '../../membership/swim/member-table.ts';
-import type { GroupDisk } from '../../placement-group/placement-group.ts';
-import { PLACEMENT_LOG } from '../../placement-group/placement-group.ts';
+import { type GroupDisk, PLACEMENT_LOG } from '../../placement-group/placement-group.ts';
 import type { Clock } from '../../ports/clock.ts';
 import {
   type BackupResult,
@@ -68,7 +67,6 @@ export class NodeStorage {
   readonly #backups: Backups | undefined;
   readonly #table: NodeTable;
   readonly #name: NodeName;
-  readonly #actor: string;
   readonly #options: NodeStorageOptions;
   #start: ProcessStart;
   #identity: ClusterIdentity | undefined;
@@ -97,7 +95,6 @@ export class NodeStorage {
     this.#log = ports.log;
     this.#backups = ports.backups;
     this.#name = nodeOfActor(options.actor);
-    this.#actor = options.actor;
     this.#options = options;
     this.#start = { atMs: ports.clock.wallMs(), former: undefined };
     this.disk = new NodeDisk(this.#raw, options, { log: ports.log, wallMs: () => ports.clock.wallMs() });
@@ -423,7 +420,7 @@ export class NodeStorage {
     this.#identity = identity;
     this.#cluster = cluster;
     const formerActors = this.#start.former?.actors ?? [];
-    this.#table.putActors([...formerActors, this.#actor].slice(-FORMER_ACTORS));
+    this.#table.putActors([...formerActors, this.#options.actor].slice(-FORMER_ACTORS));
     this.#table.putGeneration(firstGeneration(this.#start));
   }
 
