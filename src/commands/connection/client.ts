@@ -121,35 +121,21 @@ function listByIds(context: CommandContext<ClientsPort>, ids: readonly number[])
   );
 }
 
-const NO_EVICT: ConnectionCommand = {
-  ...CLIENT_ADMIN_DEFAULTS,
-  name: 'no-evict',
-  usage: '(ON|OFF)',
-  arity: 3,
-  summary: 'Set or clear the flag e in CLIENT LIST, which has no other effect',
-  run: context =>
-    runToggle(context, isOn => {
-      context.connection.noEvict = isOn;
-    }),
-};
-
-const NO_TOUCH: ConnectionCommand = {
-  ...CLIENT_DEFAULTS,
-  name: 'no-touch',
-  usage: '(ON|OFF)',
-  arity: 3,
-  summary: 'Set or clear the flag T in CLIENT LIST, which has no other effect',
-  run: context =>
-    runToggle(context, isOn => {
-      context.connection.noTouch = isOn;
-    }),
-};
-
-function runToggle({ args, reply }: CommandContext, set: (isOn: boolean) => void): void {
-  const isOn = isKeyword(args[2]!, 'on');
-  if (!isOn && !isKeyword(args[2]!, 'off')) return reply.error(SYNTAX_ERROR);
-  set(isOn);
-  reply.ok();
+/** @param letter the flag in `CLIENT LIST`. */
+function toggleCommand(name: string, field: 'noEvict' | 'noTouch', letter: string): ConnectionCommand {
+  return {
+    ...CLIENT_DEFAULTS,
+    name,
+    usage: '(ON|OFF)',
+    arity: 3,
+    summary: `Set or clear the flag ${letter} in CLIENT LIST, which has no other effect`,
+    run({ args, connection, reply }) {
+      const isOn = isKeyword(args[2]!, 'on');
+      if (!isOn && !isKeyword(args[2]!, 'off')) return reply.error(SYNTAX_ERROR);
+      connection[field] = isOn;
+      reply.ok();
+    },
+  };
 }
 
 const REPLY: ConnectionCommand = {
@@ -181,8 +167,8 @@ export const CLIENT: Command = container(
     INFO,
     LIST,
     REPLY,
-    NO_EVICT,
-    NO_TOUCH,
+    { ...toggleCommand('no-evict', 'noEvict', 'e'), ...CLIENT_ADMIN_DEFAULTS },
+    toggleCommand('no-touch', 'noTouch', 'T'),
     KILL,
     UNBLOCK,
     PAUSE,

@@ -1,4 +1,3 @@
-import { formatAddress } from '../../config/address.ts';
 import { regionOf } from '../../lib/region.ts';
 import type { RemoteMember } from '../../lib/remote-regions.ts';
 import { keyspaceWith } from '../../redis/databases.ts';
@@ -26,6 +25,11 @@ import { SESSION } from './session.ts';
 import { CONVERGED, SYNC } from './sync.ts';
 
 const yesOrNo = (value: boolean) => (value ? 'yes' : 'no');
+
+/** `host:port`, an IPv6 address in brackets. */
+function addressOf({ host, port }: ServerNode['client']): string {
+  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
+}
 
 const NODES: ConnectionCommand<ClusterPort> = {
   ...COTERIE_DEFAULTS,
@@ -58,8 +62,8 @@ function describeNode(node: ServerNode, moves: ServerMoves | undefined): ReplyFi
     'held-down': yesOrNo(node.heldDown),
     'clock-off': yesOrNo(node.clockOff),
     ring: node.ring,
-    client: formatAddress(node.client),
-    bus: formatAddress(node.bus),
+    client: addressOf(node.client),
+    bus: addressOf(node.bus),
     zone: node.zone,
     weight: node.weight,
     'slots-first': node.primarySlots,
@@ -114,7 +118,7 @@ const RING: ConnectionCommand<ClusterPort & KeyspacesPort> = {
         name: node.name,
         status: node.status,
         refilling: yesOrNo(node.refilling),
-        client: formatAddress(node.client),
+        client: addressOf(node.client),
         zone: node.zone,
         ...(replicas.some(({ region }) => region !== undefined) && { region: regionOf(node) }),
       })),

@@ -159,13 +159,31 @@ const REDIS_COUNTERS = [
   'acl_access_denied_db',
 ] as const;
 
+/** Always 0: there is no Redis-style replica sync, no eviction of clients, no fork and no defragmentation. */
+const NEVER_COUNTED = {
+  sync_full: 0,
+  sync_partial_ok: 0,
+  sync_partial_err: 0,
+  evicted_clients: 0,
+  latest_fork_usec: 0,
+  total_forks: 0,
+  total_net_repl_input_bytes: 0,
+  total_net_repl_output_bytes: 0,
+  migrate_cached_sockets: 0,
+  slave_expires_tracked_keys: 0,
+  active_defrag_hits: 0,
+  active_defrag_misses: 0,
+  active_defrag_key_hits: 0,
+  active_defrag_key_misses: 0,
+  unexpected_error_replies: 0,
+};
+
 function stats(of: Server): InfoFields {
   const { channel, pattern, shard } = of.channels.counts;
   const subscribed = { pubsub_channels: channel, pubsub_patterns: pattern, pubsubshard_channels: shard };
   const evicted = of.keyspaces().reduce((sum, { evictedKeys }) => sum + evictedKeys, 0);
-  const counted: InfoFields = { evicted_keys: evicted, ...subscribed, ...statistics(of) };
-  // The rest are always 0: there is no Redis-style replica sync, no eviction of clients, no fork and no defragmentation.
-  return Object.fromEntries(REDIS_COUNTERS.map(name => [name, counted[name] ?? 0]));
+  const counted: InfoFields = { ...NEVER_COUNTED, evicted_keys: evicted, ...subscribed, ...statistics(of) };
+  return Object.fromEntries(REDIS_COUNTERS.filter(name => name in counted).map(name => [name, counted[name]!]));
 }
 
 /** A node that refuses clients presents itself as a replica that has lost its master. */

@@ -2,10 +2,10 @@ import type { ServerKeyspace } from '../../commands/server-ports/keyspaces.ts';
 import { quantileMicros } from '../../lib/histogram.ts';
 import { sum } from '../../lib/sum.ts';
 import { SLOT_COUNT } from '../../redis/slots.ts';
+import type { Node } from '../node.ts';
 import { addCounts } from './add-counts.ts';
 import type { Member } from './member-view.ts';
 import type { KeyspaceReport } from './report-messages.ts';
-import type { ConsoleNode } from './reports.ts';
 import type { GroupView, KeyspaceView, Margin } from './views.ts';
 
 /** Consecutive slots with the same replicas. */
@@ -27,7 +27,7 @@ interface Quorum {
 
 /** @param group the Raft group, if the keyspace is strong. */
 export function keyspaceViewOf(
-  node: ConsoleNode,
+  node: Node,
   keyspace: ServerKeyspace,
   members: readonly Member[],
   group: GroupView | undefined,
@@ -81,7 +81,7 @@ function marginOfGroup(group: GroupView | undefined): Margin {
  * Reports do not say which slots it lacks, so this applies to all slots. A replica whose disk rejects writes does not
  * count for writes, nor for reads under blocking read repair.
  */
-function marginOfReplicas({ server }: ConsoleNode, keyspace: ServerKeyspace, members: readonly Member[]): Margin {
+function marginOfReplicas({ server }: Node, keyspace: ServerKeyspace, members: readonly Member[]): Margin {
   const { db, policy, replicas, readNeed, writeNeed, durability, readRepair, sloppy } = keyspace;
   const living = members.filter(({ view }) => view.contact !== 'down');
   const isOnDisk = durability !== 'none';

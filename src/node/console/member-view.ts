@@ -1,8 +1,9 @@
 import type { ServerNode } from '../../commands/server-ports/cluster.ts';
 import { inRegion } from '../../lib/region.ts';
 import { SLOT_COUNT } from '../../redis/slots.ts';
+import type { Node } from '../node.ts';
 import type { Report } from './report-messages.ts';
-import type { ConsoleNode, ReportState } from './reports.ts';
+import type { ReportState } from './reports.ts';
 import type { NodeView } from './views.ts';
 
 /** An older report is stale. Pages poll every 2 s, so a member may be one second late. */
@@ -19,7 +20,7 @@ export interface Member {
 }
 
 /** Combines SWIM's view of the members with their own reports. */
-export function membersOf({ server, reports }: ConsoleNode): readonly Member[] {
+export function membersOf({ server, reports }: Node): readonly Member[] {
   const nowMs = server.monotonicMs();
   return server.membership.nodes(server.keyspaces()[0]!.db).map(node => {
     const { name, zone, client, bus, version, ring } = node;

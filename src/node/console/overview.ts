@@ -3,12 +3,12 @@ import { maxKnown, remoteRegionsOf } from '../../lib/remote-regions.ts';
 import { sum } from '../../lib/sum.ts';
 import type { Topology } from '../../topology/topology.ts';
 import type { HttpUser } from '../admin/http-auth.ts';
+import type { Node } from '../node.ts';
 import { diagnose } from './diagnosis/diagnose.ts';
 import { escapeBytes } from './escape-bytes.ts';
 import { keyspaceViewOf } from './keyspace-view.ts';
 import { type Member, membersOf } from './member-view.ts';
 import { type GroupReport, REPORT_LIMITS, type Report } from './report-messages.ts';
-import type { ConsoleNode } from './reports.ts';
 import { redisCliOf } from './shell-commands.ts';
 import type { ClusterView, GroupView, Overview, RegionsView, RingView, SlowView, VoterView } from './views.ts';
 
@@ -17,7 +17,7 @@ export interface Reader extends Pick<HttpUser, 'name' | 'hasLoggedIn'> {
 }
 
 /** Everything that the page shows, from local state. Sends no requests: call `Reports.refresh` first. */
-export function overviewOf(node: ConsoleNode, reader: Reader): Overview {
+export function overviewOf(node: Node, reader: Reader): Overview {
   const members = membersOf(node);
   const cluster = clusterViewOf(node, members);
   return {
@@ -28,7 +28,7 @@ export function overviewOf(node: ConsoleNode, reader: Reader): Overview {
   };
 }
 
-function clusterViewOf(node: ConsoleNode, members: readonly Member[]): ClusterView {
+function clusterViewOf(node: Node, members: readonly Member[]): ClusterView {
   const { server, cluster } = node;
   const known = { self: server.membership.self.name, outside: outsideOf(node), nodes: members.map(({ view }) => view) };
   if (cluster === undefined || known.outside !== undefined)
@@ -51,18 +51,14 @@ function clusterViewOf(node: ConsoleNode, members: readonly Member[]): ClusterVi
   };
 }
 
-function outsideOf({ member, server }: ConsoleNode): ClusterView['outside'] {
+function outsideOf({ member, server }: Node): ClusterView['outside'] {
   const { isLoading, cluster, unavailableReason } = member;
   if (isLoading) return { state: 'loading', reason: 'it is reading its disk' };
   if (cluster === undefined) return { state: 'unfounded', reason: server.membership.bootstrapStatus };
   return unavailableReason === undefined ? undefined : { state: 'out', reason: unavailableReason };
 }
 
-function ringViewOf(
-  { server }: ConsoleNode,
-  { epoch, change, departing }: Topology,
-  members: readonly Member[],
-): RingView {
+function ringViewOf({ server }: Node, { epoch, change, departing }: Topology, members: readonly Member[]): RingView {
   const moves = members.flatMap(({ view: { name } }) => {
     const left = server.movesOf(name);
     return left === undefined || left.slotsToMerge + left.slotsToHandOver === 0 ? [] : [{ ...left, node: name }];
@@ -119,7 +115,7 @@ function groupViewOf(db: number | undefined, isOnDisk: boolean, members: readonl
 }
 
 /** Replication from this node's region to each other one. Undefined if there is no other. */
-function regionsViewOf({ server }: ConsoleNode, members: readonly Member[]): RegionsView | undefined {
+function regionsViewOf({ server }: Node, members: readonly Member[]): RegionsView | undefined {
   const own = regionOf(server.membership.self);
   const reports = members.filter(({ view }) => regionOf(view) === own).flatMap(({ current }) => current?.regions ?? []);
   const others = remoteRegionsOf(server.remoteMembers()).map(region => {

@@ -133,10 +133,6 @@ export class Reports {
   }
 }
 
-export interface ConsoleNode extends ObservedNode {
-  readonly reports: Reports;
-}
-
 /** Caches the key count of each keyspace. Counting queries all members, and is slow while replicas diverge. */
 class KeyCounts {
   readonly #server: Counter;
