@@ -292,8 +292,10 @@ export class RecordEvictor implements Eviction {
   /**
    * Applies a flush from any node to the store. A flush in the past may cut through a collection or a counter. The rest
    * would be a value that no client has written, and is evicted too.
+   *
+   * @param evictRest for a caller that evicts the rest later, with `evictKey`.
    */
-  applyFlush(upTo: Stamp): void {
+  applyFlush(upTo: Stamp, evictRest = (key: Buffer): void => this.evictKey(key)): void {
     const { policy, store } = this.#keyspace;
     // `FLUSHDB` leaves nothing, unless a write is concurrent with it.
     if (!mayEvictByAge(policy) || !store.hasRecordsAfter(upTo)) return store.flush(upTo);
@@ -305,10 +307,15 @@ export class RecordEvictor implements Eviction {
     const mayWrite = this.#mayWrite;
     for (const { key, isRevived } of cut) {
       const slot = slotOf(key);
-      if (mayWrite && this.#isReplicaOf(slot)) this.#evict(slot, key, liveRecordsOf(this.#keyspace, key));
+      if (mayWrite && this.#isReplicaOf(slot)) evictRest(key);
       if (publishes && !isRevived && this.#ports.replicasOf(slot).find(({ alive }) => alive)?.isSelf)
         events.publish(policy.db, key, 'evicted');
     }
     this.evictedKeys += keys - sizesOf(this.#keyspace).keys;
+  }
+
+  /** Evicts all live records of a client's key. */
+  evictKey(key: Buffer): void {
+    this.#evict(slotOf(key), key, liveRecordsOf(this.#keyspace, key));
   }
 }

@@ -26,6 +26,7 @@ import { type KeyspacePolicy, mayEvictByAge } from '../policy.ts';
 import { hasTooManyTombstones } from '../tombstone-limit.ts';
 import { ChangeLog, dotsToList } from './change-log.ts';
 import { type CutExpiry, expiriesCutBy } from './cut-expiries.ts';
+import { CutKeys } from './cut-keys.ts';
 import { type Change, type DeltaStatus, fillsMessage } from './messages.ts';
 import { withNamedDeletions } from './named-deletions.ts';
 import { ReplicaState, type StoredState } from './replica-state.ts';
@@ -59,6 +60,7 @@ export class MirrorKeyspace {
   readonly #host: EngineHost;
   readonly #self: ActorIndex;
   readonly #found = new StoredValue();
+  readonly #cutKeys = new CutKeys(this);
   #journal: StateJournal | undefined;
   #stableUpTo: Stamp = NO_STAMP;
   #redundantCopies = 0;
@@ -344,7 +346,7 @@ export class MirrorKeyspace {
     const { flushedUpTo } = this.summary;
     if (flushedUpTo <= this.store.flushedUpTo) return;
     this.#host.stamps.observe(flushedUpTo);
-    this.evictor.applyFlush(flushedUpTo);
+    this.evictor.applyFlush(flushedUpTo, key => this.#cutKeys.add(key));
     this.conflicts.dropUpTo(flushedUpTo);
   }
 
@@ -353,7 +355,9 @@ export class MirrorKeyspace {
     // slow clock.
     this.#host.stamps.observe(this.summary.base);
     this.#journal?.stateChanged(this.state.stored);
-    if (this.#cutExpiries.length === 0 || !this.isComplete) return;
+    if (!this.isComplete) return;
+    if (this.#host.clock.cannotTimestampReason === undefined) this.#cutKeys.evict();
+    if (this.#cutExpiries.length === 0) return;
     const cut = this.#cutExpiries;
     this.#cutExpiries = [];
     if (this.#host.clock.cannotTimestampReason === undefined) for (const expiry of cut) this.#rewriteExpiry(expiry);

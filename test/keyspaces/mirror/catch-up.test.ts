@@ -344,6 +344,45 @@ describe('A mirror replica that lags far behind', () => {
   });
 });
 
+describe.each([
+  ['a small delta', 10],
+  ['a catch-up', KEYS],
+])('A mirror cache that gets an eviction by age in %s', (_, backlog) => {
+  /** n3 misses `meanwhile`, and a flush between the two fields of the hash `user`. @returns its fields on each node. */
+  function fieldsAfter(meanwhile: (flush: () => void) => void): readonly string[] {
+    const cache = { ...MIRROR, maxMemoryBytes: 10_000_000, evictionPolicy: 'allkeys-lru' } as const;
+    nodes = new LinkedNodes({ keyspaces: [EVENTUAL, cache], mirrorStagingBytes: STAGING_BYTES });
+    call('n1', 'HSET user seen 1');
+    const upTo = keyspaceOf(nodes, 'n1').summary.greatest;
+    nodes.advance(20);
+    call('n1', 'HSET user name ann');
+    nodes.advance(1_000);
+    nodes.lost = without('n1n3', 'n2n3');
+    meanwhile(() => keyspaceOf(nodes, 'n1').flush(upTo));
+    write('n1', backlog);
+    nodes.advance(1_000);
+    nodes.lost = () => false;
+    nodes.advance(3_000);
+    return ['n1', 'n2', 'n3'].map(name => call(name, 'HLEN user'));
+  }
+
+  it('leaves no part of a hash whose oldest field was updated in time', () => {
+    const lengths = fieldsAfter(flush => {
+      call('n1', 'HSET user seen 2');
+      flush();
+    });
+    expect(lengths).toEqual([':0', ':0', ':0']);
+  });
+
+  it('spares a hash that was evicted and refilled', () => {
+    const lengths = fieldsAfter(flush => {
+      flush();
+      call('n1', 'HSET user seen 2 name bob');
+    });
+    expect(lengths).toEqual([':2', ':2', ':2']);
+  });
+});
+
 describe('A mirror replica that starts empty', () => {
   it('does not call itself complete when it is cut off before its first page', SLOW, () => {
     start();
