@@ -56,6 +56,11 @@ export interface KeyedDatabase extends AnyDatabase, DatabaseKeys {
    * @param mutationOf takes an index into `slots`.
    */
   checkMemory?(slots: Uint16Array, mutationOf: (index: number) => Mutation): string | undefined;
+  /**
+   * Whether new writes are held back. A connection with an operation in flight then starts no further command, which
+   * could overtake it.
+   */
+  readonly isThrottled?: boolean;
   /** Runs any operation. The sink gets the outcome once, now or later. */
   run(operation: KeyOperation, sink: OutcomeSink, session?: SessionState): void;
 }

@@ -178,6 +178,10 @@ export class MirrorDatabase implements KeyedDatabase {
     return Array.from({ length: this.replicaCount }, (_, rank) => peers[(slot + rank) % peers.length]!);
   }
 
+  get isThrottled(): boolean {
+    return this.gossip.isOutrunningPeer;
+  }
+
   newSessionState(): MirrorSession | undefined {
     return this.policy.session ? new MirrorSession(this.keyspace, this.#host, this.#messages, this.#tokens) : undefined;
   }

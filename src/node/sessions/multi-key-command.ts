@@ -77,6 +77,10 @@ export class MultiKeyCommand {
     for (const slot of slots) host.inFlight.add(slot);
   }
 
+  get hasUnstarted(): boolean {
+    return this.#created < this.#slots.length || !this.#waiting.isEmpty;
+  }
+
   /** Starts as many operations as this iteration allows. */
   resume(): void {
     this.#completedInSlice = 0;

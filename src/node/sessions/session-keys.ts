@@ -78,6 +78,8 @@ export class SessionKeys implements CrdtKeys {
   readonly #window: OperationWindow;
   /** Long commands that have yielded to other clients. */
   readonly #paused = new Fifo<PausedCommand>();
+  /** The latest multi-key command, until it completes. */
+  #multiKey: MultiKeyCommand | undefined;
   readonly #onProgress: () => void;
 
   constructor(
@@ -106,9 +108,9 @@ export class SessionKeys implements CrdtKeys {
     return this.#inFlight.size > 0;
   }
 
-  /** Whether the next command must wait until some operations have completed. */
+  /** Whether the next command must wait until some operations have completed. Commands start in order. */
   get isSaturated(): boolean {
-    return this.#window.isFull;
+    return this.#window.isFull || this.#multiKey?.hasUnstarted === true || this.#connection.keyed?.isThrottled === true;
   }
 
   /**
@@ -284,8 +286,12 @@ export class SessionKeys implements CrdtKeys {
       pause: command => this.pause(command),
       onProgress: this.#onProgress,
     };
-    const done = (outcomes: Outcome[]): void => this.#conclude(pending, outcomes, project);
-    new MultiKeyCommand(slots, operationOf, host, done).resume();
+    const command = new MultiKeyCommand(slots, operationOf, host, outcomes => {
+      if (this.#multiKey === command) this.#multiKey = undefined;
+      this.#conclude(pending, outcomes, project);
+    });
+    this.#multiKey = command;
+    command.resume();
   }
 
   #conclude(

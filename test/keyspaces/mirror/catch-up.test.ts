@@ -11,7 +11,7 @@ import { Client, LinkedNodes } from '../../node/linked-nodes.ts';
 import { STORE } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { EVENTUAL, MIRROR } from '../leaderless/test-network.ts';
-import { asker, keyspaceOf, without } from './mirror-nodes.ts';
+import { asker, databaseOf, keyspaceOf, without } from './mirror-nodes.ts';
 
 /** Parts have 1 kB. */
 const STAGING_BYTES = 64_000;
@@ -171,11 +171,50 @@ describe('A mirror replica that lags a little', () => {
     write('n1', 20);
     nodes.advance(400);
     nodes.lost = without('n1n2', 'n1n3');
-    const writer = asker(nodes, 'n1');
-    const early = writer(...Array.from({ length: 30 }, (_, i) => `SET late${i} ${VALUE}`));
+    const writers = Array.from({ length: 30 }, () => asker(nodes, 'n1'));
+    const early = writers.map((writer, i) => writer(`SET late${i} ${VALUE}`)).join('');
     expect(early.length).toBeLessThan(30 * 5);
     nodes.advance(2_000);
-    expect(early + writer()).toBe('+OK\r\n'.repeat(30));
+    expect(early + writers.map(writer => writer()).join('')).toBe('+OK\r\n'.repeat(30));
+  });
+});
+
+describe('A pipeline in a mirror keyspace', () => {
+  const mset = (tag: string, count: number): string =>
+    `MSET ${Array.from({ length: count }, (_, i) => `{${tag}}${i} v`).join(' ')}`;
+
+  /** Pipelines commands on distinct keys, and checks the order of their writes. */
+  function expectInOrder(lines: readonly string[]): void {
+    const client = nodes.client('n1', 'SELECT 2');
+    const written: string[] = [];
+    keyspaceOf(nodes, 'n1').store.watcher = { changed: (_, key) => void written.push(`${key}`), changedAll() {} };
+    let sent = 0;
+    advanceUntil(() => {
+      client.session.resume();
+      while (sent < lines.length && client.send(lines[sent]!)) sent++;
+      return sent === lines.length && !client.session.isWaiting;
+    });
+    const commandOf = new Map(lines.flatMap((line, i) => line.split(' ').map(word => [word, i] as const)));
+    const order = written.flatMap(key => commandOf.get(key) ?? []);
+    expect(order.filter((command, i) => command !== order[i - 1])).toEqual([...lines.keys()]);
+  }
+
+  it('is applied in order while writes are slowed', () => {
+    start();
+    nodes.areSlow = true;
+    write('n1', 20);
+    advanceUntil(() => {
+      write('n1', 1, 'burst');
+      return databaseOf(nodes, 'n1').gossip.isOutrunningPeer;
+    });
+    nodes.lost = without('n1n2', 'n1n3');
+    // More than the connection may have in flight, so that one of them starts only in part.
+    expectInOrder(Array.from({ length: 30 }, (_, i) => mset(`tag${i}`, 100)));
+  });
+
+  it('is applied in order while writes wait for the disk', () => {
+    start('sync');
+    expectInOrder([mset('tag', 1_100), 'SET version 2']);
   });
 });
 
