@@ -116,8 +116,8 @@ describe('The HTTP port', () => {
     for (const { db } of FOUR_KEYSPACES) for (const command of commands) node.clients.latencies.of(db, command).add(1);
     const response = await (await serve(node)).request('/metrics');
     // This metric follows the histograms, and is read only when rendering reaches it.
-    node.clients.counters.keyspaceHits = 42;
-    expect(await response.text()).toContain('\ncoterie_key_hits_total 42\n');
+    node.openSession({ id: 1, address: 'c:1', localAddress: 'n:1', queuedBytes: 0, unreadBytes: 0 }, () => {});
+    expect(await response.text()).toContain('\ncoterie_clients 1\n');
   });
 });
 
