@@ -61,6 +61,8 @@ export interface KeyedDatabase extends AnyDatabase, DatabaseKeys {
    * could overtake it.
    */
   readonly isThrottled?: boolean;
+  /** Whether readers must see the writes of a connection in order, even those to different slots. */
+  readonly isCausal?: boolean;
   /** Runs any operation. The sink gets the outcome once, now or later. */
   run(operation: KeyOperation, sink: OutcomeSink, session?: SessionState): void;
 }

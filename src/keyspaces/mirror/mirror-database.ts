@@ -58,6 +58,7 @@ export interface MirrorOptions {
 
 /** A `mirror` keyspace: every node stores every key and serves it locally. Gossip replicates the writes. */
 export class MirrorDatabase implements KeyedDatabase {
+  readonly isCausal = true;
   readonly policy: KeyspacePolicy;
   readonly durability: Durability;
   readonly keyspace: MirrorKeyspace;

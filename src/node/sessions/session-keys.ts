@@ -80,6 +80,8 @@ export class SessionKeys implements CrdtKeys {
   readonly #paused = new Fifo<PausedCommand>();
   /** The latest multi-key command, until it completes. */
   #multiKey: MultiKeyCommand | undefined;
+  /** Whether a command such as `SMOVE`, which writes one key after another, is running in a causal keyspace. */
+  #isWritingInSteps = false;
   readonly #onProgress: () => void;
 
   constructor(
@@ -110,7 +112,8 @@ export class SessionKeys implements CrdtKeys {
 
   /** Whether the next command must wait until some operations have completed. Commands start in order. */
   get isSaturated(): boolean {
-    return this.#window.isFull || this.#multiKey?.hasUnstarted === true || this.#connection.keyed?.isThrottled === true;
+    const hasUnstarted = this.#isWritingInSteps || this.#multiKey?.hasUnstarted === true;
+    return hasUnstarted || this.#window.isFull || this.#connection.keyed?.isThrottled === true;
   }
 
   /**
@@ -226,8 +229,10 @@ export class SessionKeys implements CrdtKeys {
     const named = command.keyIndexes(args).map(index => args[index]!);
     const keys = named.length === 1 ? named : [...new Map(named.map(key => [keyName(key), key])).values()];
     if (keys.length > MAX_KEYS_OF_COMMAND) return () => pending.fill(reply => reply.error(TOO_MANY_KEYS));
+    const writesInSteps = keys.length > 1 && command.isWrite && this.#connection.keyed!.isCausal === true;
     let reportsProgress = false;
     const complete = (outcome: Outcome): void => {
+      if (writesInSteps) this.#isWritingInSteps = false;
       for (const key of keys) this.#inFlight.remove(slotOf(key));
       pending.fill(reply =>
         outcome.status === 'replied' ? writeReply(reply, outcome.reply) : reply.error(errorOf(outcome)),
@@ -235,6 +240,7 @@ export class SessionKeys implements CrdtKeys {
       if (reportsProgress) this.#onProgress();
     };
     return () => {
+      if (writesInSteps) this.#isWritingInSteps = true;
       for (const key of keys) this.#inFlight.add(slotOf(key));
       if (keys.length === 1) host.run(keys[0]!, call, command.isWrite, { complete });
       else runOnCollections(host, call, keys, { complete });

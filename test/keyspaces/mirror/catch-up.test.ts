@@ -216,6 +216,12 @@ describe('A pipeline in a mirror keyspace', () => {
     start('sync');
     expectInOrder([mset('tag', 1_100), 'SET version 2']);
   });
+
+  it.each(['SMOVE from to member', 'RENAME from to'])('does not overtake the second write of %s', line => {
+    start('sync');
+    call('n1', 'SADD from member');
+    expectInOrder([line, 'SET version 2']);
+  });
 });
 
 describe('A mirror replica that lags far behind', () => {
