@@ -18,6 +18,8 @@ export class CatchUp {
   readonly #exhausted = new Set<Peer>();
   /** `ReplicaState.gap` at the end of the last delta. */
   #gap = new SummaryVector();
+  /** The number of unreachable members at the last tick. */
+  #unreachable = 0;
   /** When to log the progress; undefined while the replica is complete. */
   #reportMs: number | undefined;
   #hasReported = false;
@@ -51,6 +53,10 @@ export class CatchUp {
   tick(others: readonly Peer[]): void {
     const keyspace = this.#keyspace;
     if (keyspace.isComplete) return this.#end();
+    // Before it was removed or came back empty, an unreachable member may have sent pages to those already asked.
+    const unreachable = others.filter(({ reachable }) => !reachable).length;
+    if (unreachable < this.#unreachable) this.#exhausted.clear();
+    this.#unreachable = unreachable;
     // A node of version 0.1.0 has no mirror keyspaces.
     const untried = others.filter(
       peer => !this.#exhausted.has(peer) && !(peer.linked && !this.#host.supports(peer, 'mirror')),

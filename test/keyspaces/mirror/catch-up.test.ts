@@ -323,6 +323,31 @@ describe('A mirror replica that lags far behind', () => {
     expect(call('n3', 'DBSIZE')).toBe(`:${2 * KEYS + 2}`);
   });
 
+  it.each([
+    ['is forgotten', (): void => advanceUntil(() => call('n3', 'COTERIE NODE FORGET n1') === '+OK')],
+    ['returns empty', (): void => restart('n1')],
+  ])('asks a member again when a source that it could not reach %s', SLOW, (_, giveUp) => {
+    start();
+    beginCatchUp('n1n2');
+    nodes.broken.add('n1>n3').add('n3>n1');
+    nodes.nodes.get('n3')!.linkDown('n1');
+    nodes.lost = without('n1n2', 'n1n3');
+    nodes.advance(3_000);
+    // n3 has now asked n2 in vain, which then fetches more pages than n3 has.
+    nodes.lost = without('n1n3');
+    advanceUntil(() => keysOn('n2') > keysOn('n3') + 20);
+    nodes.kill('n1');
+    nodes.nodes.get('n2')!.linkDown('n1');
+    nodes.areSlow = false;
+    nodes.advance(30_000);
+    const fetched = keysOn('n2');
+    // The pages must not reach n3 through n1.
+    nodes.lost = without('n1n2');
+    giveUp();
+    advanceUntil(() => isComplete('n3'));
+    expect(keysOn('n3')).toBe(fetched);
+  });
+
   it('gets the rest from a source that has restarted with a corrupt entry', SLOW, () => {
     start('sync');
     beginCatchUp('n1n2');
