@@ -30,6 +30,8 @@ export const DiskTable = {
   /** The pages of large collections in strong keyspaces: two tables, as for the records. */
   strongPage: 14,
   otherStrongPage: 15,
+  /** The keys of mirror keyspaces that a flush has cut, during a catch-up. */
+  mirrorCut: 16,
 } as const;
 
 /**

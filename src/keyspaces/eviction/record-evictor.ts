@@ -293,9 +293,9 @@ export class RecordEvictor implements Eviction {
    * Applies a flush from any node to the store. A flush in the past may cut through a collection or a counter. The rest
    * would be a value that no client has written, and is evicted too.
    *
-   * @param evictRest for a caller that evicts the rest later, with `evictKey`.
+   * @param evictLater for a caller that evicts the rest with `evictKey`, once it may write.
    */
-  applyFlush(upTo: Stamp, evictRest = (key: Buffer): void => this.evictKey(key)): void {
+  applyFlush(upTo: Stamp, evictLater?: (key: Buffer) => void): void {
     const { policy, store } = this.#keyspace;
     // `FLUSHDB` leaves nothing, unless a write is concurrent with it.
     if (!mayEvictByAge(policy) || !store.hasRecordsAfter(upTo)) return store.flush(upTo);
@@ -307,7 +307,8 @@ export class RecordEvictor implements Eviction {
     const mayWrite = this.#mayWrite;
     for (const { key, isRevived } of cut) {
       const slot = slotOf(key);
-      if (mayWrite && this.#isReplicaOf(slot)) evictRest(key);
+      if (evictLater !== undefined) evictLater(key);
+      else if (mayWrite && this.#isReplicaOf(slot)) this.evictKey(key);
       if (publishes && !isRevived && this.#ports.replicasOf(slot).find(({ alive }) => alive)?.isSelf)
         events.publish(policy.db, key, 'evicted');
     }

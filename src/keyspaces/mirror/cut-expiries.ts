@@ -3,7 +3,7 @@ import type { RecordStore } from '../../store/record-store.ts';
 import { afterFlush, NEVER } from '../../store/records/record.ts';
 
 export interface CutExpiry {
-  readonly slot: number;
+  readonly kind: 'expiry';
   readonly key: Buffer;
   /** `NEVER` if the expiry is no longer known. */
   readonly atMs: number;
@@ -25,9 +25,9 @@ export function expiriesCutBy(store: RecordStore, upTo: Stamp): readonly CutExpi
       const left = afterFlush(store.actors, record, upTo);
       if (left === undefined || left === record || left.counter?.base !== undefined) return;
       const { expiry } = record;
-      if (expiry !== undefined && expiry.dot.stamp > upTo) cut.push({ slot, key, atMs: expiry.atMs });
+      if (expiry !== undefined && expiry.dot.stamp > upTo) cut.push({ kind: 'expiry', key, atMs: expiry.atMs });
       // A base discards the expiry of a concurrent record that lacks it.
-      else if ((counter.base ?? counter.expired) !== undefined) cut.push({ slot, key, atMs: NEVER });
+      else if ((counter.base ?? counter.expired) !== undefined) cut.push({ kind: 'expiry', key, atMs: NEVER });
     });
   }
   return cut;

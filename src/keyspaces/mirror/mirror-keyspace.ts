@@ -26,9 +26,10 @@ import { type KeyspacePolicy, mayEvictByAge } from '../policy.ts';
 import { hasTooManyTombstones } from '../tombstone-limit.ts';
 import { ChangeLog, dotsToList } from './change-log.ts';
 import { type CutExpiry, expiriesCutBy } from './cut-expiries.ts';
-import { CutKeys } from './cut-keys.ts';
+import { evictRest, restOf } from './cut-keys.ts';
 import { type Change, type DeltaStatus, fillsMessage } from './messages.ts';
 import { withNamedDeletions } from './named-deletions.ts';
+import { PendingCuts } from './pending-cuts.ts';
 import { ReplicaState, type StoredState } from './replica-state.ts';
 import type { SummaryVector } from './summary-vector.ts';
 
@@ -53,6 +54,7 @@ export class MirrorKeyspace {
   readonly conflicts: ConflictJournal;
   readonly state = new ReplicaState();
   readonly log = new ChangeLog();
+  readonly cuts = new PendingCuts();
   /** See `MirrorLag`. */
   readonly delays = new Histogram();
   /** `MirrorDatabase` sets it at once. */
@@ -60,13 +62,10 @@ export class MirrorKeyspace {
   readonly #host: EngineHost;
   readonly #self: ActorIndex;
   readonly #found = new StoredValue();
-  readonly #cutKeys = new CutKeys(this);
   #journal: StateJournal | undefined;
   #stableUpTo: Stamp = NO_STAMP;
   #redundantCopies = 0;
   #writtenBytes = 0;
-  /** The expiries to write again once the replica is complete. */
-  #cutExpiries: readonly CutExpiry[] = [];
 
   constructor(policy: KeyspacePolicy, host: EngineHost, conflictJournalBytes: number) {
     this.policy = policy;
@@ -260,8 +259,9 @@ export class MirrorKeyspace {
   }
 
   /** Does nothing if the delta has brought an expiry or a new value. */
-  #rewriteExpiry({ slot, key, atMs }: CutExpiry): void {
+  #rewriteExpiry({ key, atMs }: CutExpiry): void {
     const { store } = this;
+    const slot = slotOf(key);
     const ref = store.find(slot, store.hashOf(key), key);
     if (ref === NO_RECORD || store.isTombstone(ref) || store.expiryOf(ref) !== undefined) return;
     const counter = store.counterOf(ref);
@@ -337,7 +337,7 @@ export class MirrorKeyspace {
 
   #adoptFlush(upTo: Stamp): void {
     // A cache evicts the counters that a flush cuts.
-    if (!mayEvictByAge(this.policy)) this.#cutExpiries = this.#cutExpiries.concat(expiriesCutBy(this.store, upTo));
+    if (!mayEvictByAge(this.policy)) for (const cut of expiriesCutBy(this.store, upTo)) this.cuts.add(cut);
     this.summary.flush(upTo);
     this.#flushStore();
   }
@@ -346,7 +346,11 @@ export class MirrorKeyspace {
     const { flushedUpTo } = this.summary;
     if (flushedUpTo <= this.store.flushedUpTo) return;
     this.#host.stamps.observe(flushedUpTo);
-    this.evictor.applyFlush(flushedUpTo, key => this.#cutKeys.add(key));
+    this.evictor.applyFlush(flushedUpTo, key => {
+      // A clock may be off for days, and the cuts would pile up.
+      const rest = this.#canTimestamp ? restOf(this, key) : undefined;
+      if (rest !== undefined) this.cuts.add(rest);
+    });
     this.conflicts.dropUpTo(flushedUpTo);
   }
 
@@ -355,12 +359,12 @@ export class MirrorKeyspace {
     // slow clock.
     this.#host.stamps.observe(this.summary.base);
     this.#journal?.stateChanged(this.state.stored);
-    if (!this.isComplete) return;
-    if (this.#host.clock.cannotTimestampReason === undefined) this.#cutKeys.evict();
-    if (this.#cutExpiries.length === 0) return;
-    const cut = this.#cutExpiries;
-    this.#cutExpiries = [];
-    if (this.#host.clock.cannotTimestampReason === undefined) for (const expiry of cut) this.#rewriteExpiry(expiry);
+    if (!this.isComplete || !this.#canTimestamp) return this.cuts.persist();
+    this.cuts.drain(cut => (cut.kind === 'key' ? evictRest(this, cut) : this.#rewriteExpiry(cut)));
+  }
+
+  get #canTimestamp(): boolean {
+    return this.#host.clock.cannotTimestampReason === undefined;
   }
 
   #nextStamp(atMs = this.#host.clock.stampMs()): Stamp {

@@ -7,8 +7,10 @@ import { RecordCodec } from '../../wire/record-codec.ts';
 import type { EngineHost } from '../engine-host.ts';
 import type { Completeness, EngineStorage, Recovered, StoragePorts } from '../engine-storage.ts';
 import { RecordReader, RecordTable } from '../record-table.ts';
+import { CutTable } from './cut-table.ts';
 import { type Change, MirrorMessages } from './messages.ts';
 import type { MirrorKeyspace, StateJournal } from './mirror-keyspace.ts';
+import type { Cut } from './pending-cuts.ts';
 import { COVERAGES, type StoredState } from './replica-state.ts';
 import { SummaryVector } from './summary-vector.ts';
 
@@ -23,9 +25,10 @@ interface LoadResult {
   records: number;
   /** The disk keys of corrupt records. */
   readonly damaged: Uint8Array[];
+  cuts: readonly Cut[];
 }
 
-/** Persists mirror keyspaces: their records and their summary vectors. */
+/** Persists mirror keyspaces: their records, summary vectors and pending cuts. */
 export class MirrorStorage implements EngineStorage {
   readonly #keyspaces: readonly MirrorKeyspace[];
   readonly #ports: StoragePorts;
@@ -38,7 +41,7 @@ export class MirrorStorage implements EngineStorage {
   }
 
   begin(): void {
-    for (const keyspace of this.#keyspaces) this.#follow(keyspace);
+    for (const keyspace of this.#keyspaces) this.#follow(keyspace, []);
   }
 
   restore(
@@ -50,10 +53,10 @@ export class MirrorStorage implements EngineStorage {
     const next = (index: number): void => {
       const keyspace = this.#keyspaces[index];
       if (keyspace === undefined) return done(undefined, sum);
-      const found: LoadResult = { records: 0, damaged: [] };
+      const found: LoadResult = { records: 0, damaged: [], cuts: [] };
       this.#restoreOne(keyspace, found, failure => {
         if (failure !== undefined) return done(failure, sum);
-        this.#follow(keyspace);
+        this.#follow(keyspace, found.cuts);
         // Delete corrupt entries only now that the persisted summary marks the keyspace as damaged.
         for (const key of found.damaged) this.#ports.disk.delete(key);
         sum.records += found.records;
@@ -70,22 +73,30 @@ export class MirrorStorage implements EngineStorage {
   /**
    * Persists every change from now on. For a keyspace that is now configured as in-memory, deletes its data on disk.
    */
-  #follow(keyspace: MirrorKeyspace): void {
+  #follow(keyspace: MirrorKeyspace, storedCuts: readonly Cut[]): void {
     const { db } = keyspace.policy;
     const records = new RecordTable(this.#ports.disk, DiskTable.mirrorRecord, db, this.#host.actors);
+    const cuts = new CutTable(this.#ports.disk, db);
     if (!keyspace.durability.isOnDisk) {
       records.cleared();
+      cuts.cleared();
       return this.#ports.disk.delete(summaryKey(db));
     }
     keyspace.store.setJournal(records);
     keyspace.setJournal(new SummaryTable(this.#ports, db, this.#host));
+    // Last, so that the node writes nothing while it is still starting.
+    keyspace.cuts.setJournal(cuts, storedCuts);
   }
 
   #restoreOne(keyspace: MirrorKeyspace, found: LoadResult, done: (failure: DiskFailure | undefined) => void): void {
     if (!keyspace.durability.isOnDisk) return done(undefined);
     this.#readSummary(keyspace.policy.db, (failure, stored) => {
       if (failure !== undefined || stored === undefined) return done(failure);
-      this.#readRecords(keyspace, stored, found, done);
+      new CutTable(this.#ports.disk, keyspace.policy.db).read((failure, cuts) => {
+        if (failure !== undefined) return done(failure);
+        found.cuts = cuts;
+        this.#readRecords(keyspace, stored, found, done);
+      });
     });
   }
 

@@ -5,13 +5,14 @@ import { type DeltaPart, MirrorMessages } from '../../../src/keyspaces/mirror/me
 import type { MirrorKeyspace } from '../../../src/keyspaces/mirror/mirror-keyspace.ts';
 import { OutgoingDelta } from '../../../src/keyspaces/mirror/outgoing-delta.ts';
 import { SummaryVector } from '../../../src/keyspaces/mirror/summary-vector.ts';
+import { DiskTable } from '../../../src/store/disk-tables.ts';
 import { MessageType } from '../../../src/wire/message-type.ts';
 import { RecordCodec } from '../../../src/wire/record-codec.ts';
 import { Client, LinkedNodes } from '../../node/linked-nodes.ts';
 import { STORE } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { EVENTUAL, MIRROR } from '../leaderless/test-network.ts';
-import { asker, databaseOf, keyspaceOf, without } from './mirror-nodes.ts';
+import { asker, DELTA, databaseOf, keyspaceOf, without } from './mirror-nodes.ts';
 
 /** Parts have 1 kB. */
 const STAGING_BYTES = 64_000;
@@ -69,6 +70,14 @@ function restart(name: string): void {
   nodes.start(name);
   nodes.connect(name);
   advanceUntil(() => nodes.nodes.get(name)!.cluster !== undefined);
+}
+
+/** Restarts a node that is catching up, once its pages are durable. */
+function restartWithPages(name: string): void {
+  keyspaceOf(nodes, name).durability.whenDurable(() => {});
+  nodes.advance(100);
+  restart(name);
+  expect(isComplete(name)).toBe(false);
 }
 
 describe('A mirror replica that lags a little', () => {
@@ -348,6 +357,27 @@ describe('A mirror replica that lags far behind', () => {
     expect(keysOn('n3')).toBe(fetched);
   });
 
+  it('keeps the TTL of a counter that a flush has cut, across a restart', () => {
+    start('sync');
+    nodes.lost = without('n1n2', 'n1n3', 'n2n3');
+    for (const [name, line] of [
+      ['n3', 'INCR c'],
+      ['n1', 'FLUSHDB'],
+      ['n2', 'INCR c'],
+      ['n2', 'EXPIRE c 1000'],
+    ] as const) {
+      call(name, line);
+      nodes.advance(20);
+    }
+    // Only n3 merges both counters before it learns of the flush.
+    nodes.lost = envelope => without('n1n2', 'n1n3')(envelope) || (envelope.to === 'n2' && envelope.bytes[2] === DELTA);
+    advanceUntil(() => call('n3', 'GET c') === '$1 2');
+    beginCatchUp('n1n2', 'n2n3');
+    restartWithPages('n3');
+    advanceUntil(() => isComplete('n3'));
+    expect([call('n3', 'GET c'), call('n3', 'PERSIST c')]).toEqual(['$1 1', ':1']);
+  });
+
   it('gets the rest from a source that has restarted with a corrupt entry', SLOW, () => {
     start('sync');
     beginCatchUp('n1n2');
@@ -450,6 +480,48 @@ describe.each([
       call('n1', 'HSET user seen 2 name bob');
     });
     expect(lengths).toEqual([':2', ':2', ':2']);
+  });
+});
+
+describe('A mirror cache that is catching up', () => {
+  /** Only n3 has the hash `user`. @returns a function that makes n1 flush between its two fields. */
+  function writeHash(): () => void {
+    const cache = { ...MIRROR, durability: 'sync', maxMemoryBytes: 10_000_000, evictionPolicy: 'allkeys-lru' } as const;
+    nodes = new LinkedNodes({ keyspaces: [EVENTUAL, cache], mirrorStagingBytes: STAGING_BYTES });
+    nodes.lost = without('n1n3', 'n2n3');
+    call('n3', 'HSET user id 1');
+    const upTo = keyspaceOf(nodes, 'n3').summary.greatest;
+    nodes.advance(20);
+    call('n3', 'HSET user name ann');
+    return () => keyspaceOf(nodes, 'n1').flush(upTo);
+  }
+
+  function expectEvictedWhole(): void {
+    nodes.lost = () => false;
+    advanceUntil(() => isComplete('n3'));
+    nodes.advance(3_000);
+    expect(['n1', 'n2', 'n3'].map(name => call(name, 'HLEN user'))).toEqual([':0', ':0', ':0']);
+  }
+
+  it('evicts the rest of a cut hash after a restart', () => {
+    writeHash()();
+    beginCatchUp();
+    restartWithPages('n3');
+    expectEvictedWhole();
+    nodes.kill('n3');
+    const stored = [...nodes.drives.get('n3')!.store(STORE).entries.keys()];
+    expect(stored.filter(key => key.charCodeAt(0) === DiskTable.mirrorCut)).toEqual([]);
+  });
+
+  it('evicts the rest of a hash that is cut meanwhile', () => {
+    const flush = writeHash();
+    write('n1', KEYS);
+    nodes.areSlow = true;
+    nodes.lost = ({ from, bytes }) => from === 'n3' && bytes[0] === MessageType.mirror && bytes[2] === DELTA;
+    advanceUntil(() => !isComplete('n3'));
+    flush();
+    nodes.advance(1_000);
+    expectEvictedWhole();
   });
 });
 
