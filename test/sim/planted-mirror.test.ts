@@ -54,8 +54,9 @@ describe('the simulator catches within 50 seeds, in a mirror keyspace,', () => {
   });
 
   test('a node that serves clients while it catches up', () => {
+    withoutDigestCheck();
     plant(ReplicaState.prototype, 'addMerged', { value: () => {} });
-    expectCaught('step-back', { ...MIRROR, seed: 4 }, ['healed']);
+    expectCaught('step-back', { ...MIRROR, seed: 4 }, ['divergence']);
   });
 
   test('a repair that no damaged disk explains', () => {
