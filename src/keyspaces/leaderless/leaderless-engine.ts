@@ -321,6 +321,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
 
   tick(): void {
     this.context.timers.tick();
+    if (this.rebuildingSlots === 0) this.context.heldVersions.start(this.context.stamps.last);
     for (const keyspace of this.keyspaces.values()) keyspace.updatePeerFreeBytes(this.context.peers);
     this.context.quarantine.tick(this.context.clock.monotonicMs(), held => this.#release(held));
     this.coordinator.tick();

@@ -16,10 +16,19 @@ export class HeldVersions {
   readonly #highest = new Float64Array(BUCKETS);
   #isStarted = false;
 
-  /** @param latest the node's latest timestamp. At the first call it covers whatever was loaded from disk. */
-  add(dot: Dot, latest: Stamp): void {
+  /**
+   * Assumes that an earlier process of this node has held every version so far. Only the first call has an effect. It
+   * should precede the clients' writes, which would be false positives.
+   *
+   * @param latest the node's latest timestamp, which covers whatever was loaded from disk.
+   */
+  start(latest: Stamp): void {
     if (!this.#isStarted) this.#highest.fill(latest);
     this.#isStarted = true;
+  }
+
+  add(dot: Dot, latest: Stamp): void {
+    this.start(latest);
     const bucket = bucketOf(dot);
     if (dot.stamp > this.#highest[bucket]!) this.#highest[bucket] = dot.stamp;
   }

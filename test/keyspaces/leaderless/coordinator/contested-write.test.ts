@@ -84,3 +84,16 @@ describe('An unacknowledged write that was read and then replaced', () => {
     expect(readAt(network, 'n2')).toEqual(read('second'));
   });
 });
+
+it('A write that no other replica has held is restamped, even among the first writes of a cluster', () => {
+  const network = new TestNetwork({ nodes: 3, keyspaces: [QUORUM] });
+  network.advance(60);
+  network.drop(() => true);
+  const first = network.set('n1', 'k', 'first');
+  network.settle();
+  network.drop(() => false);
+  // Its version vector covers the first write, which the other replicas get only by retransmission.
+  network.set('n1', 'k', 'second');
+  network.advance(200);
+  expect(only(first).status).toBe('written');
+});
