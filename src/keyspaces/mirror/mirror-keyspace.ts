@@ -197,7 +197,7 @@ export class MirrorKeyspace {
     const { hasCommandEvents } = this.#host.keyspaceEvents;
     const time = commandTimeOf(this.#host.clock, this.#host.stamps);
     const effect = this.collections.call(operation, string, time, this.#self, hasCommandEvents);
-    return this.hasTooManyTombstones ? effect : withNamedDeletions(operation, effect);
+    return this.hasTooManyTombstones ? effect : withNamedDeletions(operation, effect, this, time.nowMs);
   }
 
   applyAll(slot: number, changes: readonly RecordChange[]): void {

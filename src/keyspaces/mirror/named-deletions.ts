@@ -1,6 +1,8 @@
 import type { KeyCall } from '../../commands/core/key-operation.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
 import { keyName } from '../../redis/key-name.ts';
+import { NO_RECORD } from '../../store/record-store.ts';
+import type { StringsAndCollections } from '../crdt/all-keys.ts';
 import type { Effect } from '../crdt/crdt-collections.ts';
 import { MAX_COLLECTION_KEY_BYTES } from '../crdt/limits.ts';
 import { namesDeletedBy } from '../crdt/named-fields.ts';
@@ -8,17 +10,27 @@ import { namesDeletedBy } from '../crdt/named-fields.ts';
 const ERROR_REPLY = '-'.charCodeAt(0);
 
 /**
- * Makes `HDEL`, `SREM` and `ZREM` write a tombstone for each named field that this node lacks. Another node may have
- * acknowledged a write of it that is still on its way.
+ * Makes `HDEL`, `SREM` and `ZREM` write a new tombstone for each named field that is missing, deleted or expired here.
+ * Another node may have acknowledged a write of it that is still on its way, and that an observed remove would spare.
  */
-export function withNamedDeletions(call: KeyCall, effect: Effect): Effect {
+export function withNamedDeletions(
+  call: KeyCall,
+  effect: Effect,
+  keyspace: StringsAndCollections,
+  nowMs: number,
+): Effect {
   const { outcome } = effect;
   const names = call.isWrite && call.key.length <= MAX_COLLECTION_KEY_BYTES ? namesDeletedBy(call) : undefined;
   if (names === undefined || outcome.status !== 'replied' || outcome.reply[0] === ERROR_REPLY) return effect;
+  const { store, collections } = keyspace;
+  const { records } = collections;
+  const { visible } = collections.stateOf(call.key, nowMs);
   const changes = new Map(effect.changes.map(change => [keyName(change.key), change]));
   for (const name of names) {
     const key = fieldKeyOf(call.key, name);
-    if (!changes.has(keyName(key))) changes.set(keyName(key), { key, mutation: { kind: 'delete' } });
+    const ref = records.find(key);
+    const hasField = ref !== NO_RECORD && !store.isTombstone(ref) && records.isVisible({ name, ref }, visible);
+    if (!hasField) changes.set(keyName(key), { key, mutation: { kind: 'delete' } });
   }
   return { ...effect, changes: [...changes.values()] };
 }

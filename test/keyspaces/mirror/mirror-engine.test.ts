@@ -69,6 +69,20 @@ describe('A mirror keyspace of three nodes', () => {
     expect(asks.map(ask => ask('EXISTS k'))).toEqual(Array(3).fill(':1\r\n'));
   });
 
+  it.each([
+    ['deleted', 'HDEL k f'],
+    ['deleted with its key', 'DEL k'],
+    ['expired', 'PEXPIRE k 100'],
+  ])('deletes a field that was %s and is written again, before that write arrives', (_, removal) => {
+    asks[0]!('HSET k f old', removal);
+    nodes.advance(1_000);
+    asks[0]!('HSET k f new');
+    nodes.nowMs += 5;
+    expect(asks[1]!('HDEL k f')).toBe(':0\r\n');
+    nodes.advance(1_000);
+    expect(asks.map(ask => ask('EXISTS k'))).toEqual(Array(3).fill(':0\r\n'));
+  });
+
   it('deletes a new field of a collection that it has, and nothing after WRONGTYPE', () => {
     asks[0]!('HSET k g kept');
     nodes.advance(1_000);
