@@ -1,3 +1,10 @@
+import type { RecordRef, RecordStore } from '../../store/record-store.ts';
+
+/** About what a record takes in a delta besides its key, its value and its counter. */
+const RECORD_OVERHEAD_BYTES = 48;
+/** About what a counter takes for each process that has incremented it. */
+const TOTAL_BYTES = 57;
+
 /** The sizes that govern deltas. They derive from one limit, which the simulator makes tiny. */
 export interface DeltaLimits {
   /** The memory in which a receiver stages a delta, to merge it atomically. */
@@ -17,4 +24,10 @@ export function deltaLimits(stagedBytes = 64 << 20): DeltaLimits {
     latePartBytes: stagedBytes / 4,
     writeAllowanceBytes: stagedBytes / 32,
   };
+}
+
+/** The approximate size of a record in a delta. Any write, even of only the expiry, sends the whole record. */
+export function deltaBytesOf(store: RecordStore, key: Uint8Array, ref: RecordRef): number {
+  const totals = store.counterOf(ref)?.totals.length ?? 0;
+  return key.length + store.valueLength(ref) + totals * TOTAL_BYTES + RECORD_OVERHEAD_BYTES;
 }

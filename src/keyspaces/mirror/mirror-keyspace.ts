@@ -11,7 +11,7 @@ import { FIRST_POSITION, type ScanPosition, scanPositionOf, slotAt } from '../..
 import { asOf, conditionHolds, type Mutation, refusalOf, resolveExpiry } from '../../store/operations/mutation.ts';
 import type { LiveValue, Outcome } from '../../store/operations/outcome.ts';
 import { StoredValue } from '../../store/operations/stored-value.ts';
-import { NO_RECORD, RecordStore } from '../../store/record-store.ts';
+import { NO_RECORD, type RecordRef, RecordStore } from '../../store/record-store.ts';
 import { ConflictJournal } from '../../store/records/conflict-journal.ts';
 import { dotsOf, NEVER } from '../../store/records/record.ts';
 import { beginningOf } from '../../store/records/recreated-keys.ts';
@@ -27,14 +27,12 @@ import { hasTooManyTombstones } from '../tombstone-limit.ts';
 import { ChangeLog, dotsToList } from './change-log.ts';
 import { type CutExpiry, expiriesCutBy } from './cut-expiries.ts';
 import { evictRest, restOf } from './cut-keys.ts';
+import { deltaBytesOf } from './delta-limits.ts';
 import { type Change, type DeltaStatus, fillsMessage } from './messages.ts';
 import { withNamedDeletions } from './named-deletions.ts';
 import { PendingCuts } from './pending-cuts.ts';
 import { ReplicaState, type StoredState } from './replica-state.ts';
 import type { SummaryVector } from './summary-vector.ts';
-
-/** About what a record takes in a delta besides its key and value. */
-export const RECORD_OVERHEAD_BYTES = 48;
 
 export interface ReceivedChange extends Change {
   /** The base of the sender's summary vector when it read the record. Nodes before 0.5.0 send it only at the end. */
@@ -103,7 +101,7 @@ export class MirrorKeyspace {
     return hasTooManyTombstones(this, this.policy.maxMemoryBytes);
   }
 
-  /** The size of this process's own writes so far. */
+  /** The size of this process's own writes so far, as a delta sends them. */
   get writtenBytes(): number {
     return this.#writtenBytes;
   }
@@ -207,8 +205,8 @@ export class MirrorKeyspace {
   set(slot: number, key: Uint8Array, value: Uint8Array): void {
     const hash = this.store.hashOf(key);
     const stamp = this.#nextStamp();
-    this.store.putValue(slot, hash, key, value, stamp, this.#self, NEVER);
-    this.#logOwnWrite(stamp, slot, hash, key.length + value.length);
+    const ref = this.store.putValue(slot, hash, key, value, stamp, this.#self, NEVER);
+    this.#logOwnWrite(stamp, slot, hash, deltaBytesOf(this.store, key, ref));
   }
 
   /** Deletes all keys, or for eviction those up to a timestamp in the past. */
@@ -325,14 +323,25 @@ export class MirrorKeyspace {
   #apply(slot: number, key: Uint8Array, mutation: Mutation): void {
     const hash = this.store.hashOf(key);
     const stamp = this.#nextStamp(mutation.madeAtMs);
-    if (mutation.kind === 'set')
-      this.store.putValue(slot, hash, key, mutation.value, stamp, this.#self, mutation.expiry as number);
-    else if (mutation.kind === 'delete') this.store.putValue(slot, hash, key, undefined, stamp, this.#self, NEVER);
-    else if (mutation.kind === 'add') {
-      const dot = { actor: this.#self, stamp };
-      this.store.addUnits(slot, hash, key, unitsOf(mutation), dot, mutation.readAtMs ?? this.#host.clock.wallMs());
-    } else this.store.setExpiry(slot, hash, key, mutation.atMs, stamp, this.#self);
-    this.#logOwnWrite(stamp, slot, hash, key.length + (mutation.kind === 'set' ? mutation.value.length : 0));
+    const ref = this.#write(slot, hash, key, mutation, stamp);
+    this.#logOwnWrite(stamp, slot, hash, deltaBytesOf(this.store, key, ref));
+  }
+
+  #write(slot: number, hash: number, key: Uint8Array, mutation: Mutation, stamp: Stamp): RecordRef {
+    const { store } = this;
+    const actor = this.#self;
+    switch (mutation.kind) {
+      case 'set':
+        return store.putValue(slot, hash, key, mutation.value, stamp, actor, mutation.expiry as number);
+      case 'delete':
+        return store.putValue(slot, hash, key, undefined, stamp, actor, NEVER);
+      case 'add': {
+        const wallMs = mutation.readAtMs ?? this.#host.clock.wallMs();
+        return store.addUnits(slot, hash, key, unitsOf(mutation), { actor, stamp }, wallMs);
+      }
+      case 'expire':
+        return store.setExpiry(slot, hash, key, mutation.atMs, stamp, actor);
+    }
   }
 
   #adoptFlush(upTo: Stamp): void {
@@ -372,7 +381,7 @@ export class MirrorKeyspace {
   }
 
   #logOwnWrite(stamp: Stamp, slot: number, hash: number, bytes: number): void {
-    this.#writtenBytes += bytes + RECORD_OVERHEAD_BYTES;
+    this.#writtenBytes += bytes;
     this.summary.raise(this.#self, stamp);
     this.log.add(this.#self, stamp, scanPositionOf(slot, hash));
   }

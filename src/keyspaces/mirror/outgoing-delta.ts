@@ -10,9 +10,9 @@ import {
 import type { RecordRef, RecordStore } from '../../store/record-store.ts';
 import { dotsOf } from '../../store/records/record.ts';
 import { hasResets } from './change-log.ts';
-import type { DeltaLimits } from './delta-limits.ts';
+import { type DeltaLimits, deltaBytesOf } from './delta-limits.ts';
 import type { Change, DeltaPart, KeyRange } from './messages.ts';
-import { type MirrorKeyspace, RECORD_OVERHEAD_BYTES } from './mirror-keyspace.ts';
+import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import type { SummaryVector } from './summary-vector.ts';
 
 /** Limits the time that one part takes. */
@@ -99,7 +99,7 @@ export class OutgoingDelta {
       for (const ref of refs) {
         const key = store.keyOf(ref);
         changes.push({ key, record: store.read(ref) });
-        bytes += key.length + store.valueLength(ref) + RECORD_OVERHEAD_BYTES;
+        bytes += deltaBytesOf(store, key, ref);
       }
       budget -= candidate.visited;
     }

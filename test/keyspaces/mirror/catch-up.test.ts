@@ -5,6 +5,7 @@ import { type DeltaPart, MirrorMessages } from '../../../src/keyspaces/mirror/me
 import type { MirrorKeyspace } from '../../../src/keyspaces/mirror/mirror-keyspace.ts';
 import { OutgoingDelta } from '../../../src/keyspaces/mirror/outgoing-delta.ts';
 import { SummaryVector } from '../../../src/keyspaces/mirror/summary-vector.ts';
+import { slotOf } from '../../../src/redis/slots.ts';
 import { DiskTable } from '../../../src/store/disk-tables.ts';
 import { MessageType } from '../../../src/wire/message-type.ts';
 import { RecordCodec } from '../../../src/wire/record-codec.ts';
@@ -172,6 +173,41 @@ describe('A mirror replica that lags a little', () => {
       expect(['n1', 'n2', 'n3'].filter(name => !isComplete(name))).toEqual([]);
     }
     expect(sent).toBeGreaterThan(500);
+  });
+
+  it('slows the renewal of TTLs, which sends the values again', () => {
+    start();
+    write('n1', KEYS);
+    nodes.advance(3_000);
+    nodes.areSlow = true;
+    const writers = [1, 2].map(() => nodes.client('n1', 'SELECT 2'));
+    let sent = 0;
+    for (let turn = 0; turn < 1_000; turn++) {
+      for (const writer of writers) {
+        expect(writer.received()).toMatch(/^(:1)?$/);
+        if (!writer.session.isWaiting) writer.send(`EXPIRE k${sent++ % KEYS} 1000`);
+      }
+      nodes.advance(20);
+      expect(['n2', 'n3'].filter(name => !isComplete(name))).toEqual([]);
+    }
+    expect(sent).toBeGreaterThan(300);
+  });
+
+  it('gets parts of the usual size if many processes have incremented its counters', () => {
+    start();
+    const sender = keyspaceOf(nodes, 'n1');
+    const { store } = sender;
+    for (let process = 1; process <= 20; process++) {
+      const dot = { actor: store.actors.intern(`n1.${process}`), stamp: process };
+      for (let i = 0; i < 100; i++) {
+        const key = Buffer.from(`c${i}`);
+        store.addUnits(slotOf(key), store.hashOf(key), key, 1n, dot, 0);
+      }
+    }
+    const limits = deltaLimits(16 * STAGING_BYTES);
+    const part = new OutgoingDelta(1, sender, limits, new SummaryVector(), []).makePart();
+    const { head } = messagesOf(sender).encode(MIRROR.db, { kind: 'delta', ...part });
+    expect(head.length).toBeLessThan(1.2 * limits.partBytes);
   });
 
   it('does not slow the writer once it stops fetching', () => {
