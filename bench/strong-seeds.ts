@@ -2,7 +2,7 @@
  * Simulates a strong keyspace under all faults for many seeds, and checks the client histories. Exits with 1 at the
  * first non-linearizable history, or with `--queues` or `--limits` at the first violation. See docs/internals/reliability.md.
  *
- *     npm run simulate -- strong [--seeds 300 --first 1 --minutes 5 --db 3 --databases 1 --queues --limits]
+ *     npm run simulate -- strong [--seeds 300 --first 1 --minutes 5 --db 3 --databases 1 --nodes 3 --local-reads --queues --limits]
  *
  * Keyspace 3 is in memory, 9 on disk. Several databases need `--minutes 0.2` or less.
  */
@@ -10,6 +10,7 @@ import {
   DEFAULT_STRONG_FAULTS,
   DURABLE_STRONG_FAULTS,
   formatStrongReport,
+  LOCAL_READS,
   NO_FAULTS,
   simulateLimits,
   simulateQueues,
@@ -23,6 +24,8 @@ const flags = readFlags({
   minutes: { type: 'string', default: '5' },
   db: { type: 'string', default: '3' },
   databases: { type: 'string', default: '1' },
+  nodes: { type: 'string', default: '3' },
+  'local-reads': { type: 'boolean', default: false },
   queues: { type: 'boolean', default: false },
   limits: { type: 'boolean', default: false },
 });
@@ -30,6 +33,7 @@ const count = orRefuse(() => numberFlag('seeds', flags.seeds, 1, 1e6));
 const first = orRefuse(() => numberFlag('first', flags.first, 1, 1e9));
 const minutes = orRefuse(() => numberFlag('minutes', flags.minutes, 0.1, 60));
 const databases = orRefuse(() => numberFlag('databases', flags.databases, 1, 7));
+const nodes = orRefuse(() => numberFlag('nodes', flags.nodes, 1, 9));
 const db = flags.db === '9' ? 9 : 3;
 const faults = db === 9 ? DURABLE_STRONG_FAULTS : DEFAULT_STRONG_FAULTS;
 
@@ -46,7 +50,16 @@ interface Outcome {
 }
 
 function judgeHistory(seed: number): Outcome {
-  const report = simulateStrong({ seed, db, databases, faults, durationMs, maxSteps: MAX_STEPS });
+  const report = simulateStrong({
+    ...(flags['local-reads'] && LOCAL_READS),
+    seed,
+    nodes,
+    db,
+    databases,
+    faults,
+    durationMs,
+    maxSteps: MAX_STEPS,
+  });
   const { verdict, operations } = report;
   const hasFailed = verdict === 'not linearizable' || verdict === 'failed';
   return {
@@ -57,14 +70,14 @@ function judgeHistory(seed: number): Outcome {
 }
 
 function checkQueues(seed: number): Outcome {
-  const { violation, counts, events } = simulateQueues({ seed, db, faults, durationMs });
+  const { violation, counts, events } = simulateQueues({ seed, nodes, db, faults, durationMs });
   const failure = violation && [...events, violation.what].join('\n');
   return { verdict: violation?.kind ?? 'without a violation', work: `${counts.jobs} jobs`, failure };
 }
 
 function checkLimits(seed: number): Outcome {
   // Only a run without faults promises that no command fails.
-  const runs = [NO_FAULTS, faults].map(each => simulateLimits({ seed, db, faults: each, durationMs }));
+  const runs = [NO_FAULTS, faults].map(each => simulateLimits({ seed, nodes, db, faults: each, durationMs }));
   const { violation, policy, counts, events } = runs.find(run => run.violation !== undefined) ?? runs[1]!;
   const failure = violation && [...events, violation.what].join('\n');
   return { verdict: violation?.kind ?? 'without a violation', work: `${policy}, ${counts.writes} writes`, failure };

@@ -234,6 +234,12 @@ redelivery-window: 0
 # Allowed: a whole number from 1 to 10000000.
 script-step-limit: 20000
 
+# How strong keyspaces keep reads linearizable. confirmed: with one round trip to another voter. local: with
+# none, under a lease; this trusts the rates of the clocks, and writes wait for every voter that serves reads.
+# Set the same on every node.
+# Allowed: confirmed or local.
+reads: confirmed
+
 # The region that has the leader of each strong keyspace without a leader-region of its own, while it is
 # reachable. Of two regions it also has the majority of the voters. Set the same one on every node.
 # Allowed: 1 to 64 letters, digits, ".", "_" or "-", beginning with a letter or digit. Default: none.
@@ -463,6 +469,8 @@ log-format: auto
 #   leader-region: For policy strong: the region that has the leader while it is reachable. Set the same one
 #     on every node. Allowed: 1 to 64 letters, digits, ".", "_" or "-", beginning with a letter or digit.
 #     Default: the leader-region of the node.
+#   reads: For policy strong: whether reads are confirmed by another voter, or served under a lease. Allowed:
+#     confirmed or local. Default: the reads setting of the node.
 keyspaces:
   - db: 0
     name: eventual

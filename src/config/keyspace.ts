@@ -76,6 +76,11 @@ export const keyspaceSchema = z.strictObject({
     'the leader-region of the node',
     'For policy strong: the region that has the leader while it is reachable. Set the same one on every node.',
   ),
+  reads: derived(
+    choice('confirmed', 'local'),
+    'the reads setting of the node',
+    'For policy strong: whether reads are confirmed by another voter, or served under a lease.',
+  ),
 });
 
 type KeyspaceSettings = z.output<typeof keyspaceSchema>;
@@ -102,6 +107,8 @@ export interface KeyspaceConfig {
   readonly evictionPolicy?: EvictionPolicy | undefined;
   /** Undefined for the node's own `leader-region`. */
   readonly leaderRegion?: string | undefined;
+  /** Undefined for the node's own `reads`. */
+  readonly reads?: 'confirmed' | 'local' | undefined;
 }
 
 const DEFAULT_LEVELS = { eventual: 'local-one', mirror: 'one', quorum: 'quorum', strong: 'quorum' } as const;
@@ -136,6 +143,7 @@ export function toKeyspaceConfig(
     maxMemoryBytes: from.maxmemory,
     evictionPolicy: from['maxmemory-policy'],
     leaderRegion: from['leader-region'],
+    reads: from.reads,
   };
 }
 
@@ -154,6 +162,8 @@ export function problemOf(keyspace: KeyspaceConfig, hasDisk: boolean): KeyspaceP
     return { key: 'db', reason: 'a range needs policy: strong; expected one number' };
   if (keyspace.leaderRegion !== undefined && policy !== 'strong')
     return { key: 'leader-region', reason: `policy ${policy} has no leader; expected none, or policy: strong` };
+  if (keyspace.reads !== undefined && policy !== 'strong')
+    return { key: 'reads', reason: `policy ${policy} has no leases; expected none, or policy: strong` };
   if (replicas === 'all' && policy !== 'mirror')
     return { key: 'replicas', reason: `all needs policy: mirror; expected 1 to ${MAX_REPLICAS}` };
   if (keyspace.sloppy && replicas === 1) {

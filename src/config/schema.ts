@@ -244,6 +244,11 @@ const clients = {
     '20000',
     'How many million steps the scripts of one command or transaction may take before they are aborted. A step is about one Lua instruction. The default lasts a few minutes, enough for a loop over ten million keys; all other commands of the keyspace wait meanwhile.',
   ),
+  reads: setting(
+    choice('confirmed', 'local'),
+    'confirmed',
+    'How strong keyspaces keep reads linearizable. confirmed: with one round trip to another voter. local: with none, under a lease; this trusts the rates of the clocks, and writes wait for every voter that serves reads. Set the same on every node.',
+  ),
   'leader-region': derived(
     identifier(),
     'none',

@@ -32,6 +32,8 @@ export interface KeyspacePolicy extends DatabaseRange {
   readonly redeliveryWindowMs?: number;
   /** `script-step-limit`, in steps, for strong keyspaces. Absent means the default. */
   readonly scriptSteps?: number;
+  /** For strong keyspaces: whether reads are confirmed by a majority (the default), or served under a lease. */
+  readonly reads?: 'confirmed' | 'local' | undefined;
   /** For strong keyspaces: the region that should have the leader and the most voters. */
   readonly leaderRegion?: string | undefined;
 }

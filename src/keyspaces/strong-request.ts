@@ -74,6 +74,8 @@ export interface StrongRequest extends Request {
   readonly source?: RequestSource;
   /** Whether the connection has a write in flight, which a read must not overtake. */
   readonly isAfterWrite: boolean;
+  /** Whether it may miss the latest writes, if it is a read (`READONLY`). */
+  readonly mayBeStale?: boolean;
   /** Whether it is rejected above `maxmemory`. */
   readonly mayGrow: boolean;
   /** Called once with the encoded reply, now or later. */

@@ -230,6 +230,11 @@ export abstract class RaftMember<Result> {
     return this.#submit(this.#raft?.read(), this.#reads, done);
   }
 
+  /** As `Raft.localReadIndex`. */
+  protected localReadIndex(): number | undefined {
+    return this.#raft?.localReadIndex();
+  }
+
   #submit<T>(submitted: Submission | undefined, waiting: Map<number, T>, done: T): boolean {
     if (submitted === undefined || 'refusal' in submitted) return false;
     waiting.set(submitted.number, done);

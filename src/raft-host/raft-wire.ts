@@ -11,6 +11,7 @@ const configuration = z
   .object({ voters: list(actor, MAX_MEMBERS), learners: list(actor, MAX_MEMBERS) })
   .transform(({ voters, learners }) => new Configuration(voters, learners));
 const snapshot = z.object({ index: natural, term: natural, configuration });
+const leaseRequest = z.object({ origin: actor, sentMs: z.number() });
 
 /** A malformed entry parses as undefined. */
 const entries = z.array(z.unknown().transform(parseEntry)).max(MAX_LIST);
@@ -28,8 +29,14 @@ export const raftMessage: z.ZodType<Message> = z.discriminatedUnion('type', [
   message('append', { prevIndex: natural, prevTerm: natural, commit: natural, entries }).refine(areConsecutive),
   message('append-reply', { index: natural }),
   message('append-refused', { index: natural, hintIndex: natural, hintTerm: natural }),
-  message('heartbeat', { commit: natural, round: natural }),
-  message('heartbeat-reply', { round: natural, last: natural.exactOptional() }),
+  message('heartbeat', { commit: natural, round: natural, sentMs: z.number().exactOptional() }),
+  message('heartbeat-reply', {
+    round: natural,
+    last: natural.exactOptional(),
+    promised: z.number().exactOptional(),
+    request: leaseRequest.exactOptional(),
+  }),
+  message('lease', { request: leaseRequest, durationMs: z.number(), commit: natural }),
   message('snapshot', { chunk: z.object({ snapshot, offset: natural, data: bytes, isLast: z.boolean() }) }),
   message('snapshot-reply', { index: natural, offset: natural }),
   message('timeout-now', {}),

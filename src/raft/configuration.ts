@@ -39,6 +39,10 @@ export class Configuration {
     return this.voters.includes(id);
   }
 
+  isOnlyVoter(id: MemberId): boolean {
+    return this.voters.length === 1 && this.voters[0] === id;
+  }
+
   isMember(id: MemberId): boolean {
     return this.isVoter(id) || this.learners.includes(id);
   }
@@ -62,7 +66,7 @@ export class Configuration {
         return new Configuration([...this.voters, member], others(this.learners));
       case 'remove':
         if (!this.isMember(member)) return 'not-member';
-        if (this.voters.length === 1 && this.isVoter(member)) return 'last-voter';
+        if (this.isOnlyVoter(member)) return 'last-voter';
         return new Configuration(others(this.voters), others(this.learners));
     }
   }

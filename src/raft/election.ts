@@ -9,6 +9,8 @@ import type { Message, MessageBody, MessageOf } from './messages.ts';
 export interface ElectionPorts {
   readonly random: Random;
   send(to: MemberId, body: MessageBody, term: number): void;
+  /** Whether this member has promised to help elect no leader now (`Lease`). */
+  isPromised(): boolean;
   /** This member has become the leader of the current term. */
   won(): void;
   /** This member is a follower, and has just stepped down or learned of a change of leader. */
@@ -120,7 +122,7 @@ export class Election {
       case 'pre-vote-reply':
         return true;
       case 'vote':
-        if (this.#hasHeardFromLeader() && !message.isTransfer) return false;
+        if (this.#ports.isPromised() || (this.#hasHeardFromLeader() && !message.isTransfer)) return false;
         break;
       case 'append':
       case 'heartbeat':
@@ -172,7 +174,7 @@ export class Election {
   /** One vote in each term, and only for a candidate whose log has everything that may be committed. */
   #mayVoteFor(candidate: MemberId, term: number, last: Position): boolean {
     const isFree = term > this.#term || this.#vote === candidate || (this.#vote === undefined && !this.#leaderId);
-    return isFree && this.#log.isUpToDate(last);
+    return isFree && !this.#ports.isPromised() && this.#log.isUpToDate(last);
   }
 
   /**
@@ -180,7 +182,7 @@ export class Election {
    * a removed voter may campaign, because its log may be the only one that can win (thesis §4.2.2).
    */
   #mayCampaign(): boolean {
-    if (this.#role === 'leader' || this.#lacksEntries) return false;
+    if (this.#role === 'leader' || this.#lacksEntries || this.#ports.isPromised()) return false;
     const { configurations, commit } = this.#log;
     const { latest, previous } = configurations;
     return latest.isVoter(this.#id) || (configurations.hasUncommitted(commit) && previous.isVoter(this.#id));

@@ -1,4 +1,5 @@
 import type { MemberId } from './configuration.ts';
+import type { Lease } from './lease.ts';
 import type { Log } from './log.ts';
 import type { MessageBody, MessageOf } from './messages.ts';
 import { IncomingSnapshot } from './snapshot-transfer.ts';
@@ -7,13 +8,23 @@ import { IncomingSnapshot } from './snapshot-transfer.ts';
  * How a follower handles its leader's messages: the receiver's side of AppendEntries (§5.3) and InstallSnapshot (§7).
  */
 export class Follower {
+  readonly #actor: string;
   readonly #log: Log;
+  readonly #lease: Lease | undefined;
   readonly #discardsBeforeSnapshot: boolean;
   readonly #send: (to: MemberId, body: MessageBody) => void;
   readonly incomingSnapshot = new IncomingSnapshot();
 
-  constructor(log: Log, discardsBeforeSnapshot: boolean, send: (to: MemberId, body: MessageBody) => void) {
+  constructor(
+    actor: string,
+    log: Log,
+    lease: Lease | undefined,
+    discardsBeforeSnapshot: boolean,
+    send: (to: MemberId, body: MessageBody) => void,
+  ) {
+    this.#actor = actor;
     this.#log = log;
+    this.#lease = lease;
     this.#discardsBeforeSnapshot = discardsBeforeSnapshot;
     this.#send = send;
   }
@@ -33,11 +44,29 @@ export class Follower {
     this.#send(from, { type: 'append-reply', index });
   }
 
-  onHeartbeat({ from, commit, round, term }: MessageOf<'heartbeat'>): void {
+  onHeartbeat({ from, commit, round, term, sentMs }: MessageOf<'heartbeat'>): void {
     const log = this.#log;
     log.hadAcknowledged({ index: commit, term });
     if (commit <= log.last) log.commitTo(commit);
-    this.#send(from, { type: 'heartbeat-reply', round, ...(log.hasGap && { last: log.last }) });
+    this.#send(from, {
+      type: 'heartbeat-reply',
+      round,
+      ...(log.hasGap && { last: log.last }),
+      ...this.#promise(sentMs),
+    });
+  }
+
+  #promise(sentMs: number | undefined): Pick<MessageOf<'heartbeat-reply'>, 'promised' | 'request'> | undefined {
+    const lease = this.#lease;
+    if (sentMs === undefined || lease === undefined) return undefined;
+    lease.promise();
+    return { promised: sentMs, ...(lease.isWanted && { request: { origin: this.#actor, sentMs: lease.holderMs() } }) };
+  }
+
+  /** The entry at the leader's commit index is of its own term. A log that has it agrees with the leader's to its end. */
+  onLease({ request, durationMs, commit, term }: MessageOf<'lease'>): void {
+    const hasCommitted = commit <= this.#log.commit || this.#log.has({ index: commit, term });
+    if (request.origin === this.#actor && hasCommitted) this.#lease?.extend(request.sentMs + durationMs);
   }
 
   /** @returns whether the snapshot was installed and has replaced the log. */

@@ -1,4 +1,5 @@
 import type { MemberId } from './configuration.ts';
+import type { Lease } from './lease.ts';
 import type { Log } from './log.ts';
 import type { MessageBody } from './messages.ts';
 import type { RaftLimits } from './options.ts';
@@ -11,6 +12,7 @@ export interface LeaderContext {
   readonly log: Log;
   readonly limits: RaftLimits;
   readonly snapshots: SnapshotReader;
+  readonly lease: Lease | undefined;
   /** See `RaftPorts.complete`. */
   complete(data: Uint8Array): void;
   send(to: MemberId, body: MessageBody): void;

@@ -1,8 +1,9 @@
 import { assert } from '../lib/assert.ts';
-import type { ConfigurationChange, MemberId } from './configuration.ts';
+import type { Configuration, ConfigurationChange, MemberId } from './configuration.ts';
 import { type EntryBody, entryBytes, type ProposalId } from './entry.ts';
 import { ForwardedCommands, type ForwardOutcome } from './forwarded-commands.ts';
 import type { LeaderContext } from './leader-context.ts';
+import { LeaseGrants } from './lease-grants.ts';
 import type { MessageOf } from './messages.ts';
 import { refusalBySize } from './options.ts';
 import { ReadIndex, type ReadRequest } from './read-index.ts';
@@ -11,14 +12,25 @@ import { Replication } from './replication.ts';
 
 interface Transfer {
   readonly to: MemberId;
-  ticks: number;
+  /** Counted once all read leases have ended; undefined before. */
+  ticks: number | undefined;
 }
+
+/** The read index for this member's own reads up to `number`. */
+interface OwnRead {
+  readonly number: number;
+  readonly index: number;
+}
+
+const NO_HOLDERS: readonly MemberId[] = [];
 
 /** The state that only a leader has. It is created at the election and dropped when the leader steps down. */
 export class Leader {
   readonly #context: LeaderContext;
   readonly replication: Replication;
   readonly #reads: ReadIndex;
+  /** Undefined unless this member uses read leases. */
+  readonly #grants: LeaseGrants | undefined;
   readonly #forwarded = new ForwardedCommands();
   #transfer: Transfer | undefined;
   /** The bytes of all entries after index `#countedTo`, which is the commit index at the last count. */
@@ -29,8 +41,9 @@ export class Leader {
 
   constructor(context: LeaderContext) {
     this.#context = context;
-    const { id, log } = context;
+    const { id, log, lease } = context;
     this.replication = new Replication(context);
+    if (lease?.isEnabled) this.#grants = new LeaseGrants(context, lease, member => this.replication.matchOf(member));
     this.#reads = new ReadIndex(id);
     this.#countedTo = log.commit;
     for (const entry of log.slice(log.commit + 1, log.last)) this.#uncommittedBytes += entryBytes(entry);
@@ -54,9 +67,7 @@ export class Leader {
    */
   tick(): boolean {
     const { electionTicks, heartbeatTicks } = this.#context.limits;
-    // The target may be lost or unable to win. After an election timeout this leader accepts proposals again (thesis
-    // §3.10).
-    if (this.#transfer !== undefined && ++this.#transfer.ticks >= electionTicks) this.#transfer = undefined;
+    if (this.#transfer !== undefined) this.#tickTransfer(this.#transfer);
     if (++this.#ticksSinceHeartbeat >= heartbeatTicks) this.#heartbeat();
     if (++this.#ticksSinceQuorum < electionTicks) return true;
     this.#ticksSinceQuorum = 0;
@@ -90,7 +101,7 @@ export class Leader {
   }
 
   #refusalOf(bytes: number): Refusal | undefined {
-    if (this.#transfer !== undefined) return { reason: 'transferring' };
+    if (this.#transfer?.ticks !== undefined) return { reason: 'transferring' };
     return refusalBySize(this.#context.limits, bytes, this.#uncommittedBytes);
   }
 
@@ -120,9 +131,21 @@ export class Leader {
       const refusal = this.#refusalToPromote(change.member);
       if (refusal !== undefined) return refusal;
     }
+    if (!this.#mayChangeVoters(configuration)) return { reason: 'leases-pending' };
     this.#append({ kind: 'configuration', proposal, configuration });
     this.replication.applyConfiguration();
     return undefined;
+  }
+
+  /** The majority that has made the promises need not overlap with the majorities of later configurations. */
+  #mayChangeVoters({ voters }: Configuration): boolean {
+    const isSame = voters.length === this.#context.log.configurations.latest.voters.length;
+    return isSame || this.#endLeases();
+  }
+
+  /** @returns whether all read leases have ended. Until then, call this at every tick. */
+  #endLeases(): boolean {
+    return this.#grants?.suspend() ?? true;
   }
 
   /** Refuses a lagging learner: as a voter it would delay commits until it has caught up (thesis §4.2.1). */
@@ -146,6 +169,7 @@ export class Leader {
   onHeartbeatReply(message: MessageOf<'heartbeat-reply'>): void {
     this.replication.onHeartbeatReply(message);
     this.#reads.acknowledge(message.from, message.round);
+    this.#grants?.onHeartbeatReply(message);
   }
 
   /**
@@ -153,40 +177,63 @@ export class Leader {
    *
    * @returns the read indexes for this member's own reads.
    */
-  answerReads(): { readonly number: number; readonly index: number }[] {
-    const { id, log, send } = this.#context;
-    const own = [];
-    for (const { index, requests } of this.#reads.takeConfirmed(log.configurations.latest)) {
-      for (const { member, origin, number } of requests) {
-        if (member === id) own.push({ number, index });
-        else {
-          send(member, { type: 'read-reply', origin, number, index });
-          this.replication.awaitsCommit(member, index);
-        }
-      }
+  answerReads(): readonly OwnRead[] {
+    const { log, lease } = this.#context;
+    const { latest } = log.configurations;
+    const own: OwnRead[] = [];
+    for (const { index, requests } of this.#reads.takeConfirmed(latest)) this.#answer(requests, index, own);
+    if (this.#reads.hasWaiting && this.hasCommittedOwnTerm) {
+      const hasLease = this.#grants !== undefined && lease!.remainingMs > 0;
+      this.#answer(this.#reads.takeUncontested(latest, hasLease), log.commit, own);
     }
     return own;
   }
 
+  #answer(requests: readonly ReadRequest[], index: number, own: OwnRead[]): void {
+    const { id, send } = this.#context;
+    for (const { member, origin, number } of requests) {
+      if (member === id) own.push({ number, index });
+      else {
+        send(member, { type: 'read-reply', origin, number, index });
+        this.replication.awaitsCommit(member, index);
+      }
+    }
+  }
+
+  /** Whether no other member can become the leader: this is the only voter of a committed configuration. */
+  get isUnopposed(): boolean {
+    const { id, log } = this.#context;
+    return log.configurations.latest.isOnlyVoter(id) && !log.configurations.hasUncommitted(log.commit);
+  }
+
   #heartbeat(): void {
     this.#ticksSinceHeartbeat = 0;
-    this.replication.heartbeat(this.#reads.lastRound);
+    this.replication.heartbeat(this.#reads.lastRound, this.hasCommittedOwnTerm ? this.#grants?.renew() : undefined);
   }
 
   // Leadership transfer
 
   /**
-   * Transfers leadership (thesis §3.10): refuses new proposals, brings the target's log up to date, then tells it to
-   * campaign. The attempt ends after an election timeout.
+   * Transfers leadership (thesis §3.10): lets all read leases end, refuses new proposals, brings the target's log up to
+   * date, then tells it to campaign.
    */
   transferTo(target: MemberId): Refusal | undefined {
     const { id, log } = this.#context;
     if (!log.configurations.latest.isVoter(target)) return { reason: 'not-member' };
     if (this.#transfer !== undefined) return { reason: 'transferring' };
     if (target === id) return undefined;
-    this.#transfer = { to: target, ticks: 0 };
+    this.#transfer = { to: target, ticks: this.#endLeases() ? 0 : undefined };
     this.continueTransfer();
     return undefined;
+  }
+
+  /** The target may be lost or unable to win. After an election timeout this leader accepts proposals again. */
+  #tickTransfer(transfer: Transfer): void {
+    if (!this.#endLeases()) return;
+    transfer.ticks = (transfer.ticks ?? 0) + 1;
+    if (transfer.ticks >= this.#context.limits.electionTicks) this.#transfer = undefined;
+    // The target's promise ends a little later than the leader's, so it may have ignored the last TimeoutNow.
+    else if (this.#grants !== undefined) this.continueTransfer();
   }
 
   /**
@@ -194,15 +241,16 @@ export class Leader {
    */
   continueTransfer(): void {
     const { log, send } = this.#context;
-    const target = this.#transfer?.to;
-    if (target !== undefined && this.replication.matchOf(target) === log.last) send(target, { type: 'timeout-now' });
+    const transfer = this.#transfer;
+    if (transfer?.ticks !== undefined && this.replication.matchOf(transfer.to) === log.last)
+      send(transfer.to, { type: 'timeout-now' });
   }
 
   // Commit
 
   advanceCommit(): void {
     const { log } = this.#context;
-    if (!this.replication.advanceCommit()) return;
+    if (log.commit === log.last || !this.replication.advanceCommit(this.#grants?.holders ?? NO_HOLDERS)) return;
     for (const entry of log.slice(this.#countedTo + 1, log.commit)) this.#uncommittedBytes -= entryBytes(entry);
     this.#countedTo = log.commit;
     assert(this.#uncommittedBytes >= 0, `Cannot have ${this.#uncommittedBytes} uncommitted bytes`);
@@ -216,7 +264,7 @@ export class Leader {
   }
 
   flush(): void {
-    if (this.#reads.begin(this.#context.log.commit, this.hasCommittedOwnTerm)) this.#heartbeat();
+    if (this.hasCommittedOwnTerm && this.#reads.begin(this.#context.log.commit)) this.#heartbeat();
     this.replication.flush();
   }
 }

@@ -9,6 +9,12 @@ export interface ForwardedCommand {
   readonly data: Uint8Array;
 }
 
+/** A follower's request for a read lease: its process, and when it was sent by that process's `Lease.holderMs`. */
+export interface LeaseRequest {
+  readonly origin: string;
+  readonly sentMs: number;
+}
+
 /**
  * The messages between members.
  * - `pre-vote` → `pre-vote-reply`: whether the receiver would vote for the sender in `term`. Changes no state (thesis
@@ -18,7 +24,9 @@ export interface ForwardedCommand {
  * - `append` → `append-reply` or `append-refused`: AppendEntries (§5.3). A refusal carries the last position at which
  *   the logs can match.
  * - `heartbeat` → `heartbeat-reply`: asserts leadership. `round` confirms reads (ReadIndex, thesis §6.4). A member that
- *   has lost acknowledged entries replies with its `last` index, which version 0.2.0 ignores.
+ *   has lost acknowledged entries replies with its `last` index, which version 0.2.0 ignores. With `sentMs` the leader
+ *   asks for a promise (`lease.ts`). The reply repeats that time as `promised`, which 0.4.0 never does.
+ * - `lease`: grants the `request` in a heartbeat's reply. `commit` is the leader's commit index.
  * - `snapshot` → `snapshot-reply`, and `append-reply` to the last chunk: InstallSnapshot (§7) in chunks.
  * - `timeout-now`: the leader tells the receiver to campaign at once (thesis §3.10).
  * - `forward` → no reply, or `forward-refused`: commands for the leader of this term. The sender knows the outcome of
@@ -45,8 +53,15 @@ export type MessageBody =
       readonly hintIndex: number;
       readonly hintTerm: number;
     }
-  | { readonly type: 'heartbeat'; readonly commit: number; readonly round: number }
-  | { readonly type: 'heartbeat-reply'; readonly round: number; readonly last?: number }
+  | { readonly type: 'heartbeat'; readonly commit: number; readonly round: number; readonly sentMs?: number }
+  | {
+      readonly type: 'heartbeat-reply';
+      readonly round: number;
+      readonly last?: number;
+      readonly promised?: number;
+      readonly request?: LeaseRequest;
+    }
+  | { readonly type: 'lease'; readonly request: LeaseRequest; readonly durationMs: number; readonly commit: number }
   | { readonly type: 'snapshot'; readonly chunk: SnapshotChunk }
   | { readonly type: 'snapshot-reply'; readonly index: number; readonly offset: number }
   | { readonly type: 'timeout-now' }

@@ -3,6 +3,7 @@ import type { Random } from '../ports/random.ts';
 import type { MemberId } from './configuration.ts';
 import type { HardState } from './effects.ts';
 import type { Entry } from './entry.ts';
+import type { Lease } from './lease.ts';
 import type { Refusal } from './refusal.ts';
 import type { SnapshotMeta, SnapshotReader } from './snapshot.ts';
 
@@ -85,6 +86,8 @@ export interface RaftPorts {
   readonly snapshots: SnapshotReader;
   /** On a leader: completes a command, in place, right before it becomes an entry. */
   complete?(data: Uint8Array): void;
+  /** Without it the member makes no promises, and holds no leases. */
+  readonly lease?: Lease;
 }
 
 export function limitsOf(options: RaftOptions): RaftLimits {

@@ -18,7 +18,7 @@ import {
 import { PendingReads } from './pending-reads.ts';
 import { PROPOSAL_WINDOW, Proposals } from './proposals.ts';
 import type { Refusal, Submission } from './refusal.ts';
-import type { SnapshotMeta } from './snapshot.ts';
+import { BOOTSTRAP_TERM, type SnapshotMeta } from './snapshot.ts';
 
 /**
  * One member of a Raft group as a pure state machine: messages and ticks in, effects out. `effects.ts` defines their
@@ -60,12 +60,22 @@ export class Raft {
     this.#election = new Election(this.id, this.#log, hardState, this.#limits.electionTicks, {
       random: ports.random,
       send: (to, body, term) => this.#send(to, body, term),
+      isPromised: () => ports.lease?.isPromised === true,
       won: () => this.#becomeLeader(),
       leaderChanged: leader => this.#onLeaderChanged(leader),
     });
     this.#persistedHardState = hardState;
-    this.#follower = new Follower(this.#log, this.#limits.discardsBeforeSnapshot, (to, body) => this.#send(to, body));
+    this.#follower = new Follower(
+      options.actor,
+      this.#log,
+      ports.lease,
+      this.#limits.discardsBeforeSnapshot,
+      (to, body) => this.#send(to, body),
+    );
     this.#proposals = new Proposals(options.actor);
+    // An earlier process of this member may have made a promise.
+    if (hardState.term > BOOTSTRAP_TERM && !this.#log.configurations.latest.isOnlyVoter(this.id))
+      ports.lease?.promise();
   }
 
   get term(): number {
@@ -147,6 +157,17 @@ export class Raft {
     if (this.leaderId === undefined) return { refusal: { reason: 'no-leader' } };
     if (this.#reads.size >= max) return { refusal: { reason: 'too-many-pending', max } };
     return { number: this.#reads.begin() };
+  }
+
+  /**
+   * For a linearizable read without any message: an index that no member has committed beyond. Entries up to it that are
+   * not applied yet may or may not be committed. Undefined unless this member holds a lease or is the only voter.
+   */
+  localReadIndex(): number | undefined {
+    const leader = this.#leader;
+    if (leader === undefined) return this.#ports.lease?.read() ? this.#log.last : undefined;
+    const mayRead = leader.hasCommittedOwnTerm && (leader.isUnopposed || this.#ports.lease?.read());
+    return mayRead ? this.#log.commit : undefined;
   }
 
   /**
@@ -254,8 +275,9 @@ export class Raft {
     if (this.#leader !== undefined) {
       const number = this.#reads.takeDue();
       if (number !== undefined) this.#leader.read({ member: this.id, origin: this.#actor, number });
-      this.#leader.flush();
       this.#advanceLeader();
+      // Undefined if it has stepped down.
+      this.#leader?.flush();
     } else if (this.leaderId !== undefined) this.#forwardToLeader(this.leaderId);
   }
 
@@ -360,6 +382,8 @@ export class Raft {
       case 'timeout-now':
         if (message.from === this.leaderId) this.#election.onTimeoutNow();
         return;
+      case 'lease':
+        return this.#follower.onLease(message);
       case 'read-reply':
         return this.#onReadReply(message);
       case 'forward-refused':
@@ -384,6 +408,7 @@ export class Raft {
       log: this.#log,
       limits: this.#limits,
       snapshots: this.#ports.snapshots,
+      lease: this.#ports.lease,
       complete: data => this.#ports.complete?.(data),
       send: (to, body) => this.#send(to, body),
     });

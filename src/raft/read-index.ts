@@ -22,6 +22,10 @@ const MAX_ROUNDS = 8;
  * answered at that index once a majority has acknowledged the round, which shows that this member was still the leader
  * after the read arrived. All requests since the last round share the next one.
  *
+ * A request needs no round if the leader and the member that sent it are a majority: both were in this term after the
+ * read began, so no later leader had been elected then. With three voters, a follower's read thus takes one round trip.
+ * Nor does it need one while the leader holds a lease.
+ *
  * The commit index is valid for reads only after the leader has committed an entry of its own term, because an earlier
  * leader may have committed more than this one knows of. Earlier requests wait for that.
  */
@@ -48,13 +52,27 @@ export class ReadIndex {
     this.#waiting.set(request.member, request);
   }
 
+  get hasWaiting(): boolean {
+    return this.#waiting.size > 0;
+  }
+
+  /** Removes and returns the waiting requests that need no round. */
+  takeUncontested(configuration: Configuration, hasLease: boolean): ReadRequest[] {
+    const requests = [...this.#waiting.values()].filter(
+      ({ member }) =>
+        hasLease || configuration.reachedByMajority(voter => Number(voter === this.#self || voter === member)) === 1,
+    );
+    for (const { member } of requests) this.#waiting.delete(member);
+    return requests;
+  }
+
   /**
    * Starts a round for the waiting requests, if there are any.
    *
    * @returns whether to send heartbeats with the new `lastRound`.
    */
-  begin(commit: number, hasCommittedOwnTerm: boolean): boolean {
-    if (!hasCommittedOwnTerm || this.#waiting.size === 0 || this.#rounds.length >= MAX_ROUNDS) return false;
+  begin(commit: number): boolean {
+    if (this.#waiting.size === 0 || this.#rounds.length >= MAX_ROUNDS) return false;
     this.#lastRound++;
     this.#rounds.push({ round: this.#lastRound, index: commit, requests: [...this.#waiting.values()] });
     this.#waiting = new Map();

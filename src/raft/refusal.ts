@@ -21,6 +21,8 @@ export type Refusal =
   | { readonly reason: 'change-pending'; readonly index: number }
   /** The leader has not committed an entry of its own term yet. */
   | { readonly reason: 'term-not-committed' }
+  /** Read leases have yet to end. They are not renewed as long as the request is repeated at every tick. */
+  | { readonly reason: 'leases-pending' }
   | { readonly reason: 'learner-behind'; readonly match: number; readonly last: number }
   | { readonly reason: ChangeFault };
 

@@ -43,13 +43,19 @@ export class Replication {
     return member === id ? log.stable : (this.#followers.get(member)?.match ?? 0);
   }
 
-  /** Commits what a majority has on disk (§5.3, §5.4.2). @returns whether the commit index has advanced. */
-  advanceCommit(): boolean {
+  /**
+   * Commits what a majority has on disk (§5.3, §5.4.2).
+   *
+   * @param holders the followers with a read lease. They must have it too, and are told at once.
+   * @returns whether the commit index has advanced.
+   */
+  advanceCommit(holders: readonly MemberId[]): boolean {
     const { log } = this.#context;
-    if (log.commit === log.last) return false;
-    const index = log.configurations.latest.reachedByMajority(member => this.matchOf(member));
+    let index = log.configurations.latest.reachedByMajority(member => this.matchOf(member));
+    for (const holder of holders) index = Math.min(index, this.matchOf(holder));
     if (index <= log.commit || !this.isOwnTerm(index)) return false;
     log.commitTo(index);
+    for (const holder of holders) this.awaitsCommit(holder, index);
     return true;
   }
 
@@ -107,10 +113,15 @@ export class Replication {
     if (progress !== undefined) progress.awaitedCommit = Math.max(progress.awaitedCommit, index);
   }
 
-  heartbeat(round: number): void {
+  heartbeat(round: number, sentMs: number | undefined): void {
     const { log, send } = this.#context;
     for (const [member, { match }] of this.#followers)
-      send(member, { type: 'heartbeat', commit: Math.min(match, log.commit), round });
+      send(member, {
+        type: 'heartbeat',
+        commit: Math.min(match, log.commit),
+        round,
+        ...(sentMs !== undefined && { sentMs }),
+      });
   }
 
   /** Sends each follower what it needs next. */

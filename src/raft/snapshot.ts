@@ -29,13 +29,16 @@ export interface SnapshotChunk extends ChunkData {
   readonly offset: number;
 }
 
+/** The term before a group's first election. */
+export const BOOTSTRAP_TERM = 1;
+
 /**
  * The snapshot that all initial members of a group start with, together with the state machine's initial state. Its
  * index is 1, not 0, so that the empty log of a later member never matches it: the new member learns the configuration
  * from this snapshot or a later one.
  */
 export function bootstrapSnapshot(configuration: Configuration): SnapshotMeta {
-  return { index: 1, term: 1, configuration };
+  return { index: 1, term: BOOTSTRAP_TERM, configuration };
 }
 
 /** What a member starts with when it joins an existing group: no log and no configuration. */

@@ -52,6 +52,7 @@ export {
   DEFAULT_STRONG_FAULTS,
   DURABLE_STRONG_FAULTS,
   formatStrongReport,
+  LOCAL_READS,
   type StrongSimulationOptions,
   type StrongSimulationReport,
   simulateStrong,

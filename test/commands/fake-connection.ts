@@ -17,6 +17,7 @@ export class FakeConnection implements Connection {
   user: User;
   noEvict = false;
   noTouch = false;
+  isReadOnly = false;
   blocked = undefined;
   tracking = undefined;
   isMonitor = false;

@@ -1,8 +1,10 @@
 import { randomBelow, randomChance } from '../../src/lib/random.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
+import type { Clock } from '../../src/ports/clock.ts';
 import { Configuration, type MemberId } from '../../src/raft/configuration.ts';
 import type { Decision, Effects, HardState } from '../../src/raft/effects.ts';
 import type { Entry } from '../../src/raft/entry.ts';
+import { Lease } from '../../src/raft/lease.ts';
 import type { Message } from '../../src/raft/messages.ts';
 import type { RaftLimits } from '../../src/raft/options.ts';
 import { Raft } from '../../src/raft/raft.ts';
@@ -20,6 +22,28 @@ export const TIGHT_LIMITS: Partial<RaftLimits> = {
   snapshotChunkBytes: 24,
   maxLearnerLag: 5,
 };
+
+const TICK_MS = 50;
+
+/** A machine's clocks. The monotonic one has its own rate, and stops while the machine is suspended. */
+export class DriftingClock implements Clock {
+  readonly #time: { readonly nowMs: number };
+  readonly #rate: number;
+  suspendedMs = 0;
+
+  constructor(time: { readonly nowMs: number }, rate: number) {
+    this.#time = time;
+    this.#rate = rate;
+  }
+
+  wallMs(): number {
+    return Math.floor(this.#time.nowMs * this.#rate);
+  }
+
+  monotonicMs(): number {
+    return (this.#time.nowMs - this.suspendedMs) * this.#rate;
+  }
+}
 
 /** What survives a crash. */
 interface Disk {
@@ -44,12 +68,14 @@ export interface WatchedPeer {
   readonly actor: string;
   readonly starts: number;
   readonly machine: Machine;
-  readonly raft: Pick<Raft, 'role' | 'term' | 'log'> | undefined;
+  readonly raft: (Pick<Raft, 'role' | 'term' | 'log'> & Partial<Pick<Raft, 'localReadIndex'>>) | undefined;
 }
 
 /** A member's process and its disk. */
 export interface Peer extends WatchedPeer {
   readonly disk: Disk;
+  /** Only in a group with leases. */
+  readonly clock: DriftingClock | undefined;
   raft: Raft | undefined;
   machine: Machine;
   actor: string;
@@ -74,11 +100,19 @@ export class Group {
   observer: Observer = SILENT;
   /** Messages in flight, in the order in which they were sent. */
   wire: Message[] = [];
+  /** The true time. Only leases depend on it. */
+  nowMs = 0;
+  readonly #hasLeases: boolean;
 
   constructor(
     voters: readonly MemberId[],
-    { seed = 1, limits = TIGHT_LIMITS }: { seed?: number; limits?: Partial<RaftLimits> } = {},
+    {
+      seed = 1,
+      limits = TIGHT_LIMITS,
+      hasLeases = false,
+    }: { seed?: number; limits?: Partial<RaftLimits>; hasLeases?: boolean } = {},
   ) {
+    this.#hasLeases = hasLeases;
     this.random = new SeededRandom(seed);
     this.limits = limits;
     const snapshot = bootstrapSnapshot(new Configuration(voters));
@@ -118,6 +152,7 @@ export class Group {
       { id: peer.id, actor: peer.actor, limits: this.limits },
       {
         random: this.random,
+        ...(peer.clock && { lease: new Lease(peer.clock, true) }),
         snapshots: {
           read: (index, offset, maxBytes) => {
             if (disk.snapshot.index !== index) return undefined;
@@ -165,6 +200,7 @@ export class Group {
   /** Ticks all members and delivers all messages, `ticks` times. `lost` selects messages that are not delivered. */
   run(ticks: number, lost: (message: Message) => boolean = () => false): void {
     for (let i = 0; i < ticks; i++) {
+      this.nowMs += TICK_MS;
       for (const peer of this.running()) this.tick(peer);
       this.settle(lost);
     }
@@ -207,7 +243,9 @@ export class Group {
       entries: [],
       incoming: [],
     };
-    const peer: Peer = { id, disk, raft: undefined, machine, actor: '', starts: 0 };
+    // As far apart as leases tolerate.
+    const clock = this.#hasLeases ? new DriftingClock(this, this.pick([1, 1.099])) : undefined;
+    const peer: Peer = { id, disk, clock, raft: undefined, machine, actor: '', starts: 0 };
     this.peers.set(id, peer);
     this.start(peer);
     return peer;

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { Configuration } from '../../src/raft/configuration.ts';
 import { ConfigurationHistory } from '../../src/raft/configuration-history.ts';
 import { ForwardedCommands } from '../../src/raft/forwarded-commands.ts';
+import { Leader } from '../../src/raft/leader.ts';
 import { Log } from '../../src/raft/log.ts';
 import { Raft } from '../../src/raft/raft.ts';
 import { ReadIndex } from '../../src/raft/read-index.ts';
@@ -58,12 +59,7 @@ describe('Random runs catch within 50 seeds', { timeout: 600_000 }, () => {
   });
 
   test('a read before the leader has committed an entry of its own term', () => {
-    const { begin } = ReadIndex.prototype;
-    plant(ReadIndex.prototype, 'begin', {
-      value(this: ReadIndex, commit: number) {
-        return begin.call(this, commit, true);
-      },
-    });
+    plant(Leader.prototype, 'hasCommittedOwnTerm', { get: () => true });
     expectCaught(3, 'reads');
   });
 
@@ -73,6 +69,16 @@ describe('Random runs catch within 50 seeds', { timeout: 600_000 }, () => {
     plant(ReadIndex.prototype, 'takeConfirmed', {
       value(this: ReadIndex) {
         return takeConfirmed.call(this, everybodyAgrees);
+      },
+    });
+    expectCaught(4, 'reads');
+  });
+
+  test('a read that only the leader has confirmed', () => {
+    const { takeUncontested } = ReadIndex.prototype;
+    plant(ReadIndex.prototype, 'takeUncontested', {
+      value(this: ReadIndex, configuration: Configuration) {
+        return takeUncontested.call(this, configuration, true);
       },
     });
     expectCaught(4, 'reads');

@@ -12,6 +12,7 @@ export type Property =
   | 'commit-rule'
   | 'state-machine-safety'
   | 'reads'
+  | 'leases'
   | 'decisions'
   | 'one-step';
 
@@ -55,6 +56,8 @@ export class Properties implements Observer {
   readonly #reads = new Map<string, number>();
   #lastApplied = 1;
   #commands = 0;
+  /** How often a check found a follower with a lease. */
+  followerReads = 0;
   readonly counts = { committed: 0, dropped: 0, refused: 0, unknown: 0, reads: 0, restored: 0, leaders: 0 };
 
   constructor(group: Watched) {
@@ -117,6 +120,12 @@ export class Properties implements Observer {
       if (peer.raft!.role === 'leader') this.#checkLeader(peer);
       else this.#reigns.delete(peer.id);
     }
+    this.checkLocalReads();
+  }
+
+  /** A small and quick part of `check`. */
+  checkLocalReads(): void {
+    for (const peer of this.#group.running()) this.#checkLocalRead(peer);
   }
 
   #commit(entry: Entry): void {
@@ -125,6 +134,17 @@ export class Properties implements Observer {
     if (this.#committedProposals.has(id)) throw new PropertyViolated('decisions', `${id} is committed twice`);
     if (this.#dropped.has(id)) throw new PropertyViolated('decisions', `${id} was dropped, and is committed`);
     this.#committedProposals.set(id, entry.index);
+  }
+
+  /** A member that would read locally must count on every entry that any member has applied. */
+  #checkLocalRead({ id, raft }: WatchedPeer): void {
+    const index = raft!.localReadIndex?.();
+    if (index === undefined) return;
+    const { log, role } = raft!;
+    const last = { index: this.#lastApplied, term: this.#applied.get(this.#lastApplied)?.term ?? 1 };
+    if (role !== 'leader') this.followerReads++;
+    if (index < last.index || (log.commit < last.index && !log.has(last)))
+      throw new PropertyViolated('leases', `${id} would read at ${index}, without entry ${last.index}`);
   }
 
   #checkMatching({ id, raft }: WatchedPeer): void {

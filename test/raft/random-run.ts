@@ -14,6 +14,8 @@ export interface RunReport {
   readonly lostLogs: number;
   readonly changes: number;
   readonly applied: number;
+  /** Only with leases: how often a follower had one. */
+  readonly followerReads?: number;
 }
 
 /**
@@ -36,10 +38,15 @@ export class RandomRun {
   /** Members that have lost their log. */
   readonly #gone = new Set<MemberId>();
 
-  constructor(seed: number) {
+  readonly #hasLeases: boolean;
+
+  /** @param hasLeases adds clocks that drift, machines that are suspended, and messages that take a long time. */
+  constructor(seed: number, hasLeases = false) {
+    this.#hasLeases = hasLeases;
     // With one entry a message, an entry of an earlier term can arrive without one of the new term (figure 8).
     this.group = new Group(BOOTSTRAP_MEMBERS, {
       seed,
+      hasLeases,
       limits: { ...TIGHT_LIMITS, maxBatchBytes: seed % 2 === 0 ? 200 : 1, discardsBeforeSnapshot: seed % 3 === 0 },
     });
     this.#properties = new Properties(this.group);
@@ -48,17 +55,31 @@ export class RandomRun {
   run(steps: number): RunReport {
     for (let step = 0; step < steps; step++) {
       this.#step();
-      this.#properties.check();
+      this.#check();
     }
     this.#heal();
     const applied = Math.max(...this.group.running().map(({ machine }) => machine.applied));
-    const { counts } = this.#properties;
-    return { counts, crashes: this.#crashes, lostLogs: this.#lostLogs, changes: this.#changes, applied };
+    const { counts, followerReads } = this.#properties;
+    return {
+      counts,
+      crashes: this.#crashes,
+      lostLogs: this.#lostLogs,
+      changes: this.#changes,
+      applied,
+      ...(this.#hasLeases && { followerReads }),
+    };
+  }
+
+  /** Runs with leases have long logs, and the other runs check those. */
+  #check(): void {
+    if (this.#hasLeases) this.#properties.checkLocalReads();
+    else this.#properties.check();
   }
 
   #step(): void {
     const { group } = this;
     const peer = group.pick([...group.peers.values()]);
+    if (this.#hasLeases) this.#passTime(peer);
     if (group.chance(this.#isContested ? 0.02 : 0.004)) this.#isContested = !this.#isContested;
     if (this.#isContested && group.chance(0.2)) return group.chance(0.6) ? this.#campaign(peer) : this.#restart(peer);
     const draw = randomBelow(group.random, 1_000);
@@ -77,6 +98,72 @@ export class RandomRun {
     else this.#calm();
   }
 
+  #passTime(peer: Peer): void {
+    const { group } = this;
+    group.nowMs += randomBelow(group.random, group.chance(0.005) ? 700 : 3);
+    // Leases need calm periods, and voters need to change faster than leases end.
+    if (group.chance(0.02)) this.#calm();
+    if (group.chance(0.002)) this.#suspend(peer);
+    if (group.chance(0.003)) this.#replaceVoters(peer);
+    if (group.chance(0.005)) this.#outliveLease(group.pick([peer, group.leader() ?? peer]));
+  }
+
+  /** The others go on for a while. The machine's monotonic clock stops meanwhile. */
+  #suspend(peer: Peer): void {
+    const { group } = this;
+    const { raft } = peer;
+    const sinceMs = group.nowMs;
+    peer.raft = undefined;
+    this.#calm();
+    peer.clock!.suspendedMs += group.nowMs - sinceMs;
+    peer.raft = raft;
+  }
+
+  /**
+   * Delays each type of message to one member, and then cuts it off. The others write, restart and campaign at every
+   * opportunity, so that they use the first moment after its lease.
+   */
+  #outliveLease(victim: Peer): void {
+    const { group } = this;
+    const delays = new Map<string, number>();
+    const cutMs = 300 + randomBelow(group.random, 1_000);
+    let delayed: { readonly message: Message; readonly dueMs: number }[] = [];
+    if (group.chance(0.5)) this.#restart(victim);
+    for (let ms = 0; ms < cutMs + 1_000; ms += 10) {
+      group.nowMs += 10;
+      if (ms % 50 === 0) for (const peer of group.running()) group.tick(peer);
+      const other = group.pick([...group.peers.values()].filter(peer => peer !== victim));
+      if (ms > cutMs && group.chance(0.02)) this.#restart(other);
+      if (ms > cutMs) this.#campaign(other);
+      if (group.chance(0.3)) this.#propose(group.leader());
+      for (const { message, dueMs } of delayed) if (dueMs <= ms) group.deliver(message);
+      delayed = delayed.filter(({ dueMs }) => dueMs > ms);
+      group.settle(message => {
+        const { type, from, to } = message;
+        if (ms > cutMs && (from === victim.id || to === victim.id)) return true;
+        if (!delays.has(type)) delays.set(type, group.pick([0, 0, 60, 250]));
+        if (to === victim.id) delayed.push({ message, dueMs: ms + delays.get(type)! });
+        return to === victim.id;
+      });
+      this.#check();
+    }
+  }
+
+  /** Lets one member's promise end, then changes the members as fast as the leader allows. */
+  #replaceVoters(outsider: Peer): void {
+    const { group } = this;
+    const stepMs = group.pick([0, 100]);
+    group.run(15, ({ to }) => to === outsider.id);
+    for (let i = 0; i < 20; i++) {
+      group.nowMs += stepMs;
+      this.#change();
+      group.settle();
+      this.#campaign(outsider);
+      group.settle();
+      this.#check();
+    }
+  }
+
   /** Runs for a while with even clocks, and without faults except broken links. */
   #calm(): void {
     const { group } = this;
@@ -84,7 +171,7 @@ export class RandomRun {
       group.run(1, message => this.#isCut(message));
       this.#propose(group.pick(group.running()));
       this.#read(group.pick(group.running()));
-      this.#properties.check();
+      this.#check();
     }
   }
 
@@ -228,7 +315,7 @@ export class RandomRun {
     this.#startAgain();
     for (let i = 0; i < 200; i++) {
       group.run(1);
-      this.#properties.check();
+      this.#check();
       const leader = group.leader();
       if (leader === undefined || !this.#agree(leader)) continue;
       const before = leader.machine.commands.length;

@@ -1,11 +1,16 @@
 import { describe, it } from 'vitest';
 import { Databases } from '../../src/data/databases.ts';
+import { PendingWrites } from '../../src/keyspaces/strong/group/pending-writes.ts';
 import { REPLICAS_DIFFER } from '../../src/keyspaces/strong/state-digests.ts';
 import { ForwardedCommands } from '../../src/raft/forwarded-commands.ts';
+import { Leader } from '../../src/raft/leader.ts';
+import { Lease } from '../../src/raft/lease.ts';
+import { LeaseGrants } from '../../src/raft/lease-grants.ts';
 import { Raft } from '../../src/raft/raft.ts';
 import { ReadIndex } from '../../src/raft/read-index.ts';
 import { Replication } from '../../src/raft/replication.ts';
 import { NO_FAULTS } from '../../src/sim/faults/fault-kinds.ts';
+import { LOCAL_READS } from '../../src/sim/strong/simulate-strong.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting-strong.ts';
@@ -27,12 +32,8 @@ describe('the simulator catches, in strong keyspaces,', () => {
   });
 
   it("a read before the leader's first own commit", () => {
-    const { begin } = ReadIndex.prototype;
-    const hasty: typeof begin = function (this: ReadIndex, commit) {
-      return begin.call(this, commit, true);
-    };
-    plant(ReadIndex.prototype, 'begin', { value: hasty });
-    expectCaught(20, { ...STRINGS, db: 9, faults: { ...NO_FAULTS, crash: 60, partition: 30, loss: 0.02 } });
+    plant(Leader.prototype, 'hasCommittedOwnTerm', { get: () => true });
+    expectCaught(31, { ...STRINGS, db: 9, faults: { ...NO_FAULTS, crash: 60, partition: 30, loss: 0.02 } });
   });
 
   it('a command that is applied twice after a retry', SLOW, () => {
@@ -61,6 +62,31 @@ describe('the simulator catches, in strong keyspaces,', () => {
       return snapshotMeta.call(this, Math.max(this.log.snapshot.index, index - 3));
     };
     plant(Raft.prototype, 'snapshotMeta', { value: older });
-    expectCaught(1, STRINGS, 'failed', REPLICAS_DIFFER);
+    expectCaught(4, STRINGS, 'failed', REPLICAS_DIFFER);
+  });
+});
+
+/** `test/raft/planted-leases.test.ts` has a bug for each rule of the lease itself. */
+describe('the simulator catches, with reads: local,', SLOW, () => {
+  const READING = { ...LOCAL_READS, ...STRINGS, durationMs: 6_000 };
+  type Arguments = Parameters<PendingWrites['timeFor']>;
+
+  it('a lease that never ends', () => {
+    plant(Lease.prototype, 'read', {
+      value(this: Lease): boolean {
+        return this.remainingMs > Number.NEGATIVE_INFINITY;
+      },
+    });
+    expectCaught(6, { ...READING, faults: { ...NO_FAULTS, partition: 60 } });
+  });
+
+  it('a commit that does not wait for the holders', () => {
+    plant(LeaseGrants.prototype, 'holders', { get: () => [] });
+    expectCaught(3, { ...READING, faults: { ...NO_FAULTS, delay: 0.01 } });
+  });
+
+  it('a read that overtakes a write of its key', () => {
+    plant(PendingWrites.prototype, 'timeFor', { value: (...[, , , , time]: Arguments) => time.ms });
+    expectCaught(4, { ...READING, faults: { ...NO_FAULTS, delay: 0.01 } });
   });
 });

@@ -4,11 +4,13 @@ import {
   DEFAULT_STRONG_FAULTS,
   DURABLE_STRONG_FAULTS,
   formatStrongReport,
+  LOCAL_READS,
   type StrongSimulationOptions,
   type StrongSimulationReport,
   simulateStrong,
 } from '../../src/sim/strong/simulate-strong.ts';
 import { SLOW } from '../support/long.ts';
+import { seedRange } from './seed-range.ts';
 
 /** So that a short run surely loses a node. */
 const LOSING = { ...DEFAULT_STRONG_FAULTS, crash: 20 };
@@ -66,6 +68,12 @@ describe('a strong keyspace is linearizable', () => {
     const { operations } = expectLinearizable({ seed, db: 9, faults: { ...DURABLE_STRONG_FAULTS, 'power-cut': 10 } });
     expect(operations.completed).toBeGreaterThan(100);
   });
+});
+
+test.each(seedRange(100, 4))('with reads: local, no read is stale: seed %i', SLOW, seed => {
+  const onDisk = seed % 2 === 0 && ({ db: 9, faults: DURABLE_STRONG_FAULTS } as const);
+  const { operations } = expectLinearizable({ ...LOCAL_READS, ...onDisk, seed, nodes: seed % 4 < 2 ? 3 : 5 });
+  expect(operations.completed).toBeGreaterThan(20);
 });
 
 test('a power cut needs disks', () => {

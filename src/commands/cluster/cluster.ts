@@ -138,28 +138,39 @@ const CLUSTER: Command = container(
   [MYID, MYSHARDID, INFO, SLOTS, SHARDS, NODES, KEYSLOT, COUNTKEYSINSLOT].map(ifClusterEnabled),
 );
 
-/**
- * Cluster clients send these before they read from a replica or follow a moving slot. Here they only reply OK, because
- * every node serves every key.
- */
-function acknowledged(name: string, summary: string, flags: Command['flags']): Command {
-  return ifClusterEnabled({
+const ASKING = ifClusterEnabled({
+  name: 'asking',
+  scope: 'connection',
+  arity: 1,
+  flags: ['fast'],
+  categories: ['connection'],
+  summary: 'Reply OK: every node serves every slot anyway',
+  group: 'cluster',
+  run: ({ reply }) => reply.ok(),
+});
+
+/** Unlike in Redis, these need no `cluster-enabled`: every node may have a replica. */
+function readMode(name: 'readonly' | 'readwrite', summary: string): Command {
+  return {
     name,
     scope: 'connection',
     arity: 1,
-    flags,
+    flags: ['loading', 'stale', 'fast'],
     categories: ['connection'],
     summary,
     group: 'cluster',
-    run: ({ reply }) => reply.ok(),
-  });
+    run({ connection, reply }) {
+      connection.isReadOnly = name === 'readonly';
+      reply.ok();
+    },
+  };
 }
 
 export const CLUSTER_COMMANDS: readonly Command[] = [
   CLUSTER,
-  acknowledged('readonly', 'Reply OK: every node serves reads anyway', ['loading', 'stale', 'fast']),
-  acknowledged('readwrite', 'Reply OK: every node accepts writes anyway', ['loading', 'stale', 'fast']),
-  acknowledged('asking', 'Reply OK: every node serves every slot anyway', ['fast']),
+  readMode('readonly', 'Allow stale reads of strong keyspaces from the local voter'),
+  readMode('readwrite', 'Make reads of strong keyspaces linearizable again'),
+  ASKING,
 ];
 
 /**

@@ -29,7 +29,8 @@ export function idIn(line: string): number {
   return Number.parseInt(line.slice('id='.length), 10);
 }
 
-function flagsOf({ blocked, isMonitor, noEvict, noTouch, subscriptions, tracking, transaction }: Connection): string {
+function flagsOf(connection: Connection): string {
+  const { blocked, isMonitor, isReadOnly, noEvict, noTouch, subscriptions, tracking, transaction } = connection;
   const flags = {
     O: isMonitor,
     P: subscriptions?.isSubscribed,
@@ -38,6 +39,7 @@ function flagsOf({ blocked, isMonitor, noEvict, noTouch, subscriptions, tracking
     t: tracking,
     R: tracking?.isRedirectBroken,
     B: tracking?.mode === 'bcast',
+    r: isReadOnly,
     e: noEvict,
     T: noTouch,
   };

@@ -20,6 +20,8 @@ export interface Connection {
   logIn(login: Login): void;
   noEvict: boolean;
   noTouch: boolean;
+  /** After `READONLY`: reads of a strong keyspace may be stale. */
+  isReadOnly: boolean;
   /** Undefined outside of MULTI. */
   transaction: Transaction | undefined;
   /** Undefined on a connection that has never subscribed to anything. */

@@ -180,7 +180,7 @@ const GROUPS: ConnectionCommand<ClusterPort & ReplicationPort> = {
     if (args.length > 2) return bootstrapGroup(context);
     const groups = server
       .groups()
-      .map(({ db, name, leader, term, commit, logBytes, lastEntry, members, logVersion }) => ({
+      .map(({ db, name, leader, term, commit, logBytes, lastEntry, members, logVersion, localReads }) => ({
         db,
         name,
         leader: leader ?? '',
@@ -191,6 +191,7 @@ const GROUPS: ConnectionCommand<ClusterPort & ReplicationPort> = {
         'last-index': lastEntry.index,
         members: members.map(({ node, isVoter, applied }) => ({ node, voter: yesOrNo(isVoter), applied })),
         ...(logVersion !== undefined && { 'log-version': logVersion }),
+        ...(localReads !== undefined && { 'local-reads': localReads }),
       }));
     writeData(reply, groups);
   },

@@ -45,6 +45,8 @@ export interface ServerGroup {
   readonly logBytes: number;
   /** For a strong keyspace: the log version that all voters are known to support. */
   readonly logVersion?: number;
+  /** For a strong keyspace: how many reads this node's voter has served without a message. */
+  readonly localReads?: number;
   /** The log index at which this node's member halted because of an internal error. */
   readonly failedIndex?: number | undefined;
   /** The last entry of this node's own log; 0 if it has none. */

@@ -119,6 +119,7 @@ export class Shard implements StrongCommands {
     return {
       clock: host.clock,
       random: host.random,
+      usesLeases: this.#policy.reads === 'local',
       limitBytes: () => this.eviction.limitBytes,
       makeMachine: () =>
         new StateMachine(host.actors, host.hashKey, {

@@ -82,6 +82,14 @@ export const REPLICATION_METRICS: readonly Metric[] = [
   perOwnGroup('raft_commit_index', 'commit', 'The last entry that this member knows to be committed.'),
   perOwnGroup('raft_log_bytes', 'logBytes', "Size of this member's log."),
   {
+    type: 'counter',
+    name: 'raft_local_reads_total',
+    labels: ['keyspace'],
+    help: 'Reads that this voter has served without a message: under a lease, as the only voter, or after READONLY.',
+    read: ({ groups }) =>
+      groups.flatMap(({ localReads, name }) => (localReads === undefined ? [] : [[localReads, name]])),
+  },
+  {
     type: 'gauge',
     name: 'raft_lag_entries',
     labels: ['keyspace', 'peer'],

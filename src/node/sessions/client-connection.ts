@@ -44,6 +44,7 @@ export class ClientConnection implements Connection {
   login: Login | undefined;
   noEvict = false;
   noTouch = false;
+  isReadOnly = false;
   transaction: Transaction | undefined;
   subscriptions: SessionSubscriptions | undefined;
   blocked: BlockedRequest | undefined;
@@ -255,6 +256,7 @@ export class ClientConnection implements Connection {
     this.name = '';
     this.noEvict = false;
     this.noTouch = false;
+    this.isReadOnly = false;
     this.transaction = undefined;
     this.user = this.#initial.user;
     this.login = undefined;

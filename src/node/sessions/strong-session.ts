@@ -266,6 +266,7 @@ export class StrongSession implements StrongTransactions {
       selection,
       source: this.#source,
       isAfterWrite: false,
+      mayBeStale: this.#connection.isReadOnly,
       mayGrow,
       complete,
       database,

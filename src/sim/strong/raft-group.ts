@@ -1,3 +1,5 @@
+import type { StrongKeyspace } from '../../keyspaces/strong/strong-keyspace.ts';
+import { randomElement, randomFraction } from '../../lib/random.ts';
 import type { Target } from '../faults/nemesis.ts';
 import { areSpread } from '../regions/voter-spread.ts';
 import { connect, disconnect } from '../simulated-client.ts';
@@ -64,6 +66,18 @@ export class RaftTarget implements Target {
     world.report({
       kind: 'not-settled',
       what: `${RETURN_BOUND_MS} ms after the faults ${state}; leader-region is ${region}`,
+    });
+  }
+
+  /** From now on, makes the leader transfer its leadership to a random voter at random times. */
+  transferEvery(meanMs: number, db: number): void {
+    const { time, random, machines } = this.#world;
+    time.in(2 * meanMs * randomFraction(random), () => {
+      const process = latestLeaderView(machines.running())?.process;
+      const { group } = (process?.node.cluster?.databases.get(db) ?? {}) as Partial<StrongKeyspace>;
+      const target = randomElement(random, group?.configuration?.voters ?? []);
+      if (target !== undefined) process!.enter(() => group!.transferLeadership(target));
+      this.transferEvery(meanMs, db);
     });
   }
 

@@ -116,6 +116,8 @@ const KEYSPACE_COMMANDS: Generators = {
   DBSIZE: [6, pick => pick.keys],
 };
 
+const READS: readonly string[] = ['GET', 'MGET', 'LRANGE', 'HGET', 'HGETALL', 'SMEMBERS', 'ZRANGE', 'XRANGE', 'DBSIZE'];
+
 const MAX_TRANSACTION_COMMANDS = 3;
 
 export interface CommandOptions {
@@ -123,6 +125,7 @@ export interface CommandOptions {
   readonly prefix: string;
   /** Whether only string commands are used. */
   readonly onlyStrings?: boolean;
+  readonly onlyReads?: boolean;
   /** Whether to include blocking commands and short TTLs. */
   readonly isTimed?: boolean;
   /** Whether to include `FLUSHDB` and `DBSIZE`. */
@@ -137,7 +140,7 @@ export class RandomCommands {
   readonly #weighted: readonly (readonly [name: string, args: Generate])[];
 
   constructor(random: Random, keys: readonly string[], options: CommandOptions) {
-    const { prefix, onlyStrings = false, isTimed = false, flushes = false } = options;
+    const { prefix, onlyStrings = false, onlyReads = false, isTimed = false, flushes = false } = options;
     this.#random = random;
     this.#args = new RandomArguments(random, keys, prefix, onlyStrings);
     const generators = {
@@ -146,7 +149,8 @@ export class RandomCommands {
       ...(isTimed ? TIMED_COMMANDS : {}),
       ...(flushes ? KEYSPACE_COMMANDS : {}),
     };
-    this.#weighted = Object.entries(generators).flatMap(([kind, [weight, args]]) =>
+    const chosen = Object.entries(generators).filter(([kind]) => !onlyReads || READS.includes(kind));
+    this.#weighted = chosen.flatMap(([kind, [weight, args]]) =>
       Array.from({ length: weight }, () => [kind.split(' ')[0]!, args] as const),
     );
   }

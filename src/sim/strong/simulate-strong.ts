@@ -1,4 +1,5 @@
 import { REPLICAS_DIFFER } from '../../keyspaces/strong/state-digests.ts';
+import { randomFraction } from '../../lib/random.ts';
 import { type ClientOperation, checkLinearizability } from '../checkers/linearizability.ts';
 import { isReading, outcomeOf } from '../checkers/linearizability-history.ts';
 import { type FaultCounts, type FaultRates, NO_FAULTS } from '../faults/fault-kinds.ts';
@@ -12,6 +13,11 @@ import { KEYS_MS, StrongWorkload, type StrongWorkloadOptions } from './strong-wo
 export interface StrongSimulationOptions extends StrongWorkloadOptions, RegionOptions {
   /** With several regions: the one to which the leader must return after the faults. */
   readonly leaderRegion?: string | undefined;
+  readonly reads?: 'confirmed' | 'local' | undefined;
+  /** Each monotonic clock runs fast or slow by up to this fraction. TTLs may then be shorter than requested. */
+  readonly monotonicDrift?: number | undefined;
+  /** The mean time between two transfers of the leadership; by default there are none. */
+  readonly transferEveryMs?: number | undefined;
   readonly seed: number;
   readonly nodes: number;
   /** How long clients and faults are active, in virtual milliseconds. */
@@ -49,6 +55,15 @@ export const DURABLE_STRONG_FAULTS: FaultRates = {
   'full-disk': 2,
   'slow-flush': 2,
 };
+
+/** Options that test leases: clocks at the limit of the drift that they tolerate, transfers, and many reads. */
+export const LOCAL_READS = {
+  reads: 'local',
+  monotonicDrift: 0.045,
+  transferEveryMs: 10_000,
+  clients: 9,
+  readers: 5,
+} as const satisfies Partial<StrongSimulationOptions>;
 
 export const DEFAULT_STRONG_SIMULATION: StrongSimulationOptions = {
   seed: 1,
@@ -111,6 +126,7 @@ export function simulateStrong(options: Partial<StrongSimulationOptions> = {}): 
     throw new RangeError(`Cannot use several databases in a run of ${all.durationMs} ms: the limit is ${KEYS_MS}`);
   const { world, faults, events } = strongWorld(all);
   const workload = new StrongWorkload(world, all);
+  if (all.transferEveryMs !== undefined) workload.target.transferEvery(all.transferEveryMs, all.db);
   new Simulation(world, { ...all, faults }, workload).run();
   if (all.leaderRegion !== undefined) workload.target.awaitLeaderIn(all.leaderRegion);
   return toReport(all, world, workload, events);
@@ -140,6 +156,10 @@ export function strongWorld(
     if (line.includes(REPLICAS_DIFFER)) world.report({ kind: 'divergence', what: line });
   };
   const world = new VirtualWorld({ ...options, keyspaces: [db], faults, log, ...limits });
+  const { monotonicDrift } = options;
+  if (monotonicDrift !== undefined)
+    for (const clock of world.machines.clocks)
+      clock.monotonicRate += monotonicDrift * (2 * randomFraction(world.random) - 1);
   return { world, faults, events };
 }
 
@@ -150,7 +170,7 @@ function toReport(
   events: readonly string[],
 ): StrongSimulationReport {
   // After all nodes were down, only their wall clocks tell how much time has passed, and those may be wrong.
-  const expiresEarlyMs = drives === undefined ? undefined : Number.POSITIVE_INFINITY;
+  const expiresEarlyMs = drives === undefined && !options.monotonicDrift ? undefined : Number.POSITIVE_INFINITY;
   const result = checkLinearizability(history, options.maxSteps, expiresEarlyMs);
   const isFailed = violation !== undefined && result.verdict !== 'not linearizable';
   const operations = { completed: 0, indeterminate: 0, refused: 0 };

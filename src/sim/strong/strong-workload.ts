@@ -14,6 +14,8 @@ import { qualifiedKeys, SeveralDatabases, toQualifiedReply, withSelect } from '.
 
 export interface StrongWorkloadOptions {
   readonly clients: number;
+  /** How many of the clients only read; by default none. */
+  readonly readers?: number | undefined;
   /** The number of keys in use at a time. They are replaced every 12 s, so that the history splits into small parts. */
   readonly keys: number;
   /** The share of `WATCH` among the requests; a transaction follows each. */
@@ -87,9 +89,9 @@ export class StrongWorkload implements Workload {
   }
 
   behaviourOf(index: number, random: SeededRandom): Behaviour {
-    const { db, watches, onlyStrings, flushes } = this.#options;
+    const { db, watches, onlyStrings, flushes, clients, readers = 0 } = this.#options;
     const isTimed = index % TIMED_EVERY === 0 && !onlyStrings && this.#dbs === undefined;
-    const options = { prefix: `c${index}.`, isTimed, onlyStrings, flushes };
+    const options = { prefix: `c${index}.`, isTimed, onlyStrings, flushes, onlyReads: index >= clients - readers };
     const requests = new RandomRequests(random, () => this.#keysNow(), watches, options);
     const databases = this.#dbs && new SeveralDatabases(random, this.#dbs, this.#keysNow());
     const next = (connection: Connection) =>

@@ -55,6 +55,8 @@ export interface NodeSettings {
   readonly maxInFlightBytes?: number | undefined;
   /** The `leader-region` of strong keyspaces. */
   readonly leaderRegion?: string | undefined;
+  /** The `reads` setting of strong keyspaces. */
+  readonly reads?: 'confirmed' | 'local' | undefined;
 }
 
 /** What a process needs from the simulation. */
@@ -334,11 +336,11 @@ const NEVER_BOOTSTRAPS = 1_000;
 
 function optionsOf(index: number, world: World, replaces: NodeName | undefined): NodeOptions {
   const { nodes, keyspaces: dbs, regions, hasBallast } = world;
-  const { databases = 1, cache, maxInFlightBytes, mirrorStagingBytes, leaderRegion } = world.settings;
+  const { databases = 1, cache, maxInFlightBytes, mirrorStagingBytes, leaderRegion, reads } = world.settings;
   const keyspaces = NODE_KEYSPACES.filter(({ db }) => dbs.includes(db)).map(policy => ({
     ...policy,
     ...cache,
-    ...(policy.policy === 'strong' && { lastDb: policy.db + databases - 1, leaderRegion }),
+    ...(policy.policy === 'strong' && { lastDb: policy.db + databases - 1, leaderRegion, reads }),
   }));
   return {
     ...defaultNodeOptions(),

@@ -40,12 +40,14 @@ export class VirtualTime {
   }
 }
 
-/** A machine's clocks. The wall clock has an offset, drifts, and may be set. The monotonic clock is correct. */
+/** A machine's clocks. The wall clock has an offset, drifts, and may be set. The monotonic clock is correct by default. */
 export class SkewedClock implements Clock {
   readonly #time: VirtualTime;
   /** Drift of the wall clock in milliseconds per millisecond. */
   readonly #drift: number;
   #offsetMs: number;
+  /** The rate of the monotonic clock. Set it before any process starts. */
+  monotonicRate = 1;
 
   constructor(time: VirtualTime, offsetMs: number, drift: number) {
     this.#time = time;
@@ -63,7 +65,7 @@ export class SkewedClock implements Clock {
   }
 
   monotonicMs(): number {
-    return this.#time.nowMs;
+    return this.#time.nowMs * this.monotonicRate;
   }
 
   /** Sets the wall clock, so that it is now ahead by `aheadMs`. */

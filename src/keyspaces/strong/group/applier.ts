@@ -59,6 +59,7 @@ export class Applier {
   #slice = 0;
   #isFinishing = false;
   #diskWaitTicks = 0;
+  #isResponding = false;
 
   constructor(ports: ApplierPorts) {
     this.#ports = ports;
@@ -67,6 +68,11 @@ export class Applier {
   /** Whether entries are being applied. Meanwhile the state machine is inconsistent and must not be read. */
   get isBusy(): boolean {
     return this.#running !== undefined;
+  }
+
+  /** Whether the state machine is between entries: idle, or busy only with the results. */
+  get isReadable(): boolean {
+    return !this.isBusy || this.#isResponding;
   }
 
   /** Whether entries are being applied, and neither an exception nor a hung disk has stopped that. */
@@ -130,7 +136,9 @@ export class Applier {
     }
     if (entries.length > 0) yield* this.#save(entries.at(-1)!.index);
     // Called while still busy, so that `done` cannot apply further entries reentrantly.
+    this.#isResponding = true;
     done(results);
+    this.#isResponding = false;
   }
 
   *#runOne(machine: StateMachine, entry: CommandEntry, results: Map<number, BatchResult>): Generator<Pause, void> {

@@ -190,6 +190,7 @@ export class GroupView {
       failedIndex: this.#group.failedIndex,
       term: raft?.term ?? 0,
       logVersion: this.#group.commandVersion,
+      localReads: this.#group.localReads,
       commit: raft?.log.commit ?? 0,
       logBytes: raft?.log.bytes ?? 0,
       lastEntry: { term: raft?.log.lastTerm ?? 0, index: raft?.log.last ?? 0 },

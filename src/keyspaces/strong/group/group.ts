@@ -11,9 +11,10 @@ import type { Clock } from '../../../ports/clock.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import { Configuration, type MemberId } from '../../../raft/configuration.ts';
 import type { Entry } from '../../../raft/entry.ts';
+import { Lease } from '../../../raft/lease.ts';
 import type { Message } from '../../../raft/messages.ts';
 import type { RaftLimits, RaftPorts } from '../../../raft/options.ts';
-import { bootstrapSnapshot, type SnapshotChunk, type SnapshotMeta } from '../../../raft/snapshot.ts';
+import { BOOTSTRAP_TERM, bootstrapSnapshot, type SnapshotChunk, type SnapshotMeta } from '../../../raft/snapshot.ts';
 import type { GroupSnapshot, StoredGroup } from '../../../raft-host/group-log.ts';
 import {
   type Compaction,
@@ -45,6 +46,7 @@ import { Applier, type EntryFailure } from './applier.ts';
 import { compareGenerations, FIRST_GENERATION, type Generation } from './generation.ts';
 import { LogClock } from './log-clock.ts';
 import { DEFAULT_LOG_LIMITS, type LogLimits, maxLogBytes } from './log-limits.ts';
+import { PendingWrites } from './pending-writes.ts';
 import { MAX_ENTRY_BYTES } from './request-size.ts';
 import { fitsVersion, VersionNegotiation } from './version-negotiation.ts';
 
@@ -76,6 +78,8 @@ export interface GroupPorts extends MemberPorts {
   readonly clock: Clock;
   /** The keyspace's memory limit on this node in bytes; 0 means unlimited. */
   limitBytes(): number;
+  /** `reads: local`. */
+  readonly usesLeases: boolean;
   makeMachine(): StateMachine;
   /** The nodes in the group, as far as this node knows, even if it is not one of them. */
   members(): readonly NodeName[];
@@ -127,6 +131,9 @@ export class Group extends RaftMember<BatchResult> {
   #released: readonly Replica[] = [];
   /** The proposals that are being encoded in time slices. */
   readonly #encoding = new Set<BatchDone>();
+  readonly #pendingWrites = new PendingWrites();
+  /** The read requests that have needed no message. */
+  localReads = 0;
 
   constructor(actor: string, ports: GroupPorts, logLimits = DEFAULT_LOG_LIMITS) {
     super(actor, ports, LIMITS);
@@ -206,7 +213,7 @@ export class Group extends RaftMember<BatchResult> {
   }
 
   get isOnlyVoter(): boolean {
-    return this.isVoter && this.configuration!.voters.length === 1;
+    return this.configuration?.isOnlyVoter(this.id) ?? false;
   }
 
   /** Runs the action between two entries. Drops it if this member has stopped, or too many actions are waiting. */
@@ -303,16 +310,55 @@ export class Group extends RaftMember<BatchResult> {
     return this.propose(requests, done);
   }
 
-  /** Runs read-only requests with ReadIndex, or through the log if they need that. @returns as `propose`. */
+  /** Runs read-only requests: at once if that is linearizable, otherwise with ReadIndex. @returns as `propose`. */
   read(requests: readonly Request[], done: BatchDone): boolean {
-    return this.whenUpToDate(isUpToDate => {
-      if (!isUpToDate) return done({ status: 'not-applied' });
-      const version = this.commandVersion;
-      const nowMs = version === FIRST_VERSION ? this.#ports.clock.wallMs() : this.clock.readMs();
-      const joining = this.#machine.read(requests, { nowMs, expiresKeys: false }, version);
-      if (joining !== undefined) runInSlices(joining, this.#ports.later, replies => this.#hasRead(replies, done));
-      else if (!this.propose(requests, done)) done({ status: 'not-applied' });
-    });
+    const leastMs = this.#timeOfLocalRead(requests);
+    if (leastMs === undefined)
+      return this.whenUpToDate(isUpToDate =>
+        isUpToDate ? this.#readNow(requests, 0, done) : done({ status: 'not-applied' }),
+      );
+    this.localReads += requests.length;
+    this.#readNow(requests, leastMs, done);
+    return true;
+  }
+
+  /** The least log time for reads that need no message; undefined if they do need one. */
+  #timeOfLocalRead(requests: readonly Request[]): number | undefined {
+    const index = this.localReadIndex();
+    if (index === undefined || !this.#hasReadableKeys) return undefined;
+    const { time } = this.#machine.databases.shared.context;
+    return this.#pendingWrites.timeFor(requests, this.raft!.log, this.lastApplied, index, time);
+  }
+
+  get #hasReadableKeys(): boolean {
+    return this.#applier.isReadable && !this.hasDiscardedKeys;
+  }
+
+  /** Reads the dataset, or goes through the log if the requests need that. */
+  #readNow(requests: readonly Request[], leastMs: number, done: BatchDone): void {
+    const version = this.commandVersion;
+    const nowMs = version === FIRST_VERSION ? this.#ports.clock.wallMs() : Math.max(leastMs, this.clock.readMs());
+    const joining = this.#machine.read(requests, { nowMs, expiresKeys: false }, version);
+    if (joining !== undefined) runInSlices(joining, this.#ports.later, replies => this.#hasRead(replies, done));
+    else if (!this.propose(requests, done)) done({ status: 'not-applied' });
+  }
+
+  /**
+   * `READONLY`: reads whatever this voter has applied, even without a leader.
+   *
+   * @returns false if its keys are incomplete or being changed, or the requests need the log.
+   */
+  readStale(requests: readonly Request[], done: BatchDone): boolean {
+    if (!this.isVoter || !this.#hasReadableKeys || this.lastApplied === 0) return false;
+    const joining = this.#machine.read(
+      requests,
+      { nowMs: this.clock.readMs(), expiresKeys: true },
+      this.commandVersion,
+    );
+    if (joining === undefined) return false;
+    this.localReads += requests.length;
+    runInSlices(joining, this.#ports.later, replies => this.#hasRead(replies, done));
+    return true;
   }
 
   #hasRead(replies: readonly Buffer[], done: BatchDone): void {
@@ -327,7 +373,7 @@ export class Group extends RaftMember<BatchResult> {
    *
    * @returns as `propose`.
    */
-  readLocally(requests: readonly Request[], done: BatchDone): boolean {
+  readWithoutDisk(requests: readonly Request[], done: BatchDone): boolean {
     const isStuck = this.#applier.waitsForDisk ? this.#disk!.refusesPages : this.isFailing && !this.isApplying;
     if (!isStuck || !this.isOnlyVoter || this.lastApplied < this.#lastRestored) return false;
     const local = { nowMs: this.clock.readMs(), expiresKeys: true };
@@ -433,7 +479,7 @@ export class Group extends RaftMember<BatchResult> {
     this.#runNow(rest);
     this.#generation = { number: this.#generation.number + 1, by: this.#actor };
     this.bootstrapWith(
-      snapshotAt({ index: (log?.last ?? 0) + 1, term: 1, configuration: new Configuration([this.id]) }),
+      snapshotAt({ index: (log?.last ?? 0) + 1, term: BOOTSTRAP_TERM, configuration: new Configuration([this.id]) }),
     );
   }
 
@@ -486,7 +532,10 @@ export class Group extends RaftMember<BatchResult> {
         time: this.clock.next(this.#machine.databases.shared.context.time.ms),
         limitBytes: this.#ports.limitBytes(),
       });
-    return { snapshots: this.#snapshots, complete };
+    const lease = new Lease(this.#ports.clock, this.#ports.usesLeases);
+    // This process has bootstrapped the group again, and a survivor of the previous generation may still hold a lease.
+    if (lease.isEnabled && this.#generation.by === this.#actor) lease.promise();
+    return { snapshots: this.#snapshots, complete, lease };
   }
 
   // Entries

@@ -15,6 +15,8 @@ export interface BatchRunner {
   write(requests: readonly StrongRequest[], done: BatchDone): boolean;
   /** Like `write`, for read-only requests. */
   read(requests: readonly StrongRequest[], done: BatchDone): boolean;
+  /** Like `read`, for requests that may miss the latest writes. */
+  readStale(requests: readonly StrongRequest[], done: BatchDone): boolean;
   /** The write has timed out. Cancels it if that is still possible. */
   withdraw(done: BatchDone): void;
   /** Whether the voters are making progress with a long entry. */
@@ -216,6 +218,7 @@ export class CommandQueue {
   readonly #timeoutMs: number;
   readonly #writes: Lane;
   readonly #reads: Lane;
+  readonly #staleReads: Lane;
 
   constructor(runner: BatchRunner, clock: Clock, timeoutMs: number, soon: (action: () => void) => void) {
     this.#runner = runner;
@@ -226,17 +229,16 @@ export class CommandQueue {
       done => runner.withdraw(done),
       soon,
     );
-    this.#reads = new Lane(
-      (requests, done) => runner.read(requests, done),
-      () => {},
-      soon,
-    );
+    const readLane = (run: BatchRunner['read']): Lane => new Lane(run, () => {}, soon);
+    this.#reads = readLane((requests, done) => runner.read(requests, done));
+    this.#staleReads = readLane((requests, done) => runner.readStale(requests, done));
   }
 
   submit(request: StrongRequest): void {
     const bytes = bytesOf(request);
     const extraMs = extraMsFor(bytes, argumentsIn(request));
-    const lane = request.isRead && !request.isAfterWrite ? this.#reads : this.#writes;
+    const reads = request.mayBeStale ? this.#staleReads : this.#reads;
+    const lane = request.isRead && !request.isAfterWrite ? reads : this.#writes;
     lane.put({ request, source: request.source ?? INTERNAL, bytes, sinceMs: this.#clock.monotonicMs(), extraMs });
   }
 
@@ -244,14 +246,17 @@ export class CommandQueue {
     const nowMs = this.#clock.monotonicMs();
     const { isBusy } = this.#runner;
     this.#reads.expire(nowMs, this.#timeoutMs, isBusy, this.#readError);
+    this.#staleReads.expire(nowMs, this.#timeoutMs, isBusy, this.#readError);
     this.#writes.expire(nowMs, this.#timeoutMs, isBusy, this.#writeError);
     this.#writes.retry();
     this.#reads.retry();
+    this.#staleReads.retry();
   }
 
   /** Fails all requests now, as if they had timed out. */
   abort(): void {
     this.#reads.abort(this.#readError);
+    this.#staleReads.abort(this.#readError);
     this.#writes.abort(this.#writeError);
   }
 

@@ -36,8 +36,12 @@ export class RequestRouter implements BatchRunner {
   }
 
   read(requests: readonly Request[], done: BatchDone): boolean {
-    if (this.#group.readLocally(requests, done)) return true;
+    if (this.#group.readWithoutDisk(requests, done)) return true;
     return this.canRunHere ? this.#group.read(requests, done) : this.remote.run(true, requests, done);
+  }
+
+  readStale(requests: readonly Request[], done: BatchDone): boolean {
+    return this.#group.readStale(requests, done) || this.read(requests, done);
   }
 
   withdraw(done: BatchDone): void {

@@ -20,6 +20,7 @@ class Driven {
         return true;
       },
       read: () => false,
+      readStale: () => false,
       withdraw: () => {},
       isBusy: false,
       unavailableReason: () => 'no leader',
