@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { randomBelow } from '../../src/lib/random.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { type ClientOperation, checkLinearizability } from '../../src/sim/checkers/linearizability.ts';
+import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { SHORT_TIMEOUT, TestCluster, type TestNode } from './test-cluster.ts';
 
@@ -76,7 +77,7 @@ class RecordingClient {
   }
 }
 
-describe('a strong keyspace on three nodes with disks', () => {
+describe.for(['confirmed', 'local'])('a strong keyspace on three nodes with disks and %s reads', reads => {
   let directory: string;
   let cluster: TestCluster;
   const history: ClientOperation[] = [];
@@ -86,6 +87,8 @@ describe('a strong keyspace on three nodes with disks', () => {
     directory = mkdtempSync(join(tmpdir(), 'coterie-strong-'));
     cluster = await TestCluster.start(3, name => [
       ...SHORT_TIMEOUT,
+      '--reads',
+      reads,
       '--fault-commands',
       'yes',
       '--data-dir',
@@ -125,6 +128,28 @@ describe('a strong keyspace on three nodes with disks', () => {
     },
     (SECONDS + 600) * 1_000,
   );
+
+  it('has no stale read at a voter that was stopped while the others went on', SLOW, async () => {
+    const clients = cluster.nodes.map((_, i) => cluster.client(i, 3));
+    const localReads = async (client: Redis): Promise<number> =>
+      ((await client.call('COTERIE', 'GROUPS')) as number[][])[0]!.at(-1)!;
+    // Each node in turn, twice, so that the leader is among them.
+    for (let round = 0; round < 6; round++) {
+      const [stopped, writer] = [clients[round % 3]!, clients[(round + 1) % 3]!];
+      const before = await localReads(stopped);
+      await until('it reads', async () => {
+        await stopped.get('round');
+        return reads === 'confirmed' || (await localReads(stopped)) > before;
+      });
+      cluster.nodes[round % 3]!.signal('SIGSTOP');
+      await until('a write succeeds', async () => (await writer.set('round', round)) === 'OK');
+      // The request is in the socket when the process continues, so no timer has run before it.
+      const read = stopped.get('round').catch((error: Error) => error.message);
+      await writer.ping();
+      cluster.nodes[round % 3]!.signal('SIGCONT');
+      expect(await read).toMatch(new RegExp(`^(${round}$|UNAVAILABLE)`));
+    }
+  });
 
   it('has everything after all nodes were killed at once', async () => {
     const client = cluster.client(1, 3);

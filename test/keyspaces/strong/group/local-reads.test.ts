@@ -1,0 +1,215 @@
+import { describe, expect, it } from 'vitest';
+import type { KeyspacePolicy } from '../../../../src/keyspaces/policy.ts';
+import { PendingWrites } from '../../../../src/keyspaces/strong/group/pending-writes.ts';
+import { decodeStrong } from '../../../../src/keyspaces/strong/messages.ts';
+import type { Message } from '../../../../src/raft/messages.ts';
+import { MessageType } from '../../../../src/wire/message-type.ts';
+import type { Envelope, Nodes } from '../../../node/test-nodes.ts';
+import { plant } from '../../../support/plant.ts';
+import { groupSeenBy, ON_DISK, STRONG, StrongClient, threeStrong } from '../strong-nodes.ts';
+
+const LOCAL: KeyspacePolicy = { ...STRONG, reads: 'local' };
+const V = '$1\r\nv\r\n';
+
+function raftIn({ bytes }: Envelope): Message | undefined {
+  const message = bytes[0] === MessageType.strong ? decodeStrong(bytes) : undefined;
+  return message?.type === 'raft' ? message.message : undefined;
+}
+
+interface Voter {
+  readonly name: string;
+  readonly client: StrongClient;
+}
+
+/** Three voters that have the key `k`, and have each read it. */
+function cluster(policy: KeyspacePolicy): { nodes: Nodes; leader: Voter; follower: Voter; other: Voter } {
+  const nodes = threeStrong(policy);
+  const leads = (name: string): number => Number(name === groupSeenBy(nodes, 'n1').leader);
+  const names = ['n1', 'n2', 'n3'].sort((a, b) => leads(b) - leads(a));
+  const voters = names.map(name => ({ name, client: new StrongClient(nodes, name) }));
+  expect(voters[0]!.client.call('SET k v')).toBe('+OK\r\n');
+  for (const { client } of voters) expect(client.call('GET k')).toBe(V);
+  return { nodes, leader: voters[0]!, follower: voters[1]!, other: voters[2]! };
+}
+
+/** The reply, if it needs no message. */
+function atOnce({ client }: Voter, command: string | readonly string[]): string {
+  client.send(command);
+  return client.replies();
+}
+
+/** The virtual time until the write is acknowledged. */
+function timeToWrite(nodes: Nodes, { client }: Voter): number {
+  const fromMs = nodes.nowMs;
+  client.send('INCR n');
+  nodes.settle();
+  let reply = client.replies();
+  for (; reply === ''; reply = client.replies()) nodes.advance(20);
+  expect(reply).toMatch(/^:/);
+  return nodes.nowMs - fromMs;
+}
+
+/** From now on the follower gets entries, but does not learn that they are committed. */
+function hideCommits(nodes: Nodes, { name }: Voter): void {
+  nodes.lost = envelope => {
+    const message = envelope.to === name ? raftIn(envelope) : undefined;
+    return message !== undefined && (message.type !== 'append' || message.entries.length === 0);
+  };
+}
+
+describe('By default', () => {
+  it("a follower's read takes one request to the leader and its response", () => {
+    const { nodes, follower } = cluster(STRONG);
+    const sent: (string | undefined)[] = [];
+    nodes.lost = envelope => sent.push(raftIn(envelope)?.type) === 0;
+    expect(atOnce(follower, 'GET k')).toBe('');
+    nodes.settle();
+    expect([follower.client.replies(), sent]).toEqual([V, ['read', 'read-reply']]);
+  });
+
+  it('no voter reads without a message', () => {
+    const { nodes, leader, follower } = cluster(STRONG);
+    nodes.advance(1_000);
+    expect([atOnce(leader, 'GET k'), atOnce(follower, 'GET k')]).toEqual(['', '']);
+  });
+});
+
+describe('With reads: local', () => {
+  it('every voter reads without a message, and sees a write as soon as it is acknowledged', () => {
+    const { nodes, leader, follower, other } = cluster(LOCAL);
+    expect([leader, follower, other].map(voter => atOnce(voter, 'GET k'))).toEqual([V, V, V]);
+    expect(timeToWrite(nodes, other)).toBe(0);
+    expect([leader, follower].map(voter => atOnce(voter, 'GET n'))).toEqual(['$1\r\n1\r\n', '$1\r\n1\r\n']);
+    expect(groupSeenBy(nodes, follower.name).localReads).toBe(2);
+  });
+
+  it.each([
+    { write: 'SET x 1', read: 'GET k', isLocal: true },
+    { write: 'SET k w', read: 'GET k', isLocal: false },
+    { write: 'MSET x 1 k w', read: 'MGET y k', isLocal: false },
+    { write: 'RENAME k x', read: 'EXISTS x', isLocal: false },
+    { write: 'FLUSHDB', read: 'GET k', isLocal: false },
+    { write: ['EVAL', "return redis.call('DEL', 'k')", '0'], read: 'GET k', isLocal: false },
+    { write: 'SET x 1', read: 'DBSIZE', isLocal: false },
+    { write: 'SET x 1', read: 'SORT_RO list GET *', isLocal: false },
+  ])('after $write, which a follower has not applied, $read is local: $isLocal', ({ write, read, isLocal }) => {
+    const { nodes, leader, follower } = cluster(LOCAL);
+    hideCommits(nodes, follower);
+    leader.client.send(write);
+    nodes.settle();
+    expect(leader.client.replies()).toMatch(/^[+:]/);
+    expect(atOnce(follower, read) !== '').toBe(isLocal);
+  });
+
+  describe('a key that the leader has reported as expired', () => {
+    /** @returns what a follower with a slower clock replies at once. */
+    function readExpired(): string {
+      const { nodes, leader, follower } = cluster(LOCAL);
+      leader.client.call('PEXPIRE k 300');
+      nodes.wallOffsetsMs.set(follower.name, -40);
+      nodes.nowMs += 110;
+      hideCommits(nodes, follower);
+      leader.client.send('GET k');
+      nodes.settle();
+      expect(leader.client.replies()).toBe('$-1\r\n');
+      return atOnce(follower, 'GET k');
+    }
+
+    it('is not seen at a follower', () => {
+      expect(readExpired()).toBe('');
+    });
+
+    it('would be, if the follower ignored the time of the entries that it has not applied', () => {
+      const { timeFor } = PendingWrites.prototype;
+      plant(PendingWrites.prototype, 'timeFor', {
+        value(this: PendingWrites, ...args: Parameters<typeof timeFor>): number | undefined {
+          return timeFor.apply(this, args) && 0;
+        },
+      });
+      expect(readExpired()).toBe(V);
+    });
+  });
+
+  it('a dead follower delays writes once, for under a second', () => {
+    const { nodes, leader, follower } = cluster({ ...ON_DISK, reads: 'local' });
+    nodes.kill(follower.name);
+    const [first, ...rest] = Array.from({ length: 20 }, () => timeToWrite(nodes, leader));
+    expect(first).toBeGreaterThan(400);
+    expect(first).toBeLessThan(1_000);
+    expect(Math.max(...rest)).toBeLessThan(100);
+  });
+
+  it('so does one that answers heartbeats but gets no entries, and it reads locally again once it keeps up', () => {
+    const { nodes, leader, follower } = cluster(LOCAL);
+    nodes.lost = envelope => envelope.to === follower.name && raftIn(envelope)?.type === 'append';
+    expect(timeToWrite(nodes, leader)).toBeLessThan(1_000);
+    for (let i = 0; i < 20; i++) {
+      nodes.advance(100);
+      expect(timeToWrite(nodes, leader)).toBe(0);
+    }
+    nodes.lost = () => false;
+    nodes.advance(3_000);
+    expect(atOnce(follower, 'GET n')).toBe('$2\r\n21\r\n');
+  });
+
+  it('writes do not wait for a follower that serves no reads', () => {
+    const { nodes, leader, follower } = cluster(LOCAL);
+    nodes.advance(11_000);
+    nodes.kill(follower.name);
+    expect(timeToWrite(nodes, leader)).toBe(0);
+  });
+
+  it('a leader that stops accepts writes until the leases have ended, and then transfers its leadership', () => {
+    const { nodes, leader, follower, other } = cluster(LOCAL);
+    const fromMs = nodes.nowMs;
+    while (nodes.nodes.get(leader.name)!.prepareShutdown()) {
+      expect(timeToWrite(nodes, follower)).toBeLessThan(100);
+      nodes.advance(20);
+    }
+    expect(nodes.nowMs - fromMs).toBeLessThan(1_000);
+    expect(groupSeenBy(nodes, follower.name).leader).not.toBe(leader.name);
+    nodes.advance(500);
+    expect([follower, other].map(voter => atOnce(voter, 'GET k'))).toEqual([V, V]);
+  });
+
+  it('a follower that is cut off stops reading before another write is acknowledged', () => {
+    const { nodes, leader, follower } = cluster(LOCAL);
+    nodes.lost = ({ from, to }) => from === follower.name || to === follower.name;
+    expect(atOnce(follower, 'GET k')).toBe(V);
+    timeToWrite(nodes, leader);
+    expect(atOnce(follower, 'GET n')).toBe('');
+  });
+});
+
+describe('After READONLY', () => {
+  it('a voter that is cut off reads its own keys, until READWRITE', () => {
+    const { nodes, leader, follower } = cluster(STRONG);
+    expect(follower.client.call('READONLY')).toBe('+OK\r\n');
+    expect(follower.client.call('CLIENT INFO')).toContain(' flags=r ');
+    leader.client.call('SET short v PX 1000');
+    nodes.lost = ({ from, to }) => from === follower.name || to === follower.name;
+    leader.client.call('SET k w');
+    nodes.advance(2_000);
+    expect(atOnce(follower, 'MGET k short')).toBe(`*2\r\n${V}$-1\r\n`);
+    expect(follower.client.call('READWRITE')).toBe('+OK\r\n');
+    expect(follower.client.call('GET k')).not.toBe(V);
+  });
+
+  it("a read still follows the connection's own write", () => {
+    const { follower } = cluster(STRONG);
+    follower.client.call('READONLY');
+    follower.client.send('SET k w');
+    expect(follower.client.call('GET k')).toBe('+OK\r\n$1\r\nw\r\n');
+  });
+
+  it('a transaction that has watched a stale key is aborted', () => {
+    const { nodes, leader, follower } = cluster(STRONG);
+    follower.client.call('READONLY');
+    hideCommits(nodes, follower);
+    leader.client.call('SET k w');
+    expect(atOnce(follower, 'WATCH k') + atOnce(follower, 'GET k')).toBe(`+OK\r\n${V}`);
+    nodes.lost = () => false;
+    for (const command of ['MULTI', 'SET k x']) follower.client.call(command);
+    expect(follower.client.call('EXEC')).toBe('*-1\r\n');
+  });
+});
