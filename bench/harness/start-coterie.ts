@@ -20,6 +20,8 @@ export interface Variant {
   readonly runtime?: string | undefined;
   /** More flags for the node with this client port. */
   flags?(port: number): readonly string[];
+  /** The port at which the others reach a node's bus, if that is a proxy's. */
+  announceBus?(busPort: number, index: number): Promise<number>;
 }
 
 /**
@@ -38,11 +40,13 @@ export async function startCoterie(
   const directory = durability === 'none' ? undefined : temporaryDirectory();
   const ports = await freePorts(2 * nodes);
   const busPorts = ports.slice(nodes);
+  const announced = await Promise.all(busPorts.map(variant.announceBus ?? (async port => port)));
   const servers = busPorts.map((busPort, index) => {
     const name = `n${index + 1}`;
     const flags = ['--name', name, '--port', String(ports[index]), '--bus-port', String(busPort)];
     if (nodes > 1) {
-      flags.push('--join', busPorts.map(port => `127.0.0.1:${port}`).join(','), '--expect-nodes', String(nodes));
+      flags.push('--announce-bus-port', String(announced[index]));
+      flags.push('--join', announced.map(port => `127.0.0.1:${port}`).join(','), '--expect-nodes', String(nodes));
     }
     if (directory !== undefined) flags.push(...diskFlags(directory, name, durability));
     flags.push(...(variant.flags?.(ports[index]!) ?? []), '--log-format', 'json');
