@@ -21,6 +21,7 @@ import { ClientBackpressure } from './client/client-backpressure.ts';
 import { ClientServer } from './client/client-server.ts';
 import { rewriteConfig } from './config-rewriter.ts';
 import type { DataDir } from './data-dir.ts';
+import { FlushQueue } from './flush-queue.ts';
 import { HttpServer } from './http/http-server.ts';
 import { LiveConfig } from './live-config.ts';
 import { loadNode } from './load-node.ts';
@@ -106,7 +107,10 @@ export async function runNode(
 ): Promise<RunningNode> {
   const { tls, tlsPort, unixsocket } = config;
   const live = new LiveConfig(config, log, certificates);
+  // One for clients and peers, so that a reply from a `soon` action is written in the same event-loop iteration.
+  const flushQueue = new FlushQueue();
   const clients = new ClientServer({
+    flushQueue,
     host: config.bind,
     port: config.port,
     tls:
@@ -166,6 +170,7 @@ export async function runNode(
   );
   const bus = new Bus(
     {
+      flushQueue,
       listen: { host: config.busBind, port: config.busPort },
       identity: () => node.member.identity(),
       get secret() {
@@ -218,7 +223,7 @@ export async function runNode(
       log,
       process: SYSTEM_PROCESS,
       vitals,
-      soon: (action: () => void) => bus.beforeFlush(action),
+      soon: (action: () => void) => flushQueue.before(action),
       // The node must not run after its disk is closed.
       later: (action: () => void) => void setImmediate(() => diskClosed === undefined && action()),
       rings: new RingCache(),

@@ -29,6 +29,8 @@ export interface BusOptions {
   /** Overrides of `DEFAULT_BUS_LIMITS`. */
   readonly limits?: Partial<BusLimits>;
   readonly offer?: ProtocolOffer;
+  /** By default the bus has its own. */
+  readonly flushQueue?: FlushQueue;
   /** For back-off jitter only. Nonces come from the system's CSPRNG. */
   readonly random: Random;
   readonly log: Log;
@@ -99,7 +101,7 @@ export class Bus implements Outbox {
     this.#context = {
       limits: this.#limits,
       pool: new SlabPool(),
-      flushQueue: new FlushQueue(),
+      flushQueue: options.flushQueue ?? new FlushQueue(),
       pressure: new Backpressure(on => this.#report(() => events.pressure?.(on))),
     };
     this.#listener = new Listener(this.#listenerHost());
@@ -129,11 +131,6 @@ export class Bus implements Outbox {
    */
   sendOrdered(to: NodeName, head: Uint8Array, body?: Uint8Array): boolean {
     return this.#senders.get(to)?.offerOrdered(head, body) ?? false;
-  }
-
-  /** Runs the action at the end of this event-loop iteration, just before queued messages are written. */
-  beforeFlush(action: () => void): void {
-    this.#context.flushQueue.before(action);
   }
 
   hasLinkFrom(peer: NodeName): boolean {

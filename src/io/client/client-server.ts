@@ -7,7 +7,7 @@ import type { Requirement } from '../../config/kinds.ts';
 import type { Node } from '../../node/node.ts';
 import type { Log } from '../../ports/log.ts';
 import type { BusAddress } from '../../ports/outbox.ts';
-import { FlushQueue } from '../flush-queue.ts';
+import type { FlushQueue } from '../flush-queue.ts';
 import { listen } from '../listen.ts';
 import { RateLimitedLog } from '../rate-limited-log.ts';
 import type { Certificates } from '../tls/certificates.ts';
@@ -17,6 +17,7 @@ import { FanOut } from './fan-out.ts';
 import { withSharedReadBuffer } from './shared-read-buffer.ts';
 
 export interface ClientServerOptions {
+  readonly flushQueue: FlushQueue;
   readonly host: string;
   /** The plaintext port; undefined for none. */
   readonly port: number | undefined;
@@ -76,8 +77,6 @@ export class ClientServer {
   readonly #early = new Set<Socket>();
   /** Connections that have not finished the TLS handshake. */
   readonly #securing = new Set<Socket>();
-  readonly #flushQueue = new FlushQueue();
-  readonly #fanOut = new FanOut(this.#flushQueue);
   readonly #log: RateLimitedLog;
   readonly #host: ClientSocketHost;
   #node: Node | undefined;
@@ -92,9 +91,10 @@ export class ClientServer {
   constructor(options: ClientServerOptions) {
     this.#options = options;
     this.#log = new RateLimitedLog(options.log, LOG_INTERVAL_MS);
+    const fanOut = new FanOut(options.flushQueue);
     this.#host = {
-      flushLater: client => this.#flushQueue.add(client),
-      mayPublish: bytes => this.#fanOut.take(bytes),
+      flushLater: client => options.flushQueue.add(client),
+      mayPublish: bytes => fanOut.take(bytes),
       closed: client => this.#closed(client),
       log: (event, fields) => this.#log.warn(event, fields),
     };
