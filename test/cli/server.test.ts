@@ -49,7 +49,7 @@ describe('coterie server with a redis.conf', () => {
   });
 
   it('is a standalone server with lists and scripts in databases 0 to 15', async () => {
-    expect(await run(port, 'RPUSH l a', 'SELECT 15', 'EVAL return(1) 0', 'CLUSTER INFO', 'READONLY')).toEqual([
+    expect(await run(port, 'RPUSH l a', 'SELECT 15', 'EVAL return(1) 0', 'CLUSTER INFO', 'ASKING')).toEqual([
       1,
       'OK',
       1,
