@@ -98,7 +98,9 @@ describe('COTERIE REGION FORGET', () => {
 
   it('with FORCE replaces the placement group, and the region exits when it returns, and resurrects nothing', () => {
     const nodes = new RegionNodes('a1 a2 b1', IN_MEMORY).form();
-    for (const db of [0, 1, 2, 3]) for (const key of ['kept', 'deleted']) nodes.call('a1', `SET ${key} v`, db);
+    // The nodes compare their clocks before they accept writes.
+    nodes.advance(1_000);
+    for (const db of [0, 1, 2, 3]) expect(nodes.call('a1', 'MSET kept v deleted v', db)).toBe('+OK');
     nodes.advance(1_000);
     cutOff(nodes, 'a');
     for (const db of [0, 2, 3]) expect(nodes.call('a1', 'SET unsent v', db)).toBe('+OK');

@@ -142,6 +142,7 @@ describe('The hash of deliveries that 0.4.0 writes', () => {
       .get('n1')!
       .cluster!.databaseOf(3)!
       .commands!.submit(internalRequest('write', 0, pop));
+    nodes.settle();
     expect(words(client.call('LRANGE jobs 0 -1'))).toBe('b');
     nodes.advance(UNTIL_BACK_MS);
     expect(words(client.call('LRANGE jobs 0 -1'))).toBe('a b');
