@@ -80,6 +80,7 @@ export abstract class RaftMember<Result> {
   protected lastApplied = 0;
   /** For how many more ticks bulk data may explain a delay. */
   #bulkTicks = 0;
+  #isFirstTickAfterRestart = false;
 
   constructor(actor: string, ports: MemberPorts, limits: Partial<RaftLimits> = {}) {
     this.#id = actor;
@@ -127,6 +128,7 @@ export abstract class RaftMember<Result> {
   protected resume(stored: StoredGroup, applied: number): void {
     this.#id = stored.id;
     this.#raft = this.#start(stored, applied, false);
+    this.#isFirstTickAfterRestart = true;
   }
 
   /** Retires this member. The node's next member gets the given id. */
@@ -300,6 +302,9 @@ export abstract class RaftMember<Result> {
   tick(): void {
     if (this.#bulkTicks > 0) this.#bulkTicks--;
     if (this.isSilent) return this.#steps.retry();
+    // The only voter has no leader to wait for.
+    if (this.#isFirstTickAfterRestart && this.configuration?.voters.length === 1) this.#raft!.campaign();
+    this.#isFirstTickAfterRestart = false;
     this.#raft?.tick();
     this.run();
     this.#sendHeartbeats();
