@@ -3,6 +3,7 @@ WORKDIR /app
 COPY package.json package-lock.json ./
 RUN npm ci
 COPY tsconfig.json tsconfig.build.json ./
+COPY scripts/bundle.ts ./scripts/
 COPY src ./src
 RUN npm run build
 
@@ -21,7 +22,6 @@ RUN groupadd --system --gid 999 redis && useradd --system --uid 999 --gid redis 
 WORKDIR /app
 # As in the official Redis image, publishing the port decides who can connect.
 ENV NODE_ENV=production \
-    MALLOC_MMAP_THRESHOLD_=1048576 \
     COTERIE_BIND=0.0.0.0 \
     COTERIE_PROTECTED_MODE=no
 COPY package.json LICENSE ./
@@ -32,8 +32,8 @@ COPY lua ./lua
 COPY --from=dependencies /app/node_modules ./node_modules
 COPY --from=build /app/dist ./dist
 # `coterie` is for `docker exec`. A new volume gets the permissions of /data, which must suit any --user.
-RUN chmod +x dist/main.js deploy/image/* && cd /usr/local/bin \
-    && ln -s /app/dist/main.js coterie && ln -s /app/deploy/image/coterie-server /app/deploy/image/run-as . \
+RUN chmod +x dist/bin/main.js deploy/image/* && cd /usr/local/bin \
+    && ln -s /app/dist/bin/main.js coterie && ln -s /app/deploy/image/coterie-server /app/deploy/image/run-as . \
     && ln -s coterie-server redis-server && ln -s coterie-server valkey-server && ln -s /usr/bin/redis-cli valkey-cli \
     && install --directory --owner node --group node --mode 1777 /data
 VOLUME /data

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { PACKAGE_ROOT } from '../package/package-root.ts';
 
 export function packageVersion(): string {
   return readPackage().version;
@@ -16,7 +17,6 @@ export function whyNodeIsTooOld(running = process.versions.node): string | undef
   return `needs Node.js ${needed} or later, and this is ${running}`;
 }
 
-/** `package.json` is one level above `src/`, and also above `dist/`. */
 function readPackage(): { readonly version: string; readonly engines: { readonly node: string } } {
-  return JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'));
+  return JSON.parse(readFileSync(new URL('package.json', PACKAGE_ROOT), 'utf8'));
 }

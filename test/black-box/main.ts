@@ -2,7 +2,7 @@
 import { rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { Command, InvalidArgumentError } from 'commander';
-import { bundleProgram } from '../support/program.ts';
+import { bundleProgram } from '../../scripts/bundle.ts';
 import { FAULTS, type FaultName } from './faults.ts';
 import { describeLayout, layoutOf, runRound } from './round.ts';
 import { Tally } from './stage.ts';

@@ -1,4 +1,4 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -24,13 +24,13 @@ describe('The compile cache', () => {
   it('is kept in ~/.cache/coterie, so that the next command need not compile it', async () => {
     const [status, files] = await run({ HOME: home, XDG_CACHE_HOME: '' }, '.cache');
     expect(status).toBe(0);
-    expect(files).toBeGreaterThan(10);
+    expect(files).toBeGreaterThan(2);
   });
 
   it('is kept below XDG_CACHE_HOME where that is set', async () => {
     const [status, files] = await run({ HOME: '/dev/null', XDG_CACHE_HOME: join(home, 'c') }, 'c');
     expect(status).toBe(0);
-    expect(files).toBeGreaterThan(10);
+    expect(files).toBeGreaterThan(2);
   });
 
   it('is kept as soon as a node of a local cluster listens, for the nodes that start later', SLOW, async () => {
@@ -40,25 +40,11 @@ describe('The compile cache', () => {
     const files = readdirSync(home, { recursive: true }).length;
     cluster.child.kill('SIGTERM');
     await cluster.ended;
-    expect(files).toBeGreaterThan(10);
+    expect(files).toBeGreaterThan(2);
   });
 
   it('is kept nowhere when there is no home, or one that cannot be written to', SLOW, async () => {
     expect(await run({ HOME: '', XDG_CACHE_HOME: '' }, '')).toEqual([0, 0]);
     expect(await run({ HOME: '/dev/null', XDG_CACHE_HOME: '' }, '')).toEqual([0, 0]);
   });
-});
-
-it('runs with the same flags of Node.js from npm, in the image and in coterie cluster', () => {
-  const root = new URL('../../', import.meta.url);
-  const flagsIn = (file: string) => [
-    ...readFileSync(new URL(file, root), 'utf8').matchAll(/--(?:max-semi|v8-)[\w=-]+/g),
-  ];
-  const all = [
-    'package.json',
-    'deploy/image/entrypoint',
-    'deploy/image/coterie-server',
-    'src/cli/process-tuning.ts',
-  ].map(file => flagsIn(file).map(String));
-  expect(all).toEqual(all.map(() => ['--max-semi-space-size=16', '--v8-pool-size=0']));
 });

@@ -14,6 +14,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { bundleProgram } from '../../scripts/bundle.ts';
 import { whyNodeIsTooOld } from '../../src/io/package-version.ts';
 import { isLong, SLOW } from '../support/long.ts';
 
@@ -22,7 +23,8 @@ const EXAMPLE = /```js\n(import \{ startNode \}.*?)```/s.exec(
   readFileSync(join(ROOT, 'docs/using/keyspaces.md'), 'utf8'),
 )![1]!;
 
-const PACKAGED: readonly string[] = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')).files;
+const MANIFEST = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+const PACKAGED: readonly string[] = MANIFEST.files;
 
 /** The folders that a node needs beside the compiled code. */
 const SHIPPED = PACKAGED.filter(name => !/^(dist|docs|.*\.md)$/.test(name));
@@ -57,15 +59,18 @@ function run(folder: string, command: string, ...args: readonly string[]): strin
 function expectInstalled(folder: string): void {
   writeFileSync(join(folder, 'example.mjs'), EXAMPLE);
   expect(run(folder, process.execPath, 'example.mjs')).toMatch(/^redis:\/\/127\.0\.0\.1:\d+\n$/);
-  const main = join(folder, 'node_modules/coterie/dist/main.js');
+  const main = join(folder, 'node_modules/coterie', MANIFEST.bin.coterie);
   expect(run(folder, process.execPath, main, '--version')).toMatch(/^\d+\.\d+\.\d+\n$/);
+  expect(readFileSync(join(main, '../LICENSES.txt'), 'utf8')).toMatch(/^# zod .*\n\nMIT License/m);
+  const server = join(folder, 'node_modules/coterie', MANIFEST.bin['coterie-server']);
+  expect(run(folder, process.execPath, server, '--version')).toMatch(/^Coterie .* v=/);
   writeFileSync(join(folder, 'console.mjs'), FETCH_CONSOLE);
   expect(run(folder, process.execPath, 'console.mjs')).toBe('200\n200\n200\n');
   writeFileSync(join(folder, 'script.mjs'), RUN_SCRIPT);
   expect(run(folder, process.execPath, 'script.mjs')).toBe('Lua 5.1\n');
 }
 
-it('The package has the command, the console, Lua, and startNode as the docs show it', SLOW, () => {
+it('The package has the command, the console, Lua, and startNode as the docs show it', SLOW, async () => {
   const folder = emptyFolder();
   const installed = join(folder, 'node_modules/coterie');
   mkdirSync(installed, { recursive: true });
@@ -74,13 +79,16 @@ it('The package has the command, the console, Lua, and startNode as the docs sho
   symlinkSync(join(ROOT, 'node_modules'), join(installed, 'node_modules'));
   const build = ['-p', 'tsconfig.build.json', '--noCheck', '--declaration', 'false', '--sourceMap', 'false'];
   run(ROOT, join(ROOT, 'node_modules/.bin/tsc'), ...build, '--outDir', join(installed, 'dist'));
+  await bundleProgram(join(installed, 'dist/bin'));
   expectInstalled(folder);
 
   const oldNode = olderNode();
   if (oldNode === undefined) return;
-  const { status, stderr } = spawnSync(oldNode, [join(installed, 'dist/main.js'), 'start'], { encoding: 'utf8' });
-  expect(status).toBe(1);
-  expect(stderr).toMatch(/^coterie: needs Node\.js 22\.18 or later, and this is .*\n$/);
+  for (const program of Object.values<string>(MANIFEST.bin)) {
+    const { status, stderr } = spawnSync(oldNode, [join(installed, program), 'start'], { encoding: 'utf8' });
+    expect(status).toBe(1);
+    expect(stderr).toMatch(/^coterie: needs Node\.js 22\.18 or later, and this is .*\n$/);
+  }
 });
 
 it('The package has every file that its README links to', () => {

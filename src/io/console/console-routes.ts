@@ -5,9 +5,11 @@ import type { ReplicaVersion } from '../../commands/server-ports/replication.ts'
 import { keyViewOf, parseKey } from '../../node/console/key-view.ts';
 import { overviewOf } from '../../node/console/overview.ts';
 import { redisCliOf } from '../../node/console/shell-commands.ts';
+import { PACKAGE_ROOT } from '../../package/package-root.ts';
 import { databasesIn } from '../../redis/databases.ts';
 import { type Exchange, type Routes, respondText } from '../http/route.ts';
 
+const FOLDER = new URL('console/', PACKAGE_ROOT);
 const TYPES: Readonly<Record<string, string>> = { '.html': 'text/html', '.css': 'text/css', '.js': 'text/javascript' };
 
 interface PageFile {
@@ -98,11 +100,10 @@ function send(response: ServerResponse, type: string, body: string): void {
  * process after an upgrade replaces them.
  */
 function readPage(): readonly PageFile[] {
-  const folder = new URL('console/', import.meta.resolve('coterie/package.json'));
-  return readdirSync(folder).flatMap(name => {
+  return readdirSync(FOLDER).flatMap(name => {
     const type = TYPES[extname(name)];
     if (type === undefined) return [];
     const path = name === 'index.html' ? '/' : `/console/${name}`;
-    return [{ path, type, body: readFileSync(new URL(name, folder), 'utf8') }];
+    return [{ path, type, body: readFileSync(new URL(name, FOLDER), 'utf8') }];
   });
 }

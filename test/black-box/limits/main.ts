@@ -2,8 +2,8 @@
 import { rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { Argument, Command, InvalidArgumentError, Option } from 'commander';
+import { bundleProgram } from '../../../scripts/bundle.ts';
 import { requireRedis72 } from '../../commands/redis-process.ts';
-import { bundleProgram } from '../../support/program.ts';
 import type { Layout } from '../cluster.ts';
 import { describeLayout } from '../round.ts';
 import { compare, SCENARIOS, type ScenarioName } from './compare.ts';

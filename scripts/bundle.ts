@@ -1,0 +1,101 @@
+/**
+ * Bundles the executables with their dependencies, into `dist/bin` when run as a script. Loading a thousand modules one
+ * by one would take half of a node's startup time. The library (`startNode`, `coterie/sim`) is not bundled.
+ */
+import { globSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { type BuildOptions, build, type Plugin } from 'rolldown';
+
+const ROOT = fileURLToPath(new URL('../', import.meta.url));
+
+/**
+ * The large files of the bundle. Each has these modules and whatever they import, except what an earlier file has. So
+ * `coterie status` loads little, and a node opens its disk before it loads the commands and the engines.
+ */
+const CHUNKS: Readonly<Record<string, readonly string[]>> = {
+  'version-check': ['io/package-version.ts'],
+  tuning: ['cli/process-tuning.ts', 'config/environment.ts', 'lib/poison.ts'],
+  client: ['cli/program.ts', 'cli/status.ts'],
+  startup: ['cli/start.ts', 'cli/server/server.ts'],
+  node: ['io/run-node.ts'],
+};
+
+/** Versions of Node.js without `process.getBuiltinModule` must get as far as the version check. */
+const BEFORE_VERSION_CHECK = ['server-main.js', 'main.js', 'rolldown-runtime.js', 'version-check.js'];
+
+/** An `import` of a built-in module evaluates all its lazy exports: `node:http` loads `fetch`, for example. */
+function withLazyBuiltins(code: string): string {
+  return code.replace(
+    /^import (\{.*\}) from ("node:.*");$/gm,
+    (_, names: string, id: string) => `const ${names.replaceAll(' as ', ': ')} = process.getBuiltinModule(${id});`,
+  );
+}
+
+/** V8 keeps the source of each file in memory, with two bytes per character unless all are Latin-1. */
+function toAscii(code: string): string {
+  return code.replace(/[\x80-\uffff]/g, char => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
+}
+
+const REWRITE: Plugin = {
+  name: 'rewrite',
+  generateBundle(_, files) {
+    for (const [name, file] of Object.entries(files)) {
+      if (file.type === 'chunk' && !BEFORE_VERSION_CHECK.includes(name))
+        file.code = toAscii(withLazyBuiltins(file.code));
+    }
+  },
+};
+
+/** The licenses of the bundled packages require their text in every copy. */
+const LICENSES: Plugin = {
+  name: 'licenses',
+  generateBundle() {
+    const folders = [...this.getModuleIds()].flatMap(
+      id => /^.*node_modules[\\/](@[^\\/]+[\\/])?[^\\/]+/.exec(id)?.[0] ?? [],
+    );
+    const notices = [...new Set(folders)].sort().map(folder => {
+      const { name, version, license } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
+      const texts = globSync('[Ll][Ii][Cc][Ee][Nn]*', { cwd: folder }).map(file => readFileSync(join(folder, file)));
+      return `# ${name} ${version} (${license})\n\n${texts.join('\n')}`;
+    });
+    this.emitFile({ type: 'asset', fileName: 'LICENSES.txt', source: notices.join('\n') });
+  },
+};
+
+/**
+ * @param folder two levels below `package.json`, like the sources that look for it. All files go directly into it,
+ * because a worker thread's file is expected beside the code that starts it.
+ * @returns the path of the executable `coterie`.
+ */
+export async function bundleProgram(folder: string): Promise<string> {
+  const options: BuildOptions = {
+    cwd: ROOT,
+    platform: 'node',
+    // Their native addons must stay beside them.
+    external: ['classic-level', 'msgpackr-extract'],
+    checks: { ineffectiveDynamicImport: false },
+    treeshake: { moduleSideEffects: 'no-external' },
+  };
+  const output = { dir: folder, chunkFileNames: '[name].js', comments: false };
+  for (const input of globSync('src/io/**/*-{worker,probe}.ts', { cwd: ROOT }))
+    await build({ ...options, input, plugins: [REWRITE], output });
+  const groups = Object.entries(CHUNKS).map(([name, modules], i) => ({
+    name,
+    test: (id: string) => modules.some(module => id === join(ROOT, 'src', module)),
+    priority: Object.keys(CHUNKS).length - i,
+  }));
+  await build({
+    ...options,
+    input: ['src/main.ts', 'src/server-main.ts', 'src/cli/simulate-worker.ts'],
+    plugins: [REWRITE, LICENSES],
+    output: { ...output, codeSplitting: { groups } },
+  });
+  return join(folder, 'main.js');
+}
+
+if (process.argv[1] === fileURLToPath(import.meta.url)) {
+  const folder = join(ROOT, 'dist/bin');
+  rmSync(folder, { recursive: true, force: true });
+  await bundleProgram(folder);
+}
