@@ -4,7 +4,7 @@ import { workMeter } from '../lib/work-meter.ts';
 
 const CHECK_INTERVAL_MS = 10_000;
 /** A smaller young generation is not worth a full collection. */
-const MIN_RELEASED_BYTES = 8 << 20;
+const MIN_RELEASED_BYTES = 4 << 20;
 /** The collection stops the process for a time that grows with the heap, and must stay below an election timeout. */
 const MAX_HEAP_BYTES = 96 << 20;
 /** The client traffic per interval that health checks may cause. More is load, even if it accesses no key (pub/sub). */

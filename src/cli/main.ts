@@ -1,11 +1,14 @@
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { enableCompileCache } from 'node:module';
 import { join } from 'node:path';
 import { POISON_VARIABLE } from '../config/environment.ts';
 import { poisonReleasedBuffers } from '../lib/poison.ts';
+import { restartTuned } from './process-tuning.ts';
 
-// The compile cache halves the startup time after the first run. It is in the user's own directory, not the system's
+const args = process.argv.slice(2);
+if (args[0] === 'start' || args[0] === 'server') restartTuned();
+
+// The compile cache shortens every start after the first run. It is in the user's own directory, not the system's
 // temporary directory, because other users could write there and cached code is executed.
 const { XDG_CACHE_HOME, HOME } = process.env;
 const cacheHome = XDG_CACHE_HOME || (HOME && join(HOME, '.cache'));
@@ -18,7 +21,6 @@ if (cacheHome) {
 
 if (process.env[POISON_VARIABLE]) poisonReleasedBuffers();
 
-const args = process.argv.slice(2);
 // A simulation blocks its thread, so only a signal's default action can stop it. PID 1 has no default actions, so it
 // runs the simulation in a child, which dies with it.
 const status = process.pid === 1 && args[0] === 'simulate' ? await runInChild() : await run();
@@ -41,6 +43,7 @@ async function run(): Promise<number> {
 
 /** Runs this command again in a child process. @returns its exit status. */
 async function runInChild(): Promise<number> {
+  const { spawn } = await import('node:child_process');
   const child = spawn(process.execPath, [...process.execArgv, ...process.argv.slice(1)], { stdio: 'inherit' });
   const [code] = (await once(child, 'exit')) as [number | null];
   return code ?? 1;

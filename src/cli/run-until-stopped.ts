@@ -1,3 +1,4 @@
+import { flushCompileCache } from 'node:module';
 import type { Config } from '../config/config.ts';
 import { DataDirError } from '../io/data-dir.ts';
 import { openNode, stopNode } from '../io/open-node.ts';
@@ -6,6 +7,7 @@ import type { Log } from '../ports/log.ts';
 import { Failure } from './failure.ts';
 import { releaseMemoryWhenIdle } from './idle-memory.ts';
 import { explainListenError } from './ports.ts';
+import { limitV8Memory } from './process-tuning.ts';
 import { onStopSignals } from './signals.ts';
 
 export interface RunOptions {
@@ -56,6 +58,9 @@ export async function runUntilStopped(config: Config, log: Log, options: RunOpti
   });
   if (running === undefined) return;
   currentConfig = running.config;
+  // Node.js does it at exit: too late for the other nodes of a local cluster, and never after a crash.
+  flushCompileCache();
+  limitV8Memory();
   releaseMemoryWhenIdle(running.clientBytes);
   running.shutdownRequested.then(() => stop('SHUTDOWN'));
   let failure: unknown;

@@ -1,4 +1,3 @@
-import { flushCompileCache } from 'node:module';
 import { Command, Option } from 'commander';
 import { createLog } from '../io/log.ts';
 import type { RunningNode } from '../io/run-node.ts';
@@ -30,10 +29,7 @@ async function start(command: Command, shell: Shell): Promise<void> {
     endsWithParent,
     ignoredSignals: endsWithParent ? ['SIGINT', 'SIGHUP'] : [],
     whenListening(running) {
-      if (!endsWithParent) return;
-      // Normally done at exit. Flushing now spares the parent's next children from compiling the code again.
-      flushCompileCache();
-      reportToParent(running);
+      if (endsWithParent) reportToParent(running);
     },
   });
 }

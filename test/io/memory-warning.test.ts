@@ -6,7 +6,9 @@ const MIB = 2 ** 20;
 
 it.each([
   [{ maxmemory: 1024 * MIB }, 1024, 'set maxmemory-total to 512mb'],
-  [{ 'maxmemory-total': 64 * MIB }, 256, 'this node; raise the limit'],
+  [{ 'maxmemory-total': 64 * MIB }, 128, 'this node; raise the limit'],
+  [{ 'maxmemory-total': 64 * MIB }, 256, 'set maxmemory-total to 51mb'],
+  [{ 'maxmemory-total': 48 * MIB }, 256, undefined],
   [{ maxmemory: 1024 * MIB, 'maxmemory-total': 512 * MIB }, 1024, undefined],
   [{ maxmemory: 1024 * MIB }, 0, undefined],
   [{}, 256, undefined],

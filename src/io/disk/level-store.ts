@@ -4,6 +4,7 @@ import { crc32 } from 'node:zlib';
 import { ClassicLevel } from 'classic-level';
 import { type DiskFailure, RESERVED_FIRST_BYTE } from '../../ports/disk.ts';
 import { NEWEST_SCHEMA } from '../../store/disk-tables.ts';
+import { isSmallContainer } from '../small-container.ts';
 import { readBackupMarker, syncDirectory, writeBackup } from './backup-files.ts';
 import { BlockReader, CHECKSUM_BYTES, type FilledBlock, readBlock, withChecksumSpace } from './batch-block.ts';
 import { DamageMarkers } from './damage-markers.ts';
@@ -54,7 +55,7 @@ const OPTIONS = {
   keyEncoding: 'view',
   valueEncoding: 'view',
   compression: false,
-  writeBufferSize: 16 << 20,
+  writeBufferSize: isSmallContainer() ? 4 << 20 : 16 << 20,
   maxFileSize: 2 << 20,
   maxOpenFiles: 74,
   blockSize: 64 << 10,

@@ -1,5 +1,6 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
+import { isSmallContainer } from '../small-container.ts';
 import { endOfEntry, type FilledBlock } from './batch-block.ts';
 import { HAS_NEXT, HAS_PREVIOUS, RECORD_HEADER_BYTES, type Segment, segmentPath } from './wal-segment.ts';
 
@@ -10,8 +11,8 @@ import { HAS_NEXT, HAS_PREVIOUS, RECORD_HEADER_BYTES, type Segment, segmentPath 
 
 /** The size of one read from the file. */
 const WINDOW_BYTES = 1 << 20;
-/** The most that LevelDB gets in one write, unless a single entry is larger. An ordinary segment fits. */
-const BLOCK_BYTES = 8 << 20;
+/** The most that LevelDB gets in one write, unless a single entry is larger. An ordinary segment fits in the larger size. */
+const BLOCK_BYTES = isSmallContainer() ? 2 << 20 : 8 << 20;
 
 /** The bytes [`from`, `to`) of a segment's file. */
 interface Extent {
