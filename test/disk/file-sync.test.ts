@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { closeSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,17 +7,21 @@ import { FileSync, type FilesToSync } from '../../src/io/disk/file-sync.ts';
 import type { DiskFailure } from '../../src/ports/disk.ts';
 import { DEADLINE_MS } from '../support/until.ts';
 
-describe('FileSync', () => {
+describe.each(['the thread pool', 'its worker'])('FileSync with %s', thread => {
   let directory: string;
   let file: number;
   let names: number;
   let sync: FileSync;
 
-  beforeEach(() => {
+  beforeEach(async () => {
     directory = mkdtempSync(join(tmpdir(), 'file-sync-'));
     file = openSync(join(directory, 'file'), 'w');
     names = openSync(directory, 'r');
     sync = new FileSync(failure => expect.unreachable(failure.message));
+    if (thread === 'the thread pool') return;
+    const started = once(process, 'worker');
+    sync.leavePool();
+    await once((await started)[0], 'online');
   });
 
   afterEach(async () => {

@@ -1,4 +1,5 @@
-import { fdatasyncSync, fsyncSync } from 'node:fs';
+import { fdatasync, fdatasyncSync, fsync, fsyncSync } from 'node:fs';
+import { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import type { DiskDone, DiskFailure } from '../../ports/disk.ts';
 import { failureOf } from './level-failure.ts';
@@ -31,14 +32,29 @@ export function syncFiles({ file, directory }: FilesToSync): SyncResult {
   return { failure, tookMs: performance.now() - startedMs };
 }
 
+/** Calls fsync in libuv's thread pool. The time includes the wait for the event loop. */
+async function syncFilesInPool({ file, directory }: FilesToSync): Promise<SyncResult> {
+  const startedMs = performance.now();
+  let failure: DiskFailure | undefined;
+  try {
+    await promisify(fdatasync)(file);
+    if (directory !== -1) await promisify(fsync)(directory);
+  } catch (error) {
+    failure = failureOf(error, 'make the log durable');
+  }
+  return { failure, tookMs: performance.now() - startedMs };
+}
+
 /**
  * Fsyncs files, one at a time. While the disk is fast and clients are waiting, the main thread does it, as in Redis: a
- * round trip to another thread would add a third to the flush latency (decision 0019). Otherwise a worker thread does
- * it, so that a slow disk does not block the node.
+ * round trip to another thread would add a third to the flush latency (decision 0019). Otherwise another thread does
+ * it, so that a slow disk does not block the node: one of libuv's pool at first, and a worker after `leavePool`.
  */
 export class FileSync {
-  readonly #worker: Worker;
+  readonly #gone: (failure: DiskFailure) => void;
   readonly #syncInline: typeof syncFiles;
+  #worker: Worker | undefined;
+  #isWorkerOnline = false;
   #tookMs = 0;
   #done: DiskDone = () => {};
 
@@ -47,13 +63,22 @@ export class FileSync {
    * @param syncInline the fsync function of the main thread.
    */
   constructor(gone: (failure: DiskFailure) => void, syncInline = syncFiles) {
+    this.#gone = gone;
     this.#syncInline = syncInline;
+  }
+
+  /**
+   * Starts the worker. Call this when LevelDB gets work, which occupies the pool and lowers its priority. A node that
+   * has written little does without the worker's memory and startup time.
+   */
+  leavePool(): void {
+    if (this.#worker !== undefined) return;
     this.#worker = new Worker(WORKER);
-    this.#worker.on('message', ({ failure, tookMs }: SyncResult) => {
-      this.#tookMs = tookMs;
-      this.#done(failure);
+    this.#worker.on('online', () => {
+      this.#isWorkerOnline = true;
     });
-    this.#worker.on('error', error => gone({ ...failureOf(error, "run the log's thread"), kind: 'io' }));
+    this.#worker.on('message', (result: SyncResult) => this.#finish(result));
+    this.#worker.on('error', error => this.#gone({ ...failureOf(error, "run the log's thread"), kind: 'io' }));
   }
 
   /**
@@ -67,10 +92,17 @@ export class FileSync {
       return done(failure);
     }
     this.#done = done;
-    this.#worker.postMessage(files);
+    if (this.#isWorkerOnline) this.#worker!.postMessage(files);
+    else syncFilesInPool(files).then(result => this.#finish(result));
   }
 
-  end(): Promise<unknown> {
-    return this.#worker.terminate();
+  #finish({ failure, tookMs }: SyncResult): void {
+    this.#tookMs = tookMs;
+    this.#done(failure);
+  }
+
+  async end(): Promise<void> {
+    this.#done = () => {};
+    await this.#worker?.terminate();
   }
 }

@@ -336,6 +336,7 @@ export class LevelDisk implements Disk {
     this.#bytesBehind += part.end;
     this.#lagBytes += lagOf(part.end);
     this.#segmentsBehind++;
+    if (!this.#isClosed) this.#sync.leavePool();
     this.#level.follow(part);
   }
 
