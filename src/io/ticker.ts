@@ -9,7 +9,8 @@ const REPORTED_LAG_MS = 100;
 export function startTicking(beforeEach: (nowMs: number, lagMs: number) => void, node: Node): { stop(): void } {
   let lastMs = SYSTEM_CLOCK.monotonicMs();
   const pacer = new TickPacer(node, lastMs);
-  let timer = schedule(lastMs);
+  // The first tick is due at once, because it bootstraps a single node.
+  let timer = setTimeout(tick, 0, 0);
   return { stop: () => clearTimeout(timer) };
 
   function schedule(nowMs: number): NodeJS.Timeout {

@@ -15,11 +15,8 @@ export class CommandNames<T extends { readonly name: string }> {
   constructor(commands: readonly T[]) {
     this.all = commands.toSorted((a, b) => (a.name < b.name ? -1 : 1));
     const buckets: Entry<T>[][] = Array.from({ length: bucketCount(commands.length) }, () => []);
-    for (const command of this.all) {
-      assert(
-        this.all.filter(({ name }) => name === command.name).length === 1,
-        `Two commands are named ${command.name}`,
-      );
+    for (const [index, command] of this.all.entries()) {
+      assert(this.all[index + 1]?.name !== command.name, `Two commands are named ${command.name}`);
       assert(command.name === command.name.toLowerCase(), `Cannot register ${command.name}: it is not in lower case`);
       const name = Buffer.from(command.name, 'latin1');
       buckets[hashOf(name) & (buckets.length - 1)]!.push({ name, command });

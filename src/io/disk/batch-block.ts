@@ -1,5 +1,5 @@
-import { crc32 } from 'node:zlib';
 import type { DiskEntry } from '../../ports/disk.ts';
+import { entryCrc } from './entry-crc.ts';
 
 /**
  * The format of a batch of changes and of a chunk of entries, both in the log (`wal-segment.ts`) and between threads.
@@ -35,6 +35,12 @@ export interface FilledBlock {
 export class BlockWriter {
   #block: Block | undefined;
   #length = 0;
+  readonly #firstBytes: number;
+
+  /** @param firstBytes the size of a new block, which grows as needed. */
+  constructor(firstBytes = MIN_BYTES) {
+    this.#firstBytes = firstBytes;
+  }
 
   get length(): number {
     return this.#length;
@@ -75,11 +81,11 @@ export class BlockWriter {
     block[at] = CODES.put;
     block.writeUInt32LE(keyBytes, at + 1);
     block.writeUInt32LE(Math.max(0, to - from - CHECKSUM_BYTES), at + 5);
-    key.copy(block, keyAt, 0, keyBytes);
-    source.copy(block, valueAt, from, to);
+    copyRange(key, 0, keyBytes, block, keyAt);
+    copyRange(source, from, to, block, valueAt);
     const isIntact =
       to - from >= CHECKSUM_BYTES &&
-      crc32(block.subarray(keyAt, end - CHECKSUM_BYTES)) === block.readUInt32LE(end - CHECKSUM_BYTES);
+      entryCrc(block, keyAt, end - CHECKSUM_BYTES) === block.readUInt32LE(end - CHECKSUM_BYTES);
     if (!isIntact) return this.add('damaged', key.subarray(0, keyBytes), NOTHING);
     this.#length = end;
   }
@@ -98,7 +104,7 @@ export class BlockWriter {
 
   #grow(minBytes: number): Block {
     const before = this.#block;
-    const after = Buffer.allocUnsafeSlow(Math.max(MIN_BYTES, 2 * (before?.length ?? 0), minBytes)) as Block;
+    const after = Buffer.allocUnsafeSlow(Math.max(this.#firstBytes, 2 * (before?.length ?? 0), minBytes)) as Block;
     before?.copy(after, 0, 0, this.#length);
     this.#block = after;
     return after;
@@ -109,6 +115,11 @@ function copy(source: Uint8Array, target: Block, at: number): void {
   const { length } = source;
   if (length <= SHORT_BYTES) for (let i = 0; i < length; i++) target[at + i] = source[i]!;
   else target.set(source, at);
+}
+
+function copyRange(source: Buffer, from: number, to: number, target: Block, at: number): void {
+  if (to - from <= SHORT_BYTES) for (let i = from; i < to; i++) target[at++] = source[i]!;
+  else source.copy(target, at, from, to);
 }
 
 /** Where the entry at `at` ends, which may be beyond `bytes`. Undefined if even its header is incomplete. */

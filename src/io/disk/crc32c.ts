@@ -5,14 +5,14 @@
  */
 const POLYNOMIAL = 0x82f63b78;
 
-/** Table `k` starts at 256 × `k`: the effect of a byte on the checksum when `k` more bytes follow it. */
-const TABLES = makeTables();
+const TABLES = makeTables(POLYNOMIAL);
 
-function makeTables(): Int32Array {
+/** Table `k` starts at 256 × `k`: the effect of a byte on the checksum when `k` more bytes follow it. */
+export function makeTables(polynomial: number): Int32Array {
   const tables = new Int32Array(8 * 256);
   for (let byte = 0; byte < 256; byte++) {
     let sum = byte;
-    for (let bit = 0; bit < 8; bit++) sum = (sum >>> 1) ^ (sum & 1 ? POLYNOMIAL : 0);
+    for (let bit = 0; bit < 8; bit++) sum = (sum >>> 1) ^ (sum & 1 ? polynomial : 0);
     tables[byte] = sum;
   }
   for (let i = 256; i < tables.length; i++) tables[i] = (tables[i - 256]! >>> 8) ^ tables[tables[i - 256]! & 255]!;

@@ -16,7 +16,8 @@ export class TableScan {
   #tables: readonly (readonly TableFile[])[];
   /** Sorted by their current entries. */
   readonly #runs: TableRun[] = [];
-  readonly #chunk = new BlockWriter();
+  /** A chunk ends with the entry that reaches `CHUNK_BYTES`. */
+  readonly #chunk = new BlockWriter(CHUNK_BYTES + CHUNK_BYTES / 16);
   #lastKey = Buffer.alloc(0);
   #lastKeyBytes = 0;
   #resumeAt: Uint8Array;

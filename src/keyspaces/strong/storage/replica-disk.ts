@@ -385,7 +385,7 @@ export class ReplicaDisk {
     const reader = new RecordReader(this.#actors);
     const [table, id] = datasetPrefix('records', this.#side, this.#db, position);
     this.#disk.scan(Buffer.of(table, id), Buffer.of(table, id + 1), {
-      entry: ({ bytes, keyAt, valueAt, end, key: diskKey }) => {
+      entry: ({ bytes, keyAt, valueAt, end }) => {
         try {
           const { slot, key } = reader.key(bytes, keyAt, valueAt);
           const { dot, expiry, value } = reader.record(bytes, valueAt, end);
@@ -394,7 +394,7 @@ export class ReplicaDisk {
           dataset.restore(slot, key, { type, version: changed, expiryAtMs: expiry?.atMs ?? 0, value: value! });
         } catch (error) {
           if (!(error instanceof MalformedMessageError)) throw error;
-          damaged.push(Buffer.from(diskKey));
+          damaged.push(Buffer.from(bytes.subarray(keyAt, valueAt)));
         }
       },
       damaged: key => void damaged.push(Buffer.from(key)),
