@@ -11,12 +11,18 @@ export interface Memory {
   readonly residentBytes: number;
   /** Peak resident set size. */
   readonly peakBytes: number;
+  /** The resident memory that no file backs. The kernel can reclaim the rest when a container is full. */
+  readonly anonymousBytes: number;
 }
 
 /** @throws the system's error when the process has ended. */
 export function memoryOf(pid: number): Memory {
   const status = readFileSync(`/proc/${pid}/status`, 'utf8');
-  return { residentBytes: field(status, 'VmRSS') * KIB, peakBytes: field(status, 'VmHWM') * KIB };
+  return {
+    residentBytes: field(status, 'VmRSS') * KIB,
+    peakBytes: field(status, 'VmHWM') * KIB,
+    anonymousBytes: field(status, 'RssAnon') * KIB,
+  };
 }
 
 function field(status: string, name: string): number {
