@@ -67,6 +67,7 @@ export class Leader {
    */
   tick(): boolean {
     const { electionTicks, heartbeatTicks } = this.#context.limits;
+    this.#grants?.tick();
     if (this.#transfer !== undefined) this.#tickTransfer(this.#transfer);
     if (++this.#ticksSinceHeartbeat >= heartbeatTicks) this.#heartbeat();
     if (++this.#ticksSinceQuorum < electionTicks) return true;

@@ -7,8 +7,8 @@ import type { LeaseRequest, MessageOf } from './messages.ts';
 const MAX_LAG_MS = 300;
 const BARRED_MS = 2_000;
 
-/** How long `suspend` lasts. Its callers repeat it at every tick. */
-const SUSPENDED_MS = 250;
+/** How long `suspend` lasts. Its callers repeat it at every tick, so a pause of the process must not end it. */
+const SUSPENDED_TICKS = 5;
 
 /** A follower that has requested a lease. All times are by `Lease.waiterMs`. */
 interface Holder {
@@ -29,7 +29,7 @@ export class LeaseGrants {
   /** When the last heartbeat that each member has answered with a promise was sent. */
   readonly #promises = new Map<MemberId, number>();
   readonly #holders = new Map<MemberId, Holder>();
-  #suspendedUntilMs = Number.NEGATIVE_INFINITY;
+  #suspendedTicks = 0;
 
   constructor(context: LeaderContext, lease: Lease, matchOf: (member: MemberId) => number) {
     this.#context = context;
@@ -44,8 +44,7 @@ export class LeaseGrants {
    */
   renew(): number | undefined {
     const { id, log } = this.#context;
-    if (this.#lease.waiterMs() < this.#suspendedUntilMs || log.configurations.hasUncommitted(log.commit))
-      return undefined;
+    if (this.#suspendedTicks > 0 || log.configurations.hasUncommitted(log.commit)) return undefined;
     const sentMs = this.#lease.holderMs();
     this.#lease.promise();
     this.#promises.set(id, sentMs);
@@ -54,8 +53,12 @@ export class LeaseGrants {
 
   /** Stops renewing for a while. @returns whether all leases have ended. */
   suspend(): boolean {
-    this.#suspendedUntilMs = this.#lease.waiterMs() + SUSPENDED_MS;
+    this.#suspendedTicks = SUSPENDED_TICKS;
     return !this.#lease.isPromised;
+  }
+
+  tick(): void {
+    if (this.#suspendedTicks > 0) this.#suspendedTicks--;
   }
 
   onHeartbeatReply({ from, promised, request }: MessageOf<'heartbeat-reply'>): void {

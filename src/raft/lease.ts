@@ -37,6 +37,8 @@ export class Lease {
   #promisedUntilMs = Number.NEGATIVE_INFINITY;
   #heldUntilMs = Number.NEGATIVE_INFINITY;
   #readMs = Number.NEGATIVE_INFINITY;
+  /** Set by `release`: until when the leader may wait for this member. */
+  #awaitedUntilMs: number | undefined;
   /** The wall clock minus the monotonic clock, at the last reading. */
   #offsetMs: number;
   /** The time that only the wall clock has seen. */
@@ -95,6 +97,16 @@ export class Lease {
 
   /** Whether a follower should request a lease. */
   get isWanted(): boolean {
-    return this.holderMs() - this.#readMs < IDLE_MS;
+    return this.#awaitedUntilMs === undefined && this.holderMs() - this.#readMs < IDLE_MS;
+  }
+
+  /**
+   * Requests no further lease, because this process is about to exit. The last request was sent with the last promise.
+   *
+   * @returns whether the leader's commits may still wait for this member.
+   */
+  release(): boolean {
+    this.#awaitedUntilMs ??= this.isWanted ? this.#promisedUntilMs : Number.NEGATIVE_INFINITY;
+    return this.waiterMs() < this.#awaitedUntilMs;
   }
 }

@@ -357,8 +357,9 @@ export class Shard implements StrongCommands {
   // Shutdown and departure
 
   prepareShutdown(): boolean {
+    const holdsLease = this.group.releaseLease();
     // A former member hears of no leader, so it would wait in vain for its successor.
-    return (!this.#hasLeft && this.#voters.transferLeadership()) || !this.#blocked.arePopsSettled;
+    return (!this.#hasLeft && this.#voters.transferLeadership()) || holdsLease || !this.#blocked.arePopsSettled;
   }
 
   stopDelivering(): boolean {

@@ -132,6 +132,8 @@ export class Group extends RaftMember<BatchResult> {
   /** The proposals that are being encoded in time slices. */
   readonly #encoding = new Set<BatchDone>();
   readonly #pendingWrites = new PendingWrites();
+  /** Undefined until this node has had a member. */
+  #lease: Lease | undefined;
   /** The read requests that have needed no message. */
   localReads = 0;
 
@@ -317,9 +319,13 @@ export class Group extends RaftMember<BatchResult> {
       return this.whenUpToDate(isUpToDate =>
         isUpToDate ? this.#readNow(requests, 0, done) : done({ status: 'not-applied' }),
       );
-    this.localReads += requests.length;
-    this.#readNow(requests, leastMs, done);
+    if (this.#readNow(requests, leastMs, done)) this.localReads += requests.length;
     return true;
+  }
+
+  /** Call this before the process exits. @returns whether writes may still wait for this follower's lease. */
+  releaseLease(): boolean {
+    return this.#lease?.release() === true && !this.leads;
   }
 
   /** The least log time for reads that need no message; undefined if they do need one. */
@@ -334,13 +340,14 @@ export class Group extends RaftMember<BatchResult> {
     return this.#applier.isReadable && !this.hasDiscardedKeys;
   }
 
-  /** Reads the dataset, or goes through the log if the requests need that. */
-  #readNow(requests: readonly Request[], leastMs: number, done: BatchDone): void {
+  /** Reads the dataset. @returns false if the requests have to go through the log instead. */
+  #readNow(requests: readonly Request[], leastMs: number, done: BatchDone): boolean {
     const version = this.commandVersion;
     const nowMs = version === FIRST_VERSION ? this.#ports.clock.wallMs() : Math.max(leastMs, this.clock.readMs());
     const joining = this.#machine.read(requests, { nowMs, expiresKeys: false }, version);
     if (joining !== undefined) runInSlices(joining, this.#ports.later, replies => this.#hasRead(replies, done));
     else if (!this.propose(requests, done)) done({ status: 'not-applied' });
+    return joining !== undefined;
   }
 
   /**
@@ -535,6 +542,7 @@ export class Group extends RaftMember<BatchResult> {
     const lease = new Lease(this.#ports.clock, this.#ports.usesLeases);
     // This process has bootstrapped the group again, and a survivor of the previous generation may still hold a lease.
     if (lease.isEnabled && this.#generation.by === this.#actor) lease.promise();
+    this.#lease = lease;
     return { snapshots: this.#snapshots, complete, lease };
   }
 

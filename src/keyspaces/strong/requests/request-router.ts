@@ -41,6 +41,8 @@ export class RequestRouter implements BatchRunner {
   }
 
   readStale(requests: readonly Request[], done: BatchDone): boolean {
+    // A silent voter applies nothing, for as long as its disk stays full.
+    if (this.#group.isSilent && this.read(requests, done)) return true;
     return this.#group.readStale(requests, done) || this.read(requests, done);
   }
 

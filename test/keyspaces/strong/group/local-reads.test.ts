@@ -4,9 +4,10 @@ import { PendingWrites } from '../../../../src/keyspaces/strong/group/pending-wr
 import { decodeStrong } from '../../../../src/keyspaces/strong/messages.ts';
 import type { Message } from '../../../../src/raft/messages.ts';
 import { MessageType } from '../../../../src/wire/message-type.ts';
-import type { Envelope, Nodes } from '../../../node/test-nodes.ts';
+import { type Envelope, Nodes } from '../../../node/test-nodes.ts';
 import { plant } from '../../../support/plant.ts';
-import { groupSeenBy, ON_DISK, STRONG, StrongClient, threeStrong } from '../strong-nodes.ts';
+import { EVENTUAL } from '../../leaderless/test-network.ts';
+import { groupSeenBy, ON_DISK, STRONG, StrongClient, threeStrong, votersSeenBy } from '../strong-nodes.ts';
 
 const LOCAL: KeyspacePolicy = { ...STRONG, reads: 'local' };
 const V = '$1\r\nv\r\n';
@@ -172,6 +173,44 @@ describe('With reads: local', () => {
     expect([follower, other].map(voter => atOnce(voter, 'GET k'))).toEqual([V, V]);
   });
 
+  it.each(['leader', 'follower'] as const)('writes do not wait for a %s that has stopped gracefully', role => {
+    const { nodes, other, [role]: stopping } = cluster(LOCAL);
+    const fromMs = nodes.nowMs;
+    while (nodes.nodes.get(stopping.name)!.prepareShutdown()) {
+      stopping.client.send('GET k');
+      nodes.advance(20);
+    }
+    expect(nodes.nowMs - fromMs).toBeLessThan(1_000);
+    // The process still responds to heartbeats while it announces its exit.
+    nodes.advance(200);
+    nodes.kill(stopping.name);
+    expect(timeToWrite(nodes, other)).toBeLessThan(100);
+  });
+
+  it('a leader that pauses often still replaces a voter', () => {
+    const nodes = new Nodes();
+    const names = ['n1', 'n2', 'n3', 'n4'];
+    for (const name of names) nodes.add(name, { keyspaces: [EVENTUAL, LOCAL], expectNodes: 4 });
+    for (const a of names) for (const b of names) if (a < b) nodes.link(a, b);
+    nodes.advance(5_000);
+    const leader = groupSeenBy(nodes, 'n1').leader!;
+    const leaving = votersSeenBy(nodes, leader).find(name => name !== leader)!;
+    nodes.nodes.get(leaving)!.member.ringChanges!.leave(leaving, () => {});
+    for (let i = 0; i < 30; i++) {
+      nodes.nowMs += 260;
+      nodes.advance(400);
+    }
+    expect([...votersSeenBy(nodes, leader)].sort()).toEqual(names.filter(name => name !== leaving));
+  });
+
+  it('a read that needs a log entry does not count as local', () => {
+    const { nodes, leader } = cluster(LOCAL);
+    leader.client.call(['RPUSH', 'list', ...Array.from({ length: 12_000 }, () => 'e')]);
+    const { commit, localReads } = groupSeenBy(nodes, leader.name);
+    leader.client.call('LRANGE list 0 -1');
+    expect(groupSeenBy(nodes, leader.name)).toMatchObject({ commit: commit + 1, localReads });
+  });
+
   it('a follower that is cut off stops reading before another write is acknowledged', () => {
     const { nodes, leader, follower } = cluster(LOCAL);
     nodes.lost = ({ from, to }) => from === follower.name || to === follower.name;
@@ -193,6 +232,20 @@ describe('After READONLY', () => {
     expect(atOnce(follower, 'MGET k short')).toBe(`*2\r\n${V}$-1\r\n`);
     expect(follower.client.call('READWRITE')).toBe('+OK\r\n');
     expect(follower.client.call('GET k')).not.toBe(V);
+  });
+
+  it('a voter whose disk is full forwards reads, and uses its own keys only if no other voter serves', () => {
+    const { nodes, leader, follower, other } = cluster(ON_DISK);
+    follower.client.call('READONLY');
+    nodes.drives.get(follower.name)!.isFull = true;
+    leader.client.call('SET x 1');
+    expect(follower.client.call('SET k w')).toBe('+OK\r\n');
+    expect(follower.client.call('GET k')).toBe('$1\r\nw\r\n');
+    for (const { name } of [leader, other]) {
+      nodes.kill(name);
+      nodes.nodes.get(follower.name)!.linkDown(name);
+    }
+    expect(atOnce(follower, 'GET k')).toBe(V);
   });
 
   it("a read still follows the connection's own write", () => {
