@@ -233,8 +233,8 @@ export class Leader {
     if (!this.#endLeases()) return;
     transfer.ticks = (transfer.ticks ?? 0) + 1;
     if (transfer.ticks >= this.#context.limits.electionTicks) this.#transfer = undefined;
-    // The target's promise ends a little later than the leader's, so it may have ignored the last TimeoutNow.
-    else if (this.#grants !== undefined) this.continueTransfer();
+    // The target ignores TimeoutNow while it has a promise, which may end later than the leader's.
+    else this.continueTransfer();
   }
 
   /**

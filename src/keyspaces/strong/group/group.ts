@@ -353,18 +353,18 @@ export class Group extends RaftMember<BatchResult> {
   /**
    * `READONLY`: reads whatever this voter has applied, even without a leader.
    *
-   * @returns false if its keys are incomplete or being changed, or the requests need the log.
+   * @returns false if its keys are incomplete, being changed or frozen by a full disk, or the request needs the log.
    */
-  readStale(requests: readonly Request[], done: BatchDone): boolean {
-    if (!this.isVoter || !this.#hasReadableKeys || this.lastApplied === 0) return false;
+  readStale(request: Request, done: (reply: Buffer) => void): boolean {
+    if (!this.canServe || !this.#hasReadableKeys || this.lastApplied === 0) return false;
     const joining = this.#machine.read(
-      requests,
+      [request],
       { nowMs: this.clock.readMs(), expiresKeys: true },
       this.commandVersion,
     );
     if (joining === undefined) return false;
-    this.localReads += requests.length;
-    runInSlices(joining, this.#ports.later, replies => this.#hasRead(replies, done));
+    this.localReads++;
+    runInSlices(joining, this.#ports.later, ([reply]) => done(reply!));
     return true;
   }
 

@@ -15,8 +15,8 @@ export interface BatchRunner {
   write(requests: readonly StrongRequest[], done: BatchDone): boolean;
   /** Like `write`, for read-only requests. */
   read(requests: readonly StrongRequest[], done: BatchDone): boolean;
-  /** Like `read`, for requests that may miss the latest writes. */
-  readStale(requests: readonly StrongRequest[], done: BatchDone): boolean;
+  /** Runs a read that may miss the latest writes, and completes it. @returns false if it needs `read` after all. */
+  readStale(request: StrongRequest): boolean;
   /** The write has timed out. Cancels it if that is still possible. */
   withdraw(done: BatchDone): void;
   /** Whether the voters are making progress with a long entry. */
@@ -218,7 +218,6 @@ export class CommandQueue {
   readonly #timeoutMs: number;
   readonly #writes: Lane;
   readonly #reads: Lane;
-  readonly #staleReads: Lane;
 
   constructor(runner: BatchRunner, clock: Clock, timeoutMs: number, soon: (action: () => void) => void) {
     this.#runner = runner;
@@ -229,16 +228,18 @@ export class CommandQueue {
       done => runner.withdraw(done),
       soon,
     );
-    const readLane = (run: BatchRunner['read']): Lane => new Lane(run, () => {}, soon);
-    this.#reads = readLane((requests, done) => runner.read(requests, done));
-    this.#staleReads = readLane((requests, done) => runner.readStale(requests, done));
+    this.#reads = new Lane(
+      (requests, done) => runner.read(requests, done),
+      () => {},
+      soon,
+    );
   }
 
   submit(request: StrongRequest): void {
+    const lane = request.isRead && !request.isAfterWrite ? this.#reads : this.#writes;
+    if (lane === this.#reads && request.mayBeStale && this.#runner.readStale(request)) return;
     const bytes = bytesOf(request);
     const extraMs = extraMsFor(bytes, argumentsIn(request));
-    const reads = request.mayBeStale ? this.#staleReads : this.#reads;
-    const lane = request.isRead && !request.isAfterWrite ? reads : this.#writes;
     lane.put({ request, source: request.source ?? INTERNAL, bytes, sinceMs: this.#clock.monotonicMs(), extraMs });
   }
 
@@ -246,17 +247,14 @@ export class CommandQueue {
     const nowMs = this.#clock.monotonicMs();
     const { isBusy } = this.#runner;
     this.#reads.expire(nowMs, this.#timeoutMs, isBusy, this.#readError);
-    this.#staleReads.expire(nowMs, this.#timeoutMs, isBusy, this.#readError);
     this.#writes.expire(nowMs, this.#timeoutMs, isBusy, this.#writeError);
     this.#writes.retry();
     this.#reads.retry();
-    this.#staleReads.retry();
   }
 
   /** Fails all requests now, as if they had timed out. */
   abort(): void {
     this.#reads.abort(this.#readError);
-    this.#staleReads.abort(this.#readError);
     this.#writes.abort(this.#writeError);
   }
 

@@ -1,7 +1,7 @@
 import { nodeOfActor } from '../../../clock/actors.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import type { Message } from '../../../raft/messages.ts';
-import { bytesOf, type Request } from '../../strong-request.ts';
+import { bytesOf, type Request, type StrongRequest } from '../../strong-request.ts';
 import type { Group } from '../group/group.ts';
 import type { ForwardedBatch } from '../messages.ts';
 import { WriteThrottle } from '../storage/write-throttle.ts';
@@ -40,10 +40,8 @@ export class RequestRouter implements BatchRunner {
     return this.canRunHere ? this.#group.read(requests, done) : this.remote.run(true, requests, done);
   }
 
-  readStale(requests: readonly Request[], done: BatchDone): boolean {
-    // A silent voter applies nothing, for as long as its disk stays full.
-    if (this.#group.isSilent && this.read(requests, done)) return true;
-    return this.#group.readStale(requests, done) || this.read(requests, done);
+  readStale(request: StrongRequest): boolean {
+    return this.#group.readStale(request, reply => request.complete(reply));
   }
 
   withdraw(done: BatchDone): void {

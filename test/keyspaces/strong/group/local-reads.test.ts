@@ -234,18 +234,23 @@ describe('After READONLY', () => {
     expect(follower.client.call('GET k')).not.toBe(V);
   });
 
-  it('a voter whose disk is full forwards reads, and uses its own keys only if no other voter serves', () => {
-    const { nodes, leader, follower, other } = cluster(ON_DISK);
+  it('a voter whose disk is full forwards reads', () => {
+    const { nodes, leader, follower } = cluster(ON_DISK);
     follower.client.call('READONLY');
     nodes.drives.get(follower.name)!.isFull = true;
     leader.client.call('SET x 1');
     expect(follower.client.call('SET k w')).toBe('+OK\r\n');
     expect(follower.client.call('GET k')).toBe('$1\r\nw\r\n');
-    for (const { name } of [leader, other]) {
-      nodes.kill(name);
-      nodes.nodes.get(follower.name)!.linkDown(name);
-    }
-    expect(atOnce(follower, 'GET k')).toBe(V);
+  });
+
+  it('a read that needs a leader delays no other', () => {
+    const { nodes, leader, follower } = cluster(STRONG);
+    leader.client.call(['RPUSH', 'long', ...Array<string>(12_000).fill('e')]);
+    const second = { ...follower, client: new StrongClient(nodes, follower.name) };
+    for (const { client } of [follower, second]) client.call('READONLY');
+    nodes.lost = ({ from, to }) => from === follower.name || to === follower.name;
+    expect(follower.client.call('LRANGE long 0 -1')).toBe('');
+    expect(atOnce(second, 'GET k')).toBe(V);
   });
 
   it("a read still follows the connection's own write", () => {
