@@ -107,6 +107,9 @@ export class OutgoingDelta {
     const isRoundOver = position === END_OF_KEYS;
     const isLast = isRoundOver && this.#after.includes(summary);
     if (isRoundOver) this.#endRound();
+    // The receiver applies a flush at once. It would cut keys that were written again before it (`CutKey`), so a round
+    // that a flush has overtaken counts only together with the next one.
+    if (isRoundOver && !isLast && summary.flushedUpTo > this.#after.flushedUpTo) position = END_OF_KEYS - 1;
     const nextBytes = isLast ? 0 : Math.max(largeBytes, this.#isFirstRound ? 0 : latePartBytes);
     const status = { sender: { summary, isComplete }, progress: { position, summary: this.#after } };
     return { id: this.id, index: this.#parts++, changes, nextBytes, isLast, status };

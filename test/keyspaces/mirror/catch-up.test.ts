@@ -10,7 +10,7 @@ import { DiskTable } from '../../../src/store/disk-tables.ts';
 import { MessageType } from '../../../src/wire/message-type.ts';
 import { RecordCodec } from '../../../src/wire/record-codec.ts';
 import { Client, LinkedNodes } from '../../node/linked-nodes.ts';
-import { STORE } from '../../node/test-nodes.ts';
+import { type Envelope, STORE } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { EVENTUAL, MIRROR } from '../leaderless/test-network.ts';
 import { asker, DELTA, databaseOf, keyspaceOf, without } from './mirror-nodes.ts';
@@ -63,6 +63,24 @@ function beginCatchUp(...stillCut: string[]): void {
   nodes.areSlow = true;
   nodes.lost = without(...stillCut);
   advanceUntil(() => !isComplete('n3'));
+}
+
+/** n1 has sent n3 the first part of a backlog that n2 has too. n2 is cut off from then on. */
+function beginTransfer(backlog: number): void {
+  nodes.lost = without('n1n3', 'n2n3');
+  write('n1', backlog);
+  nodes.advance(3_000);
+  nodes.areSlow = true;
+  let hasBegun = false;
+  nodes.lost = envelope => {
+    hasBegun ||= isDelta(envelope, 'n1', 'n3');
+    return without('n1n2', 'n2n3')(envelope);
+  };
+  advanceUntil(() => hasBegun);
+}
+
+function isDelta({ from, to, bytes }: Envelope, sender: string, receiver: string): boolean {
+  return from === sender && to === receiver && bytes[0] === MessageType.mirror && bytes[2] === DELTA;
 }
 
 function restart(name: string): void {
@@ -484,8 +502,8 @@ describe.each([
   ['a small delta', 10],
   ['a catch-up', KEYS],
 ])('A mirror cache that gets an eviction by age in %s', (_, backlog) => {
-  /** n3 misses `meanwhile`, and a flush between the two fields of the hash `user`. @returns its fields on each node. */
-  function fieldsAfter(meanwhile: (flush: () => void) => void): readonly string[] {
+  /** Writes the hash `user`. @returns a function that makes n1 flush between its two fields. */
+  function writeHash(): () => void {
     const cache = { ...MIRROR, maxMemoryBytes: 10_000_000, evictionPolicy: 'allkeys-lru' } as const;
     nodes = new LinkedNodes({ keyspaces: [EVENTUAL, cache], mirrorStagingBytes: STAGING_BYTES });
     call('n1', 'HSET user seen 1');
@@ -493,8 +511,14 @@ describe.each([
     nodes.advance(20);
     call('n1', 'HSET user name ann');
     nodes.advance(1_000);
+    return () => keyspaceOf(nodes, 'n1').flush(upTo);
+  }
+
+  /** n3 misses `meanwhile`. @returns the number of the hash's fields on each node. */
+  function fieldsAfter(meanwhile: (flush: () => void) => void): readonly string[] {
+    const flush = writeHash();
     nodes.lost = without('n1n3', 'n2n3');
-    meanwhile(() => keyspaceOf(nodes, 'n1').flush(upTo));
+    meanwhile(flush);
     write('n1', backlog);
     nodes.advance(1_000);
     nodes.lost = () => false;
@@ -508,6 +532,17 @@ describe.each([
       flush();
     });
     expect(lengths).toEqual([':0', ':0', ':0']);
+  });
+
+  it('leaves no part of a hash that is updated and cut during the transfer', () => {
+    const flush = writeHash();
+    beginTransfer(backlog);
+    asker(nodes, 'n1')('HSET user seen 2');
+    flush();
+    nodes.advance(10_000);
+    nodes.lost = () => false;
+    nodes.advance(3_000);
+    expect(['n1', 'n2', 'n3'].map(name => call(name, 'HLEN user'))).toEqual([':0', ':0', ':0']);
   });
 
   it('spares a hash that was evicted and refilled', () => {
