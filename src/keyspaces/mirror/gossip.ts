@@ -1,4 +1,5 @@
 import { NO_STAMP } from '../../clock/hybrid-clock.ts';
+import type { Digest } from '../../digest/contribution.ts';
 import { randomElement } from '../../lib/random.ts';
 import { transferMs } from '../../lib/transfer-ms.ts';
 import { maxRoundTripMs, type Peer } from '../../peers/peer.ts';
@@ -182,7 +183,7 @@ export class Gossip {
     switch (message.kind) {
       case 'greeting': {
         this.#keyspace.markStable(message.stableUpTo);
-        const [low, high] = this.#keyspace.summary.digest(this.#host.actors);
+        const [low, high] = this.#digestFor(from);
         if (low !== message.digest[0] || high !== message.digest[1]) return this.pullFrom(from);
         this.#known.set(from, this.#keyspace.summary.copy());
         return this.#markCaughtUp(from);
@@ -263,10 +264,13 @@ export class Gossip {
   }
 
   #greetAny(): void {
-    const { summary, stableUpTo } = this.#keyspace;
+    const { stableUpTo } = this.#keyspace;
     const peer = randomElement(this.#host.random, this.linkedPeers());
-    if (peer !== undefined)
-      this.#send(peer, { kind: 'greeting', digest: summary.digest(this.#host.actors), stableUpTo });
+    if (peer !== undefined) this.#send(peer, { kind: 'greeting', digest: this.#digestFor(peer), stableUpTo });
+  }
+
+  #digestFor(peer: Peer): Digest {
+    return this.#keyspace.summary.digest(this.#host.actors, this.#host.supports(peer, 'mirror-ranges'));
   }
 
   #onPull(from: Peer, id: number, known: SummaryVector, ranges: readonly KeyRange[]): void {

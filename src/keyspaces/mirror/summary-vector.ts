@@ -88,10 +88,16 @@ export class SummaryVector {
     for (const [actor, stamp] of other.#entries) this.raise(actor, stamp);
   }
 
-  /** 64 bits that are equal on two nodes if and only if their vectors are, except with negligible probability. */
-  digest(actors: Actors): Digest {
+  /**
+   * 64 bits that are equal on two nodes if and only if their vectors are, except with negligible probability.
+   *
+   * @param coversFlush false for a node before 0.5.0. An interrupted catch-up may bring a flush without its write, so
+   * vectors can differ in nothing else.
+   */
+  digest(actors: Actors, coversFlush = true): Digest {
     const words = new Uint32Array(2);
     toggleInto(words, 0, 0, this.#base, 0);
+    if (coversFlush && this.#flushedUpTo > NO_STAMP) toggleInto(words, 0, 1, this.#flushedUpTo, 0);
     for (const [actor, stamp] of this.#entries) toggleInto(words, 0, 0, stamp, actors.wordOf(actor));
     return [words[0]!, words[1]!];
   }

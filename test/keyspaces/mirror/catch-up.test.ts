@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { NO_STAMP } from '../../../src/clock/hybrid-clock.ts';
 import { deltaLimits } from '../../../src/keyspaces/mirror/delta-limits.ts';
 import { IncomingDelta } from '../../../src/keyspaces/mirror/incoming-delta.ts';
 import { type DeltaPart, MirrorMessages } from '../../../src/keyspaces/mirror/messages.ts';
@@ -551,6 +552,34 @@ describe.each([
       call('n1', 'HSET user seen 2 name bob');
     });
     expect(lengths).toEqual([':2', ':2', ':2']);
+  });
+});
+
+describe('A flush whose node dies in the middle of a delta', () => {
+  it.each([
+    ['a small delta', 10],
+    ['a catch-up', KEYS],
+  ])('applies on all idle replicas or on none, after %s', (_, backlog) => {
+    start();
+    beginTransfer(backlog);
+    if (backlog === KEYS) advanceUntil(() => !isComplete('n3'));
+    const source = keyspaceOf(nodes, 'n1');
+    let isCut = false;
+    // Only the first part after the flush arrives.
+    nodes.lost = envelope => {
+      if (isCut || !isDelta(envelope, 'n1', 'n3')) return without('n1n2', 'n2n3', isCut ? 'n1n3' : '')(envelope);
+      const { status } = messagesOf(source).decode(Buffer.from(envelope.bytes)).message as DeltaPart;
+      isCut = status!.sender.summary.flushedUpTo > NO_STAMP;
+      return false;
+    };
+    source.flush();
+    advanceUntil(() => isCut);
+    nodes.kill('n1');
+    nodes.areSlow = false;
+    nodes.lost = () => false;
+    nodes.advance(10_000);
+    expect(call('n2', 'DBSIZE')).toMatch(/^:/);
+    expect(call('n3', 'DBSIZE')).toBe(call('n2', 'DBSIZE'));
   });
 });
 
