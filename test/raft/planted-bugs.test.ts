@@ -29,7 +29,7 @@ function expectCaught(known: number, ...properties: (Property | 'assertion')[]):
 describe('Random runs catch within 50 seeds', { timeout: 600_000 }, () => {
   test('an entry of an earlier term that is committed by counting replicas (figure 8)', () => {
     plant(Replication.prototype, 'isOwnTerm', { value: () => true });
-    expectCaught(7, 'commit-rule', 'state-machine-safety', 'leader-completeness');
+    expectCaught(1, 'commit-rule', 'state-machine-safety', 'leader-completeness');
   });
 
   test('a vote that is not persisted', () => {
@@ -41,7 +41,7 @@ describe('Random runs catch within 50 seeds', { timeout: 600_000 }, () => {
       return effects;
     };
     plant(Raft.prototype, 'takeEffects', { value: forgetful });
-    expectCaught(34, 'election-safety', 'log-matching');
+    expectCaught(21, 'election-safety', 'log-matching');
   });
 
   test('a vote for a candidate whose log lacks entries', () => {
@@ -71,7 +71,7 @@ describe('Random runs catch within 50 seeds', { timeout: 600_000 }, () => {
         return takeConfirmed.call(this, everybodyAgrees);
       },
     });
-    expectCaught(4, 'reads');
+    expectCaught(1, 'reads');
   });
 
   test('a read that only the leader has confirmed', () => {
