@@ -33,7 +33,11 @@ export class ReplicaState {
   #merged = new SummaryVector();
   /** While `damaged`: the summary vector from before. */
   #former = new SummaryVector();
-  #progress: Progress | undefined;
+  /**
+   * The progress of unfinished deltas, the latest last. A delta from a member that lacks the writes of an earlier one
+   * only suspends it.
+   */
+  #unfinished: readonly Progress[] = [];
   #isComplete = false;
 
   get summary(): SummaryVector {
@@ -46,7 +50,7 @@ export class ReplicaState {
 
   /** Where an interrupted delta resumes. */
   get progress(): Progress | undefined {
-    return this.#progress;
+    return this.#unfinished.at(-1);
   }
 
   /** False while the replica is catching up. */
@@ -68,13 +72,13 @@ export class ReplicaState {
 
   get stored(): StoredState {
     const summary = this.#coverage === 'damaged' ? this.#former : this.#summary;
-    return { coverage: this.#coverage, summary, progress: this.#progress };
+    return { coverage: this.#coverage, summary, progress: this.progress };
   }
 
   /** Call after `addMerged` for the stored records. A damaged replica claims nothing until a peer confirms it. */
   restore({ coverage, summary, progress }: StoredState): void {
     this.#coverage = coverage;
-    this.#progress = progress;
+    this.#unfinished = progress === undefined ? [] : [progress];
     if (coverage === 'damaged') this.#former = summary;
     else this.#summary = summary;
     this.#summary.flush(summary.flushedUpTo);
@@ -93,7 +97,7 @@ export class ReplicaState {
       if (progress.position === END_OF_KEYS) {
         this.#summary.join(progress.summary);
         if (sender.isComplete && this.#summary.includes(this.#former)) this.#coverage = 'complete';
-      } else if (this.#isFurther(progress)) this.#progress = progress;
+      } else if (this.#isFurther(progress)) this.#unfinished = [...this.#unfinishedBeyond(progress.summary), progress];
     }
     this.#update();
   }
@@ -107,11 +111,15 @@ export class ReplicaState {
   }
 
   #isFurther({ position, summary }: Progress): boolean {
-    return position >= (this.#progress?.position ?? FIRST_POSITION) && !this.#summary.includes(summary);
+    return position >= (this.progress?.position ?? FIRST_POSITION) && !this.#summary.includes(summary);
+  }
+
+  #unfinishedBeyond(covered: SummaryVector): readonly Progress[] {
+    return this.#unfinished.filter(({ summary }) => !covered.includes(summary));
   }
 
   #update(): void {
-    if (this.#progress !== undefined && this.#summary.includes(this.#progress.summary)) this.#progress = undefined;
+    this.#unfinished = this.#unfinishedBeyond(this.#summary);
     this.#isComplete = this.#coverage === 'complete' && this.#summary.includes(this.#merged);
   }
 }

@@ -412,6 +412,19 @@ describe('A mirror replica that lags far behind', () => {
     expect(keysOn('n3')).toBe(fetched);
   });
 
+  it('keeps its progress while it fetches the writes of another member', () => {
+    start();
+    beginCatchUp('n1n2');
+    nodes.lost = without('n1n2', 'n1n3');
+    nodes.advance(200);
+    const { slotsLeft } = keyspaceOf(nodes, 'n3');
+    const before = keysOn('n3');
+    write('n2', 20, 'other');
+    advanceUntil(() => keysOn('n3') === before + 20);
+    nodes.advance(200);
+    expect(keyspaceOf(nodes, 'n3').slotsLeft).toBe(slotsLeft);
+  });
+
   it('keeps the TTL of a counter that a flush has cut, across a restart', () => {
     start('sync');
     nodes.lost = without('n1n2', 'n1n3', 'n2n3');
