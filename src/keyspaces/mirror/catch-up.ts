@@ -16,6 +16,8 @@ export class CatchUp {
   readonly #host: EngineHost;
   /** The members whose whole delta has not completed this replica, although it already lacked all of `#gap`. */
   readonly #exhausted = new Set<Peer>();
+  /** The members that were catching up themselves when they last sent a part. */
+  readonly #incomplete = new Set<Peer>();
   /** `ReplicaState.gap` at the end of the last delta. */
   #gap = new SummaryVector();
   /** The number of unreachable members at the last tick. */
@@ -27,6 +29,25 @@ export class CatchUp {
   constructor(keyspace: MirrorKeyspace, host: EngineHost) {
     this.#keyspace = keyspace;
     this.#host = host;
+  }
+
+  /** Call before each part of a delta that has its sender's state. */
+  senderSeen(from: Peer, isComplete: boolean): void {
+    if (isComplete || this.#keyspace.isComplete) this.#incomplete.delete(from);
+    else this.#incomplete.add(from);
+  }
+
+  /**
+   * Whether to ask the other sources before taking anything from this member. One that is catching up relays pages. If
+   * their source is dead, this replica would have to wait for it too, although a complete member is available.
+   */
+  isPostponed(peer: Peer, sources: readonly Peer[]): boolean {
+    if (!this.#incomplete.has(peer)) return false;
+    // A node that started empty may not have all its links yet. It cannot finish without the live members anyway.
+    const startedEmpty = this.#keyspace.state.coverage === 'partial';
+    return this.#untried(sources).some(
+      other => !this.#incomplete.has(other) && (startedEmpty ? other.alive : other.reachable),
+    );
   }
 
   /** Call after each part of a delta. */
@@ -57,13 +78,15 @@ export class CatchUp {
     const unreachable = others.filter(({ reachable }) => !reachable).length;
     if (unreachable < this.#unreachable) this.#exhausted.clear();
     this.#unreachable = unreachable;
-    // A node of version 0.1.0 has no mirror keyspaces.
-    const untried = others.filter(
-      peer => !this.#exhausted.has(peer) && !(peer.linked && !this.#host.supports(peer, 'mirror')),
-    );
+    const untried = this.#untried(others);
     const needsDead = untried.every(({ alive }) => !alive);
     if (needsDead && untried.length <= this.#dispensable(others.length + 1)) return keyspace.declareComplete();
     this.#report(needsDead ? untried : [], others);
+  }
+
+  #untried(members: readonly Peer[]): readonly Peer[] {
+    // A node of version 0.1.0 has no mirror keyspaces.
+    return members.filter(peer => !this.#exhausted.has(peer) && !(peer.linked && !this.#host.supports(peer, 'mirror')));
   }
 
   /** How many dead members the replica does not wait for. */
@@ -90,9 +113,10 @@ export class CatchUp {
   }
 
   #end(): void {
-    if (this.#reportMs === undefined && this.#exhausted.size === 0) return;
+    if (this.#reportMs === undefined && this.#exhausted.size + this.#incomplete.size === 0) return;
     if (this.#hasReported) this.#host.log.info('caught up in a mirror keyspace', { db: this.#keyspace.policy.db });
     this.#exhausted.clear();
+    this.#incomplete.clear();
     this.#reportMs = undefined;
     this.#hasReported = false;
   }

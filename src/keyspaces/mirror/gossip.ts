@@ -202,8 +202,7 @@ export class Gossip {
   /** Requests the writes that this node lacks from the peer, after any pull in flight. */
   pullFrom(peer: Peer): void {
     if (this.#pull !== undefined) return void this.#next.add(peer);
-    const isRefused = this.#host.clock.monotonicMs() < (this.#refusedUntilMs.get(peer) ?? 0);
-    if (isRefused || !this.#keyspace.durability.hasBufferSpace) return;
+    if (this.#isRefused(peer) || !this.#keyspace.durability.hasBufferSpace) return;
     const id = this.#nextId++;
     const { summary } = this.#keyspace;
     const repairs = this.#repairs.get(peer);
@@ -219,7 +218,7 @@ export class Gossip {
   /** Pulls from a random one of these members, unless a pull is in flight. */
   pullFromAny(peers = this.#peers): void {
     if (this.#pull !== undefined) return;
-    const useful = this.linkedPeers(peers).filter(peer => !this.#catchUp.isExhausted(peer));
+    const useful = this.linkedPeers(peers).filter(peer => !this.#catchUp.isExhausted(peer) && !this.#isPostponed(peer));
     const peer = randomElement(this.#host.random, useful);
     if (peer !== undefined) this.pullFrom(peer);
   }
@@ -313,6 +312,9 @@ export class Gossip {
     if (pull?.id !== part.id || pull.from !== from || (part.index ?? pull.parts) !== pull.parts) return;
     pull.parts++;
     if (this.#isFromFuture(from, part)) return this.#endPull();
+    const sender = part.status?.sender;
+    if (sender !== undefined) this.#catchUp.senderSeen(from, sender.isComplete);
+    if (this.#isPostponed(from)) return this.#endPull();
     const needsMore = pull.delta.add(part, bytes);
     this.#catchUp.partArrived(from, part.isLast);
     pull.untilMs = this.#deadlineMs(from, part.nextBytes);
@@ -322,7 +324,6 @@ export class Gossip {
     if (needsMore) return this.#requestNextPart(pull);
     // Only now: a timeout discards the staged parts, so the next attempt needs the longer one throughout.
     if (part.isLast) this.#backoffsMs.delete(from);
-    const sender = part.status?.sender;
     if (sender !== undefined) this.#known.set(from, sender.summary);
     if (sender !== undefined && this.#keyspace.isComplete) {
       if (sender.isComplete) this.#markCaughtUp(from);
@@ -371,6 +372,16 @@ export class Gossip {
 
   #refuse(peer: Peer): void {
     this.#refusedUntilMs.set(peer, this.#host.clock.monotonicMs() + REFUSAL_MS);
+  }
+
+  #isRefused(peer: Peer): boolean {
+    return this.#host.clock.monotonicMs() < (this.#refusedUntilMs.get(peer) ?? 0);
+  }
+
+  #isPostponed(peer: Peer): boolean {
+    if (this.#keyspace.isComplete) return false;
+    const usable = this.#sources.filter(source => !this.#isRefused(source));
+    return this.#catchUp.isPostponed(peer, usable);
   }
 
   #send(to: Peer, message: MirrorMessage): boolean {

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { NO_STAMP } from '../../../src/clock/hybrid-clock.ts';
 import { deltaLimits } from '../../../src/keyspaces/mirror/delta-limits.ts';
 import { IncomingDelta } from '../../../src/keyspaces/mirror/incoming-delta.ts';
@@ -82,6 +82,10 @@ function beginTransfer(backlog: number): void {
 
 function isDelta({ from, to, bytes }: Envelope, sender: string, receiver: string): boolean {
   return from === sender && to === receiver && bytes[0] === MessageType.mirror && bytes[2] === DELTA;
+}
+
+function partOf({ from, bytes }: Envelope): DeltaPart {
+  return messagesOf(keyspaceOf(nodes, from)).decode(Buffer.from(bytes)).message as DeltaPart;
 }
 
 function restart(name: string): void {
@@ -581,8 +585,7 @@ describe('A flush whose node dies in the middle of a delta', () => {
     // Only the first part after the flush arrives.
     nodes.lost = envelope => {
       if (isCut || !isDelta(envelope, 'n1', 'n3')) return without('n1n2', 'n2n3', isCut ? 'n1n3' : '')(envelope);
-      const { status } = messagesOf(source).decode(Buffer.from(envelope.bytes)).message as DeltaPart;
-      isCut = status!.sender.summary.flushedUpTo > NO_STAMP;
+      isCut = partOf(envelope).status!.sender.summary.flushedUpTo > NO_STAMP;
       return false;
     };
     source.flush();
@@ -646,5 +649,51 @@ describe('A mirror replica that starts empty', () => {
     nodes.disconnect('n3');
     nodes.advance(60_000);
     expect(call('n3', 'GET old')).toMatch(/^-LOADING/);
+  });
+});
+
+describe('A mirror replica beside one that waits for a dead source', () => {
+  const ALL = ['n1n2', 'n1n3', 'n1n4', 'n2n3', 'n2n4', 'n3n4'];
+  const only = (...pairs: string[]): void => {
+    nodes.lost = without(...ALL.filter(pair => !pairs.includes(pair)));
+  };
+
+  /** n3 has merged a part of a backlog that only n1 has. */
+  beforeEach(() => {
+    nodes = new LinkedNodes({ keyspaces: [EVENTUAL, MIRROR], mirrorStagingBytes: STAGING_BYTES }, undefined, 4);
+    call('n2', 'SET old v');
+    // The change log no longer lists a stable write, so an empty node gets a scan, which includes the pages.
+    const written = keyspaceOf(nodes, 'n2').summary.greatest;
+    advanceUntil(() => keyspaceOf(nodes, 'n3').stableUpTo >= written);
+    only();
+    write('n1', KEYS);
+    nodes.areSlow = true;
+    only('n1n3');
+    advanceUntil(() => !isComplete('n3'));
+    only();
+  });
+
+  it('copies a complete member after it has started empty, although it asks the waiting one first', () => {
+    nodes.kill('n1');
+    restart('n4');
+    nodes.areSlow = false;
+    only('n3n4');
+    nodes.advance(3_000);
+    only(...ALL);
+    nodes.advance(10_000);
+    expect(call('n4', 'DBSIZE')).toBe(':1');
+  });
+
+  it('resumes its own catch-up from a complete member, although it asks the waiting one first', () => {
+    nodes.kill('n1');
+    write('n2', KEYS, 'other');
+    only('n2n4');
+    advanceUntil(() => !isComplete('n4'));
+    only('n3n4');
+    nodes.areSlow = false;
+    nodes.advance(3_000);
+    only(...ALL);
+    nodes.advance(10_000);
+    expect(call('n4', 'DBSIZE')).toBe(`:${KEYS + 1}`);
   });
 });
