@@ -229,11 +229,15 @@ export class Gossip {
     this.pullFrom(peer);
   }
 
-  /** The keys that an interrupted delta has covered. Any member can continue from there. */
+  /**
+   * The keys that an interrupted delta has covered. Any member can continue from there. A range also requests the pages
+   * of the member's own catch-up, so a replica with a gap always names one.
+   */
   #fetchedRange(source: Peer): readonly KeyRange[] | undefined {
-    const { progress } = this.#keyspace.state;
-    if (progress === undefined || !this.#host.supports(source, 'mirror-ranges')) return undefined;
+    const { progress, hasGap } = this.#keyspace.state;
+    if ((progress === undefined && !hasGap) || !this.#host.supports(source, 'mirror-ranges')) return undefined;
     const summary = this.#keyspace.summary.copy();
+    if (progress === undefined) return [{ from: FIRST_POSITION, to: FIRST_POSITION + 1, summary }];
     summary.join(progress.summary);
     return [{ from: FIRST_POSITION, to: progress.position, summary }];
   }

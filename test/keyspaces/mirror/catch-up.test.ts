@@ -696,4 +696,22 @@ describe('A mirror replica beside one that waits for a dead source', () => {
     nodes.advance(10_000);
     expect(call('n4', 'DBSIZE')).toBe(`:${KEYS + 1}`);
   });
+
+  it('gets further pages after it has copied the first ones', SLOW, () => {
+    only('n1n2');
+    advanceUntil(() => !isComplete('n2') && keysOn('n2') > keysOn('n3') + 20);
+    nodes.kill('n1');
+    only();
+    restart('n4');
+    nodes.areSlow = false;
+    // n4 learns that n2 is catching up too, but gets no pages from it.
+    nodes.lost = envelope =>
+      without('n2n3')(envelope) || (isDelta(envelope, 'n2', 'n4') && partOf(envelope).index !== 0);
+    advanceUntil(() => keysOn('n4') >= keysOn('n3') && keyspaceOf(nodes, 'n4').state.progress === undefined);
+    const fetched = keysOn('n2');
+    only(...ALL);
+    advanceUntil(() => call('n3', 'COTERIE NODE FORGET n1') === '+OK');
+    advanceUntil(() => isComplete('n4'));
+    expect(keysOn('n4')).toBe(fetched);
+  });
 });
