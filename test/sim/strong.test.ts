@@ -47,7 +47,7 @@ describe('a strong keyspace is linearizable', () => {
   });
 
   test.each([
-    { seed: 1, db: 3, faults: LOSING },
+    { seed: 2, db: 3, faults: LOSING },
     { seed: 1, db: 9, faults: { ...DURABLE_STRONG_FAULTS, 'power-cut': 10 } },
   ] as const)('over several databases, with MOVE and SWAPDB: $db', SLOW, options => {
     const { history, faults } = expectLinearizable({ ...options, databases: 3, flushes: true, durationMs: 8_000 });
