@@ -43,6 +43,8 @@ const machine = describeMachine();
 const program = await installCoterie();
 const coterie = coterieServer(program);
 const [port] = await freePorts(1);
+// Fills the compile cache.
+await (await startEmpty(coterie)).server.stop();
 for (const [, measure] of parts) process.stdout.write(`${await measure()}\n\n`);
 process.stdout.write(`\`${commandLine('bench -- footprint')}\`. ${machineLine(machine)}\n`);
 process.exit(0);
