@@ -5,7 +5,10 @@ await dispatch(
   'bench',
   {
     throughput: { file: 'bench/throughput.ts', summary: 'throughput against Redis (the default)' },
-    latency: { file: 'bench/latency.ts', summary: "one client's reads of a strong keyspace, on loopback and across zones" },
+    latency: {
+      file: 'bench/latency.ts',
+      summary: "one client's reads of a strong keyspace, on loopback and across zones",
+    },
     strong: { file: 'bench/strong.ts', summary: 'a strong keyspace on disk against etcd' },
     durable: { file: 'bench/durable.ts', summary: 'a strong keyspace on disk against Redis with WAIT' },
     tls: { file: 'bench/tls.ts', summary: 'the cost of TLS' },
