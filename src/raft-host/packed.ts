@@ -28,7 +28,7 @@ export function packEntry(entry: Entry): Packed {
   return isLarge(entry) ? packBefore(withDataLast(entry), entry.data) : { head: pack(entry) };
 }
 
-/** Raft sends a large command in a message of its own. */
+/** Raft sends a large command in a message of its own. The result pins a larger buffer, so it should not be kept. */
 export function packMessage(message: Message): Packed {
   if (message.type === 'append' && message.entries.length === 1) {
     const [entry] = message.entries;
@@ -37,7 +37,7 @@ export function packMessage(message: Message): Packed {
     const [command] = message.commands;
     if (isLarge(command!)) return packBefore(withLast(message, 'commands', [withDataLast(command)]), command.data);
   }
-  return { head: pack(message) };
+  return { head: packr.pack(message) };
 }
 
 function isLarge<T extends object>(value: T): value is T & { readonly data: Uint8Array } {

@@ -84,13 +84,14 @@ export class WalWriter {
   append(batch: FilledBlock): void {
     const { block, length } = batch;
     const bytes = RECORD_HEADER_BYTES + length;
-    const zeros = this.#end + bytes > this.#fileBytes ? ZEROS : ZEROS.subarray(0, 0);
+    // An empty last buffer would cost a system call of its own.
+    const zeros = this.#end + bytes > this.#fileBytes ? [ZEROS] : [];
     writeHeader(this.#header, this.#segment, this.#records, batch);
     let written = 0;
     // On a full disk the write is partial, and only the next call reports the error.
     while (written < bytes) {
       const rest = block.subarray(Math.max(0, written - RECORD_HEADER_BYTES), length);
-      written += writevSync(this.#file, [this.#header.subarray(written), rest, zeros], this.#end + written);
+      written += writevSync(this.#file, [this.#header.subarray(written), rest, ...zeros], this.#end + written);
     }
     this.#fileBytes = Math.max(this.#fileBytes, this.#end + written);
     this.#records++;
