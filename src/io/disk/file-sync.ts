@@ -54,7 +54,6 @@ export class FileSync {
   readonly #gone: (failure: DiskFailure) => void;
   readonly #syncInline: typeof syncFiles;
   #worker: Worker | undefined;
-  #isWorkerOnline = false;
   #tookMs = 0;
   #done: DiskDone = () => {};
 
@@ -74,9 +73,6 @@ export class FileSync {
   leavePool(): void {
     if (this.#worker !== undefined) return;
     this.#worker = new Worker(WORKER);
-    this.#worker.on('online', () => {
-      this.#isWorkerOnline = true;
-    });
     this.#worker.on('message', (result: SyncResult) => this.#finish(result));
     this.#worker.on('error', error => this.#gone({ ...failureOf(error, "run the log's thread"), kind: 'io' }));
   }
@@ -92,7 +88,7 @@ export class FileSync {
       return done(failure);
     }
     this.#done = done;
-    if (this.#isWorkerOnline) this.#worker!.postMessage(files);
+    if (this.#worker !== undefined) this.#worker.postMessage(files);
     else syncFilesInPool(files).then(result => this.#finish(result));
   }
 
