@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { StoredPages } from '../../../src/keyspaces/strong/storage/stored-pages.ts';
+import { DEFAULT_REPLICATION_LIMITS } from '../../../src/node/node-options.ts';
 import { linkAll, Nodes } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
@@ -165,4 +166,21 @@ it('The only voter serves reads while the pages of a large write wait for a full
   client.send('COPY list copy');
   nodes.advance(1_000);
   expect(new StrongClient(nodes, 'n1').call('LLEN copy')).toBe(':12000\r\n');
+});
+
+it('With a longer request-timeout, a write outlasts a longer stall of its voter', () => {
+  const nodes = new Nodes();
+  const replication = { ...DEFAULT_REPLICATION_LIMITS, requestTimeoutMs: 5_000 };
+  for (const name of NAMES) nodes.add(name, { keyspaces: [EVENTUAL, ON_DISK], replication });
+  linkAll(nodes);
+  nodes.advance(5_000);
+  const node = NAMES.find(name => name !== groupSeenBy(nodes, 'n1').leader)!;
+  const client = new StrongClient(nodes, node);
+  expect(client.call('INCR n')).toBe(':1\r\n');
+  nodes.drives.get(node)!.isFull = true;
+  client.send('INCR n');
+  nodes.advance(4_000);
+  nodes.drives.get(node)!.isFull = false;
+  nodes.advance(2_000);
+  expect(client.replies()).toBe(':2\r\n');
 });

@@ -27,7 +27,7 @@ export class RequestRouter implements BatchRunner {
     this.#group = group;
     this.#shard = shard;
     this.remote = new RemoteVoter(shard);
-    this.#monitor = new VoterMonitor(group, this.remote);
+    this.#monitor = new VoterMonitor(group, this.remote, shard.timeoutMs);
     this.#throttle = new WriteThrottle(() => group.leads && group.outgrowsSnapshots);
   }
 

@@ -1,10 +1,12 @@
-import type { Group } from '../group/group.ts';
+import { type Group, TICK_MS } from '../group/group.ts';
 import type { RemoteVoter } from './remote-voter.ts';
 
 /** Ticks without a response from the local voter before another voter is probed. An election may take this long. */
 const PROBE_AFTER_TICKS = 20;
 /** After an election, another voter may respond this many ticks before the local one. */
 const LEAD_TICKS = 5;
+/** The share of a request's timeout for which its voter may stall, before the queue moves on without its outcome. */
+const STALL_SHARE = 0.4;
 
 /**
  * Detects that the local voter has fallen behind, so that clients' requests can go to another one.
@@ -18,6 +20,7 @@ const LEAD_TICKS = 5;
 export class VoterMonitor {
   readonly #group: Group;
   readonly #remote: RemoteVoter;
+  readonly #maxStalledTicks: number;
   #isBehind = true;
   #isReadingHere = false;
   #isReadingElsewhere = false;
@@ -28,7 +31,8 @@ export class VoterMonitor {
   #applied: number | undefined;
   #ticksSinceApplied = 0;
 
-  constructor(group: Group, remote: RemoteVoter) {
+  constructor(group: Group, remote: RemoteVoter, timeoutMs: number) {
+    this.#maxStalledTicks = Math.max(PROBE_AFTER_TICKS, (STALL_SHARE * timeoutMs) / TICK_MS);
     this.#group = group;
     this.#remote = remote;
   }
@@ -55,7 +59,7 @@ export class VoterMonitor {
     if (!this.#isReadingHere) this.#readHere();
     this.#ticks++;
     if (this.#isBehind) {
-      if (this.#ticksSinceApplied >= PROBE_AFTER_TICKS) this.#group.failProposals();
+      if (this.#ticksSinceApplied >= this.#maxStalledTicks) this.#group.failProposals();
     } else if (this.#otherVoterRespondedAt === undefined) {
       if (this.#ticks >= PROBE_AFTER_TICKS && !this.#isReadingElsewhere) this.#readElsewhere();
     } else if (this.#ticks - this.#otherVoterRespondedAt >= LEAD_TICKS) {
