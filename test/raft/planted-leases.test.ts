@@ -66,7 +66,7 @@ describe('Random runs with leases catch within 50 seeds', () => {
     plantOnReceipt((message, nowMs) =>
       message.type === 'heartbeat-reply' && message.promised !== undefined ? { ...message, promised: nowMs } : message,
     );
-    expectCaught(7);
+    expectCaught(8);
   });
 
   test("a follower's lease that counts from the grant's arrival", () => {

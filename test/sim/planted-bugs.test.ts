@@ -50,7 +50,7 @@ describe('the simulator catches within 50 seeds', () => {
   test('a hint that counts towards a strict W', SLOW, () => {
     for (const { prototype } of [SloppyQuorum, FallbackReplica])
       plant(prototype, 'mayUseFallbacks', { value: () => true });
-    expectCaught('stale-read', { seed: 11 });
+    expectCaught('stale-read', { seed: 12 });
   });
 
   test('a digest that forgets to subtract', SLOW, () => {

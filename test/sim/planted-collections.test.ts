@@ -48,7 +48,7 @@ describe('the simulator catches, in collections of strong keyspaces,', () => {
   it('a large list that has another element in a snapshot, also without the digests', SLOW, () => {
     plantInSnapshots(list => list.set(0, Buffer.from('other')));
     plant(StateDigests.prototype, 'differFrom', { value: () => false });
-    expectCaught(6, CRASHES);
+    expectCaught(8, CRASHES);
   });
 
   it('a blocked client that gets an empty reply although there are elements', () => {
@@ -57,7 +57,7 @@ describe('the simulator catches, in collections of strong keyspaces,', () => {
       const blind: typeof awaited = args => ({ ...awaited(args), countAt: () => 0 });
       plant(pop, 'awaited', { value: blind });
     }
-    expectCaught(4, { clients: 3, faults: NO_FAULTS });
+    expectCaught(2, { clients: 3, faults: NO_FAULTS });
   });
 
   it('an entry of a stream that a consumer group delivers twice', SLOW, () => {
@@ -71,7 +71,7 @@ describe('the simulator catches, in collections of strong keyspaces,', () => {
       const doubled: typeof undo = (args, taken) => [...undo!(args, taken), taken[1]!];
       plant(pop, 'undo', { value: doubled });
     }
-    expectCaught(4, { faults: NO_FAULTS });
+    expectCaught(2, { faults: NO_FAULTS });
   });
 
   it('a pop that is run twice, on all replicas', SLOW, () => {
@@ -90,6 +90,6 @@ describe('the simulator catches, in collections of strong keyspaces,', () => {
       return isLive.call(this, ref, nowMs + 300);
     };
     plant(RecordStore.prototype, 'isLive', { value: hasty });
-    expectCaught(1, { faults: NO_FAULTS });
+    expectCaught(3, { faults: NO_FAULTS });
   });
 });

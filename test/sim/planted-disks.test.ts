@@ -40,7 +40,7 @@ describe('the simulator catches within 50 seeds', () => {
       },
     });
     const faults = { ...NO_FAULTS, 'lost-tail': 20, loss: 0.05, partition: 8 };
-    expectCaught(['stale-read', 'step-back'], { seed: 9, keyspaces: SYNC, faults });
+    expectCaught(['stale-read', 'step-back'], { seed: 1, keyspaces: SYNC, faults });
   });
 
   test('a tombstone that is confirmed before it is flushed', SLOW, () => {

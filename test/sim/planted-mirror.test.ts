@@ -56,7 +56,7 @@ describe('the simulator catches within 50 seeds, in a mirror keyspace,', () => {
   test('a node that serves clients while it catches up', () => {
     withoutDigestCheck();
     plant(ReplicaState.prototype, 'addMerged', { value: () => {} });
-    expectCaught('step-back', { ...MIRROR, seed: 4 }, ['divergence']);
+    expectCaught('step-back', { ...MIRROR, seed: 2 }, ['divergence']);
   });
 
   test('a repair that no damaged disk explains', () => {

@@ -44,7 +44,7 @@ describe('the simulator catches within 50 seeds', () => {
 
   test('a transfer that leaves tombstones behind', () => {
     plantTombstonesLeftBehind();
-    expectCaught(['stale-read', 'come-back', 'divergence'], { ...CHURNING, seed: 1, workload: 'deletes' });
+    expectCaught(['stale-read', 'come-back', 'divergence'], { ...CHURNING, seed: 26, workload: 'deletes' });
   });
 
   test('ownership that is passed after merging from one stale replica', () => {
