@@ -12,7 +12,7 @@ const BASE_PORT = Number(process.env['BASE_PORT'] ?? 7700);
 const NODES = 4;
 const OLD_LOG_VERSION = 3;
 /** On a busy machine hardly a write would be acknowledged within the default. */
-const FLAGS = ['--request-timeout', '5s'];
+const FLAGS = ['--request-timeout', '5s', '--session-timeout', '5s'];
 
 const busPortOf = (port: number): number => port + 10_000;
 export const httpPortOf = ({ port }: Pick<TestNode, 'port'>): number => port + NODES;
