@@ -3,7 +3,7 @@ import type { Clock } from '../ports/clock.ts';
 /** How long the leader's lease lasts from the heartbeat that renews it. */
 export const LEASE_MS = 600;
 
-/** Whoever waits for a lease to end waits this much longer. One member's clock may run up to 10 % faster than another's. */
+/** A member that waits out a lease waits this much longer. One member's clock may run up to 10 % faster than another's. */
 export const DRIFT_FACTOR = 1.1;
 
 /** A follower stops renewing its lease this long after its last read, so that writes need not wait for it. */
