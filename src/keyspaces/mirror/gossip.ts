@@ -7,7 +7,7 @@ import { FIRST_POSITION } from '../../store/operations/key-page.ts';
 import { stampOf } from '../../store/records/versions.ts';
 import { lostMembers, type Topology } from '../../topology/topology.ts';
 import type { EngineHost } from '../engine-host.ts';
-import { firstOperationId } from '../operation-id.ts';
+import { firstOperationId, isStaleOperationId } from '../operation-id.ts';
 import { CatchUp } from './catch-up.ts';
 import type { DeltaLimits } from './delta-limits.ts';
 import { IncomingDelta } from './incoming-delta.ts';
@@ -93,6 +93,8 @@ export class Gossip {
   /** The keys to fetch again in the next pull from a member. */
   readonly #repairs = new Map<Peer, readonly KeyRange[]>();
   readonly #answers = new Map<Peer, Answer>();
+  /** The id of each member's latest pull. */
+  readonly #answeredIds = new WeakMap<Peer, number>();
   /** The lowest `writeLimit` of the pull and the answers in progress. */
   #writeLimit = Number.POSITIVE_INFINITY;
   /** Each member's last known summary vector. */
@@ -277,7 +279,9 @@ export class Gossip {
   }
 
   #onPull(from: Peer, id: number, known: SummaryVector, ranges: readonly KeyRange[]): void {
-    if (this.#answers.get(from)?.delta.id === id) return;
+    // A pull is answered once. The receiver could not tell the parts of two answers apart, and would miss writes.
+    if (isStaleOperationId(id, this.#answeredIds.get(from))) return;
+    this.#answeredIds.set(from, id);
     this.#known.set(from, known);
     this.#answers.set(from, { delta: new OutgoingDelta(id, this.#keyspace, this.#limits, known, ranges), untilMs: 0 });
     this.#sendPart(from, id);

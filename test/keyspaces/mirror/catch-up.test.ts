@@ -14,7 +14,7 @@ import { Client, LinkedNodes } from '../../node/linked-nodes.ts';
 import { type Envelope, STORE } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { EVENTUAL, MIRROR } from '../leaderless/test-network.ts';
-import { asker, DELTA, databaseOf, keyspaceOf, without } from './mirror-nodes.ts';
+import { asker, DELTA, databaseOf, keyspaceOf, PULL, without } from './mirror-nodes.ts';
 
 /** Parts have 1 kB. */
 const STAGING_BYTES = 64_000;
@@ -115,6 +115,29 @@ describe('A mirror replica that lags a little', () => {
       return counts.add(keysOn('n2')).has(22);
     });
     expect([...counts]).toEqual([2, 22]);
+  });
+
+  it('misses no write if its pulls arrive again and out of order', () => {
+    start();
+    const pulls: Buffer[] = [];
+    const fetched: string[] = [];
+    nodes.areSlow = true;
+    nodes.lost = envelope => {
+      const { from, to, bytes } = envelope;
+      if (from + to === 'n3n1' && bytes[0] === MessageType.mirror && bytes[2] === PULL) pulls.push(bytes);
+      if (isDelta(envelope, 'n1', 'n3')) fetched.push(...partOf(envelope).changes.map(({ key }) => String(key)));
+      return without('n1n2', 'n2n3')(envelope);
+    };
+    write('n1', 1);
+    advanceUntil(() => keysOn('n3') === 3);
+    fetched.length = 0;
+    for (let i = 0; i < 20; i++) asker(nodes, 'n1')(`SET k${i} ${'a'.repeat(500)}`);
+    advanceUntil(() => fetched.length > 0);
+    asker(nodes, 'n1')(`SET ${fetched[0]} ${'b'.repeat(500)}`);
+    for (const pull of pulls) nodes.nodes.get('n1')!.receive('n3', pull);
+    advanceUntil(() => keysOn('n3') === 22);
+    nodes.advance(200);
+    expect(call('n3', `GET ${fetched[0]}`)).toContain('bbb');
   });
 
   it('gets what its sender has written meanwhile and no longer lists', () => {
