@@ -4,6 +4,8 @@ import { assertFree } from './ports.ts';
 
 export const HOST = '127.0.0.1';
 export const MAX_NODES = 100;
+/** An idle member takes about 5 % of a CPU. With much less, it misses probes and is declared dead. */
+export const NODES_PER_CPU = 20;
 /** A key has at most 15 replicas, and by default 3 in each region. */
 export const MAX_REGIONS = 5;
 export const NODES_PER_REGION = 3;
@@ -138,4 +140,11 @@ function rejectOverlaps(portRanges: readonly (readonly number[] | undefined)[]):
     2,
     `port ${duplicate} would be used twice; expected --port, --tls-port and --http-port further apart`,
   );
+}
+
+/** Undefined if the machine has enough CPUs for the nodes. */
+export function cpuWarning(nodes: number, cpus: number): string | undefined {
+  const needed = Math.ceil(nodes / NODES_PER_CPU);
+  if (needed <= cpus) return undefined;
+  return `${nodes} nodes need ${needed} CPUs and this machine has ${cpus}, so they may never become ready: use --nodes ${cpus * NODES_PER_CPU} or fewer`;
 }

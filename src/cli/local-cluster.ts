@@ -5,7 +5,7 @@ import type { Config } from '../config/config.ts';
 import { shellWord } from '../node/console/shell-commands.ts';
 import type { BusAddress } from '../ports/outbox.ts';
 import type { ChildNode, Exit } from './child-node.ts';
-import { HOST } from './cluster-plan.ts';
+import { cpuWarning, HOST } from './cluster-plan.ts';
 import { forEachLimited } from './concurrency-limit.ts';
 import { ReadinessPoller } from './readiness-poller.ts';
 import type { Shell } from './shell.ts';
@@ -63,6 +63,8 @@ export class LocalCluster {
     );
     // The terminal or pipe is closed, so the user is gone.
     process.stdout.on('error', () => this.#stop());
+    const warning = cpuWarning(this.#nodes.length, availableParallelism());
+    if (warning !== undefined) this.#print(warning);
     void this.#awaitReady();
     const exits: Promise<void>[] = [];
     await forEachLimited(this.#nodes, Math.max(MIN_STARTING, 2 * availableParallelism()), (node, index) => {

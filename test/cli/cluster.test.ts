@@ -1,9 +1,9 @@
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { tmpdir } from 'node:os';
+import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
-import { planNodes } from '../../src/cli/cluster-plan.ts';
+import { cpuWarning, MAX_NODES, NODES_PER_CPU, planNodes } from '../../src/cli/cluster-plan.ts';
 import { SLOW } from '../support/long.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
 import { CoterieProcess, coterie, freePorts, isFree } from './coterie-process.ts';
@@ -186,11 +186,19 @@ it('leaves no node behind when it is killed itself', SLOW, async () => {
   await gone(pids);
 });
 
-// `npm run test:large-cluster` runs it alone: a hundred processes would starve the nodes of other tests.
-it.runIf(process.env['LARGE_CLUSTER'])('starts and stops a hundred nodes', { timeout: 2_000_000 }, async () => {
-  // The kernel picks the ports of the 10,000 outgoing connections from 32,768 upwards.
-  const { cluster, pids } = await startAt(11_001, 100, [], {}, 1_800_000);
-  expect(pids).toHaveLength(100);
+it('warns of more nodes than the CPUs can run', () => {
+  expect(cpuWarning(40, 2)).toBeUndefined();
+  expect(cpuWarning(41, 2)).toBe(
+    '41 nodes need 3 CPUs and this machine has 2, so they may never become ready: use --nodes 40 or fewer',
+  );
+});
+
+// `npm run test:large-cluster` runs it alone: its processes would starve the nodes of other tests.
+it.runIf(process.env['LARGE_CLUSTER'])('starts and stops as many nodes as the CPUs can run', async () => {
+  const nodes = Math.min(MAX_NODES, NODES_PER_CPU * availableParallelism());
+  // The kernel picks the ports of up to 10,000 outgoing connections from 32,768 upwards.
+  const { cluster, pids } = await startAt(11_001, nodes, [], {}, 540_000);
+  expect(pids).toHaveLength(nodes);
   cluster.child.kill('SIGTERM');
   expect(await cluster.ended).toEqual({ status: 0, signal: null });
   await gone(pids);
