@@ -12,10 +12,11 @@ export class ByteWriter {
   /** Views by length, created when first needed: most messages are short and of few different lengths. */
   #views: (Buffer | undefined)[];
 
-  constructor(capacity = 4096) {
-    this.#bytes = Buffer.allocUnsafeSlow(capacity);
+  /** @param isShortLived takes the memory from Node's pool and caches no views, so that a writer is cheap to create. */
+  constructor(capacity = 4096, isShortLived = false) {
+    this.#bytes = isShortLived ? Buffer.allocUnsafe(capacity) : Buffer.allocUnsafeSlow(capacity);
     this.#view = new DataView(this.#bytes.buffer, this.#bytes.byteOffset, capacity);
-    this.#views = noViews();
+    this.#views = isShortLived ? [] : new Array<undefined>(MAX_VIEWED_BYTES).fill(undefined);
   }
 
   get length(): number {
@@ -110,7 +111,7 @@ export class ByteWriter {
   #replace(bytes: Buffer): void {
     this.#bytes = bytes;
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-    this.#views = noViews();
+    this.#views.fill(undefined);
   }
 }
 
@@ -123,7 +124,3 @@ const MAX_IDLE_BYTES = 4 << 20;
 
 /** Views of this length or more are not cached. */
 const MAX_VIEWED_BYTES = 256;
-
-function noViews(): undefined[] {
-  return new Array<undefined>(MAX_VIEWED_BYTES).fill(undefined);
-}

@@ -7,7 +7,7 @@ const MAX_COUNT = 0xffff;
 
 /** Builds a listpack as Redis 7.0 does, element by element. `packed-collections.ts` reads it. */
 export class ListpackBuilder {
-  readonly #elements = new RdbOutput(256);
+  readonly #elements = new RdbOutput();
   size = 0;
 
   get byteLength(): number {

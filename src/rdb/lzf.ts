@@ -50,6 +50,12 @@ function hashAt(input: Uint8Array, at: number): number {
   return ((three >>> 8) - three * 5) & 0xffff;
 }
 
+/** Clears the entries that the input can hit. For a short one, clearing all would take longer than compressing it. */
+function clearSeen(input: Uint8Array): void {
+  if (input.length > SEEN.length / 32) SEEN.fill(0);
+  else for (let at = 0; at + 2 < input.length; at++) SEEN[hashAt(input, at)] = 0;
+}
+
 /**
  * Compresses exactly as Redis does: the same hash and limits find the same matches, so the output is identical. A match
  * never starts at the first byte.
@@ -61,7 +67,7 @@ export function compress(input: Uint8Array): Buffer | undefined {
   if (limit <= 0) return undefined;
   const output = Buffer.allocUnsafe(limit + 1);
   const lastStart = input.length - 2;
-  SEEN.fill(0);
+  clearSeen(input);
   let literals = 0;
   let from = 0;
   /** The byte before the literals is their control byte. */

@@ -12,6 +12,11 @@ const MAX_COMPRESSED_BYTES = 2 << 20;
 
 /** Writes the numbers and strings that `RdbInput` reads, as Redis does with its default settings. */
 export class RdbOutput extends ByteWriter {
+  /** A save creates several for each key. */
+  constructor(capacity = 256) {
+    super(capacity, true);
+  }
+
   /** @param value up to 2^32, or a bigint of up to 64 bits. */
   count(value: number | bigint): void {
     if (value < 0x40) this.u8(Number(value));

@@ -116,14 +116,17 @@ export class TableOutput implements CollectionOutput {
   }
 }
 
+/** More than a length, or the header of a compressed string. */
+const MAX_HEADER_BYTES = 16;
+
 export function stringOf(bytes: Uint8Array): Uint8Array {
-  const output = new RdbOutput();
+  const output = new RdbOutput(MAX_HEADER_BYTES + bytes.length);
   output.string(bytes);
   return output.view();
 }
 
 export function countOf(count: number): Uint8Array {
-  const output = new RdbOutput(16);
+  const output = new RdbOutput(MAX_HEADER_BYTES);
   output.count(count);
   return output.view();
 }
