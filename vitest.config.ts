@@ -1,4 +1,5 @@
 import { existsSync, statfsSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { configDefaults, defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
@@ -12,6 +13,9 @@ const ALONE = 'test/disk/low-priority.test.ts';
 
 /** The files of a project share the workers' processes, and what these have loaded and compiled. */
 const SHARING = { isolate: false, restoreMocks: true } as const;
+
+/** Twice as many as CI has CPUs: tests of real nodes often wait. */
+const MAX_WORKERS = 4;
 
 /** Tests that need packages of their own, the history of the repository, or minutes. `npm run test:<name>` runs one of them. */
 const NAMED = ['programs', 'applications', 'clients', 'upgrade', 'migration'];
@@ -44,8 +48,7 @@ export default defineConfig({
     pool: 'forks',
     reporters: ['default', './test/support/missing-tools.ts'],
     tags: [{ name: 'slow', description: 'Skipped by npm test. See test/support/long.ts.' }],
-    // Twice as many as CI has CPUs: tests of real nodes often wait.
-    maxWorkers: 4,
+    maxWorkers: MAX_WORKERS,
     // Generous, for machines that are busy with something else as well.
     testTimeout: isLong ? 7_200_000 : 600_000,
     hookTimeout: 600_000,
@@ -79,6 +82,9 @@ export default defineConfig({
           name: 'shared',
           include: ['test/**/*.test.ts'],
           exclude: [...configDefaults.exclude, REAL, ...NAMED.map(testsOf)],
+          // These tests never wait, and each further worker loads and compiles all the code again.
+          maxWorkers: Math.min(MAX_WORKERS, availableParallelism()),
+          sequence: { groupOrder: 1 },
           ...SHARING,
         },
       },

@@ -20,7 +20,7 @@ describe.skipIf(!hasRedis72())('Real nodes under random clients and faults behav
     const layout = layoutOf(seed);
     it(`${describeLayout(layout)}, seed ${seed}: ${faults.join(', ')}`, {
       timeout: TIMEOUT_MS,
-      ...((layout.hasDisks || layout.nodes > 1) && SLOW),
+      ...SLOW,
     }, async () => {
       const possible = faults.filter(name => faultsFor(layout).includes(name));
       const tally = await runRound({ program: inject('program'), seed, faults: possible, steps });

@@ -112,14 +112,14 @@ it('serves the console on the client port + 1000, and prints its address', async
   expect(await consolePortOf(cluster)).toBe(port + 1000);
 });
 
-it('serves the console on a free port if its default port is taken', async () => {
+it('serves the console on a free port if its default port is taken', SLOW, async () => {
   const port = await freePorts(2);
   await occupy(port + 1000);
   const { cluster } = await startAt(port, 2);
   expect(await consolePortOf(cluster)).not.toBe(port + 1000);
 });
 
-it('has no console with --http-port none', async () => {
+it('has no console with --http-port none', SLOW, async () => {
   const { cluster } = await startCluster(1, ['--http-port', 'none']);
   expect(cluster.stdout).not.toMatch(/Console:|"http":/);
 });

@@ -74,6 +74,7 @@ it('on a pipe every line of the log is JSON, names the node, and the last one is
 
 it.skipIf(!mayMount)(
   'logging to a full disk resumes when space is free, and the last line is written before the exit',
+  SLOW,
   async () => {
     const directory = mkdtempSync(join(tmpdir(), 'start-'));
     const fileSystem = new SmallFileSystem(join(directory, 'small'), 1 << 20);
@@ -99,7 +100,7 @@ it.skipIf(!mayMount)(
   },
 );
 
-it('log-format: pretty writes human-readable lines, including the last one', async () => {
+it('log-format: pretty writes human-readable lines, including the last one', SLOW, async () => {
   const { node } = await start(['--log-format', 'pretty']);
   node.child.kill('SIGTERM');
   await node.ended;
@@ -107,7 +108,7 @@ it('log-format: pretty writes human-readable lines, including the last one', asy
   expect(node.stdout).toMatch(/INFO: stopped\n$/);
 });
 
-it('log-level: error omits lower levels', async () => {
+it('log-level: error omits lower levels', SLOW, async () => {
   const { node } = await start(['--log-level', 'error']);
   node.child.kill('SIGTERM');
   await node.ended;
@@ -139,7 +140,7 @@ it.runIf(process.platform === 'linux')(
   },
 );
 
-it('a closed log pipe does not keep the node from exiting', async () => {
+it('a closed log pipe does not keep the node from exiting', SLOW, async () => {
   const gone = await start();
   gone.node.child.stdout!.destroy();
   gone.node.child.kill('SIGTERM');

@@ -62,7 +62,7 @@ describe.runIf(hasRedis72())('Random commands', () => {
     expect(exchanges.filter(exchange => !areEquivalent(callOf(exchange)))).toEqual([]);
   });
 
-  it.each(PROTOCOLS)('in scripts get the replies of Redis 7.2 in RESP%s', async protocol => {
+  it.each(PROTOCOLS)('in scripts get the replies of Redis 7.2 in RESP%s', SLOW, async protocol => {
     for (let seed = 1; seed <= SCRIPT_SEEDS; seed++) {
       const { difference } = await compareScripts(comparison, seed, protocol);
       expect({ seed, difference }).toEqual({ seed, difference: undefined });

@@ -13,6 +13,7 @@ import { run, temporaryDir } from '../cli/server-process.ts';
 import { hasRedis, REDIS_CLI } from '../commands/redis-process.ts';
 import { RedisServer } from '../migration/redis-server.ts';
 import { fill } from '../migration/workload.ts';
+import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
@@ -84,7 +85,7 @@ describe.runIf(hasRedis())('An export', () => {
     expect(synced).toEqual([['dump.rdb']]);
   });
 
-  it('shows a strong keyspace at one point in time, while its keys change and are flushed', async () => {
+  it('shows a strong keyspace at one point in time, while its keys change and are flushed', SLOW, async () => {
     const write = `
       for i = 1, 400 do
         redis.call('SET', 'key ' .. i, ARGV[1] .. i .. ARGV[2])

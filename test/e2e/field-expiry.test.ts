@@ -104,7 +104,7 @@ describe('Hash fields that expire', () => {
       return redis;
     }
 
-    it('by DUMP and RESTORE', async () => {
+    it('by DUMP and RESTORE', SLOW, async () => {
       const redis = await startRedis('--sanitize-dump-payload', 'yes');
       await fill(client);
       for (const key of Object.keys(SIZES)) await redis.restore(key, 0, await client.dumpBuffer(key));

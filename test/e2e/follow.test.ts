@@ -252,7 +252,7 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
     expect([await target.function('LIST'), await target.ttl('list')]).toEqual([[], expect.closeTo(3_600, -3)]);
   });
 
-  it('keeps its keys if the source comes back without its data', async () => {
+  it('keeps its keys if the source comes back without its data', SLOW, async () => {
     await write('MSET a 1 b 2 c 3', 'SET lease 1 EX 3600');
     const importer = follow();
     await caughtUp(importer);
@@ -267,7 +267,7 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
   it.each([
     ['comes back empty', 'FLUSHALL', 'it has 0 keys, and the cluster 1201'],
     ['no longer accepts its user', 'ACL SETUSER replica off', 'WRONGPASS'],
-  ])('applies all that it has received if the source %s during the load', async (_, change, error) => {
+  ])('applies all that it has received if the source %s during the load', SLOW, async (_, change, error) => {
     // Without a disk, the source would hold back its writes until the next acknowledgement.
     await write('CONFIG SET repl-diskless-sync no', 'ACL LOG RESET');
     onTestFinished(() => write('CONFIG SET repl-diskless-sync yes', 'ACL SETUSER replica on'));
@@ -357,7 +357,7 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
     expect([await target.keys('*'), await target.ttl('k')]).toEqual([['k'], expect.closeTo(3_600, -3)]);
   });
 
-  it('does not claim the writes to other databases or evicted keys, and is not exported meanwhile', async () => {
+  it('does not claim the writes to other databases or evicted keys, and is not exported meanwhile', SLOW, async () => {
     await target.config('SET', 'maxmemory-policy', 'allkeys-lru');
     onTestFinished(async () => void (await target.config('SET', 'maxmemory-policy', 'noeviction')));
     await write('SELECT 6', 'SET early 1', 'SELECT 0');
@@ -403,7 +403,7 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
     expect(importer.stdout, importer.stderr).toContain('safe to switch');
   });
 
-  it('is not picked by a FAILOVER, which would block the writes of the source for good', async () => {
+  it('is not picked by a FAILOVER, which would block the writes of the source for good', SLOW, async () => {
     const importer = follow();
     await caughtUp(importer);
     onTestFinished(() => write('FAILOVER ABORT').catch(() => {}));

@@ -31,16 +31,20 @@ async function untilExecStarts(socket: Socket): Promise<void> {
 const increments = (count: number): string => 'INCR counter\r\n'.repeat(count);
 
 describe('a graceful shutdown', () => {
-  it('finishes the transaction of a client that has disconnected, and hands off its writes to a mirror', async () => {
-    const cluster = await start(3, '10m');
-    const socket = send(cluster, `SELECT 1\r\nMULTI\r\n${increments(300)}SELECT 2\r\nSET last write\r\nEXEC\r\n`);
-    await untilExecStarts(socket);
-    socket.resetAndDestroy();
-    await cluster.nodes[0]!.end('SIGTERM');
-    expect(await cluster.client(1, 1).get('counter')).toBe('300');
-    expect(await Promise.all([1, 2].map(index => cluster.client(index, 2).get('last')))).toContain('write');
-    expect(cluster.nodes[0]!.output).not.toContain('before the last writes are replicated');
-  });
+  it(
+    'finishes the transaction of a client that has disconnected, and hands off its writes to a mirror',
+    SLOW,
+    async () => {
+      const cluster = await start(3, '10m');
+      const socket = send(cluster, `SELECT 1\r\nMULTI\r\n${increments(300)}SELECT 2\r\nSET last write\r\nEXEC\r\n`);
+      await untilExecStarts(socket);
+      socket.resetAndDestroy();
+      await cluster.nodes[0]!.end('SIGTERM');
+      expect(await cluster.client(1, 1).get('counter')).toBe('300');
+      expect(await Promise.all([1, 2].map(index => cluster.client(index, 2).get('last')))).toContain('write');
+      expect(cluster.nodes[0]!.output).not.toContain('before the last writes are replicated');
+    },
+  );
 
   it('finishes the MSET of a client that has disconnected', SLOW, async () => {
     const cluster = await start(3, '10m');

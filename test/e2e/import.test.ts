@@ -185,6 +185,7 @@ describe.runIf(hasRedis())('coterie import', () => {
 
   it.each([0, 2])(
     'imports hashes, sets and sorted sets into database %i, and reports what needs database 3',
+    SLOW,
     async db => {
       const merging = cluster.client(0, db);
       const numbers = (count: number) => Array.from({ length: count }, (_, i) => i);

@@ -1,6 +1,6 @@
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { isLong } from '../support/long.ts';
+import { isLong, SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { forEachKey } from './for-each-key.ts';
 import { TestCluster } from './test-cluster.ts';
@@ -44,7 +44,7 @@ describe('keyspace 1 when nodes are lost one after another', () => {
     },
   );
 
-  it('a node that was rebuilt from empty keeps the cluster available when another is killed', async () => {
+  it('a node that was rebuilt from empty keeps the cluster available when another is killed', SLOW, async () => {
     await writeAll(cluster.client(0, 1), 'last');
     await cluster.nodes[1]!.end('SIGKILL');
     cluster.nodes[1]!.start();

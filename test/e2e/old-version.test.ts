@@ -66,38 +66,42 @@ it('a node opens the data directory of 0.1.0, and gains the keyspaces that were 
   for (const db of [0, 1, 2, 3]) expect(await cluster.client(0, db).hset('hash', 'field', 'value')).toBe(1);
 });
 
-it('a node opens the data directory of 0.2.0, which keeps its schema version until a collection, then a field, is written', async () => {
-  unpack('0.2.0');
-  const options = ['--data-dir', join(directory, 'data')];
-  const store = join(directory, 'data', 'store');
-  cluster = await TestCluster.start(1, options);
-  await expectStrings(cluster.client(0, 3));
-  expect(await cluster.client(0, 1).get('quorum')).toBe('yes');
-  expect(await cluster.client(0).get('eventual')).toBe('yes');
-  await cluster.client(0, 3).set('plain', STRINGS['plain']!);
-  // These write no field.
-  expect([await cluster.client(0).hgetall('hash'), await cluster.client(0).hdel('hash', 'field')]).toEqual([{}, 0]);
-  await cluster.client(0).del('hash');
-  await cluster.client(0).save();
-  await cluster.stop();
-  expect(await schemaOf(store)).toBe(2);
+it(
+  'a node opens the data directory of 0.2.0, which keeps its schema version until a collection, then a field, is written',
+  SLOW,
+  async () => {
+    unpack('0.2.0');
+    const options = ['--data-dir', join(directory, 'data')];
+    const store = join(directory, 'data', 'store');
+    cluster = await TestCluster.start(1, options);
+    await expectStrings(cluster.client(0, 3));
+    expect(await cluster.client(0, 1).get('quorum')).toBe('yes');
+    expect(await cluster.client(0).get('eventual')).toBe('yes');
+    await cluster.client(0, 3).set('plain', STRINGS['plain']!);
+    // These write no field.
+    expect([await cluster.client(0).hgetall('hash'), await cluster.client(0).hdel('hash', 'field')]).toEqual([{}, 0]);
+    await cluster.client(0).del('hash');
+    await cluster.client(0).save();
+    await cluster.stop();
+    expect(await schemaOf(store)).toBe(2);
 
-  cluster = await TestCluster.start(1, options);
-  await cluster.client(0, 3).rpush('list', 'a', 'b');
-  // Until then only the log has it, which is replayed after a restart.
-  await cluster.client(0).save();
-  await cluster.stop();
-  expect(await schemaOf(store)).toBe(3);
-  cluster = await TestCluster.start(1, options);
-  expect(await cluster.client(0, 3).lrange('list', 0, -1)).toEqual(['a', 'b']);
-  await cluster.client(0, 3).del('list');
-  await expectStrings(cluster.client(0, 3));
+    cluster = await TestCluster.start(1, options);
+    await cluster.client(0, 3).rpush('list', 'a', 'b');
+    // Until then only the log has it, which is replayed after a restart.
+    await cluster.client(0).save();
+    await cluster.stop();
+    expect(await schemaOf(store)).toBe(3);
+    cluster = await TestCluster.start(1, options);
+    expect(await cluster.client(0, 3).lrange('list', 0, -1)).toEqual(['a', 'b']);
+    await cluster.client(0, 3).del('list');
+    await expectStrings(cluster.client(0, 3));
 
-  await cluster.client(0).hset('hash', 'field', 'value');
-  const backup = (await cluster.client(0).call('COTERIE', 'BACKUP', 'fields')) as string;
-  await cluster.stop();
-  expect([await schemaOf(store), await schemaOf(backup)]).toEqual([4, 4]);
-});
+    await cluster.client(0).hset('hash', 'field', 'value');
+    const backup = (await cluster.client(0).call('COTERIE', 'BACKUP', 'fields')) as string;
+    await cluster.stop();
+    expect([await schemaOf(store), await schemaOf(backup)]).toEqual([4, 4]);
+  },
+);
 
 it.each([
   ['0.1.0', 1, 'quorum'],
@@ -156,30 +160,40 @@ describe('of version 0.3.0', () => {
     );
   }
 
-  it('a data directory opens whole after a crash, and damaged stream entries have an error for their fields', async () => {
-    unpack('0.3.0');
-    const options = ['--data-dir', join(directory, 'data')];
-    cluster = await TestCluster.start(1, options);
-    await expectKeys(cluster);
-    const client = cluster.client(0, 3);
-    expect(await client.script('EXISTS', createHash('sha1').update(SCRIPT).digest('hex'))).toEqual([1]);
-    const damaged = (id: number) => [
-      `${id}-0`,
-      expect.objectContaining({ message: expect.stringContaining('is damaged') }),
-    ];
-    expect(await client.xrange('damaged', '-', '+')).toEqual([entry(1), damaged(2), damaged(3), damaged(4), entry(5)]);
-    expect(await client.xdel('damaged', '2-0', '3-0', '4-0')).toBe(3);
-    expect(cluster.nodes[0]!.output).not.toMatch(/"level":"(?:warn|error|fatal)"/);
-    await cluster.stop();
+  it(
+    'a data directory opens whole after a crash, and damaged stream entries have an error for their fields',
+    SLOW,
+    async () => {
+      unpack('0.3.0');
+      const options = ['--data-dir', join(directory, 'data')];
+      cluster = await TestCluster.start(1, options);
+      await expectKeys(cluster);
+      const client = cluster.client(0, 3);
+      expect(await client.script('EXISTS', createHash('sha1').update(SCRIPT).digest('hex'))).toEqual([1]);
+      const damaged = (id: number) => [
+        `${id}-0`,
+        expect.objectContaining({ message: expect.stringContaining('is damaged') }),
+      ];
+      expect(await client.xrange('damaged', '-', '+')).toEqual([
+        entry(1),
+        damaged(2),
+        damaged(3),
+        damaged(4),
+        entry(5),
+      ]);
+      expect(await client.xdel('damaged', '2-0', '3-0', '4-0')).toBe(3);
+      expect(cluster.nodes[0]!.output).not.toMatch(/"level":"(?:warn|error|fatal)"/);
+      await cluster.stop();
 
-    // The log now has entries of both versions.
-    cluster = await TestCluster.start(1, options);
-    await expectKeys(cluster);
-    expect(await cluster.client(0, 3).xrange('damaged', '-', '+')).toEqual([entry(1), entry(5)]);
-    const ann = cluster.client(0);
-    expect([await ann.auth('ann', 'secret'), await ann.get('string')]).toEqual(['OK', 'value']);
-    await expect(ann.get('counter')).rejects.toThrow('NOPERM');
-  });
+      // The log now has entries of both versions.
+      cluster = await TestCluster.start(1, options);
+      await expectKeys(cluster);
+      expect(await cluster.client(0, 3).xrange('damaged', '-', '+')).toEqual([entry(1), entry(5)]);
+      const ann = cluster.client(0);
+      expect([await ann.auth('ann', 'secret'), await ann.get('string')]).toEqual(['OK', 'value']);
+      await expect(ann.get('counter')).rejects.toThrow('NOPERM');
+    },
+  );
 
   it('a backup is restored except for its damaged stream entries, which are reported', SLOW, async () => {
     unpack('0.3.0');

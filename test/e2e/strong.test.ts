@@ -77,7 +77,12 @@ class RecordingClient {
   }
 }
 
-describe.for(['confirmed', 'local'])('a strong keyspace on three nodes with disks and %s reads', reads => {
+describe('a strong keyspace on three nodes with disks', () => {
+  describe('and confirmed reads', () => testStrongKeyspace('confirmed'));
+  describe('and local reads', SLOW, () => testStrongKeyspace('local'));
+});
+
+function testStrongKeyspace(reads: string): void {
   let directory: string;
   let cluster: TestCluster;
   const history: ClientOperation[] = [];
@@ -207,7 +212,7 @@ describe.for(['confirmed', 'local'])('a strong keyspace on three nodes with disk
     const endMs = performance.now() + ms;
     return until('time has passed', () => performance.now() >= endMs);
   }
-});
+}
 
 function isError(reply: ClientOperation['reply']): boolean {
   return typeof reply === 'object' && reply !== null && 'error' in reply;

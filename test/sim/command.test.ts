@@ -147,7 +147,7 @@ describe('coterie simulate', () => {
     expect(err).toContain('n1 starts');
   });
 
-  test('runs the highest possible seed', async () => {
+  test('runs the highest possible seed', SLOW, async () => {
     const last = String(Number.MAX_SAFE_INTEGER);
     const { status, out } = await run('--minutes', '0.05', '--faults', 'none', '--seed', last, '--json');
     expect(status).toBe(0);

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { FieldWorkload } from '../../src/sim/fields/field-workload.ts';
 import { DEFAULT_SIMULATION } from '../../src/sim/index.ts';
 import { VirtualWorld } from '../../src/sim/world/virtual-world.ts';
+import { SLOW } from '../support/long.ts';
 import { partitionedFields } from './field-runs.ts';
 import { expectSound } from './seeds.ts';
 
@@ -14,6 +15,6 @@ test('the records of collections can be listed while a process has not joined th
   expect(workload.keys).toEqual(keys);
 });
 
-test('a run is not idle because its last flush has left no fields', () => {
+test('a run is not idle because its last flush has left no fields', SLOW, () => {
   expect(expectSound(176, partitionedFields(2)).writesSeenInStores).toBeGreaterThan(0);
 });

@@ -51,7 +51,7 @@ describe('the simulator catches, in collections of strong keyspaces,', () => {
     expectCaught(8, CRASHES);
   });
 
-  it('a blocked client that gets an empty reply although there are elements', () => {
+  it('a blocked client that gets an empty reply although there are elements', SLOW, () => {
     for (const pop of [BLPOP, BRPOP]) {
       const { awaited } = pop;
       const blind: typeof awaited = args => ({ ...awaited(args), countAt: () => 0 });

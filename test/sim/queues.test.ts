@@ -25,13 +25,9 @@ describe('blocked clients, bulk data and expiry times in a strong keyspace', () 
     expect(Math.min(...Object.values(counts))).toBeGreaterThan(0);
   }
 
-  it.each<[string, Partial<QueueSimulationOptions>]>([['while leaders crash', { seed: 2, db: 9, faults: CRASHES }]])(
-    'are correct %s',
-    expectCorrect,
-  );
-
   it.each<[string, Partial<QueueSimulationOptions>]>([
     ['without faults', { seed: 1, faults: NO_FAULTS }],
+    ['while leaders crash', { seed: 2, db: 9, faults: CRASHES }],
     ['while disks fill up', { seed: 1, db: 9, faults: { ...NO_FAULTS, 'full-disk': 10 } }],
     ['in memory, with all faults', { seed: 3, faults: DEFAULT_STRONG_FAULTS }],
     ['on five nodes with disks and all faults', { seed: 8, nodes: 5, db: 9, faults: DURABLE_STRONG_FAULTS }],

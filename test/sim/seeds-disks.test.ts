@@ -12,7 +12,7 @@ function expectSeedsSound(seeds: number, keyspaces: readonly number[], faults: F
 }
 
 describe('five nodes with disks keep every guarantee', () => {
-  test('when what is acknowledged is on disk, and the power is cut', () => {
+  test('when what is acknowledged is on disk, and the power is cut', SLOW, () => {
     expectSeedsSound(3, [6, 8], parseFaults('disk', onDiskOf([6, 8])) as FaultRates);
   });
 

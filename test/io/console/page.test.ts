@@ -157,7 +157,7 @@ describe.runIf(CHROMIUM)('The console in a browser', () => {
     expect(await scrollsSideways(page)).toBe(false);
   });
 
-  it('is light or dark as the system is, with readable contrast in both', async () => {
+  it('is light or dark as the system is, with readable contrast in both', SLOW, async () => {
     const page = await open();
     for (const colorScheme of ['light', 'dark'] as const) {
       await page.emulateMedia({ colorScheme });

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { SimulatedClient } from '../../../src/sim/simulated-client.ts';
 import { SimulatedCluster } from '../../../src/sim/simulated-cluster.ts';
+import { SLOW } from '../../support/long.ts';
 
 const ROUND_TRIP_MS = 200;
 const KEYS = Array.from({ length: 12 }, (_, i) => `k${i}`);
@@ -80,7 +81,7 @@ describe('a cluster with two regions', () => {
     expect(reader.call('GET', 'k')).toBeNull();
   });
 
-  it('waits for the other region at quorum, without an error or a resend', () => {
+  it('waits for the other region at quorum, without an error or a resend', SLOW, () => {
     const regions = new TwoRegions(8);
     const client = regions.client('n1', 1, 'quorum');
     const resends = (): string[] =>
