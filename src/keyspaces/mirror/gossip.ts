@@ -1,4 +1,4 @@
-import { NO_STAMP } from '../../clock/hybrid-clock.ts';
+import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
 import type { Digest } from '../../digest/contribution.ts';
 import { randomElement } from '../../lib/random.ts';
 import { transferMs } from '../../lib/transfer-ms.ts';
@@ -11,7 +11,7 @@ import { firstOperationId, isStaleOperationId } from '../operation-id.ts';
 import { CatchUp } from './catch-up.ts';
 import type { DeltaLimits } from './delta-limits.ts';
 import { IncomingDelta } from './incoming-delta.ts';
-import type { DeltaPart, KeyRange, MirrorMessage, MirrorMessages } from './messages.ts';
+import { type DeltaPart, declinedPull, type KeyRange, type MirrorMessage, type MirrorMessages } from './messages.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import { OutgoingDelta } from './outgoing-delta.ts';
 import type { SummaryVector } from './summary-vector.ts';
@@ -152,6 +152,14 @@ export class Gossip {
     return EXCHANGE_ROUND_TRIPS * maxRoundTripMs(this.#peers);
   }
 
+  /**
+   * Tombstones up to this timestamp may be collected. A pull that began before a deletion was stable may still bring an
+   * older record of its key.
+   */
+  get collectableUpTo(): Stamp {
+    return (this.#pull?.delta ?? this.#keyspace).stableUpTo;
+  }
+
   get hasReachablePeer(): boolean {
     return this.linkedPeers().length > 0;
   }
@@ -186,7 +194,9 @@ export class Gossip {
       case 'greeting': {
         this.#keyspace.markStable(message.stableUpTo);
         const [low, high] = this.#digestFor(from);
-        if (low !== message.digest[0] || high !== message.digest[1]) return this.pullFrom(from);
+        // Only complete members greet, and a node that started empty needs the delta of one, even an empty delta.
+        const startedEmpty = this.#keyspace.state.coverage === 'partial';
+        if (startedEmpty || low !== message.digest[0] || high !== message.digest[1]) return this.pullFrom(from);
         this.#known.set(from, this.#keyspace.summary.copy());
         return this.#markCaughtUp(from);
       }
@@ -302,7 +312,7 @@ export class Gossip {
 
   /** A node before 0.5.0 takes a status only in the last part, and nothing from a node that is catching up. */
   #oldPartOf(delta: OutgoingDelta): DeltaPart {
-    if (!this.#keyspace.isComplete) return { id: delta.id, changes: [], nextBytes: 0, isLast: true, status: undefined };
+    if (!this.#keyspace.isComplete) return declinedPull(delta.id);
     const part = delta.makePart();
     return { ...part, index: undefined, status: part.isLast ? part.status : undefined };
   }

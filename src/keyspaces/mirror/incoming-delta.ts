@@ -16,6 +16,8 @@ const CHANGE_BYTES = 400;
  * Nothing is ever undone, so a delta may be abandoned at any point.
  */
 export class IncomingDelta {
+  /** `MirrorKeyspace.stableUpTo` when the delta was requested. */
+  readonly stableUpTo: Stamp;
   readonly #keyspace: MirrorKeyspace;
   readonly #maxStagedBytes: number;
   readonly #isRepair: boolean;
@@ -28,6 +30,7 @@ export class IncomingDelta {
 
   /** @param isRepair whether this node may lack records that its summary vector covers. */
   constructor(keyspace: MirrorKeyspace, maxStagedBytes: number, isRepair: boolean) {
+    this.stableUpTo = keyspace.stableUpTo;
     this.#keyspace = keyspace;
     this.#maxStagedBytes = maxStagedBytes;
     this.#isRepair = isRepair;

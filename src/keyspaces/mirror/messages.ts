@@ -60,6 +60,10 @@ export interface DeltaPart {
   readonly status: DeltaStatus | undefined;
 }
 
+export function declinedPull(id: number): DeltaPart {
+  return { id, changes: [], nextBytes: 0, isLast: true, status: undefined };
+}
+
 const summary: Field<SummaryVector> = {
   write({ out, records }, { base, flushedUpTo, entries }) {
     out.f64(base);

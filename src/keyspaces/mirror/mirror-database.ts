@@ -157,7 +157,7 @@ export class MirrorDatabase implements KeyedDatabase {
     this.digestCheck.tick();
     this.#stability.tick();
     this.#comparison.tick(this.#peers);
-    this.#tombstones.tick();
+    this.#tombstones.tick(this.gossip.collectableUpTo);
     this.maintenance.tick();
     this.eviction.tick();
     this.#advanceWaiting();

@@ -1,4 +1,3 @@
-import { MalformedMessageError } from '../../lib/byte-reader.ts';
 import type { Peer } from '../../peers/peer.ts';
 import type { VoterCandidate } from '../../raft-host/voters.ts';
 import { MessageType } from '../../wire/message-type.ts';
@@ -8,7 +7,7 @@ import type { EngineHost } from '../engine-host.ts';
 import type { EngineGauges, ReplicationLag } from '../engine-stats.ts';
 import type { EngineStorage, StoragePorts } from '../engine-storage.ts';
 import type { KeyspacePolicy } from '../policy.ts';
-import { MirrorMessages } from './messages.ts';
+import { declinedPull, MirrorMessages } from './messages.ts';
 import { MirrorDatabase, type MirrorOptions } from './mirror-database.ts';
 import { MirrorStorage } from './mirror-storage.ts';
 
@@ -37,8 +36,10 @@ export class MirrorEngine implements Engine, EngineMembership, ReplicaRepair {
   receive(from: Peer, bytes: Buffer): void {
     const { db, message } = this.#messages.decode(bytes);
     const database = this.databases.get(db);
-    if (database === undefined) throw new MalformedMessageError(`This node has no mirror keyspace ${db}`);
-    database.receive(from, message, bytes.length);
+    if (database !== undefined) return database.receive(from, message, bytes.length);
+    // A rolling restart is adding the keyspace, and the peer waits for an answer from every member.
+    if (message.kind === 'pull' || message.kind === 'pullRanges')
+      this.#host.send(from, this.#messages.encode(db, { kind: 'delta', ...declinedPull(message.id) }));
   }
 
   linkDown(peer: Peer): void {

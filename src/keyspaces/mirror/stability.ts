@@ -10,6 +10,11 @@ import { SummaryVector } from './summary-vector.ts';
 const INTERVAL_MS = 5_000;
 /** The interval while a cache needs the memory of its tombstones. */
 const URGENT_INTERVAL_MS = 500;
+/**
+ * The first member runs the surveys, but needs links to all others. After this long without progress, the second one
+ * tries too, after twice as long the third, and so on.
+ */
+const TAKEOVER_MS = 30_000;
 /** The timeout of a survey. */
 const TIMEOUT_MS = 4_000;
 /**
@@ -49,6 +54,8 @@ export class Stability {
   readonly #polls: Polls<SurveyResponse>;
   #peers: readonly Peer[];
   #nextMs = 0;
+  /** The stable timestamp, and since when this node has needed a higher one. */
+  #stall: { readonly at: Stamp; readonly sinceMs: number } | undefined;
   #awaited: Stamp = 0;
   #settledUpTo: Stamp = 0;
   /** The last survey, until this node has all writes that it reported. */
@@ -89,7 +96,9 @@ export class Stability {
     this.#raiseBase();
     if (nowMs < this.#nextMs || this.#polls.size > 0) return;
     this.#nextMs = nowMs + (this.#keyspace.evictor.needsCollection ? URGENT_INTERVAL_MS : INTERVAL_MS);
-    if (this.#isNeeded && this.#isFirst) this.#begin();
+    const { stableUpTo } = this.#keyspace;
+    if (!this.#isNeeded || this.#stall?.at !== stableUpTo) this.#stall = { at: stableUpTo, sinceMs: nowMs };
+    if (this.#isNeeded && nowMs - this.#stall.sinceMs >= this.#rank * TAKEOVER_MS) this.#begin();
   }
 
   onSurvey(from: Peer, id: number): void {
@@ -107,9 +116,10 @@ export class Stability {
     return summary.entries.size > 0 || stableUpTo < Math.max(summary.base, this.#awaited);
   }
 
-  /** Whether this node is the first reachable member, which runs the surveys. */
-  get #isFirst(): boolean {
-    return this.#peers.find(({ isSelf, reachable }) => isSelf || reachable)?.isSelf === true;
+  /** This node's index among the members; infinite once it has left. */
+  get #rank(): number {
+    const index = this.#peers.findIndex(({ isSelf }) => isSelf);
+    return index < 0 ? Number.POSITIVE_INFINITY : index;
   }
 
   #begin(): void {

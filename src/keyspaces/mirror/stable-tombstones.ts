@@ -36,8 +36,9 @@ export class StableTombstones {
     this.#clock = clock;
   }
 
-  tick(): void {
-    const { store, stableUpTo, durability } = this.#keyspace;
+  /** @param stableUpTo `Gossip.collectableUpTo`. */
+  tick(stableUpTo: Stamp): void {
+    const { store, durability } = this.#keyspace;
     const nowMs = this.#clock.monotonicMs();
     if (this.#slot < 0) {
       const isDue = stableUpTo > this.#passedUpTo || nowMs >= this.#nextPassMs;
@@ -50,12 +51,12 @@ export class StableTombstones {
     // Each removal needs a disk write.
     if (durability.refusal !== undefined) return;
     const budget = this.#keyspace.evictor.needsCollection ? URGENT_RECORDS_PER_TICK : RECORDS_PER_TICK;
-    for (let left = budget; left > 0 && this.#slot >= 0; ) left -= this.#removeSome(left);
+    for (let left = budget; left > 0 && this.#slot >= 0; ) left -= this.#removeSome(left, stableUpTo);
   }
 
   /** @returns the number of records examined, at least 1. */
-  #removeSome(limit: number): number {
-    const { store, stableUpTo } = this.#keyspace;
+  #removeSome(limit: number, stableUpTo: Stamp): number {
+    const { store } = this.#keyspace;
     const wallMs = this.#clock.wallMs();
     const stable: { readonly hash: number; readonly key: Buffer }[] = [];
     let visited = 1;

@@ -140,6 +140,24 @@ describe('A mirror replica that lags a little', () => {
     expect(call('n3', `GET ${fetched[0]}`)).toContain('bbb');
   });
 
+  it('keeps a tombstone that becomes stable while an older record of its key is staged', () => {
+    const key = '{3560}session';
+    expect(slotOf(Buffer.from(key))).toBe(0);
+    start();
+    call('n1', `SET ${key} alice EX 3600`);
+    nodes.advance(1_000);
+    nodes.lost = without('n1n3', 'n2n3');
+    call('n3', `DEL ${key}`);
+    call('n1', `EXPIRE ${key} 7200`);
+    beginTransfer(30);
+    advanceUntil(() => keyspaceOf(nodes, 'n1').store.tombstoneCount === 1);
+    const { greatest } = keyspaceOf(nodes, 'n1').summary;
+    for (const name of ['n1', 'n3']) keyspaceOf(nodes, name).markStable(greatest);
+    advanceUntil(() => keysOn('n3') >= 32);
+    expect(call('n3', `GET ${key}`)).toBe('$-1');
+    advanceUntil(() => keyspaceOf(nodes, 'n3').store.tombstoneCount === 0);
+  });
+
   it('gets what its sender has written meanwhile and no longer lists', () => {
     start();
     nodes.areSlow = true;
@@ -665,6 +683,27 @@ describe('A mirror cache that is catching up', () => {
 });
 
 describe('A mirror replica that starts empty', () => {
+  it('does not wait for members on which the keyspace is not configured yet', () => {
+    nodes = new LinkedNodes({ keyspaces: [EVENTUAL] });
+    nodes.kill('n3');
+    for (const node of nodes.nodes.values()) node.linkDown('n3');
+    nodes.add('n3', { keyspaces: [EVENTUAL, MIRROR] });
+    nodes.connect('n3');
+    nodes.advance(3_000);
+    expect(call('n3', 'SET k v')).toBe('+OK');
+    expect(nodes.logged.filter(line => line.includes('malformed'))).toEqual([]);
+  });
+
+  it('asks a member again once that is complete, even if nothing was ever written', () => {
+    startEmpty();
+    nodes.lost = without('n1n2', 'n1n3');
+    for (const name of ['n2', 'n3']) restart(name);
+    nodes.advance(3_000);
+    expect(['n2', 'n3'].map(isComplete)).toEqual([false, false]);
+    nodes.lost = without('n1n3');
+    advanceUntil(() => isComplete('n3'));
+  });
+
   it('does not call itself complete when it is cut off before its first page', SLOW, () => {
     start();
     nodes.lost = without('n1n3', 'n2n3');

@@ -197,6 +197,13 @@ describe('A mirror keyspace of three nodes', () => {
     for (const ask of asks) expect(ask('INFO')).toMatch(/name=mirror,.*tombstones=0,/);
   });
 
+  it('removes tombstones while the first member cannot reach another', SLOW, () => {
+    nodes.lost = without('n1n3');
+    asks[1]!('SET k v', 'DEL k');
+    nodes.advance(90_000);
+    for (const ask of asks) expect(ask('INFO')).toMatch(/name=mirror,.*tombstones=0,/);
+  });
+
   it('gives its keys to a node that comes back without memory, which returns LOADING until then', () => {
     asks[0]!('SET k v');
     nodes.advance(500);
