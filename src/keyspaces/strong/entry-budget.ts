@@ -9,6 +9,9 @@ const MAX_ELEMENTS = 250_000;
 /** Most reads of a large collection return a small part of it, so an entry has room for at least eight of them. */
 const MAX_COLLECTION_BYTES = MAX_BYTES / 8;
 
+/** Reads outside the log cannot pause, so a batch of them gets only this share of an entry's time. */
+const LOCAL_SHARE = 0.1;
+
 const RETURN_WHOLE_VALUES: ReadonlySet<string> = new Set([
   'get',
   'mget',
@@ -29,9 +32,15 @@ const RETURN_WHOLE_VALUES: ReadonlySet<string> = new Set([
 export class EntryBudget {
   /** The fraction that has been used. */
   #used = 0;
+  readonly #limit: number;
+
+  /** @param isLocal whether the batch runs outside the log. */
+  constructor(isLocal: boolean) {
+    this.#limit = isLocal ? LOCAL_SHARE : 1;
+  }
 
   get isSpent(): boolean {
-    return this.#used >= 1;
+    return this.#used >= this.#limit;
   }
 
   /** @param share as `Execution.share`. */
@@ -39,7 +48,7 @@ export class EntryBudget {
     this.#used += share;
   }
 
-  chargeWrite(replyBytes: number, visitedElements: number): void {
+  chargeWork(replyBytes: number, visitedElements: number): void {
     this.#used += replyBytes / MAX_BYTES + visitedElements / MAX_ELEMENTS;
   }
 

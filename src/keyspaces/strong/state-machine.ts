@@ -156,7 +156,7 @@ export class StateMachine {
     const { reply, execution, executor, selection } = runner;
     execution.beginBatch(version);
     const ends: number[] = [];
-    const budget = new EntryBudget();
+    const budget = new EntryBudget(mode.isLocal);
     const chargesCommands = version >= LIMITS_VERSION && !mode.isLocal && requests.length > 1;
     const shared = this.#shared;
     // Indexes, because V8 allocates an iterator for each `for…of` in a generator.
@@ -197,7 +197,8 @@ export class StateMachine {
           // As in Redis, a script's SELECT ends with the script.
           if (isScript) selection.select(selected);
           if (chargesCommands && (isScript || (!request.isRead && command?.isWrite !== false)))
-            budget.chargeWrite(reply.byteLength - replyStart, isScript ? 0 : shared.work.visited - visited);
+            budget.chargeWork(reply.byteLength - replyStart, isScript ? 0 : shared.work.visited - visited);
+          else if (mode.isLocal) budget.chargeWork(0, shared.work.visited - visited);
           while (runner.freeOverdue()) if (runner.mustPause) yield* runner.runToEnd();
           if (!this.#isUndecided) continue;
           if (shared.version !== changesBefore || command?.isPublication) this.#admitRest();

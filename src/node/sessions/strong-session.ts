@@ -80,8 +80,11 @@ export class StrongSession implements StrongTransactions {
   /** Requests in flight. */
   #reads = 0;
   #writes = 0;
+  /** Whether the reads in flight may be stale. The two kinds have separate queues, so they do not overlap. */
+  #mayBeStale = false;
   /** Requests that wait for earlier ones. */
   readonly #held = new Fifo<SessionRequest>();
+  #isRunningHeld = false;
   #watched: Watched | undefined;
   /** As `CommandRenames.text`. */
   readonly #renames: string | undefined;
@@ -266,7 +269,8 @@ export class StrongSession implements StrongTransactions {
       selection,
       source: this.#source,
       isAfterWrite: false,
-      mayBeStale: this.#connection.isReadOnly,
+      // A read that is older than the WATCH before it would let the transaction overwrite a change.
+      mayBeStale: this.#connection.isReadOnly && !this.isWatching && guard === undefined,
       mayGrow,
       complete,
       database,
@@ -277,18 +281,27 @@ export class StrongSession implements StrongTransactions {
   }
 
   #runHeld(): void {
-    for (let held = this.#held.peek(); held !== undefined && !this.#mustWait(held); held = this.#held.peek()) {
-      this.#held.drop();
-      this.#run(held);
+    // A rejected request completes synchronously, and thousands in a row would overflow the stack.
+    if (this.#isRunningHeld) return;
+    this.#isRunningHeld = true;
+    try {
+      for (let held = this.#held.peek(); held !== undefined && !this.#mustWait(held); held = this.#held.peek()) {
+        this.#held.drop();
+        this.#run(held);
+      }
+    } finally {
+      this.#isRunningHeld = false;
     }
   }
 
-  #mustWait({ isRead, guard }: SessionRequest): boolean {
-    return guard !== undefined ? this.hasInFlight : !isRead && this.#reads > 0;
+  #mustWait({ isRead, mayBeStale, guard }: SessionRequest): boolean {
+    if (guard !== undefined) return this.hasInFlight;
+    return this.#reads > 0 && (!isRead || mayBeStale !== this.#mayBeStale);
   }
 
   #run(request: SessionRequest): void {
     request.isAfterWrite = this.#writes > 0;
+    this.#mayBeStale = request.mayBeStale === true;
     this.#count(request, 1);
     if (request.guard?.hasFailed) request.complete(UNGUARDED);
     else this.#runner.submit(request.database, request);

@@ -37,6 +37,7 @@ import {
   versionOf,
 } from '../requests/batch.ts';
 import { errorReply } from '../requests/internal-request.ts';
+import type { StaleReader } from '../requests/stale-reads.ts';
 import { SnapshotInstaller } from '../snapshot/install-snapshot.ts';
 import { OutgoingSnapshots } from '../snapshot/outgoing-snapshots.ts';
 import { StateDigests } from '../state-digests.ts';
@@ -98,7 +99,7 @@ export interface GroupPorts extends MemberPorts {
  * disk stores only the snapshot's position. A follower that needs a snapshot gets a copy-on-write one
  * (`SnapshotEncoder`).
  */
-export class Group extends RaftMember<BatchResult> {
+export class Group extends RaftMember<BatchResult> implements StaleReader {
   protected readonly replicatesInParallel = true;
   readonly #actor: string;
   readonly #ports: GroupPorts;
@@ -317,9 +318,9 @@ export class Group extends RaftMember<BatchResult> {
     const leastMs = this.#timeOfLocalRead(requests);
     if (leastMs === undefined)
       return this.whenUpToDate(isUpToDate =>
-        isUpToDate ? this.#readNow(requests, 0, done) : done({ status: 'not-applied' }),
+        isUpToDate ? this.#readNow(requests, undefined, done) : done({ status: 'not-applied' }),
       );
-    if (this.#readNow(requests, leastMs, done)) this.localReads += requests.length;
+    this.#readNow(requests, leastMs, done);
     return true;
   }
 
@@ -340,38 +341,47 @@ export class Group extends RaftMember<BatchResult> {
     return this.#applier.isReadable && !this.hasDiscardedKeys;
   }
 
-  /** Reads the dataset. @returns false if the requests have to go through the log instead. */
-  #readNow(requests: readonly Request[], leastMs: number, done: BatchDone): boolean {
+  /**
+   * Reads the dataset, or proposes the requests if they have to go through the log.
+   *
+   * @param leastMs as `#timeOfLocalRead`.
+   */
+  #readNow(requests: readonly Request[], leastMs: number | undefined, done: BatchDone): void {
     const version = this.commandVersion;
-    const nowMs = version === FIRST_VERSION ? this.#ports.clock.wallMs() : Math.max(leastMs, this.clock.readMs());
+    const nowMs = version === FIRST_VERSION ? this.#ports.clock.wallMs() : Math.max(leastMs ?? 0, this.clock.readMs());
     const joining = this.#machine.read(requests, { nowMs, expiresKeys: false }, version);
-    if (joining !== undefined) runInSlices(joining, this.#ports.later, replies => this.#hasRead(replies, done));
-    else if (!this.propose(requests, done)) done({ status: 'not-applied' });
-    return joining !== undefined;
+    if (joining === undefined) {
+      if (!this.propose(requests, done)) done({ status: 'not-applied' });
+      return;
+    }
+    runInSlices(joining, this.#ports.later, replies => {
+      if (leastMs !== undefined) this.#countLocal(replies);
+      // A node without a voter learns from the leader's polls that its replies may take a while.
+      this.allowTimeFor(replies.reduce((bytes, { length }) => bytes + length, 0));
+      done({ status: 'applied', replies });
+    });
   }
 
-  /**
-   * `READONLY`: reads whatever this voter has applied, even without a leader.
-   *
-   * @returns false if its keys are incomplete, being changed or frozen by a full disk, or the request needs the log.
-   */
-  readStale(request: Request, done: (reply: Buffer) => void): boolean {
-    if (!this.canServe || !this.#hasReadableKeys || this.lastApplied === 0) return false;
-    const joining = this.#machine.read(
-      [request],
-      { nowMs: this.clock.readMs(), expiresKeys: true },
-      this.commandVersion,
-    );
+  get canReadStale(): boolean {
+    // The only voter is never stale, so after a restart it first applies its log.
+    const leastIndex = Math.max(1, this.isOnlyVoter ? this.#lastRestored : 0);
+    return this.canServe && this.#hasReadableKeys && this.lastApplied >= leastIndex;
+  }
+
+  readStale(requests: readonly Request[], done: (replies: readonly Buffer[]) => void): boolean {
+    const local = { nowMs: this.clock.readMs(), expiresKeys: true };
+    const joining = this.#machine.read(requests, local, this.commandVersion);
     if (joining === undefined) return false;
-    this.localReads++;
-    runInSlices(joining, this.#ports.later, ([reply]) => done(reply!));
+    runInSlices(joining, this.#ports.later, replies => {
+      this.#countLocal(replies);
+      done(replies);
+    });
     return true;
   }
 
-  #hasRead(replies: readonly Buffer[], done: BatchDone): void {
-    // A node without a voter learns from the leader's polls that its replies may take a while.
-    this.allowTimeFor(replies.reduce((bytes, { length }) => bytes + length, 0));
-    done({ status: 'applied', replies });
+  /** An empty reply means that its request has not run yet. */
+  #countLocal(replies: readonly Buffer[]): void {
+    for (const { length } of replies) if (length > 0) this.localReads++;
   }
 
   /**

@@ -1,11 +1,14 @@
+import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import { argumentsIn, bytesOf, extraMsFor, type RequestSource, type StrongRequest } from '../../strong-request.ts';
 import type { BatchDone, BatchOutcome } from './batch.ts';
 import { FairQueue, type Queued } from './fair-queue.ts';
 import { errorReply } from './internal-request.ts';
+import { NEEDS_LEADER, readStale, type StaleReader, StaleSource } from './stale-reads.ts';
 
 /** Runs batches of requests on a member of the group, local or remote. */
 export interface BatchRunner {
+  readonly localVoter: StaleReader;
   /**
    * Runs requests through the log.
    *
@@ -15,8 +18,6 @@ export interface BatchRunner {
   write(requests: readonly StrongRequest[], done: BatchDone): boolean;
   /** Like `write`, for read-only requests. */
   read(requests: readonly StrongRequest[], done: BatchDone): boolean;
-  /** Runs a read that may miss the latest writes, and completes it. @returns false if it needs `read` after all. */
-  readStale(request: StrongRequest): boolean;
   /** The write has timed out. Cancels it if that is still possible. */
   withdraw(done: BatchDone): void;
   /** Whether the voters are making progress with a long entry. */
@@ -83,6 +84,7 @@ class Lane {
   #expected = 0;
   /** Whether the last batch could not run. Nothing is tried until the next `retry`. */
   #isStalled = false;
+  #willRetry = false;
   /** Whether a batch has been applied since the last `expire`. */
   #hasProgressed = false;
   /** The last time that this lane or the voters were seen to make progress. */
@@ -98,18 +100,18 @@ class Lane {
 
   put(waiting: Waiting): void {
     this.#waiting.put(waiting);
-    this.#startSoon();
+    this.startSoon();
   }
 
   /** @param seen the queue's length at the end of the previous iteration. */
-  #startSoon(seen = 0, quietIterations = 0): void {
+  startSoon(seen = 0, quietIterations = 0): void {
     if (this.#willStart) return;
     this.#willStart = true;
     this.#soon(() => {
       this.#willStart = false;
       const { length } = this.#waiting;
       const quiet = length > seen ? 0 : quietIterations + 1;
-      if (this.#expectsMore && quiet < QUIET_ITERATIONS) this.#startSoon(length, quiet);
+      if (this.#expectsMore && quiet < QUIET_ITERATIONS) this.startSoon(length, quiet);
       else this.#start();
     });
   }
@@ -118,7 +120,17 @@ class Lane {
     return this.#waiting.length > 0 && this.#waiting.length < this.#expected;
   }
 
+  #retrySoon(): void {
+    this.#willRetry = true;
+    this.#soon(() => {
+      this.#willRetry = false;
+      this.retry();
+    });
+  }
+
   retry(): void {
+    // Otherwise each tick would start another chain of retries, and an iteration would run ever more batches.
+    if (this.#willRetry) return;
     this.#isStalled = false;
     this.#start();
   }
@@ -167,8 +179,8 @@ class Lane {
     if (rest.length > 0) this.#notApplied(rest);
     for (let i = 0; i < batch.length; i++) if (replies[i]!.length > 0) respond(batch[i]!, replies[i]!);
     // The rest waits for the next event-loop iteration, so that this node can do other work.
-    if (rest.length > 0 && ran > 0) this.#soon(() => this.retry());
-    if (this.#expectsMore) this.#startSoon();
+    if (rest.length > 0 && ran > 0) this.#retrySoon();
+    if (this.#expectsMore) this.startSoon();
     else this.#start();
   }
 
@@ -218,6 +230,9 @@ export class CommandQueue {
   readonly #timeoutMs: number;
   readonly #writes: Lane;
   readonly #reads: Lane;
+  /** `READONLY` reads, which must not wait for those that need a leader. */
+  readonly #staleReads: Lane;
+  readonly #staleSources = new WeakMap<RequestSource, StaleSource>();
 
   constructor(runner: BatchRunner, clock: Clock, timeoutMs: number, soon: (action: () => void) => void) {
     this.#runner = runner;
@@ -233,11 +248,37 @@ export class CommandQueue {
       () => {},
       soon,
     );
+    this.#staleReads = new Lane(
+      (requests, done) => readStale(runner.localVoter, requests, done),
+      () => {},
+      soon,
+    );
   }
 
   submit(request: StrongRequest): void {
-    const lane = request.isRead && !request.isAfterWrite ? this.#reads : this.#writes;
-    if (lane === this.#reads && request.mayBeStale && this.#runner.readStale(request)) return;
+    if (!request.isRead || request.isAfterWrite) this.#put(this.#writes, request);
+    else if (request.mayBeStale) this.#putStale(request);
+    else this.#put(this.#reads, request);
+  }
+
+  #putStale(request: StrongRequest): void {
+    const client = request.source ?? INTERNAL;
+    const source = getOrCreate(this.#staleSources, client, () => new StaleSource(client));
+    const complete = (reply: Buffer): void =>
+      reply === NEEDS_LEADER ? this.#divert(request, source) : request.complete(reply);
+    this.#put(this.#staleReads, { ...request, source, complete });
+  }
+
+  #divert(request: StrongRequest, source: StaleSource): void {
+    source.diverted++;
+    const complete = (reply: Buffer): void => {
+      request.complete(reply);
+      if (--source.diverted === 0) this.#staleReads.startSoon();
+    };
+    this.#put(this.#reads, { ...request, complete });
+  }
+
+  #put(lane: Lane, request: StrongRequest): void {
     const bytes = bytesOf(request);
     const extraMs = extraMsFor(bytes, argumentsIn(request));
     lane.put({ request, source: request.source ?? INTERNAL, bytes, sinceMs: this.#clock.monotonicMs(), extraMs });
@@ -250,10 +291,12 @@ export class CommandQueue {
     this.#writes.expire(nowMs, this.#timeoutMs, isBusy, this.#writeError);
     this.#writes.retry();
     this.#reads.retry();
+    this.#staleReads.retry();
   }
 
   /** Fails all requests now, as if they had timed out. */
   abort(): void {
+    this.#staleReads.abort(this.#readError);
     this.#reads.abort(this.#readError);
     this.#writes.abort(this.#writeError);
   }

@@ -1,7 +1,7 @@
 import { nodeOfActor } from '../../../clock/actors.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import type { Message } from '../../../raft/messages.ts';
-import { bytesOf, type Request, type StrongRequest } from '../../strong-request.ts';
+import { bytesOf, type Request } from '../../strong-request.ts';
 import type { Group } from '../group/group.ts';
 import type { ForwardedBatch } from '../messages.ts';
 import { WriteThrottle } from '../storage/write-throttle.ts';
@@ -9,6 +9,7 @@ import type { BatchDone } from './batch.ts';
 import type { BatchRunner } from './command-queue.ts';
 import { RemoteVoter } from './remote-voter.ts';
 import type { ShardContext } from './shard-context.ts';
+import type { StaleReader } from './stale-reads.ts';
 import { VoterMonitor } from './voter-monitor.ts';
 
 /** Routes requests to the local voter, or to another one if there is none or it cannot serve. */
@@ -40,8 +41,8 @@ export class RequestRouter implements BatchRunner {
     return this.canRunHere ? this.#group.read(requests, done) : this.remote.run(true, requests, done);
   }
 
-  readStale(request: StrongRequest): boolean {
-    return this.#group.readStale(request, reply => request.complete(reply));
+  get localVoter(): StaleReader {
+    return this.#group;
   }
 
   withdraw(done: BatchDone): void {

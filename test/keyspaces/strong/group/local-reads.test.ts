@@ -4,7 +4,9 @@ import { PendingWrites } from '../../../../src/keyspaces/strong/group/pending-wr
 import { decodeStrong } from '../../../../src/keyspaces/strong/messages.ts';
 import type { Message } from '../../../../src/raft/messages.ts';
 import { MessageType } from '../../../../src/wire/message-type.ts';
+import { ALONE } from '../../../node/nodes-with-disks.ts';
 import { type Envelope, Nodes } from '../../../node/test-nodes.ts';
+import { SLOW } from '../../../support/long.ts';
 import { plant } from '../../../support/plant.ts';
 import { EVENTUAL } from '../../leaderless/test-network.ts';
 import { groupSeenBy, ON_DISK, STRONG, StrongClient, threeStrong, votersSeenBy } from '../strong-nodes.ts';
@@ -81,7 +83,7 @@ describe('With reads: local', () => {
     expect([leader, follower, other].map(voter => atOnce(voter, 'GET k'))).toEqual([V, V, V]);
     expect(timeToWrite(nodes, other)).toBe(0);
     expect([leader, follower].map(voter => atOnce(voter, 'GET n'))).toEqual(['$1\r\n1\r\n', '$1\r\n1\r\n']);
-    expect(groupSeenBy(nodes, follower.name).localReads).toBe(2);
+    expect(groupSeenBy(nodes, follower.name).localReads!).toBe(2);
   });
 
   it.each([
@@ -260,14 +262,98 @@ describe('After READONLY', () => {
     expect(follower.client.call('GET k')).toBe('+OK\r\n$1\r\nw\r\n');
   });
 
-  it('a transaction that has watched a stale key is aborted', () => {
+  it('the reads after WATCH are not stale', () => {
     const { nodes, leader, follower } = cluster(STRONG);
-    follower.client.call('READONLY');
+    for (const command of ['READONLY', 'WATCH k']) follower.client.call(command);
     hideCommits(nodes, follower);
     leader.client.call('SET k w');
-    expect(atOnce(follower, 'WATCH k') + atOnce(follower, 'GET k')).toBe(`+OK\r\n${V}`);
+    expect(atOnce(follower, 'GET k')).toBe('');
     nodes.lost = () => false;
-    for (const command of ['MULTI', 'SET k x']) follower.client.call(command);
-    expect(follower.client.call('EXEC')).toBe('*-1\r\n');
+    expect(follower.client.call('UNWATCH')).toBe('$1\r\nw\r\n+OK\r\n');
   });
+
+  it('the only voter reads its last acknowledged write after a crash', () => {
+    const nodes = new Nodes();
+    const start = (): unknown => nodes.add('n1', { ...ALONE, keyspaces: [EVENTUAL, ON_DISK] });
+    start();
+    nodes.advance(2_000);
+    const writer = { name: 'n1', client: new StrongClient(nodes, 'n1') };
+    for (let i = 0; i < 2; i++) timeToWrite(nodes, writer);
+    nodes.kill('n1');
+    start();
+    while (nodes.nodes.get('n1')!.cluster === undefined) nodes.advance(20);
+    const reader = new StrongClient(nodes, 'n1');
+    reader.send('READONLY');
+    expect(reader.call('GET n')).toBe('+OK\r\n$1\r\n2\r\n');
+  });
+
+  describe('a pipeline', () => {
+    const LENGTH = 90;
+
+    /** How many reads of the pipeline have run. The client reads no reply. */
+    function readsOf(nodes: Nodes, { name, client }: Voter, command: string | readonly string[]): () => number {
+      const before = groupSeenBy(nodes, name).localReads!;
+      nodes.defersSoon = true;
+      for (let i = 0; i < LENGTH; i++) client.send(command);
+      return () => groupSeenBy(nodes, name).localReads! - before;
+    }
+
+    it('of large values pauses until its client reads', SLOW, () => {
+      const { nodes, leader } = cluster(STRONG);
+      for (const command of ['SETRANGE large 5000000 x', 'READONLY']) leader.client.call(command);
+      const reads = readsOf(nodes, leader, 'GET large');
+      nodes.advance(200);
+      const first = reads();
+      expect(first).toBeLessThan(LENGTH / 3);
+      leader.client.session.output.takeSegments();
+      nodes.advance(200);
+      expect(reads()).toBeGreaterThan(first);
+    });
+
+    it('pauses after a read that needs a leader', () => {
+      const { nodes, leader, follower } = cluster(STRONG);
+      leader.client.call(['RPUSH', 'long', ...Array<string>(12_000).fill('e')]);
+      follower.client.call('READONLY');
+      nodes.lost = ({ to }) => to === follower.name;
+      nodes.defersSoon = true;
+      follower.client.send('LRANGE long 0 -1');
+      const reads = readsOf(nodes, follower, 'GET k');
+      nodes.advance(100);
+      expect(reads()).toBe(0);
+      nodes.lost = () => false;
+      nodes.advance(400);
+      expect(reads()).toBe(LENGTH);
+    });
+
+    it.for([
+      ['EVAL_RO', 'for i = 1, 200000 do end', '0'],
+      ['SINTERCARD', '2', 'a', 'b'],
+    ])('of %s runs one short batch in each event-loop iteration', SLOW, read => {
+      const { nodes, leader } = cluster(STRONG);
+      const members = Array.from({ length: 3_000 }, (_, i) => `m${i}`);
+      for (const command of [['SADD', 'a', ...members], 'COPY a b', read, 'READONLY']) leader.client.call(command);
+      nodes.areSlow = true;
+      const reads = readsOf(nodes, leader, read);
+      nodes.settle();
+      const batch = reads();
+      expect(batch).toBeLessThan(LENGTH / 4);
+      nodes.advance(3 * 20);
+      expect(reads()).toBe(4 * batch);
+      nodes.advance(2_000);
+      expect(reads()).toBe(LENGTH);
+    });
+  });
+});
+
+it('Thousands of writes that wait for a read and are then rejected get their errors', () => {
+  const nodes = new Nodes();
+  const keyspaces = [EVENTUAL, { ...STRONG, maxMemoryBytes: 1 }];
+  nodes.add('n1', { ...ALONE, maxPendingReplies: 20_000, keyspaces });
+  nodes.advance(2_000);
+  nodes.defersSoon = true;
+  const client = new StrongClient(nodes, 'n1');
+  client.send('GET k');
+  for (let i = 0; i < 10_000; i++) client.send('SET k v');
+  nodes.advance(200);
+  expect(client.replies().match(/-OOM/g)).toHaveLength(10_000);
 });

@@ -20,7 +20,7 @@ class Driven {
         return true;
       },
       read: () => false,
-      readStale: () => false,
+      localVoter: { canReadStale: false, readStale: () => false },
       withdraw: () => {},
       isBusy: false,
       unavailableReason: () => 'no leader',
