@@ -42,6 +42,10 @@ const OUTPUT_HIGH_WATER_BYTES = 1024 * 1024;
 const MAX_ARGUMENTS_PER_ITERATION = 10_000;
 const MAX_BYTES_PER_ITERATION = 2 * 1024 * 1024;
 
+/** Those limits assume cheap commands. Thousands of CRDT updates take far longer, so a pipeline is also timed. */
+const MAX_RUN_MS = 20;
+const COMMANDS_PER_CLOCK_READING = 512;
+
 export interface ClientSocketHost {
   /** Schedules one call of `flush` at the end of this event-loop iteration. Not called again until then. */
   flushLater(client: ClientSocketPump): void;
@@ -224,8 +228,14 @@ export class ClientSocketPump {
   /** @returns whether all commands read so far have run. */
   #runCommands(): boolean {
     const { connection } = this.#session;
-    while (!connection.isClosing) {
+    let untilMs: number | undefined;
+    for (let count = 1; !connection.isClosing; count++) {
       if (this.#isPaused || this.#outputIsFull()) return false;
+      if (count % COMMANDS_PER_CLOCK_READING === 0) {
+        const nowMs = performance.now();
+        untilMs ??= nowMs + MAX_RUN_MS;
+        if (nowMs > untilMs) this.#unitsRun = MAX_CLIENT_UNITS_PER_ITERATION;
+      }
       if (this.#isOverBudget()) {
         this.wake();
         return false;

@@ -98,6 +98,17 @@ it('a long pipeline runs over many event-loop iterations, and other clients are 
   await read;
 });
 
+it('a pipeline of slow commands yields earlier than one of cheap commands', async () => {
+  const { test, socket } = await connected();
+  const execute = vi.spyOn(test.session, 'execute').mockReturnValue(true);
+  // Each command takes 0.1 ms.
+  vi.spyOn(performance, 'now').mockImplementation(() => execute.mock.calls.length / 10);
+  socket.emit('data', Buffer.from('PING\r\n'.repeat(5_000)));
+  vi.mocked(performance.now).mockRestore();
+  expect(execute.mock.calls.length).toBeLessThanOrEqual(1_024);
+  await vi.waitUntil(() => execute.mock.calls.length === 5_000, { timeout: DEADLINE_MS });
+});
+
 it('a command with more keys than one event-loop iteration handles completes over several iterations', async () => {
   const { client, test } = await connected();
   test.run = (_keyspace, _operation, sink) => sink.complete(READ_NOTHING);
