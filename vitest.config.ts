@@ -14,8 +14,8 @@ const ALONE = 'test/disk/low-priority.test.ts';
 /** The files of a project share the workers' processes, and what these have loaded and compiled. */
 const SHARING = { isolate: false, restoreMocks: true } as const;
 
-/** Twice as many as CI has CPUs: tests of real nodes often wait. */
-const MAX_WORKERS = 4;
+/** Twice as many as CI has CPUs, because tests of real nodes often wait. The clusters of a long run keep a CPU busy. */
+const MAX_WORKERS = isLong ? availableParallelism() : 4;
 
 /** Tests that need packages of their own, the history of the repository, or minutes. `npm run test:<name>` runs one of them. */
 const NAMED = ['programs', 'applications', 'clients', 'upgrade', 'migration'];
