@@ -4,7 +4,7 @@ import { argumentsIn, bytesOf, extraMsFor, type RequestSource, type StrongReques
 import type { BatchDone, BatchOutcome } from './batch.ts';
 import { FairQueue, type Queued } from './fair-queue.ts';
 import { errorReply } from './internal-request.ts';
-import { NEEDS_LEADER, readStale, type StaleReader, StaleSource } from './stale-reads.ts';
+import { type Diversion, readStale, type StaleReader, StaleSource } from './stale-reads.ts';
 
 /** Runs batches of requests on a member of the group, local or remote. */
 export interface BatchRunner {
@@ -233,6 +233,10 @@ export class CommandQueue {
   /** `READONLY` reads, which must not wait for those that need a leader. */
   readonly #staleReads: Lane;
   readonly #staleSources = new WeakMap<RequestSource, StaleSource>();
+  readonly #diversion: Diversion = {
+    read: request => this.#put(this.#reads, request),
+    resume: () => this.#staleReads.startSoon(),
+  };
 
   constructor(runner: BatchRunner, clock: Clock, timeoutMs: number, soon: (action: () => void) => void) {
     this.#runner = runner;
@@ -263,19 +267,8 @@ export class CommandQueue {
 
   #putStale(request: StrongRequest): void {
     const client = request.source ?? INTERNAL;
-    const source = getOrCreate(this.#staleSources, client, () => new StaleSource(client));
-    const complete = (reply: Buffer): void =>
-      reply === NEEDS_LEADER ? this.#divert(request, source) : request.complete(reply);
-    this.#put(this.#staleReads, { ...request, source, complete });
-  }
-
-  #divert(request: StrongRequest, source: StaleSource): void {
-    source.diverted++;
-    const complete = (reply: Buffer): void => {
-      request.complete(reply);
-      if (--source.diverted === 0) this.#staleReads.startSoon();
-    };
-    this.#put(this.#reads, { ...request, complete });
+    const source = getOrCreate(this.#staleSources, client, () => new StaleSource(client, this.#diversion));
+    this.#put(this.#staleReads, source.wrap(request));
   }
 
   #put(lane: Lane, request: StrongRequest): void {

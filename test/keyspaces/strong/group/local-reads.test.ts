@@ -310,6 +310,17 @@ describe('After READONLY', () => {
       expect(reads()).toBeGreaterThan(first);
     });
 
+    it('of reads that need a leader waits for one timeout without it', SLOW, () => {
+      const { nodes, leader, follower } = cluster(STRONG);
+      leader.client.call(['RPUSH', 'long', ...Array<string>(12_000).fill('e')]);
+      follower.client.call('READONLY');
+      nodes.lost = envelope => envelope.to === follower.name && envelope.bytes[0] === MessageType.strong;
+      for (let i = 0; i < 5; i++) follower.client.send('LRANGE long 0 -1');
+      let replies = '';
+      for (; replies === ''; replies = follower.client.replies()) nodes.advance(20);
+      expect(replies + follower.client.call('GET k')).toMatch(/^(-UNAVAILABLE .*\r\n){5}\$1/);
+    });
+
     it('pauses after a read that needs a leader', () => {
       const { nodes, leader, follower } = cluster(STRONG);
       leader.client.call(['RPUSH', 'long', ...Array<string>(12_000).fill('e')]);
