@@ -239,11 +239,12 @@ export function afterFlush(actors: Actors, record: StoredRecord, flushedUpTo: St
   const keepsBase = hasBase || (base === undefined && (expired === undefined || isLater(expired)));
   if (totals.length === counter.totals.length && keepsBase) return record;
   const isDeleted = hasDeletedBase(record) && isLater(expired);
-  const dots = [...totals, base, isDeleted ? undefined : expired];
+  // A deletion or expiry that has removed only flushed writes leaves no trace, as on a replica where nothing else
+  // survives. Otherwise it would discard the TTL of a counter that such a replica starts.
+  const isSpent = !hasBase && totals.every(({ replacedStamp }) => replacedStamp === NO_STAMP);
+  const dots = [...totals, base, isDeleted || isSpent ? undefined : expired];
   const [dot] = dots.filter(isLater).sort((a, b) => compareDots(actors, b, a));
   if (dot === undefined) return undefined;
-  // A deletion that has removed only flushed writes leaves no trace, as on a replica where nothing else survives.
-  const isSpent = isDeleted && totals.every(({ replacedStamp }) => replacedStamp === NO_STAMP);
   const left = hasBase ? baseOf(record) : { ...NO_BASE, expired: isLater(expired) && !isSpent ? expired : undefined };
   return {
     dot: { actor: dot.actor, stamp: dot.stamp },

@@ -1,7 +1,13 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { RecordStore } from '../../../src/store/record-store.ts';
-import { afterFlush, dotsOf, mergeRecords, type StoredRecord } from '../../../src/store/records/record.ts';
+import {
+  afterFlush,
+  dotsOf,
+  mergeRecords,
+  type StoredRecord,
+  withDeletion,
+} from '../../../src/store/records/record.ts';
 import { isVersion, storedVersionOf } from '../../../src/store/records/versions.ts';
 import { isLong, SLOW } from '../../support/long.ts';
 import { aFieldDeletion, anExpiryStep, aStep, REPLICAS, run } from './counter-replicas.ts';
@@ -88,6 +94,22 @@ test('a flush deletes what was begun before it, whether it comes before or after
       expect(content(flush(mergeRecords(actors, a, b)))).toEqual(content(merged));
     }),
     { numRuns: isLong ? 1000 : 400 },
+  );
+});
+
+test('a flush that removes a counter leaves nothing of its earlier versions', () => {
+  const isKept = ([kind]: readonly [string, number, number]): boolean => kind === 'add' || kind === 'merge';
+  const steps = fc.array(fc.oneof(aStep.filter(isKept), anExpiryStep, aFieldDeletion), { maxLength: 40, size: 'max' });
+  fc.assert(
+    fc.property(steps, all => {
+      const { actors, records } = run(all);
+      const held = records.filter(record => record !== undefined);
+      for (const record of held) {
+        const deleted = withDeletion(actors, record, { actor: record.dot.actor, stamp: 1_000 });
+        for (let upTo = 0; upTo < all.length; upTo++)
+          if (afterFlush(actors, deleted, upTo) === undefined) expect(afterFlush(actors, record, upTo)).toBeUndefined();
+      }
+    }),
   );
 });
 
