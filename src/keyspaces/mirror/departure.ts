@@ -3,7 +3,8 @@ import type { Outcome, OutcomeSink } from '../../store/operations/outcome.ts';
 import { type Topology, targetOf } from '../../topology/topology.ts';
 import type { Gossip } from './gossip.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
-import type { SummaryVector } from './summary-vector.ts';
+import type { Stability } from './stability.ts';
+import { SummaryVector } from './summary-vector.ts';
 
 interface LeavingWrite {
   readonly outcome: Outcome;
@@ -17,22 +18,27 @@ interface LeavingWrite {
  * Hands off the writes of a node that is leaving the cluster or shutting down. Only a member that stays counts as a
  * copy, because the nodes of a region leave together.
  *
- * A leaving node may be gone before the next gossip round, so it acknowledges a write only once such a member has it.
- * It does not wait for writes that it receives meanwhile: under load, no member ever has all of those.
+ * A leaving node may be gone before the next gossip round, so it acknowledges a write only once such a member has it,
+ * durably if the keyspace is on disk. It does not wait for writes that it receives meanwhile: under load, no member ever
+ * has all of those.
  */
 export class Departure {
   readonly #keyspace: MirrorKeyspace;
   readonly #gossip: Gossip;
+  readonly #stability: Stability;
   readonly #timeoutMs: number;
   #staying: readonly Peer[] = [];
   #isLeaving = false;
   /** The writes to hand off: those that this node had when it began to leave, and those it has acknowledged since. */
   #owed: SummaryVector | undefined;
   #waiting: LeavingWrite[] = [];
+  /** The writes that staying members have reported as durable. */
+  #durable = new SummaryVector();
 
-  constructor(keyspace: MirrorKeyspace, gossip: Gossip, timeoutMs: number) {
+  constructor(keyspace: MirrorKeyspace, gossip: Gossip, stability: Stability, timeoutMs: number) {
     this.#keyspace = keyspace;
     this.#gossip = gossip;
+    this.#stability = stability;
     this.#timeoutMs = timeoutMs;
   }
 
@@ -65,6 +71,12 @@ export class Departure {
     this.#staying = peers.filter(({ name }) => names.has(name));
     this.#isLeaving = !this.#staying.some(({ isSelf }) => isSelf);
     this.#owed = undefined;
+    this.#durable = new SummaryVector();
+  }
+
+  /** The member has these writes on its disk, if it has one. */
+  onDurable(from: Peer, summary: SummaryVector): void {
+    if (this.#staying.includes(from)) this.#durable.join(summary);
   }
 
   /** Delays the acknowledgement of a write. */
@@ -74,7 +86,9 @@ export class Departure {
   }
 
   tick(nowMs: number): void {
+    if (this.#isLeaving && this.#owed !== undefined) this.#requestDurable(this.#owed);
     if (this.#waiting.length === 0) return;
+    this.#requestDurable(this.#waiting[0]!.summary);
     const waiting = this.#waiting;
     this.#waiting = [];
     for (const write of waiting) {
@@ -88,8 +102,17 @@ export class Departure {
     if (this.#waiting.length > 0) this.#gossip.pullFromAny(this.#staying);
   }
 
+  #requestDurable(summary: SummaryVector): void {
+    if (this.#isDurable(summary)) return;
+    for (const peer of this.#staying) if (this.#gossip.has(peer, summary)) this.#stability.requestDurable(peer);
+  }
+
   #isHeld(summary: SummaryVector): boolean {
-    return this.#gossip.isHeld(summary, this.#staying);
+    return this.#gossip.isHeld(summary, this.#staying) && this.#isDurable(summary);
+  }
+
+  #isDurable(summary: SummaryVector): boolean {
+    return !this.#keyspace.durability.isOnDisk || this.#durable.includes(summary);
   }
 }
 

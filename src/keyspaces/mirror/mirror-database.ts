@@ -118,7 +118,7 @@ export class MirrorDatabase implements KeyedDatabase {
       flush: upTo => this.keyspace.flush(upTo),
     });
     this.keyspace.evictor = this.eviction;
-    this.departure = new Departure(this.keyspace, this.gossip, options.requestTimeoutMs);
+    this.departure = new Departure(this.keyspace, this.gossip, this.#stability, options.requestTimeoutMs);
     this.departure.adopt(host.topology, host.members.peers);
     this.#tokens = new WaitingTokens(this.gossip, host.clock, options.sessionTimeoutMs);
     this.#waiting = new WaitingOperations(this.keyspace, () => options.sessionTimeoutMs + this.gossip.remoteDelayMs);
@@ -136,6 +136,7 @@ export class MirrorDatabase implements KeyedDatabase {
       case 'survey':
         return this.#stability.onSurvey(from, message.id);
       case 'surveyed':
+        this.departure.onDurable(from, message.summary);
         return this.#stability.onSurveyed(from, message);
       case 'compare':
         return this.#comparison.onCompare(from, message.id);

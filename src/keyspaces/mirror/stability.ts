@@ -15,6 +15,8 @@ const URGENT_INTERVAL_MS = 500;
  * tries too, after twice as long the third, and so on.
  */
 const TAKEOVER_MS = 30_000;
+/** A survey that reports a write which is lost with its node stays pending until a later one replaces it. */
+const MAX_PENDING = 64;
 /** The timeout of a survey. */
 const TIMEOUT_MS = 4_000;
 /**
@@ -58,8 +60,8 @@ export class Stability {
   #stall: { readonly at: Stamp; readonly sinceMs: number } | undefined;
   #awaited: Stamp = 0;
   #settledUpTo: Stamp = 0;
-  /** The last survey, until this node has all writes that it reported. */
-  #surveyed: Survey | undefined;
+  /** The surveys whose writes this node does not all have yet, oldest first. Gossip may take longer than an interval. */
+  #surveyed: readonly Survey[] = [];
 
   constructor(keyspace: MirrorKeyspace, host: EngineHost, messages: MirrorMessages) {
     this.#keyspace = keyspace;
@@ -82,7 +84,7 @@ export class Stability {
   setPeers(peers: readonly Peer[]): void {
     this.#peers = peers;
     this.#polls.abort('the members have changed');
-    this.#surveyed = undefined;
+    this.#surveyed = [];
   }
 
   /** Keeps surveying until this timestamp is stable, even without writes. */
@@ -99,6 +101,11 @@ export class Stability {
     const { stableUpTo } = this.#keyspace;
     if (!this.#isNeeded || this.#stall?.at !== stableUpTo) this.#stall = { at: stableUpTo, sinceMs: nowMs };
     if (this.#isNeeded && nowMs - this.#stall.sinceMs >= this.#rank * TAKEOVER_MS) this.#begin();
+  }
+
+  /** Requests a member's summary vector, which it sends once that is durable. The id belongs to no survey. */
+  requestDurable(peer: Peer): void {
+    this.#send(peer, { kind: 'survey', id: 0 });
   }
 
   onSurvey(from: Peer, id: number): void {
@@ -162,16 +169,18 @@ export class Stability {
   }
 
   #conclude(survey: Survey): void {
-    this.#surveyed = survey;
+    this.#surveyed = [...this.#surveyed, survey].slice(-MAX_PENDING);
     this.#keyspace.markStable(survey.stableUpTo);
     this.#raiseBase();
   }
 
   #raiseBase(): void {
-    if (this.#surveyed === undefined || !this.#keyspace.summary.includes(this.#surveyed.all)) return;
-    this.#settledUpTo = Math.max(this.#settledUpTo, this.#surveyed.stableUpTo);
-    this.#keyspace.raiseBase(this.#surveyed.laterAbove);
-    this.#surveyed = undefined;
+    const index = this.#surveyed.findLastIndex(({ all }) => this.#keyspace.summary.includes(all));
+    if (index < 0) return;
+    const { stableUpTo, laterAbove } = this.#surveyed[index]!;
+    this.#surveyed = this.#surveyed.slice(index + 1);
+    this.#settledUpTo = Math.max(this.#settledUpTo, stableUpTo);
+    this.#keyspace.raiseBase(laterAbove);
   }
 
   #send(to: Peer, message: MirrorMessage): boolean {

@@ -7,7 +7,7 @@ import { MessageType } from '../../../src/wire/message-type.ts';
 import { client, type Envelope, linkAll, type Nodes, three } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { EVENTUAL, MIRROR } from '../leaderless/test-network.ts';
-import { asker, DELTA, keyspaceOf, PULL, without } from './mirror-nodes.ts';
+import { asker, DELTA, databaseOf, keyspaceOf, PULL, without } from './mirror-nodes.ts';
 
 const WITH_MIRROR: Partial<NodeOptions> = { keyspaces: [EVENTUAL, MIRROR] };
 
@@ -197,6 +197,22 @@ describe('A mirror keyspace of three nodes', () => {
     for (const ask of asks) expect(ask('INFO')).toMatch(/name=mirror,.*tombstones=0,/);
   });
 
+  it('uses a survey whose writes arrive only after the next survey', SLOW, () => {
+    nodes.lost = ({ to, bytes }) => to === 'n1' && bytes[0] === MessageType.mirror && bytes[2] === DELTA;
+    asks[0]!('SET a v');
+    asks[1]!('SET b v');
+    nodes.advance(6_000);
+    const blocked = nodes.lost;
+    nodes.lost = envelope => blocked(envelope) || without('n2n3')(envelope);
+    asks[2]!('SET c v');
+    nodes.advance(6_000);
+    const { base } = keyspaceOf(nodes, 'n1').summary;
+    nodes.lost = without('n1n3', 'n2n3');
+    nodes.advance(20_000);
+    expect(asks[0]!('EXISTS b', 'EXISTS c')).toBe(':1\r\n:0\r\n');
+    expect(keyspaceOf(nodes, 'n1').summary.base).toBeGreaterThan(base);
+  });
+
   it('removes tombstones while the first member cannot reach another', SLOW, () => {
     nodes.lost = without('n1n3');
     asks[1]!('SET k v', 'DEL k');
@@ -371,6 +387,40 @@ describe('A node of a mirror keyspace', () => {
 
 describe('A node that leaves with a mirror keyspace', () => {
   const hasLeft = (nodes: Nodes, name: string): boolean => nodes.nodes.get(name)!.member.ringChanges!.hasLeft;
+
+  /** The numbers of keys that n1 and n2 load from their disks. */
+  function keysAfterPowerCut(nodes: Nodes, options: Partial<NodeOptions>): readonly number[] {
+    for (const name of ['n1', 'n2', 'n3']) nodes.kill(name);
+    for (const name of ['n1', 'n2']) nodes.add(name, options);
+    nodes.advance(1_000);
+    return ['n1', 'n2'].map(name => keyspaceOf(nodes, name).store.keyCount);
+  }
+
+  it('acknowledges a write only once it is on the disk of a member that stays', () => {
+    const options = { keyspaces: [EVENTUAL, { ...MIRROR, durability: 'sync' } as const] };
+    const nodes = three(options);
+    const ask = asker(nodes, 'n3');
+    client(nodes.nodes.get('n3')!).execute('COTERIE NODE LEAVE');
+    while (!databaseOf(nodes, 'n3').departure.isLeaving) nodes.advance(20);
+    nodes.lost = ({ bytes }) => bytes[0] !== MessageType.mirror;
+    let reply = ask('SET k v');
+    for (; reply === ''; reply = ask()) nodes.advance(20);
+    expect(reply).toBe('+OK\r\n');
+    expect(keysAfterPowerCut(nodes, options)).toContain(1);
+  });
+
+  it('counts its writes as handed off only once they are on the disk of a member that stays', () => {
+    const options = { keyspaces: [EVENTUAL, { ...MIRROR, durability: 'batched' } as const] };
+    const nodes = three(options);
+    nodes.lost = without('n1n3', 'n2n3');
+    asker(nodes, 'n3')('SET k v');
+    client(nodes.nodes.get('n3')!).execute('COTERIE NODE LEAVE');
+    nodes.advance(3_000);
+    nodes.lost = ({ bytes }) => bytes[0] !== MessageType.mirror;
+    for (let i = 0; i < 100 && !databaseOf(nodes, 'n3').departure.isHandedOff; i++) nodes.advance(20);
+    expect(databaseOf(nodes, 'n3').departure.isHandedOff).toBe(true);
+    expect(keysAfterPowerCut(nodes, options)).toContain(1);
+  });
 
   it('departs while clients keep writing to it and to the others', () => {
     const nodes = three(WITH_MIRROR);
