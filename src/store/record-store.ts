@@ -58,7 +58,8 @@ export class RecordStore {
   readonly actors: Actors;
   readonly hashKey: HashKey;
   readonly #hasher: KeyHasher;
-  readonly #slab = new Slab();
+  /** Two spare pages: while keys are loaded in order, each slot's table moves from one unused size class to the next. */
+  readonly #slab = new Slab(undefined, 2);
   readonly #records = new PackedRecords(this.#slab);
   readonly #merger: RecordMerger;
   readonly #accounts: SlotAccounts;

@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { Actors } from '../../src/clock/actors.ts';
 import { EMPTY_VECTOR } from '../../src/clock/version-vector.ts';
 import { EMPTY_DIGEST } from '../../src/digest/contribution.ts';
@@ -6,7 +6,7 @@ import { halfSipHash } from '../../src/lib/half-sip-hash.ts';
 import { workMeter } from '../../src/lib/work-meter.ts';
 import { SLOT_COUNT, slotOf } from '../../src/redis/slots.ts';
 import { PAGE_BYTES } from '../../src/store/memory/size-classes.ts';
-import { Slab } from '../../src/store/memory/slab.ts';
+import { Slab, SlabPage } from '../../src/store/memory/slab.ts';
 import { RecordStore } from '../../src/store/record-store.ts';
 import { NEVER, type StoredRecord } from '../../src/store/records/record.ts';
 import { SLOW } from '../support/long.ts';
@@ -333,7 +333,16 @@ describe('memory', () => {
     for (let i = 0; i < 20_000; i++) put(`key:${i}`, Buffer.alloc(i % 40 === 0 ? 20_000 : 300));
     for (let i = 0; i < 20_000; i++) expect(store.remove(...at(`key:${i}`))).toBe(true);
     expect([store.keyCount, store.usedBytes]).toEqual([0, 0]);
-    expect(store.reservedBytes).toBeLessThanOrEqual(PAGE_BYTES);
+    expect(store.reservedBytes).toBeLessThanOrEqual(2 * PAGE_BYTES);
+  });
+
+  test('is not mapped and unmapped for each slot while keys are loaded in order', () => {
+    const release = vi.spyOn(SlabPage.prototype, 'release');
+    for (let i = 0; i < 6_000; i++) {
+      const key = Buffer.from(`key:${i}`);
+      store.putValue(Math.floor(i / 60), store.hashOf(key), key, key, i + 1, ME, NEVER);
+    }
+    expect(release).not.toHaveBeenCalled();
   });
 
   test('is freed in small steps when a scattered tenth of the keys remains, and these stay intact', SLOW, () => {

@@ -7,8 +7,8 @@ import { LoggedStore, type LogPart } from './logged-store.ts';
 import { lowerPriority } from './low-priority.ts';
 import type { StoreScan } from './store-scan.ts';
 
-/** The flow-control window of a scan, in chunks. */
-const CHUNKS_AHEAD = 2;
+/** The flow-control window of a scan, in chunks. With fewer, a pause of either thread soon stops the other. */
+const CHUNKS_AHEAD = 8;
 
 const { path } = workerData as { readonly path: string };
 const port = parentPort!;
