@@ -79,7 +79,7 @@ export interface StrongRequest extends Request {
   /** Whether it is rejected above `maxmemory`. */
   readonly mayGrow: boolean;
   /** Called once with the encoded reply, now or later. */
-  complete(reply: Buffer): void;
+  complete(reply: Buffer, hasTimedOut?: boolean): void;
 }
 
 /** A blocking command, such as `BLPOP`. */

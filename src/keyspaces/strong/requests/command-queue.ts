@@ -208,13 +208,13 @@ class Lane {
 
   #fail(errorOf: ErrorOf, isDue: (waiting: Waiting) => boolean): void {
     for (const waiting of this.#batch)
-      if (waiting.request !== undefined && isDue(waiting)) respond(waiting, errorReply(errorOf(true)));
+      if (waiting.request !== undefined && isDue(waiting)) respond(waiting, errorReply(errorOf(true)), true);
     if (this.#batch.length > 0 && this.#batch.every(({ request }) => request === undefined)) {
       // The batch may yet be applied, but the next one need not wait for that.
       this.#batch = [];
       this.#withdraw(this.#done);
     }
-    for (const waiting of this.#waiting.takeWhile(isDue)) respond(waiting, errorReply(errorOf(false)));
+    for (const waiting of this.#waiting.takeWhile(isDue)) respond(waiting, errorReply(errorOf(false)), true);
   }
 }
 
@@ -302,8 +302,8 @@ export class CommandQueue {
       : this.#readError();
 }
 
-function respond(waiting: Waiting, reply: Buffer): void {
+function respond(waiting: Waiting, reply: Buffer, hasTimedOut = false): void {
   const { request } = waiting;
   waiting.request = undefined;
-  request?.complete(reply);
+  request?.complete(reply, hasTimedOut);
 }

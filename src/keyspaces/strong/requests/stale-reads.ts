@@ -12,7 +12,6 @@ export interface StaleReader {
 /** Takes the place of a reply if the read has to be linearizable after all. Compare it by identity. */
 const NEEDS_LEADER = Buffer.from('needs a leader');
 const NOT_RUN = Buffer.alloc(0);
-const TIMED_OUT = '-UNAVAILABLE';
 
 /** Runs a batch of `READONLY` reads, as `BatchRunner.read` does. */
 export function readStale(voter: StaleReader, requests: readonly Request[], done: BatchDone): true {
@@ -65,8 +64,8 @@ export class StaleSource implements RequestSource {
 
   #divert(request: StrongRequest): void {
     this.#diverted++;
-    const complete = (reply: Buffer): void => {
-      if (reply.toString('latin1', 0, TIMED_OUT.length) === TIMED_OUT) this.#lastTimeout = reply;
+    const complete = (reply: Buffer, hasTimedOut?: boolean): void => {
+      if (hasTimedOut) this.#lastTimeout = reply;
       request.complete(reply);
       if (--this.#diverted === 0) this.#diversion.resume();
     };

@@ -321,6 +321,13 @@ describe('After READONLY', () => {
       expect(replies + follower.client.call('GET k')).toMatch(/^(-UNAVAILABLE .*\r\n){5}\$1/);
     });
 
+    it("does not take a script's error for a timeout", () => {
+      const { follower } = cluster(STRONG);
+      follower.client.call('READONLY');
+      follower.client.send(['EVAL_RO', "return redis.error_reply('UNAVAILABLE sold out')", '0']);
+      expect(follower.client.call(['EVAL_RO', 'return 1', '0'])).toBe('-UNAVAILABLE sold out\r\n:1\r\n');
+    });
+
     it('pauses after a read that needs a leader', () => {
       const { nodes, leader, follower } = cluster(STRONG);
       leader.client.call(['RPUSH', 'long', ...Array<string>(12_000).fill('e')]);
