@@ -1,12 +1,12 @@
 import type { Peer } from '../../peers/peer.ts';
 import type { Outcome, OutcomeSink } from '../../store/operations/outcome.ts';
-import { type Topology, targetOf } from '../../topology/topology.ts';
+import { isOwner, type Topology, targetOf } from '../../topology/topology.ts';
 import type { Gossip } from './gossip.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import type { Stability } from './stability.ts';
 import { SummaryVector } from './summary-vector.ts';
 
-interface LeavingWrite {
+interface WaitingWrite {
   readonly outcome: Outcome;
   readonly sink: OutcomeSink;
   /** This node's summary vector right after the write. */
@@ -21,6 +21,8 @@ interface LeavingWrite {
  * A leaving node may be gone before the next gossip round, so it acknowledges a write only once such a member has it,
  * durably if the keyspace is on disk. It does not wait for writes that it receives meanwhile: under load, no member ever
  * has all of those.
+ *
+ * A joining node acknowledges in the same way until the cutover, because a cancelled join has no handoff.
  */
 export class Departure {
   readonly #keyspace: MirrorKeyspace;
@@ -28,11 +30,14 @@ export class Departure {
   readonly #stability: Stability;
   readonly #timeoutMs: number;
   #staying: readonly Peer[] = [];
+  /** The members whose copy of a write counts. */
+  #holders: readonly Peer[] = [];
   #isLeaving = false;
+  #needsCopy = false;
   /** The writes to hand off: those that this node had when it began to leave, and those it has acknowledged since. */
   #owed: SummaryVector | undefined;
-  #waiting: LeavingWrite[] = [];
-  /** The writes that staying members have reported as durable. */
+  #waiting: WaitingWrite[] = [];
+  /** The writes that holders have reported as durable. */
   #durable = new SummaryVector();
 
   constructor(keyspace: MirrorKeyspace, gossip: Gossip, stability: Stability, timeoutMs: number) {
@@ -44,6 +49,11 @@ export class Departure {
 
   get isLeaving(): boolean {
     return this.#isLeaving;
+  }
+
+  /** Whether a write's acknowledgement must go through `add`. */
+  get needsCopy(): boolean {
+    return this.#needsCopy;
   }
 
   /** Whether this node may depart. One that started empty has nothing to hand off until it is complete. */
@@ -70,13 +80,18 @@ export class Departure {
     const names = new Set(targetOf(topology).map(({ name }) => name));
     this.#staying = peers.filter(({ name }) => names.has(name));
     this.#isLeaving = !this.#staying.some(({ isSelf }) => isSelf);
+    const owners = peers.filter(({ name }) => isOwner(topology, name));
+    this.#holders = this.#staying.filter(peer => owners.includes(peer));
+    // All owners are being replaced. A write that is on an old node and a new one survives either outcome.
+    if (this.#holders.length === 0) this.#holders = this.#isLeaving ? this.#staying : owners;
+    this.#needsCopy = !this.#holders.some(({ isSelf }) => isSelf);
     this.#owed = undefined;
     this.#durable = new SummaryVector();
   }
 
   /** The member has these writes on its disk, if it has one. */
   onDurable(from: Peer, summary: SummaryVector): void {
-    if (this.#staying.includes(from)) this.#durable.join(summary);
+    if (this.#holders.includes(from)) this.#durable.join(summary);
   }
 
   /** Delays the acknowledgement of a write. */
@@ -92,23 +107,24 @@ export class Departure {
     const waiting = this.#waiting;
     this.#waiting = [];
     for (const write of waiting) {
-      if (this.#isHeld(write.summary)) {
+      if (!this.#needsCopy) this.#keyspace.durability.complete(write.outcome, write.sink);
+      else if (this.#isHeld(write.summary)) {
         this.#owed?.join(write.summary);
         write.sink.complete(write.outcome);
       } else if (nowMs >= write.untilMs) write.sink.complete(UNCONFIRMED);
       else this.#waiting.push(write);
     }
     // A pull announces this node's writes, and the response to the next pull shows whether the peer has them.
-    if (this.#waiting.length > 0) this.#gossip.pullFromAny(this.#staying);
+    if (this.#waiting.length > 0) this.#gossip.pullFromAny(this.#holders);
   }
 
   #requestDurable(summary: SummaryVector): void {
     if (this.#isDurable(summary)) return;
-    for (const peer of this.#staying) if (this.#gossip.has(peer, summary)) this.#stability.requestDurable(peer);
+    for (const peer of this.#holders) if (this.#gossip.has(peer, summary)) this.#stability.requestDurable(peer);
   }
 
   #isHeld(summary: SummaryVector): boolean {
-    return this.#gossip.isHeld(summary, this.#staying) && this.#isDurable(summary);
+    return this.#gossip.isHeld(summary, this.#holders) && this.#isDurable(summary);
   }
 
   #isDurable(summary: SummaryVector): boolean {
@@ -118,5 +134,5 @@ export class Departure {
 
 const UNCONFIRMED: Outcome = {
   status: 'unavailable',
-  reason: 'this node is leaving the cluster, and no other one has confirmed the write',
+  reason: 'this node is joining or leaving the cluster, and no other one has confirmed the write',
 };

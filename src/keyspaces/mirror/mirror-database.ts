@@ -205,7 +205,7 @@ export class MirrorDatabase implements KeyedDatabase {
 
   setHere(slot: number, key: Buffer, value: Buffer, _need: number, session?: MirrorSession): boolean {
     if (
-      this.departure.isLeaving ||
+      this.departure.needsCopy ||
       this.policy.ttlMs ||
       this.gossip.isOutrunningPeer ||
       this.#mustWait(session) ||
@@ -279,7 +279,7 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   #acknowledge(outcome: Outcome, sink: OutcomeSink): void {
-    if (this.departure.isLeaving) this.departure.add(outcome, sink, this.#host.clock.monotonicMs());
+    if (this.departure.needsCopy) this.departure.add(outcome, sink, this.#host.clock.monotonicMs());
     else this.durability.complete(outcome, sink);
   }
 
@@ -325,7 +325,7 @@ export class MirrorDatabase implements KeyedDatabase {
       : ({ status: 'unavailable', reason: INCOMPLETE.unavailable } as const);
     if (declined !== undefined) return sink.complete(declined);
     this.keyspace.flush();
-    this.#comparison.sync(() => this.durability.complete(WRITTEN, sink), true);
+    this.#comparison.sync(() => this.#acknowledge(WRITTEN, sink), true);
   }
 
   versionHere(key: Uint8Array, what: ExplainSubject): ReplicaVersion {

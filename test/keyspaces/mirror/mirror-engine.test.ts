@@ -4,6 +4,7 @@ import type { MirrorKeyspace } from '../../../src/keyspaces/mirror/mirror-keyspa
 import type { NodeOptions } from '../../../src/node/node-options.ts';
 import { END_OF_KEYS } from '../../../src/store/operations/key-page.ts';
 import { MessageType } from '../../../src/wire/message-type.ts';
+import { LinkedNodes } from '../../node/linked-nodes.ts';
 import { client, type Envelope, linkAll, type Nodes, three } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { EVENTUAL, MIRROR } from '../leaderless/test-network.ts';
@@ -382,6 +383,24 @@ describe('A node of a mirror keyspace', () => {
       nodes.advance(100);
       expect(ask()).toBe('+OK\r\n');
     }
+  });
+});
+
+describe('A node whose join can still be cancelled', () => {
+  it.each(['SET k v', 'FLUSHDB'])('acknowledges %s only once an established member has it', command => {
+    const nodes = new LinkedNodes(WITH_MIRROR);
+    // The slots of database 0 never arrive.
+    const isTransfer = ({ bytes }: Envelope): boolean =>
+      ![MessageType.control, MessageType.mirror].some(type => type === bytes[0]);
+    nodes.lost = isTransfer;
+    const joiner = nodes.start('n4');
+    nodes.connect('n4');
+    nodes.advance(5_000);
+    expect(joiner.cluster!.topology.change?.phase).toBe('merge');
+    const writer = nodes.client('n4', 'SELECT 2');
+    expect(writer.call(command)).toBe('+OK');
+    nodes.disconnect('n4');
+    expect(writer.call(command)).toMatch(/^-UNAVAILABLE/);
   });
 });
 
