@@ -12,6 +12,7 @@ import {
   type ActorTotal,
   addUnits,
   type Counter,
+  isPending,
   joinTotals,
   markOf,
   replaceAll,
@@ -110,9 +111,11 @@ function mergeCounters(
   return { expiry, ...counted(actors, base, totals, wasDropped(a) && wasDropped(b)) };
 }
 
-/** Whether the value was dropped after its expiry. */
+/** Whether the value was dropped after its expiry. A counter whose increments were flushed has had none to drop. */
 function wasDropped(record: StoredRecord): boolean {
-  return record.value === undefined && record.expiry !== undefined && !hasDeletedBase(record);
+  const { value, expiry, counter } = record;
+  if (value !== undefined || expiry === undefined || hasDeletedBase(record)) return false;
+  return counter === undefined || counter.isOnValue || counter.totals.some(isPending);
 }
 
 /** Whether the record is a field whose base was deleted (`withDeletion`). */
