@@ -14,6 +14,9 @@ const MAX_STEPS = 16;
  */
 const BACKLOG_BUDGET_MS = 5;
 const BACKLOG = RECORDS_PER_STEP / 10;
+/** A busy node's ticks are late. During a backlog, one tick makes up for those it has missed, up to this many. */
+const MAX_TICKS_DUE = 10;
+const TICK_MS = 20;
 
 export interface MaintainedKeyspace extends StringsAndCollections {
   readonly durability: Durability;
@@ -32,6 +35,7 @@ export class StoreMaintenance {
   /** The cursor of the tombstone scan. */
   #slot = 0;
   #hash = 0;
+  #tickedMs = Number.POSITIVE_INFINITY;
 
   /** @param publisher as `KeyspaceEvents.publisherOfExpired`. @param sweep as for `ExpiredCollections`. */
   constructor(
@@ -55,10 +59,13 @@ export class StoreMaintenance {
     const startedMs = this.#clock.monotonicMs();
     const wallMs = this.#clock.wallMs();
     this.#collections.tick(this.#clock.mayDropExpired ? wallMs : undefined);
-    for (let steps = 0; steps < MAX_STEPS; steps++) {
+    const ticksDue = Math.min(Math.max(1, (startedMs - this.#tickedMs) / TICK_MS), MAX_TICKS_DUE);
+    this.#tickedMs = startedMs;
+    for (let steps = 1; ; steps++) {
       const { isIdle, expired } = this.#step(wallMs);
-      const budgetMs = expired > BACKLOG ? BACKLOG_BUDGET_MS : BUDGET_MS;
-      if (isIdle || this.#clock.monotonicMs() - startedMs >= budgetMs) return;
+      const budgetMs = expired > BACKLOG ? ticksDue * BACKLOG_BUDGET_MS : BUDGET_MS;
+      const maxSteps = expired > BACKLOG ? ticksDue * MAX_STEPS : MAX_STEPS;
+      if (isIdle || steps >= maxSteps || this.#clock.monotonicMs() - startedMs >= budgetMs) return;
     }
   }
 

@@ -71,6 +71,18 @@ describe('Store maintenance', () => {
     expect(keyspace.store.tombstoneCount).toBeGreaterThan(swept);
   });
 
+  it('takes longer in a late tick while many keys have expired', () => {
+    const keyspace = keyspaceOf(3);
+    let nowMs = 0;
+    const clock = { mayDropExpired: true, wallMs: () => NOW_MS, monotonicMs: () => (nowMs += 5) };
+    const maintenance = new StoreMaintenance(keyspace, clock);
+    maintenance.tick();
+    const swept = keyspace.store.tombstoneCount;
+    nowMs += 80;
+    maintenance.tick();
+    expect(keyspace.store.tombstoneCount).toBeGreaterThan(4 * swept);
+  });
+
   it.each([1, 3])(
     'keeps up with clients that set more keys with short expiries than a tenth of its time can drop (%i nodes)',
     SLOW,

@@ -1,6 +1,6 @@
 import type { Peer } from '../../peers/peer.ts';
 import type { Outcome, OutcomeSink } from '../../store/operations/outcome.ts';
-import { isOwner, type Topology, targetOf } from '../../topology/topology.ts';
+import { isOwner, lostMembers, type Topology, targetOf } from '../../topology/topology.ts';
 import type { Gossip } from './gossip.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import type { Stability } from './stability.ts';
@@ -80,7 +80,8 @@ export class Departure {
     const names = new Set(targetOf(topology).map(({ name }) => name));
     this.#staying = peers.filter(({ name }) => names.has(name));
     this.#isLeaving = !this.#staying.some(({ isSelf }) => isSelf);
-    const owners = peers.filter(({ name }) => isOwner(topology, name));
+    // A joining node may have the name of a lost owner.
+    const owners = peers.filter(({ name }) => isOwner(topology, name) && !lostMembers(topology).includes(name));
     this.#holders = this.#staying.filter(peer => owners.includes(peer));
     // All owners are being replaced. A write that is on an old node and a new one survives either outcome.
     if (this.#holders.length === 0) this.#holders = this.#isLeaving ? this.#staying : owners;

@@ -293,7 +293,12 @@ export class Gossip {
     if (isStaleOperationId(id, this.#answeredIds.get(from))) return;
     this.#answeredIds.set(from, id);
     this.#known.set(from, known);
-    this.#answers.set(from, { delta: new OutgoingDelta(id, this.#keyspace, this.#limits, known, ranges), untilMs: 0 });
+    const delta = new OutgoingDelta(id, this.#keyspace, this.#limits, known, ranges);
+    const abandoned = this.#answers.get(from);
+    // The peer has timed out and merged nothing, so this node may not write more because of that.
+    if (abandoned !== undefined && this.#host.clock.monotonicMs() < abandoned.untilMs)
+      delta.writeLimit = Math.min(delta.writeLimit, abandoned.delta.writeLimit);
+    this.#answers.set(from, { delta, untilMs: 0 });
     this.#sendPart(from, id);
     if (this.#keyspace.isComplete && !this.#keyspace.summary.includes(known)) this.pullFrom(from);
   }

@@ -241,7 +241,9 @@ export class MirrorDatabase implements KeyedDatabase {
 
   #call(operation: KeyCall, sink: OutcomeSink): void {
     const { outcome, changes, events } = this.keyspace.call(operation);
-    if (changes.length === 0) return sink.complete(outcome);
+    if (!operation.isWrite && changes.length === 0) return sink.complete(outcome);
+    // This may be the retry of a write that was applied but not acknowledged.
+    if (changes.length === 0) return this.#acknowledge(outcome, sink);
     const bytes = bytesAddedBy(changes);
     const refusal = bytes === undefined ? undefined : this.#outOfMemoryError(bytes);
     if (refusal !== undefined) {

@@ -51,7 +51,8 @@ export class OutgoingDelta {
   #announced: Candidate | undefined;
   #isFirstRound = true;
   #parts = 0;
-  #writeLimit: number;
+  /** The rounds get shorter as long as `MirrorKeyspace.writtenBytes` stays below this. */
+  writeLimit: number;
 
   /** @param known the writes that the receiver has, except in `ranges`. */
   constructor(
@@ -66,12 +67,7 @@ export class OutgoingDelta {
     this.#limits = limits;
     this.#ranges = partition(known, ranges);
     this.#after = known;
-    this.#writeLimit = keyspace.writtenBytes + limits.writeAllowanceBytes;
-  }
-
-  /** The rounds get shorter as long as `MirrorKeyspace.writtenBytes` stays below this. */
-  get writeLimit(): number {
-    return this.#writeLimit;
+    this.writeLimit = keyspace.writtenBytes + limits.writeAllowanceBytes;
   }
 
   makePart(): DeltaPart {
@@ -103,7 +99,7 @@ export class OutgoingDelta {
       }
       budget -= candidate.visited;
     }
-    this.#writeLimit += Math.max(bytes, partBytes) / 2;
+    this.writeLimit += Math.max(bytes, partBytes) / 2;
     const isRoundOver = position === END_OF_KEYS;
     const isLast = isRoundOver && this.#after.includes(summary);
     if (isRoundOver) this.#endRound();

@@ -11,6 +11,9 @@ const INTERVAL_MS = 5_000;
 const RECORDS_PER_TICK = 2_000;
 /** While a cache needs the memory. */
 const URGENT_RECORDS_PER_TICK = 16_000;
+/** A tick examines more records while tombstones are being created, so that no rate of writes outruns it. */
+const RECORDS_PER_NEW_TOMBSTONE = 4;
+const MAX_RECORDS_PER_TICK = 64_000;
 
 /**
  * Garbage-collects tombstones that all members have. A record from before the deletion is still ignored afterwards,
@@ -29,6 +32,8 @@ export class StableTombstones {
   /** The cursor; slot −1 between passes. */
   #slot = -1;
   #hash = 0;
+  /** The number of tombstones after the last tick. */
+  #tombstones = 0;
 
   constructor(keyspace: MirrorKeyspace, stability: Stability, clock: Clock) {
     this.#keyspace = keyspace;
@@ -38,6 +43,14 @@ export class StableTombstones {
 
   /** @param stableUpTo `Gossip.collectableUpTo`. */
   tick(stableUpTo: Stamp): void {
+    const { store, evictor } = this.#keyspace;
+    const least = evictor.needsCollection ? URGENT_RECORDS_PER_TICK : RECORDS_PER_TICK;
+    const created = Math.max(0, store.tombstoneCount - this.#tombstones);
+    this.#collect(Math.min(least + created * RECORDS_PER_NEW_TOMBSTONE, MAX_RECORDS_PER_TICK), stableUpTo);
+    this.#tombstones = store.tombstoneCount;
+  }
+
+  #collect(budget: number, stableUpTo: Stamp): void {
     const { store, durability } = this.#keyspace;
     const nowMs = this.#clock.monotonicMs();
     if (this.#slot < 0) {
@@ -50,7 +63,6 @@ export class StableTombstones {
     }
     // Each removal needs a disk write.
     if (durability.refusal !== undefined) return;
-    const budget = this.#keyspace.evictor.needsCollection ? URGENT_RECORDS_PER_TICK : RECORDS_PER_TICK;
     for (let left = budget; left > 0 && this.#slot >= 0; ) left -= this.#removeSome(left, stableUpTo);
   }
 

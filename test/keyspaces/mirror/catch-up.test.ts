@@ -274,6 +274,21 @@ describe('A mirror replica that lags a little', () => {
     expect(head.length).toBeLessThan(1.2 * limits.partBytes);
   });
 
+  it('gives the writer no new allowance when its pull times out', () => {
+    start();
+    let parts = 0;
+    nodes.lost = envelope => {
+      if (isDelta(envelope, 'n1', 'n3')) parts++;
+      return isDelta(envelope, 'n1', 'n3') || without('n1n2', 'n2n3')(envelope);
+    };
+    write('n1', 20);
+    advanceUntil(() => parts === 1);
+    write('n1', 20, 'late');
+    const written = keysOn('n1');
+    advanceUntil(() => parts === 2);
+    expect(keysOn('n1')).toBeLessThanOrEqual(written + 1);
+  });
+
   it('does not slow the writer once it stops fetching', () => {
     start();
     nodes.areSlow = true;

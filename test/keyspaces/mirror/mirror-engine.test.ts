@@ -198,6 +198,30 @@ describe('A mirror keyspace of three nodes', () => {
     for (const ask of asks) expect(ask('INFO')).toMatch(/name=mirror,.*tombstones=0,/);
   });
 
+  it('keeps an increment after FLUSHDB when a node that has missed the flush restarts the counter', () => {
+    asks[2]!('INCR k');
+    nodes.advance(1_000);
+    nodes.lost = without('n1n3', 'n2n3');
+    keyspaceOf(nodes, 'n1').flush();
+    nodes.advance(100);
+    asks[2]!('DEL k', 'INCR k', 'EXPIRE k 86400');
+    asks[0]!('INCRBY k 100');
+    nodes.lost = () => false;
+    nodes.advance(2_000);
+    for (const ask of asks) expect(ask('GET k', 'TTL k')).toMatch(/^\$3\r\n100\r\n:863\d\d/);
+  });
+
+  it('collects tombstones as fast as clients create them', SLOW, () => {
+    const keyspace = keyspaceOf(nodes, 'n1');
+    nodes.lost = () => true;
+    for (let tick = 0; tick < 10; tick++) {
+      for (let i = 0; i < 4_000; i++) asks[0]!(`DEL ${tick}:${i}`);
+      keyspace.markStable(keyspace.summary.greatest);
+      nodes.advance(20);
+    }
+    expect(keyspace.store.tombstoneCount).toBeLessThanOrEqual(4_000);
+  });
+
   it('uses a survey whose writes arrive only after the next survey', SLOW, () => {
     nodes.lost = ({ to, bytes }) => to === 'n1' && bytes[0] === MessageType.mirror && bytes[2] === DELTA;
     asks[0]!('SET a v');
@@ -401,6 +425,8 @@ describe('A node whose join can still be cancelled', () => {
     expect(writer.call(command)).toBe('+OK');
     nodes.disconnect('n4');
     expect(writer.call(command)).toMatch(/^-UNAVAILABLE/);
+    // The retry changes nothing, but its reply would confirm the first attempt.
+    for (let i = 0; i < 2; i++) expect(writer.call('HSETNX h f v')).toMatch(/^-UNAVAILABLE/);
   });
 });
 
