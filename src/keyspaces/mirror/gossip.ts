@@ -294,10 +294,10 @@ export class Gossip {
     this.#answeredIds.set(from, id);
     this.#known.set(from, known);
     const delta = new OutgoingDelta(id, this.#keyspace, this.#limits, known, ranges);
-    const abandoned = this.#answers.get(from);
-    // The peer has timed out and merged nothing, so this node may not write more because of that.
-    if (abandoned !== undefined && this.#host.clock.monotonicMs() < abandoned.untilMs)
-      delta.writeLimit = Math.min(delta.writeLimit, abandoned.delta.writeLimit);
+    const previous = this.#answers.get(from);
+    // The peer is still behind, or has timed out and merged nothing. Neither earns a new allowance.
+    if (previous !== undefined && this.#host.clock.monotonicMs() < previous.untilMs)
+      delta.writeLimit = Math.min(delta.writeLimit, previous.delta.writeLimit);
     this.#answers.set(from, { delta, untilMs: 0 });
     this.#sendPart(from, id);
     if (this.#keyspace.isComplete && !this.#keyspace.summary.includes(known)) this.pullFrom(from);
@@ -310,7 +310,8 @@ export class Gossip {
     const encoded = this.#messages.encode(this.#keyspace.policy.db, { kind: 'delta', ...part });
     const bytes = encoded.head.length + (encoded.body?.length ?? 0);
     answer.untilMs = this.#host.clock.monotonicMs() + THROTTLE_MS + to.roundTripMs + transferMs(bytes);
-    if (part.isLast) this.#answers.delete(to);
+    // The peer takes a while to merge a large delta, so the limit outlasts the last part.
+    if (part.isLast && !answer.delta.isLarge) this.#answers.delete(to);
     this.#updateWriteLimit();
     this.#host.send(to, encoded);
   }
@@ -326,8 +327,10 @@ export class Gossip {
     const nowMs = this.#host.clock.monotonicMs();
     const pull = this.#pull;
     this.#writeLimit = pull !== undefined && nowMs < pull.throttlesUntilMs ? pull.writeLimit : Number.POSITIVE_INFINITY;
-    for (const { delta, untilMs } of this.#answers.values())
-      if (nowMs < untilMs) this.#writeLimit = Math.min(this.#writeLimit, delta.writeLimit);
+    for (const [peer, answer] of this.#answers) {
+      if (this.has(peer, this.#keyspace.summary)) answer.untilMs = 0;
+      if (nowMs < answer.untilMs) this.#writeLimit = Math.min(this.#writeLimit, answer.delta.writeLimit);
+    }
   }
 
   #onDelta(from: Peer, part: DeltaPart, bytes: number): void {

@@ -51,6 +51,7 @@ export class OutgoingDelta {
   #announced: Candidate | undefined;
   #isFirstRound = true;
   #parts = 0;
+  #sentBytes = 0;
   /** The rounds get shorter as long as `MirrorKeyspace.writtenBytes` stays below this. */
   writeLimit: number;
 
@@ -68,6 +69,10 @@ export class OutgoingDelta {
     this.#ranges = partition(known, ranges);
     this.#after = known;
     this.writeLimit = keyspace.writtenBytes + limits.writeAllowanceBytes;
+  }
+
+  get isLarge(): boolean {
+    return this.#sentBytes > this.#limits.partBytes;
   }
 
   makePart(): DeltaPart {
@@ -99,6 +104,7 @@ export class OutgoingDelta {
       }
       budget -= candidate.visited;
     }
+    this.#sentBytes += bytes;
     this.writeLimit += Math.max(bytes, partBytes) / 2;
     const isRoundOver = position === END_OF_KEYS;
     const isLast = isRoundOver && this.#after.includes(summary);

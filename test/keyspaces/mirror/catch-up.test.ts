@@ -289,6 +289,23 @@ describe('A mirror replica that lags a little', () => {
     expect(keysOn('n1')).toBeLessThanOrEqual(written + 1);
   });
 
+  it('slows the writer after the last part of a large delta, until it has caught up', () => {
+    start();
+    let isMerging = false;
+    nodes.lost = envelope => {
+      if (isDelta(envelope, 'n1', 'n3')) isMerging ||= partOf(envelope).isLast;
+      return without('n1n2', 'n2n3')(envelope) || (isMerging && envelope.from === 'n3');
+    };
+    write('n1', 4);
+    advanceUntil(() => isMerging);
+    asker(nodes, 'n1')(`SET large ${VALUE.repeat(30)}`);
+    const writer = asker(nodes, 'n1');
+    expect(writer('SET next v')).toBe('');
+    nodes.lost = without('n1n2', 'n2n3');
+    nodes.advance(800);
+    expect(writer()).toBe('+OK\r\n');
+  });
+
   it('does not slow the writer once it stops fetching', () => {
     start();
     nodes.areSlow = true;
