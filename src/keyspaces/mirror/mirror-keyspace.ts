@@ -307,7 +307,7 @@ export class MirrorKeyspace {
     // Members collect a tombstone at different times, and two lives of a counter must not merge (`recreated-keys.ts`).
     // If a node had the earlier record and its own is not built on that, it has collected it.
     if (ref !== NO_RECORD && (record.counter ?? store.counterOf(ref)) !== undefined) {
-      if (stampOf(record) <= this.summary.base && stampOf(record) < store.beginningOf(ref)) return false;
+      if (stampOf(record) <= this.state.heldBase && stampOf(record) < store.beginningOf(ref)) return false;
       const newest = store.newestStampOf(ref);
       const mayBeCollected = newest <= sendersBase && (store.isTombstone(ref) || store.expiryAtMs(ref) !== NEVER);
       if (mayBeCollected && newest < beginningOf(record)) store.remove(slot, hash, key);

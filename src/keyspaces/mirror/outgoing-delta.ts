@@ -103,6 +103,8 @@ export class OutgoingDelta {
         bytes += deltaBytesOf(store, key, ref);
       }
       budget -= candidate.visited;
+      // A resumed delta must not fetch this key again: another member may still have an earlier life of it.
+      position = Math.min(position + 1, END_OF_KEYS - 1);
     }
     this.#sentBytes += bytes;
     this.writeLimit += Math.max(bytes, partBytes) / 2;

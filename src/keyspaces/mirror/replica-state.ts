@@ -1,4 +1,4 @@
-import { NO_STAMP } from '../../clock/hybrid-clock.ts';
+import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
 import { END_OF_KEYS, FIRST_POSITION } from '../../store/operations/key-page.ts';
 import { dotsOf, type StoredRecord } from '../../store/records/record.ts';
 import type { DeltaStatus, Progress } from './messages.ts';
@@ -42,6 +42,11 @@ export class ReplicaState {
 
   get summary(): SummaryVector {
     return this.#summary;
+  }
+
+  /** The records in the store reflect all writes to their keys up to this timestamp, even if others are corrupt. */
+  get heldBase(): Stamp {
+    return Math.max(this.#summary.base, this.#former.base);
   }
 
   get coverage(): Coverage {

@@ -809,3 +809,47 @@ describe('A mirror replica beside one that waits for a dead source', () => {
     expect(keysOn('n4')).toBe(fetched);
   });
 });
+
+describe('A mirror replica keeps recreated counters, although its source still has their tombstones,', SLOW, () => {
+  const keys = Array.from({ length: 100 }, (_, i) => `c${i}`);
+  const tombstonesOn = (name: string): number => keyspaceOf(nodes, name).store.tombstoneCount;
+
+  function recreateWithoutN2(durability: 'none' | 'sync'): void {
+    start(durability);
+    for (const key of keys) asker(nodes, 'n2')(`INCRBY ${key} 7`);
+    nodes.advance(200);
+    for (const key of keys) asker(nodes, 'n2')(`PEXPIRE ${key} 15000`);
+    advanceUntil(() => tombstonesOn('n1') === keys.length);
+    advanceUntil(() => tombstonesOn('n1') === 0);
+    nodes.lost = without('n1n2', 'n2n3');
+    for (const key of keys) asker(nodes, 'n1')(`INCRBY ${key} 100`);
+    nodes.advance(3_000);
+    expect(tombstonesOn('n2')).toBe(keys.length);
+  }
+
+  function expectAllKept(): void {
+    nodes.lost = without('n1n2', 'n1n3');
+    nodes.advance(3_000);
+    nodes.lost = () => false;
+    nodes.advance(10_000);
+    expect(keys.filter(key => call('n3', `GET ${key}`) !== '$3 100')).toEqual([]);
+  }
+
+  it('when it resumes a catch-up', () => {
+    recreateWithoutN2('none');
+    nodes.areSlow = true;
+    restart('n3');
+    advanceUntil(() => keysOn('n3') > 20);
+    expectAllKept();
+  });
+
+  it('after an unrelated entry is corrupted', () => {
+    recreateWithoutN2('sync');
+    nodes.kill('n3');
+    const store = nodes.drives.get('n3')!.store(STORE);
+    store.damage([...store.entries.keys()].findLast(key => key.endsWith('old'))!);
+    nodes.lost = without('n1n2', 'n1n3');
+    restart('n3');
+    expectAllKept();
+  });
+});
