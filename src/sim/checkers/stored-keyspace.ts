@@ -11,6 +11,8 @@ export interface StoredKeyspace {
   readonly collections: CrdtCollections;
   /** Mirror keyspaces only: all members have received every write up to this timestamp. */
   readonly stableUpTo?: number;
+  /** Mirror keyspaces only: the store has a part of a delta, and serves no client. */
+  readonly isCatchingUp?: boolean;
   readonly placement: {
     readonly replicaCount: number;
     ownsSlot(slot: number): boolean;
@@ -30,8 +32,8 @@ function mirrorOf({ cluster }: Node, db: number): StoredKeyspace | undefined {
   if (database === undefined) return undefined;
   const { peers } = cluster!;
   const placement = { replicaCount: peers.length, ownsSlot: () => true, replicasOf: () => peers };
-  const { store, collections, stableUpTo } = database.keyspace;
-  return { store, collections, stableUpTo, placement };
+  const { store, collections, stableUpTo, isComplete } = database.keyspace;
+  return { store, collections, stableUpTo, isCatchingUp: !isComplete, placement };
 }
 
 /** The engine of a member's eventual and quorum keyspaces, for checkers that inspect its stores. */

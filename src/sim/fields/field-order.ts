@@ -103,7 +103,12 @@ export class FieldOrder {
     const known = effective.filter(each => this.#mustKnow(observation, expiry, each));
     const setting = effective.filter(({ value }) => value === (atMs === NO_EXPIRY ? '' : String(atMs)));
     const successorOf = (earlier: FieldOperation): FieldOperation | undefined =>
-      known.find(later => earlier.acknowledgedMs < later.startMs && this.#isStampedLater(expiry, earlier, later));
+      known.find(
+        later =>
+          this.#setsExpiry(later) &&
+          earlier.acknowledgedMs < later.startMs &&
+          this.#isStampedLater(expiry, earlier, later),
+      );
     if (atMs === NO_KEY || setting.some(each => successorOf(each) === undefined)) return;
     if (atMs !== NO_EXPIRY && setting.length === 0)
       return this.#fail(observation, expiry, 'invented-value', `is ${atMs}, which no client has set`);
@@ -117,6 +122,11 @@ export class FieldOrder {
     const last = known.findLast(({ command }) => command === 'expire');
     if (last !== undefined && !this.#mayBeRecreated(observation, last))
       this.#fail(observation, expiry, 'lost-write', `is gone after ${describeOperation(last)}`);
+  }
+
+  /** An `EXPIRE` whose time has passed is a deletion, after which concurrent fields keep the earlier TTL. */
+  #setsExpiry({ command, number, acknowledgedMs, reply }: FieldOperation): boolean {
+    return reply !== 0 && (command !== 'expire' || number > acknowledgedMs + this.#clocksMs);
   }
 
   /** Whether a write since `expire` may have found the key missing, and recreated it without a TTL. */
@@ -154,7 +164,7 @@ export class FieldOrder {
     const { expiry } = observation.collection;
     const setByMs = expire.acknowledgedMs + this.#clocksMs;
     const endsFromMs = expire.number - this.#clocksMs;
-    const others = expiry.writes.filter(each => each !== expire && each.reply !== 0);
+    const others = expiry.writes.filter(each => each !== expire && this.#setsExpiry(each));
     const replaces = (other: FieldOperation): boolean =>
       other.startMs > setByMs && other.acknowledgedMs < endsFromMs && this.#mustKnow(observation, expiry, other);
     return expire.reply === 0 || others.some(replaces);

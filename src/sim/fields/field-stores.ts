@@ -133,8 +133,10 @@ export class FieldStores {
     for (const { collection, records, cutoffMs, isSpent } of due) {
       const { key, type } = collection;
       const isSwept = (): boolean =>
-        this.#ownersOf(collection).every(owner =>
-          recordsOf(owner, key).every(each => (isExpiry(each) ? !isSpent : isSpent || each.writtenMs >= cutoffMs)),
+        this.#ownersOf(collection).every(
+          owner =>
+            !storedKeyspace(owner.node, key.db)!.isCatchingUp &&
+            recordsOf(owner, key).every(each => (isExpiry(each) ? !isSpent : isSpent || each.writtenMs >= cutoffMs)),
         );
       if (world.passUntil(isSwept, SWEEP_BOUND_MS) === undefined)
         return this.#fail('not-collected', collection, `still has what has expired after ${SWEEP_BOUND_MS} ms`);
