@@ -34,7 +34,7 @@ const OTHER_REPLIES = `
 - \`INFO commandstats\` omits the commands within scripts and within transactions of \`strong\` keyspaces. \`OOM\` errors count in \`failed_calls\`.
 - While a voter runs Coterie 0.3.0 or older, its \`strong\` keyspace replies as Redis 7.0 does.
 - \`OBJECT IDLETIME\` is an [estimate](eviction.md).
-- Some errors quote only 128 bytes of an argument.
+- Some errors quote only 128 bytes of an argument. Line breaks in a script's error become spaces.
 - Keys are limited to 512 KiB, and databases to 256. A \`maxmemory\` is at least 1 MiB.
 `;
 

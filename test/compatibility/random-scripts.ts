@@ -217,7 +217,8 @@ export class RandomScripts {
   next(): string {
     if (this.#below(5) === 0) return `${RESET}return ${this.#expression('reply', 0)}`;
     const expression = this.#expression('call', 0);
-    if (this.#below(5) === 0) return `${RESET}return ${expression}`;
+    // Redis 7.2 sends the line break in an uncaught error as it is, which breaks the protocol.
+    if (this.#below(5) === 0 && !expression.includes('\\r\\n')) return `${RESET}return ${expression}`;
     return `${RESET}${SHOW}return showAll(pcall(function() return ${expression} end))`;
   }
 

@@ -54,7 +54,7 @@ export async function bursts(trial: Trial): Promise<void> {
 }
 
 async function send(trial: Trial, db: number, name: string, burst: Burst): Promise<void> {
-  const { server, sizes, watchdog, observe, measure } = trial;
+  const { server, sizes, watchdog, observe, check, measure } = trial;
   const [sender, bystander] = [server.connect(db, db), server.connect(db, db)];
   const [errors, bystanderErrors] = [new Errors(), new Errors()];
   const count = burst.commandsPerMib * sizes.burstMib;
@@ -77,6 +77,6 @@ async function send(trial: Trial, db: number, name: string, burst: Burst): Promi
   observe(`${name}: errors`, `${errors}`);
   observe(`${name}: errors of another client`, `${bystanderErrors}`);
   observe(`${name}: the result`, (await sender.must(...burst.check)).replaceAll('\r\n', ' '));
-  if (burst.hasLargeValues) observe(`${name}: another client is served meanwhile`, mostAhead < FAIR_COMMANDS);
+  if (burst.hasLargeValues) check(`${name}: another client is served meanwhile`, mostAhead < FAIR_COMMANDS);
   measure(`${name}: longest wait of another client, ms`, Math.round(slowestMs));
 }

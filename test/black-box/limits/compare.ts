@@ -49,6 +49,7 @@ const DEADLINE_MS = 600_000;
 class Results {
   readonly observations = new Map<string, unknown>();
   readonly figures = new Map<string, number>();
+  readonly failedChecks: string[] = [];
 }
 
 /** Runs a scenario on a new Redis and then on a new cluster. The nodes' logs are kept if there is a finding. */
@@ -57,13 +58,14 @@ export async function compare(name: ScenarioName, options: ComparisonOptions): P
   const watchdog = new Watchdog(DEADLINE_MS);
   const interrupt = (): void => watchdog.fail(signal!.reason);
   signal?.addEventListener('abort', interrupt);
-  const play = async (server: Server, { observations, figures }: Results): Promise<void> =>
+  const play = async (server: Server, { observations, figures, failedChecks }: Results): Promise<void> =>
     SCENARIOS[name]({
       server,
       sizes,
       watchdog,
       rng: new Rng(seed),
       observe: (what, value) => observations.set(what, value),
+      check: (what, holds) => holds || failedChecks.push(`${what}: false`),
       measure: (what, value) => figures.set(what, value),
     });
 
@@ -92,6 +94,7 @@ export async function compare(name: ScenarioName, options: ComparisonOptions): P
   const lineOf = (what: string, coterie: unknown, reference: unknown) => `${what}: ${coterie} (Redis: ${reference})`;
   for (const [what, value] of actual.observations)
     if (value !== expected.observations.get(what)) findings.push(lineOf(what, value, expected.observations.get(what)));
+  findings.push(...actual.failedChecks);
   if (findings.length === 0) rmSync(directory, { recursive: true });
   else findings.push(`Logs: ${directory}`);
   const figures = [...actual.figures].map(([what, value]) => lineOf(what, value, expected.figures.get(what)));

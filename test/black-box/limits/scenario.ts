@@ -35,6 +35,8 @@ export interface Trial {
   readonly watchdog: Watchdog;
   /** Records something that must be the same on Redis and Coterie. */
   observe(name: string, value: number | string | boolean): void;
+  /** Records something that must hold on Coterie, whatever Redis does on a busy machine. */
+  check(name: string, holds: boolean): void;
   /** Records a figure for the report, which may differ. */
   measure(name: string, value: number): void;
 }
