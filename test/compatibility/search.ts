@@ -68,7 +68,10 @@ export async function compareScripts(comparison: Comparison, seed: number, proto
   );
   const different = exchanges.find(
     ({ redis, coterie }) =>
-      withShortestNumbers(redis) !== withShortestNumbers(coterie) && !(isOfNaN(redis) && isOfNaN(coterie)),
+      withShortestNumbers(redis) !== withShortestNumbers(coterie) &&
+      !(isOfNaN(redis) && isOfNaN(coterie)) &&
+      // A known difference: scripts may modify the libraries.
+      !redis.includes('Attempt to modify a readonly table'),
   );
   // The lines before the last one are the same in all scripts.
   const difference = different && describe({ ...different, args: different.args[1]!.split('\n').slice(-1) });
