@@ -21,7 +21,7 @@ describe.each(['the thread pool', 'its worker'])('FileSync with %s', thread => {
     if (thread === 'the thread pool') return;
     const started = once(process, 'worker');
     sync.leavePool();
-    await once((await started)[0], 'online');
+    await once((await started)[0], 'message');
   });
 
   afterEach(async () => {
@@ -73,6 +73,15 @@ describe.each(['the thread pool', 'its worker'])('FileSync with %s', thread => {
     await vi.waitUntil(async () => (await run(file, true, other))[1], DEADLINE_MS);
     expect(calls).toHaveLength(3);
     await other.end();
+  });
+
+  it('does not wait for a worker that is still starting', async () => {
+    const other = new FileSync(failure => expect.unreachable(failure.message));
+    const started = once(process, 'worker');
+    other.leavePool();
+    const synced = run(file, false, other);
+    await (await started)[0].terminate();
+    expect(await synced).toEqual([undefined, false]);
   });
 
   it('never reports a failed fsync as successful, and continues with the next', async () => {

@@ -54,6 +54,7 @@ export class FileSync {
   readonly #gone: (failure: DiskFailure) => void;
   readonly #syncInline: typeof syncFiles;
   #worker: Worker | undefined;
+  #isWorkerReady = false;
   #tookMs = 0;
   #done: DiskDone = () => {};
 
@@ -68,12 +69,16 @@ export class FileSync {
 
   /**
    * Starts the worker. Call this when LevelDB gets work, which occupies the pool and lowers its priority. A node that
-   * has written little does without the worker's memory and startup time.
+   * has written little does without the worker's memory and startup time. The pool serves until the worker has loaded:
+   * that takes a hundred times as long as a fast fsync, and on a busy machine would look like a hung disk.
    */
   leavePool(): void {
     if (this.#worker !== undefined) return;
     this.#worker = new Worker(WORKER);
-    this.#worker.on('message', (result: SyncResult) => this.#finish(result));
+    this.#worker.on('message', (message: SyncResult | 'ready') => {
+      if (message === 'ready') this.#isWorkerReady = true;
+      else this.#finish(message);
+    });
     this.#worker.on('error', error => this.#gone({ ...failureOf(error, "run the log's thread"), kind: 'io' }));
   }
 
@@ -88,7 +93,7 @@ export class FileSync {
       return done(failure);
     }
     this.#done = done;
-    if (this.#worker !== undefined) this.#worker.postMessage(files);
+    if (this.#isWorkerReady) this.#worker!.postMessage(files);
     else syncFilesInPool(files).then(result => this.#finish(result));
   }
 
