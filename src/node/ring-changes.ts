@@ -27,6 +27,7 @@ import {
 import {
   allMembers,
   isMember,
+  isOwner,
   isSameMember,
   regionConflictOf,
   STALE,
@@ -372,6 +373,8 @@ export class RingChanges {
   /** Reads the cluster's topology, which is still the one before the removal. */
   #dropReason(next: Topology): string | undefined {
     const hasHandedOver = this.#cluster.topology.departing.some(({ name }) => name === this.#self.name);
+    if (!hasHandedOver && !isOwner(this.#cluster.topology, this.#self.name))
+      return 'its join was cancelled: restart it to join again';
     const region = regionOf(this.#self);
     if (!hasHandedOver && !regionsOf(allMembers(next)).includes(region))
       return `its region, ${region}, was removed from the cluster while it was unreachable: restart it to rejoin without its data`;

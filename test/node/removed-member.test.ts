@@ -1,6 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { Node } from '../../src/node/node.ts';
+import { MessageType } from '../../src/wire/message-type.ts';
 import { SLOW } from '../support/long.ts';
+import { LinkedNodes } from './linked-nodes.ts';
 import { client, type Envelope, linkAll, type Nodes, three } from './test-nodes.ts';
 
 function say(nodes: Nodes, node: Node, line: string): string {
@@ -25,6 +27,17 @@ describe('A process whose node was removed from the ring', () => {
     expect(dropped.member.ringChanges!.droppedBecause).toContain('removed from the ring while it was unreachable');
     expect(say(nodes, dropped, 'CLUSTER MYID')).toMatch(/^\$40\r\n[0-9a-f]{40}\r\n$/);
     expect(say(nodes, dropped, 'COTERIE NODE LEAVE')).toBe('-ERR this node has left the cluster\r\n');
+  });
+
+  it('before its join was complete says so', () => {
+    const nodes = new LinkedNodes({});
+    nodes.lost = ({ bytes }) => bytes[0] !== MessageType.control;
+    const joiner = nodes.start('n4');
+    nodes.connect('n4');
+    nodes.advance(5_000);
+    nodes.client('n4').call('COTERIE NODE LEAVE');
+    nodes.advance(10_000);
+    expect(joiner.member.ringChanges!.droppedBecause).toBe('its join was cancelled: restart it to join again');
   });
 
   it('after it had handed off its data runs until it is stopped', () => {
