@@ -6,12 +6,13 @@ const SPARE = 0.2;
  * written instead of a copy of the whole value.
  *
  * Replies and the disk keep values by reference. They still see the old content, because existing bytes are modified in
- * place only while the buffer is not shared. Appending is always safe.
+ * place only while the buffer is not shared. After `COPY` two keys may have one buffer: the first to append gets the
+ * spare capacity.
  */
 export class GrowingValues {
-  /** The buffers that this class has allocated. */
-  readonly #grown = new WeakSet<ArrayBufferLike>();
-  /** The subset of `#grown` that nothing else references. */
+  /** The buffers that this class has allocated, and how many of their bytes are in use. */
+  readonly #usedBytes = new WeakMap<ArrayBufferLike, number>();
+  /** Those of them that nothing else references. */
   #own = new WeakSet<ArrayBufferLike>();
 
   /**
@@ -23,15 +24,19 @@ export class GrowingValues {
    */
   extend(value: Uint8Array, from: number, length: number): Buffer {
     const { buffer } = value;
-    const fits = this.#grown.has(buffer) && buffer.byteLength >= length;
-    if (fits && (from >= value.length || this.#own.has(buffer))) return Buffer.from(buffer, 0, length);
+    const fits = this.#usedBytes.get(buffer) === value.length && buffer.byteLength >= length;
+    const target = fits && (from >= value.length || this.#own.has(buffer)) ? buffer : this.#copy(value, length);
+    this.#usedBytes.set(target, length);
+    return Buffer.from(target, 0, length);
+  }
+
+  #copy(value: Uint8Array, length: number): ArrayBuffer {
     const spare = length > value.length ? Math.floor(SPARE * length) : 0;
     // Zero-filled, because the write may start beyond the end.
-    const copy = Buffer.from(new ArrayBuffer(length + spare), 0, length);
+    const copy = new Uint8Array(length + spare);
     copy.set(value);
-    this.#grown.add(copy.buffer);
     this.#own.add(copy.buffer);
-    return copy;
+    return copy.buffer;
   }
 
   /** Marks all values as shared. */

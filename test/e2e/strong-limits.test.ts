@@ -77,6 +77,14 @@ describe('Three nodes with a strong keyspace on disk', () => {
     expect(await cluster.client(2, DB).dbsize()).toBe(0);
   });
 
+  it('keep a growing string and its copy apart, however much spare capacity it has', async () => {
+    const commands = cluster.client(1, DB).pipeline().setrange('a', 17_000, 'x').setrange('a', 20_200, 'x');
+    for (let i = 0; i < 200; i++)
+      commands.copy('a', 'b', 'REPLACE').append('a', 'AA').append('b', 'BB').getrange('a', -2, -1);
+    const ends = (await commands.exec())!.map(([, reply]) => reply).filter(reply => typeof reply === 'string');
+    expect(new Set(ends)).toEqual(new Set(['AA']));
+  });
+
   it('make writes wait for eviction if all keys of a volatile cache have been read', async () => {
     await configure('maxmemory-policy', 'volatile-lru');
     await configure('maxmemory', '8mb');
