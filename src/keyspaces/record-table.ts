@@ -24,7 +24,10 @@ export interface RecordKey {
 export const LARGE_BYTES = 1 << 20;
 
 /** The write operations of a disk. Only the records of CRDT fields need `requireSchema`. */
-export type Changes = Pick<Disk, 'put' | 'delete' | 'deleteRange'> & Partial<Pick<Disk, 'requireSchema'>>;
+export interface Changes extends Pick<Disk, 'put' | 'delete' | 'deleteRange'>, Partial<Pick<Disk, 'requireSchema'>> {
+  /** Overrides `LARGE_BYTES`. */
+  readonly largeBytes?: number;
+}
 
 /**
  * The records of one keyspace on disk.
@@ -56,7 +59,7 @@ export class RecordTable implements RecordJournal {
     out.reset();
     this.#codec.writeVersion(out, record);
     const { value } = record;
-    if (value !== undefined && value.length >= LARGE_BYTES)
+    if (value !== undefined && value.length >= (this.#disk.largeBytes ?? LARGE_BYTES))
       return this.#disk.put(this.#keyOf(slot, key), out.view(), value);
     if (value !== undefined) out.raw(value);
     this.#disk.put(this.#keyOf(slot, key), out.view());

@@ -3,7 +3,10 @@ import type { StoredRecord } from './records/record.ts';
 
 /** Persists a store's records. Called synchronously for every change. */
 export interface RecordJournal {
-  /** The store now has this record for the key. The arguments are valid only until the call returns. */
+  /**
+   * The store now has this record for the key. The arguments are valid only until the call returns, except a value above
+   * `MAX_INLINE_VALUE`, which is the store's own.
+   */
   recordStored(slot: number, key: Uint8Array, record: StoredRecord): void;
   recordRemoved(slot: number, key: Uint8Array): void;
   /** All records of the slot were removed. */

@@ -13,6 +13,7 @@ import { DroppedTables } from './memory/dropped-tables.ts';
 import { KeyHasher } from './memory/key-hasher.ts';
 import { KeyIndex } from './memory/key-index.ts';
 import { PackedRecords, type RecordRef } from './memory/packed-records.ts';
+import { MAX_INLINE_VALUE } from './memory/record-layout.ts';
 import { Slab } from './memory/slab.ts';
 import { SlotAccounts } from './memory/slot-accounts.ts';
 import type { SlotSet } from './memory/slot-set.ts';
@@ -744,7 +745,8 @@ export class RecordStore {
     this.watcher?.changed(slot, clientKeyOf(key));
     if (this.#journal !== undefined) {
       // If the value was a view into the store, the record may have moved: the journal gets a new view.
-      const heldValue = valueInPlace ? this.#records.valueView(ref) : value;
+      const isLarge = value !== undefined && value.length > MAX_INLINE_VALUE;
+      const heldValue = valueInPlace || isLarge ? this.#records.valueView(ref) : value;
       const dot = this.dotOf(ref);
       this.#journal.recordStored(slot, key, {
         dot,

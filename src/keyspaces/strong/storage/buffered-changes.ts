@@ -1,7 +1,8 @@
 import { readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
-import { NO_BYTES } from '../../../lib/own-bytes.ts';
-import type { Changes } from '../../record-table.ts';
+import { NO_BYTES, ownCopy } from '../../../lib/own-bytes.ts';
+import { MAX_INLINE_VALUE } from '../../../store/memory/record-layout.ts';
+import { type Changes, LARGE_BYTES } from '../../record-table.ts';
 
 const PUT = 0;
 const DELETE = 1;
@@ -13,19 +14,25 @@ const KEY_AT = 5;
 /** A buffer is closed at this size, so that the changes of a large entry are never reallocated as a whole. */
 const BUFFER_BYTES = 2 << 20;
 
-interface LargePut {
-  readonly key: Buffer;
-  readonly value: Buffer;
+/** Coalescing by key costs about this much memory for each key. */
+const MIN_COALESCED_BYTES = 256;
+const MAX_COALESCED_KEYS = 65_536;
+
+interface Put {
+  readonly value: Uint8Array;
   /** The end of the value, kept by reference. */
-  readonly tail: Uint8Array;
+  readonly tail: Uint8Array | undefined;
 }
 
 /**
  * Buffers a replica's disk writes. An entry may be applied over several event-loop iterations, but must reach the disk
- * atomically, so its changes are released into the open batch together. Repeated writes of a large value, and
- * consecutive writes of one key, are coalesced: every command on a collection rewrites its record.
+ * atomically, so its changes are released into the open batch together.
+ *
+ * Every command rewrites its key's whole record, so writes are coalesced: consecutive ones always, and others by key if
+ * the value is large or a buffer is full. An ordinary entry thus pays for no lookups.
  */
 export class BufferedChanges implements Changes {
+  readonly largeBytes = MAX_INLINE_VALUE + 1;
   readonly #disk: Changes;
   /** Each change: operation u8 · key · value, or the end of a range. */
   #buffer = new ByteWriter();
@@ -33,16 +40,18 @@ export class BufferedChanges implements Changes {
   readonly #full: ByteWriter[] = [];
   /** The offset of the last change, and the length of its key. */
   #last = { at: 0, keyBytes: -1 };
-  /** By key in latin1. */
-  readonly #large = new Map<string, LargePut>();
+  /** Puts that come after all buffered changes of their key, by key in latin1. */
+  readonly #latest = new Map<string, Put>();
 
   constructor(disk: Changes) {
     this.#disk = disk;
   }
 
   put(key: Uint8Array, value: Uint8Array, tail?: Uint8Array): void {
-    if (tail === undefined) this.#append(PUT, key, value);
-    else this.#large.set(nameOf(key), { key: Buffer.from(key), value: Buffer.from(value), tail });
+    const coalesces =
+      this.#full.length > 0 && value.length >= MIN_COALESCED_BYTES && this.#latest.size < MAX_COALESCED_KEYS;
+    if (tail === undefined && !coalesces) this.#append(PUT, key, value);
+    else this.#latest.set(nameOf(key), { value: ownCopy(value), tail });
   }
 
   delete(key: Uint8Array): void {
@@ -50,13 +59,13 @@ export class BufferedChanges implements Changes {
   }
 
   deleteRange(from: Uint8Array, to: Uint8Array): void {
-    for (const [name, { key }] of this.#large)
-      if (Buffer.compare(key, from) >= 0 && Buffer.compare(key, to) < 0) this.#large.delete(name);
+    const [first, end] = [nameOf(from), nameOf(to)];
+    for (const key of this.#latest.keys()) if (key >= first && key < end) this.#latest.delete(key);
     this.#append(DELETE_RANGE, from, to);
   }
 
   #append(operation: number, key: Uint8Array, value: Uint8Array): void {
-    if (this.#large.size > 0 && operation !== DELETE_RANGE) this.#large.delete(nameOf(key));
+    if (this.#latest.size > 0 && operation !== DELETE_RANGE) this.#latest.delete(nameOf(key));
     if (operation === PUT && this.#hasJustPut(key)) this.#buffer.truncate(this.#last.at);
     if (this.#buffer.length >= BUFFER_BYTES) {
       this.#full.push(this.#buffer);
@@ -79,8 +88,13 @@ export class BufferedChanges implements Changes {
     while (this.#full.length > 0) this.#release(this.#full.shift()!);
     this.#release(this.#buffer);
     this.#last.keyBytes = -1;
-    for (const { key, value, tail } of this.#large.values()) this.#disk.put(key, value, tail);
-    this.#large.clear();
+    for (const [key, put] of this.#latest) this.#releasePut(Buffer.from(key, 'latin1'), put);
+    this.#latest.clear();
+  }
+
+  #releasePut(key: Buffer, { value, tail }: Put): void {
+    if (tail === undefined || tail.length >= LARGE_BYTES) this.#disk.put(key, value, tail);
+    else this.#disk.put(key, Buffer.concat([value, tail]));
   }
 
   #release(buffer: ByteWriter): void {

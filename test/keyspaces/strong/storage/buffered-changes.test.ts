@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest';
+import type { Changes } from '../../../../src/keyspaces/record-table.ts';
 import { BufferedChanges } from '../../../../src/keyspaces/strong/storage/buffered-changes.ts';
+import { SeededRandom } from '../../../../src/lib/seeded-random.ts';
 
 test('Only the last of successive values of a key is written to disk, and everything else in order', () => {
   const seen: string[] = [];
@@ -23,3 +25,40 @@ test('Only the last of successive values of a key is written to disk, and everyt
   expect(seen.at(-1)).toBe('a=9');
   expect(seen).toHaveLength(9);
 });
+
+test('Alternating writes of a few keys are coalesced, and the disk ends as without the buffer', () => {
+  const random = new SeededRandom(1);
+  const [direct, buffered] = [new MapDisk(), new MapDisk()];
+  const held = new BufferedChanges(buffered);
+  for (let i = 0; i < 5_000; i++) {
+    const [kind, key] = [random.uint32() % 20, Buffer.of(120 + (random.uint32() % 16))];
+    for (const changes of [direct, held]) {
+      if (kind === 0) changes.deleteRange(key, Buffer.of(key[0]! + 3));
+      else if (kind === 1) changes.delete(key);
+      else if (kind < 6) changes.put(key, Buffer.of(i), Buffer.alloc(20_000, i));
+      else changes.put(key, Buffer.alloc(kind < 10 ? 1 : 8_000, i));
+    }
+  }
+  held.release();
+  expect(buffered.values).toEqual(direct.values);
+  expect(buffered.writtenBytes).toBeLessThan(direct.writtenBytes / 10);
+});
+
+/** For keys of one byte. */
+class MapDisk implements Changes {
+  readonly values = new Map<number, string>();
+  writtenBytes = 0;
+
+  put(key: Uint8Array, value: Uint8Array, tail: Uint8Array = Buffer.of()): void {
+    this.values.set(key[0]!, Buffer.concat([value, tail]).toString('latin1'));
+    this.writtenBytes += value.length + tail.length;
+  }
+
+  delete(key: Uint8Array): void {
+    this.values.delete(key[0]!);
+  }
+
+  deleteRange(from: Uint8Array, to: Uint8Array): void {
+    for (let key = from[0]!; key < to[0]!; key++) this.values.delete(key);
+  }
+}
