@@ -201,7 +201,8 @@ export class StateMachine {
           else if (mode.isLocal) budget.chargeWork(0, shared.work.visited - visited);
           while (runner.freeOverdue()) if (runner.mustPause) yield* runner.runToEnd();
           if (!this.#isUndecided) continue;
-          if (shared.version !== changesBefore || command?.isPublication) this.#admitRest();
+          const hasChangedLibraries = isScript && command.has('write') && !reply.isErrorAt(replyStart);
+          if (shared.version !== changesBefore || hasChangedLibraries || command?.isPublication) this.#admitRest();
           else if (isScript && execution.wasRefusedMemory && reply.isErrorAt(replyStart)) {
             reply.truncate(requestStart);
             reply.error(OUT_OF_MEMORY.error);

@@ -43,6 +43,10 @@ describe('A transaction', () => {
     expect(withFreeBytes(-100).run(transactionOf('LREM todo 1 a', SET_BY_SCRIPT))).toBe('*2\r\n:1\r\n+OK\r\n');
   });
 
+  it('that has deleted functions runs as a whole', () => {
+    expect(withFreeBytes(-100).run(transactionOf('FUNCTION FLUSH', SET_BY_SCRIPT))).toBe('*2\r\n+OK\r\n+OK\r\n');
+  });
+
   it.each([[SET_BY_SCRIPT], [script('#!lua\nreturn 1')]])(
     'stops if a script is denied memory before any write: %s',
     first => {
