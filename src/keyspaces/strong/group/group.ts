@@ -409,7 +409,8 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
   learnMembers({ term, isSettled, members }: GroupStatus): void {
     const isRemoved = isSettled && !members.some(({ id }) => id === this.id);
     if (this.raft === undefined || !isRemoved || term < this.raft.term || this.leads) return;
-    this.#dropKeys();
+    // Finishing a long entry at once would block the node. The leader sends the list again.
+    if (!this.#applier.isAdvancing) this.#dropKeys();
   }
 
   #dropKeys(): void {
