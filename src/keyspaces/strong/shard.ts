@@ -163,6 +163,7 @@ export class Shard implements StrongCommands {
       leave: ids => reports.leave(ids),
       submit: request => this.submit(request),
       submitInternal: request => this.#queue.submit(request),
+      propose: (requests, done) => this.#router.write(requests, done),
     });
   }
 
@@ -357,9 +358,10 @@ export class Shard implements StrongCommands {
   // Shutdown and departure
 
   prepareShutdown(): boolean {
+    const arePopsSettled = this.#blocked.settlePops();
     const holdsLease = this.group.releaseLease();
     // A former member hears of no leader, so it would wait in vain for its successor.
-    return (!this.#hasLeft && this.#voters.transferLeadership()) || holdsLease || !this.#blocked.arePopsSettled;
+    return (!this.#hasLeft && this.#voters.transferLeadership()) || holdsLease || !arePopsSettled;
   }
 
   stopDelivering(): boolean {

@@ -4,7 +4,7 @@ import type { NodeName } from '../../../ports/outbox.ts';
 import { MINUS } from '../../../resp/ascii.ts';
 import type { BlockedRequest, BlockingRequest, StrongRequest } from '../../strong-request.ts';
 import { internalRequest } from '../requests/internal-request.ts';
-import { Deliveries, type DeliveryPorts } from './deliveries.ts';
+import { Deliveries, type DeliveryPorts, type Pop } from './deliveries.ts';
 import { awaitedBy, HAS_ELEMENTS, RESOLVE } from './readiness.ts';
 import { hasElements, isNullReply, stringsIn } from './undo-pop.ts';
 import { UNDOABLE_POP } from './undoable-pops.ts';
@@ -44,6 +44,8 @@ interface Blocked {
   state: State;
   /** The reply if its command finds nothing; undefined if it should block again. */
   last: Buffer | undefined;
+  /** Its pop in flight. */
+  pop: Pop | undefined;
   isDisconnected: boolean;
   /** Whether a read of `#poll` is in flight. */
   isPolling: boolean;
@@ -84,9 +86,14 @@ export class BlockedClients {
     this.#deliveries = new Deliveries(ports);
   }
 
-  /** Whether this process can exit without an element being lost or delivered again. */
-  get arePopsSettled(): boolean {
-    return this.#deliveries.areSettled && ![...this.#blocked.values()].some(({ isDisconnected }) => isDisconnected);
+  /** @returns whether this process can exit without an element being lost or delivered again. */
+  settlePops(): boolean {
+    this.#deliveries.expedite();
+    return this.#deliveries.areSettled && !this.#isPopping;
+  }
+
+  get #isPopping(): boolean {
+    return [...this.#blocked.values()].some(({ pop }) => pop !== undefined);
   }
 
   /** Whether no client is blocked, and every pop is settled. */
@@ -102,9 +109,7 @@ export class BlockedClients {
   stopDelivering(): boolean {
     if (this.#ports.windowMs === 0) return false;
     this.#isStopping = true;
-    const isPopping = ({ state, request }: Blocked): boolean =>
-      state === 'taking' && request.blocking.undo !== undefined;
-    return this.#deliveries.awaitsClients || [...this.#blocked.values()].some(isPopping);
+    return this.#deliveries.awaitsClients || this.#isPopping;
   }
 
   /** Ends every wait with this error. A client whose command is in flight still gets what that finds. */
@@ -124,6 +129,7 @@ export class BlockedClients {
       sinceMs,
       state: 'resolving',
       last: undefined,
+      pop: undefined,
       isDisconnected: false,
       isPolling: false,
       sideEffects: request.blocking.whenBlocked && isRedis72(this.#ports.version()) ? 'due' : 'done',
@@ -155,6 +161,7 @@ export class BlockedClients {
     // One that has timed out before it was queued still gets its final check, at the next tick.
     if (blocked.last !== undefined && blocked.state === 'taking') return this.#end(blocked, blocked.last);
     blocked.state = 'waiting';
+    blocked.pop = undefined;
     this.#ports.wait([this.#described(blocked, this.#ports.clock.monotonicMs())], false);
   }
 
@@ -192,10 +199,11 @@ export class BlockedClients {
   #pop(blocked: Blocked): void {
     const { dbIndex, args } = blocked;
     const pop = this.#deliveries.begin(dbIndex, awaitedBy(args)!.keys[0]!);
+    blocked.pop = pop;
     this.#run(blocked, [Buffer.from(UNDOABLE_POP), pop.id, ...args], reply => {
-      if (hasElements(reply) && !blocked.isDisconnected)
-        return this.#end(blocked, reply, this.#deliveries.delivered(pop, reply.length));
-      if (hasElements(reply) || isIndeterminate(reply)) this.#deliveries.undo(pop);
+      if (blocked.isDisconnected) return this.#end(blocked, reply);
+      if (hasElements(reply)) return this.#end(blocked, reply, this.#deliveries.delivered(pop, reply.length));
+      if (isIndeterminate(reply)) this.#deliveries.undo(pop);
       this.#end(blocked, reply);
     });
   }
@@ -232,6 +240,7 @@ export class BlockedClients {
   #abandon(blocked: Blocked): void {
     if (blocked.isDisconnected || !this.#blocked.has(blocked.id)) return;
     blocked.isDisconnected = true;
+    if (blocked.pop !== undefined) this.#deliveries.undo(blocked.pop);
     this.#endWait(blocked, NO_REPLY);
     blocked.request.complete(NO_REPLY);
   }

@@ -2,6 +2,7 @@ import { INTERNAL_INDEX } from '../../../data/databases.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import { MINUS } from '../../../resp/ascii.ts';
 import type { StrongRequest } from '../../strong-request.ts';
+import type { BatchDone } from '../requests/batch.ts';
 import { internalRequest } from '../requests/internal-request.ts';
 import { errorIn } from './undo-pop.ts';
 import { RECORD_TTL_MS, recordId, UNDO_POP } from './undoable-pops.ts';
@@ -14,6 +15,8 @@ export interface DeliveryPorts {
   readonly windowMs: number;
   /** Submits a request without the limits that apply to clients. */
   submitInternal(request: StrongRequest): void;
+  /** As `BatchRunner.write`: proposes requests without waiting for the batch in flight. */
+  propose(requests: readonly StrongRequest[], done: BatchDone): boolean;
   /** Reports that elements of this key may have been lost. */
   mayHaveLost(dbIndex: number, key: Buffer, reason: string): void;
 }
@@ -46,7 +49,8 @@ export class Deliveries {
   #deleteAtMs = 0;
   /** Undos to retry. */
   readonly #toUndo: Pop[] = [];
-  #deletesInFlight = 0;
+  /** The submitted requests that have no reply yet, and whether `expedite` has proposed them. */
+  readonly #submitted = new Map<StrongRequest, boolean>();
   #undosInFlight = 0;
   #lastId = 0;
 
@@ -56,7 +60,7 @@ export class Deliveries {
 
   /** Whether this process can exit without an element being lost or delivered again. */
   get areSettled(): boolean {
-    const toConfirm = this.#unconfirmed.size + this.#confirmed.length + this.#deletesInFlight;
+    const toConfirm = this.#unconfirmed.size + this.#confirmed.length + this.#submitted.size;
     return this.#toUndo.length + this.#undosInFlight === 0 && (toConfirm === 0 || this.#ports.windowMs === 0);
   }
 
@@ -88,7 +92,7 @@ export class Deliveries {
 
   /** The client will not get the elements, or it is unknown whether any were popped. */
   undo(pop: Pop): void {
-    const { clock, submitInternal, mayHaveLost } = this.#ports;
+    const { clock, mayHaveLost } = this.#ports;
     const { id, dbIndex, key, sinceMs } = pop;
     this.#undosInFlight++;
     const complete = (reply: Buffer): void => {
@@ -98,7 +102,7 @@ export class Deliveries {
       else if (clock.monotonicMs() - sinceMs >= RECORD_TTL_MS)
         mayHaveLost(dbIndex, key, 'no leader was reachable before the undo record expired');
     };
-    submitInternal(internalRequest('write', dbIndex, [Buffer.from(UNDO_POP), id], complete));
+    this.#submit(dbIndex, [Buffer.from(UNDO_POP), id], complete);
   }
 
   tick(): void {
@@ -116,11 +120,31 @@ export class Deliveries {
     const ids = this.#confirmed;
     this.#confirmed = [];
     this.#confirmedBytes = 0;
-    this.#deletesInFlight++;
-    const complete = (reply: Buffer): void => {
-      this.#deletesInFlight--;
+    this.#submit(INTERNAL_INDEX, [DEL, ...ids], reply => {
       if (reply[0] === MINUS) this.#confirmed = this.#confirmed.concat(ids);
+    });
+  }
+
+  #submit(dbIndex: number, args: readonly Buffer[], complete: (reply: Buffer) => void): void {
+    const request = internalRequest('write', dbIndex, args, reply => {
+      this.#submitted.delete(request);
+      complete(reply);
+    });
+    this.#submitted.set(request, false);
+    this.#ports.submitInternal(request);
+  }
+
+  /**
+   * Call this repeatedly before the process exits. Queued requests may wait for a long script, but once in the log they
+   * take effect without this process. They are idempotent, so they also stay in the queue.
+   */
+  expedite(): void {
+    const requests = [...this.#submitted].flatMap(([request, isProposed]) => (isProposed ? [] : request));
+    if (requests.length === 0) return;
+    const mark = (isProposed: boolean): void => {
+      for (const request of requests) if (this.#submitted.has(request)) this.#submitted.set(request, isProposed);
     };
-    this.#ports.submitInternal(internalRequest('write', INTERNAL_INDEX, [DEL, ...ids], complete));
+    mark(true);
+    if (!this.#ports.propose(requests, ({ status }) => mark(status === 'applied'))) mark(false);
   }
 }

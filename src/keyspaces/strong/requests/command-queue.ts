@@ -52,8 +52,10 @@ const TARGET_BATCH_REQUESTS = 128;
  */
 const QUIET_ITERATIONS = 2;
 
-/** The source of the keyspace's own requests. */
-const INTERNAL: RequestSource = { isCongested: false };
+/** Each of the keyspace's own requests has its own turn, since most act for one client, such as a blocked one. */
+function sourceOf(request: StrongRequest): RequestSource {
+  return request.source ?? { isCongested: false };
+}
 
 /**
  * Group commit for the reads, or the writes, of this node's clients. One batch is in flight at a time, and all requests
@@ -266,7 +268,7 @@ export class CommandQueue {
   }
 
   #putStale(request: StrongRequest): void {
-    const client = request.source ?? INTERNAL;
+    const client = sourceOf(request);
     const source = getOrCreate(this.#staleSources, client, () => new StaleSource(client, this.#diversion));
     this.#put(this.#staleReads, source.wrap(request));
   }
@@ -274,7 +276,7 @@ export class CommandQueue {
   #put(lane: Lane, request: StrongRequest): void {
     const bytes = bytesOf(request);
     const extraMs = extraMsFor(bytes, argumentsIn(request));
-    lane.put({ request, source: request.source ?? INTERNAL, bytes, sinceMs: this.#clock.monotonicMs(), extraMs });
+    lane.put({ request, source: sourceOf(request), bytes, sinceMs: this.#clock.monotonicMs(), extraMs });
   }
 
   tick(): void {
