@@ -61,6 +61,8 @@ export interface EngineMembership {
   adopt(next: NextEpoch): void;
   /** @param isLeaving whether this node is absent from the target ring. */
   progress(isLeaving: boolean): Partial<TransferProgress>;
+  /** The members that must receive slots before the ring change can proceed. */
+  receivers?(): ReadonlySet<NodeName>;
   /**
    * For a graceful shutdown, after the last client's write: replicates the writes that live members lack.
    *
@@ -80,8 +82,6 @@ export interface EngineMembership {
 export interface Sharding {
   /** Computes what `EngineMembership.adopt` needs for the next epoch. */
   prepare(next: NextEpoch): Steps<void>;
-  /** The members that must receive slots before the ring change can proceed. */
-  receivers(): ReadonlySet<NodeName>;
   /** Whether the ring change may finish, given that these members have adopted the new owners. */
   mayEnd(adopted: ReadonlySet<NodeName>): boolean;
   /** The peer is reachable again, and may have missed writes to its slots. */

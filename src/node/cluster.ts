@@ -222,7 +222,7 @@ export class Cluster {
   }
 
   receivers(): ReadonlySet<NodeName> {
-    return new Set(this.engines.flatMap(engine => [...(engine.sharding?.receivers() ?? [])]));
+    return new Set(this.engines.flatMap(engine => [...(engine.membership.receivers?.() ?? [])]));
   }
 
   mayEnd(adopted: ReadonlySet<NodeName>): boolean {

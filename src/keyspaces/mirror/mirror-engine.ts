@@ -1,5 +1,8 @@
 import type { Peer } from '../../peers/peer.ts';
+import type { NodeName } from '../../ports/outbox.ts';
 import type { VoterCandidate } from '../../raft-host/voters.ts';
+import { SLOT_COUNT } from '../../redis/slots.ts';
+import { isOwner, type Topology, targetOf } from '../../topology/topology.ts';
 import { MessageType } from '../../wire/message-type.ts';
 import { RecordCodec } from '../../wire/record-codec.ts';
 import type { Engine, EngineMembership, NextEpoch, ReplicaRepair, TransferProgress } from '../engine.ts';
@@ -19,9 +22,11 @@ export class MirrorEngine implements Engine, EngineMembership, ReplicaRepair {
   readonly databases: ReadonlyMap<number, MirrorDatabase>;
   readonly #host: EngineHost;
   readonly #messages: MirrorMessages;
+  #topology: Topology;
 
   constructor(policies: readonly KeyspacePolicy[], host: EngineHost, options: MirrorOptions) {
     this.#host = host;
+    this.#topology = host.topology;
     this.#messages = new MirrorMessages(new RecordCodec(host.actors));
     const make = (policy: KeyspacePolicy) => new MirrorDatabase(policy, host, this.#messages, options);
     this.databases = new Map(policies.map(policy => [policy.db, make(policy)]));
@@ -51,13 +56,26 @@ export class MirrorEngine implements Engine, EngineMembership, ReplicaRepair {
   }
 
   adopt(next: NextEpoch): void {
+    this.#topology = next.topology;
     for (const database of this.databases.values()) database.adopt(next);
   }
 
-  /** A leaving member stays until a member that stays has its writes. */
+  /**
+   * The cutover waits until a new member has copied the keys, since their only source may be dropped afterwards. A leaving
+   * member stays until a member that stays has its writes.
+   */
   progress(isLeaving: boolean): Partial<TransferProgress> {
-    const mustStay = isLeaving && [...this.databases.values()].some(({ departure }) => !departure.isHandedOff);
-    return { leftovers: mustStay ? 1 : 0 };
+    const databases = [...this.databases.values()];
+    if (isLeaving) return { leftovers: databases.every(({ departure }) => departure.isHandedOff) ? 0 : 1 };
+    if (this.#topology.change?.phase !== 'merge') return {};
+    const copying = databases.filter(({ keyspace }) => keyspace.state.coverage === 'partial');
+    const left = copying.reduce((sum, { keyspace }) => sum + keyspace.slotsLeft, 0);
+    return { left, all: copying.length * SLOT_COUNT };
+  }
+
+  receivers(): ReadonlySet<NodeName> {
+    const names = this.databases.size === 0 ? [] : targetOf(this.#topology).map(({ name }) => name);
+    return new Set(names.filter(name => !isOwner(this.#topology, name)));
   }
 
   handOffWrites(): boolean {
