@@ -50,6 +50,12 @@ interface Pull {
   throttlesUntilMs: number;
 }
 
+/** A member is skipped for a while after it has sent a useless delta. */
+interface Refusal {
+  readonly cause: 'catching-up' | 'future';
+  readonly untilMs: number;
+}
+
 /** A pull that this node is answering. */
 interface Answer {
   readonly delta: OutgoingDelta;
@@ -99,8 +105,7 @@ export class Gossip {
   #writeLimit = Number.POSITIVE_INFINITY;
   /** Each member's last known summary vector. */
   readonly #known = new Map<Peer, SummaryVector>();
-  /** Until when to skip each member that has sent a useless delta. */
-  readonly #refusedUntilMs = new Map<Peer, number>();
+  readonly #refusals = new Map<Peer, Refusal>();
 
   constructor(keyspace: MirrorKeyspace, host: EngineHost, messages: MirrorMessages, limits: DeltaLimits) {
     this.#keyspace = keyspace;
@@ -193,6 +198,7 @@ export class Gossip {
     switch (message.kind) {
       case 'greeting': {
         this.#keyspace.markStable(message.stableUpTo);
+        if (this.#refusals.get(from)?.cause === 'catching-up') this.#refusals.delete(from);
         const [low, high] = this.#digestFor(from);
         // Only complete members greet, and a node that started empty needs the delta of one, even an empty delta.
         const startedEmpty = this.#keyspace.state.coverage === 'partial';
@@ -257,7 +263,7 @@ export class Gossip {
   /** The peer may restart without its keys. */
   linkDown(peer: Peer): void {
     this.#known.delete(peer);
-    this.#refusedUntilMs.delete(peer);
+    this.#refusals.delete(peer);
     this.#answers.delete(peer);
     this.#repairs.delete(peer);
     this.#catchUp.linkDown();
@@ -353,7 +359,7 @@ export class Gossip {
     if (sender !== undefined) this.#known.set(from, sender.summary);
     if (sender !== undefined && this.#keyspace.isComplete) {
       if (sender.isComplete) this.#markCaughtUp(from);
-      else if (!this.#keyspace.summary.includes(sender.summary)) this.#refuse(from);
+      else if (!this.#keyspace.summary.includes(sender.summary)) this.#refuse(from, 'catching-up');
     }
     this.#endPull();
   }
@@ -387,7 +393,7 @@ export class Gossip {
     const stamps = [...changes.map(({ record }) => stampOf(record)), status?.sender.summary.flushedUpTo ?? NO_STAMP];
     const ahead = stamps.find(stamp => clock.isTooFarAhead(stamp));
     if (ahead === undefined) return false;
-    this.#refuse(from);
+    this.#refuse(from, 'future');
     log.warn('a peer has sent a timestamp from the future: its writes are rejected until that time', {
       peer: from.name,
       db: this.#keyspace.policy.db,
@@ -396,12 +402,12 @@ export class Gossip {
     return true;
   }
 
-  #refuse(peer: Peer): void {
-    this.#refusedUntilMs.set(peer, this.#host.clock.monotonicMs() + REFUSAL_MS);
+  #refuse(peer: Peer, cause: Refusal['cause']): void {
+    this.#refusals.set(peer, { cause, untilMs: this.#host.clock.monotonicMs() + REFUSAL_MS });
   }
 
   #isRefused(peer: Peer): boolean {
-    return this.#host.clock.monotonicMs() < (this.#refusedUntilMs.get(peer) ?? 0);
+    return this.#host.clock.monotonicMs() < (this.#refusals.get(peer)?.untilMs ?? 0);
   }
 
   #isPostponed(peer: Peer): boolean {
