@@ -2,7 +2,7 @@ import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
 import { END_OF_KEYS } from '../../store/operations/key-page.ts';
 import { dotsOf } from '../../store/records/record.ts';
 import { hasResets } from './change-log.ts';
-import type { DeltaPart, DeltaStatus } from './messages.ts';
+import { type DeltaPart, type DeltaStatus, sendersBaseOf } from './messages.ts';
 import type { MirrorKeyspace, ReceivedChange } from './mirror-keyspace.ts';
 
 /** The memory of a decoded change, without its message. */
@@ -41,7 +41,7 @@ export class IncomingDelta {
     const keyspace = this.#keyspace;
     if (isLast && status === undefined) return false;
     const isFull = this.#stagedBytes > this.#maxStagedBytes;
-    const sendersBase = status?.sender.summary.base;
+    const sendersBase = sendersBaseOf(status);
     this.#firstBase ??= sendersBase ?? NO_STAMP;
     for (const { key, record } of changes) this.#staged.push({ key, record, sendersBase });
     this.#stagedBytes += bytes + changes.length * CHANGE_BYTES;

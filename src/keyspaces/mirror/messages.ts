@@ -1,3 +1,4 @@
+import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import { SLOT_COUNT } from '../../redis/slots.ts';
@@ -45,6 +46,13 @@ export interface DeltaStatus {
   /** The sender's state when it sent the part. It is not complete while it is itself catching up. */
   readonly sender: { readonly summary: SummaryVector; readonly isComplete: boolean };
   readonly progress: Progress;
+}
+
+/** Undefined if the sender does not know up to which timestamp its records reflect all writes. */
+export function sendersBaseOf(status: DeltaStatus | undefined): Stamp | undefined {
+  if (status === undefined) return undefined;
+  const { summary, isComplete } = status.sender;
+  return isComplete || summary.base > NO_STAMP ? summary.base : undefined;
 }
 
 /** One part of the response to a pull. */

@@ -25,10 +25,11 @@ import type { RecordEvictor } from '../eviction/record-evictor.ts';
 import { type KeyspacePolicy, mayEvictByAge } from '../policy.ts';
 import { hasTooManyTombstones } from '../tombstone-limit.ts';
 import { ChangeLog, dotsToList } from './change-log.ts';
+import { wasCollected } from './counter-lives.ts';
 import { type CutExpiry, expiriesCutBy } from './cut-expiries.ts';
 import { evictRest, restOf } from './cut-keys.ts';
 import { deltaBytesOf } from './delta-limits.ts';
-import { type Change, type DeltaStatus, fillsMessage } from './messages.ts';
+import { type Change, type DeltaStatus, fillsMessage, sendersBaseOf } from './messages.ts';
 import { withNamedDeletions } from './named-deletions.ts';
 import { PendingCuts } from './pending-cuts.ts';
 import { ReplicaState, type StoredState } from './replica-state.ts';
@@ -253,7 +254,7 @@ export class MirrorKeyspace {
     const senders = status?.sender.summary;
     // The flush comes first, or a counter from after it would merge with its flushed predecessor.
     if (senders !== undefined) this.#adoptFlush(senders.flushedUpTo);
-    return changes.filter(change => this.#mergeOne(change, change.sendersBase ?? senders?.base ?? NO_STAMP, restores));
+    return changes.filter(change => this.#mergeOne(change, change.sendersBase ?? sendersBaseOf(status), restores));
   }
 
   /** Does nothing if the delta has brought an expiry or a new value. */
@@ -280,7 +281,7 @@ export class MirrorKeyspace {
 
   /** Stores a record from the disk. Call `restore` after the last one. */
   load(change: Change): void {
-    this.#mergeOne(change, NO_STAMP, true);
+    this.#mergeOne(change, undefined, true);
     this.state.addMerged(change.record);
   }
 
@@ -292,10 +293,10 @@ export class MirrorKeyspace {
   }
 
   /**
-   * @param sendersBase the sender has every write up to this timestamp.
+   * @param sendersBase as `Life.base`.
    * @returns whether the local record has changed.
    */
-  #mergeOne({ key, record }: Change, sendersBase: Stamp, restores: boolean): boolean {
+  #mergeOne({ key, record }: Change, sendersBase: Stamp | undefined, restores: boolean): boolean {
     const { store } = this;
     const slot = slotOf(key);
     const hash = store.hashOf(key);
@@ -304,13 +305,13 @@ export class MirrorKeyspace {
     // is new, however, the value had only expired here, and another node extended its TTL in time.
     const ref = store.find(slot, hash, key);
     if (ref === NO_RECORD && !restores && dotsOf(record).every(dot => this.summary.has(dot))) return false;
-    // Members collect a tombstone at different times, and two lives of a counter must not merge (`recreated-keys.ts`).
-    // If a node had the earlier record and its own is not built on that, it has collected it.
-    if (ref !== NO_RECORD && (record.counter ?? store.counterOf(ref)) !== undefined) {
-      if (stampOf(record) <= this.state.heldBase && stampOf(record) < store.beginningOf(ref)) return false;
-      const newest = store.newestStampOf(ref);
-      const mayBeCollected = newest <= sendersBase && (store.isTombstone(ref) || store.expiryAtMs(ref) !== NEVER);
-      if (mayBeCollected && newest < beginningOf(record)) store.remove(slot, hash, key);
+    const isCounter = ref !== NO_RECORD && (record.counter ?? store.counterOf(ref)) !== undefined;
+    if (isCounter && beginningOf(record) !== store.beginningOf(ref)) {
+      const held = { record: store.read(ref), base: this.state.heldBase };
+      const received = { record, base: sendersBase };
+      if (wasCollected(received, held)) return false;
+      const isCollectable = store.isTombstone(ref) || store.expiryAtMs(ref) !== NEVER;
+      if (isCollectable && wasCollected(held, received)) store.remove(slot, hash, key);
     }
     const { value } = record;
     // Copy a view of the message, so that a small part does not keep the whole message in memory.

@@ -44,9 +44,10 @@ export class ReplicaState {
     return this.#summary;
   }
 
-  /** The records in the store reflect all writes to their keys up to this timestamp, even if others are corrupt. */
-  get heldBase(): Stamp {
-    return Math.max(this.#summary.base, this.#former.base);
+  /** `Life.base` of the records in the store, even if others are corrupt. */
+  get heldBase(): Stamp | undefined {
+    const base = Math.max(this.#summary.base, this.#former.base);
+    return this.#coverage === 'complete' || base > NO_STAMP ? base : undefined;
   }
 
   get coverage(): Coverage {

@@ -843,6 +843,19 @@ describe('A mirror replica keeps recreated counters, although its source still h
     expectAllKept();
   });
 
+  it('when it starts over after pages without a status, which 0.4.0 sends', () => {
+    recreateWithoutN2('none');
+    nodes.lost = without('n1n2', 'n1n3', 'n2n3');
+    restart('n3');
+    const source = keyspaceOf(nodes, 'n1');
+    const part = new OutgoingDelta(1, source, deltaLimits(undefined), new SummaryVector(), []).makePart();
+    const { head } = messagesOf(source).encode(2, { kind: 'delta', ...part });
+    const empty = keyspaceOf(nodes, 'n3');
+    empty.mergePage((messagesOf(empty).decode(Buffer.from(head)).message as DeltaPart).changes, undefined, false);
+    expect(keysOn('n3')).toBeGreaterThan(20);
+    expectAllKept();
+  });
+
   it('after an unrelated entry is corrupted', () => {
     recreateWithoutN2('sync');
     nodes.kill('n3');
@@ -852,4 +865,34 @@ describe('A mirror replica keeps recreated counters, although its source still h
     restart('n3');
     expectAllKept();
   });
+});
+
+it('A join ends only when the new member has copied the mirror keyspace', () => {
+  start();
+  const members = (): number => nodes.nodes.get('n1')!.cluster!.topology.members.length;
+  nodes.lost = without('n1n4', 'n2n4', 'n3n4');
+  nodes.start('n4');
+  nodes.connect('n4');
+  nodes.advance(10_000);
+  expect(members()).toBe(3);
+  nodes.lost = () => false;
+  advanceUntil(() => members() === 4);
+  expect(isComplete('n4')).toBe(true);
+});
+
+it('A mirror replica pulls from a peer as soon as that has caught up', () => {
+  start();
+  nodes.lost = without('n1n2', 'n1n3', 'n2n3');
+  write('n1', 2 * KEYS);
+  write('n2', KEYS, 'other');
+  nodes.advance(3_000);
+  nodes.areSlow = true;
+  nodes.disconnect('n3');
+  // n1 gets its first part only when n2 is catching up, and so refuses n2's delta.
+  nodes.lost = envelope =>
+    without('n1n3', 'n2n3')(envelope) || (isComplete('n2') && keysOn('n2') < 3 * KEYS && isDelta(envelope, 'n2', 'n1'));
+  advanceUntil(() => isComplete('n2') && keysOn('n2') > 3 * KEYS);
+  nodes.areSlow = false;
+  nodes.advance(500);
+  expect(keysOn('n1')).toBe(keysOn('n2'));
 });
