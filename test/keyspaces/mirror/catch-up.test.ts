@@ -888,11 +888,17 @@ it('A mirror replica pulls from a peer as soon as that has caught up', () => {
   nodes.advance(3_000);
   nodes.areSlow = true;
   nodes.disconnect('n3');
-  // n1 gets its first part only when n2 is catching up, and so refuses n2's delta.
-  nodes.lost = envelope =>
-    without('n1n3', 'n2n3')(envelope) || (isComplete('n2') && keysOn('n2') < 3 * KEYS && isDelta(envelope, 'n2', 'n1'));
-  advanceUntil(() => isComplete('n2') && keysOn('n2') > 3 * KEYS);
+  nodes.lost = envelope => without('n1n3', 'n2n3')(envelope) || isDelta(envelope, 'n2', 'n1');
+  advanceUntil(() => !isComplete('n2'));
   nodes.areSlow = false;
+  let isOffered = false;
+  nodes.lost = envelope => {
+    isOffered ||= isDelta(envelope, 'n2', 'n1');
+    return without('n1n3', 'n2n3')(envelope) || isDelta(envelope, 'n1', 'n2');
+  };
+  advanceUntil(() => isOffered);
+  nodes.lost = without('n1n3', 'n2n3');
+  advanceUntil(() => isComplete('n2'));
   nodes.advance(500);
   expect(keysOn('n1')).toBe(keysOn('n2'));
 });
