@@ -50,3 +50,10 @@ export interface ChangeListener {
   /** Costs an allocation per element, so it is only reported while some listener has this method. */
   elementChanged?(change: ElementChange): void;
 }
+
+/**
+ * The disk buffers one copy of a value of at least this size, however often it changes among this many keys. A script's
+ * write limit depends on both, so they are part of log version 4.
+ */
+export const MIN_COALESCED_BYTES = 256;
+export const COALESCED_KEYS = 65_536;

@@ -10,11 +10,11 @@ import type { LiveValue } from '../store/operations/outcome.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../store/record-store.ts';
 import { NEVER } from '../store/records/record.ts';
 import type { ValueType } from '../store/records/value-type.ts';
-import type { ChangeListener, KeyChange } from './changes.ts';
+import { type ChangeListener, COALESCED_KEYS, type KeyChange, MIN_COALESCED_BYTES } from './changes.ts';
 import { type CollectionRecords, Collections } from './collections/collections.ts';
 import type { OpenCollection } from './collections/open-collection.ts';
 import { PageTable } from './collections/pages/page-table.ts';
-import { FIRST_VERSION } from './command-version.ts';
+import { FIRST_VERSION, LIMITS_VERSION } from './command-version.ts';
 import { DatasetValue } from './dataset-value.ts';
 import type { ExecutionContext } from './execution-context.ts';
 import { GrowingValues } from './growing-values.ts';
@@ -301,8 +301,18 @@ export class Dataset implements CollectionRecords {
     // As in Redis, an expiry time in the past deletes the key.
     if (this.#isPast(atMs)) return void this.remove(key);
     const hash = this.#hashOf(key);
+    this.shared.writtenBytes -= this.#coalescedBytes(slot, hash, key, value.length);
     const previous = this.#release(slot, hash, key, collection);
     this.#write({ slot, hash, key, previous, value, collection }, atMs, value.length);
+  }
+
+  /** How much of a new value only replaces a recent one. Each change of a packed collection rewrites all of it. */
+  #coalescedBytes(slot: number, hash: number, key: Buffer, length: number): number {
+    const { context, version } = this.shared;
+    if (length < MIN_COALESCED_BYTES || length > MAX_INLINE_VALUE || context.logVersion < LIMITS_VERSION) return 0;
+    const ref = this.#store.find(slot, hash, key);
+    const isRecent = ref !== NO_RECORD && version - this.#store.newestStampOf(ref) < COALESCED_KEYS;
+    return isRecent ? Math.min(length, this.#store.valueLength(ref)) : 0;
   }
 
   /** Overwrites part of a string, padding it with zeros if necessary. @returns the new length. */
@@ -315,6 +325,7 @@ export class Dataset implements CollectionRecords {
     const previous = this.#release(slot, hash, key, undefined);
     const length = Math.max(old.length, offset + bytes.length);
     const value = length > MAX_INLINE_VALUE ? this.#growing.extend(old, offset, length) : extended(old, length);
+    if (value.buffer !== old.buffer) this.work.spend(old.length >>> 10);
     value.set(bytes, offset);
     const addedBytes = Math.max(bytes.length, length - old.length);
     this.#write({ slot, hash, key, previous, value, collection: undefined }, this.#expiryOf(ref), addedBytes);

@@ -103,3 +103,8 @@ it('A script frees the collections that it replaces while it runs', () => {
   runOn(machine, script("for _ = 1, 50 do redis.call('COPY', 'list', 'copy', 'REPLACE') end"));
   expect(Math.max(...usedBytes)).toBeLessThan(5 * usedBytes[0]!);
 });
+
+it('A script may update one small value more often than its copies would fit in the write limit', () => {
+  const updates = script("for i = 1, 20000 do redis.call('PFADD', 'visitors', i) end return 1");
+  expect(withFreeBytes(1e6).run(requestOf(updates))).toBe(':1\r\n');
+});

@@ -1,3 +1,4 @@
+import { COALESCED_KEYS, MIN_COALESCED_BYTES } from '../../../data/changes.ts';
 import { readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { NO_BYTES, ownCopy } from '../../../lib/own-bytes.ts';
@@ -14,9 +15,8 @@ const KEY_AT = 5;
 /** A buffer is closed at this size, so that the changes of a large entry are never reallocated as a whole. */
 const BUFFER_BYTES = 2 << 20;
 
-/** Coalescing by key costs about this much memory for each key. */
-const MIN_COALESCED_BYTES = 256;
-const MAX_COALESCED_KEYS = 65_536;
+/** Copying a value below `LARGE_BYTES` makes its flush faster, but copying many at once would block the node. */
+const MAX_COPIED_BYTES = 8 << 20;
 
 interface Put {
   readonly value: Uint8Array;
@@ -42,16 +42,24 @@ export class BufferedChanges implements Changes {
   #last = { at: 0, keyBytes: -1 };
   /** Puts that come after all buffered changes of their key, by key in latin1. */
   readonly #latest = new Map<string, Put>();
+  #maxLatest = COALESCED_KEYS;
 
   constructor(disk: Changes) {
     this.#disk = disk;
   }
 
   put(key: Uint8Array, value: Uint8Array, tail?: Uint8Array): void {
-    const coalesces =
-      this.#full.length > 0 && value.length >= MIN_COALESCED_BYTES && this.#latest.size < MAX_COALESCED_KEYS;
-    if (tail === undefined && !coalesces) this.#append(PUT, key, value);
-    else this.#latest.set(nameOf(key), { value: ownCopy(value), tail });
+    if (tail === undefined && (this.#full.length === 0 || value.length < MIN_COALESCED_BYTES))
+      return this.#append(PUT, key, value);
+    this.#latest.set(nameOf(key), { value: ownCopy(value), tail });
+    if (this.#latest.size > this.#maxLatest) this.#spill();
+  }
+
+  /** Moves the copied values from `#latest` to the buffer, which is more compact. */
+  #spill(): void {
+    for (const [name, { value, tail }] of this.#latest)
+      if (tail === undefined) this.#append(PUT, Buffer.from(name, 'latin1'), value);
+    this.#maxLatest = this.#latest.size + COALESCED_KEYS;
   }
 
   delete(key: Uint8Array): void {
@@ -88,13 +96,16 @@ export class BufferedChanges implements Changes {
     while (this.#full.length > 0) this.#release(this.#full.shift()!);
     this.#release(this.#buffer);
     this.#last.keyBytes = -1;
-    for (const [key, put] of this.#latest) this.#releasePut(Buffer.from(key, 'latin1'), put);
+    let tailBytes = 0;
+    for (const [name, { value, tail }] of this.#latest) {
+      const key = Buffer.from(name, 'latin1');
+      tailBytes += tail?.length ?? 0;
+      if (tail === undefined || tail.length >= LARGE_BYTES || tailBytes > MAX_COPIED_BYTES)
+        this.#disk.put(key, value, tail);
+      else this.#disk.put(key, Buffer.concat([value, tail]));
+    }
     this.#latest.clear();
-  }
-
-  #releasePut(key: Buffer, { value, tail }: Put): void {
-    if (tail === undefined || tail.length >= LARGE_BYTES) this.#disk.put(key, value, tail);
-    else this.#disk.put(key, Buffer.concat([value, tail]));
+    this.#maxLatest = COALESCED_KEYS;
   }
 
   #release(buffer: ByteWriter): void {

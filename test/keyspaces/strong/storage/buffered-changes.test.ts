@@ -1,4 +1,5 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { COALESCED_KEYS, MIN_COALESCED_BYTES } from '../../../../src/data/changes.ts';
 import type { Changes } from '../../../../src/keyspaces/record-table.ts';
 import { BufferedChanges } from '../../../../src/keyspaces/strong/storage/buffered-changes.ts';
 import { SeededRandom } from '../../../../src/lib/seeded-random.ts';
@@ -42,6 +43,25 @@ test('Alternating writes of a few keys are coalesced, and the disk ends as witho
   held.release();
   expect(buffered.values).toEqual(direct.values);
   expect(buffered.writtenBytes).toBeLessThan(direct.writtenBytes / 10);
+});
+
+test('Of many large values, most reach the disk by reference', () => {
+  const put = vi.fn<Changes['put']>();
+  const held = new BufferedChanges({ put, delete() {}, deleteRange() {} });
+  const value = Buffer.alloc(500_000);
+  for (let key = 0; key < 200; key++) held.put(Buffer.of(key), Buffer.of(), value);
+  held.release();
+  expect(put.mock.calls.filter(([, , tail]) => tail === value).length).toBeGreaterThan(180);
+});
+
+test('The last value of each key wins among more keys than are coalesced', () => {
+  const rounds = new Uint8Array(COALESCED_KEYS + 10_000);
+  const put: Changes['put'] = (key, value) => rounds.set([value[0]!], Number(String(key)));
+  const held = new BufferedChanges({ put, delete() {}, deleteRange() {} });
+  for (const value of [1, 2].map(round => Buffer.alloc(MIN_COALESCED_BYTES, round)))
+    for (const key of rounds.keys()) held.put(Buffer.from(String(key)), value);
+  held.release();
+  expect(new Set(rounds)).toEqual(new Set([2]));
 });
 
 /** For keys of one byte. */
