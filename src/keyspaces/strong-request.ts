@@ -121,6 +121,11 @@ export interface BlockedRequest {
 export interface StrongCommands {
   /** Whether this node has a voter that cannot serve requests, and so may be stale for a long time. */
   readonly lags: boolean;
+  /**
+   * The memory of this node's replica that counts against new writes, without deleted collections that are being freed.
+   * It is 0 while the replica is stalled, since no deletion could lower it. The leader's limit applies in any case.
+   */
+  readonly keptBytes: number;
   /** The name of the leader's node, while this node is in contact with it in both directions. */
   readonly reachableLeader: string | undefined;
   submit(request: StrongRequest): void;

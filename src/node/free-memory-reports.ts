@@ -54,7 +54,9 @@ export class FreeMemoryReports {
     for (const [db, database] of this.#cluster.databases) {
       const { maxMemoryBytes } = database.policy;
       if (maxMemoryBytes === 0) continue;
-      const keptBytes = database.eviction?.canEvict ? 0 : database.describe().usedBytes;
+      const keptBytes = database.eviction?.canEvict
+        ? 0
+        : (database.commands?.keptBytes ?? database.describe().usedBytes);
       free.set(db, Math.max(0, maxMemoryBytes - keptBytes));
     }
     return free;

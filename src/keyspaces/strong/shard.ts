@@ -9,6 +9,7 @@ import type { MemberId } from '../../raft/configuration.ts';
 import { chooseVoters, type VoterCandidate } from '../../raft-host/voters.ts';
 import { isLfu } from '../../redis/eviction-policy.ts';
 import { BOOTSTRAP_EPOCH, isMember, type Topology } from '../../topology/topology.ts';
+import type { Durability } from '../durability.ts';
 import type { EngineHost, ScriptingHost } from '../engine-host.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import type { BlockedRequest, BlockingRequest, StrongCommands, StrongRequest } from '../strong-request.ts';
@@ -64,6 +65,7 @@ export class Shard implements StrongCommands {
   readonly eviction: Evictor;
   readonly #policy: KeyspacePolicy;
   readonly #host: EngineHost;
+  readonly #durability: Durability;
   readonly #queue: CommandQueue;
   readonly #expiry: Expiry;
   readonly #redelivery: Redelivery;
@@ -88,6 +90,7 @@ export class Shard implements StrongCommands {
     const timeoutMs = TIMEOUT_FACTOR * requestTimeoutMs;
     this.#policy = policy;
     this.#host = host;
+    this.#durability = host.durabilityOf(policy.durability);
     this.#waits = new WaitQueue({
       clock,
       isBusy: () => this.group.isApplying,
@@ -103,7 +106,7 @@ export class Shard implements StrongCommands {
     const context = { policy, host, group, view, eviction: this.eviction, timeoutMs, send: this.#send.bind(this) };
     this.#router = new RequestRouter(context);
     this.#queue = new CommandQueue(this.#router, clock, timeoutMs, host.soon);
-    this.admission = new Admission(context, this.#queue);
+    this.admission = new Admission(context, this.#queue, () => this.keptBytes);
     this.#blocked = this.#makeBlockedClients();
     this.#redelivery = new Redelivery(group, {
       clock,
@@ -199,6 +202,12 @@ export class Shard implements StrongCommands {
     return this.group.isVoter && !this.#router.canRunHere;
   }
 
+  get keptBytes(): number {
+    const { databases } = this.group.machine;
+    if (this.lags || !this.view.reachesLeader || this.#durability.refusal !== undefined) return 0;
+    return databases.sum(dataset => (dataset.collections.pages.hasReleased ? dataset.bytes : dataset.usedBytes));
+  }
+
   copy(done: (copy: ReplicaCopy | undefined) => void): void {
     const begin = (isUpToDate: boolean): void =>
       done(isUpToDate ? new ReplicaCopy(this.group.machine.replica, this.#policy.db) : undefined);
@@ -221,7 +230,7 @@ export class Shard implements StrongCommands {
     this.group.bootstrap(voters);
     // The version cannot rise while a voter is down, and the newer commands would be unavailable for that long.
     this.admission.gate.isEager = true;
-    if (!this.#host.durabilityOf(this.#policy.durability).isOnDisk) {
+    if (!this.#durability.isOnDisk) {
       this.#host.log.info(
         'a strong keyspace is in memory only: it is lost if a majority of its voters stop at the same time',
         {

@@ -150,20 +150,32 @@ it('The only voter serves reads while its disk is full, and keys keep expiring',
   expect(client.call('MGET kept brief n')).toBe('*3\r\n$5\r\nvalue\r\n$-1\r\n$-1\r\n');
 });
 
-it('The only voter serves reads while the pages of a large write wait for a full disk', SLOW, () => {
-  const nodes = new Nodes();
-  nodes.add('n1', { keyspaces: [EVENTUAL, ON_DISK], expectNodes: 1, alone: true });
-  nodes.advance(5_000);
-  const client = new StrongClient(nodes, 'n1');
+function fillDiskDuringCopy(nodes: Nodes, node: string): void {
+  const client = new StrongClient(nodes, node);
   for (let i = 0; i < 3; i++) client.call(['RPUSH', 'list', ...Array<string>(4_000).fill('x'.repeat(2_000))]);
   const { putEarly } = StoredPages.prototype;
   plant(StoredPages.prototype, 'putEarly', {
     value(this: StoredPages, ...args: Parameters<typeof putEarly>) {
-      nodes.drives.get('n1')!.isFull = true;
+      nodes.drives.get(node)!.isFull = true;
       putEarly.apply(this, args);
     },
   });
   client.send('COPY list copy');
+}
+
+it('A follower forwards writes while the pages of a large one wait for its full disk', SLOW, () => {
+  const nodes = threeStrong(ON_DISK);
+  const node = NAMES.find(name => name !== groupSeenBy(nodes, 'n1').leader)!;
+  fillDiskDuringCopy(nodes, node);
+  nodes.advance(200);
+  expect(count(nodes, node, 1).replies).toEqual([':1\r\n']);
+});
+
+it('The only voter serves reads while the pages of a large write wait for a full disk', SLOW, () => {
+  const nodes = new Nodes();
+  nodes.add('n1', { keyspaces: [EVENTUAL, ON_DISK], expectNodes: 1, alone: true });
+  nodes.advance(5_000);
+  fillDiskDuringCopy(nodes, 'n1');
   nodes.advance(1_000);
   expect(new StrongClient(nodes, 'n1').call('LLEN copy')).toBe(':12000\r\n');
 });
@@ -183,4 +195,29 @@ it('With a longer request-timeout, a write outlasts a longer stall of its voter'
   nodes.drives.get(node)!.isFull = false;
   nodes.advance(2_000);
   expect(client.replies()).toBe(':2\r\n');
+});
+
+describe('Deleting keys makes room on all nodes, although a follower', () => {
+  const cut = (nodes: Nodes, node: string, leader: string): void => {
+    nodes.broken.add(`${node}>${leader}`).add(`${leader}>${node}`);
+    nodes.nodes.get(node)!.linkDown(leader);
+    nodes.nodes.get(leader)!.linkDown(node);
+  };
+
+  it.each(Object.entries({ ...FAULTS, 'has no link to the leader': cut }))('%s', SLOW, (_, cause) => {
+    const nodes = threeStrong({ ...ON_DISK, maxMemoryBytes: 1 << 20 });
+    const leader = groupSeenBy(nodes, 'n1').leader!;
+    const client = new StrongClient(nodes, leader);
+    const value = 'x'.repeat(100_000);
+    for (let i = 0; !client.call(`SET k${i} ${value}`).startsWith('-OOM'); i++);
+    cause(nodes, NAMES.find(name => name !== leader)!, leader);
+    client.call('FLUSHDB');
+    nodes.advance(10_000);
+    const writers = NAMES.map(name => new StrongClient(nodes, name));
+    for (const writer of writers) writer.send(`SET k ${value}`);
+    nodes.advance(3_000);
+    // The follower may notice its fault only with this write.
+    const errors = writers.map(writer => writer.replies().split(' ')[0]).filter(reply => reply !== '+OK\r\n');
+    expect([[], ['-INDETERMINATE']]).toContainEqual(errors);
+  });
 });

@@ -70,6 +70,11 @@ export class GroupView {
     return peer?.linked === true && this.#lastPoll!.poll.isUnheard !== true && peer.name === this.leader;
   }
 
+  /** Whether the voter's last report is likely to be current. */
+  hears(voter: Peer): boolean {
+    return voter.isConnected && this.hasHeardLeader && !this.#voters.isUnheard(voter.name);
+  }
+
   /** Whether this node leads, or has recently heard from a leader. */
   get hasHeardLeader(): boolean {
     return this.#group.leads || this.#pollingLeader !== undefined;

@@ -252,6 +252,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
 
   /** Whether this member is occupied with a long or large entry and makes progress, so that requests should wait for it. */
   get isAdvancing(): boolean {
+    if (this.#applier.waitsForDisk && this.#disk!.refusesPages) return false;
     return (this.#applier.isAdvancing || (this.hasBulkInFlight && this.leader !== undefined)) && !this.isSilent;
   }
 

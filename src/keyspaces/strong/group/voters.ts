@@ -153,6 +153,11 @@ export class Voters {
     return this.#group.raft?.transferTarget !== undefined;
   }
 
+  /** Whether this node leads, and the node does not answer its polls. */
+  isUnheard(name: NodeName): boolean {
+    return this.#group.leads && (this.#unanswered.get(name) ?? 0) >= MAX_UNANSWERED_POLLS;
+  }
+
   isReachable(name: NodeName): boolean {
     const peer = this.#host.peerOf(name);
     return peer?.isSelf === true || peer?.reachable === true;
@@ -188,10 +193,10 @@ export class Voters {
     const { clock, isAdvancing } = this.#group;
     const poll = { generation, term, isSettled, members, time: clock.now(), isApplying: isAdvancing };
     for (const name of names) {
-      const unanswered = this.#unanswered.get(name) ?? 0;
-      this.#unanswered.set(name, unanswered + 1);
+      const isUnheard = this.isUnheard(name);
+      this.#unanswered.set(name, (this.#unanswered.get(name) ?? 0) + 1);
       const commandVersion = this.#group.commandVersionFor(name);
-      this.#send(name, { type: 'poll', ...poll, commandVersion, isUnheard: unanswered >= MAX_UNANSWERED_POLLS });
+      this.#send(name, { type: 'poll', ...poll, commandVersion, isUnheard });
     }
   }
 }

@@ -19,10 +19,13 @@ export class Admission {
   readonly gate: VersionGate;
   readonly #shard: ShardContext;
   readonly #queue: CommandQueue;
+  readonly #keptBytes: () => number;
   /** The least free memory that any voter has reported, in bytes. Cached at each tick, to keep writes cheap. */
   #leastFreeBytes = Number.POSITIVE_INFINITY;
 
-  constructor(shard: ShardContext, queue: CommandQueue) {
+  /** @param keptBytes `StrongCommands.keptBytes`. */
+  constructor(shard: ShardContext, queue: CommandQueue, keptBytes: () => number) {
+    this.#keptBytes = keptBytes;
     this.#shard = shard;
     this.#queue = queue;
     this.gate = new VersionGate(shard, queue);
@@ -75,9 +78,9 @@ export class Admission {
     const { policy, group, eviction, view } = this.#shard;
     const { maxMemoryBytes, db } = policy;
     if (group.isVoter && maxMemoryBytes > 0 && group.machine.databases.usedBytes + bytes > maxMemoryBytes)
-      if (bytes > maxMemoryBytes || !eviction.canEvict) return OUT_OF_MEMORY.error;
+      if ((eviction.canEvict ? 0 : this.#keptBytes()) + bytes > maxMemoryBytes) return OUT_OF_MEMORY.error;
     if (bytes < this.#leastFreeBytes) return undefined;
-    const full = view.voters().filter(peer => peer.lacksMemoryFor(db, bytes));
+    const full = view.voters().filter(peer => view.hears(peer) && peer.lacksMemoryFor(db, bytes));
     return full.length === 0 ? undefined : outOfMemoryOn(full.map(({ name }) => name)).error;
   }
 

@@ -50,8 +50,8 @@ export class VoterMonitor {
 
   /** Call this at each tick of the group. */
   tick(): void {
-    const { isAwaited, isApplying, isAdvancing, raft } = this.#group;
-    const applied = isApplying || isAdvancing ? undefined : raft?.log.applied;
+    const { isAwaited, isAdvancing, raft } = this.#group;
+    const applied = isAdvancing ? undefined : raft?.log.applied;
     const isAtWork = applied === undefined || applied !== this.#applied;
     this.#applied = applied;
     this.#ticksSinceApplied = isAtWork ? 0 : this.#ticksSinceApplied + 1;
