@@ -1,9 +1,13 @@
 import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
+import { clientKeyOf } from '../../lib/field-key.ts';
+import { keyName } from '../../redis/key-name.ts';
 import { slotOf } from '../../redis/slots.ts';
-import type { RecordRef } from '../../store/record-store.ts';
+import type { RecordRef, RecordStore } from '../../store/record-store.ts';
+import { afterFlush } from '../../store/records/record.ts';
 import type { StringsAndCollections } from '../crdt/all-keys.ts';
 import type { RecordEvictor } from '../eviction/record-evictor.ts';
 import { liveRecordsOf } from '../eviction/record-sources.ts';
+import type { Change } from './messages.ts';
 
 type Cache = StringsAndCollections & { readonly evictor: RecordEvictor };
 
@@ -24,6 +28,18 @@ export interface CutKey {
 export function restOf(cache: Cache, key: Buffer): CutKey | undefined {
   const newest = liveRefsOf(cache, key).reduce((max, ref) => Math.max(max, cache.store.stampOf(ref)), NO_STAMP);
   return newest > NO_STAMP ? { kind: 'key', key, newest } : undefined;
+}
+
+/**
+ * The clients' keys that the store has taken only in part, because their sender lacked its flush.
+ *
+ * @param stored those of the changes that have changed the store.
+ */
+export function keysCutOnArrival(store: RecordStore, changes: readonly Change[], stored: readonly Change[]): Buffer[] {
+  const isCut = ({ record }: Change): boolean =>
+    record.value !== undefined && afterFlush(store.actors, record, store.flushedUpTo) !== record;
+  const cut = new Set(changes.filter(isCut).map(({ key }) => keyName(clientKeyOf(key))));
+  return cut.size === 0 ? [] : stored.map(({ key }) => clientKeyOf(key)).filter(key => cut.delete(keyName(key)));
 }
 
 /** Evicts the key whole, unless its rest is gone: another node has then evicted it, and it may have been refilled. */

@@ -27,7 +27,7 @@ import { hasTooManyTombstones } from '../tombstone-limit.ts';
 import { ChangeLog, dotsToList } from './change-log.ts';
 import { wasCollected } from './counter-lives.ts';
 import { type CutExpiry, expiriesCutBy } from './cut-expiries.ts';
-import { evictRest, restOf } from './cut-keys.ts';
+import { evictRest, keysCutOnArrival, restOf } from './cut-keys.ts';
 import { deltaBytesOf } from './delta-limits.ts';
 import { type Change, type DeltaStatus, fillsMessage, sendersBaseOf } from './messages.ts';
 import { withNamedDeletions } from './named-deletions.ts';
@@ -254,7 +254,10 @@ export class MirrorKeyspace {
     const senders = status?.sender.summary;
     // The flush comes first, or a counter from after it would merge with its flushed predecessor.
     if (senders !== undefined) this.#adoptFlush(senders.flushedUpTo);
-    return changes.filter(change => this.#mergeOne(change, change.sendersBase ?? sendersBaseOf(status), restores));
+    const base = sendersBaseOf(status);
+    const stored = changes.filter(change => this.#mergeOne(change, change.sendersBase ?? base, restores));
+    if (mayEvictByAge(this.policy)) for (const key of keysCutOnArrival(this.store, changes, stored)) this.#addCut(key);
+    return stored;
   }
 
   /** Does nothing if the delta has brought an expiry or a new value. */
@@ -356,12 +359,15 @@ export class MirrorKeyspace {
     const { flushedUpTo } = this.summary;
     if (flushedUpTo <= this.store.flushedUpTo) return;
     this.#host.stamps.observe(flushedUpTo);
-    this.evictor.applyFlush(flushedUpTo, key => {
-      // A clock may be off for days, and the cuts would pile up.
-      const rest = this.#canTimestamp ? restOf(this, key) : undefined;
-      if (rest !== undefined) this.cuts.add(rest);
-    });
+    this.evictor.applyFlush(flushedUpTo, key => this.#addCut(key));
     this.conflicts.dropUpTo(flushedUpTo);
+  }
+
+  #addCut(key: Buffer): void {
+    // A clock may be off for days, and the cuts would pile up.
+    const rest = this.#canTimestamp ? restOf(this, key) : undefined;
+    // Copied, because the key may be a view of a message.
+    if (rest !== undefined) this.cuts.add({ ...rest, key: Buffer.from(key) });
   }
 
   #stateChanged(): void {
