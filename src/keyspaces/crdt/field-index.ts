@@ -35,7 +35,8 @@ export class FieldIndex implements CollectionRecords {
   readonly #surplusIn = new Int32Array(SLOT_COUNT);
   #surplus = 0;
   #expiringCount = 0;
-  #garbageBytes = 0;
+  #deletedBytes = 0;
+  #expiredBytes = 0;
 
   /** @param store the keyspace's store. */
   constructor(store: RecordStore) {
@@ -66,9 +67,14 @@ export class FieldIndex implements CollectionRecords {
     return this.#expiringCount;
   }
 
-  /** Estimated bytes of expired fields that are not yet swept, and of the entries of keys that have only tombstones. */
-  get garbageBytes(): number {
-    return this.#garbageBytes;
+  /** Estimated bytes of the entries of keys that have only tombstones. */
+  get deletedBytes(): number {
+    return this.#deletedBytes;
+  }
+
+  /** Estimated bytes of expired fields that are not yet swept. */
+  get expiredBytes(): number {
+    return this.#expiredBytes;
   }
 
   /** Returns a copy; undefined if the key has no field records. */
@@ -205,8 +211,8 @@ export class FieldIndex implements CollectionRecords {
     this.#surplusIn[slot]! += surplus;
     this.#surplus += surplus;
     if (stats.isExpiring) this.#expiringCount += change;
-    const isDeleted = stats.fields + stats.expiries === 0;
-    this.#garbageBytes += change * (isDeleted ? EMPTY_ENTRY_BYTES + key.length : stats.expiredBytes);
+    if (stats.fields + stats.expiries === 0) this.#deletedBytes += change * (EMPTY_ENTRY_BYTES + key.length);
+    else this.#expiredBytes += change * stats.expiredBytes;
   }
 
   #find(key: Uint8Array): RecordRef {

@@ -7,6 +7,7 @@ import { type StringsAndCollections, sizesOf } from '../crdt/all-keys.ts';
 import type { Durability } from '../durability.ts';
 import type { EngineHost } from '../engine-host.ts';
 import { evictionPolicyOf, type KeyspacePolicy, mayEvictByAge } from '../policy.ts';
+import { tombstoneBytesOf } from '../tombstone-limit.ts';
 import { keysCutBy, nextFlushStamp } from './age-cutoff.ts';
 import { CatchUp } from './catch-up.ts';
 import { ClockHand } from './clock-hand.ts';
@@ -116,8 +117,8 @@ export class RecordEvictor implements Eviction {
   }
 
   get #hasTooManyTombstones(): boolean {
-    const { policy, store } = this.#keyspace;
-    return store.tombstoneBytes >= MAX_TOMBSTONES * policy.maxMemoryBytes;
+    const { policy } = this.#keyspace;
+    return tombstoneBytesOf(this.#keyspace) >= MAX_TOMBSTONES * policy.maxMemoryBytes;
   }
 
   get isPaused(): boolean {
@@ -135,9 +136,9 @@ export class RecordEvictor implements Eviction {
 
   /** Whether tombstones should be collected without delay. */
   get needsCollection(): boolean {
-    const { policy, store } = this.#keyspace;
+    const { policy } = this.#keyspace;
     if (policy.maxMemoryBytes === 0 || evictionPolicyOf(policy) === 'noeviction') return false;
-    return store.tombstoneBytes > BATCH * policy.maxMemoryBytes;
+    return tombstoneBytesOf(this.#keyspace) > BATCH * policy.maxMemoryBytes;
   }
 
   /** Whether a client may write values of this total length. Schedules eviction if that is needed. */
@@ -165,14 +166,14 @@ export class RecordEvictor implements Eviction {
 
   /** Whether only the collection of tombstones can free memory, and nothing prevents it. */
   get #awaitsCollection(): boolean {
-    const { policy, store } = this.#keyspace;
-    if (store.tombstoneBytes === 0 || policy.maxMemoryBytes === 0 || !this.#hasTooManyTombstones) return false;
+    const { policy } = this.#keyspace;
+    if (policy.maxMemoryBytes === 0 || !this.#hasTooManyTombstones) return false;
     const isFull = this.#usedBytes >= (1 - 2 * HEADROOM) * policy.maxMemoryBytes;
     return isFull && isVolatile(evictionPolicyOf(policy)) && !this.#ports.isCollectionBlocked();
   }
 
   #resumeDelayed(): void {
-    const { tombstoneBytes } = this.#keyspace.store;
+    const tombstoneBytes = tombstoneBytesOf(this.#keyspace);
     if (tombstoneBytes < this.#tombstoneBytes || !this.#awaitsCollection)
       this.#progressMs = this.#host.clock.monotonicMs();
     this.#tombstoneBytes = tombstoneBytes;
@@ -229,14 +230,14 @@ export class RecordEvictor implements Eviction {
     const hasTooMany = this.#hasTooManyTombstones;
     if (hasTooMany && !mayFlush) return;
     this.#evictsByAge = mayFlush && (hasTooMany || (this.#evictsByAge && this.#ports.isCollectionBlocked()));
-    const liveBytes = this.#usedBytes - store.tombstoneBytes;
+    const liveBytes = this.#usedBytes - tombstoneBytesOf(this.#keyspace);
     const excess = Math.max(liveBytes - (1 - headroom) * limit, this.#usedBytes - limit);
     if (this.#evictsByAge || (mayFlush && this.#hasCompoundKeys && this.#isBehind)) this.#evictOldest(limit);
     else if (excess > 0) {
       const wantedBytes = excess + BATCH * limit;
       this.#evictChosen(Math.min(wantedBytes, Math.max(0, liveBytes - this.#liveBytes)), wantedBytes);
     }
-    this.#liveBytes = this.#usedBytes - store.tombstoneBytes;
+    this.#liveBytes = this.#usedBytes - tombstoneBytesOf(this.#keyspace);
   }
 
   #evictChosen(neededBytes: number, wantedBytes: number): void {

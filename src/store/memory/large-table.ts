@@ -71,7 +71,10 @@ export class LargeTable {
 }
 
 function pinnedBytes({ key, value, counter }: LargeEntry): number {
-  const bytes = (key?.buffer.byteLength ?? 0) + (value?.buffer.byteLength ?? 0);
-  if (counter === undefined) return bytes;
-  return bytes + COUNTER_BYTES + counter.totals.length * TOTAL_BYTES + (counter.baseValue?.buffer.byteLength ?? 0);
+  return (key?.buffer.byteLength ?? 0) + (value?.buffer.byteLength ?? 0) + counterBytes(counter);
+}
+
+export function counterBytes(counter: Counter | undefined): number {
+  if (counter === undefined) return 0;
+  return COUNTER_BYTES + counter.totals.length * TOTAL_BYTES + (counter.baseValue?.buffer.byteLength ?? 0);
 }

@@ -7,7 +7,7 @@ import { type Expiry, NEVER, type StoredRecord } from '../records/record.ts';
 import type { RecordDraft, VectorDraft } from '../records/record-draft.ts';
 import type { ValueSink } from '../records/value-type.ts';
 import { HitCounter } from './hit-counter.ts';
-import { LargeTable } from './large-table.ts';
+import { counterBytes, LargeTable } from './large-table.ts';
 import {
   ACTOR_SHIFT,
   EXPIRES,
@@ -257,7 +257,8 @@ export class PackedRecords {
   lengthWithoutValue(ref: RecordRef): number {
     const shape = this.#shapeOf(ref);
     const largeKey = shape & LARGE ? this.#large.keyAt(this.#largeIndex(ref)) : undefined;
-    return prefixBytes(shape) + (largeKey?.length ?? this.#slab.pageOf(ref).words[wordOffset(ref)]! & LENGTH_MASK);
+    const keyBytes = largeKey?.length ?? this.#slab.pageOf(ref).words[wordOffset(ref)]! & LENGTH_MASK;
+    return prefixBytes(shape) + keyBytes + counterBytes(this.counterOf(ref));
   }
 
   /** Length in bytes; 0 without a value. */

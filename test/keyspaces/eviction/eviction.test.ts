@@ -6,9 +6,11 @@ import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
 import type { StrongKeyspace } from '../../../src/keyspaces/strong/strong-keyspace.ts';
 import { DEFAULT_ANTI_ENTROPY } from '../../../src/node/node-options.ts';
 import type { EvictionPolicy } from '../../../src/redis/eviction-policy.ts';
+import { MessageType } from '../../../src/wire/message-type.ts';
 import { SLOW } from '../../support/long.ts';
 import { CrdtNodes, pairs } from '../crdt/crdt-nodes.ts';
 import { EVENTUAL, QUORUM } from '../leaderless/test-network.ts';
+import { DELTA } from '../mirror/mirror-nodes.ts';
 import { STRONG } from '../strong/strong-nodes.ts';
 
 const MIRROR: KeyspacePolicy = { ...EVENTUAL, db: 2, name: 'mirror', policy: 'mirror', replicas: 'all' };
@@ -303,6 +305,38 @@ describe.each([EVENTUAL, MIRROR])('an expired counter in a full $name keyspace',
     const replies = cache.run(200, i => (i % 2 === 0 ? `SET later${i} ${VALUE}` : 'EXISTS counter'));
     expect(replies).toEqual(['+OK', ':0']);
   });
+});
+
+describe.each([EVENTUAL, MIRROR])('a full $name keyspace whose tombstones cannot be collected', kind => {
+  it.each(['INCR k%', 'SADD k% member'])('keeps most of its keys: %s', line => {
+    const cache = new Cache(kind, 'allkeys-lru');
+    cache.nodes.disconnect('n3');
+    cache.nodes.advance(8_000);
+    let [most, leastShare] = [0, 1];
+    const observe = (): void => {
+      const { keys } = cache.at('n1');
+      most = Math.max(most, keys);
+      leastShare = Math.min(leastShare, keys / most);
+    };
+    cache.run(600, i => line.replace('%', `${i}`), observe);
+    expect(most).toBeLessThan(500);
+    expect(leastShare).toBeGreaterThan(0.5);
+  });
+});
+
+it('A mirror shows no part of a key whose first write arrives after its eviction by age', SLOW, () => {
+  const cache = new Cache(MIRROR, 'allkeys-lru');
+  const away = cache.nodes.at('n3', MIRROR.db);
+  cache.nodes.disconnect('n3');
+  for (const line of ['HSET user name ann', 'SET quota 100']) away.call(line);
+  cache.nodes.advance(8_000);
+  cache.fill(1_500);
+  for (const line of ['HSET user role admin', 'DECR quota', 'SET whole v']) away.call(line);
+  // n3 never learns of the eviction.
+  cache.nodes.lost = ({ to, bytes }) => to === 'n3' && bytes[0] === MessageType.mirror && bytes[2] === DELTA;
+  cache.nodes.connect('n3');
+  cache.nodes.advance(5_000);
+  expect(['whole', 'user', 'quota'].map(key => cache.client.call(`EXISTS ${key}`))).toEqual([':1', ':0', ':0']);
 });
 
 describe('a node that receives more collections than it can hold', () => {
