@@ -183,7 +183,10 @@ export class TestCluster {
           });
         },
         deadlineMs,
-      );
+      ).catch(cause => {
+        const state = node.isRunning ? 'is running' : `has exited with ${node.exitCode ?? 'a signal'}`;
+        throw new Error(`${node.name} ${state}, and its output ends with:\n${node.output.slice(-2000)}`, { cause });
+      });
       client.disconnect();
     }
   }
