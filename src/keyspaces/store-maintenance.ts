@@ -73,13 +73,12 @@ export class StoreMaintenance {
   #step(wallMs: number): { readonly isIdle: boolean; readonly expired: number } {
     const { store, placement, durability } = this.#keyspace;
     const freed = store.freeDropped(RECORDS_PER_STEP);
-    // Changes that must be persisted wait while the disk rejects writes.
-    const mayWrite = durability.refusal === undefined;
     const leaves = placement.isSingleNode ? 'nothing' : 'tombstones';
-    const mayDrop = mayWrite && this.#clock.mayDropExpired;
+    // Also while the disk rejects writes: replicated values keep arriving, and expired ones would fill the memory.
+    const mayDrop = this.#clock.mayDropExpired;
     const expired = mayDrop ? store.sweepExpired(wallMs, RECORDS_PER_STEP, leaves, this.#publisher()) : 0;
     const moved = store.compact(RECORDS_PER_STEP);
-    const dropsTombstones = mayWrite && placement.isSingleNode && store.tombstoneCount > 0;
+    const dropsTombstones = durability.refusal === undefined && placement.isSingleNode && store.tombstoneCount > 0;
     if (dropsTombstones) this.#dropTombstones();
     return { isIdle: freed === 0 && expired === 0 && moved === 0 && !dropsTombstones, expired };
   }

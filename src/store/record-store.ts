@@ -68,6 +68,7 @@ export class RecordStore {
   readonly #dropped = new DroppedTables(this.#records, this.#index);
   readonly #expiryWalk = new SlotWalk();
   #expiredCount = 0;
+  #collectedCount = 0;
   #flushedUpTo: Stamp = NO_STAMP;
   readonly #compactionWalk = new SlotWalk();
   readonly #conflicts: ConflictJournal | undefined;
@@ -213,6 +214,11 @@ export class RecordStore {
   /** Expired values dropped since the store was created. */
   get expiredCount(): number {
     return this.#expiredCount;
+  }
+
+  /** Tombstones removed one by one since the store was created. */
+  get collectedCount(): number {
+    return this.#collectedCount;
   }
 
   /** Bytes of the records without a value, and of their share of the tables. */
@@ -536,6 +542,7 @@ export class RecordStore {
     if (cell === NO_CELL) return false;
     const ref = this.#index.refAt(slot, cell);
     if (this.watcher !== undefined && this.#records.hasValue(ref)) this.watcher.changed(slot, clientKeyOf(key));
+    if (this.isTombstone(ref)) this.#collectedCount++;
     const observer = isFieldKey(key) ? this.fieldObserver : undefined;
     observer?.willChange(hash, ref);
     this.#accounts.remove(slot, hash, ref);

@@ -90,9 +90,9 @@ export class RecordEvictor implements Eviction {
 
   /** The limit, or the lowest usage since that was lowered. Anything above it is due to new writes. */
   #allowedBytes = Number.POSITIVE_INFINITY;
-  /** The size of the tombstones at the last tick, and the last time that it fell or no client had to wait for that. */
-  #tombstoneBytes = 0;
-  #progressMs = 0;
+  /** `RecordStore.collectedCount` at the last tick, and since when clients have waited for it to rise. */
+  #collectedCount = 0;
+  #waitingSinceMs = Number.POSITIVE_INFINITY;
   /** The clients that wait for tombstones to be collected. */
   readonly #delayed = new Set<() => void>();
 
@@ -161,7 +161,12 @@ export class RecordEvictor implements Eviction {
   }
 
   get #isDelaying(): boolean {
-    return this.#awaitsCollection && this.#host.clock.monotonicMs() - this.#progressMs < MAX_DELAY_MS;
+    return this.#awaitsCollection && !this.#isCollectionStalled;
+  }
+
+  /** Stays true until a tombstone is collected. A member with a full disk is reachable, but confirms none. */
+  get #isCollectionStalled(): boolean {
+    return this.#host.clock.monotonicMs() - this.#waitingSinceMs >= MAX_DELAY_MS;
   }
 
   /** Whether only the collection of tombstones can free memory, and nothing prevents it. */
@@ -173,10 +178,11 @@ export class RecordEvictor implements Eviction {
   }
 
   #resumeDelayed(): void {
-    const tombstoneBytes = tombstoneBytesOf(this.#keyspace);
-    if (tombstoneBytes < this.#tombstoneBytes || !this.#awaitsCollection)
-      this.#progressMs = this.#host.clock.monotonicMs();
-    this.#tombstoneBytes = tombstoneBytes;
+    const { collectedCount } = this.#keyspace.store;
+    if (collectedCount !== this.#collectedCount || !(this.#awaitsCollection || this.#isCollectionStalled))
+      this.#waitingSinceMs = Number.POSITIVE_INFINITY;
+    else this.#waitingSinceMs = Math.min(this.#waitingSinceMs, this.#host.clock.monotonicMs());
+    this.#collectedCount = collectedCount;
     if (this.#delayed.size === 0 || this.#isDelaying) return;
     const delayed = [...this.#delayed];
     this.#delayed.clear();

@@ -540,3 +540,37 @@ describe('eviction', () => {
     expect(cache!.usedBytes + other!.usedBytes).toBeLessThan(1.02 * LIMIT);
   });
 });
+
+describe.each([EVENTUAL, MIRROR])('a $name cache with a member whose disk is full', kind => {
+  function withFullDisk(evictionPolicy: EvictionPolicy): Cache {
+    const cache = new Cache(kind, evictionPolicy, { durability: 'batched' });
+    cache.nodes.drives.get('n3')!.isFull = true;
+    return cache;
+  }
+
+  it('frees the memory of expired values on that member too', () => {
+    const cache = withFullDisk('noeviction');
+    expect(cache.fill(60, 'EX 3')).toEqual(['+OK']);
+    expect(cache.at('n3').usedBytes).toBeGreaterThan(LIMIT / 2);
+    cache.nodes.advance(5_000);
+    expect(cache.at('n3').usedBytes).toBeLessThan(LIMIT / 5);
+  });
+
+  it('makes clients wait for the collection of tombstones only once', SLOW, () => {
+    const { nodes, client } = withFullDisk('volatile-lru');
+    let waitedMs = 0;
+    for (let i = 0; i < 1_000; i++) {
+      // Rewriting an evicted key removes its tombstone, but is no sign that collection works.
+      const set = `SET ${i % 5 > 0 ? `k${i} ${VALUE}` : `k${i / 5} v`} EX 9000`
+        .split(' ')
+        .map(word => Buffer.from(word));
+      for (; !client.session.execute(set); waitedMs += 100) nodes.advance(100);
+      nodes.advance(20);
+    }
+    expect(waitedMs).toBeLessThan(31_000);
+    expect(client.received()).toContain('-OOM');
+    nodes.drives.get('n3')!.isFull = false;
+    nodes.advance(20_000);
+    expect(client.call(`SET k ${VALUE} EX 9000`)).toBe('+OK');
+  });
+});
