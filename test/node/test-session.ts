@@ -124,6 +124,10 @@ export class TestSession implements OperationRunner {
     this.begun.push({ db, operation, complete: outcome => sink.complete(outcome) });
   }
 
+  isServing(): boolean {
+    return true;
+  }
+
   submit(): void {
     throw new Error('these keyspaces have no order of all commands');
   }

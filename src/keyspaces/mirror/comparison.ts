@@ -80,7 +80,7 @@ export class Comparison {
 
   /** @returns whether the sync has finished. */
   #advance({ summary, untilMs, reachableOnly, done }: PendingSync, peers: readonly Peer[], nowMs: number): boolean {
-    const isAwaited = (peer: Peer): boolean => !peer.isSelf && (peer.reachable || !reachableOnly);
+    const isAwaited = (peer: Peer): boolean => !peer.isSelf && (peer.isResponsive || !reachableOnly);
     const left = peers.filter(peer => isAwaited(peer) && !this.#gossip.has(peer, summary));
     const [next] = left;
     if (next === undefined) done();

@@ -327,7 +327,10 @@ export class MirrorDatabase implements KeyedDatabase {
       : ({ status: 'unavailable', reason: INCOMPLETE.unavailable } as const);
     if (declined !== undefined) return sink.complete(declined);
     this.keyspace.flush();
-    this.#comparison.sync(() => this.#acknowledge(WRITTEN, sink), true);
+    this.#comparison.sync(reason => {
+      if (reason === undefined) this.#acknowledge(WRITTEN, sink);
+      else sink.complete({ status: 'unavailable', reason });
+    }, true);
   }
 
   versionHere(key: Uint8Array, what: ExplainSubject): ReplicaVersion {

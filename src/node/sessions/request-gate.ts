@@ -7,6 +7,7 @@ import type { StrongRunner } from './strong-session.ts';
 /** Passes clients' requests to the keyspaces, unless this node is no longer a member. Adds keyspace notifications. */
 export function requestGate(node: NodeStatus, events: KeyspaceEvents, clock: Clock): OperationRunner & StrongRunner {
   return {
+    isServing: () => node.member.unavailableReason === undefined,
     run(database, operation, sink, session) {
       const reason = node.member.unavailableReason;
       if (reason !== undefined) sink.complete({ status: 'unavailable', reason });

@@ -36,6 +36,8 @@ import { SlotCounts } from './slot-counts.ts';
 
 /** Runs operations on keys, on this node or another. */
 export interface OperationRunner extends OperationStarter {
+  /** Whether this node serves keys. If not, `run` replies with the reason. */
+  isServing(): boolean;
   /**
    * The fast path for a plain `SET`: stores the value and returns true if this node may coordinate it and its own
    * acknowledgement is enough. Otherwise does nothing. `Database.setHere` describes how to reply.
@@ -148,7 +150,9 @@ export class SessionKeys implements CrdtKeys {
   read(key: Buffer, wanted: ReadMode, project: ReadReply): void {
     const slot = slotOf(key);
     const { sessionState, readNeed } = this.#connection;
-    const found = this.#connection.keyed!.findHere(slot, key, readNeed, sessionState);
+    const found = this.#runner.isServing()
+      ? this.#connection.keyed!.findHere(slot, key, readNeed, sessionState)
+      : NEEDS_PEERS;
     if (found !== NEEDS_PEERS) {
       this.#counters.countRead(found);
       return project(this.#replies.current, found);

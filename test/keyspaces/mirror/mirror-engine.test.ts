@@ -198,6 +198,13 @@ describe('A mirror keyspace of three nodes', () => {
     for (const ask of asks) expect(ask('INFO')).toMatch(/name=mirror,.*tombstones=0,/);
   });
 
+  it('does not acknowledge a FLUSHDB that a reachable member has not fetched', () => {
+    nodes.lost = without('n1n3', 'n2n3');
+    asks[0]!('FLUSHDB');
+    nodes.advance(6_000);
+    expect(asks[0]!()).toMatch(/^-UNAVAILABLE .*n3/);
+  });
+
   it('keeps an increment after FLUSHDB when a node that has missed the flush restarts the counter', () => {
     asks[2]!('INCR k');
     nodes.advance(1_000);
@@ -465,6 +472,16 @@ describe('A node that leaves with a mirror keyspace', () => {
     for (let i = 0; i < 100 && !databaseOf(nodes, 'n3').departure.isHandedOff; i++) nodes.advance(20);
     expect(databaseOf(nodes, 'n3').departure.isHandedOff).toBe(true);
     expect(keysAfterPowerCut(nodes, options)).toContain(1);
+  });
+
+  it('serves no reads from its frozen copy once it has left', () => {
+    const nodes = three(WITH_MIRROR);
+    const ask = asker(nodes, 'n3');
+    ask('SET k v');
+    client(nodes.nodes.get('n3')!).execute('COTERIE NODE LEAVE');
+    while (!hasLeft(nodes, 'n3')) nodes.advance(100);
+    for (const read of ['GET k', 'EXISTS k', 'TTL k'])
+      expect(ask(read)).toBe('-UNAVAILABLE this node has left the cluster\r\n');
   });
 
   it('departs while clients keep writing to it and to the others', () => {
