@@ -6,7 +6,7 @@ import type { Redis } from 'ioredis';
 import { afterEach, describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { freePorts, TestCluster, TestNode } from './test-cluster.ts';
 
 const KEYS = 450;
 const VALUE_BYTES = 50_000;
@@ -58,6 +58,22 @@ describe('a data directory with a flipped bit', () => {
   afterEach(async () => {
     await cluster?.stop();
     rmSync(directory, { recursive: true, force: true });
+  });
+
+  // Unloading crashes the process only if a compaction is ending, so the test reads the trace of glibc's loader.
+  it.runIf(process.platform === 'linux')('is set aside without unloading LevelDB', async () => {
+    directory = mkdtempSync(join(tmpdir(), 'coterie-damaged-'));
+    const [port, busPort] = await freePorts(2);
+    const node = new TestNode('n1', port!, busPort!, ['--data-dir', directory], { LD_DEBUG: 'files' });
+    cluster = new TestCluster([node]);
+    node.start();
+    await cluster.untilWhole();
+    await node.end('SIGKILL');
+    flipIn(join(directory, 'store'), KINDS.CURRENT, new SeededRandom(1));
+    node.start();
+    await until('the store is set aside', () => node.output.includes('moved it aside'));
+    expect(node.output).toMatch(/classic-level.*generating link map/);
+    expect(node.output).not.toMatch(/classic-level.*destroying link map/);
   });
 
   it('never serves corrupt data or crashes the node: the damage is detected, dropped and repaired from other replicas', async () => {

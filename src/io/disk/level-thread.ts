@@ -1,7 +1,5 @@
+import { createRequire } from 'node:module';
 import { Worker } from 'node:worker_threads';
-// Loaded here too, because Node.js unloads a native module with the last thread that uses it, while LevelDB's own
-// background thread still runs its code after the worker has ended.
-import 'classic-level';
 import { poison } from '../../lib/poison.ts';
 import type { DiskDone, DiskFailure, DiskReader } from '../../ports/disk.ts';
 import { BlockReader, type FilledBlock } from './batch-block.ts';
@@ -49,6 +47,14 @@ export interface LevelThreadHost {
 const WORKER = new URL(`./level-worker${import.meta.url.slice(-3)}`, import.meta.url);
 
 /**
+ * Loads LevelDB in this thread too. Node.js unloads an addon with the last thread that uses it, and LevelDB's own
+ * background thread, which outlives the worker, would crash the process. The bundler would drop an unused `import`.
+ */
+function pinAddon(): void {
+  createRequire(import.meta.url)('classic-level/binding.js');
+}
+
+/**
  * The main thread's handle to the LevelDB worker thread (`LoggedStore`). The worker handles requests in order, except
  * that scans and backups continue in the background.
  */
@@ -75,6 +81,7 @@ export class LevelThread {
   static open(path: string): Promise<LevelThread | DiskFailure> {
     return new Promise(resolve => {
       const worker = new Worker(WORKER, { workerData: { path } });
+      pinAddon();
       const fail = (error: unknown) => resolve(failureOf(error, `open ${path}`));
       worker.once('error', fail);
       worker.once('message', (message: ThreadMessage) => {
