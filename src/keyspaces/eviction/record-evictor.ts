@@ -54,7 +54,7 @@ const FLUSHED = 1 / 16;
 
 const FREED_PER_STEP = 20_000;
 
-/** If no tombstone is collected for this long, clients stop waiting. A mirror keeps each for over 10 s. */
+/** How long clients wait for a catch-up, or for a tombstone to be collected. A mirror keeps each for over 10 s. */
 const MAX_DELAY_MS = 30_000;
 
 /**
@@ -93,7 +93,7 @@ export class RecordEvictor implements Eviction {
   /** `RecordStore.collectedCount` at the last tick, and since when clients have waited for it to rise. */
   #collectedCount = 0;
   #waitingSinceMs = Number.POSITIVE_INFINITY;
-  /** The clients that wait for tombstones to be collected. */
+  /** The clients that wait for a catch-up, or for tombstones to be collected. */
   readonly #delayed = new Set<() => void>();
 
   constructor(keyspace: EvictedKeyspace, host: EngineHost, ports: EvictorPorts) {
@@ -155,9 +155,16 @@ export class RecordEvictor implements Eviction {
   }
 
   delaysWrite(resume: () => void): boolean {
-    if (!this.#isDelaying) return false;
+    if (!this.#isDelaying && !this.#awaitsCatchUp) return false;
     this.#delayed.add(resume);
     return true;
+  }
+
+  /** Whether memory is nearly full, and this node will evict again once it has caught up. */
+  get #awaitsCatchUp(): boolean {
+    const { maxMemoryBytes } = this.#keyspace.policy;
+    if (maxMemoryBytes === 0 || this.#usedBytes < (1 - HEADROOM / 2) * maxMemoryBytes || !this.isPaused) return false;
+    return this.canEvict && this.#catchUp.durationMs(this.#host.clock.monotonicMs()) < MAX_DELAY_MS;
   }
 
   get #isDelaying(): boolean {
@@ -183,7 +190,7 @@ export class RecordEvictor implements Eviction {
       this.#waitingSinceMs = Number.POSITIVE_INFINITY;
     else this.#waitingSinceMs = Math.min(this.#waitingSinceMs, this.#host.clock.monotonicMs());
     this.#collectedCount = collectedCount;
-    if (this.#delayed.size === 0 || this.#isDelaying) return;
+    if (this.#delayed.size === 0 || this.#isDelaying || this.#awaitsCatchUp) return;
     const delayed = [...this.#delayed];
     this.#delayed.clear();
     for (const resume of delayed) resume();
@@ -196,8 +203,8 @@ export class RecordEvictor implements Eviction {
 
   /** Replicated writes get less headroom, so that normally only the node that has accepted them evicts. */
   tick(): void {
-    this.#catchUp.tick(this.#host.clock.monotonicMs(), this.#ports.peers());
-    const { policy } = this.#keyspace;
+    const { policy, durability } = this.#keyspace;
+    this.#catchUp.tick(this.#host.clock.monotonicMs(), this.#ports.peers(), durability.hasBufferSpace);
     if (policy.maxMemoryBytes > 0 && evictionPolicyOf(policy) !== 'noeviction') {
       const { awaitedMs } = this.#catchUp;
       if (awaitedMs !== undefined) this.#ports.catchUp(awaitedMs);
@@ -207,7 +214,7 @@ export class RecordEvictor implements Eviction {
   }
 
   get #isBehind(): boolean {
-    return this.#ports.peers().length > 1 && this.#catchUp.isBehind;
+    return this.#ports.peers().length > 1 && this.#catchUp.isBehind(this.#host.clock.monotonicMs());
   }
 
   /** Whether a key may consist of several writes: the fields of a collection, or the increments of a counter. */

@@ -237,6 +237,28 @@ describe.each([EVENTUAL, MIRROR])('a volatile policy in a $name keyspace', kind 
     for (let i = 0; i < 150; i++) expect(cache.client.call(`SET k${i} ${VALUE} EX 1000`)).toBe('+OK');
   });
 
+  it('spares keys that were persisted while it was paused, and makes writes wait until it has caught up', () => {
+    const cache = new Cache(kind, 'volatile-lru');
+    const { nodes } = cache;
+    cache.run(50, i => `SET kept${i} ${VALUE} EX 1000`);
+    nodes.advance(5_000);
+    const resumed = nodes.at('n3', kind.db);
+    const ticks = vi.spyOn(nodes.nodes.get('n3')!, 'tick').mockImplementation(() => {});
+    nodes.lost = ({ to }) => to === 'n3';
+    expect(cache.run(50, i => `PERSIST kept${i}`)).toEqual([':1']);
+    nodes.advance(2_000);
+    ticks.mockRestore();
+    nodes.lost = () => false;
+    for (let i = 0; i < 100; i++) {
+      const set = `SET k${i} ${VALUE} EX 1000`.split(' ').map(word => Buffer.from(word));
+      while (!resumed.session.execute(set)) nodes.advance(20);
+      nodes.settle();
+    }
+    nodes.advance(5_000);
+    expect(new Set(resumed.received().split(' '))).toEqual(new Set(['+OK']));
+    expect(cache.count('kept', 0, 50)).toBe(50);
+  });
+
   it('spares keys that were persisted across a partition until their writes arrive, however slowly', () => {
     const cache = new Cache(kind, 'volatile-lru', kind === MIRROR ? {} : { replicas: 5 }, 5);
     const { nodes } = cache;
