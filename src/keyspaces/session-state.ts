@@ -18,4 +18,9 @@ export interface SessionState {
    * @throws MalformedMessageError, without having changed anything.
    */
   restore(part: Buffer): void;
+  /**
+   * For guarantees across keys. Calls back once this node has all that the session has seen, or after `session-timeout`
+   * with a description of what it lacks.
+   */
+  catchUp?(done: (missing: string | undefined) => void): void;
 }

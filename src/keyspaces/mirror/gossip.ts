@@ -237,7 +237,9 @@ export class Gossip {
   pullFromAny(peers = this.#peers): void {
     if (this.#pull !== undefined) return;
     const useful = this.linkedPeers(peers).filter(peer => !this.#catchUp.isExhausted(peer) && !this.#isPostponed(peer));
-    const peer = randomElement(this.#host.random, useful);
+    // A pull from a member that cannot respond blocks all others until it times out. A catch-up may need each member.
+    const responding = this.#keyspace.isComplete ? useful.filter(peer => !this.#backoffsMs.has(peer)) : [];
+    const peer = randomElement(this.#host.random, responding.length > 0 ? responding : useful);
     if (peer !== undefined) this.pullFrom(peer);
   }
 

@@ -41,12 +41,19 @@ export class MirrorSession implements SessionState {
     return `${this.#host.self.name} lacks writes${whose} that this session has seen`;
   }
 
+  catchUp(done: (missing: string | undefined) => void): void {
+    this.#tokens.until(
+      () => this.isSatisfied,
+      () => done(this.isSatisfied ? undefined : this.missing),
+    );
+  }
+
   save(done: (part: Uint8Array | undefined) => void): void {
     const seen = this.#keyspace.summary.copy();
     if (this.#awaited !== undefined) seen.join(this.#awaited);
     const out = new ByteWriter(256);
     this.#messages.writeSummary(out, seen);
-    this.#tokens.add(seen, () => done(out.view()));
+    this.#tokens.untilHeld(seen, () => done(out.view()));
   }
 
   restore(part: Buffer): void {

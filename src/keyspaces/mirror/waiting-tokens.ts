@@ -3,16 +3,12 @@ import type { Gossip } from './gossip.ts';
 import type { SummaryVector } from './summary-vector.ts';
 
 interface WaitingToken {
-  readonly summary: SummaryVector;
+  readonly isReady: () => boolean;
   readonly untilMs: number;
   readonly done: () => void;
 }
 
-/**
- * A session token covers all writes of its node, even those that the client has not seen. If the node crashed with the
- * only copy of one, no other node could resume the session. So a token is issued only once another member has its
- * writes, or after `session-timeout`.
- */
+/** Sessions that wait up to `session-timeout` for gossip to spread the writes of their token. */
 export class WaitingTokens {
   readonly #gossip: Gossip;
   readonly #clock: Clock;
@@ -25,18 +21,27 @@ export class WaitingTokens {
     this.#sessionTimeoutMs = sessionTimeoutMs;
   }
 
-  add(summary: SummaryVector, done: () => void): void {
-    if (!this.#gossip.hasReachablePeer || this.#gossip.isHeld(summary)) return done();
+  /**
+   * A session token covers all writes of its node, even those that the client has not seen. If the node crashed with the
+   * only copy of one, no other node could resume the session. So a token waits until another member has its writes.
+   */
+  untilHeld(summary: SummaryVector, done: () => void): void {
+    if (this.#gossip.hasReachablePeer) this.until(() => this.#gossip.isHeld(summary), done);
+    else done();
+  }
+
+  until(isReady: () => boolean, done: () => void): void {
+    if (isReady()) return done();
     const untilMs = this.#clock.monotonicMs() + this.#sessionTimeoutMs + this.#gossip.remoteDelayMs;
-    this.#waiting.push({ summary, untilMs, done });
-    // A pull announces this node's writes, which makes the peer pull them.
+    this.#waiting.push({ isReady, untilMs, done });
+    // A pull also announces this node's writes, which makes the peer pull them.
     this.#gossip.pullFromAny();
   }
 
   tick(): void {
     if (this.#waiting.length === 0) return;
     const nowMs = this.#clock.monotonicMs();
-    const isDone = ({ summary, untilMs }: WaitingToken): boolean => nowMs >= untilMs || this.#gossip.isHeld(summary);
+    const isDone = ({ isReady, untilMs }: WaitingToken): boolean => nowMs >= untilMs || isReady();
     const over = this.#waiting.filter(isDone);
     this.#waiting = this.#waiting.filter(token => !over.includes(token));
     for (const { done } of over) done();

@@ -132,7 +132,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
   }
 
   get keyspace(): KeyspaceAccess {
-    return keyspaceOf(this.server, this.connection);
+    return keyspaceOf(this.server, this.connection, this.connection.sessionState);
   }
 
   get isInExec(): boolean {

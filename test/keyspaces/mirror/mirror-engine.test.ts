@@ -314,6 +314,31 @@ describe('A mirror keyspace of three nodes', () => {
     expect(first + asks[1]!()).toBe('+OK\r\n$1\r\nv\r\n');
   });
 
+  it.each([
+    ['KEYS *', '*1\r\n$1\r\nk\r\n'],
+    ['DBSIZE', ':1\r\n'],
+  ])('runs %s only once it has the writes of the session token', (command, reply) => {
+    nodes.lost = without('n1n3', 'n2n3');
+    asks[0]!('SET k v', 'COTERIE SESSION');
+    nodes.advance(1_200);
+    expect(asks[2]!(`COTERIE SESSION ${asks[0]!().split('\r\n')[1]}`, command)).toBe('+OK\r\n');
+    nodes.advance(1_100);
+    expect(asks[2]!(command)).toMatch(/^-UNAVAILABLE n3 lacks writes of n1/);
+    nodes.lost = () => false;
+    nodes.advance(1_000);
+    expect(asks[2]!()).toBe(reply);
+  });
+
+  it('keeps pulling from other members while one cannot respond', () => {
+    nodes.lost = ({ from, to, bytes }) => from === 'n3' && to === 'n1' && bytes[0] === MessageType.mirror;
+    for (let i = 10; i < 50; i++) {
+      databaseOf(nodes, 'n1').gossip.pullFromAny();
+      asks[1]!(`SET k ${i}`);
+      nodes.advance(1_000);
+      expect(asks[0]!('GET k')).toBe(`$2\r\n${i}\r\n`);
+    }
+  });
+
   it('has one copy on each node in CLUSTER SLOTS, INFO and COTERIE EXPLAIN', () => {
     asks[0]!('SET k v');
     nodes.advance(500);
