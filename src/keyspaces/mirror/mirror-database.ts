@@ -162,6 +162,7 @@ export class MirrorDatabase implements KeyedDatabase {
     this.maintenance.tick();
     this.eviction.tick();
     this.#advanceWaiting();
+    if (!this.#waiting.isEmpty) this.gossip.pullFromAny();
     this.#tokens.tick();
     this.departure.tick(this.#host.clock.monotonicMs());
   }
@@ -382,6 +383,5 @@ export class MirrorDatabase implements KeyedDatabase {
     this.#waiting.advance(this.#host.clock.monotonicMs(), this.#isHeldBack, (operation, sink) =>
       this.run(operation, sink),
     );
-    if (!this.#waiting.isEmpty) this.gossip.pullFromAny();
   }
 }
