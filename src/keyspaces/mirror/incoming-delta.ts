@@ -2,7 +2,7 @@ import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
 import { END_OF_KEYS } from '../../store/operations/key-page.ts';
 import { dotsOf } from '../../store/records/record.ts';
 import { hasResets } from './change-log.ts';
-import { type DeltaPart, type DeltaStatus, sendersBaseOf } from './messages.ts';
+import { type Change, type DeltaPart, type DeltaStatus, sendersBaseOf } from './messages.ts';
 import type { MirrorKeyspace, ReceivedChange } from './mirror-keyspace.ts';
 
 /** The memory of a decoded change, without its message. */
@@ -43,8 +43,7 @@ export class IncomingDelta {
     const isFull = this.#stagedBytes > this.#maxStagedBytes;
     const sendersBase = sendersBaseOf(status);
     this.#firstBase ??= sendersBase ?? NO_STAMP;
-    for (const { key, record } of changes) this.#staged.push({ key, record, sendersBase });
-    this.#stagedBytes += bytes + changes.length * CHANGE_BYTES;
+    this.#stage(changes, bytes, sendersBase);
     // A record from before the stable timestamp may be missing here because its key was deleted since.
     const restores = this.#isRepair && this.#firstBase >= keyspace.stableUpTo;
     if (!keyspace.isComplete) keyspace.mergePage(this.#take(status), status, restores);
@@ -56,6 +55,20 @@ export class IncomingDelta {
       keyspace.mergePage(this.#take(status), status, restores);
     }
     return !isLast;
+  }
+
+  /**
+   * A sender that scans cannot tell which resets of counters this node has, and sends all that are not yet stable.
+   * Those duplicates are dropped, or they alone could outgrow the staging limit while a member is down.
+   */
+  #stage(changes: readonly Change[], messageBytes: number, sendersBase: Stamp | undefined): void {
+    const news = changes.filter(change => !hasResets(change.record.counter) || !this.#keyspace.includes(change));
+    const keepsMessage = news.length === changes.length;
+    if (keepsMessage) this.#stagedBytes += messageBytes;
+    for (const { key, record } of keepsMessage ? news : news.map(copyOf)) {
+      this.#staged.push({ key, record, sendersBase });
+      this.#stagedBytes += CHANGE_BYTES + (keepsMessage ? 0 : key.length + (record.value?.length ?? 0));
+    }
   }
 
   /** Whether the staged changes are exactly the writes of a summary vector. */
@@ -80,4 +93,9 @@ export class IncomingDelta {
     for (const change of staged) (this.#keyspace.mayBeRecreated(change) ? this.#deferred : ready).push(change);
     return ready;
   }
+}
+
+/** A change that is no view of its message. */
+function copyOf({ key, record }: Change): Change {
+  return { key: Buffer.from(key), record: { ...record, value: record.value && Buffer.from(record.value) } };
 }

@@ -14,6 +14,7 @@ import { StoredValue } from '../../store/operations/stored-value.ts';
 import { NO_RECORD, type RecordRef, RecordStore } from '../../store/record-store.ts';
 import { ConflictJournal } from '../../store/records/conflict-journal.ts';
 import { dotsOf, NEVER } from '../../store/records/record.ts';
+import { includesRecord } from '../../store/records/record-merger.ts';
 import { beginningOf } from '../../store/records/recreated-keys.ts';
 import { stampOf } from '../../store/records/versions.ts';
 import { CrdtCollections, collectionTime, commandTimeOf, type Effect } from '../crdt/crdt-collections.ts';
@@ -280,6 +281,13 @@ export class MirrorKeyspace {
     const ref = store.find(slotOf(key), store.hashOf(key), key);
     if (ref === NO_RECORD || (record.counter ?? store.counterOf(ref)) === undefined) return false;
     return beginningOf(record) > store.beginningOf(ref);
+  }
+
+  /** Whether the store has everything in the change. */
+  includes({ key, record }: Change): boolean {
+    const { store } = this;
+    const ref = store.find(slotOf(key), store.hashOf(key), key);
+    return ref !== NO_RECORD && includesRecord(store.actors, store.read(ref), record);
   }
 
   /** Stores a record from the disk. Call `restore` after the last one. */

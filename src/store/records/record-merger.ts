@@ -170,6 +170,11 @@ export class RecordMerger {
   }
 }
 
+/** Whether merging `incoming` would leave `held` unchanged. */
+export function includesRecord(actors: Actors, held: StoredRecord, incoming: StoredRecord): boolean {
+  return isSameRecord(held, mergeRecords(actors, held, incoming));
+}
+
 /** Whether two records, one of which was merged into the other, have the same state. */
 function isSameRecord(a: StoredRecord, b: StoredRecord): boolean {
   const [baseA, baseB] = [baseOf(a), baseOf(b)];
