@@ -54,9 +54,11 @@ export class FreeMemoryReports {
     for (const [db, database] of this.#cluster.databases) {
       const { maxMemoryBytes } = database.policy;
       if (maxMemoryBytes === 0) continue;
-      const keptBytes = database.eviction?.canEvict
-        ? 0
-        : (database.commands?.keptBytes ?? database.describe().usedBytes);
+      const { refusal, hasBufferSpace } = database.durability;
+      // Such a replica takes no writes, and no deletions either. Like one that is down, it must not block the others.
+      const isStuck = refusal !== undefined && !hasBufferSpace;
+      const keptBytes =
+        isStuck || database.eviction?.canEvict ? 0 : (database.commands?.keptBytes ?? database.describe().usedBytes);
       free.set(db, Math.max(0, maxMemoryBytes - keptBytes));
     }
     return free;

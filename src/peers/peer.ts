@@ -70,7 +70,7 @@ export class Peer {
   /** Whether the member has reported that a value of this length does not fit. */
   lacksMemoryFor(db: number, valueBytes: number): boolean {
     const freeBytes = this.freeBytes.get(db);
-    return freeBytes !== undefined && valueBytes >= freeBytes && this.alive;
+    return freeBytes !== undefined && valueBytes >= freeBytes && this.isAwaited;
   }
 
   /** The delay after which the member's response to a read counts as late. */

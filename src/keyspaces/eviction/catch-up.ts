@@ -16,6 +16,8 @@ export class CatchUp {
   #missedMs: number | undefined;
   /** Whether this node keeps missing writes. */
   #isIsolated = false;
+  /** Whether there are other members, but none to catch up with. */
+  #isAlone = false;
   #tickedMs = Number.POSITIVE_INFINITY;
   #drainedMs = Number.NEGATIVE_INFINITY;
 
@@ -31,7 +33,7 @@ export class CatchUp {
 
   /** How long this node has been able to catch up; infinite while it is not. */
   durationMs(nowMs: number): number {
-    return this.#isIsolated ? Number.POSITIVE_INFINITY : nowMs - (this.#missedMs ?? nowMs);
+    return this.#isIsolated || this.#isAlone ? Number.POSITIVE_INFINITY : nowMs - (this.#missedMs ?? nowMs);
   }
 
   /** The time since which this node must merge the connected members; undefined if it need not, or cannot yet. */
@@ -47,6 +49,7 @@ export class CatchUp {
     let connected = 0;
     for (const { isConnected } of peers) if (isConnected) connected++;
     this.#isIsolated = !canStore || 2 * connected < peers.length || isRegionAway(peers);
+    this.#isAlone = connected === 1 && peers.length > 1;
     if (this.#wasPaused(nowMs)) this.#drainedMs = nowMs + DRAIN_MS;
     this.#tickedMs = nowMs;
     if (this.#isIsolated || nowMs < this.#drainedMs) this.#missedMs = nowMs;

@@ -86,9 +86,9 @@ export class Gossip {
   /** The peers that are not being removed as lost. */
   #sources: readonly Peer[] = [];
   #greetedMs = 0;
-  /** The monotonic time at which this node last caught up with a member, or had no other member. */
+  /** The monotonic time at which this node last caught up with a complete member, or had no other member. */
   #caughtUpMs = 0;
-  /** The same for each member. */
+  /** The same for each member, even one that is itself catching up. */
   readonly #caughtUpWithMs = new WeakMap<Peer, number>();
   #nextId: number;
   /** The timeout of each member whose last pull has timed out. */
@@ -139,9 +139,18 @@ export class Gossip {
    * the same side of a partition. -Infinity if there are other members, but none is connected.
    */
   get caughtUpMs(): number {
-    const connected = this.#peers.filter(({ isConnected }) => isConnected);
-    const times = connected.map(peer => this.#caughtUpWithMs.get(peer) ?? Number.NEGATIVE_INFINITY);
-    return times.length === 0 && this.#peers.length > 0 ? Number.NEGATIVE_INFINITY : Math.min(...times);
+    if (this.#peers.length === 0) return Number.POSITIVE_INFINITY;
+    const times = this.#peers.filter(({ isConnected }) => isConnected).map(peer => this.#lastCaughtUpMs(peer));
+    return times.length === 0 ? Number.NEGATIVE_INFINITY : Math.min(this.#caughtUpMs, ...times);
+  }
+
+  /** Makes `caughtUpMs` pass this time. Greetings do not suffice: a member that is catching up sends none. */
+  catchUp(missedMs: number): void {
+    if (this.#keyspace.isComplete) this.pullFromAny(this.#peers.filter(peer => this.#lastCaughtUpMs(peer) <= missedMs));
+  }
+
+  #lastCaughtUpMs(peer: Peer): number {
+    return this.#caughtUpWithMs.get(peer) ?? Number.NEGATIVE_INFINITY;
   }
 
   /** See `MirrorLag`. */
@@ -362,6 +371,7 @@ export class Gossip {
     if (sender !== undefined && this.#keyspace.isComplete) {
       if (sender.isComplete) this.#markCaughtUp(from);
       else if (!this.#keyspace.summary.includes(sender.summary)) this.#refuse(from, 'catching-up');
+      else this.#caughtUpWithMs.set(from, this.#host.clock.monotonicMs());
     }
     this.#endPull();
   }

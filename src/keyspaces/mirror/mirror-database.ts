@@ -111,8 +111,7 @@ export class MirrorDatabase implements KeyedDatabase {
       mayWrite: () => this.keyspace.isComplete && !this.departure.isLeaving,
       isFetching: () => false,
       caughtUpMs: () => this.gossip.caughtUpMs,
-      // Gossip runs all the time.
-      catchUp: () => {},
+      catchUp: missedMs => this.gossip.catchUp(missedMs),
       isCollectionBlocked: () => this.#peers.some(({ reachable }) => !reachable),
       expire: (slot, key) => this.keyspace.applyAll(slot, [deletionOf(key)]),
       flush: upTo => this.keyspace.flush(upTo),

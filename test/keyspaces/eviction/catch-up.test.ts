@@ -15,6 +15,15 @@ describe('a node that evicts by a volatile policy', () => {
     expect(catchUp.isBehind(3)).toBe(true);
   });
 
+  it('makes no client wait for a catch-up while the only other member is down', () => {
+    const rings = new TestRings('a1');
+    const peers = ['a1', 'a2'].map(name => rings.peer(name));
+    const catchUp = new CatchUp(0, () => Number.NEGATIVE_INFINITY);
+    rings.peer('a2').linked = false;
+    catchUp.tick(2, peers, true);
+    expect(catchUp.durationMs(2)).toBe(Number.POSITIVE_INFINITY);
+  });
+
   it('is behind after its disk queue was full, until it has caught up', () => {
     const peers = [new TestRings('a1').peer('a1')];
     let caughtUpMs = 1;

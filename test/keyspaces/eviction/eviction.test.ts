@@ -578,6 +578,16 @@ describe.each([EVENTUAL, MIRROR])('a $name cache with a member whose disk is ful
     expect(cache.at('n3').usedBytes).toBeLessThan(LIMIT / 5);
   });
 
+  it('accepts writes after deletions that the member cannot take', () => {
+    const cache = withFullDisk('noeviction');
+    expect(cache.fill(120).at(-1)).toMatch(/^-OOM/);
+    cache.nodes.advance(2_000);
+    const { durability } = cache.nodes.nodes.get('n3')!.cluster!.databases.get(kind.db)!;
+    vi.spyOn(durability, 'hasBufferSpace', 'get').mockReturnValue(false);
+    cache.run(60, i => `DEL k${i}`);
+    expect(cache.client.call(`SET new ${VALUE.repeat(10)}`)).toBe('+OK');
+  });
+
   it('makes clients wait for the collection of tombstones only once', SLOW, () => {
     const { nodes, client } = withFullDisk('volatile-lru');
     let waitedMs = 0;

@@ -117,6 +117,21 @@ describe('A mirror replica that lags a little', () => {
     expect([...counts]).toEqual([2, 22]);
   });
 
+  it('keeps serving clients if a scan brings many reset counters that it has', () => {
+    start();
+    nodes.lost = without('n1n3', 'n2n3');
+    for (let i = 0; i < 1_000; i++) asker(nodes, 'n1')(`INCR c${i}`, `SET c${i} 0`);
+    advanceUntil(() => keysOn('n2') === 1_002 && isComplete('n2'));
+    nodes.areSlow = true;
+    for (let i = 0; i < 100; i++) asker(nodes, 'n1')(`SET k${i} v`);
+    const { log, summary } = keyspaceOf(nodes, 'n1');
+    log.discard(summary.greatest);
+    advanceUntil(() => {
+      expect(isComplete('n2')).toBe(true);
+      return keysOn('n2') === 1_102;
+    });
+  });
+
   it('misses no write if its pulls arrive again and out of order', () => {
     start();
     const pulls: Buffer[] = [];
@@ -901,4 +916,20 @@ it('A mirror replica pulls from a peer as soon as that has caught up', () => {
   advanceUntil(() => isComplete('n2'));
   nodes.advance(500);
   expect(keysOn('n1')).toBe(keysOn('n2'));
+});
+
+describe('A mirror replica that must catch up before it evicts', () => {
+  it('does not wait for a member that is stuck in its own catch-up', () => {
+    start();
+    beginCatchUp();
+    nodes.areSlow = false;
+    nodes.lost = envelope => isDelta(envelope, 'n1', 'n3') || isDelta(envelope, 'n2', 'n3');
+    const { gossip } = databaseOf(nodes, 'n1');
+    const missedMs = gossip.caughtUpMs;
+    advanceUntil(() => {
+      gossip.catchUp(missedMs);
+      return gossip.caughtUpMs > missedMs;
+    });
+    expect(isComplete('n3')).toBe(false);
+  });
 });
