@@ -104,23 +104,27 @@ describe('A strong keyspace with sixteen databases', () => {
       );
   });
 
-  it.skipIf(!hasRedis())('replies as Redis does, to pipelines and to single commands, through every node', async () => {
-    const redis = await RedisProcess.start();
-    try {
-      for (const node of cluster.nodes.keys()) {
-        const [ours, theirs] = [connectTo(node), connect(redis.socketPath)];
-        const commands = [...randomCommands(node + 1, 60), ...READ_ALL];
-        const expected = await theirs.pipeline(commands);
-        const pipelined = node === 0 ? [] : await ours.pipeline(commands);
-        for (const [i, command] of commands.entries()) {
-          const reply = pipelined[i] ?? (await ours.call(...command));
-          expect(reply, `${i}: ${command.slice(0, 6).join(' ').slice(0, 80)}`).toBe(expected[i]);
+  it.skipIf(!hasRedis())(
+    'replies as Redis does, to pipelines and to single commands, through every node',
+    SLOW,
+    async () => {
+      const redis = await RedisProcess.start();
+      try {
+        for (const node of cluster.nodes.keys()) {
+          const [ours, theirs] = [connectTo(node), connect(redis.socketPath)];
+          const commands = [...randomCommands(node + 1, 60), ...READ_ALL];
+          const expected = await theirs.pipeline(commands);
+          const pipelined = node === 0 ? [] : await ours.pipeline(commands);
+          for (const [i, command] of commands.entries()) {
+            const reply = pipelined[i] ?? (await ours.call(...command));
+            expect(reply, `${i}: ${command.slice(0, 6).join(' ').slice(0, 80)}`).toBe(expected[i]);
+          }
         }
+      } finally {
+        await redis.stop();
       }
-    } finally {
-      await redis.stop();
-    }
-  });
+    },
+  );
 
   it('keeps the selected database when a transaction with SELECT does not run', async () => {
     const watcher = connectTo(1);

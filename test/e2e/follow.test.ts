@@ -188,41 +188,48 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
     expect(importer.child.exitCode, importer.stderr).toBeNull();
   }
 
-  it('applies every write once across a crash of its own, and lets no key expire before the cut-over', async () => {
-    await write('RPUSH list a', 'SET lease 1 EX 3600', 'SET brief 1');
-    const first = follow();
-    await caughtUp(first);
-    await write('SELECT 5', 'SET moved 1', 'SWAPDB 0 5', 'RPUSH list b');
-    await caughtUp(first);
-    first.child.kill('SIGKILL');
-    await first.ended;
+  it(
+    'applies every write once across a crash of its own, and lets no key expire before the cut-over',
+    SLOW,
+    async () => {
+      await write('RPUSH list a', 'SET lease 1 EX 3600', 'SET brief 1');
+      const first = follow();
+      await caughtUp(first);
+      await write('SELECT 5', 'SET moved 1', 'SWAPDB 0 5', 'RPUSH list b');
+      await caughtUp(first);
+      first.child.kill('SIGKILL');
+      await first.ended;
 
-    // These arrive late, and without a SELECT. The lease is renewed in time only at the source.
-    await source.client.function('LOAD', LIBRARY);
-    const [seconds, micros] = (await source.client.time()).map(Number);
-    const soonMs = seconds! * 1_000 + Math.floor(micros! / 1_000) + 100;
-    await source.client.multi().pexpireat('lease', soonMs).incr('lease').expire('lease', 3_600).exec();
-    await source.client.set('large', Buffer.alloc(17 << 20, 'x'));
-    await write('RPUSH list c', 'PEXPIRE brief 1', 'SELECT 0');
-    await until('the first expiry has passed', () => Date.now() > soonMs);
-    const fullSyncs = await source.info('sync_full');
-    const second = follow();
-    await caughtUp(second);
-    second.child.kill('SIGINT');
-    expect(await second.ended, second.stderr).toMatchObject({ status: 0 });
-    expect(second.stdout).toMatch(/^safe to switch: /m);
-    expect(await source.info('sync_full')).toBe(fullSyncs);
+      // These arrive late, and without a SELECT. The lease is renewed in time only at the source.
+      await source.client.function('LOAD', LIBRARY);
+      const [seconds, micros] = (await source.client.time()).map(Number);
+      const soonMs = seconds! * 1_000 + Math.floor(micros! / 1_000) + 100;
+      await source.client.multi().pexpireat('lease', soonMs).incr('lease').expire('lease', 3_600).exec();
+      await source.client.set('large', Buffer.alloc(17 << 20, 'x'));
+      await write('RPUSH list c', 'PEXPIRE brief 1', 'SELECT 0');
+      await until('the first expiry has passed', () => Date.now() > soonMs);
+      const fullSyncs = await source.info('sync_full');
+      const second = follow();
+      await caughtUp(second);
+      second.child.kill('SIGINT');
+      expect(await second.ended, second.stderr).toMatchObject({ status: 0 });
+      expect(second.stdout).toMatch(/^safe to switch: /m);
+      expect(await source.info('sync_full')).toBe(fullSyncs);
 
-    const other = cluster.client(0, 5);
-    expect([await target.keys('*'), (await other.keys('*')).sort()]).toEqual([['moved'], ['large', 'lease', 'list']]);
-    expect([await other.lrange('list', 0, -1), await other.strlen('large')]).toEqual([['a', 'b', 'c'], 17 << 20]);
-    expect(await other.fcall('bump', 1, 'lease')).toBe(3);
-    expect(Math.ceil((await other.ttl('lease')) / 600)).toBe(6);
+      const other = cluster.client(0, 5);
+      expect([await target.keys('*'), (await other.keys('*')).sort()]).toEqual([['moved'], ['large', 'lease', 'list']]);
+      expect([await other.lrange('list', 0, -1), await other.strlen('large')]).toEqual([['a', 'b', 'c'], 17 << 20]);
+      expect(await other.fcall('bump', 1, 'lease')).toBe(3);
+      expect(Math.ceil((await other.ttl('lease')) / 600)).toBe(6);
 
-    // A supervisor that starts it again must not overwrite what clients have written since.
-    const again = await coterie(['import', '--follow', '-p', `${port}`, source.replicaUrl]);
-    expect(again).toMatchObject({ status: 1, stderr: expect.stringContaining('database 0 of the cluster has 1 keys') });
-  });
+      // A supervisor that starts it again must not overwrite what clients have written since.
+      const again = await coterie(['import', '--follow', '-p', `${port}`, source.replicaUrl]);
+      expect(again).toMatchObject({
+        status: 1,
+        stderr: expect.stringContaining('database 0 of the cluster has 1 keys'),
+      });
+    },
+  );
 
   it('replaces its data after a full resynchronization, and can be finished without the source', SLOW, async () => {
     await source.client.config('SET', 'repl-diskless-sync', 'no');
@@ -296,7 +303,7 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
     expect(await target.dbsize()).toBe(1_201);
   });
 
-  it('keeps the keys of an interrupted load if the source is empty when it resumes', async () => {
+  it('keeps the keys of an interrupted load if the source is empty when it resumes', SLOW, async () => {
     const checkpoint = { format: 1, source: new URL(source.url).host, databases: [[0, 0]], phase: 'snapshot' };
     await target.mset('a', 1, CHECKPOINT_KEY, JSON.stringify({ ...checkpoint, hasExpiries: false }));
     const importer = follow('--map', '0=0');
@@ -304,7 +311,7 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
     expect([importer.stderr, await target.get('a')]).toEqual([expect.stringContaining('it has 0 keys'), '1']);
   });
 
-  it('replaces the data of a keyspace at maxmemory, and waits for memory without losing its place', async () => {
+  it('replaces the data of a keyspace at maxmemory, and waits for memory without losing its place', SLOW, async () => {
     await target.set('old', Buffer.alloc(2 << 20));
     await target.config('SET', 'maxmemory', '1mb');
     onTestFinished(async () => void (await target.config('SET', 'maxmemory', '0')));

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
@@ -49,7 +50,7 @@ describe('hints between real processes', () => {
     expect(await Promise.all(keys.map(key => clients[4]!.get(key)))).toEqual(keys);
   });
 
-  it('a sloppy keyspace accepts writes while two of three replicas are down, and hands them off', async () => {
+  it('a sloppy keyspace accepts writes while two of three replicas are down, and hands them off', SLOW, async () => {
     const place = (await clients[0]!.call('COTERIE', 'RING', 'k')) as unknown[];
     const replicas = place[place.indexOf('replicas') + 1] as unknown[][];
     const names = replicas.map(fields => fields[fields.indexOf('name') + 1]);
