@@ -110,10 +110,17 @@ export class RecordEvictor implements Eviction {
     if (evictionPolicy === 'noeviction') return false;
     if (this.#ports.peers().some(({ features }) => features?.includes('eviction') === false)) return false;
     if (!isVolatile(evictionPolicy)) return true;
-    if (sizesOf(this.#keyspace).expiring === 0) return false;
+    if (sizesOf(this.#keyspace).expiring === 0 && !this.#fitsWithoutExpired) return false;
     return (
       !this.#hasTooManyTombstones || (this.#isDelaying && this.#usedBytes < MAX_WHILE_DELAYING * policy.maxMemoryBytes)
     );
+  }
+
+  /** Expired collections wait for all members before they are collected, but can be evicted at once. */
+  get #fitsWithoutExpired(): boolean {
+    const { collections, policy } = this.#keyspace;
+    const expiredBytes = collections.records.index?.expiredBytes ?? 0;
+    return expiredBytes > 0 && this.#usedBytes - expiredBytes < policy.maxMemoryBytes;
   }
 
   get #hasTooManyTombstones(): boolean {

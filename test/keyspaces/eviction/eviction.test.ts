@@ -578,6 +578,15 @@ describe.each([EVENTUAL, MIRROR])('a $name cache with a member whose disk is ful
     expect(cache.at('n3').usedBytes).toBeLessThan(LIMIT / 5);
   });
 
+  it('evicts expired collections, which cannot be collected', () => {
+    const cache = withFullDisk('volatile-lru');
+    cache.run(16, i => (i % 2 === 0 ? `HSET h${i} f ${VALUE.repeat(10)}` : `EXPIRE h${i - 1} 3`));
+    cache.nodes.advance(8_000);
+    expect(cache.client.call(`SET new ${VALUE.repeat(30)}`)).toBe('+OK');
+    cache.nodes.advance(500);
+    expect(cache.at('n1').usedBytes).toBeLessThan(LIMIT);
+  });
+
   it('accepts writes after deletions that the member cannot take', () => {
     const cache = withFullDisk('noeviction');
     expect(cache.fill(120).at(-1)).toMatch(/^-OOM/);
