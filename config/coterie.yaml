@@ -234,6 +234,12 @@ redelivery-window: 0
 # Allowed: a whole number from 1 to 10000000.
 script-step-limit: 20000
 
+# The number of Raft groups among which a strong keyspace divides its slots. With more than one, the rules of
+# Redis Cluster apply to commands. Once a keyspace has been divided, only coterie reshard changes the number.
+# Set the same on every node.
+# Allowed: a whole number from 1 to 256.
+shards: 1
+
 # How strong keyspaces keep reads linearizable. confirmed: with one round trip to another voter. local: with
 # none, under a lease; this trusts the rates of the clocks, and writes wait for every voter that serves reads.
 # Set the same on every node.
@@ -469,6 +475,8 @@ log-format: auto
 #   leader-region: For policy strong: the region that has the leader while it is reachable. Set the same one
 #     on every node. Allowed: 1 to 64 letters, digits, ".", "_" or "-", beginning with a letter or digit.
 #     Default: the leader-region of the node.
+#   shards: For policy strong: the number of Raft groups that divide the slots, until the keyspace is
+#     resharded. Allowed: a whole number from 1 to 256. Default: the shards setting of the node.
 #   reads: For policy strong: whether reads are confirmed by another voter, or served under a lease. Allowed:
 #     confirmed or local. Default: the reads setting of the node.
 keyspaces:

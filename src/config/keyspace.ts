@@ -2,7 +2,8 @@ import { z } from 'zod';
 import { CONSISTENCY_LEVELS, isLocalLevel, type ReplicaCount, resolveCount } from '../lib/replica-count.ts';
 import { DEFAULT_DATABASES } from '../redis/databases.ts';
 import type { EvictionPolicy } from '../redis/eviction-policy.ts';
-import { choice, countOr, duration, evictionPolicy, identifier, range, size, toggle } from './kinds.ts';
+import { MAX_SHARDS } from '../redis/slots.ts';
+import { choice, count, countOr, duration, evictionPolicy, identifier, range, size, toggle } from './kinds.ts';
 import { derived, required, setting } from './setting.ts';
 
 /** The highest number of replicas, except for `all`. */
@@ -76,6 +77,11 @@ export const keyspaceSchema = z.strictObject({
     'the leader-region of the node',
     'For policy strong: the region that has the leader while it is reachable. Set the same one on every node.',
   ),
+  shards: derived(
+    count(1, MAX_SHARDS),
+    'the shards setting of the node',
+    'For policy strong: the number of Raft groups that divide the slots, until the keyspace is resharded.',
+  ),
   reads: derived(
     choice('confirmed', 'local'),
     'the reads setting of the node',
@@ -107,6 +113,8 @@ export interface KeyspaceConfig {
   readonly evictionPolicy?: EvictionPolicy | undefined;
   /** Undefined for the node's own `leader-region`. */
   readonly leaderRegion?: string | undefined;
+  /** Undefined for the node's own `shards`. */
+  readonly shards?: number | undefined;
   /** Undefined for the node's own `reads`. */
   readonly reads?: 'confirmed' | 'local' | undefined;
 }
@@ -143,6 +151,7 @@ export function toKeyspaceConfig(
     maxMemoryBytes: from.maxmemory,
     evictionPolicy: from['maxmemory-policy'],
     leaderRegion: from['leader-region'],
+    shards: from.shards,
     reads: from.reads,
   };
 }
@@ -162,6 +171,8 @@ export function problemOf(keyspace: KeyspaceConfig, hasDisk: boolean): KeyspaceP
     return { key: 'db', reason: 'a range needs policy: strong; expected one number' };
   if (keyspace.leaderRegion !== undefined && policy !== 'strong')
     return { key: 'leader-region', reason: `policy ${policy} has no leader; expected none, or policy: strong` };
+  if (keyspace.shards !== undefined && policy !== 'strong')
+    return { key: 'shards', reason: `policy ${policy} has no shards; expected none, or policy: strong` };
   if (keyspace.reads !== undefined && policy !== 'strong')
     return { key: 'reads', reason: `policy ${policy} has no leases; expected none, or policy: strong` };
   if (replicas === 'all' && policy !== 'mirror')

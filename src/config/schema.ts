@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { DEFAULT_REGION } from '../lib/region.ts';
 import { DEFAULT_DATABASES, MAX_DB } from '../redis/databases.ts';
+import { MAX_SHARDS } from '../redis/slots.ts';
 import { MAX_WEIGHT } from '../ring/tokens.ts';
 import { keyspaceSchema } from './keyspace.ts';
 import {
@@ -243,6 +244,11 @@ const clients = {
     count(1, 10_000_000),
     '20000',
     'How many million steps the scripts of one command or transaction may take before they are aborted. A step is about one Lua instruction. The default lasts a few minutes, enough for a loop over ten million keys; all other commands of the keyspace wait meanwhile.',
+  ),
+  shards: setting(
+    count(1, MAX_SHARDS),
+    '1',
+    'The number of Raft groups among which a strong keyspace divides its slots. With more than one, the rules of Redis Cluster apply to commands. Once a keyspace has been divided, only coterie reshard changes the number. Set the same on every node.',
   ),
   reads: setting(
     choice('confirmed', 'local'),

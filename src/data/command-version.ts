@@ -32,6 +32,9 @@ export const LIMITS_VERSION: CommandVersion = 4;
 /** The first version with databases above 15. */
 export const HIGH_DATABASES_VERSION: CommandVersion = 4;
 
+/** The first version in which a keyspace can have several shards. */
+export const SHARDS_VERSION: CommandVersion = 4;
+
 /** Validates the version of a committed entry or a snapshot. A replica can neither apply nor skip a newer one. */
 export function knownVersion(version: number): CommandVersion {
   assert(

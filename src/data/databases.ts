@@ -34,6 +34,11 @@ export class Databases {
     return this.#byIndex.slice(0, INTERNAL_INDEX).flatMap(dataset => (dataset?.store.keyCount ? dataset : []));
   }
 
+  /** The dataset at `INTERNAL_INDEX`, if that has been used. */
+  get internal(): Dataset | undefined {
+    return this.#byIndex[INTERNAL_INDEX];
+  }
+
   /** Like `at`, but creates no dataset for the database. The result must not be modified, and is valid until the next call. */
   forReading(dbIndex: number): Dataset {
     const dataset = this.#byIndex[dbIndex];

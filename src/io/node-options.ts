@@ -23,6 +23,7 @@ export function nodeOptionsOf(live: LiveConfig, clients: ClientAddresses, bus: B
       redeliveryWindowMs: config['redelivery-window'],
       scriptSteps: config['script-step-limit'] * 1_000_000,
       leaderRegion: keyspace.policy === 'strong' ? (keyspace.leaderRegion ?? config['leader-region']) : undefined,
+      shards: keyspace.shards ?? config.shards,
       reads: keyspace.reads ?? config.reads,
       get maxMemoryBytes() {
         return live.current.keyspaces[index]!.maxMemoryBytes || live.current.maxmemory;

@@ -104,7 +104,7 @@ interface AnyDatabase {
   /**
    * Runs the action once `versionHere` may be called, which a long log entry can delay. Absent if it never has to wait.
    */
-  whenReadable?(action: () => void): void;
+  whenReadable?(slot: number, action: () => void): void;
   /** Counts the slots whose replicas differ. Absent if replicas need no anti-entropy. */
   converged?(done: (result: ConvergenceResult) => void): void;
   /** Runs one round of anti-entropy with each other replica. `done` gets a reason if that failed. */

@@ -34,6 +34,8 @@ export interface KeyspacePolicy extends DatabaseRange {
   readonly scriptSteps?: number;
   /** For strong keyspaces: whether reads are confirmed by a majority (the default), or served under a lease. */
   readonly reads?: 'confirmed' | 'local' | undefined;
+  /** For strong keyspaces: the number of shards until the first resharding. Absent means 1. */
+  readonly shards?: number | undefined;
   /** For strong keyspaces: the region that should have the leader and the most voters. */
   readonly leaderRegion?: string | undefined;
 }

@@ -1,5 +1,5 @@
 import type { Blocking } from '../commands/core/blocking.ts';
-import type { ServerGroup } from '../commands/server-ports/replication.ts';
+import type { ServerGroup, ServerShards } from '../commands/server-ports/replication.ts';
 import { transferMs } from '../lib/transfer-ms.ts';
 import { type DatabaseRange, lastDbOf } from '../redis/databases.ts';
 
@@ -66,6 +66,8 @@ export interface Request {
 export interface RequestSource {
   /** Whether the client's queued requests must wait until it has read more of its replies. */
   readonly isCongested: boolean;
+  /** Whether many bytes of its replies wait for an earlier one. */
+  readonly hasReplyBacklog?: boolean;
 }
 
 /** A client's request. */
@@ -138,7 +140,7 @@ export interface StrongCommands {
    * @param isForced also if the other voters may merely be unreachable.
    * @returns an error for clients if that is unnecessary, or may lose writes.
    */
-  rebootstrap(isForced: boolean): string | undefined;
+  rebootstrap(isForced: boolean, shard?: number): string | undefined;
   /**
    * The first step of a shutdown: blocked clients get no further elements that they would have to confirm.
    *
@@ -151,7 +153,11 @@ export interface StrongCommands {
    * @returns whether that is still in progress: call this again a few milliseconds later.
    */
   prepareShutdown(): boolean;
-  describeGroup(): ServerGroup;
+  /** One for each shard. */
+  describeGroups(): readonly ServerGroup[];
+  describeShards(): ServerShards;
+  /** Starts a resharding, or changes its goal. `done` does not wait for its end. */
+  reshard(count: number, done: (error: string | undefined) => void): void;
 }
 
 /** How many arguments the slowest replica is assumed to process per millisecond. */

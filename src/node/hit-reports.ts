@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import type { Database } from '../keyspaces/database.ts';
-import type { Eviction } from '../keyspaces/eviction/eviction.ts';
+import type { HitCounters } from '../keyspaces/eviction/eviction.ts';
 import { evictionPolicyOf } from '../keyspaces/policy.ts';
 import { bytes, db, type Parsed, parserOf } from '../lib/message-schemas.ts';
 import type { Peer } from '../peers/peer.ts';
@@ -11,7 +11,7 @@ import { END_OF_KEYS, hashAt, type ScanPosition, slotAt } from '../store/operati
 /** A slot (u16) and a hash (u32). */
 const HIT_BYTES = 6;
 
-/** Keys that the sender's clients have read. `store` is an index into `Eviction.stores`. */
+/** Keys that the sender's clients have read. `store` is an index into `HitCounters.stores`. */
 const message = z.object({ db, store: db, keys: bytes.refine(({ length }) => length % HIT_BYTES === 0) });
 export type HitMessage = Parsed<typeof message>;
 
@@ -38,21 +38,22 @@ export class HitReports {
     for (const database of databases.values()) {
       const { eviction, policy } = database;
       const isWanted = members > 1 && needsHits(database);
-      for (const [index, store] of eviction?.stores.entries() ?? []) {
-        if (store === undefined) continue;
-        store.hitLog = isWanted ? (store.hitLog ?? new HitLog()) : undefined;
-        for (const [peer, positions] of byEvictor(eviction!, store.hitLog?.take() ?? []))
-          this.#send(peer, { db: policy.db, store: index, keys: encode(positions) });
-      }
+      for (const counters of eviction?.hitCounters ?? [])
+        for (const [index, store] of counters.stores.entries()) {
+          if (store === undefined) continue;
+          store.hitLog = isWanted ? (store.hitLog ?? new HitLog()) : undefined;
+          for (const [peer, positions] of byEvictor(counters, store.hitLog?.take() ?? []))
+            this.#send(peer, { db: policy.db, store: index, keys: encode(positions) });
+        }
     }
   }
 
   receive(databases: ReadonlyMap<number, Database>, { db, store: index, keys }: HitMessage): void {
-    const store = databases.get(db)?.eviction?.stores[index];
+    const stores = databases.get(db)?.eviction?.hitCounters.flatMap(each => each.stores[index] ?? []) ?? [];
     const input = Buffer.from(keys.buffer, keys.byteOffset, keys.length);
-    for (let at = 0; store !== undefined && at < input.length; at += HIT_BYTES) {
+    for (let at = 0; at < input.length; at += HIT_BYTES) {
       const position = input.readUIntBE(at, HIT_BYTES);
-      if (position < END_OF_KEYS) store.countRemoteHit(slotAt(position), hashAt(position));
+      if (position < END_OF_KEYS) for (const store of stores) store.countRemoteHit(slotAt(position), hashAt(position));
     }
   }
 }
@@ -63,10 +64,13 @@ function needsHits(database: Database): boolean {
   return database.describe().usedBytes > policy.maxMemoryBytes / 2;
 }
 
-function byEvictor(eviction: Eviction, positions: readonly ScanPosition[]): ReadonlyMap<Peer, readonly ScanPosition[]> {
+function byEvictor(
+  counters: HitCounters,
+  positions: readonly ScanPosition[],
+): ReadonlyMap<Peer, readonly ScanPosition[]> {
   const lists = new Map<Peer, ScanPosition[]>();
   for (const position of positions) {
-    for (const peer of eviction.evictorsOf(slotAt(position))) {
+    for (const peer of counters.evictorsOf(slotAt(position))) {
       if (peer.isSelf || !peer.reachable) continue;
       const list = lists.get(peer);
       if (list === undefined) lists.set(peer, [position]);

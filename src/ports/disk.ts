@@ -141,6 +141,12 @@ export interface Disk {
   close(done: DiskDone): void;
 }
 
+/** What the owner of some tables needs. */
+export type TableDisk = Pick<
+  Disk,
+  'pendingBytes' | 'backlogBytes' | 'lost' | 'put' | 'delete' | 'deleteRange' | 'requireSchema' | 'flush' | 'scan'
+>;
+
 /**
  * A node must not start from a backup: the other nodes may since have garbage collected tombstones that it confirmed,
  * and the deleted keys would be resurrected.

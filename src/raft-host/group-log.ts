@@ -1,5 +1,5 @@
 import { fieldsOf, isActor, isBelow } from '../lib/message-schemas.ts';
-import type { Disk, DiskDone, DiskFailure } from '../ports/disk.ts';
+import type { DiskDone, DiskFailure, TableDisk } from '../ports/disk.ts';
 import type { MemberId } from '../raft/configuration.ts';
 import type { Effects, HardState } from '../raft/effects.ts';
 import type { Entry } from '../raft/entry.ts';
@@ -78,7 +78,7 @@ export class LogKeys {
  * snapshot is written only when its last chunk has arrived: after a restart the leader resends it from the start.
  */
 export class GroupLog {
-  readonly #disk: Disk;
+  readonly #disk: TableDisk;
   readonly #keys: LogKeys;
   readonly #isAwaited: boolean;
   #hardState: HardState;
@@ -89,7 +89,7 @@ export class GroupLog {
    * @param stored the restored log to continue, if any.
    * @param isAwaited whether clients wait for this log's flushes.
    */
-  constructor(disk: Disk, stored: StoredGroup | undefined, keys: LogKeys, isAwaited = false) {
+  constructor(disk: TableDisk, stored: StoredGroup | undefined, keys: LogKeys, isAwaited = false) {
     this.#isAwaited = isAwaited;
     this.#disk = disk;
     this.#keys = keys;
@@ -194,7 +194,11 @@ export class GroupLog {
  * a majority without those entries electing a leader before the leader that has them reaches this member again. The
  * group does not tolerate that combination.
  */
-export function restoreGroup(disk: Disk, keys: LogKeys, done: (restored: RestoredGroup | DiskFailure) => void): void {
+export function restoreGroup(
+  disk: TableDisk,
+  keys: LogKeys,
+  done: (restored: RestoredGroup | DiskFailure) => void,
+): void {
   const found = new GroupScan(keys);
   disk.scan(keys.from, keys.to, {
     entry: ({ key, value }) => found.add(key, value),

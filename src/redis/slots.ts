@@ -4,6 +4,9 @@ import { crc16 } from './crc16.ts';
 /** The number of slots that keys are divided into, as in Redis Cluster. */
 export const SLOT_COUNT = 16_384;
 
+/** The most Raft groups among which a strong keyspace can divide its slots. */
+export const MAX_SHARDS = 256;
+
 const OPEN_BRACE = 0x7b;
 const CLOSE_BRACE = 0x7d;
 
@@ -23,4 +26,21 @@ export function slotOf(recordKey: Uint8Array): number {
     break;
   }
   return crc16(key) & (SLOT_COUNT - 1);
+}
+
+/** By slot: three characters from `0` to `o`. Filled at the first use. */
+let tags: Buffer | undefined;
+
+/** A hash tag, with its braces, that puts a key into the slot. */
+export function hashTagOf(slot: number): string {
+  if (tags === undefined) {
+    tags = Buffer.alloc(3 * SLOT_COUNT);
+    const tag = Buffer.alloc(3);
+    for (let n = 0; n < 64 ** 3; n++) {
+      for (let i = 0; i < 3; i++) tag[i] = 0x30 + ((n >> (6 * i)) & 63);
+      const at = 3 * slotOf(tag);
+      if (tags[at] === 0) tags.set(tag, at);
+    }
+  }
+  return `{${tags.toString('latin1', 3 * slot, 3 * slot + 3)}}`;
 }

@@ -32,6 +32,8 @@ export const DiskTable = {
   otherStrongPage: 15,
   /** The keys of mirror keyspaces that a flush has cut, during a catch-up. */
   mirrorCut: 16,
+  /** The shard map of each strong keyspace, and the tables of all its shards but the first. */
+  shard: 17,
 } as const;
 
 /**
@@ -51,5 +53,8 @@ export const REGIONS_SCHEMA = 5;
 
 /** The schema version of a store whose WAL has had a batch of several records (`io/disk/wal-segment.ts`). */
 export const SPLIT_BATCHES_SCHEMA = 6;
+
+/** The schema version of a store with a shard map. */
+export const SHARDS_SCHEMA = 6;
 
 export const NEWEST_SCHEMA = SPLIT_BATCHES_SCHEMA;

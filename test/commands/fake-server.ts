@@ -170,6 +170,14 @@ export class FakeServer implements Server, Membership {
     return [{ ...KEYSPACE, ...this.keyspaceChanges }];
   }
 
+  shards(db: number): string {
+    return `ERR there is no strong keyspace ${db}`;
+  }
+
+  reshard(db: number, _count: number, done: (error: string) => void): void {
+    done(this.shards(db));
+  }
+
   bootstrapGroup(db: number): string | undefined {
     return db === 3 ? undefined : `ERR there is no strong keyspace ${db}`;
   }

@@ -2,7 +2,7 @@ import { regionOf } from '../../lib/region.ts';
 import type { RemoteMember } from '../../lib/remote-regions.ts';
 import { keyspaceWith } from '../../redis/databases.ts';
 import { slotOf } from '../../redis/slots.ts';
-import { isKeyword, parseInteger } from '../core/arguments.ts';
+import { isKeyword } from '../core/arguments.ts';
 import { type Command, type ConnectionCommand, SECOND_ARGUMENT } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
@@ -22,6 +22,7 @@ import { NODE } from './node.ts';
 import { QUARANTINE } from './quarantine.ts';
 import { REGION } from './region.ts';
 import { SESSION } from './session.ts';
+import { RESHARD, SHARDS } from './shards.ts';
 import { CONVERGED, SYNC } from './sync.ts';
 
 const yesOrNo = (value: boolean) => (value ? 'yes' : 'no');
@@ -171,7 +172,7 @@ function describeVersion(version: ReplicaVersion): ReplyFields {
 const GROUPS: ConnectionCommand<ClusterPort & ReplicationPort> = {
   ...COTERIE_ADMIN_DEFAULTS,
   name: 'groups',
-  usage: '[BOOTSTRAP db|PLACEMENT [FORCE]]',
+  usage: '[BOOTSTRAP db[/shard]|PLACEMENT [FORCE]]',
   arity: -2,
   summary: 'List the Raft groups of the strong keyspaces, or bootstrap a new one',
   complexity: 'O(N) where N is the number of strong keyspaces',
@@ -180,7 +181,7 @@ const GROUPS: ConnectionCommand<ClusterPort & ReplicationPort> = {
     if (args.length > 2) return bootstrapGroup(context);
     const groups = server
       .groups()
-      .map(({ db, name, leader, term, commit, logBytes, lastEntry, members, logVersion, localReads }) => ({
+      .map(({ db, shard, name, leader, term, commit, logBytes, lastEntry, members, logVersion, localReads }) => ({
         db,
         name,
         leader: leader ?? '',
@@ -192,6 +193,7 @@ const GROUPS: ConnectionCommand<ClusterPort & ReplicationPort> = {
         members: members.map(({ node, isVoter, applied }) => ({ node, voter: yesOrNo(isVoter), applied })),
         ...(logVersion !== undefined && { 'log-version': logVersion }),
         ...(localReads !== undefined && { 'local-reads': localReads }),
+        ...(shard !== undefined && { shard }),
       }));
     writeData(reply, groups);
   },
@@ -209,9 +211,9 @@ function bootstrapGroup({ args, connection, reply, server }: CommandContext<Clus
       fill(later => replyOutcome(later, error && `ERR ${error}`)),
     );
   }
-  const db = parseInteger(group);
+  const [, db, shard] = /^(-?\d+)(?:\/(\d+))?$/.exec(String(group)) ?? [];
   if (db === undefined) return reply.error(SYNTAX_ERROR);
-  replyOutcome(reply, server.bootstrapGroup(db, isForced));
+  replyOutcome(reply, server.bootstrapGroup(Number(db), isForced, shard === undefined ? undefined : Number(shard)));
 }
 
 const KEYSPACES: ConnectionCommand<KeyspacesPort> = {
@@ -303,6 +305,8 @@ export const COTERIE: Command = container(
     EXPLAIN,
     CONFLICTS,
     GROUPS,
+    SHARDS,
+    RESHARD,
     KEYSPACES,
     CONSISTENCY,
     CONVERGED,

@@ -66,6 +66,16 @@ export function patternIndex(args: readonly Buffer[]): number | undefined {
   );
 }
 
+/** The patterns that name keys, up to their `*`. */
+export function keyPatternsOf(
+  args: readonly Buffer[],
+): readonly { readonly option: string; readonly prefix: Buffer }[] {
+  return indexesOfNames(args).flatMap(i => {
+    const [option, pattern] = [String(args[i - 1]).toUpperCase(), parseSortPattern(args[i]!)];
+    return option === 'STORE' || typeof pattern === 'string' ? [] : { option, prefix: pattern.before };
+  });
+}
+
 /** The indexes of the arguments after `BY`, `GET` and `STORE`. Does not validate other options. */
 function indexesOfNames(args: readonly Buffer[]): readonly number[] {
   const indexes: number[] = [];

@@ -38,6 +38,8 @@ export interface ReplicaConflict {
 /** The Raft group of a strong keyspace, as this node sees it. */
 export interface ServerGroup {
   readonly db: number;
+  /** Only in a keyspace with several shards. */
+  readonly shard?: number;
   readonly name: string;
   readonly leader: string | undefined;
   readonly term: number;
@@ -53,6 +55,25 @@ export interface ServerGroup {
   readonly lastEntry: { readonly term: number; readonly index: number };
   /** `applied` is the applied index that the member last reported. */
   readonly members: readonly { readonly node: string; readonly isVoter: boolean; readonly applied: number }[];
+}
+
+/** The shards of a strong keyspace, as far as this node knows. */
+export interface ServerShards {
+  /** The version of the shard map; 0 if the keyspace has never been resharded. */
+  readonly version: number;
+  /** A resharding has ended when the keyspace has this many shards, and no slots to move. */
+  readonly wanted: number;
+  readonly slotsToMove: number;
+  /** What keeps a resharding from advancing. */
+  readonly problem: string | undefined;
+  readonly shards: readonly {
+    readonly id: number;
+    readonly slots: readonly { readonly first: number; readonly last: number }[];
+    /** The leader first. */
+    readonly voters: readonly string[];
+  }[];
+  /** How often this node's clients have sent each command in a way that several shards would refuse. */
+  readonly refusals: ReadonlyMap<string, number>;
 }
 
 /** A record with a future timestamp. It is neither served nor acknowledged until that time. */
@@ -73,7 +94,11 @@ export interface ReplicationPort {
   /** The groups of the strong keyspaces. */
   groups(): readonly ServerGroup[];
   /** Bootstraps a new Raft group for a strong keyspace from this node's data. @returns an error reply on failure. */
-  bootstrapGroup(db: number, isForced: boolean): string | undefined;
+  bootstrapGroup(db: number, isForced: boolean, shard?: number): string | undefined;
+  /** An error reply unless the database is in a strong keyspace. */
+  shards(db: number): ServerShards | string;
+  /** Starts a resharding. Calls `done` once, with an error reply on failure. */
+  reshard(db: number, count: number, done: (error: string | undefined) => void): void;
   /** Queries each replica's version of the key. Calls `done` once, asynchronously, in preference list order. */
   explain(db: number, key: Buffer, what: ExplainSubject, done: (versions: readonly ReplicaVersion[]) => void): void;
   /** Counts the slots whose replicas differ. Calls `done` once, asynchronously, with the count or a reason. */

@@ -15,6 +15,11 @@ export interface Eviction {
   delaysWrite?(resume: () => void): boolean;
   /** The keys that were evicted since this process started. */
   readonly evictedKeys: number;
+  /** One for each shard. */
+  readonly hitCounters: readonly HitCounters[];
+}
+
+export interface HitCounters {
   /** The stores that hold the hit counters. An index has the same meaning on all nodes. */
   readonly stores: readonly (RecordStore | undefined)[];
   /** The nodes that may choose victims in the slot, and so need to know its hits. May include this node. */

@@ -11,7 +11,7 @@ import { tombstoneBytesOf } from '../tombstone-limit.ts';
 import { keysCutBy, nextFlushStamp } from './age-cutoff.ts';
 import { CatchUp } from './catch-up.ts';
 import { ClockHand } from './clock-hand.ts';
-import { type Eviction, VICTIMS_PER_STEP } from './eviction.ts';
+import { type Eviction, type HitCounters, VICTIMS_PER_STEP } from './eviction.ts';
 import { liveRecordsOf, sourcesOf } from './record-sources.ts';
 
 export interface EvictedKeyspace extends StringsAndCollections {
@@ -77,6 +77,7 @@ const MAX_DELAY_MS = 30_000;
  */
 export class RecordEvictor implements Eviction {
   evictedKeys = 0;
+  readonly hitCounters: readonly HitCounters[] = [this];
   readonly #keyspace: EvictedKeyspace;
   readonly #host: EngineHost;
   readonly #ports: EvictorPorts;

@@ -20,9 +20,17 @@ import { dropRecords } from './blocking/undoable-pops.ts';
 import { INTERNAL_COMMANDS, type InternalContext } from './internal-commands.ts';
 import type { Replica } from './replica.ts';
 import { CallerPermissions } from './requests/caller-permissions.ts';
+import type { ShardId } from './shards/shard-map.ts';
+import { ShardState } from './shards/shard-state.ts';
+import { SlotGuard } from './shards/slot-guard.ts';
 import { type SideEffectPorts, SideEffects } from './side-effects.ts';
 
-export interface RunnerPorts extends SideEffectPorts, Pick<ScriptingHost, 'lua'> {}
+export interface RunnerPorts extends SideEffectPorts, Pick<ScriptingHost, 'lua'> {
+  /** By default the root shard. */
+  readonly shardId?: ShardId;
+  /** A script of this node's client has made a call that a sharded keyspace would refuse. */
+  wouldRefuse?(command: string): void;
+}
 
 /** Once the replies to a log entry reach this size, further reads in it are rejected. A single transaction can do that. */
 const MAX_REPLY_BYTES = 1 << 30;
@@ -45,6 +53,8 @@ export class CommandRunner {
   readonly selection: DatabaseSelection;
   readonly execution: Execution;
   readonly effects: SideEffects;
+  readonly shard: ShardState;
+  readonly slots: SlotGuard;
   readonly #databases: Databases;
   readonly #shared: SharedState;
   readonly #permissions: CallerPermissions;
@@ -77,12 +87,22 @@ export class CommandRunner {
       this.#run(command, args);
     };
     const { log, lua } = ports;
-    this.execution = new Execution({ executor, permissions: this.#permissions, run, log, lua });
+    this.shard = new ShardState(databases, ports.shardId);
+    this.slots = new SlotGuard(this.shard, command => ports.wouldRefuse?.(command));
+    this.execution = new Execution({
+      executor,
+      permissions: this.#permissions,
+      checkSlots: (command, args) => this.slots.checkCall(command, args, effects.isReplying),
+      run,
+      log,
+      lua,
+    });
+    const scripts = new Scripts(executor, replica.scripts, this.execution);
     this.#services = {
       request: this.request,
       databases: selection,
       keyspace: new WholeKeyspace(executor),
-      scripts: new Scripts(executor, replica.scripts, this.execution),
+      scripts,
       functions: new Functions(executor, replica.libraries, this.execution),
       server: { wallMs: () => shared.nowMs, wallMicros: () => shared.nowMs * 1_000 },
       channels: {
@@ -94,6 +114,9 @@ export class CommandRunner {
     };
     this.#internalContext = {
       keys: executor,
+      replica,
+      shard: this.shard,
+      scripts,
       databases,
       effects,
       run: args => this.#runInner(args),

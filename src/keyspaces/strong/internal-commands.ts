@@ -3,25 +3,44 @@ import { OpenExpiringHash } from '../../data/collections/field-expiry/open-expir
 import type { Databases } from '../../data/databases.ts';
 import { type Executor, SLICE_SIZE } from '../../data/executor.ts';
 import type { Steps } from '../../lib/steps.ts';
+import { slotOf } from '../../redis/slots.ts';
+import type { Scripts } from '../../scripting/scripts/scripts.ts';
 import { NEVER } from '../../store/records/record.ts';
 import { CONFIRM, confirm, HAND_OVER, handOver, PUT_BACK, putBack } from './blocking/legacy-deliveries.ts';
 import { HAS_ELEMENTS, RESOLVE, replyHasElements, replyResolved } from './blocking/readiness.ts';
 import type { RunCommand } from './blocking/undo-pop.ts';
 import { UNDO_POP, UNDOABLE_POP, undoablePop, undoPop } from './blocking/undoable-pops.ts';
-import { COUNT_ALL, EVICT, REMOVE_EXPIRED, REMOVE_EXPIRED_FIELDS } from './requests/internal-request.ts';
+import { COUNT_ALL, EVICT, errorReply, REMOVE_EXPIRED, REMOVE_EXPIRED_FIELDS } from './requests/internal-request.ts';
 import { LIST_KEYS, listKeys } from './requests/key-listing.ts';
+import { exportScripts, importScripts, listScripts } from './shards/script-copies.ts';
+import type { ShardCommandContext } from './shards/shard-command-context.ts';
+import {
+  ADOPT_MAP,
+  CACHE_SCRIPT,
+  DROP_FOREIGN,
+  EXPORT_SCRIPTS,
+  EXPORT_SLOTS,
+  IMPORT_SCRIPTS,
+  IMPORT_SLOTS,
+  IN_SLOTS,
+  LIST_SCRIPTS,
+  MEASURE_SLOTS,
+  PREPARE_IMPORT,
+  WANT_SHARDS,
+} from './shards/shard-commands.ts';
+import { isSharded, serverOf } from './shards/shard-map.ts';
+import { exportSlots, measureSlots } from './shards/slot-export.ts';
+import { importSlots, prepareImport } from './shards/slot-import.ts';
+import { dropForeign, runInSlots } from './shards/slot-ranges.ts';
 import type { SideEffects } from './side-effects.ts';
 
 /** What an internal command runs on. */
-export interface InternalContext {
-  /** The selected database, and the reply. */
-  readonly keys: Executor;
+export interface InternalContext extends ShardCommandContext {
+  readonly scripts: Scripts;
   readonly databases: Databases;
   readonly effects: SideEffects;
   /** Runs an ordinary command to completion. */
   readonly run: RunCommand;
-  /** Yields if the time slice is used up. */
-  pause(): Steps<void>;
 }
 
 /** A handler that may take several time slices returns its steps. */
@@ -30,18 +49,27 @@ type Handler = (context: InternalContext, args: readonly Buffer[]) => Steps<void
 /** The commands that a keyspace puts into its log, or reads with. Clients cannot send them. */
 export const INTERNAL_COMMANDS: ReadonlyMap<string, Handler> = new Map<string, Handler>([
   ['watch', replyVersions],
-  [REMOVE_EXPIRED, removeExpired],
-  [REMOVE_EXPIRED_FIELDS, removeExpiredFields],
-  [EVICT, evict],
+  [REMOVE_EXPIRED, onServedKeys(1, removeExpired)],
+  [REMOVE_EXPIRED_FIELDS, onServedKeys(1, removeExpiredFields)],
+  [EVICT, onServedKeys(2, evict)],
   [COUNT_ALL, ({ keys, databases }) => keys.reply.integer(databases.keyCount)],
-  [LIST_KEYS, ({ keys }, args) => keys.reply.bulk(listKeys(keys.dataset, args))],
+  [LIST_KEYS, ({ keys, shard }, args) => keys.reply.bulk(listKeys(keys.dataset, shard.map, args))],
   [HAS_ELEMENTS, ({ keys }, args) => replyHasElements(keys, args.slice(1))],
   [RESOLVE, ({ keys }, args) => replyingErrors(keys.reply, () => replyResolved(keys, args.slice(1)))],
   [UNDOABLE_POP, ({ keys, databases, run }, args) => undoablePop(keys, databases, args, run)],
-  [
-    UNDO_POP,
-    ({ keys, databases, run, effects }, args) => undoPop(keys, databases, args, run, push => effects.lost(push)),
-  ],
+  [UNDO_POP, undoServedPop],
+  [ADOPT_MAP, ({ keys, shard }, [, map]) => keys.reply.integer(Number(shard.adopt(map!)))],
+  [WANT_SHARDS, wantShards],
+  [IN_SLOTS, (context, args) => runInSlots(context, args, context.run)],
+  [DROP_FOREIGN, dropForeign],
+  [MEASURE_SLOTS, measureSlots],
+  [PREPARE_IMPORT, prepareImport],
+  [EXPORT_SLOTS, exportSlots],
+  [IMPORT_SLOTS, importSlots],
+  [CACHE_SCRIPT, ({ scripts }, [, source]) => scripts.cache(source!)],
+  [LIST_SCRIPTS, listScripts],
+  [EXPORT_SCRIPTS, exportScripts],
+  [IMPORT_SCRIPTS, importScripts],
   // Only 0.3.0 and 0.4.0 propose these.
   [HAND_OVER, ({ keys, run }, args) => handOver(keys, args, run)],
   [
@@ -50,6 +78,33 @@ export const INTERNAL_COMMANDS: ReadonlyMap<string, Handler> = new Map<string, H
   ],
   [CONFIRM, ({ keys, databases, run }, args) => confirm(keys, databases, args, run)],
 ]);
+
+/** Spares the keys of slots in transit, which may be half copied. @param first the index of the first key. */
+function onServedKeys(first: number, handler: Handler): Handler {
+  return (context, args) => {
+    const { map, id } = context.shard;
+    return handler(
+      context,
+      isSharded(map) ? args.filter((key, i) => i < first || serverOf(map, slotOf(key)) === id) : args,
+    );
+  };
+}
+
+/** Only a record from before the first resharding can be in another shard than its key. */
+function undoServedPop(
+  { keys, databases, run, effects, shard }: InternalContext,
+  args: readonly Buffer[],
+): Steps<void> {
+  function* runIfServed(push: readonly Buffer[]): Steps<Buffer> {
+    return shard.serves(slotOf(push[1]!)) ? yield* run(push) : errorReply('ERR the key has moved to another shard');
+  }
+  return undoPop(keys, databases, args, runIfServed, push => effects.lost(push));
+}
+
+function wantShards({ keys, shard }: InternalContext, [, count]: readonly Buffer[]): void {
+  shard.wanted.set(count!);
+  keys.reply.ok();
+}
 
 /** For `WATCH`. The session keeps the versions. */
 function replyVersions({ keys: { reply, dataset } }: InternalContext, [, ...watched]: readonly Buffer[]): void {

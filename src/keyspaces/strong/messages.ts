@@ -13,6 +13,7 @@ import type { BlockedClient } from './blocking/wait-queue.ts';
 import type { Generation } from './group/generation.ts';
 import { readDbIndex, writeDbIndex } from './placements.ts';
 import { type BatchOutcome, readRequests, writeRequests } from './requests/batch.ts';
+import { decodeMap, encodeMap, ROOT_SHARD, type ShardId, type ShardMap } from './shards/shard-map.ts';
 
 /**
  * The messages of one strong keyspace:
@@ -21,9 +22,11 @@ import { type BatchOutcome, readRequests, writeRequests } from './requests/batch
  *   progress.
  * - `run` → `ran`: a node forwards its clients' requests to a voter.
  * - `wait` → `call` → `wait` or `leave`: a node registers blocked clients, and the leader wakes them.
+ * - `map`: the shard map. All other messages belong to one shard.
  */
 export type StrongMessage =
   | { readonly type: 'raft'; readonly generation: Generation; readonly message: Message }
+  | MapMessage
   | Poll
   | ({ readonly type: 'report' } & Report)
   | ({ readonly type: 'run' } & ForwardedBatch)
@@ -36,6 +39,13 @@ export type StrongMessage =
     }
   | { readonly type: 'call'; readonly ids: readonly number[] }
   | { readonly type: 'leave'; readonly actor: string; readonly ids: readonly number[] };
+
+export interface MapMessage {
+  readonly type: 'map';
+  readonly map: ShardMap;
+  /** From the node that runs the resharding: whether a long transfer advances, or what has failed. */
+  readonly status?: { readonly isAdvancing: boolean; readonly problem?: string | undefined } | undefined;
+}
 
 /** A batch of requests that is forwarded to a voter. */
 export interface ForwardedBatch {
@@ -93,17 +103,23 @@ export type Poll = Parsed<typeof poll>;
 const parsePoll = parserOf(poll);
 const parseReport = parserOf(report.extend({ type: z.literal('report') }));
 
-const KIND = { raft: 0, poll: 1, report: 2, run: 3, ran: 4, wait: 5, call: 6, leave: 7 } as const;
+const KIND = { raft: 0, poll: 1, report: 2, run: 3, ran: 4, wait: 5, call: 6, leave: 7, map: 10 } as const;
 /** A `wait` with the database of each client. It is sent only if one is not in the first, which needs log version 3. */
 const WAIT_IN_DATABASES = 8;
+/** This byte and the shard's id u32 precede the kind, except in the root shard. */
+const IN_SHARD = 9;
 const STATUSES = ['applied', 'not-applied', 'unknown'] as const;
 const out = new GatherWriter(LARGE_COMMAND_BYTES);
 
 /** Encodes the type byte, the number of the keyspace's first database and the kind, then the fields in the order of `StrongMessage`. */
-export function encodeStrong(db: number, message: StrongMessage): Encoded {
+export function encodeStrong(db: number, message: StrongMessage, shard = ROOT_SHARD): Encoded {
   out.reset();
   out.u8(MessageType.strong);
   out.u8(db);
+  if (shard !== ROOT_SHARD) {
+    out.u8(IN_SHARD);
+    out.u32(shard);
+  }
   const hasDatabases = message.type === 'wait' && message.clients.some(({ dbIndex }) => dbIndex > 0);
   out.u8(hasDatabases ? WAIT_IN_DATABASES : KIND[message.type]);
   switch (message.type) {
@@ -118,6 +134,12 @@ export function encodeStrong(db: number, message: StrongMessage): Encoded {
     case 'poll':
     case 'report':
       out.raw(pack(message));
+      break;
+    case 'map':
+      out.bytes(encodeMap(message.map));
+      if (message.status === undefined) break;
+      out.u8(Number(message.status.isAdvancing));
+      out.raw(Buffer.from(message.status.problem ?? ''));
       break;
     case 'run':
       out.text(message.actor);
@@ -166,8 +188,13 @@ export function databaseOf(bytes: Buffer): number | undefined {
 }
 
 /** @throws MalformedMessageError */
+export function shardOf(bytes: Buffer): ShardId {
+  return bytes[2] === IN_SHARD ? readerOf(bytes, 3).u32() : ROOT_SHARD;
+}
+
+/** @throws MalformedMessageError */
 export function decodeStrong(bytes: Buffer): StrongMessage {
-  const input = readerOf(bytes, 2);
+  const input = readerOf(bytes, shardOf(bytes) === ROOT_SHARD ? 2 : 7);
   const message = read(input, input.u8());
   if (message === undefined) throw new MalformedMessageError('Cannot read a message about a strong keyspace');
   return message;
@@ -185,6 +212,15 @@ function read(input: ByteReader, kind: number): StrongMessage | undefined {
       return parsePoll(unpack(input.rest()));
     case KIND.report:
       return parseReport(unpack(input.rest()));
+    case KIND.map: {
+      const map = decodeMap(input.bytes());
+      if (input.remaining === 0) return { type: 'map', map };
+      return {
+        type: 'map',
+        map,
+        status: { isAdvancing: input.u8() === 1, problem: String(input.rest()) || undefined },
+      };
+    }
     case KIND.run:
       return {
         type: 'run',

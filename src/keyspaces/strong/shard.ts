@@ -1,21 +1,17 @@
 import { nodeOfActor } from '../../clock/actors.ts';
 import { describeFailure } from '../../commands/core/command-failures.ts';
-import type { ServerGroup } from '../../commands/server-ports/replication.ts';
 import { TABLE } from '../../data/command-lookup.ts';
-import { type CommandVersion, FIRST_VERSION, NEWEST_VERSION } from '../../data/command-version.ts';
+import { type CommandVersion, FIRST_VERSION, NEWEST_VERSION, SHARDS_VERSION } from '../../data/command-version.ts';
 import type { Peer } from '../../peers/peer.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import type { MemberId } from '../../raft/configuration.ts';
 import { chooseVoters, type VoterCandidate } from '../../raft-host/voters.ts';
 import { isLfu } from '../../redis/eviction-policy.ts';
-import { BOOTSTRAP_EPOCH, isMember, type Topology } from '../../topology/topology.ts';
+import { BOOTSTRAP_EPOCH, type Topology } from '../../topology/topology.ts';
 import type { Durability } from '../durability.ts';
 import type { EngineHost, ScriptingHost } from '../engine-host.ts';
 import type { KeyspacePolicy } from '../policy.ts';
-import type { BlockedRequest, BlockingRequest, StrongCommands, StrongRequest } from '../strong-request.ts';
-import { BlockedClients } from './blocking/blocked-clients.ts';
 import { Redelivery } from './blocking/redelivery.ts';
-import { MAY_HAVE_LOST } from './blocking/undo-pop.ts';
 import { WaitQueue } from './blocking/wait-queue.ts';
 import { WaitReports } from './blocking/wait-reports.ts';
 import { Evictor } from './group/evictor.ts';
@@ -29,14 +25,28 @@ import { replicasWanted, Voters } from './group/voters.ts';
 import { encodeStrong, type Poll, type Report, type StrongMessage } from './messages.ts';
 import { Admission } from './requests/admission.ts';
 import { CommandQueue } from './requests/command-queue.ts';
-import { errorReply } from './requests/internal-request.ts';
 import { RequestRouter } from './requests/request-router.ts';
+import { MapAdoption } from './shards/map-adoption.ts';
+import { isSharded, ROOT_SHARD, type ShardId, type ShardMap } from './shards/shard-map.ts';
+import { NOT_SERVED } from './shards/shard-state.ts';
 import { ReplicaCopy } from './snapshot/replica-copy.ts';
 import { REPLICAS_DIFFER } from './state-digests.ts';
 import { StateMachine } from './state-machine.ts';
 
-/** A request's timeout, as a multiple of `request-timeout`. It outlasts an election. */
-const TIMEOUT_FACTOR = 5;
+/** What a shard needs from its keyspace. */
+export interface ShardPorts {
+  /** The timeout of a request. */
+  readonly timeoutMs: number;
+  readonly logLimits: LogLimits;
+  /** The latest map that this node has heard of. */
+  map(): ShardMap;
+  /** This node's member has this map. */
+  learn(map: ShardMap): void;
+  /** The leader has woken these blocked clients of this node. */
+  wake(ids: readonly number[]): void;
+  evicted(): void;
+  wouldRefuse(command: string): void;
+}
 
 const ENTRY_FAILED =
   'a log entry has failed with an internal error, and this voter of a strong keyspace has stopped: see "A log entry fails" in docs/using/strong.md';
@@ -55,10 +65,13 @@ function mayOvertake(message: StrongMessage): boolean {
  * One Raft group of a strong keyspace, as this node takes part in it: its member if it has one, its clients' requests,
  * and the leader's background work. This class wires those parts together, and passes messages and ticks to them.
  *
- *     submit → Admission → CommandQueue → RequestRouter → Group (Raft) → Applier → StateMachine
- *                                              └→ another node's voter
+ *     Admission → CommandQueue → RequestRouter → Group (Raft) → Applier → StateMachine
+ *                                     └→ another node's voter
  */
-export class Shard implements StrongCommands {
+export class Shard {
+  readonly id: ShardId;
+  readonly queue: CommandQueue;
+  readonly waitReports: WaitReports;
   readonly group: Group;
   readonly view: GroupView;
   readonly admission: Admission;
@@ -66,7 +79,8 @@ export class Shard implements StrongCommands {
   readonly #policy: KeyspacePolicy;
   readonly #host: EngineHost;
   readonly #durability: Durability;
-  readonly #queue: CommandQueue;
+  readonly #ports: ShardPorts;
+  readonly #adoption: MapAdoption;
   readonly #expiry: Expiry;
   readonly #redelivery: Redelivery;
   readonly #voters: Voters;
@@ -74,20 +88,16 @@ export class Shard implements StrongCommands {
   readonly #logger: GroupLogger;
   /** On the leader: the blocked clients of all nodes. */
   readonly #waits: WaitQueue;
-  readonly #blocked: BlockedClients;
   /** Members that have been reported as diverged. */
   readonly #diverged = new Set<MemberId>();
-  #hasLeft = false;
   #nextTickMs = 0;
 
-  constructor(
-    policy: KeyspacePolicy,
-    host: EngineHost & ScriptingHost,
-    requestTimeoutMs: number,
-    logLimits: LogLimits,
-  ) {
+  /** @param policy with this shard's part of the memory limit. */
+  constructor(id: ShardId, policy: KeyspacePolicy, host: EngineHost & ScriptingHost, ports: ShardPorts) {
     const { clock, actor } = host;
-    const timeoutMs = TIMEOUT_FACTOR * requestTimeoutMs;
+    const { timeoutMs, logLimits } = ports;
+    this.id = id;
+    this.#ports = ports;
     this.#policy = policy;
     this.#host = host;
     this.#durability = host.durabilityOf(policy.durability);
@@ -99,15 +109,17 @@ export class Shard implements StrongCommands {
     });
     const group = new Group(actor, this.#groupPorts(host), logLimits);
     this.group = group;
+    if (id !== ROOT_SHARD) group.versions.learn(SHARDS_VERSION);
+    this.#adoption = new MapAdoption(group, ports.map);
     this.#voters = new Voters(group, policy, host, (to, message) => void this.#sendTo(to, message));
     const view = new GroupView(group, this.#voters, policy, host);
     this.view = view;
     this.eviction = new Evictor(group, policy, host, () => view.leaderPeer);
     const context = { policy, host, group, view, eviction: this.eviction, timeoutMs, send: this.#send.bind(this) };
     this.#router = new RequestRouter(context);
-    this.#queue = new CommandQueue(this.#router, clock, timeoutMs, host.soon);
-    this.admission = new Admission(context, this.#queue, () => this.keptBytes);
-    this.#blocked = this.#makeBlockedClients();
+    this.queue = new CommandQueue(this.#router, clock, timeoutMs, host.soon);
+    this.admission = new Admission(context, this.queue, () => this.keptBytes);
+    this.waitReports = new WaitReports(host, view, message => this.#sendToLeader(message));
     this.#redelivery = new Redelivery(group, {
       clock,
       isPresent: owner =>
@@ -129,10 +141,14 @@ export class Shard implements StrongCommands {
           ...host,
           firstDb: db,
           listenerOf: dataset => this.#waits.listenerOf(dataset),
-          evicted: () => this.eviction.evictedKeys++,
+          shardId: this.id,
+          evicted: this.#ports.evicted,
+          wouldRefuse: this.#ports.wouldRefuse,
           isLfu: () => isLfu(this.#policy.evictionPolicy),
         }),
       applied: () => {
+        this.#ports.learn(this.group.machine.shard.map);
+        this.#adoption.check();
         this.#waits.serve();
         this.eviction.check();
       },
@@ -143,31 +159,6 @@ export class Shard implements StrongCommands {
       versionOf: name => this.#versionOf(name),
       send: (to, message) => void this.#sendTo(to, { type: 'raft', generation: this.group.generation, message }),
     };
-  }
-
-  #makeBlockedClients(): BlockedClients {
-    const { actor, clock, log } = this.#host;
-    const { db, redeliveryWindowMs = 0 } = this.#policy;
-    const reports = new WaitReports(this.#host, message => this.#sendToLeader(message));
-    return new BlockedClients({
-      clock,
-      actor,
-      windowMs: redeliveryWindowMs,
-      leader: () => this.view.leader,
-      reachesLeader: () => this.view.reachesLeader,
-      version: () => this.group.commandVersion,
-      mayHaveLost: (dbIndex, key, reason) => log.warn(MAY_HAVE_LOST, { db: db + dbIndex, key: key.toString(), reason }),
-      admit: (request, done) => {
-        const error = this.#departureError;
-        if (error === undefined) this.admission.admitBlocking(request, done);
-        else done(errorReply(error));
-      },
-      wait: (clients, areAll) => reports.wait(clients, areAll),
-      leave: ids => reports.leave(ids),
-      submit: request => this.submit(request),
-      submitInternal: request => this.#queue.submit(request),
-      propose: (requests, done) => this.#router.write(requests, done),
-    });
   }
 
   #versionOf(name: NodeName): CommandVersion {
@@ -181,21 +172,14 @@ export class Shard implements StrongCommands {
 
   // Requests
 
-  submit(request: StrongRequest): void {
-    this.admission.submit(request);
-  }
-
-  wait(request: BlockingRequest): BlockedRequest {
-    return this.#blocked.wait(request);
+  /** Proposes a batch without queueing it. */
+  get writer(): Pick<RequestRouter, 'write'> {
+    return this.#router;
   }
 
   abortRequests(): void {
     this.admission.gate.abort();
-    this.#queue.abort();
-  }
-
-  get reachableLeader(): NodeName | undefined {
-    return this.view.reachesLeader ? this.view.leader : undefined;
+    this.queue.abort();
   }
 
   get lags(): boolean {
@@ -212,10 +196,6 @@ export class Shard implements StrongCommands {
     const begin = (isUpToDate: boolean): void =>
       done(isUpToDate ? new ReplicaCopy(this.group.machine.replica, this.#policy.db) : undefined);
     if (!this.#router.canRunHere || !this.group.whenUpToDate(begin)) done(undefined);
-  }
-
-  describeGroup(): ServerGroup {
-    return this.view.describe();
   }
 
   // Bootstrap
@@ -264,6 +244,9 @@ export class Shard implements StrongCommands {
         this.#compare(message);
         return this.#voters.reported(from.name, message);
       case 'run':
+        // An older node would pass `NOT_SERVED` on to its client.
+        if (isSharded(this.#ports.map()) && this.#versionOf(from.name) < SHARDS_VERSION)
+          return void this.#send(from, { type: 'ran', id: message.id, outcome: { status: 'not-applied' } });
         return this.#router.runFor(from, message);
       case 'ran':
         return this.#router.remote.ran(from, message.id, message.outcome);
@@ -271,7 +254,7 @@ export class Shard implements StrongCommands {
         if (this.view.servesAsLeader) this.#waits.wait(from, message.actor, message.clients, message.areAll);
         return;
       case 'call':
-        return this.#blocked.wake(message.ids);
+        return this.#ports.wake(message.ids);
       case 'leave':
         this.#waits.leave(message.actor, message.ids);
         // Elements that were reserved for these clients are free for others.
@@ -313,8 +296,11 @@ export class Shard implements StrongCommands {
 
   adopt(topology: Topology): void {
     this.view.topology = topology;
-    this.#hasLeft = !isMember(topology, this.#host.self.name);
     this.#router.membersChanged();
+  }
+
+  mapChanged(): void {
+    this.#adoption.check();
   }
 
   linkDown(peer: Peer): void {
@@ -336,13 +322,11 @@ export class Shard implements StrongCommands {
     this.#redelivery.tick();
     if (this.view.servesAsLeader) this.#waits.tick();
     else this.#waits.clear();
-    const departureError = this.#departureError;
-    if (departureError !== undefined) this.#blocked.unblockAll(departureError);
-    this.#blocked.tick();
+    this.#adoption.check();
     this.group.compact();
     this.#router.remote.tick();
     this.admission.gate.tick();
-    this.#queue.tick();
+    this.queue.tick();
   }
 
   #report(): StrongMessage & { readonly type: 'report' } {
@@ -360,41 +344,28 @@ export class Shard implements StrongCommands {
   }
 
   #send(to: Peer, message: StrongMessage): boolean {
-    const encoded = encodeStrong(this.#policy.db, message);
+    const encoded = encodeStrong(this.#policy.db, message, this.id);
     return mayOvertake(message) ? this.#host.send(to, encoded) : this.#host.sendOrdered(to, encoded);
   }
 
   // Shutdown and departure
 
-  prepareShutdown(): boolean {
-    const arePopsSettled = this.#blocked.settlePops();
+  /** @returns as `StrongCommands.prepareShutdown`. */
+  prepareShutdown(hasLeft: boolean): boolean {
     const holdsLease = this.group.releaseLease();
     // A former member hears of no leader, so it would wait in vain for its successor.
-    return (!this.#hasLeft && this.#voters.transferLeadership()) || holdsLease || !arePopsSettled;
+    return (!hasLeft && this.#voters.transferLeadership()) || holdsLease;
   }
 
-  stopDelivering(): boolean {
-    return this.#blocked.stopDelivering();
-  }
-
-  /** Whether a leaving node must stay: the group has yet to remove it, or its last pops are unsettled. */
-  get delaysDeparture(): boolean {
-    return this.#hasMember || (this.#departureError !== undefined && !this.#blocked.isIdle);
-  }
-
-  /**
-   * The error for blocking commands once this node is about to leave the cluster. Afterwards no leader would wake its
-   * clients, and it could neither learn the outcome of a pop nor undo it.
-   */
-  get #departureError(): string | undefined {
-    if (this.#hasLeft) return 'UNAVAILABLE this node has left the cluster';
-    const { name } = this.#host.self;
-    const isDeparting = !this.#hasMember && this.view.topology.departing.some(member => member.name === name);
-    return isDeparting ? 'UNAVAILABLE this node is leaving the cluster' : undefined;
+  /** The map no longer has this shard. It gets no further message or tick. */
+  retire(): void {
+    this.group.dropMember();
+    this.queue.recall(undefined, NOT_SERVED);
+    this.abortRequests();
   }
 
   /** Whether this node has a member that has not been removed. */
-  get #hasMember(): boolean {
+  get hasMember(): boolean {
     return this.group.raft !== undefined;
   }
 }

@@ -19,6 +19,8 @@ import { EntryBudget } from './entry-budget.ts';
 import { joinReplies } from './join-replies.ts';
 import { Replica } from './replica.ts';
 import type { Batch } from './requests/batch.ts';
+import { markScriptsChanged } from './shards/script-copies.ts';
+import { NOT_SERVED, type ShardState } from './shards/shard-state.ts';
 import type { SideEffects } from './side-effects.ts';
 
 /** In log version 1: records examined for expiry, per request and per batch. */
@@ -62,6 +64,7 @@ export class StateMachine {
   readonly replica: Replica;
   readonly databases: Databases;
   readonly effects: SideEffects;
+  readonly shard: ShardState;
   readonly #shared: SharedState;
   readonly #runner: CommandRunner;
   readonly #ports: StateMachinePorts;
@@ -79,6 +82,7 @@ export class StateMachine {
     if (ports.isLfu !== undefined) this.#shared.isLfu = ports.isLfu;
     this.#runner = new CommandRunner(this.replica, ports);
     this.effects = this.#runner.effects;
+    this.shard = this.#runner.shard;
     this.#ports = ports;
     databases.observe(dataset => {
       // A replica is also cleared when it is discarded, perhaps with half of a snapshot.
@@ -153,7 +157,8 @@ export class StateMachine {
   /** @returns the steps that join the replies. Other requests may run between them. */
   *#runAll(requests: readonly Request[], version: CommandVersion, mode: BatchMode): Steps<Steps<Replies>> {
     const runner = this.#runner;
-    const { reply, execution, executor, selection } = runner;
+    const { reply, execution, executor, selection, slots } = runner;
+    slots.beginBatch();
     execution.beginBatch(version);
     const ends: number[] = [];
     const budget = new EntryBudget(mode.isLocal);
@@ -163,7 +168,10 @@ export class StateMachine {
     for (let r = 0; r < requests.length; r++) {
       const request = requests[r]!;
       if (r % MAX_EXPECTED === 0) this.#prefetch(requests, r);
-      const isDue = !budget.isSpent && !(mode.isLocal && reply.byteLength >= MAX_READ_BYTES);
+      const hasTurn = !budget.isSpent && !slots.endsBatch && !(mode.isLocal && reply.byteLength >= MAX_READ_BYTES);
+      const isDue = hasTurn && slots.admits(request);
+      if (hasTurn && !isDue) reply.raw(NOT_SERVED);
+      if (isDue && slots.changesSharedScripts) markScriptsChanged(this.shard, shared.nowMs);
       if (isDue && chargesCommands) this.#chargeReads(budget, request);
       // Other replicas skip reads, except scripts: these count towards the budget, and may be new to the cache.
       if (isDue && (mode.isReplying || !request.isRead || isOnScripts(request))) {
@@ -214,6 +222,7 @@ export class StateMachine {
       ends.push(reply.byteLength);
     }
     executor.endRequest();
+    slots.endBatch();
     const segments = reply.takeSegments();
     const replies = mode.isReplying ? joinReplies(segments, ends) : joinReplies([], []);
     reply.recycle();

@@ -7,45 +7,47 @@ import type { KeyPage, ScanPosition } from '../../store/operations/key-page.ts';
 import { type OutcomeSink, WRITTEN } from '../../store/operations/outcome.ts';
 import { NEVER } from '../../store/records/record.ts';
 import type { DatabaseKeys } from '../database.ts';
-import type { StrongRequest } from '../strong-request.ts';
+import type { StrongCommands, StrongRequest } from '../strong-request.ts';
 import { type COUNT_ALL, internalRequest } from './requests/internal-request.ts';
 import { listingCommand, pageIn, unavailableIn } from './requests/key-listing.ts';
-import type { Shard } from './shard.ts';
+import type { ShardSet } from './shards/shard-set.ts';
 
 export type CountDone = Parameters<DatabaseKeys['countKeys']>[0];
 
 /** One database of a strong keyspace, for the commands on all of its keys. */
 export class StrongDatabaseKeys implements DatabaseKeys {
   readonly #dbIndex: number;
-  readonly #shard: Shard;
+  readonly #shards: ShardSet;
+  readonly #commands: StrongCommands;
   readonly #node: NodeName;
 
-  constructor(dbIndex: number, shard: Shard, node: NodeName) {
+  constructor(dbIndex: number, shards: ShardSet, commands: StrongCommands, node: NodeName) {
     this.#dbIndex = dbIndex;
-    this.#shard = shard;
+    this.#shards = shards;
+    this.#commands = commands;
     this.#node = node;
   }
 
   keysInSlot(slot: number): number {
-    return this.#shard.group.machine.databases.forReading(this.#dbIndex).store.slotCount(slot);
+    return this.#shards.ownerOf(slot).group.machine.databases.forReading(this.#dbIndex).store.slotCount(slot);
   }
 
   listKeys(from: ScanPosition, limit: number, done: (page: KeyPage | Unavailable) => void, type?: string): void {
     const command = listingCommand(from, limit, type);
-    this.#shard.submit(internalRequest('read', this.#dbIndex, command, reply => done(pageIn(reply))));
+    this.#commands.submit(internalRequest('read', this.#dbIndex, command, reply => done(pageIn(reply))));
   }
 
   countKeys(done: CountDone): void {
-    this.#shard.submit(countRequest('dbsize', this.#dbIndex, done));
+    this.#commands.submit(countRequest('dbsize', this.#dbIndex, done));
   }
 
   flush(sink: OutcomeSink): void {
-    this.#shard.submit(flushRequest('flushdb', this.#dbIndex, sink));
+    this.#commands.submit(flushRequest('flushdb', this.#dbIndex, sink));
   }
 
   versionHere(key: Uint8Array): ReplicaVersion {
     const node = this.#node;
-    const dataset = this.#shard.group.machine.databases.forReading(this.#dbIndex);
+    const dataset = this.#shards.ownerOf(slotOf(key)).group.machine.databases.forReading(this.#dbIndex);
     const held = dataset.sizeOf(Buffer.from(key));
     if (held === undefined) return { node, status: 'absent', refilling: false };
     const { store } = dataset;

@@ -8,17 +8,16 @@ import type { EngineGauges } from '../engine-stats.ts';
 import type { EngineStorage, StoragePorts } from '../engine-storage.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import { DEFAULT_LOG_LIMITS } from './group/log-limits.ts';
-import { databaseOf, decodeStrong } from './messages.ts';
+import { databaseOf } from './messages.ts';
 import type { Shard } from './shard.ts';
 import { StrongStorage } from './storage/strong-storage.ts';
 import { StrongKeyspace } from './strong-keyspace.ts';
 
-/** The engine of `strong` keyspaces. Each is a Raft group (D. Ongaro, 2014) that replicates a log of commands. */
+/** The engine of `strong` keyspaces. Each shard is a Raft group (D. Ongaro, 2014) that replicates a log of commands. */
 export class StrongEngine implements Engine, EngineMembership {
   readonly membership = this;
   readonly messageTypes = [MessageType.strong];
   readonly databases: ReadonlyMap<number, StrongKeyspace>;
-  readonly #shards: readonly Shard[];
   readonly #host: EngineHost;
 
   constructor(
@@ -31,18 +30,21 @@ export class StrongEngine implements Engine, EngineMembership {
     this.databases = new Map(
       policies.map(policy => [policy.db, new StrongKeyspace(policy, host, requestTimeoutMs, logLimits)]),
     );
-    this.#shards = [...this.databases.values()].map(({ shard }) => shard);
+  }
+
+  get #shards(): readonly Shard[] {
+    return [...this.databases.values()].flatMap(({ shards }) => shards.all);
   }
 
   bootstrapped(bootstrapMembers: readonly VoterCandidate[]): void {
-    for (const shard of this.#shards) shard.bootstrapped(bootstrapMembers);
+    for (const { shards } of this.databases.values()) shards.root.bootstrapped(bootstrapMembers);
   }
 
   receive(from: Peer, message: Buffer): void {
     const db = databaseOf(message);
     const keyspace = db === undefined ? undefined : this.databases.get(db);
     if (keyspace === undefined) throw new MalformedMessageError(`This node has no strong keyspace ${db}`);
-    keyspace.shard.receive(from, decodeStrong(message));
+    keyspace.receive(from, message);
   }
 
   linkDown(peer: Peer): void {
@@ -50,8 +52,7 @@ export class StrongEngine implements Engine, EngineMembership {
   }
 
   tick(): void {
-    for (const shard of this.#shards) shard.tick();
-    for (const keyspace of this.databases.values()) keyspace.watchNewKeys();
+    for (const keyspace of this.databases.values()) keyspace.tick();
   }
 
   // Strong keyspaces are not on the ring: their leaders choose the voters.
@@ -61,7 +62,7 @@ export class StrongEngine implements Engine, EngineMembership {
   }
 
   progress(isLeaving: boolean): Partial<TransferProgress> {
-    const delaying = this.#shards.filter(({ delaysDeparture }) => delaysDeparture);
+    const delaying = [...this.databases.values()].filter(({ commands }) => commands.delaysDeparture);
     return { leftovers: isLeaving ? delaying.length : 0 };
   }
 

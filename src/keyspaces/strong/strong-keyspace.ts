@@ -1,5 +1,7 @@
 import type { ServerKeyspace } from '../../commands/server-ports/keyspaces.ts';
 import { DATABASES_VERSION } from '../../data/command-version.ts';
+import type { Dataset } from '../../data/dataset.ts';
+import { sum } from '../../lib/sum.ts';
 import type { Peer } from '../../peers/peer.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import { lastDbOf } from '../../redis/databases.ts';
@@ -9,25 +11,32 @@ import { describeEmpty, type StrongDatabase } from '../database.ts';
 import type { Durability } from '../durability.ts';
 import type { EngineHost, ScriptingHost } from '../engine-host.ts';
 import type { KeyspacePolicy } from '../policy.ts';
-import type { StrongCommands, StrongRequest } from '../strong-request.ts';
-import type { Evictor } from './group/evictor.ts';
+import type { StrongRequest } from '../strong-request.ts';
 import type { Group } from './group/group.ts';
 import type { LogLimits } from './group/log-limits.ts';
-import { COUNT_ALL } from './requests/internal-request.ts';
-import { Shard } from './shard.ts';
+import { KeyspaceCommands } from './keyspace-commands.ts';
+import { decodeStrong, shardOf } from './messages.ts';
+import { COUNT_ALL, errorReply } from './requests/internal-request.ts';
+import { Shard, type ShardPorts } from './shard.ts';
+import { isSharded, type ShardId } from './shards/shard-map.ts';
+import { ShardMemory } from './shards/shard-memory.ts';
+import { ShardSet } from './shards/shard-set.ts';
 import type { ReplicaCopy } from './snapshot/replica-copy.ts';
 import { type CountDone, countRequest, flushRequest, StrongDatabaseKeys } from './strong-database.ts';
 
+/** A request's timeout, as a multiple of `request-timeout`. It outlasts an election. */
+const TIMEOUT_FACTOR = 5;
+
 /**
- * One strong keyspace on this node: its databases, and what concerns all of their keys. Its `Shard` replicates them and
- * runs the commands.
+ * One strong keyspace on this node: its databases, and what concerns all of their keys. Its shards replicate them and
+ * run the commands.
  */
 export class StrongKeyspace implements StrongDatabase {
   readonly policy: KeyspacePolicy;
   readonly durability: Durability;
-  readonly shard: Shard;
-  readonly commands: StrongCommands;
-  readonly eviction: Evictor;
+  readonly shards: ShardSet;
+  readonly commands: KeyspaceCommands;
+  readonly eviction: ShardMemory;
   readonly #node: NodeName;
   #watcher: KeyWatcher | undefined;
 
@@ -39,68 +48,120 @@ export class StrongKeyspace implements StrongDatabase {
   ) {
     this.policy = policy;
     this.durability = host.durabilityOf(policy.durability);
-    this.shard = new Shard(policy, host, requestTimeoutMs, logLimits);
-    this.commands = this.shard;
-    this.eviction = this.shard.eviction;
+    const ports: ShardPorts = {
+      timeoutMs: TIMEOUT_FACTOR * requestTimeoutMs,
+      logLimits,
+      map: () => this.shards.map,
+      learn: map => this.shards.learn(map),
+      wake: ids => this.commands.blocked.wake(ids),
+      evicted: () => this.eviction.evictedKeys++,
+      wouldRefuse: command => this.shards.countRefusal(command),
+    };
+    this.shards = new ShardSet(policy.db, host, {
+      makeShard: id => new Shard(id, this.#policyOf(id), host, ports),
+      mapChanged: () => this.#mapChanged(),
+    });
+    this.commands = new KeyspaceCommands(this.shards, policy, host, ports.timeoutMs);
+    this.eviction = new ShardMemory(this.shards, policy);
     this.#node = host.self.name;
   }
 
+  /** It inherits from the keyspace's policy, whose settings may change at any time. */
+  #policyOf(id: ShardId): KeyspacePolicy {
+    return Object.create(this.policy, { maxMemoryBytes: { get: () => this.eviction.limitOf(id) } });
+  }
+
+  #mapChanged(): void {
+    for (const shard of this.shards.all) shard.mapChanged();
+    this.commands.blocked.followSlots();
+    this.commands.router.retry();
+  }
+
+  /** The group of the root shard. */
   get group(): Group {
-    return this.shard.group;
+    return this.shards.root.group;
+  }
+
+  /** @throws MalformedMessageError */
+  receive(from: Peer, bytes: Buffer): void {
+    const message = decodeStrong(bytes);
+    if (message.type === 'map') this.shards.receive(from, message);
+    // Otherwise the shard is retired, or so new that the map has yet to arrive.
+    else this.shards.get(shardOf(bytes))?.receive(from, message);
+  }
+
+  tick(): void {
+    this.eviction.tick();
+    for (const shard of this.shards.all) shard.tick();
+    this.shards.tick();
+    this.commands.tick();
+    this.#watchNewKeys();
   }
 
   watch(watcher: KeyWatcher | undefined): void {
     this.#watcher = watcher;
-    this.group.machine.effects.watcher = watcher;
+    for (const { group } of this.shards.all) group.machine.effects.watcher = watcher;
   }
 
-  /** Invalidates all keys if the state machine has been replaced, by a snapshot or an empty one. */
-  watchNewKeys(): void {
-    if (this.#watcher === undefined || this.group.machine.effects.watcher !== undefined) return;
+  /** Invalidates all keys if a state machine has been replaced, by a snapshot or an empty one. */
+  #watchNewKeys(): void {
+    if (
+      this.#watcher === undefined ||
+      this.shards.all.every(({ group }) => group.machine.effects.watcher !== undefined)
+    )
+      return;
     this.watch(this.#watcher);
     this.#watcher.changedAll();
   }
 
+  /** The voters of the shard that has the fewest. */
   get replicaCount(): number {
-    return Math.max(1, this.shard.view.voterCount);
+    const { all, map } = this.shards;
+    const owners = all.filter(({ id }) => map.runs.some(({ shard }) => shard === id));
+    return Math.max(1, Math.min(...owners.map(({ view }) => view.voterCount)));
   }
 
-  replicasOf(): readonly Peer[] {
-    return this.shard.view.voters();
+  replicasOf(slot: number): readonly Peer[] {
+    return this.shards.ownerOf(slot).view.voters();
   }
 
   describe(): ServerKeyspace {
-    const { databases, replica } = this.group.machine;
-    const majority = Math.floor(this.replicaCount / 2) + 1;
+    const replicas = this.shards.all.map(({ group }) => group.machine.replica);
+    const total = (of: (dataset: Dataset) => number): number => sum(replicas.map(({ databases }) => databases.sum(of)));
+    const filled = replicas.flatMap(({ databases }) => databases.filled).sort((a, b) => a.dbIndex - b.dbIndex);
+    const { scripts, libraries } = (this.shards.all.find(({ hasMember }) => hasMember) ?? this.shards.root).group
+      .machine.replica;
+    const { replicaCount } = this;
+    const majority = Math.floor(replicaCount / 2) + 1;
     return {
       ...describeEmpty(this.policy),
-      replicas: this.replicaCount,
+      replicas: replicaCount,
       readNeed: majority,
       writeNeed: majority,
-      keys: databases.keyCount,
-      expiring: databases.sum(({ store }) => store.expiringCount),
-      usedBytes: databases.usedBytes,
+      keys: total(({ store }) => store.keyCount),
+      expiring: total(({ store }) => store.expiringCount),
+      usedBytes: total(({ usedBytes }) => usedBytes),
       evictedKeys: this.eviction.evictedKeys,
-      reservedBytes: databases.sum(({ reservedBytes }) => reservedBytes),
-      databases: databases.filled.map(({ dbIndex, store }) => ({
+      reservedBytes: total(({ reservedBytes }) => reservedBytes),
+      databases: [...Map.groupBy(filled, ({ dbIndex }) => dbIndex)].map(([dbIndex, datasets]) => ({
         db: this.policy.db + dbIndex,
-        keys: store.keyCount,
-        expiring: store.expiringCount,
+        keys: sum(datasets.map(({ store }) => store.keyCount)),
+        expiring: sum(datasets.map(({ store }) => store.expiringCount)),
       })),
-      lua: {
-        scripts: replica.scripts.count,
-        functions: replica.libraries.functionCount,
-        libraries: replica.libraries.count,
-      },
+      lua: { scripts: scripts.count, functions: libraries.functionCount, libraries: libraries.count },
     };
   }
 
   keysOf(db: number): StrongDatabaseKeys {
-    return new StrongDatabaseKeys(db - this.policy.db, this.shard, this.#node);
+    return new StrongDatabaseKeys(db - this.policy.db, this.shards, this.commands, this.#node);
   }
 
   copy(done: (copy: ReplicaCopy | undefined) => void): void {
-    this.shard.copy(done);
+    this.shards.root.copy(copy => {
+      if (!isSharded(this.shards.map)) return done(copy);
+      copy?.end();
+      done(undefined);
+    });
   }
 
   countKeys(done: CountDone): void {
@@ -113,13 +174,20 @@ export class StrongKeyspace implements StrongDatabase {
 
   /** Submits a request on all databases. In earlier log versions only the first one can have keys. */
   #submitForAll(requestFor: (hasSeveral: boolean) => StrongRequest): void {
-    if (lastDbOf(this.policy) === this.policy.db) return this.shard.submit(requestFor(false));
+    if (lastDbOf(this.policy) === this.policy.db) return this.commands.submit(requestFor(false));
     const isSupported = (): boolean => this.group.commandVersion >= DATABASES_VERSION;
-    if (isSupported()) this.shard.submit(requestFor(true));
-    else this.shard.admission.submitWhenSettled(() => requestFor(isSupported()));
+    if (isSupported()) this.commands.submit(requestFor(true));
+    else {
+      const { admission, view } = this.shards.root;
+      admission.gate.whenSettled(isSettled => {
+        const request = requestFor(isSupported());
+        if (isSettled) this.commands.submit(request);
+        else request.complete(errorReply(`UNAVAILABLE ${view.unavailableReason()}`));
+      });
+    }
   }
 
-  whenReadable(action: () => void): void {
-    this.group.whenIdle(action);
+  whenReadable(slot: number, action: () => void): void {
+    this.shards.ownerOf(slot).group.whenIdle(action);
   }
 }

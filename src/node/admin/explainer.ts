@@ -65,7 +65,7 @@ function readVersion(
 ): void {
   const read = (): void => done(keysOf(database, db).versionHere(key, what));
   if (database.whenReadable === undefined) read();
-  else database.whenReadable(read);
+  else database.whenReadable(slotOf(key), read);
 }
 
 function noResponseFrom({ name }: Peer): ReplicaVersion {

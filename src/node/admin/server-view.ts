@@ -153,10 +153,16 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
       else if (database.sync === undefined) done();
       else database.sync(done);
     },
-    groups: () => options.keyspaces.flatMap(({ db }) => databaseOf(db)?.commands?.describeGroup() ?? []),
-    bootstrapGroup(db, isForced) {
+    groups: () => options.keyspaces.flatMap(({ db }) => databaseOf(db)?.commands?.describeGroups() ?? []),
+    bootstrapGroup(db, isForced, shard) {
       const commands = databaseOf(db)?.commands;
-      return commands === undefined ? `ERR there is no strong keyspace ${db}` : commands.rebootstrap(isForced);
+      return commands === undefined ? notStrong(db) : commands.rebootstrap(isForced, shard);
+    },
+    shards: db => databaseOf(db)?.commands?.describeShards() ?? notStrong(db),
+    reshard(db, count, done) {
+      const commands = databaseOf(db)?.commands;
+      if (commands === undefined) done(notStrong(db));
+      else commands.reshard(count, done);
     },
     quarantined: () => leaderless()?.quarantined() ?? [],
     dropQuarantined: of => leaderless()?.dropQuarantined(of) ?? 0,
@@ -240,4 +246,8 @@ function statisticsOf(node: ServerParts, ports: NodePorts): Record<string, strin
     drills: node.member.faults.activeCount,
     internalErrors: node.clients.failures.count,
   };
+}
+
+function notStrong(db: number): string {
+  return `ERR there is no strong keyspace ${db}`;
 }

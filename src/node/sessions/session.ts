@@ -191,6 +191,10 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     return this.#isClosed ? 0 : this.output.byteLength + this.#socket.unreadBytes;
   }
 
+  get hasReplyBacklog(): boolean {
+    return this.#replies.heldBytes >= CONGESTED_BYTES;
+  }
+
   get isCongested(): boolean {
     return this.#unreadBytes >= CONGESTED_BYTES;
   }

@@ -59,6 +59,8 @@ export interface ScriptPorts {
   readonly log: Log;
   /** Lua as a WebAssembly module. */
   readonly lua: Uint8Array;
+  /** The error if the call leaves the script's slot in a sharded keyspace. */
+  checkSlots?(command: RegisteredCommand, args: readonly Buffer[]): string | undefined;
   /** Runs a command, which writes its reply to `executor.reply`. */
   run(command: RegisteredCommand, args: readonly Buffer[]): void;
 }
@@ -196,7 +198,7 @@ export class CommandCalls implements ScriptHost {
     const isNoScript = command.isNoScript || (command.definition.formerly?.isNoScript && !isRedis72(version));
     if (isNoScript || !command.isReplicableIn(version) || (isOld && NOT_IN_FIRST_VERSION.has(command.name)))
       return 'ERR This Redis command is not allowed from script';
-    const denied = this.#ports.permissions.check(command, args, 'lua');
+    const denied = this.#ports.permissions.check(command, args, 'lua') ?? this.#ports.checkSlots?.(command, args);
     if (denied !== undefined) return denied;
     if (command.keyIndexes(args).some(index => args[index]!.length > MAX_KEY_BYTES)) return KEY_TOO_LONG;
     // As in Redis, a read-only script may not publish either.

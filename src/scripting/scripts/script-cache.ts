@@ -79,12 +79,22 @@ export class ScriptCache {
   }
 
   flush(): void {
-    for (const [sha] of this.all()) this.unsaved.add(sha);
+    this.replaceAll([]);
+  }
+
+  /** @param scripts the result of `all` on another cache. */
+  replaceAll(scripts: readonly (readonly [string, CachedScript])[]): void {
+    const next = new Map(scripts);
+    for (const [sha] of [...this.all(), ...scripts]) {
+      const [before, after] = [this.get(sha), next.get(sha)];
+      if (before?.number !== after?.number || before?.isLoaded !== after?.isLoaded) this.unsaved.add(sha);
+    }
     this.#loaded.clear();
     this.#recent.clear();
     this.#loadedBytes = 0;
     this.#recentBytes = 0;
     this.#newest = 0;
+    for (const [sha, script] of scripts) this.restore(sha, script);
   }
 
   /** Restores a script from a snapshot or from disk. Call this in order of `number`. */

@@ -31,6 +31,11 @@ export class Scripts implements ScriptAccess {
     else reply.errorBytes(error);
   }
 
+  /** Caches a script as `EVAL` does, without running it. */
+  cache(source: Buffer): void {
+    if (this.#recordUse(sha1Hex(source), source)) this.#executor.reply.ok();
+  }
+
   exists(shas: readonly Buffer[]): void {
     const { reply } = this.#executor;
     reply.array(shas.length);

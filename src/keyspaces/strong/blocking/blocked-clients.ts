@@ -1,27 +1,25 @@
 import { isRedis72 } from '../../../commands/core/redis-version.ts';
 import type { CommandVersion } from '../../../data/command-version.ts';
-import type { NodeName } from '../../../ports/outbox.ts';
+import { slotOf } from '../../../redis/slots.ts';
 import { MINUS } from '../../../resp/ascii.ts';
 import type { BlockedRequest, BlockingRequest, StrongRequest } from '../../strong-request.ts';
 import { internalRequest } from '../requests/internal-request.ts';
+import { CROSS_SLOT } from '../shards/request-scope.ts';
 import { Deliveries, type DeliveryPorts, type Pop } from './deliveries.ts';
 import { awaitedBy, HAS_ELEMENTS, RESOLVE } from './readiness.ts';
 import { hasElements, isNullReply, stringsIn } from './undo-pop.ts';
 import { UNDOABLE_POP } from './undoable-pops.ts';
 import type { BlockedClient } from './wait-queue.ts';
+import { RESEND_MS, type WaitReports } from './wait-reports.ts';
 
 export interface BlockedPorts extends DeliveryPorts {
-  /** The leader, as far as this node knows. */
-  leader(): NodeName | undefined;
-  /** Whether messages get to the leader and back. Otherwise it cannot wake this node's clients. */
-  reachesLeader(): boolean;
+  /** The way to the `WaitQueue` of the slot's shard. */
+  queueOf(slot: number): WaitReports;
+  isSharded(): boolean;
   /** The highest log version that all voters support. */
-  version(): CommandVersion;
+  version(slot: number): CommandVersion;
   /** Calls back once it is known whether the voters support the request: with an error reply if they do not. */
-  admit(request: BlockingRequest, done: (error: Buffer | undefined) => void): void;
-  /** Registers blocked clients with the leader. The message may be lost. */
-  wait(clients: readonly BlockedClient[], areAll: boolean): void;
-  leave(ids: readonly number[]): void;
+  admit(request: BlockingRequest, slot: number, done: (error: Buffer | undefined) => void): void;
   submit(request: StrongRequest): void;
 }
 
@@ -38,6 +36,11 @@ interface Blocked {
   readonly id: number;
   readonly request: BlockingRequest;
   readonly dbIndex: number;
+  /** The slot of its first key, and whether it has keys in others. */
+  readonly slot: number;
+  readonly isCrossSlot: boolean;
+  /** Where it is registered. */
+  queue: WaitReports;
   /** The request's arguments, with `$` resolved. */
   args: readonly Buffer[];
   readonly sinceMs: number;
@@ -52,9 +55,6 @@ interface Blocked {
   /** The progress of the command's `whenBlocked` write. */
   sideEffects: 'due' | 'running' | 'done';
 }
-
-/** How often all blocked clients are resent to the leader, in case a message was lost. */
-const RESEND_MS = 1_000;
 
 /** The reply on a timeout. As in Redis, it is a null array in RESP2 for all commands. */
 const TIMED_OUT = { 2: Buffer.from('*-1\r\n'), 3: Buffer.from('_\r\n') } as const;
@@ -77,8 +77,6 @@ export class BlockedClients {
   readonly #deliveries: Deliveries;
   #isStopping = false;
   #lastId = 0;
-  #leader: NodeName | undefined;
-  #resendMs = 0;
   #pollMs = 0;
 
   constructor(ports: BlockedPorts) {
@@ -121,10 +119,15 @@ export class BlockedClients {
     const id = ++this.#lastId;
     const sinceMs = this.#ports.clock.monotonicMs();
     const { args } = request;
+    const slots = request.blocking.awaited(args).keys.map(key => slotOf(key));
+    const slot = slots[0]!;
     const blocked: Blocked = {
       id,
       request,
       dbIndex: request.selection?.dbIndex ?? 0,
+      slot,
+      isCrossSlot: slots.some(other => other !== slot),
+      queue: this.#ports.queueOf(slot),
       args,
       sinceMs,
       state: 'resolving',
@@ -132,10 +135,10 @@ export class BlockedClients {
       pop: undefined,
       isDisconnected: false,
       isPolling: false,
-      sideEffects: request.blocking.whenBlocked && isRedis72(this.#ports.version()) ? 'due' : 'done',
+      sideEffects: request.blocking.whenBlocked && isRedis72(this.#ports.version(slot)) ? 'due' : 'done',
     };
     this.#blocked.set(id, blocked);
-    this.#ports.admit(request, error => {
+    this.#ports.admit(request, slot, error => {
       if (error !== undefined || !this.#blocked.has(id)) this.#end(blocked, error ?? NO_REPLY);
       else if (request.blocking.beginsNow?.(args)) this.#resolve(blocked);
       else this.#enqueue(blocked);
@@ -162,7 +165,7 @@ export class BlockedClients {
     if (blocked.last !== undefined && blocked.state === 'taking') return this.#end(blocked, blocked.last);
     blocked.state = 'waiting';
     blocked.pop = undefined;
-    this.#ports.wait([this.#described(blocked, this.#ports.clock.monotonicMs())], false);
+    blocked.queue.wait(this.#described(blocked, this.#ports.clock.monotonicMs()));
   }
 
   #described({ id, dbIndex, args, sinceMs }: Blocked, nowMs: number): BlockedClient {
@@ -184,7 +187,7 @@ export class BlockedClients {
     else if (!this.#isStopping) this.#pop(blocked);
     else {
       blocked.state = 'parked';
-      this.#ports.leave([blocked.id]);
+      blocked.queue.leave(blocked.id);
     }
   }
 
@@ -219,7 +222,7 @@ export class BlockedClients {
   /** @param confirm as in `BlockingRequest.complete`. */
   #end(blocked: Blocked, reply: Buffer, confirm?: () => void): void {
     if (!this.#blocked.delete(blocked.id)) return;
-    if (blocked.state !== 'resolving') this.#ports.leave([blocked.id]);
+    if (blocked.state !== 'resolving') blocked.queue.leave(blocked.id);
     if (!blocked.isDisconnected) blocked.request.complete(reply, confirm);
   }
 
@@ -253,20 +256,28 @@ export class BlockedClients {
       if (blocked.state !== 'checking' && nowMs - blocked.sinceMs >= blocked.request.timeoutMs) this.#expire(blocked);
     }
     this.#deliveries.tick();
-    if (nowMs >= this.#pollMs && this.#blocked.size > 0 && !this.#ports.reachesLeader()) {
+    if (this.#blocked.size === 0) return;
+    const isPollDue = nowMs >= this.#pollMs;
+    for (const [queue, clients] of Map.groupBy(this.#blocked.values(), ({ queue }) => queue)) {
+      queue.resendIfDue(() => clients.filter(isRegistered).map(blocked => this.#described(blocked, nowMs)), nowMs);
+      if (!isPollDue || queue.reachesLeader) continue;
       this.#pollMs = nowMs + POLL_MS;
-      for (const blocked of this.#blocked.values()) this.#poll(blocked);
+      for (const blocked of clients) this.#poll(blocked);
     }
-    const leader = this.#ports.leader();
-    const isDue = nowMs >= this.#resendMs || leader !== this.#leader;
-    if (!isDue || this.#blocked.size === 0) return;
-    this.#leader = leader;
-    this.#resendMs = nowMs + RESEND_MS;
-    const known = [...this.#blocked.values()].filter(({ state }) => state !== 'resolving' && state !== 'parked');
-    this.#ports.wait(
-      known.map(blocked => this.#described(blocked, nowMs)),
-      true,
-    );
+  }
+
+  /** The shard map has changed. Clients follow their slots, and keep their order by their waiting times. */
+  followSlots(): void {
+    for (const blocked of this.#blocked.values()) {
+      const [former, queue] = [blocked.queue, this.#ports.queueOf(blocked.slot)];
+      blocked.queue = queue;
+      if (queue !== former && isRegistered(blocked)) {
+        former.leave(blocked.id);
+        queue.wait(this.#described(blocked, this.#ports.clock.monotonicMs()));
+      }
+      if (blocked.isCrossSlot && blocked.last === undefined && this.#ports.isSharded())
+        this.#unblock(blocked, CROSS_SLOT);
+    }
   }
 
   /** A client that is served before the next tick needs no such write. One that times out waits for it. */
@@ -310,6 +321,10 @@ export class BlockedClients {
     if (reply[1] !== TWO) return reply[1] !== ZERO;
     return Math.min(request.timeoutMs, this.#ports.clock.monotonicMs() - sinceMs) < RESEND_MS;
   }
+}
+
+function isRegistered({ state }: Blocked): boolean {
+  return state !== 'resolving' && state !== 'parked';
 }
 
 const ZERO = 0x30;

@@ -1,8 +1,9 @@
 import { INTERNAL_INDEX } from '../../../data/databases.ts';
 import type { Clock } from '../../../ports/clock.ts';
+import { slotOf } from '../../../redis/slots.ts';
 import { MINUS } from '../../../resp/ascii.ts';
 import type { StrongRequest } from '../../strong-request.ts';
-import type { BatchDone } from '../requests/batch.ts';
+import type { BatchRunner } from '../requests/command-queue.ts';
 import { internalRequest } from '../requests/internal-request.ts';
 import { errorIn } from './undo-pop.ts';
 import { RECORD_TTL_MS, recordId, UNDO_POP } from './undoable-pops.ts';
@@ -15,8 +16,8 @@ export interface DeliveryPorts {
   readonly windowMs: number;
   /** Submits a request without the limits that apply to clients. */
   submitInternal(request: StrongRequest): void;
-  /** As `BatchRunner.write`: proposes requests without waiting for the batch in flight. */
-  propose(requests: readonly StrongRequest[], done: BatchDone): boolean;
+  /** Proposes requests to the slot's shard, without waiting for the batch in flight. */
+  writerOf(slot: number): Pick<BatchRunner, 'write'>;
   /** Reports that elements of this key may have been lost. */
   mayHaveLost(dbIndex: number, key: Buffer, reason: string): void;
 }
@@ -71,7 +72,7 @@ export class Deliveries {
 
   begin(dbIndex: number, key: Buffer): Pop {
     const { actor, windowMs, clock } = this.#ports;
-    return { id: recordId(actor, ++this.#lastId, windowMs), dbIndex, key, sinceMs: clock.monotonicMs() };
+    return { id: recordId(actor, ++this.#lastId, windowMs, slotOf(key)), dbIndex, key, sinceMs: clock.monotonicMs() };
   }
 
   /** The client gets its reply, of this many bytes. @returns as `BlockingRequest.complete` takes it. */
@@ -117,12 +118,13 @@ export class Deliveries {
   }
 
   #deleteConfirmed(): void {
-    const ids = this.#confirmed;
+    const byShard = Map.groupBy(this.#confirmed, id => this.#ports.writerOf(slotOf(id)));
     this.#confirmed = [];
     this.#confirmedBytes = 0;
-    this.#submit(INTERNAL_INDEX, [DEL, ...ids], reply => {
-      if (reply[0] === MINUS) this.#confirmed = this.#confirmed.concat(ids);
-    });
+    for (const ids of byShard.values())
+      this.#submit(INTERNAL_INDEX, [DEL, ...ids], reply => {
+        if (reply[0] === MINUS) this.#confirmed = this.#confirmed.concat(ids);
+      });
   }
 
   #submit(dbIndex: number, args: readonly Buffer[], complete: (reply: Buffer) => void): void {
@@ -139,12 +141,15 @@ export class Deliveries {
    * take effect without this process. They are idempotent, so they also stay in the queue.
    */
   expedite(): void {
-    const requests = [...this.#submitted].flatMap(([request, isProposed]) => (isProposed ? [] : request));
-    if (requests.length === 0) return;
-    const mark = (isProposed: boolean): void => {
-      for (const request of requests) if (this.#submitted.has(request)) this.#submitted.set(request, isProposed);
-    };
-    mark(true);
-    if (!this.#ports.propose(requests, ({ status }) => mark(status === 'applied'))) mark(false);
+    const due = [...this.#submitted].flatMap(([request, isProposed]) => (isProposed ? [] : request));
+    for (const [writer, requests] of Map.groupBy(due, ({ commands }) =>
+      this.#ports.writerOf(slotOf(commands[0]![1]!)),
+    )) {
+      const mark = (isProposed: boolean): void => {
+        for (const request of requests) if (this.#submitted.has(request)) this.#submitted.set(request, isProposed);
+      };
+      mark(true);
+      if (!writer.write(requests, ({ status }) => mark(status === 'applied'))) mark(false);
+    }
   }
 }

@@ -126,6 +126,12 @@ export function* pushBack({ dataset }: Executor, part: Buffer, run: RunCommand):
   return reply[0] === MINUS ? { key, error: errorIn(reply) } : undefined;
 }
 
+/** The key to which `pushBack` returns the elements. */
+export function keyOfPart(part: Buffer): Buffer {
+  const push = decodeCommand(part);
+  return push[parseInteger(push[0]!) === undefined ? 1 : 2]!;
+}
+
 /** The bulk strings and doubles of a reply, flattened. */
 export function* stringsIn(reply: Buffer): Generator<Buffer> {
   for (let at = 0; at < reply.length; ) {

@@ -5,9 +5,10 @@ import type { Dataset } from '../../../data/dataset.ts';
 import type { Executor } from '../../../data/executor.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import type { Steps } from '../../../lib/steps.ts';
+import { hashTagOf, slotOf } from '../../../redis/slots.ts';
 import { END_OF_KEYS, FIRST_POSITION } from '../../../store/operations/key-page.ts';
 import { NEVER } from '../../../store/records/record.ts';
-import { popAndRecord, pushBack, type RefusedPush, type RunCommand } from './undo-pop.ts';
+import { keyOfPart, popAndRecord, pushBack, type RefusedPush, type RunCommand } from './undo-pop.ts';
 
 /*
  * The life cycle of a blocking pop, such as `BLPOP jobs 5`.
@@ -55,9 +56,13 @@ export const UNDO_POP = 'undo-pop';
 /** How long a node may be cut off and still undo a pop. */
 export const RECORD_TTL_MS = 3_600_000;
 
-/** A unique name for a record. It tells the leader whose pop it is, and whether to redeliver it. */
-export function recordId(actor: string, number: number, windowMs: number): Buffer {
-  return Buffer.from(`${actor}/${number}/${windowMs}`);
+/**
+ * A unique name for a record. It tells the leader whose pop it is, and whether to redeliver it.
+ *
+ * @param slot that of the pop's keys, so that the record moves between shards with them.
+ */
+export function recordId(actor: string, number: number, windowMs: number, slot: number): Buffer {
+  return Buffer.from(`${actor}/${number}/${windowMs}/${hashTagOf(slot)}`);
 }
 
 /** The inverse of `recordId`. The records of 0.4.0 name no window. */
@@ -111,18 +116,37 @@ export function* undoPop(
 }
 
 /** Deletes the records of pops from a flushed dataset, by default from any, so that their elements cannot return. */
-export function dropRecords(databases: Databases, flushed?: Dataset): void {
-  if (databases.shared.context.logVersion < LIMITS_VERSION) return;
-  const records = databases.all.find(({ dbIndex }) => dbIndex === INTERNAL_INDEX);
-  if (records === undefined) return;
+export function dropRecords(databases: Databases, flushed?: Dataset, isFlushed = (_id: Buffer): boolean => true): void {
+  const records = databases.internal;
+  if (records === undefined || databases.shared.context.logVersion < LIMITS_VERSION) return;
+  const ids = findRecords(
+    records,
+    (id, item) => (flushed === undefined || item[0] === flushed.homeIndex) && isFlushed(id),
+  );
+  // Sorted, because each removal has a version, and replicas may list the records in different orders.
+  for (const id of ids.sort(Buffer.compare)) records.remove(id);
+}
+
+/** A node that is present settles a pop well within this time. */
+const SETTLED_AFTER_MS = 60_000;
+
+/** Whether a pop may yet be undone whose record is not in the slot of its key: one on several slots, or one of 0.4.0. */
+export function hasMisplacedRecords({ internal: records, shared }: Databases): boolean {
+  if (records === undefined) return false;
+  return findRecords(records, (id, item) => slotOf(id) !== slotOf(keyOfPart(item.subarray(1)))).some(id => {
+    const { expiryAtMs } = records.find(id)!;
+    return expiryAtMs === NEVER || shared.nowMs - (expiryAtMs - RECORD_TTL_MS) < SETTLED_AFTER_MS;
+  });
+}
+
+/** @param matches gets each record's first item. @returns their ids. */
+function findRecords(records: Dataset, matches: (id: Buffer, item: Buffer) => boolean): Buffer[] {
   const ids: Buffer[] = [];
   for (let position = FIRST_POSITION; position < END_OF_KEYS; ) {
     const { keys, next } = records.list(position, Number.POSITIVE_INFINITY, 'list');
-    for (const id of keys)
-      if (flushed === undefined || records.collections.open(id, 'list').at(0)![0] === flushed.homeIndex) ids.push(id);
+    for (const id of keys) if (matches(id, records.collections.open(id, 'list').at(0)!)) ids.push(id);
     records.collections.commit();
     position = next;
   }
-  // Sorted, because each removal has a version, and replicas may list the records in different orders.
-  for (const id of ids.sort(Buffer.compare)) records.remove(id);
+  return ids;
 }

@@ -1,35 +1,56 @@
+import type { NodeName } from '../../../ports/outbox.ts';
 import type { NodeHost } from '../../engine-host.ts';
+import type { GroupView } from '../group/group-view.ts';
 import type { StrongMessage } from '../messages.ts';
 import type { BlockedClient } from './wait-queue.ts';
 
+/** How often all blocked clients are resent to the leader, in case a message was lost. */
+export const RESEND_MS = 1_000;
+
 /**
- * Combines what the leader must hear about this node's blocked clients into two messages per event-loop iteration. The
+ * Combines what a leader must hear about this node's blocked clients into two messages per event-loop iteration. The
  * leader then goes through the clients of a key once for all of them.
  */
 export class WaitReports {
   readonly #host: NodeHost;
+  readonly #view: GroupView;
   readonly #sendToLeader: (message: StrongMessage) => void;
   #waiting: BlockedClient[] = [];
   #left: number[] = [];
   #willSend = false;
+  /** The receiver of the last complete list, and when the next one is due. */
+  #leader: NodeName | undefined;
+  #resendMs = 0;
 
-  constructor(host: NodeHost, sendToLeader: (message: StrongMessage) => void) {
+  constructor(host: NodeHost, view: GroupView, sendToLeader: (message: StrongMessage) => void) {
     this.#host = host;
+    this.#view = view;
     this.#sendToLeader = sendToLeader;
   }
 
-  wait(clients: readonly BlockedClient[], areAll: boolean): void {
-    if (areAll) {
-      this.#send();
-      this.#sendToLeader({ type: 'wait', actor: this.#host.actor, areAll, clients });
-    } else {
-      this.#waiting.push(...clients);
-      this.#sendSoon();
-    }
+  /** Whether messages get to the leader and back. Otherwise it cannot wake this node's clients. */
+  get reachesLeader(): boolean {
+    return this.#view.reachesLeader;
   }
 
-  leave(ids: readonly number[]): void {
-    this.#left.push(...ids);
+  /** Registers a client. The message may be lost. */
+  wait(client: BlockedClient): void {
+    this.#waiting.push(client);
+    this.#sendSoon();
+  }
+
+  /** Call this at each tick while there are clients. */
+  resendIfDue(all: () => readonly BlockedClient[], nowMs: number): void {
+    const { leader } = this.#view;
+    if (nowMs < this.#resendMs && leader === this.#leader) return;
+    this.#leader = leader;
+    this.#resendMs = nowMs + RESEND_MS;
+    this.#send();
+    this.#sendToLeader({ type: 'wait', actor: this.#host.actor, areAll: true, clients: all() });
+  }
+
+  leave(id: number): void {
+    this.#left.push(id);
     this.#sendSoon();
   }
 

@@ -7,9 +7,10 @@ import type { RecordStore } from '../../../store/record-store.ts';
 import { NEVER } from '../../../store/records/record.ts';
 import type { NodeHost } from '../../engine-host.ts';
 import { ClockHand, type VictimSource } from '../../eviction/clock-hand.ts';
-import { type Eviction, VICTIMS_PER_STEP } from '../../eviction/eviction.ts';
+import { type HitCounters, VICTIMS_PER_STEP } from '../../eviction/eviction.ts';
 import { evictionPolicyOf, type KeyspacePolicy } from '../../policy.ts';
 import { EVICT, internalRequest } from '../requests/internal-request.ts';
+import { serverOf } from '../shards/shard-map.ts';
 import type { Group } from './group.ts';
 import { KeyBudget } from './key-budget.ts';
 
@@ -36,8 +37,7 @@ const MAX_HELD = 1_000;
  * If a search finds too little to offset them, the leader holds further writes until later searches have made up for
  * it. Only when nothing is left to evict do they fail with `OOM`.
  */
-export class Evictor implements Eviction {
-  evictedKeys = 0;
+export class Evictor implements HitCounters {
   readonly #group: Group;
   readonly #policy: KeyspacePolicy;
   readonly #host: NodeHost;
@@ -138,7 +138,7 @@ export class Evictor implements Eviction {
   #evictIfFull(): void {
     const { maxMemoryBytes } = this.#policy;
     const { leads, canServe, commandVersion } = this.#group;
-    const bytes = this.#usedBytes();
+    const bytes = this.usedBytes();
     this.#isBehind &&= bytes > maxMemoryBytes && maxMemoryBytes > 0;
     if (bytes <= maxMemoryBytes * (leads ? START_SHARE : 1) || maxMemoryBytes === 0) {
       this.#fullSinceMs = undefined;
@@ -152,17 +152,20 @@ export class Evictor implements Eviction {
   }
 
   /** Pages of deleted collections do not count, although they are freed only gradually. */
-  #usedBytes(): number {
+  usedBytes(): number {
     return this.#group.machine.databases.sum(({ bytes, usedBytes, collections }) =>
       collections.pages.hasReleased ? bytes : Math.max(bytes, Math.min(usedBytes, MAX_OVERHEAD * bytes)),
     );
   }
 
   #evict(bytes: number): void {
-    const { databases } = this.#group.machine;
+    const { databases, shard } = this.#group.machine;
+    const { map, id } = shard;
     const wantedBytes = bytes - STOP_SHARE * this.#policy.maxMemoryBytes;
     const neededBytes = Math.min(wantedBytes, Math.max(0, bytes - this.#expectedBytes));
-    const sources = databases.filled.map(dataset => sourceOf(dataset, this.#policy.maxMemoryBytes));
+    const sources = databases.filled.map(dataset =>
+      sourceOf(dataset, this.#policy.maxMemoryBytes, slot => serverOf(map, slot) === id),
+    );
     const demand = { neededBytes, wantedBytes, maxVictims: VICTIMS_PER_STEP };
     const policy = evictionPolicyOf(this.#policy);
     const victims = this.#hand.choose(sources, policy, demand);
@@ -193,12 +196,17 @@ function isOfRestore(key: Buffer): boolean {
   return key.length > RESTORE_PREFIX.length && key.toString('latin1', 0, RESTORE_PREFIX.length) === RESTORE_PREFIX;
 }
 
-function sourceOf(dataset: Dataset, maxMemoryBytes: number): VictimSource & { readonly dbIndex: number } {
+function sourceOf(
+  dataset: Dataset,
+  maxMemoryBytes: number,
+  isServed: (slot: number) => boolean,
+): VictimSource & { readonly dbIndex: number } {
   const { store, dbIndex, collections } = dataset;
   return {
     store,
     dbIndex,
-    candidateAt(_, ref) {
+    candidateAt(slot, ref) {
+      if (!isServed(slot)) return undefined;
       const type = dataset.typeOf(ref);
       // Losing the delivery records would lose elements that no client has received.
       if (type === 'hash' && store.keyInPlace(ref).equals(REDELIVERY_KEY)) return undefined;

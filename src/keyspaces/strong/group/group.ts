@@ -411,10 +411,11 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
     const isRemoved = isSettled && !members.some(({ id }) => id === this.id);
     if (this.raft === undefined || !isRemoved || term < this.raft.term || this.leads) return;
     // Finishing a long entry at once would block the node. The leader sends the list again.
-    if (!this.#applier.isAdvancing) this.#dropKeys();
+    if (!this.#applier.isAdvancing) this.dropMember();
   }
 
-  #dropKeys(): void {
+  /** Ends this member, and deletes its log and keys. */
+  dropMember(): void {
     this.#endMember();
     this.#disk?.clear();
     this.discardKeys();
@@ -476,7 +477,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
     const order = compareGenerations(generation, this.#generation);
     if (order > 0) {
       this.#generation = generation;
-      this.#dropKeys();
+      this.dropMember();
       this.versions.reset();
     }
     return order >= 0;

@@ -2,7 +2,7 @@ import type { LogTime } from '../../../data/execution-context.ts';
 import type { Clock } from '../../../ports/clock.ts';
 
 /** The tolerated difference between two clocks. It also covers the delay until a follower learns the leader's time. */
-const TOLERANCE_MS = 50;
+export const TOLERANCE_MS = 50;
 
 /** How far one poll from the leader may set a clock back. At two polls a second, that corrects a drift of 0.2 %. */
 const SLEW_MS = 1;

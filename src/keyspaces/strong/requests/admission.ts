@@ -34,7 +34,7 @@ export class Admission {
   submit(given: StrongRequest): void {
     const request = this.#withSettings(given);
     if (mayNeedLaterVersion(this.#shard.group.commandVersion, this.#shard.policy.db, request))
-      this.submitWhenSettled(() => request);
+      this.#submitWhenSettled(request);
     else if (this.gate.isHolding) this.gate.whenSettled(() => this.#submitNow(request));
     else this.#submitNow(request);
   }
@@ -47,10 +47,10 @@ export class Admission {
   }
 
   /** For a request whose meaning depends on the log version. It must not run while that is unknown. */
-  submitWhenSettled(request: () => StrongRequest): void {
+  #submitWhenSettled(request: StrongRequest): void {
     this.gate.whenSettled(isSettled => {
-      if (isSettled) this.#submitNow(request());
-      else request().complete(errorReply(`UNAVAILABLE ${this.#shard.view.unavailableReason()}`));
+      if (isSettled) this.#submitNow(request);
+      else request.complete(errorReply(`UNAVAILABLE ${this.#shard.view.unavailableReason()}`));
     });
   }
 

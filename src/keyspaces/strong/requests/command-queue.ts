@@ -204,6 +204,12 @@ class Lane {
     });
   }
 
+  recall(source: RequestSource | undefined, reply: Buffer): void {
+    if (source !== undefined && !this.#waiting.has(source)) return;
+    for (const waiting of this.#waiting.takeWhile(each => source === undefined || each.source === source))
+      respond(waiting, reply);
+  }
+
   abort(errorOf: ErrorOf): void {
     this.#fail(errorOf, () => true);
   }
@@ -287,6 +293,13 @@ export class CommandQueue {
     this.#writes.retry();
     this.#reads.retry();
     this.#staleReads.retry();
+  }
+
+  /** Gives this reply to the requests that are in no batch yet: those of one source, or all. */
+  recall(source: RequestSource | undefined, reply: Buffer): void {
+    this.#staleReads.recall(source && (this.#staleSources.get(source) ?? source), reply);
+    this.#reads.recall(source, reply);
+    this.#writes.recall(source, reply);
   }
 
   /** Fails all requests now, as if they had timed out. */

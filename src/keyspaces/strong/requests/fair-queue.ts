@@ -94,6 +94,10 @@ export class FairQueue<T extends Queued> {
     return taken;
   }
 
+  has(source: RequestSource): boolean {
+    return this.#flows.has(source);
+  }
+
   /** @returns whether the flow has more items. */
   #dropFirst(flow: Flow<T>): boolean {
     this.#length--;

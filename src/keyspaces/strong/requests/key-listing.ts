@@ -3,7 +3,8 @@ import type { Dataset } from '../../../data/dataset.ts';
 import { readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { LF, MINUS } from '../../../resp/ascii.ts';
-import type { KeyPage, ScanPosition } from '../../../store/operations/key-page.ts';
+import { type KeyPage, type ScanPosition, scanPositionOf, slotAt } from '../../../store/operations/key-page.ts';
+import { ALL_SLOTS, cutByServer, type ShardMap } from '../shards/shard-map.ts';
 
 /*
  * `SCAN`, `KEYS` and `RANDOMKEY` read a strong keyspace page by page. Each page is a linearizable read of the internal
@@ -18,11 +19,14 @@ export function listingCommand(from: ScanPosition, limit: number, type?: string)
   return command.map(text => Buffer.from(text));
 }
 
-export function listKeys(keys: Dataset, [, from, limit, type]: readonly Buffer[]): Buffer {
+/** A page ends where the shard's run of slots does. */
+export function listKeys(keys: Dataset, map: ShardMap, [, from, limit, type]: readonly Buffer[]): Buffer {
+  const [run = ALL_SLOTS] = cutByServer(map, { ...ALL_SLOTS, first: slotAt(Number(from)) });
+  const end = scanPositionOf(run.last + 1, 0);
   const page = keys.list(Number(from), Number(limit), type?.toString());
   const out = new ByteWriter();
-  out.f64(page.next);
-  for (const key of page.keys) out.bytes(key);
+  out.f64(Math.min(page.next, end));
+  for (const [i, key] of page.keys.entries()) if (page.positions[i]! < end) out.bytes(key);
   return out.view();
 }
 

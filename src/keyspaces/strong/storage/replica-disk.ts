@@ -6,7 +6,7 @@ import type { Dataset } from '../../../data/dataset.ts';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { runInSlices, type Steps } from '../../../lib/steps.ts';
-import type { Disk, DiskFailure } from '../../../ports/disk.ts';
+import type { DiskFailure, TableDisk } from '../../../ports/disk.ts';
 import { GroupLog, LogKeys, restoreGroup, type StoredGroup } from '../../../raft-host/group-log.ts';
 import { readLibrary, writeLibrary } from '../../../scripting/functions/libraries.ts';
 import { type CachedScript, readScript, writeScript } from '../../../scripting/scripts/script-cache.ts';
@@ -104,7 +104,7 @@ const SLOT_KEY_BYTES = 5;
 export class ReplicaDisk {
   /** Whether the flush that `saveEarly` waits for has failed. */
   refusesPages = false;
-  readonly #disk: Disk;
+  readonly #disk: TableDisk;
   readonly #changes: BufferedChanges;
   readonly #db: number;
   readonly #actors: Actors;
@@ -114,7 +114,7 @@ export class ReplicaDisk {
   #log: GroupLog;
   #side: Side = 0;
 
-  constructor(disk: Disk, db: number, actors: Actors) {
+  constructor(disk: TableDisk, db: number, actors: Actors) {
     this.#disk = disk;
     this.#changes = new BufferedChanges(disk);
     this.#db = db;

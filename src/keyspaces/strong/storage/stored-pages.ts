@@ -3,7 +3,7 @@ import type { PageTable } from '../../../data/collections/pages/page-table.ts';
 import { MalformedMessageError } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
-import type { Disk, DiskFailure } from '../../../ports/disk.ts';
+import type { DiskFailure, TableDisk } from '../../../ports/disk.ts';
 import { LARGE_BYTES } from '../../record-table.ts';
 import type { DatasetPrefix } from './dataset-ids.ts';
 
@@ -39,7 +39,7 @@ type Location = 0 | 1;
  * the state includes.
  */
 export class StoredPages {
-  readonly #disk: Disk;
+  readonly #disk: TableDisk;
   readonly #from: Buffer;
   readonly #to: Buffer;
   readonly #locations = new Locations();
@@ -52,7 +52,7 @@ export class StoredPages {
   readonly #out = new ByteWriter();
   readonly #key = Buffer.alloc(KEY_BYTES);
 
-  constructor(disk: Disk, [table, id]: DatasetPrefix) {
+  constructor(disk: TableDisk, [table, id]: DatasetPrefix) {
     this.#disk = disk;
     this.#from = Buffer.of(table, id);
     this.#to = Buffer.of(table, id + 1);

@@ -1,14 +1,33 @@
 import type { DiskFailure } from '../../../ports/disk.ts';
+import { DiskTable, SHARDS_SCHEMA } from '../../../store/disk-tables.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import type { Completeness, EngineStorage, Recovered, StoragePorts } from '../../engine-storage.ts';
+import type { Shard } from '../shard.ts';
+import { decodeMap, encodeMap, ROOT_SHARD, type ShardId } from '../shards/shard-map.ts';
+import { resultOf, runTask, type Task } from '../shards/shard-tasks.ts';
 import type { StrongKeyspace } from '../strong-keyspace.ts';
+import { PrefixedDisk } from './prefixed-disk.ts';
 import { ReplicaDisk } from './replica-disk.ts';
+
+/** The disk key of the latest shard map that the node has heard of. */
+export function shardMapKey(db: number): Buffer {
+  return Buffer.of(DiskTable.shard, db);
+}
+
+/** A shard other than the root has the same disk keys as that, after this prefix. */
+export function shardPrefix(db: number, id: ShardId): Buffer {
+  const prefix = Buffer.concat([shardMapKey(db)], 6);
+  prefix.writeUInt32BE(id, 2);
+  return prefix;
+}
 
 /** Loads the strong keyspaces from disk. They need no `Completeness`: Raft detects missing entries. */
 export class StrongStorage implements EngineStorage {
   readonly #keyspaces: readonly StrongKeyspace[];
   readonly #ports: StoragePorts;
   readonly #host: EngineHost;
+  readonly #recovered = { records: 0, damaged: 0 };
+  #failure: DiskFailure | undefined;
 
   constructor(keyspaces: readonly StrongKeyspace[], ports: StoragePorts, host: EngineHost) {
     this.#keyspaces = keyspaces.filter(({ durability }) => durability.isOnDisk);
@@ -17,7 +36,10 @@ export class StrongStorage implements EngineStorage {
   }
 
   begin(): void {
-    for (const { group, policy } of this.#keyspaces) group.setDisk(this.#diskOf(policy.db));
+    for (const keyspace of this.#keyspaces) {
+      keyspace.shards.root.group.setDisk(this.#diskOf(keyspace.policy.db, ROOT_SHARD));
+      this.#setJournal(keyspace);
+    }
   }
 
   restore(
@@ -25,44 +47,79 @@ export class StrongStorage implements EngineStorage {
     _isDamaged: boolean,
     done: (failure: DiskFailure | undefined, recovered: Recovered) => void,
   ): void {
-    const next = (index: number, sum: Recovered): void => {
-      const keyspace = this.#keyspaces[index];
-      if (keyspace === undefined) return done(undefined, sum);
-      this.#restoreOne(keyspace, (failure, { records, damaged }) => {
-        const recovered = { records: sum.records + records, damaged: sum.damaged + damaged };
-        if (failure === undefined) next(index + 1, recovered);
-        else done(failure, recovered);
-      });
-    };
-    next(0, NOTHING);
+    runTask(this.#restoreAll(), () => done(this.#failure, this.#recovered));
   }
 
-  #restoreOne(
-    { group, policy }: StrongKeyspace,
-    done: (failure: DiskFailure | undefined, recovered: Recovered) => void,
-  ): void {
-    const disk = this.#diskOf(policy.db);
+  *#restoreAll(): Task<void> {
+    for (const keyspace of this.#keyspaces) {
+      const { shards, policy } = keyspace;
+      this.#failure ??= yield* this.#restoreMap(keyspace);
+      this.#failure ??= yield* this.#restoreShard(policy.db, shards.root);
+      // The node's own copy of the map may be damaged.
+      shards.learn(shards.root.group.machine.shard.map);
+      for (const shard of shards.all.slice(1)) this.#failure ??= yield* this.#restoreShard(policy.db, shard);
+      this.#setJournal(keyspace);
+    }
+  }
+
+  #restoreMap({ shards, policy: { db } }: StrongKeyspace): Task<DiskFailure | undefined> {
+    return resultOf(end =>
+      this.#ports.disk.scan(shardMapKey(db), shardPrefix(db, ROOT_SHARD), {
+        entry: ({ value }) => shards.learn(decodeMap(value)),
+        damaged: () => {},
+        end,
+      }),
+    );
+  }
+
+  #restoreShard(db: number, { id, group }: Shard): Task<DiskFailure | undefined> {
+    const disk = this.#diskOf(db, id);
     const later = (action: () => void): void => this.#host.later(action);
-    disk.restore(group.machine.replica, later, (failure, restored) => {
-      if (failure !== undefined) return done(failure, NOTHING);
-      group.setDisk(disk);
-      if (typeof restored === 'string') {
-        group.discardKeys();
-        this.#host.log.error('a strong keyspace on disk cannot be used: this node gets it again from the others', {
-          db: policy.db,
-          reason: restored,
-        });
-      } else if (restored !== undefined) group.restore(restored);
-      done(undefined, {
-        records: group.machine.databases.keyCount,
-        damaged: typeof restored === 'object' ? restored.damaged : 0,
-      });
-    });
+    return resultOf(done =>
+      disk.restore(group.machine.replica, later, (failure, restored) => {
+        if (failure !== undefined) return done(failure);
+        group.setDisk(disk);
+        if (typeof restored === 'string') {
+          group.discardKeys();
+          this.#host.log.error('a strong keyspace on disk cannot be used: this node gets it again from the others', {
+            db,
+            ...(id !== ROOT_SHARD && { shard: id }),
+            reason: restored,
+          });
+        } else if (restored !== undefined) {
+          group.restore(restored);
+          this.#recovered.damaged += restored.damaged;
+        }
+        this.#recovered.records += group.machine.databases.keyCount;
+        done(undefined);
+      }),
+    );
   }
 
-  #diskOf(db: number): ReplicaDisk {
-    return new ReplicaDisk(this.#ports.disk, db, this.#host.actors);
+  /** The map precedes the first log entry of a new shard on the disk, so a restart finds every member. */
+  #setJournal({ shards, policy: { db } }: StrongKeyspace): void {
+    const { disk } = this.#ports;
+    const clear = ({ id }: Shard): void => disk.deleteRange(shardPrefix(db, id), shardPrefix(db, id + 1));
+    shards.journal = {
+      mapChanged: map => {
+        disk.requireSchema(SHARDS_SCHEMA);
+        disk.put(shardMapKey(db), encodeMap(map));
+      },
+      added: shard => {
+        // If the map was damaged, a former member is still there.
+        clear(shard);
+        shard.group.setDisk(this.#diskOf(db, shard.id));
+      },
+      retired: clear,
+    };
+  }
+
+  #diskOf(db: number, id: ShardId): ReplicaDisk {
+    const { disk } = this.#ports;
+    return new ReplicaDisk(
+      id === ROOT_SHARD ? disk : new PrefixedDisk(disk, shardPrefix(db, id)),
+      db,
+      this.#host.actors,
+    );
   }
 }
-
-const NOTHING: Recovered = { records: 0, damaged: 0 };

@@ -1,0 +1,178 @@
+import type { ServerGroup, ServerShards } from '../../commands/server-ports/replication.ts';
+import { sum } from '../../lib/sum.ts';
+import type { NodeName } from '../../ports/outbox.ts';
+import { MINUS } from '../../resp/ascii.ts';
+import { isMember } from '../../topology/topology.ts';
+import type { EngineHost } from '../engine-host.ts';
+import type { KeyspacePolicy } from '../policy.ts';
+import type { BlockedRequest, BlockingRequest, StrongCommands, StrongRequest } from '../strong-request.ts';
+import { BlockedClients } from './blocking/blocked-clients.ts';
+import { errorIn, MAY_HAVE_LOST } from './blocking/undo-pop.ts';
+import { errorReply, internalRequest } from './requests/internal-request.ts';
+import { refusalOf } from './shards/request-scope.ts';
+import { Resharder } from './shards/resharder.ts';
+import { ScriptSharing } from './shards/script-sharing.ts';
+import { commandOf, WANT_SHARDS } from './shards/shard-commands.ts';
+import { isSharded, ROOT_SHARD, runsOf } from './shards/shard-map.ts';
+import type { ShardSet } from './shards/shard-set.ts';
+import { slotsToMove } from './shards/slot-plan.ts';
+import { SlotRouter } from './shards/slot-router.ts';
+
+/**
+ * The requests of this node's clients and operators to a strong keyspace, whatever its shards.
+ *
+ *     submit → SlotRouter → Shard
+ *     wait → BlockedClients → SlotRouter → Shard
+ */
+export class KeyspaceCommands implements StrongCommands {
+  readonly blocked: BlockedClients;
+  readonly router: SlotRouter;
+  readonly #shards: ShardSet;
+  readonly #policy: KeyspacePolicy;
+  readonly #host: EngineHost;
+  readonly #scripts: ScriptSharing;
+  readonly #resharder: Resharder;
+
+  constructor(shards: ShardSet, policy: KeyspacePolicy, host: EngineHost, timeoutMs: number) {
+    this.#shards = shards;
+    this.#policy = policy;
+    this.#host = host;
+    this.#scripts = new ScriptSharing(shards, host.clock);
+    this.#resharder = new Resharder(shards, policy, host, timeoutMs);
+    this.router = new SlotRouter(shards, this.#scripts, host.clock, timeoutMs);
+    this.blocked = this.#makeBlockedClients();
+  }
+
+  #makeBlockedClients(): BlockedClients {
+    const shards = this.#shards;
+    const { actor, clock, log } = this.#host;
+    const { db, redeliveryWindowMs = 0 } = this.#policy;
+    return new BlockedClients({
+      clock,
+      actor,
+      windowMs: redeliveryWindowMs,
+      queueOf: slot => shards.ownerOf(slot).waitReports,
+      isSharded: () => isSharded(shards.map),
+      version: slot => shards.ownerOf(slot).group.commandVersion,
+      mayHaveLost: (dbIndex, key, reason) => log.warn(MAY_HAVE_LOST, { db: db + dbIndex, key: key.toString(), reason }),
+      admit: (request, slot, done) => {
+        const refusal = refusalOf({ commands: [request.args], watched: undefined });
+        const error = this.#departureError ?? (isSharded(shards.map) ? refusal?.error : undefined);
+        if (error !== undefined) return done(errorReply(error));
+        if (refusal !== undefined) shards.countRefusal(refusal.command);
+        shards.ownerOf(slot).admission.admitBlocking(request, done);
+      },
+      submit: request => this.submit(request),
+      submitInternal: request => this.router.submitInternal(request),
+      writerOf: slot => shards.ownerOf(slot).writer,
+    });
+  }
+
+  submit(request: StrongRequest): void {
+    this.router.submit(request);
+  }
+
+  wait(request: BlockingRequest): BlockedRequest {
+    return this.blocked.wait(request);
+  }
+
+  abortRequests(): void {
+    this.router.abort();
+    for (const shard of this.#shards.all) shard.abortRequests();
+  }
+
+  get reachableLeader(): NodeName | undefined {
+    const { view } = this.#shards.root;
+    return view.reachesLeader ? view.leader : undefined;
+  }
+
+  get lags(): boolean {
+    return this.#shards.all.some(({ lags }) => lags);
+  }
+
+  get keptBytes(): number {
+    return sum(this.#shards.all.map(({ keptBytes }) => keptBytes));
+  }
+
+  tick(): void {
+    const departureError = this.blocked.isIdle ? undefined : this.#departureError;
+    if (departureError !== undefined) this.blocked.unblockAll(departureError);
+    this.blocked.tick();
+    this.router.retry();
+    this.#scripts.tick();
+    this.#resharder.tick();
+  }
+
+  // Operators
+
+  describeGroups(): readonly ServerGroup[] {
+    const { all, map } = this.#shards;
+    return all.map(({ id, view }) => ({ ...view.describe(), ...(isSharded(map) && { shard: id }) }));
+  }
+
+  describeShards(): ServerShards {
+    const { all, map, problem, refusals } = this.#shards;
+    return {
+      version: map.version,
+      wanted: map.wanted,
+      slotsToMove: slotsToMove(map),
+      problem,
+      shards: all.map(({ id, view }) => ({
+        id,
+        slots: runsOf(map, id),
+        voters: view.voters().map(({ name }) => name),
+      })),
+      refusals,
+    };
+  }
+
+  reshard(count: number, done: (error: string | undefined) => void): void {
+    const { obstacle } = this.#resharder;
+    if (obstacle !== undefined) return done(`UNAVAILABLE ${obstacle}`);
+    const command = commandOf(WANT_SHARDS, count);
+    this.#shards.root.queue.submit(
+      internalRequest('write', 0, command, reply => done(reply[0] === MINUS ? errorIn(reply) : undefined)),
+    );
+  }
+
+  rebootstrap(isForced: boolean, id?: number): string | undefined {
+    if (id === undefined && isSharded(this.#shards.map))
+      return `ERR the keyspace has shards: name one, as in ${this.#policy.db}/0`;
+    const shard = this.#shards.get(id ?? ROOT_SHARD);
+    return shard === undefined ? `ERR the keyspace has no shard ${id}` : shard.rebootstrap(isForced);
+  }
+
+  // Shutdown and departure
+
+  stopDelivering(): boolean {
+    return this.blocked.stopDelivering();
+  }
+
+  prepareShutdown(): boolean {
+    const arePopsSettled = this.blocked.settlePops();
+    return this.#shards.all.map(shard => shard.prepareShutdown(this.#hasLeft)).includes(true) || !arePopsSettled;
+  }
+
+  /** Whether a leaving node must stay: a shard has yet to remove it, or its last pops are unsettled. */
+  get delaysDeparture(): boolean {
+    return this.#hasMember || (this.#departureError !== undefined && !this.blocked.isIdle);
+  }
+
+  /**
+   * The error for blocking commands once this node is about to leave the cluster. Afterwards no leader would wake its
+   * clients, and it could neither learn the outcome of a pop nor undo it.
+   */
+  get #departureError(): string | undefined {
+    if (this.#hasLeft) return 'UNAVAILABLE this node has left the cluster';
+    const isDeparting = this.#shards.root.view.topology.departing.some(({ name }) => name === this.#host.self.name);
+    return isDeparting && !this.#hasMember ? 'UNAVAILABLE this node is leaving the cluster' : undefined;
+  }
+
+  get #hasLeft(): boolean {
+    return !isMember(this.#shards.root.view.topology, this.#host.self.name);
+  }
+
+  get #hasMember(): boolean {
+    return this.#shards.all.some(({ hasMember }) => hasMember);
+  }
+}

@@ -1,0 +1,70 @@
+import type { StrongRequest } from '../../strong-request.ts';
+import type { Group } from '../group/group.ts';
+import { KeyBudget } from '../group/key-budget.ts';
+import { internalRequest } from '../requests/internal-request.ts';
+import { ADOPT_MAP, commandOf, DROP_FOREIGN, formatRanges } from './shard-commands.ts';
+import { encodeMap, FIRST_MAP, ROOT_SHARD, runsOf, type ShardId, type ShardMap } from './shard-map.ts';
+import { keysIn } from './slot-keys.ts';
+import { foreignRanges } from './slot-ranges.ts';
+
+/** The keys of a database that one entry deletes. */
+const DROPPED_KEYS = 2_000;
+
+export function adoptionOf(map: ShardMap): StrongRequest {
+  return internalRequest('write', 0, commandOf(ADOPT_MAP, encodeMap(map)));
+}
+
+/** On a shard's leader: makes the shard adopt the latest map, and delete the keys of slots that it no longer has. */
+export class MapAdoption {
+  readonly #group: Group;
+  readonly #latest: () => ShardMap;
+  #isInFlight = false;
+  /** The node's and the shard's maps when there was last nothing to do. */
+  #settled = { latest: FIRST_MAP, adopted: FIRST_MAP };
+
+  constructor(group: Group, latest: () => ShardMap) {
+    this.#group = group;
+    this.#latest = latest;
+  }
+
+  /** Call this when the node's map has changed, after entries have been applied, and at each tick. */
+  check(): void {
+    if (this.#latest() !== FIRST_MAP && this.#group.leads) this.#group.betweenEntries(this.#step);
+  }
+
+  readonly #step = (): void => {
+    const { id, map: adopted } = this.#group.machine.shard;
+    const latest = this.#latest();
+    if (this.#isInFlight || (latest === this.#settled.latest && adopted === this.#settled.adopted)) return;
+    const isBehind = latest.version > adopted.version && differFor(id, latest, adopted);
+    const requests = isBehind ? [adoptionOf(latest)] : this.#deletions();
+    if (requests.length === 0) {
+      this.#settled = { latest, adopted };
+      return;
+    }
+    // Set first: with a single voter the entry is applied synchronously.
+    this.#isInFlight = true;
+    const hasBegun = this.#group.propose(requests, () => {
+      this.#isInFlight = false;
+    });
+    if (!hasBegun) this.#isInFlight = false;
+  };
+
+  #deletions(): readonly StrongRequest[] {
+    const { databases, shard } = this.#group.machine;
+    const ranges = foreignRanges(shard);
+    for (const dataset of databases.all) {
+      const budget = new KeyBudget();
+      const keys: Buffer[] = [];
+      for (const { key } of ranges.values().flatMap(range => keysIn(dataset, range)))
+        if (!budget.take(key) || keys.push(key) === DROPPED_KEYS) break;
+      if (keys.length > 0) return [internalRequest('write', dataset.dbIndex, commandOf(DROP_FOREIGN, ...keys))];
+    }
+    return [];
+  }
+}
+
+function differFor(id: ShardId, a: ShardMap, b: ShardMap): boolean {
+  const isInTransfer = [a, b].some(({ transfer }) => transfer?.from === id || transfer?.to === id);
+  return id === ROOT_SHARD || isInTransfer || formatRanges(runsOf(a, id)) !== formatRanges(runsOf(b, id));
+}

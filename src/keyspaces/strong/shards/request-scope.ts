@@ -1,0 +1,138 @@
+import type { RegisteredCommand } from '../../../commands/core/registered-command.ts';
+import { keyPatternsOf } from '../../../commands/keys/sort-options.ts';
+import { knownCommand } from '../../../data/command-lookup.ts';
+import { slotOf } from '../../../redis/slots.ts';
+import { slotAt } from '../../../store/operations/key-page.ts';
+import type { Request } from '../../strong-request.ts';
+import { HAS_ELEMENTS, RESOLVE } from '../blocking/readiness.ts';
+import { UNDO_POP, UNDOABLE_POP } from '../blocking/undoable-pops.ts';
+import { COUNT_ALL } from '../requests/internal-request.ts';
+import { LIST_KEYS } from '../requests/key-listing.ts';
+import { CACHE_SCRIPT, IN_SLOTS, parseRanges } from './shard-commands.ts';
+import type { SlotRange } from './shard-map.ts';
+
+/** What a request touches, and so where it runs in a sharded keyspace. */
+export type Scope =
+  | { readonly kind: 'keyless' }
+  | { readonly kind: 'slot'; readonly slot: number }
+  /** One command whose keys are independent of each other. Each key takes `step` arguments. */
+  | { readonly kind: 'keys'; readonly step: number }
+  /** One command on whole slots: on all, unless it is wrapped in `IN_SLOTS`. */
+  | { readonly kind: 'slots'; readonly ranges?: readonly SlotRange[] }
+  /** A change of scripts or functions, which all shards need. */
+  | { readonly kind: 'scripts' }
+  | Refusal;
+
+export interface Refusal {
+  readonly kind: 'refused';
+  /** The name under which it is counted. */
+  readonly command: string;
+  readonly error: string;
+}
+
+export const CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot";
+
+const KEYLESS: Scope = { kind: 'keyless' };
+
+/** The commands that take any keys, and the arguments per key. */
+const STEPS: ReadonlyMap<string, number> = new Map(
+  Object.entries({ mget: 1, mset: 2, del: 1, unlink: 1, exists: 1, touch: 1 }),
+);
+
+export function scopeOf({ commands, watched }: Pick<Request, 'commands' | 'watched'>): Scope {
+  if (watched === undefined) return scopeOfCommand(commands[0]!);
+  const slots = new Set(watched.map(({ key }) => slotOf(key)));
+  for (const args of commands) {
+    const scope = nestedScopeOf(knownCommand(args)!, args);
+    if (scope.kind === 'refused') return scope;
+    if (scope.kind === 'slot') slots.add(scope.slot);
+  }
+  const [slot, other] = slots;
+  if (other !== undefined) return { kind: 'refused', command: 'exec', error: CROSS_SLOT };
+  return slot === undefined ? KEYLESS : { kind: 'slot', slot };
+}
+
+/** Like `scopeOf`, if only refusals matter. It hashes no key of most commands. */
+export function refusalOf(request: Pick<Request, 'commands' | 'watched'>): Refusal | undefined {
+  if (request.watched === undefined) {
+    const args = request.commands[0]!;
+    const command = args.length > 2 ? knownCommand(args) : undefined;
+    if (command === undefined || (command.keyIndexes(args).length === 1 && !hasPatterns(command))) return undefined;
+  }
+  const scope = scopeOf(request);
+  return scope.kind === 'refused' ? scope : undefined;
+}
+
+export function scopeOfCommand(args: readonly Buffer[]): Scope {
+  const command = knownCommand(args);
+  if (command === undefined) return scopeOfInternal(args);
+  const step = STEPS.get(command.fullName);
+  if (step !== undefined && args.length > 1 + step)
+    // With a missing value, the handler replies with an error before it touches a key.
+    return (args.length - 1) % step === 0 ? { kind: 'keys', step } : KEYLESS;
+  if (isOnAllKeys(command)) return { kind: 'slots' };
+  return changesScripts(command) ? { kind: 'scripts' } : nestedScopeOf(command, args);
+}
+
+function scopeOfInternal(args: readonly Buffer[]): Scope {
+  switch (args[0]!.toString('latin1')) {
+    case UNDOABLE_POP:
+      return scopeOfCommand(args.slice(2));
+    case HAS_ELEMENTS:
+    case RESOLVE:
+      return scopeOfCommand(args.slice(1));
+    case UNDO_POP:
+      return { kind: 'slot', slot: slotOf(args[1]!) };
+    case LIST_KEYS:
+      return { kind: 'slot', slot: slotAt(Number(args[1])) };
+    case COUNT_ALL:
+      return { kind: 'slots' };
+    case IN_SLOTS:
+      return { kind: 'slots', ranges: parseRanges(args[1]!) };
+    case CACHE_SCRIPT:
+      return { kind: 'scripts' };
+    default:
+      return KEYLESS;
+  }
+}
+
+/** The scope of a command that must run in one shard, as in a transaction or script. The errors are Redis Cluster's. */
+export function nestedScopeOf(command: RegisteredCommand, args: readonly Buffer[]): Scope {
+  if (command.fullName === 'swapdb') return refusal(command, 'ERR SWAPDB is not allowed in cluster mode');
+  if (isOnAllKeys(command) || changesScripts(command))
+    return refusal(
+      command,
+      `CROSSSLOT '${command.fullName}' needs all shards: send it outside of transactions and scripts`,
+    );
+  const indexes = command.keyIndexes(args);
+  if (indexes.length === 0) return KEYLESS;
+  const slot = slotOf(args[indexes[0]!]!);
+  for (let i = 1; i < indexes.length; i++) if (slotOf(args[indexes[i]!]!) !== slot) return refusal(command, CROSS_SLOT);
+  const stray = hasPatterns(command) ? keyPatternsOf(args).find(({ prefix }) => !fixesSlot(prefix, slot)) : undefined;
+  if (stray === undefined) return { kind: 'slot', slot };
+  return refusal(
+    command,
+    `ERR ${stray.option} option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.`,
+  );
+}
+
+function refusal({ fullName }: RegisteredCommand, error: string): Refusal {
+  return { kind: 'refused', command: fullName, error };
+}
+
+/** Whether all keys with this prefix are in the slot, because it has their hash tag. */
+function fixesSlot(prefix: Buffer, slot: number): boolean {
+  return /^[^{]*\{[^}]+\}/.test(prefix.toString('latin1')) && slotOf(prefix) === slot;
+}
+
+function hasPatterns({ definition }: RegisteredCommand): boolean {
+  return definition.keyPatternIndex !== undefined;
+}
+
+function isOnAllKeys({ definition: { scope } }: RegisteredCommand): boolean {
+  return scope === 'keyspace' || scope === 'all-keyspaces';
+}
+
+function changesScripts({ definition, isWrite, hasKeys }: RegisteredCommand): boolean {
+  return definition.scope === 'scripts' && isWrite && !hasKeys;
+}

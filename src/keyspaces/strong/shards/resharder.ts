@@ -1,0 +1,213 @@
+import { SHARDS_VERSION } from '../../../data/command-version.ts';
+import type { EngineHost } from '../../engine-host.ts';
+import type { KeyspacePolicy } from '../../policy.ts';
+import { stringsIn } from '../blocking/undo-pop.ts';
+import { replicasWanted } from '../group/voters.ts';
+import type { BatchOutcome } from '../requests/batch.ts';
+import { adoptionOf } from './map-adoption.ts';
+import { copyScripts } from './script-sharing.ts';
+import {
+  type Argument,
+  EXPORT_SLOTS,
+  formatRanges,
+  IMPORT_SLOTS,
+  integerIn,
+  MEASURE_SLOTS,
+  PREPARE_IMPORT,
+} from './shard-commands.ts';
+import { FIRST_MAP, isSharded, runsAfter, runsOf, type ShardId, type ShardMap, type Transfer } from './shard-map.ts';
+import type { ShardSet } from './shard-set.ts';
+import { isNotServed } from './shard-state.ts';
+import { call, resultOf, runTask, type Task, TaskError } from './shard-tasks.ts';
+import { nextMove } from './slot-plan.ts';
+
+/** After a failure, clients have the slots for this long before the next attempt. */
+const RETRY_MS = 500;
+/** How often a long transfer tells the nodes that their waiting requests should not time out. */
+const PROGRESS_INTERVAL_MS = 250;
+
+const NO_CURSOR = Buffer.alloc(0);
+
+/**
+ * On the leader of the root shard: changes the map, one step at a time, until the keyspace has the wanted shards. Each
+ * step follows from the map alone, so the next leader simply continues. Slots move a few at a time:
+ *
+ *     1. The root shard commits a map with a `transfer`.
+ *     2. The source adopts it, which freezes the slots: nothing reads, changes, expires or evicts their keys.
+ *     3. The target adopts it, and commits the keys in chunks. Both take part only while they have exactly this map.
+ *     4. The root shard commits the next map. It gives the slots to the target, or after any failure leaves them.
+ *     5. Both adopt that. One serves the slots, and the other deletes their keys (`MapAdoption`).
+ *
+ * A slot never has two servers, because step 4 gives it away only after step 2, and no shard returns to an older map. A
+ * map has one successor, so a deposed leader cannot complete a transfer that the next one has aborted.
+ */
+export class Resharder {
+  readonly #shards: ShardSet;
+  readonly #policy: KeyspacePolicy;
+  readonly #host: EngineHost;
+  readonly #timeoutMs: number;
+  #isRunning = false;
+  #retryMs = 0;
+  /** Resumes the running step. */
+  #atNextTick: (() => void) | undefined;
+
+  constructor(shards: ShardSet, policy: KeyspacePolicy, host: EngineHost, timeoutMs: number) {
+    this.#shards = shards;
+    this.#policy = policy;
+    this.#host = host;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /** Why the keyspace cannot be resharded now. */
+  get obstacle(): string | undefined {
+    if (!this.#host.allSupport('commands-4')) return 'a member runs a version without shards: upgrade it first';
+    const { group, view } = this.#shards.root;
+    if (group.commandVersion >= SHARDS_VERSION || group.versions.canReach(SHARDS_VERSION)) return undefined;
+    return view.hasLeader
+      ? 'a voter may run a version without shards: start or upgrade it first'
+      : view.unavailableReason();
+  }
+
+  tick(): void {
+    const resume = this.#atNextTick;
+    this.#atNextTick = undefined;
+    resume?.();
+    this.#advance();
+  }
+
+  #advance(): void {
+    const step =
+      this.#isRunning || !this.#shards.root.view.servesAsLeader ? undefined : this.#nextStep(this.#shards.map);
+    if (step === undefined) return;
+    this.#isRunning = true;
+    runTask(step, problem => {
+      this.#isRunning = false;
+      if (problem === undefined) return this.#host.later(() => this.#advance());
+      this.#retryMs = this.#host.clock.monotonicMs() + RETRY_MS;
+      if (problem !== this.#shards.problem)
+        this.#host.log.warn('resharding is delayed', { db: this.#policy.db, problem });
+      this.#shards.announce({ isAdvancing: false, problem });
+    });
+  }
+
+  #nextStep(map: ShardMap): Task<void> | undefined {
+    if (map.transfer !== null) return this.#abort(map);
+    const wanted =
+      this.#shards.root.group.machine.shard.wanted.get() ??
+      (map === FIRST_MAP ? (this.#policy.shards ?? 1) : map.wanted);
+    if ((wanted === 1 && !isSharded(map) && map.wanted === 1) || this.#host.clock.monotonicMs() < this.#retryMs)
+      return undefined;
+    if (wanted !== map.wanted || map.shards.length < wanted) return this.#resize(map, wanted);
+    const move = nextMove(map);
+    if (move !== undefined) return this.#move(map, move);
+    return map.shards.length > wanted ? this.#retireEmptied(map) : undefined;
+  }
+
+  /** Only the process that commits a new shard bootstraps it, as its only voter. So no shard is bootstrapped twice. */
+  *#resize(map: ShardMap, wanted: number): Task<void> {
+    if (this.obstacle !== undefined) throw new TaskError(this.obstacle);
+    const added = Array.from({ length: Math.max(0, wanted - map.shards.length) }, (_, i) => ({
+      id: map.nextId + i,
+      voters: [],
+    }));
+    yield* this.#commit(map, { wanted, shards: [...map.shards, ...added], nextId: map.nextId + added.length });
+    this.#host.log.info('resharding a strong keyspace', { db: this.#policy.db, shards: wanted });
+    for (const { id } of added) this.#shards.get(id)?.group.bootstrap([this.#host.actor]);
+  }
+
+  /** Requests that are still on their way to these shards get their replies first. */
+  *#retireEmptied(map: ShardMap): Task<void> {
+    yield* this.#waitFor(() => false);
+    yield* this.#commit(map, { shards: map.shards.slice(0, map.wanted) });
+  }
+
+  *#move(map: ShardMap, move: Transfer): Task<void> {
+    const shards = this.#shards;
+    const isFirst = runsOf(map, move.to).length === 0;
+    if (isFirst) yield* this.#awaitVoters(map, move.to);
+    // Both shards must respond before anything is frozen.
+    const last = integerIn(yield* call(shards, move.from, 'read', MEASURE_SLOTS, formatRanges([move])));
+    const transfer = { ...move, last };
+    const targetMs = integerIn(yield* call(shards, move.to, 'ordered read', PREPARE_IMPORT, formatRanges([transfer])));
+    const frozen = yield* this.#commit(map, { transfer });
+    if (isFirst) yield* copyScripts(shards, move.to);
+    yield* this.#copy(frozen.version, transfer, targetMs);
+    yield* this.#commit(frozen, { runs: runsAfter(frozen, transfer), transfer: null });
+  }
+
+  /** A new shard gets no slot before it has all its voters. If its first voter has died, another shard replaces it. */
+  *#awaitVoters(map: ShardMap, id: ShardId): Task<void> {
+    const { view } = this.#shards.get(id)!;
+    const wanted = Math.min(
+      replicasWanted(this.#policy, view.topology.members.length),
+      this.#shards.root.view.voterCount,
+    );
+    if (yield* this.#waitFor(() => view.hasHeardLeader && view.voterCount >= wanted)) return;
+    if (!view.hasHeardLeader) yield* this.#commit(map, { shards: map.shards.filter(shard => shard.id !== id) });
+    throw new TaskError(`shard ${id} has ${view.voterCount} of ${wanted} voters`);
+  }
+
+  /** @param askedMs the target's time. */
+  *#copy(version: number, { from, to }: Transfer, askedMs: number): Task<void> {
+    const { clock } = this.#host;
+    let [targetMs, announcedMs] = [askedMs, clock.monotonicMs()];
+    let cursor: Buffer = NO_CURSOR;
+    do {
+      const kind = cursor === NO_CURSOR ? 'ordered read' : 'read';
+      const [next, chunk] = stringsIn(yield* this.#callWithMap(from, kind, EXPORT_SLOTS, version, cursor));
+      targetMs = integerIn(yield* this.#callWithMap(to, 'write', IMPORT_SLOTS, version, cursor, targetMs, chunk!));
+      cursor = Buffer.from(next!);
+      if (clock.monotonicMs() - announcedMs < PROGRESS_INTERVAL_MS) continue;
+      announcedMs = clock.monotonicMs();
+      this.#shards.announce({ isAdvancing: true });
+    } while (cursor.length > 0);
+  }
+
+  /** Repeats a command until the shard has adopted this version of the map. */
+  *#callWithMap(
+    id: ShardId,
+    kind: Parameters<typeof call>[2],
+    name: string,
+    version: number,
+    ...args: readonly Argument[]
+  ): Task<Buffer> {
+    const untilMs = this.#host.clock.monotonicMs() + this.#timeoutMs;
+    while (this.#shards.map.version === version && this.#host.clock.monotonicMs() < untilMs) {
+      const reply = yield* call(this.#shards, id, kind, name, version, ...args);
+      if (!isNotServed(reply)) return reply;
+      yield* this.#nextTick();
+    }
+    throw new TaskError(`shard ${id} has not joined the transfer`);
+  }
+
+  *#abort(map: ShardMap): Task<void> {
+    yield* this.#commit(map, { transfer: null }, this.#shards.problem);
+    this.#retryMs = this.#host.clock.monotonicMs() + RETRY_MS;
+  }
+
+  /** Commits the successor of a map, and announces it. @throws TaskError if that may have failed. */
+  *#commit(map: ShardMap, changes: Partial<ShardMap>, problem?: string): Task<ShardMap> {
+    const next = { ...map, ...changes, version: map.version + 1 };
+    const outcome = yield* resultOf<BatchOutcome>(done => {
+      if (!this.#shards.root.group.propose([adoptionOf(next)], done)) done({ status: 'not-applied' });
+    });
+    if (outcome.status !== 'applied' || integerIn(outcome.replies[0]!) === 0)
+      throw new TaskError('the leader of shard 0 has changed');
+    this.#shards.learn(next);
+    this.#shards.announce({ isAdvancing: false, problem });
+    return next;
+  }
+
+  /** @returns false after the timeout of a request. */
+  *#waitFor(isReached: () => boolean): Task<boolean> {
+    const untilMs = this.#host.clock.monotonicMs() + this.#timeoutMs;
+    while (!isReached() && this.#host.clock.monotonicMs() < untilMs) yield* this.#nextTick();
+    return isReached();
+  }
+
+  *#nextTick(): Task<void> {
+    yield resume => {
+      this.#atNextTick = resume;
+    };
+  }
+}

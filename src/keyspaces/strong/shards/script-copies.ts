@@ -1,0 +1,85 @@
+import { type ByteReader, readerOf } from '../../../lib/byte-reader.ts';
+import { ByteWriter } from '../../../lib/byte-writer.ts';
+import { type Library, readLibrary, writeLibrary } from '../../../scripting/functions/libraries.ts';
+import { type CachedScript, readScript, writeScript } from '../../../scripting/scripts/script-cache.ts';
+import type { Replica } from '../replica.ts';
+import type { ShardCommandContext } from './shard-command-context.ts';
+import { encodeMap } from './shard-map.ts';
+import type { ShardState } from './shard-state.ts';
+
+/*
+ * Scripts and functions change in the root shard. The others hold versioned copies, so concurrent and interrupted changes
+ * cannot leave them different (`script-sharing.ts`). A copy omits the code that its receiver has listed.
+ *
+ *     copy     version f64 · scripts u32, then each script · libraries u32, then each library
+ *     script   SHA-1 · whether the source is omitted u8 · as `writeScript`
+ *     library  SHA-1 · whether it is omitted u8 · otherwise as `writeLibrary`
+ */
+
+const OMITTED = Buffer.alloc(0);
+
+/** The version follows the clock, so it also rises after the root shard was bootstrapped again without its data. */
+export function markScriptsChanged({ scriptsVersion }: ShardState, nowMs: number): void {
+  scriptsVersion.set(Buffer.from(String(Math.max((scriptsVersion.get() ?? 0) + 1, nowMs))));
+}
+
+export function listScripts({ keys, replica: { scripts, libraries } }: ShardCommandContext): void {
+  keys.reply.bulkString(
+    [...Array.from(scripts.all(), ([sha]) => sha), ...libraries.all().map(({ sha }) => sha)].join(),
+  );
+}
+
+export function exportScripts(
+  { keys: { reply }, replica, shard }: ShardCommandContext,
+  [, list]: readonly Buffer[],
+): void {
+  const listed = new Set(String(list).split(','));
+  const out = new ByteWriter();
+  out.f64(shard.scriptsVersion.get() ?? 0);
+  out.u32(replica.scripts.count);
+  for (const [sha, script] of replica.scripts.all()) {
+    out.text(sha);
+    out.u8(Number(listed.has(sha)));
+    writeScript(out, listed.has(sha) ? { ...script, source: OMITTED } : script);
+  }
+  out.u32(replica.libraries.count);
+  for (const library of replica.libraries.all()) {
+    out.text(library.sha);
+    out.u8(Number(listed.has(library.sha)));
+    if (!listed.has(library.sha)) writeLibrary(out, library);
+  }
+  reply.array(2);
+  reply.bulk(encodeMap(shard.map));
+  reply.bulk(out.view());
+}
+
+/** Replies 0 if the copy omits code that the shard has dropped since it listed that, and otherwise 1. */
+export function importScripts(
+  { keys: { reply }, replica, shard }: ShardCommandContext,
+  [, copy]: readonly Buffer[],
+): void {
+  const input = readerOf(copy!);
+  const version = input.f64();
+  if (version <= (shard.scriptsVersion.get() ?? -1)) return reply.integer(1);
+  const scripts = Array.from({ length: input.u32() }, () => scriptIn(input, replica));
+  const libraries = Array.from({ length: input.u32() }, () => libraryIn(input, replica));
+  if (!scripts.every(each => each !== undefined) || !libraries.every(each => each !== undefined))
+    return reply.integer(0);
+  replica.scripts.replaceAll(scripts);
+  const held = replica.libraries.all();
+  for (const library of held) if (!libraries.includes(library)) replica.libraries.delete(library.name);
+  replica.libraries.add(libraries.filter(library => !held.includes(library)));
+  shard.scriptsVersion.set(Buffer.from(String(version)));
+  reply.integer(1);
+}
+
+function scriptIn(input: ByteReader, { scripts }: Replica): readonly [string, CachedScript] | undefined {
+  const [sha, isOmitted, script] = [input.text(), input.u8() === 1, readScript(input)];
+  const source = isOmitted ? scripts.get(sha)?.source : script.source;
+  return source && [sha, { ...script, source }];
+}
+
+function libraryIn(input: ByteReader, { libraries }: Replica): Library | undefined {
+  const sha = input.text();
+  return input.u8() === 1 ? libraries.all().find(each => each.sha === sha) : readLibrary(input);
+}

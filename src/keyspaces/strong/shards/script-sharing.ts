@@ -1,0 +1,145 @@
+import { knownCommand } from '../../../data/command-lookup.ts';
+import { sha1Hex } from '../../../lib/sha.ts';
+import type { Clock } from '../../../ports/clock.ts';
+import type { Request } from '../../strong-request.ts';
+import { stringsIn } from '../blocking/undo-pop.ts';
+import { CACHE_SCRIPT, EXPORT_SCRIPTS, IMPORT_SCRIPTS, integerIn, LIST_SCRIPTS } from './shard-commands.ts';
+import { decodeMap, isSharded, ROOT_SHARD, runsOf, type ShardId } from './shard-map.ts';
+import type { ShardSet } from './shard-set.ts';
+import { call, resultOf, runTask, type Task, TaskError } from './shard-tasks.ts';
+
+/** How long a node assumes that all shards have a script of `EVAL`, and for how many. Caches evict such scripts. */
+const SHARED_MS = 60_000;
+const MAX_SHARED = 250;
+
+const MAX_COPY_ATTEMPTS = 5;
+const CHECK_INTERVAL_MS = 1_000;
+
+type Done = (problem: string | undefined) => void;
+
+/** Gives a shard the scripts and functions that the root shard has now (`script-copies.ts`). */
+export function* copyScripts(shards: ShardSet, to: ShardId): Task<void> {
+  for (let attempt = 0; attempt < MAX_COPY_ATTEMPTS; attempt++) {
+    const [listed] = stringsIn(yield* call(shards, to, 'read', LIST_SCRIPTS));
+    const [map, copy] = stringsIn(yield* call(shards, ROOT_SHARD, 'read', EXPORT_SCRIPTS, listed!));
+    shards.learn(decodeMap(map!));
+    if (integerIn(yield* call(shards, to, 'write', IMPORT_SCRIPTS, copy!)) === 1) return;
+  }
+  throw new TaskError(`shard ${to}: its scripts change faster than they can be copied`);
+}
+
+/** Makes the scripts and functions that a client sends available in all shards, before its next command runs. */
+export class ScriptSharing {
+  readonly #shards: ShardSet;
+  readonly #clock: Clock;
+  /** By SHA-1, oldest first. */
+  readonly #sharedUntilMs = new Map<string, number>();
+  /** The callers that wait for the next round of copies; undefined while none is running. */
+  #waiting: Done[] | undefined;
+  /** What `tick` had seen before its last successful round. */
+  #copiedState = '';
+  #checkMs = 0;
+
+  constructor(shards: ShardSet, clock: Clock) {
+    this.#shards = shards;
+    this.#clock = clock;
+  }
+
+  /** The scripts of the request's `EVAL`s that some shard may lack. A client may follow them with `EVALSHA` on any key. */
+  unsharedIn({ commands }: Request): readonly Buffer[] | undefined {
+    let sources: Buffer[] | undefined;
+    for (const args of commands) {
+      const name = knownCommand(args)?.fullName;
+      if (name !== 'eval' && name !== 'eval_ro') continue;
+      if (this.#clock.monotonicMs() < (this.#sharedUntilMs.get(sha1Hex(args[1]!)) ?? 0)) continue;
+      sources ??= [];
+      if (!sources.some(source => source.equals(args[1]!))) sources.push(args[1]!);
+      if (sources.length === MAX_SHARED) break;
+    }
+    return sources;
+  }
+
+  /** A failure is ignored: the `EVAL` needs only its own shard, and reports a syntax error itself. */
+  shareSources(sources: readonly Buffer[], done: () => void): void {
+    runTask(this.#cacheAndCopy(sources), () => {
+      for (const sha of sources.map(source => sha1Hex(source))) {
+        this.#sharedUntilMs.delete(sha);
+        this.#sharedUntilMs.set(sha, this.#clock.monotonicMs() + SHARED_MS);
+        if (this.#sharedUntilMs.size > MAX_SHARED) this.#sharedUntilMs.delete(this.#sharedUntilMs.keys().next().value!);
+      }
+      done();
+    });
+  }
+
+  *#cacheAndCopy(sources: readonly Buffer[]): Task<void> {
+    for (const source of sources) yield* call(this.#shards, ROOT_SHARD, 'write', CACHE_SCRIPT, source);
+    yield resume => this.#copyToAll(resume);
+  }
+
+  /** Call this after a command such as `SCRIPT FLUSH` or `FUNCTION LOAD` has run in the root shard. */
+  shareChange(done: Done): void {
+    this.#sharedUntilMs.clear();
+    this.#copyToAll(done);
+  }
+
+  /** The leader of the root shard completes the changes of nodes that have died, or could not reach a shard. */
+  tick(): void {
+    const { root, map } = this.#shards;
+    if (
+      !isSharded(map) ||
+      !root.view.servesAsLeader ||
+      this.#waiting !== undefined ||
+      this.#clock.monotonicMs() < this.#checkMs
+    )
+      return;
+    this.#checkMs = this.#clock.monotonicMs() + CHECK_INTERVAL_MS;
+    // A shard that was bootstrapped again may have lost its copy.
+    const state = [
+      root.group.machine.shard.scriptsVersion.get(),
+      ...this.#shards.all.map(({ group }) => group.generation.number),
+    ].join();
+    if (state === this.#copiedState) return;
+    this.#copyToAll(problem => {
+      if (problem === undefined) this.#copiedState = state;
+    });
+  }
+
+  /** Callers that arrive during a round share the next one. */
+  #copyToAll(done: Done): void {
+    if (this.#waiting === undefined) this.#runRound([done]);
+    else this.#waiting.push(done);
+  }
+
+  #runRound(callers: readonly Done[]): void {
+    const next: Done[] = [];
+    this.#waiting = next;
+    runTask(this.#round(), problem => {
+      this.#waiting = undefined;
+      if (next.length > 0) this.#runRound(next);
+      for (const done of callers) done(problem);
+    });
+  }
+
+  /** A copy may bring a map with further shards. One without slots gets its copy with its first transfer. */
+  *#round(): Task<void> {
+    const copied = new Set([ROOT_SHARD]);
+    for (;;) {
+      const ids = this.#shards.map.shards.map(({ id }) => id).filter(id => !copied.has(id));
+      if (ids.length === 0) return;
+      const problems = yield* resultOf<ReadonlyMap<ShardId, string | undefined>>(done => {
+        const results = new Map<ShardId, string | undefined>();
+        for (const id of ids)
+          runTask(
+            copyScripts(this.#shards, id),
+            problem => results.set(id, problem).size === ids.length && done(results),
+          );
+      });
+      const { map } = this.#shards;
+      for (const [id, problem] of problems) {
+        if (problem !== undefined && (runsOf(map, id).length > 0 || map.transfer?.to === id))
+          throw new TaskError(problem);
+        copied.add(id);
+      }
+    }
+  }
+}

@@ -1,0 +1,14 @@
+import type { Executor } from '../../../data/executor.ts';
+import type { Steps } from '../../../lib/steps.ts';
+import type { Replica } from '../replica.ts';
+import type { ShardState } from './shard-state.ts';
+
+/** What the internal commands of sharding run on. */
+export interface ShardCommandContext {
+  /** The selected database, and the reply. */
+  readonly keys: Executor;
+  readonly replica: Replica;
+  readonly shard: ShardState;
+  /** Yields if the time slice is used up. */
+  pause(): Steps<void>;
+}

@@ -1,0 +1,130 @@
+import { randomElement } from '../../../lib/random.ts';
+import type { Peer } from '../../../peers/peer.ts';
+import { allMembers } from '../../../topology/topology.ts';
+import type { EngineHost } from '../../engine-host.ts';
+import { encodeStrong, type MapMessage } from '../messages.ts';
+import type { Shard } from '../shard.ts';
+import { FIRST_MAP, ownerOf, ROOT_SHARD, type ShardId, type ShardMap } from './shard-map.ts';
+
+/** Each node sends its map to a random member this often, in case that has missed an announcement. */
+const GOSSIP_INTERVAL_MS = 250;
+
+export interface ShardSetPorts {
+  makeShard(id: ShardId): Shard;
+  mapChanged(): void;
+}
+
+/** Persists the map, and gives each shard its part of the disk. */
+export interface ShardJournal {
+  mapChanged(map: ShardMap): void;
+  added(shard: Shard): void;
+  retired(shard: Shard): void;
+}
+
+/**
+ * The latest committed map that this node has heard of, and its `Shard` for each shard of that. Maps spread by gossip
+ * and are stored on every node, so requests find their shards while the root shard is down.
+ */
+export class ShardSet {
+  readonly root: Shard;
+  /** While the keyspace has one shard: the commands of this node's clients that several would have refused. */
+  readonly refusals = new Map<string, number>();
+  journal: ShardJournal | undefined;
+  /** When a transfer was last known to advance, on the monotonic clock. */
+  progressMs = Number.NEGATIVE_INFINITY;
+  /** What keeps the resharding from advancing. */
+  problem: string | undefined;
+  readonly #db: number;
+  readonly #host: EngineHost;
+  readonly #ports: ShardSetPorts;
+  #byId: ReadonlyMap<ShardId, Shard>;
+  #all: readonly Shard[];
+  #map = FIRST_MAP;
+  #gossipMs = 0;
+
+  constructor(db: number, host: EngineHost, ports: ShardSetPorts) {
+    this.#db = db;
+    this.#host = host;
+    this.#ports = ports;
+    this.root = ports.makeShard(ROOT_SHARD);
+    this.#byId = new Map([[ROOT_SHARD, this.root]]);
+    this.#all = [this.root];
+  }
+
+  get map(): ShardMap {
+    return this.#map;
+  }
+
+  /** In the order of the map. */
+  get all(): readonly Shard[] {
+    return this.#all;
+  }
+
+  get(id: ShardId): Shard | undefined {
+    return this.#byId.get(id);
+  }
+
+  ownerOf(slot: number): Shard {
+    return this.#byId.get(ownerOf(this.#map, slot))!;
+  }
+
+  countRefusal(command: string): void {
+    this.refusals.set(command, (this.refusals.get(command) ?? 0) + 1);
+  }
+
+  /** @param map must be committed. */
+  learn(map: ShardMap): void {
+    if (map.version <= this.#map.version) return;
+    const before = this.#all;
+    this.journal?.mapChanged(map);
+    this.#all = map.shards.map(({ id }) => this.get(id) ?? this.#add(id));
+    this.#byId = new Map(this.#all.map(shard => [shard.id, shard]));
+    this.#map = map;
+    for (const shard of before.filter(({ id }) => !this.#byId.has(id))) {
+      shard.retire();
+      this.journal?.retired(shard);
+    }
+    this.#ports.mapChanged();
+  }
+
+  #add(id: ShardId): Shard {
+    const shard = this.#ports.makeShard(id);
+    shard.adopt(this.root.view.topology);
+    this.journal?.added(shard);
+    return shard;
+  }
+
+  /** Tells all members of the map, and how the resharding is doing. */
+  announce(status: NonNullable<MapMessage['status']>): void {
+    this.#noteStatus(status);
+    for (const peer of this.#peers()) this.#send(peer, status);
+  }
+
+  receive(from: Peer, { map, status }: MapMessage): void {
+    if (map.version < this.#map.version) return this.#send(from);
+    if (status !== undefined) this.#noteStatus(status);
+    this.learn(map);
+  }
+
+  #noteStatus({ isAdvancing, problem }: NonNullable<MapMessage['status']>): void {
+    if (isAdvancing) this.progressMs = this.#host.clock.monotonicMs();
+    this.problem = problem;
+  }
+
+  tick(): void {
+    if (this.#map === FIRST_MAP || this.#host.clock.monotonicMs() < this.#gossipMs) return;
+    this.#gossipMs = this.#host.clock.monotonicMs() + GOSSIP_INTERVAL_MS;
+    const peer = randomElement(this.#host.random, this.#peers());
+    if (peer !== undefined) this.#send(peer);
+  }
+
+  #peers(): readonly Peer[] {
+    return allMembers(this.root.view.topology)
+      .flatMap(({ name }) => this.#host.peerOf(name) ?? [])
+      .filter(peer => !peer.isSelf && peer.linked && this.#host.supports(peer, 'commands-4'));
+  }
+
+  #send(to: Peer, status?: MapMessage['status']): void {
+    this.#host.send(to, encodeStrong(this.#db, { type: 'map', map: this.#map, status }));
+  }
+}

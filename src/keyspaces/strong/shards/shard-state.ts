@@ -1,0 +1,86 @@
+import { type Databases, INTERNAL_INDEX } from '../../../data/databases.ts';
+import { slotOf } from '../../../redis/slots.ts';
+import { NO_RECORD } from '../../../store/record-store.ts';
+import { NEVER } from '../../../store/records/record.ts';
+import { decodeMap, FIRST_MAP, ROOT_SHARD, type ShardId, type ShardMap, serverOf } from './shard-map.ts';
+
+/** The reply to a request that has not run, because the shard does not serve its slots. No RESP reply is this short. */
+export const NOT_SERVED = Buffer.of(0);
+
+export function isNotServed(reply: Buffer): boolean {
+  return reply.length === NOT_SERVED.length;
+}
+
+export const MAP_KEY = Buffer.from('shard:map');
+const WANTED_KEY = Buffer.from('shard:wanted');
+const SCRIPTS_KEY = Buffer.from('shard:scripts');
+
+/** Whether a key of the internal dataset belongs to the shard. All others belong to their slots, and move with them. */
+export function isShardKey(key: Buffer): boolean {
+  return [MAP_KEY, WANTED_KEY, SCRIPTS_KEY].some(each => each.equals(key));
+}
+
+/** A value in the internal dataset, which snapshots and the disk therefore carry. It is decoded once per change. */
+class Register<T> {
+  readonly #databases: Databases;
+  readonly #key: Buffer;
+  readonly #decode: (bytes: Buffer) => T;
+  #decoded: { readonly version: number; readonly value: T } | undefined;
+
+  constructor(databases: Databases, key: Buffer, decode: (bytes: Buffer) => T) {
+    this.#databases = databases;
+    this.#key = key;
+    this.#decode = decode;
+  }
+
+  get(): T | undefined {
+    const store = this.#databases.internal?.store;
+    if (store === undefined) return undefined;
+    const ref = store.find(slotOf(this.#key), store.hashOf(this.#key), this.#key);
+    if (ref === NO_RECORD) return undefined;
+    const version = store.newestStampOf(ref);
+    if (this.#decoded?.version !== version) this.#decoded = { version, value: this.#decode(store.valueInPlace(ref)) };
+    return this.#decoded.value;
+  }
+
+  set(encoded: Buffer): void {
+    const dataset = this.#databases.at(INTERNAL_INDEX);
+    dataset.shared.withoutDefaultTtl(() => dataset.put(this.#key, encoded, NEVER));
+  }
+}
+
+/**
+ * A shard's replicated knowledge of sharding. Its map is the only authority on which slots it serves, so safety never
+ * depends on how nodes route requests.
+ */
+export class ShardState {
+  readonly id: ShardId;
+  /** In the root shard: the number of shards that an operator has last asked for. */
+  readonly wanted: Register<number>;
+  /** The version of the root shard's scripts and functions that this shard has (`script-copies.ts`). */
+  readonly scriptsVersion: Register<number>;
+  readonly #map: Register<ShardMap>;
+
+  constructor(databases: Databases, id: ShardId = ROOT_SHARD) {
+    this.id = id;
+    this.wanted = new Register(databases, WANTED_KEY, Number);
+    this.scriptsVersion = new Register(databases, SCRIPTS_KEY, Number);
+    this.#map = new Register(databases, MAP_KEY, decodeMap);
+  }
+
+  /** The latest map that this shard has adopted. It skips those that change nothing for it. */
+  get map(): ShardMap {
+    return this.#map.get() ?? FIRST_MAP;
+  }
+
+  /** @returns false unless the map is newer. So of two successors of one map, the root shard commits only the first. */
+  adopt(encoded: Buffer): boolean {
+    const isNewer = decodeMap(encoded).version > this.map.version;
+    if (isNewer) this.#map.set(encoded);
+    return isNewer;
+  }
+
+  serves(slot: number): boolean {
+    return serverOf(this.map, slot) === this.id;
+  }
+}

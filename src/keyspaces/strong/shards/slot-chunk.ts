@@ -1,0 +1,27 @@
+/*
+ * The keys of moving slots travel in chunks, which are part of log version 4. A key may span several pieces, and so
+ * several chunks. Times are Unix milliseconds by the source's clock.
+ *
+ *     chunk     the source's time f64 · its number of changes f64 · pieces
+ *     piece     `Piece` u8, then
+ *       database  index u16 · whether its keys begin here u8
+ *       key       key · `KEY_TYPES` u8 · elements, each after a 1 u8 · 0 u8 · whether it ends here u8 · expiry f64
+ *       expired   key: its earlier pieces are void
+ *     element   name · value · number f64
+ *
+ * | type | name | value | number |
+ * | --- | --- | --- | --- |
+ * | string, list | | a part; an item | |
+ * | set, zset | member | | score |
+ * | hash, expiring hash | field | value | expiry |
+ * | stream | a key of its sorted map | value | |
+ *
+ * The items of an undo record begin with the index of their database, because home indexes differ between shards.
+ */
+
+export const Piece = { database: 0, key: 1, expired: 2 } as const;
+
+export const KEY_TYPES = ['string', 'list', 'set', 'zset', 'hash', 'expiring hash', 'stream'] as const;
+export type KeyType = (typeof KEY_TYPES)[number];
+
+export type EachElement = (name: Buffer, value: Buffer, number: number) => void;

@@ -1,0 +1,182 @@
+import { OpenExpiringHash } from '../../../data/collections/field-expiry/open-expiring-hash.ts';
+import { type Databases, INTERNAL_INDEX } from '../../../data/databases.ts';
+import { type Dataset, KEY_BYTES } from '../../../data/dataset.ts';
+import { readerOf } from '../../../lib/byte-reader.ts';
+import { ByteWriter } from '../../../lib/byte-writer.ts';
+import { REDELIVERY_KEY } from '../../../redis/key-name.ts';
+import { FIRST_POSITION } from '../../../store/operations/key-page.ts';
+import type { ValueType } from '../../../store/records/value-type.ts';
+import { hasMisplacedRecords } from '../blocking/undoable-pops.ts';
+import type { ShardCommandContext } from './shard-command-context.ts';
+import { parseRanges } from './shard-commands.ts';
+import type { SlotRange } from './shard-map.ts';
+import { NOT_SERVED } from './shard-state.ts';
+import { type EachElement, KEY_TYPES, type KeyType, Piece } from './slot-chunk.ts';
+import { compareKeys, keysIn, type SlotKey } from './slot-keys.ts';
+
+/** A chunk ends at either limit: some ten milliseconds of work. One element may be larger. */
+const CHUNK_BYTES = 1 << 20;
+const CHUNK_ELEMENTS = 8_192;
+const STRING_PART_BYTES = 256 << 10;
+
+/** These limits of a transfer bound the pause of its slots. A larger slot moves alone. */
+const TRANSFER_BYTES = 128 << 10;
+const TRANSFER_SLOTS = 512;
+
+const EMPTY = Buffer.alloc(0);
+
+export function measureSlots({ keys, replica: { databases } }: ShardCommandContext, [, text]: readonly Buffer[]): void {
+  if (hasMisplacedRecords(databases) || databases.filled.some(dataset => dataset.has(REDELIVERY_KEY)))
+    return keys.reply.error('TRYAGAIN blocking pops from before the resharding have yet to be confirmed');
+  keys.reply.integer(lastSlotOfTransfer(databases, parseRanges(text!)[0]!));
+}
+
+function lastSlotOfTransfer({ all }: Databases, { first, last }: SlotRange): number {
+  const limit = Math.min(last, first + TRANSFER_SLOTS - 1);
+  let bytes = 0;
+  for (let slot = first; slot <= limit; slot++)
+    for (const dataset of all.filter(({ store }) => store.slotCount(slot) > 0))
+      for (const { key } of keysIn(dataset, { first: slot, last: slot })) {
+        bytes += KEY_BYTES + key.length + dataset.valueSizeOf(key)!.bytes;
+        if (bytes > TRANSFER_BYTES) return Math.max(first, slot - 1);
+      }
+  return limit;
+}
+
+/** Where the next chunk begins. Frozen slots do not change, so any replica can continue there. */
+interface Cursor extends SlotKey {
+  readonly dbIndex: number;
+  /** The key's elements that have been sent. */
+  readonly offset: number;
+}
+
+const START: Cursor = { dbIndex: 0, position: FIRST_POSITION, key: EMPTY, offset: 0 };
+
+function encodeCursor({ dbIndex, position, offset, key }: Cursor): Buffer {
+  const out = new ByteWriter();
+  for (const number of [dbIndex, position, offset]) out.f64(number);
+  out.raw(key);
+  return out.view();
+}
+
+function decodeCursor(bytes: Buffer): Cursor {
+  const input = readerOf(bytes);
+  return { dbIndex: input.f64(), position: input.f64(), offset: input.f64(), key: input.rest() };
+}
+
+export function exportSlots(
+  { keys: { reply }, replica, shard }: ShardCommandContext,
+  [, version, cursor]: readonly Buffer[],
+): void {
+  const { map } = shard;
+  if (map.version !== Number(version) || map.transfer?.from !== shard.id) return reply.raw(NOT_SERVED);
+  const writer = new ChunkWriter(replica.databases);
+  const next = writer.write(map.transfer, cursor!.length === 0 ? START : decodeCursor(cursor!));
+  reply.array(2);
+  reply.bulk(next === undefined ? EMPTY : encodeCursor(next));
+  reply.bulk(writer.out.view());
+}
+
+/** Writes one chunk (`slot-chunk.ts`). */
+class ChunkWriter {
+  readonly out = new ByteWriter();
+  readonly #databases: Databases;
+  #elements = 0;
+
+  constructor(databases: Databases) {
+    this.#databases = databases;
+  }
+
+  get #isFull(): boolean {
+    return this.out.length >= CHUNK_BYTES || this.#elements >= CHUNK_ELEMENTS;
+  }
+
+  /** @returns undefined if this is the last chunk. */
+  write(range: SlotRange, cursor: Cursor): Cursor | undefined {
+    const { out } = this;
+    const { shared, all } = this.#databases;
+    out.f64(shared.nowMs);
+    out.f64(shared.version);
+    for (const dataset of all
+      .filter(({ dbIndex }) => dbIndex >= cursor.dbIndex)
+      .sort((a, b) => a.dbIndex - b.dbIndex)) {
+      const { dbIndex } = dataset;
+      const from = dbIndex === cursor.dbIndex ? cursor : START;
+      out.u8(Piece.database);
+      out.u16(dbIndex);
+      out.u8(Number(from === START));
+      for (const found of keysIn(dataset, range, from.position).filter(each => compareKeys(each, from) >= 0)) {
+        const offset = this.#isFull
+          ? 0
+          : this.#writeKey(dataset, found.key, found.key.equals(from.key) ? from.offset : 0);
+        if (offset !== undefined) return { ...found, dbIndex, offset };
+      }
+    }
+    return undefined;
+  }
+
+  /** @returns the offset at which the next chunk continues the key; undefined if that is complete. */
+  #writeKey(dataset: Dataset, key: Buffer, from: number): number | undefined {
+    const { out } = this;
+    const found = dataset.find(key);
+    this.#elements++;
+    out.u8(found === undefined ? Piece.expired : Piece.key);
+    out.bytes(key);
+    if (found === undefined) return undefined;
+    const { expiryAtMs } = found;
+    const { type, size, visit } = elementsOf(dataset, key, found.type ?? 'string');
+    const isRecord = dataset.dbIndex === INTERNAL_INDEX && type === 'list';
+    const step = Math.min(256, Math.ceil((CHUNK_BYTES * size) / (1 + dataset.valueSizeOf(key)!.bytes)));
+    out.u8(KEY_TYPES.indexOf(type));
+    let offset = from;
+    const hasRoom = (): boolean => offset === from || !this.#isFull;
+    while (offset < size && hasRoom())
+      visit(offset, Math.min(step, size - offset), (name, value, number) => {
+        if (!hasRoom()) return;
+        out.u8(1);
+        out.bytes(name);
+        out.bytes(isRecord ? this.#withDbIndex(value) : value);
+        out.f64(number);
+        this.#elements++;
+        offset++;
+      });
+    out.u8(0);
+    out.u8(Number(offset === size));
+    out.f64(expiryAtMs);
+    return offset === size ? undefined : offset;
+  }
+
+  #withDbIndex(item: Buffer): Buffer {
+    const { dbIndex } = this.#databases.all.find(({ homeIndex }) => homeIndex === item[0])!;
+    return Buffer.concat([Buffer.of(dbIndex), item.subarray(1)]);
+  }
+}
+
+/** A value as a sequence of at least one element. */
+interface Elements {
+  readonly type: KeyType;
+  readonly size: number;
+  /** Visits at least one of the elements. */
+  visit(from: number, count: number, each: EachElement): void;
+}
+
+function elementsOf(dataset: Dataset, key: Buffer, type: ValueType): Elements {
+  if (type === 'string') {
+    const { value } = dataset.valueInPlace(key)!;
+    const partAt = (i: number): Buffer => value.subarray(i * STRING_PART_BYTES, (i + 1) * STRING_PART_BYTES);
+    return {
+      type,
+      size: Math.ceil(value.length / STRING_PART_BYTES) || 1,
+      visit: (from, _, each) => each(EMPTY, partAt(from), 0),
+    };
+  }
+  const opened = dataset.collections.open(key, type);
+  const visit: Elements['visit'] = (from, count, each) => {
+    if (opened instanceof OpenExpiringHash) opened.visitWithExpiry(from, count, each);
+    else if (opened.type === 'list') opened.visit(from, count, item => each(EMPTY, item, 0));
+    else if (opened.type === 'set') opened.visit(from, count, member => each(member, EMPTY, 0));
+    else if (opened.type === 'zset') opened.visit(from, count, (member, score) => each(member, EMPTY, score));
+    else opened.visit(from, count, (name, value) => each(name, value, 0));
+  };
+  return { type: opened instanceof OpenExpiringHash ? 'expiring hash' : type, size: opened.size, visit };
+}

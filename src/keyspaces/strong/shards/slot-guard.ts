@@ -1,0 +1,98 @@
+import type { RegisteredCommand } from '../../../commands/core/registered-command.ts';
+import { slotOf } from '../../../redis/slots.ts';
+import type { Request } from '../../strong-request.ts';
+import { CROSS_SLOT, nestedScopeOf, type Scope, scopeOf } from './request-scope.ts';
+import { cutByServer, FIRST_MAP, isSharded, ROOT_SHARD, serverOf } from './shard-map.ts';
+import type { ShardState } from './shard-state.ts';
+
+const OTHER_SLOT = 'ERR Script attempted to access keys that do not hash to the same slot';
+const NO_SLOT = 'ERR Script attempted to access a non local key in a cluster node: pass a key of that slot in KEYS';
+
+/** In the state machine: confines requests and their scripts to the slots that the shard serves. */
+export class SlotGuard {
+  readonly #shard: ShardState;
+  readonly #wouldRefuse: (command: string) => void;
+  #map = FIRST_MAP;
+  #isEnforcing = false;
+  #request: Request | undefined;
+  /** Without shards it is only computed for scripts. */
+  #scope: Scope | undefined;
+  /**
+   * Whether the rest of the batch must not run. A request on several slots has been turned away, and a later one on
+   * some of them would overtake it.
+   */
+  endsBatch = false;
+
+  /** @param wouldRefuse reports what only a sharded keyspace would have refused. */
+  constructor(shard: ShardState, wouldRefuse: (command: string) => void) {
+    this.#shard = shard;
+    this.#wouldRefuse = wouldRefuse;
+  }
+
+  beginBatch(): void {
+    this.#map = this.#shard.map;
+    this.#isEnforcing = this.#shard.id !== ROOT_SHARD || isSharded(this.#map);
+    this.endsBatch = false;
+  }
+
+  endBatch(): void {
+    this.#request = undefined;
+  }
+
+  /** Call this before each request, on all replicas. If it returns false, the reply is `NOT_SERVED`. */
+  admits(request: Request): boolean {
+    this.#request = request;
+    this.#scope = this.#isEnforcing ? scopeOf(request) : undefined;
+    if (this.#scope === undefined || this.#covers(this.#scope, request)) return true;
+    this.endsBatch = this.#scope.kind !== 'slot';
+    return false;
+  }
+
+  /** Whether the admitted request changes scripts or functions that other shards copy. */
+  get changesSharedScripts(): boolean {
+    return this.#scope?.kind === 'scripts';
+  }
+
+  #covers(scope: Scope, { commands }: Request): boolean {
+    switch (scope.kind) {
+      case 'keyless':
+      case 'scripts':
+        return true;
+      case 'slot':
+        return this.#serves(scope.slot);
+      case 'keys':
+        return commands[0]!.every((key, i) => i === 0 || (i - 1) % scope.step > 0 || this.#serves(slotOf(key)));
+      case 'slots':
+        return (
+          scope.ranges?.every(range => cutByServer(this.#map, range).every(({ first }) => this.#serves(first))) === true
+        );
+      case 'refused':
+        // The client's node replies with the error, once it has learned of the shards.
+        return false;
+    }
+  }
+
+  #serves(slot: number): boolean {
+    return serverOf(this.#map, slot) === this.#shard.id;
+  }
+
+  /** @returns the error if a script of the current request may not make this call. */
+  checkCall(command: RegisteredCommand, args: readonly Buffer[], isReplying: boolean): string | undefined {
+    if (!this.#isEnforcing && !isReplying) return undefined;
+    const error = this.#errorOfCall(command, args);
+    if (error === undefined || this.#isEnforcing) return error;
+    this.#wouldRefuse(`${command.fullName} in a script`);
+    return undefined;
+  }
+
+  #errorOfCall(command: RegisteredCommand, args: readonly Buffer[]): string | undefined {
+    this.#scope ??= scopeOf(this.#request!);
+    // The request has been counted as a whole.
+    if (this.#scope.kind === 'refused') return undefined;
+    const called = nestedScopeOf(command, args);
+    if (called.kind === 'refused') return called.error === CROSS_SLOT ? OTHER_SLOT : called.error;
+    if (called.kind !== 'slot') return undefined;
+    if (this.#scope.kind !== 'slot') return NO_SLOT;
+    return called.slot === this.#scope.slot ? undefined : OTHER_SLOT;
+  }
+}

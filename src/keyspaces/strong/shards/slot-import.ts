@@ -1,0 +1,134 @@
+import { type Databases, INTERNAL_INDEX } from '../../../data/databases.ts';
+import type { Dataset } from '../../../data/dataset.ts';
+import { type ByteReader, readerOf } from '../../../lib/byte-reader.ts';
+import { concatInSlices } from '../../../lib/concat-in-slices.ts';
+import type { Steps } from '../../../lib/steps.ts';
+import { NEVER } from '../../../store/records/record.ts';
+import { TOLERANCE_MS } from '../group/log-clock.ts';
+import type { ShardCommandContext } from './shard-command-context.ts';
+import { parseRanges } from './shard-commands.ts';
+import type { SlotRange } from './shard-map.ts';
+import { NOT_SERVED } from './shard-state.ts';
+import { type EachElement, KEY_TYPES, type KeyType, Piece } from './slot-chunk.ts';
+import { keysIn } from './slot-keys.ts';
+
+/** A transfer may begin this far above the memory limit, or a full node could not move slots between its own shards. */
+const OVERSHOOT_BYTES = 16 << 20;
+
+const HAS_LEFTOVERS = 'TRYAGAIN the keys of an earlier transfer have yet to be deleted';
+
+function hasKeysIn({ all }: Databases, range: SlotRange): boolean {
+  return all.some(dataset => !keysIn(dataset, range).next().done);
+}
+
+export function prepareImport(
+  { keys: { reply }, replica: { databases } }: ShardCommandContext,
+  [, text]: readonly Buffer[],
+): void {
+  if (hasKeysIn(databases, parseRanges(text!)[0]!)) reply.error(HAS_LEFTOVERS);
+  else if (!databases.shared.hasMemoryFor(-OVERSHOOT_BYTES))
+    reply.error('OOM its leader has no memory for more slots: raise maxmemory, or add nodes');
+  else reply.integer(Math.floor(databases.shared.nowMs));
+}
+
+/** Stores a chunk (`slot-chunk.ts`). Clients see none of its keys before the shard adopts a map that gives it the slots. */
+export function* importSlots(
+  context: ShardCommandContext,
+  [, version, cursor, askedMs, chunk]: readonly Buffer[],
+): Steps<void> {
+  const { reply } = context.keys;
+  const { databases } = context.replica;
+  const { shared } = databases;
+  const { map, id } = context.shard;
+  if (map.version !== Number(version) || map.transfer?.to !== id) return reply.raw(NOT_SERVED);
+  if (cursor!.length === 0 && hasKeysIn(databases, map.transfer)) return reply.error(HAS_LEFTOVERS);
+  const input = readerOf(chunk!);
+  const toOwnTime = timeConversion(input.f64(), Number(askedMs), shared.nowMs);
+  // Every key of the slots gets a version that it has never had in the source, so a move aborts a WATCH.
+  shared.version = Math.max(shared.version, input.f64()) + 1;
+  let dataset = databases.at(0);
+  while (input.remaining > 0) {
+    const piece = input.u8();
+    if (piece === Piece.key) yield* importKey(databases, dataset, input, toOwnTime);
+    else if (piece === Piece.expired) dataset.remove(input.bytes());
+    else {
+      dataset = databases.at(input.u16());
+      if (input.u8() === 1 && dataset.dbIndex !== INTERNAL_INDEX)
+        for (let slot = map.transfer.first; slot <= map.transfer.last; slot++)
+          dataset.recordRemoval(slot, shared.version);
+    }
+    if (shared.work.isSpent) yield* context.pause();
+  }
+  reply.integer(Math.floor(shared.nowMs));
+}
+
+/**
+ * Each shard has its own clock. The source has read its one between two readings of this shard's. If that fits, expiry
+ * times stay as they are. Otherwise the remaining TTLs do, so that a lock does not end early.
+ */
+function timeConversion(sourceMs: number, beforeMs: number, afterMs: number): (atMs: number) => number {
+  const agree = sourceMs >= beforeMs - TOLERANCE_MS && sourceMs <= afterMs + TOLERANCE_MS;
+  return atMs => (agree || atMs === NEVER ? atMs : atMs + afterMs - sourceMs);
+}
+
+function* importKey(
+  databases: Databases,
+  dataset: Dataset,
+  input: ByteReader,
+  toOwnTime: (atMs: number) => number,
+): Steps<void> {
+  const key = input.bytes();
+  const type = KEY_TYPES[input.u8()]!;
+  const elements: Parameters<EachElement>[] = [];
+  while (input.u8() === 1) elements.push([input.bytes(), input.bytes(), input.f64()]);
+  const [isLast, expiryAtMs] = [input.u8() === 1, toOwnTime(input.f64())];
+  if (type === 'string' && isLast && elements.length === 1 && !dataset.has(key))
+    return dataset.put(key, elements[0]![1], expiryAtMs);
+  const add = adderOf(dataset, key, type, toOwnTime);
+  const isRecord = dataset.dbIndex === INTERNAL_INDEX;
+  for (const [name, value, number] of elements) add(name, isRecord ? withHomeIndex(databases, value) : value, number);
+  dataset.collections.commit();
+  if (!isLast) return;
+  // Only a complete key may expire, or its later pieces would recreate it.
+  if (type === 'string') dataset.put(key, yield* joinParts(dataset, key), expiryAtMs);
+  else if (expiryAtMs !== NEVER) dataset.expireAt(key, expiryAtMs);
+}
+
+function withHomeIndex(databases: Databases, item: Buffer): Buffer {
+  return Buffer.concat([Buffer.of(databases.at(item[0]!).homeIndex), item.subarray(1)]);
+}
+
+function adderOf(
+  { collections }: Dataset,
+  key: Buffer,
+  type: KeyType,
+  toOwnTime: (atMs: number) => number,
+): EachElement {
+  if (type === 'expiring hash') {
+    const hash = collections.openExpiringHash(key);
+    return (field, value, atMs) => {
+      hash.set(field, value);
+      hash.expireAt(field, toOwnTime(atMs));
+    };
+  }
+  // The parts of a string wait in a list. Appending to the string would write all of it to the disk for each chunk.
+  const opened = collections.open(key, type === 'string' ? 'list' : type);
+  return (name, value, number) => {
+    if (opened.type === 'list') opened.insert(opened.size, value);
+    else if (opened.type === 'set') opened.add(name);
+    else if (opened.type === 'zset') opened.set(name, number);
+    else opened.set(name, value);
+  };
+}
+
+/** All parts but the last have the same length. */
+function* joinParts({ collections }: Dataset, key: Buffer): Steps<Buffer> {
+  const list = collections.open(key, 'list');
+  const length = (list.size - 1) * list.at(0)!.length + list.at(list.size - 1)!.length;
+  return yield* concatInSlices(
+    Array(list.size)
+      .keys()
+      .map(i => list.at(i)!),
+    length,
+  );
+}

@@ -1,0 +1,25 @@
+import { sum } from '../../../lib/sum.ts';
+import { SLOT_COUNT } from '../../../redis/slots.ts';
+import { countSlots, runsOf, type ShardId, type ShardMap, type Transfer } from './shard-map.ts';
+
+/** How many slots each shard has beyond an equal share. Negative if it lacks some. */
+function surpluses(map: ShardMap): readonly { readonly id: ShardId; readonly slots: number }[] {
+  const { wanted } = map;
+  return map.shards.map(({ id }, i) => {
+    const share = i < wanted ? Math.floor(SLOT_COUNT / wanted) + Number(i < SLOT_COUNT % wanted) : 0;
+    return { id, slots: countSlots(runsOf(map, id)) - share };
+  });
+}
+
+export function slotsToMove(map: ShardMap): number {
+  return sum(surpluses(map).map(({ slots }) => Math.max(0, slots)));
+}
+
+/** The next slots that should move. No slot moves twice, and consecutive moves form one run. */
+export function nextMove(map: ShardMap): Transfer | undefined {
+  const all = surpluses(map);
+  const [from, to] = [all.find(({ slots }) => slots > 0), all.find(({ slots }) => slots < 0)];
+  if (from === undefined || to === undefined) return undefined;
+  const { first, last } = runsOf(map, from.id)[0]!;
+  return { first, last: Math.min(last, first + Math.min(from.slots, -to.slots) - 1), from: from.id, to: to.id };
+}

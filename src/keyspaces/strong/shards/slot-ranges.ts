@@ -1,0 +1,64 @@
+import type { Dataset } from '../../../data/dataset.ts';
+import type { Steps } from '../../../lib/steps.ts';
+import { sum } from '../../../lib/sum.ts';
+import { slotOf } from '../../../redis/slots.ts';
+import type { RunCommand } from '../blocking/undo-pop.ts';
+import { dropRecords } from '../blocking/undoable-pops.ts';
+import { COUNT_ALL } from '../requests/internal-request.ts';
+import type { ShardCommandContext } from './shard-command-context.ts';
+import { parseRanges } from './shard-commands.ts';
+import { ALL_SLOTS, countSlots, cutByServer, includesSlot, ownerOf, type SlotRange } from './shard-map.ts';
+import type { ShardState } from './shard-state.ts';
+import { keysIn } from './slot-keys.ts';
+
+/** The slots that the shard neither owns nor receives. Keys there are left over from a finished or aborted transfer. */
+export function foreignRanges({ map, id }: ShardState): readonly SlotRange[] {
+  const isIncoming = (slot: number): boolean => map.transfer?.to === id && includesSlot(map.transfer, slot);
+  return [...cutByServer(map, ALL_SLOTS)].filter(({ first }) => ownerOf(map, first) !== id && !isIncoming(first));
+}
+
+export function* dropForeign(
+  { keys, shard, pause }: ShardCommandContext,
+  [, ...named]: readonly Buffer[],
+): Steps<void> {
+  const foreign = foreignRanges(shard);
+  for (const key of named) {
+    if (isIn(foreign, key)) keys.dataset.remove(key);
+    if (keys.dataset.work.isSpent) yield* pause();
+  }
+  keys.reply.ok();
+}
+
+/** `SlotGuard` has checked that the shard serves the slots. */
+export function* runInSlots(
+  context: ShardCommandContext,
+  [, text, command]: readonly Buffer[],
+  run: RunCommand,
+): Steps<void> {
+  const { keys, replica, shard, pause } = context;
+  const [ranges, name] = [parseRanges(text!), String(command)];
+  const isOnAll = name === COUNT_ALL || name === 'flushall';
+  const datasets = isOnAll ? replica.databases.filled : [keys.dataset];
+  if (!name.startsWith('flush')) return keys.reply.integer(sum(datasets.map(dataset => countIn(dataset, ranges))));
+  // Clearing a whole dataset takes constant time.
+  if (countSlots([...ranges, ...foreignRanges(shard)]) === countSlots([ALL_SLOTS]))
+    return keys.reply.raw(yield* run([command!]));
+  for (const dataset of datasets)
+    for (const { key } of ranges.values().flatMap(range => keysIn(dataset, range))) {
+      dataset.remove(key);
+      if (dataset.work.isSpent) yield* pause();
+    }
+  dropRecords(replica.databases, isOnAll ? undefined : keys.dataset, id => isIn(ranges, id));
+  keys.reply.ok();
+}
+
+function countIn({ store }: Dataset, ranges: readonly SlotRange[]): number {
+  let count = 0;
+  for (const { first, last } of ranges) for (let slot = first; slot <= last; slot++) count += store.slotCount(slot);
+  return count;
+}
+
+function isIn(ranges: readonly SlotRange[], key: Buffer): boolean {
+  const slot = slotOf(key);
+  return ranges.some(range => includesSlot(range, slot));
+}

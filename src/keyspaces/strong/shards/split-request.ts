@@ -1,0 +1,98 @@
+import { MAX_REPLY_BYTES, replyTooLong } from '../../../commands/core/errors.ts';
+import { sum } from '../../../lib/sum.ts';
+import { slotOf } from '../../../redis/slots.ts';
+import { COLON, DOLLAR, LF, MINUS, STAR } from '../../../resp/ascii.ts';
+import type { StrongRequest } from '../../strong-request.ts';
+import { errorIn } from '../blocking/undo-pop.ts';
+import { errorReply } from '../requests/internal-request.ts';
+import { commandOf, formatRanges, IN_SLOTS, integerIn } from './shard-commands.ts';
+import { ALL_SLOTS, cutByServer, type ShardId, type ShardMap, type SlotRange, serverOf } from './shard-map.ts';
+
+/** One shard's part of a request. A part can be split again, so each slot runs the command once while slots move. */
+export interface Part {
+  /** Undefined for frozen slots. */
+  readonly shard: ShardId | undefined;
+  readonly request: StrongRequest;
+}
+
+/** Splits a command such as `MGET`. @param step the arguments per key. */
+export function splitByKeys(map: ShardMap, request: StrongRequest, step: number): readonly Part[] {
+  const args = request.commands[0]!;
+  const servers = Array.from({ length: (args.length - 1) / step }, (_, i) =>
+    serverOf(map, slotOf(args[1 + i * step]!)),
+  );
+  const commands = new Map([...new Set(servers)].map(shard => [shard, [args[0]!]]));
+  for (let i = 1; i < args.length; i++) commands.get(servers[Math.floor((i - 1) / step)])!.push(args[i]!);
+  return partsOf(request, commands, servers);
+}
+
+/** Splits a command such as `DBSIZE`. */
+export function splitBySlots(
+  map: ShardMap,
+  request: StrongRequest,
+  ranges: readonly SlotRange[] = [ALL_SLOTS],
+): readonly Part[] {
+  const name = request.commands[0]!.at(-1)!;
+  const byServer = Map.groupBy(
+    ranges.flatMap(range => [...cutByServer(map, range)]),
+    ({ first }) => serverOf(map, first),
+  );
+  return partsOf(
+    request,
+    new Map([...byServer].map(([shard, own]) => [shard, commandOf(IN_SLOTS, formatRanges(own), name)])),
+    [],
+  );
+}
+
+type ByServer<T> = ReadonlyMap<Part['shard'], T>;
+
+/** @param servers the server of each key. */
+function partsOf(
+  request: StrongRequest,
+  commands: ByServer<readonly Buffer[]>,
+  servers: readonly Part['shard'][],
+): readonly Part[] {
+  const replies = new Map<Part['shard'], Buffer>();
+  return [...commands].map(([shard, args]) => {
+    const collect = (reply: Buffer): void => {
+      if (replies.set(shard, reply).size === commands.size) request.complete(join(replies, servers, request.isRead));
+    };
+    return {
+      shard,
+      request: { ...request, commands: [args], complete: commands.size === 1 ? request.complete : collect },
+    };
+  });
+}
+
+function join(replies: ByServer<Buffer>, servers: readonly Part['shard'][], isRead: boolean): Buffer {
+  const all = [...replies.values()];
+  const errors = all.filter(reply => reply[0] === MINUS).map(errorIn);
+  if (errors.length > 0) return errorReply(joinErrors(errors, !isRead && errors.length < all.length));
+  if (all[0]![0] === COLON) return Buffer.from(`:${sum(all.map(integerIn))}\r\n`);
+  if (all[0]![0] !== STAR) return all[0]!;
+  const bytes = sum(all.map(({ length }) => length));
+  if (bytes > MAX_REPLY_BYTES) return errorReply(replyTooLong(MAX_REPLY_BYTES, bytes));
+  const values = new Map([...replies].map(([shard, reply]) => [shard, valuesIn(reply)]));
+  return Buffer.concat([
+    Buffer.from(`*${servers.length}\r\n`),
+    ...servers.map(shard => values.get(shard)!.next().value!),
+  ]);
+}
+
+/** Any other error would claim that nothing has been written. */
+function joinErrors(errors: readonly string[], hasWritten: boolean): string {
+  const indeterminate = errors.find(error => error.startsWith('INDETERMINATE'));
+  return (
+    indeterminate ?? (hasWritten ? `INDETERMINATE the command has run in some slots only: ${errors[0]}` : errors[0]!)
+  );
+}
+
+/** The encoded strings and nulls of an array. */
+function* valuesIn(reply: Buffer): Generator<Buffer, undefined> {
+  for (let at = reply.indexOf(LF) + 1; at < reply.length; ) {
+    let end = reply.indexOf(LF, at) + 1;
+    if (reply[at] === DOLLAR && reply[at + 1] !== MINUS) end += integerIn(reply.subarray(at, end)) + 2;
+    yield reply.subarray(at, end);
+    at = end;
+  }
+}

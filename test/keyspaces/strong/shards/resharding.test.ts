@@ -1,0 +1,123 @@
+import { describe, expect, it } from 'vitest';
+import { hashTagOf, SLOT_COUNT, slotOf } from '../../../../src/redis/slots.ts';
+import { SLOW } from '../../../support/long.ts';
+import { pairs, plain } from '../../crdt/crdt-nodes.ts';
+import { MOVES, ShardedNodes, STAYS } from './sharded-nodes.ts';
+
+const words = (count: number, of: (i: number) => string): string =>
+  Array.from({ length: count }, (_, i) => of(i)).join(' ');
+
+it('every slot has a hash tag', () => {
+  const slots = Array.from({ length: SLOT_COUNT }, (_, slot) => slot);
+  expect(slots.map(slot => slotOf(Buffer.from(`a${hashTagOf(slot)}`)))).toEqual(slots);
+});
+
+describe('Resharding', () => {
+  it.for([
+    [3, 3],
+    [20_000, 1],
+  ] as const)(
+    'moves every type, with %i elements, there and back across restarts of %i nodes',
+    SLOW,
+    ([size, count]) => {
+      const nodes = new ShardedNodes({ durability: 'sync' }, count);
+      const writes = [
+        `SET %string "${words(size * 20, String)}" EX 9000`,
+        'SET %empty ""',
+        `RPUSH %list ${words(size, String)}`,
+        'EXPIRE %list 8000',
+        `SADD %set ${words(size, i => `m${i}`)}`,
+        `ZADD %zset ${words(size, i => `${i / 3} m${i}`)} -inf low`,
+        `HSET %hash ${pairs(size)}`,
+        `HSET %fields ${pairs(size)}`,
+        'HEXPIRE %fields 7000 FIELDS 1 f1',
+        `EVAL "for i = 1, ${size} do redis.call('xadd', KEYS[1], i, 'f', i) end" 1 %stream`,
+        'XGROUP CREATE %stream g 0',
+        'XREADGROUP GROUP g c COUNT 2 STREAMS %stream >',
+      ];
+      const keys = ['string', 'empty', 'list', 'set', 'zset', 'hash', 'fields', 'stream'];
+      const run = (lines: readonly string[]): readonly string[] => {
+        const client = nodes.at('n1', 5);
+        return lines.map(line => client.call(line.replaceAll('%', MOVES)));
+      };
+      const read = () => run(['DBSIZE', ...keys.flatMap(key => [`DUMP %${key}`, `PEXPIRETIME %${key}`])]);
+      expect(run(writes).filter(reply => reply.startsWith('-'))).toEqual([]);
+      const before = read();
+      for (const shards of [3, 1]) {
+        nodes.reshard(shards);
+        nodes.restartAll();
+        expect(read().map((reply, i) => reply === before[i])).not.toContain(false);
+        expect(nodes.recordCount(0)).toBe(count * keys.length);
+      }
+    },
+  );
+
+  it('runs each command of a pipeline once and in order, and counts each key once', SLOW, () => {
+    const nodes = new ShardedNodes({}, 4);
+    const keys = words(40, i => `k${i}`);
+    const client = nodes.client('n4', `MSET ${words(40, i => `k${i} 0`)}`);
+    const counter = nodes.client('n2');
+    nodes.areSlow = true;
+    const expected: string[] = [];
+    let n = 0;
+    const step = (): void => {
+      for (const each of [client, counter]) each.session.resume();
+      if (!counter.session.isWaiting) counter.send('DBSIZE');
+      const lines = [`MSET ${words(40, i => `k${i} ${n}`)}`, `INCR k${n % 40}`, `MGET ${keys}`];
+      while (expected.length < 3 * (n + 1) && client.send(lines[expected.length % 3]!))
+        expected.push(['+OK', `:${n + 1}`, words(40, i => String(n + Number(i === n % 40)))][expected.length % 3]!);
+      n = Math.floor(expected.length / 3);
+    };
+    for (const shards of [3, 2]) nodes.reshard(shards, step);
+    nodes.advanceUntil(() => !client.session.isWaiting);
+    expect(n).toBeGreaterThan(100);
+    expect(plain(client.received())).toBe(expected.join(' '));
+    expect(new Set(counter.received().split(' '))).toEqual(new Set([':40']));
+  });
+
+  it('keeps clients blocked, in their order, except on keys of several slots', () => {
+    const nodes = new ShardedNodes();
+    const clients = [`BLPOP ${MOVES} 0`, `BLPOP ${MOVES} 0`, `BLPOP ${MOVES} ${STAYS} 0`].map((line, i) => {
+      nodes.advance(100);
+      return nodes.client(`n${3 - i}`, line);
+    });
+    nodes.reshard(2);
+    nodes.client('n1', `RPUSH ${MOVES} a`);
+    nodes.advance(200);
+    expect(clients.map(client => plain(client.received()))).toEqual([
+      `${MOVES} a`,
+      '',
+      expect.stringMatching(/^-CROSSSLOT/),
+    ]);
+  });
+
+  it('moves an unconfirmed pop with its slot, even after SWAPDB', () => {
+    const nodes = new ShardedNodes({ redeliveryWindowMs: 10_000 });
+    nodes.client('n3', `RPUSH ${MOVES} job`, `BLPOP ${MOVES} 0`);
+    nodes.advance(200);
+    const client = nodes.client('n1', 'SWAPDB 0 2', 'SELECT 2');
+    nodes.reshard(2);
+    expect(client.call(`LLEN ${MOVES}`)).toBe(':0');
+    nodes.disconnect('n3');
+    nodes.kill('n3');
+    nodes.advance(25_000);
+    expect(plain(client.call(`LRANGE ${MOVES} 0 -1`))).toBe('job');
+  });
+
+  it('aborts a transaction whose watched key was created and deleted before it moved', () => {
+    const nodes = new ShardedNodes();
+    const client = nodes.client('n1', `WATCH ${MOVES}`, 'MULTI', `SET ${MOVES} mine`);
+    nodes.client('n2', `SET ${MOVES} theirs`, `DEL ${MOVES}`);
+    nodes.reshard(2);
+    expect(client.call('EXEC')).toBe('*-1');
+  });
+
+  it('waits for an upgrade of all members', () => {
+    const nodes = new ShardedNodes();
+    nodes
+      .keyspaceOf('n1')
+      .replicasOf(0)
+      .find(({ isSelf }) => !isSelf)!.features = [];
+    expect(nodes.client('n1').call('COTERIE RESHARD 0 2')).toMatch(/upgrade it first/);
+  });
+});
