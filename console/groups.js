@@ -17,10 +17,13 @@ export function showGroups({ cluster }) {
 }
 
 /** @param {GroupView} group */
-function rowOf({ db, term, leader, voters }) {
+function rowOf({ db, shard, term, leader, voters }) {
   return {
     cells: [
-      [bold(db === undefined ? 'Ring' : `Database\u00a0${db}`), second(`term ${term}`)],
+      [
+        bold(db === undefined ? 'Ring' : `Database\u00a0${db}`),
+        second(shard === undefined ? `term ${term}` : `shard ${shard}, term ${term}`),
+      ],
       leader ?? state('bad', 'none'),
       h('div', { class: 'voters' }, voters.map(voterOf)),
     ],

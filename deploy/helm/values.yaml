@@ -42,7 +42,7 @@ resources:
 maxmemory: ""
 maxmemoryPolicy: noeviction
 
-# Any other setting of config/coterie.yaml, such as `keyspaces` or `notify-keyspace-events`.
+# Any other setting of config/coterie.yaml, such as `keyspaces`, `shards` or `notify-keyspace-events`.
 config: {}
 
 # The volume of each node. Kubernetes does not allow changing these later.

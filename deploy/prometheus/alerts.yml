@@ -69,7 +69,7 @@ groups:
   - name: coterie-replication
     rules:
       - alert: CoterieNoLeader
-        expr: max by (job, keyspace) (coterie_raft_leader) == 0
+        expr: max by (job, keyspace, shard) (coterie_raft_leader) == 0
         for: 30s
         labels: { severity: critical }
         annotations:

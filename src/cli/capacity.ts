@@ -1,8 +1,7 @@
-import { isIP } from 'node:net';
-import { parseAddress } from '../config/address.ts';
 import { sum } from '../lib/sum.ts';
+import { SLOT_COUNT } from '../redis/slots.ts';
 import { authRequests, type Endpoint } from './endpoint.ts';
-import type { NodeEntry } from './node-list.ts';
+import { endpointOf, type NodeEntry } from './node-list.ts';
 import { sendRequests, throwOnError } from './resp-client.ts';
 
 /** One node's part of a keyspace. */
@@ -10,6 +9,8 @@ interface KeyspaceUsage {
   readonly name: string;
   /** Whether a replica holds all keys. */
   readonly isWhole: boolean;
+  /** A node holds a whole number of these equal parts. */
+  readonly shards: number;
   /** In all regions together. */
   readonly replicas: number;
   readonly bytes: number;
@@ -64,14 +65,13 @@ function bytesPerNode(parts: readonly KeyspaceUsage[], count: number, regions: n
   if (parts[0]!.isWhole) return Math.max(...bytes);
   const replicas = Math.ceil(parts[0]!.replicas / regions);
   const oneCopy = sum(bytes) / Math.min(replicas, parts.length);
-  return (oneCopy * Math.min(replicas, count)) / count;
+  const { shards } = parts[0]!;
+  return (oneCopy * Math.ceil((shards * Math.min(replicas, count)) / count)) / shards;
 }
 
 async function usageOf(member: NodeEntry, entry: Endpoint, password: string, timeoutMs: number): Promise<Usage> {
   const node = member.get('name')!;
-  // The certificate is verified for the entry's name, because a node's own address is rarely in it.
-  const tls = entry.tls && { ...(isIP(entry.host) === 0 && { servername: entry.host }), ...entry.tls };
-  const address = { ...entry, ...parseAddress(member.get('client') ?? ''), tls };
+  const address = endpointOf(member, entry);
   const requests = [...authRequests(address, password), ['INFO', 'memory', 'coterie']];
   const replies = await sendRequests(address, requests, timeoutMs)
     .then(throwOnError)
@@ -82,8 +82,14 @@ async function usageOf(member: NodeEntry, entry: Endpoint, password: string, tim
   const keyspaces = [...info.matchAll(/^keyspace_\d+:(.*)$/gm)].flatMap(([, line]) => {
     const fields = Object.fromEntries(line!.split(',').map(field => field.split('=')));
     if (fields.maxmemory_policy?.startsWith('allkeys-')) return [];
-    const isWhole = fields.policy === 'strong' || fields.policy === 'mirror';
-    return { name: fields.name, isWhole, replicas: Number(fields.n), bytes: Number(fields.used_bytes) };
+    const isWhole = (fields.policy === 'strong' && fields.shards === undefined) || fields.policy === 'mirror';
+    return {
+      name: fields.name,
+      isWhole,
+      shards: Number(fields.shards ?? SLOT_COUNT),
+      replicas: Number(fields.n),
+      bytes: Number(fields.used_bytes),
+    };
   });
   return { node, limit: Number(/^maxmemory_total:(\d+)/m.exec(info)?.[1]) || Number.POSITIVE_INFINITY, keyspaces };
 }

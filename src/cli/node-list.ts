@@ -1,3 +1,4 @@
+import { isIP } from 'node:net';
 import { formatAddress, parseAddress } from '../config/address.ts';
 import { authRequests, type Endpoint } from './endpoint.ts';
 import { Failure } from './failure.ts';
@@ -23,6 +24,13 @@ export async function otherNodes(given: Endpoint, password: string): Promise<End
     .flatMap(node => parseAddress(node.get('client') ?? '') ?? [])
     .filter(address => formatAddress(address) !== formatAddress(given))
     .map(address => ({ ...given, ...address }));
+}
+
+/** The address that a member announces, with the TLS options and the user of `entry`. */
+export function endpointOf(member: NodeEntry, entry: Endpoint): Endpoint {
+  // The certificate is verified for the entry's name, because a node's own address is rarely in it.
+  const tls = entry.tls && { ...(isIP(entry.host) === 0 && { servername: entry.host }), ...entry.tls };
+  return { ...entry, ...parseAddress(member.get('client') ?? ''), tls };
 }
 
 /** Fails a subcommand whose node did not reply to the first request. */

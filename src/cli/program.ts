@@ -17,6 +17,7 @@ const COMMANDS = new Map<string, () => Promise<(shell: Shell) => Command>>([
   ['cluster', async () => (await import('./cluster.ts')).clusterCommand],
   ['status', async () => (await import('./status.ts')).statusCommand],
   ['leave', async () => (await import('./leave.ts')).leaveCommand],
+  ['reshard', async () => (await import('./reshard.ts')).reshardCommand],
   ['backup', async () => (await import('./data-transfer/backup.ts')).backupCommand],
   ['restore', async () => (await import('./data-transfer/restore.ts')).restoreCommand],
   ['import', async () => (await import('./data-transfer/import.ts')).importCommand],

@@ -18,7 +18,8 @@ const FAILED_POLLS = 5;
 
 /** A Raft group, from `COTERIE GROUPS`. */
 interface GroupEntry {
-  readonly db: number;
+  /** `3`, or `3/1` for a shard. */
+  readonly db: string;
   readonly commit: number;
   readonly members: readonly { readonly node: string; readonly isVoter: boolean; readonly applied: number }[];
 }
@@ -35,8 +36,8 @@ export async function waitUntilRedundant(
   isClusterStopping: () => Promise<boolean>,
   report: (reason: string) => void,
 ): Promise<void> {
-  /** By database, the commit index that the other voters must reach. It is fixed, since they always lag under load. */
-  const targets = new Map<number, number>();
+  /** By group, the commit index that the other voters must reach. It is fixed, since they always lag under load. */
+  const targets = new Map<string, number>();
   let [healthy, failed, reported] = [0, 0, ''];
   for (; healthy < HEALTHY_POLLS && failed < FAILED_POLLS; await sleep(POLL_MS)) {
     const view = await Promise.all([listNodes(address, password, TIMEOUT_MS), listGroups(address, password)]).catch(
@@ -68,7 +69,7 @@ function faultsOfMembers(self: NodeEntry, nodes: readonly NodeEntry[]): string[]
   });
 }
 
-function faultsOfVoters(self: NodeEntry, { db, members }: GroupEntry, targets: ReadonlyMap<number, number>): string[] {
+function faultsOfVoters(self: NodeEntry, { db, members }: GroupEntry, targets: ReadonlyMap<string, number>): string[] {
   if (!members.some(({ node, isVoter }) => isVoter && node === self.get('name'))) return [];
   return members
     .filter(({ node, isVoter, applied }) => node !== self.get('name') && (!isVoter || applied < targets.get(db)!))
@@ -79,7 +80,7 @@ async function listGroups(address: Endpoint, password: string): Promise<GroupEnt
   const requests = [...authRequests(address, password), ['COTERIE', 'GROUPS']];
   const groups = throwOnError(await sendRequests(address, requests, TIMEOUT_MS)).at(-1) as readonly Reply[];
   return groups.map(group => ({
-    db: Number(fieldOf(group, 'db')),
+    db: ['db', 'shard'].flatMap(field => fieldOf(group, field) ?? []).join('/'),
     commit: Number(fieldOf(group, 'commit')),
     members: (fieldOf(group, 'members') as readonly Reply[]).map(member => ({
       node: String(fieldOf(member, 'node')),

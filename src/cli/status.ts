@@ -9,6 +9,7 @@ import { addNodeOptions, type NodeOptions, nodeOf } from './node-address.ts';
 import { listNodes, movesOf, type NodeEntry, noResponse, statusOf } from './node-list.ts';
 import { formatRegions, remoteRegionsIn } from './region-table.ts';
 import { whyKeysAreUnavailable, whyNotServing } from './serving.ts';
+import { describeAllShards } from './shard-list.ts';
 import type { Shell } from './shell.ts';
 import { formatTable } from './table.ts';
 
@@ -75,7 +76,8 @@ async function status(options: StatusOptions, { env, out, err }: Shell): Promise
     try {
       nodes = await listNodes(address, password, TIMEOUT_MS).catch(error => noResponse(address, error));
       await check(nodes, options, address, password);
-      return out(describe(nodes));
+      // The user may lack the permission to list the groups.
+      return out(describe(nodes) + (await describeAllShards(address, password).catch(() => '')));
     } catch (error) {
       if (!(error instanceof Failure) || performance.now() >= endMs) {
         if (nodes !== undefined) out(describe(nodes));

@@ -1,7 +1,6 @@
 import { z } from 'zod';
 import { DEFAULT_REGION } from '../lib/region.ts';
-import { DEFAULT_DATABASES, MAX_DB } from '../redis/databases.ts';
-import { MAX_SHARDS } from '../redis/slots.ts';
+import { DEFAULT_DATABASES, MAX_DB, MAX_SHARDS } from '../redis/databases.ts';
 import { MAX_WEIGHT } from '../ring/tokens.ts';
 import { keyspaceSchema } from './keyspace.ts';
 import {

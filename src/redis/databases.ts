@@ -31,3 +31,6 @@ export function tooFewDatabases(db: number, count: number): string {
     ? `database ${db} is in use, but only databases 0 to ${MAX_DB} can exist: move its keys to one of those`
     : `database ${db} is in use, but databases is ${count}: set databases to ${db + 1} or more`;
 }
+
+/** The most Raft groups among which a strong keyspace can divide its slots. */
+export const MAX_SHARDS = 256;

@@ -4,9 +4,6 @@ import { crc16 } from './crc16.ts';
 /** The number of slots that keys are divided into, as in Redis Cluster. */
 export const SLOT_COUNT = 16_384;
 
-/** The most Raft groups among which a strong keyspace can divide its slots. */
-export const MAX_SHARDS = 256;
-
 const OPEN_BRACE = 0x7b;
 const CLOSE_BRACE = 0x7d;
 

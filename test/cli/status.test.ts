@@ -147,7 +147,7 @@ it('authenticates with the password from the flag, or else from the environment'
   });
   expect((await coterie(['status', '-p', port, '-a', 'flag'], { COTERIE_PASSWORD: 'env' })).status).toBe(0);
   expect((await coterie(['status'], { COTERIE_PORT: port, COTERIE_PASSWORD: 'env' })).status).toBe(0);
-  expect(requests.map(request => /AUTH\r\n\$\d+\r\n(\w+)/.exec(request)?.[1])).toEqual(['flag', 'env']);
+  expect(requests.map(request => /AUTH\r\n\$\d+\r\n(\w+)/.exec(request)?.[1])).toEqual(['flag', 'flag', 'env', 'env']);
 });
 
 it.each([

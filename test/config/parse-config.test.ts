@@ -31,6 +31,7 @@ describe('defaults', () => {
   it('a node without settings listens on the loopback interface and bootstraps a cluster alone', () => {
     expect(accept({})).toEqual({
       preset: 'none',
+      shards: 1,
       reads: 'confirmed',
       unixsocketperm: '0',
       'protected-mode': false,

@@ -4,6 +4,7 @@ import type { ConnectionCommand } from '../core/command.ts';
 import { echo, SYNTAX_ERROR } from '../core/errors.ts';
 import type { ClusterPort } from '../server-ports/cluster.ts';
 import type { ReplicationPort, ServerGroup } from '../server-ports/replication.ts';
+import { groupName } from '../server-ports/replication.ts';
 import { COTERIE_ADMIN_DEFAULTS } from './coterie-command.ts';
 
 const LOST =
@@ -40,8 +41,9 @@ export const REGION: ConnectionCommand<ClusterPort & ReplicationPort> = {
 };
 
 /** What to do about a strong keyspace that has no majority without these members. */
-function adviceFor({ db, members }: ServerGroup, removed: readonly string[]): string | undefined {
-  const voters = members.filter(({ isVoter }) => isVoter);
+function adviceFor(group: ServerGroup, removed: readonly string[]): string | undefined {
+  const db = groupName(group);
+  const voters = group.members.filter(({ isVoter }) => isVoter);
   const lost = voters.filter(({ node }) => removed.includes(node));
   if (lost.length === 0 || 2 * lost.length < voters.length) return undefined;
   const left = voters.filter(voter => !lost.includes(voter)).map(({ node }) => node);

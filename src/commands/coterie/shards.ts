@@ -1,4 +1,4 @@
-import { MAX_SHARDS } from '../../redis/slots.ts';
+import { MAX_SHARDS } from '../../redis/databases.ts';
 import { parseInteger } from '../core/arguments.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import { NOT_AN_INTEGER } from '../core/errors.ts';

@@ -8,6 +8,8 @@ export interface ServerKeyspace {
   readonly policy: string;
   /** N on the current ring. `read` and `write` are R and W as configured, `readNeed` and `writeNeed` as numbers. */
   readonly replicas: number;
+  /** Only for a strong keyspace that has several. */
+  readonly shards?: number;
   readonly read: string;
   readonly write: string;
   readonly readNeed: number;

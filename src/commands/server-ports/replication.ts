@@ -57,6 +57,17 @@ export interface ServerGroup {
   readonly members: readonly { readonly node: string; readonly isVoter: boolean; readonly applied: number }[];
 }
 
+/** A group as `COTERIE GROUPS BOOTSTRAP` takes it: `3`, or `3/1` for a shard. */
+export function groupName({
+  db,
+  shard,
+}: {
+  readonly db: number | undefined;
+  readonly shard?: number | undefined;
+}): string {
+  return shard === undefined ? `${db}` : `${db}/${shard}`;
+}
+
 /** The shards of a strong keyspace, as far as this node knows. */
 export interface ServerShards {
   /** The version of the shard map; 0 if the keyspace has never been resharded. */

@@ -5,6 +5,7 @@ import type { Connection } from '../core/connection.ts';
 import { REDIS_VERSION, redisMode } from '../core/redis-version.ts';
 import type { Server } from '../core/server.ts';
 import type { ServerKeyspace } from '../server-ports/keyspaces.ts';
+import { groupName } from '../server-ports/replication.ts';
 import { persistence } from './persistence-info.ts';
 import { tuningOf } from './redis-tunables.ts';
 
@@ -300,14 +301,15 @@ function describeRegion(region: RemoteRegion): string {
 function stoppedKeyspaces(of: Server): string {
   return of
     .groups()
-    .flatMap(({ db, failedIndex }) => (failedIndex === undefined ? [] : `db${db}=${failedIndex}`))
+    .flatMap(group => (group.failedIndex === undefined ? [] : `db${groupName(group)}=${group.failedIndex}`))
     .join(',');
 }
 
 function describe(keyspace: ServerKeyspace): string {
   const { name, policy, replicas, readNeed, writeNeed, durability, tombstones, usedBytes, rebuildingSlots } = keyspace;
   const eviction = `maxmemory=${keyspace.maxMemoryBytes},maxmemory_policy=${keyspace.evictionPolicy},evicted_keys=${keyspace.evictedKeys}`;
-  return `name=${name},policy=${policy},n=${replicas},r=${readNeed},w=${writeNeed},durability=${durability},tombstones=${tombstones},used_bytes=${usedBytes},refilling_slots=${rebuildingSlots},${eviction}`;
+  const shards = keyspace.shards === undefined ? '' : `,shards=${keyspace.shards}`;
+  return `name=${name},policy=${policy},n=${replicas},r=${readNeed},w=${writeNeed},durability=${durability},tombstones=${tombstones},used_bytes=${usedBytes},refilling_slots=${rebuildingSlots},${eviction}${shards}`;
 }
 
 /** The node's counters with names in Redis's style. */

@@ -136,6 +136,7 @@ export class StrongKeyspace implements StrongDatabase {
     return {
       ...describeEmpty(this.policy),
       replicas: replicaCount,
+      ...(replicas.length > 1 && { shards: replicas.length }),
       readNeed: majority,
       writeNeed: majority,
       keys: total(({ store }) => store.keyCount),

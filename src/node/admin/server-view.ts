@@ -10,6 +10,7 @@ import { LeaderlessEngine } from '../../keyspaces/leaderless/leaderless-engine.t
 import { mayEvictByAge } from '../../keyspaces/policy.ts';
 import { randomBelow, randomHex } from '../../lib/random.ts';
 import { withRecoveryAdvice } from '../../placement-group/requests.ts';
+import { keyspaceWith } from '../../redis/databases.ts';
 import { KEYSPACE_EVENTS, shownEventSelection } from '../../redis/keyspace-event-flags.ts';
 import type { Outcome } from '../../store/operations/outcome.ts';
 import type { RdbExports } from '../export/rdb-exports.ts';
@@ -67,6 +68,10 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
   const leaderless = () => node.cluster?.engines.find(engine => engine instanceof LeaderlessEngine);
   /** Undefined until the cluster is known. */
   const databaseOf = (db: number): Database | undefined => node.cluster?.databaseOf(db);
+  const whyNoShards = (db: number): string =>
+    keyspaceWith(options.keyspaces, db)?.policy === 'strong'
+      ? `UNAVAILABLE ${membership.bootstrapStatus}`
+      : notStrong(db);
   const keysIn = (db: number): DatabaseKeys => keysOf(databaseOf(db)!, db);
   const keyspaces: Server['keyspaces'] = () =>
     options.keyspaces.map(policy => databaseOf(policy.db)?.describe() ?? describeEmpty(policy));
@@ -158,10 +163,10 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
       const commands = databaseOf(db)?.commands;
       return commands === undefined ? notStrong(db) : commands.rebootstrap(isForced, shard);
     },
-    shards: db => databaseOf(db)?.commands?.describeShards() ?? notStrong(db),
+    shards: db => databaseOf(db)?.commands?.describeShards() ?? whyNoShards(db),
     reshard(db, count, done) {
       const commands = databaseOf(db)?.commands;
-      if (commands === undefined) done(notStrong(db));
+      if (commands === undefined) done(whyNoShards(db));
       else commands.reshard(count, done);
     },
     quarantined: () => leaderless()?.quarantined() ?? [],

@@ -25,12 +25,12 @@ interface Quorum {
   readonly isSloppy?: boolean;
 }
 
-/** @param group the Raft group, if the keyspace is strong. */
+/** @param groups its shards, if the keyspace is strong. */
 export function keyspaceViewOf(
   node: Node,
   keyspace: ServerKeyspace,
   members: readonly Member[],
-  group: GroupView | undefined,
+  groups: readonly GroupView[],
 ): KeyspaceView {
   const { db, lastDb, name, policy, durability } = keyspace;
   const reports = members.flatMap(member => {
@@ -46,10 +46,15 @@ export function keyspaceViewOf(
     name,
     policy,
     durability,
-    margin: policy === 'strong' ? marginOfGroup(group) : marginOfReplicas(node, keyspace, members),
+    margin: policy === 'strong' ? marginOfGroups(groups) : marginOfReplicas(node, keyspace, members),
     keys: node.reports.keyCounts.of(db),
     usedBytes: sum(reports.map(({ usedBytes }) => usedBytes)),
-    ...(evicted.length > 0 && { evictedKeys: policy === 'strong' ? Math.max(...evicted) : sum(evicted) }),
+    ...(evicted.length > 0 && {
+      evictedKeys:
+        policy === 'strong'
+          ? Math.max(...evicted, groups.length > 1 ? Math.round(sum(evicted) / keyspace.replicas) : 0)
+          : sum(evicted),
+    }),
     filled: reports
       .filter(({ maxMemoryBytes, eviction }) => maxMemoryBytes > 0 && eviction?.mayRefuse !== false)
       .map(report => ({ node: report.node, share: report.usedBytes / report.maxMemoryBytes })),
@@ -64,16 +69,17 @@ function reportOn(db: number, { current }: Member): KeyspaceReport | undefined {
   return current?.keyspaces.find(keyspace => keyspace.db === db);
 }
 
-function marginOfGroup(group: GroupView | undefined): Margin {
-  const voters = group?.voters ?? [];
-  const isReadable = group?.hasMajority === true;
-  return {
-    copies: voters.length,
-    usable: voters.filter(({ state }) => state === 'votes').length,
-    needed: Math.floor(voters.length / 2) + 1,
-    failingShare: isReadable ? 0 : 1,
-    isReadable,
-  };
+/** The margin of the shard that can lose the fewest voters. */
+function marginOfGroups(groups: readonly GroupView[]): Margin {
+  const [least = { copies: 0, usable: 0, needed: 1 }] = groups
+    .map(({ voters }) => ({
+      copies: voters.length,
+      usable: voters.filter(({ state }) => state === 'votes').length,
+      needed: Math.floor(voters.length / 2) + 1,
+    }))
+    .sort((a, b) => a.usable - a.needed - (b.usable - b.needed));
+  const failingShare = 1 - groups.filter(({ hasMajority }) => hasMajority).length / Math.max(1, groups.length);
+  return { ...least, failingShare, isReadable: failingShare === 0 };
 }
 
 /**

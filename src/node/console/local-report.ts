@@ -64,9 +64,17 @@ function healthOf(node: ObservedNode, meter: LoadMeter, durations: ProblemDurati
 }
 
 function groupsOf({ server, member: { ringChanges } }: ObservedNode): GroupReport[] {
-  const groups: GroupReport[] = server.groups().map(({ db, term, commit, leader, members, failedIndex }) => {
+  const groups: GroupReport[] = server.groups().map(({ db, shard, term, commit, leader, members, failedIndex }) => {
     const voters = members.filter(({ isVoter }) => isVoter).map(({ node }) => node);
-    return { db, term, commit, leader, voters, ...(failedIndex !== undefined && { failedIndex }) };
+    return {
+      db,
+      ...(shard !== undefined && { shard }),
+      term,
+      commit,
+      leader,
+      voters,
+      ...(failedIndex !== undefined && { failedIndex }),
+    };
   });
   const placement = ringChanges?.agent.group;
   if (placement?.isMember === true) {

@@ -35,17 +35,17 @@ function clusterViewOf(node: Node, members: readonly Member[]): ClusterView {
     return { ...known, keyspaces: [], groups: [], ring: undefined };
   const keyspaces = server.keyspaces();
   const groups = [
-    ...keyspaces
-      .filter(({ policy }) => policy === 'strong')
-      .map(({ db, durability }) => groupViewOf(db, durability !== 'none', members)),
-    groupViewOf(undefined, server.disk !== undefined, members),
+    ...server
+      .groups()
+      .map(group => groupViewOf(group, keyspaces.find(({ db }) => db === group.db)!.durability !== 'none', members)),
+    groupViewOf({ db: undefined }, server.disk !== undefined, members),
   ].filter(group => group !== undefined);
-  const groupOf = (db: number) => groups.find(group => group.db === db);
+  const groupsOf = (db: number) => groups.filter(group => group.db === db);
   const regions = regionsViewOf(node, members);
   return {
     ...known,
     ...(regions && { regions }),
-    keyspaces: keyspaces.map(keyspace => keyspaceViewOf(node, keyspace, members, groupOf(keyspace.db))),
+    keyspaces: keyspaces.map(keyspace => keyspaceViewOf(node, keyspace, members, groupsOf(keyspace.db))),
     groups,
     ring: ringViewOf(node, cluster.topology, members),
   };
@@ -80,12 +80,16 @@ function slowCommandsOf(members: readonly Member[]): readonly SlowView[] {
 /**
  * A Raft group according to its most up-to-date member: the leader of the latest term, if it reports.
  *
- * @param db undefined for the placement group.
  * @param isOnDisk whether the voters persist their logs.
  * @returns undefined if no report mentions the group.
  */
-function groupViewOf(db: number | undefined, isOnDisk: boolean, members: readonly Member[]): GroupView | undefined {
-  const groupIn = (report: Report | undefined): GroupReport | undefined => report?.groups.find(each => each.db === db);
+function groupViewOf(
+  { db, shard }: Pick<GroupView, 'db' | 'shard'>,
+  isOnDisk: boolean,
+  members: readonly Member[],
+): GroupView | undefined {
+  const groupIn = (report: Report | undefined): GroupReport | undefined =>
+    report?.groups.find(each => each.db === db && (each.shard ?? 0) === (shard ?? 0));
   const [best] = members
     .flatMap(({ view, last, current }) => {
       const group = groupIn(last);
@@ -111,7 +115,7 @@ function groupViewOf(db: number | undefined, isOnDisk: boolean, members: readonl
   const voting = voters.filter(({ state }) => state === 'votes');
   const hasMajority = 2 * voting.length > voters.length;
   const leads = hasMajority && voting.some(({ node }) => node === leader);
-  return { db, term, leader: leads ? leader : undefined, voters, hasMajority };
+  return { db, ...(shard !== undefined && { shard }), term, leader: leads ? leader : undefined, voters, hasMajority };
 }
 
 /** Replication from this node's region to each other one. Undefined if there is no other. */

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { BUCKETS } from '../../lib/histogram.ts';
-import { DEFAULT_DATABASES, MAX_DB } from '../../redis/databases.ts';
+import { DEFAULT_DATABASES, MAX_DB, MAX_SHARDS } from '../../redis/databases.ts';
 
 /** Size limits of a report. With 16 keyspaces it stays below 32 KiB. */
 export const REPORT_LIMITS = { text: 256, names: 8, regions: 16, slowCommands: 5, minutes: 60 } as const;
@@ -65,6 +65,7 @@ const keyspace = z.object({
 const group = z.object({
   /** Undefined for the placement group. */
   db: db.optional(),
+  shard: amount.optional(),
   /** 0 if the node has no log for the group and only relays what a leader reported. */
   term: amount,
   commit: amount,
@@ -95,7 +96,7 @@ const region = z.object({
 const report = z.object({
   health,
   keyspaces: z.array(keyspace).max(DEFAULT_DATABASES),
-  groups: z.array(group).max(DEFAULT_DATABASES + 1),
+  groups: z.array(group).max(DEFAULT_DATABASES * MAX_SHARDS + 1),
   /** Absent in a cluster with one region. */
   regions: z.array(region).max(REPORT_LIMITS.regions).optional(),
   slow: z.array(slowCommand).max(REPORT_LIMITS.slowCommands),

@@ -99,6 +99,8 @@ export interface KeyspaceView {
 export interface GroupView {
   /** Undefined for the placement group. */
   readonly db: number | undefined;
+  /** Only in a keyspace with several shards. */
+  readonly shard?: number | undefined;
   readonly term: number;
   readonly leader: string | undefined;
   readonly voters: readonly VoterView[];

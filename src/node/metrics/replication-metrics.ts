@@ -74,9 +74,9 @@ export const REPLICATION_METRICS: readonly Metric[] = [
   {
     type: 'gauge',
     name: 'raft_leader',
-    labels: ['keyspace'],
+    labels: ['keyspace', 'shard'],
     help: '1 if this node is the Raft leader of the strong keyspace.',
-    read: scrape => scrape.groups.map(group => [leads(scrape, group), group.name]),
+    read: scrape => scrape.groups.map(group => [leads(scrape, group), group.name, ...shardLabel(group.shard)]),
   },
   perOwnGroup('raft_term', 'term', 'The Raft term, on members of the group. Each election increments it.'),
   perOwnGroup('raft_commit_index', 'commit', 'The last entry that this member knows to be committed.'),
@@ -84,19 +84,37 @@ export const REPLICATION_METRICS: readonly Metric[] = [
   {
     type: 'counter',
     name: 'raft_local_reads_total',
-    labels: ['keyspace'],
+    labels: ['keyspace', 'shard'],
     help: 'Reads that this voter has served without a message: under a lease, as the only voter, or after READONLY.',
     read: ({ groups }) =>
-      groups.flatMap(({ localReads, name }) => (localReads === undefined ? [] : [[localReads, name]])),
+      groups.flatMap(({ localReads, name, shard }) =>
+        localReads === undefined ? [] : [[localReads, name, ...shardLabel(shard)]],
+      ),
   },
   {
     type: 'gauge',
     name: 'raft_lag_entries',
-    labels: ['keyspace', 'peer'],
+    labels: ['keyspace', 'peer', 'shard'],
     help: 'On the leader: committed entries that the member had not applied at its last report.',
     read: scrape => scrape.groups.filter(group => leads(scrape, group)).flatMap(entriesBehind),
   },
+  {
+    type: 'gauge',
+    name: 'resharding_slots',
+    labels: ['keyspace'],
+    help: 'Slots of a strong keyspace that have yet to move to another shard.',
+    read: ({ node, keyspaces }) =>
+      keyspaces.flatMap(({ db, name }) => {
+        const shards = node.server.shards(db);
+        return typeof shards === 'string' ? [] : [[shards.slotsToMove, name]];
+      }),
+  },
 ];
+
+/** A keyspace with one shard has no such label. */
+function shardLabel(shard: number | undefined): readonly string[] {
+  return shard === undefined ? [] : [String(shard)];
+}
 
 function leads({ node }: Scrape, { leader, term }: ServerGroup): boolean {
   return term > 0 && leader === node.member.identity().name;
@@ -107,15 +125,16 @@ function perOwnGroup(name: string, field: 'term' | 'commit' | 'logBytes', help: 
   return {
     type: 'gauge',
     name,
-    labels: ['keyspace'],
+    labels: ['keyspace', 'shard'],
     help,
-    read: ({ groups }) => groups.filter(({ term }) => term > 0).map(group => [group[field], group.name]),
+    read: ({ groups }) =>
+      groups.filter(({ term }) => term > 0).map(group => [group[field], group.name, ...shardLabel(group.shard)]),
   };
 }
 
 /** While a node's previous process is being replaced, the node has two members. The more advanced one counts. */
-function entriesBehind({ name, commit, members }: ServerGroup): readonly Sample<number>[] {
+function entriesBehind({ name, shard, commit, members }: ServerGroup): readonly Sample<number>[] {
   const applied = new Map<string, number>();
   for (const member of members) applied.set(member.node, Math.max(member.applied, applied.get(member.node) ?? 0));
-  return [...applied].map(([node, index]) => [Math.max(0, commit - index), name, node]);
+  return [...applied].map(([node, index]) => [Math.max(0, commit - index), name, node, ...shardLabel(shard)]);
 }

@@ -4,7 +4,8 @@ import { list, name, natural, type Parsed, parserOf, uint32 } from '../../../lib
 import { sum } from '../../../lib/sum.ts';
 import { MAX_MEMBERS } from '../../../raft/configuration.ts';
 import { pack, unpack } from '../../../raft-host/packed.ts';
-import { MAX_SHARDS, SLOT_COUNT } from '../../../redis/slots.ts';
+import { MAX_SHARDS } from '../../../redis/databases.ts';
+import { SLOT_COUNT } from '../../../redis/slots.ts';
 
 /** Ids are never reused, so no message or file of a retired shard can reach a later one. */
 export type ShardId = number;

@@ -27,7 +27,7 @@ const EMPTY = Buffer.alloc(0);
 
 export function measureSlots({ keys, replica: { databases } }: ShardCommandContext, [, text]: readonly Buffer[]): void {
   if (hasMisplacedRecords(databases) || databases.filled.some(dataset => dataset.has(REDELIVERY_KEY)))
-    return keys.reply.error('TRYAGAIN blocking pops from before the resharding have yet to be confirmed');
+    return keys.reply.error('UNAVAILABLE blocking pops from before the resharding have yet to be confirmed');
   keys.reply.integer(lastSlotOfTransfer(databases, parseRanges(text!)[0]!));
 }
 

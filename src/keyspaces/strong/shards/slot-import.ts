@@ -15,7 +15,7 @@ import { keysIn } from './slot-keys.ts';
 /** A transfer may begin this far above the memory limit, or a full node could not move slots between its own shards. */
 const OVERSHOOT_BYTES = 16 << 20;
 
-const HAS_LEFTOVERS = 'TRYAGAIN the keys of an earlier transfer have yet to be deleted';
+const HAS_LEFTOVERS = 'UNAVAILABLE the keys of an earlier transfer have yet to be deleted';
 
 function hasKeysIn({ all }: Databases, range: SlotRange): boolean {
   return all.some(dataset => !keysIn(dataset, range).next().done);

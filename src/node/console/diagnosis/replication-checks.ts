@@ -1,3 +1,4 @@
+import { groupName } from '../../../commands/server-ports/replication.ts';
 import { sum } from '../../../lib/sum.ts';
 import type { Problem, Step } from '../views.ts';
 import { capitalize, databasesOf, formatCount, listOf, namesOf, percent, verb } from './phrases.ts';
@@ -43,7 +44,10 @@ export function checkFailedVoters({ groups, command }: Situation): Problem | und
   const skip: Step = {
     label: 'Then',
     text: 'Skip the entry on the most up-to-date voter, and check the affected key: it may be partly modified.',
-    command: { ...command(`COTERIE GROUPS BOOTSTRAP ${db} FORCE`), where: 'with the address of that voter' },
+    command: {
+      ...command(`COTERIE GROUPS BOOTSTRAP ${groupName(group)} FORCE`),
+      where: 'with the address of that voter',
+    },
   };
   return {
     ...problem,
@@ -64,7 +68,8 @@ export function checkLeaders({ groups, command }: Situation): Problem | undefine
   );
   const stopped = lost.length > 0 ? lost : leaderless.filter(({ hasMajority }) => hasMajority);
   if (stopped.length === 0) return undefined;
-  const subject = capitalize(databasesOf(stopped));
+  const databases = stopped.filter(({ db }, i) => db !== stopped[i - 1]?.db);
+  const subject = capitalize(databasesOf(databases));
   const wait: Step = {
     label: 'Do this',
     text: 'An election takes about a second. If this persists, read the logs of the voters.',
@@ -72,15 +77,18 @@ export function checkLeaders({ groups, command }: Situation): Problem | undefine
   const bootstrap: Step = {
     label: 'Do this',
     text: 'A majority of voters lost their logs. Bootstrap the group on the most up-to-date voter; writes it lacks are lost.',
-    command: { ...command(`COTERIE GROUPS BOOTSTRAP ${stopped[0]!.db}`), where: 'with the address of that voter' },
+    command: {
+      ...command(`COTERIE GROUPS BOOTSTRAP ${groupName(stopped[0]!)}`),
+      where: 'with the address of that voter',
+    },
   };
   return {
     level: 'bad',
-    headline: `${subject} ${verb(stopped, 'is', 'are')} unavailable`,
-    title: `${subject} ${verb(stopped, 'has', 'have')} ${lost.length > 0 ? 'lost the majority' : 'no leader'}`,
+    headline: `${subject} ${verb(databases, 'is', 'are')} unavailable`,
+    title: `${subject} ${verb(databases, 'has', 'have')} ${lost.length > 0 ? 'lost the majority' : 'no leader'}`,
     nodes: [],
     badge: '',
-    affected: `Clients of ${databasesOf(stopped)}: commands wait, and then fail with UNAVAILABLE.`,
+    affected: `Clients of ${databasesOf(databases)}: commands wait, and then fail with UNAVAILABLE.`,
     steps: [lost.length > 0 ? bootstrap : wait],
   };
 }

@@ -1,0 +1,65 @@
+import { sum } from '../lib/sum.ts';
+import { authRequests, type Endpoint } from './endpoint.ts';
+import { fieldOf, type Reply, type Request, sendRequests, throwOnError } from './resp-client.ts';
+import { formatTable } from './table.ts';
+
+const TIMEOUT_MS = 5_000;
+
+/** The reply to `COTERIE SHARDS`. */
+export interface ShardList {
+  readonly version: number;
+  readonly wanted: number;
+  readonly slotsToMove: number;
+  /** Empty if there is none. */
+  readonly problem: string;
+  readonly shards: readonly { readonly id: number; readonly slots: number; readonly voters: readonly string[] }[];
+  readonly refusals: readonly { readonly command: string; readonly calls: number }[];
+}
+
+/** @throws an Error for an error reply, or if there is none. */
+export async function callNode(address: Endpoint, password: string, request: Request): Promise<Reply> {
+  return throwOnError(await sendRequests(address, [...authRequests(address, password), request], TIMEOUT_MS)).at(-1)!;
+}
+
+export async function listShards(address: Endpoint, password: string, db: number): Promise<ShardList> {
+  const reply = await callNode(address, password, ['COTERIE', 'SHARDS', String(db)]);
+  const listOf = (map: Reply, name: string): readonly Reply[] => fieldOf(map, name) as readonly Reply[];
+  return {
+    version: Number(fieldOf(reply, 'version')),
+    wanted: Number(fieldOf(reply, 'wanted')),
+    slotsToMove: Number(fieldOf(reply, 'slots-to-move')),
+    problem: String(fieldOf(reply, 'problem')),
+    shards: listOf(reply, 'shards').map(shard => ({
+      id: Number(fieldOf(shard, 'id')),
+      // First and last slots alternate.
+      slots: sum(listOf(shard, 'slots').map((slot, i) => (i % 2 === 0 ? 1 - Number(slot) : Number(slot)))),
+      voters: listOf(shard, 'voters').map(String),
+    })),
+    refusals: listOf(reply, 'would-refuse').map(each => ({
+      command: String(fieldOf(each, 'command')),
+      calls: Number(fieldOf(each, 'calls')),
+    })),
+  };
+}
+
+/** What a resharding has yet to do; undefined if none is running. */
+export function progressOf({ wanted, slotsToMove, shards, problem }: ShardList): string | undefined {
+  if (slotsToMove === 0 && shards.length === wanted) return undefined;
+  const left = slotsToMove === 0 ? 'retiring the emptied shards' : `${slotsToMove} slots to move`;
+  return problem === '' ? left : `${left}; delayed: ${problem}`;
+}
+
+export function formatShards(db: number, list: ShardList): string {
+  const rows = list.shards.map(({ id, slots, voters }) => [`${db}/${id}`, String(slots), voters.join() || '-']);
+  const progress = progressOf(list);
+  const table = formatTable(['shard', 'slots', 'voters'], rows);
+  return progress === undefined ? `${table}\n` : `${table}\nresharding to ${list.wanted}: ${progress}\n`;
+}
+
+/** A table for each keyspace that has several shards, after an empty line. */
+export async function describeAllShards(address: Endpoint, password: string): Promise<string> {
+  const groups = (await callNode(address, password, ['COTERIE', 'GROUPS'])) as readonly Reply[];
+  const databases = groups.filter(group => fieldOf(group, 'shard') === 0).map(group => Number(fieldOf(group, 'db')));
+  const tables = databases.map(async db => `\n${formatShards(db, await listShards(address, password, db))}`);
+  return (await Promise.all(tables)).join('');
+}
