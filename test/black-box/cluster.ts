@@ -13,7 +13,7 @@ import type { Watchdog } from './watchdog.ts';
 export const VOLUME_BYTES = 4 * 2 ** 30;
 
 export interface Layout {
-  readonly nodes: 1 | 3;
+  readonly nodes: 1 | 3 | 5;
   readonly hasDisks: boolean;
 }
 
@@ -129,9 +129,10 @@ export class Cluster {
       .map(member => new Map([...fieldsOf(member)].map(([name, value]) => [name, textOf(value)])))
       .filter(member => isReady(member) && member.get('refilling') === 'no');
     if (healthy.length < this.nodes.length) return `COTERIE NODES says ${shown(members, 2000)}`;
-    const voters = groups.split('voter\r\n$3\r\nyes').length - 1;
-    if (voters < this.nodes.length || groups.includes('last-index\r\n:0\r\n'))
-      return `COTERIE GROUPS says ${shown(groups, 2000)}`;
+    const isWhole = (group: string): boolean =>
+      group.split('voter\r\n$3\r\nyes').length > Math.min(3, this.nodes.length) &&
+      !(group.includes('last-index\r\n:0\r\n') && group.includes(`${node.name}\r\n`));
+    if (!elements(groups).every(isWhole)) return `COTERIE GROUPS says ${shown(groups, 2000)}`;
     if (replicas.includes('refilling\r\n$3\r\nyes')) return `COTERIE EXPLAIN says ${shown(replicas, 2000)}`;
     return info.includes('aof_last_write_status:ok') ? undefined : 'its disk refuses writes';
   }

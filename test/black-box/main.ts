@@ -15,6 +15,7 @@ interface Options {
   readonly steps: number;
   readonly faults?: FaultName[];
   readonly soak?: number;
+  readonly shards?: number[];
   readonly deadline?: number;
   readonly keepGoing?: true;
 }
@@ -29,6 +30,11 @@ const options = new Command('npm run test:black-box --')
     '--soak <minutes>',
     'one long round on three nodes with disks, with BullMQ and a kill every minute',
     parseNumber,
+  )
+  .option(
+    '--shards <list>',
+    'reshard five nodes with disks to each of these counts, with BullMQ and a kill every 20 s',
+    text => text.split(',').map(parseNumber),
   )
   .option('--deadline <seconds>', 'how long a reply may take (default: 120)', parseNumber)
   .option('--keep-going', 'continue after a finding')
@@ -58,7 +64,7 @@ console.log(`${findings} findings in ${Math.round(process.uptime())} s. ${summar
 process.exit(findings > 0 ? 1 : interruption.signal.aborted ? 130 : 0);
 
 async function passes(seed: number): Promise<boolean> {
-  const layout = layoutOf(seed, options.soak !== undefined);
+  const layout = layoutOf(seed, { soakMinutes: options.soak, shards: options.shards });
   console.log(`[${Math.round(process.uptime())} s] seed ${seed}: ${describeLayout(layout)}`);
   try {
     const tally = await runRound({
@@ -66,6 +72,7 @@ async function passes(seed: number): Promise<boolean> {
       seed,
       steps: options.steps,
       soakMinutes: options.soak,
+      shards: options.shards,
       faults: options.faults?.filter(name => FAULTS[name].fits(layout)),
       deadlineMs: options.deadline && options.deadline * 1000,
       onEvent: line => console.log(`  ${line}`),

@@ -9,6 +9,7 @@ import { type FaultName, faultsFor, inject } from './faults.ts';
 import { backUpAndRestore, checkEmptying, checkReplicas, expectedDataset } from './final-checks.ts';
 import { Load, type Workload } from './load.ts';
 import { DATABASES, STRONG } from './outcome.ts';
+import { reshardWithKills } from './resharding.ts';
 import { Rng, times } from './rng.ts';
 import { soak } from './soak.ts';
 import { type Stage, Tally } from './stage.ts';
@@ -33,6 +34,8 @@ export interface RoundOptions {
   readonly steps: number;
   /** Makes the round a soak of this length on three nodes with disks: BullMQ runs too, and kills are the only faults. */
   readonly soakMinutes?: number | undefined;
+  /** Makes the round reshard five nodes with disks to each of these counts, with BullMQ and kills. */
+  readonly shards?: readonly number[] | undefined;
   readonly deadlineMs?: number | undefined;
   readonly onEvent?: ((line: string) => void) | undefined;
   /** Ends the round early. */
@@ -51,13 +54,17 @@ const NODE_SETTINGS = ['--script-step-limit', '100'];
 /** Makes Redis validate payloads, time out blocked clients promptly, and split streams by entry count alone. */
 const REDIS_SETTINGS = ['--sanitize-dump-payload', 'yes', '--hz', '200', '--stream-node-max-bytes', '0'];
 
-export function layoutOf(seed: number, isSoak = false): Layout {
-  if (isSoak) return { nodes: 3, hasDisks: true };
+export function layoutOf(
+  seed: number,
+  { soakMinutes, shards }: Pick<RoundOptions, 'soakMinutes' | 'shards'> = {},
+): Layout {
+  if (shards !== undefined) return { nodes: 5, hasDisks: true };
+  if (soakMinutes !== undefined) return { nodes: 3, hasDisks: true };
   return { nodes: seed % 2 === 1 ? 3 : 1, hasDisks: seed % 4 >= 2 };
 }
 
 export function describeLayout({ nodes, hasDisks }: Layout): string {
-  return `${nodes === 1 ? 'one node' : 'three nodes'} ${hasDisks ? 'on disk' : 'in memory'}`;
+  return `${{ 1: 'one node', 3: 'three nodes', 5: 'five nodes' }[nodes]} ${hasDisks ? 'on disk' : 'in memory'}`;
 }
 
 /**
@@ -66,9 +73,10 @@ export function describeLayout({ nodes, hasDisks }: Layout): string {
  * @throws a finding, with the command that repeats the round and the directory that has the nodes' logs.
  */
 export async function runRound(options: RoundOptions): Promise<Tally> {
-  const { program, seed, steps, soakMinutes, deadlineMs = DEADLINE_MS, onEvent, signal } = options;
-  const layout = layoutOf(seed, soakMinutes !== undefined);
-  const faults = soakMinutes === undefined ? (options.faults ?? new Rng(-seed).shuffled(faultsFor(layout))) : [];
+  const { program, seed, steps, soakMinutes, shards, deadlineMs = DEADLINE_MS, onEvent, signal } = options;
+  const layout = layoutOf(seed, options);
+  const isPlain = soakMinutes === undefined && shards === undefined;
+  const faults = isPlain ? (options.faults ?? new Rng(-seed).shuffled(faultsFor(layout))) : [];
   const directory = mkdtempSync(join(tmpdir(), `coterie-black-box-${seed}-`));
   const watchdog = new Watchdog(deadlineMs);
   const interrupt = (): void => watchdog.fail(signal!.reason);
@@ -88,6 +96,7 @@ export async function runRound(options: RoundOptions): Promise<Tally> {
     cluster,
     watchdog,
     tally: new Tally(),
+    isSharded: shards !== undefined,
     uncertainKeys: new Set(),
     histories: new Map(),
     disturbances: 0,
@@ -101,9 +110,13 @@ export async function runRound(options: RoundOptions): Promise<Tally> {
       onEvent?.(timeline.at(-1)!);
     },
   };
-  const bullMq = soakMinutes === undefined ? undefined : new BullMq(stage);
+  const bullMq = isPlain ? undefined : new BullMq(stage);
   const disturb = async (load: Load, rng: Rng): Promise<void> => {
     await load.advance(steps);
+    for (const count of shards ?? []) {
+      await reshardWithKills(stage, load, rng.fork(), count);
+      await load.advance(steps);
+    }
     if (soakMinutes !== undefined) await soak(stage, load, rng.fork(), soakMinutes);
     for (const fault of faults) {
       await inject(fault, stage, load, rng.fork());
@@ -126,7 +139,7 @@ export async function runRound(options: RoundOptions): Promise<Tally> {
     report = [
       ...findings.map(each => (each instanceof Finding ? each.message : (each as Error).stack)),
       `Seed ${seed}, ${describeLayout(layout)}:\n  ${timeline.join('\n  ')}`,
-      `Repeat: npm run test:black-box -- --seed ${seed} --rounds 1 --steps ${steps} ${plan}`,
+      `Repeat: npm run test:black-box -- --seed ${seed} --rounds 1 --steps ${steps} ${plan}${shards ? ` --shards ${shards}` : ''}`,
       `Logs: ${directory}`,
     ].join('\n\n');
     throw new Finding(report);
@@ -181,11 +194,12 @@ async function play(
 function workloadsOf(stage: Stage, rng: Rng): Workload[] {
   const { nodes } = stage.cluster;
   return [
-    ...[...DATABASES, STRONG, STRONG].map(
+    ...[...(stage.isSharded ? times(4, () => STRONG) : DATABASES), STRONG, STRONG].map(
       (db, i) => new ComparedClient(`client${i}`, stage, db, rng.pick(nodes), rng.fork()),
     ),
     ...times(3, i => new Queues(`queues${i}`, stage, nodes[i % nodes.length]!, rng.fork())),
-    new RunawayScripts(stage, rng.fork()),
+    // These scripts declare no keys.
+    ...(stage.isSharded ? [] : [new RunawayScripts(stage, rng.fork())]),
     new Counters(stage, rng.fork()),
     new Subscribers(stage, rng.fork()),
     new Operator(stage, rng.fork()),

@@ -10,6 +10,8 @@ export interface Stage {
   readonly cluster: Cluster;
   readonly watchdog: Watchdog;
   readonly tally: Tally;
+  /** Whether the strong keyspace gets shards, so that the keys of a command or script need one hash tag. */
+  readonly isSharded?: boolean;
   /** Keys that may differ from Redis's, because a write had an unknown outcome. Their replicas must still agree. */
   readonly uncertainKeys: Set<string>;
   /** The last commands on each key, for reports. */
@@ -33,4 +35,9 @@ export function historyOf({ histories }: Stage, keys: readonly string[]): string
     .slice(0, 4)
     .map(key => `\nThe last commands on ${key.slice(0, 60)}:\n  ${(histories.get(key) ?? []).join('\n  ')}`)
     .join('');
+}
+
+/** A part of a key's name, which becomes its hash tag if the round needs one. */
+export function tagged({ isSharded }: Stage, name: string): string {
+  return isSharded ? `{${name}}` : name;
 }

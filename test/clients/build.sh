@@ -6,8 +6,8 @@ cd "$(dirname "$0")"
 for tool in go java mvn cargo python3; do
   command -v "$tool" > /dev/null || { echo "npm run test:clients needs $tool" >&2; exit 1; }
 done
-(cd go && go build -o target/client . && go build -o target/failover ./failover)
+(cd go && go build -o target/client . && go build -o target/failover ./failover && go build -o target/resharding ./resharding)
 (cd java && mvn --quiet dependency:copy-dependencies -DoutputDirectory=target/dependency)
-(cd java && javac -proc:none -cp 'target/dependency/*' -d target/classes Failover.java)
+(cd java && javac -proc:none -cp 'target/dependency/*' -d target/classes Failover.java Resharding.java)
 (cd python && python3 -m venv .venv && .venv/bin/pip install --quiet --disable-pip-version-check -r requirements.txt)
 (cd rust && cargo build --quiet)

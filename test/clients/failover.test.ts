@@ -1,20 +1,8 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts, TestCluster, type TestNode } from '../e2e/test-cluster.ts';
 import { leaderOf } from '../programs/leader-of.ts';
-import { until } from '../support/until.ts';
-
-const HERE = fileURLToPath(new URL('.', import.meta.url));
-const JAVA = [
-  'java',
-  '-XX:TieredStopAtLevel=1',
-  '-XX:+UseSerialGC',
-  '-cp',
-  'java/target/classes:java/target/dependency/*',
-];
+import { addressesOf, JAVA, SOME, Writer } from './writer.ts';
 
 /**
  * Each program finds the master through `SENTINELS`, adds 0, 1, 2, … to the set `KEY` in database `DB`, and prints each
@@ -30,39 +18,6 @@ const WRITERS: Readonly<Record<string, readonly string[]>> = {
   'node-redis': [process.execPath, 'node/failover.ts', 'node-redis'],
   'redis-py': ['python/.venv/bin/python', 'python/failover.py'],
 };
-
-/** More acknowledgements than can be in flight when a fault begins. */
-const SOME = 50;
-const LIMIT_MS = 120_000;
-
-class Writer {
-  readonly acknowledged: string[] = [];
-  log = '';
-  readonly #process: ChildProcess;
-
-  constructor(name: string, sentinels: readonly number[], db: number) {
-    const [command, ...args] = WRITERS[name]!;
-    const SENTINELS = sentinels.map(port => `127.0.0.1:${port}`).join();
-    this.#process = spawn(command!, args, { cwd: HERE, env: { ...process.env, SENTINELS, DB: String(db), KEY: name } });
-    createInterface({ input: this.#process.stdout! }).on('line', line => this.acknowledged.push(line));
-    this.#process.stderr!.on('data', chunk => {
-      this.log += chunk;
-    });
-  }
-
-  /** @returns whether more writes were acknowledged in time. */
-  continues(): Promise<boolean> {
-    const target = this.acknowledged.length + SOME;
-    return until('more writes', () => this.acknowledged.length >= target, LIMIT_MS).then(
-      () => true,
-      () => false,
-    );
-  }
-
-  stop(): void {
-    this.#process.kill('SIGKILL');
-  }
-}
 
 type Fault = (master: TestNode, survivor: Redis) => unknown;
 
@@ -111,7 +66,8 @@ describe.each(Object.entries(SCENARIOS))('After %s', (_, { fault, hasPreset, use
     // The hardest order: clients query the failed node first.
     const nodes = cluster.nodes.toSorted((a, b) => Number(b.name === leader) - Number(a.name === leader));
     const sentinels = nodes.map(({ name, port }) => (usesSentinelPort ? sentinelPortOf(name) : port));
-    for (const name of names) writers.set(name, new Writer(name, sentinels, db));
+    for (const name of names)
+      writers.set(name, new Writer(WRITERS[name]!, { SENTINELS: addressesOf(sentinels), DB: String(db), KEY: name }));
     await Promise.all([...writers.values()].map(writer => writer.continues()));
 
     const current = await leaderOf(cluster.nodes[0]!.port);

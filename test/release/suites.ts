@@ -41,6 +41,7 @@ export const SUITES: readonly Suite[] = [
   ),
   script('limits', () => unless(hasRedis72(), 'Redis 7.2')),
   script('black-box', () => unless(hasRedis72(), 'Redis 7.2')),
+  script('resharding', () => unless(hasRedis72(), 'Redis 7.2')),
   script('migration', () => unless(hasRedis(), 'Redis 7.0 or 7.2')),
   script('long', () => []),
 ];

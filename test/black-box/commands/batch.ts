@@ -86,5 +86,6 @@ function inScript(args: Args, rng: Rng): Args {
     ['EVALSHA', SHA],
     ['FCALL', readOnly ? 'read' : 'run'],
   ] as const);
-  return [readOnly ? `${name}_RO` : name, script, '0', ...args];
+  const keys = keysOf(args).slice(0, 1);
+  return [readOnly ? `${name}_RO` : name, script, `${keys.length}`, ...keys, ...args];
 }

@@ -10,7 +10,7 @@ const BY_NAME = new Map(ALL.map(command => [command.fullName, command]));
 
 /** Commands that a workload, a fault or a final check sends in their context. */
 const SENT_IN_CONTEXT =
-  /^(?:eval.*|fcall.*|multi|exec|discard|watch|select|hello|flushdb|flushall|[ps]?(?:un)?subscribe|coterie\|(?:backup|link|node|consistency))$/;
+  /^(?:eval.*|fcall.*|multi|exec|discard|watch|select|hello|flushdb|flushall|[ps]?(?:un)?subscribe|coterie\|(?:backup|link|node|reshard|consistency))$/;
 
 /** Commands that would stop the server or other clients, change what these may do, or end the replies. */
 const DISRUPTIVE =

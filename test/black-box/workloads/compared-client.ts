@@ -9,7 +9,7 @@ import { QUORUM, STRONG } from '../outcome.ts';
 import type { Args } from '../resp.ts';
 import type { Rng } from '../rng.ts';
 import { MAX_VALUE_BYTES } from '../sizes.ts';
-import type { Stage } from '../stage.ts';
+import { type Stage, tagged } from '../stage.ts';
 import { TwinConnection } from './twin-connection.ts';
 
 const MAX_ELEMENTS = 40_000;
@@ -48,9 +48,10 @@ export class ComparedClient implements Workload {
     this.#node = node;
     this.#rng = rng;
     const elements = db === STRONG ? MAX_ELEMENTS : MAX_FIELDS + 2_000;
-    this.#pool = new KeyPool(`${name}:`, rng, { elements, valueBytes: MAX_VALUE_BYTES });
+    this.#pool = new KeyPool(`${tagged(stage, name)}:`, rng, { elements, valueBytes: MAX_VALUE_BYTES });
     this.#generator = new CommandGenerator(rng, this.#pool);
-    this.#commands = dataCommands(db);
+    // With shards, a transaction or script cannot have a command on all keys.
+    this.#commands = dataCommands(db).filter(({ hasKeys }) => hasKeys || !stage.isSharded);
   }
 
   async step(): Promise<void> {

@@ -1,7 +1,7 @@
 import type { Workload } from '../load.ts';
 import type { NodeProcess } from '../node-process.ts';
 import { type Rng, times } from '../rng.ts';
-import { SHARED, type Stage } from '../stage.ts';
+import { SHARED, type Stage, tagged } from '../stage.ts';
 import { QueueEpisode } from './queue-episode.ts';
 
 /** Some episodes are prepared ahead, so that workers also find jobs while the keyspace refuses new ones. */
@@ -35,7 +35,7 @@ export class Queues implements Workload {
   }
 
   async #addEpisode(): Promise<void> {
-    const name = `${SHARED}${this.name}:${this.#episodes++}`;
+    const name = SHARED + tagged(this.#stage, `${this.name}:${this.#episodes++}`);
     const episode = new QueueEpisode(name, this.#stage, this.#node, this.#rng.fork());
     if (await episode.prepare()) this.#backlog.push(episode);
   }

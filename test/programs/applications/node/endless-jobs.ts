@@ -11,13 +11,13 @@ const DRAIN_MS = 90_000;
 const log = (error: Error): void => console.error(error);
 
 const connection = { ...NODES, db: 4 };
-const queue = new Queue('endless', { connection }).on('error', log);
+const queue = new Queue('{endless}', { connection }).on('error', log);
 const outstanding = new Set<number>();
 const results = { queued: 0, repeated: 0 };
 const run = async ({ data }: Job<number>): Promise<void> => {
   if (!outstanding.delete(data)) results.repeated++;
 };
-const worker = new Worker('endless', run, {
+const worker = new Worker('{endless}', run, {
   connection,
   concurrency: 4,
   lockDuration: 10_000,

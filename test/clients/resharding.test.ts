@@ -1,0 +1,56 @@
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { coterie } from '../cli/coterie-process.ts';
+import { temporaryDir } from '../cli/server-process.ts';
+import { TestCluster } from '../e2e/test-cluster.ts';
+import { leaderOf } from '../programs/leader-of.ts';
+import { addressesOf, JAVA, Writer } from './writer.ts';
+
+/** Each program is a cluster client of `NODES`, and sets the key `PREFIX` + n to n. */
+const WRITERS: Readonly<Record<string, readonly string[]>> = {
+  Jedis: [...JAVA, 'Resharding'],
+  'go-redis': ['go/target/resharding'],
+  ioredis: [process.execPath, 'node/resharding.ts', 'ioredis'],
+  'node-redis': [process.execPath, 'node/resharding.ts', 'node-redis'],
+  'redis-py': ['python/.venv/bin/python', 'python/resharding.py'],
+};
+
+it.each([
+  ['see no error', false],
+  ['continue after kills', true],
+])('cluster clients lose no write from 1 to 6 to 2 shards, and %s', async (_, hasKills) => {
+  const directory = temporaryDir();
+  const cluster = await TestCluster.start(5, name => ['--preset', 'redis', '--data-dir', join(directory, name)]);
+  onTestFinished(() => cluster.stop());
+  const ports = cluster.nodes.map(({ port }) => port);
+  await cluster.client(0).mset(Array.from({ length: 40_000 }, (_, i) => [`ballast${i}`, 'x'.repeat(200)]).flat());
+  const writers = Object.entries(WRITERS).map(([name, command]) => {
+    const writer = new Writer(command, { NODES: addressesOf(ports), PREFIX: name });
+    onTestFinished(() => writer.stop());
+    return { name, writer };
+  });
+  const allContinue = () =>
+    Promise.all(writers.map(async ({ writer }) => expect(await writer.continues(), writer.log).toBe(true)));
+  await allContinue();
+
+  for (const shards of [6, 2]) {
+    const resharding = coterie(['reshard', '-p', String(ports[0]), '--db', '0', '--shards', String(shards)]);
+    if (hasKills) {
+      await allContinue();
+      await allContinue();
+      const leader = await leaderOf(ports[0]!);
+      const victim = cluster.nodes.find(({ name }) => name === leader) ?? cluster.nodes[1]!;
+      await victim.end('SIGKILL');
+      victim.start();
+      await cluster.untilWhole();
+    }
+    expect(await resharding).toMatchObject({ status: 0 });
+    await allContinue();
+  }
+
+  for (const { name, writer } of writers) {
+    const acknowledged = [...writer.acknowledged];
+    expect(await cluster.client(0).mget(acknowledged.map(n => name + n))).toEqual(acknowledged);
+    if (!hasKills) expect(acknowledged.at(-1), writer.log).toBe(String(acknowledged.length - 1));
+  }
+});
