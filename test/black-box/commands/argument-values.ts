@@ -107,7 +107,7 @@ const BY_NAME: Readonly<Record<string, Draw>> = {
   pattern: ({ rng, pool, command }) =>
     /^(?:keys|scan)$/.test(command)
       ? pool.prefix + rng.pick(['*', '*1*', '[hl]*'])
-      : rng.pick(command.startsWith('sort') ? ['#', 'none:*'] : ['*', 'm1*', '*[0-4]']),
+      : rng.pick(command.startsWith('sort') ? ['#', `${pool.prefix}none:*`] : ['*', 'm1*', '*[0-4]']),
   'serialized-value': ({ pool, key }) => pool.payloads.get(key.kind) ?? 'none',
   channel: ({ rng }) => `channel:${rng.logUniform(100_000)}`,
   shardchannel: ({ rng }) => `channel:${rng.logUniform(100_000)}`,
