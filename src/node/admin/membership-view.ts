@@ -1,4 +1,5 @@
 import type { Membership, ServerNode, ServerSlotRange } from '../../commands/server-ports/cluster.ts';
+import type { ServerShards } from '../../commands/server-ports/replication.ts';
 import type { Database } from '../../keyspaces/database.ts';
 import { type HashKey, halfSipHash } from '../../lib/half-sip-hash.ts';
 import { inRegion } from '../../lib/region.ts';
@@ -8,6 +9,7 @@ import { allMembers } from '../../topology/topology.ts';
 import type { Cluster } from '../cluster.ts';
 import type { ClusterMember } from '../cluster-member.ts';
 import type { NodeOptions } from '../node-options.ts';
+import { shardRanges, withShardSlots } from './shard-slots.ts';
 
 interface KeyspaceView {
   readonly version: number;
@@ -45,18 +47,21 @@ export class MembershipView implements Membership {
   }
 
   get self(): ServerNode {
-    const self = this.nodes(this.#options.defaultKeyspace).find(node => node.isSelf);
+    const self = this.#viewOf(this.#options.defaultKeyspace).nodes.find(node => node.isSelf);
     // A node that has left is not listed, but still replies.
     return self ?? this.#describe(this.#member.identity(), undefined, 0, 0);
   }
 
   nodes(db: number): readonly ServerNode[] {
-    return this.#viewOf(db).nodes;
+    const { nodes } = this.#viewOf(db);
+    const shards = this.#shardsOf(db);
+    return shards === undefined ? nodes : nodes.map(node => withShardSlots(node, shards));
   }
 
-  /** Returns the same array until it changes, so that the reply built from it can be cached. */
   slotRanges(db: number): readonly ServerSlotRange[] {
     const view = this.#viewOf(db);
+    const shards = this.#shardsOf(db);
+    if (shards !== undefined) return shardRanges(shards, view.nodes, this.self);
     view.ranges ??= this.#rangesOf(db, view.nodes);
     return view.ranges;
   }
@@ -70,6 +75,12 @@ export class MembershipView implements Membership {
   /** Undefined until the cluster is known. */
   #databaseOf(db: number): Database | undefined {
     return this.#member.cluster?.databaseOf(db);
+  }
+
+  /** Undefined unless the keyspace has several. They are not cached: leaders change without a new `viewVersion`. */
+  #shardsOf(db: number): ServerShards['shards'] | undefined {
+    const shards = this.#databaseOf(db)?.commands?.describeShards().shards ?? [];
+    return shards.length > 1 ? shards : undefined;
   }
 
   #viewOf(db: number): KeyspaceView {
