@@ -65,8 +65,7 @@ export class GroupMembers {
    * @param wantedOf the number of voters for a cluster of the given size.
    */
   voterPool(topology: Topology, configuration: Configuration, wantedOf = votersWanted): VoterPool {
-    const stay = new Set(targetOf(topology).map(({ name }) => name));
-    const staying = topology.members.filter(({ name }) => stay.has(name));
+    const staying = stayingMembers(topology);
     // Joining nodes do not count yet: a cluster of two that is waiting for a third would get two voters, and could
     // lose neither. Leaving nodes count until they have left, so that the group tolerates as many failures as before.
     const count = wantedOf(topology.members.length);
@@ -76,7 +75,7 @@ export class GroupMembers {
       living: staying.flatMap(({ name, region, zone }): VoterCandidate[] =>
         this.#idsOf(name, configuration).map(id => ({ name, ...inRegion(region), zone, id })),
       ),
-      isGone: id => !isMember(topology, nodeOfActor(id)) || this.#isGone(id),
+      isGone: id => !isMember(topology, nodeOfActor(id)) || this.isGone(id),
       regions: byRegion && this.#voterRegions(topology, byRegion),
     };
   }
@@ -112,7 +111,7 @@ export class GroupMembers {
     const actor = this.#facts.actorOf(name);
     if (actor === undefined) return [];
     if (this.#hasReported(name, actor)) return [this.#reports.get(name)!.member];
-    return configuration.members().filter(id => nodeOfActor(id) === name && !this.#isGone(id));
+    return configuration.members().filter(id => nodeOfActor(id) === name && !this.isGone(id));
   }
 
   #hasReported(name: NodeName, actor: string): boolean {
@@ -123,13 +122,19 @@ export class GroupMembers {
    * Whether the member can never return. A node that is down may come back with its log, unless the log was in memory.
    * Without a report, the node is assumed to persist its log if this node does.
    */
-  #isGone(id: MemberId): boolean {
+  isGone(id: MemberId): boolean {
     const name = nodeOfActor(id);
     const report = this.#reports.get(name);
     const actor = this.#facts.actorOf(name);
     if (actor !== undefined && report?.member !== id) return this.#hasReported(name, actor);
     return !(report?.keepsLog ?? this.#keepsLog) && this.#facts.isGone(processOf(id));
   }
+}
+
+/** The members that are neither joining nor leaving. */
+export function stayingMembers(topology: Topology): Topology['members'] {
+  const stay = new Set(targetOf(topology).map(({ name }) => name));
+  return topology.members.filter(({ name }) => stay.has(name));
 }
 
 /** The actor of the process that created the member's log. */

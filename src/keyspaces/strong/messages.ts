@@ -83,6 +83,8 @@ const report = z.object({
   /** The member's digest at some index (`state-digests.ts`). */
   checkpoint: z.object({ index: natural, digest: natural }).optional().catch(undefined),
   leaderRegion: name.optional(),
+  /** Whether the member is `draining`, and no request waits for it any more. */
+  isDrained: z.boolean().optional(),
 });
 export type Report = Parsed<typeof report>;
 
@@ -97,6 +99,8 @@ const poll = groupStatus.extend({
   isApplying: z.boolean().optional(),
   /** Whether the receiver's responses to the last polls have not arrived. */
   isUnheard: z.boolean().optional(),
+  /** The voter that is about to be removed (`VoterDrain`). */
+  draining: actor.optional(),
 });
 export type Poll = Parsed<typeof poll>;
 

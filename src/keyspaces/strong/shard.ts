@@ -183,7 +183,7 @@ export class Shard {
   }
 
   get lags(): boolean {
-    return this.group.isVoter && !this.#router.canRunHere;
+    return this.group.isVoter && !this.#router.isVoterCurrent;
   }
 
   get keptBytes(): number {
@@ -300,6 +300,7 @@ export class Shard {
   }
 
   mapChanged(): void {
+    this.#voters.plan(this.#ports.map().shards.find(({ id }) => id === this.id)?.voters ?? []);
     this.#adoption.check();
   }
 
@@ -335,7 +336,15 @@ export class Shard {
     const { latest } = this.group.digests;
     const { leaderRegion } = this.#policy;
     const member = { member: id, keepsLog: isDurable, ...(leaderRegion !== undefined && { leaderRegion }) };
-    return { type: 'report', actor: this.#host.actor, ...member, applied, checkpoint: latest };
+    const isDrained = this.view.isDraining && !this.group.isAwaited;
+    return {
+      type: 'report',
+      actor: this.#host.actor,
+      ...member,
+      ...(isDrained && { isDrained }),
+      applied,
+      checkpoint: latest,
+    };
   }
 
   #sendTo(name: string, message: StrongMessage): boolean {

@@ -100,7 +100,17 @@ export class GroupView {
       : this.#group.leader !== undefined;
   }
 
+  /** On the leader: the `leader-region` on which the nodes agree. */
+  get leaderRegion(): string | undefined {
+    return this.#voters.leaderRegionIn(this.topology);
+  }
+
   // The voters
+
+  /** Whether this node's voter is about to be removed, and so must take no new requests. */
+  get isDraining(): boolean {
+    return this.#voters.isDraining;
+  }
 
   /** Whether this node knows of any voter. */
   get isBootstrapped(): boolean {

@@ -303,6 +303,10 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
     return true;
   }
 
+  override get isAwaited(): boolean {
+    return super.isAwaited || this.#encoding.size > 0;
+  }
+
   override withdraw(done: BatchDone): void {
     this.#encoding.delete(done);
     super.withdraw(done);

@@ -6,9 +6,11 @@ const CURRENT_FOR_MS = 30_000;
 const CHECK_MS = 2_000;
 
 /**
- * Chooses the voter to which a leader outside `leader-region` transfers its leadership. A voter is current if it has
- * applied, at each check, everything that was committed at the check before. So a region whose links come and go does
- * not take over.
+ * Chooses the voter to which a leader transfers its leadership, if it is outside `leader-region` or stands in for a
+ * shard's planned leader.
+ *
+ * A voter is current if it has applied, at each check, everything that was committed at the check before. So a node or
+ * region whose links come and go does not take over.
  */
 export class LeaderRegion {
   /** Since when each voter has been current. */
@@ -22,7 +24,7 @@ export class LeaderRegion {
   }
 
   /**
-   * @param votersThere the live voters in the preferred region; none if the leader is there.
+   * @param votersThere the live voters that should lead; none if the leader is one of them.
    * @returns the voter that should take over now. If it does not, it has to qualify again.
    */
   nextLeader(votersThere: () => readonly MemberId[], commit: number, nowMs: number): MemberId | undefined {

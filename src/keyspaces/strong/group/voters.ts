@@ -1,16 +1,17 @@
 import { nodeOfActor } from '../../../clock/actors.ts';
 import { regionOf, regionsOf } from '../../../lib/region.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
-import type { MemberId } from '../../../raft/configuration.ts';
+import type { ConfigurationChange, MemberId } from '../../../raft/configuration.ts';
 import { GroupMembers } from '../../../raft-host/group-members.ts';
 import { nextStep, type VoterCandidate, votersWanted } from '../../../raft-host/voters.ts';
 import { allMembers, type Topology } from '../../../topology/topology.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
-import type { GroupStatus, MemberStatus, Report, StrongMessage } from '../messages.ts';
+import type { GroupStatus, MemberStatus, Poll, Report, StrongMessage } from '../messages.ts';
 import { compareGenerations, FIRST_GENERATION } from './generation.ts';
 import type { Group } from './group.ts';
 import { LeaderRegion } from './leader-region.ts';
+import { VoterDrain } from './voter-drain.ts';
 
 const POLL_MS = 500;
 const MAX_UNANSWERED_POLLS = 2;
@@ -28,6 +29,8 @@ export function replicasWanted({ replicas }: KeyspacePolicy, members: number): n
  * Membership changes: keeps as many live voters as the keyspace has replicas. The leader polls all nodes for their
  * member ids, and changes one voter at a time. It adds a learner, promotes it, and only then removes the voter that is
  * dead, leaving, or in an overrepresented region or zone. It also moves the leadership into `leader-region`.
+ *
+ * One of several shards also has a plan (`Balancer`), which it follows wherever that costs no fault tolerance.
  */
 export class Voters {
   readonly #group: Group;
@@ -50,6 +53,18 @@ export class Voters {
   #polled: GroupStatus = { generation: FIRST_GENERATION, term: 0, isSettled: false, members: [] };
   /** On the leader: each member's applied index. */
   readonly #applied = new Map<MemberId, number>();
+  /** The nodes that should vote, the leader first. Empty if any will do. */
+  #planned: readonly NodeName[] = [];
+  /**
+   * Whether the planned leader takes over without a probation. That holds for one attempt after the plan has named it.
+   * If it does not lead later on, it has failed.
+   */
+  #isHandoverDue = false;
+  /** On the leader: the commit index at the last poll of all nodes. */
+  #polledCommit = 0;
+  #drain: VoterDrain | undefined;
+  /** Set while the leader is removing this node's member. */
+  #draining: MemberId | undefined;
 
   constructor(
     group: Group,
@@ -90,11 +105,26 @@ export class Voters {
     return { generation, term: raft.term, isSettled, members: leaderFirst.map(statusOf), leader };
   }
 
-  polled({ generation, term, isSettled, members }: GroupStatus): void {
+  get isDraining(): boolean {
+    return this.#draining === this.#group.id;
+  }
+
+  leaderRegionIn(topology: Topology): string | undefined {
+    return this.#members.leaderRegion(topology);
+  }
+
+  plan(nodes: readonly NodeName[]): void {
+    if (nodes[0] !== this.#planned[0]) this.#isHandoverDue = true;
+    this.#planned = nodes;
+  }
+
+  polled({ generation, term, isSettled, members, draining }: Poll): void {
     const isSame = compareGenerations(generation, this.#polled.generation) === 0;
     if (isSame && term < this.#polled.term) return;
     this.#polled = { generation, term, isSettled, members };
     this.#applied.clear();
+    if (isSettled && members.some(({ id }) => id === this.#group.id)) this.#draining = draining;
+    if (members[0] !== undefined && nodeOfActor(members[0].id) === this.#planned[0]) this.#isHandoverDue = false;
   }
 
   reported(from: NodeName, report: Report): void {
@@ -103,6 +133,7 @@ export class Voters {
     if (!this.#group.leads) return;
     this.#applied.set(report.member, report.applied);
     this.#leaderRegion.reported(report.member, report.applied);
+    this.#drain?.reported(report);
   }
 
   /** Call this often. It does nothing except on the leader. */
@@ -117,23 +148,53 @@ export class Voters {
       this.#nextPollMs = nowMs;
       this.#unanswered.clear();
       this.#leaderRegion = new LeaderRegion();
+      this.#transferTargets.clear();
+      this.#drain = undefined;
+      this.#draining = undefined;
     }
-    const isDue = nowMs >= this.#nextPollMs;
+    const isDue = nowMs >= this.#nextPollMs || this.#hasUnannouncedMove;
     const unreported = this.#members.takeUnreported(topology);
     const names = isDue ? allMembers(topology).map(({ name }) => name) : unreported;
     const selfName = nodeOfActor(self.actor);
     if (names.includes(selfName)) this.reported(selfName, self);
     if (names.length > 0) this.#poll(names.filter(name => name !== selfName));
-    if (isDue) this.#nextPollMs = nowMs + POLL_MS;
+    if (isDue) {
+      this.#nextPollMs = nowMs + POLL_MS;
+      this.#polledCommit = raft!.log.commit;
+    }
     // On every tick, not only on polls: until a dead voter is replaced, one more failure stops the group.
     const wantedOf = (members: number): number => replicasWanted(this.#policy, members);
     const electorate = this.#members.voterPool(topology, configuration!, wantedOf);
     const members = configuration!.members();
-    const living = electorate.living.filter(({ id, name }) => members.includes(id) || this.#group.canAdd(name));
+    const living = electorate.living
+      .filter(({ id, name }) => members.includes(id) || this.#group.canAdd(name))
+      .map(each => ({ ...each, isPreferred: this.#planned.includes(each.name) }));
     const step = nextStep(configuration!, { ...electorate, living });
+    if (step?.member !== this.#drain?.member) this.#drain = undefined;
+    if (this.#planned.length > 0 && !this.#prepare(step, nowMs)) return;
     if (step === undefined) return this.#moveLeader(living, topology, nowMs);
     // A leader transfers leadership instead of removing itself, which would cost an election timeout.
     if (step.member !== this.#group.id || !this.transferLeadership()) this.#group.changeMembers(step);
+  }
+
+  /** A plan may replace all voters between two regular polls, and the other nodes would know none of them. */
+  get #hasUnannouncedMove(): boolean {
+    const { configurations, commit } = this.#group.raft!.log;
+    const { latestIndex } = configurations;
+    return this.#planned.length > 0 && latestIndex > this.#polledCommit && latestIndex <= commit;
+  }
+
+  /** @returns whether the step can be taken now without failing any request. */
+  #prepare(step: ConfigurationChange | undefined, nowMs: number): boolean {
+    const { id, raft, configuration } = this.#group;
+    if (raft!.log.configurations.hasUncommitted(raft!.log.commit)) return false;
+    if (step?.type !== 'remove' || step.member === id || !configuration!.isVoter(step.member)) return true;
+    const name = nodeOfActor(step.member);
+    if (!this.isReachable(name) || this.#members.isGone(step.member)) return true;
+    this.#drain ??= new VoterDrain(step.member, nowMs);
+    if (this.#drain.isOver(nowMs)) return true;
+    if (!this.#unanswered.has(name)) this.#poll([name]);
+    return false;
   }
 
   /**
@@ -165,13 +226,24 @@ export class Voters {
 
   #moveLeader(living: readonly VoterCandidate[], topology: Topology, nowMs: number): void {
     const { id, configuration, raft } = this.#group;
+    const voting = living.filter(each => configuration!.isVoter(each.id));
+    const planned = voting.find(({ name }) => name === this.#planned[0]);
+    if (planned !== undefined && this.#isHandoverDue && this.#isCurrent(planned)) {
+      this.#isHandoverDue = false;
+      if (planned.id !== id) return void this.#group.transferLeadership(planned.id);
+    }
     const votersThere = (): readonly MemberId[] => {
       const region = this.#checkedLeaderRegion(topology);
-      const there = living.filter(each => regionOf(each) === region && configuration!.isVoter(each.id));
+      const there = planned === undefined ? voting.filter(each => regionOf(each) === region) : [planned];
       return there.some(voter => voter.id === id) ? [] : there.map(voter => voter.id);
     };
     const next = this.#leaderRegion.nextLeader(votersThere, raft!.log.commit, nowMs);
     if (next !== undefined) this.#group.transferLeadership(next);
+  }
+
+  /** Writes pause until the target of a transfer has the whole log, so it must not be far behind. */
+  #isCurrent({ id, name }: VoterCandidate): boolean {
+    return this.isReachable(name) && !this.#unanswered.has(name) && this.#group.raft!.matchOf(id) >= this.#polledCommit;
   }
 
   /** Warns once if the setting has no effect. */
@@ -196,7 +268,13 @@ export class Voters {
       const isUnheard = this.isUnheard(name);
       this.#unanswered.set(name, (this.#unanswered.get(name) ?? 0) + 1);
       const commandVersion = this.#group.commandVersionFor(name);
-      this.#send(name, { type: 'poll', ...poll, commandVersion, isUnheard });
+      this.#send(name, {
+        type: 'poll',
+        ...poll,
+        commandVersion,
+        isUnheard,
+        ...(this.#drain && { draining: this.#drain.member }),
+      });
     }
   }
 }

@@ -60,6 +60,11 @@ export class RequestRouter implements BatchRunner {
 
   /** Whether the local voter can serve requests. */
   get canRunHere(): boolean {
+    return this.isVoterCurrent && !this.#shard.view.isDraining;
+  }
+
+  /** Whether the local voter keeps up with a leader. */
+  get isVoterCurrent(): boolean {
     const { canServe, leader } = this.#group;
     if (!canServe || this.#monitor.isBehind || leader === undefined) return false;
     const peer = this.#shard.host.peerOf(nodeOfActor(leader));

@@ -2,8 +2,8 @@ import { SHARDS_VERSION } from '../../../data/command-version.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
 import { stringsIn } from '../blocking/undo-pop.ts';
-import { replicasWanted } from '../group/voters.ts';
 import type { BatchOutcome } from '../requests/batch.ts';
+import { Balancer } from './balancer.ts';
 import { adoptionOf } from './map-adoption.ts';
 import { copyScripts } from './script-sharing.ts';
 import {
@@ -15,7 +15,16 @@ import {
   MEASURE_SLOTS,
   PREPARE_IMPORT,
 } from './shard-commands.ts';
-import { FIRST_MAP, isSharded, runsAfter, runsOf, type ShardId, type ShardMap, type Transfer } from './shard-map.ts';
+import {
+  FIRST_MAP,
+  isSharded,
+  runsAfter,
+  runsOf,
+  type ShardEntry,
+  type ShardId,
+  type ShardMap,
+  type Transfer,
+} from './shard-map.ts';
 import type { ShardSet } from './shard-set.ts';
 import { isNotServed } from './shard-state.ts';
 import { call, resultOf, runTask, type Task, TaskError } from './shard-tasks.ts';
@@ -46,6 +55,7 @@ export class Resharder {
   readonly #policy: KeyspacePolicy;
   readonly #host: EngineHost;
   readonly #timeoutMs: number;
+  readonly #balancer: Balancer;
   #isRunning = false;
   #retryMs = 0;
   /** Resumes the running step. */
@@ -56,6 +66,7 @@ export class Resharder {
     this.#policy = policy;
     this.#host = host;
     this.#timeoutMs = timeoutMs;
+    this.#balancer = new Balancer(shards, policy, host);
   }
 
   /** Why the keyspace cannot be resharded now. */
@@ -98,6 +109,8 @@ export class Resharder {
     if ((wanted === 1 && !isSharded(map) && map.wanted === 1) || this.#host.clock.monotonicMs() < this.#retryMs)
       return undefined;
     if (wanted !== map.wanted || map.shards.length < wanted) return this.#resize(map, wanted);
+    const shards = this.#balancer.rebalance(map);
+    if (shards !== undefined) return this.#replan(map, shards);
     const move = nextMove(map);
     if (move !== undefined) return this.#move(map, move);
     return map.shards.length > wanted ? this.#retireEmptied(map) : undefined;
@@ -110,15 +123,20 @@ export class Resharder {
       id: map.nextId + i,
       voters: [],
     }));
-    yield* this.#commit(map, { wanted, shards: [...map.shards, ...added], nextId: map.nextId + added.length });
+    const shards = this.#balancer.place([...map.shards, ...added], wanted);
+    yield* this.#commit(map, { wanted, shards, nextId: map.nextId + added.length });
     this.#host.log.info('resharding a strong keyspace', { db: this.#policy.db, shards: wanted });
     for (const { id } of added) this.#shards.get(id)?.group.bootstrap([this.#host.actor]);
+  }
+
+  *#replan(map: ShardMap, shards: readonly ShardEntry[]): Task<void> {
+    yield* this.#commit(map, { shards });
   }
 
   /** Requests that are still on their way to these shards get their replies first. */
   *#retireEmptied(map: ShardMap): Task<void> {
     yield* this.#waitFor(() => false);
-    yield* this.#commit(map, { shards: map.shards.slice(0, map.wanted) });
+    yield* this.#commit(map, { shards: map.wanted === 1 ? FIRST_MAP.shards : map.shards.slice(0, map.wanted) });
   }
 
   *#move(map: ShardMap, move: Transfer): Task<void> {
@@ -135,16 +153,20 @@ export class Resharder {
     yield* this.#commit(frozen, { runs: runsAfter(frozen, transfer), transfer: null });
   }
 
-  /** A new shard gets no slot before it has all its voters. If its first voter has died, another shard replaces it. */
+  /**
+   * A new shard gets no slot before it has all its voters: the planned ones, or after a timeout any. If its first voter has
+   * died, another shard replaces it.
+   */
   *#awaitVoters(map: ShardMap, id: ShardId): Task<void> {
     const { view } = this.#shards.get(id)!;
-    const wanted = Math.min(
-      replicasWanted(this.#policy, view.topology.members.length),
-      this.#shards.root.view.voterCount,
-    );
-    if (yield* this.#waitFor(() => view.hasHeardLeader && view.voterCount >= wanted)) return;
+    const entry = map.shards.find(shard => shard.id === id)!;
+    const { wanted } = this.#balancer.quotas;
+    yield* this.#waitFor(() => this.#balancer.isInPlace(entry));
+    // The plan is short of voters while a region is away. Substitutes from another one would give that a majority.
+    const count = Math.min(view.voterCount, entry.voters.length);
+    if (view.hasHeardLeader && count >= wanted) return;
     if (!view.hasHeardLeader) yield* this.#commit(map, { shards: map.shards.filter(shard => shard.id !== id) });
-    throw new TaskError(`shard ${id} has ${view.voterCount} of ${wanted} voters`);
+    throw new TaskError(`shard ${id} has ${count} of ${wanted} voters`);
   }
 
   /** @param askedMs the target's time. */

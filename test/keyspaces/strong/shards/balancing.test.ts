@@ -1,0 +1,90 @@
+import { describe, expect, it } from 'vitest';
+import { hashTagOf } from '../../../../src/redis/slots.ts';
+import { SLOW } from '../../../support/long.ts';
+import { ShardedNodes } from './sharded-nodes.ts';
+
+const shardsOf = (nodes: ShardedNodes, name = 'n1') => nodes.keyspaceOf(name).commands.describeShards().shards;
+
+/** Whether each shard has three voters among these nodes, and voters and leaders are spread evenly. */
+function isBalanced(nodes: ShardedNodes, names = [...nodes.nodes.keys()]): boolean {
+  const lists = shardsOf(nodes, names[0]).map(({ voters }) => voters);
+  const isEven = (all: readonly string[]): boolean =>
+    all.every(name => names.includes(name)) &&
+    names.every(name => Math.abs(all.filter(each => each === name).length - all.length / names.length) < 1);
+  return lists.every(({ length }) => length === 3) && isEven(lists.flat()) && isEven(lists.map(([leader]) => leader!));
+}
+
+describe('Voters and leaders of shards', () => {
+  it.for([{}, { reads: 'local' }] as const)(
+    'follow a join and a leave without failing a write, with %o',
+    SLOW,
+    policy => {
+      const nodes = new ShardedNodes({ shards: 4, ...policy });
+      const writers = ['n1', 'n2', 'n3'].flatMap(name =>
+        shardsOf(nodes).map(({ slots }) => ({
+          client: nodes.client(name),
+          key: name + hashTagOf(slots[0]!.first),
+          count: 0,
+        })),
+      );
+      const write = (): void => {
+        for (const writer of writers) {
+          const { client, key, count } = writer;
+          client.session.resume();
+          if (client.session.isWaiting) continue;
+          expect(client.received()).toBe(count === 0 ? '' : `:${count}`);
+          client.send(`INCR ${key}`);
+          writer.count++;
+        }
+      };
+      const writeUntil = (isReached: () => boolean): void =>
+        nodes.advanceUntil(() => {
+          write();
+          return isReached();
+        });
+      nodes.areSlow = true;
+      nodes.start('n4');
+      nodes.connect('n4');
+      writeUntil(() => isBalanced(nodes));
+      nodes.client('n4').send('COTERIE NODE LEAVE');
+      writeUntil(() => isBalanced(nodes, ['n1', 'n2', 'n3']));
+    },
+  );
+
+  it('do not wait for a dead node, move to it when it returns, and then stay', SLOW, () => {
+    const nodes = new ShardedNodes({ durability: 'sync' }, 4);
+    nodes.disconnect('n4');
+    nodes.kill('n4');
+    nodes.reshard(4);
+    nodes.advanceUntil(() => isBalanced(nodes));
+    nodes.start('n4');
+    nodes.advance(100);
+    nodes.connect('n4');
+    nodes.advanceUntil(() => isBalanced(nodes));
+    const before = shardsOf(nodes);
+    nodes.advance(40_000);
+    expect(shardsOf(nodes)).toEqual(before);
+  });
+
+  it('are in place before a shard gets slots', SLOW, () => {
+    const nodes = new ShardedNodes({}, 6);
+    nodes.reshard(2, () => {
+      if (shardsOf(nodes)[1]?.slots.length) expect(isBalanced(nodes)).toBe(true);
+    });
+  });
+
+  it('are shown to cluster clients, also after a failover', SLOW, () => {
+    const nodes = new ShardedNodes({ shards: 2 });
+    const [stays, fails] = shardsOf(nodes).map(({ voters }) => voters[0]!);
+    const client = nodes.client(stays!);
+    const { group } = nodes.keyspaceOf(stays!).shards.get(1)!;
+    const expectMaster = (name: string): void => {
+      expect(client.call('CLUSTER SLOTS')).toMatch(new RegExp(`:0 :\\d+ \\*4 \\$\\d+ ${name}`));
+      expect(client.call('CLUSTER NODES')).toMatch(new RegExp(` ${name}.* connected 0-`));
+    };
+    expectMaster(fails!);
+    nodes.kill(fails!);
+    nodes.advanceUntil(() => group.leader?.startsWith(fails!) === false);
+    expectMaster(group.leader!.slice(0, 2));
+  });
+});
