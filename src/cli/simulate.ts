@@ -1,8 +1,9 @@
 import { execFileSync } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import { packageVersion } from '../io/package-version.ts';
+import { MAX_SHARDS } from '../redis/databases.ts';
 import {
   DEFAULT_SIMULATION,
   FAULT_KINDS,
@@ -30,6 +31,7 @@ import {
 } from '../sim/world/regions.ts';
 import { Failure } from './failure.ts';
 import type { Shell } from './shell.ts';
+import { runReshardings } from './simulate-resharding.ts';
 import { simulateSeeds, simulateTimed, type TimedReport } from './simulate-seeds.ts';
 
 const [, MAX_SEED] = LIMITS.seed;
@@ -49,6 +51,7 @@ interface Flags {
   readonly keyspace?: string;
   readonly workload: string;
   readonly faults: string;
+  readonly shards?: string;
   readonly json?: true;
   readonly verbose?: true;
 }
@@ -86,15 +89,30 @@ export function simulateCommand(shell: Shell): Command {
       `all, none, disk, or a list of ${FAULT_KINDS.join(', ')}; kind=rate sets a rate, also after all or disk`,
       'all',
     )
+    .addOption(
+      new Option(
+        '--shards <number>',
+        'reshard a strong keyspace between 1 and this many shards; each seed selects its workload and faults',
+      ).conflicts(['regions', 'roundTrip', 'machines', 'jobs', 'clients', 'keys', 'keyspace', 'workload', 'faults']),
+    )
     .option('--json', 'print each report as a line of JSON')
     .option('--verbose', 'print every fault and change of state as it happens; with --json on stderr')
-    .action((flags: Flags) => runSimulations(flags, shell));
+    .action((flags: Flags, command: Command) => runSimulations(flags, command, shell));
 }
 
-async function runSimulations(flags: Flags, shell: Shell): Promise<void> {
+async function runSimulations(flags: Flags, command: Command, shell: Shell): Promise<void> {
   const first = toOptions(flags, shell);
   refuseInvalid(first);
   const seeds = toNumber('--seeds', flags.seeds, 1, Math.min(MAX_SEED, MAX_SEED - first.seed + 1), true);
+  if (flags.shards !== undefined) {
+    const options = {
+      seed: first.seed,
+      shards: toNumber('--shards', flags.shards, 2, MAX_SHARDS, true),
+      ...(flags.nodes !== undefined && { nodes: first.nodes }),
+      ...(command.getOptionValueSource('minutes') !== 'default' && { durationMs: first.durationMs }),
+    };
+    return runReshardings(options, seeds, flags, shell);
+  }
   const jobs = toNumber('--jobs', flags.jobs, 1, MAX_JOBS, true);
   const startMs = performance.now();
   let virtualMs = 0;

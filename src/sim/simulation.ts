@@ -90,7 +90,7 @@ export class Simulation {
       mayLoseOne: () => (target ?? world.machines).mayLoseOne() && !this.#churn.hasLostMember,
       end: (index, ending, silently) => this.#end(index, ending, silently),
       powerIsCut: () => checker.powerIsCut?.(),
-      churn: () => this.#churn.beginChange(),
+      churn: () => this.#churn.beginChange(target?.mayLoseLog?.()),
     };
     this.#nemesis = new Nemesis(world, victims, faults, target);
     this.#clients = Array.from(

@@ -20,12 +20,12 @@
  * - `unavailable`: too many operations failed while at most one replica was down (invariant 11).
  * - `crossed`: without a fault, a command at a local level waited for another region.
  * - `removed`: a member was removed because its region was cut off.
- * - `misplaced`: a node holds a key that it does not own.
+ * - `misplaced`: a node holds a key that it does not own, or a slot is not served by exactly its shard.
  * - `starved`: a client stays blocked although one of its keys has elements.
  * - `moved-expiry`: an expiry time changed, although no client changed it.
  * - `partial-write`: at the memory limit, a transaction or script has run in part.
  * - `needless-oom`: a write got `OOM`, although evicting keys would have made room.
- * - `rejected`: without a fault, a burst got an error instead of being slowed.
+ * - `rejected`: without a fault, a request got an error instead of being slowed.
  * - `long-turn`: one event-loop iteration did so much work that it is probably unbounded.
  * - `idle`: too little happened for the run to prove anything.
  */

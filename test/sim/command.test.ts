@@ -165,6 +165,13 @@ describe('coterie simulate', () => {
     expect(err).toBe('coterie: seed 9 violated a guarantee (idle)\n');
   });
 
+  test('--shards reshards a strong keyspace, and takes no faults', SLOW, async () => {
+    const { status, out } = await run('--shards', '2', '--seed', '30', '--minutes', '0.05');
+    expect(out).toMatch(/^seed 30 \(3 nodes, no faults\): linearizable, \d+ operations, [1-9]\d* moves\n$/);
+    expect(status).toBe(0);
+    expect((await run('--shards', '2', '--faults', 'loss')).err).toContain('cannot be used with');
+  });
+
   test.each([
     ['--nodes', '2'],
     ['--seed', '1.5'],
@@ -175,6 +182,7 @@ describe('coterie simulate', () => {
     ['--keyspace', '1,x'],
     ['--workload', 'none'],
     ['--faults', 'rain'],
+    ['--shards', '1'],
     ['--regions', '6'],
     ['--regions', '3,x'],
     ['--round-trip', '900', '--regions', '2'],

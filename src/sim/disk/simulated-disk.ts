@@ -132,12 +132,12 @@ export class SimulatedDisk implements Disk {
   }
 
   scan(from: Uint8Array, to: Uint8Array, reader: DiskReader): void {
-    const store = this.#store.copy();
-    const keys = store.keys(latin1(from), latin1(to));
+    const keys = this.#store.keys(latin1(from), latin1(to));
+    const entries = new Map(keys.map(key => [key, this.#store.entries.get(key)]));
     const deliver = (start: number): void => {
       const end = Math.min(keys.length, start + CHUNK_ENTRIES);
       for (const key of keys.slice(start, end)) {
-        const { value, isDamaged } = store.entries.get(key)!;
+        const { value, isDamaged } = entries.get(key)!;
         if (isDamaged) reader.damaged(bytesOf(key));
         else {
           const found = entryOf(bytesOf(key), value);

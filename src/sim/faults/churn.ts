@@ -88,15 +88,20 @@ export class Churn {
     return this.#pending.map(({ kind, index }) => `${nameOf(index)} is still to ${WHAT[kind]}`).join(', ');
   }
 
-  /** Begins a change, or several of one kind. @returns false when none is possible now. */
-  beginChange(): boolean {
+  /**
+   * Begins a change, or several of one kind.
+   *
+   * @param mayLoseLog whether strong keyspaces survive the loss of a machine.
+   * @returns false when none is possible now.
+   */
+  beginChange(mayLoseLog = true): boolean {
     const { machines } = this.#world;
     const members = machines.intendedMembers().filter(index => this.#isMember(index));
     const spare = machines.spare().filter(index => !this.#isPending(index));
     const surplus = Math.max(0, members.length - this.#pending.length - MIN_MEMBERS);
     const left = this.#isGrowing ? spare.length : surplus;
     if (members.length === 0 || left === 0) return false;
-    const mayLoseOne = machines.mayLoseOne() && !this.hasLostMember;
+    const mayLoseOne = mayLoseLog && machines.mayLoseOne() && !this.hasLostMember;
     const kind = this.#pickKind({
       join: spare.length > 0,
       leave: surplus > 0,

@@ -30,6 +30,8 @@ export interface Target {
   leader(): number | undefined;
   /** Whether the group may lose a process now. */
   mayLoseOne(): boolean;
+  /** Whether it may lose a machine with its disk, as in `churn`. */
+  mayLoseLog?(): boolean;
   /** The process on this machine is about to terminate. */
   ending(index: number): void;
 }

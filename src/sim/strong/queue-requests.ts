@@ -1,6 +1,7 @@
 import { randomBelow, randomChance, randomElement, randomLogUniform, shuffled } from '../../lib/random.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Request } from '../workloads/workload.ts';
+import { slotsOf } from './shards/tagged-keys.ts';
 
 export type Args = readonly string[];
 
@@ -37,21 +38,30 @@ export function labelOf(found: string): string | undefined {
 export class QueueRequests {
   readonly #random: Random;
   readonly #prefix: string;
+  readonly #hasShards: boolean;
   #labels = 0;
 
   /** @param prefix a label prefix that is unique to the client. */
-  constructor(random: Random, prefix: string) {
+  constructor(random: Random, prefix: string, hasShards: boolean) {
+    this.#hasShards = hasShards;
     this.#random = random;
     this.#prefix = prefix;
   }
 
   /** The queues of a worker, in the order of their priority. Most workers of a pool agree on these. */
   queuesOf(worker: number): Args {
-    return randomChance(this.#random, 0.9) ? POOLS[worker % POOLS.length]! : this.#someQueues();
+    return randomChance(this.#random, 0.9) ? this.#usableTogether(POOLS[worker % POOLS.length]!) : this.#someQueues();
   }
 
   #someQueues(): Args {
-    return shuffled(this.#random, QUEUES).slice(0, 1 + randomBelow(this.#random, 3));
+    return this.#usableTogether(shuffled(this.#random, QUEUES).slice(0, 1 + randomBelow(this.#random, 3)));
+  }
+
+  /** With shards, only the keys of one slot. */
+  #usableTogether(keys: Args): Args {
+    if (!this.#hasShards) return keys;
+    const chosen = randomElement(this.#random, keys)!;
+    return keys.filter(key => slotsOf([key, chosen]).length === 1);
   }
 
   /** A transaction that adds a job to each of some queues. */
@@ -73,7 +83,7 @@ export class QueueRequests {
       () => ['MSET', ...names(MAX_KEYS).flatMap(name => [name, 'v'])],
       () => ['DEL', ...names(MAX_KEYS)],
       () => ['SADD', `${tag}set`, ...names(MAX_ELEMENTS)],
-      () => ['SUNIONSTORE', `${tag}union`, 'set', '{app}:set'],
+      () => ['SUNIONSTORE', ...(this.#hasShards ? ['{app}:union'] : [`${tag}union`, 'set']), '{app}:set'],
     ])!();
   }
 

@@ -1,10 +1,14 @@
 import { randomChance, randomFraction, randomLogUniform } from '../../lib/random.ts';
 import type { SeededRandom } from '../../lib/seeded-random.ts';
 import type { Report } from '../violation.ts';
+import { SimClient } from '../workloads/client.ts';
 import type { Behaviour, Checker, Connection, Pace, Request, Workload } from '../workloads/workload.ts';
 import type { VirtualWorld } from '../world/virtual-world.ts';
+import { JobLedger } from './job-ledger.ts';
 import { EXPIRING, labelOf, QUEUES, QueueRequests, request, STREAM } from './queue-requests.ts';
 import { RaftTarget } from './raft-group.ts';
+import { ShardedTarget } from './shards/sharded-target.ts';
+import { slotsOf } from './shards/tagged-keys.ts';
 
 /** Writers are active in the first part of each period. In the rest, elections find an idle log. */
 const PERIOD_MS = 16_000;
@@ -12,6 +16,8 @@ const ACTIVE_MS = 4_000;
 
 /** Workers come back from their jobs together, this long after the start of a period, and find a backlog. */
 const RETURN_MS = 5_000;
+/** With shards they come back within this time instead, so that slots move with blocked clients and unconfirmed pops. */
+const MAX_JOB_MS = 4_000;
 /** The reconnect interval of a worker. It divides the times above. */
 const RECONNECT_MS = 500;
 /** The share of blocked workers that disconnect, within this time. */
@@ -26,6 +32,21 @@ const BRISK: Pace = { waitsForReplies: true, pauseMs: random => 300 * randomFrac
 
 const WRITERS = 2;
 const WORKERS = 10;
+
+/** The share of jobs among the writes. With shards, more of them must meet a moving slot. */
+const JOBS = 0.15;
+const JOBS_WITH_SHARDS = 0.6;
+
+/** Timeout for unconfirmed jobs to return to their queues, in addition to the window. */
+const REDELIVERY_BOUND_MS = 30_000;
+
+export interface QueueWorkloadOptions {
+  readonly db: 3 | 9;
+  /** If set, an operator keeps resharding the keyspace between 1 and this many shards. */
+  readonly shards?: number | undefined;
+  /** The `redelivery-window`. With one, a job may come twice, but none may be lost. */
+  readonly redeliveryWindowMs?: number | undefined;
+}
 
 /** What a run has checked. */
 export interface QueueCounts {
@@ -54,22 +75,31 @@ export class QueueWorkload implements Workload {
   /** Replicas compare their digests themselves. */
   readonly keys = [];
   readonly target: RaftTarget;
-  readonly checker: Checker = { processEnded: ({ name }) => this.#disconnectFrom(name), checkConverged: () => {} };
+  readonly checker: Checker = {
+    processEnded: ({ name }) => this.#disconnectFrom(name),
+    checkConverged: () => this.#findOwedJobs(),
+  };
+  readonly slots = slotsOf(QUEUES);
   readonly counts: QueueCounts = { jobs: 0, entries: 0, expiryTimes: 0 };
   readonly #world: VirtualWorld;
   readonly #db: number;
+  readonly #hasShards: boolean;
+  readonly #windowMs: number;
   readonly #starvation: StarvationCheck;
   /** The latest connection of each worker. */
   readonly #connections = new Map<number, Connection>();
-  readonly #delivered = new Set<string>();
+  readonly #jobs: JobLedger;
   /** The first expiry time that was read of each key. */
   readonly #expiryTimes = new Map<string, number>();
 
-  constructor(world: VirtualWorld, db: number) {
+  constructor(world: VirtualWorld, { db, shards, redeliveryWindowMs = 0 }: QueueWorkloadOptions) {
     this.#world = world;
     this.#db = db;
+    this.#hasShards = shards !== undefined;
+    this.#windowMs = redeliveryWindowMs;
+    this.#jobs = new JobLedger(world.report, redeliveryWindowMs);
     this.#starvation = new StarvationCheck(world.report);
-    this.target = new RaftTarget(world);
+    this.target = this.#hasShards ? new ShardedTarget(world) : new RaftTarget(world);
   }
 
   get clients(): number {
@@ -78,7 +108,7 @@ export class QueueWorkload implements Workload {
 
   behaviourOf(index: number, random: SeededRandom): Behaviour {
     const { nodes } = this.#world;
-    const requests = new QueueRequests(random, `c${index}.`);
+    const requests = new QueueRequests(random, `c${index}.`, this.#hasShards);
     if (index < nodes) return this.#observer(index, random);
     return index < nodes + WRITERS ? this.#writer(requests, random) : this.#worker(index, requests, random);
   }
@@ -88,7 +118,9 @@ export class QueueWorkload implements Workload {
       if (this.#world.time.nowMs % PERIOD_MS > ACTIVE_MS) return [];
       const unset = EXPIRING.find(key => !this.#expiryTimes.has(key));
       if (unset !== undefined) return [request([['SET', unset, 'v', 'NX', 'EX', String(TTL_SECONDS)]])];
-      return [request(randomChance(random, 0.15) ? requests.jobs() : [requests.bulkWrite()])];
+      if (!randomChance(random, this.#hasShards ? JOBS_WITH_SHARDS : JOBS)) return [request([requests.bulkWrite()])];
+      const jobs = requests.jobs();
+      return [request(jobs, () => this.#jobs.pushed(jobs.flatMap(([, , payload = '']) => labelOf(payload) ?? [])))];
     };
     return { db: this.#db, pace: BRISK, next };
   }
@@ -104,16 +136,22 @@ export class QueueWorkload implements Workload {
       connection.close();
     };
     const next = (connection: Connection): readonly Request[] => {
+      this.#jobs.stepped(index, connection, time.nowMs >= busyUntilMs);
       if (time.nowMs < busyUntilMs) return [];
       this.#connections.set(index, connection);
       const keys = requests.queuesOf(index);
       const command = ['BRPOP', ...keys, '0'];
       const description = `${connection.name}: ${command.join(' ')}`;
       const unblocked = this.#starvation.blocked({ node: connection.node, keys, description }, time.nowMs);
-      if (randomChance(random, LEAVING)) time.in(randomLogUniform(random, MAX_LEAVE_MS), () => leave(connection));
+      // Disconnecting would confirm a job that is on its way to the worker.
+      if (this.#windowMs === 0 && randomChance(random, LEAVING))
+        time.in(randomLogUniform(random, MAX_LEAVE_MS), () => leave(connection));
       const taken = (reply: unknown): void => {
-        stayAway();
-        this.#checkJob(String((reply as readonly Buffer[])[1]));
+        if (this.#hasShards) busyUntilMs = time.nowMs + MAX_JOB_MS * randomFraction(random);
+        else stayAway();
+        const label = this.#checkPayload(String((reply as readonly Buffer[])[1]));
+        this.#jobs.delivered(index, { label, connection, sinceMs: time.nowMs });
+        this.counts.jobs++;
       };
       return [request([command], taken, unblocked)];
     };
@@ -123,6 +161,7 @@ export class QueueWorkload implements Workload {
 
   /** Workers have no timeout. This simulates TCP keepalive, which detects a silently failed machine. */
   #disconnectFrom(node: string): void {
+    this.#jobs.crashed(node, this.#world.time.nowMs);
     for (const connection of this.#connections.values()) if (connection.node === node) connection.close();
   }
 
@@ -140,11 +179,23 @@ export class QueueWorkload implements Workload {
     return { db: this.#db, pace: BRISK, machine, next };
   }
 
-  #checkJob(found: string): void {
-    const label = this.#checkPayload(found);
-    if (this.#delivered.has(label)) this.#world.report({ kind: 'invented-value', what: `job ${label} came twice` });
-    this.#delivered.add(label);
-    this.counts.jobs++;
+  #findOwedJobs(): void {
+    const world = this.#world;
+    const missing = new Set(this.#jobs.owed);
+    if (missing.size === 0) return;
+    const found = (jobs: unknown): void => {
+      for (const job of jobs as readonly Buffer[]) missing.delete(this.#checkPayload(String(job)));
+    };
+    const next = (): readonly Request[] => QUEUES.map(key => request([['LRANGE', key, '0', '-1']], found));
+    const reader = new SimClient(this.clients, world, { db: this.#db, pace: BRISK, next });
+    reader.start();
+    world.passUntil(() => missing.size === 0, this.#windowMs + REDELIVERY_BOUND_MS);
+    reader.stop();
+    if (missing.size > 0)
+      world.report({
+        kind: 'lost-write',
+        what: `jobs ${[...missing].join(', ')} are neither confirmed nor in a queue`,
+      });
   }
 
   #checkEntries(reply: unknown): void {

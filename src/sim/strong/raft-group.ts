@@ -1,4 +1,3 @@
-import type { StrongKeyspace } from '../../keyspaces/strong/strong-keyspace.ts';
 import { randomElement, randomFraction } from '../../lib/random.ts';
 import type { Target } from '../faults/nemesis.ts';
 import { areSpread } from '../regions/voter-spread.ts';
@@ -6,9 +5,10 @@ import { connect, disconnect } from '../simulated-client.ts';
 import { regionAt } from '../world/regions.ts';
 import { indexOf, nameOf, type SimProcess } from '../world/sim-process.ts';
 import type { VirtualWorld } from '../world/virtual-world.ts';
+import { type ShardReplica, shardsAt } from './shards/shard-replicas.ts';
 
 /** The number of replicas of a simulated keyspace. */
-const VOTERS = 3;
+export const VOTERS = 3;
 /** A voter must have been current for 30 s before the leadership moves to it. */
 const RETURN_BOUND_MS = 90_000;
 
@@ -28,7 +28,12 @@ export class RaftTarget implements Target {
   }
 
   leader(): number | undefined {
-    return latestLeaderView(this.#world.machines.running())?.process.index;
+    return this.leadingReplica()?.process.index;
+  }
+
+  protected leadingReplica(): ShardReplica | undefined {
+    const process = latestLeaderView(this.#world.machines.running())?.process;
+    return process && { process, group: shardsAt(this.#world, process)!.root.group };
   }
 
   /**
@@ -70,14 +75,13 @@ export class RaftTarget implements Target {
   }
 
   /** From now on, makes the leader transfer its leadership to a random voter at random times. */
-  transferEvery(meanMs: number, db: number): void {
-    const { time, random, machines } = this.#world;
+  transferEvery(meanMs: number): void {
+    const { time, random } = this.#world;
     time.in(2 * meanMs * randomFraction(random), () => {
-      const process = latestLeaderView(machines.running())?.process;
-      const { group } = (process?.node.cluster?.databases.get(db) ?? {}) as Partial<StrongKeyspace>;
+      const { process, group } = this.leadingReplica() ?? {};
       const target = randomElement(random, group?.configuration?.voters ?? []);
       if (target !== undefined) process!.enter(() => group!.transferLeadership(target));
-      this.transferEvery(meanMs, db);
+      this.transferEvery(meanMs);
     });
   }
 

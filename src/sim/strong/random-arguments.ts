@@ -136,5 +136,5 @@ function isLasting(key: string): boolean {
 }
 
 function numberOf(key: string): number {
-  return Number(key.slice(1));
+  return Number.parseInt(key.slice(1), 10);
 }

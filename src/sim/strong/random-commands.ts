@@ -1,4 +1,4 @@
-import { randomBelow, randomElement } from '../../lib/random.ts';
+import { randomBelow, randomChance, randomElement } from '../../lib/random.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Command } from '../checkers/linearizability.ts';
 import { COMPARE_AND_DELETE, POP_AND_STORE, SLOW_COMPARE_AND_DELETE } from '../checkers/redis-commands/scripts.ts';
@@ -120,6 +120,10 @@ const READS: readonly string[] = ['GET', 'MGET', 'LRANGE', 'HGET', 'HGETALL', 'S
 
 const MAX_TRANSACTION_COMMANDS = 3;
 
+/** Of the commands on several slots: the most keys, and the share of `FLUSHDB`. */
+const MAX_SPREAD_KEYS = 5;
+const FLUSHES = 0.1;
+
 export interface CommandOptions {
   /** See `RandomArguments`. */
   readonly prefix: string;
@@ -130,24 +134,28 @@ export interface CommandOptions {
   readonly isTimed?: boolean;
   /** Whether to include `FLUSHDB` and `DBSIZE`. */
   readonly flushes?: boolean;
+  /** Whether the keyspace has shards. Only `acrossSlots` then flushes. */
+  readonly hasShards?: boolean;
 }
 
 /** Generates random commands on a few keys. */
 export class RandomCommands {
   readonly #random: Random;
   readonly #args: RandomArguments;
+  readonly #options: CommandOptions;
   /** Each command, repeated by its weight. */
   readonly #weighted: readonly (readonly [name: string, args: Generate])[];
 
   constructor(random: Random, keys: readonly string[], options: CommandOptions) {
     const { prefix, onlyStrings = false, onlyReads = false, isTimed = false, flushes = false } = options;
     this.#random = random;
+    this.#options = options;
     this.#args = new RandomArguments(random, keys, prefix, onlyStrings);
     const generators = {
       ...STRING_COMMANDS,
       ...(onlyStrings ? {} : OTHER_COMMANDS),
       ...(isTimed ? TIMED_COMMANDS : {}),
-      ...(flushes ? KEYSPACE_COMMANDS : {}),
+      ...(flushes && !options.hasShards ? KEYSPACE_COMMANDS : {}),
     };
     const chosen = Object.entries(generators).filter(([kind]) => !onlyReads || READS.includes(kind));
     this.#weighted = chosen.flatMap(([kind, [weight, args]]) =>
@@ -163,6 +171,15 @@ export class RandomCommands {
   next(): Command {
     const [name, args] = randomElement(this.#random, this.#weighted)!;
     return [name, ...args(this.#args)];
+  }
+
+  /** A command that a sharded keyspace splits by slot. */
+  acrossSlots(): Command {
+    const [pick, { onlyReads, flushes }] = [this.#args, this.#options];
+    const keys = [...new Set(Array.from({ length: MAX_SPREAD_KEYS }, () => pick.keyOf('string')))];
+    if (onlyReads || randomChance(this.#random, 0.6)) return ['MGET', ...keys];
+    if (flushes && randomChance(this.#random, FLUSHES)) return ['FLUSHDB', ...pick.keys];
+    return ['MSET', ...keys.flatMap(key => [key, pick.value()])];
   }
 
   /** The commands between `MULTI` and `EXEC`. */

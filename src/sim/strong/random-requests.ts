@@ -2,6 +2,7 @@ import { randomBelow, randomChance } from '../../lib/random.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Command } from '../checkers/linearizability.ts';
 import { type CommandOptions, RandomCommands } from './random-commands.ts';
+import { tagOf } from './shards/tagged-keys.ts';
 
 /** One operation: a command, or `EXEC` with the commands since `MULTI`. */
 export interface RandomRequest {
@@ -12,6 +13,9 @@ export interface RandomRequest {
 const PIPELINED = 0.15;
 const LONGEST_PIPELINE = 4;
 const TRANSACTIONS = 0.08;
+const ACROSS_SLOTS = 0.15;
+/** The chance that a request has its slot picked anew. Otherwise pipelines would rarely test their order. */
+const ANOTHER_SLOT = 0.3;
 
 /** Generates a client's requests: single commands, pipelines, and transactions with or without `WATCH`. */
 export class RandomRequests {
@@ -19,6 +23,9 @@ export class RandomRequests {
   readonly #commands: RandomCommands;
   readonly #keysNow: () => readonly string[];
   readonly #watches: number;
+  readonly #hasShards: boolean;
+  /** With shards: the position of a key that is in the slot of the next request. */
+  #anchor = 0;
   #isWatching = false;
 
   /**
@@ -29,6 +36,7 @@ export class RandomRequests {
     this.#random = random;
     this.#keysNow = keysNow;
     this.#watches = watches;
+    this.#hasShards = options.hasShards ?? false;
     this.#commands = new RandomCommands(random, [], options);
   }
 
@@ -39,6 +47,19 @@ export class RandomRequests {
   }
 
   #one(): RandomRequest {
+    if (!this.#hasShards || this.#isWatching) return this.#atomic();
+    const keys = this.#keysNow();
+    if (randomChance(this.#random, ACROSS_SLOTS)) {
+      this.#commands.keys = keys;
+      return { command: this.#commands.acrossSlots(), queued: [] };
+    }
+    if (randomChance(this.#random, ANOTHER_SLOT)) this.#anchor = randomBelow(this.#random, keys.length);
+    const tag = tagOf(keys[this.#anchor]!);
+    this.#commands.keys = keys.filter(key => key.endsWith(tag));
+    return this.#atomic();
+  }
+
+  #atomic(): RandomRequest {
     if (this.#isWatching || randomChance(this.#random, TRANSACTIONS)) {
       this.#isWatching = false;
       return { command: ['EXEC'], queued: this.#commands.nextTransaction() };

@@ -1,12 +1,15 @@
 import { REPLICAS_DIFFER } from '../../keyspaces/strong/state-digests.ts';
 import { randomFraction } from '../../lib/random.ts';
+import { MAX_SHARDS } from '../../redis/databases.ts';
 import { type ClientOperation, checkLinearizability } from '../checkers/linearizability.ts';
 import { isReading, outcomeOf } from '../checkers/linearizability-history.ts';
+import { historyBySlot } from '../checkers/slot-history.ts';
 import { type FaultCounts, type FaultRates, NO_FAULTS } from '../faults/fault-kinds.ts';
 import { Simulation } from '../simulation.ts';
 import { checkRegions, nodesIn, type RegionOptions } from '../world/regions.ts';
 import type { NodeSettings } from '../world/sim-process.ts';
 import { VirtualWorld } from '../world/virtual-world.ts';
+import { ReshardedWorkload, type ShardableWorkload } from './shards/resharded-workload.ts';
 import { KEYS_MS, StrongWorkload, type StrongWorkloadOptions } from './strong-workload.ts';
 
 /** The options of a simulation of a strong keyspace. They determine the whole run. */
@@ -20,11 +23,14 @@ export interface StrongSimulationOptions extends StrongWorkloadOptions, RegionOp
   readonly transferEveryMs?: number | undefined;
   readonly seed: number;
   readonly nodes: number;
+  /** The machines available to `churn`; by default `nodes`. */
+  readonly machines?: number;
   /** How long clients and faults are active, in virtual milliseconds. */
   readonly durationMs: number;
   /**
    * As for `simulate`, but only these kinds: `crash`, `restart`, `slow`, `partition`, `one-way`, `jumps`, `skew`,
    * `drift`, `region-cut`, the message faults, and on disk `torn-batch`, `power-cut`, `full-disk` and `slow-flush`.
+   * With `shards`, also `suspend` and `churn`.
    */
   readonly faults: FaultRates;
   /** The step budget of the linearizability checker. */
@@ -91,6 +97,8 @@ export interface StrongSimulationReport {
   /** The longest failover: from the end of a leader's process until a write sent afterwards was acknowledged. */
   readonly longestOutageMs: number;
   readonly leadersEnded: number;
+  /** With `shards`: how often a slot changed its shard while clients were using it. */
+  readonly moves: number;
   readonly faults: Readonly<FaultCounts>;
   /** What the clients saw. */
   readonly history: readonly ClientOperation[];
@@ -100,17 +108,16 @@ export interface StrongSimulationReport {
   readonly trace: string;
 }
 
-/** Kinds of fault that a run leaves out, always or without disks. */
+/** Kinds of fault that a run leaves out, always, without disks or without shards. */
 const EXCLUDED = {
-  suspend: 0,
   'broken-clock': 0,
-  churn: 0,
   'lost-tail': 0,
   damage: 0,
   'region-outage': 0,
   'region-loss': 0,
 } as const;
 const EXCLUDED_IN_MEMORY = { 'torn-batch': 0, 'full-disk': 0, 'slow-flush': 0 } as const;
+const EXCLUDED_UNSHARDED = { suspend: 0, churn: 0 } as const;
 
 /**
  * Simulates a cluster with one strong keyspace under fault injection, and checks the history for linearizability.
@@ -126,16 +133,28 @@ export function simulateStrong(options: Partial<StrongSimulationOptions> = {}): 
     throw new RangeError(`Cannot use several databases in a run of ${all.durationMs} ms: the limit is ${KEYS_MS}`);
   const { world, faults, events } = strongWorld(all);
   const workload = new StrongWorkload(world, all);
-  if (all.transferEveryMs !== undefined) workload.target.transferEvery(all.transferEveryMs, all.db);
-  new Simulation(world, { ...all, faults }, workload).run();
+  if (all.transferEveryMs !== undefined) workload.target.transferEvery(all.transferEveryMs);
+  const resharded = runStrong(world, { ...all, faults }, workload);
   if (all.leaderRegion !== undefined) workload.target.awaitLeaderIn(all.leaderRegion);
-  return toReport(all, world, workload, events);
+  return toReport(all, world, workload, events, resharded);
+}
+
+/** Runs a workload. @returns the workload that has resharded its keyspace meanwhile, if `shards` is set. */
+export function runStrong(
+  world: VirtualWorld,
+  options: StrongSimulationOptions,
+  workload: ShardableWorkload,
+): ReshardedWorkload | undefined {
+  const { shards, clients } = options;
+  const resharded = shards === undefined ? undefined : new ReshardedWorkload(world, workload, { ...options, shards });
+  new Simulation(world, { ...options, clients: resharded ? clients + 1 : clients }, resharded ?? workload).run();
+  return resharded;
 }
 
 /**
  * A world with one strong keyspace, the faults that apply to it, and its log. Replicas that differ are a violation.
  *
- * @throws a RangeError for a power cut without disks.
+ * @throws a RangeError for a power cut without disks, and for invalid `shards`.
  */
 export function strongWorld(
   options: StrongSimulationOptions,
@@ -145,11 +164,19 @@ export function strongWorld(
   faults: FaultRates;
   events: readonly string[];
 } {
-  const { db } = options;
+  const { db, shards, databases } = options;
+  if (shards !== undefined && !(Number.isInteger(shards) && shards >= 2 && shards <= MAX_SHARDS))
+    throw new RangeError(`Cannot reshard to ${shards} shards: expected 2 to ${MAX_SHARDS}`);
+  if (shards !== undefined && databases > 1) throw new RangeError(`Cannot reshard ${databases} databases: expected 1`);
   checkRegions(options.nodes, options);
   if (db === 3 && options.faults['power-cut'] > 0)
     throw new RangeError('Cannot cut the power: keyspace 3 is in memory; expected keyspace 9');
-  const faults = { ...options.faults, ...EXCLUDED, ...(db === 3 && EXCLUDED_IN_MEMORY) };
+  const faults = {
+    ...options.faults,
+    ...EXCLUDED,
+    ...(db === 3 && EXCLUDED_IN_MEMORY),
+    ...(shards === undefined && EXCLUDED_UNSHARDED),
+  };
   const events: string[] = [];
   const log = (atMs: number, line: string): void => {
     events.push(`${atMs.toFixed(2).padStart(9)} ms ${line}`);
@@ -168,10 +195,12 @@ function toReport(
   { violation, drives, faults, trace }: VirtualWorld,
   { history, target: { leadersEndedMs } }: StrongWorkload,
   events: readonly string[],
+  resharded: ReshardedWorkload | undefined,
 ): StrongSimulationReport {
   // After all nodes were down, only their wall clocks tell how much time has passed, and those may be wrong.
   const expiresEarlyMs = drives === undefined && !options.monotonicDrift ? undefined : Number.POSITIVE_INFINITY;
-  const result = checkLinearizability(history, options.maxSteps, expiresEarlyMs);
+  const checked = resharded ? historyBySlot(history, resharded.mayHaveMoved) : history;
+  const result = checkLinearizability(checked, options.maxSteps, expiresEarlyMs);
   const isFailed = violation !== undefined && result.verdict !== 'not linearizable';
   const operations = { completed: 0, indeterminate: 0, refused: 0 };
   for (const operation of history) operations[outcomeOf(operation)]++;
@@ -182,6 +211,7 @@ function toReport(
     operations,
     longestOutageMs: Math.max(0, ...leadersEndedMs.map(endedMs => outageAfter(endedMs, history))),
     leadersEnded: leadersEndedMs.length,
+    moves: resharded?.moves ?? 0,
     faults,
     history,
     events,

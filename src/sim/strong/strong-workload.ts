@@ -11,6 +11,9 @@ import { toArgs, toReply } from './client-replies.ts';
 import { RaftTarget } from './raft-group.ts';
 import { type RandomRequest, RandomRequests } from './random-requests.ts';
 import { qualifiedKeys, SeveralDatabases, toQualifiedReply, withSelect } from './several-databases.ts';
+import { MovingKeys } from './shards/moving-keys.ts';
+import { ShardedTarget } from './shards/sharded-target.ts';
+import { inRandomSlots, slotsOf } from './shards/tagged-keys.ts';
 
 export interface StrongWorkloadOptions {
   readonly clients: number;
@@ -31,6 +34,11 @@ export interface StrongWorkloadOptions {
   readonly databases: number;
   /** The keyspace: 3 is in memory, 9 on disk. */
   readonly db: 3 | 9;
+  /**
+   * If set, an operator keeps resharding the keyspace between 1 and this many shards. Clients then use `keys` keys in each
+   * of three slots and those of `MovingKeys`, and send no `DBSIZE`. Only for one database.
+   */
+  readonly shards?: number | undefined;
 }
 
 /** How long clients use the same keys. The linearizability search needs few keys, and few operations on each. */
@@ -55,6 +63,8 @@ const DISCONNECTING = 0.3;
 const DISCONNECT_MS = 5;
 /** Every third client also sends blocking commands and sets short TTLs. */
 const TIMED_EVERY = 3;
+/** The keys in each slot of `MovingKeys`: usually a string and a list. */
+const MOVING_KEYS = 2;
 
 type Recorded = { -readonly [Field in keyof ClientOperation]: ClientOperation[Field] };
 
@@ -74,7 +84,10 @@ export class StrongWorkload implements Workload {
   readonly #blocked = new Map<ClientOperation, Connection>();
   /** The keys that the clients have used, the latest last. */
   readonly #keys: (readonly string[])[] = [];
+  /** With shards: the keys of every other client. */
+  #moving: MovingKeys | undefined;
   #keysUntilMs = 0;
+  #periods = 0;
   /** The number of clients so far, readers included. */
   #clients: number;
 
@@ -84,15 +97,26 @@ export class StrongWorkload implements Workload {
     this.#clients = options.clients;
     const { db, databases } = options;
     this.#dbs = databases > 1 ? databasesIn({ db, lastDb: db + databases - 1 }) : undefined;
-    this.target = new RaftTarget(world);
+    this.target = options.shards === undefined ? new RaftTarget(world) : new ShardedTarget(world);
     this.checker = { checkConverged: () => this.#readEverywhere() };
   }
 
+  get slots(): readonly number[] {
+    return slotsOf(this.#keys.at(-1) ?? []);
+  }
+
   behaviourOf(index: number, random: SeededRandom): Behaviour {
-    const { db, watches, onlyStrings, flushes, clients, readers = 0 } = this.#options;
+    const { db, watches, onlyStrings, flushes, clients, readers = 0, shards } = this.#options;
     const isTimed = index % TIMED_EVERY === 0 && !onlyStrings && this.#dbs === undefined;
     const options = { prefix: `c${index}.`, isTimed, onlyStrings, flushes, onlyReads: index >= clients - readers };
-    const requests = new RandomRequests(random, () => this.#keysNow(), watches, options);
+    const keysNow = (): readonly string[] => {
+      const keys = this.#keysNow();
+      return index % 2 === 1 && this.#moving ? this.#moving.current() : keys;
+    };
+    const requests = new RandomRequests(random, keysNow, watches, {
+      ...options,
+      hasShards: shards !== undefined,
+    });
     const databases = this.#dbs && new SeveralDatabases(random, this.#dbs, this.#keysNow());
     const next = (connection: Connection) =>
       requests.next().map(each => this.#begin(connection, databases?.spread(each) ?? each));
@@ -102,18 +126,25 @@ export class StrongWorkload implements Workload {
   /** `FLUSHDB`, `DBSIZE` and `SWAPDB` depend on every key ever used, so with them the keys never change. */
   #keysNow(): readonly string[] {
     const { nowMs } = this.#world.time;
-    const { keys, flushes } = this.#options;
+    const { keys, flushes, shards } = this.#options;
     if (nowMs >= this.#keysUntilMs) {
       this.#keysUntilMs = flushes || this.#dbs ? Number.POSITIVE_INFINITY : nowMs + KEYS_MS;
-      const first = keys * this.#keys.length;
-      this.#keys.push(Array.from({ length: keys }, (_, i) => `k${first + i}`));
+      const first = keys * this.#periods++;
+      const names = Array.from({ length: keys }, (_, i) => `k${first + i}`);
+      if (shards !== undefined) {
+        this.#moving = new MovingKeys(this.#world, names.slice(0, MOVING_KEYS));
+        this.#keys.push(this.#moving.all);
+      }
+      this.#keys.push(shards === undefined ? names : inRandomSlots(this.#world.random, names));
     }
     return this.#keys.at(-1)!;
   }
 
   #begin(connection: Connection, request: RandomRequest, ended?: (operation: ClientOperation) => void): Request {
     const { time } = this.#world;
-    const { command, queued } = request;
+    const { queued } = request;
+    const command =
+      this.#moving && request.command[0] === 'FLUSHDB' ? ['FLUSHDB', ...this.#keys.flat()] : request.command;
     const operation: Recorded = {
       connection: `${connection.name}@${connection.node}`,
       command,
@@ -156,11 +187,12 @@ export class StrongWorkload implements Workload {
   /** Reads all keys through every node, retrying until each has replied. */
   #readEverywhere(): void {
     const world = this.#world;
-    const unread = world.machines
-      .intendedMembers()
-      .map(() => this.#keys.map(keys => new Set(this.#dbs ? qualifiedKeys(this.#dbs, keys) : keys)));
-    const readers = unread.map((keys, machine) => new SimClient(this.#clients++, world, this.#reader(machine, keys)));
-    const missing = () => unread.flatMap((keys, machine) => (keys.length > 0 ? nameOf(machine) : []));
+    const members = world.machines.intendedMembers();
+    const unread = members.map(() =>
+      this.#keys.map(keys => new Set(this.#dbs ? qualifiedKeys(this.#dbs, keys) : keys)),
+    );
+    const readers = unread.map((keys, i) => new SimClient(this.#clients++, world, this.#reader(members[i]!, keys)));
+    const missing = () => unread.flatMap((keys, i) => (keys.length > 0 ? nameOf(members[i]!) : []));
     for (const reader of readers) reader.start();
     world.passUntil(() => missing().length === 0, READ_BOUND_MS);
     for (const reader of readers) reader.stop();

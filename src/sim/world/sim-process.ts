@@ -57,6 +57,8 @@ export interface NodeSettings {
   readonly leaderRegion?: string | undefined;
   /** The `reads` setting of strong keyspaces. */
   readonly reads?: 'confirmed' | 'local' | undefined;
+  /** The `redelivery-window` of strong keyspaces. */
+  readonly redeliveryWindowMs?: number | undefined;
 }
 
 /** What a process needs from the simulation. */
@@ -336,11 +338,19 @@ const NEVER_BOOTSTRAPS = 1_000;
 
 function optionsOf(index: number, world: World, replaces: NodeName | undefined): NodeOptions {
   const { nodes, keyspaces: dbs, regions, hasBallast } = world;
-  const { databases = 1, cache, maxInFlightBytes, mirrorStagingBytes, leaderRegion, reads } = world.settings;
+  const {
+    databases = 1,
+    cache,
+    maxInFlightBytes,
+    mirrorStagingBytes,
+    leaderRegion,
+    reads,
+    redeliveryWindowMs = 0,
+  } = world.settings;
   const keyspaces = NODE_KEYSPACES.filter(({ db }) => dbs.includes(db)).map(policy => ({
     ...policy,
     ...cache,
-    ...(policy.policy === 'strong' && { lastDb: policy.db + databases - 1, leaderRegion, reads }),
+    ...(policy.policy === 'strong' && { lastDb: policy.db + databases - 1, leaderRegion, reads, redeliveryWindowMs }),
   }));
   return {
     ...defaultNodeOptions(),

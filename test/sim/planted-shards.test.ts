@@ -1,0 +1,72 @@
+import { describe, it } from 'vitest';
+import { Redelivery } from '../../src/keyspaces/strong/blocking/redelivery.ts';
+import { Group } from '../../src/keyspaces/strong/group/group.ts';
+import { Admission } from '../../src/keyspaces/strong/requests/admission.ts';
+import { ADOPT_MAP, DROP_FOREIGN } from '../../src/keyspaces/strong/shards/shard-commands.ts';
+import { decodeMap, ROOT_SHARD, type ShardId } from '../../src/keyspaces/strong/shards/shard-map.ts';
+import { ShardSet } from '../../src/keyspaces/strong/shards/shard-set.ts';
+import { NOT_SERVED } from '../../src/keyspaces/strong/shards/shard-state.ts';
+import { SlotGuard } from '../../src/keyspaces/strong/shards/slot-guard.ts';
+import type { StrongRequest } from '../../src/keyspaces/strong-request.ts';
+import { NO_FAULTS, simulateQueues } from '../../src/sim/index.ts';
+import { expectSomeSeed } from '../support/catching.ts';
+import { SLOW } from '../support/long.ts';
+import { plant } from '../support/plant.ts';
+import { expectCaught } from './planting-strong.ts';
+
+const RESHARDING = { shards: 2, durationMs: 3_000, onlyStrings: true, keys: 2, faults: NO_FAULTS };
+/** The operator has time for one command only. */
+const GROWING = { ...RESHARDING, nodes: 1, durationMs: 500 };
+
+function neverPropose(isOmitted: (id: ShardId, command: readonly Buffer[]) => boolean): void {
+  const { propose } = Group.prototype;
+  const omitting: typeof propose = function (this: Group, requests, done) {
+    return !isOmitted(this.machine.shard.id, requests[0]?.commands[0] ?? []) && propose.call(this, requests, done);
+  };
+  plant(Group.prototype, 'propose', { value: omitting });
+}
+
+describe('the simulator catches, while slots move,', SLOW, () => {
+  it('a slot with two owners, because the former one serves nodes with an old map', () => {
+    const { admits } = SlotGuard.prototype;
+    const lax: typeof admits = function (this: SlotGuard, request) {
+      admits.call(this, request);
+      return true;
+    };
+    plant(SlotGuard.prototype, 'admits', { value: lax });
+    expectCaught(1, { ...RESHARDING, nodes: 4, clients: 12, faults: { ...NO_FAULTS, delay: 0.01 } });
+  });
+
+  it('a slot with no owner, because its new shard never leaves the transfer', () => {
+    neverPropose((id, [name, map]) => id !== ROOT_SHARD && String(name) === ADOPT_MAP && !decodeMap(map!).transfer);
+    expectCaught(1, GROWING, 'failed', 'is served by 0 shards');
+  });
+
+  it('a request that runs twice, because the map has changed before its reply', () => {
+    const [{ announce }, { submit }] = [ShardSet.prototype, Admission.prototype];
+    let version = 0;
+    const observed: typeof announce = function (this: ShardSet, status) {
+      version = this.map.version;
+      announce.call(this, status);
+    };
+    const repeating: typeof submit = function (this: Admission, request) {
+      const sentAt = version;
+      const complete: StrongRequest['complete'] = reply => request.complete(version === sentAt ? reply : NOT_SERVED);
+      submit.call(this, { ...request, complete });
+    };
+    plant(ShardSet.prototype, 'announce', { value: observed });
+    plant(Admission.prototype, 'submit', { value: repeating });
+    expectCaught(1, RESHARDING);
+  });
+
+  it('keys that stay in their former shard', () => {
+    neverPropose((_, [name]) => String(name) === DROP_FOREIGN);
+    expectCaught(2, GROWING, 'failed', 'still has the key');
+  });
+
+  it('an unconfirmed job that never returns', () => {
+    plant(Redelivery.prototype, 'tick', { value: () => {} });
+    const options = { shards: 2, durationMs: 8_000, redeliveryWindowMs: 3_000, faults: { ...NO_FAULTS, crash: 30 } };
+    expectSomeSeed(1, seed => simulateQueues({ ...options, seed }).violation?.kind === 'lost-write');
+  });
+});

@@ -1,0 +1,22 @@
+import { expect, test } from 'vitest';
+import { NO_FAULTS, simulateQueues, simulateResharding, simulateStrong } from '../../src/sim/index.ts';
+import { SLOW } from '../support/long.ts';
+import { seedRange } from './seed-range.ts';
+
+test.each(seedRange(500, 5))('a strong keyspace keeps its guarantees while it is resharded: seed %i', SLOW, seed => {
+  const { failure, summary } = simulateResharding({ seed });
+  expect(failure, summary).toBeUndefined();
+});
+
+test('without faults, slots move under the clients, which see no error, and a run is repeatable', SLOW, () => {
+  const options = { shards: 2, durationMs: 3_000, faults: NO_FAULTS };
+  const { explanation, moves, trace } = simulateStrong(options);
+  expect(explanation).toBe('');
+  expect(moves).toBeGreaterThan(1);
+  expect(simulateStrong(options).trace).toBe(trace);
+});
+
+test('resharding needs several shards and one database', () => {
+  expect(() => simulateQueues({ shards: 1 })).toThrow(/Cannot reshard/);
+  expect(() => simulateStrong({ shards: 2, databases: 2, durationMs: 1_000 })).toThrow(/Cannot reshard/);
+});
