@@ -80,13 +80,18 @@ export class RequestFlow {
     return this.#returned.length > 0;
   }
 
+  /** Whether the flow is stalled, and waits for nothing that has a timeout of its own. */
+  get awaitsRetry(): boolean {
+    return this.isStalled && this.#inFlight === 0 && !this.#isSharingScripts;
+  }
+
   submit(request: StrongRequest): void {
     this.#unsent.put({ request, order: ++this.#lastOrder });
     this.#sendAll();
   }
 
   retry(): void {
-    if (!this.isStalled || this.#inFlight > 0 || this.#isSharingScripts) return;
+    if (!this.awaitsRetry) return;
     for (const routed of this.#takeWaiting()) this.#unsent.put(routed);
     this.#sendAll();
   }

@@ -58,6 +58,7 @@ export class Resharder {
   readonly #balancer: Balancer;
   #isRunning = false;
   #retryMs = 0;
+  #announceMs = 0;
   /** Resumes the running step. */
   #atNextTick: (() => void) | undefined;
 
@@ -84,6 +85,15 @@ export class Resharder {
     this.#atNextTick = undefined;
     resume?.();
     this.#advance();
+    this.#announceProgress();
+  }
+
+  /** A transfer advances until one of its requests times out, even if it waits for a long script or a large value. */
+  #announceProgress(): void {
+    const { map, root } = this.#shards;
+    if (map.transfer === null || !root.view.servesAsLeader || this.#host.clock.monotonicMs() < this.#announceMs) return;
+    this.#announceMs = this.#host.clock.monotonicMs() + PROGRESS_INTERVAL_MS;
+    this.#shards.announce({ isAdvancing: true });
   }
 
   #advance(): void {
@@ -171,17 +181,13 @@ export class Resharder {
 
   /** @param askedMs the target's time. */
   *#copy(version: number, { from, to }: Transfer, askedMs: number): Task<void> {
-    const { clock } = this.#host;
-    let [targetMs, announcedMs] = [askedMs, clock.monotonicMs()];
+    let targetMs = askedMs;
     let cursor: Buffer = NO_CURSOR;
     do {
       const kind = cursor === NO_CURSOR ? 'ordered read' : 'read';
       const [next, chunk] = stringsIn(yield* this.#callWithMap(from, kind, EXPORT_SLOTS, version, cursor));
       targetMs = integerIn(yield* this.#callWithMap(to, 'write', IMPORT_SLOTS, version, cursor, targetMs, chunk!));
       cursor = Buffer.from(next!);
-      if (clock.monotonicMs() - announcedMs < PROGRESS_INTERVAL_MS) continue;
-      announcedMs = clock.monotonicMs();
-      this.#shards.announce({ isAdvancing: true });
     } while (cursor.length > 0);
   }
 

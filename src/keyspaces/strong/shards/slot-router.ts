@@ -55,7 +55,7 @@ export class SlotRouter {
       const hasProgressed = flow.replies !== replies;
       if (hasProgressed && !flow.isStalled) this.#stalled.delete(flow);
       else if (hasProgressed || Math.max(sinceMs, this.#ports.shards.progressMs) > dueMs) flow.retry();
-      else if (flow.isStalled) flow.fail(STILL_MOVING);
+      else if (flow.awaitsRetry) flow.fail(STILL_MOVING);
     }
   }
 

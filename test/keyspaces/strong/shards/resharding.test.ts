@@ -1,4 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { internalRequest } from '../../../../src/keyspaces/strong/requests/internal-request.ts';
+import { commandOf } from '../../../../src/keyspaces/strong/shards/shard-commands.ts';
 import { hashTagOf, SLOT_COUNT, slotOf } from '../../../../src/redis/slots.ts';
 import { SLOW } from '../../../support/long.ts';
 import { pairs, plain } from '../../crdt/crdt-nodes.ts';
@@ -110,6 +112,20 @@ describe('Resharding', () => {
     nodes.client('n2', `SET ${MOVES} theirs`, `DEL ${MOVES}`);
     nodes.reshard(2);
     expect(client.call('EXEC')).toBe('*-1');
+  });
+
+  it('fails no request that waits behind a slow one of its connection', () => {
+    const nodes = new ShardedNodes({}, 1);
+    const source = { isCongested: true };
+    const replies: string[] = [];
+    const increment = internalRequest('write', 0, commandOf('incr', MOVES), reply => replies.push(String(reply)));
+    nodes.keyspaceOf('n1').commands.submit({ ...increment, source });
+    nodes.reshard(2);
+    nodes.keyspaceOf('n1').commands.submit({ ...increment, source });
+    nodes.advance(10_000);
+    source.isCongested = false;
+    nodes.advance(200);
+    expect(replies).toEqual([':1\r\n', ':2\r\n']);
   });
 
   it('waits for an upgrade of all members', () => {
