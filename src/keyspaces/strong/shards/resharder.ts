@@ -6,6 +6,7 @@ import type { BatchOutcome } from '../requests/batch.ts';
 import { Balancer } from './balancer.ts';
 import { adoptionOf } from './map-adoption.ts';
 import { copyScripts } from './script-sharing.ts';
+import { clockLeadMs } from './shard-clocks.ts';
 import {
   type Argument,
   EXPORT_SLOTS,
@@ -186,7 +187,8 @@ export class Resharder {
     do {
       const kind = cursor === NO_CURSOR ? 'ordered read' : 'read';
       const [next, chunk] = stringsIn(yield* this.#callWithMap(from, kind, EXPORT_SLOTS, version, cursor));
-      targetMs = integerIn(yield* this.#callWithMap(to, 'write', IMPORT_SLOTS, version, cursor, targetMs, chunk!));
+      const times = [targetMs, clockLeadMs(this.#shards, from, to)];
+      targetMs = integerIn(yield* this.#callWithMap(to, 'write', IMPORT_SLOTS, version, cursor, ...times, chunk!));
       cursor = Buffer.from(next!);
     } while (cursor.length > 0);
   }

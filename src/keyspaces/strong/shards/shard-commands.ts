@@ -17,7 +17,7 @@ export const MEASURE_SLOTS = 'measure-slots';
 export const PREPARE_IMPORT = 'prepare-import';
 /** `export-slots map-version cursor`: replies with the next cursor and a chunk. The first and last cursors are empty. */
 export const EXPORT_SLOTS = 'export-slots';
-/** `import-slots map-version cursor time chunk`: replies with the shard's Unix time, which the next call passes on. */
+/** `import-slots map-version cursor time lead chunk`: replies with the shard's Unix time, which the next call passes on. */
 export const IMPORT_SLOTS = 'import-slots';
 
 /** `cache-script source`, in the root shard: caches a script as `EVAL` would. */

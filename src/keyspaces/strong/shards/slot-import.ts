@@ -34,7 +34,7 @@ export function prepareImport(
 /** Stores a chunk (`slot-chunk.ts`). Clients see none of its keys before the shard adopts a map that gives it the slots. */
 export function* importSlots(
   context: ShardCommandContext,
-  [, version, cursor, askedMs, chunk]: readonly Buffer[],
+  [, version, cursor, askedMs, leadMs, chunk]: readonly Buffer[],
 ): Steps<void> {
   const { reply } = context.keys;
   const { databases } = context.replica;
@@ -43,7 +43,7 @@ export function* importSlots(
   if (map.version !== Number(version) || map.transfer?.to !== id) return reply.raw(NOT_SERVED);
   if (cursor!.length === 0 && hasKeysIn(databases, map.transfer)) return reply.error(HAS_LEFTOVERS);
   const input = readerOf(chunk!);
-  const toOwnTime = timeConversion(input.f64(), Number(askedMs), shared.nowMs);
+  const toOwnTime = timeConversion(input.f64(), Number(askedMs), shared.nowMs, Number(leadMs));
   // Every key of the slots gets a version that it has never had in the source, so a move aborts a WATCH.
   shared.version = Math.max(shared.version, input.f64()) + 1;
   let dataset = databases.at(0);
@@ -65,9 +65,11 @@ export function* importSlots(
 /**
  * Each shard has its own clock. The source has read its one between two readings of this shard's. If that fits, expiry
  * times stay as they are. Otherwise the remaining TTLs do, so that a lock does not end early.
+ *
+ * @param leadMs `clockLeadMs`. In a slow transfer the two readings are so far apart that a wrong clock fits too.
  */
-function timeConversion(sourceMs: number, beforeMs: number, afterMs: number): (atMs: number) => number {
-  const agree = sourceMs >= beforeMs - TOLERANCE_MS && sourceMs <= afterMs + TOLERANCE_MS;
+function timeConversion(sourceMs: number, beforeMs: number, afterMs: number, leadMs: number): (atMs: number) => number {
+  const agree = leadMs <= TOLERANCE_MS && sourceMs >= beforeMs - TOLERANCE_MS && sourceMs <= afterMs + TOLERANCE_MS;
   return atMs => (agree || atMs === NEVER ? atMs : atMs + afterMs - sourceMs);
 }
 
