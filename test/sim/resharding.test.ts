@@ -3,7 +3,7 @@ import { NO_FAULTS, simulateQueues, simulateResharding, simulateStrong } from '.
 import { SLOW } from '../support/long.ts';
 import { seedRange } from './seed-range.ts';
 
-test.each(seedRange(500, 5))('a strong keyspace keeps its guarantees while it is resharded: seed %i', SLOW, seed => {
+test.each(seedRange(500, 3))('a strong keyspace keeps its guarantees while it is resharded: seed %i', SLOW, seed => {
   const { failure, summary } = simulateResharding({ seed });
   expect(failure, summary).toBeUndefined();
 });

@@ -33,9 +33,8 @@ const BRISK: Pace = { waitsForReplies: true, pauseMs: random => 300 * randomFrac
 const WRITERS = 2;
 const WORKERS = 10;
 
-/** The share of jobs among the writes. With shards, more of them must meet a moving slot. */
+/** The share of jobs among the writes. With shards, jobs also fill the rest of the period, to meet moving slots. */
 const JOBS = 0.15;
-const JOBS_WITH_SHARDS = 0.6;
 
 /** Timeout for unconfirmed jobs to return to their queues, in addition to the window. */
 const REDELIVERY_BOUND_MS = 30_000;
@@ -115,10 +114,11 @@ export class QueueWorkload implements Workload {
 
   #writer(requests: QueueRequests, random: SeededRandom): Behaviour {
     const next = (): readonly Request[] => {
-      if (this.#world.time.nowMs % PERIOD_MS > ACTIVE_MS) return [];
+      const isActive = this.#world.time.nowMs % PERIOD_MS <= ACTIVE_MS;
+      if (!isActive && !this.#hasShards) return [];
       const unset = EXPIRING.find(key => !this.#expiryTimes.has(key));
       if (unset !== undefined) return [request([['SET', unset, 'v', 'NX', 'EX', String(TTL_SECONDS)]])];
-      if (!randomChance(random, this.#hasShards ? JOBS_WITH_SHARDS : JOBS)) return [request([requests.bulkWrite()])];
+      if (isActive && !randomChance(random, JOBS)) return [request([requests.bulkWrite()])];
       const jobs = requests.jobs();
       return [request(jobs, () => this.#jobs.pushed(jobs.flatMap(([, , payload = '']) => labelOf(payload) ?? [])))];
     };
