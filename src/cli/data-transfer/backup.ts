@@ -10,6 +10,7 @@ import { listNodes, type NodeEntry, noResponse, statusOf } from '../node-list.ts
 import { throwOnError } from '../resp-client.ts';
 import type { Shell } from '../shell.ts';
 import { sendLongRequests } from './long-request.ts';
+import { backupGaps, shardLayouts } from './shard-layouts.ts';
 
 const LIST_TIMEOUT_MS = 5_000;
 
@@ -36,6 +37,7 @@ async function backUp(name: string, options: Options, { env, out }: Shell): Prom
   const { address, password } = nodeOf(options, env);
   const nodes = await listNodes(address, password, LIST_TIMEOUT_MS).catch(error => noResponse(address, error));
   const targets = nodes.filter(node => options.all === true || isEntryNode(node));
+  const before = await shardLayouts(address, password);
   const errors = await Promise.all(
     targets.map(async node => {
       const made = await backUpNode(node, address, password, name);
@@ -43,7 +45,7 @@ async function backUp(name: string, options: Options, { env, out }: Shell): Prom
       return 'error' in made ? [`${node.get('name')}: ${made.error}`] : [];
     }),
   );
-  const lines = errors.flat();
+  const lines = [...errors.flat(), ...backupGaps(before, await shardLayouts(address, password))];
   if (lines.length > 0) throw new Failure(1, ...lines);
 }
 

@@ -5,6 +5,8 @@ import type { BackupKey } from '../../io/backup/backup-key.ts';
 import { MergedKeys } from '../../io/backup/merged-keys.ts';
 import { MergedRecords } from '../../io/backup/merged-records.ts';
 import { StrongRecords } from '../../io/backup/strong-records.ts';
+import { chooseSources, type StrongSources } from '../../io/backup/strong-sources.ts';
+import { formatRanges } from '../../keyspaces/strong/shards/shard-commands.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import { CHECKPOINT_KEY } from '../../redis/key-name.ts';
 import { NEVER } from '../../store/records/record.ts';
@@ -19,6 +21,7 @@ import { ValueRestorer } from './value-restorer.ts';
 
 interface Options extends NodeOptions {
   readonly from: readonly string[];
+  readonly partial?: true;
 }
 
 /** Keys in the backups that are not restored, by reason. */
@@ -39,9 +42,10 @@ export function restoreCommand(shell: Shell): Command {
     .summary('restore backups into a running cluster')
     .description(
       'Reads backups of one cluster and writes their keys to a running cluster of any size through one node. If several backups have a key, the ' +
-        'newest version wins, field by field in a collection. A strong keyspace is restored from the one backup that has applied most of its log. Deleted and expired keys are not restored. Existing keys are overwritten. Warns if the backup of a member is missing. Exits with 1 if not everything in the backups was restored.',
+        'newest version wins, field by field in a collection. Each shard of a strong keyspace is restored from the one backup that has applied most of its log. Deleted and expired keys are not restored. Existing keys are overwritten. Warns if the backup of a member is missing. Exits with 1 if not everything in the backups was restored.',
     )
-    .requiredOption('--from <dir...>', 'one or more directories created by COTERIE BACKUP');
+    .requiredOption('--from <dir...>', 'one or more directories created by COTERIE BACKUP')
+    .option('--partial', 'restore a sharded keyspace even if the backups lack some of its slots');
   return addNodeOptions(command).action((options: Options) => restore(options, shell));
 }
 
@@ -52,10 +56,12 @@ async function restore(options: Options, shell: Shell): Promise<void> {
   try {
     for (const path of options.from) backups.push(await Backup.open(path));
     refuseOtherClusters(backups);
+    const sources = await chooseSources(backups);
+    if (!options.partial) refuseMissingSlots(sources, backups);
     target = await RestoreTarget.open(address, password);
     await refuseOtherKeyspaces(backups, target);
     warnOfMissingBackups(backups, shell);
-    await restoreAll(backups, target, shell);
+    await restoreAll(backups, sources, target, shell);
   } catch (error) {
     throw error instanceof BackupError ? new Failure(1, error.message) : error;
   } finally {
@@ -83,6 +89,19 @@ async function refuseOtherKeyspaces(backups: readonly Backup[], { keyspaces }: R
   }
 }
 
+function missingSlots(sources: StrongSources): readonly string[] {
+  return [...sources].flatMap(([db, { missing }]) =>
+    missing.length === 0 ? [] : `the backups lack slots ${formatRanges(missing)} of keyspace ${db}`,
+  );
+}
+
+function refuseMissingSlots(sources: StrongSources, backups: readonly Backup[]): void {
+  const nodes = membersWithoutBackup(backups);
+  const wanted = nodes.length > 0 ? `those of ${nodes.join(', ')}` : 'earlier or later ones';
+  const lines = missingSlots(sources).map(line => `${line}: add ${wanted}, or use --partial to restore the rest`);
+  if (lines.length > 0) throw new Failure(1, ...lines);
+}
+
 /** This is no failure: a node may have been down, and the others may have all of its keys. */
 function warnOfMissingBackups(backups: readonly Backup[], { err }: Shell): void {
   const missing = membersWithoutBackup(backups);
@@ -92,9 +111,14 @@ function warnOfMissingBackups(backups: readonly Backup[], { err }: Shell): void 
   );
 }
 
-async function restoreAll(backups: readonly Backup[], target: RestoreTarget, { out }: Shell): Promise<void> {
+async function restoreAll(
+  backups: readonly Backup[],
+  sources: StrongSources,
+  target: RestoreTarget,
+  { out }: Shell,
+): Promise<void> {
   const records = new MergedRecords(backups);
-  const strong = new StrongRecords(backups);
+  const strong = new StrongRecords(sources);
   const skipped: SkippedKeys = {
     deleted: 0,
     expired: 0,
@@ -122,6 +146,7 @@ async function restoreAll(backups: readonly Backup[], target: RestoreTarget, { o
   const losses = [
     ...skipped.unfit.lines('restored'),
     ...skipped.streamEntries.lines('restored'),
+    ...missingSlots(sources),
     ...damage,
     ...checkpoints.map(
       ({ db }) =>

@@ -5,12 +5,15 @@ import { INTERNAL_INDEX } from '../../data/databases.ts';
 import { readFlush } from '../../keyspaces/leaderless/storage/flush-table.ts';
 import { readStoredSummary } from '../../keyspaces/mirror/mirror-storage.ts';
 import type { RecordKey } from '../../keyspaces/record-table.ts';
+import { decodeMap, ROOT_SHARD, type ShardId, type ShardMap } from '../../keyspaces/strong/shards/shard-map.ts';
 import { datasetPrefix } from '../../keyspaces/strong/storage/dataset-ids.ts';
 import { decodeState, librariesKey, type StoredState } from '../../keyspaces/strong/storage/replica-disk.ts';
 import { keysOfPage, pageAfter } from '../../keyspaces/strong/storage/stored-pages.ts';
+import { shardMapKey, shardPrefix } from '../../keyspaces/strong/storage/strong-storage.ts';
 import { CACHES_KEY, IDENTITY_KEY, parseIdentity, type StoredNode } from '../../node/storage/node-table.ts';
 import type { DiskFailure } from '../../ports/disk.ts';
 import type { NodeName } from '../../ports/outbox.ts';
+import { slotOf } from '../../redis/slots.ts';
 import { DiskTable } from '../../store/disk-tables.ts';
 import type { Topology } from '../../topology/topology.ts';
 import { RecordCodec } from '../../wire/record-codec.ts';
@@ -29,6 +32,16 @@ export type BackupEntry = readonly [key: Uint8Array, value: Uint8Array | undefin
 /** The tables that `MergedRecords` reads. */
 export const RECORD_TABLES = [DiskTable.record, DiskTable.fallbackRecord, DiskTable.mirrorRecord] as const;
 export type RecordTableNumber = (typeof RECORD_TABLES)[number];
+
+/** A node's replica of one shard of a strong keyspace. */
+export interface StoredReplica {
+  /** The first database of the keyspace. */
+  readonly db: number;
+  readonly shard: ShardId;
+  readonly state: StoredState;
+}
+
+type ShardName = Pick<StoredReplica, 'db' | 'shard'>;
 
 type Identity = Pick<StoredNode, 'name' | 'cluster'>;
 
@@ -86,28 +99,55 @@ export class Backup {
         dbs.add(db);
       }
     }
-    for (const [db, { side, placements }] of await this.strongStates()) {
+    for (const replica of await this.strongReplicas()) {
+      const { db, state } = replica;
       dbs.add(db);
-      for (const [position, { dbIndex }] of placements.entries()) {
+      for (const [position, { dbIndex }] of state.placements.entries()) {
         if (dbIndex === INTERNAL_INDEX) continue;
-        const [table, id] = datasetPrefix('records', side, db, position);
-        if (await this.#firstFrom(Uint8Array.of(table, id), Uint8Array.of(table, id + 1))) dbs.add(db + dbIndex);
+        const [table, id] = datasetPrefix('records', state.side, db, position);
+        if (await this.#firstFrom(keyIn(replica, [table, id]), keyIn(replica, [table, id + 1]))) dbs.add(db + dbIndex);
       }
     }
     return dbs;
   }
 
-  /** The persisted state of each strong keyspace, by its first database. @throws BackupError */
-  async strongStates(): Promise<ReadonlyMap<number, StoredState>> {
-    const states = new Map<number, StoredState>();
-    for await (const entries of this.#readTable(DiskTable.strongState)) {
-      for (const [key, value] of entries) {
-        if (key.length !== 2) continue;
-        if (value !== undefined) states.set(key[1]!, decodeState(Buffer.from(value)));
-        else this.keyspaceDamage.add(`its copy of keyspace ${key[1]} cannot be read, and was not restored`);
-      }
+  /** The latest map that the node had heard of, for each keyspace that has ever been resharded. @throws BackupError */
+  shardMaps(): ReadonlyMap<number, ShardMap> {
+    const maps = new Map<number, ShardMap>();
+    for (let db = 0; db <= MAX_DB; db++) {
+      const value = this.#get(shardMapKey(db));
+      if (value === 'damaged') this.keyspaceDamage.add(`its shard map of keyspace ${db} cannot be read`);
+      else if (value !== undefined) maps.set(db, decodeMap(value));
     }
-    return states;
+    return maps;
+  }
+
+  /** @throws BackupError */
+  async strongReplicas(): Promise<readonly StoredReplica[]> {
+    const roots = Array.from({ length: MAX_DB + 1 }, (_, db) => ({ db, shard: ROOT_SHARD }));
+    return [...roots, ...(await this.#otherShards())].flatMap(name => {
+      const value = this.#get(keyIn(name, [DiskTable.strongState, name.db]));
+      if (value === 'damaged') this.reportUnreadable(name);
+      return value instanceof Uint8Array ? { ...name, state: decodeState(Buffer.from(value)) } : [];
+    });
+  }
+
+  /** Finds the shards by their entries, because the node's map may be damaged. */
+  async #otherShards(): Promise<readonly ShardName[]> {
+    const names: ShardName[] = [];
+    for (let from = shardMapKey(0); ; ) {
+      const key = await this.#firstFrom(from, Uint8Array.of(DiskTable.shard + 1));
+      if (key === undefined) return names;
+      const db = key[1]!;
+      const shard = shardMapKey(db).equals(key) ? ROOT_SHARD : Buffer.from(key).readUInt32BE(2);
+      if (shard !== ROOT_SHARD) names.push({ db, shard });
+      from = shardPrefix(db, shard + 1);
+    }
+  }
+
+  reportUnreadable({ db, shard }: ShardName): void {
+    const part = shard === ROOT_SHARD ? '' : `shard ${shard} of `;
+    this.keyspaceDamage.add(`its copy of ${part}keyspace ${db} cannot be read, and was not restored`);
   }
 
   /** The timestamp of each keyspace's last `FLUSHDB`, by database number. @throws BackupError */
@@ -143,36 +183,47 @@ export class Backup {
 
   /** The intact versions of one key in the record tables. @throws BackupError */
   versionsAt({ db, slot, key }: RecordKey): readonly Uint8Array[] {
-    try {
-      return RECORD_TABLES.map(table =>
-        this.#store.get(Buffer.concat([Uint8Array.of(table, db, slot >> 8, slot & 0xff), key])),
-      ).filter(value => value instanceof Uint8Array);
-    } catch (error) {
-      throw new BackupError(failureOf(error, `read ${this.path}`).message);
+    return RECORD_TABLES.map(table =>
+      this.#get(Buffer.concat([Uint8Array.of(table, db, slot >> 8, slot & 0xff), key])),
+    ).filter(value => value instanceof Uint8Array);
+  }
+
+  /** The records of a replica's dataset, in chunks. Their keys lack the prefix of the shard. @throws BackupError */
+  async *strongEntries(replica: StoredReplica, position: number): AsyncGenerator<readonly BackupEntry[]> {
+    const { length } = keyIn(replica, []);
+    const dataset = datasetPrefix('records', replica.state.side, replica.db, position);
+    for await (const entries of this.#readTable(...keyIn(replica, dataset)))
+      yield entries.map(([key, value]) => [key.subarray(length), value]);
+  }
+
+  /** @throws BackupError */
+  strongRecord(replica: StoredReplica, position: number, key: Buffer): Uint8Array | 'damaged' | undefined {
+    const slot = slotOf(key);
+    const dataset = datasetPrefix('records', replica.state.side, replica.db, position);
+    return this.#get(keyIn(replica, [...dataset, slot >> 8, slot & 0xff, ...key]));
+  }
+
+  /** The function libraries of a replica, in chunks. @throws BackupError */
+  strongLibraries(replica: StoredReplica): AsyncGenerator<readonly BackupEntry[]> {
+    return this.#readTable(...keyIn(replica, librariesKey(replica.db, replica.state.side)));
+  }
+
+  /** A page of a large collection; undefined if it is damaged or missing. @throws BackupError */
+  strongPage(replica: StoredReplica, position: number, page: number): Uint8Array | undefined {
+    const { side, applied } = replica.state;
+    const values: (Uint8Array | undefined)[] = [];
+    for (const key of keysOfPage(datasetPrefix('pages', side, replica.db, position), page)) {
+      const value = this.#get(keyIn(replica, key));
+      // The damaged version may have been the newer one.
+      if (value === 'damaged') return undefined;
+      values.push(value);
     }
+    return pageAfter(applied, values);
   }
 
-  /** The records of a strong keyspace's dataset, in chunks. @throws BackupError */
-  strongEntries(db: number, position: number, { side }: StoredState): AsyncGenerator<readonly BackupEntry[]> {
-    return this.#readTable(...datasetPrefix('records', side, db, position));
-  }
-
-  /** The function libraries of a strong keyspace, in chunks. @throws BackupError */
-  strongLibraries(db: number, { side }: StoredState): AsyncGenerator<readonly BackupEntry[]> {
-    return this.#readTable(...librariesKey(db, side));
-  }
-
-  /** A page of a large collection in a strong keyspace; undefined if it is damaged or missing. @throws BackupError */
-  strongPage(db: number, position: number, { side, applied }: StoredState, page: number): Uint8Array | undefined {
+  #get(key: Uint8Array): Uint8Array | 'damaged' | undefined {
     try {
-      const values: (Uint8Array | undefined)[] = [];
-      for (const key of keysOfPage(datasetPrefix('pages', side, db, position), page)) {
-        const value = this.#store.get(key);
-        // The damaged version may have been the newer one.
-        if (value === 'damaged') return undefined;
-        values.push(value);
-      }
-      return pageAfter(applied, values);
+      return this.#store.get(key);
     } catch (error) {
       throw new BackupError(failureOf(error, `read ${this.path}`).message);
     }
@@ -228,6 +279,11 @@ export class Backup {
     for await (const [first] of this.#store.read(from, to)) return first![0];
     return undefined;
   }
+}
+
+/** Converts a disk key of the root shard to the same key of any shard. */
+function keyIn({ db, shard }: ShardName, key: Iterable<number>): Uint8Array {
+  return Uint8Array.of(...(shard === ROOT_SHARD ? [] : shardPrefix(db, shard)), ...key);
 }
 
 async function identityIn(store: LevelStore): Promise<Identity | undefined> {

@@ -2,101 +2,88 @@ import { Actors } from '../../clock/actors.ts';
 import { INTERNAL_INDEX } from '../../data/databases.ts';
 import { ValueTypes } from '../../data/value-types.ts';
 import { RecordReader } from '../../keyspaces/record-table.ts';
-import { compareGenerations } from '../../keyspaces/strong/group/generation.ts';
+import { ROOT_SHARD } from '../../keyspaces/strong/shards/shard-map.ts';
 import type { StoredState } from '../../keyspaces/strong/storage/replica-disk.ts';
 import { MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
+import { slotOf } from '../../redis/slots.ts';
 import { readLibrary } from '../../scripting/functions/libraries.ts';
 import { NEVER, type StoredRecord } from '../../store/records/record.ts';
-import type { Backup } from './backup.ts';
 import { type BackupKey, keyOfRecord } from './backup-key.ts';
 import { StoredCollection } from './stored-collection.ts';
+import type { StrongSource, StrongSources } from './strong-sources.ts';
 
-/** One backup's replica of a strong keyspace. */
-interface Source {
-  readonly backup: Backup;
-  readonly state: StoredState;
-}
-
-/**
- * The keys and function libraries of strong keyspaces in several backups. Each keyspace is read entirely from the
- * backup with the highest applied index: merging snapshots of different ages key by key would resurrect deleted keys.
- */
+/** The keys and function libraries of strong keyspaces in several backups. */
 export class StrongRecords {
-  readonly #backups: readonly Backup[];
+  readonly #sources: StrongSources;
   readonly #reader: RecordReader;
   readonly #types: ValueTypes;
   /** Damaged entries encountered so far. */
   damaged = 0;
 
-  constructor(backups: readonly Backup[]) {
+  constructor(sources: StrongSources) {
     const actors = new Actors();
-    this.#backups = backups;
+    this.#sources = sources;
     this.#reader = new RecordReader(actors);
     this.#types = new ValueTypes(actors);
   }
 
-  async #latest(): Promise<ReadonlyMap<number, Source>> {
-    const latest = new Map<number, Source>();
-    for (const backup of this.#backups) {
-      for (const [db, state] of await backup.strongStates()) {
-        const other = latest.get(db)?.state;
-        if (other === undefined || isLater(state, other)) latest.set(db, { backup, state });
-      }
-    }
-    return latest;
-  }
-
   /** The source code of each function library, with its database number. @throws BackupError */
   async *libraries(): AsyncGenerator<{ readonly db: number; readonly code: Buffer }> {
-    for (const [db, { backup, state }] of await this.#latest())
-      for await (const entries of backup.strongLibraries(db, state))
+    for (const [db, { sources }] of this.#sources) {
+      const roots = sources
+        .filter(({ shard }) => shard === ROOT_SHARD)
+        .sort((a, b) => b.state.applied - a.state.applied);
+      // The other shards copy the libraries of the root shard.
+      const source = roots[0] ?? sources[0];
+      for await (const entries of source?.backup.strongLibraries(source) ?? [])
         for (const [, value] of entries) {
           const code = value && codeIn(value);
           if (code === undefined) this.damaged++;
           else yield { db, code };
         }
+    }
   }
 
   /** @throws BackupError */
   async *read(): AsyncGenerator<BackupKey> {
-    for (const [db, source] of await this.#latest())
-      for (const [position, { dbIndex }] of source.state.placements.entries())
-        if (dbIndex !== INTERNAL_INDEX)
-          for await (const entries of source.backup.strongEntries(db, position, source.state))
-            for (const [key, value] of entries) {
-              const found = this.#decode(source, db, position, key, value);
-              if (found === undefined) this.damaged++;
-              else yield found;
-            }
+    for (const coverage of this.#sources.values())
+      for (const source of coverage.sources)
+        for (const [position, { dbIndex }] of source.state.placements.entries())
+          if (dbIndex !== INTERNAL_INDEX) yield* this.#readDataset(source, position);
+  }
+
+  async *#readDataset(source: StrongSource, position: number): AsyncGenerator<BackupKey> {
+    const coverage = this.#sources.get(source.db)!;
+    for await (const entries of source.backup.strongEntries(source, position))
+      for (const [key, value] of entries) {
+        const found = this.#decode(source, position, key, value);
+        if (found === undefined) this.damaged++;
+        else if (coverage.sourceOf(slotOf(found.key)) === source) yield found;
+      }
   }
 
   #decode(
-    { backup, state }: Source,
-    firstDb: number,
+    source: StrongSource,
     position: number,
     key: Uint8Array,
     value: Uint8Array | undefined,
   ): BackupKey | undefined {
+    const { backup, state } = source;
     if (value === undefined) return undefined;
     try {
-      const db = firstDb + state.placements[position]!.dbIndex;
+      const db = source.db + state.placements[position]!.dbIndex;
       const { slot, key: name } = this.#reader.key(Buffer.from(key));
       const record = this.#reader.record(Buffer.from(value));
       const found = keyOfRecord({ db, slot, key: name }, inUnixTime(record, state), Date.now());
       const type = this.#types.typeOf(record.dot.actor);
       if (type === 'string' || found.state !== 'live') return found;
-      const pageAt = (page: number) => backup.strongPage(firstDb, position, state, page);
+      const pageAt = (page: number) => backup.strongPage(source, position, page);
       return { ...found, value: new StoredCollection(type, Buffer.from(record.value!), pageAt, state.time.offsetMs) };
     } catch (error) {
       if (error instanceof MalformedMessageError) return undefined;
       throw error;
     }
   }
-}
-
-/** The indexes of different generations cannot be compared: a new one discards what only the lost voters had. */
-function isLater(a: StoredState, b: StoredState): boolean {
-  return (compareGenerations(a.generation, b.generation) || a.applied - b.applied) > 0;
 }
 
 function codeIn(value: Uint8Array): Buffer | undefined {

@@ -36,14 +36,14 @@ it.each([
 
 it('names the contacted node too, because the next connection through a load balancer may reach another', async () => {
   await backup('monday', '--all');
-  expect(cluster.requests.at(-1)).toEqual(['COTERIE', 'BACKUP', 'monday', 'NODE', 'n1']);
+  expect(cluster.requests).toContainEqual(['COTERIE', 'BACKUP', 'monday', 'NODE', 'n1']);
 });
 
 it('authenticates with the password from the flag, or else from the environment', async () => {
   expect((await backup('monday', '-a', 'flag')).status).toBe(0);
   expect((await coterie(['backup', 'x'], { COTERIE_PORT: cluster.port, COTERIE_PASSWORD: 'env' })).status).toBe(0);
   const logins = cluster.requests.filter(([command]) => command === 'AUTH').map(([, password]) => password);
-  expect(logins).toEqual(['flag', 'flag', 'env', 'env']);
+  expect(logins).toEqual([...Array(4).fill('flag'), ...Array(4).fill('env')]);
 });
 
 it.each(['../x', 'a/b', '.', ''])('does not request a backup named %j', async name => {

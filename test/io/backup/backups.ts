@@ -3,20 +3,24 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach } from 'vitest';
 import { Actors } from '../../../src/clock/actors.ts';
+import { SHARDS_VERSION } from '../../../src/data/command-version.ts';
 import type { Executor } from '../../../src/data/executor.ts';
 import { BlockWriter } from '../../../src/io/disk/batch-block.ts';
 import { LevelStore } from '../../../src/io/disk/level-store.ts';
 import { writeFlush } from '../../../src/keyspaces/leaderless/storage/flush-table.ts';
 import { RecordTable } from '../../../src/keyspaces/record-table.ts';
 import { FIRST_GENERATION } from '../../../src/keyspaces/strong/group/generation.ts';
+import { encodeMap, ROOT_SHARD, type ShardMap } from '../../../src/keyspaces/strong/shards/shard-map.ts';
+import { PrefixedDisk } from '../../../src/keyspaces/strong/storage/prefixed-disk.ts';
 import { ReplicaDisk } from '../../../src/keyspaces/strong/storage/replica-disk.ts';
+import { shardMapKey, shardPrefix } from '../../../src/keyspaces/strong/storage/strong-storage.ts';
 import { fieldKeyOf } from '../../../src/lib/field-key.ts';
 import { NodeTable } from '../../../src/node/storage/node-table.ts';
 import type { Disk } from '../../../src/ports/disk.ts';
 import { slotOf } from '../../../src/redis/slots.ts';
 import { DiskTable } from '../../../src/store/disk-tables.ts';
 import { unitsIn } from '../../../src/store/records/counter-crdt.ts';
-import { type StoredRecord, withIncrement } from '../../../src/store/records/record.ts';
+import { NEVER, type StoredRecord, withIncrement } from '../../../src/store/records/record.ts';
 import { bootstrapTopology } from '../../../src/topology/topology.ts';
 import { RecordCodec } from '../../../src/wire/record-codec.ts';
 import { testMachine } from '../../keyspaces/strong/test-machine.ts';
@@ -38,6 +42,14 @@ export interface Version {
   readonly name?: Buffer;
 }
 
+/** A replica of a shard of keyspace 3. */
+export interface ShardReplica {
+  readonly id: number;
+  readonly map: ShardMap;
+  readonly nodeMap: ShardMap;
+  readonly keys: readonly string[];
+}
+
 const NO_BYTES = Buffer.alloc(0);
 const A_CLUSTER = 'a'.repeat(32);
 const ADDRESS = { host: 'n1', port: 1 };
@@ -54,6 +66,8 @@ export class BackupMaker {
   caches: readonly number[] = [];
   /** Of the next backups: further entries, as they are on disk. */
   rawEntries: readonly (readonly [key: Uint8Array, value: string])[] = [];
+  /** Of the next backups. */
+  shard: ShardReplica | undefined;
   #count = 0;
 
   /**
@@ -99,6 +113,7 @@ export class BackupMaker {
     for (const [db, stamp] of Object.entries(flushes))
       writeFlush(disk, new RecordCodec(actors), Number(db), { actor: actors.intern('n1.00'), stamp });
     if (fillStrong !== undefined) writeStrong(disk, actors, fillStrong, this.origin);
+    if (this.shard !== undefined) writeShard(disk, actors, this.shard);
     const path = join(this.root, `backup${number}`, 'n1');
     await store.write(batch.take());
     await store.backup(path);
@@ -114,6 +129,17 @@ function writeStrong(disk: Disk, actors: Actors, fill: (keys: Executor) => void,
   stored.persist(replica);
   executor.run(() => fill(executor));
   stored.putState(origin.applied, replica, origin.generation);
+}
+
+function writeShard(disk: Disk, actors: Actors, { id, map, nodeMap, keys }: ShardReplica): void {
+  const { replica, shard } = testMachine({}, actors);
+  replica.restore({ ...replica.header, logVersion: SHARDS_VERSION });
+  const stored = new ReplicaDisk(id === ROOT_SHARD ? disk : new PrefixedDisk(disk, shardPrefix(3, id)), 3, actors);
+  stored.persist(replica);
+  shard.adopt(encodeMap(map));
+  for (const key of keys) replica.databases.at(0).put(Buffer.from(key), NO_BYTES, NEVER);
+  stored.putState(1 + map.version, replica, FIRST_GENERATION);
+  disk.put(shardMapKey(3), encodeMap(nodeMap));
 }
 
 export function recordOf(actors: Actors, { stamp, actor = 'n1.00', value, expiryAtMs, adds }: Version): StoredRecord {
@@ -135,6 +161,7 @@ export function backupMaker(): BackupMaker {
     maker.root = mkdtempSync(join(tmpdir(), 'coterie-backup-'));
     maker.origin = ONLY_NODE;
     maker.caches = [];
+    maker.shard = undefined;
     maker.rawEntries = [];
   });
   afterEach(() => rmSync(maker.root, { recursive: true }));

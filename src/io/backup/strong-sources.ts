@@ -1,0 +1,77 @@
+import { Actors } from '../../clock/actors.ts';
+import { INTERNAL_INDEX } from '../../data/databases.ts';
+import { RecordReader } from '../../keyspaces/record-table.ts';
+import { compareGenerations } from '../../keyspaces/strong/group/generation.ts';
+import {
+  cutByServer,
+  decodeMap,
+  FIRST_MAP,
+  ownerOf,
+  runsOf,
+  type ShardMap,
+  type SlotRange,
+} from '../../keyspaces/strong/shards/shard-map.ts';
+import { MAP_KEY } from '../../keyspaces/strong/shards/shard-state.ts';
+import { SlotCoverage, type SlotHolder } from '../../keyspaces/strong/snapshot/slot-coverage.ts';
+import { getOrCreate } from '../../lib/get-or-create.ts';
+import type { Backup, StoredReplica } from './backup.ts';
+
+/** One backup's replica of a shard. */
+export interface StrongSource extends StoredReplica, SlotHolder {
+  readonly backup: Backup;
+}
+
+/** The source of each slot, by the first database of its keyspace. */
+export type StrongSources = ReadonlyMap<number, SlotCoverage<StrongSource>>;
+
+/**
+ * Chooses the latest replica of each slot. A slot is read entirely from that one: merging snapshots of different ages
+ * key by key would resurrect deleted keys.
+ *
+ * @throws BackupError
+ */
+export async function chooseSources(backups: readonly Backup[]): Promise<StrongSources> {
+  const candidates = new Map<number, StrongSource[]>();
+  for (const backup of backups) {
+    const nodeMaps = backup.shardMaps();
+    for (const db of nodeMaps.keys()) getOrCreate(candidates, db, () => []);
+    for (const replica of await backup.strongReplicas()) {
+      const sources = getOrCreate(candidates, replica.db, () => []);
+      const [map, nodeMap] = [adoptedMap(backup, replica), nodeMaps.get(replica.db)];
+      // A new member is empty until its first snapshot.
+      if (map === undefined || (nodeMap !== undefined && replica.state.applied === 0)) continue;
+      sources.push({ ...replica, backup, mapVersion: map.version, slots: currentSlots(replica, map, nodeMap ?? map) });
+    }
+  }
+  return new Map([...candidates].map(([db, sources]) => [db, new SlotCoverage(oldestFirst(sources))]));
+}
+
+/** @returns undefined if it is damaged. */
+function adoptedMap(backup: Backup, replica: StoredReplica): ShardMap | undefined {
+  const position = replica.state.placements.findIndex(({ dbIndex }) => dbIndex === INTERNAL_INDEX);
+  const stored = position < 0 ? undefined : backup.strongRecord(replica, position, MAP_KEY);
+  if (stored === undefined) return FIRST_MAP;
+  if (stored !== 'damaged') return decodeMap(new RecordReader(new Actors()).record(Buffer.from(stored)).value!);
+  backup.reportUnreadable(replica);
+  return undefined;
+}
+
+/**
+ * A replica that lags may have very old keys of slots that have long moved on, as the map of its node shows. Slots that
+ * it has frozen for the latest transfer are current.
+ */
+function currentSlots({ shard }: StoredReplica, adopted: ShardMap, nodeMap: ShardMap): readonly SlotRange[] {
+  const owned = runsOf(adopted, shard);
+  if (nodeMap.version <= adopted.version + 1) return owned;
+  return owned.flatMap(run => [...cutByServer(nodeMap, run)]).filter(({ first }) => ownerOf(nodeMap, first) === shard);
+}
+
+/** Leaves out the earlier generations of a shard: a new one discards what only the lost voters had. */
+function oldestFirst(sources: readonly StrongSource[]): readonly StrongSource[] {
+  const isSuperseded = ({ shard, state }: StrongSource): boolean =>
+    sources.some(other => other.shard === shard && compareGenerations(other.state.generation, state.generation) > 0);
+  return sources
+    .filter(source => !isSuperseded(source))
+    .sort((a, b) => b.state.applied - a.state.applied)
+    .reverse();
+}
