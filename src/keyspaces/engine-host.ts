@@ -55,6 +55,8 @@ export interface NodeHost {
   durabilityOf(mode: DurabilityMode): Durability;
   /** Calls back when all changes so far are durable; immediately if the node has no disk. */
   whenDurable(done: () => void): void;
+  /** Whether a new cluster is still loading the files of Redis. */
+  isLoadingFiles?(): boolean;
   readonly keyspaceEvents: KeyspaceEvents;
   readonly commandFailed: CommandFailed;
   /** Runs the action at the end of this event-loop iteration. */

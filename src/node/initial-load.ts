@@ -10,6 +10,7 @@ const LOADED = 'initial-dataset';
  *
  * The bootstrap names that node in the cluster's identity, so no member can know the cluster without knowing about the
  * load, and a cluster that exists never accepts another one. The loader announces the end in a shared setting.
+ * The keyspace has one shard until then.
  */
 export class InitialLoad {
   /**

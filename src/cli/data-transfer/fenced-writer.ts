@@ -19,6 +19,8 @@
  *
  * Invariant: a batch cannot run after a later batch of its run, or after the first batch of a later run. If the two
  * runs differ in `fenceDatabase`, that is the later run's first batch in the same database.
+ *
+ * A sharded keyspace refuses all this with `CROSSSLOT`; see `slot-writer.ts`.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -35,7 +37,7 @@ const SHARED_FENCES: readonly string[] = Array.from({ length: 8 }, (_, i) => `${
 const FENCE_EARLIER_RUNS: readonly Request[] = SHARED_FENCES.flatMap(changing);
 
 /** The TTL of a mark, in case the process is interrupted. */
-const LEFTOVER_MS = 3_600_000;
+export const LEFTOVER_MS = 3_600_000;
 
 /** The keys that belong to one run. */
 export interface RunKeys {
@@ -80,7 +82,7 @@ export function sharedFence(aborts: number): string {
 }
 
 /** Changes a key without leaving it behind. */
-function changing(key: string | Buffer): readonly Request[] {
+export function changing(key: string | Buffer): readonly Request[] {
   return [
     ['SET', key, ''],
     ['DEL', key],
@@ -161,6 +163,17 @@ export class FencedWriter<Text = string> {
       this.#isPermittedIn.set(db, !replies.some(isDenied));
     }
     return this.#isPermittedIn.get(db)!;
+  }
+
+  /** Ends a run whose keyspace has become sharded. @returns the stored mark, null, or an error. @throws Failure */
+  async lastMark(db: number): Promise<Reply<Text>> {
+    const requests = [['UNWATCH'], ...inDatabase(this.#keys.db, db, [['GET', this.#keys.markKey]])];
+    return markIn(requests, await this.#send(requests));
+  }
+
+  /** The mark expires if this fails. @throws Failure */
+  async deleteMark(db: number): Promise<void> {
+    await this.#send(inDatabase(this.#keys.db, db, [['DEL', this.#keys.markKey]]));
   }
 
   /** Call this when the connection has been replaced: the new one watches nothing. */

@@ -4,22 +4,20 @@ import { authRequests, type Endpoint } from '../endpoint.ts';
 import { Failure } from '../failure.ts';
 import { keyspacesIn, type ListedKeyspace } from '../keyspace-list.ts';
 import { noResponse } from '../node-list.ts';
-import {
-  type Connection,
-  firstErrorIn,
-  type Reply,
-  type Request,
-  RespConnection,
-  throwOnError,
-} from '../resp-client.ts';
-import { errorCodeOf, transientKindOf } from '../transient-errors.ts';
-import { FencedWriter, fenceDatabase } from './fenced-writer.ts';
-import { commandsOf, type SendRequests, type Step } from './restore-step.ts';
+import { type Connection, type Reply, type Request, RespConnection, throwOnError } from '../resp-client.ts';
+import { transientKindOf } from '../transient-errors.ts';
+import { ConnectionPool, requestsOver } from './connection-pool.ts';
+import { fenceDatabase } from './fenced-writer.ts';
+import { bytesOfStep, RetryableError, type Step, sendPipelined } from './restore-step.ts';
+import { StrongSender } from './strong-sender.ts';
 
 const TIMEOUT_MS = 60_000;
 /** The limits on steps and bytes in one batch. A larger step is sent alone. */
 const MAX_BATCH = 500;
 const MAX_BATCH_BYTES = 1 << 20;
+/** With shards each slot of a batch is a transaction, so a batch should have several keys of each. */
+const MAX_SHARDED_BATCH = 100_000;
+const MAX_SHARDED_BATCH_BYTES = 16 << 20;
 /** Retries continue for 15 s. */
 const RETRY_MS = 250;
 const MAX_TRIES = 60;
@@ -39,6 +37,8 @@ export class RestoreTarget {
   readonly keyspaces: ReadonlyMap<number, ListedKeyspace>;
   /** The number of acknowledged keys, by keyspace. */
   readonly restored = new Map<number, number>();
+  /** By keyspace name. */
+  readonly #strongSenders = new Map<string, StrongSender>();
   #batch: Step[] = [];
   #batchBytes = 0;
   #db = -1;
@@ -60,18 +60,27 @@ export class RestoreTarget {
   }
 
   /** Like `on`, for a node. Its strong keyspaces may have elections meanwhile. */
-  static #onNode(connection: Connection, name: string, keyspaces: ReadonlyMap<number, ListedKeyspace>): RestoreTarget {
+  static #onNode(
+    connection: Connection,
+    name: string,
+    keyspaces: ReadonlyMap<number, ListedKeyspace>,
+    pool?: ConnectionPool,
+  ): RestoreTarget {
     const sendRequests = requestsOver(connection, name);
-    const senders = new Map<string, StepSender>();
     const send: StepSender = async (steps, db) => {
       const keyspace = keyspaces.get(db)!;
       if (!keyspace.isStrong || steps[0]!.requests[0]![0] === 'SELECT') return sendPipelined(sendRequests, steps);
       const sender =
-        senders.get(keyspace.name) ?? fencedSender(sendRequests, await fenceDatabase(sendRequests, keyspaces, db));
-      senders.set(keyspace.name, sender);
-      return sender(steps, db);
+        target.#strongSenders.get(keyspace.name) ??
+        new StrongSender(sendRequests, await fenceDatabase(sendRequests, keyspaces, db), pool);
+      target.#strongSenders.set(keyspace.name, sender);
+      return sender.send(steps, db);
     };
-    return new RestoreTarget(name, keyspaces, send, () => connection.close());
+    const target: RestoreTarget = new RestoreTarget(name, keyspaces, send, () => {
+      connection.close();
+      pool?.close();
+    });
+    return target;
   }
 
   /** @throws Failure */
@@ -80,15 +89,15 @@ export class RestoreTarget {
     const login = authRequests(address, password);
     try {
       const replies = await connection.send([...login, ['COTERIE', 'KEYSPACES']], TIMEOUT_MS);
-
-      return RestoreTarget.#onNode(connection, formatAddress(address), keyspacesIn(throwOnError(replies).at(-1)!));
+      const keyspaces = keyspacesIn(throwOnError(replies).at(-1)!);
+      return RestoreTarget.#onNode(connection, formatAddress(address), keyspaces, new ConnectionPool(address, login));
     } catch (error) {
       connection.close();
       return noResponse(address, error as Error);
     }
   }
 
-  /** Like `open`, over a connection that needs no authentication. */
+  /** Like `open`, over a connection that needs no authentication. The keyspaces must have one shard. */
   static async over(connection: Connection, name: string): Promise<RestoreTarget> {
     const [list] = throwOnError(await connection.send([['COTERIE', 'KEYSPACES']], TIMEOUT_MS));
     return RestoreTarget.#onNode(connection, name, keyspacesIn(list!));
@@ -133,12 +142,14 @@ export class RestoreTarget {
    * @throws Failure of this batch or an earlier one
    */
   async add(step: Step): Promise<void> {
-    let bytes = 0;
-    for (const request of step.requests) for (const arg of request) bytes += arg.length;
-    if (bytes >= MAX_BATCH_BYTES) await this.#send();
+    const bytes = bytesOfStep(step);
+    const isSharded = this.#strongSenders.get(this.keyspace.name)?.isSharded;
+    const maxSteps = isSharded ? MAX_SHARDED_BATCH : MAX_BATCH;
+    const maxBytes = isSharded ? MAX_SHARDED_BATCH_BYTES : MAX_BATCH_BYTES;
+    if (bytes >= maxBytes) await this.#send();
     this.#batch.push(step);
     this.#batchBytes += bytes;
-    if (this.#batch.length >= MAX_BATCH || this.#batchBytes >= MAX_BATCH_BYTES) await this.#send();
+    if (this.#batch.length >= maxSteps || this.#batchBytes >= maxBytes) await this.#send();
   }
 
   /** Adds a step that runs after all earlier ones have succeeded, and before all later ones. @throws Failure */
@@ -198,66 +209,6 @@ export class RestoreTarget {
   }
 }
 
-function requestsOver(connection: Connection, name: string): SendRequests {
-  return requests =>
-    connection.send(requests, TIMEOUT_MS).catch((error: Error) => {
-      throw new Failure(1, `${name} stopped responding: ${error.message}`).causedBy(error);
-    });
-}
-
-/** An outcome after which the same steps can safely be sent again, although its code does not say so. */
-class RetryableError extends Error {
-  override readonly name = 'RetryableError';
-}
-
 function isRetryable(error: Error): boolean {
   return error instanceof RetryableError || transientKindOf(error) === 'unavailable';
-}
-
-async function sendPipelined(send: SendRequests, steps: readonly Step[]): Promise<readonly Reply[]> {
-  const requests = steps.map(step => step.requests);
-  return outcomesOf(requests, await send(requests.flat()));
-}
-
-/**
- * Sends batches through a fence if the user may, so that they can be retried after `INDETERMINATE`. A batch that must
- * not run twice leaves its number as a mark, which its retry finds.
- */
-function fencedSender(send: SendRequests, fenceDb: number): StepSender {
-  const writer = new FencedWriter(send, fenceDb);
-  let batches = 0;
-  /** The first step of the last batch, by which a retry is recognized. */
-  let first: Step | undefined;
-  return async (steps, db) => {
-    if (!(await writer.isPermitted(db))) return sendPipelined(send, steps);
-    if (steps[0] !== first) batches++;
-    first = steps[0]!;
-    const mark = first.runsOnce ? String(batches) : undefined;
-    const commands = steps.map(commandsOf);
-    const outcome = await writer.write(db, commands.flat(), { mark, hasRun: stored => stored === mark });
-    const forAll = (reply: Reply): readonly Reply[] => steps.map(() => reply);
-    if (outcome.kind === 'ran-before') return forAll('OK');
-    if (outcome.kind === 'aborted') return forAll(new RetryableError('that a watched key has changed'));
-    if (outcome.kind === 'ran') {
-      const fenceError = firstErrorIn(outcome.fenceReplies);
-      return fenceError === undefined ? outcomesOf(commands, outcome.replies) : forAll(fenceError);
-    }
-    const { error } = outcome;
-    const freesMemory = first.freesMemory && errorCodeOf(error) === 'OOM';
-    // The outcome of this does not matter, because the step is retried in full.
-    if (freesMemory) await writer.write(db, commands.flat(), { isBare: true });
-    return forAll(
-      freesMemory || transientKindOf(error) === 'indeterminate' ? new RetryableError(error.message) : error,
-    );
-  };
-}
-
-/** For each step its last reply, or its first error: after an error, `EXEC` only reports that it was aborted. */
-function outcomesOf(steps: readonly (readonly Request[])[], replies: readonly Reply[]): readonly Reply[] {
-  let end = 0;
-  return steps.map(({ length }) => {
-    end += length;
-    const own = replies.slice(end - length, end);
-    return firstErrorIn(own.flat()) ?? own.at(-1)!;
-  });
 }

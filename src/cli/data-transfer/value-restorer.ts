@@ -1,6 +1,7 @@
 import { BrokenCollectionError } from '../../io/backup/stored-collection.ts';
 import { MAX_COLLECTION_KEY_BYTES, MAX_FIELD_BYTES, MAX_FIELDS } from '../../keyspaces/crdt/limits.ts';
 import { sum } from '../../lib/sum.ts';
+import { hashTagOf, slotOf } from '../../redis/slots.ts';
 import { CRDT_TYPES, type ValueType } from '../../store/records/value-type.ts';
 import type { Request } from '../resp-client.ts';
 import { uniqueKey } from './fenced-writer.ts';
@@ -40,7 +41,9 @@ export interface RestoreFailure {
  */
 export class ValueRestorer {
   readonly #target: RestoreTarget;
-  readonly #temporary = uniqueKey();
+  readonly #prefix = uniqueKey();
+  /** The slot of the key that is being restored. */
+  #slot = 0;
   /** The number of elements added to the temporary key. */
   #count = 0;
   /** How many of them are hash fields that expire. */
@@ -51,6 +54,11 @@ export class ValueRestorer {
 
   constructor(target: RestoreTarget) {
     this.#target = target;
+  }
+
+  /** A sharded keyspace renames a key only within its slot. */
+  get #temporary(): string {
+    return `${this.#prefix}${hashTagOf(this.#slot)}`;
   }
 
   /**
@@ -123,6 +131,7 @@ export class ValueRestorer {
   }
 
   async #restoreAtomically(key: Uint8Array, { type, parts }: ChunkedValue, expiry: readonly Request[]): Promise<void> {
+    this.#slot = slotOf(key);
     this.#count = 0;
     this.#expiring = 0;
     this.#countedParts = 0;
@@ -167,7 +176,7 @@ export class ValueRestorer {
       key,
       String(LEFTOVER_MS),
     ]);
-    await this.#target.addInOrder({ requests, completesKey: false, runsOnce: true });
+    await this.#target.addInOrder({ requests, key, completesKey: false, runsOnce: true });
   }
 
   /** Pages of different ages may repeat elements, and the key may have been evicted, or have expired. */

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { CHECKPOINT_KEY } from '../../../redis/key-name.ts';
 import { Failure } from '../../failure.ts';
 import { firstErrorIn, type Reply, type Request } from '../../resp-client.ts';
-import { FencedWriter, type WriteOptions, type WriteOutcome } from '../fenced-writer.ts';
+import { FencedWriter, sharedFence, type WriteOptions, type WriteOutcome } from '../fenced-writer.ts';
 import { type Checkpoint, parseCheckpoint } from './checkpoint.ts';
 import type { ClusterConnection } from './cluster-connection.ts';
 
@@ -70,6 +70,8 @@ export class CheckpointStore {
 
   /** Reads the checkpoint that the first batch will replace. @throws Failure */
   async open(): Promise<Checkpoint | undefined> {
+    // A sharded keyspace refuses this, before the source is asked for a snapshot.
+    await this.#cluster.send([['WATCH', CHECKPOINT_KEY, sharedFence(0)], ['UNWATCH']]);
     const [text] = await this.#cluster.repeat([['GET', CHECKPOINT_KEY]]);
     this.#stored = text?.toString();
     return this.#stored === undefined ? undefined : parseCheckpoint(this.#stored);

@@ -12,6 +12,10 @@ const TIMEOUT_MS = 60_000;
 const RETRY_MS = 250;
 const DISCOVERY_MS = 5_000;
 
+/** A batch and its checkpoint are one transaction, whatever their slots. */
+const SHARDED =
+  'import --follow needs a keyspace with one shard: run coterie reshard --shards 1, repeat this command, and reshard after the cut-over';
+
 /** Why a node that lists this keyspace cannot take the writes of a source; undefined if it can. */
 export function obstacleIn({ name, hasDefaultTtl }: ListedKeyspace): string | undefined {
   if (hasDefaultTtl === undefined) return 'the node runs a version before 0.4.0: upgrade it first';
@@ -64,12 +68,13 @@ export class ClusterConnection {
    * @param isProgress false for a read that precedes a retry. Its success does not show that writes work again.
    * @returns undefined after a lost connection or a transient error. Any of the requests may then have run, or may
    * still run. The next call uses a new connection.
-   * @throws Failure after `close`.
+   * @throws Failure after `close`, or if the keyspace is sharded.
    */
   async attempt(requests: readonly Request[], isProgress = true): Promise<readonly Reply<Buffer>[] | undefined> {
     if (this.#isClosed) throw new Failure(1, 'the import was stopped');
     try {
       const replies = await (this.#connection ?? (await this.#connect())).send(requests, TIMEOUT_MS);
+      if (replies.some(reply => errorCodeOf(reply) === 'CROSSSLOT')) throw new Failure(1, SHARDED);
       const transient = replies.find(reply => transientKindOf(reply) !== undefined);
       if (transient !== undefined) throw transient;
       if (isProgress && this.#failures.size > 0) {
@@ -78,6 +83,7 @@ export class ClusterConnection {
       }
       return replies;
     } catch (error) {
+      if (error instanceof Failure) throw error;
       const node = this.#nodes.shift()!;
       this.#nodes.push(node);
       const { message } = error as Error;

@@ -1,6 +1,7 @@
 import type { RegisteredCommand } from '../../../commands/core/registered-command.ts';
 import { keyPatternsOf } from '../../../commands/keys/sort-options.ts';
 import { knownCommand } from '../../../data/command-lookup.ts';
+import { RESTORE_PREFIX } from '../../../redis/key-name.ts';
 import { slotOf } from '../../../redis/slots.ts';
 import { slotAt } from '../../../store/operations/key-page.ts';
 import type { Request } from '../../strong-request.ts';
@@ -60,7 +61,13 @@ export function refusalOf(request: Pick<Request, 'commands' | 'watched'>): Refus
     if (command === undefined || (command.keyIndexes(args).length === 1 && !hasPatterns(command))) return undefined;
   }
   const scope = scopeOf(request);
-  return scope.kind === 'refused' ? scope : undefined;
+  return scope.kind === 'refused' && !isFenced(request, scope) ? scope : undefined;
+}
+
+/** Whether the request comes from an import or a restore, and so says nothing about the application. */
+function isFenced({ commands, watched }: Pick<Request, 'commands' | 'watched'>, { command }: Refusal): boolean {
+  const key = command === 'watch' ? commands[0]!.at(-1) : watched?.at(-1)?.key;
+  return key?.toString('latin1', 0, RESTORE_PREFIX.length) === RESTORE_PREFIX;
 }
 
 export function scopeOfCommand(args: readonly Buffer[]): Scope {

@@ -1,4 +1,8 @@
 import { SHARDS_VERSION } from '../../../data/command-version.ts';
+import type { Dataset } from '../../../data/dataset.ts';
+import { CHECKPOINT_KEY } from '../../../redis/key-name.ts';
+import { slotOf } from '../../../redis/slots.ts';
+import { NO_RECORD } from '../../../store/record-store.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
 import { stringsIn } from '../blocking/undo-pop.ts';
@@ -75,6 +79,8 @@ export class Resharder {
   get obstacle(): string | undefined {
     if (!this.#host.allSupport('commands-4')) return 'a member runs a version without shards: upgrade it first';
     const { group, view } = this.#shards.root;
+    if (!isSharded(this.#shards.map) && group.machine.databases.filled.some(hasCheckpoint))
+      return 'import --follow needs one shard: cut over first, or use import --finish';
     if (group.commandVersion >= SHARDS_VERSION || group.versions.canReach(SHARDS_VERSION)) return undefined;
     return view.hasLeader
       ? 'a voter may run a version without shards: start or upgrade it first'
@@ -98,6 +104,8 @@ export class Resharder {
   }
 
   #advance(): void {
+    // The commands of an append-only file cross slots.
+    if (this.#host.isLoadingFiles?.()) return;
     const step =
       this.#isRunning || !this.#shards.root.view.servesAsLeader ? undefined : this.#nextStep(this.#shards.map);
     if (step === undefined) return;
@@ -240,4 +248,8 @@ export class Resharder {
       this.#atNextTick = resume;
     };
   }
+}
+
+function hasCheckpoint({ store }: Dataset): boolean {
+  return store.find(slotOf(CHECKPOINT_KEY), store.hashOf(CHECKPOINT_KEY), CHECKPOINT_KEY) !== NO_RECORD;
 }
