@@ -73,7 +73,7 @@ export interface StrongDatabase extends AnyDatabase, Pick<DatabaseKeys, 'countKe
   /** @param db the number of one of the keyspace's databases. */
   keysOf(db: number): DatabaseKeys;
   /**
-   * Starts a copy of this node's replica that has all acknowledged writes. Calls `done` once, now or later; with
+   * Starts a copy of the keyspace that has all acknowledged writes. Calls `done` once, now or later; with
    * undefined if that is not possible at present.
    */
   copy(done: (copy: KeyspaceCopy | undefined) => void): void;

@@ -8,6 +8,9 @@ export class CopyError extends Error {
 /** A key and its database's number; or a request to yield to the event loop. */
 export type CopyStep = (EncodedKey & { readonly db: number }) | undefined;
 
+/** Asks the caller to resume only after `wake`. */
+export const WAITING: unique symbol = Symbol('waiting');
+
 export interface CopyFilter {
   /** Its keys are the numbers of the wanted databases. */
   readonly databases: ReadonlyMap<number, unknown>;
@@ -15,14 +18,16 @@ export interface CopyFilter {
   readonly hasFieldExpiry: boolean;
 }
 
-/** The content of a strong keyspace at one point in time, for an RDB file. */
+/** The content of a strong keyspace, each shard at one point in time, for an RDB file. */
 export interface KeyspaceCopy {
   /** The code of each function library, by name. */
   readonly libraries: ReadonlyMap<string, Buffer>;
-  /** The numbers of the databases in which hash fields expire. */
-  readonly withFieldExpiry: readonly number[];
+  /** The databases that have keys, once for each shard. */
+  readonly databases: readonly { readonly db: number; readonly hasFieldExpiry: boolean }[];
+  /** The count of changes that it includes, by shard. */
+  readonly changes: ReadonlyMap<number, number>;
   /** Can be read once. @throws CopyError */
-  keys(filter: CopyFilter): Iterable<CopyStep>;
+  keys(filter: CopyFilter, wake: () => void): Iterable<CopyStep | typeof WAITING>;
   /** Stops copying on write. Call this in any case. */
   end(): void;
 }

@@ -1,12 +1,16 @@
 import type { Database } from '../keyspaces/database.ts';
+import type { KeyspaceCopy } from '../keyspaces/keyspace-copy.ts';
 import { DEFAULT_DATABASES, tooFewDatabases } from '../redis/databases.ts';
 
-/** What to change if this node's replicas have keys in databases that its setting `databases` hides from clients. */
-export function hiddenKeysProblem(keyspaces: Iterable<Database>): string | undefined {
+/** What to change if this node's replicas, or the copies, have keys in databases that the setting `databases` hides. */
+export function hiddenKeysProblem(
+  keyspaces: Iterable<Database>,
+  copies?: ReadonlyMap<Database, KeyspaceCopy>,
+): string | undefined {
   for (const keyspace of keyspaces) {
     if (keyspace.commands === undefined) continue;
     const { lastDb, databases = [] } = keyspace.describe();
-    const highestDb = databases.at(-1)?.db ?? 0;
+    const highestDb = Math.max(0, ...(copies?.get(keyspace)?.databases ?? databases).map(({ db }) => db));
     // The setting extends only the keyspace that has database 15.
     if (lastDb >= DEFAULT_DATABASES - 1 && highestDb > lastDb) return tooFewDatabases(highestDb, lastDb + 1);
   }

@@ -14,6 +14,7 @@ import type { Generation } from './group/generation.ts';
 import { readDbIndex, writeDbIndex } from './placements.ts';
 import { type BatchOutcome, readRequests, writeRequests } from './requests/batch.ts';
 import { decodeMap, encodeMap, ROOT_SHARD, type ShardId, type ShardMap } from './shards/shard-map.ts';
+import { type CopyMessage, parseCopyMessage } from './snapshot/copy-messages.ts';
 
 /**
  * The messages of one strong keyspace:
@@ -22,11 +23,13 @@ import { decodeMap, encodeMap, ROOT_SHARD, type ShardId, type ShardMap } from '.
  *   progress.
  * - `run` → `ran`: a node forwards its clients' requests to a voter.
  * - `wait` → `call` → `wait` or `leave`: a node registers blocked clients, and the leader wakes them.
+ * - `copy`: snapshots for RDB files, about the whole keyspace.
  * - `map`: the shard map. All other messages belong to one shard.
  */
 export type StrongMessage =
   | { readonly type: 'raft'; readonly generation: Generation; readonly message: Message }
   | MapMessage
+  | { readonly type: 'copy'; readonly message: CopyMessage }
   | Poll
   | ({ readonly type: 'report' } & Report)
   | ({ readonly type: 'run' } & ForwardedBatch)
@@ -107,7 +110,7 @@ export type Poll = Parsed<typeof poll>;
 const parsePoll = parserOf(poll);
 const parseReport = parserOf(report.extend({ type: z.literal('report') }));
 
-const KIND = { raft: 0, poll: 1, report: 2, run: 3, ran: 4, wait: 5, call: 6, leave: 7, map: 10 } as const;
+const KIND = { raft: 0, poll: 1, report: 2, run: 3, ran: 4, wait: 5, call: 6, leave: 7, map: 10, copy: 16 } as const;
 /** A `wait` with the database of each client. It is sent only if one is not in the first, which needs log version 3. */
 const WAIT_IN_DATABASES = 8;
 /** This byte and the shard's id u32 precede the kind, except in the root shard. */
@@ -144,6 +147,9 @@ export function encodeStrong(db: number, message: StrongMessage, shard = ROOT_SH
       if (message.status === undefined) break;
       out.u8(Number(message.status.isAdvancing));
       out.raw(Buffer.from(message.status.problem ?? ''));
+      break;
+    case 'copy':
+      out.raw(pack(message.message));
       break;
     case 'run':
       out.text(message.actor);
@@ -224,6 +230,10 @@ function read(input: ByteReader, kind: number): StrongMessage | undefined {
         map,
         status: { isAdvancing: input.u8() === 1, problem: String(input.rest()) || undefined },
       };
+    }
+    case KIND.copy: {
+      const message = parseCopyMessage(unpack(input.rest()));
+      return message && { type: 'copy', message };
     }
     case KIND.run:
       return {

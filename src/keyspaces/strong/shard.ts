@@ -29,7 +29,7 @@ import { RequestRouter } from './requests/request-router.ts';
 import { MapAdoption } from './shards/map-adoption.ts';
 import { isSharded, ROOT_SHARD, type ShardId, type ShardMap } from './shards/shard-map.ts';
 import { NOT_SERVED } from './shards/shard-state.ts';
-import { ReplicaCopy } from './snapshot/replica-copy.ts';
+import { LocalSnapshot } from './snapshot/shard-snapshot.ts';
 import { REPLICAS_DIFFER } from './state-digests.ts';
 import { StateMachine } from './state-machine.ts';
 
@@ -192,9 +192,8 @@ export class Shard {
     return databases.sum(dataset => (dataset.collections.pages.hasReleased ? dataset.bytes : dataset.usedBytes));
   }
 
-  copy(done: (copy: ReplicaCopy | undefined) => void): void {
-    const begin = (isUpToDate: boolean): void =>
-      done(isUpToDate ? new ReplicaCopy(this.group.machine.replica, this.#policy.db) : undefined);
+  snapshot(done: (snapshot: LocalSnapshot | undefined) => void): void {
+    const begin = (isUpToDate: boolean): void => done(isUpToDate ? new LocalSnapshot(this.group.machine) : undefined);
     if (!this.#router.canRunHere || !this.group.whenUpToDate(begin)) done(undefined);
   }
 

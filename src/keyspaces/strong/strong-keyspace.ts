@@ -10,6 +10,7 @@ import type { OutcomeSink } from '../../store/operations/outcome.ts';
 import { describeEmpty, type StrongDatabase } from '../database.ts';
 import type { Durability } from '../durability.ts';
 import type { EngineHost, ScriptingHost } from '../engine-host.ts';
+import type { KeyspaceCopy } from '../keyspace-copy.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import type { StrongRequest } from '../strong-request.ts';
 import type { Group } from './group/group.ts';
@@ -18,10 +19,10 @@ import { KeyspaceCommands } from './keyspace-commands.ts';
 import { decodeStrong, shardOf } from './messages.ts';
 import { COUNT_ALL, errorReply } from './requests/internal-request.ts';
 import { Shard, type ShardPorts } from './shard.ts';
-import { isSharded, type ShardId } from './shards/shard-map.ts';
+import type { ShardId } from './shards/shard-map.ts';
 import { ShardMemory } from './shards/shard-memory.ts';
 import { ShardSet } from './shards/shard-set.ts';
-import type { ReplicaCopy } from './snapshot/replica-copy.ts';
+import { KeyspaceCopies } from './snapshot/keyspace-copies.ts';
 import { type CountDone, countRequest, flushRequest, StrongDatabaseKeys } from './strong-database.ts';
 
 /** A request's timeout, as a multiple of `request-timeout`. It outlasts an election. */
@@ -37,6 +38,7 @@ export class StrongKeyspace implements StrongDatabase {
   readonly shards: ShardSet;
   readonly commands: KeyspaceCommands;
   readonly eviction: ShardMemory;
+  readonly copies: KeyspaceCopies;
   readonly #node: NodeName;
   #watcher: KeyWatcher | undefined;
 
@@ -63,6 +65,7 @@ export class StrongKeyspace implements StrongDatabase {
     });
     this.commands = new KeyspaceCommands(this.shards, policy, host, ports.timeoutMs);
     this.eviction = new ShardMemory(this.shards, policy);
+    this.copies = new KeyspaceCopies(this.shards, policy.db, host);
     this.#node = host.self.name;
   }
 
@@ -86,6 +89,7 @@ export class StrongKeyspace implements StrongDatabase {
   receive(from: Peer, bytes: Buffer): void {
     const message = decodeStrong(bytes);
     if (message.type === 'map') this.shards.receive(from, message);
+    else if (message.type === 'copy') this.copies.receive(from, message.message);
     // Otherwise the shard is retired, or so new that the map has yet to arrive.
     else this.shards.get(shardOf(bytes))?.receive(from, message);
   }
@@ -95,6 +99,7 @@ export class StrongKeyspace implements StrongDatabase {
     for (const shard of this.shards.all) shard.tick();
     this.shards.tick();
     this.commands.tick();
+    this.copies.tick();
     this.#watchNewKeys();
   }
 
@@ -157,12 +162,8 @@ export class StrongKeyspace implements StrongDatabase {
     return new StrongDatabaseKeys(db - this.policy.db, this.shards, this.commands, this.#node);
   }
 
-  copy(done: (copy: ReplicaCopy | undefined) => void): void {
-    this.shards.root.copy(copy => {
-      if (!isSharded(this.shards.map)) return done(copy);
-      copy?.end();
-      done(undefined);
-    });
+  copy(done: (copy: KeyspaceCopy | undefined) => void): void {
+    this.copies.start(done);
   }
 
   countKeys(done: CountDone): void {

@@ -1,6 +1,10 @@
 import type { SavedFile } from '../../commands/server-ports/saves.ts';
 import type { Database } from '../../keyspaces/database.ts';
+import type { KeyspaceCopy } from '../../keyspaces/keyspace-copy.ts';
+import { FIRST_MAP } from '../../keyspaces/strong/shards/shard-map.ts';
+import type { ChangeCount } from '../../keyspaces/strong/snapshot/change-counts.ts';
 import { StrongKeyspace } from '../../keyspaces/strong/strong-keyspace.ts';
+import { sum } from '../../lib/sum.ts';
 import type { FoundDump } from '../../ports/dump-files.ts';
 import type { SaveRule } from './save-settings.ts';
 
@@ -9,28 +13,47 @@ const RETRY_MS = 5_000;
 /** And at least this multiple of the failed attempt's duration, so that retries take little of the node's time. */
 const RETRY_FACTOR = 10;
 
-/** Identifies the state of this node's replicas. */
+/** Identifies the state of the keyspaces. */
 export interface DataVersion {
   /** The changes of keys since the bootstrap. All replicas count alike, and the count survives a restart. */
   readonly changes: number;
+  /** The same by keyspace and shard. A count jumps when its shard receives slots, and ends with its shard. */
+  readonly byShard: ReadonlyMap<string, number>;
+  /** Whether `changes` may have fallen at some time, and so identifies no state. */
+  readonly isResharded: boolean;
+  /** Whether some counts come from other nodes, and may lack the latest changes. */
+  readonly isDelayed: boolean;
   /** The code of the function libraries, whose changes have no count. */
   readonly libraries: readonly Buffer[];
-  /** Whether there are keyspaces that count no changes, because they are not strong. */
+  /** Whether some changes are not counted: a keyspace is not strong, or a shard is out of reach. */
   readonly isPartial: boolean;
 }
 
-export function versionOf(keyspaces: readonly Database[]): DataVersion {
-  const replicas = keyspaces.flatMap(each => (each instanceof StrongKeyspace ? each.group.machine.replica : []));
+/** The present version, or with `copies` the one that those have. */
+export function versionOf(keyspaces: readonly Database[], copies?: ReadonlyMap<Database, KeyspaceCopy>): DataVersion {
+  const strong = keyspaces.filter(each => each instanceof StrongKeyspace);
+  const byShard = new Map<string, number>();
+  const qualities = new Set<ChangeCount['quality']>();
+  for (const keyspace of strong)
+    for (const { shard, changes, quality } of keyspace.copies.changes.read()) {
+      // A copy leaves out a shard that has no slots yet.
+      const counted = copies === undefined ? changes : (copies.get(keyspace)!.changes.get(shard) ?? 0);
+      byShard.set(`${keyspace.policy.db}/${shard}`, counted);
+      qualities.add(quality);
+    }
   return {
-    changes: replicas.reduce((sum, { databases }) => sum + databases.shared.version, 0),
-    libraries: replicas.flatMap(({ libraries }) => libraries.all().map(({ code }) => code)),
-    isPartial: replicas.length < keyspaces.length,
+    changes: sum(byShard.values()),
+    byShard,
+    isResharded: strong.some(({ shards }) => shards.map !== FIRST_MAP),
+    isDelayed: qualities.has('reported'),
+    libraries: strong.flatMap(({ group }) => group.machine.replica.libraries.all().map(({ code }) => code)),
+    isPartial: strong.length < keyspaces.length || qualities.has('outdated'),
   };
 }
 
 /** How current one of the saved files is, and how the last attempt to write it went. */
 export class DumpStatus {
-  #saved: Pick<DataVersion, 'changes' | 'libraries'> | undefined;
+  #saved: DataVersion | undefined;
   readonly #found: FoundDump | undefined;
   #savedWallMs: number;
   #last: { readonly durationMs: number; readonly endedWallMs: number } | undefined;
@@ -62,13 +85,20 @@ export class DumpStatus {
 
   /** The number of changes that the file lacks. A file of another cluster, or of Redis, lacks all of them. */
   missingChanges(now: DataVersion, cluster: string | undefined): number {
-    const mark = this.#found?.mark;
-    const isOwn = mark !== undefined && mark.cluster === cluster;
-    const { changes, libraries } = this.#saved ?? { changes: isOwn ? mark.changes : 0, libraries: [] };
+    const libraries = this.#saved?.libraries ?? [];
     const hasLibraries =
       libraries.length === now.libraries.length &&
       libraries.every((code, i) => code === now.libraries[i] || code.equals(now.libraries[i]!));
-    return Math.max(0, now.changes - changes) + Number(!hasLibraries) + Number(now.isPartial);
+    return this.#changedKeys(now, cluster) + Number(!hasLibraries) + Number(now.isPartial);
+  }
+
+  #changedKeys(now: DataVersion, cluster: string | undefined): number {
+    const saved = this.#saved?.byShard;
+    if (saved !== undefined)
+      return sum(Array.from(now.byShard, ([shard, changes]) => Math.max(0, changes - (saved.get(shard) ?? 0))));
+    const mark = this.#found?.mark;
+    const difference = now.changes - (mark !== undefined && mark.cluster === cluster ? mark.changes : 0);
+    return now.isResharded ? Math.max(1, Math.abs(difference)) : Math.max(0, difference);
   }
 
   isDue(rules: readonly SaveRule[], missingChanges: number, wallMs: number): boolean {

@@ -1,13 +1,15 @@
 import { NO_REPLICA, type RdbRequest } from '../../commands/server-ports/rdb-export.ts';
 import type { Database, StrongDatabase } from '../../keyspaces/database.ts';
-import { CopyError, type KeyspaceCopy } from '../../keyspaces/keyspace-copy.ts';
+import { CopyError, type KeyspaceCopy, WAITING } from '../../keyspaces/keyspace-copy.ts';
+import { isSharded } from '../../keyspaces/strong/shards/shard-map.ts';
+import { StrongKeyspace } from '../../keyspaces/strong/strong-keyspace.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { EXPIRING_HASH_VERSION } from '../../rdb/expiring-hashes.ts';
 import { RdbFileOutput } from '../../rdb/file-output.ts';
 import { WRITTEN_VERSION } from '../../rdb/payload.ts';
 import { CHECKPOINT_KEY } from '../../redis/key-name.ts';
 import { hiddenKeysProblem } from '../hidden-databases.ts';
-import { type Pause, RETRYING, ScannedKeys, WAITING } from './scanned-keys.ts';
+import { type Pause, RETRYING, ScannedKeys } from './scanned-keys.ts';
 
 /** How long the strong keyspaces may take to confirm that this node is up to date. */
 export const START_TIMEOUT_MS = 10_000;
@@ -19,7 +21,7 @@ export interface RdbSink {
   /** Runs the time slice in the next event-loop iteration. */
   runLater(slice: () => void): void;
   /** The point in time is fixed now. @returns the auxiliary fields of the file's header. */
-  begin(): Readonly<Record<string, string>>;
+  begin(copies: ReadonlyMap<Database, KeyspaceCopy>): Readonly<Record<string, string>>;
   /** Backpressure. The snapshot continues at the first `resume` or `tick` at which this is false. */
   isFull(): boolean;
   write(chunk: Uint8Array): void;
@@ -96,7 +98,7 @@ export class RdbSnapshot {
     const strong = this.#keyspaces.filter((each): each is StrongDatabase => each.commands !== undefined);
     const startIfReady = (): void => {
       if (this.#chunks !== undefined || !strong.every(each => typeof this.#copies.get(each) === 'object')) return;
-      this.#chunks = this.#file(this.#sink.begin());
+      this.#chunks = this.#file(this.#sink.begin(this.#copies as ReadonlyMap<Database, KeyspaceCopy>));
       this.#schedule();
     };
     for (const keyspace of strong.filter(each => !this.#copies.has(each))) {
@@ -114,11 +116,13 @@ export class RdbSnapshot {
   /** Yields once per time slice. @throws CopyError */
   *#file(auxiliary: Readonly<Record<string, string>>): Generator<Uint8Array | Pause, void> {
     const { databases, hasKeys, hasFieldExpiry } = this.#request;
-    // Another node may have more databases, and a backup without them would look complete.
-    const hidden = hasKeys ? hiddenKeysProblem(this.#keyspaces) : undefined;
-    if (hidden !== undefined) throw new CopyError(hidden);
     const copies = this.#copies as ReadonlyMap<Database, KeyspaceCopy>;
-    const expiresFields = [...copies.values()].some(copy => copy.withFieldExpiry.some(db => databases.has(db)));
+    // Another node may have more databases, and a backup without them would look complete.
+    const hidden = hasKeys ? hiddenKeysProblem(this.#keyspaces, copies) : undefined;
+    if (hidden !== undefined) throw new CopyError(hidden);
+    const expiresFields = [...copies.values()].some(copy =>
+      copy.databases.some(each => each.hasFieldExpiry && databases.has(each.db)),
+    );
     // Redis refuses a later version than its own, so the file claims no more than it needs.
     const file = new RdbFileOutput(
       hasKeys && hasFieldExpiry && expiresFields ? EXPIRING_HASH_VERSION : WRITTEN_VERSION,
@@ -129,7 +133,7 @@ export class RdbSnapshot {
       const steps =
         keyspace.commands === undefined
           ? new ScannedKeys(keyspace, () => this.#schedule()).keys()
-          : copies.get(keyspace)!.keys(this.#request);
+          : copies.get(keyspace)!.keys(this.#request, () => this.#schedule());
       for (const step of steps) {
         if (step === WAITING || step === RETRYING) yield step;
         else if (step === undefined) yield file.take();
@@ -174,10 +178,10 @@ export class RdbSnapshot {
   }
 }
 
-/** @returns an error reply if this node is no voter of one of the strong keyspaces. */
+/** @returns an error reply if this node is no voter of a strong keyspace that has one shard. */
 export function missingReplica(keyspaces: readonly Database[]): string | undefined {
   for (const keyspace of keyspaces) {
-    const voters = keyspace.commands === undefined ? [] : keyspace.replicasOf(0);
+    const voters = keyspace instanceof StrongKeyspace && !isSharded(keyspace.shards.map) ? keyspace.replicasOf(0) : [];
     if (voters.length > 0 && !voters.some(({ isSelf }) => isSelf))
       return `${NO_REPLICA} ${keyspace.policy.name}: connect to ${voters.map(({ name }) => name).join(', ')}`;
   }

@@ -146,7 +146,10 @@ export class Saves implements ServerSaves {
   close(done: () => void): void {
     this.#shutdown ??= { saves: false, isForced: true };
     const kinds = this.#kindsAtShutdown(this.#shutdown).filter(
-      kind => !this.#savedForShutdown.includes(kind) || this.#missingChanges(kind) > 0,
+      kind =>
+        !this.#savedForShutdown.includes(kind) ||
+        this.#missingChanges(kind) > 0 ||
+        versionOf(this.#keyspaces).isDelayed,
     );
     for (const waiter of this.#next?.waiting ?? []) waiter(CANCELLED);
     this.#next = undefined;
@@ -266,8 +269,8 @@ export class Saves implements ServerSaves {
           slice();
           job.pacer.spend(this.#ports.clock.monotonicMs() - sinceMs);
         }),
-      begin: () => {
-        const version = versionOf(this.#keyspaces);
+      begin: copies => {
+        const version = versionOf(this.#keyspaces, copies);
         const mark = { cluster: this.#node.cluster!.id, node: name, changes: version.changes };
         job.writer = this.#files.create(namesOf(settings), [...job.kinds], mark, {
           drained: () => job.snapshot!.resume(),

@@ -1,7 +1,7 @@
 import { ANY_LENGTH } from '../../commands/core/key-operation.ts';
 import { knownCommand } from '../../data/command-lookup.ts';
 import type { KeyedDatabase } from '../../keyspaces/database.ts';
-import { CopyError, type CopyStep } from '../../keyspaces/keyspace-copy.ts';
+import { CopyError, type CopyStep, WAITING } from '../../keyspaces/keyspace-copy.ts';
 import type { EncodedKey } from '../../rdb/file-output.ts';
 import { Payload } from '../../rdb/payload.ts';
 import { ENCODING, stringOf } from '../../rdb/value-output.ts';
@@ -22,9 +22,6 @@ const COLLECTIONS_AT_ONCE = 16;
 const MAX_TRIES = 20;
 
 const DUMP = Buffer.from('dump');
-
-/** Asks the caller to resume only after `wake`. */
-export const WAITING: unique symbol = Symbol('waiting');
 
 /** Asks the caller to resume only after a pause. */
 export const RETRYING: unique symbol = Symbol('retrying');

@@ -4,15 +4,13 @@ import { INTERNAL_INDEX } from '../../../data/databases.ts';
 import type { Dataset } from '../../../data/dataset.ts';
 import { Executor } from '../../../data/executor.ts';
 import type { EncodedKey } from '../../../rdb/file-output.ts';
+import { slotOf } from '../../../redis/slots.ts';
 import { ReplyWriter } from '../../../resp/reply-writer.ts';
 import { NEVER } from '../../../store/records/record.ts';
-import { CopyError, type CopyFilter, type CopyStep, type KeyspaceCopy } from '../../keyspace-copy.ts';
-import { Replica } from '../replica.ts';
+import { CopyError, type CopyFilter, type CopyStep, WAITING } from '../../keyspace-copy.ts';
+import type { Replica } from '../replica.ts';
 import { SnapshotInstaller } from './install-snapshot.ts';
-import { SnapshotEncoder } from './snapshot.ts';
-
-/** The snapshot bytes per time slice: a few milliseconds of small keys. */
-const SLICE_BYTES = 32 << 10;
+import type { ShardSnapshot } from './shard-snapshot.ts';
 
 interface ArrivedKey {
   readonly dataset: Dataset;
@@ -26,30 +24,26 @@ interface ArrivedKey {
  * as it has arrived. Only large collections stay until the end, because their pages come last and in any order. So the
  * copy needs memory for those, and for the keys that change before they are read.
  */
-export class ReplicaCopy implements KeyspaceCopy {
-  readonly libraries: ReadonlyMap<string, Buffer>;
-  readonly withFieldExpiry: readonly number[];
+export class ReplicaCopy {
   readonly #firstDb: number;
-  readonly #snapshot: SnapshotEncoder;
+  readonly #snapshot: ShardSnapshot;
+  readonly #hasSlot: (slot: number) => boolean;
   readonly #scratch: Replica;
   /** Receives only errors. */
   readonly #reply = new ReplyWriter();
   readonly #executor: Executor;
 
-  /** @param replica must be between two log entries. */
-  constructor(replica: Replica, firstDb: number) {
-    const { store } = replica.databases.at(0);
-    this.libraries = new Map(replica.libraries.all().map(({ name, code }) => [name, code]));
-    this.withFieldExpiry = replica.databases.filled
-      .filter(({ collections }) => collections.expiringHashes.size > 0)
-      .map(({ dbIndex }) => firstDb + dbIndex);
+  /** @param scratch an empty replica. @param hasSlot selects the keys. */
+  constructor(snapshot: ShardSnapshot, scratch: Replica, firstDb: number, hasSlot: (slot: number) => boolean) {
     this.#firstDb = firstDb;
-    this.#snapshot = new SnapshotEncoder(0, replica, { outlivesFlush: true });
-    this.#scratch = new Replica(() => store.createEmpty());
+    this.#snapshot = snapshot;
+    this.#hasSlot = hasSlot;
+    this.#scratch = scratch;
     this.#executor = new Executor(this.#scratch.databases.at(0), this.#reply);
   }
 
-  *keys(filter: CopyFilter): Generator<CopyStep> {
+  /** As `KeyspaceCopy.keys`. */
+  *keys(filter: CopyFilter, wake: () => void): Generator<CopyStep | typeof WAITING> {
     const small: ArrivedKey[] = [];
     const large: ArrivedKey[] = [];
     const installer = new SnapshotInstaller(
@@ -58,15 +52,17 @@ export class ReplicaCopy implements KeyspaceCopy {
       (dataset, key, { type, value }) =>
         (type !== 'string' && isTree(value) ? large : small).push({ dataset, key: Buffer.from(key) }),
     );
-    for (let offset = 0, isLast = false; !isLast; yield) {
-      const chunk = this.#snapshot.read(offset, SLICE_BYTES)!;
-      offset += chunk.data.length;
-      isLast = chunk.isLast;
-      installer.add(chunk.data);
+    for (const slice of this.#snapshot.slices(wake)) {
+      if (slice === WAITING) {
+        yield slice;
+        continue;
+      }
+      installer.add(slice);
       for (const arrived of small.splice(0)) yield* this.#takeOut(arrived, filter);
       for (const dataset of this.#scratch.databases.all) dataset.compact();
+      yield;
     }
-    this.end();
+    this.#snapshot.end();
     for (const { collections } of this.#scratch.databases.all) while (!collections.openSome()) yield;
     for (const arrived of large) {
       yield* this.#takeOut(arrived, filter);
@@ -76,7 +72,8 @@ export class ReplicaCopy implements KeyspaceCopy {
 
   *#takeOut({ dataset, key }: ArrivedKey, filter: CopyFilter): Generator<CopyStep> {
     const db = this.#firstDb + dataset.dbIndex;
-    const found = dataset.dbIndex !== INTERNAL_INDEX && filter.databases.has(db) ? dataset.find(key) : undefined;
+    const isWanted = dataset.dbIndex !== INTERNAL_INDEX && filter.databases.has(db) && this.#hasSlot(slotOf(key));
+    const found = isWanted ? dataset.find(key) : undefined;
     if (found !== undefined) {
       const expiryAtMs = found.expiryAtMs === NEVER ? undefined : found.expiryAtMs;
       const executor = this.#executor;
@@ -94,9 +91,5 @@ export class ReplicaCopy implements KeyspaceCopy {
       yield { db, key, expiryAtMs, ...value };
     }
     dataset.remove(key);
-  }
-
-  end(): void {
-    this.#snapshot.end();
   }
 }

@@ -1,0 +1,51 @@
+import { z } from 'zod';
+import { bytes, list, natural, type Parsed, parserOf, uint32 } from '../../../lib/message-schemas.ts';
+import type { Peer } from '../../../peers/peer.ts';
+import { MAX_SHARDS } from '../../../redis/databases.ts';
+import { SLOT_COUNT } from '../../../redis/slots.ts';
+
+const slot = natural.lt(SLOT_COUNT);
+/** The reader chooses it at random. */
+const id = z.string().max(32);
+
+const summary = z.object({
+  mapVersion: natural,
+  slots: list(z.object({ first: slot, last: slot }), SLOT_COUNT),
+  /** The shard for which some of the slots are frozen. It may already have later writes to them. */
+  frozenFor: uint32.nullable(),
+  /** The shard's count of changes. */
+  changes: natural,
+  /** The databases that have keys. */
+  databases: list(z.object({ dbIndex: natural, hasFieldExpiry: z.boolean() })),
+  /** Empty except in the root shard. */
+  libraries: list(z.object({ name: z.string(), code: bytes })),
+});
+
+/** What an RDB file must know of a shard's snapshot before its first key. */
+export type SnapshotSummary = Parsed<typeof summary>;
+
+const copyMessage = z.discriminatedUnion('kind', [
+  z.object({ kind: z.literal('open'), id, shard: uint32 }),
+  z.object({ kind: z.literal('opened'), id, summary }),
+  z.object({ kind: z.literal('read'), id, offset: natural }),
+  z.object({ kind: z.literal('chunk'), id, offset: natural, data: bytes, isLast: z.boolean() }),
+  z.object({ kind: z.literal('keep'), id }),
+  z.object({ kind: z.literal('close'), id }),
+  z.object({ kind: z.literal('gone'), id }),
+  z.object({ kind: z.literal('count') }),
+  z.object({ kind: z.literal('counts'), counts: list(z.object({ shard: uint32, changes: natural }), MAX_SHARDS) }),
+]);
+
+/**
+ * With these messages a node saves or exports the shards of which it has no replica:
+ * - `open` → `opened`: a voter takes a snapshot that has all acknowledged writes.
+ * - `read` → `chunk`: the reader pulls it at its own pace.
+ * - `keep`, `close`: the reader still needs it, or no longer does.
+ * - `gone`: the response if the voter has no such snapshot, or cannot take one.
+ * - `count` → `counts`: the changes in each shard of the receiver, for the save rules.
+ */
+export type CopyMessage = Parsed<typeof copyMessage>;
+
+export type SendCopyMessage = (to: Peer, message: CopyMessage) => void;
+
+export const parseCopyMessage = parserOf(copyMessage);

@@ -1,0 +1,59 @@
+import type { ChunkData } from '../../../raft/snapshot.ts';
+import type { WAITING } from '../../keyspace-copy.ts';
+import { ROOT_SHARD, runsOf } from '../shards/shard-map.ts';
+import type { StateMachine } from '../state-machine.ts';
+import type { SnapshotSummary } from './copy-messages.ts';
+import { SnapshotEncoder } from './snapshot.ts';
+
+/** The snapshot bytes per time slice: a few milliseconds of small keys. */
+export const SLICE_BYTES = 32 << 10;
+
+/** A shard at one log index, on this node or another one. */
+export interface ShardSnapshot {
+  readonly summary: SnapshotSummary;
+  /** The bytes of a `SnapshotEncoder`, one time slice at a time. Can be read once. @throws CopyError */
+  slices(wake: () => void): Iterable<Uint8Array | typeof WAITING>;
+  /** Stops copying on write. Call this in any case. */
+  end(): void;
+}
+
+/** A copy-on-write snapshot of this node's replica. It outlives that replica. */
+export class LocalSnapshot implements ShardSnapshot {
+  readonly summary: SnapshotSummary;
+  readonly #encoder: SnapshotEncoder;
+
+  /** The state machine must be between two log entries. */
+  constructor({ replica, shard: { id, map } }: StateMachine) {
+    const { databases, libraries } = replica;
+    this.summary = {
+      mapVersion: map.version,
+      slots: runsOf(map, id),
+      frozenFor: map.transfer?.from === id ? map.transfer.to : null,
+      changes: databases.shared.version,
+      databases: databases.filled.map(({ dbIndex, collections }) => ({
+        dbIndex,
+        hasFieldExpiry: collections.expiringHashes.size > 0,
+      })),
+      libraries: id === ROOT_SHARD ? libraries.all().map(({ name, code }) => ({ name, code })) : [],
+    };
+    this.#encoder = new SnapshotEncoder(0, replica, { outlivesFlush: true });
+  }
+
+  /** As `SnapshotEncoder.read`. */
+  read(offset: number, maxBytes: number): ChunkData | undefined {
+    return this.#encoder.read(offset, maxBytes);
+  }
+
+  *slices(): Generator<Uint8Array> {
+    for (let offset = 0; ; ) {
+      const { data, isLast } = this.read(offset, SLICE_BYTES)!;
+      yield data;
+      if (isLast) return;
+      offset += data.length;
+    }
+  }
+
+  end(): void {
+    this.#encoder.end();
+  }
+}

@@ -1,0 +1,63 @@
+import type { Peer } from '../../../peers/peer.ts';
+import type { Clock } from '../../../ports/clock.ts';
+import type { Shard } from '../shard.ts';
+import type { SendCopyMessage } from './copy-messages.ts';
+import type { LocalSnapshot } from './shard-snapshot.ts';
+
+const CHUNK_BYTES = 128 << 10;
+/** A snapshot holds memory, so it ends when its reader has been silent for this long. */
+const IDLE_TIMEOUT_MS = 15_000;
+
+interface Served {
+  /** Undefined until the leader has confirmed that the replica is up to date. */
+  snapshot?: LocalSnapshot;
+  heardMs: number;
+}
+
+/** Serves snapshots of this node's replicas to the `RemoteSnapshot`s of other nodes. */
+export class SnapshotServer {
+  readonly #clock: Clock;
+  readonly #send: SendCopyMessage;
+  readonly #served = new Map<string, Served>();
+
+  constructor(clock: Clock, send: SendCopyMessage) {
+    this.#clock = clock;
+    this.#send = send;
+  }
+
+  open(from: Peer, id: string, shard: Shard | undefined): void {
+    if (this.#served.has(id)) return;
+    if (shard === undefined) return this.#send(from, { kind: 'gone', id });
+    const served: Served = { heardMs: this.#clock.monotonicMs() };
+    this.#served.set(id, served);
+    shard.snapshot(snapshot => {
+      if (this.#served.get(id) !== served) return snapshot?.end();
+      if (snapshot === undefined) return this.#send(from, { kind: 'gone', id });
+      served.snapshot = snapshot;
+      this.#send(from, { kind: 'opened', id, summary: snapshot.summary });
+    });
+  }
+
+  read(from: Peer, id: string, offset: number): void {
+    // Only a delayed duplicate has an offset that is no longer available.
+    const chunk = this.keep(from, id)?.read(offset, CHUNK_BYTES);
+    if (chunk !== undefined) this.#send(from, { kind: 'chunk', id, offset, data: chunk.data, isLast: chunk.isLast });
+  }
+
+  keep(from: Peer, id: string): LocalSnapshot | undefined {
+    const served = this.#served.get(id);
+    if (served === undefined) this.#send(from, { kind: 'gone', id });
+    else served.heardMs = this.#clock.monotonicMs();
+    return served?.snapshot;
+  }
+
+  close(id: string): void {
+    this.#served.get(id)?.snapshot?.end();
+    this.#served.delete(id);
+  }
+
+  tick(): void {
+    for (const [id, { heardMs }] of this.#served)
+      if (this.#clock.monotonicMs() - heardMs >= IDLE_TIMEOUT_MS) this.close(id);
+  }
+}

@@ -1,0 +1,75 @@
+import type { CopyFilter, CopyStep, KeyspaceCopy, WAITING } from '../../keyspace-copy.ts';
+import { Replica } from '../replica.ts';
+import { cutByServer, ownerOf, ROOT_SHARD, type ShardId } from '../shards/shard-map.ts';
+import type { ShardSet } from '../shards/shard-set.ts';
+import type { SnapshotSummary } from './copy-messages.ts';
+import { ReplicaCopy } from './replica-copy.ts';
+import type { ShardSnapshot } from './shard-snapshot.ts';
+import { SlotCoverage } from './slot-coverage.ts';
+
+/**
+ * At most one snapshot of each shard. Once none is `lacking`, they are a copy of the keyspace with each slot once.
+ *
+ * A slot that moves after its target's snapshot and before its source's is in neither, so the target needs a new
+ * snapshot. That opens no other gap, because during one resharding a shard only gains or only loses slots.
+ */
+export class SnapshotSet implements KeyspaceCopy {
+  readonly #shards: ShardSet;
+  readonly #firstDb: number;
+  readonly #snapshots = new Map<ShardId, ShardSnapshot>();
+
+  constructor(shards: ShardSet, firstDb: number) {
+    this.#shards = shards;
+    this.#firstDb = firstDb;
+  }
+
+  put(id: ShardId, snapshot: ShardSnapshot): void {
+    this.#snapshots.get(id)?.end();
+    this.#snapshots.set(id, snapshot);
+  }
+
+  /** The shards that need a snapshot, or a newer one. */
+  get lacking(): ReadonlySet<ShardId> {
+    const { map } = this.#shards;
+    const gaps = new SlotCoverage(this.#summaries).missing.flatMap(range => [...cutByServer(map, range)]);
+    const targets = this.#summaries.flatMap(({ frozenFor }) => frozenFor ?? []);
+    const required = [ROOT_SHARD, ...targets].filter(id => !this.#snapshots.has(id));
+    return new Set([...required, ...gaps.map(({ first }) => ownerOf(map, first))]);
+  }
+
+  get #summaries(): readonly SnapshotSummary[] {
+    return Array.from(this.#snapshots.values(), ({ summary }) => summary);
+  }
+
+  get libraries(): ReadonlyMap<string, Buffer> {
+    return new Map(
+      this.#snapshots.get(ROOT_SHARD)!.summary.libraries.map(({ name, code }) => [name, Buffer.from(code)]),
+    );
+  }
+
+  get databases(): KeyspaceCopy['databases'] {
+    return this.#summaries
+      .flatMap(({ databases }) => databases)
+      .map(({ dbIndex, hasFieldExpiry }) => ({ db: this.#firstDb + dbIndex, hasFieldExpiry }));
+  }
+
+  get changes(): ReadonlyMap<ShardId, number> {
+    return new Map(Array.from(this.#snapshots, ([id, { summary }]) => [id, summary.changes]));
+  }
+
+  *keys(filter: CopyFilter, wake: () => void): Generator<CopyStep | typeof WAITING> {
+    const coverage = new SlotCoverage(this.#summaries);
+    const { store } = this.#shards.root.group.machine.databases.at(0);
+    for (const snapshot of this.#snapshots.values()) {
+      const hasSlot = (slot: number): boolean => coverage.sourceOf(slot) === snapshot.summary;
+      yield* new ReplicaCopy(snapshot, new Replica(() => store.createEmpty()), this.#firstDb, hasSlot).keys(
+        filter,
+        wake,
+      );
+    }
+  }
+
+  end(): void {
+    for (const snapshot of this.#snapshots.values()) snapshot.end();
+  }
+}

@@ -1,0 +1,159 @@
+// @module-tag slow
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
+import { fieldOf, type Reply } from '../../src/cli/resp-client.ts';
+import { coterie } from '../cli/coterie-process.ts';
+import { run } from '../cli/server-process.ts';
+import { until } from '../support/until.ts';
+import { proxyTo } from './request-proxy.ts';
+import { reshard, shardsField, untilShards } from './shards-of.ts';
+import { freePorts, TestCluster, TestNode } from './test-cluster.ts';
+
+const KEYS = Array.from({ length: 300 }, (_, i) => `key${i}`);
+const ITEMS = Array.from({ length: 5_000 }, (_, i) => `item${i}`);
+const LIBRARY = "#!lua name=lib\nredis.register_function('one', function() return 1 end)";
+const READS = [
+  'DBSIZE',
+  `MGET ${KEYS.join(' ')}`,
+  'FCALL one 1 a',
+  'FCALL one 1 b',
+  'SELECT 5',
+  'DBSIZE',
+  'LRANGE a 0 -1',
+  'LRANGE b 0 -1',
+  'XRANGE s - +',
+  'XINFO GROUPS s',
+  'EXPIRETIME b',
+];
+
+let directory: string;
+let source: TestCluster;
+let target: TestCluster;
+/** A node that is no voter of some shard. */
+let partial: TestNode;
+
+beforeAll(async () => {
+  directory = mkdtempSync(join(tmpdir(), 'coterie-sharded-'));
+  const ports = await freePorts(8);
+  const seeds = ports
+    .slice(4)
+    .map(port => `127.0.0.1:${port}`)
+    .join();
+  source = new TestCluster(
+    ['n1', 'n2', 'n3', 'n4'].map((name, i) => {
+      const dir = join(directory, name);
+      mkdirSync(dir);
+      const node = new TestNode(name, ports[i]!, ports[4 + i]!, [
+        '--bind',
+        '127.0.0.1',
+        '--dir',
+        dir,
+        '--join',
+        seeds,
+        '--expect-nodes',
+        '4',
+        '--shards',
+        '3',
+        '--backup-dir',
+        directory,
+      ]);
+      node.subcommand = 'server';
+      node.start();
+      return node;
+    }),
+  );
+  target = await TestCluster.start(1, ['--preset', 'redis', '--shards', '2', '--data-dir', join(directory, 'target')]);
+  await source.untilWhole();
+  const { port } = source.nodes[0]!;
+  await untilShards(port, 3);
+  await untilShards(target.nodes[0]!.port, 2);
+  await source.client(0).function('LOAD', LIBRARY);
+  await run(
+    port,
+    ...KEYS.map(key => `SET ${key} ${key}`),
+    'SELECT 5',
+    ...['a', 'b'].map(key => `RPUSH ${key} ${ITEMS.join(' ')}`),
+    'EXPIREAT b 9000000000',
+    'XADD s 1-1 f v',
+    'XGROUP CREATE s g 0',
+  );
+});
+afterAll(async () => {
+  await Promise.all([source?.stop(), target?.stop()]);
+  rmSync(directory, { recursive: true, force: true });
+});
+beforeEach(async () => {
+  await run(target.nodes[0]!.port, 'FLUSHALL', 'FUNCTION FLUSH');
+  const shards = (await shardsField(source.nodes[0]!.port, 'shards')) as Reply[];
+  const votes = ({ name }: TestNode): number =>
+    shards.filter(shard => String(fieldOf(shard, 'voters')).includes(name)).length;
+  partial = source.nodes.toSorted((a, b) => votes(a) - votes(b))[0]!;
+  expect(votes(partial)).toBeLessThan(shards.length);
+});
+
+const intoTarget = (...args: readonly string[]) => coterie([...args, '-p', `${target.nodes[0]!.port}`]);
+
+async function expectCopy(...args: readonly string[]): Promise<void> {
+  const { status, stdout, stderr } = await intoTarget(...args);
+  expect([status, stdout], stderr).toEqual([
+    0,
+    expect.stringMatching(/^keyspace 0 \S+ 300 keys\nkeyspace 5 \S+ 3 keys\n/),
+  ]);
+  const { port } = source.nodes.find(({ isRunning }) => isRunning)!;
+  expect(await run(target.nodes[0]!.port, ...READS)).toEqual(await run(port, ...READS));
+}
+
+it('the backups of all nodes restore a sharded keyspace, and those that lack slots are refused', async () => {
+  expect(await coterie(['backup', '-p', `${partial.port}`, '--all', 'all'])).toMatchObject({ status: 0 });
+  const pathOf = ({ name }: TestNode): string => join(directory, 'all', name);
+  expect(await intoTarget('restore', '--from', pathOf(partial))).toEqual({
+    status: 1,
+    stdout: '',
+    stderr: expect.stringMatching(/^coterie: the backups lack slots [-,\d]+ of keyspace 0: add those of n.*\n$/),
+  });
+  expect(await intoTarget('restore', '--partial', '--from', pathOf(partial))).toEqual({
+    status: 1,
+    stdout: expect.stringContaining('left out'),
+    stderr: expect.stringContaining('the backups lack slots'),
+  });
+  await expectCopy('restore', '--from', ...source.nodes.map(pathOf));
+});
+
+it('a node that lacks shards exports all of them', async () => {
+  const path = join(directory, 'export.rdb');
+  expect(await coterie(['export', '-p', `${partial.port}`, path])).toMatchObject({ status: 0 });
+  await expectCopy('import', path);
+});
+
+it('a node that lacks shards is the source of an import', () =>
+  expectCopy('import', `redis://127.0.0.1:${partial.port}`));
+
+it('a backup fails if slots have moved meanwhile', async () => {
+  const { port } = target.nodes[0]!;
+  const proxy = await proxyTo(port, 'BACKUP', async (batch, node) => {
+    await reshard(port, 3);
+    node.write(batch);
+  });
+  expect(await coterie(['backup', '-p', `${proxy}`, 'moved'])).toMatchObject({
+    status: 1,
+    stderr: expect.stringMatching(/^coterie: keyspace 0 was being resharded/),
+  });
+});
+
+it('a node that lacks shards saves all of them, counts their changes, and saves them again when it stops', async () => {
+  const path = join(directory, partial.name, 'dump.rdb');
+  expect(await run(partial.port, 'SAVE')).toEqual(['OK']);
+  await expectCopy('import', path);
+  await run(partial.port, ...KEYS.map(key => `SET ${key} changed`));
+  await until(
+    'all changes are counted',
+    async () =>
+      Number(/rdb_changes_since_last_save:(\d+)/.exec(String(await run(partial.port, 'INFO persistence')))![1]) >=
+      KEYS.length,
+  );
+  expect(await partial.end('SIGTERM')).toBe(0);
+  expect(partial.output).not.toContain('cannot save');
+  await expectCopy('import', path);
+});
