@@ -7,6 +7,7 @@ import { defaultDatabaseMap, parseDatabaseMap } from './database-map.ts';
 import { finishImport, follow } from './follow/follow.ts';
 import { importPath, importRunning } from './import-source.ts';
 import { Importer } from './importer.ts';
+import { importCluster, isRedisCluster } from './redis-cluster.ts';
 import { isRedisUrl, parseRedisUrl } from './redis-url.ts';
 import { RestoreTarget } from './restore-target.ts';
 
@@ -14,6 +15,7 @@ interface Options extends NodeOptions {
   readonly map?: string;
   readonly follow?: true;
   readonly replace?: true;
+  readonly singleNode?: true;
   readonly finish?: true;
   readonly sourceCacert?: string;
   readonly sourceCert?: string;
@@ -27,7 +29,7 @@ export function importCommand(shell: Shell): Command {
   const command = new Command('import')
     .summary('import keys from Redis into a running cluster')
     .description(
-      'Reads an RDB file, an append-only file or a running Redis server, and writes its keys to a running cluster through one node. Existing keys are overwritten. Exits with 1 if not everything was imported.',
+      'Reads an RDB file, an append-only file, a running Redis server or a whole Redis Cluster, and writes its keys to a running cluster through one node. Existing keys are overwritten. Exits with 1 if not everything was imported.',
     )
     .argument(
       '[source]',
@@ -37,6 +39,7 @@ export function importCommand(shell: Shell): Command {
       '--map <from=to,…>',
       'map source databases to cluster databases (default: the database in the URL, or 0, to the first strong keyspace; with preset redis, all to the same numbers)',
     )
+    .option('--single-node', 'of a Redis Cluster, import only the node in the URL')
     .option('--follow', 'keep applying the writes of a running Redis, as its replica; Ctrl-C cuts over')
     .option('--replace', 'with --follow: first delete the keys and functions in the target databases')
     .option('--finish', 'end a paused --follow without its source, and let its keys expire');
@@ -65,7 +68,9 @@ async function runImport(source: string | undefined, options: Options, shell: Sh
         : finishImport(cluster, shell));
     }
     try {
-      await (redis === undefined ? importPath(source, importer, shell) : importRunning(redis, importer, shell));
+      if (redis === undefined) await importPath(source, importer, shell);
+      else if (!options.singleNode && (await isRedisCluster(redis))) await importCluster(redis, importer, shell);
+      else await importRunning(redis, importer, shell);
       await importer.finish();
     } catch (error) {
       throw error instanceof Failure ? importer.failure(error.message) : error;

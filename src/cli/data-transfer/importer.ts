@@ -1,6 +1,7 @@
 import { BrokenCollectionError } from '../../io/backup/stored-collection.ts';
 import { isFieldKey } from '../../lib/field-key.ts';
 import { MAX_KEY_BYTES } from '../../redis/key-name.ts';
+import { slotOf } from '../../redis/slots.ts';
 import { Failure } from '../failure.ts';
 import { isInterruption } from '../transient-errors.ts';
 import type { Unsupported } from './imported-value.ts';
@@ -29,6 +30,8 @@ export class Importer {
   readonly #otherOmissions: string[] = [];
   /** One for each target database that several source databases map to. */
   readonly #origins = new Map<number, KeyOrigins>();
+  /** The slots of the source, if it is a master of a Redis Cluster. No client can see its keys in other slots. */
+  slots: ReadonlySet<number> | undefined;
   /** The number of keys that had already expired. */
   expired = 0;
   /** The number of empty collections, which Redis ignores too. */
@@ -84,6 +87,7 @@ export class Importer {
   async #rejectionReason({ db, key }: SourceKey): Promise<string | undefined> {
     const to = this.databases.get(db);
     if (to === undefined) return `keys of database ${db} (see --map)`;
+    if (this.slots?.has(slotOf(key)) === false) return 'keys on a master that does not own their slot';
     if (key.length > MAX_KEY_BYTES) return `keys with a name of more than ${MAX_KEY_BYTES >> 10} KiB`;
     if (isFieldKey(key)) return 'keys with a reserved name';
     const origin = this.#origins.get(to)?.claim(key, db) ?? db;

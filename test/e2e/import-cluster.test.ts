@@ -1,0 +1,92 @@
+// @module-tag slow
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { hashTagOf, slotOf } from '../../src/redis/slots.ts';
+import { coterie } from '../cli/coterie-process.ts';
+import { run } from '../cli/server-process.ts';
+import { hasRedis, RedisProcess } from '../commands/redis-process.ts';
+import { until } from '../support/until.ts';
+import { proxyTo } from './request-proxy.ts';
+import { freePorts, TestCluster } from './test-cluster.ts';
+
+const KEYS = Array.from({ length: 200 }, (_, i) => `key${i}`);
+const HALF = 8_192;
+
+describe.runIf(hasRedis())('coterie import from a Redis Cluster', () => {
+  const servers: RedisProcess[] = [];
+  let target: TestCluster;
+  let port: number;
+  let [first, second, replica] = [0, 0, 0];
+
+  const asAdmin = async (at: number, ...lines: readonly string[]) => (await run(at, 'AUTH secret', ...lines)).at(-1);
+  const importFrom = (from: number, user = '', ...flags: readonly string[]) =>
+    coterie(['import', '-p', `${port}`, ...flags, `redis://${user}:secret@127.0.0.1:${from}`]);
+  const failure = (text: string) => ({ status: 1, stderr: expect.stringContaining(text) });
+
+  beforeAll(async () => {
+    const ports = await freePorts(6);
+    [first, second, replica] = ports as [number, number, number];
+    for (let i = 0; i < 3; i++) {
+      const options = `--bind 127.0.0.1 --port ${ports[i]} --cluster-port ${ports[3 + i]} --cluster-enabled yes --requirepass secret --masterauth secret --repl-diskless-sync-delay 0`;
+      servers.push(await RedisProcess.start(...options.split(' ')));
+      await asAdmin(
+        ports[i]!,
+        `CLUSTER SET-CONFIG-EPOCH ${i + 1}`,
+        'ACL SETUSER scanner on >secret ~* +@all -sync -psync -info',
+        'ACL SETUSER blind on >secret ~* +@all -cluster',
+      );
+      for (let other = 0; other < i; other++)
+        await asAdmin(ports[i]!, `CLUSTER MEET 127.0.0.1 ${ports[other]} ${ports[3 + other]}`);
+    }
+    await asAdmin(first, `CLUSTER ADDSLOTSRANGE 0 ${HALF - 1}`);
+    await asAdmin(second, `CLUSTER ADDSLOTSRANGE ${HALF} ${2 * HALF - 1}`);
+    target = await TestCluster.start(1, ['--preset', 'redis', '--shards', '3']);
+    port = target.nodes[0]!.port;
+    for (const each of [first, second, replica])
+      await until('the Redis Cluster is up', async () =>
+        /cluster_state:ok/.test(String(await asAdmin(each, 'CLUSTER INFO'))),
+      );
+    await asAdmin(replica, `CLUSTER REPLICATE ${await asAdmin(first, 'CLUSTER MYID')}`);
+    // Each master redirects the keys of the other.
+    for (const each of [first, second]) await asAdmin(each, ...KEYS.map(key => `SET ${key} ${key}`));
+  });
+  afterAll(() => Promise.all([target?.stop(), ...servers.map(server => server.stop())]));
+  beforeEach(() => run(port, 'FLUSHALL'));
+
+  it.each(['default', 'scanner'])('reads all masters, given any node and the user %s', async user => {
+    expect(await importFrom(replica, user)).toMatchObject({ status: 0, stdout: expect.stringContaining(': 200 keys') });
+    expect(await run(port, `MGET ${KEYS.join(' ')}`, 'DBSIZE')).toEqual([KEYS, KEYS.length]);
+  });
+
+  it('needs --single-node if the user may not list the masters', async () => {
+    expect(await importFrom(first, 'blind')).toMatchObject(failure('--single-node'));
+    expect(await importFrom(first, 'blind', '--single-node')).toMatchObject({ status: 0 });
+    expect(await run(port, 'DBSIZE')).toEqual([KEYS.filter(key => slotOf(Buffer.from(key)) < HALF).length]);
+  });
+
+  it('refuses while a slot migrates, and reports a key that an aborted migration has left', async () => {
+    const importing = `CLUSTER SETSLOT 0 IMPORTING ${await asAdmin(first, 'CLUSTER MYID')}`;
+    onTestFinished(
+      async () => void (await asAdmin(second, importing, 'ASKING', `DEL ${hashTagOf(0)}`, 'CLUSTER SETSLOT 0 STABLE')),
+    );
+    await asAdmin(second, importing, 'ASKING', `SET ${hashTagOf(0)} stray`);
+    expect(await importFrom(first)).toMatchObject(failure(`${second} is migrating a slot`));
+    await asAdmin(second, 'CLUSTER SETSLOT 0 STABLE');
+    expect(await importFrom(first)).toMatchObject(failure('does not own their slot'));
+    expect(await run(port, 'DBSIZE')).toEqual([KEYS.length]);
+  });
+
+  it('fails if a slot has moved meanwhile', async () => {
+    const move = `CLUSTER SETSLOT 1 NODE ${await asAdmin(second, 'CLUSTER MYID')}`;
+    const proxy = await proxyTo(first, 'SYNC', async (batch, node) => {
+      for (const each of [second, first]) await asAdmin(each, move);
+      node.write(batch);
+    });
+    expect(await importFrom(proxy)).toMatchObject(failure('have moved meanwhile'));
+  });
+
+  it('refuses a slot without a master', async () => {
+    await asAdmin(second, `CLUSTER DELSLOTS ${HALF}`);
+    onTestFinished(async () => void (await asAdmin(second, `CLUSTER ADDSLOTS ${HALF}`)));
+    expect(await importFrom(first)).toMatchObject(failure(`slot ${HALF} of the Redis Cluster has 0 masters`));
+  });
+});
