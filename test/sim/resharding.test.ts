@@ -16,6 +16,12 @@ test('without faults, slots move under the clients, which see no error, and a ru
   expect(simulateStrong(options).trace).toBe(trace);
 });
 
+test('without faults, blocked workers and bulk writers see no error either', SLOW, () => {
+  const { violation, moves, counts } = simulateQueues({ shards: 3, nodes: 4, durationMs: 8_000, faults: NO_FAULTS });
+  expect(violation).toBeUndefined();
+  expect(Math.min(moves, counts.jobs)).toBeGreaterThan(0);
+});
+
 test('resharding needs several shards and one database', () => {
   expect(() => simulateQueues({ shards: 1 })).toThrow(/Cannot reshard/);
   expect(() => simulateStrong({ shards: 2, databases: 2, durationMs: 1_000 })).toThrow(/Cannot reshard/);

@@ -27,8 +27,8 @@ interface Scenario extends Partial<StrongSimulationOptions & QueueSimulationOpti
   readonly hasQueues?: true;
 }
 
-/** Fewer episodes than usual, or a resharding, which needs three shards at once, would rarely advance. */
-const MILDER = { partition: 3, 'one-way': 2, slow: 3, suspend: 0.5 } as const;
+/** Fewer faults than usual, or a resharding, which needs three shards at once, would rarely advance. */
+const MILDER = { delay: 0.002, partition: 3, 'one-way': 2, slow: 3, suspend: 0.5 } as const;
 const CHURN = { churn: 10, 'power-cut': 0 } as const;
 /** Without message faults, slots move many times as fast. */
 const CRASHES: FaultRates = { ...NO_FAULTS, crash: 15, 'torn-batch': 5, 'power-cut': 3, slow: 10, partition: 5 };
