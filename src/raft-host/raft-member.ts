@@ -310,6 +310,11 @@ export abstract class RaftMember<Result> {
     this.#sendHeartbeats();
   }
 
+  /** As `Raft.heardFromLeader`. */
+  heardFromLeader(ticksAgo: number): void {
+    this.#raft?.heardFromLeader(ticksAgo);
+  }
+
   /** Sends the heartbeats that `run` has left behind a flush of bulk data. */
   #sendHeartbeats(): void {
     if (this.hasBulkInFlight) for (const message of this.#raft?.takeHeartbeats() ?? []) this.#send(message);

@@ -97,6 +97,11 @@ export class Election {
     if (this.#role !== 'follower' || leader !== this.#leaderId) this.becomeFollower(this.#term, leader);
   }
 
+  /** Sets the election timer of a follower whose host has heard from the leader in another way. */
+  setElapsed(ticks: number): void {
+    this.#elapsed = ticks;
+  }
+
   /** Becomes a follower in `term`, which is the current term or a later one. */
   becomeFollower(term: number, leader: MemberId | undefined): void {
     if (term > this.#term) this.#vote = undefined;

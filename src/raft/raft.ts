@@ -314,6 +314,11 @@ export class Raft {
     else if (!this.#leader.tick()) this.#election.becomeFollower(this.term, undefined);
   }
 
+  /** For a host that has suspended a follower's ticks: the leader was last known to be alive this many ticks ago. */
+  heardFromLeader(ticksAgo: number): void {
+    this.#election.setElapsed(ticksAgo);
+  }
+
   // Messages
 
   /** Handles a well-formed message from another member. */

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import type { LogTime } from '../../data/execution-context.ts';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { GatherWriter } from '../../lib/gather-writer.ts';
 import { actor, list, name, natural, type Parsed, parserOf } from '../../lib/message-schemas.ts';
@@ -24,12 +25,18 @@ import { type CopyMessage, parseCopyMessage } from './snapshot/copy-messages.ts'
  * - `run` → `ran`: a node forwards its clients' requests to a voter.
  * - `wait` → `call` → `wait` or `leave`: a node registers blocked clients, and the leader wakes them.
  * - `copy`: snapshots for RDB files, about the whole keyspace.
- * - `map`: the shard map. All other messages belong to one shard.
+ * - `map-version` → `map`: the shard map, for a node that has an older one.
+ * - `idle` → nothing, or `resume`: one heartbeat for all quiescent shards.
+ *
+ * All but `copy`, `map-version`, `map` and `idle` belong to one shard.
  */
 export type StrongMessage =
   | { readonly type: 'raft'; readonly generation: Generation; readonly message: Message }
   | MapMessage
   | { readonly type: 'copy'; readonly message: CopyMessage }
+  | { readonly type: 'map-version'; readonly version: number }
+  | { readonly type: 'idle'; readonly shards: readonly IdleShard[] }
+  | { readonly type: 'resume' }
   | Poll
   | ({ readonly type: 'report' } & Report)
   | ({ readonly type: 'run' } & ForwardedBatch)
@@ -48,6 +55,18 @@ export interface MapMessage {
   readonly map: ShardMap;
   /** From the node that runs the resharding: whether a long transfer advances, or what has failed. */
   readonly status?: { readonly isAdvancing: boolean; readonly problem?: string | undefined } | undefined;
+}
+
+/** A quiescent group on its leader: the term, the last index and the log's clock. */
+export interface IdleGroup {
+  readonly term: number;
+  readonly index: number;
+  readonly time: LogTime;
+}
+
+export interface IdleShard {
+  readonly id: ShardId;
+  readonly group: IdleGroup;
 }
 
 /** A batch of requests that is forwarded to a voter. */
@@ -110,7 +129,21 @@ export type Poll = Parsed<typeof poll>;
 const parsePoll = parserOf(poll);
 const parseReport = parserOf(report.extend({ type: z.literal('report') }));
 
-const KIND = { raft: 0, poll: 1, report: 2, run: 3, ran: 4, wait: 5, call: 6, leave: 7, map: 10, copy: 16 } as const;
+const KIND = {
+  raft: 0,
+  poll: 1,
+  report: 2,
+  run: 3,
+  ran: 4,
+  wait: 5,
+  call: 6,
+  leave: 7,
+  map: 10,
+  'map-version': 11,
+  idle: 12,
+  resume: 13,
+  copy: 16,
+} as const;
 /** A `wait` with the database of each client. It is sent only if one is not in the first, which needs log version 3. */
 const WAIT_IN_DATABASES = 8;
 /** This byte and the shard's id u32 precede the kind, except in the root shard. */
@@ -151,6 +184,12 @@ export function encodeStrong(db: number, message: StrongMessage, shard = ROOT_SH
     case 'copy':
       out.raw(pack(message.message));
       break;
+    case 'map-version':
+      out.f64(message.version);
+      break;
+    case 'idle':
+      for (const each of message.shards) writeIdle(each);
+      break;
     case 'run':
       out.text(message.actor);
       out.f64(message.id);
@@ -176,6 +215,14 @@ export function encodeStrong(db: number, message: StrongMessage, shard = ROOT_SH
   // A large command, argument or reply at the end of the message is not copied at all.
   const [head, ...rest] = out.takeParts();
   return { head: head!, body: rest.length === 1 ? rest[0] : Buffer.concat(rest) };
+}
+
+function writeIdle({ id, group: { term, index, time } }: IdleShard): void {
+  out.u32(id);
+  out.f64(term);
+  out.f64(index);
+  out.f64(time.ms);
+  out.f64(time.offsetMs);
 }
 
 function writeOutcome(id: number, outcome: BatchOutcome): void {
@@ -235,6 +282,12 @@ function read(input: ByteReader, kind: number): StrongMessage | undefined {
       const message = parseCopyMessage(unpack(input.rest()));
       return message && { type: 'copy', message };
     }
+    case KIND['map-version']:
+      return { type: 'map-version', version: input.f64() };
+    case KIND.idle:
+      return readIdle(input);
+    case KIND.resume:
+      return { type: 'resume' };
     case KIND.run:
       return {
         type: 'run',
@@ -260,6 +313,17 @@ function read(input: ByteReader, kind: number): StrongMessage | undefined {
     default:
       return undefined;
   }
+}
+
+function readIdle(input: ByteReader): StrongMessage | undefined {
+  const shards: IdleShard[] = [];
+  while (input.remaining > 0) {
+    const id = input.u32();
+    const group = { term: input.f64(), index: input.f64(), time: { ms: input.f64(), offsetMs: input.f64() } };
+    if (!Number.isFinite(group.time.ms + group.time.offsetMs)) return undefined;
+    shards.push({ id, group });
+  }
+  return { type: 'idle', shards };
 }
 
 function* readIds(input: ByteReader): Generator<number> {

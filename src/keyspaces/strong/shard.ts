@@ -20,6 +20,7 @@ import { Group, type GroupPorts, TICK_MS } from './group/group.ts';
 import { GroupLogger } from './group/group-logger.ts';
 import { GroupView } from './group/group-view.ts';
 import type { LogLimits } from './group/log-limits.ts';
+import { Quiescence } from './group/quiescence.ts';
 import { versionByFeatures } from './group/version-negotiation.ts';
 import { replicasWanted, Voters } from './group/voters.ts';
 import { encodeStrong, type Poll, type Report, type StrongMessage } from './messages.ts';
@@ -76,6 +77,7 @@ export class Shard {
   readonly view: GroupView;
   readonly admission: Admission;
   readonly eviction: Evictor;
+  readonly quiescence: Quiescence;
   readonly #policy: KeyspacePolicy;
   readonly #host: EngineHost;
   readonly #durability: Durability;
@@ -114,6 +116,10 @@ export class Shard {
     this.#voters = new Voters(group, policy, host, (to, message) => void this.#sendTo(to, message));
     const view = new GroupView(group, this.#voters, policy, host);
     this.view = view;
+    this.quiescence = new Quiescence(group, view, {
+      hasRequests: () => !this.queue.isEmpty || this.admission.gate.isHolding,
+      isSettled: () => this.#voters.isSettled,
+    });
     this.eviction = new Evictor(group, policy, host, () => view.leaderPeer);
     const context = { policy, host, group, view, eviction: this.eviction, timeoutMs, send: this.#send.bind(this) };
     this.#router = new RequestRouter(context);
@@ -234,6 +240,7 @@ export class Shard {
   // Messages and ticks
 
   receive(from: Peer, message: StrongMessage): void {
+    this.quiescence.observe(message);
     switch (message.type) {
       case 'raft':
         return this.group.isCurrent(message.generation) ? this.#router.receiveRaft(message.message) : undefined;
@@ -294,12 +301,14 @@ export class Shard {
   }
 
   adopt(topology: Topology): void {
+    this.quiescence.resume();
     this.view.topology = topology;
     this.#router.membersChanged();
   }
 
   mapChanged(): void {
-    this.#voters.plan(this.#ports.map().shards.find(({ id }) => id === this.id)?.voters ?? []);
+    const planned = this.#ports.map().shards.find(({ id }) => id === this.id)?.voters ?? [];
+    if (this.#voters.plan(planned)) this.quiescence.resume();
     this.#adoption.check();
   }
 
@@ -308,6 +317,7 @@ export class Shard {
   }
 
   tick(): void {
+    if (this.quiescence.isQuiescent) return this.#expire();
     const nowMs = this.#host.clock.monotonicMs();
     if (nowMs >= this.#nextTickMs) {
       this.#nextTickMs = nowMs + TICK_MS;
@@ -317,7 +327,16 @@ export class Shard {
       this.admission.refreshFreeMemory();
       this.#voters.tick(this.#report(), this.view.topology, nowMs);
     }
-    if (!this.#host.clock.isExpiryPaused()) this.#expiry.tick();
+    this.#expire();
+    this.maintain();
+  }
+
+  #expire(): void {
+    if (this.group.leads && !this.#host.clock.isExpiryPaused()) this.#expiry.tick();
+  }
+
+  /** One step of background work and of the requests' timers. */
+  maintain(): void {
     this.eviction.check();
     this.#redelivery.tick();
     if (this.view.servesAsLeader) this.#waits.tick();
@@ -352,6 +371,7 @@ export class Shard {
   }
 
   #send(to: Peer, message: StrongMessage): boolean {
+    this.quiescence.observe(message);
     const encoded = encodeStrong(this.#policy.db, message, this.id);
     return mayOvertake(message) ? this.#host.send(to, encoded) : this.#host.sendOrdered(to, encoded);
   }
@@ -360,6 +380,7 @@ export class Shard {
 
   /** @returns as `StrongCommands.prepareShutdown`. */
   prepareShutdown(hasLeft: boolean): boolean {
+    this.quiescence.resume();
     const holdsLease = this.group.releaseLease();
     // A former member hears of no leader, so it would wait in vain for its successor.
     return (!hasLeft && this.#voters.transferLeadership()) || holdsLease;

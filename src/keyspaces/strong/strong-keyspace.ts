@@ -19,6 +19,7 @@ import { KeyspaceCommands } from './keyspace-commands.ts';
 import { decodeStrong, shardOf } from './messages.ts';
 import { COUNT_ALL, errorReply } from './requests/internal-request.ts';
 import { Shard, type ShardPorts } from './shard.ts';
+import { IdleShards } from './shards/idle-shards.ts';
 import type { ShardId } from './shards/shard-map.ts';
 import { ShardMemory } from './shards/shard-memory.ts';
 import { ShardSet } from './shards/shard-set.ts';
@@ -39,6 +40,7 @@ export class StrongKeyspace implements StrongDatabase {
   readonly commands: KeyspaceCommands;
   readonly eviction: ShardMemory;
   readonly copies: KeyspaceCopies;
+  readonly #idle: IdleShards;
   readonly #node: NodeName;
   #watcher: KeyWatcher | undefined;
 
@@ -66,6 +68,7 @@ export class StrongKeyspace implements StrongDatabase {
     this.commands = new KeyspaceCommands(this.shards, policy, host, ports.timeoutMs);
     this.eviction = new ShardMemory(this.shards, policy);
     this.copies = new KeyspaceCopies(this.shards, policy.db, host);
+    this.#idle = new IdleShards(this.shards, policy.db, host);
     this.#node = host.self.name;
   }
 
@@ -90,6 +93,8 @@ export class StrongKeyspace implements StrongDatabase {
     const message = decodeStrong(bytes);
     if (message.type === 'map') this.shards.receive(from, message);
     else if (message.type === 'copy') this.copies.receive(from, message.message);
+    else if (message.type === 'map-version') this.shards.receiveVersion(from, message.version);
+    else if (message.type === 'idle') this.#idle.receive(from, message.shards);
     // Otherwise the shard is retired, or so new that the map has yet to arrive.
     else this.shards.get(shardOf(bytes))?.receive(from, message);
   }
@@ -97,6 +102,7 @@ export class StrongKeyspace implements StrongDatabase {
   tick(): void {
     this.eviction.tick();
     for (const shard of this.shards.all) shard.tick();
+    this.#idle.tick();
     this.shards.tick();
     this.commands.tick();
     this.copies.tick();

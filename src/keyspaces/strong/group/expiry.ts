@@ -33,6 +33,7 @@ export class Expiry {
     const { leads, machine, clock } = this.#group;
     if (!leads || this.#isInFlight || !machine.replica.expiresByLog) return;
     const { all } = machine.databases;
+    if (!all.some(mayExpire)) return;
     const nowMs = clock.now().ms;
     const budget = new KeyBudget();
     const requests = [
@@ -56,6 +57,10 @@ export class Expiry {
     if (!this.#byDataset.has(dataset)) this.#byDataset.set(dataset, new DatasetExpiry(dataset));
     return this.#byDataset.get(dataset)!;
   }
+}
+
+function mayExpire({ store, collections }: Dataset): boolean {
+  return store.expiringCount > 0 || collections.expiringHashes.size > 0;
 }
 
 /** Divides an amount among the datasets that have a weight: in proportion to that, but at least equally. */

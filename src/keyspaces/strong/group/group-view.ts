@@ -7,7 +7,7 @@ import { processOf } from '../../../raft-host/group-members.ts';
 import { allMembers, type Topology } from '../../../topology/topology.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
-import type { Poll } from '../messages.ts';
+import type { IdleGroup, Poll } from '../messages.ts';
 import type { Group } from './group.ts';
 import type { Voters } from './voters.ts';
 
@@ -21,7 +21,7 @@ export class GroupView {
   readonly #voters: Voters;
   readonly #policy: KeyspacePolicy;
   readonly #host: EngineHost;
-  #lastPoll: { readonly from: Peer; readonly poll: Poll; readonly atMs: number } | undefined;
+  #lastPoll: { readonly from: Peer; readonly poll: Poll; atMs: number } | undefined;
 
   constructor(group: Group, voters: Voters, policy: KeyspacePolicy, host: EngineHost) {
     this.topology = host.topology;
@@ -39,6 +39,18 @@ export class GroupView {
     if (this.#pollingLeader !== undefined && poll.term < this.#lastPoll!.poll.term) return false;
     this.#lastPoll = { from, poll, atMs: this.#host.clock.monotonicMs() };
     return true;
+  }
+
+  /** Whether the last poll still describes a quiescent group. */
+  repeatsLastPoll(from: Peer, { term, index }: IdleGroup): boolean {
+    if (this.#lastPoll?.from !== from) return false;
+    const { poll } = this.#lastPoll;
+    return poll.term === term && poll.members[0]?.applied === index && !poll.isUnheard && !poll.isApplying;
+  }
+
+  /** Counts the last poll as received again. */
+  renewPoll(nowMs: number): void {
+    this.#lastPoll!.atMs = nowMs;
   }
 
   /** The other node that has polled this one recently. */

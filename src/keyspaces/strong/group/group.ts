@@ -530,6 +530,12 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
     super.tick();
   }
 
+  /** Whether this member has a lease to renew, bulk data to wait for, or memory to free. */
+  get needsTicks(): boolean {
+    if (this.#lease?.isWanted || this.hasBulkInFlight || this.#released.length > 0) return true;
+    return this.#machine.databases.all.some(({ collections }) => collections.pages.hasReleased);
+  }
+
   /** One step of reclaiming memory and obsolete pages on disk. Call this often. */
   compact(): void {
     if (this.#released.length > 0) this.#freeReleased();

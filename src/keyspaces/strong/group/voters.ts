@@ -62,6 +62,8 @@ export class Voters {
   #isHandoverDue = false;
   /** On the leader: the commit index at the last poll of all nodes. */
   #polledCommit = 0;
+  /** On the leader: whether the members had to change at the last tick. */
+  #hasStep = false;
   #drain: VoterDrain | undefined;
   /** Set while the leader is removing this node's member. */
   #draining: MemberId | undefined;
@@ -105,6 +107,15 @@ export class Voters {
     return { generation, term: raft.term, isSettled, members: leaderFirst.map(statusOf), leader };
   }
 
+  /** On the leader: whether the group is as planned, and all voters have applied the whole log. */
+  get isSettled(): boolean {
+    const { raft, id, configuration } = this.#group;
+    if (this.#hasStep || raft!.transferTarget !== undefined || nodeOfActor(id) !== this.#planned[0]) return false;
+    return configuration!.voters.every(
+      voter => this.#applied.get(voter) === raft!.log.last && !this.isUnheard(nodeOfActor(voter)),
+    );
+  }
+
   get isDraining(): boolean {
     return this.#draining === this.#group.id;
   }
@@ -113,9 +124,12 @@ export class Voters {
     return this.#members.leaderRegion(topology);
   }
 
-  plan(nodes: readonly NodeName[]): void {
+  /** @returns whether the plan has changed. */
+  plan(nodes: readonly NodeName[]): boolean {
+    if (nodes.join() === this.#planned.join()) return false;
     if (nodes[0] !== this.#planned[0]) this.#isHandoverDue = true;
     this.#planned = nodes;
+    return true;
   }
 
   polled({ generation, term, isSettled, members, draining }: Poll): void {
@@ -170,6 +184,7 @@ export class Voters {
       .filter(({ id, name }) => members.includes(id) || this.#group.canAdd(name))
       .map(each => ({ ...each, isPreferred: this.#planned.includes(each.name) }));
     const step = nextStep(configuration!, { ...electorate, living });
+    this.#hasStep = step !== undefined;
     if (step?.member !== this.#drain?.member) this.#drain = undefined;
     if (this.#planned.length > 0 && !this.#prepare(step, nowMs)) return;
     if (step === undefined) return this.#moveLeader(living, topology, nowMs);

@@ -100,6 +100,10 @@ class Lane {
     this.#soon = soon;
   }
 
+  get isEmpty(): boolean {
+    return this.#waiting.length + this.#batch.length === 0;
+  }
+
   put(waiting: Waiting): void {
     this.#waiting.put(waiting);
     this.startSoon();
@@ -265,6 +269,10 @@ export class CommandQueue {
       () => {},
       soon,
     );
+  }
+
+  get isEmpty(): boolean {
+    return this.#writes.isEmpty && this.#reads.isEmpty && this.#staleReads.isEmpty;
   }
 
   submit(request: StrongRequest): void {

@@ -6,7 +6,7 @@ import { encodeStrong, type MapMessage } from '../messages.ts';
 import type { Shard } from '../shard.ts';
 import { FIRST_MAP, ownerOf, ROOT_SHARD, type ShardId, type ShardMap } from './shard-map.ts';
 
-/** Each node sends its map to a random member this often, in case that has missed an announcement. */
+/** Each node sends the version of its map to a random member this often, in case either has missed an announcement. */
 const GOSSIP_INTERVAL_MS = 250;
 
 export interface ShardSetPorts {
@@ -97,7 +97,7 @@ export class ShardSet {
   /** Tells all members of the map, and how the resharding is doing. */
   announce(status: NonNullable<MapMessage['status']>): void {
     this.#noteStatus(status);
-    for (const peer of this.#peers()) this.#send(peer, status);
+    for (const peer of this.peers()) this.#send(peer, status);
   }
 
   receive(from: Peer, { map, status }: MapMessage): void {
@@ -114,11 +114,21 @@ export class ShardSet {
   tick(): void {
     if (this.#map === FIRST_MAP || this.#host.clock.monotonicMs() < this.#gossipMs) return;
     this.#gossipMs = this.#host.clock.monotonicMs() + GOSSIP_INTERVAL_MS;
-    const peer = randomElement(this.#host.random, this.#peers());
-    if (peer !== undefined) this.#send(peer);
+    const peer = randomElement(this.#host.random, this.peers());
+    if (peer !== undefined) this.#sendVersion(peer);
   }
 
-  #peers(): readonly Peer[] {
+  receiveVersion(from: Peer, version: number): void {
+    if (version < this.#map.version) this.#send(from);
+    else if (version > this.#map.version) this.#sendVersion(from);
+  }
+
+  #sendVersion(to: Peer): void {
+    this.#host.send(to, encodeStrong(this.#db, { type: 'map-version', version: this.#map.version }));
+  }
+
+  /** The connected members that know of shards. */
+  peers(): readonly Peer[] {
     return allMembers(this.root.view.topology)
       .flatMap(({ name }) => this.#host.peerOf(name) ?? [])
       .filter(peer => !peer.isSelf && peer.linked && this.#host.supports(peer, 'commands-4'));
