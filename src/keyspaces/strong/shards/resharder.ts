@@ -39,6 +39,8 @@ import { nextMove } from './slot-plan.ts';
 const RETRY_MS = 500;
 /** How often a long transfer tells the nodes that their waiting requests should not time out. */
 const PROGRESS_INTERVAL_MS = 250;
+/** Further shards are created once these have their slots. Dozens at once would stall the node that bootstraps them. */
+const MAX_NEW_SHARDS = 8;
 
 const NO_CURSOR = Buffer.alloc(0);
 
@@ -127,24 +129,27 @@ export class Resharder {
       (map === FIRST_MAP ? (this.#policy.shards ?? 1) : map.wanted);
     if ((wanted === 1 && !isSharded(map) && map.wanted === 1) || this.#host.clock.monotonicMs() < this.#retryMs)
       return undefined;
-    if (wanted !== map.wanted || map.shards.length < wanted) return this.#resize(map, wanted);
+    if (wanted !== map.wanted) return this.#resize(map, wanted);
     const shards = this.#balancer.rebalance(map);
     if (shards !== undefined) return this.#replan(map, shards);
     const move = nextMove(map);
     if (move !== undefined) return this.#move(map, move);
+    if (map.shards.length < wanted) return this.#resize(map, wanted);
     return map.shards.length > wanted ? this.#retireEmptied(map) : undefined;
   }
 
   /** Only the process that commits a new shard bootstraps it, as its only voter. So no shard is bootstrapped twice. */
   *#resize(map: ShardMap, wanted: number): Task<void> {
     if (this.obstacle !== undefined) throw new TaskError(this.obstacle);
-    const added = Array.from({ length: Math.max(0, wanted - map.shards.length) }, (_, i) => ({
+    const length = Math.min(MAX_NEW_SHARDS, Math.max(0, wanted - map.shards.length));
+    const added = Array.from({ length }, (_, i) => ({
       id: map.nextId + i,
       voters: [],
     }));
     const shards = this.#balancer.place([...map.shards, ...added], wanted);
     yield* this.#commit(map, { wanted, shards, nextId: map.nextId + added.length });
-    this.#host.log.info('resharding a strong keyspace', { db: this.#policy.db, shards: wanted });
+    if (wanted !== map.wanted)
+      this.#host.log.info('resharding a strong keyspace', { db: this.#policy.db, shards: wanted });
     for (const { id } of added) this.#shards.get(id)?.group.bootstrap([this.#host.actor]);
   }
 
@@ -184,7 +189,9 @@ export class Resharder {
     // The plan is short of voters while a region is away. Substitutes from another one would give that a majority.
     const count = Math.min(view.voterCount, entry.voters.length);
     if (view.hasHeardLeader && count >= wanted) return;
-    if (!view.hasHeardLeader) yield* this.#commit(map, { shards: map.shards.filter(shard => shard.id !== id) });
+    const isUsable = (shard: ShardEntry): boolean =>
+      runsOf(map, shard.id).length > 0 || this.#shards.get(shard.id)?.view.hasHeardLeader === true;
+    if (!view.hasHeardLeader) yield* this.#commit(map, { shards: map.shards.filter(isUsable) });
     throw new TaskError(`shard ${id} has ${count} of ${wanted} voters`);
   }
 

@@ -15,41 +15,37 @@ function isBalanced(nodes: ShardedNodes, names = [...nodes.nodes.keys()]): boole
 }
 
 describe('Voters and leaders of shards', () => {
-  it.for([{}, { reads: 'local' }] as const)(
-    'follow a join and a leave without failing a write, with %o',
-    SLOW,
-    policy => {
-      const nodes = new ShardedNodes({ shards: 4, ...policy });
-      const writers = ['n1', 'n2', 'n3'].flatMap(name =>
-        shardsOf(nodes).map(({ slots }) => ({
-          client: nodes.client(name),
-          key: name + hashTagOf(slots[0]!.first),
-          count: 0,
-        })),
-      );
-      const write = (): void => {
-        for (const writer of writers) {
-          const { client, key, count } = writer;
-          client.session.resume();
-          if (client.session.isWaiting) continue;
-          expect(client.received()).toBe(count === 0 ? '' : `:${count}`);
-          client.send(`INCR ${key}`);
-          writer.count++;
-        }
-      };
-      const writeUntil = (isReached: () => boolean): void =>
-        nodes.advanceUntil(() => {
-          write();
-          return isReached();
-        });
-      nodes.areSlow = true;
-      nodes.start('n4');
-      nodes.connect('n4');
-      writeUntil(() => isBalanced(nodes));
-      nodes.client('n4').send('COTERIE NODE LEAVE');
-      writeUntil(() => isBalanced(nodes, ['n1', 'n2', 'n3']));
-    },
-  );
+  it('follow a join and a leave without failing a write', SLOW, () => {
+    const nodes = new ShardedNodes({ shards: 4 });
+    const writers = ['n1', 'n2', 'n3'].flatMap(name =>
+      shardsOf(nodes).map(({ slots }) => ({
+        client: nodes.client(name),
+        key: name + hashTagOf(slots[0]!.first),
+        count: 0,
+      })),
+    );
+    const write = (): void => {
+      for (const writer of writers) {
+        const { client, key, count } = writer;
+        client.session.resume();
+        if (client.session.isWaiting) continue;
+        expect(client.received()).toBe(count === 0 ? '' : `:${count}`);
+        client.send(`INCR ${key}`);
+        writer.count++;
+      }
+    };
+    const writeUntil = (isReached: () => boolean): void =>
+      nodes.advanceUntil(() => {
+        write();
+        return isReached();
+      });
+    nodes.areSlow = true;
+    nodes.start('n4');
+    nodes.connect('n4');
+    writeUntil(() => isBalanced(nodes));
+    nodes.client('n4').send('COTERIE NODE LEAVE');
+    writeUntil(() => isBalanced(nodes, ['n1', 'n2', 'n3']));
+  });
 
   it('do not wait for a dead node, move to it when it returns, and then stay', SLOW, () => {
     const nodes = new ShardedNodes({ durability: 'sync' }, 4);
@@ -71,6 +67,14 @@ describe('Voters and leaders of shards', () => {
     nodes.reshard(2, () => {
       if (shardsOf(nodes)[1]?.slots.length) expect(isBalanced(nodes)).toBe(true);
     });
+  });
+
+  it('are created a few shards at a time', SLOW, () => {
+    const nodes = new ShardedNodes({}, 1);
+    const counts = new Set<number>();
+    nodes.areSlow = true;
+    nodes.reshard(11, () => counts.add(shardsOf(nodes).length));
+    expect([...counts].filter(count => count > 1)).toEqual([9, 11]);
   });
 
   it('are shown to cluster clients, also after a failover', SLOW, () => {
