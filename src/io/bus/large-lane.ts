@@ -55,10 +55,20 @@ export class LargeLane {
     return true;
   }
 
-  /** Moves one fragment to `batch`, if the small lane has sent everything that must precede the message. */
+  /**
+   * Moves one fragment to `batch`, or as many short messages as would fill one: many Raft groups may share a link. The
+   * small lane must have sent everything that precedes a message.
+   */
   take(batch: Batch, smallLaneTaken: number): void {
-    const message = this.#messages.peek();
-    if (message === undefined || smallLaneTaken < message.smallBytesBefore) return;
+    const before = batch.bytes;
+    for (let next = this.#messages.peek(); next !== undefined; next = this.#messages.peek()) {
+      const isFull = batch.bytes > before && batch.bytes - before + next.bytes > MAX_PAYLOAD_BYTES;
+      if (isFull || smallLaneTaken < next.smallBytesBefore) return;
+      this.#takeFragment(batch, next);
+    }
+  }
+
+  #takeFragment(batch: Batch, message: LargeMessage): void {
     const opening = this.#taken === 0;
     const capacity = opening ? MAX_PAYLOAD_BYTES - TOTAL_BYTES : MAX_PAYLOAD_BYTES;
     const from = this.#taken;

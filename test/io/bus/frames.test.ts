@@ -123,6 +123,12 @@ describe('frames', () => {
     for (const message of messages) expect(wanted[message.readUInt32BE(0)]!.equals(message)).toBe(true);
   });
 
+  test('short ordered messages share a write, up to the size of a fragment', () => {
+    const writer = newWriter();
+    for (let i = 0; i < 5; i++) writer.offerOrdered(numbered(i, Math.floor(0.3 * MAX_PAYLOAD_BYTES)), undefined);
+    expect([takeBatch(writer), takeBatch(writer)].map(bytes => framesOf(bytes).length)).toEqual([3, 2]);
+  });
+
   test('empty messages arrive on either lane', () => {
     const writer = newWriter();
     writer.offer(Buffer.alloc(0), undefined);
