@@ -26,6 +26,8 @@ const INTERVAL_PER_MEMBER_MS = 10;
  */
 export class HitReports {
   readonly #send: (to: Peer, message: HitMessage) => void;
+  /** The keyspaces whose stores log hits. */
+  readonly #logging = new WeakSet<Database>();
   #nextMs = 0;
 
   constructor(send: (to: Peer, message: HitMessage) => void) {
@@ -38,6 +40,8 @@ export class HitReports {
     for (const database of databases.values()) {
       const { eviction, policy } = database;
       const isWanted = members > 1 && needsHits(database);
+      if (isWanted) this.#logging.add(database);
+      else if (!this.#logging.delete(database)) continue;
       for (const counters of eviction?.hitCounters ?? [])
         for (const [index, store] of counters.stores.entries()) {
           if (store === undefined) continue;

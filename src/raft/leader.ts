@@ -37,6 +37,8 @@ export class Leader {
   #uncommittedBytes = 0;
   #countedTo: number;
   #ticksSinceHeartbeat = 0;
+  /** The commit index at the last heartbeat. A later one is announced at the next tick. */
+  #announcedCommit = 0;
   #ticksSinceQuorum = 0;
 
   constructor(context: LeaderContext) {
@@ -66,10 +68,11 @@ export class Leader {
    * down.
    */
   tick(): boolean {
-    const { electionTicks, heartbeatTicks } = this.#context.limits;
+    const { electionTicks, heartbeatTicks, broadcastsCommits } = this.#context.limits;
     this.#grants?.tick();
     if (this.#transfer !== undefined) this.#tickTransfer(this.#transfer);
-    if (++this.#ticksSinceHeartbeat >= heartbeatTicks) this.#heartbeat();
+    const hasNewCommit = !broadcastsCommits && this.#context.log.commit > this.#announcedCommit;
+    if (++this.#ticksSinceHeartbeat >= heartbeatTicks || hasNewCommit) this.#heartbeat();
     if (++this.#ticksSinceQuorum < electionTicks) return true;
     this.#ticksSinceQuorum = 0;
     return this.replication.checkQuorum();
@@ -209,6 +212,7 @@ export class Leader {
 
   #heartbeat(): void {
     this.#ticksSinceHeartbeat = 0;
+    this.#announcedCommit = this.#context.log.commit;
     this.replication.heartbeat(this.#reads.lastRound, this.hasCommittedOwnTerm ? this.#grants?.renew() : undefined);
   }
 

@@ -1,7 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { TickPacer } from '../../src/node/tick-pacer.ts';
 import { EVENTUAL } from '../keyspaces/leaderless/test-network.ts';
+import { ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
 import { STRONG, StrongClient, threeStrong } from '../keyspaces/strong/strong-nodes.ts';
+import { SLOW } from '../support/long.ts';
 import { Nodes } from './test-nodes.ts';
 
 /** Ticks the nodes at the pace of n1. @returns a function that runs them for a time, and returns the last interval. */
@@ -35,6 +37,10 @@ describe('The ticks of a node', () => {
     new StrongClient(nodes, 'n2').call('SET k v');
     expect(run(200)).toBe(20);
     expect(run(3_000)).toBe(60);
+  });
+
+  it('slow down with idle shards', SLOW, () => {
+    expect(paced(new ShardedNodes({ shards: 2 }))(5_000)).toBe(60);
   });
 
   it('stay fast while a member is unreachable', () => {

@@ -49,6 +49,9 @@ export interface ShardPorts {
   wouldRefuse(command: string): void;
 }
 
+/** A node may have dozens of shards besides the root. Their heartbeats at every tick would take much of its CPU. */
+const SPARSE_HEARTBEAT_TICKS = 3;
+
 const ENTRY_FAILED =
   'a log entry has failed with an internal error, and this voter of a strong keyspace has stopped: see "A log entry fails" in docs/using/strong.md';
 
@@ -136,11 +139,13 @@ export class Shard {
   }
 
   #groupPorts(host: EngineHost & ScriptingHost): GroupPorts {
-    const { db } = this.#policy;
+    const { db, reads } = this.#policy;
+    const usesLeases = reads === 'local';
     return {
       clock: host.clock,
       random: host.random,
-      usesLeases: this.#policy.reads === 'local',
+      usesLeases,
+      heartbeatTicks: this.id === ROOT_SHARD || usesLeases ? 1 : SPARSE_HEARTBEAT_TICKS,
       limitBytes: () => this.eviction.limitBytes,
       makeMachine: () =>
         new StateMachine(host.actors, host.hashKey, {
@@ -319,7 +324,8 @@ export class Shard {
   tick(): void {
     if (this.quiescence.isQuiescent) return this.#expire();
     const nowMs = this.#host.clock.monotonicMs();
-    if (nowMs >= this.#nextTickMs) {
+    const isDue = nowMs >= this.#nextTickMs;
+    if (isDue) {
       this.#nextTickMs = nowMs + TICK_MS;
       this.group.tick();
       this.#logger.tick();
@@ -328,7 +334,7 @@ export class Shard {
       this.#voters.tick(this.#report(), this.view.topology, nowMs);
     }
     this.#expire();
-    this.maintain();
+    if (isDue || this.id === ROOT_SHARD || !this.queue.isEmpty) this.maintain();
   }
 
   #expire(): void {

@@ -56,7 +56,6 @@ export const TICK_MS = 50;
 
 const LIMITS: Partial<RaftLimits> = {
   electionTicks: 10,
-  heartbeatTicks: 1,
   maxBatchBytes: 1 << 20,
   maxCommandBytes: MAX_ENTRY_BYTES,
   maxUncommittedBytes: 64 << 20,
@@ -81,6 +80,7 @@ export interface GroupPorts extends MemberPorts {
   limitBytes(): number;
   /** `reads: local`. */
   readonly usesLeases: boolean;
+  readonly heartbeatTicks: number;
   makeMachine(): StateMachine;
   /** The nodes in the group, as far as this node knows, even if it is not one of them. */
   members(): readonly NodeName[];
@@ -139,7 +139,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
   localReads = 0;
 
   constructor(actor: string, ports: GroupPorts, logLimits = DEFAULT_LOG_LIMITS) {
-    super(actor, ports, LIMITS);
+    super(actor, ports, { ...LIMITS, heartbeatTicks: ports.heartbeatTicks });
     this.#logLimits = logLimits;
     this.#actor = actor;
     this.#machine = ports.makeMachine();

@@ -26,6 +26,8 @@ class Register<T> {
   readonly #key: Buffer;
   readonly #decode: (bytes: Buffer) => T;
   #decoded: { readonly version: number; readonly value: T } | undefined;
+  /** The state at the last lookup. A lookup counts as work, so one at each tick would keep the node from idling. */
+  readonly #seen = { version: -1, keyCount: 0 };
 
   constructor(databases: Databases, key: Buffer, decode: (bytes: Buffer) => T) {
     this.#databases = databases;
@@ -36,8 +38,16 @@ class Register<T> {
   get(): T | undefined {
     const store = this.#databases.internal?.store;
     if (store === undefined) return undefined;
+    const seen = this.#seen;
+    if (seen.version === this.#databases.shared.version && seen.keyCount === store.keyCount)
+      return this.#decoded?.value;
+    seen.version = this.#databases.shared.version;
+    seen.keyCount = store.keyCount;
     const ref = store.find(slotOf(this.#key), store.hashOf(this.#key), this.#key);
-    if (ref === NO_RECORD) return undefined;
+    if (ref === NO_RECORD) {
+      this.#decoded = undefined;
+      return undefined;
+    }
     const version = store.newestStampOf(ref);
     if (this.#decoded?.version !== version) this.#decoded = { version, value: this.#decode(store.valueInPlace(ref)) };
     return this.#decoded.value;

@@ -32,6 +32,8 @@ describe('An idle shard', () => {
       rest();
       expect(on(name).view.reachesLeader).toBe(true);
       expect(nodes.client(name).call(`INCR ${MOVES}`)).toBe(`:${i + 1}`);
+      nodes.advance(60);
+      expect(on(follower).group.raft!.log.applied).toBe(on(leader).group.raft!.log.last);
     }
     expect(on(leader).group.raft!.term).toBe(term);
   });
