@@ -29,6 +29,8 @@ const EXPIRY_TOLERANCE_MS = 250;
 const TTL_SECONDS = 1_000_000;
 
 const BRISK: Pace = { waitsForReplies: true, pauseMs: random => 300 * randomFraction(random), timeoutMs: () => 15_000 };
+/** For reads of whole queues, which have megabytes. */
+const SLOW_PACE: Pace = { ...BRISK, pauseMs: () => 4_000 };
 
 const WRITERS = 2;
 const WORKERS = 10;
@@ -187,7 +189,7 @@ export class QueueWorkload implements Workload {
       for (const job of jobs as readonly Buffer[]) missing.delete(this.#checkPayload(String(job)));
     };
     const next = (): readonly Request[] => QUEUES.map(key => request([['LRANGE', key, '0', '-1']], found));
-    const reader = new SimClient(this.clients, world, { db: this.#db, pace: BRISK, next });
+    const reader = new SimClient(this.clients, world, { db: this.#db, pace: SLOW_PACE, next });
     reader.start();
     world.passUntil(() => missing.size === 0, this.#windowMs + REDELIVERY_BOUND_MS);
     reader.stop();
