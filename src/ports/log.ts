@@ -11,3 +11,12 @@ export interface Log {
   /** For `CONFIG SET log-level`; absent if that cannot change. */
   setLevel?(level: 'info' | 'warn' | 'error' | 'silent'): void;
 }
+
+/** A log that adds these fields to each line. */
+export function withFields(log: Log, more: LogFields): Log {
+  return {
+    info: (event, fields) => log.info(event, { ...fields, ...more }),
+    warn: (event, fields) => log.warn(event, { ...fields, ...more }),
+    error: (event, fields) => log.error(event, { ...fields, ...more }),
+  };
+}

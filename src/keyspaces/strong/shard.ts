@@ -3,6 +3,7 @@ import { describeFailure } from '../../commands/core/command-failures.ts';
 import { TABLE } from '../../data/command-lookup.ts';
 import { type CommandVersion, FIRST_VERSION, NEWEST_VERSION, SHARDS_VERSION } from '../../data/command-version.ts';
 import type { Peer } from '../../peers/peer.ts';
+import { type Log, withFields } from '../../ports/log.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import type { MemberId } from '../../raft/configuration.ts';
 import { chooseVoters, type VoterCandidate } from '../../raft-host/voters.ts';
@@ -84,6 +85,7 @@ export class Shard {
   readonly #policy: KeyspacePolicy;
   readonly #host: EngineHost;
   readonly #durability: Durability;
+  readonly #log: Log;
   readonly #ports: ShardPorts;
   readonly #adoption: MapAdoption;
   readonly #expiry: Expiry;
@@ -102,6 +104,7 @@ export class Shard {
     const { clock, actor } = host;
     const { timeoutMs, logLimits } = ports;
     this.id = id;
+    this.#log = id === ROOT_SHARD ? host.log : withFields(host.log, { shard: id });
     this.#ports = ports;
     this.#policy = policy;
     this.#host = host;
@@ -135,7 +138,7 @@ export class Shard {
         host.processes.actorOf(nodeOfActor(owner)) === owner && this.#voters.isReachable(nodeOfActor(owner)),
     });
     this.#expiry = new Expiry(group);
-    this.#logger = new GroupLogger(group, policy.db, host.log);
+    this.#logger = new GroupLogger(group, policy.db, this.#log);
   }
 
   #groupPorts(host: EngineHost & ScriptingHost): GroupPorts {
@@ -164,7 +167,7 @@ export class Shard {
         this.eviction.check();
       },
       failed: ({ index, args, error }) =>
-        host.log.error(ENTRY_FAILED, { db, index, ...describeFailure(TABLE, args, error) }),
+        this.#log.error(ENTRY_FAILED, { db, index, ...describeFailure(TABLE, args, error) }),
       later: action => host.later(action),
       members: () => this.group.configuration?.members().map(nodeOfActor) ?? this.#voters.nodes,
       versionOf: name => this.#versionOf(name),
@@ -221,7 +224,7 @@ export class Shard {
     // The version cannot rise while a voter is down, and the newer commands would be unavailable for that long.
     this.admission.gate.isEager = true;
     if (!this.#durability.isOnDisk) {
-      this.#host.log.info(
+      this.#log.info(
         'a strong keyspace is in memory only: it is lost if a majority of its voters stop at the same time',
         {
           db: this.#policy.db,
@@ -234,7 +237,7 @@ export class Shard {
   rebootstrap(isForced: boolean): string | undefined {
     const error = this.view.rebootstrapError(isForced);
     if (error !== undefined) return error;
-    this.#host.log.warn('a client has bootstrapped a strong keyspace again from the data of this node', {
+    this.#log.warn('a client has bootstrapped a strong keyspace again from the data of this node', {
       db: this.#policy.db,
       keys: this.group.machine.databases.keyCount,
     });
@@ -299,7 +302,7 @@ export class Shard {
     if (checkpoint === undefined || !this.group.leads || this.#diverged.has(member)) return;
     if (!this.group.digests.differFrom(checkpoint)) return;
     this.#diverged.add(member);
-    this.#host.log.error(
+    this.#log.error(
       `${REPLICAS_DIFFER}, although both have run the same commands: compare keys with COTERIE EXPLAIN, then start the wrong node with an empty data-dir`,
       { db: this.#policy.db, node: nodeOfActor(member), index: checkpoint.index },
     );
