@@ -18,7 +18,7 @@ describe.runIf(hasRedis())('coterie import from a Redis Cluster', () => {
   let [first, second, replica] = [0, 0, 0];
 
   const asAdmin = async (at: number, ...lines: readonly string[]) => (await run(at, 'AUTH secret', ...lines)).at(-1);
-  const importFrom = (from: number, user = '', ...flags: readonly string[]) =>
+  const importFrom = (from: number, user = '', flags = ['--cluster']) =>
     coterie(['import', '-p', `${port}`, ...flags, `redis://${user}:secret@127.0.0.1:${from}`]);
   const failure = (text: string) => ({ status: 1, stderr: expect.stringContaining(text) });
 
@@ -57,9 +57,12 @@ describe.runIf(hasRedis())('coterie import from a Redis Cluster', () => {
     expect(await run(port, `MGET ${KEYS.join(' ')}`, 'DBSIZE')).toEqual([KEYS, KEYS.length]);
   });
 
-  it('needs --single-node if the user may not list the masters', async () => {
-    expect(await importFrom(first, 'blind')).toMatchObject(failure('--single-node'));
-    expect(await importFrom(first, 'blind', '--single-node')).toMatchObject({ status: 0 });
+  it('reads one master without --cluster, and says so', async () => {
+    expect(await importFrom(first, 'blind')).toMatchObject(failure('without --cluster'));
+    expect(await importFrom(first, 'blind', [])).toMatchObject({
+      status: 0,
+      stderr: expect.stringContaining('--cluster reads all'),
+    });
     expect(await run(port, 'DBSIZE')).toEqual([KEYS.filter(key => slotOf(Buffer.from(key)) < HALF).length]);
   });
 

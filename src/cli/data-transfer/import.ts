@@ -1,4 +1,4 @@
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import { Failure } from '../failure.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from '../node-address.ts';
 import type { Shell } from '../shell.ts';
@@ -15,7 +15,7 @@ interface Options extends NodeOptions {
   readonly map?: string;
   readonly follow?: true;
   readonly replace?: true;
-  readonly singleNode?: true;
+  readonly cluster?: true;
   readonly finish?: true;
   readonly sourceCacert?: string;
   readonly sourceCert?: string;
@@ -39,7 +39,12 @@ export function importCommand(shell: Shell): Command {
       '--map <from=to,…>',
       'map source databases to cluster databases (default: the database in the URL, or 0, to the first strong keyspace; with preset redis, all to the same numbers)',
     )
-    .option('--single-node', 'of a Redis Cluster, import only the node in the URL')
+    .addOption(
+      new Option('--cluster', 'import all masters of the Redis Cluster that the URL is a node of').conflicts([
+        'follow',
+        'finish',
+      ]),
+    )
     .option('--follow', 'keep applying the writes of a running Redis, as its replica; Ctrl-C cuts over')
     .option('--replace', 'with --follow: first delete the keys and functions in the target databases')
     .option('--finish', 'end a paused --follow without its source, and let its keys expire');
@@ -52,6 +57,7 @@ async function runImport(source: string | undefined, options: Options, shell: Sh
   const { address, password } = nodeOf(options, shell.env);
   const redis =
     source !== undefined && isRedisUrl(source) ? parseRedisUrl(source, tlsOfSource(options), shell.env) : undefined;
+  if (options.cluster && redis === undefined) throw new Failure(2, '--cluster needs the redis:// URL of a node');
   const pairs = parseDatabaseMap(options.map);
   const target = await RestoreTarget.open(address, password);
   try {
@@ -69,8 +75,12 @@ async function runImport(source: string | undefined, options: Options, shell: Sh
     }
     try {
       if (redis === undefined) await importPath(source, importer, shell);
-      else if (!options.singleNode && (await isRedisCluster(redis))) await importCluster(redis, importer, shell);
-      else await importRunning(redis, importer, shell);
+      else if (options.cluster) await importCluster(redis, importer, shell);
+      else {
+        if (await isRedisCluster(redis))
+          shell.err('coterie: this reads one node of a Redis Cluster; --cluster reads all\n');
+        await importRunning(redis, importer, shell);
+      }
       await importer.finish();
     } catch (error) {
       throw error instanceof Failure ? importer.failure(error.message) : error;

@@ -88,7 +88,7 @@ async function nodesSeenBy({ address, login }: RedisUrl): Promise<readonly Clust
   if (error !== undefined)
     throw new Failure(
       1,
-      `cannot list the slots of ${formatAddress(address)} (${error.message}): fix that, or import each master with --single-node`,
+      `cannot list the slots of ${formatAddress(address)} (${error.message}): fix that, or import each master without --cluster`,
     );
   return String(replies.at(-1))
     .trim()
