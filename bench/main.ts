@@ -11,6 +11,7 @@ await dispatch(
     },
     strong: { file: 'bench/strong.ts', summary: 'a strong keyspace on disk against etcd' },
     durable: { file: 'bench/durable.ts', summary: 'a strong keyspace on disk against Redis with WAIT' },
+    shards: { file: 'bench/shards.ts', summary: 'scaling of a sharded strong keyspace, and the cost of idle shards' },
     tls: { file: 'bench/tls.ts', summary: 'the cost of TLS' },
     idle: { file: 'bench/idle.ts', summary: 'CPU time and memory of idle nodes' },
     collections: { file: 'bench/collections.ts', summary: 'hashes and sorted sets in each kind of keyspace' },
