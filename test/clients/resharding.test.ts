@@ -6,6 +6,8 @@ import { TestCluster } from '../e2e/test-cluster.ts';
 import { leaderOf } from '../programs/leader-of.ts';
 import { addressesOf, JAVA, Writer } from './writer.ts';
 
+const FLAGS = ['--preset', 'redis', '--cluster-enabled', 'yes'];
+
 /** Each program is a cluster client of `NODES`, and sets the key `PREFIX` + n to n. */
 const WRITERS: Readonly<Record<string, readonly string[]>> = {
   Jedis: [...JAVA, 'Resharding'],
@@ -20,7 +22,7 @@ it.each([
   ['continue after kills', true],
 ])('cluster clients lose no write from 1 to 6 to 2 shards, and %s', async (_, hasKills) => {
   const directory = temporaryDir();
-  const cluster = await TestCluster.start(5, name => ['--preset', 'redis', '--data-dir', join(directory, name)]);
+  const cluster = await TestCluster.start(5, name => [...FLAGS, '--data-dir', join(directory, name)]);
   onTestFinished(() => cluster.stop());
   const ports = cluster.nodes.map(({ port }) => port);
   await cluster.client(0).mset(Array.from({ length: 40_000 }, (_, i) => [`ballast${i}`, 'x'.repeat(200)]).flat());
