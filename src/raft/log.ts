@@ -246,7 +246,7 @@ export class Log {
    */
   compact(snapshot: SnapshotMeta, retained: number): void {
     const { index } = snapshot;
-    if (index <= this.#snapshot.index) return;
+    if (index < this.#snapshot.index) return;
     assert(index <= this.#applied && this.has(snapshot), `Cannot compact to ${index}: it is not what was applied`);
     this.#snapshot = snapshot;
     this.configurations.compact(index);

@@ -32,13 +32,11 @@ import { isSharded, serverOf } from './shards/shard-map.ts';
 import { exportSlots, measureSlots } from './shards/slot-export.ts';
 import { importSlots, prepareImport } from './shards/slot-import.ts';
 import { dropForeign, runInSlots } from './shards/slot-ranges.ts';
-import type { SideEffects } from './side-effects.ts';
 
 /** What an internal command runs on. */
 export interface InternalContext extends ShardCommandContext {
   readonly scripts: Scripts;
   readonly databases: Databases;
-  readonly effects: SideEffects;
   /** Runs an ordinary command to completion. */
   readonly run: RunCommand;
 }

@@ -1,5 +1,6 @@
 import { nodeOfActor } from '../../clock/actors.ts';
 import { describeFailure } from '../../commands/core/command-failures.ts';
+import { groupName } from '../../commands/server-ports/replication.ts';
 import { TABLE } from '../../data/command-lookup.ts';
 import { type CommandVersion, FIRST_VERSION, NEWEST_VERSION, SHARDS_VERSION } from '../../data/command-version.ts';
 import type { Peer } from '../../peers/peer.ts';
@@ -15,7 +16,7 @@ import type { KeyspacePolicy } from '../policy.ts';
 import { Redelivery } from './blocking/redelivery.ts';
 import { WaitQueue } from './blocking/wait-queue.ts';
 import { WaitReports } from './blocking/wait-reports.ts';
-import { Evictor } from './group/evictor.ts';
+import { Evictor, type KeyspaceMemory } from './group/evictor.ts';
 import { Expiry } from './group/expiry.ts';
 import { Group, type GroupPorts, TICK_MS } from './group/group.ts';
 import { GroupLogger } from './group/group-logger.ts';
@@ -42,8 +43,9 @@ export interface ShardPorts {
   readonly logLimits: LogLimits;
   /** The latest map that this node has heard of. */
   map(): ShardMap;
-  /** This node's member has this map. */
-  learn(map: ShardMap): void;
+  memory(): KeyspaceMemory;
+  /** This node's member has applied entries. */
+  applied(shard: Shard): void;
   /** The leader has woken these blocked clients of this node. */
   wake(ids: readonly number[]): void;
   evicted(): void;
@@ -99,7 +101,6 @@ export class Shard {
   readonly #diverged = new Set<MemberId>();
   #nextTickMs = 0;
 
-  /** @param policy with this shard's part of the memory limit. */
   constructor(id: ShardId, policy: KeyspacePolicy, host: EngineHost & ScriptingHost, ports: ShardPorts) {
     const { clock, actor } = host;
     const { timeoutMs, logLimits } = ports;
@@ -120,13 +121,15 @@ export class Shard {
     if (id !== ROOT_SHARD) group.versions.learn(SHARDS_VERSION);
     this.#adoption = new MapAdoption(group, ports.map);
     this.#voters = new Voters(group, policy, host, (to, message) => void this.#sendTo(to, message));
-    const view = new GroupView(group, this.#voters, policy, host);
+    const view = new GroupView(group, this.#voters, policy, host, () =>
+      groupName({ db: policy.db, shard: isSharded(ports.map()) ? id : undefined }),
+    );
     this.view = view;
     this.quiescence = new Quiescence(group, view, {
       hasRequests: () => !this.queue.isEmpty || this.admission.gate.isHolding,
       isSettled: () => this.#voters.isSettled,
     });
-    this.eviction = new Evictor(group, policy, host, () => view.leaderPeer);
+    this.eviction = new Evictor(group, policy, host, () => view.leaderPeer, ports.memory);
     const context = { policy, host, group, view, eviction: this.eviction, timeoutMs, send: this.#send.bind(this) };
     this.#router = new RequestRouter(context);
     this.queue = new CommandQueue(this.#router, clock, timeoutMs, host.soon);
@@ -161,7 +164,7 @@ export class Shard {
           isLfu: () => isLfu(this.#policy.evictionPolicy),
         }),
       applied: () => {
-        this.#ports.learn(this.group.machine.shard.map);
+        this.#ports.applied(this);
         this.#adoption.check();
         this.#waits.serve();
         this.eviction.check();
@@ -203,7 +206,8 @@ export class Shard {
   get keptBytes(): number {
     const { databases } = this.group.machine;
     if (this.lags || !this.view.reachesLeader || this.#durability.refusal !== undefined) return 0;
-    return databases.sum(dataset => (dataset.collections.pages.hasReleased ? dataset.bytes : dataset.usedBytes));
+    const bytes = databases.sum(dataset => (dataset.collections.pages.hasReleased ? dataset.bytes : dataset.usedBytes));
+    return bytes - this.#ports.memory().transitBytesOf(this.id);
   }
 
   snapshot(done: (snapshot: LocalSnapshot | undefined) => void): void {
@@ -352,9 +356,21 @@ export class Shard {
     else this.#waits.clear();
     this.#adoption.check();
     this.group.compact();
+    this.#trimLog();
     this.#router.remote.tick();
     this.admission.gate.tick();
     this.queue.tick();
+  }
+
+  /** The logs of all shards together get the memory of one. Beyond its share, a log keeps only what live members lack. */
+  #trimLog(): void {
+    const { length } = this.#ports.map().shards;
+    const log = this.group.raft?.log;
+    if (length === 1 || log === undefined) return;
+    const { compactAfter, compactAfterEntries } = this.#ports.logLimits;
+    if (length * log.bytes < compactAfter && length * (log.last - log.first) < compactAfterEntries) return;
+    const live = this.#voters.status.members.filter(({ id }) => this.#voters.isReachable(nodeOfActor(id)));
+    this.group.trimLog(Math.min(log.applied, ...live.map(({ applied }) => applied)));
   }
 
   #report(): StrongMessage & { readonly type: 'report' } {

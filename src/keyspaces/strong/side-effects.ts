@@ -121,6 +121,11 @@ export class SideEffects {
     this.#notify(this.#executor.dataset, key, 'evicted');
   }
 
+  /** The key has expired on its way from another shard. */
+  expiredInTransit(dataset: Dataset, key: Buffer): void {
+    if (dataset.dbIndex !== INTERNAL_INDEX) this.#notify(dataset, key, 'expired');
+  }
+
   /** Popped elements could not be pushed back. */
   lost({ key, error }: RefusedPush): void {
     const db = this.#ports.firstDb + this.#executor.dataset.dbIndex;

@@ -20,7 +20,6 @@ import { decodeStrong, shardOf } from './messages.ts';
 import { COUNT_ALL, errorReply } from './requests/internal-request.ts';
 import { Shard, type ShardPorts } from './shard.ts';
 import { IdleShards } from './shards/idle-shards.ts';
-import type { ShardId } from './shards/shard-map.ts';
 import { ShardMemory } from './shards/shard-memory.ts';
 import { ShardSet } from './shards/shard-set.ts';
 import { KeyspaceCopies } from './snapshot/keyspace-copies.ts';
@@ -56,13 +55,17 @@ export class StrongKeyspace implements StrongDatabase {
       timeoutMs: TIMEOUT_FACTOR * requestTimeoutMs,
       logLimits,
       map: () => this.shards.map,
-      learn: map => this.shards.learn(map),
+      memory: () => this.eviction,
+      applied: shard => {
+        this.shards.learn(shard.group.machine.shard.map);
+        this.eviction.changed(shard);
+      },
       wake: ids => this.commands.blocked.wake(ids),
       evicted: () => this.eviction.evictedKeys++,
       wouldRefuse: command => this.shards.countRefusal(command),
     };
     this.shards = new ShardSet(policy.db, host, {
-      makeShard: id => new Shard(id, this.#policyOf(id), host, ports),
+      makeShard: id => new Shard(id, policy, host, ports),
       mapChanged: () => this.#mapChanged(),
     });
     this.commands = new KeyspaceCommands(this.shards, policy, host, ports.timeoutMs);
@@ -72,12 +75,8 @@ export class StrongKeyspace implements StrongDatabase {
     this.#node = host.self.name;
   }
 
-  /** It inherits from the keyspace's policy, whose settings may change at any time. */
-  #policyOf(id: ShardId): KeyspacePolicy {
-    return Object.create(this.policy, { maxMemoryBytes: { get: () => this.eviction.limitOf(id) } });
-  }
-
   #mapChanged(): void {
+    this.eviction.measureAll();
     for (const shard of this.shards.all) shard.mapChanged();
     this.commands.blocked.followSlots();
     this.commands.router.retry();
@@ -100,7 +99,7 @@ export class StrongKeyspace implements StrongDatabase {
   }
 
   tick(): void {
-    this.eviction.tick();
+    this.eviction.measureAll();
     for (const shard of this.shards.all) shard.tick();
     this.#idle.tick();
     this.shards.tick();

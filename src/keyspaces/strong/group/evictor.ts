@@ -10,12 +10,13 @@ import { ClockHand, type VictimSource } from '../../eviction/clock-hand.ts';
 import { type HitCounters, VICTIMS_PER_STEP } from '../../eviction/eviction.ts';
 import { evictionPolicyOf, type KeyspacePolicy } from '../../policy.ts';
 import { EVICT, internalRequest } from '../requests/internal-request.ts';
-import { serverOf } from '../shards/shard-map.ts';
+import { type ShardId, serverOf } from '../shards/shard-map.ts';
 import type { Group } from './group.ts';
 import { KeyBudget } from './key-budget.ts';
 
 /** Eviction starts and stops at these shares of the limit. The gap lets one log entry serve many writes. */
-const [START_SHARE, STOP_SHARE] = [63 / 64, 31 / 32];
+export const START_SHARE = 63 / 64;
+const STOP_SHARE = 31 / 32;
 
 /** A follower evicts only after being over its limit for this long: the leader then has a higher limit, or none. */
 const FOLLOWER_DELAY_MS = 1_000;
@@ -29,8 +30,20 @@ const MIN_OVERSHOOT_BYTES = 16 << 20;
 /** Each node has one batch in flight, which a follower retransmits. */
 const MAX_HELD = 1_000;
 
+/** The memory of all shards of a keyspace on this node. */
+export interface KeyspaceMemory {
+  /** Whether any shard can. */
+  readonly canEvict: boolean;
+  /** The size at which the shard would fill `maxmemory`; 0 if that is unlimited. */
+  limitOf(id: ShardId): number;
+  /** The size down to which the shard evicts, so that all together use this share of `maxmemory`. */
+  levelOf(id: ShardId, share: number): number;
+  /** The part of the shard's size that does not count, because another shard owns those keys. */
+  transitBytesOf(id: ShardId): number;
+}
+
 /**
- * Eviction in a strong keyspace. The leader chooses the victims among all databases and proposes an entry that names
+ * Eviction in a shard. The leader chooses the victims among all databases and proposes an entry that names
  * them, so all replicas have the same keys at each index.
  *
  * While eviction keeps pace, writes do not wait for that entry: the keyspace exceeds its limit by the batches in flight.
@@ -42,6 +55,7 @@ export class Evictor implements HitCounters {
   readonly #policy: KeyspacePolicy;
   readonly #host: NodeHost;
   readonly #leader: () => Peer | undefined;
+  readonly #memory: () => KeyspaceMemory;
   readonly #hand = new ClockHand();
   #isScheduled = false;
   #isInFlight = false;
@@ -54,7 +68,14 @@ export class Evictor implements HitCounters {
   /** Proposals that wait until eviction has caught up, oldest first. */
   readonly #held: (() => void)[] = [];
 
-  constructor(group: Group, policy: KeyspacePolicy, host: NodeHost, leader: () => Peer | undefined) {
+  constructor(
+    group: Group,
+    policy: KeyspacePolicy,
+    host: NodeHost,
+    leader: () => Peer | undefined,
+    memory: () => KeyspaceMemory,
+  ) {
+    this.#memory = memory;
     this.#group = group;
     this.#policy = policy;
     this.#host = host;
@@ -75,9 +96,26 @@ export class Evictor implements HitCounters {
   /** The memory limit for the leader's next entry. While keys can be evicted, it only rejects runaway commands. */
   get limitBytes(): number {
     const { maxMemoryBytes } = this.#policy;
-    if (maxMemoryBytes === 0 || !this.canEvict || this.#isExhausted) return maxMemoryBytes;
-    const bytes = this.#group.machine.databases.sum(each => each.bytes);
-    return Math.max(bytes, maxMemoryBytes) + Math.max(maxMemoryBytes, MIN_OVERSHOOT_BYTES);
+    if (maxMemoryBytes === 0) return 0;
+    const { databases, shard } = this.#group.machine;
+    const limit = this.#memory().limitOf(shard.id);
+    const overshoot = Math.max(maxMemoryBytes, MIN_OVERSHOOT_BYTES);
+    if (!this.canEvict) return this.#memory().canEvict ? limit + overshoot : limit;
+    return this.#isExhausted ? limit : Math.max(databases.shared.bytes, limit) + overshoot;
+  }
+
+  /** Whether this node's member can take a write. @param keptBytes `StrongCommands.keptBytes` of the shard. */
+  admits(bytes: number, keptBytes: () => number): boolean {
+    const { databases, shard } = this.#group.machine;
+    const memory = this.#memory();
+    const limit = memory.limitOf(shard.id);
+    if (limit === 0 || databases.usedBytes + bytes <= limit) return true;
+    if (memory.canEvict) return bytes <= this.#policy.maxMemoryBytes;
+    return keptBytes() + memory.transitBytesOf(shard.id) + bytes <= limit;
+  }
+
+  #levelAt(share: number): number {
+    return this.#memory().levelOf(this.#group.machine.shard.id, share);
   }
 
   get #isExhausted(): boolean {
@@ -139,8 +177,8 @@ export class Evictor implements HitCounters {
     const { maxMemoryBytes } = this.#policy;
     const { leads, canServe, commandVersion } = this.#group;
     const bytes = this.usedBytes();
-    this.#isBehind &&= bytes > maxMemoryBytes && maxMemoryBytes > 0;
-    if (bytes <= maxMemoryBytes * (leads ? START_SHARE : 1) || maxMemoryBytes === 0) {
+    this.#isBehind &&= bytes > this.#levelAt(1) && maxMemoryBytes > 0;
+    if (bytes <= this.#levelAt(leads ? START_SHARE : 1) || maxMemoryBytes === 0) {
       this.#fullSinceMs = undefined;
       this.#expectedBytes = bytes;
       return;
@@ -161,7 +199,7 @@ export class Evictor implements HitCounters {
   #evict(bytes: number): void {
     const { databases, shard } = this.#group.machine;
     const { map, id } = shard;
-    const wantedBytes = bytes - STOP_SHARE * this.#policy.maxMemoryBytes;
+    const wantedBytes = bytes - this.#levelAt(STOP_SHARE);
     const neededBytes = Math.min(wantedBytes, Math.max(0, bytes - this.#expectedBytes));
     const sources = databases.filled.map(dataset =>
       sourceOf(dataset, this.#policy.maxMemoryBytes, slot => serverOf(map, slot) === id),
@@ -181,7 +219,7 @@ export class Evictor implements HitCounters {
     });
     const leftBytes = named.reduce((left, victim) => left - victim.bytes, bytes);
     this.#expectedBytes = Math.min(leftBytes, bytes - neededBytes);
-    this.#isBehind = leftBytes > Math.max(this.#expectedBytes, this.#policy.maxMemoryBytes);
+    this.#isBehind = leftBytes > Math.max(this.#expectedBytes, this.#levelAt(1));
     if (requests.length === 0) return;
     // Set first: with a single voter the entry is applied synchronously.
     this.#isInFlight = true;

@@ -21,9 +21,12 @@ export class GroupView {
   readonly #voters: Voters;
   readonly #policy: KeyspacePolicy;
   readonly #host: EngineHost;
+  /** As `groupName`. */
+  readonly #name: () => string;
   #lastPoll: { readonly from: Peer; readonly poll: Poll; atMs: number } | undefined;
 
-  constructor(group: Group, voters: Voters, policy: KeyspacePolicy, host: EngineHost) {
+  constructor(group: Group, voters: Voters, policy: KeyspacePolicy, host: EngineHost, name: () => string) {
+    this.#name = name;
     this.topology = host.topology;
     this.#group = group;
     this.#voters = voters;
@@ -108,7 +111,7 @@ export class GroupView {
     if (this.#group.failedIndex !== undefined) return this.#pollingLeader !== undefined;
     const [leader] = this.#voters.nodes;
     return this.#group.raft === undefined
-      ? leader !== undefined && this.#voters.isReachable(leader)
+      ? leader !== undefined && this.#voters.isReachable(leader) && this.#pollingLeader !== undefined
       : this.#group.leader !== undefined;
   }
 
@@ -164,13 +167,13 @@ export class GroupView {
     if (refusal !== undefined && this.#group.isOnlyVoter) return refusal.replace(/^\w+ /, '');
     const voters = this.#voters.status.members.filter(({ isVoter }) => isVoter);
     if (voters.length === 0)
-      return `this node knows no voter of the keyspace: if there is none, run COTERIE GROUPS BOOTSTRAP ${this.#policy.db}`;
+      return `this node knows no voter of the keyspace: if there is none, run COTERIE GROUPS BOOTSTRAP ${this.#name()}`;
     const reachable = voters.filter(({ id }) => !this.#isLost(id) && this.#voters.isReachable(nodeOfActor(id)));
     const lost = voters.filter(({ id }) => this.#isLost(id));
     const advice =
       lost.length * 2 < voters.length
         ? ''
-        : `; ${lost.length} are lost for good, and COTERIE GROUPS BOOTSTRAP ${this.#policy.db} restarts the group from one node's data`;
+        : `; ${lost.length} are lost for good, and COTERIE GROUPS BOOTSTRAP ${this.#name()} restarts the group from one node's data`;
     return `${this.hasLeader ? 'no answer in time' : 'no leader'}: ${reachable.length} of ${voters.length} voters reachable${advice}`;
   }
 

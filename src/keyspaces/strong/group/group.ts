@@ -121,6 +121,8 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
   readonly #proposed = new WeakMap<BatchDone, readonly Request[]>();
   readonly #applier: Applier;
   #failedIndex = 0;
+  /** The argument of `trimLog`, until the next compaction. */
+  #trimmedUpTo = 0;
   /** Readers that wait for the applier. */
   #whenIdle: (() => void)[] = [];
   /** Background tasks that wait for the applier, the longest-waiting first. */
@@ -644,6 +646,12 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
     this.versions.learn(logVersion);
   }
 
+  /** Drops the entries up to this index, although the log is not long. */
+  trimLog(upTo: number): void {
+    this.#trimmedUpTo = upTo;
+    this.run();
+  }
+
   /**
    * Compacts the older half of a long log. Followers that need a snapshot get one of the current state, and the entries
    * after it are retained until they have caught up.
@@ -652,7 +660,8 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
     const { log } = raft;
     const { compactAfter, compactAfterEntries } = this.#logLimits;
     const isDue = log.grownBytes >= compactAfter || log.applied - log.snapshot.index >= compactAfterEntries;
-    if ((!isDue && !this.#snapshots.isSnapshotNeeded) || this.#applier.isBusy) return undefined;
+    if (this.#applier.isBusy) return undefined;
+    if (!isDue && !this.#snapshots.isSnapshotNeeded) return this.#trimmedUpTo > 0 ? this.#trim(raft) : undefined;
     const meta = raft.snapshotMeta();
     this.#snapshots.begin(meta.index);
     if (meta.index === log.snapshot.index) return undefined;
@@ -661,6 +670,14 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
     const retained =
       log.bytes > this.#maxLogBytes ? half : Math.max(half, log.applied - this.#snapshots.retainAfterIndex);
     return { snapshot: snapshotAt(meta), retained };
+  }
+
+  #trim(raft: RaftView): Compaction | undefined {
+    const { first, applied } = raft.log;
+    const upTo = Math.min(this.#trimmedUpTo, applied);
+    this.#trimmedUpTo = 0;
+    if (upTo < first) return undefined;
+    return { snapshot: snapshotAt(raft.snapshotMeta()), retained: applied - upTo };
   }
 
   get #maxLogBytes(): number {

@@ -77,8 +77,7 @@ export class Admission {
   #checkMemory(bytes: number): string | undefined {
     const { policy, group, eviction, view } = this.#shard;
     const { maxMemoryBytes, db } = policy;
-    if (group.isVoter && maxMemoryBytes > 0 && group.machine.databases.usedBytes + bytes > maxMemoryBytes)
-      if ((eviction.canEvict ? 0 : this.#keptBytes()) + bytes > maxMemoryBytes) return OUT_OF_MEMORY.error;
+    if (maxMemoryBytes > 0 && group.isVoter && !eviction.admits(bytes, this.#keptBytes)) return OUT_OF_MEMORY.error;
     if (bytes < this.#leastFreeBytes) return undefined;
     const full = view.voters().filter(peer => view.hears(peer) && peer.lacksMemoryFor(db, bytes));
     return full.length === 0 ? undefined : outOfMemoryOn(full.map(({ name }) => name)).error;

@@ -17,8 +17,15 @@ const CHECK_INTERVAL_MS = 1_000;
 
 type Done = (problem: string | undefined) => void;
 
+/** Waiting for a shard that is down would hold up the clients of the others. @throws TaskError */
+function checkLeader(shards: ShardSet, id: ShardId): void {
+  const view = shards.get(id)?.view;
+  if (view?.isBootstrapped && !view.hasLeader && !view.hasHeardLeader) throw new TaskError(`shard ${id} has no leader`);
+}
+
 /** Gives a shard the scripts and functions that the root shard has now (`script-copies.ts`). */
 export function* copyScripts(shards: ShardSet, to: ShardId): Task<void> {
+  for (const id of [ROOT_SHARD, to]) checkLeader(shards, id);
   for (let attempt = 0; attempt < MAX_COPY_ATTEMPTS; attempt++) {
     const [listed] = stringsIn(yield* call(shards, to, 'read', LIST_SCRIPTS));
     const [map, copy] = stringsIn(yield* call(shards, ROOT_SHARD, 'read', EXPORT_SCRIPTS, listed!));
@@ -72,6 +79,7 @@ export class ScriptSharing {
   }
 
   *#cacheAndCopy(sources: readonly Buffer[]): Task<void> {
+    checkLeader(this.#shards, ROOT_SHARD);
     for (const source of sources) yield* call(this.#shards, ROOT_SHARD, 'write', CACHE_SCRIPT, source);
     yield resume => this.#copyToAll(resume);
   }

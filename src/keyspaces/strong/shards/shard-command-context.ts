@@ -1,6 +1,7 @@
 import type { Executor } from '../../../data/executor.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import type { Replica } from '../replica.ts';
+import type { SideEffects } from '../side-effects.ts';
 import type { ShardState } from './shard-state.ts';
 
 /** What the internal commands of sharding run on. */
@@ -8,6 +9,7 @@ export interface ShardCommandContext {
   /** The selected database, and the reply. */
   readonly keys: Executor;
   readonly replica: Replica;
+  readonly effects: SideEffects;
   readonly shard: ShardState;
   /** Yields if the time slice is used up. */
   pause(): Steps<void>;

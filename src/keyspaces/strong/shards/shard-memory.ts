@@ -1,18 +1,41 @@
+import type { Dataset } from '../../../data/dataset.ts';
 import { sum } from '../../../lib/sum.ts';
+import { isVolatile } from '../../../redis/eviction-policy.ts';
 import type { Eviction, HitCounters } from '../../eviction/eviction.ts';
-import type { KeyspacePolicy } from '../../policy.ts';
-import { countSlots, isSharded, runsOf, type ShardId } from './shard-map.ts';
+import { evictionPolicyOf, type KeyspacePolicy } from '../../policy.ts';
+import { type KeyspaceMemory, START_SHARE } from '../group/evictor.ts';
+import type { Shard } from '../shard.ts';
+import { isSharded, type ShardId, type ShardMap, type SlotRange } from './shard-map.ts';
 import type { ShardSet } from './shard-set.ts';
+import { bytesOfKey, countIn, keysIn } from './slot-keys.ts';
+
+/** The size of the keys in transit is extrapolated from this many. */
+const MEASURED_KEYS = 2_000;
+
+interface Usage {
+  readonly bytes: number;
+  /** The part of `bytes` in slots that another shard owns: those that are arriving, or have left. */
+  readonly transitBytes: number;
+  /** The keys that the policy may evict. */
+  readonly candidates: number;
+  /** The state that was measured. */
+  readonly map: ShardMap;
+}
 
 /**
- * Divides this node's `maxmemory` among the shards that have a member here. Each may use what the others leave. While
- * others can evict, it is also entitled to a share by its slots, so those above their shares make room.
+ * The shards on a node share its `maxmemory`, and each may use what the others leave. A moving slot counts once.
+ *
+ * When they are full together, they evict in proportion to their numbers of keys, much as Redis samples all keys alike.
+ * A shard with less than half as many as another evicts none, since it may have only hot ones left.
  */
-export class ShardMemory implements Eviction {
+export class ShardMemory implements Eviction, KeyspaceMemory {
   evictedKeys = 0;
   readonly #shards: ShardSet;
   readonly #policy: KeyspacePolicy;
-  readonly #limits = new Map<ShardId, number>();
+  /** Empty unless there are several shards and a limit. */
+  readonly #usages = new Map<ShardId, Usage>();
+  /** The sum of all usages, without what is in transit. */
+  #totalBytes = 0;
 
   constructor(shards: ShardSet, policy: KeyspacePolicy) {
     this.#shards = shards;
@@ -27,33 +50,93 @@ export class ShardMemory implements Eviction {
     return this.#shards.all.map(({ eviction }) => eviction);
   }
 
-  /** In bytes; 0 means unlimited. */
-  limitOf(id: ShardId): number {
-    return this.#limits.get(id) ?? this.#policy.maxMemoryBytes;
+  transitBytesOf(id: ShardId): number {
+    return this.#usages.get(id)?.transitBytes ?? 0;
   }
 
-  tick(): void {
-    const { map, all } = this.#shards;
-    if (this.#limits.size > 0) this.#limits.clear();
-    const limit = isSharded(map) ? this.#policy.maxMemoryBytes : 0;
-    if (limit === 0) return;
-    const local = all
-      .filter(({ hasMember }) => hasMember)
-      .map(({ id, eviction }) => ({
-        id,
-        bytes: eviction.usedBytes(),
-        canEvict: eviction.canEvict,
-        slots: countSlots(runsOf(map, id)),
-      }));
-    const shareOf = (slots: number): number => (limit * slots) / allSlots;
-    const allSlots = Math.max(1, sum(local.map(({ slots }) => slots)));
-    const freeBytes = limit - sum(local.map(({ bytes }) => bytes));
-    const evictableBytes = sum(
-      local.map(({ bytes, slots, canEvict }) => (canEvict ? Math.max(0, bytes - shareOf(slots)) : 0)),
-    );
-    for (const { id, bytes, slots } of local) {
-      const entitled = Math.min(shareOf(slots), bytes + freeBytes + evictableBytes);
-      this.#limits.set(id, Math.ceil(Math.max(1, bytes + freeBytes, entitled)));
-    }
+  limitOf(id: ShardId): number {
+    const { maxMemoryBytes } = this.#policy;
+    return maxMemoryBytes && Math.max(1, maxMemoryBytes - this.#totalBytes + (this.#usages.get(id)?.bytes ?? 0));
   }
+
+  levelOf(id: ShardId, share: number): number {
+    const freeBytes = share * this.#policy.maxMemoryBytes - this.#totalBytes;
+    const usage = this.#usages.get(id);
+    if (usage === undefined) return isSharded(this.#shards.map) ? Number.POSITIVE_INFINITY : freeBytes;
+    if (freeBytes >= 0) return usage.bytes + freeBytes;
+    const counts = Array.from(this.#usages.values(), ({ candidates }) => candidates);
+    const least = Math.max(1, Math.max(...counts) / 2);
+    if (usage.candidates < least) return Number.POSITIVE_INFINITY;
+    return usage.bytes + (freeBytes * usage.candidates) / sum(counts.filter(count => count >= least));
+  }
+
+  /** Call this at each tick, and when the map has changed. */
+  measureAll(): void {
+    const isShared = this.#isShared;
+    for (const id of this.#usages.keys()) if (!isShared || !this.#shards.get(id)?.hasMember) this.#set(id, undefined);
+    if (!isShared) return;
+    for (const shard of this.#shards.all) if (shard.hasMember) this.#measure(shard);
+    this.#evictIfFull();
+  }
+
+  /** The shard has applied entries. */
+  changed(shard: Shard): void {
+    if (!this.#isShared) return;
+    this.#measure(shard);
+    this.#evictIfFull();
+  }
+
+  get #isShared(): boolean {
+    return isSharded(this.#shards.map) && this.#policy.maxMemoryBytes > 0;
+  }
+
+  #evictIfFull(): void {
+    if (this.#totalBytes > START_SHARE * this.#policy.maxMemoryBytes)
+      for (const { eviction } of this.#shards.all) eviction.check();
+  }
+
+  #measure({ id, group, eviction }: Shard): void {
+    const { map } = this.#shards;
+    const before = this.#usages.get(id);
+    if (group.isApplying) {
+      // Its keys cannot be read now, and it may have lost slots that already count in their new shard.
+      if (before?.map !== map && before?.map.transfer?.from === id) this.#set(id, undefined);
+      return;
+    }
+    const { databases } = group.machine;
+    const bytes = Math.ceil(eviction.usedBytes());
+    const onlyExpiring = isVolatile(evictionPolicyOf(this.#policy));
+    const candidates = databases.sum(({ store }) => (onlyExpiring ? store.expiringCount : store.keyCount));
+    if (before?.map === map && before.bytes === bytes && before.candidates === candidates) return;
+    const others = map.runs.filter(({ shard }) => shard !== id);
+    const transitShare = databases.sum(dataset => bytesIn(dataset, others)) / Math.max(1, databases.shared.bytes);
+    this.#set(id, { bytes, transitBytes: Math.ceil(Math.min(1, transitShare) * bytes), candidates, map });
+  }
+
+  #set(id: ShardId, usage: Usage | undefined): void {
+    const countedOf = (each: Usage | undefined): number => (each === undefined ? 0 : each.bytes - each.transitBytes);
+    this.#totalBytes += countedOf(usage) - countedOf(this.#usages.get(id));
+    if (usage === undefined) this.#usages.delete(id);
+    else this.#usages.set(id, usage);
+  }
+}
+
+/** @param ranges ascending. */
+function bytesIn(dataset: Dataset, ranges: readonly SlotRange[]): number {
+  const filled: SlotRange[] = [];
+  let slot = dataset.store.slots.firstFrom(0);
+  for (const range of ranges) {
+    if (slot >= 0 && slot < range.first) slot = dataset.store.slots.firstFrom(range.first);
+    if (slot >= 0 && slot <= range.last) filled.push(range);
+  }
+  if (filled.length === 0) return 0;
+  const sample = [
+    ...filled
+      .values()
+      .flatMap(range => keysIn(dataset, range))
+      .take(MEASURED_KEYS),
+  ];
+  return (
+    (sum(sample.map(({ key }) => bytesOfKey(dataset, key))) * countIn(dataset, filled)) / Math.max(1, sample.length)
+  );
 }

@@ -1,6 +1,6 @@
 import { OpenExpiringHash } from '../../../data/collections/field-expiry/open-expiring-hash.ts';
 import { type Databases, INTERNAL_INDEX } from '../../../data/databases.ts';
-import { type Dataset, KEY_BYTES } from '../../../data/dataset.ts';
+import type { Dataset } from '../../../data/dataset.ts';
 import { readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { REDELIVERY_KEY } from '../../../redis/key-name.ts';
@@ -12,7 +12,7 @@ import { parseRanges } from './shard-commands.ts';
 import type { SlotRange } from './shard-map.ts';
 import { NOT_SERVED } from './shard-state.ts';
 import { type EachElement, KEY_TYPES, type KeyType, Piece } from './slot-chunk.ts';
-import { compareKeys, keysIn, type SlotKey } from './slot-keys.ts';
+import { bytesOfKey, compareKeys, keysIn, type SlotKey } from './slot-keys.ts';
 
 /** A chunk ends at either limit: some ten milliseconds of work. One element may be larger. */
 const CHUNK_BYTES = 1 << 20;
@@ -37,7 +37,7 @@ function lastSlotOfTransfer({ all }: Databases, { first, last }: SlotRange): num
   for (let slot = first; slot <= limit; slot++)
     for (const dataset of all.filter(({ store }) => store.slotCount(slot) > 0))
       for (const { key } of keysIn(dataset, { first: slot, last: slot })) {
-        bytes += KEY_BYTES + key.length + dataset.valueSizeOf(key)!.bytes;
+        bytes += bytesOfKey(dataset, key);
         if (bytes > TRANSFER_BYTES) return Math.max(first, slot - 1);
       }
   return limit;

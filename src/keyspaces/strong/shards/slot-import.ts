@@ -49,9 +49,12 @@ export function* importSlots(
   let dataset = databases.at(0);
   while (input.remaining > 0) {
     const piece = input.u8();
-    if (piece === Piece.key) yield* importKey(databases, dataset, input, toOwnTime);
-    else if (piece === Piece.expired) dataset.remove(input.bytes());
-    else {
+    if (piece !== Piece.database) {
+      const key = input.bytes();
+      if (piece === Piece.key) yield* importKey(databases, dataset, key, input, toOwnTime);
+      else dataset.remove(key);
+      if (!dataset.has(key)) context.effects.expiredInTransit(dataset, key);
+    } else {
       dataset = databases.at(input.u16());
       if (input.u8() === 1 && dataset.dbIndex !== INTERNAL_INDEX)
         for (let slot = map.transfer.first; slot <= map.transfer.last; slot++)
@@ -76,10 +79,10 @@ function timeConversion(sourceMs: number, beforeMs: number, afterMs: number, lea
 function* importKey(
   databases: Databases,
   dataset: Dataset,
+  key: Buffer,
   input: ByteReader,
   toOwnTime: (atMs: number) => number,
 ): Steps<void> {
-  const key = input.bytes();
   const type = KEY_TYPES[input.u8()]!;
   const elements: Parameters<EachElement>[] = [];
   while (input.u8() === 1) elements.push([input.bytes(), input.bytes(), input.f64()]);

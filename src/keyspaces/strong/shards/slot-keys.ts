@@ -1,5 +1,5 @@
 import { INTERNAL_INDEX } from '../../../data/databases.ts';
-import type { Dataset } from '../../../data/dataset.ts';
+import { type Dataset, KEY_BYTES } from '../../../data/dataset.ts';
 import { FIRST_POSITION, pageOf, type ScanPosition, scanPositionOf } from '../../../store/operations/key-page.ts';
 import type { SlotRange } from './shard-map.ts';
 import { isShardKey } from './shard-state.ts';
@@ -30,4 +30,15 @@ export function* keysIn(
 
 export function compareKeys(a: SlotKey, b: SlotKey): number {
   return a.position - b.position || a.key.compare(b.key);
+}
+
+export function countIn({ store }: Dataset, ranges: readonly SlotRange[]): number {
+  let count = 0;
+  for (const { first, last } of ranges) for (let slot = first; slot <= last; slot++) count += store.slotCount(slot);
+  return count;
+}
+
+/** A stored key's part of `Dataset.bytes`. */
+export function bytesOfKey(dataset: Dataset, key: Buffer): number {
+  return KEY_BYTES + key.length + dataset.valueSizeOf(key)!.bytes;
 }

@@ -1,4 +1,3 @@
-import type { Dataset } from '../../../data/dataset.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { sum } from '../../../lib/sum.ts';
 import { slotOf } from '../../../redis/slots.ts';
@@ -9,7 +8,7 @@ import type { ShardCommandContext } from './shard-command-context.ts';
 import { parseRanges } from './shard-commands.ts';
 import { ALL_SLOTS, countSlots, cutByServer, includesSlot, ownerOf, type SlotRange } from './shard-map.ts';
 import type { ShardState } from './shard-state.ts';
-import { keysIn } from './slot-keys.ts';
+import { countIn, keysIn } from './slot-keys.ts';
 
 /** The slots that the shard neither owns nor receives. Keys there are left over from a finished or aborted transfer. */
 export function foreignRanges({ map, id }: ShardState): readonly SlotRange[] {
@@ -18,10 +17,12 @@ export function foreignRanges({ map, id }: ShardState): readonly SlotRange[] {
 }
 
 export function* dropForeign(
-  { keys, shard, pause }: ShardCommandContext,
+  { keys, shard, effects, pause }: ShardCommandContext,
   [, ...named]: readonly Buffer[],
 ): Steps<void> {
   const foreign = foreignRanges(shard);
+  // Their owner reports those that have expired.
+  effects.isReplying = false;
   for (const key of named) {
     if (isIn(foreign, key)) keys.dataset.remove(key);
     if (keys.dataset.work.isSpent) yield* pause();
@@ -50,12 +51,6 @@ export function* runInSlots(
     }
   dropRecords(replica.databases, isOnAll ? undefined : keys.dataset, id => isIn(ranges, id));
   keys.reply.ok();
-}
-
-function countIn({ store }: Dataset, ranges: readonly SlotRange[]): number {
-  let count = 0;
-  for (const { first, last } of ranges) for (let slot = first; slot <= last; slot++) count += store.slotCount(slot);
-  return count;
 }
 
 function isIn(ranges: readonly SlotRange[], key: Buffer): boolean {

@@ -72,20 +72,4 @@ describe('A sharded keyspace', () => {
     expect(run(nodes, `SCRIPT FLUSH; ${callOf('return 1')}`)).toContain('NOSCRIPT');
     expect(run(nodes, `FUNCTION DELETE l; FCALL f 1 ${MOVES}`)).toContain('Function not found');
   });
-
-  it.each(['noeviction', 'allkeys-lru'] as const)('shares maxmemory among its shards under %s', evictionPolicy => {
-    const limit = 300_000;
-    const nodes = new ShardedNodes({ shards: 3, maxMemoryBytes: limit, evictionPolicy }, 1);
-    const client = nodes.client('n1');
-    for (const tag of [MOVES, '']) {
-      const replies = Array.from({ length: 150 }, (_, i) => {
-        nodes.advance(20);
-        return client.call(`SET ${tag}k${i} ${'x'.repeat(3_000)}`);
-      });
-      nodes.advance(200);
-      expect(replies.some(reply => reply.startsWith('-OOM'))).toBe(evictionPolicy === 'noeviction');
-      expect(nodes.keyspaceOf('n1').describe().usedBytes).toBeGreaterThan(0.85 * limit);
-      expect(nodes.keyspaceOf('n1').describe().usedBytes).toBeLessThan(1.02 * limit);
-    }
-  });
 });

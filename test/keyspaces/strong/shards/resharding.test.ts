@@ -128,6 +128,17 @@ describe('Resharding', () => {
     expect(replies).toEqual([':1\r\n', ':2\r\n']);
   });
 
+  it('reports each expiry once', SLOW, () => {
+    const nodes = new ShardedNodes();
+    for (const name of nodes.nodes.keys()) nodes.client(name, 'CONFIG SET notify-keyspace-events Ex');
+    const subscriber = nodes.client('n1', 'SUBSCRIBE __keyevent@0__:expired');
+    nodes.client('n1', `EVAL "for i = 1, 500 do redis.call('set', KEYS[1] .. i, 1, 'px', 10 * i) end" 1 ${MOVES}`);
+    nodes.areSlow = true;
+    nodes.reshard(2);
+    nodes.advance(5_000);
+    expect(subscriber.received().match(/message/g)).toHaveLength(500);
+  });
+
   it('waits for an upgrade of all members', () => {
     const nodes = new ShardedNodes();
     nodes

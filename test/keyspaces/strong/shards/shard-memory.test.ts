@@ -1,0 +1,62 @@
+import { describe, expect, it } from 'vitest';
+import { DEFAULT_LOG_LIMITS } from '../../../../src/keyspaces/strong/group/log-limits.ts';
+import { sum } from '../../../../src/lib/sum.ts';
+import { SLOW } from '../../../support/long.ts';
+import { MOVES, ShardedNodes, STAYS } from './sharded-nodes.ts';
+
+const LIMIT = 400_000;
+const VALUE = 'x'.repeat(1_000);
+
+/** @returns the errors. */
+function repeat(nodes: ShardedNodes, count: number, lineOf: (i: number) => string): readonly string[] {
+  const client = nodes.client('n1');
+  return Array.from({ length: count }, (_, i) => client.call(lineOf(i))).filter(reply => reply.startsWith('-'));
+}
+
+describe('A sharded keyspace', () => {
+  it.each(['noeviction', 'allkeys-lru'] as const)('shares maxmemory among its shards under %s', evictionPolicy => {
+    const nodes = new ShardedNodes({ shards: 3, maxMemoryBytes: LIMIT, evictionPolicy }, 1);
+    const client = nodes.client('n1');
+    for (const tag of [MOVES, '']) {
+      const replies = Array.from({ length: 150 }, (_, i) => {
+        nodes.advance(20);
+        return client.call(`SET ${tag}k${i} ${'x'.repeat(3_000)}`);
+      });
+      nodes.advance(200);
+      expect(replies.some(reply => reply.startsWith('-OOM'))).toBe(evictionPolicy === 'noeviction');
+      expect(nodes.keyspaceOf('n1').describe().usedBytes).toBeGreaterThan(0.85 * LIMIT);
+      expect(nodes.keyspaceOf('n1').describe().usedBytes).toBeLessThan(1.02 * LIMIT);
+    }
+  });
+
+  it.each(['allkeys-lru', 'volatile-lru'] as const)(
+    'makes room in all shards for a large key that is in use, under %s',
+    evictionPolicy => {
+      const nodes = new ShardedNodes({ shards: 6, maxMemoryBytes: LIMIT, evictionPolicy }, 1);
+      expect(repeat(nodes, 500, i => `SET k${i} ${VALUE} EX 9000`)).toEqual([]);
+      expect(repeat(nodes, 1, () => `SET large ${VALUE.repeat(150)}`)).toEqual([]);
+      expect(repeat(nodes, 1_000, i => (i % 2 === 0 ? 'GET large' : `SET more${i} ${VALUE} EX 9000`))).toEqual([]);
+      expect(nodes.client('n1').call('STRLEN large')).toBe(':150000');
+      expect(nodes.keyspaceOf('n1').describe().usedBytes).toBeLessThan(LIMIT);
+    },
+  );
+
+  it.each(['allkeys-lru', 'noeviction'] as const)('counts a moving slot once under %s', SLOW, evictionPolicy => {
+    const nodes = new ShardedNodes({ maxMemoryBytes: 10 * LIMIT, evictionPolicy });
+    repeat(nodes, 25, () => `RPUSH ${MOVES} ${VALUE.repeat(100)}`);
+    repeat(nodes, 50, i => `SET k${i} ${VALUE}`);
+    const client = nodes.client('n2');
+    nodes.areSlow = true;
+    nodes.reshard(3, () => client.send(`SET ${STAYS} v`));
+    expect(client.received()).not.toContain('OOM');
+    expect(nodes.client('n1').call('DBSIZE')).toBe(':52');
+  });
+
+  it('keeps no more log than one shard would', SLOW, () => {
+    const nodes = new ShardedNodes({ shards: 6 });
+    repeat(nodes, 300, i => `SET k${i % 50} ${VALUE.repeat(100)}`);
+    nodes.advance(3_000);
+    for (const { server } of nodes.nodes.values())
+      expect(sum(server.groups().map(({ logBytes }) => logBytes))).toBeLessThan(DEFAULT_LOG_LIMITS.compactAfter);
+  });
+});
