@@ -139,6 +139,9 @@ export class KeyspaceCommands implements StrongCommands {
     if (id === undefined && isSharded(this.#shards.map))
       return `ERR the keyspace has shards: name one, as in ${this.#policy.db}/0`;
     const shard = this.#shards.get(id ?? ROOT_SHARD);
+    // This node's map may be old, and a later one would take the shard's new writes away.
+    if (shard !== this.#shards.root && !this.#shards.root.view.hasHeardLeader)
+      return `ERR shard ${this.#policy.db}/0 has no leader: recover it first`;
     return shard === undefined ? `ERR the keyspace has no shard ${id}` : shard.rebootstrap(isForced);
   }
 

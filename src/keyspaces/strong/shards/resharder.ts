@@ -19,10 +19,14 @@ import {
   integerIn,
   MEASURE_SLOTS,
   PREPARE_IMPORT,
+  WANT_SHARDS,
 } from './shard-commands.ts';
 import {
   FIRST_MAP,
   isSharded,
+  nextVersion,
+  predates,
+  ROOT_SHARD,
   runsAfter,
   runsOf,
   type ShardEntry,
@@ -41,6 +45,9 @@ const RETRY_MS = 500;
 const PROGRESS_INTERVAL_MS = 250;
 /** Further shards are created once these have their slots. Dozens at once would stall the node that bootstraps them. */
 const MAX_NEW_SHARDS = 8;
+
+/** Maps that were lost with the root shard may have used further ids. */
+const SKIPPED_IDS = 1_000;
 
 const NO_CURSOR = Buffer.alloc(0);
 
@@ -123,6 +130,8 @@ export class Resharder {
   }
 
   #nextStep(map: ShardMap): Task<void> | undefined {
+    if (predates(map, this.#shards.root.group.generation) && (map !== FIRST_MAP || this.#shards.hasSeenObsoleteMap))
+      return this.#supersede(map);
     if (map.transfer !== null) return this.#abort(map);
     const wanted =
       this.#shards.root.group.machine.shard.wanted.get() ??
@@ -136,6 +145,12 @@ export class Resharder {
     if (move !== undefined) return this.#move(map, move);
     if (map.shards.length < wanted) return this.#resize(map, wanted);
     return map.shards.length > wanted ? this.#retireEmptied(map) : undefined;
+  }
+
+  /** After the root shard was bootstrapped again: makes this node's map replace those that it may have missed. */
+  *#supersede(map: ShardMap): Task<void> {
+    yield* call(this.#shards, ROOT_SHARD, 'write', WANT_SHARDS, map.wanted);
+    yield* this.#commit(map, { transfer: null, nextId: map.nextId + SKIPPED_IDS });
   }
 
   /** Only the process that commits a new shard bootstraps it, as its only voter. So no shard is bootstrapped twice. */
@@ -232,7 +247,7 @@ export class Resharder {
 
   /** Commits the successor of a map, and announces it. @throws TaskError if that may have failed. */
   *#commit(map: ShardMap, changes: Partial<ShardMap>, problem?: string): Task<ShardMap> {
-    const next = { ...map, ...changes, version: map.version + 1 };
+    const next = { ...map, ...changes, version: nextVersion(map, this.#shards.root.group.generation) };
     const outcome = yield* resultOf<BatchOutcome>(done => {
       if (!this.#shards.root.group.propose([adoptionOf(next)], done)) done({ status: 'not-applied' });
     });

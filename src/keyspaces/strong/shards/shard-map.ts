@@ -6,6 +6,7 @@ import { MAX_MEMBERS } from '../../../raft/configuration.ts';
 import { pack, unpack } from '../../../raft-host/packed.ts';
 import { MAX_SHARDS } from '../../../redis/databases.ts';
 import { SLOT_COUNT } from '../../../redis/slots.ts';
+import type { Generation } from '../group/generation.ts';
 
 /** Ids are never reused, so no message or file of a retired shard can reach a later one. */
 export type ShardId = number;
@@ -67,6 +68,21 @@ export const FIRST_MAP: ShardMap = {
   runs: [{ ...ALL_SLOTS, shard: ROOT_SHARD }],
   transfer: null,
 };
+
+/**
+ * A root shard that is bootstrapped again may lack the last maps. Each of its generations therefore has its own range of
+ * versions, and its maps replace all of an earlier one, as its data does.
+ */
+const VERSIONS_PER_GENERATION = 2 ** 32;
+
+/** @param generation the root shard's. */
+export function predates({ version }: ShardMap, generation: Generation): boolean {
+  return version < (generation.number - 1) * VERSIONS_PER_GENERATION;
+}
+
+export function nextVersion({ version }: ShardMap, generation: Generation): number {
+  return Math.max(version, (generation.number - 1) * VERSIONS_PER_GENERATION + (version % VERSIONS_PER_GENERATION)) + 1;
+}
 
 const parseMap = parserOf(shardMap);
 

@@ -4,7 +4,7 @@ import { allMembers } from '../../../topology/topology.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import { encodeStrong, type MapMessage } from '../messages.ts';
 import type { Shard } from '../shard.ts';
-import { FIRST_MAP, ownerOf, ROOT_SHARD, type ShardId, type ShardMap } from './shard-map.ts';
+import { FIRST_MAP, ownerOf, predates, ROOT_SHARD, type ShardId, type ShardMap } from './shard-map.ts';
 
 /** Each node sends the version of its map to a random member this often, in case either has missed an announcement. */
 const GOSSIP_INTERVAL_MS = 250;
@@ -34,6 +34,8 @@ export class ShardSet {
   progressMs = Number.NEGATIVE_INFINITY;
   /** What keeps the resharding from advancing. */
   problem: string | undefined;
+  /** Whether a member has sent a map of an earlier generation of the root shard. */
+  hasSeenObsoleteMap = false;
   readonly #db: number;
   readonly #host: EngineHost;
   readonly #ports: ShardSetPorts;
@@ -102,6 +104,10 @@ export class ShardSet {
 
   receive(from: Peer, { map, status }: MapMessage): void {
     if (map.version < this.#map.version) return this.#send(from);
+    if (predates(map, this.root.group.generation)) {
+      this.hasSeenObsoleteMap = true;
+      return;
+    }
     if (status !== undefined) this.#noteStatus(status);
     this.learn(map);
   }

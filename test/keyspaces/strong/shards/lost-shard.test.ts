@@ -24,3 +24,41 @@ it('a lost shard delays no other, and gets its slots and scripts back when it is
   nodes.advance(5_000);
   expect(client.call(`EVALSHA e0e1f9fabfc9d4800c877a703b823ac0578ff8db 1 ${MOVES}`)).toBe(':1');
 });
+
+it.for([
+  [2, 1, ['0/0', '0/1']],
+  [1, 2, ['0']],
+] as const)(
+  'a forced recovery keeps its writes when nodes return that went from %i to %i shards',
+  SLOW,
+  ([from, to, groups]) => {
+    const nodes = new ShardedNodes({ shards: from, durability: 'sync' }, 4);
+    const [survivor] = nodes
+      .keyspaceOf('n1')
+      .replicasOf(0)
+      .map(({ name }) => name)
+      .filter(name => nodes.keyspaceOf(name).group.isVoter);
+    const others = [...nodes.nodes.keys()].filter(name => name !== survivor);
+    nodes.client(survivor!, `SET ${MOVES}old 1`);
+    nodes.advance(1_000);
+    nodes.disconnect(survivor!);
+    nodes.kill(survivor!);
+    nodes.advance(3_000);
+    nodes.reshard(to);
+    nodes.advance(1_000);
+    for (const name of others) nodes.kill(name);
+    nodes.start(survivor!);
+    nodes.advance(20_000);
+    const client = nodes.client(survivor!);
+    for (const group of groups) {
+      expect(client.call(`COTERIE GROUPS BOOTSTRAP ${group} FORCE`)).toBe('+OK');
+      nodes.advance(200);
+    }
+    expect(client.call(`MSET ${MOVES}new 1 ${STAYS}new 1`)).toBe('+OK');
+    for (const name of others) nodes.start(name);
+    nodes.advance(200);
+    for (const name of others) nodes.connect(name);
+    nodes.advance(15_000);
+    expect(nodes.replies(0, `EXISTS ${MOVES}old ${MOVES}new ${STAYS}new`)).toEqual([':3']);
+  },
+);
