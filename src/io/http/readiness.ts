@@ -36,11 +36,20 @@ async function probe(node: Node): Promise<string | undefined> {
   );
 }
 
-async function errorsOf(node: Node, database: Database, keys: readonly string[]): Promise<readonly string[]> {
+/** Ends once half of the reads have succeeded: those in a shard without a majority would wait for their timeout. */
+function errorsOf(node: Node, database: Database, keys: readonly string[]): Promise<readonly string[]> {
   const read = (key: Buffer) =>
     database.commands === undefined ? readKeyed(node, database, key) : readStrong(node, database, key);
-  const errors = await Promise.all(keys.map(key => read(Buffer.from(key))));
-  return errors.filter(error => error !== undefined);
+  const { promise, resolve, reject } = Promise.withResolvers<readonly string[]>();
+  const errors: string[] = [];
+  let served = 0;
+  const count = (error: string | undefined): void => {
+    if (error === undefined) served++;
+    else errors.push(error);
+    if (served >= keys.length / 2 || served + errors.length === keys.length) resolve([...errors]);
+  };
+  for (const key of keys) read(Buffer.from(key)).then(count, reject);
+  return promise;
 }
 
 /** @returns the error, if there is one. */

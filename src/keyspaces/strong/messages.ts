@@ -105,6 +105,8 @@ const report = z.object({
   /** The member's digest at some index (`state-digests.ts`). */
   checkpoint: z.object({ index: natural, digest: natural }).optional().catch(undefined),
   leaderRegion: name.optional(),
+  /** Whether the node has no member, and no memory for one. */
+  isFull: z.boolean().optional(),
   /** Whether the member is `draining`, and no request waits for it any more. */
   isDrained: z.boolean().optional(),
 });
@@ -121,6 +123,8 @@ const poll = groupStatus.extend({
   isApplying: z.boolean().optional(),
   /** Whether the receiver's responses to the last polls have not arrived. */
   isUnheard: z.boolean().optional(),
+  /** With shards: the memory of the leader's keys. */
+  bytes: z.number().optional(),
   /** The voter that is about to be removed (`VoterDrain`). */
   draining: actor.optional(),
 });

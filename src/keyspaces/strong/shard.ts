@@ -100,6 +100,7 @@ export class Shard {
   /** Members that have been reported as diverged. */
   readonly #diverged = new Set<MemberId>();
   #nextTickMs = 0;
+  #declines = false;
 
   constructor(id: ShardId, policy: KeyspacePolicy, host: EngineHost & ScriptingHost, ports: ShardPorts) {
     const { clock, actor } = host;
@@ -287,7 +288,19 @@ export class Shard {
     const isFromLeader = this.view.polled(from, poll);
     if (isFromLeader) this.group.versions.learn(poll.commandVersion ?? FIRST_VERSION);
     if (isFromLeader && poll.time !== undefined && !this.group.leads) this.group.clock.synchronize(poll.time);
-    this.#send(from, this.#report());
+    this.#send(from, { ...this.#report(), ...(this.#checkIsFull() && { isFull: true }) });
+  }
+
+  /** Whether this node has no member and no memory for one. Warns once if it should have one. */
+  #checkIsFull(): boolean {
+    const isFull = !this.hasMember && !this.#ports.memory().hasRoomFor(this.id);
+    const declines = isFull && this.view.mayNeedThisNode;
+    if (declines && !this.#declines)
+      this.#log.warn('has no memory to become a voter of a shard: raise maxmemory, or add nodes', {
+        db: this.#policy.db,
+      });
+    this.#declines = declines;
+    return isFull;
   }
 
   #sendToLeader(message: StrongMessage): void {

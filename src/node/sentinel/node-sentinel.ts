@@ -183,8 +183,8 @@ function firstReachable({ peers, self }: Cluster): Peer {
   return peers.filter(isUsable).reduce((first, peer) => (peer.name < first.name ? peer : first), self);
 }
 
-/** A node that has never heard from a leader knows no voters. Any member may be one. */
+/** A node that has never heard from a leader knows no voters. Any member may be one, as with shards. */
 function votersOf(cluster: Cluster, database: StrongDatabase): readonly Peer[] {
   const voters = database.replicasOf(0);
-  return voters.length > 0 ? voters : cluster.peers;
+  return voters.length > 0 && database.describe().shards === undefined ? voters : cluster.peers;
 }

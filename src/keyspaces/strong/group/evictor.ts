@@ -38,6 +38,8 @@ export interface KeyspaceMemory {
   limitOf(id: ShardId): number;
   /** The size down to which the shard evicts, so that all together use this share of `maxmemory`. */
   levelOf(id: ShardId, share: number): number;
+  /** Whether this node can take a member of a shard of which it has none. */
+  hasRoomFor(id: ShardId): boolean;
   /** The part of the shard's size that does not count, because another shard owns those keys. */
   transitBytesOf(id: ShardId): number;
 }

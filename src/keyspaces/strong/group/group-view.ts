@@ -132,6 +132,19 @@ export class GroupView {
     return this.#voters.nodes.length > 0;
   }
 
+  get mayNeedThisNode(): boolean {
+    return this.#voters.mayNeedThisNode;
+  }
+
+  get hasLearner(): boolean {
+    return this.#voters.status.members.some(({ isVoter }) => !isVoter);
+  }
+
+  /** The memory that a member needs, according to the last poll. */
+  get memberBytes(): number {
+    return this.#lastPoll?.poll.bytes ?? 0;
+  }
+
   get voterCount(): number {
     return this.#voters.nodes.length;
   }

@@ -64,6 +64,8 @@ export class Voters {
   #polledCommit = 0;
   /** On the leader: whether the members had to change at the last tick. */
   #hasStep = false;
+  /** On the leader: the nodes that have no memory for a member. */
+  readonly #full = new Set<NodeName>();
   #drain: VoterDrain | undefined;
   /** Set while the leader is removing this node's member. */
   #draining: MemberId | undefined;
@@ -110,9 +112,19 @@ export class Voters {
   /** On the leader: whether the group is as planned, and all voters have applied the whole log. */
   get isSettled(): boolean {
     const { raft, id, configuration } = this.#group;
+    // Only polls show that a node has memory again.
+    if (this.#planned.some(name => this.#full.has(name))) return false;
     if (this.#hasStep || raft!.transferTarget !== undefined || nodeOfActor(id) !== this.#planned[0]) return false;
     return configuration!.voters.every(
       voter => this.#applied.get(voter) === raft!.log.last && !this.isUnheard(nodeOfActor(voter)),
+    );
+  }
+
+  /** Whether the leader may want this node as a voter: the plan has it, or the group is short of live voters. */
+  get mayNeedThisNode(): boolean {
+    return (
+      this.#planned.includes(this.#host.self.name) ||
+      this.nodes.filter(name => this.isReachable(name)).length < this.#planned.length
     );
   }
 
@@ -144,6 +156,8 @@ export class Voters {
   reported(from: NodeName, report: Report): void {
     this.#unanswered.delete(from);
     this.#members.reported(from, report);
+    if (report.isFull) this.#full.add(from);
+    else this.#full.delete(from);
     if (!this.#group.leads) return;
     this.#applied.set(report.member, report.applied);
     this.#leaderRegion.reported(report.member, report.applied);
@@ -181,7 +195,7 @@ export class Voters {
     const electorate = this.#members.voterPool(topology, configuration!, wantedOf);
     const members = configuration!.members();
     const living = electorate.living
-      .filter(({ id, name }) => members.includes(id) || this.#group.canAdd(name))
+      .filter(({ id, name }) => members.includes(id) || (this.#group.canAdd(name) && !this.#full.has(name)))
       .map(each => ({ ...each, isPreferred: this.#planned.includes(each.name) }));
     const step = nextStep(configuration!, { ...electorate, living });
     this.#hasStep = step !== undefined;
@@ -279,6 +293,8 @@ export class Voters {
     const { generation, term, isSettled, members } = this.status;
     const { clock, isAdvancing } = this.#group;
     const poll = { generation, term, isSettled, members, time: clock.now(), isApplying: isAdvancing };
+    const { keyCount, usedBytes } = this.#group.machine.databases;
+    const size = this.#planned.length > 0 && { bytes: keyCount === 0 ? 0 : usedBytes };
     for (const name of names) {
       const isUnheard = this.isUnheard(name);
       this.#unanswered.set(name, (this.#unanswered.get(name) ?? 0) + 1);
@@ -286,6 +302,7 @@ export class Voters {
       this.#send(name, {
         type: 'poll',
         ...poll,
+        ...size,
         commandVersion,
         isUnheard,
         ...(this.#drain && { draining: this.#drain.member }),

@@ -14,6 +14,8 @@ const CHECK_INTERVAL_MS = 500;
 const STABLE_AFTER_MS = 30_000;
 /** The limit on voters that are being copied for balance at the same time. */
 const MAX_MOVING_VOTERS = 2;
+/** A move that has no learner this long after the last plan lacks memory, and must not hold up the others. */
+const MOVE_BEGINS_MS = 3_000;
 
 /**
  * On the leader of the root shard: observes nodes and shards for `planVoters`. The `Resharder` commits the plan in the
@@ -26,6 +28,7 @@ export class Balancer {
   /** When each member was last seen down, on the monotonic clock. */
   #downMs: ReadonlyMap<NodeName, number> = new Map();
   #nextCheckMs = 0;
+  #plannedMs = 0;
   #term: number | undefined;
   /** The inputs of the last check that found the keyspace balanced. */
   #balanced = '';
@@ -61,9 +64,17 @@ export class Balancer {
     }
     const inputs = JSON.stringify([version, cluster, ...cluster.quotas]);
     if (inputs === this.#balanced) return undefined;
-    const moving = shards.slice(0, wanted).flatMap(entry => this.#missingVoters(entry)).length;
+    const isUnderWay = ({ id }: ShardEntry): boolean =>
+      nowMs - this.#plannedMs < MOVE_BEGINS_MS || this.#shards.get(id)!.view.hasLearner;
+    const moving = shards
+      .slice(0, wanted)
+      .filter(isUnderWay)
+      .flatMap(entry => this.#missingVoters(entry)).length;
     const next = this.#plan(shards, wanted, cluster, MAX_MOVING_VOTERS - moving);
-    if (next.some(({ voters }, i) => voters.join() !== shards[i]!.voters.join())) return next;
+    if (next.some(({ voters }, i) => voters.join() !== shards[i]!.voters.join())) {
+      this.#plannedMs = nowMs;
+      return next;
+    }
     if (moving === 0) this.#balanced = inputs;
     return undefined;
   }

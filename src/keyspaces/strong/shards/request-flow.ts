@@ -24,6 +24,8 @@ interface Routed {
   readonly hasSharedScripts?: boolean;
 }
 
+const MAX_PART_BYTES = 32 << 20;
+
 /** A connection as the queue of one shard sees it. */
 class Channel implements RequestSource {
   /** `Routed.order` of the requests in flight. */
@@ -52,19 +54,22 @@ class Channel implements RequestSource {
  * away, or the map changes, the flow stalls: it sends nothing more, waits for the requests in flight, and then routes
  * those that have not run again, in their original order.
  */
-export class RequestFlow {
+export class RequestFlow implements RequestSource {
   /** The number of requests and parts that have ended. */
   replies = 0;
   readonly #client: RequestSource;
   readonly #ports: FlowPorts;
   readonly #needsAdmission: boolean;
   readonly #channels = new Map<ShardId, Channel>();
+  readonly #newChannel = (): Channel => new Channel(this, this.#channels);
   readonly #unsent = new Fifo<Routed>();
   /** Requests that have not run, and precede those in `#unsent`. */
   #returned: Routed[] = [];
   #map: ShardMap;
   #lastOrder = 0;
   #inFlight = 0;
+  /** The replies to parts that wait for the other parts of their requests. */
+  #partBytes = 0;
   #isSending = false;
   #isSharingScripts = false;
   #isRecalling = false;
@@ -74,6 +79,14 @@ export class RequestFlow {
     this.#ports = ports;
     this.#needsAdmission = needsAdmission;
     this.#map = ports.shards.map;
+  }
+
+  get isCongested(): boolean {
+    return this.#client.isCongested;
+  }
+
+  get hasReplyBacklog(): boolean {
+    return this.#partBytes >= MAX_PART_BYTES || this.#client.hasReplyBacklog === true;
   }
 
   get isStalled(): boolean {
@@ -182,14 +195,22 @@ export class RequestFlow {
   }
 
   #sendParts(parts: readonly Part[], order: number): void {
-    for (const { shard, request } of parts) this.#send(shard, { request, order });
+    let [left, heldBytes] = [parts.length, 0];
+    for (const { shard, request } of parts) {
+      const complete = (reply: Buffer): void => {
+        this.#partBytes += --left === 0 ? -heldBytes : reply.length;
+        heldBytes += reply.length;
+        request.complete(reply);
+      };
+      this.#send(shard, { request: parts.length === 1 ? request : { ...request, complete }, order });
+    }
   }
 
   /** @param id undefined for frozen slots. */
   #send(id: ShardId | undefined, routed: Routed): void {
     const shard = id === undefined ? undefined : this.#ports.shards.get(id);
     if (shard === undefined) return this.#stall(routed);
-    const channel = getOrCreate(this.#channels, shard.id, () => new Channel(this.#client, this.#channels));
+    const channel = getOrCreate(this.#channels, shard.id, this.#newChannel);
     const complete = (reply: Buffer, hasTimedOut?: boolean): void => {
       channel.orders.drop();
       if (isNotServed(reply)) this.#turnedAway(routed);

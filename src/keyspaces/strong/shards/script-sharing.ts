@@ -23,12 +23,12 @@ function checkLeader(shards: ShardSet, id: ShardId): void {
   if (view?.isBootstrapped && !view.hasLeader && !view.hasHeardLeader) throw new TaskError(`shard ${id} has no leader`);
 }
 
-/** Gives a shard the scripts and functions that the root shard has now (`script-copies.ts`). */
-export function* copyScripts(shards: ShardSet, to: ShardId): Task<void> {
-  for (const id of [ROOT_SHARD, to]) checkLeader(shards, id);
+/** Gives a shard the scripts and functions that another has now, if they are newer (`script-copies.ts`). */
+export function* copyScripts(shards: ShardSet, to: ShardId, from = ROOT_SHARD): Task<void> {
+  for (const id of [from, to]) checkLeader(shards, id);
   for (let attempt = 0; attempt < MAX_COPY_ATTEMPTS; attempt++) {
     const [listed] = stringsIn(yield* call(shards, to, 'read', LIST_SCRIPTS));
-    const [map, copy] = stringsIn(yield* call(shards, ROOT_SHARD, 'read', EXPORT_SCRIPTS, listed!));
+    const [map, copy] = stringsIn(yield* call(shards, from, 'read', EXPORT_SCRIPTS, listed!));
     shards.learn(decodeMap(map!));
     if (integerIn(yield* call(shards, to, 'write', IMPORT_SCRIPTS, copy!)) === 1) return;
   }

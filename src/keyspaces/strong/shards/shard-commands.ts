@@ -24,7 +24,7 @@ export const IMPORT_SLOTS = 'import-slots';
 export const CACHE_SCRIPT = 'cache-script';
 /** `list-scripts`: replies with the SHA-1 of each script and library. */
 export const LIST_SCRIPTS = 'list-scripts';
-/** `export-scripts listed`, in the root shard: replies with its map, and a copy that omits the listed code. */
+/** `export-scripts listed`: replies with the shard's map, and a copy that omits the listed code. */
 export const EXPORT_SCRIPTS = 'export-scripts';
 /** `import-scripts copy`. */
 export const IMPORT_SCRIPTS = 'import-scripts';

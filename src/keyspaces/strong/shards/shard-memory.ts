@@ -70,6 +70,27 @@ export class ShardMemory implements Eviction, KeyspaceMemory {
     return usage.bytes + (freeBytes * usage.candidates) / sum(counts.filter(count => count >= least));
   }
 
+  /**
+   * Several shards may need a voter at once, so the free memory goes to them in order. One that needs none now may act on
+   * this answer later, and is promised room only if all would fit.
+   */
+  hasRoomFor(id: ShardId): boolean {
+    if (!this.#isShared || evictionPolicyOf(this.#policy).startsWith('allkeys')) return true;
+    const { all } = this.#shards;
+    const arriving = all
+      .filter(({ hasMember, group }) => hasMember && (!group.isVoter || group.hasDiscardedKeys))
+      .map(({ id, view }) => Math.max(0, view.memberBytes - (this.#usages.get(id)?.bytes ?? 0)));
+    let freeBytes = Math.max(0, this.#policy.maxMemoryBytes - this.#totalBytes - sum(arriving));
+    const absent = all.filter(({ hasMember }) => !hasMember);
+    if (sum(absent.map(({ view }) => view.memberBytes)) <= freeBytes) return true;
+    for (const { id: candidate, view } of absent) {
+      if (view.memberBytes > freeBytes || !view.mayNeedThisNode) continue;
+      if (candidate === id) return true;
+      freeBytes -= view.memberBytes;
+    }
+    return false;
+  }
+
   /** Call this at each tick, and when the map has changed. */
   measureAll(): void {
     const isShared = this.#isShared;

@@ -1,4 +1,6 @@
 import { expect, it } from 'vitest';
+import { whyNotReady } from '../../../../src/io/http/readiness.ts';
+import { hashTagOf } from '../../../../src/redis/slots.ts';
 import { SLOW } from '../../../support/long.ts';
 import { MOVES, ShardedNodes, STAYS } from './sharded-nodes.ts';
 
@@ -62,3 +64,24 @@ it.for([
     expect(nodes.replies(0, `EXISTS ${MOVES}old ${MOVES}new ${STAYS}new`)).toEqual([':3']);
   },
 );
+
+it('without the root shard the others stay ready, and give it their functions back', SLOW, async () => {
+  const nodes = new ShardedNodes({ shards: 4, replicas: 1 }, 5);
+  nodes.client('n1', `FUNCTION LOAD "#!lua name=l\\nredis.register_function('f', function() return 7 end)"`);
+  nodes.advance(10_000);
+  const [root, first, healthy] = nodes.keyspaceOf('n1').commands.describeShards().shards;
+  for (const { voters } of [root!, first!]) {
+    nodes.disconnect(voters[0]!);
+    nodes.kill(voters[0]!);
+  }
+  nodes.advance(20_000);
+  const [name, key] = [healthy!.voters[0]!, hashTagOf(healthy!.slots[0]!.first)];
+  const readiness = whyNotReady(nodes.nodes.get(name)!);
+  nodes.advance(200);
+  expect(await readiness).toBeUndefined();
+  const client = nodes.client(name, 'COTERIE GROUPS BOOTSTRAP 0/0 FORCE');
+  nodes.advance(1_000);
+  expect(
+    [`EVAL "return 1" 1 ${STAYS}`, `FCALL f 1 ${key}`, `FCALL f 1 ${STAYS}`].map(line => client.call(line)),
+  ).toEqual([':1', ':7', ':7']);
+});

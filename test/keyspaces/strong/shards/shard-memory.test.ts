@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { DEFAULT_LOG_LIMITS } from '../../../../src/keyspaces/strong/group/log-limits.ts';
 import { sum } from '../../../../src/lib/sum.ts';
 import { SLOW } from '../../../support/long.ts';
@@ -50,6 +50,37 @@ describe('A sharded keyspace', () => {
     nodes.reshard(3, () => client.send(`SET ${STAYS} v`));
     expect(client.received()).not.toContain('OOM');
     expect(nodes.client('n1').call('DBSIZE')).toBe(':52');
+  });
+
+  it('replaces a dead voter only on a node that has the memory', SLOW, () => {
+    const nodes = new ShardedNodes({ shards: 4, maxMemoryBytes: LIMIT, durability: 'sync' }, 4);
+    nodes.advance(5_000);
+    expect(repeat(nodes, 100, i => `SET k${i} ${VALUE.repeat(4)}`)).toEqual([]);
+    nodes.advance(1_000);
+    nodes.disconnect('n4');
+    nodes.kill('n4');
+    nodes.advance(15_000);
+    expect(repeat(nodes, 10, i => `SET small${i} v`)).toEqual([]);
+    nodes.client('n1', 'FLUSHDB');
+    nodes.advanceUntil(() =>
+      nodes
+        .keyspaceOf('n1')
+        .commands.describeShards()
+        .shards.every(({ voters }) => !voters.includes('n4')),
+    );
+  });
+
+  it('holds back the parts of MGETs while another shard does not respond', SLOW, () => {
+    const nodes = new ShardedNodes({ shards: 2 }, 1);
+    const client = nodes.client('n1', `SETRANGE ${STAYS} 4000000 x`);
+    const [fast, slow] = nodes.keyspaceOf('n1').shards.all;
+    vi.spyOn(slow!.group, 'read').mockReturnValue(false);
+    const before = fast!.group.localReads;
+    for (let i = 0; i < 40; i++) {
+      client.send(`MGET ${STAYS} ${MOVES}`);
+      nodes.advance(20);
+    }
+    expect(fast!.group.localReads - before).toBe(9);
   });
 
   it('keeps no more log than one shard would', SLOW, () => {
