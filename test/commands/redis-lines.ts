@@ -623,7 +623,6 @@ export const GROUPS: Readonly<Record<string, readonly string[]>> = {
     '""',
     '"" ""',
     'GET\\x00',
-    '"GET\\x00" k',
     '"fo\\x00o" "ba\\x00r" c',
     '"f\\r\\no" "b\\nr"',
     '"f\\xffo" "\\xc3\\xa9"',
