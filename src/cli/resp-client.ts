@@ -134,5 +134,6 @@ export function textOf(reply: Reply<Buffer>): Reply {
 /** @param map a flat list of names and values. */
 export function fieldOf(map: Reply, name: string): Reply | undefined {
   const list = map as readonly Reply[];
-  return list[list.findIndex((each, i) => i % 2 === 0 && each === name) + 1];
+  const index = list.findIndex((each, i) => i % 2 === 0 && each === name);
+  return index < 0 ? undefined : list[index + 1];
 }
