@@ -14,7 +14,7 @@ const PIPELINED = 0.15;
 const LONGEST_PIPELINE = 4;
 const TRANSACTIONS = 0.08;
 const ACROSS_SLOTS = 0.15;
-/** The chance that a request has its slot picked anew. Otherwise pipelines would rarely test their order. */
+/** The chance that a request has its slot picked again. Otherwise pipelines would rarely test their order. */
 const ANOTHER_SLOT = 0.3;
 
 /** Generates a client's requests: single commands, pipelines, and transactions with or without `WATCH`. */
