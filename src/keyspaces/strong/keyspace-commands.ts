@@ -139,10 +139,13 @@ export class KeyspaceCommands implements StrongCommands {
     if (id === undefined && isSharded(this.#shards.map))
       return `ERR the keyspace has shards: name one, as in ${this.#policy.db}/0`;
     const shard = this.#shards.get(id ?? ROOT_SHARD);
-    // This node's map may be old, and a later one would take the shard's new writes away.
-    if (shard !== this.#shards.root && !this.#shards.root.view.hasHeardLeader)
-      return `ERR shard ${this.#policy.db}/0 has no leader: recover it first`;
-    return shard === undefined ? `ERR the keyspace has no shard ${id}` : shard.rebootstrap(isForced);
+    if (shard === undefined) return `ERR the keyspace has no shard ${id}`;
+    // The recovered root shard makes this node's map final. A shard that is down may have given slots away since.
+    const { all, map } = this.#shards;
+    const down = all.filter(other => other !== shard && !other.view.confirms(map));
+    if (shard.id !== ROOT_SHARD || shard.view.hasLeader || down.length === 0) return shard.rebootstrap(isForced);
+    const names = down.map(other => `${this.#policy.db}/${other.id}`).join(', ');
+    return `ERR shard 0 comes last: first start the voters of ${names}, or recover those shards`;
   }
 
   // Shutdown and departure

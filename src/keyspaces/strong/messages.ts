@@ -125,6 +125,8 @@ const poll = groupStatus.extend({
   isUnheard: z.boolean().optional(),
   /** With shards: the memory of the leader's keys. */
   bytes: z.number().optional(),
+  /** With shards: the version of the leader's map. */
+  mapVersion: natural.optional(),
   /** The voter that is about to be removed (`VoterDrain`). */
   draining: actor.optional(),
 });

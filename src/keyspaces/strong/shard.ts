@@ -43,6 +43,8 @@ export interface ShardPorts {
   readonly logLimits: LogLimits;
   /** The latest map that this node has heard of. */
   map(): ShardMap;
+  /** Whether the leader of the root shard has no later one. */
+  isMapConfirmed(): boolean;
   memory(): KeyspaceMemory;
   /** This node's member has applied entries. */
   applied(shard: Shard): void;
@@ -120,7 +122,7 @@ export class Shard {
     const group = new Group(actor, this.#groupPorts(host), logLimits);
     this.group = group;
     if (id !== ROOT_SHARD) group.versions.learn(SHARDS_VERSION);
-    this.#adoption = new MapAdoption(group, ports.map);
+    this.#adoption = new MapAdoption(group, ports.map, ports.isMapConfirmed);
     this.#voters = new Voters(group, policy, host, (to, message) => void this.#sendTo(to, message));
     const view = new GroupView(group, this.#voters, policy, host, () =>
       groupName({ db: policy.db, shard: isSharded(ports.map()) ? id : undefined }),
@@ -332,7 +334,9 @@ export class Shard {
   }
 
   mapChanged(): void {
-    const planned = this.#ports.map().shards.find(({ id }) => id === this.id)?.voters ?? [];
+    const { shards, version } = this.#ports.map();
+    this.#voters.mapVersion = version;
+    const planned = shards.find(({ id }) => id === this.id)?.voters ?? [];
     if (this.#voters.plan(planned)) this.quiescence.resume();
     this.#adoption.check();
   }

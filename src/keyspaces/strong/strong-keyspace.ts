@@ -55,6 +55,7 @@ export class StrongKeyspace implements StrongDatabase {
       timeoutMs: TIMEOUT_FACTOR * requestTimeoutMs,
       logLimits,
       map: () => this.shards.map,
+      isMapConfirmed: () => this.shards.root.view.confirms(this.shards.map),
       memory: () => this.eviction,
       applied: shard => {
         this.shards.learn(shard.group.machine.shard.map);

@@ -8,6 +8,7 @@ import { allMembers, type Topology } from '../../../topology/topology.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
 import type { IdleGroup, Poll } from '../messages.ts';
+import type { ShardMap } from '../shards/shard-map.ts';
 import type { Group } from './group.ts';
 import type { Voters } from './voters.ts';
 
@@ -93,6 +94,13 @@ export class GroupView {
   /** Whether this node leads, or has recently heard from a leader. */
   get hasHeardLeader(): boolean {
     return this.#group.leads || this.#pollingLeader !== undefined;
+  }
+
+  /** Whether the group has a leader, and that had no later map at its last poll. */
+  confirms({ version }: ShardMap): boolean {
+    return (
+      this.#group.leads || (this.#pollingLeader !== undefined && (this.#lastPoll!.poll.mapVersion ?? 0) <= version)
+    );
   }
 
   /** Whether the leader was applying a long entry at its last poll. The other voters are then applying it too. */

@@ -33,6 +33,8 @@ export function replicasWanted({ replicas }: KeyspacePolicy, members: number): n
  * One of several shards also has a plan (`Balancer`), which it follows wherever that costs no fault tolerance.
  */
 export class Voters {
+  /** The version of this node's shard map, for polls. */
+  mapVersion = 0;
   readonly #group: Group;
   readonly #policy: KeyspacePolicy;
   readonly #host: EngineHost;
@@ -303,6 +305,7 @@ export class Voters {
         type: 'poll',
         ...poll,
         ...size,
+        ...(this.mapVersion > 0 && { mapVersion: this.mapVersion }),
         commandVersion,
         isUnheard,
         ...(this.#drain && { draining: this.#drain.member }),

@@ -18,13 +18,15 @@ export function adoptionOf(map: ShardMap): StrongRequest {
 export class MapAdoption {
   readonly #group: Group;
   readonly #latest: () => ShardMap;
+  readonly #isMapConfirmed: () => boolean;
   #isInFlight = false;
   /** The node's and the shard's maps when there was last nothing to do. */
   #settled = { latest: FIRST_MAP, adopted: FIRST_MAP };
 
-  constructor(group: Group, latest: () => ShardMap) {
+  constructor(group: Group, latest: () => ShardMap, isMapConfirmed: () => boolean) {
     this.#group = group;
     this.#latest = latest;
+    this.#isMapConfirmed = isMapConfirmed;
   }
 
   /** Call this when the node's map has changed, after entries have been applied, and at each tick. */
@@ -36,6 +38,8 @@ export class MapAdoption {
     const { id, map: adopted } = this.#group.machine.shard;
     const latest = this.#latest();
     if (this.#isInFlight || (latest === this.#settled.latest && adopted === this.#settled.adopted)) return;
+    // A shard without a map cannot tell which slots it has given away, and this node may have missed that.
+    if (adopted.version === FIRST_MAP.version && !this.#isMapConfirmed()) return;
     const isBehind = latest.version > adopted.version && differFor(id, latest, adopted);
     const requests = isBehind ? [adoptionOf(latest)] : this.#deletions();
     if (requests.length === 0) {

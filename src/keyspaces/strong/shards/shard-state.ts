@@ -2,7 +2,7 @@ import { type Databases, INTERNAL_INDEX } from '../../../data/databases.ts';
 import { slotOf } from '../../../redis/slots.ts';
 import { NO_RECORD } from '../../../store/record-store.ts';
 import { NEVER } from '../../../store/records/record.ts';
-import { decodeMap, FIRST_MAP, ROOT_SHARD, type ShardId, type ShardMap, serverOf } from './shard-map.ts';
+import { decodeMap, encodeMap, FIRST_MAP, ROOT_SHARD, type ShardId, type ShardMap, serverOf } from './shard-map.ts';
 
 /** The reply to a request that has not run, because the shard does not serve its slots. No RESP reply is this short. */
 export const NOT_SERVED = Buffer.of(0);
@@ -88,6 +88,11 @@ export class ShardState {
     const isNewer = decodeMap(encoded).version > this.map.version;
     if (isNewer) this.#map.set(encoded);
     return isNewer;
+  }
+
+  /** After a forced recovery the map may be old. The shard serves no slot until it adopts the root shard's again. */
+  forgetMap(): void {
+    if (this.id !== ROOT_SHARD) this.#map.set(encodeMap(FIRST_MAP));
   }
 
   serves(slot: number): boolean {

@@ -6,9 +6,7 @@ import { type FlowPorts, RequestFlow } from './request-flow.ts';
 import type { ScriptSharing } from './script-sharing.ts';
 import type { ShardSet } from './shard-set.ts';
 
-const STILL_MOVING = errorReply(
-  'UNAVAILABLE the slot is moving to another shard, and that has stalled: see COTERIE SHARDS',
-);
+const STILL_MOVING = 'the slot is moving to another shard, and that has stalled: see COTERIE SHARDS';
 
 /** A stalled transfer is aborted after one request timeout, and that may need an election. */
 const TIMEOUT_FACTOR = 3;
@@ -55,12 +53,19 @@ export class SlotRouter {
       const hasProgressed = flow.replies !== replies;
       if (hasProgressed && !flow.isStalled) this.#stalled.delete(flow);
       else if (hasProgressed || Math.max(sinceMs, this.#ports.shards.progressMs) > dueMs) flow.retry();
-      else if (flow.awaitsRetry) flow.fail(STILL_MOVING);
+      else if (flow.awaitsRetry) flow.fail(this.#error());
     }
+  }
+
+  #error(): Buffer {
+    const { view } = this.#ports.shards.root;
+    return errorReply(
+      `UNAVAILABLE ${view.hasHeardLeader ? STILL_MOVING : `the slot waits for shard 0: ${view.unavailableReason()}`}`,
+    );
   }
 
   /** Fails the waiting requests now, as if they had timed out. */
   abort(): void {
-    for (const flow of [...this.#stalled.keys()]) flow.fail(STILL_MOVING);
+    for (const flow of [...this.#stalled.keys()]) flow.fail(this.#error());
   }
 }

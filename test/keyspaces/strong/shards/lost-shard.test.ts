@@ -4,6 +4,25 @@ import { hashTagOf } from '../../../../src/redis/slots.ts';
 import { SLOW } from '../../../support/long.ts';
 import { MOVES, ShardedNodes, STAYS } from './sharded-nodes.ts';
 
+/** Leaves only the survivor running, with the map from before a resharding. @returns what restarts the others. */
+function missResharding(nodes: ShardedNodes, survivor: string, shards: number): () => void {
+  const others = [...nodes.nodes.keys()].filter(name => name !== survivor);
+  nodes.disconnect(survivor);
+  nodes.kill(survivor);
+  nodes.advance(3_000);
+  nodes.reshard(shards);
+  nodes.advance(1_000);
+  for (const name of others) nodes.kill(name);
+  nodes.start(survivor);
+  nodes.advance(20_000);
+  return () => {
+    for (const name of others) nodes.start(name);
+    nodes.advance(200);
+    for (const name of others) nodes.connect(name);
+    nodes.advance(15_000);
+  };
+}
+
 it('a lost shard delays no other, and gets its slots and scripts back when it is bootstrapped again', SLOW, () => {
   const nodes = new ShardedNodes({ shards: 2, replicas: 1 });
   nodes.advance(10_000);
@@ -28,7 +47,7 @@ it('a lost shard delays no other, and gets its slots and scripts back when it is
 });
 
 it.for([
-  [2, 1, ['0/0', '0/1']],
+  [2, 1, ['0/1', '0/0']],
   [1, 2, ['0']],
 ] as const)(
   'a forced recovery keeps its writes when nodes return that went from %i to %i shards',
@@ -40,30 +59,37 @@ it.for([
       .replicasOf(0)
       .map(({ name }) => name)
       .filter(name => nodes.keyspaceOf(name).group.isVoter);
-    const others = [...nodes.nodes.keys()].filter(name => name !== survivor);
     nodes.client(survivor!, `SET ${MOVES}old 1`);
     nodes.advance(1_000);
-    nodes.disconnect(survivor!);
-    nodes.kill(survivor!);
-    nodes.advance(3_000);
-    nodes.reshard(to);
-    nodes.advance(1_000);
-    for (const name of others) nodes.kill(name);
-    nodes.start(survivor!);
-    nodes.advance(20_000);
+    const restartOthers = missResharding(nodes, survivor!, to);
     const client = nodes.client(survivor!);
     for (const group of groups) {
       expect(client.call(`COTERIE GROUPS BOOTSTRAP ${group} FORCE`)).toBe('+OK');
       nodes.advance(200);
     }
     expect(client.call(`MSET ${MOVES}new 1 ${STAYS}new 1`)).toBe('+OK');
-    for (const name of others) nodes.start(name);
-    nodes.advance(200);
-    for (const name of others) nodes.connect(name);
-    nodes.advance(15_000);
+    restartOthers();
     expect(nodes.replies(0, `EXISTS ${MOVES}old ${MOVES}new ${STAYS}new`)).toEqual([':3']);
   },
 );
+
+it('a recovery from an old map waits for the shards that have moved slots since', SLOW, () => {
+  const nodes = new ShardedNodes({ shards: 2, durability: 'sync' }, 4);
+  const keys = Array.from({ length: 50 }, (_, i) => `key:${i}`);
+  nodes.client('n1', `MSET ${keys.join(' 1 ')} 1`);
+  nodes.advance(5_000);
+  const survivor = [...nodes.nodes.keys()].find(name => nodes.keyspaceOf(name).shards.get(1)!.group.isVoter)!;
+  const restartOthers = missResharding(nodes, survivor, 3);
+  const client = nodes.client(survivor);
+  expect(client.call('COTERIE GROUPS BOOTSTRAP 0/0 FORCE')).toContain('first start the voters of 0/1');
+  expect(client.call('COTERIE GROUPS BOOTSTRAP 0/1 FORCE')).toBe('+OK');
+  client.send(`SET ${MOVES} lost`);
+  nodes.advance(30_000);
+  expect(client.received()).toContain('the slot waits for shard 0');
+  restartOthers();
+  expect(client.call(`EXISTS ${keys.join(' ')}`)).toBe(':50');
+  expect(client.call('DBSIZE')).toBe(':50');
+});
 
 it('without the root shard the others stay ready, and give it their functions back', SLOW, async () => {
   const nodes = new ShardedNodes({ shards: 4, replicas: 1 }, 5);
@@ -79,7 +105,7 @@ it('without the root shard the others stay ready, and give it their functions ba
   const readiness = whyNotReady(nodes.nodes.get(name)!);
   nodes.advance(200);
   expect(await readiness).toBeUndefined();
-  const client = nodes.client(name, 'COTERIE GROUPS BOOTSTRAP 0/0 FORCE');
+  const client = nodes.client(name, 'COTERIE GROUPS BOOTSTRAP 0/1 FORCE', 'COTERIE GROUPS BOOTSTRAP 0/0 FORCE');
   nodes.advance(1_000);
   expect(
     [`EVAL "return 1" 1 ${STAYS}`, `FCALL f 1 ${key}`, `FCALL f 1 ${STAYS}`].map(line => client.call(line)),
