@@ -37,8 +37,8 @@ const MAX_REPLY_BYTES = 1 << 30;
 const REPLIES_TOO_LONG = `ERR the replies to these commands have more than ${MAX_REPLY_BYTES} bytes: send fewer at once`;
 
 /** Whether the command leaves the replica unchanged. Even a read-only script may be added to the cache. */
-export function isRead({ definition }: RegisteredCommand): boolean {
-  return definition.scope !== 'scripts' && definition.flags.includes('readonly');
+export function isRead({ definition, isWrite }: RegisteredCommand): boolean {
+  return !isWrite && definition.scope !== 'scripts' && definition.flags.includes('readonly');
 }
 
 export function firstKeyOf(args: readonly Buffer[], command = knownCommand(args)): Buffer | undefined {

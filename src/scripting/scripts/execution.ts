@@ -128,6 +128,7 @@ export class Execution {
 
   /** The share of an entry's step budget that the current request has used. At 1, the entry runs no further request. */
   get share(): number {
+    if (this.#steps === this.#limit) return 0;
     return (1 - this.#steps / this.#limit) * (this.#limit / LIMITS[this.#version].entry);
   }
 

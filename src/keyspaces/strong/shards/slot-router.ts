@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { RequestSource, StrongRequest } from '../../strong-request.ts';
 import { errorReply } from '../requests/internal-request.ts';
@@ -31,7 +30,13 @@ export class SlotRouter {
   submit(request: StrongRequest): void {
     const { source } = request;
     if (source === undefined) new RequestFlow(NEVER_CONGESTED, this.#ports, true).submit(request);
-    else getOrCreate(this.#flows, source, () => new RequestFlow(source, this.#ports, true)).submit(request);
+    else (this.#flows.get(source) ?? this.#addFlow(source)).submit(request);
+  }
+
+  #addFlow(source: RequestSource): RequestFlow {
+    const flow = new RequestFlow(source, this.#ports, true);
+    this.#flows.set(source, flow);
+    return flow;
   }
 
   /** Submits a request without the limits that apply to clients. */
