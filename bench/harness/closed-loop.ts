@@ -8,6 +8,8 @@ export interface ClosedLoop {
   readonly db: number;
   readonly clients: number;
   readonly seconds: number;
+  /** Awaited after each operation. */
+  pace?(): Promise<void>;
   /** The commands of the next operation. They are sent together, and it ends with their last reply. */
   operation(): readonly (readonly string[])[];
 }
@@ -29,7 +31,7 @@ export async function runClosedLoop(loop: ClosedLoop): Promise<LoopResult> {
 }
 
 /** @returns the latencies. */
-async function runClient({ port, db, operation }: ClosedLoop, endMs: number): Promise<number[]> {
+async function runClient({ port, db, operation, pace }: ClosedLoop, endMs: number): Promise<number[]> {
   const socket = connect({ host: '127.0.0.1', port, noDelay: true });
   await once(socket, 'connect');
   let awaited = 0;
@@ -50,6 +52,7 @@ async function runClient({ port, db, operation }: ClosedLoop, endMs: number): Pr
     for (let sentMs = performance.now(); sentMs < endMs; sentMs = performance.now()) {
       await call(operation());
       latencies.push(performance.now() - sentMs);
+      if (pace !== undefined) await pace();
     }
   } finally {
     socket.destroy();
