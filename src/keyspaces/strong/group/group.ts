@@ -503,7 +503,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
     const rest = log !== undefined && next >= log.first && next <= log.last ? log.slice(next, log.last) : [];
     this.#endMember();
     this.#runNow(rest);
-    this.#machine.shard.forgetMap();
+    this.#machine.shard.recover();
     this.#generation = { number: this.#generation.number + 1, by: this.#actor };
     this.bootstrapWith(
       snapshotAt({ index: (log?.last ?? 0) + 1, term: BOOTSTRAP_TERM, configuration: new Configuration([this.id]) }),

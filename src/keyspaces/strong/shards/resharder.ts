@@ -24,6 +24,7 @@ import {
 import {
   FIRST_MAP,
   isSharded,
+  nextShardId,
   nextVersion,
   predates,
   ROOT_SHARD,
@@ -45,9 +46,6 @@ const RETRY_MS = 500;
 const PROGRESS_INTERVAL_MS = 250;
 /** Further shards are created once these have their slots. Dozens at once would stall the node that bootstraps them. */
 const MAX_NEW_SHARDS = 8;
-
-/** Maps that were lost with the root shard may have used further ids. */
-const SKIPPED_IDS = 1_000;
 
 const NO_CURSOR = Buffer.alloc(0);
 
@@ -150,7 +148,7 @@ export class Resharder {
   /** After the root shard was bootstrapped again: makes this node's map replace those that it may have missed. */
   *#supersede(map: ShardMap): Task<void> {
     yield* call(this.#shards, ROOT_SHARD, 'write', WANT_SHARDS, map.wanted);
-    yield* this.#commit(map, { transfer: null, nextId: map.nextId + SKIPPED_IDS });
+    yield* this.#commit(map, { transfer: null });
     // Otherwise its next change would replace the functions of the surviving shards.
     for (const { id } of map.shards.slice(1)) runTask(copyScripts(this.#shards, ROOT_SHARD, id), () => {});
   }
@@ -159,12 +157,10 @@ export class Resharder {
   *#resize(map: ShardMap, wanted: number): Task<void> {
     if (this.obstacle !== undefined) throw new TaskError(this.obstacle);
     const length = Math.min(MAX_NEW_SHARDS, Math.max(0, wanted - map.shards.length));
-    const added = Array.from({ length }, (_, i) => ({
-      id: map.nextId + i,
-      voters: [],
-    }));
+    const firstId = nextShardId(map, this.#shards.root.group.generation);
+    const added = Array.from({ length }, (_, i) => ({ id: firstId + i, voters: [] }));
     const shards = this.#balancer.place([...map.shards, ...added], wanted);
-    yield* this.#commit(map, { wanted, shards, nextId: map.nextId + added.length });
+    yield* this.#commit(map, { wanted, shards, nextId: firstId + added.length });
     if (wanted !== map.wanted)
       this.#host.log.info('resharding a strong keyspace', { db: this.#policy.db, shards: wanted });
     for (const { id } of added) this.#shards.get(id)?.group.bootstrap([this.#host.actor]);

@@ -4,7 +4,7 @@ import { type Library, readLibrary, writeLibrary } from '../../../scripting/func
 import { type CachedScript, readScript, writeScript } from '../../../scripting/scripts/script-cache.ts';
 import type { Replica } from '../replica.ts';
 import type { ShardCommandContext } from './shard-command-context.ts';
-import { encodeMap } from './shard-map.ts';
+import { encodeMap, ROOT_SHARD } from './shard-map.ts';
 import type { ShardState } from './shard-state.ts';
 
 /*
@@ -23,6 +23,11 @@ export function markScriptsChanged({ scriptsVersion }: ShardState, nowMs: number
   scriptsVersion.set(Buffer.from(String(Math.max((scriptsVersion.get() ?? 0) + 1, nowMs))));
 }
 
+/** Changes are not versioned while there is one shard. What they have left still outranks an empty copy. */
+function versionOf({ id, scriptsVersion }: ShardState, { scripts, libraries }: Replica): number {
+  return scriptsVersion.get() ?? Number(id === ROOT_SHARD && scripts.count + libraries.count > 0);
+}
+
 export function listScripts({ keys, replica: { scripts, libraries } }: ShardCommandContext): void {
   keys.reply.bulkString(
     [...Array.from(scripts.all(), ([sha]) => sha), ...libraries.all().map(({ sha }) => sha)].join(),
@@ -35,7 +40,7 @@ export function exportScripts(
 ): void {
   const listed = new Set(String(list).split(','));
   const out = new ByteWriter();
-  out.f64(shard.scriptsVersion.get() ?? 0);
+  out.f64(versionOf(shard, replica));
   out.u32(replica.scripts.count);
   for (const [sha, script] of replica.scripts.all()) {
     out.text(sha);
@@ -60,7 +65,7 @@ export function importScripts(
 ): void {
   const input = readerOf(copy!);
   const version = input.f64();
-  if (version <= (shard.scriptsVersion.get() ?? -1)) return reply.integer(1);
+  if (version <= versionOf(shard, replica)) return reply.integer(1);
   const scripts = Array.from({ length: input.u32() }, () => scriptIn(input, replica));
   const libraries = Array.from({ length: input.u32() }, () => libraryIn(input, replica));
   if (!scripts.every(each => each !== undefined) || !libraries.every(each => each !== undefined))

@@ -71,9 +71,10 @@ export const FIRST_MAP: ShardMap = {
 
 /**
  * A root shard that is bootstrapped again may lack the last maps. Each of its generations therefore has its own range of
- * versions, and its maps replace all of an earlier one, as its data does.
+ * versions and shard ids, and its maps replace all of an earlier one, as its data does.
  */
 const VERSIONS_PER_GENERATION = 2 ** 32;
+const IDS_PER_GENERATION = 100_000;
 
 /** @param generation the root shard's. */
 export function predates({ version }: ShardMap, generation: Generation): boolean {
@@ -82,6 +83,10 @@ export function predates({ version }: ShardMap, generation: Generation): boolean
 
 export function nextVersion({ version }: ShardMap, generation: Generation): number {
   return Math.max(version, (generation.number - 1) * VERSIONS_PER_GENERATION + (version % VERSIONS_PER_GENERATION)) + 1;
+}
+
+export function nextShardId({ nextId }: ShardMap, generation: Generation): ShardId {
+  return Math.max(nextId, (generation.number - 1) * IDS_PER_GENERATION);
 }
 
 const parseMap = parserOf(shardMap);

@@ -9,8 +9,11 @@ import { isSharded, type ShardId, type ShardMap, type SlotRange } from './shard-
 import type { ShardSet } from './shard-set.ts';
 import { bytesOfKey, countIn, keysIn } from './slot-keys.ts';
 
-/** The size of the keys in transit is extrapolated from this many. */
-const MEASURED_KEYS = 2_000;
+/** Up to this many keys in transit are measured one by one. Only a large slot, which moves alone, has more. */
+const MEASURED_KEYS = 4_096;
+
+/** A full node is a little above its limit. If it restarts without its data, its shards must fit again. */
+const VACANCY_SHARE = 1.1;
 
 interface Usage {
   readonly bytes: number;
@@ -76,11 +79,15 @@ export class ShardMemory implements Eviction, KeyspaceMemory {
    */
   hasRoomFor(id: ShardId): boolean {
     if (!this.#isShared || evictionPolicyOf(this.#policy).startsWith('allkeys')) return true;
-    const { all } = this.#shards;
+    const { all, map, root } = this.#shards;
+    // No other node could take this one's place.
+    if (map.shards.every(({ voters }) => voters.length >= root.view.topology.members.length)) return true;
     const arriving = all
       .filter(({ hasMember, group }) => hasMember && (!group.isVoter || group.hasDiscardedKeys))
       .map(({ id, view }) => Math.max(0, view.memberBytes - (this.#usages.get(id)?.bytes ?? 0)));
-    let freeBytes = Math.max(0, this.#policy.maxMemoryBytes - this.#totalBytes - sum(arriving));
+    const hasVacancy = map.shards.some(({ voters }, i) => all[i]!.id === id && all[i]!.view.voterCount < voters.length);
+    const limitBytes = (hasVacancy ? VACANCY_SHARE : 1) * this.#policy.maxMemoryBytes;
+    let freeBytes = Math.max(0, limitBytes - this.#totalBytes - sum(arriving));
     const absent = all.filter(({ hasMember }) => !hasMember);
     if (sum(absent.map(({ view }) => view.memberBytes)) <= freeBytes) return true;
     for (const { id: candidate, view } of absent) {
@@ -124,13 +131,16 @@ export class ShardMemory implements Eviction, KeyspaceMemory {
       if (before?.map !== map && before?.map.transfer?.from === id) this.#set(id, undefined);
       return;
     }
-    const { databases } = group.machine;
+    const { databases, shard } = group.machine;
     const bytes = Math.ceil(eviction.usedBytes());
     const onlyExpiring = isVolatile(evictionPolicyOf(this.#policy));
     const candidates = databases.sum(({ store }) => (onlyExpiring ? store.expiringCount : store.keyCount));
     if (before?.map === map && before.bytes === bytes && before.candidates === candidates) return;
-    const others = map.runs.filter(({ shard }) => shard !== id);
-    const transitShare = databases.sum(dataset => bytesIn(dataset, others)) / Math.max(1, databases.shared.bytes);
+    const others = map.runs.filter(run => run.shard !== id);
+    // Until a large slot that has left is deleted, the whole shard is exempt. A low estimate would evict keys needlessly.
+    const measured = databases.sum(dataset => bytesIn(dataset, others));
+    const isReceiving = measured === Number.POSITIVE_INFINITY && map.transfer?.to === id;
+    const transitShare = (isReceiving ? shard.importedBytes : measured) / Math.max(1, databases.shared.bytes);
     this.#set(id, { bytes, transitBytes: Math.ceil(Math.min(1, transitShare) * bytes), candidates, map });
   }
 
@@ -142,7 +152,7 @@ export class ShardMemory implements Eviction, KeyspaceMemory {
   }
 }
 
-/** @param ranges ascending. */
+/** @param ranges ascending. @returns infinity if they have too many keys to measure. */
 function bytesIn(dataset: Dataset, ranges: readonly SlotRange[]): number {
   const filled: SlotRange[] = [];
   let slot = dataset.store.slots.firstFrom(0);
@@ -150,14 +160,6 @@ function bytesIn(dataset: Dataset, ranges: readonly SlotRange[]): number {
     if (slot >= 0 && slot < range.first) slot = dataset.store.slots.firstFrom(range.first);
     if (slot >= 0 && slot <= range.last) filled.push(range);
   }
-  if (filled.length === 0) return 0;
-  const sample = [
-    ...filled
-      .values()
-      .flatMap(range => keysIn(dataset, range))
-      .take(MEASURED_KEYS),
-  ];
-  return (
-    (sum(sample.map(({ key }) => bytesOfKey(dataset, key))) * countIn(dataset, filled)) / Math.max(1, sample.length)
-  );
+  if (countIn(dataset, filled) > MEASURED_KEYS) return Number.POSITIVE_INFINITY;
+  return sum(filled.flatMap(range => Array.from(keysIn(dataset, range), ({ key }) => bytesOfKey(dataset, key))));
 }

@@ -14,10 +14,11 @@ export function isNotServed(reply: Buffer): boolean {
 export const MAP_KEY = Buffer.from('shard:map');
 const WANTED_KEY = Buffer.from('shard:wanted');
 const SCRIPTS_KEY = Buffer.from('shard:scripts');
+const PARTIAL_KEY = Buffer.from('shard:partial');
 
 /** Whether a key of the internal dataset belongs to the shard. All others belong to their slots, and move with them. */
 export function isShardKey(key: Buffer): boolean {
-  return [MAP_KEY, WANTED_KEY, SCRIPTS_KEY].some(each => each.equals(key));
+  return [MAP_KEY, WANTED_KEY, SCRIPTS_KEY, PARTIAL_KEY].some(each => each.equals(key));
 }
 
 /** A value in the internal dataset, which snapshots and the disk therefore carry. It is decoded once per change. */
@@ -69,13 +70,20 @@ export class ShardState {
   readonly wanted: Register<number>;
   /** The version of the root shard's scripts and functions that this shard has (`script-copies.ts`). */
   readonly scriptsVersion: Register<number>;
+  /** What the latest transfer has added to `Dataset.bytes` in this process. It is not replicated. */
+  importedBytes = 0;
   readonly #map: Register<ShardMap>;
+  /** The key of which only a part has arrived, after the index of its database (u16). Empty if there is none. */
+  readonly #partial: Register<Buffer>;
+  readonly #databases: Databases;
 
   constructor(databases: Databases, id: ShardId = ROOT_SHARD) {
     this.id = id;
     this.wanted = new Register(databases, WANTED_KEY, Number);
     this.scriptsVersion = new Register(databases, SCRIPTS_KEY, Number);
     this.#map = new Register(databases, MAP_KEY, decodeMap);
+    this.#partial = new Register(databases, PARTIAL_KEY, bytes => Buffer.from(bytes));
+    this.#databases = databases;
   }
 
   /** The latest map that this shard has adopted. It skips those that change nothing for it. */
@@ -90,8 +98,20 @@ export class ShardState {
     return isNewer;
   }
 
-  /** After a forced recovery the map may be old. The shard serves no slot until it adopts the root shard's again. */
-  forgetMap(): void {
+  /** Call this after each chunk of a transfer. @param key the one that the next chunk continues. */
+  notePartial(dbIndex: number, key: Buffer | undefined): void {
+    if (key !== undefined) this.#partial.set(Buffer.concat([Buffer.of(dbIndex >> 8, dbIndex), key]));
+    else if (this.#partial.get()?.length) this.#partial.set(Buffer.alloc(0));
+  }
+
+  /**
+   * Call this when the group is bootstrapped again. The rest of a partial key will never arrive. The map may be old, so
+   * the shard serves no slot until it adopts the root shard's again.
+   */
+  recover(): void {
+    const partial = this.#partial.get();
+    if (partial?.length) this.#databases.at(partial.readUInt16BE()).remove(partial.subarray(2));
+    this.notePartial(0, undefined);
     if (this.id !== ROOT_SHARD) this.#map.set(encodeMap(FIRST_MAP));
   }
 

@@ -47,12 +47,14 @@ export function* importSlots(
   // Every key of the slots gets a version that it has never had in the source, so a move aborts a WATCH.
   shared.version = Math.max(shared.version, input.f64()) + 1;
   let dataset = databases.at(0);
+  const ownBytes = shared.bytes - (cursor!.length === 0 ? 0 : context.shard.importedBytes);
+  let partial: Buffer | undefined;
   while (input.remaining > 0) {
     const piece = input.u8();
     if (piece !== Piece.database) {
       const key = input.bytes();
-      if (piece === Piece.key) yield* importKey(databases, dataset, key, input, toOwnTime);
-      else dataset.remove(key);
+      if (piece === Piece.expired) dataset.remove(key);
+      else if (!(yield* importKey(databases, dataset, key, input, toOwnTime))) partial = key;
       if (!dataset.has(key)) context.effects.expiredInTransit(dataset, key);
     } else {
       dataset = databases.at(input.u16());
@@ -62,6 +64,8 @@ export function* importSlots(
     }
     if (shared.work.isSpent) yield* context.pause();
   }
+  context.shard.importedBytes = shared.bytes - ownBytes;
+  context.shard.notePartial(dataset.dbIndex, partial);
   reply.integer(Math.floor(shared.nowMs));
 }
 
@@ -76,27 +80,31 @@ function timeConversion(sourceMs: number, beforeMs: number, afterMs: number, lea
   return atMs => (agree || atMs === NEVER ? atMs : atMs + afterMs - sourceMs);
 }
 
+/** @returns whether the key is complete. */
 function* importKey(
   databases: Databases,
   dataset: Dataset,
   key: Buffer,
   input: ByteReader,
   toOwnTime: (atMs: number) => number,
-): Steps<void> {
+): Steps<boolean> {
   const type = KEY_TYPES[input.u8()]!;
   const elements: Parameters<EachElement>[] = [];
   while (input.u8() === 1) elements.push([input.bytes(), input.bytes(), input.f64()]);
   const [isLast, expiryAtMs] = [input.u8() === 1, toOwnTime(input.f64())];
-  if (type === 'string' && isLast && elements.length === 1 && !dataset.has(key))
-    return dataset.put(key, elements[0]![1], expiryAtMs);
+  if (type === 'string' && isLast && elements.length === 1 && !dataset.has(key)) {
+    dataset.put(key, elements[0]![1], expiryAtMs);
+    return true;
+  }
   const add = adderOf(dataset, key, type, toOwnTime);
   const isRecord = dataset.dbIndex === INTERNAL_INDEX;
   for (const [name, value, number] of elements) add(name, isRecord ? withHomeIndex(databases, value) : value, number);
   dataset.collections.commit();
-  if (!isLast) return;
+  if (!isLast) return false;
   // Only a complete key may expire, or its later pieces would recreate it.
   if (type === 'string') dataset.put(key, yield* joinParts(dataset, key), expiryAtMs);
   else if (expiryAtMs !== NEVER) dataset.expireAt(key, expiryAtMs);
+  return true;
 }
 
 function withHomeIndex(databases: Databases, item: Buffer): Buffer {

@@ -73,6 +73,36 @@ it.for([
   },
 );
 
+it('a recovered keyspace uses no shard id of a resharding that it has missed', SLOW, () => {
+  const nodes = new ShardedNodes({ durability: 'sync' }, 4);
+  const survivor = nodes.keyspaceOf('n1').replicasOf(0)[1]!.name;
+  missResharding(nodes, survivor, 2);
+  nodes.client(survivor, 'COTERIE GROUPS BOOTSTRAP 0 FORCE');
+  nodes.advance(1_000);
+  nodes.beginReshard(2);
+  nodes.advance(1_000);
+  expect(nodes.keyspaceOf(survivor).shards.map.shards[1]!.id).toBeGreaterThan(1);
+});
+
+it('a voter that was receiving a large key recovers its shard without a part of that', SLOW, () => {
+  const nodes = new ShardedNodes({ durability: 'sync' });
+  nodes.client('n1', `SETRANGE ${MOVES} 5000000 x`);
+  const [leader, survivor, third] = nodes
+    .keyspaceOf('n1')
+    .replicasOf(0)
+    .map(({ name }) => name);
+  const hasPart = (): boolean => (nodes.keyspaceOf(survivor!).shards.get(1)?.group.machine.databases.keyCount ?? 0) > 0;
+  nodes.lost = ({ from, to }) => [from, to].includes(survivor!) && hasPart();
+  nodes.beginReshard(2);
+  nodes.advance(30_000);
+  expect(nodes.keyspaceOf(leader!).commands.describeShards().slotsToMove).toBe(0);
+  expect(hasPart()).toBe(true);
+  nodes.client(survivor!, 'COTERIE GROUPS BOOTSTRAP 0/1 FORCE');
+  nodes.lost = () => false;
+  nodes.advance(20_000);
+  expect(nodes.client(third!).call(`TYPE ${MOVES}`)).toBe('+none');
+});
+
 it('a recovery from an old map waits for the shards that have moved slots since', SLOW, () => {
   const nodes = new ShardedNodes({ shards: 2, durability: 'sync' }, 4);
   const keys = Array.from({ length: 50 }, (_, i) => `key:${i}`);
@@ -92,8 +122,9 @@ it('a recovery from an old map waits for the shards that have moved slots since'
 });
 
 it('without the root shard the others stay ready, and give it their functions back', SLOW, async () => {
-  const nodes = new ShardedNodes({ shards: 4, replicas: 1 }, 5);
+  const nodes = new ShardedNodes({ replicas: 1 }, 5);
   nodes.client('n1', `FUNCTION LOAD "#!lua name=l\\nredis.register_function('f', function() return 7 end)"`);
+  nodes.reshard(4);
   nodes.advance(10_000);
   const [root, first, healthy] = nodes.keyspaceOf('n1').commands.describeShards().shards;
   for (const { voters } of [root!, first!]) {

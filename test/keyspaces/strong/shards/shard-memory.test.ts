@@ -1,5 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { DEFAULT_LOG_LIMITS } from '../../../../src/keyspaces/strong/group/log-limits.ts';
+import { ALL_SLOTS } from '../../../../src/keyspaces/strong/shards/shard-map.ts';
+import { keysIn } from '../../../../src/keyspaces/strong/shards/slot-keys.ts';
 import { sum } from '../../../../src/lib/sum.ts';
 import { SLOW } from '../../../support/long.ts';
 import { MOVES, ShardedNodes, STAYS } from './sharded-nodes.ts';
@@ -14,6 +16,33 @@ function repeat(nodes: ShardedNodes, count: number, lineOf: (i: number) => strin
 }
 
 describe('A sharded keyspace', () => {
+  it.for([3, 4])('gives one of %i full nodes its shards back after a restart', SLOW, count => {
+    const nodes = new ShardedNodes({ shards: count, maxMemoryBytes: LIMIT }, count);
+    nodes.advance(5_000);
+    repeat(nodes, 150, i => `SET k${i} ${VALUE.repeat(4)}`);
+    const maxMemoryBytes = nodes.keyspaceOf('n3').describe().usedBytes - 4_000;
+    nodes.disconnect('n3');
+    nodes.kill('n3');
+    nodes.start('n3');
+    nodes.connect('n3');
+    nodes.advanceUntil(() => nodes.nodes.get('n3')!.cluster !== undefined);
+    Object.defineProperty(nodes.keyspaceOf('n3').policy, 'maxMemoryBytes', { value: maxMemoryBytes });
+    nodes.advance(15_000);
+    expect(nodes.keyspaceOf('n3').shards.all.filter(({ group }) => group.isVoter)).toHaveLength(3);
+  });
+
+  it('evicts nothing for a moving slot with many small keys and a large one', SLOW, () => {
+    const nodes = new ShardedNodes({ maxMemoryBytes: 10 * LIMIT, evictionPolicy: 'allkeys-lru' }, 1);
+    const client = nodes.client('n1', `EVAL "for i = 1, 9000 do redis.call('SET', KEYS[1] .. i, 1) end" 1 ${MOVES}`);
+    const { key } = [...keysIn(nodes.keyspaceOf('n1').group.machine.databases.at(0), ALL_SLOTS)].at(-1)!;
+    client.call(`DEL ${key}`);
+    repeat(nodes, 25, () => `RPUSH ${key} ${VALUE.repeat(100)}`);
+    repeat(nodes, 50, i => `SET ${STAYS}${i} ${VALUE}`);
+    nodes.reshard(2);
+    nodes.advance(1_000);
+    expect(client.call('DBSIZE')).toBe(':9050');
+  });
+
   it.each(['noeviction', 'allkeys-lru'] as const)('shares maxmemory among its shards under %s', evictionPolicy => {
     const nodes = new ShardedNodes({ shards: 3, maxMemoryBytes: LIMIT, evictionPolicy }, 1);
     const client = nodes.client('n1');
