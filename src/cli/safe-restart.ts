@@ -5,9 +5,9 @@
 // running, and voting, until its preStop hook returns.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { authRequests, type Endpoint } from './endpoint.ts';
+import type { Endpoint } from './endpoint.ts';
+import { type GroupEntry, listGroups } from './group-list.ts';
 import { listNodes, type NodeEntry, statusOf } from './node-list.ts';
-import { fieldOf, type Reply, sendRequests, throwOnError } from './resp-client.ts';
 
 const TIMEOUT_MS = 5_000;
 const POLL_MS = 1_000;
@@ -15,14 +15,6 @@ const POLL_MS = 1_000;
 const HEALTHY_POLLS = 3;
 /** A node that fails this many consecutive requests is of no use to its cluster. */
 const FAILED_POLLS = 5;
-
-/** A Raft group, from `COTERIE GROUPS`. */
-interface GroupEntry {
-  /** `3`, or `3/1` for a shard. */
-  readonly db: string;
-  readonly commit: number;
-  readonly members: readonly { readonly node: string; readonly isVoter: boolean; readonly applied: number }[];
-}
 
 /**
  * Resolves once every other member is alive and has its data, or this node is no working member itself.
@@ -74,18 +66,4 @@ function faultsOfVoters(self: NodeEntry, { db, members }: GroupEntry, targets: R
   return members
     .filter(({ node, isVoter, applied }) => node !== self.get('name') && (!isVoter || applied < targets.get(db)!))
     .map(({ node }) => `${node} is catching up in database ${db}`);
-}
-
-async function listGroups(address: Endpoint, password: string): Promise<GroupEntry[]> {
-  const requests = [...authRequests(address, password), ['COTERIE', 'GROUPS']];
-  const groups = throwOnError(await sendRequests(address, requests, TIMEOUT_MS)).at(-1) as readonly Reply[];
-  return groups.map(group => ({
-    db: ['db', 'shard'].flatMap(field => fieldOf(group, field) ?? []).join('/'),
-    commit: Number(fieldOf(group, 'commit')),
-    members: (fieldOf(group, 'members') as readonly Reply[]).map(member => ({
-      node: String(fieldOf(member, 'node')),
-      isVoter: fieldOf(member, 'voter') === 'yes',
-      applied: Number(fieldOf(member, 'applied')),
-    })),
-  }));
 }

@@ -5,6 +5,7 @@ import { NO_MEMBER } from '../io/readiness-rule.ts';
 import { whyDataDoesNotFit } from './capacity.ts';
 import type { Endpoint } from './endpoint.ts';
 import { Failure } from './failure.ts';
+import { listGroups } from './group-list.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from './node-address.ts';
 import { listNodes, movesOf, type NodeEntry, noResponse, statusOf } from './node-list.ts';
 import { formatRegions, remoteRegionsIn } from './region-table.ts';
@@ -113,7 +114,9 @@ async function check(
   const isMember = self?.get('ring') === 'member';
   if (options.ready) {
     const reason = isMember
-      ? (whyIncomplete(self) ?? (await whyUnavailable(self, nodes, address, password)))
+      ? (whyIncomplete(self) ??
+        (await whyUnavailable(self, nodes, address, password)) ??
+        (await whyNoVoter(nodes, address, password)))
       : NO_MEMBER;
     if (reason !== undefined) throw new Failure(1, `${endpoint} is not ready: ${reason}`);
   }
@@ -154,6 +157,19 @@ async function whyCannotShrink(
 
 function whyIncomplete(self: NodeEntry): string | undefined {
   return self.get('refilling') === 'no' ? undefined : 'it does not have all its data yet';
+}
+
+/** While a member is down, a group may have no leader that could add this node. */
+async function whyNoVoter(
+  nodes: readonly NodeEntry[],
+  address: Endpoint,
+  password: string,
+): Promise<string | undefined> {
+  if (nodes.some(node => statusOf(node) !== 'alive')) return undefined;
+  // The user may lack the permission.
+  const groups = await listGroups(address, password).catch(() => []);
+  const short = groups.find(({ hasVacancy }) => hasVacancy);
+  return short && `database ${short.db} is short of voters, and this node is none yet`;
 }
 
 /** Judges the node's own region: restarts there must be able to go on while another region is away. */

@@ -76,6 +76,17 @@ it.each([
   expect(stderr).toContain(reason);
 });
 
+it('with --ready waits for a shard that is short of voters', async () => {
+  const node = fields({ name: 'n1', myself: 'yes', status: 'alive', ring: 'member', refilling: 'no' });
+  const group = array([...['db', '3', 'shard', '1', 'vacancy', 'yes', 'members'].map(bulk), array([])]);
+  const fake = await FakeCluster.start();
+  onTestFinished(() => fake.stop());
+  fake.nodes = [node];
+  fake.answer = ([, subcommand]) => (subcommand === 'GROUPS' ? array([group]) : undefined);
+  const { status, stderr } = await coterie(['status', '-p', fake.port, '--ready']);
+  expect([status, stderr]).toEqual([1, expect.stringContaining('database 3/1 is short of voters')]);
+});
+
 describe('with another region that is away', () => {
   const member = { ring: 'member', refilling: 'no' };
   const away = { ...member, status: 'dead', region: 'us', reachable: 'no', tombstones: '7', 'tombstone-bytes': '560' };

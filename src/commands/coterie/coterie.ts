@@ -181,20 +181,36 @@ const GROUPS: ConnectionCommand<ClusterPort & ReplicationPort> = {
     if (args.length > 2) return bootstrapGroup(context);
     const groups = server
       .groups()
-      .map(({ db, shard, name, leader, term, commit, logBytes, lastEntry, members, logVersion, localReads }) => ({
-        db,
-        name,
-        leader: leader ?? '',
-        term,
-        commit,
-        'log-bytes': logBytes,
-        'last-term': lastEntry.term,
-        'last-index': lastEntry.index,
-        members: members.map(({ node, isVoter, applied }) => ({ node, voter: yesOrNo(isVoter), applied })),
-        ...(logVersion !== undefined && { 'log-version': logVersion }),
-        ...(localReads !== undefined && { 'local-reads': localReads }),
-        ...(shard !== undefined && { shard }),
-      }));
+      .map(
+        ({
+          db,
+          shard,
+          name,
+          leader,
+          term,
+          commit,
+          logBytes,
+          lastEntry,
+          members,
+          logVersion,
+          localReads,
+          hasVacancy,
+        }) => ({
+          db,
+          name,
+          leader: leader ?? '',
+          term,
+          commit,
+          'log-bytes': logBytes,
+          'last-term': lastEntry.term,
+          'last-index': lastEntry.index,
+          members: members.map(({ node, isVoter, applied }) => ({ node, voter: yesOrNo(isVoter), applied })),
+          ...(logVersion !== undefined && { 'log-version': logVersion }),
+          ...(localReads !== undefined && { 'local-reads': localReads }),
+          ...(shard !== undefined && { shard }),
+          ...(hasVacancy && { vacancy: 'yes' }),
+        }),
+      );
     writeData(reply, groups);
   },
 };

@@ -33,7 +33,9 @@ export const REGION: ConnectionCommand<ClusterPort & ReplicationPort> = {
     const fill = server.deferReply(connection);
     server.forgetRegions(regions, isForced, error => {
       if (error !== undefined) return fill(later => later.error(`ERR ${error}`));
-      const advice = server.groups().flatMap(group => adviceFor(group, names) ?? []);
+      // Shard 0 is recovered last.
+      const groups = server.groups().toSorted((a, b) => Number(a.shard === 0) - Number(b.shard === 0));
+      const advice = groups.flatMap(group => adviceFor(group, names) ?? []);
       const text = [`OK removed ${names.join(', ')}: ${LOST}`, ...advice].join('; ');
       fill(later => later.simple(text));
     });

@@ -37,6 +37,8 @@ export interface ReplicaConflict {
 
 /** The Raft group of a strong keyspace, as this node sees it. */
 export interface ServerGroup {
+  /** Whether the group is short of voters, and this node is none. */
+  readonly hasVacancy?: boolean;
   readonly db: number;
   /** Only in a keyspace with several shards. */
   readonly shard?: number;

@@ -28,6 +28,7 @@ import { replicasWanted, Voters } from './group/voters.ts';
 import { encodeStrong, type Poll, type Report, type StrongMessage } from './messages.ts';
 import { Admission } from './requests/admission.ts';
 import { CommandQueue } from './requests/command-queue.ts';
+import { errorReply } from './requests/internal-request.ts';
 import { RequestRouter } from './requests/request-router.ts';
 import { MapAdoption } from './shards/map-adoption.ts';
 import { isSharded, ROOT_SHARD, type ShardId, type ShardMap } from './shards/shard-map.ts';
@@ -56,6 +57,8 @@ export interface ShardPorts {
 
 /** A node may have dozens of shards besides the root. Their heartbeats at every tick would take much of its CPU. */
 const SPARSE_HEARTBEAT_TICKS = 3;
+
+const NEEDS_UPGRADE = errorReply('UNAVAILABLE the keyspace has shards: upgrade this node to 0.5.0');
 
 const ENTRY_FAILED =
   'a log entry has failed with an internal error, and this voter of a strong keyspace has stopped: see "A log entry fails" in docs/using/strong.md';
@@ -266,8 +269,10 @@ export class Shard {
         return this.#voters.reported(from.name, message);
       case 'run':
         // An older node would pass `NOT_SERVED` on to its client.
-        if (isSharded(this.#ports.map()) && this.#versionOf(from.name) < SHARDS_VERSION)
-          return void this.#send(from, { type: 'ran', id: message.id, outcome: { status: 'not-applied' } });
+        if (isSharded(this.#ports.map()) && this.#versionOf(from.name) < SHARDS_VERSION) {
+          const replies = message.requests.map(() => NEEDS_UPGRADE);
+          return void this.#send(from, { type: 'ran', id: message.id, outcome: { status: 'applied', replies } });
+        }
         return this.#router.runFor(from, message);
       case 'ran':
         return this.#router.remote.ran(from, message.id, message.outcome);
@@ -414,6 +419,8 @@ export class Shard {
 
   #send(to: Peer, message: StrongMessage): boolean {
     this.quiescence.observe(message);
+    // Polls go to all nodes, also to those that know of no shards.
+    if (message.type === 'poll' && this.id !== ROOT_SHARD && !this.#host.supports(to, 'commands-4')) return false;
     const encoded = encodeStrong(this.#policy.db, message, this.id);
     return mayOvertake(message) ? this.#host.send(to, encoded) : this.#host.sendOrdered(to, encoded);
   }

@@ -10,7 +10,7 @@ import type { KeyspacePolicy } from '../../policy.ts';
 import type { IdleGroup, Poll } from '../messages.ts';
 import type { ShardMap } from '../shards/shard-map.ts';
 import type { Group } from './group.ts';
-import type { Voters } from './voters.ts';
+import { replicasWanted, type Voters } from './voters.ts';
 
 /** The leader polls every node twice a second. After this long without a poll it counts as out of contact. */
 const SILENCE_MS = 1_500;
@@ -231,6 +231,12 @@ export class GroupView {
     );
   }
 
+  get #hasVacancy(): boolean {
+    const voters = this.#survivingVoters();
+    const isShort = voters.length < replicasWanted(this.#policy, this.topology.members.length);
+    return isShort && this.voterCount > 0 && !voters.includes(this.#host.self.name);
+  }
+
   describe(): ServerGroup {
     const { raft, id } = this.#group;
     const { members } = this.#voters.status;
@@ -242,6 +248,7 @@ export class GroupView {
       term: raft?.term ?? 0,
       logVersion: this.#group.commandVersion,
       localReads: this.#group.localReads,
+      ...(this.#hasVacancy && { hasVacancy: true }),
       commit: raft?.log.commit ?? 0,
       logBytes: raft?.log.bytes ?? 0,
       lastEntry: { term: raft?.log.lastTerm ?? 0, index: raft?.log.last ?? 0 },

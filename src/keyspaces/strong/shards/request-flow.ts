@@ -1,8 +1,8 @@
 import { Fifo } from '../../../lib/fifo.ts';
+import { getOrCreate } from '../../../lib/get-or-create.ts';
 import { MINUS } from '../../../resp/ascii.ts';
 import type { RequestSource, StrongRequest } from '../../strong-request.ts';
 import { errorReply } from '../requests/internal-request.ts';
-import type { Shard } from '../shard.ts';
 import { refusalOf, scopeOf } from './request-scope.ts';
 import type { ScriptSharing } from './script-sharing.ts';
 import { isSharded, ROOT_SHARD, type ShardId, type ShardMap, serverOf } from './shard-map.ts';
@@ -30,12 +30,10 @@ const MAX_PART_BYTES = 32 << 20;
 class Channel implements RequestSource {
   /** `Routed.order` of the requests in flight. */
   readonly orders = new Fifo<number>();
-  readonly shard: Shard;
   readonly #client: RequestSource;
   readonly #all: ReadonlyMap<ShardId, Channel>;
 
-  constructor(shard: Shard, client: RequestSource, all: ReadonlyMap<ShardId, Channel>) {
-    this.shard = shard;
+  constructor(client: RequestSource, all: ReadonlyMap<ShardId, Channel>) {
     this.#client = client;
     this.#all = all;
   }
@@ -63,6 +61,7 @@ export class RequestFlow implements RequestSource {
   readonly #ports: FlowPorts;
   readonly #needsAdmission: boolean;
   readonly #channels = new Map<ShardId, Channel>();
+  readonly #newChannel = (): Channel => new Channel(this, this.#channels);
   readonly #unsent = new Fifo<Routed>();
   /** Requests that have not run, and precede those in `#unsent`. */
   #returned: Routed[] = [];
@@ -209,14 +208,14 @@ export class RequestFlow implements RequestSource {
 
   /** @param id undefined for frozen slots. */
   #send(id: ShardId | undefined, routed: Routed): void {
-    const channel = id === undefined ? undefined : this.#channelTo(id);
-    if (channel === undefined) return this.#stall(routed);
+    const shard = id === undefined ? undefined : this.#ports.shards.get(id);
+    if (shard === undefined) return this.#stall(routed);
+    const channel = getOrCreate(this.#channels, shard.id, this.#newChannel);
     const complete = (reply: Buffer, hasTimedOut?: boolean): void => {
       channel.orders.drop();
-      const hasRun = !isNotServed(reply);
-      if (!hasRun) this.#turnedAway(routed);
+      if (isNotServed(reply)) this.#turnedAway(routed);
       this.#inFlight--;
-      if (hasRun) this.#reply(routed.request, reply, hasTimedOut);
+      if (!isNotServed(reply)) this.#reply(routed.request, reply, hasTimedOut);
       if (this.#map !== this.#ports.shards.map) this.retry();
     };
     channel.orders.put(routed.order);
@@ -246,19 +245,8 @@ export class RequestFlow implements RequestSource {
       source: channel,
       complete,
     };
-    if (this.#needsAdmission) channel.shard.admission.submit(sent);
-    else channel.shard.queue.submit(sent);
-  }
-
-  /** Undefined if the map has changed, which it can between two parts of a request. */
-  #channelTo(id: ShardId): Channel | undefined {
-    const { shards } = this.#ports;
-    if (this.#map !== shards.map) return undefined;
-    const known = this.#channels.get(id);
-    if (known !== undefined) return known;
-    const channel = new Channel(shards.get(id)!, this, this.#channels);
-    this.#channels.set(id, channel);
-    return channel;
+    if (this.#needsAdmission) shard.admission.submit(sent);
+    else shard.queue.submit(sent);
   }
 
   /** Recalls the queued requests too: the shard may serve the slot again before this one is retried. */
@@ -267,7 +255,7 @@ export class RequestFlow implements RequestSource {
     this.#stall({ ...routed, request: { ...routed.request, mayBeStale: false } });
     if (this.#isRecalling) return;
     this.#isRecalling = true;
-    for (const channel of this.#channels.values()) channel.shard.queue.recall(channel, NOT_SERVED);
+    for (const [id, channel] of this.#channels) this.#ports.shards.get(id)?.queue.recall(channel, NOT_SERVED);
     this.#isRecalling = false;
   }
 

@@ -136,7 +136,9 @@ it('without the root shard the others stay ready, and give it their functions ba
   const readiness = whyNotReady(nodes.nodes.get(name)!);
   nodes.advance(200);
   expect(await readiness).toBeUndefined();
-  const client = nodes.client(name, 'COTERIE GROUPS BOOTSTRAP 0/1 FORCE', 'COTERIE GROUPS BOOTSTRAP 0/0 FORCE');
+  const client = nodes.client(name, 'COTERIE GROUPS BOOTSTRAP 0/1 FORCE');
+  nodes.advance(1_000);
+  expect(client.call('COTERIE GROUPS BOOTSTRAP 0/0 FORCE')).toBe('+OK');
   nodes.advance(1_000);
   expect(
     [`EVAL "return 1" 1 ${STAYS}`, `FCALL f 1 ${key}`, `FCALL f 1 ${STAYS}`].map(line => client.call(line)),

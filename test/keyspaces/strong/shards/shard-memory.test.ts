@@ -27,7 +27,10 @@ describe('A sharded keyspace', () => {
     nodes.connect('n3');
     nodes.advanceUntil(() => nodes.nodes.get('n3')!.cluster !== undefined);
     Object.defineProperty(nodes.keyspaceOf('n3').policy, 'maxMemoryBytes', { value: maxMemoryBytes });
+    const hasVacancy = (): boolean => nodes.client('n3').call('COTERIE GROUPS').includes('vacancy');
+    nodes.advanceUntil(hasVacancy);
     nodes.advance(15_000);
+    expect(hasVacancy()).toBe(false);
     expect(nodes.keyspaceOf('n3').shards.all.filter(({ group }) => group.isVoter)).toHaveLength(3);
   });
 
