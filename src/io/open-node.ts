@@ -13,6 +13,7 @@ import { Certificates } from './tls/certificates.ts';
 
 /** The part of `shutdown-timeout` that is reserved for the exit itself. */
 const EXIT_GRACE_MS = 250;
+const READER_POLL_MS = 20;
 
 /**
  * Runs a node with its data directory.
@@ -74,6 +75,9 @@ async function drain(started: Promise<RunningNode>, config: Config, log: Log): P
     if (saves === undefined) return;
     clearTimeout(timer);
     await new Promise<void>(resolve => saves.close(resolve));
+    // When all nodes stop at once, their last saves need each other's shards.
+    const untilMs = performance.now() + boundMs / 2;
+    while (saves.hasRemoteReaders && performance.now() < untilMs) await sleep(READER_POLL_MS);
     timer = startTimer();
   };
   const drained = started

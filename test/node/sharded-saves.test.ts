@@ -90,6 +90,17 @@ describe('An RDB file from a node that lacks a shard', () => {
     expect(save.text.match(/<item\d+>/g)).toHaveLength(1_000);
   });
 
+  it('is known to the node that serves the shard, until it is complete', () => {
+    const { nodes, reader } = cluster();
+    const isServed = (): boolean =>
+      [...nodes.nodes.keys()].some(name => nodes.keyspaceOf(name).copies.hasRemoteReaders);
+    const save = new Save(nodes, reader);
+    expect(isServed()).toBe(true);
+    save.finish();
+    nodes.settle();
+    expect(isServed()).toBe(false);
+  });
+
   it('survives lost messages, and has the version that the other shard needs', () => {
     const { nodes, reader, tag } = cluster();
     nodes.client('n1', `SETRANGE ${tag}long 500000 end`, `HSET ${tag} f v`, `HEXPIRE ${tag} 1000 FIELDS 1 f`);

@@ -1,6 +1,7 @@
 import type { SaveCause, SavedFile, ServerSaves, ShutdownOptions } from '../../commands/server-ports/saves.ts';
 import type { Database } from '../../keyspaces/database.ts';
 import { CopyError } from '../../keyspaces/keyspace-copy.ts';
+import { StrongKeyspace } from '../../keyspaces/strong/strong-keyspace.ts';
 import type { DumpFiles, DumpKind, DumpWriter } from '../../ports/dump-files.ts';
 import { saveFields } from '../../rdb/save-mark.ts';
 import { databasesIn } from '../../redis/databases.ts';
@@ -90,6 +91,11 @@ export class Saves implements ServerSaves {
 
   get runningForMs(): number | undefined {
     return this.#running && this.#ports.clock.monotonicMs() - this.#running.startedMs;
+  }
+
+  /** Whether other nodes are reading shards of this one for their own files. */
+  get hasRemoteReaders(): boolean {
+    return this.#keyspaces.some(each => each instanceof StrongKeyspace && each.copies.hasRemoteReaders);
   }
 
   describe(kind: DumpKind): SavedFile {

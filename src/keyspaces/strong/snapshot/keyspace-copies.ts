@@ -43,6 +43,10 @@ export class KeyspaceCopies {
     this.changes = new ChangeCounts(shards, host.clock, this.#send);
   }
 
+  get hasRemoteReaders(): boolean {
+    return this.#server.hasReaders;
+  }
+
   /** As `StrongDatabase.copy`. */
   start(done: Start['done']): void {
     const deadlineMs = this.#host.clock.monotonicMs() + START_TIMEOUT_MS;

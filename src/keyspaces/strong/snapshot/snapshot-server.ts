@@ -25,6 +25,10 @@ export class SnapshotServer {
     this.#send = send;
   }
 
+  get hasReaders(): boolean {
+    return this.#served.size > 0;
+  }
+
   open(from: Peer, id: string, shard: Shard | undefined): void {
     if (this.#served.has(id)) return;
     if (shard === undefined) return this.#send(from, { kind: 'gone', id });
