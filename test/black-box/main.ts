@@ -16,6 +16,7 @@ interface Options {
   readonly faults?: FaultName[];
   readonly soak?: number;
   readonly shards?: number[];
+  readonly reads?: string;
   readonly deadline?: number;
   readonly keepGoing?: true;
 }
@@ -36,6 +37,7 @@ const options = new Command('npm run test:black-box --')
     'reshard five nodes with disks to each of these counts, with BullMQ and a kill every 20 s',
     text => text.split(',').map(parseNumber),
   )
+  .option('--reads <mode>', 'the setting of all nodes, such as local')
   .option('--deadline <seconds>', 'how long a reply may take (default: 120)', parseNumber)
   .option('--keep-going', 'continue after a finding')
   .parse()
@@ -73,6 +75,7 @@ async function passes(seed: number): Promise<boolean> {
       steps: options.steps,
       soakMinutes: options.soak,
       shards: options.shards,
+      reads: options.reads,
       faults: options.faults?.filter(name => FAULTS[name].fits(layout)),
       deadlineMs: options.deadline && options.deadline * 1000,
       onEvent: line => console.log(`  ${line}`),

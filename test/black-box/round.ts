@@ -36,6 +36,8 @@ export interface RoundOptions {
   readonly soakMinutes?: number | undefined;
   /** Makes the round reshard five nodes with disks to each of these counts, with BullMQ and kills. */
   readonly shards?: readonly number[] | undefined;
+  /** The nodes' `reads` setting. */
+  readonly reads?: string | undefined;
   readonly deadlineMs?: number | undefined;
   readonly onEvent?: ((line: string) => void) | undefined;
   /** Ends the round early. */
@@ -73,7 +75,7 @@ export function describeLayout({ nodes, hasDisks }: Layout): string {
  * @throws a finding, with the command that repeats the round and the directory that has the nodes' logs.
  */
 export async function runRound(options: RoundOptions): Promise<Tally> {
-  const { program, seed, steps, soakMinutes, shards, deadlineMs = DEADLINE_MS, onEvent, signal } = options;
+  const { program, seed, steps, soakMinutes, shards, reads, deadlineMs = DEADLINE_MS, onEvent, signal } = options;
   const layout = layoutOf(seed, options);
   const isPlain = soakMinutes === undefined && shards === undefined;
   const faults = isPlain ? (options.faults ?? new Rng(-seed).shuffled(faultsFor(layout))) : [];
@@ -83,8 +85,9 @@ export async function runRound(options: RoundOptions): Promise<Tally> {
   signal?.addEventListener('abort', interrupt);
   const redis = await RedisProcess.start(...REDIS_SETTINGS);
   const hasVolumes = faults.includes('full-disk');
+  const readFlags = reads === undefined ? [] : ['--reads', reads];
   const cluster = await Cluster.create(
-    { ...layout, program, directory, hasVolumes, settings: NODE_SETTINGS },
+    { ...layout, program, directory, hasVolumes, settings: [...NODE_SETTINGS, ...readFlags] },
     watchdog,
   );
   const spare = await Cluster.create(
@@ -135,11 +138,15 @@ export async function runRound(options: RoundOptions): Promise<Tally> {
     // A crash first shows as a closed connection; wait for its more informative report.
     await watchdog.pause(500);
     const findings = [...new Set([error, ...watchdog.findings])].slice(0, 4);
-    const plan = soakMinutes === undefined ? `--faults ${faults.join() || 'none'}` : `--soak ${soakMinutes}`;
+    const plan = [
+      soakMinutes === undefined ? `--faults ${faults.join() || 'none'}` : `--soak ${soakMinutes}`,
+      ...(shards ? [`--shards ${shards}`] : []),
+      ...readFlags,
+    ].join(' ');
     report = [
       ...findings.map(each => (each instanceof Finding ? each.message : (each as Error).stack)),
       `Seed ${seed}, ${describeLayout(layout)}:\n  ${timeline.join('\n  ')}`,
-      `Repeat: npm run test:black-box -- --seed ${seed} --rounds 1 --steps ${steps} ${plan}${shards ? ` --shards ${shards}` : ''}`,
+      `Repeat: npm run test:black-box -- --seed ${seed} --rounds 1 --steps ${steps} ${plan}`,
       `Logs: ${directory}`,
     ].join('\n\n');
     throw new Finding(report);

@@ -51,7 +51,9 @@ async function fillLog({ cluster, deployment }: UpgradingCluster): Promise<void>
     await until('the log grows', async () => (await client.set('filler', Buffer.alloc(1 << 20, i))) === 'OK');
 }
 
-describe(`A rolling upgrade from ${OLD_VERSION} under load loses no acknowledged write`, { timeout: 1_800_000 }, () => {
+describe(`A rolling upgrade from ${OLD_VERSION} and a resharding lose no acknowledged write`, {
+  timeout: 1_800_000,
+}, () => {
   it.each([
     { name: 'coterie start on disk', nonVoter: 'first' },
     { name: 'coterie start in memory', nonVoter: 'last' },
@@ -110,9 +112,13 @@ describe(`A rolling upgrade from ${OLD_VERSION} under load loses no acknowledged
     while ((await upgrading.group()).voters.some(node => upgrading.isOld(node))) await restart('voter', 'new');
     await restart('non-voter', 'new');
 
+    await upgrading.untilLogVersionAgreed();
+    const reshard = ['reshard', '-p', String(nodes[0]!.port), '--db', String(deployment.strongDbs[0]), '--shards', '3'];
+    expect(await coterie(reshard)).toMatchObject({ status: 0, stderr: '' });
+    await Promise.all([writers.untilProgress(), expectConsoles(upgrading)]);
+
     await writers.stop();
     await writers.expectAllWrites();
-    await upgrading.untilLogVersionAgreed();
     expect([...writers.unexpectedErrors]).toEqual([]);
     expect(nodes.filter(node => !node.isRunning)).toEqual([]);
     expect(

@@ -30,7 +30,7 @@ const SCRIPT = `
   redis.call('SET', KEYS[1], cjson.encode({job.id, cmsgpack.unpack(cmsgpack.pack(job.n))}))`;
 
 /** Transactions and scripts increment both keys, so the keys differ if one has run in part. */
-const PAIR = ['left', 'right'] as const;
+const PAIR = ['{pair}:left', '{pair}:right'] as const;
 const INCREMENT_PAIR = "redis.call('INCR', KEYS[1]) return redis.call('INCR', KEYS[2])";
 
 const DRAIN = "while redis.call('LMOVE', KEYS[1], KEYS[2], 'LEFT', 'RIGHT') do end";
@@ -68,8 +68,12 @@ const STRONG_KINDS: readonly Kind[] = [
     read: ['GET', id],
     expected: JSON.stringify([id, n]),
   }),
-  // Blocked workers move each job to `done`.
-  id => ({ command: ['RPUSH', 'jobs', id], read: ['LPOS', 'done', id, 'COUNT', 0], expected: [expect.any(Number)] }),
+  // Blocked workers move each job to `{jobs}:done`.
+  id => ({
+    command: ['RPUSH', 'jobs', id],
+    read: ['LPOS', '{jobs}:done', id, 'COUNT', 0],
+    expected: [expect.any(Number)],
+  }),
   (id, n) => {
     const [stream, entry] = [`stream:${id.split(':')[0]}`, `${n + 1}-0`];
     const expected = [[entry, ['id', id]]];
@@ -122,7 +126,7 @@ export class Writers {
         this.#running.push(this.#write(`${name}-db${db}`, cluster.client(index, db), db));
       const [mover, popper] = [cluster.client(index, strongDbs[0]), cluster.client(index, strongDbs[0])];
       this.#running.push(
-        this.#work(`${name}-moving-worker`, () => mover.blmove('jobs', 'done', 'LEFT', 'RIGHT', 2)),
+        this.#work(`${name}-moving-worker`, () => mover.blmove('jobs', '{jobs}:done', 'LEFT', 'RIGHT', 2)),
         this.#work(`${name}-popping-worker`, () => this.#popped.pop(popper)),
       );
     }
@@ -154,7 +158,7 @@ export class Writers {
     for (const [db, { acknowledged, increments, pairIncrements }] of this.#ledgers) {
       const first = this.#cluster.client(0, db);
       if (this.#strongDbs.includes(db))
-        await until('the queue is empty', async () => (await first.eval(DRAIN, 2, 'jobs', 'done')) === null);
+        await until('the queue is empty', async () => (await first.eval(DRAIN, 2, 'jobs', '{jobs}:done')) === null);
       else
         await until(
           `database ${db} converges`,
