@@ -179,38 +179,21 @@ const GROUPS: ConnectionCommand<ClusterPort & ReplicationPort> = {
   run: context => {
     const { args, reply, server } = context;
     if (args.length > 2) return bootstrapGroup(context);
-    const groups = server
-      .groups()
-      .map(
-        ({
-          db,
-          shard,
-          name,
-          leader,
-          term,
-          commit,
-          logBytes,
-          lastEntry,
-          members,
-          logVersion,
-          localReads,
-          hasVacancy,
-        }) => ({
-          db,
-          name,
-          leader: leader ?? '',
-          term,
-          commit,
-          'log-bytes': logBytes,
-          'last-term': lastEntry.term,
-          'last-index': lastEntry.index,
-          members: members.map(({ node, isVoter, applied }) => ({ node, voter: yesOrNo(isVoter), applied })),
-          ...(logVersion !== undefined && { 'log-version': logVersion }),
-          ...(localReads !== undefined && { 'local-reads': localReads }),
-          ...(shard !== undefined && { shard }),
-          ...(hasVacancy && { vacancy: 'yes' }),
-        }),
-      );
+    const groups = server.groups().map(group => ({
+      db: group.db,
+      name: group.name,
+      leader: group.leader ?? '',
+      term: group.term,
+      commit: group.commit,
+      'log-bytes': group.logBytes,
+      'last-term': group.lastEntry.term,
+      'last-index': group.lastEntry.index,
+      members: group.members.map(({ node, isVoter, applied }) => ({ node, voter: yesOrNo(isVoter), applied })),
+      ...(group.logVersion !== undefined && { 'log-version': group.logVersion }),
+      ...(group.localReads !== undefined && { 'local-reads': group.localReads }),
+      ...(group.shard !== undefined && { shard: group.shard }),
+      ...(group.hasVacancy && { vacancy: 'yes' }),
+    }));
     writeData(reply, groups);
   },
 };
