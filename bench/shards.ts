@@ -28,6 +28,8 @@ const LAYOUTS = [
 ];
 const ROUNDS = 5;
 const WARM_UP_SECONDS_PER_NODE = 8;
+/** A node that has been idle has shrunk its heap, and takes about two seconds of CPU to regain its speed. */
+const REWARM_SECONDS_PER_NODE = 1.5;
 const DB = 3;
 const KEYS = 90_000;
 const VALUE = 'x'.repeat(64);
@@ -138,8 +140,11 @@ async function scaling(): Promise<string> {
     runs.push({ cluster, shards, rates: [], costs: [] });
   }
   for (let round = 0; round < ROUNDS; round++) {
-    for (const { cluster, costs } of runs) costs.push(await busiestCostOf(cluster));
-    for (const { cluster, rates } of runs) rates.push(await cappedRateOf(cluster));
+    for (const { cluster, costs, rates } of runs) {
+      await write(cluster, cluster.servers.length * REWARM_SECONDS_PER_NODE);
+      costs.push(await busiestCostOf(cluster));
+      rates.push(await cappedRateOf(cluster));
+    }
   }
   const ratioOf = (a: readonly number[], b: readonly number[]): string =>
     `${median(a.map((each, i) => each / b[i]!)).toFixed(2)}×`;
