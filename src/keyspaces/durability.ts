@@ -7,6 +7,8 @@ export interface FlushPort {
   readonly refusal: string | undefined;
   /** Whether the write buffer can take more changes. */
   readonly hasBufferSpace: boolean;
+  /** Whether more changes would cause backpressure on clients. */
+  readonly hasBacklog: boolean;
   /** Whether all changes so far are durable. */
   readonly isClean: boolean;
   /**
@@ -55,6 +57,11 @@ export class Durability {
   /** Whether records from other nodes may be stored. They stay in the write buffer until the disk takes them. */
   get hasBufferSpace(): boolean {
     return this.#disk?.hasBufferSpace ?? true;
+  }
+
+  /** Whether background writes should wait for the disk. */
+  get hasBacklog(): boolean {
+    return this.#disk?.hasBacklog ?? false;
   }
 
   /** Whether the changes so far may be acknowledged immediately. */

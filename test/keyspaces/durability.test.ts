@@ -198,6 +198,7 @@ it('Only acknowledgements count as awaited by clients, so that the disk flushes 
   const disk = {
     refusal: undefined,
     hasBufferSpace: true,
+    hasBacklog: false,
     isClean: false,
     flush: (_: (isDurable: boolean) => void, isAwaited: boolean) => void asked.push(isAwaited),
   };

@@ -30,6 +30,7 @@ export interface RunnerPorts extends SideEffectPorts, Pick<ScriptingHost, 'lua'>
   readonly shardId?: ShardId;
   /** A script of this node's client has made a call that a sharded keyspace would refuse. */
   wouldRefuse?(command: string): void;
+  hasDiskBacklog?(): boolean;
 }
 
 /** Once the replies to a log entry reach this size, further reads in it are rejected. A single transaction can do that. */
@@ -113,6 +114,7 @@ export class CommandRunner {
       },
     };
     this.#internalContext = {
+      hasDiskBacklog: () => ports.hasDiskBacklog?.() === true,
       keys: executor,
       replica,
       shard: this.shard,

@@ -20,6 +20,7 @@ import {
   DROP_FOREIGN,
   EXPORT_SCRIPTS,
   EXPORT_SLOTS,
+  HAS_BACKLOG,
   IMPORT_SCRIPTS,
   IMPORT_SLOTS,
   IN_SLOTS,
@@ -39,6 +40,8 @@ export interface InternalContext extends ShardCommandContext {
   readonly databases: Databases;
   /** Runs an ordinary command to completion. */
   readonly run: RunCommand;
+  /** Differs between replicas, so only a reply may depend on it. */
+  hasDiskBacklog(): boolean;
 }
 
 /** A handler that may take several time slices returns its steps. */
@@ -62,6 +65,7 @@ export const INTERNAL_COMMANDS: ReadonlyMap<string, Handler> = new Map<string, H
   [DROP_FOREIGN, dropForeign],
   [MEASURE_SLOTS, measureSlots],
   [PREPARE_IMPORT, prepareImport],
+  [HAS_BACKLOG, ({ keys, hasDiskBacklog }) => keys.reply.integer(Number(hasDiskBacklog()))],
   [EXPORT_SLOTS, exportSlots],
   [IMPORT_SLOTS, importSlots],
   [CACHE_SCRIPT, ({ scripts }, [, source]) => scripts.cache(source!)],

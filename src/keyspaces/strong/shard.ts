@@ -167,6 +167,7 @@ export class Shard {
           shardId: this.id,
           evicted: this.#ports.evicted,
           wouldRefuse: this.#ports.wouldRefuse,
+          hasDiskBacklog: () => this.#durability.hasBacklog,
           isLfu: () => isLfu(this.#policy.evictionPolicy),
         }),
       applied: () => {
@@ -359,8 +360,8 @@ export class Shard {
       this.group.tick();
       this.#logger.tick();
       this.#router.groupTick();
-      this.admission.refreshFreeMemory();
-      this.#voters.tick(this.#report(), this.view.topology, nowMs);
+      this.admission.tick();
+      if (this.group.leads) this.#voters.tick(this.#report(), this.view.topology, nowMs);
     }
     this.#expire();
     if (isDue || this.id === ROOT_SHARD || !this.queue.isEmpty) this.maintain();

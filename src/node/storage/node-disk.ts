@@ -2,7 +2,7 @@ import type { FlushPort } from '../../keyspaces/durability.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import type { Disk, DiskFailure } from '../../ports/disk.ts';
 import type { Log } from '../../ports/log.ts';
-import { DiskBackpressure } from './disk-backpressure.ts';
+import { DiskBackpressure, LOW_WATER_BYTES } from './disk-backpressure.ts';
 import { DiskWatchdog } from './disk-watchdog.ts';
 
 export interface NodeDiskOptions {
@@ -89,6 +89,10 @@ export class NodeDisk implements FlushPort {
 
   get hasBufferSpace(): boolean {
     return this.#disk.pendingBytes <= this.#options.maxPendingBytes;
+  }
+
+  get hasBacklog(): boolean {
+    return this.#disk.backlogBytes > LOW_WATER_BYTES;
   }
 
   /** Whether clients should wait for the disk until the next tick. */

@@ -20,8 +20,8 @@ export class Admission {
   readonly #shard: ShardContext;
   readonly #queue: CommandQueue;
   readonly #keptBytes: () => number;
-  /** The least free memory that any voter has reported, in bytes. Cached at each tick, to keep writes cheap. */
-  #leastFreeBytes = Number.POSITIVE_INFINITY;
+  /** The least free memory that any voter has reported, in bytes. Cached until the next tick, to keep writes cheap. */
+  #leastFreeBytes: number | undefined;
 
   /** @param keptBytes `StrongCommands.keptBytes`. */
   constructor(shard: ShardContext, queue: CommandQueue, keptBytes: () => number) {
@@ -78,15 +78,14 @@ export class Admission {
     const { policy, group, eviction, view } = this.#shard;
     const { maxMemoryBytes, db } = policy;
     if (maxMemoryBytes > 0 && group.isVoter && !eviction.admits(bytes, this.#keptBytes)) return OUT_OF_MEMORY.error;
+    this.#leastFreeBytes ??= Math.min(...view.voters().map(peer => peer.freeBytes.get(db) ?? Number.POSITIVE_INFINITY));
     if (bytes < this.#leastFreeBytes) return undefined;
     const full = view.voters().filter(peer => view.hears(peer) && peer.lacksMemoryFor(db, bytes));
     return full.length === 0 ? undefined : outOfMemoryOn(full.map(({ name }) => name)).error;
   }
 
-  refreshFreeMemory(): void {
-    const { view, policy } = this.#shard;
-    const freeBytes = view.voters().map(peer => peer.freeBytes.get(policy.db) ?? Number.POSITIVE_INFINITY);
-    this.#leastFreeBytes = Math.min(...freeBytes);
+  tick(): void {
+    this.#leastFreeBytes = undefined;
   }
 
   /** Calls back with an error if a voter's release cannot serve the blocking command. */

@@ -15,6 +15,7 @@ import {
   type Argument,
   EXPORT_SLOTS,
   formatRanges,
+  HAS_BACKLOG,
   IMPORT_SLOTS,
   integerIn,
   MEASURE_SLOTS,
@@ -46,6 +47,9 @@ const RETRY_MS = 500;
 const PROGRESS_INTERVAL_MS = 250;
 /** Further shards are created once these have their slots. Dozens at once would stall the node that bootstraps them. */
 const MAX_NEW_SHARDS = 8;
+
+/** The longest wait for the disk before a chunk. Clients that keep it busy must not starve the transfer. */
+const MAX_DISK_WAIT_MS = 300;
 
 const NO_CURSOR = Buffer.alloc(0);
 
@@ -180,6 +184,7 @@ export class Resharder {
     const shards = this.#shards;
     const isFirst = runsOf(map, move.to).length === 0;
     if (isFirst) yield* this.#awaitVoters(map, move.to);
+    yield* this.#awaitDisk(move.to);
     // Both shards must respond before anything is frozen.
     const last = integerIn(yield* call(shards, move.from, 'read', MEASURE_SLOTS, formatRanges([move])));
     const transfer = { ...move, last };
@@ -218,7 +223,16 @@ export class Resharder {
       const times = [targetMs, clockLeadMs(this.#shards, from, to)];
       targetMs = integerIn(yield* this.#callWithMap(to, 'write', IMPORT_SLOTS, version, cursor, ...times, chunk!));
       cursor = Buffer.from(next!);
+      if (cursor.length > 0) yield* this.#awaitDisk(to);
     } while (cursor.length > 0);
+  }
+
+  /** A transfer can outrun the disk, and the backpressure would then delay the clients of all slots. */
+  *#awaitDisk(id: ShardId): Task<void> {
+    const { clock } = this.#host;
+    const untilMs = clock.monotonicMs() + MAX_DISK_WAIT_MS;
+    while (clock.monotonicMs() < untilMs && integerIn(yield* call(this.#shards, id, 'read', HAS_BACKLOG)) === 1)
+      yield* this.#nextTick();
   }
 
   /** Repeats a command until the shard has adopted this version of the map. */

@@ -15,6 +15,8 @@ export const DROP_FOREIGN = 'drop-foreign';
 export const MEASURE_SLOTS = 'measure-slots';
 /** `prepare-import range`: replies with the shard's Unix time, or with an error if it cannot take the slots now. */
 export const PREPARE_IMPORT = 'prepare-import';
+/** `has-backlog`: replies 1 if the disk of the replying voter is behind. */
+export const HAS_BACKLOG = 'has-backlog';
 /** `export-slots map-version cursor`: replies with the next cursor and a chunk. The first and last cursors are empty. */
 export const EXPORT_SLOTS = 'export-slots';
 /** `import-slots map-version cursor time lead chunk`: replies with the shard's Unix time, which the next call passes on. */

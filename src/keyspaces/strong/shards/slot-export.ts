@@ -20,7 +20,8 @@ const CHUNK_ELEMENTS = 8_192;
 const STRING_PART_BYTES = 256 << 10;
 
 /** These limits of a transfer bound the pause of its slots. A larger slot moves alone. */
-const TRANSFER_BYTES = 128 << 10;
+const TRANSFER_BYTES = 256 << 10;
+const TRANSFER_KEYS = 256;
 const TRANSFER_SLOTS = 512;
 
 const EMPTY = Buffer.alloc(0);
@@ -33,12 +34,12 @@ export function measureSlots({ keys, replica: { databases } }: ShardCommandConte
 
 function lastSlotOfTransfer({ all }: Databases, { first, last }: SlotRange): number {
   const limit = Math.min(last, first + TRANSFER_SLOTS - 1);
-  let bytes = 0;
+  let [bytes, keys] = [0, 0];
   for (let slot = first; slot <= limit; slot++)
     for (const dataset of all.filter(({ store }) => store.slotCount(slot) > 0))
       for (const { key } of keysIn(dataset, { first: slot, last: slot })) {
         bytes += bytesOfKey(dataset, key);
-        if (bytes > TRANSFER_BYTES) return Math.max(first, slot - 1);
+        if (bytes > TRANSFER_BYTES || ++keys > TRANSFER_KEYS) return Math.max(first, slot - 1);
       }
   return limit;
 }

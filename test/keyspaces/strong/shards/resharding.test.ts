@@ -1,4 +1,5 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { Durability } from '../../../../src/keyspaces/durability.ts';
 import { internalRequest } from '../../../../src/keyspaces/strong/requests/internal-request.ts';
 import { commandOf } from '../../../../src/keyspaces/strong/shards/shard-commands.ts';
 import { hashTagOf, SLOT_COUNT, slotOf } from '../../../../src/redis/slots.ts';
@@ -15,6 +16,24 @@ it('every slot has a hash tag', () => {
 });
 
 describe('Resharding', () => {
+  it('sends a large key more slowly while the disks are behind, but does not stop', () => {
+    const backlog = vi.spyOn(Durability.prototype, 'hasBacklog', 'get');
+    onTestFinished(() => backlog.mockRestore());
+    const frozenTicks = (hasBacklog: boolean): number => {
+      const nodes = new ShardedNodes({ durability: 'sync' }, 1);
+      const { shards } = nodes.keyspaceOf('n1');
+      backlog.mockReturnValue(hasBacklog);
+      nodes.at('n1', 0).call(`SETRANGE ${MOVES} 5000000 x`);
+      let ticks = 0;
+      nodes.reshard(2, () => {
+        if (shards.map.transfer?.first === 0) ticks++;
+      });
+      expect(nodes.at('n1', 0).call(`STRLEN ${MOVES}`)).toBe(':5000001');
+      return ticks;
+    };
+    expect(frozenTicks(true)).toBeGreaterThan(frozenTicks(false) + 40);
+  });
+
   it.for([
     [3, 3],
     [20_000, 1],
