@@ -21,6 +21,8 @@ interface Usage {
   readonly transitBytes: number;
   /** The keys that the policy may evict. */
   readonly candidates: number;
+  /** What was left when the shard last had no candidate. It is forgotten once the node is within its limit. */
+  readonly pinnedBytes: number;
   /** The state that was measured. */
   readonly map: ShardMap;
 }
@@ -45,7 +47,14 @@ export class ShardMemory implements Eviction, KeyspaceMemory {
     this.#policy = policy;
   }
 
+  /** Under load, some shard always has a new key with a TTL. That makes no room if the other keys exceed the limit. */
   get canEvict(): boolean {
+    const { maxMemoryBytes } = this.#policy;
+    if (
+      this.#totalBytes > maxMemoryBytes &&
+      sum(Array.from(this.#usages.values(), each => each.pinnedBytes)) > maxMemoryBytes
+    )
+      return false;
     return this.#shards.all.some(({ eviction }) => eviction.canEvict);
   }
 
@@ -141,7 +150,10 @@ export class ShardMemory implements Eviction, KeyspaceMemory {
     const measured = databases.sum(dataset => bytesIn(dataset, others));
     const isReceiving = measured === Number.POSITIVE_INFINITY && map.transfer?.to === id;
     const transitShare = (isReceiving ? shard.importedBytes : measured) / Math.max(1, databases.shared.bytes);
-    this.#set(id, { bytes, transitBytes: Math.ceil(Math.min(1, transitShare) * bytes), candidates, map });
+    const transitBytes = Math.ceil(Math.min(1, transitShare) * bytes);
+    const pinnedBefore = this.#totalBytes > this.#policy.maxMemoryBytes ? (before?.pinnedBytes ?? 0) : 0;
+    const pinnedBytes = Math.min(bytes - transitBytes, candidates === 0 ? bytes : pinnedBefore);
+    this.#set(id, { bytes, transitBytes, candidates, pinnedBytes, map });
   }
 
   #set(id: ShardId, usage: Usage | undefined): void {
