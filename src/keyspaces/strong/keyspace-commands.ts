@@ -129,6 +129,8 @@ export class KeyspaceCommands implements StrongCommands {
   reshard(count: number, done: (error: string | undefined) => void): void {
     const { obstacle } = this.#resharder;
     if (obstacle !== undefined) return done(`UNAVAILABLE ${obstacle}`);
+    const refusal = this.#resharder.capacity.refusalOf(count);
+    if (refusal !== undefined) return done(refusal);
     const command = commandOf(WANT_SHARDS, count);
     this.#shards.root.queue.submit(
       internalRequest('write', 0, command, reply => done(reply[0] === MINUS ? errorIn(reply) : undefined)),

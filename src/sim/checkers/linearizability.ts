@@ -3,7 +3,7 @@ import { explain } from './linearizability-report.ts';
 import { LinearizabilitySearch, type Obstacle, type SearchPenalties } from './linearizability-search.ts';
 
 export type { ClientOperation } from './linearizability-history.ts';
-export type { Command, ErrorReply, Reply } from './redis-commands/command.ts';
+export type { Command, Reply } from './redis-commands/command.ts';
 
 /** Enough for thousands of moderately concurrent operations; takes a few seconds at most. */
 const DEFAULT_MAX_STEPS = 1_000_000;

@@ -148,9 +148,9 @@ export class GroupView {
     return this.#voters.status.members.some(({ isVoter }) => !isVoter);
   }
 
-  /** The memory that a member needs, according to the last poll. */
+  /** The memory that a member needs, according to the leader. */
   get memberBytes(): number {
-    return this.#lastPoll?.poll.bytes ?? 0;
+    return this.#group.leads ? this.#group.machine.databases.usedBytes : (this.#lastPoll?.poll.bytes ?? 0);
   }
 
   get voterCount(): number {

@@ -1,5 +1,6 @@
 import { SHARDS_VERSION } from '../../../data/command-version.ts';
 import type { Dataset } from '../../../data/dataset.ts';
+import { maxRoundTripMs } from '../../../peers/peer.ts';
 import { CHECKPOINT_KEY } from '../../../redis/key-name.ts';
 import { slotOf } from '../../../redis/slots.ts';
 import { NO_RECORD } from '../../../store/record-store.ts';
@@ -9,6 +10,7 @@ import { stringsIn } from '../blocking/undo-pop.ts';
 import type { BatchOutcome } from '../requests/batch.ts';
 import { Balancer } from './balancer.ts';
 import { adoptionOf } from './map-adoption.ts';
+import { NodeCapacity } from './node-capacity.ts';
 import { copyScripts } from './script-sharing.ts';
 import { clockLeadMs } from './shard-clocks.ts';
 import {
@@ -39,7 +41,7 @@ import {
 import type { ShardSet } from './shard-set.ts';
 import { isNotServed } from './shard-state.ts';
 import { call, resultOf, runTask, type Task, TaskError } from './shard-tasks.ts';
-import { nextMove } from './slot-plan.ts';
+import { possibleMoves } from './slot-plan.ts';
 
 /** After a failure, clients have the slots for this long before the next attempt. */
 const RETRY_MS = 500;
@@ -67,6 +69,7 @@ const NO_CURSOR = Buffer.alloc(0);
  * map has one successor, so a deposed leader cannot complete a transfer that the next one has aborted.
  */
 export class Resharder {
+  readonly capacity: NodeCapacity;
   readonly #shards: ShardSet;
   readonly #policy: KeyspacePolicy;
   readonly #host: EngineHost;
@@ -83,6 +86,7 @@ export class Resharder {
     this.#policy = policy;
     this.#host = host;
     this.#timeoutMs = timeoutMs;
+    this.capacity = new NodeCapacity(shards, policy);
     this.#balancer = new Balancer(shards, policy, host);
   }
 
@@ -143,8 +147,7 @@ export class Resharder {
     if (wanted !== map.wanted) return this.#resize(map, wanted);
     const shards = this.#balancer.rebalance(map);
     if (shards !== undefined) return this.#replan(map, shards);
-    const move = nextMove(map);
-    if (move !== undefined) return this.#move(map, move);
+    if (!possibleMoves(map).next().done) return this.#move(map);
     if (map.shards.length < wanted) return this.#resize(map, wanted);
     return map.shards.length > wanted ? this.#retireEmptied(map) : undefined;
   }
@@ -180,13 +183,19 @@ export class Resharder {
     yield* this.#commit(map, { shards: map.wanted === 1 ? FIRST_MAP.shards : map.shards.slice(0, map.wanted) });
   }
 
-  *#move(map: ShardMap, move: Transfer): Task<void> {
+  *#move(map: ShardMap): Task<void> {
     const shards = this.#shards;
+    const move = this.capacity.firstThatFits(possibleMoves(map));
+    if (move === undefined) {
+      const names = this.capacity.fullNodes.map(({ name }) => name).sort();
+      throw new TaskError(`no memory for more slots on ${names.join(', ')}: raise maxmemory, or add nodes`);
+    }
     const isFirst = runsOf(map, move.to).length === 0;
     if (isFirst) yield* this.#awaitVoters(map, move.to);
     yield* this.#awaitDisk(move.to);
+    const roundTripMs = Math.round(maxRoundTripMs(shards.peers()));
     // Both shards must respond before anything is frozen.
-    const last = integerIn(yield* call(shards, move.from, 'read', MEASURE_SLOTS, formatRanges([move])));
+    const last = integerIn(yield* call(shards, move.from, 'read', MEASURE_SLOTS, formatRanges([move]), roundTripMs));
     const transfer = { ...move, last };
     const targetMs = integerIn(yield* call(shards, move.to, 'ordered read', PREPARE_IMPORT, formatRanges([transfer])));
     const frozen = yield* this.#commit(map, { transfer });

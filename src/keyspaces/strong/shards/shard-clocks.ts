@@ -1,3 +1,4 @@
+import type { Shard } from '../shard.ts';
 import type { ShardId } from './shard-map.ts';
 import type { ShardSet } from './shard-set.ts';
 
@@ -6,6 +7,12 @@ import type { ShardSet } from './shard-set.ts';
  * their leaders' polls, so this does not depend on how long a request takes.
  */
 export function clockLeadMs(shards: ShardSet, from: ShardId, to: ShardId): number {
-  const [source, target] = [from, to].map(id => shards.get(id)?.group.clock.now());
-  return source && target ? Math.round(target.ms + target.offsetMs - source.ms - source.offsetMs) : 0;
+  const [source, target] = [shards.get(from), shards.get(to)];
+  return source && target ? Math.round(unixMsOf(target) - unixMsOf(source)) : 0;
+}
+
+/** The polls of a leader in another region arrive half a round trip late. */
+function unixMsOf({ group, view }: Shard): number {
+  const { ms, offsetMs } = group.clock.now();
+  return ms + offsetMs + (view.leaderPeer?.roundTripMs ?? 0) / 2;
 }

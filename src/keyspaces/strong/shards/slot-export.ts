@@ -23,23 +23,31 @@ const STRING_PART_BYTES = 256 << 10;
 const TRANSFER_BYTES = 256 << 10;
 const TRANSFER_KEYS = 256;
 const TRANSFER_SLOTS = 512;
+/** Between regions the round trips dominate the pause. So keys and bytes scale with the round trip, up to one chunk. */
+const SCALE_STEP_MS = 10;
+const MAX_SCALE = 16;
 
 const EMPTY = Buffer.alloc(0);
 
-export function measureSlots({ keys, replica: { databases } }: ShardCommandContext, [, text]: readonly Buffer[]): void {
+export function measureSlots(
+  { keys, replica: { databases } }: ShardCommandContext,
+  [, text, roundTripMs]: readonly Buffer[],
+): void {
   if (hasMisplacedRecords(databases) || databases.filled.some(dataset => dataset.has(REDELIVERY_KEY)))
     return keys.reply.error('UNAVAILABLE blocking pops from before the resharding have yet to be confirmed');
-  keys.reply.integer(lastSlotOfTransfer(databases, parseRanges(text!)[0]!));
+  const scale = Math.min(MAX_SCALE, 1 + Number(roundTripMs) / SCALE_STEP_MS);
+  keys.reply.integer(lastSlotOfTransfer(databases, parseRanges(text!)[0]!, scale));
 }
 
-function lastSlotOfTransfer({ all }: Databases, { first, last }: SlotRange): number {
+function lastSlotOfTransfer({ all }: Databases, { first, last }: SlotRange, scale: number): number {
+  const [maxBytes, maxKeys] = [Math.min(CHUNK_BYTES, scale * TRANSFER_BYTES), scale * TRANSFER_KEYS];
   const limit = Math.min(last, first + TRANSFER_SLOTS - 1);
   let [bytes, keys] = [0, 0];
   for (let slot = first; slot <= limit; slot++)
     for (const dataset of all.filter(({ store }) => store.slotCount(slot) > 0))
       for (const { key } of keysIn(dataset, { first: slot, last: slot })) {
         bytes += bytesOfKey(dataset, key);
-        if (bytes > TRANSFER_BYTES || ++keys > TRANSFER_KEYS) return Math.max(first, slot - 1);
+        if (bytes > maxBytes || ++keys > maxKeys) return Math.max(first, slot - 1);
       }
   return limit;
 }

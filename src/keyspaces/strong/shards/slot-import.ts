@@ -12,9 +12,6 @@ import { NOT_SERVED } from './shard-state.ts';
 import { type EachElement, KEY_TYPES, type KeyType, Piece } from './slot-chunk.ts';
 import { keysIn } from './slot-keys.ts';
 
-/** A transfer may begin this far above the memory limit, or a full node could not move slots between its own shards. */
-const OVERSHOOT_BYTES = 16 << 20;
-
 const HAS_LEFTOVERS = 'UNAVAILABLE the keys of an earlier transfer have yet to be deleted';
 
 function hasKeysIn({ all }: Databases, range: SlotRange): boolean {
@@ -26,8 +23,6 @@ export function prepareImport(
   [, text]: readonly Buffer[],
 ): void {
   if (hasKeysIn(databases, parseRanges(text!)[0]!)) reply.error(HAS_LEFTOVERS);
-  else if (!databases.shared.hasMemoryFor(-OVERSHOOT_BYTES))
-    reply.error('OOM its leader has no memory for more slots: raise maxmemory, or add nodes');
   else reply.integer(Math.floor(databases.shared.nowMs));
 }
 

@@ -15,11 +15,12 @@ export function slotsToMove(map: ShardMap): number {
   return sum(surpluses(map).map(({ slots }) => Math.max(0, slots)));
 }
 
-/** The next slots that should move. No slot moves twice, and consecutive moves form one run. */
-export function nextMove(map: ShardMap): Transfer | undefined {
+/** The slots that could move next. No slot moves twice. Taking the first each time makes consecutive moves form one run. */
+export function* possibleMoves(map: ShardMap): Generator<Transfer, undefined> {
   const all = surpluses(map);
-  const [from, to] = [all.find(({ slots }) => slots > 0), all.find(({ slots }) => slots < 0)];
-  if (from === undefined || to === undefined) return undefined;
-  const { first, last } = runsOf(map, from.id)[0]!;
-  return { first, last: Math.min(last, first + Math.min(from.slots, -to.slots) - 1), from: from.id, to: to.id };
+  for (const from of all.filter(({ slots }) => slots > 0)) {
+    const { first, last } = runsOf(map, from.id)[0]!;
+    for (const to of all.filter(({ slots }) => slots < 0))
+      yield { first, last: Math.min(last, first + Math.min(from.slots, -to.slots) - 1), from: from.id, to: to.id };
+  }
 }

@@ -1,4 +1,4 @@
-import { nextMove } from '../../../keyspaces/strong/shards/slot-plan.ts';
+import { possibleMoves } from '../../../keyspaces/strong/shards/slot-plan.ts';
 import { hashTagOf, SLOT_COUNT } from '../../../redis/slots.ts';
 import type { VirtualWorld } from '../../world/virtual-world.ts';
 import { newestMap } from './shard-replicas.ts';
@@ -25,7 +25,7 @@ export class MovingKeys {
   /** The keys that are moving, and those that move before and after them. */
   current(): readonly string[] {
     const map = newestMap(this.#world);
-    const at = Math.ceil(((map.transfer ?? nextMove(map))?.first ?? 0) / SLOT_STEP);
+    const at = Math.ceil(((map.transfer ?? possibleMoves(map).next().value)?.first ?? 0) / SLOT_STEP);
     return [at - 1, at, at + 1].flatMap(i => this.#bySlot.at(i % this.#bySlot.length)!);
   }
 }

@@ -1,8 +1,11 @@
 import { describe, expect, it, vi } from 'vitest';
 import { DEFAULT_LOG_LIMITS } from '../../../../src/keyspaces/strong/group/log-limits.ts';
+import { internalRequest } from '../../../../src/keyspaces/strong/requests/internal-request.ts';
+import { commandOf, WANT_SHARDS } from '../../../../src/keyspaces/strong/shards/shard-commands.ts';
 import { ALL_SLOTS } from '../../../../src/keyspaces/strong/shards/shard-map.ts';
 import { keysIn } from '../../../../src/keyspaces/strong/shards/slot-keys.ts';
 import { sum } from '../../../../src/lib/sum.ts';
+import { hashTagOf } from '../../../../src/redis/slots.ts';
 import { SLOW } from '../../../support/long.ts';
 import { MOVES, ShardedNodes, STAYS } from './sharded-nodes.ts';
 
@@ -82,6 +85,33 @@ describe('A sharded keyspace', () => {
     nodes.reshard(3, () => client.send(`SET ${STAYS} v`));
     expect(client.received()).not.toContain('OOM');
     expect(nodes.client('n1').call('DBSIZE')).toBe(':52');
+  });
+
+  it('limits the keys without a TTL, although some shard always has a new one with a TTL', SLOW, () => {
+    const nodes = new ShardedNodes({ shards: 6, maxMemoryBytes: LIMIT, evictionPolicy: 'volatile-lru' });
+    nodes.advance(5_000);
+    const clients = [...nodes.nodes.keys()].map(name => nodes.client(name));
+    nodes.areSlow = true;
+    for (let i = 0; i < 900; i++) {
+      clients[i % 3]!.send(i % 4 === 0 ? `LPUSH jobs ${VALUE.repeat(5)}` : `SET k${i} v EX 9000`);
+      if (i % 3 === 0) nodes.advance(20);
+    }
+    nodes.advance(3_000);
+    expect(nodes.keyspaceOf('n1').describe().usedBytes).toBeLessThan(1.3 * LIMIT);
+  });
+
+  it('refuses too few shards for its data, and finds a way back from a shrink that has filled nodes', SLOW, () => {
+    const nodes = new ShardedNodes({ shards: 3, replicas: 1, maxMemoryBytes: 20 << 20 });
+    nodes.advance(5_000);
+    const client = nodes.client('n1');
+    expect(repeat(nodes, 51, i => `SETRANGE ${hashTagOf(i * 321)} 1000000 x`)).toEqual([]);
+    nodes.advance(1_000);
+    expect(client.call('COTERIE RESHARD 0 1')).toMatch(/^-ERR a node would hold about \d+ MiB/);
+    // As if the data had grown after the check.
+    nodes.keyspaceOf('n1').shards.root.queue.submit(internalRequest('write', 0, commandOf(WANT_SHARDS, 1)));
+    nodes.advanceUntil(() => client.call('COTERIE SHARDS 0').includes('no memory for more slots'));
+    nodes.reshard(6);
+    expect(client.call('DBSIZE')).toBe(':51');
   });
 
   it('replaces a dead voter only on a node that has the memory', SLOW, () => {
