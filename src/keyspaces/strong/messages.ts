@@ -109,6 +109,8 @@ const report = z.object({
   isFull: z.boolean().optional(),
   /** Whether the member is `draining`, and no request waits for it any more. */
   isDrained: z.boolean().optional(),
+  /** Whether the node takes no more clients, and so should not lead. Its last save may take minutes. */
+  isStopping: z.boolean().optional(),
 });
 export type Report = Parsed<typeof report>;
 

@@ -106,6 +106,7 @@ export class Shard {
   readonly #diverged = new Set<MemberId>();
   #nextTickMs = 0;
   #declines = false;
+  #isStopping = false;
 
   constructor(id: ShardId, policy: KeyspacePolicy, host: EngineHost & ScriptingHost, ports: ShardPorts) {
     const { clock, actor } = host;
@@ -407,6 +408,7 @@ export class Shard {
       type: 'report',
       actor: this.#host.actor,
       ...member,
+      ...(this.#isStopping && { isStopping: true }),
       ...(isDrained && { isDrained }),
       applied,
       checkpoint: latest,
@@ -430,6 +432,7 @@ export class Shard {
 
   /** @returns as `StrongCommands.prepareShutdown`. */
   prepareShutdown(hasLeft: boolean): boolean {
+    this.#isStopping = true;
     this.quiescence.resume();
     const holdsLease = this.group.releaseLease();
     // A former member hears of no leader, so it would wait in vain for its successor.

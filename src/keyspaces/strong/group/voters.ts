@@ -66,8 +66,8 @@ export class Voters {
   #polledCommit = 0;
   /** On the leader: whether the members had to change at the last tick. */
   #hasStep = false;
-  /** On the leader: the nodes that have no memory for a member. */
-  readonly #full = new Set<NodeName>();
+  /** On the leader: each node's last report. */
+  readonly #reports = new Map<NodeName, Report>();
   #drain: VoterDrain | undefined;
   /** Set while the leader is removing this node's member. */
   #draining: MemberId | undefined;
@@ -115,7 +115,7 @@ export class Voters {
   get isSettled(): boolean {
     const { raft, id, configuration } = this.#group;
     // Only polls show that a node has memory again.
-    if (this.#planned.some(name => this.#full.has(name))) return false;
+    if (this.#planned.some(name => this.#reports.get(name)?.isFull)) return false;
     if (this.#hasStep || raft!.transferTarget !== undefined || nodeOfActor(id) !== this.#planned[0]) return false;
     return configuration!.voters.every(
       voter => this.#applied.get(voter) === raft!.log.last && !this.isUnheard(nodeOfActor(voter)),
@@ -158,8 +158,7 @@ export class Voters {
   reported(from: NodeName, report: Report): void {
     this.#unanswered.delete(from);
     this.#members.reported(from, report);
-    if (report.isFull) this.#full.add(from);
-    else this.#full.delete(from);
+    this.#reports.set(from, report);
     if (!this.#group.leads) return;
     this.#applied.set(report.member, report.applied);
     this.#leaderRegion.reported(report.member, report.applied);
@@ -197,7 +196,7 @@ export class Voters {
     const electorate = this.#members.voterPool(topology, configuration!, wantedOf);
     const members = configuration!.members();
     const living = electorate.living
-      .filter(({ id, name }) => members.includes(id) || (this.#group.canAdd(name) && !this.#full.has(name)))
+      .filter(({ id, name }) => members.includes(id) || (this.#group.canAdd(name) && !this.#reports.get(name)?.isFull))
       .map(each => ({ ...each, isPreferred: this.#planned.includes(each.name) }));
     const step = nextStep(configuration!, { ...electorate, living });
     this.#hasStep = step !== undefined;
@@ -257,7 +256,7 @@ export class Voters {
 
   #moveLeader(living: readonly VoterCandidate[], topology: Topology, nowMs: number): void {
     const { id, configuration, raft } = this.#group;
-    const voting = living.filter(each => configuration!.isVoter(each.id));
+    const voting = living.filter(each => configuration!.isVoter(each.id) && !this.#reports.get(each.name)?.isStopping);
     const planned = voting.find(({ name }) => name === this.#planned[0]);
     if (planned !== undefined && this.#isHandoverDue && this.#isCurrent(planned)) {
       this.#isHandoverDue = false;

@@ -92,3 +92,13 @@ describe('Voters and leaders of shards', () => {
     expectMaster(group.leader!.slice(0, 2));
   });
 });
+
+it('a stopping node gets no leadership back, however long its last save takes', SLOW, () => {
+  const nodes = new ShardedNodes({ shards: 3 });
+  const leads = (): boolean => nodes.keyspaceOf('n2').shards.all.some(({ group }) => group.leads);
+  nodes.advanceUntil(leads);
+  nodes.advance(3_000);
+  nodes.advanceUntil(() => !nodes.nodes.get('n2')!.prepareShutdown());
+  nodes.advance(45_000);
+  expect(leads()).toBe(false);
+});
