@@ -21,10 +21,17 @@ import type { ServerProcess } from './harness/server-process.ts';
 import { startCoterie } from './harness/start-coterie.ts';
 import { median } from './harness/statistics.ts';
 
-const LAYOUTS = [
-  { nodes: 3, shards: 1 },
-  { nodes: 3, shards: 3 },
-  { nodes: 9, shards: 9 },
+interface Layout {
+  readonly clusters: number;
+  readonly nodes: number;
+  readonly shards: number;
+}
+
+const BASELINE: Layout = { clusters: 1, nodes: 3, shards: 1 };
+/** Separate clusters share nothing but the machine, so they show how well anything can scale on it. */
+const LAYOUTS: readonly Layout[] = [
+  { clusters: 1, nodes: 9, shards: 9 },
+  { clusters: 3, nodes: 3, shards: 1 },
 ];
 const ROUNDS = 5;
 const WARM_UP_SECONDS_PER_NODE = 8;
@@ -64,7 +71,7 @@ async function startSharded(nodes: number, shards: number): Promise<Contestant> 
 }
 
 /** The keys that a cluster client would send to each port. */
-async function keysByPort({ port }: Contestant): Promise<ReadonlyMap<number, readonly string[]>> {
+async function keysByPort({ port }: Contestant, count: number): Promise<ReadonlyMap<number, readonly string[]>> {
   const replies = await sendRequests(
     { host: '127.0.0.1', port },
     [
@@ -79,13 +86,13 @@ async function keysByPort({ port }: Contestant): Promise<ReadonlyMap<number, rea
     master: [host: unknown, port: number],
   ][];
   return Map.groupBy(
-    Array.from({ length: KEYS }, (_, i) => `key:${i}`),
+    Array.from({ length: count }, (_, i) => `key:${i}`),
     key => ranges.find(([, last]) => slotOf(Buffer.from(key)) <= last)![2][1],
   );
 }
 
 /** Pauses all clients while any node has used more than its share of a CPU. Unlike a cgroup, this needs no privileges. */
-function cpuCap({ pids }: Contestant): () => Promise<void> {
+function cpuCap(pids: readonly number[]): () => Promise<void> {
   const [before, startMs] = [pids.map(cpuSeconds), performance.now()];
   let resumeMs = startMs;
   return async () => {
@@ -98,8 +105,14 @@ function cpuCap({ pids }: Contestant): () => Promise<void> {
 }
 
 /** One connection to each leader, so that a log entry has `pipeline` writes at any cluster size. @returns the writes. */
-async function write(cluster: Contestant, forSeconds: number, pace = async (): Promise<void> => {}): Promise<number> {
-  const loops = [...(await keysByPort(cluster))].map(async ([port, keys]) => {
+async function write(
+  clusters: readonly Contestant[],
+  forSeconds: number,
+  pace = async (): Promise<void> => {},
+): Promise<number> {
+  const maps = await Promise.all(clusters.map(cluster => keysByPort(cluster, KEYS / clusters.length)));
+  const leaders = maps.flatMap(map => [...map]);
+  const loops = leaders.map(async ([port, keys]) => {
     let count = 0;
     const operation = (): readonly string[][] =>
       Array.from({ length: pipeline }, () => ['SET', keys[count++ % keys.length]!, VALUE]);
@@ -119,50 +132,58 @@ async function keysOn(server: ServerProcess): Promise<number> {
   );
 }
 
-async function cappedRateOf(cluster: Contestant): Promise<number> {
+interface Round {
+  /** Writes per second under the cap. */
+  readonly rate: number;
+  /** The busiest node's microseconds per write, at full speed. */
+  readonly cost: number;
+}
+
+async function runRound(clusters: readonly Contestant[]): Promise<Round> {
+  const pids = clusters.flatMap(each => each.pids);
+  await write(clusters, pids.length * REWARM_SECONDS_PER_NODE);
+  const before = pids.map(cpuSeconds);
+  const writes = await write(clusters, seconds / ROUNDS);
+  const cost = (1e6 * Math.max(...pids.map((pid, i) => cpuSeconds(pid) - before[i]!))) / writes;
   const startMs = performance.now();
-  return (1_000 * (await write(cluster, seconds / ROUNDS, cpuCap(cluster)))) / (performance.now() - startMs);
+  const cappedWrites = await write(clusters, seconds / ROUNDS, cpuCap(pids));
+  return { rate: (1_000 * cappedWrites) / (performance.now() - startMs), cost };
 }
 
-/** In microseconds per write, at full speed. */
-async function busiestCostOf(cluster: Contestant): Promise<number> {
-  const before = cluster.pids.map(cpuSeconds);
-  const writes = await write(cluster, seconds / ROUNDS);
-  return (1e6 * Math.max(...cluster.pids.map((pid, i) => cpuSeconds(pid) - before[i]!))) / writes;
+async function startWarm({ clusters: count, nodes, shards }: Layout): Promise<readonly Contestant[]> {
+  const clusters: Contestant[] = [];
+  while (clusters.length < count) clusters.push(await startSharded(nodes, shards));
+  await write(clusters, count * nodes * WARM_UP_SECONDS_PER_NODE);
+  return clusters;
 }
 
-/** The clusters take turns, because the machine's speed drifts. Ratios compare one round with the first cluster's. */
+/** A layout takes turns with the baseline, because the machine's speed drifts. @returns its row of the table. */
+async function compare(layout: Layout, baseline: readonly Contestant[]): Promise<string[]> {
+  const clusters = await startWarm(layout);
+  const rounds: { readonly base: Round; readonly own: Round }[] = [];
+  while (rounds.length < ROUNDS) rounds.push({ base: await runRound(baseline), own: await runRound(clusters) });
+  const cell = (of: (round: (typeof rounds)[number]) => number, digits: number): string =>
+    median(rounds.map(of)).toFixed(digits);
+  const counts = await Promise.all(clusters.flatMap(({ servers }) => servers.map(keysOn)));
+  await Promise.all(clusters.map(cluster => cluster.stop()));
+  return [
+    ...[layout.clusters, layout.nodes, layout.shards].map(String),
+    `${cell(({ own }) => own.rate, 0)} (${cell(({ base, own }) => own.rate / base.rate, 2)}×)`,
+    `${cell(({ own }) => own.cost, 1)} µs (${cell(({ base, own }) => base.cost / own.cost, 2)}×)`,
+    [Math.min(...counts), Math.max(...counts)].map(keys => `${((100 * keys) / KEYS).toFixed(1)} %`).join(' to '),
+  ];
+}
+
 async function scaling(): Promise<string> {
-  const runs: { cluster: Contestant; shards: number; rates: number[]; costs: number[] }[] = [];
-  for (const { nodes, shards } of LAYOUTS) {
-    const cluster = await startSharded(nodes, shards);
-    await write(cluster, nodes * WARM_UP_SECONDS_PER_NODE);
-    runs.push({ cluster, shards, rates: [], costs: [] });
-  }
-  for (let round = 0; round < ROUNDS; round++) {
-    for (const { cluster, costs, rates } of runs) {
-      await write(cluster, cluster.servers.length * REWARM_SECONDS_PER_NODE);
-      costs.push(await busiestCostOf(cluster));
-      rates.push(await cappedRateOf(cluster));
-    }
-  }
-  const ratioOf = (a: readonly number[], b: readonly number[]): string =>
-    `${median(a.map((each, i) => each / b[i]!)).toFixed(2)}×`;
+  const baseline = await startWarm(BASELINE);
   const rows: string[][] = [];
-  for (const { cluster, shards, rates, costs } of runs) {
-    const shares = (await Promise.all(cluster.servers.map(keysOn))).map(keys => (100 * keys) / KEYS);
-    rows.push([
-      ...[cluster.servers.length, shards].map(String),
-      `${Math.round(median(rates))} (${ratioOf(rates, runs[0]!.rates)})`,
-      `${median(costs).toFixed(1)} µs (${ratioOf(runs[0]!.costs, costs)})`,
-      `${Math.min(...shares).toFixed(1)} to ${Math.max(...shares).toFixed(1)} %`,
-    ]);
-    await cluster.stop();
-  }
-  return markdownTable(
-    ['nodes', 'shards', `writes/s at ${cpuPercent} %`, 'busiest node per write', 'keys on a node'],
+  for (const layout of LAYOUTS) rows.push(await compare(layout, baseline));
+  await baseline[0]!.stop();
+  const table = markdownTable(
+    ['clusters', 'nodes each', 'shards', `writes/s at ${cpuPercent} %`, 'busiest node per write', 'keys on a node'],
     rows,
   );
+  return `${table}\n\nRatios are relative to one cluster of three nodes with one shard.`;
 }
 
 /** Both clusters run at the same time, so that noise affects them alike. */
