@@ -123,6 +123,10 @@ upgrade --set replicas=3 >/dev/null
 check 3
 [ "$(pod_ids)" = "$before" ] || fail "scaling has restarted a pod"
 
+step "divide the strong keyspace into shards, which the remaining steps use"
+kube exec coterie-0 -- coterie reshard --db 3 --shards 5 >/dev/null
+check 3
+
 step "scale to 5 and back with kubectl, as applying the plain manifest again does"
 kube scale statefulset/coterie --replicas 5 >/dev/null
 check 5
@@ -161,12 +165,12 @@ done
 has_one_backup() { [ "$(kube exec "$1" -- sh -c 'ls -d /backups/scheduled-*' | wc -l)" = 1 ]; }
 for pod in coterie-{0,1,2}; do await "$pod has deleted its older backup" has_one_backup "$pod"; done
 
-step "restore the backup into a second release, which has one node and TLS"
+step "restore the backup into a second release, which has one node, two shards and TLS"
 host=restored-coterie.$namespace.svc
 openssl req -x509 -newkey rsa:2048 -nodes -days 1 -subj /CN=coterie -addext "subjectAltName=DNS:$host" \
   -keyout "$work/tls.key" -out "$work/tls.crt" 2>/dev/null
 kube create secret generic tls --from-file "$work/tls.key" --from-file "$work/tls.crt" --from-file "ca.crt=$work/tls.crt" >/dev/null
-install restored --set replicas=1,tls.existingSecret=tls
+install restored --set replicas=1,config.shards=2,tls.existingSecret=tls
 helm test restored --namespace "$namespace" --timeout ${wait}s >/dev/null
 for pod in coterie-{0,1,2}; do
   kube exec "$pod" -- sh -c 'cd /backups && tar c scheduled-*' | kube exec --stdin restored-coterie-0 -- tar x -C /backups
