@@ -8,6 +8,7 @@ import type { KeyspacePolicy } from '../policy.ts';
 import type { BlockedRequest, BlockingRequest, StrongCommands, StrongRequest } from '../strong-request.ts';
 import { BlockedClients } from './blocking/blocked-clients.ts';
 import { errorIn, MAY_HAVE_LOST } from './blocking/undo-pop.ts';
+import type { KeyspaceMemory } from './group/evictor.ts';
 import { errorReply, internalRequest } from './requests/internal-request.ts';
 import { refusalOf } from './shards/request-scope.ts';
 import { Resharder } from './shards/resharder.ts';
@@ -33,12 +34,12 @@ export class KeyspaceCommands implements StrongCommands {
   readonly #scripts: ScriptSharing;
   readonly #resharder: Resharder;
 
-  constructor(shards: ShardSet, policy: KeyspacePolicy, host: EngineHost, timeoutMs: number) {
+  constructor(shards: ShardSet, memory: KeyspaceMemory, policy: KeyspacePolicy, host: EngineHost, timeoutMs: number) {
     this.#shards = shards;
     this.#policy = policy;
     this.#host = host;
     this.#scripts = new ScriptSharing(shards, host.clock);
-    this.#resharder = new Resharder(shards, policy, host, timeoutMs);
+    this.#resharder = new Resharder(shards, memory, policy, host, timeoutMs);
     this.router = new SlotRouter(shards, this.#scripts, host.clock, timeoutMs);
     this.blocked = this.#makeBlockedClients();
   }

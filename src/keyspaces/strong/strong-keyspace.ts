@@ -69,8 +69,8 @@ export class StrongKeyspace implements StrongDatabase {
       makeShard: id => new Shard(id, policy, host, ports),
       mapChanged: () => this.#mapChanged(),
     });
-    this.commands = new KeyspaceCommands(this.shards, policy, host, ports.timeoutMs);
     this.eviction = new ShardMemory(this.shards, policy);
+    this.commands = new KeyspaceCommands(this.shards, this.eviction, policy, host, ports.timeoutMs);
     this.copies = new KeyspaceCopies(this.shards, policy.db, host);
     this.#idle = new IdleShards(this.shards, policy.db, host);
     this.#node = host.self.name;

@@ -1,6 +1,7 @@
 import { sum } from '../../../lib/sum.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import { evictionPolicyOf, type KeyspacePolicy } from '../../policy.ts';
+import type { KeyspaceMemory } from '../group/evictor.ts';
 import { replicasWanted } from '../group/voters.ts';
 import type { ShardId, Transfer } from './shard-map.ts';
 import type { ShardSet } from './shard-set.ts';
@@ -11,10 +12,12 @@ const OVERSHOOT_BYTES = 16 << 20;
 /** Whether the nodes have the memory for a resharding. It assumes that all have the `maxmemory` of this one. */
 export class NodeCapacity {
   readonly #shards: ShardSet;
+  readonly #memory: KeyspaceMemory;
   readonly #policy: KeyspacePolicy;
 
-  constructor(shards: ShardSet, policy: KeyspacePolicy) {
+  constructor(shards: ShardSet, memory: KeyspaceMemory, policy: KeyspacePolicy) {
     this.#shards = shards;
+    this.#memory = memory;
     this.#policy = policy;
   }
 
@@ -28,9 +31,7 @@ export class NodeCapacity {
   /** Those that are above the limit, and cannot evict. */
   get fullNodes(): readonly Peer[] {
     const isStuck = (peer: Peer): boolean =>
-      peer.isSelf
-        ? !this.#shards.all.some(({ eviction }) => eviction.canEvict)
-        : peer.lacksMemoryFor(this.#policy.db, 1);
+      peer.isSelf ? !this.#memory.canEvict : peer.lacksMemoryFor(this.#policy.db, 1);
     return [...this.#loads()].flatMap(([peer, bytes]) => (this.#exceedsLimit(bytes) && isStuck(peer) ? peer : []));
   }
 

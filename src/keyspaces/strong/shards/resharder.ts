@@ -7,6 +7,7 @@ import { NO_RECORD } from '../../../store/record-store.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
 import { stringsIn } from '../blocking/undo-pop.ts';
+import type { KeyspaceMemory } from '../group/evictor.ts';
 import type { BatchOutcome } from '../requests/batch.ts';
 import { Balancer } from './balancer.ts';
 import { adoptionOf } from './map-adoption.ts';
@@ -81,12 +82,12 @@ export class Resharder {
   /** Resumes the running step. */
   #atNextTick: (() => void) | undefined;
 
-  constructor(shards: ShardSet, policy: KeyspacePolicy, host: EngineHost, timeoutMs: number) {
+  constructor(shards: ShardSet, memory: KeyspaceMemory, policy: KeyspacePolicy, host: EngineHost, timeoutMs: number) {
     this.#shards = shards;
     this.#policy = policy;
     this.#host = host;
     this.#timeoutMs = timeoutMs;
-    this.capacity = new NodeCapacity(shards, policy);
+    this.capacity = new NodeCapacity(shards, memory, policy);
     this.#balancer = new Balancer(shards, policy, host);
   }
 
