@@ -104,7 +104,6 @@ export class Progress {
   onHeartbeatReply(last: number): void {
     this.isActive = true;
     this.#isProbing = false;
-    this.#outgoing?.onHeartbeatReply();
     if (this.match < last) this.isAppendDue = true;
     if (this.inflights.isFull) this.inflights.freeFirst();
   }

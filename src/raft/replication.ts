@@ -68,6 +68,10 @@ export class Replication {
     return log.termAt(index) === term;
   }
 
+  tick(): void {
+    for (const { outgoing } of this.#followers.values()) outgoing?.tick();
+  }
+
   /** Whether a majority has responded since the last call. */
   checkQuorum(): boolean {
     const { id, log } = this.#context;
@@ -98,6 +102,7 @@ export class Replication {
     const progress = this.#followers.get(from);
     if (last !== undefined) progress?.lost(last);
     progress?.onHeartbeatReply(this.#context.log.last);
+    progress?.outgoing?.onHeartbeatReply(this.#context.limits.electionTicks);
   }
 
   onSnapshotReply({ from, index, offset }: MessageOf<'snapshot-reply'>): void {

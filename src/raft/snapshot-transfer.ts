@@ -36,13 +36,14 @@ export class IncomingSnapshot {
 
 /** The limit on chunks in flight to one follower. */
 export const MAX_CHUNKS_IN_FLIGHT = 8;
-/** After this many heartbeat responses without a chunk acknowledgement, the chunks in flight count as lost. */
-const LOST_AFTER_HEARTBEATS = 3;
 
 /**
  * The sending side of InstallSnapshot. Chunks are pipelined with slow start: each acknowledgement widens the window by
  * one, up to the limit. After a loss the follower rejects later chunks, and the transfer resumes from there
  * (go-back-N).
+ *
+ * Only a timeout causes that. A duplicate acknowledgement may answer a duplicate chunk, so reacting to it would send all
+ * later chunks twice (the Sorcerer's Apprentice syndrome).
  */
 export class OutgoingSnapshot {
   readonly snapshot: SnapshotMeta;
@@ -54,9 +55,8 @@ export class OutgoingSnapshot {
   #hasSentLast = false;
   /** The next chunk was not available. */
   #isWaiting = false;
-  #heartbeatsSinceReply = 0;
-  /** Chunks were retransmitted, and the follower has not accepted one since. */
-  #isRetransmitting = false;
+  /** How long chunks have been in flight without an acknowledgement. */
+  #idleTicks = 0;
 
   constructor(snapshot: SnapshotMeta) {
     this.snapshot = snapshot;
@@ -82,9 +82,14 @@ export class OutgoingSnapshot {
     this.#isWaiting = true;
   }
 
-  onHeartbeatReply(): void {
+  tick(): void {
+    if (this.#inFlight.length > 0) this.#idleTicks++;
+  }
+
+  /** @param timeoutTicks after which the chunks in flight count as lost. It must exceed a round trip. */
+  onHeartbeatReply(timeoutTicks: number): void {
     this.#isWaiting = false;
-    if (this.#inFlight.length > 0 && ++this.#heartbeatsSinceReply >= LOST_AFTER_HEARTBEATS) this.#retransmit();
+    if (this.#idleTicks >= timeoutTicks) this.#retransmit();
   }
 
   /**
@@ -96,11 +101,8 @@ export class OutgoingSnapshot {
       this.#received = offset;
       this.#inFlight = this.#inFlight.filter(end => end > offset);
       this.#window = Math.min(this.#window + 1, MAX_CHUNKS_IN_FLIGHT);
-      this.#heartbeatsSinceReply = 0;
-      this.#isRetransmitting = false;
-    } else if (offset === this.#received) {
-      if (this.#inFlight.length > 1 && !this.#isRetransmitting) this.#retransmit();
-    } else if (offset === 0) {
+      this.#idleTicks = 0;
+    } else if (offset === 0 && this.#received > 0) {
       this.#received = 0;
       this.#retransmit();
     }
@@ -110,7 +112,6 @@ export class OutgoingSnapshot {
     this.#inFlight = [];
     this.#window = 1;
     this.#hasSentLast = false;
-    this.#heartbeatsSinceReply = 0;
-    this.#isRetransmitting = true;
+    this.#idleTicks = 0;
   }
 }

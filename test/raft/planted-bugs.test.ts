@@ -71,7 +71,7 @@ describe('Random runs catch within 50 seeds', { timeout: 600_000 }, () => {
         return takeConfirmed.call(this, everybodyAgrees);
       },
     });
-    expectCaught(1, 'reads');
+    expectCaught(21, 'reads');
   });
 
   test('a read that only the leader has confirmed', () => {
@@ -81,7 +81,7 @@ describe('Random runs catch within 50 seeds', { timeout: 600_000 }, () => {
         return takeUncontested.call(this, configuration, true);
       },
     });
-    expectCaught(4, 'reads');
+    expectCaught(9, 'reads');
   });
 
   test('a change of members before the previous one is committed', () => {
