@@ -68,7 +68,10 @@ describe('The clients of a node are served by other voters when its own', () => 
     }
   }
 
-  it('installs a snapshot, which resumes after an interruption, even without writes', SLOW, () => {
+  it.each([
+    ['17 s with a write', 17_000, 'INCR n'],
+    ['70 s without writes', 70_000, 'GET n'],
+  ])('installs a snapshot, which resumes after %s', SLOW, (_, interruptionMs, command) => {
     const nodes = threeStrong(ON_DISK);
     const leader = groupSeenBy(nodes, 'n1').leader!;
     const node = NAMES.find(name => name !== leader)!;
@@ -84,14 +87,26 @@ describe('The clients of a node are served by other voters when its own', () => 
       if (to === node) received += bytes.length;
       return received > value.length * 10 && (from === node || to === node);
     };
-    nodes.advance(17_000);
-    nodes.lost = () => false;
-    nodes.advance(200);
+    nodes.advance(3_000);
+    expect(received).toBeGreaterThan(value.length * 10);
+    client.send(command);
+    nodes.advance(interruptionMs);
+    nodes.lost = ({ bytes }) => bytes.length > 100_000;
+    nodes.advance(10_000);
     const appliedHere = (): number => groupSeenBy(nodes, leader).members.find(member => member.node === node)!.applied;
     expect(appliedHere()).toBeLessThan(10);
-    expect(new StrongClient(nodes, node).call('STRLEN k29')).toBe(`:${1 << 20}\r\n`);
+    const reader = new StrongClient(nodes, node);
+    reader.send('STRLEN k29');
+    nodes.advance(2_000);
+    expect(reader.replies()).toBe(`:${1 << 20}\r\n`);
+    let rest = 0;
+    nodes.lost = ({ to, bytes }) => {
+      if (to === node) rest += bytes.length;
+      return false;
+    };
     nodes.advance(20_000);
     expect(appliedHere()).toBe(groupSeenBy(nodes, leader).commit);
+    expect(rest).toBeLessThan(value.length * 25);
   });
 });
 

@@ -528,7 +528,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
       this.failReads();
     } else if (!this.isFailing) {
       this.#applier.tick();
-      this.#snapshots.tick(this.raft?.log.applied, member => this.raft?.matchOf(member) ?? 0);
+      this.#snapshots.tick(this.raft?.log, member => this.raft?.matchOf(member) ?? 0);
     }
     super.tick();
   }

@@ -1,10 +1,13 @@
 import type { MemberId } from '../../../raft/configuration.ts';
+import type { Log } from '../../../raft/log.ts';
 import type { ChunkData, SnapshotReader } from '../../../raft/snapshot.ts';
 import type { Replica } from '../replica.ts';
 import { SnapshotEncoder } from './snapshot.ts';
 
-/** A snapshot is dropped after this many ticks without progress: its follower has caught up, or is gone. */
+/** A snapshot is dropped after this many ticks without progress, unless its transfer can resume. */
 const IDLE_TICKS = 200;
+/** How long a transfer may stall. A follower whose disk stalls now and then would never finish if it had to start again. */
+const STALL_TICKS = 1_200;
 /** A follower that has made no progress for this many ticks no longer throttles writes. */
 const SLOW_TICKS = 20;
 
@@ -67,14 +70,16 @@ export class OutgoingSnapshots implements SnapshotReader {
    * Drops idle snapshots, except one of the current state: its replacement would have the same index, and the follower
    * could mix the chunks of the two.
    *
-   * @param applied the last applied index, if this node is a member.
+   * @param log undefined unless this node is a member.
    */
-  tick(applied: number | undefined, matchOf: (member: MemberId) => number): void {
+  tick(log: Pick<Log, 'first' | 'applied'> | undefined, matchOf: (member: MemberId) => number): void {
     for (const [member, transfer] of this.#transfers) {
       const match = matchOf(member);
       transfer.idleTicks = match > transfer.match ? 0 : transfer.idleTicks + 1;
-      transfer.match = match;
-      if (transfer.idleTicks >= IDLE_TICKS && transfer.snapshot.index !== applied) this.#drop(member);
+      transfer.match = Math.max(transfer.match, match);
+      const { index } = transfer.snapshot;
+      const canResume = transfer.match < index && log !== undefined && log.first <= index + 1;
+      if (transfer.idleTicks >= (canResume ? STALL_TICKS : IDLE_TICKS) && index !== log?.applied) this.#drop(member);
     }
   }
 

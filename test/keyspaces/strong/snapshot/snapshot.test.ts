@@ -205,13 +205,16 @@ describe('A snapshot', () => {
     expect(runOn(readAll(snapshot, 1 << 20), increment)).toBe('*1\r\n:2\r\n');
   });
 
-  it('stops preserving pages when its reader has gone', () => {
+  it.each([
+    ['for a minute', 1_200, 2],
+    ['for 10 s, and the log has moved on', 200, 3],
+  ])('stops preserving pages when its reader has been gone %s', (_, ticks, first) => {
     const source = machine();
     runOn(source, ['RPUSH', 'list', ...Array.from({ length: 1_000 }, (_, i) => `element ${i}`)]);
     const snapshots = new OutgoingSnapshots(() => source.replica);
     snapshots.read(1, 0, 100, 'reader');
     snapshots.begin(1);
-    for (let i = 0; i < 1_000; i++) snapshots.tick(2, () => 0);
+    for (let i = 0; i < ticks; i++) snapshots.tick({ first, applied: 5 }, () => 0);
     const setAside = vi.spyOn(PreservedPages.prototype, 'add');
     runOn(source, ['LSET', 'list', '0', 'changed']);
     expect(setAside).not.toHaveBeenCalled();
