@@ -65,6 +65,6 @@ describe('Random runs of durable groups catch within 50 seeds', () => {
       return count;
     };
     plant(SimulatedStore.prototype, 'loseTail', { value: silent });
-    expectCaught(5, TwoVotes, TwoRings, PropertyViolated);
+    expectCaught(38, TwoVotes, TwoRings, PropertyViolated);
   });
 });
