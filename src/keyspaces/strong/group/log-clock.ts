@@ -7,6 +7,9 @@ export const TOLERANCE_MS = 50;
 /** How far one poll from the leader may set a clock back. At two polls a second, that corrects a drift of 0.2 %. */
 const SLEW_MS = 1;
 
+/** A leader's clock that is slightly behind its wall clock gains one millisecond in this time. */
+const CATCH_UP_INTERVAL_MS = 1_000;
+
 /**
  * The clock of a keyspace's log. The leader gives each entry the previous entry's time plus the monotonic time that has
  * elapsed since. So a TTL has its full length whatever the wall clocks show, and a lock keeps a single holder across a
@@ -51,7 +54,7 @@ export class LogClock {
   next(least: number): LogTime {
     const monotonicMs = this.#monotonicMs;
     const now = this.#timeAt(monotonicMs);
-    const ms = Math.max(least, now.ms);
+    const ms = Math.max(least, now.ms + this.#gainMs(monotonicMs));
     const offsetMs = this.#clock.wallMs() - ms;
     // Keeps the offset within the tolerance, so that absolute expiry times do not jitter. A pause of this process between
     // the readings of the two clocks is no step of the wall clock.
@@ -59,6 +62,16 @@ export class LogClock {
     const hasStepped = excessMs > 0 && excessMs > this.#monotonicMs - monotonicMs;
     this.#set({ ms, offsetMs: hasStepped ? offsetMs : now.offsetMs }, monotonicMs);
     return this.#latest;
+  }
+
+  /**
+   * A new leader's clock is behind by the delay of its predecessor's messages. Unless it catches up, those delays add up
+   * over many elections and postpone every expiry. It does so gradually, because a jump could end a lock early.
+   */
+  #gainMs(monotonicMs: number): number {
+    const sinceMs = this.#sinceMs ?? monotonicMs;
+    const intervals = Math.floor(monotonicMs / CATCH_UP_INTERVAL_MS) - Math.floor(sinceMs / CATCH_UP_INTERVAL_MS);
+    return intervals === 0 ? 0 : Math.max(0, Math.min(intervals, this.readMs() - this.now().ms));
   }
 
   /**

@@ -189,6 +189,30 @@ describe("The log's clock", () => {
     },
   );
 
+  it.each([7, 60_000])('does not add up the delays of many leader changes, with an entry every %i ms', intervalMs => {
+    let nowMs = 1_000;
+    const system = { wallMs: () => nowMs, monotonicMs: () => nowMs };
+    let time = new LogClock(system).next(0);
+    for (let change = 0; change < 10; change++) {
+      const leader = new LogClock(system);
+      nowMs += 30;
+      leader.synchronize(time);
+      for (let passedMs = 0; passedMs < 60_000; passedMs += intervalMs) {
+        nowMs += intervalMs;
+        time = leader.next(time.ms);
+      }
+    }
+    expect(time).toEqual({ ms: nowMs, offsetMs: 0 });
+  });
+
+  it('gains at most 0.1 % on a wall clock that is slightly ahead', () => {
+    let nowMs = 0;
+    const leader = new LogClock({ wallMs: () => nowMs + 40, monotonicMs: () => nowMs });
+    leader.synchronize({ ms: 0, offsetMs: 0 });
+    for (; nowMs < 10_000; nowMs += 10) leader.next(0);
+    expect(leader.next(0)).toEqual({ ms: 10_010, offsetMs: 0 });
+  });
+
   it('does not fall behind on a follower that applies old entries', () => {
     const system = pausedAfterReadings(1);
     const times = new LogClock(system);
