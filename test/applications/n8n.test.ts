@@ -36,6 +36,8 @@ async function startN8n(redisPort: number): Promise<string> {
     DB_POSTGRESDB_PORT: `${await startPostgres()}`,
     DB_POSTGRESDB_DATABASE: 'postgres',
     EXECUTIONS_MODE: 'queue',
+    // A crash can lose the Pub/Sub message that a job is done. Bull then polls for the job, which must still exist.
+    N8N_EXECUTIONS_QUEUE_KEEP_LAST_COMPLETED: '100',
     QUEUE_BULL_REDIS_HOST: '127.0.0.1',
     QUEUE_BULL_REDIS_PORT: `${redisPort}`,
     QUEUE_HEALTH_CHECK_ACTIVE: 'true',
