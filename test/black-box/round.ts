@@ -32,7 +32,7 @@ export interface RoundOptions {
   readonly faults?: readonly FaultName[] | undefined;
   /** How many steps the slowest workload makes before, between and after the faults. */
   readonly steps: number;
-  /** Makes the round a soak of this length on three nodes with disks: BullMQ runs too, and kills are the only faults. */
+  /** Makes the round a soak of this length, with disks: BullMQ runs too, and kills are the only faults. */
   readonly soakMinutes?: number | undefined;
   /** Makes the round reshard five nodes with disks to each of these counts, with BullMQ and kills. */
   readonly shards?: readonly number[] | undefined;

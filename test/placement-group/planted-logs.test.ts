@@ -31,7 +31,7 @@ describe('Random runs of durable groups catch within 50 seeds', () => {
       put.call(this, { hardState: term, entries }, snapshot);
     };
     plant(GroupLog.prototype, 'put', { value: forgetful });
-    expectCaught(1, TwoVotes, PropertyViolated);
+    expectCaught(3, TwoVotes, PropertyViolated);
   });
 
   test('a message that is sent before the flush', SLOW, () => {
