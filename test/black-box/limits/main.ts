@@ -55,6 +55,7 @@ console.log(`${failures} runs with findings in ${Math.round(process.uptime())} s
 process.exit(failures > 0 ? 1 : interruption.signal.aborted ? 130 : 0);
 
 async function run(name: ScenarioName, layout: Layout): Promise<void> {
+  interruption.signal.throwIfAborted();
   console.log(`[${Math.round(process.uptime())} s] ${name}, ${describeLayout(layout)}`);
   const { findings, figures, compared } = await compare(name, {
     ...options,
