@@ -12,9 +12,9 @@ const CATCH_UP_INTERVAL_MS = 1_000;
 
 /**
  * The clock of a keyspace's log. The leader gives each entry the previous entry's time plus the monotonic time that has
- * elapsed since. So a TTL has its full length whatever the wall clocks show, and a lock keeps a single holder across a
- * leader change. Stepping a wall clock changes only the offset, which affects absolute times such as those of
- * `EXPIREAT`.
+ * elapsed since. So a TTL keeps its length to within 0.1 % whatever the wall clocks show, and a lock keeps a single
+ * holder across a leader change. Stepping a wall clock changes only the offset, which affects absolute times such as
+ * those of `EXPIREAT`.
  *
  * For a period in which no member was running, the wall clock measures the elapsed time.
  */
