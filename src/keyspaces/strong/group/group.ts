@@ -647,7 +647,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
     this.versions.learn(logVersion);
   }
 
-  /** Drops the entries up to this index, although the log is not long. */
+  /** Drops the entries up to this index, although the log is not long. Those after an outgoing snapshot stay. */
   trimLog(upTo: number): void {
     this.#trimmedUpTo = upTo;
     this.run();
@@ -675,7 +675,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
 
   #trim(raft: RaftView): Compaction | undefined {
     const { first, applied } = raft.log;
-    const upTo = Math.min(this.#trimmedUpTo, applied);
+    const upTo = Math.min(this.#trimmedUpTo, applied, this.#snapshots.retainAfterIndex);
     this.#trimmedUpTo = 0;
     if (upTo < first) return undefined;
     return { snapshot: snapshotAt(raft.snapshotMeta()), retained: applied - upTo };

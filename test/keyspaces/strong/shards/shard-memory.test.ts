@@ -152,4 +152,28 @@ describe('A sharded keyspace', () => {
     for (const { server } of nodes.nodes.values())
       expect(sum(server.groups().map(({ logBytes }) => logBytes))).toBeLessThan(DEFAULT_LOG_LIMITS.compactAfter);
   });
+
+  it('keeps the log that a stalled snapshot needs to resume', SLOW, () => {
+    const nodes = new ShardedNodes({ shards: 4, durability: 'sync' });
+    const megabyte = VALUE.repeat(1_000);
+    nodes.disconnect('n3');
+    nodes.advance(10_000);
+    expect(repeat(nodes, 20, i => `SET ${STAYS}${i} ${megabyte}`)).toEqual([]);
+    let received = 0;
+    const reconnect = (upToBytes: number): void => {
+      nodes.lost = ({ to, bytes }) => {
+        if (to === 'n3') received += bytes.length;
+        return to === 'n3' && received > upToBytes;
+      };
+      nodes.connect('n3');
+    };
+    reconnect(14e6);
+    nodes.advanceUntil(() => received > 14e6);
+    nodes.disconnect('n3');
+    expect(repeat(nodes, 3, i => `SET ${STAYS}late${i} ${megabyte}`)).toEqual([]);
+    nodes.advance(20_000);
+    reconnect(Number.POSITIVE_INFINITY);
+    nodes.advanceUntil(() => nodes.keyspaceOf('n3').group.machine.databases.usedBytes > 23e6);
+    expect(received).toBeLessThan(30e6);
+  });
 });
