@@ -36,6 +36,10 @@ export class IncomingSnapshot {
 
 /** The limit on chunks in flight to one follower. */
 export const MAX_CHUNKS_IN_FLIGHT = 8;
+/** The retransmission timeout, in round trips of a chunk. */
+const TIMEOUT_ROUND_TRIPS = 3;
+/** The longest retransmission timeout, as a multiple of the shortest. */
+const MAX_BACKOFF = 32;
 
 /**
  * The sending side of InstallSnapshot. Chunks are pipelined with slow start: each acknowledgement widens the window by
@@ -43,20 +47,25 @@ export const MAX_CHUNKS_IN_FLIGHT = 8;
  * (go-back-N).
  *
  * Only a timeout causes that. A duplicate acknowledgement may answer a duplicate chunk, so reacting to it would send all
- * later chunks twice (the Sorcerer's Apprentice syndrome).
+ * later chunks twice (the Sorcerer's Apprentice syndrome). As in TCP, the timeout follows the round trip time and
+ * doubles when it expires. Otherwise duplicates would fill a link that is slow, or shared with other shards.
  */
 export class OutgoingSnapshot {
   readonly snapshot: SnapshotMeta;
   /** The follower has all bytes before this offset. */
   #received = 0;
-  /** The end offset of each chunk in flight, ascending. */
-  #inFlight: number[] = [];
+  /** The end offset of each chunk in flight, ascending, and the tick at which it was sent. */
+  #inFlight: { readonly end: number; readonly sentAt: number }[] = [];
+  /** Chunks up to this offset may have been sent twice, so their round trip is unknown (Karn's algorithm). */
+  #repeatedUpTo = 0;
   #window = 1;
   #hasSentLast = false;
   /** The next chunk was not available. */
   #isWaiting = false;
   /** How long chunks have been in flight without an acknowledgement. */
   #idleTicks = 0;
+  #timeoutTicks = 0;
+  #now = 0;
 
   constructor(snapshot: SnapshotMeta) {
     this.snapshot = snapshot;
@@ -64,7 +73,7 @@ export class OutgoingSnapshot {
 
   /** Where the next chunk begins. */
   get offset(): number {
-    return this.#inFlight.at(-1) ?? this.#received;
+    return this.#inFlight.at(-1)?.end ?? this.#received;
   }
 
   /** Whether to send the chunk at `offset` now. */
@@ -73,7 +82,7 @@ export class OutgoingSnapshot {
   }
 
   sent({ data, isLast }: ChunkData): void {
-    this.#inFlight.push(this.offset + data.length);
+    this.#inFlight.push({ end: this.offset + data.length, sentAt: this.#now });
     this.#hasSentLast = isLast;
   }
 
@@ -83,13 +92,18 @@ export class OutgoingSnapshot {
   }
 
   tick(): void {
+    this.#now++;
     if (this.#inFlight.length > 0) this.#idleTicks++;
   }
 
-  /** @param timeoutTicks after which the chunks in flight count as lost. It must exceed a round trip. */
-  onHeartbeatReply(timeoutTicks: number): void {
+  /** @param minTicks the shortest timeout after which the chunks in flight count as lost. */
+  onHeartbeatReply(minTicks: number): void {
     this.#isWaiting = false;
-    if (this.#idleTicks >= timeoutTicks) this.#retransmit();
+    const timeoutTicks = Math.min(Math.max(minTicks, this.#timeoutTicks), MAX_BACKOFF * minTicks);
+    if (this.#idleTicks < timeoutTicks) return;
+    this.#timeoutTicks = 2 * timeoutTicks;
+    this.#repeatedUpTo = Math.max(this.#repeatedUpTo, this.offset);
+    this.#retransmit();
   }
 
   /**
@@ -98,8 +112,11 @@ export class OutgoingSnapshot {
    */
   wanted(offset: number): void {
     if (offset > this.#received) {
+      const chunk = this.#inFlight.find(({ end }) => end === offset);
+      if (chunk !== undefined && offset > this.#repeatedUpTo)
+        this.#timeoutTicks = TIMEOUT_ROUND_TRIPS * (this.#now - chunk.sentAt);
       this.#received = offset;
-      this.#inFlight = this.#inFlight.filter(end => end > offset);
+      this.#inFlight = this.#inFlight.filter(({ end }) => end > offset);
       this.#window = Math.min(this.#window + 1, MAX_CHUNKS_IN_FLIGHT);
       this.#idleTicks = 0;
     } else if (offset === 0 && this.#received > 0) {

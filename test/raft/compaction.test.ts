@@ -88,7 +88,7 @@ describe('A follower that needs compacted entries', () => {
   it('gets the snapshot although chunks are lost, repeated or late', () => {
     const group = behind();
     let count = 0;
-    for (let i = 0; i < 200; i++) {
+    for (let i = 0; i < 5_000 && commands(group.peer('c')) === 0; i++) {
       for (const peer of group.running()) group.tick(peer);
       while (group.wire.length > 0) {
         const message = group.wire.shift()!;

@@ -5,25 +5,34 @@ import { IncomingSnapshot, MAX_CHUNKS_IN_FLIGHT, OutgoingSnapshot } from '../../
 const CHUNKS = 200;
 const TIMEOUT_TICKS = 10;
 
+type Reply = number | 'complete';
+
+class Transfer {
+  readonly sender = new OutgoingSnapshot({ index: 9, term: 1 } as SnapshotMeta);
+  readonly #receiver = new IncomingSnapshot();
+
+  /** Sends the chunks that are due, and yields the follower's replies. */
+  *send(): Generator<Reply> {
+    while (this.sender.isDue) {
+      const { snapshot, offset } = this.sender;
+      const chunk = { snapshot, offset, data: Buffer.of(0), isLast: offset === CHUNKS - 1 };
+      this.sender.sent(chunk);
+      yield this.#receiver.take('leader', chunk);
+    }
+  }
+}
+
 /** Transfers a snapshot over a link that loses nothing. @param disturb runs before each acknowledgement arrives. */
 function countDuplicates(disturb: (sender: OutgoingSnapshot, step: number) => void): number {
-  const snapshot = { index: 9, term: 1 } as SnapshotMeta;
-  const [sender, receiver] = [new OutgoingSnapshot(snapshot), new IncomingSnapshot()];
-  const replies: (number | 'complete')[] = [];
-  const send = (): void => {
-    while (sender.isDue) {
-      const chunk = { snapshot, offset: sender.offset, data: Buffer.of(0), isLast: sender.offset === CHUNKS - 1 };
-      sender.sent(chunk);
-      replies.push(receiver.take('leader', chunk));
-    }
-  };
-  send();
+  const transfer = new Transfer();
+  const { sender } = transfer;
+  const replies = [...transfer.send()];
   for (const [step, reply] of replies.entries()) {
     if (reply === 'complete') return replies.length - CHUNKS;
     disturb(sender, step);
-    send();
+    replies.push(...transfer.send());
     sender.wanted(reply);
-    send();
+    replies.push(...transfer.send());
   }
   throw new Error('the transfer has stalled');
 }
@@ -44,4 +53,25 @@ it('The heartbeats of many reads repeat no chunk of a snapshot', () => {
     for (let i = 0; i < 100; i++) sender.onHeartbeatReply(TIMEOUT_TICKS);
   });
   expect(duplicates).toBe(0);
+});
+
+it.each([
+  [1, 30],
+  [12, 3],
+])('%i snapshots on a link that needs %i ticks for a chunk repeat few chunks', (count, ticksPerChunk) => {
+  const transfers = new Set(Array.from({ length: count }, () => new Transfer()));
+  const link: (readonly [Transfer, Reply])[] = [];
+  for (let tick = 1; transfers.size > 0 && tick < 1.1 * count * CHUNKS * ticksPerChunk; tick++) {
+    for (const transfer of transfers) {
+      // Heartbeats overtake the chunks.
+      transfer.sender.tick();
+      transfer.sender.onHeartbeatReply(TIMEOUT_TICKS);
+      for (const reply of transfer.send()) link.push([transfer, reply]);
+    }
+    if (tick % ticksPerChunk !== 0) continue;
+    const [transfer, reply] = link.shift()!;
+    if (reply === 'complete') transfers.delete(transfer);
+    else transfer.sender.wanted(reply);
+  }
+  expect(transfers.size).toBe(0);
 });

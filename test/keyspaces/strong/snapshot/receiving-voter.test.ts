@@ -51,7 +51,7 @@ describe('A voter that receives a snapshot', () => {
     nodes.advance(2_000);
     expect([client.replies(), keysOf(follower)]).toEqual(['$5\r\nvalue\r\n', 0]);
     nodes.lost = () => false;
-    nodes.advance(1_000);
+    nodes.advance(3_000);
     expect(keysOf(follower)).toBe(KEYS);
   });
 
