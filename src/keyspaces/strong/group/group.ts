@@ -675,7 +675,9 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
 
   #trim(raft: RaftView): Compaction | undefined {
     const { first, applied } = raft.log;
-    const upTo = Math.min(this.#trimmedUpTo, applied, this.#snapshots.retainAfterIndex);
+    // A former leader keeps its snapshots until they time out, but no follower waits for its entries.
+    const retainAfterIndex = this.leads ? this.#snapshots.retainAfterIndex : applied;
+    const upTo = Math.min(this.#trimmedUpTo, retainAfterIndex, applied);
     this.#trimmedUpTo = 0;
     if (upTo < first) return undefined;
     return { snapshot: snapshotAt(raft.snapshotMeta()), retained: applied - upTo };
