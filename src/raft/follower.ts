@@ -70,7 +70,7 @@ export class Follower {
   }
 
   /** @returns whether the snapshot was installed and has replaced the log. */
-  onSnapshot({ from, chunk }: MessageOf<'snapshot'>): boolean {
+  onSnapshot({ from, term, chunk }: MessageOf<'snapshot'>): boolean {
     const log = this.#log;
     const { snapshot } = chunk;
     if (snapshot.index <= log.commit || log.has(snapshot)) {
@@ -83,7 +83,7 @@ export class Follower {
       if (log.stable < log.last) return false;
       log.discard(snapshot);
     }
-    const wanted = this.incomingSnapshot.take(from, chunk);
+    const wanted = this.incomingSnapshot.take(term, chunk);
     if (wanted !== 'complete') {
       this.#send(from, { type: 'snapshot-reply', index: snapshot.index, offset: wanted });
       return false;

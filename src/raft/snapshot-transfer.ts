@@ -1,22 +1,22 @@
-import type { MemberId } from './configuration.ts';
 import type { ChunkData, SnapshotChunk, SnapshotMeta } from './snapshot.ts';
 
 /**
  * The receiving side of InstallSnapshot (§7). A chunk of another snapshot restarts the transfer. So does a chunk of the
- * same snapshot from another leader, because two members may encode the same state differently.
+ * same snapshot in another term. Its leader starts at offset 0, even if it was re-elected, and may encode the same
+ * state differently.
  */
 export class IncomingSnapshot {
-  #from: MemberId | undefined;
+  #term = 0;
   #snapshot: SnapshotMeta | undefined;
   #offset = 0;
   readonly #chunks: SnapshotChunk[] = [];
 
   /** Accepts the chunk if it is the next one. @returns the offset of the next chunk, or `complete`. */
-  take(from: MemberId, chunk: SnapshotChunk): number | 'complete' {
+  take(term: number, chunk: SnapshotChunk): number | 'complete' {
     const { snapshot, offset, data, isLast } = chunk;
     const isSamePosition = this.#snapshot?.index === snapshot.index && this.#snapshot.term === snapshot.term;
-    if (!isSamePosition || from !== this.#from) {
-      this.#from = from;
+    if (!isSamePosition || term !== this.#term) {
+      this.#term = term;
       this.#snapshot = snapshot;
       this.#offset = 0;
     }

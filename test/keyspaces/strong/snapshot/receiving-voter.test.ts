@@ -12,7 +12,7 @@ const VALUE = 'x'.repeat(100_000);
 const KEYS = 12;
 
 /** A follower with old keys has received the first chunk of a snapshot. `nodes.lost` holds back the others. */
-function receiving(policy = STRONG) {
+function receiving(policy = STRONG, keys = KEYS) {
   const nodes = new Nodes();
   const engines = new Map<string, StrongEngine>();
   const add = (name: string): void => {
@@ -34,7 +34,7 @@ function receiving(policy = STRONG) {
   const before = groupOf(follower).machine.databases;
   expect(before.keyCount).toBe(2);
   nodes.lost = ({ to, isInLongLane }) => to === follower && isInLongLane;
-  for (let i = 2; i < KEYS; i++) expect(client.call(`SET k${i} ${VALUE}`)).toBe('+OK\r\n');
+  for (let i = 2; i < keys; i++) expect(client.call(`SET k${i} ${VALUE}`)).toBe('+OK\r\n');
   nodes.lost = ({ to, isInLongLane }) => to === follower && isInLongLane && groupOf(follower).hasDiscardedKeys;
   nodes.advance(500);
   const keysOf = (name: string): number => groupOf(name).machine.databases.keyCount;
@@ -63,6 +63,23 @@ describe('A voter that receives a snapshot', () => {
     expect(groupSeenBy(nodes, follower).leader).toBe(other);
     expect(new StrongClient(nodes, follower).call('SET new value')).toBe('+OK\r\n');
     expect(keysOf(follower)).toBe(KEYS + 1);
+  });
+
+  it('gets another from a leader that is re-elected before it has committed an entry', SLOW, () => {
+    const keys = 60;
+    const { nodes, groupOf, keysOf, leader, follower, other } = receiving(STRONG, keys);
+    nodes.kill(leader);
+    let received = 0;
+    nodes.lost = ({ to, bytes }) => {
+      if (to === follower) received += bytes.length;
+      return to === follower && received > 4e6;
+    };
+    nodes.advance(6_000);
+    expect([received > 4e6, groupOf(other).leads]).toEqual([true, false]);
+    nodes.lost = () => false;
+    nodes.advance(6_000);
+    expect(keysOf(follower)).toBe(keys);
+    expect(new StrongClient(nodes, follower).call('SET new value')).toBe('+OK\r\n');
   });
 
   it('acknowledges no chunk that its disk has not written', SLOW, () => {
