@@ -21,7 +21,7 @@ import { Expiry } from './group/expiry.ts';
 import { Group, type GroupPorts, TICK_MS } from './group/group.ts';
 import { GroupLogger } from './group/group-logger.ts';
 import { GroupView } from './group/group-view.ts';
-import type { LogLimits } from './group/log-limits.ts';
+import { type LogLimits, maxLogBytes } from './group/log-limits.ts';
 import { Quiescence } from './group/quiescence.ts';
 import { versionByFeatures } from './group/version-negotiation.ts';
 import { replicasWanted, Voters } from './group/voters.ts';
@@ -386,7 +386,10 @@ export class Shard {
     this.queue.tick();
   }
 
-  /** The logs of all shards together get the memory of one. Beyond its share, a log keeps only what live members lack. */
+  /**
+   * The logs of all shards together get the memory of one. Beyond its share of `compactAfter`, a log keeps only what
+   * live members lack and, up to its share of `maxLogBytes`, what a stalled snapshot needs to resume.
+   */
   #trimLog(): void {
     const { length } = this.#ports.map().shards;
     const log = this.group.raft?.log;
@@ -394,7 +397,9 @@ export class Shard {
     const { compactAfter, compactAfterEntries } = this.#ports.logLimits;
     if (length * log.bytes < compactAfter && length * (log.last - log.first) < compactAfterEntries) return;
     const live = this.#voters.status.members.filter(({ id }) => this.#voters.isReachable(nodeOfActor(id)));
-    this.group.trimLog(Math.min(log.applied, ...live.map(({ applied }) => applied)));
+    const upTo = Math.min(log.applied, ...live.map(({ applied }) => applied));
+    const maxBytes = maxLogBytes(this.#ports.logLimits, length * this.group.machine.databases.usedBytes);
+    this.group.trimLog(length * log.bytes < maxBytes ? Math.min(upTo, this.group.retainAfterIndex) : upTo);
   }
 
   #report(): StrongMessage & { readonly type: 'report' } {

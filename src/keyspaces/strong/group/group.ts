@@ -647,7 +647,12 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
     this.versions.learn(logVersion);
   }
 
-  /** Drops the entries up to this index, although the log is not long. Those after an outgoing snapshot stay. */
+  /** Followers need the entries after this index once they have their snapshots. Infinite unless this member leads. */
+  get retainAfterIndex(): number {
+    return this.leads ? this.#snapshots.retainAfterIndex : Number.POSITIVE_INFINITY;
+  }
+
+  /** Drops the entries up to this index, although the log is not long. */
   trimLog(upTo: number): void {
     this.#trimmedUpTo = upTo;
     this.run();
@@ -675,9 +680,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
 
   #trim(raft: RaftView): Compaction | undefined {
     const { first, applied } = raft.log;
-    // A former leader keeps its snapshots until they time out, but no follower waits for its entries.
-    const retainAfterIndex = this.leads ? this.#snapshots.retainAfterIndex : applied;
-    const upTo = Math.min(this.#trimmedUpTo, retainAfterIndex, applied);
+    const upTo = Math.min(this.#trimmedUpTo, applied);
     this.#trimmedUpTo = 0;
     if (upTo < first) return undefined;
     return { snapshot: snapshotAt(raft.snapshotMeta()), retained: applied - upTo };

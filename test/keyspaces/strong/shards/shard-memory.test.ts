@@ -152,13 +152,17 @@ describe('A sharded keyspace', () => {
     for (const { server } of nodes.nodes.values())
       expect(sum(server.groups().map(({ logBytes }) => logBytes))).toBeLessThan(DEFAULT_LOG_LIMITS.compactAfter);
   });
+});
 
-  it('keeps the log that a stalled snapshot needs to resume', SLOW, () => {
-    const nodes = new ShardedNodes({ shards: 4, durability: 'sync' });
-    const megabyte = VALUE.repeat(1_000);
+describe('A shard whose snapshot stalls', () => {
+  const MEGABYTE = VALUE.repeat(1_000);
+
+  /** n3 has received 14 of 20 MB, and is disconnected again. */
+  function stalled(shards: number) {
+    const nodes = new ShardedNodes({ shards, durability: 'sync' });
     nodes.disconnect('n3');
     nodes.advance(10_000);
-    expect(repeat(nodes, 20, i => `SET ${STAYS}${i} ${megabyte}`)).toEqual([]);
+    expect(repeat(nodes, 20, i => `SET ${STAYS}${i} ${MEGABYTE}`)).toEqual([]);
     let received = 0;
     const reconnect = (upToBytes: number): void => {
       nodes.lost = ({ to, bytes }) => {
@@ -170,10 +174,29 @@ describe('A sharded keyspace', () => {
     reconnect(14e6);
     nodes.advanceUntil(() => received > 14e6);
     nodes.disconnect('n3');
-    expect(repeat(nodes, 3, i => `SET ${STAYS}late${i} ${megabyte}`)).toEqual([]);
+    const catchUp = (toBytes: number): number => {
+      reconnect(Number.POSITIVE_INFINITY);
+      nodes.advanceUntil(() => nodes.keyspaceOf('n3').group.machine.databases.usedBytes > toBytes);
+      return received;
+    };
+    return { nodes, catchUp };
+  }
+
+  it('keeps the log that the transfer needs to resume', SLOW, () => {
+    const { nodes, catchUp } = stalled(4);
+    expect(repeat(nodes, 3, i => `SET ${STAYS}late${i} ${MEGABYTE}`)).toEqual([]);
     nodes.advance(20_000);
-    reconnect(Number.POSITIVE_INFINITY);
-    nodes.advanceUntil(() => nodes.keyspaceOf('n3').group.machine.databases.usedBytes > 23e6);
-    expect(received).toBeLessThan(30e6);
+    expect(catchUp(23e6)).toBeLessThan(30e6);
+  });
+
+  it('keeps no more than its share of the log limit, and then sends a new snapshot', SLOW, () => {
+    const shards = 16;
+    const { nodes, catchUp } = stalled(shards);
+    nodes.advance(10_000);
+    expect(repeat(nodes, 25, i => `SET ${STAYS}${i} ${MEGABYTE}`)).toEqual([]);
+    nodes.advance(1_000);
+    for (const name of ['n1', 'n2'])
+      expect(nodes.keyspaceOf(name).group.raft!.log.bytes).toBeLessThan(DEFAULT_LOG_LIMITS.maxBytes / shards);
+    expect(catchUp(25e6)).toBeGreaterThan(14e6 + 25e6);
   });
 });
