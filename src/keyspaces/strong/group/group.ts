@@ -5,6 +5,7 @@ import {
   FIRST_VERSION,
   higherVersion,
 } from '../../../data/command-version.ts';
+import type { LogTime } from '../../../data/execution-context.ts';
 import { COPIED_PER_SLICE } from '../../../lib/concat-in-slices.ts';
 import { runAllSteps, runInSlices } from '../../../lib/steps.ts';
 import type { Clock } from '../../../ports/clock.ts';
@@ -557,12 +558,13 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
       this.#disk?.persist(this.#machine.replica);
       this.#disk?.putState(this.lastApplied, this.#machine.replica, this.#generation);
     }
+    this.clock.restore(this.#appliedTime);
     this.#adoptState();
     this.#lastRestored = entries.at(-1)?.index ?? this.lastApplied;
     const complete = (data: Uint8Array): void =>
       setHeader(data, {
         version: this.versions.append(this.raft!.term),
-        time: this.clock.next(this.#machine.databases.shared.context.time.ms),
+        time: this.clock.next(this.#appliedTime.ms),
         limitBytes: this.#ports.limitBytes(),
       });
     const lease = new Lease(this.#ports.clock, this.#ports.usesLeases);
@@ -578,8 +580,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
     this.#learnVersion(entries);
     this.#applier.run(entries, results => {
       if (entries.length > 0) this.#ranUpTo(entries.at(-1)!.index);
-      if (!this.leads && entries.some(entry => this.#isNewCommand(entry)))
-        this.clock.observe(this.#machine.databases.shared.context.time);
+      if (!this.leads && entries.some(entry => this.#isNewCommand(entry))) this.clock.observe(this.#appliedTime);
       done(results);
     });
   }
@@ -636,15 +637,19 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
     this.#replaceMachine(this.#received.machine);
     this.lastApplied = this.#received.meta.index;
     this.#received = undefined;
+    this.clock.observeSnapshot(this.#appliedTime);
     this.#adoptState();
   }
 
-  /** Takes the clock and the log version from the state, because the log may have no entry left that carries them. */
+  /** Takes the log version from the state, because the log may have no entry left that carries it. */
   #adoptState(): void {
-    const { time, logVersion } = this.#machine.databases.shared.context;
     this.digests.clear();
-    this.clock.restore(time);
-    this.versions.learn(logVersion);
+    this.versions.learn(this.#machine.databases.shared.context.logVersion);
+  }
+
+  /** The time of the last applied entry. */
+  get #appliedTime(): LogTime {
+    return this.#machine.databases.shared.context.time;
   }
 
   /** Followers need the entries after this index once they have their snapshots. Infinite unless this member leads. */

@@ -99,7 +99,16 @@ export class LogClock {
     this.#set({ ms, offsetMs: time.offsetMs }, monotonicMs);
   }
 
-  /** Sets the time from a snapshot or from disk, which may be arbitrarily old. */
+  /**
+   * A snapshot with this time has been installed. A running clock keeps running: otherwise the next poll would set it,
+   * however long that was delayed by the installation.
+   */
+  observeSnapshot(time: LogTime): void {
+    if (this.#sinceMs === undefined) this.restore(time);
+    else this.observe(time);
+  }
+
+  /** Sets the time from stored state, which may be arbitrarily old. */
   restore(time: LogTime): void {
     this.#latest = time;
     this.#sinceMs = undefined;

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { TOLERANCE_MS } from '../../../../src/keyspaces/strong/group/log-clock.ts';
 import { DEFAULT_LOG_LIMITS } from '../../../../src/keyspaces/strong/group/log-limits.ts';
 import { StrongEngine } from '../../../../src/keyspaces/strong/strong-engine.ts';
 import { type EngineFactory, makeEngines } from '../../../../src/node/make-engines.ts';
@@ -80,6 +81,17 @@ describe('A voter that receives a snapshot', () => {
     nodes.advance(6_000);
     expect(keysOf(follower)).toBe(keys);
     expect(new StrongClient(nodes, follower).call('SET new value')).toBe('+OK\r\n');
+  });
+
+  it('keeps its log clock running, so that a delayed poll cannot postpone expiry', SLOW, () => {
+    const { nodes, groupOf, keysOf, leader, follower } = receiving();
+    const delayed = groupOf(leader).clock.now();
+    nodes.advance(3_000);
+    nodes.lost = () => false;
+    for (let step = 0; step < 1_000 && keysOf(follower) < KEYS; step++) nodes.advance(20);
+    expect(keysOf(follower)).toBe(KEYS);
+    groupOf(follower).clock.synchronize(delayed);
+    expect(groupOf(leader).clock.now().ms - groupOf(follower).clock.now().ms).toBeLessThan(TOLERANCE_MS);
   });
 
   it('acknowledges no chunk that its disk has not written', SLOW, () => {
