@@ -83,7 +83,7 @@ export class Follower {
       if (log.stable < log.last) return false;
       log.discard(snapshot);
     }
-    const wanted = this.incomingSnapshot.take(term, chunk);
+    const wanted = this.incomingSnapshot.take(from, term, chunk);
     if (wanted !== 'complete') {
       this.#send(from, { type: 'snapshot-reply', index: snapshot.index, offset: wanted });
       return false;

@@ -1,6 +1,5 @@
 import { assert } from '../lib/assert.ts';
-import type { SnapshotMeta } from './snapshot.ts';
-import { OutgoingSnapshot } from './snapshot-transfer.ts';
+import type { OutgoingSnapshot } from './snapshot-transfer.ts';
 
 /**
  * How a leader sends to one follower:
@@ -95,9 +94,9 @@ export class Progress {
     this.isAppendDue = true;
   }
 
-  needsSnapshot(snapshot: SnapshotMeta): void {
+  needsSnapshot(outgoing: OutgoingSnapshot): void {
     this.#enter('snapshot');
-    this.#outgoing = new OutgoingSnapshot(snapshot);
+    this.#outgoing = outgoing;
   }
 
   /** Handles a heartbeat response. Unacknowledged messages may have been lost, so it allows a retransmission. */

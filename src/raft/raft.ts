@@ -19,6 +19,7 @@ import { PendingReads } from './pending-reads.ts';
 import { PROPOSAL_WINDOW, Proposals } from './proposals.ts';
 import type { Refusal, Submission } from './refusal.ts';
 import { BOOTSTRAP_TERM, type SnapshotMeta } from './snapshot.ts';
+import type { OutgoingSnapshot } from './snapshot-transfer.ts';
 
 /**
  * One member of a Raft group as a pure state machine: messages and ticks in, effects out. `effects.ts` defines their
@@ -39,6 +40,7 @@ export class Raft {
   readonly #election: Election;
   /** Only while this member is the leader. */
   #leader: Leader | undefined;
+  readonly #transfers = new Map<MemberId, OutgoingSnapshot>();
   readonly #follower: Follower;
   readonly #proposals: Proposals;
   readonly #reads = new PendingReads();
@@ -413,6 +415,7 @@ export class Raft {
       log: this.#log,
       limits: this.#limits,
       snapshots: this.#ports.snapshots,
+      transfers: this.#transfers,
       lease: this.#ports.lease,
       complete: data => this.#ports.complete?.(data),
       send: (to, body) => this.#send(to, body),

@@ -3,6 +3,7 @@ import { entryBytes } from './entry.ts';
 import type { LeaderContext } from './leader-context.ts';
 import type { MessageOf } from './messages.ts';
 import { Progress } from './progress.ts';
+import { OutgoingSnapshot } from './snapshot-transfer.ts';
 
 const MAX_PROBE_BYTES = 1 << 20;
 
@@ -24,13 +25,14 @@ export class Replication {
 
   /** Starts tracking new members and drops removed ones. */
   applyConfiguration(): void {
-    const { id, log, limits } = this.#context;
+    const { id, log, limits, transfers } = this.#context;
     const { latest } = log.configurations;
     for (const member of latest.members()) {
       if (member === id || this.#followers.has(member)) continue;
       this.#followers.set(member, new Progress(log.last + 1, limits.maxInflight));
     }
     for (const member of this.#followers.keys()) if (!latest.isMember(member)) this.#followers.delete(member);
+    for (const member of transfers.keys()) if (!latest.isMember(member)) transfers.delete(member);
   }
 
   progressOf(member: MemberId): Progress | undefined {
@@ -88,6 +90,7 @@ export class Replication {
     if (progress === undefined || index > this.#context.log.last) return;
     progress.isActive = true;
     progress.accepted(index);
+    if (progress.state !== 'snapshot') this.#context.transfers.delete(from);
   }
 
   onAppendRefused({ from, index, hintIndex, hintTerm }: MessageOf<'append-refused'>): void {
@@ -140,7 +143,8 @@ export class Replication {
   #sendAppends(member: MemberId, progress: Progress): void {
     const { log, limits, send } = this.#context;
     while (progress.canSend && this.#isDue(progress)) {
-      if (progress.next < log.first) return progress.needsSnapshot(log.snapshot);
+      if (progress.next < log.first)
+        return progress.needsSnapshot(this.#resumeTransfer(member) ?? this.#beginTransfer(member));
       const next = log.slice(progress.next, log.last, limits.maxBatchBytes);
       // A probe is repeated at every heartbeat, so it does not carry an oversized entry.
       const isTooLarge = progress.state === 'probe' && next.length === 1 && entryBytes(next[0]!) > MAX_PROBE_BYTES;
@@ -158,6 +162,22 @@ export class Replication {
     return progress.sentCommit < advertisedCommit;
   }
 
+  #beginTransfer(member: MemberId): OutgoingSnapshot {
+    const { log, transfers } = this.#context;
+    const outgoing = new OutgoingSnapshot(log.snapshot);
+    transfers.set(member, outgoing);
+    return outgoing;
+  }
+
+  /** @returns the transfer of an earlier term, if the log still has the entries after its snapshot. */
+  #resumeTransfer(member: MemberId): OutgoingSnapshot | undefined {
+    const { log, transfers } = this.#context;
+    const outgoing = transfers.get(member);
+    if (outgoing === undefined || outgoing.snapshot.index + 1 < log.first) return undefined;
+    outgoing.resume();
+    return outgoing;
+  }
+
   #sendChunks(member: MemberId, progress: Progress): void {
     const { log, limits, snapshots, send } = this.#context;
     const outgoing = progress.outgoing!;
@@ -167,7 +187,7 @@ export class Replication {
       const chunk = snapshots.read(snapshot.index, offset, limits.snapshotChunkBytes, member);
       if (chunk === undefined) {
         // A newer snapshot has replaced this one. If it is not durable yet, the follower gets it later.
-        if (snapshot.index < log.snapshot.index) progress.needsSnapshot(log.snapshot);
+        if (snapshot.index < log.snapshot.index) progress.needsSnapshot(this.#beginTransfer(member));
         return outgoing.wait();
       }
       send(member, { type: 'snapshot', chunk: { snapshot, offset, ...chunk } });

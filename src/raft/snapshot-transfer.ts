@@ -1,25 +1,31 @@
+import type { MemberId } from './configuration.ts';
 import type { ChunkData, SnapshotChunk, SnapshotMeta } from './snapshot.ts';
 
 /**
  * The receiving side of InstallSnapshot (§7). A chunk of another snapshot restarts the transfer. So does a chunk of the
- * same snapshot in another term. Its leader starts at offset 0, even if it was re-elected, and may encode the same
- * state differently.
+ * same snapshot from another leader, because two members may encode the same state differently.
+ *
+ * A leader that is re-elected resumes its transfer. If it sends the first chunk instead, it has restarted and lost its
+ * encoding, so that restarts the transfer too.
  */
 export class IncomingSnapshot {
+  #from: MemberId | undefined;
+  /** The term of the last chunk. */
   #term = 0;
   #snapshot: SnapshotMeta | undefined;
   #offset = 0;
   readonly #chunks: SnapshotChunk[] = [];
 
   /** Accepts the chunk if it is the next one. @returns the offset of the next chunk, or `complete`. */
-  take(term: number, chunk: SnapshotChunk): number | 'complete' {
+  take(from: MemberId, term: number, chunk: SnapshotChunk): number | 'complete' {
     const { snapshot, offset, data, isLast } = chunk;
     const isSamePosition = this.#snapshot?.index === snapshot.index && this.#snapshot.term === snapshot.term;
-    if (!isSamePosition || term !== this.#term) {
-      this.#term = term;
+    if (!isSamePosition || from !== this.#from || (offset === 0 && term !== this.#term)) {
+      this.#from = from;
       this.#snapshot = snapshot;
       this.#offset = 0;
     }
+    this.#term = term;
     if (offset !== this.#offset) return this.#offset;
     this.#chunks.push(chunk);
     this.#offset += data.length;
@@ -102,6 +108,11 @@ export class OutgoingSnapshot {
     const timeoutTicks = Math.min(Math.max(minTicks, this.#timeoutTicks), MAX_BACKOFF * minTicks);
     if (this.#idleTicks < timeoutTicks) return;
     this.#timeoutTicks = 2 * timeoutTicks;
+    this.resume();
+  }
+
+  /** Sends again from the last acknowledged chunk. */
+  resume(): void {
     this.#repeatedUpTo = Math.max(this.#repeatedUpTo, this.offset);
     this.#retransmit();
   }

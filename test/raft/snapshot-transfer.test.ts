@@ -17,7 +17,7 @@ class Transfer {
       const { snapshot, offset } = this.sender;
       const chunk = { snapshot, offset, data: Buffer.of(0), isLast: offset === CHUNKS - 1 };
       this.sender.sent(chunk);
-      yield this.#receiver.take(1, chunk);
+      yield this.#receiver.take('leader', 1, chunk);
     }
   }
 }

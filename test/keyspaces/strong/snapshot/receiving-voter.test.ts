@@ -11,6 +11,7 @@ import { groupSeenBy, ON_DISK, STRONG, StrongClient } from '../strong-nodes.ts';
 const NAMES = ['n1', 'n2', 'n3'];
 const VALUE = 'x'.repeat(100_000);
 const KEYS = 12;
+const MANY_KEYS = 70;
 
 /** A follower with old keys has received the first chunk of a snapshot. `nodes.lost` holds back the others. */
 function receiving(policy = STRONG, keys = KEYS) {
@@ -42,6 +43,16 @@ function receiving(policy = STRONG, keys = KEYS) {
   return { nodes, add, groupOf, keysOf, leader, follower, other, before };
 }
 
+/** Delivers this many bytes to a node, and then nothing for longer than an election timeout. */
+function stallAfter(nodes: Nodes, name: string, maxBytes: number): void {
+  let received = 0;
+  nodes.lost = ({ to, bytes }) => {
+    if (to === name) received += bytes.length;
+    return to === name && received > maxBytes;
+  };
+  nodes.advance(6_000);
+}
+
 describe('A voter that receives a snapshot', () => {
   it('frees its old keys first, and serves its clients through other voters', () => {
     const { nodes, keysOf, follower, before } = receiving();
@@ -66,21 +77,27 @@ describe('A voter that receives a snapshot', () => {
     expect(keysOf(follower)).toBe(KEYS + 1);
   });
 
-  it('gets another from a leader that is re-elected before it has committed an entry', SLOW, () => {
-    const keys = 60;
-    const { nodes, groupOf, keysOf, leader, follower, other } = receiving(STRONG, keys);
+  it('continues with a leader that is re-elected after each of its stalls', SLOW, () => {
+    const { nodes, groupOf, keysOf, leader, follower, other } = receiving(STRONG, MANY_KEYS);
     nodes.kill(leader);
-    let received = 0;
-    nodes.lost = ({ to, bytes }) => {
-      if (to === follower) received += bytes.length;
-      return to === follower && received > 4e6;
-    };
-    nodes.advance(6_000);
-    expect([received > 4e6, groupOf(other).leads]).toEqual([true, false]);
+    for (let term = 0; term < 4 && keysOf(follower) < MANY_KEYS; term++) {
+      expect(groupOf(other).leads).toBe(false);
+      stallAfter(nodes, follower, 4e6);
+    }
+    expect(keysOf(follower)).toBe(MANY_KEYS);
+  });
+
+  it('starts again with a leader that has restarted, and has the same snapshot', SLOW, () => {
+    const { nodes, add, keysOf, leader, follower, other } = receiving(ON_DISK, MANY_KEYS);
+    nodes.kill(leader);
+    stallAfter(nodes, follower, 4e6);
+    expect(keysOf(follower)).toBe(0);
+    nodes.kill(other);
+    add(other);
     nodes.lost = () => false;
-    nodes.advance(6_000);
-    expect(keysOf(follower)).toBe(keys);
-    expect(new StrongClient(nodes, follower).call('SET new value')).toBe('+OK\r\n');
+    nodes.link(other, follower);
+    nodes.advance(8_000);
+    expect(keysOf(follower)).toBe(MANY_KEYS);
   });
 
   it('keeps its log clock running, so that a delayed poll cannot postpone expiry', SLOW, () => {
