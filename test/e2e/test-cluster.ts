@@ -88,6 +88,9 @@ export class TestNode {
   }
 }
 
+/** Flags for all nodes, or for each. */
+type ExtraFlags = readonly string[] | ((name: string, port: number) => readonly string[]);
+
 /** A cluster of real processes on loopback, on free ports. */
 export class TestCluster {
   /** How new clients use TLS; undefined for not at all. */
@@ -104,13 +107,8 @@ export class TestCluster {
     return this.#nodes;
   }
 
-  /** Starts `size` nodes, which look for each other on `host`, and waits until each sees all the others alive. */
-  static async start(
-    size: number,
-    extra: readonly string[] | ((name: string, port: number) => readonly string[]) = [],
-    host = '127.0.0.1',
-    tls?: ConnectionOptions,
-  ): Promise<TestCluster> {
+  /** Creates `size` nodes that will look for each other on `host`. The caller starts them. */
+  static async create(size: number, extra: ExtraFlags = [], host = '127.0.0.1'): Promise<TestCluster> {
     const extraOf = typeof extra === 'function' ? extra : () => extra;
     const ports = await freePorts(size * 2);
     const seeds = ports.slice(size).map(port => `${host}:${port}`);
@@ -120,9 +118,14 @@ export class TestCluster {
       (_, i) =>
         new TestNode(`n${i + 1}`, ports[i]!, ports[size + i]!, [...discovery, ...extraOf(`n${i + 1}`, ports[i]!)]),
     );
-    const cluster = new TestCluster(nodes);
+    return new TestCluster(nodes);
+  }
+
+  /** Creates and starts `size` nodes, and waits until each sees all the others alive. */
+  static async start(size: number, extra?: ExtraFlags, host?: string, tls?: ConnectionOptions): Promise<TestCluster> {
+    const cluster = await TestCluster.create(size, extra, host);
     cluster.tls = tls;
-    for (const node of nodes) node.start();
+    for (const node of cluster.nodes) node.start();
     try {
       await cluster.untilWhole();
     } catch (error) {

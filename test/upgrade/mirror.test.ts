@@ -15,12 +15,11 @@ it.each([
   ['This version catches up with a node of 0.4.0', 0],
 ])('%s in a mirror keyspace', async (_, oldIndex) => {
   const dir = temporaryDir();
-  const cluster = await TestCluster.start(2, name => ['--data-dir', join(dir, name)]);
+  const cluster = await TestCluster.create(2, name => ['--data-dir', join(dir, name)]);
   onTestFinished(() => cluster.stop());
   const [old, lagging] = [cluster.nodes[oldIndex]!, cluster.nodes[1]!];
-  await old.end('SIGTERM');
   old.program = extractRelease('0.4.0');
-  old.start();
+  for (const node of cluster.nodes) node.start();
   await cluster.untilWhole();
   const [writer, reader] = [cluster.client(0, 2), cluster.client(1, 2)];
   await reader.mset('kept', 'v', 'deleted', 'v');
