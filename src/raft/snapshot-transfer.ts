@@ -117,6 +117,12 @@ export class OutgoingSnapshot {
     this.#retransmit();
   }
 
+  /** Sends again from the first chunk. */
+  restart(): void {
+    this.#received = 0;
+    this.#retransmit();
+  }
+
   /**
    * The follower requests the chunk at `offset`. 0 means that it has restarted the transfer; another lower offset is
    * stale.
@@ -130,10 +136,7 @@ export class OutgoingSnapshot {
       this.#inFlight = this.#inFlight.filter(({ end }) => end > offset);
       this.#window = Math.min(this.#window + 1, MAX_CHUNKS_IN_FLIGHT);
       this.#idleTicks = 0;
-    } else if (offset === 0 && this.#received > 0) {
-      this.#received = 0;
-      this.#retransmit();
-    }
+    } else if (offset === 0 && this.#received > 0) this.restart();
   }
 
   #retransmit(): void {

@@ -1,8 +1,9 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { TOLERANCE_MS } from '../../../../src/keyspaces/strong/group/log-clock.ts';
 import { DEFAULT_LOG_LIMITS } from '../../../../src/keyspaces/strong/group/log-limits.ts';
 import { StrongEngine } from '../../../../src/keyspaces/strong/strong-engine.ts';
 import { type EngineFactory, makeEngines } from '../../../../src/node/make-engines.ts';
+import { IncomingSnapshot } from '../../../../src/raft/snapshot-transfer.ts';
 import { linkAll, Nodes } from '../../../node/test-nodes.ts';
 import { SLOW } from '../../../support/long.ts';
 import { EVENTUAL } from '../../leaderless/test-network.ts';
@@ -97,6 +98,34 @@ describe('A voter that receives a snapshot', () => {
     nodes.lost = () => false;
     nodes.link(other, follower);
     nodes.advance(8_000);
+    expect(keysOf(follower)).toBe(MANY_KEYS);
+  });
+
+  it('starts again after its upgrade, if it had asked a restarted leader to resume', SLOW, () => {
+    // 0.4.0 ignores the term of a chunk.
+    const { take } = IncomingSnapshot.prototype;
+    const oldVersion = vi.spyOn(IncomingSnapshot.prototype, 'take').mockImplementation(function (
+      this: IncomingSnapshot,
+      from,
+      _term,
+      chunk,
+    ) {
+      return take.call(this, from, 0, chunk);
+    });
+    const { nodes, add, keysOf, leader, follower, other } = receiving(ON_DISK, MANY_KEYS);
+    nodes.kill(leader);
+    stallAfter(nodes, follower, 4e6);
+    nodes.lost = () => false;
+    const restart = (name: string): void => {
+      nodes.kill(name);
+      add(name);
+      nodes.link(other, follower);
+      nodes.advance(8_000);
+    };
+    restart(other);
+    expect(keysOf(follower)).toBe(0);
+    oldVersion.mockRestore();
+    restart(follower);
     expect(keysOf(follower)).toBe(MANY_KEYS);
   });
 
