@@ -78,6 +78,8 @@ export class OutgoingSnapshots implements SnapshotReader {
       transfer.idleTicks = match > transfer.match ? 0 : transfer.idleTicks + 1;
       transfer.match = Math.max(transfer.match, match);
       const { index } = transfer.snapshot;
+      // The follower has this state, perhaps from another leader, and needs only the log after it.
+      if (match >= index) transfer.snapshot.end();
       const canResume = transfer.match < index && log !== undefined && log.first <= index + 1;
       if (transfer.idleTicks >= (canResume ? STALL_TICKS : IDLE_TICKS) && index !== log?.applied) this.#drop(member);
     }

@@ -206,15 +206,16 @@ describe('A snapshot', () => {
   });
 
   it.each([
-    ['for a minute', 1_200, 2],
-    ['for 10 s, and the log has moved on', 200, 3],
-  ])('stops preserving pages when its reader has been gone %s', (_, ticks, first) => {
+    ['has been gone for a minute', 1_200, 2, 0],
+    ['has been gone for 10 s, and the log has moved on', 200, 3, 0],
+    ['has caught up with another leader', 1, 2, 4],
+  ])('stops preserving pages when its reader %s', (_, ticks, first, match) => {
     const source = machine();
     runOn(source, ['RPUSH', 'list', ...Array.from({ length: 1_000 }, (_, i) => `element ${i}`)]);
     const snapshots = new OutgoingSnapshots(() => source.replica);
     snapshots.read(1, 0, 100, 'reader');
     snapshots.begin(1);
-    for (let i = 0; i < ticks; i++) snapshots.tick({ first, applied: 5 }, () => 0);
+    for (let i = 0; i < ticks; i++) snapshots.tick({ first, applied: 5 }, () => match);
     const setAside = vi.spyOn(PreservedPages.prototype, 'add');
     runOn(source, ['LSET', 'list', '0', 'changed']);
     expect(setAside).not.toHaveBeenCalled();
