@@ -142,9 +142,13 @@ export class FieldStores {
         return this.#fail('not-collected', collection, `still has what has expired after ${SWEEP_BOUND_MS} ms`);
       const stamps = new Set(records.map(({ stamp }) => stamp));
       for (const owner of this.#ownersOf(collection)) {
-        // A write that has timed out may take effect even now.
+        // A write or a removal that has timed out may take effect even now.
         const held = recordsOf(owner, key);
-        const late = new Set(held.filter(({ stamp }) => !stamps.has(stamp)).map(({ name }) => String(name)));
+        const written = held.filter(({ stamp }) => !stamps.has(stamp));
+        const removed = records.filter(
+          ({ name }) => hasPendingRemoval(collection, name) && !held.some(each => each.name.equals(name)),
+        );
+        const late = new Set([...written, ...removed].map(({ name }) => String(name)));
         const isEarly = ({ name }: LiveRecord): boolean => !late.has(String(name));
         const contents = contentsOf(held.filter(isEarly), type);
         const left = contentsSince(cutoffMs, records.filter(isEarly), type);
@@ -208,6 +212,12 @@ function recordsOf({ node }: SimProcess, { db, slot, bytes }: SimKey, withTombst
     records.push({ name: nameIn(key), value: store.valueOf(ref), stamp, writtenMs: wallMsOf(stamp) });
   });
   return records;
+}
+
+/** Whether a client has asked to remove the field with this record name, and got no acknowledgement. */
+function hasPendingRemoval({ fields }: Collection, name: Buffer): boolean {
+  const removals = fields.get(String(fieldIn(name)))?.removals ?? [];
+  return removals.some(({ acknowledgedMs }) => acknowledgedMs === Number.POSITIVE_INFINITY);
 }
 
 function lifetimesIn(records: readonly LiveRecord[]): readonly Lifetime[] {
