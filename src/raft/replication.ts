@@ -188,7 +188,7 @@ export class Replication {
       if (chunk === undefined) {
         // A newer snapshot has replaced this one. If it is not durable yet, the follower gets it later.
         if (snapshot.index < log.snapshot.index) progress.needsSnapshot(this.#beginTransfer(member));
-        // Otherwise it is encoded anew. Waiting at a later offset would send nothing, even after the follower restarts.
+        // Otherwise it is encoded again. Waiting at a later offset would send nothing, even after the follower restarts.
         else outgoing.restart();
         return outgoing.wait();
       }
