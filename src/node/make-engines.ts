@@ -16,11 +16,16 @@ export type EngineFactory = (
 
 /** The engines of this release. */
 export const makeEngines: EngineFactory = (options, host, counters) => {
-  const { keyspaces, replication, conflictJournalBytes, mirrorStagingBytes } = options;
+  const { keyspaces, replication, conflictJournalBytes, mirrorStagingBytes, mirrorSliceUnits } = options;
   const of = (...policies: KeyspacePolicy['policy'][]) => keyspaces.filter(({ policy }) => policies.includes(policy));
   return [
     new LeaderlessEngine({ ...options, keyspaces: of('eventual', 'quorum') }, host, counters),
-    new MirrorEngine(of('mirror'), host, { ...replication, conflictJournalBytes, mirrorStagingBytes }),
+    new MirrorEngine(of('mirror'), host, {
+      ...replication,
+      conflictJournalBytes,
+      mirrorStagingBytes,
+      mirrorSliceUnits,
+    }),
     new StrongEngine(of('strong'), host, replication.requestTimeoutMs),
   ];
 };

@@ -40,6 +40,8 @@ export interface NodeOptions extends LeaderlessOptions {
   readonly maxMemoryTotalBytes?: () => number;
   /** Overrides `DeltaLimits.stagedBytes` of mirror keyspaces. */
   readonly mirrorStagingBytes?: number | undefined;
+  /** Overrides the work in a slice of a mirror keyspace's merge. */
+  readonly mirrorSliceUnits?: number | undefined;
   readonly defaultKeyspace: number;
   /** Whether the node serves the commands of Redis Cluster. */
   readonly clusterEnabled: boolean;

@@ -82,6 +82,8 @@ export function simulate(options: Partial<SimulationOptions> = {}): SimulationRe
     cache: all.workload === 'cache' ? cacheLimitsOf(all.seed, all.keys) : undefined,
     // Every other seed has so little memory for deltas that mirror keyspaces catch up in pages.
     mirrorStagingBytes: all.seed % 2 === 0 ? (all.workload === 'fields' ? 262_144 : 8_192) : undefined,
+    // Two seeds in four merge in such small slices that faults and clients often meet a merge in progress.
+    mirrorSliceUnits: all.seed % 4 < 2 ? (all.workload === 'fields' ? 500 : 1) : undefined,
   });
   const workload = all.workload === 'fields' ? new FieldWorkload(world, all) : new StringWorkload(world, all);
   const simulation = new Simulation(world, all, workload);

@@ -6,6 +6,7 @@ import { MirrorDatabase } from '../../src/keyspaces/mirror/mirror-database.ts';
 import { MirrorKeyspace } from '../../src/keyspaces/mirror/mirror-keyspace.ts';
 import { ReplicaState } from '../../src/keyspaces/mirror/replica-state.ts';
 import { Stability } from '../../src/keyspaces/mirror/stability.ts';
+import { runAllSteps, type Steps } from '../../src/lib/steps.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
 import { RecordStore } from '../../src/store/record-store.ts';
 import { plant } from '../support/plant.ts';
@@ -23,8 +24,8 @@ describe('the simulator catches within 50 seeds, in a mirror keyspace,', () => {
   test('a summary vector that advances over a gap', () => {
     withoutDigestCheck();
     plant(MirrorKeyspace.prototype, 'mergeDelta', {
-      value(this: MirrorKeyspace, ...[changes, ...rest]: Merge): void {
-        mergeDelta.call(this, changes.length > 2 ? changes.slice(1) : changes, ...rest);
+      value(this: MirrorKeyspace, ...[changes, ...rest]: Merge): Steps<void> {
+        return mergeDelta.call(this, changes.length > 2 ? changes.slice(1) : changes, ...rest);
       },
     });
     expectCaught(['step-back', 'divergence', 'lost-write'], MIRROR);
@@ -34,10 +35,10 @@ describe('the simulator catches within 50 seeds, in a mirror keyspace,', () => {
     withoutDigestCheck();
     const rest = new WeakMap<MirrorKeyspace, Merge>();
     plant(MirrorKeyspace.prototype, 'mergeDelta', {
-      value(this: MirrorKeyspace, ...[changes, status, restores]: Merge): void {
+      *value(this: MirrorKeyspace, ...[changes, status, restores]: Merge): Steps<void> {
         const half = Math.floor(changes.length / 2);
         const progress = { ...status.progress, summary: this.summary.copy() };
-        mergeDelta.call(this, changes.slice(half), { ...status, progress }, restores);
+        yield* mergeDelta.call(this, changes.slice(half), { ...status, progress }, restores);
         rest.set(this, [changes.slice(0, half), status, restores]);
       },
     });
@@ -46,7 +47,7 @@ describe('the simulator catches within 50 seeds, in a mirror keyspace,', () => {
       value: function (this: MirrorDatabase): void {
         const left = rest.get(this.keyspace);
         rest.delete(this.keyspace);
-        if (left !== undefined) mergeDelta.call(this.keyspace, ...left);
+        if (left !== undefined) runAllSteps(mergeDelta.call(this.keyspace, ...left));
         tick.call(this);
       },
     });

@@ -1,6 +1,7 @@
 import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
 import type { Digest } from '../../digest/contribution.ts';
 import { randomElement } from '../../lib/random.ts';
+import type { Steps } from '../../lib/steps.ts';
 import { transferMs } from '../../lib/transfer-ms.ts';
 import { maxRoundTripMs, type Peer } from '../../peers/peer.ts';
 import { FIRST_POSITION } from '../../store/operations/key-page.ts';
@@ -203,7 +204,7 @@ export class Gossip {
     else this.pullFromAny();
   }
 
-  receive(from: Peer, message: MirrorMessage, bytes: number): void {
+  receive(from: Peer, message: MirrorMessage): void {
     switch (message.kind) {
       case 'greeting': {
         this.#keyspace.markStable(message.stableUpTo);
@@ -221,8 +222,6 @@ export class Gossip {
         return this.#onPull(from, message.id, message.summary, message.ranges);
       case 'next':
         return this.#sendPart(from, message.id);
-      case 'delta':
-        return this.#onDelta(from, message, bytes);
     }
   }
 
@@ -350,7 +349,8 @@ export class Gossip {
     }
   }
 
-  #onDelta(from: Peer, part: DeltaPart, bytes: number): void {
+  /** Run this under the `MergeLock`. @param bytes the size of the part. */
+  *receiveDelta(from: Peer, part: DeltaPart, bytes: number): Steps<void> {
     const pull = this.#pull;
     if (pull?.id !== part.id || pull.from !== from || (part.index ?? pull.parts) !== pull.parts) return;
     pull.parts++;
@@ -358,7 +358,7 @@ export class Gossip {
     const sender = part.status?.sender;
     if (sender !== undefined) this.#catchUp.senderSeen(from, sender.isComplete);
     if (this.#isPostponed(from)) return this.#endPull();
-    const needsMore = pull.delta.add(part, bytes);
+    const needsMore = yield* pull.delta.add(part, bytes);
     this.#catchUp.partArrived(from, part.isLast);
     pull.untilMs = this.#deadlineMs(from, part.nextBytes);
     pull.writeLimit += bytes / (2 * (this.#peers.length + 1));

@@ -1,4 +1,5 @@
 import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
+import type { Steps } from '../../lib/steps.ts';
 import { END_OF_KEYS } from '../../store/operations/key-page.ts';
 import { dotsOf } from '../../store/records/record.ts';
 import { hasResets } from './change-log.ts';
@@ -11,7 +12,7 @@ const CHANGE_BYTES = 400;
 /**
  * Merges the parts of a delta into the store. This is the only way in which records arrive from other nodes.
  *
- * A complete replica stages the parts until they form a causally consistent state, and merges them at once. If they
+ * A complete replica stages the parts until they form a causally consistent state, and merges them together. If they
  * outgrow the staging limit, it merges them as they arrive, and is *catching up* until its summary vector covers them.
  * Nothing is ever undone, so a delta may be abandoned at any point.
  */
@@ -37,7 +38,7 @@ export class IncomingDelta {
   }
 
   /** @param bytes the size of the part. @returns whether to request the next part. */
-  add({ changes, status, isLast }: DeltaPart, bytes: number): boolean {
+  *add({ changes, status, isLast }: DeltaPart, bytes: number): Steps<boolean> {
     const keyspace = this.#keyspace;
     if (isLast && status === undefined) return false;
     const isFull = this.#stagedBytes > this.#maxStagedBytes;
@@ -46,13 +47,13 @@ export class IncomingDelta {
     this.#stage(changes, bytes, sendersBase);
     // A record from before the stable timestamp may be missing here because its key was deleted since.
     const restores = this.#isRepair && this.#firstBase >= keyspace.stableUpTo;
-    if (!keyspace.isComplete) keyspace.mergePage(this.#take(status), status, restores);
+    if (!keyspace.isComplete) yield* keyspace.mergePage(this.#take(status), status, restores);
     else if (status !== undefined && this.#isConsistent(status, isLast))
-      keyspace.mergeDelta(this.#take(status), status, restores);
+      yield* keyspace.mergeDelta(this.#take(status), status, restores);
     else if (isFull) {
       // Catching up with a node that is itself catching up could leave both waiting for a third.
       if (status?.sender.isComplete === false) return false;
-      keyspace.mergePage(this.#take(status), status, restores);
+      yield* keyspace.mergePage(this.#take(status), status, restores);
     }
     return !isLast;
   }

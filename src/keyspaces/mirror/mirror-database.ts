@@ -34,6 +34,7 @@ import { deltaLimits } from './delta-limits.ts';
 import { Departure } from './departure.ts';
 import { DigestCheck } from './digest-check.ts';
 import { Gossip } from './gossip.ts';
+import { MergeLock } from './merge-lock.ts';
 import type { MirrorMessage, MirrorMessages } from './messages.ts';
 import { MirrorKeyspace } from './mirror-keyspace.ts';
 import { MirrorSession } from './mirror-session.ts';
@@ -54,6 +55,8 @@ export interface MirrorOptions {
   readonly conflictJournalBytes: number;
   /** `DeltaLimits.stagedBytes`. */
   readonly mirrorStagingBytes: number | undefined;
+  /** The work in a slice of a merge. */
+  readonly mirrorSliceUnits: number | undefined;
 }
 
 /** A `mirror` keyspace: every node stores every key and serves it locally. Gossip replicates the writes. */
@@ -75,6 +78,8 @@ export class MirrorDatabase implements KeyedDatabase {
   readonly maintenance: StoreMaintenance;
   readonly #waiting: WaitingOperations;
   readonly #tokens: WaitingTokens;
+  readonly #lock: MergeLock;
+  #isTickDue = false;
   #members: NextEpoch['members'];
   /** The least free memory that any other member has reported. */
   #minFreeBytesElsewhere = Number.POSITIVE_INFINITY;
@@ -84,7 +89,8 @@ export class MirrorDatabase implements KeyedDatabase {
     this.#host = host;
     this.#messages = messages;
     this.#members = host.members;
-    this.keyspace = new MirrorKeyspace(policy, host, options.conflictJournalBytes);
+    this.#lock = new MergeLock(host);
+    this.keyspace = new MirrorKeyspace(policy, host, options.conflictJournalBytes, options.mirrorSliceUnits);
     this.durability = this.keyspace.durability;
     this.gossip = new Gossip(this.keyspace, host, messages, deltaLimits(options.mirrorStagingBytes));
     this.digestCheck = new DigestCheck(this.keyspace, host, messages, this.gossip);
@@ -108,7 +114,7 @@ export class MirrorDatabase implements KeyedDatabase {
     this.eviction = new RecordEvictor(this.keyspace, host, {
       peers: () => this.#peers,
       replicasOf: () => this.#peers,
-      mayWrite: () => this.keyspace.isComplete && !this.departure.isLeaving,
+      mayWrite: () => this.keyspace.isComplete && !this.#lock.isHeld && !this.departure.isLeaving,
       isFetching: () => false,
       caughtUpMs: () => this.gossip.caughtUpMs,
       catchUp: missedMs => this.gossip.catchUp(missedMs),
@@ -126,11 +132,21 @@ export class MirrorDatabase implements KeyedDatabase {
   adopt({ topology, members }: NextEpoch): void {
     this.#members = members;
     this.departure.adopt(topology, members.peers);
-    this.gossip.setPeers(members.peers, topology);
+    this.#lock.whenFree(() => this.gossip.setPeers(members.peers, topology));
     this.#stability.setPeers(members.peers);
   }
 
+  linkDown(peer: Peer): void {
+    this.#lock.whenFree(() => this.gossip.linkDown(peer));
+  }
+
+  /** See `Engine.handOffWrites`. A replica that stopped during a merge would have to catch up after its restart. */
+  handOff(): boolean {
+    return this.#isMergingDelta || this.departure.handOff();
+  }
+
   receive(from: Peer, message: MirrorMessage, bytes: number): void {
+    if (this.#lock.isHeld) return this.#lock.whenFree(() => this.receive(from, message, bytes));
     switch (message.kind) {
       case 'survey':
         return this.#stability.onSurvey(from, message.id);
@@ -143,13 +159,23 @@ export class MirrorDatabase implements KeyedDatabase {
         return this.#comparison.onCompared(from, message.id, message.words);
       case 'digests':
         return this.digestCheck.receive(from, message);
+      case 'delta':
+        return this.#lock.hold(this.gossip.receiveDelta(from, message, bytes), () => this.#advanceWaiting());
       default:
-        this.gossip.receive(from, message, bytes);
+        this.gossip.receive(from, message);
         if (message.kind !== 'greeting') this.#advanceWaiting();
     }
   }
 
+  /** The ticks during a merge count as one. */
   tick(): void {
+    if (this.#isTickDue) return;
+    this.#isTickDue = true;
+    this.#lock.whenFree(() => this.#tick());
+  }
+
+  #tick(): void {
+    this.#isTickDue = false;
     this.#minFreeBytesElsewhere = Math.min(
       ...this.#peers.map(({ freeBytes }) => freeBytes.get(this.policy.db) ?? Number.POSITIVE_INFINITY),
     );
@@ -181,7 +207,12 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   get isThrottled(): boolean {
-    return this.gossip.isOutrunningPeer;
+    return this.gossip.isOutrunningPeer || this.#isMergingDelta;
+  }
+
+  /** Whether a merge is in progress, other than that of a catch-up. */
+  get #isMergingDelta(): boolean {
+    return this.#lock.isHeld && this.keyspace.isComplete;
   }
 
   newSessionState(): MirrorSession | undefined {
@@ -228,6 +259,7 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   run(operation: KeyOperation, sink: OutcomeSink, session?: MirrorSession): void {
+    if (this.#lock.isHeld) return this.#lock.whenFree(() => this.run(operation, sink, session));
     if (this.#isHeldBack(operation, session))
       return this.#waiting.add(operation, sink, session, this.#host.clock.monotonicMs());
     const { slot, key } = operation;
@@ -307,6 +339,7 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   listKeys(from: ScanPosition, limit: number, done: (page: KeyPage | Unavailable) => void, type?: string): void {
+    if (this.#lock.isHeld) return this.#lock.whenFree(() => this.listKeys(from, limit, done, type));
     const { keyspace } = this;
     if (!keyspace.isComplete) return done(INCOMPLETE);
     const { keys, next } = pageOfKeys(keyspace, from, limit, this.#host.clock.wallMs());
@@ -317,11 +350,13 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   countKeys(done: (result: { readonly count: number } | Unavailable) => void): void {
+    if (this.#lock.isHeld) return this.#lock.whenFree(() => this.countKeys(done));
     done(this.keyspace.isComplete ? { count: sizesOf(this.keyspace).keys } : INCOMPLETE);
   }
 
   /** Replies only after all reachable members have the flush, so that a later write on any of them survives it. */
   flush(sink: OutcomeSink): void {
+    if (this.#lock.isHeld) return this.#lock.whenFree(() => this.flush(sink));
     const declined = this.keyspace.isComplete
       ? this.#declineReason()
       : ({ status: 'unavailable', reason: INCOMPLETE.unavailable } as const);
@@ -338,6 +373,7 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   converged(done: (result: ConvergenceResult) => void): void {
+    if (this.#lock.isHeld) return this.#lock.whenFree(() => this.converged(done));
     if (this.keyspace.isComplete) this.#comparison.converged(this.#peers, done);
     else done(INCOMPLETE);
   }
@@ -354,9 +390,9 @@ export class MirrorDatabase implements KeyedDatabase {
     return this.keyspace.store.hasSpace ? undefined : OUT_OF_MEMORY;
   }
 
-  /** Whether this node is catching up, or lacks writes that the session has seen. */
+  /** Whether this node is merging or catching up, or lacks writes that the session has seen. */
   #mustWait(session: MirrorSession | undefined): boolean {
-    return !this.keyspace.isComplete || session?.isSatisfied === false;
+    return this.#lock.isHeld || !this.keyspace.isComplete || session?.isSatisfied === false;
   }
 
   readonly #isHeldBack = (operation: KeyOperation, session: MirrorSession | undefined): boolean =>

@@ -48,7 +48,7 @@ export class MirrorEngine implements Engine, EngineMembership, ReplicaRepair {
   }
 
   linkDown(peer: Peer): void {
-    for (const { gossip } of this.databases.values()) gossip.linkDown(peer);
+    for (const database of this.databases.values()) database.linkDown(peer);
   }
 
   tick(): void {
@@ -79,7 +79,7 @@ export class MirrorEngine implements Engine, EngineMembership, ReplicaRepair {
   }
 
   handOffWrites(): boolean {
-    return [...this.databases.values()].map(({ departure }) => departure.handOff()).includes(true);
+    return [...this.databases.values()].map(database => database.handOff()).includes(true);
   }
 
   /** A replica without data is catching up already. */

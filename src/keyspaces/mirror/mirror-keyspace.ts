@@ -3,6 +3,8 @@ import { NO_STAMP, type Stamp, wallMsOf } from '../../clock/hybrid-clock.ts';
 import type { Dot } from '../../clock/version-vector.ts';
 import type { KeyCall } from '../../commands/core/key-operation.ts';
 import { Histogram } from '../../lib/histogram.ts';
+import type { Steps } from '../../lib/steps.ts';
+import { workMeter } from '../../lib/work-meter.ts';
 import { SLOT_COUNT, slotOf } from '../../redis/slots.ts';
 import { MAX_INLINE_VALUE } from '../../store/memory/record-layout.ts';
 import { DetachedValue } from '../../store/operations/detached-value.ts';
@@ -36,6 +38,9 @@ import { PendingCuts } from './pending-cuts.ts';
 import { ReplicaState, type StoredState } from './replica-state.ts';
 import type { SummaryVector } from './summary-vector.ts';
 
+/** The `workMeter` units after which a merge yields to the event loop. */
+const SLICE_UNITS = 8_000;
+
 export interface ReceivedChange extends Change {
   /** The base of the sender's summary vector when it read the record. Nodes before 0.5.0 send it only at the end. */
   readonly sendersBase?: Stamp | undefined;
@@ -61,16 +66,18 @@ export class MirrorKeyspace {
   evictor!: RecordEvictor;
   readonly #host: EngineHost;
   readonly #self: ActorIndex;
+  readonly #sliceUnits: number;
   readonly #found = new StoredValue();
   #journal: StateJournal | undefined;
   #stableUpTo: Stamp = NO_STAMP;
   #redundantCopies = 0;
   #writtenBytes = 0;
 
-  constructor(policy: KeyspacePolicy, host: EngineHost, conflictJournalBytes: number) {
+  constructor(policy: KeyspacePolicy, host: EngineHost, conflictJournalBytes: number, sliceUnits = SLICE_UNITS) {
     this.policy = policy;
     this.#host = host;
     this.#self = host.actors.intern(host.actor);
+    this.#sliceUnits = sliceUnits;
     this.durability = host.durabilityOf(policy.durability);
     this.conflicts = new ConflictJournal(conflictJournalBytes);
     this.store = new RecordStore({ actors: host.actors, hashKey: host.hashKey, conflicts: this.conflicts });
@@ -221,19 +228,19 @@ export class MirrorKeyspace {
   }
 
   /**
-   * Merges a whole round of a delta atomically, in one event-loop iteration.
+   * Merges a whole round of a delta. The `MergeLock` makes that atomic.
    *
    * @param restores whether to store missing records that the summary vector covers.
    */
-  mergeDelta(changes: readonly ReceivedChange[], status: DeltaStatus, restores: boolean): void {
+  *mergeDelta(changes: readonly ReceivedChange[], status: DeltaStatus, restores: boolean): Steps<void> {
     const news: (Dot & { readonly position: ScanPosition })[] = [];
     const wallMs = this.#host.clock.wallMs();
-    for (const { key, record } of this.#merge(changes, status, restores)) {
+    yield* this.#merge(changes, status, restores, ({ key, record }) => {
       const position = scanPositionOf(slotOf(key), this.store.hashOf(key));
       const dots = dotsToList(record, status.progress.summary).filter(dot => !this.summary.has(dot));
       for (const { actor, stamp } of dots) news.push({ actor, stamp, position });
       if (dots.length > 0) this.delays.add(Math.max(0, wallMs - wallMsOf(stampOf(record))));
-    }
+    });
     // The log needs each actor's writes in timestamp order.
     for (const { actor, stamp, position } of news.sort((a, b) => a.stamp - b.stamp))
       this.log.add(actor, stamp, position);
@@ -242,23 +249,40 @@ export class MirrorKeyspace {
   }
 
   /** Like `mergeDelta`, for a part of a round. The change log does not list its writes. */
-  mergePage(changes: readonly ReceivedChange[], status: DeltaStatus | undefined, restores: boolean): void {
-    for (const { record } of this.#merge(changes, status, restores)) this.state.addMerged(record);
+  *mergePage(changes: readonly ReceivedChange[], status: DeltaStatus | undefined, restores: boolean): Steps<void> {
+    yield* this.#merge(changes, status, restores, ({ record }) => this.state.addMerged(record));
     const before = this.summary.copy();
     this.state.advance(status);
     if (!before.includes(this.summary)) this.log.discard(this.summary.greatest);
     this.#stateChanged();
   }
 
-  /** @returns the changes that have changed the store. */
-  #merge(changes: readonly ReceivedChange[], status: DeltaStatus | undefined, restores: boolean): readonly Change[] {
+  /** @param onStored gets each change that has changed the store. */
+  *#merge(
+    changes: readonly ReceivedChange[],
+    status: DeltaStatus | undefined,
+    restores: boolean,
+    onStored: (change: Change) => void,
+  ): Steps<void> {
     const senders = status?.sender.summary;
     // The flush comes first, or a counter from after it would merge with its flushed predecessor.
     if (senders !== undefined) this.#adoptFlush(senders.flushedUpTo);
     const base = sendersBaseOf(status);
-    const stored = changes.filter(change => this.#mergeOne(change, change.sendersBase ?? base, restores));
+    const stored: Change[] = [];
+    let sliceStart = workMeter.units;
+    for (const change of changes) {
+      if (workMeter.units - sliceStart >= this.#sliceUnits) {
+        // A node that stops here restarts as in a catch-up, which needs the flush and its cuts.
+        this.#journal?.stateChanged(this.state.stored);
+        this.cuts.persist();
+        yield;
+        sliceStart = workMeter.units;
+      }
+      if (!this.#mergeOne(change, change.sendersBase ?? base, restores)) continue;
+      stored.push(change);
+      onStored(change);
+    }
     if (mayEvictByAge(this.policy)) for (const key of keysCutOnArrival(this.store, changes, stored)) this.#addCut(key);
-    return stored;
   }
 
   /** Does nothing if the delta has brought an expiry or a new value. */

@@ -49,6 +49,7 @@ export interface NodeSettings {
   /** The number of databases of a strong keyspace; by default one. */
   readonly databases?: number | undefined;
   readonly mirrorStagingBytes?: number | undefined;
+  readonly mirrorSliceUnits?: number | undefined;
   /** Makes every keyspace a cache. */
   readonly cache?: CacheLimits | undefined;
   /** The bytes at which a connection gets backpressure; by default as in a real node. */
@@ -343,6 +344,7 @@ function optionsOf(index: number, world: World, replaces: NodeName | undefined):
     cache,
     maxInFlightBytes,
     mirrorStagingBytes,
+    mirrorSliceUnits,
     leaderRegion,
     reads,
     redeliveryWindowMs = 0,
@@ -367,6 +369,7 @@ function optionsOf(index: number, world: World, replaces: NodeName | undefined):
     maxPendingReplies: 1024,
     ...(maxInFlightBytes !== undefined && { maxInFlightBytes }),
     mirrorStagingBytes,
+    mirrorSliceUnits,
     hints: index % 3 === 2 && !keyspaces.some(({ sloppy }) => sloppy) ? SCARCE_HINTS : DEFAULT_HINTS,
     collector: COLLECTOR,
     tombstoneHorizonMs: hasBallast ? REGION_HORIZON_MS : HORIZON_MS,

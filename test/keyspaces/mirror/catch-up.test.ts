@@ -6,6 +6,7 @@ import { type DeltaPart, MirrorMessages } from '../../../src/keyspaces/mirror/me
 import type { MirrorKeyspace } from '../../../src/keyspaces/mirror/mirror-keyspace.ts';
 import { OutgoingDelta } from '../../../src/keyspaces/mirror/outgoing-delta.ts';
 import { SummaryVector } from '../../../src/keyspaces/mirror/summary-vector.ts';
+import { runAllSteps } from '../../../src/lib/steps.ts';
 import { slotOf } from '../../../src/redis/slots.ts';
 import { DiskTable } from '../../../src/store/disk-tables.ts';
 import { MessageType } from '../../../src/wire/message-type.ts';
@@ -207,10 +208,17 @@ describe('A mirror replica that lags a little', () => {
     const whole = messagesOf(receiver).decode(Buffer.from(head)).message as DeltaPart;
     const status = whole.status!;
     const incoming = new IncomingDelta(receiver, limits.stagedBytes, false);
-    incoming.add({ ...whole, isLast: false, status: { ...status, progress: { ...status.progress, position: 0 } } }, 0);
+    runAllSteps(
+      incoming.add(
+        { ...whole, isLast: false, status: { ...status, progress: { ...status.progress, position: 0 } } },
+        0,
+      ),
+    );
     // Before the last part, the sender gets the receiver's increment, and a survey raises its base.
     const summary = new SummaryVector(status.sender.summary.greatest);
-    incoming.add({ ...whole, changes: [], status: { ...status, sender: { summary, isComplete: true } } }, 0);
+    runAllSteps(
+      incoming.add({ ...whole, changes: [], status: { ...status, sender: { summary, isComplete: true } } }, 0),
+    );
     expect(asker(nodes, 'n2')('GET c')).toBe('$1\r\n6\r\n');
   });
 
@@ -866,7 +874,9 @@ describe('A mirror replica keeps recreated counters, although its source still h
     const part = new OutgoingDelta(1, source, deltaLimits(undefined), new SummaryVector(), []).makePart();
     const { head } = messagesOf(source).encode(2, { kind: 'delta', ...part });
     const empty = keyspaceOf(nodes, 'n3');
-    empty.mergePage((messagesOf(empty).decode(Buffer.from(head)).message as DeltaPart).changes, undefined, false);
+    runAllSteps(
+      empty.mergePage((messagesOf(empty).decode(Buffer.from(head)).message as DeltaPart).changes, undefined, false),
+    );
     expect(keysOn('n3')).toBeGreaterThan(20);
     expectAllKept();
   });

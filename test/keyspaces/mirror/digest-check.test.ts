@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { MirrorKeyspace } from '../../../src/keyspaces/mirror/mirror-keyspace.ts';
+import type { Steps } from '../../../src/lib/steps.ts';
 import { MessageType } from '../../../src/wire/message-type.ts';
 import { type Nodes, three } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
@@ -19,11 +20,11 @@ const mismatches = (name: string): number => databaseOf(nodes, name).digestCheck
 function dropNextChangeOf(key: string): void {
   let isDropped = false;
   plant(MirrorKeyspace.prototype, 'mergeDelta', {
-    value(this: MirrorKeyspace, ...[changes, ...rest]: Parameters<typeof mergeDelta>): void {
+    value(this: MirrorKeyspace, ...[changes, ...rest]: Parameters<typeof mergeDelta>): Steps<void> {
       const drops = !isDropped && this === keyspaceOf(nodes, 'n3');
       const kept = changes.filter(change => !(drops && change.key.includes(key)));
       isDropped ||= kept.length < changes.length;
-      mergeDelta.call(this, kept, ...rest);
+      return mergeDelta.call(this, kept, ...rest);
     },
   });
 }

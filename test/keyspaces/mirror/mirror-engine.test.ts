@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { stampAt } from '../../../src/clock/hybrid-clock.ts';
 import type { MirrorKeyspace } from '../../../src/keyspaces/mirror/mirror-keyspace.ts';
+import { runAllSteps } from '../../../src/lib/steps.ts';
 import type { NodeOptions } from '../../../src/node/node-options.ts';
 import { END_OF_KEYS } from '../../../src/store/operations/key-page.ts';
 import { MessageType } from '../../../src/wire/message-type.ts';
@@ -420,7 +421,7 @@ describe('A node of a mirror keyspace', () => {
       sender: { summary: later, isComplete: true },
       progress: { position: END_OF_KEYS, summary: later },
     };
-    keyspaceOf(nodes, 'n1').mergeDelta([{ key: Buffer.from('k'), record }], status, false);
+    runAllSteps(keyspaceOf(nodes, 'n1').mergeDelta([{ key: Buffer.from('k'), record }], status, false));
     expect(store.keyCount).toBe(1);
     nodes.advance(20_000);
     const warnings = nodes.logged.filter(event => event.includes('a timestamp from the future'));
