@@ -61,6 +61,12 @@ export interface KeyedDatabase extends AnyDatabase, DatabaseKeys {
    * could overtake it.
    */
   readonly isThrottled?: boolean;
+  /**
+   * Whether a command on keys must wait before it starts.
+   *
+   * @param resume is then called once, when the command should be tried again.
+   */
+  delaysCommand?(resume: () => void): boolean;
   /** Whether readers must see the writes of a connection in order, even those to different slots. */
   readonly isCausal?: boolean;
   /** Runs any operation. The sink gets the outcome once, now or later. */

@@ -19,5 +19,6 @@ it('A node responds while it merges a mirror delta, and shows that delta only as
   let stored = 0;
   while (stored === 0) stored = (await mirrorStatus(reader)).keys;
   expect(stored).toBeLessThan(KEYS);
-  expect(await reader.dbsize()).toBe(KEYS);
+  const replies = await reader.pipeline().dbsize().getdel('key:7').get('key:7').exec();
+  expect(replies!.map(([error, reply]) => error ?? reply)).toEqual([KEYS, 'v', null]);
 });

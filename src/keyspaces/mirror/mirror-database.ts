@@ -140,11 +140,6 @@ export class MirrorDatabase implements KeyedDatabase {
     this.#lock.whenFree(() => this.gossip.linkDown(peer));
   }
 
-  /** See `Engine.handOffWrites`. A replica that stopped during a merge would have to catch up after its restart. */
-  handOff(): boolean {
-    return this.#isMergingDelta || this.departure.handOff();
-  }
-
   receive(from: Peer, message: MirrorMessage, bytes: number): void {
     if (this.#lock.isHeld) return this.#lock.whenFree(() => this.receive(from, message, bytes));
     switch (message.kind) {
@@ -207,12 +202,12 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   get isThrottled(): boolean {
-    return this.gossip.isOutrunningPeer || this.#isMergingDelta;
+    return this.gossip.isOutrunningPeer;
   }
 
-  /** Whether a merge is in progress, other than that of a catch-up. */
-  get #isMergingDelta(): boolean {
-    return this.#lock.isHeld && this.keyspace.isComplete;
+  delaysCommand(resume: () => void): boolean {
+    if (this.#lock.isHeld) this.#lock.whenFree(resume);
+    return this.#lock.isHeld;
   }
 
   newSessionState(): MirrorSession | undefined {

@@ -79,7 +79,7 @@ export class MirrorEngine implements Engine, EngineMembership, ReplicaRepair {
   }
 
   handOffWrites(): boolean {
-    return [...this.databases.values()].map(database => database.handOff()).includes(true);
+    return [...this.databases.values()].map(({ departure }) => departure.handOff()).includes(true);
   }
 
   /** A replica without data is catching up already. */

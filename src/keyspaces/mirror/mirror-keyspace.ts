@@ -4,7 +4,7 @@ import type { Dot } from '../../clock/version-vector.ts';
 import type { KeyCall } from '../../commands/core/key-operation.ts';
 import { Histogram } from '../../lib/histogram.ts';
 import type { Steps } from '../../lib/steps.ts';
-import { workMeter } from '../../lib/work-meter.ts';
+import { MAX_CLIENT_UNITS_PER_ITERATION, workMeter } from '../../lib/work-meter.ts';
 import { SLOT_COUNT, slotOf } from '../../redis/slots.ts';
 import { MAX_INLINE_VALUE } from '../../store/memory/record-layout.ts';
 import { DetachedValue } from '../../store/operations/detached-value.ts';
@@ -38,15 +38,15 @@ import { PendingCuts } from './pending-cuts.ts';
 import { ReplicaState, type StoredState } from './replica-state.ts';
 import type { SummaryVector } from './summary-vector.ts';
 
-/** The `workMeter` units after which a merge yields to the event loop. */
-const SLICE_UNITS = 8_000;
-
 export interface ReceivedChange extends Change {
   /** The base of the sender's summary vector when it read the record. Nodes before 0.5.0 send it only at the end. */
   readonly sendersBase?: Stamp | undefined;
 }
 
-export interface StateJournal {
+export interface ReplicaJournal {
+  /** Buffers the store's changes until `commit`, so that no crash or backup sees only a part of them. */
+  begin(): void;
+  commit(): void;
   stateChanged(state: StoredState): void;
 }
 
@@ -66,14 +66,20 @@ export class MirrorKeyspace {
   evictor!: RecordEvictor;
   readonly #host: EngineHost;
   readonly #self: ActorIndex;
+  /** The `workMeter` units after which a merge yields to the event loop. */
   readonly #sliceUnits: number;
   readonly #found = new StoredValue();
-  #journal: StateJournal | undefined;
+  #journal: ReplicaJournal | undefined;
   #stableUpTo: Stamp = NO_STAMP;
   #redundantCopies = 0;
   #writtenBytes = 0;
 
-  constructor(policy: KeyspacePolicy, host: EngineHost, conflictJournalBytes: number, sliceUnits = SLICE_UNITS) {
+  constructor(
+    policy: KeyspacePolicy,
+    host: EngineHost,
+    conflictJournalBytes: number,
+    sliceUnits = MAX_CLIENT_UNITS_PER_ITERATION,
+  ) {
     this.policy = policy;
     this.#host = host;
     this.#self = host.actors.intern(host.actor);
@@ -126,7 +132,7 @@ export class MirrorKeyspace {
   }
 
   /** Persists the state now, and whenever writes arrive from other nodes. */
-  setJournal(journal: StateJournal): void {
+  setJournal(journal: ReplicaJournal): void {
     this.#journal = journal;
     this.#stateChanged();
   }
@@ -264,6 +270,7 @@ export class MirrorKeyspace {
     restores: boolean,
     onStored: (change: Change) => void,
   ): Steps<void> {
+    this.#journal?.begin();
     const senders = status?.sender.summary;
     // The flush comes first, or a counter from after it would merge with its flushed predecessor.
     if (senders !== undefined) this.#adoptFlush(senders.flushedUpTo);
@@ -272,9 +279,6 @@ export class MirrorKeyspace {
     let sliceStart = workMeter.units;
     for (const change of changes) {
       if (workMeter.units - sliceStart >= this.#sliceUnits) {
-        // A node that stops here restarts as in a catch-up, which needs the flush and its cuts.
-        this.#journal?.stateChanged(this.state.stored);
-        this.cuts.persist();
         yield;
         sliceStart = workMeter.units;
       }
@@ -282,6 +286,7 @@ export class MirrorKeyspace {
       stored.push(change);
       onStored(change);
     }
+    this.#journal?.commit();
     if (mayEvictByAge(this.policy)) for (const key of keysCutOnArrival(this.store, changes, stored)) this.#addCut(key);
   }
 

@@ -4,12 +4,13 @@ import type { DiskFailure } from '../../ports/disk.ts';
 import { DiskTable } from '../../store/disk-tables.ts';
 import { dotsOf } from '../../store/records/record.ts';
 import { RecordCodec } from '../../wire/record-codec.ts';
+import { BufferedChanges } from '../buffered-changes.ts';
 import type { EngineHost } from '../engine-host.ts';
 import type { Completeness, EngineStorage, Recovered, StoragePorts } from '../engine-storage.ts';
 import { RecordReader, RecordTable } from '../record-table.ts';
 import { CutTable } from './cut-table.ts';
 import { type Change, MirrorMessages } from './messages.ts';
-import type { MirrorKeyspace, StateJournal } from './mirror-keyspace.ts';
+import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import type { Cut } from './pending-cuts.ts';
 import { COVERAGES, type StoredState } from './replica-state.ts';
 import { SummaryVector } from './summary-vector.ts';
@@ -82,8 +83,18 @@ export class MirrorStorage implements EngineStorage {
       cuts.cleared();
       return this.#ports.disk.delete(summaryKey(db));
     }
+    const buffer = new BufferedChanges(this.#ports.disk);
+    const bufferedRecords = new RecordTable(buffer, DiskTable.mirrorRecord, db, this.#host.actors);
+    const summary = new SummaryTable(this.#ports, db, this.#host);
     keyspace.store.setJournal(records);
-    keyspace.setJournal(new SummaryTable(this.#ports, db, this.#host));
+    keyspace.setJournal({
+      begin: () => keyspace.store.setJournal(bufferedRecords),
+      commit: () => {
+        buffer.release();
+        keyspace.store.setJournal(records);
+      },
+      stateChanged: state => summary.stateChanged(state),
+    });
     // Last, so that the node writes nothing while it is still starting.
     keyspace.cuts.setJournal(cuts, storedCuts);
   }
@@ -167,7 +178,7 @@ export class MirrorStorage implements EngineStorage {
  * too much. This process's own writes do not update it: recovery derives them from the records. Records
  * of other actors beyond the vector show that a catch-up is unfinished.
  */
-class SummaryTable implements StateJournal {
+class SummaryTable {
   readonly #ports: StoragePorts;
   readonly #key: Uint8Array;
   readonly #messages: MirrorMessages;

@@ -305,6 +305,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     if (command === undefined) return isRenamed || this.#countRejected(errorsBefore);
     if (this.keys.hasInFlight && this.#mustWait(command)) return false;
     if (command.isBarrier && this.#hasPending && !(command.isPublication && this.#hasPublished)) return false;
+    if (command.usesKeyspace && this.connection.keyed?.delaysCommand?.(this.#onProgress)) return false;
     if (command.mayGrow && this.connection.database?.eviction?.delaysWrite?.(this.#onProgress)) return false;
     // A message is sent before its command returns, so later commands need not wait for the reply.
     this.#ranBarrier = command.isBarrier && !command.isPublication;

@@ -51,11 +51,12 @@ describe('A mirror replica that is merging a delta', () => {
     expect(asker(nodes, 'n3')(`EXISTS ${KEYS.join(' ')}`)).toBe(':1\r\n');
   });
 
-  it('runs the commands that have waited in order', () => {
-    const commands = ['SET before v', 'FLUSHDB', 'SET after v'].map(line => ({ line, client: clientOf('n3') }));
-    for (const { line, client } of commands) client.send(line);
+  it('does not interleave the transactions that have waited', () => {
+    const clients = [1, 2].map(() => nodes.client('n3', 'SELECT 2', 'MULTI', 'GET k7', 'DEL k7'));
+    for (const client of clients) client.send('EXEC');
     nodes.advance(6_000);
-    expect(clientOf('n1').call('KEYS *')).toBe('*1 $5 after');
+    for (const { session } of clients) session.resume();
+    expect(clients.map(client => client.received())).toEqual(['*2 $1 1 :1', '*2 $-1 :0']);
   });
 
   it('finishes although it loses its links', () => {
@@ -63,20 +64,13 @@ describe('A mirror replica that is merging a delta', () => {
     expect(clientOf('n3').call('DBSIZE')).toBe(`:${KEYS.length}`);
   });
 
-  it('delays a graceful shutdown', () => {
-    const node = nodes.nodes.get('n3')!;
-    for (let turn = 0; turn < 500 && node.handOffWrites(); turn++) nodes.advance(20);
-    expect([node.handOffWrites(), merged()]).toEqual([false, KEYS.length]);
-  });
-
-  it('shows no part of it after a crash, and fetches the rest', () => {
+  it('restarts with its former state after a crash, and fetches the delta again', () => {
     nodes.advance(2_000);
     nodes.disconnect('n3');
     nodes.kill('n3');
     nodes.start('n3');
     nodes.advance(1_000);
-    expect(merged()).toBeGreaterThan(0);
-    expect(clientOf('n3').call('GET k7')).toMatch(/^-LOADING/);
+    expect(clientOf('n3').call('DBSIZE')).toBe(':0');
     nodes.connect('n3');
     nodes.advance(10_000);
     expect(clientOf('n3').call(`MGET ${KEYS.join(' ')}`)).toBe(`*${KEYS.length}${' $1 1'.repeat(KEYS.length)}`);

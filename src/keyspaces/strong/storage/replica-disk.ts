@@ -11,6 +11,7 @@ import { GroupLog, LogKeys, restoreGroup, type StoredGroup } from '../../../raft
 import { readLibrary, writeLibrary } from '../../../scripting/functions/libraries.ts';
 import { type CachedScript, readScript, writeScript } from '../../../scripting/scripts/script-cache.ts';
 import { COLLECTIONS_SCHEMA, DATABASES_SCHEMA, DiskTable } from '../../../store/disk-tables.ts';
+import { BufferedChanges } from '../../buffered-changes.ts';
 import { RecordReader, RecordTable } from '../../record-table.ts';
 import type { Generation } from '../group/generation.ts';
 import {
@@ -22,7 +23,6 @@ import {
   writePosition,
 } from '../placements.ts';
 import type { Replica, ReplicaHeader } from '../replica.ts';
-import { BufferedChanges } from './buffered-changes.ts';
 import { datasetPrefix, datasetRanges, MANY_DATABASES_SCHEMA, type Side } from './dataset-ids.ts';
 import { StoredPages } from './stored-pages.ts';
 

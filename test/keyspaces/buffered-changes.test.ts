@@ -1,8 +1,8 @@
 import { expect, test, vi } from 'vitest';
-import { COALESCED_KEYS, MIN_COALESCED_BYTES } from '../../../../src/data/changes.ts';
-import type { Changes } from '../../../../src/keyspaces/record-table.ts';
-import { BufferedChanges } from '../../../../src/keyspaces/strong/storage/buffered-changes.ts';
-import { SeededRandom } from '../../../../src/lib/seeded-random.ts';
+import { COALESCED_KEYS, MIN_COALESCED_BYTES } from '../../src/data/changes.ts';
+import { BufferedChanges } from '../../src/keyspaces/buffered-changes.ts';
+import type { Changes } from '../../src/keyspaces/record-table.ts';
+import { SeededRandom } from '../../src/lib/seeded-random.ts';
 
 test('Only the last of successive values of a key is written to disk, and everything else in order', () => {
   const seen: string[] = [];

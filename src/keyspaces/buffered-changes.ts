@@ -1,9 +1,9 @@
-import { COALESCED_KEYS, MIN_COALESCED_BYTES } from '../../../data/changes.ts';
-import { readerOf } from '../../../lib/byte-reader.ts';
-import { ByteWriter } from '../../../lib/byte-writer.ts';
-import { NO_BYTES, ownCopy } from '../../../lib/own-bytes.ts';
-import { MAX_INLINE_VALUE } from '../../../store/memory/record-layout.ts';
-import { type Changes, LARGE_BYTES } from '../../record-table.ts';
+import { COALESCED_KEYS, MIN_COALESCED_BYTES } from '../data/changes.ts';
+import { readerOf } from '../lib/byte-reader.ts';
+import { ByteWriter } from '../lib/byte-writer.ts';
+import { NO_BYTES, ownCopy } from '../lib/own-bytes.ts';
+import { MAX_INLINE_VALUE } from '../store/memory/record-layout.ts';
+import { type Changes, LARGE_BYTES } from './record-table.ts';
 
 const PUT = 0;
 const DELETE = 1;
@@ -25,8 +25,8 @@ interface Put {
 }
 
 /**
- * Buffers a replica's disk writes. An entry may be applied over several event-loop iterations, but must reach the disk
- * atomically, so its changes are released into the open batch together.
+ * Buffers a replica's disk writes. A Raft entry or a mirror's delta may be applied over several event-loop iterations,
+ * but must reach the disk atomically, so its changes are released into the open batch together.
  *
  * Every command rewrites its key's whole record, so writes are coalesced: consecutive ones always, and others by key if
  * the value is large or a buffer is full. An ordinary entry thus pays for no lookups.
@@ -70,6 +70,10 @@ export class BufferedChanges implements Changes {
     const [first, end] = [nameOf(from), nameOf(to)];
     for (const key of this.#latest.keys()) if (key >= first && key < end) this.#latest.delete(key);
     this.#append(DELETE_RANGE, from, to);
+  }
+
+  requireSchema(version: number): void {
+    this.#disk.requireSchema?.(version);
   }
 
   #append(operation: number, key: Uint8Array, value: Uint8Array): void {
