@@ -38,6 +38,10 @@ import { PendingCuts } from './pending-cuts.ts';
 import { ReplicaState, type StoredState } from './replica-state.ts';
 import type { SummaryVector } from './summary-vector.ts';
 
+/** After an event-loop iteration that is longer than this, a merge's slice grows in proportion, up to the factor. */
+const BUSY_ITERATION_MS = 20;
+const MAX_SLICE_FACTOR = 6;
+
 export interface ReceivedChange extends Change {
   /** The base of the sender's summary vector when it read the record. Nodes before 0.5.0 send it only at the end. */
   readonly sendersBase?: Stamp | undefined;
@@ -276,18 +280,28 @@ export class MirrorKeyspace {
     if (senders !== undefined) this.#adoptFlush(senders.flushedUpTo);
     const base = sendersBaseOf(status);
     const stored: Change[] = [];
-    let sliceStart = workMeter.units;
+    let sliceEnd = workMeter.units + this.#sliceUnits;
     for (const change of changes) {
-      if (workMeter.units - sliceStart >= this.#sliceUnits) {
-        yield;
-        sliceStart = workMeter.units;
-      }
+      if (workMeter.units >= sliceEnd) sliceEnd = yield* this.#nextSlice();
       if (!this.#mergeOne(change, change.sendersBase ?? base, restores)) continue;
       stored.push(change);
       onStored(change);
     }
     this.#journal?.commit();
     if (mayEvictByAge(this.policy)) for (const key of keysCutOnArrival(this.store, changes, stored)) this.#addCut(key);
+  }
+
+  /**
+   * Yields to the event loop. The busier that is, the longer the next slice, so that clients cannot starve a merge.
+   *
+   * @returns the `workMeter` reading at which that slice ends.
+   */
+  *#nextSlice(): Steps<number> {
+    const { clock } = this.#host;
+    const sinceMs = clock.monotonicMs();
+    yield;
+    const factor = Math.min(MAX_SLICE_FACTOR, Math.max(1, (clock.monotonicMs() - sinceMs) / BUSY_ITERATION_MS));
+    return workMeter.units + factor * this.#sliceUnits;
   }
 
   /** Does nothing if the delta has brought an expiry or a new value. */

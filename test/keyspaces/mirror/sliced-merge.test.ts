@@ -33,6 +33,15 @@ describe('A mirror replica that is merging a delta', () => {
     expect(merged()).toBeLessThan(KEYS.length);
   });
 
+  it('merges more after a long event-loop iteration, but not everything', () => {
+    nodes.advance(20);
+    expect(merged()).toBe(2);
+    nodes.nowMs += 60_000;
+    nodes.settle();
+    expect(merged()).toBeGreaterThan(3);
+    expect(merged()).toBeLessThan(10);
+  });
+
   it.each([
     ['GET k7', '$1 1'],
     ['INCR k7', ':2'],
