@@ -205,6 +205,10 @@ export class MirrorDatabase implements KeyedDatabase {
     return this.gossip.isOutrunningPeer;
   }
 
+  get isMerging(): boolean {
+    return this.#lock.isHeld;
+  }
+
   delaysCommand(resume: () => void): boolean {
     if (this.#lock.isHeld) this.#lock.whenFree(resume);
     return this.#lock.isHeld;

@@ -12,7 +12,7 @@ export interface StoredKeyspace {
   /** Mirror keyspaces only: all members have received every write up to this timestamp. */
   readonly stableUpTo?: number;
   /** Mirror keyspaces only: the store has a part of a delta, and serves no client. */
-  readonly isCatchingUp?: boolean;
+  readonly hasPartialDelta?: boolean;
   readonly placement: {
     readonly replicaCount: number;
     ownsSlot(slot: number): boolean;
@@ -33,7 +33,7 @@ function mirrorOf({ cluster }: Node, db: number): StoredKeyspace | undefined {
   const { peers } = cluster!;
   const placement = { replicaCount: peers.length, ownsSlot: () => true, replicasOf: () => peers };
   const { store, collections, stableUpTo, isComplete } = database.keyspace;
-  return { store, collections, stableUpTo, isCatchingUp: !isComplete, placement };
+  return { store, collections, stableUpTo, hasPartialDelta: !isComplete || database.isMerging, placement };
 }
 
 /** The engine of a member's eventual and quorum keyspaces, for checkers that inspect its stores. */

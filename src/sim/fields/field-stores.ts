@@ -135,7 +135,7 @@ export class FieldStores {
       const isSwept = (): boolean =>
         this.#ownersOf(collection).every(
           owner =>
-            !storedKeyspace(owner.node, key.db)!.isCatchingUp &&
+            !storedKeyspace(owner.node, key.db)!.hasPartialDelta &&
             recordsOf(owner, key).every(each => (isExpiry(each) ? !isSpent : isSpent || each.writtenMs >= cutoffMs)),
         );
       if (world.passUntil(isSwept, SWEEP_BOUND_MS) === undefined)
