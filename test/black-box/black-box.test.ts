@@ -2,7 +2,7 @@ import { describe, expect, inject, it } from 'vitest';
 import { hasRedis72 } from '../commands/redis-process.ts';
 import { SLOW } from '../support/long.ts';
 import { type FaultName, faultsFor } from './faults.ts';
-import { describeLayout, layoutOf, runRound } from './round.ts';
+import { CLOCK_STEPPED, describeLayout, layoutOf, runRound } from './round.ts';
 
 /** One round for each layout, each with different faults. Steps on one node are cheaper. */
 const ROUNDS: readonly { readonly seed: number; readonly steps: number; readonly faults: readonly FaultName[] }[] = [
@@ -20,6 +20,7 @@ describe.skipIf(!hasRedis72())('Real nodes under random clients and faults behav
     const layout = layoutOf(seed);
     it(`${describeLayout(layout)}, seed ${seed}: ${faults.join(', ')}`, {
       timeout: TIMEOUT_MS,
+      retry: { count: 1, condition: new RegExp(CLOCK_STEPPED) },
       ...SLOW,
     }, async () => {
       const possible = faults.filter(name => faultsFor(layout).includes(name));

@@ -5,6 +5,7 @@ import { RedisProcess } from '../commands/redis-process.ts';
 import { Cluster, type Layout } from './cluster.ts';
 import { LOAD_SCRIPTS } from './commands/batch.ts';
 import { Connection } from './connection.ts';
+import { EXPIRY_TOLERANCE_MS } from './contents.ts';
 import { type FaultName, faultsFor, inject } from './faults.ts';
 import { backUpAndRestore, checkEmptying, checkReplicas, expectedDataset } from './final-checks.ts';
 import { Load, type Workload } from './load.ts';
@@ -55,6 +56,14 @@ const NODE_SETTINGS = ['--script-step-limit', '100'];
 
 /** Makes Redis validate payloads, time out blocked clients promptly, and split streams by entry count alone. */
 const REDIS_SETTINGS = ['--sanitize-dump-payload', 'yes', '--hz', '200', '--stream-node-max-bytes', '0'];
+
+/**
+ * Appears in the report of a round during which the wall clock was stepped, as when a virtual machine resumes. The nodes
+ * then log clock skew, and TTLs change in Redis but not in a strong keyspace.
+ */
+export const CLOCK_STEPPED = 'The wall clock of this machine was stepped';
+
+const clockBaseMs = (): number => Date.now() - performance.now();
 
 export function layoutOf(
   seed: number,
@@ -126,6 +135,7 @@ export async function runRound(options: RoundOptions): Promise<Tally> {
       await load.advance(steps);
     }
   };
+  const firstClockBaseMs = clockBaseMs();
   let report: string | undefined;
   try {
     await Promise.race([
@@ -143,8 +153,10 @@ export async function runRound(options: RoundOptions): Promise<Tally> {
       ...(shards ? [`--shards ${shards}`] : []),
       ...readFlags,
     ].join(' ');
+    const stepMs = Math.round(clockBaseMs() - firstClockBaseMs);
     report = [
       ...findings.map(each => (each instanceof Finding ? each.message : (each as Error).stack)),
+      ...(Math.abs(stepMs) > EXPIRY_TOLERANCE_MS ? [`${CLOCK_STEPPED} by ${stepMs} ms, which may be the cause.`] : []),
       `Seed ${seed}, ${describeLayout(layout)}:\n  ${timeline.join('\n  ')}`,
       `Repeat: npm run test:black-box -- --seed ${seed} --rounds 1 --steps ${steps} ${plan}`,
       `Logs: ${directory}`,

@@ -218,6 +218,19 @@ describe('A node of two whose clock was ahead', () => {
   });
 });
 
+describe('Clocks that all step forward together, as when their machine resumes', () => {
+  it.each([3_650, HOUR_MS])('by %i ms refuse writes only until they have been compared again', offsetMs => {
+    const nodes = judged();
+    const names = [...nodes.nodes.keys()];
+    for (const name of names) nodes.wallOffsetsMs.set(name, offsetMs);
+    for (const name of names) expect(run(nodes, name, 'INFO')).toContain('clock_state:off');
+    expect(run(nodes, 'n1', 'SET k v')).toMatch(/^-UNAVAILABLE/);
+    nodes.advance(1_000);
+    for (const name of names) expect(run(nodes, name, 'SET k v', 'SELECT 1', 'SET k v')).toBe('+OK\r\n'.repeat(3));
+    expect(Math.abs(writtenMs(nodes, 'n1', 'k')! - nodes.nowMs - offsetMs)).toBeLessThan(500);
+  });
+});
+
 describe('Clocks that are all set back together', () => {
   it.each([[['n1', 'n2', 'n3']], [['n1', 'n2']]])('keep issuing timestamps above the last ones: %j', names => {
     const nodes = judged();
