@@ -81,7 +81,11 @@ async function drain(started: Promise<RunningNode>, config: Config, log: Log): P
     timer = startTimer();
   };
   const drained = started
-    .then(node => node.drain(() => save(node)))
+    .then(node => {
+      const draining = node.drain(() => save(node));
+      timer.refresh();
+      return draining;
+    })
     .then(
       () => undefined,
       (error: unknown) => `stopped after an error: ${error}`,

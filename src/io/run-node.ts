@@ -77,6 +77,7 @@ export interface RunningNode {
   leave(): Promise<string | undefined>;
   /**
    * Stops accepting connections, replies to pending commands, notifies the peers and closes, within `shutdown-timeout`.
+   * That time starts when this call returns: it first finishes a mirror's merge, synchronously.
    *
    * @param withoutClients runs once the clients are gone, while the node still takes part in its cluster.
    */
@@ -359,6 +360,7 @@ export async function runNode(
   }
 
   async function drain(withoutClients?: () => Promise<void>): Promise<void> {
+    node.beginShutdown();
     const deadlineMs = live.current['shutdown-timeout'] / 2;
     const closeUntilMs = SYSTEM_CLOCK.monotonicMs() + deadlineMs;
     const handOffUntilMs = closeUntilMs + deadlineMs / 4;

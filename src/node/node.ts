@@ -347,6 +347,11 @@ export class Node implements NodeStatus {
     this.clients.spikes.add('event-loop', ms, this.#guard.wallMs());
   }
 
+  /** Call this before the deadlines of a graceful shutdown start. See `EngineMembership.beginShutdown`. */
+  beginShutdown(): void {
+    for (const { membership } of this.cluster?.engines ?? []) membership.beginShutdown?.();
+  }
+
   /** Call this before closing the clients. @returns see `StrongCommands.stopDelivering`. */
   stopDelivering(): boolean {
     const databases = [...(this.cluster?.databases.values() ?? [])];

@@ -12,6 +12,7 @@ import { firstOperationId, isStaleOperationId } from '../operation-id.ts';
 import { CatchUp } from './catch-up.ts';
 import type { DeltaLimits } from './delta-limits.ts';
 import { IncomingDelta } from './incoming-delta.ts';
+import type { MergeLock } from './merge-lock.ts';
 import { type DeltaPart, declinedPull, type KeyRange, type MirrorMessage, type MirrorMessages } from './messages.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import { OutgoingDelta } from './outgoing-delta.ts';
@@ -82,6 +83,7 @@ export class Gossip {
   readonly #host: EngineHost;
   readonly #messages: MirrorMessages;
   readonly #limits: DeltaLimits;
+  readonly #lock: MergeLock;
   readonly #catchUp: CatchUp;
   #peers: readonly Peer[] = [];
   /** The peers that are not being removed as lost. */
@@ -108,11 +110,18 @@ export class Gossip {
   readonly #known = new Map<Peer, SummaryVector>();
   readonly #refusals = new Map<Peer, Refusal>();
 
-  constructor(keyspace: MirrorKeyspace, host: EngineHost, messages: MirrorMessages, limits: DeltaLimits) {
+  constructor(
+    keyspace: MirrorKeyspace,
+    host: EngineHost,
+    messages: MirrorMessages,
+    limits: DeltaLimits,
+    lock: MergeLock,
+  ) {
     this.#keyspace = keyspace;
     this.#host = host;
     this.#messages = messages;
     this.#limits = limits;
+    this.#lock = lock;
     this.#catchUp = new CatchUp(keyspace, host);
     this.setPeers(host.members.peers, host.topology);
     this.#nextId = firstOperationId({ actors: host.actors, self: host.actors.intern(host.actor) });
@@ -184,9 +193,12 @@ export class Gossip {
     return peers.some(peer => peer.reachable && this.has(peer, summary));
   }
 
-  /** Whether the member is known to have all writes in `summary`. */
+  /**
+   * Whether the member is known to have all writes in `summary`. During a merge nothing is known, because a `linkDown`
+   * may be waiting.
+   */
   has(peer: Peer, summary: SummaryVector): boolean {
-    return this.#known.get(peer)?.includes(summary) === true;
+    return !this.#lock.isHeld && this.#known.get(peer)?.includes(summary) === true;
   }
 
   tick(): void {

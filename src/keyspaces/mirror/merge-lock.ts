@@ -1,5 +1,5 @@
 import { Fifo } from '../../lib/fifo.ts';
-import { runInSlices, type Steps } from '../../lib/steps.ts';
+import { runAllSteps, type Steps } from '../../lib/steps.ts';
 import type { EngineHost } from '../engine-host.ts';
 
 /**
@@ -9,32 +9,45 @@ import type { EngineHost } from '../engine-host.ts';
 export class MergeLock {
   readonly #host: EngineHost;
   readonly #waiting = new Fifo<() => void>();
-  #isHeld = false;
+  #merge: { readonly steps: Steps<void>; readonly done: () => void } | undefined;
+  #yields = true;
 
   constructor(host: EngineHost) {
     this.#host = host;
   }
 
   get isHeld(): boolean {
-    return this.#isHeld;
+    return this.#merge !== undefined;
   }
 
   /** Runs a merge. The lock must be free. @param done runs before the actions that have waited. */
-  hold(merge: Steps<void>, done: () => void): void {
-    this.#isHeld = true;
-    runInSlices(merge, this.#host.later, () => {
-      this.#isHeld = false;
-      done();
-      while (!this.#isHeld && !this.#waiting.isEmpty) {
-        const action = this.#waiting.peek()!;
-        this.#waiting.drop();
-        action();
-      }
-    });
+  hold(steps: Steps<void>, done: () => void): void {
+    this.#merge = { steps, done };
+    this.#resume();
   }
 
   whenFree(action: () => void): void {
-    if (this.#isHeld) this.#waiting.put(action);
+    if (this.isHeld) this.#waiting.put(action);
     else action();
+  }
+
+  /** Finishes the current merge now, and runs each later one within a single event-loop iteration. */
+  stopYielding(): void {
+    this.#yields = false;
+    this.#resume();
+  }
+
+  #resume(): void {
+    if (this.#merge === undefined) return;
+    const { steps, done } = this.#merge;
+    if (!this.#yields) runAllSteps(steps);
+    else if (!steps.next().done) return this.#host.later(() => this.#resume());
+    this.#merge = undefined;
+    done();
+    while (!this.isHeld && !this.#waiting.isEmpty) {
+      const action = this.#waiting.peek()!;
+      this.#waiting.drop();
+      action();
+    }
   }
 }

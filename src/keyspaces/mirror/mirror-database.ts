@@ -92,7 +92,7 @@ export class MirrorDatabase implements KeyedDatabase {
     this.#lock = new MergeLock(host);
     this.keyspace = new MirrorKeyspace(policy, host, options.conflictJournalBytes, options.mirrorSliceUnits);
     this.durability = this.keyspace.durability;
-    this.gossip = new Gossip(this.keyspace, host, messages, deltaLimits(options.mirrorStagingBytes));
+    this.gossip = new Gossip(this.keyspace, host, messages, deltaLimits(options.mirrorStagingBytes), this.#lock);
     this.digestCheck = new DigestCheck(this.keyspace, host, messages, this.gossip);
     this.#stability = new Stability(this.keyspace, host, messages);
     this.#comparison = new Comparison(this.keyspace, host, messages, this.gossip);
@@ -125,7 +125,7 @@ export class MirrorDatabase implements KeyedDatabase {
     this.keyspace.evictor = this.eviction;
     this.departure = new Departure(this.keyspace, this.gossip, this.#stability, options.requestTimeoutMs);
     this.departure.adopt(host.topology, host.members.peers);
-    this.#tokens = new WaitingTokens(this.gossip, host.clock, options.sessionTimeoutMs);
+    this.#tokens = new WaitingTokens(this.gossip, this.#lock, host.clock, options.sessionTimeoutMs);
     this.#waiting = new WaitingOperations(this.keyspace, () => options.sessionTimeoutMs + this.gossip.remoteDelayMs);
   }
 
@@ -138,6 +138,10 @@ export class MirrorDatabase implements KeyedDatabase {
 
   linkDown(peer: Peer): void {
     this.#lock.whenFree(() => this.gossip.linkDown(peer));
+  }
+
+  beginShutdown(): void {
+    this.#lock.stopYielding();
   }
 
   receive(from: Peer, message: MirrorMessage, bytes: number): void {

@@ -78,6 +78,10 @@ export class MirrorEngine implements Engine, EngineMembership, ReplicaRepair {
     return new Set(names.filter(name => !isOwner(this.#topology, name)));
   }
 
+  beginShutdown(): void {
+    for (const database of this.databases.values()) database.beginShutdown();
+  }
+
   handOffWrites(): boolean {
     return [...this.databases.values()].map(({ departure }) => departure.handOff()).includes(true);
   }

@@ -1,9 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { MergeLock } from '../../../src/keyspaces/mirror/merge-lock.ts';
+import { MessageType } from '../../../src/wire/message-type.ts';
 import { type Client, LinkedNodes } from '../../node/linked-nodes.ts';
 import { plant } from '../../support/plant.ts';
 import { EVENTUAL, MIRROR, QUORUM } from '../leaderless/test-network.ts';
-import { asker, keyspaceOf, without } from './mirror-nodes.ts';
+import { asker, databaseOf, keyspaceOf, PULL, without } from './mirror-nodes.ts';
 
 /** Each takes an event-loop iteration of 20 ms, so the merge outlasts `session-timeout`. */
 const KEYS = Array.from({ length: 150 }, (_, i) => `k${i}`);
@@ -13,20 +14,39 @@ let nodes: LinkedNodes;
 const clientOf = (name: string): Client => nodes.client(name, 'SELECT 2');
 const merged = (): number => keyspaceOf(nodes, 'n3').store.keyCount;
 
-describe('A mirror replica that is merging a delta', () => {
-  beforeEach(() => {
-    nodes = new LinkedNodes({
-      keyspaces: [EVENTUAL, QUORUM, { ...MIRROR, durability: 'batched' }],
-      mirrorSliceUnits: 1,
-    });
-    nodes.lost = without('n1n3', 'n2n3');
-    asker(nodes, 'n1')(...KEYS.map(key => `INCR ${key}`));
-    nodes.advance(1_000);
-    nodes.areSlow = true;
-    nodes.lost = without();
-    for (let turn = 0; turn < 500 && merged() === 0; turn++) nodes.advance(20);
-    expect(merged()).toBe(1);
+/** Returns when n3 has merged the first of the keys that it has missed. */
+function beginMerge(lost = without()): void {
+  const before = merged();
+  nodes.areSlow = true;
+  nodes.lost = lost;
+  for (let turn = 0; turn < 500 && merged() === before; turn++) nodes.advance(20);
+  expect(merged()).toBe(before + 1);
+}
+
+beforeEach(() => {
+  nodes = new LinkedNodes({
+    keyspaces: [EVENTUAL, QUORUM, { ...MIRROR, durability: 'batched' }],
+    mirrorSliceUnits: 1,
   });
+  nodes.lost = without('n1n3', 'n2n3');
+  asker(nodes, 'n1')(...KEYS.map(key => `INCR ${key}`));
+  nodes.advance(1_000);
+});
+
+it('A session token that is requested during a merge waits for a peer to fetch its writes afterwards', () => {
+  const client = nodes.client('n3', 'SELECT 2', 'SET own v');
+  beginMerge(({ to, bytes }) => to === 'n3' && bytes[0] === MessageType.mirror && bytes[2] === PULL);
+  client.send('COTERIE SESSION');
+  while (databaseOf(nodes, 'n3').isMerging) nodes.advance(20);
+  client.session.resume();
+  expect(client.received()).toBe('');
+  nodes.lost = without();
+  expect(client.call('PING')).toMatch(/^\$.* \+PONG$/);
+  expect(['n1', 'n2'].map(name => asker(nodes, name)('EXISTS own'))).toContain(':1\r\n');
+});
+
+describe('A mirror replica that is merging a delta', () => {
+  beforeEach(() => beginMerge());
 
   it('serves other keyspaces meanwhile', () => {
     expect(nodes.client('n3', 'SELECT 1').call('SET k v')).toBe('+OK');
@@ -71,6 +91,18 @@ describe('A mirror replica that is merging a delta', () => {
   it('finishes although it loses its links', () => {
     nodes.disconnect('n3');
     expect(clientOf('n3').call('DBSIZE')).toBe(`:${KEYS.length}`);
+  });
+
+  it('does not rely on peers that may have restarted without their keys', () => {
+    nodes.disconnect('n3');
+    nodes.connect('n3');
+    const { gossip, departure } = databaseOf(nodes, 'n3');
+    expect([gossip.isHeldByOthers, departure.handOff()]).toEqual([false, true]);
+  });
+
+  it('finishes at once when the node begins to shut down', () => {
+    nodes.nodes.get('n3')!.beginShutdown();
+    expect(asker(nodes, 'n3')('DBSIZE')).toBe(`:${KEYS.length}\r\n`);
   });
 
   it('restarts with its former state after a crash, and fetches the delta again', () => {
