@@ -26,8 +26,9 @@ export interface CoterieNode {
    */
   readonly turnedAway: Promise<string>;
   /**
-   * Finishes the commands in progress and closes everything, within `shutdown-timeout`. With `leave-on-shutdown` the
-   * node first hands over its data and leaves the cluster. A client can do the same with `SHUTDOWN`.
+   * Finishes the commands in progress and closes everything, within `shutdown-timeout`. Before that the node
+   * finishes a mirror's merge, and with `leave-on-shutdown` hands over its data and leaves the cluster. A client can do
+   * the same with `SHUTDOWN`.
    */
   stop(): Promise<void>;
 }

@@ -1,5 +1,6 @@
 import type { Peer } from '../../peers/peer.ts';
 import { Polls, timeoutErrorOf } from '../../peers/polls.ts';
+import type { Clock } from '../../ports/clock.ts';
 import { SLOT_COUNT } from '../../redis/slots.ts';
 import type { ConvergenceResult } from '../database.ts';
 import type { EngineHost } from '../engine-host.ts';
@@ -26,16 +27,18 @@ export class Comparison {
   readonly #host: EngineHost;
   readonly #messages: MirrorMessages;
   readonly #gossip: Gossip;
+  readonly #clock: Clock;
   readonly #polls: Polls<Uint32Array>;
   #syncs: PendingSync[] = [];
 
-  constructor(keyspace: MirrorKeyspace, host: EngineHost, messages: MirrorMessages, gossip: Gossip) {
+  constructor(keyspace: MirrorKeyspace, host: EngineHost, messages: MirrorMessages, gossip: Gossip, clock: Clock) {
     this.#keyspace = keyspace;
     this.#host = host;
     this.#messages = messages;
     this.#gossip = gossip;
+    this.#clock = clock;
     const firstId = firstOperationId({ actors: host.actors, self: host.actors.intern(host.actor) });
-    this.#polls = new Polls({ clock: host.clock, firstId });
+    this.#polls = new Polls({ clock, firstId });
   }
 
   /** Counts the slots whose keys, values or expiries differ between members. */
@@ -68,12 +71,12 @@ export class Comparison {
 
   /** Exchanges missing writes with all other members, or only the reachable ones. */
   sync(done: (unavailable?: string) => void, reachableOnly = false): void {
-    const untilMs = this.#host.clock.monotonicMs() + TIMEOUT_MS;
+    const untilMs = this.#clock.monotonicMs() + TIMEOUT_MS;
     this.#syncs.push({ untilMs, summary: this.#keyspace.summary.copy(), reachableOnly, done });
   }
 
   tick(peers: readonly Peer[]): void {
-    const nowMs = this.#host.clock.monotonicMs();
+    const nowMs = this.#clock.monotonicMs();
     this.#polls.tick();
     this.#syncs = this.#syncs.filter(sync => !this.#advance(sync, peers, nowMs));
   }

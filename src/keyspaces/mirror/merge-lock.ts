@@ -1,5 +1,6 @@
 import { Fifo } from '../../lib/fifo.ts';
 import { runAllSteps, type Steps } from '../../lib/steps.ts';
+import type { Clock } from '../../ports/clock.ts';
 import type { EngineHost } from '../engine-host.ts';
 
 /**
@@ -7,9 +8,16 @@ import type { EngineHost } from '../engine-host.ts';
  * wait for it and then run in order. The rest of the node keeps running.
  */
 export class MergeLock {
+  /** For timeouts that depend on the keyspace's messages: its monotonic time stands still while they wait. */
+  readonly clock: Clock = {
+    wallMs: () => this.#host.clock.wallMs(),
+    monotonicMs: () => (this.#merge?.sinceMs ?? this.#host.clock.monotonicMs()) - this.#heldMs,
+  };
   readonly #host: EngineHost;
   readonly #waiting = new Fifo<() => void>();
-  #merge: { readonly steps: Steps<void>; readonly done: () => void } | undefined;
+  #merge: { readonly steps: Steps<void>; readonly done: () => void; readonly sinceMs: number } | undefined;
+  /** The total duration of the finished merges. */
+  #heldMs = 0;
   #yields = true;
 
   constructor(host: EngineHost) {
@@ -22,7 +30,7 @@ export class MergeLock {
 
   /** Runs a merge. The lock must be free. @param done runs before the actions that have waited. */
   hold(steps: Steps<void>, done: () => void): void {
-    this.#merge = { steps, done };
+    this.#merge = { steps, done, sinceMs: this.#host.clock.monotonicMs() };
     this.#resume();
   }
 
@@ -39,10 +47,11 @@ export class MergeLock {
 
   #resume(): void {
     if (this.#merge === undefined) return;
-    const { steps, done } = this.#merge;
+    const { steps, done, sinceMs } = this.#merge;
     if (!this.#yields) runAllSteps(steps);
     else if (!steps.next().done) return this.#host.later(() => this.#resume());
     this.#merge = undefined;
+    this.#heldMs += this.#host.clock.monotonicMs() - sinceMs;
     done();
     while (!this.isHeld && !this.#waiting.isEmpty) {
       const action = this.#waiting.peek()!;

@@ -94,8 +94,8 @@ export class MirrorDatabase implements KeyedDatabase {
     this.durability = this.keyspace.durability;
     this.gossip = new Gossip(this.keyspace, host, messages, deltaLimits(options.mirrorStagingBytes), this.#lock);
     this.digestCheck = new DigestCheck(this.keyspace, host, messages, this.gossip);
-    this.#stability = new Stability(this.keyspace, host, messages);
-    this.#comparison = new Comparison(this.keyspace, host, messages, this.gossip);
+    this.#stability = new Stability(this.keyspace, host, messages, this.#lock);
+    this.#comparison = new Comparison(this.keyspace, host, messages, this.gossip, this.#lock.clock);
     this.#tombstones = new StableTombstones(this.keyspace, this.#stability, host.clock);
     const { store, collections, durability } = this.keyspace;
     this.collections = collections;
@@ -125,7 +125,7 @@ export class MirrorDatabase implements KeyedDatabase {
     this.keyspace.evictor = this.eviction;
     this.departure = new Departure(this.keyspace, this.gossip, this.#stability, options.requestTimeoutMs);
     this.departure.adopt(host.topology, host.members.peers);
-    this.#tokens = new WaitingTokens(this.gossip, this.#lock, host.clock, options.sessionTimeoutMs);
+    this.#tokens = new WaitingTokens(this.gossip, this.#lock.clock, options.sessionTimeoutMs);
     this.#waiting = new WaitingOperations(this.keyspace, () => options.sessionTimeoutMs + this.gossip.remoteDelayMs);
   }
 
@@ -188,7 +188,7 @@ export class MirrorDatabase implements KeyedDatabase {
     this.#advanceWaiting();
     if (!this.#waiting.isEmpty) this.gossip.pullFromAny();
     this.#tokens.tick();
-    this.departure.tick(this.#host.clock.monotonicMs());
+    this.departure.tick(this.#lock.clock.monotonicMs());
   }
 
   get #peers(): readonly Peer[] {
@@ -316,7 +316,7 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   #acknowledge(outcome: Outcome, sink: OutcomeSink): void {
-    if (this.departure.needsCopy) this.departure.add(outcome, sink, this.#host.clock.monotonicMs());
+    if (this.departure.needsCopy) this.departure.add(outcome, sink, this.#lock.clock.monotonicMs());
     else this.durability.complete(outcome, sink);
   }
 

@@ -275,6 +275,7 @@ export class MirrorKeyspace {
     onStored: (change: Change) => void,
   ): Steps<void> {
     this.#journal?.begin();
+    const { usedBytes } = this.store;
     const senders = status?.sender.summary;
     // The flush comes first, or a counter from after it would merge with its flushed predecessor.
     if (senders !== undefined) this.#adoptFlush(senders.flushedUpTo);
@@ -286,9 +287,18 @@ export class MirrorKeyspace {
       if (!this.#mergeOne(change, change.sendersBase ?? base, restores)) continue;
       stored.push(change);
       onStored(change);
+      this.#freeFlushed(usedBytes);
     }
     this.#journal?.commit();
     if (mayEvictByAge(this.policy)) for (const key of keysCutOnArrival(this.store, changes, stored)) this.#addCut(key);
+  }
+
+  /**
+   * Frees flushed records until the store has shrunk to this size. Otherwise they would count against `maxmemory-total`
+   * beside the keys that replace them, and other keyspaces would evict.
+   */
+  #freeFlushed(usedBytes: number): void {
+    while (this.store.usedBytes > usedBytes) if (this.store.freeDropped(1) === 0) return;
   }
 
   /**

@@ -3,6 +3,7 @@ import type { Peer } from '../../peers/peer.ts';
 import { Polls } from '../../peers/polls.ts';
 import type { EngineHost } from '../engine-host.ts';
 import { firstOperationId } from '../operation-id.ts';
+import type { MergeLock } from './merge-lock.ts';
 import type { MirrorMessage, MirrorMessages } from './messages.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import { SummaryVector } from './summary-vector.ts';
@@ -53,6 +54,7 @@ export class Stability {
   readonly #keyspace: MirrorKeyspace;
   readonly #host: EngineHost;
   readonly #messages: MirrorMessages;
+  readonly #lock: MergeLock;
   readonly #polls: Polls<SurveyResponse>;
   #peers: readonly Peer[];
   #nextMs = 0;
@@ -63,13 +65,14 @@ export class Stability {
   /** The surveys whose writes this node does not all have yet, oldest first. Gossip may take longer than an interval. */
   #surveyed: readonly Survey[] = [];
 
-  constructor(keyspace: MirrorKeyspace, host: EngineHost, messages: MirrorMessages) {
+  constructor(keyspace: MirrorKeyspace, host: EngineHost, messages: MirrorMessages, lock: MergeLock) {
     this.#keyspace = keyspace;
     this.#host = host;
     this.#messages = messages;
+    this.#lock = lock;
     this.#peers = host.members.peers;
     const firstId = firstOperationId({ actors: host.actors, self: host.actors.intern(host.actor) });
-    this.#polls = new Polls({ clock: host.clock, firstId });
+    this.#polls = new Polls({ clock: lock.clock, firstId });
   }
 
   /**
@@ -149,7 +152,7 @@ export class Stability {
         if (failure === undefined) this.#conclude(survey);
       },
     });
-    this.#keyspace.durability.whenDurable(() => this.#polls.receive(self, id, own));
+    this.#keyspace.durability.whenDurable(() => this.#lock.whenFree(() => this.#polls.receive(self, id, own)));
   }
 
   /** This node's survey response; undefined during a catch-up, and while its clock may be wrong. */

@@ -1,6 +1,5 @@
 import type { Clock } from '../../ports/clock.ts';
 import type { Gossip } from './gossip.ts';
-import type { MergeLock } from './merge-lock.ts';
 import type { SummaryVector } from './summary-vector.ts';
 
 interface WaitingToken {
@@ -12,14 +11,12 @@ interface WaitingToken {
 /** Sessions that wait up to `session-timeout` for gossip to spread the writes of their token. */
 export class WaitingTokens {
   readonly #gossip: Gossip;
-  readonly #lock: MergeLock;
   readonly #clock: Clock;
   readonly #sessionTimeoutMs: number;
   #waiting: WaitingToken[] = [];
 
-  constructor(gossip: Gossip, lock: MergeLock, clock: Clock, sessionTimeoutMs: number) {
+  constructor(gossip: Gossip, clock: Clock, sessionTimeoutMs: number) {
     this.#gossip = gossip;
-    this.#lock = lock;
     this.#clock = clock;
     this.#sessionTimeoutMs = sessionTimeoutMs;
   }
@@ -35,8 +32,6 @@ export class WaitingTokens {
 
   until(isReady: () => boolean, done: () => void): void {
     if (isReady()) return done();
-    // Gossip pauses during a merge, so the timeout starts after it.
-    if (this.#lock.isHeld) return this.#lock.whenFree(() => this.until(isReady, done));
     const untilMs = this.#clock.monotonicMs() + this.#sessionTimeoutMs + this.#gossip.remoteDelayMs;
     this.#waiting.push({ isReady, untilMs, done });
     // A pull also announces this node's writes, which makes the peer pull them.

@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { MergeLock } from '../../../src/keyspaces/mirror/merge-lock.ts';
 import { MessageType } from '../../../src/wire/message-type.ts';
 import { type Client, LinkedNodes } from '../../node/linked-nodes.ts';
@@ -33,16 +33,55 @@ beforeEach(() => {
   nodes.advance(1_000);
 });
 
-it('A session token that is requested during a merge waits for a peer to fetch its writes afterwards', () => {
+it.each(['before', 'during'])('A session token that is requested %s a merge does not time out because of it', when => {
   const client = nodes.client('n3', 'SELECT 2', 'SET own v');
+  if (when === 'before') client.send('COTERIE SESSION');
   beginMerge(({ to, bytes }) => to === 'n3' && bytes[0] === MessageType.mirror && bytes[2] === PULL);
-  client.send('COTERIE SESSION');
+  if (when === 'during') client.send('COTERIE SESSION');
   while (databaseOf(nodes, 'n3').isMerging) nodes.advance(20);
   client.session.resume();
   expect(client.received()).toBe('');
   nodes.lost = without();
   expect(client.call('PING')).toMatch(/^\$.* \+PONG$/);
   expect(['n1', 'n2'].map(name => asker(nodes, name)('EXISTS own'))).toContain(':1\r\n');
+});
+
+it('A survey whose disk write completes during a merge concludes after it', () => {
+  nodes.lost = without();
+  const keyspace = keyspaceOf(nodes, 'n1');
+  const whenDurable = vi.spyOn(keyspace.durability, 'whenDurable').mockImplementation(() => {});
+  for (let turn = 0; turn < 500 && whenDurable.mock.calls.length === 0; turn++) nodes.advance(20);
+  nodes.advance(100);
+  nodes.areSlow = true;
+  asker(nodes, 'n2')(...KEYS.map(key => `INCR ${key}`));
+  for (let turn = 0; turn < 500 && !databaseOf(nodes, 'n1').isMerging; turn++) nodes.advance(20);
+  const { base } = keyspace.summary;
+  for (const [done] of whenDurable.mock.calls) done();
+  expect(keyspace.summary.base).toBe(base);
+  while (databaseOf(nodes, 'n1').isMerging) nodes.advance(20);
+  expect(keyspace.summary.base).toBeGreaterThan(base);
+});
+
+it('A merge frees the keys that its delta has flushed as fast as it stores new ones', () => {
+  const load = (): string => asker(nodes, 'n1')(...KEYS.map(key => `SET ${key} ${'v'.repeat(8_000)}`));
+  nodes.lost = without();
+  load();
+  nodes.advance(5_000);
+  nodes.lost = without('n1n3', 'n2n3');
+  asker(nodes, 'n1')('FLUSHDB');
+  nodes.advance(100);
+  load();
+  // A key that survives the flush keeps n3 from discarding its whole store.
+  asker(nodes, 'n3')('SET own v');
+  const { store } = keyspaceOf(nodes, 'n3');
+  const { usedBytes } = store;
+  nodes.areSlow = true;
+  nodes.lost = without();
+  for (let turn = 0; turn < 500; turn++) {
+    nodes.advance(20);
+    expect(store.usedBytes).toBeLessThan(1.1 * usedBytes);
+  }
+  expect([store.flushedUpTo > 0, merged()]).toEqual([true, KEYS.length + 1]);
 });
 
 describe('A mirror replica that is merging a delta', () => {
