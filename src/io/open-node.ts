@@ -83,6 +83,7 @@ async function drain(started: Promise<RunningNode>, config: Config, log: Log): P
   const drained = started
     .then(node => {
       const draining = node.drain(() => save(node));
+      // The synchronous part of that call does not count against the timeout.
       timer.refresh();
       return draining;
     })
