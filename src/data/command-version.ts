@@ -10,12 +10,13 @@ import { assert } from '../lib/assert.ts';
  * | 1 | 0.2.0, and later releases while a voter runs 0.2.0 |
  * | 2 | 0.3.0, and later releases while a voter runs 0.3.0 |
  * | 3 | 0.4.0, and later releases while a voter runs 0.4.0 |
- * | 4 | 0.5.0 |
+ * | 4 | 0.5.0, and later releases while a voter runs 0.5.0 |
+ * | 5 | 0.6.0 |
  */
-export type CommandVersion = 1 | 2 | 3 | 4;
+export type CommandVersion = 1 | 2 | 3 | 4 | 5;
 
 export const FIRST_VERSION: CommandVersion = 1;
-export const NEWEST_VERSION: CommandVersion = 4;
+export const NEWEST_VERSION: CommandVersion = 5;
 
 /** The first version with blocking commands, and with the bus messages about blocked clients. */
 export const BLOCKING_VERSION: CommandVersion = 2;

@@ -51,6 +51,7 @@ export const BUS_FEATURES = [
   'regions',
   'commands-4',
   'mirror-ranges',
+  'commands-5',
 ] as const;
 export type BusFeature = (typeof BUS_FEATURES)[number];
 

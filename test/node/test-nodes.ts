@@ -31,6 +31,7 @@ const NEW_FEATURES: readonly BusFeature[] = [
   'eviction',
   'regions',
   'commands-4',
+  'commands-5',
 ];
 
 export interface Envelope {

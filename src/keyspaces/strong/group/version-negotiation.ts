@@ -78,7 +78,8 @@ export class VersionNegotiation {
 export function versionByFeatures(supports: (feature: BusFeature) => boolean): CommandVersion {
   if (!supports('commands-2')) return 1;
   if (!supports('commands-3')) return 2;
-  return supports('commands-4') ? 4 : 3;
+  if (!supports('commands-4')) return 3;
+  return supports('commands-5') ? 5 : 4;
 }
 
 /** An ACL rule for a command that 0.3.0 lacks. A 0.3.0 voter would deny such a user everything, and diverge. */
