@@ -118,7 +118,7 @@ export type Report = Parsed<typeof report>;
 const poll = groupStatus.extend({
   type: z.literal('poll'),
   /** The version of the leader's entries, or the receiver's highest if that is lower. An unknown version is treated as absent. */
-  commandVersion: z.literal([1, 2, 3, 4]).optional().catch(undefined),
+  commandVersion: z.literal([1, 2, 3, 4, 5]).optional().catch(undefined),
   /** The log's clock on the leader. */
   time: z.object({ ms: z.number(), offsetMs: z.number() }).optional(),
   /** Whether the leader is applying a long entry. */

@@ -27,6 +27,7 @@ const LIMITS: Readonly<Record<CommandVersion, { readonly request: number; readon
   2: { request: 100_000_000, entry: 20_000_000 },
   3: { request: 100_000_000, entry: 20_000_000 },
   4: { request: DEFAULT_SCRIPT_STEPS, entry: 20_000_000 },
+  5: { request: DEFAULT_SCRIPT_STEPS, entry: 20_000_000 },
 };
 
 /**
