@@ -1,8 +1,8 @@
 /**
  * Simulates a strong keyspace under all faults for many seeds, and checks the client histories. Exits with 1 at the
- * first non-linearizable history, or with `--queues` or `--limits` at the first violation. See docs/internals/reliability.md.
+ * first non-linearizable history, or with `--queues`, `--limits` or `--kills` at the first violation. See docs/internals/reliability.md.
  *
- *     npm run simulate -- strong [--seeds 300 --first 1 --minutes 5 --db 3 --databases 1 --nodes 3 --local-reads --queues --limits]
+ *     npm run simulate -- strong [--seeds 300 --first 1 --minutes 5 --db 3 --databases 1 --nodes 3 --local-reads --queues --limits --kills]
  *
  * Keyspace 3 is in memory, 9 on disk. Several databases need `--minutes 0.2` or less.
  */
@@ -12,6 +12,7 @@ import {
   formatStrongReport,
   LOCAL_READS,
   NO_FAULTS,
+  simulateKills,
   simulateLimits,
   simulateQueues,
   simulateStrong,
@@ -28,6 +29,7 @@ const flags = readFlags({
   'local-reads': { type: 'boolean', default: false },
   queues: { type: 'boolean', default: false },
   limits: { type: 'boolean', default: false },
+  kills: { type: 'boolean', default: false },
 });
 const count = orRefuse(() => numberFlag('seeds', flags.seeds, 1, 1e6));
 const first = orRefuse(() => numberFlag('first', flags.first, 1, 1e9));
@@ -83,7 +85,13 @@ function checkLimits(seed: number): Outcome {
   return { verdict: violation?.kind ?? 'without a violation', work: `${policy}, ${counts.writes} writes`, failure };
 }
 
-const check = flags.limits ? checkLimits : flags.queues ? checkQueues : judgeHistory;
+function checkKills(seed: number): Outcome {
+  const { violation, counts, events } = simulateKills({ seed, nodes, db, faults, durationMs });
+  const failure = violation && [...events, violation.what].join('\n');
+  return { verdict: violation?.kind ?? 'without a violation', work: `${counts.killed} scripts killed`, failure };
+}
+
+const check = flags.kills ? checkKills : flags.limits ? checkLimits : flags.queues ? checkQueues : judgeHistory;
 const verdicts = new Map<string, number>();
 for (let seed = first; seed < first + count; seed++) {
   const { verdict, work, failure } = check(seed);

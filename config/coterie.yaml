@@ -229,8 +229,8 @@ session-timeout: 1s
 redelivery-window: 0
 
 # How many million steps the scripts of one command or transaction may take before they are aborted. A step is
-# about one Lua instruction. The default lasts a few minutes, enough for a loop over ten million keys; all
-# other commands of the keyspace wait meanwhile.
+# about one Lua instruction. The default lasts a few minutes, enough for a loop over ten million keys; the
+# keyspace runs no other command meanwhile, and SCRIPT KILL ends it sooner.
 # Allowed: a whole number from 1 to 10000000.
 script-step-limit: 20000
 

@@ -4,7 +4,7 @@ import type { Reply } from './resp-client.ts';
 /**
  * Why a cluster has failed a request that may succeed later.
  *
- * - `unavailable`: the node is starting, or has no leader or quorum. A retry never duplicates an effect.
+ * - `unavailable`: the node is starting, runs a long script, or has no leader or quorum. A retry never duplicates an effect.
  * - `indeterminate`: the request may have run, or may still run. Only a fenced write can be retried.
  * - `full`: the memory or the disk is full.
  */
@@ -14,6 +14,7 @@ const KINDS = new Map<string | undefined, TransientKind>([
   ['UNAVAILABLE', 'unavailable'],
   ['CLUSTERDOWN', 'unavailable'],
   ['LOADING', 'unavailable'],
+  ['BUSY', 'unavailable'],
   ['INDETERMINATE', 'indeterminate'],
   ['OOM', 'full'],
   ['MISCONF', 'full'],

@@ -242,7 +242,7 @@ const clients = {
   'script-step-limit': setting(
     count(1, 10_000_000),
     '20000',
-    'How many million steps the scripts of one command or transaction may take before they are aborted. A step is about one Lua instruction. The default lasts a few minutes, enough for a loop over ten million keys; all other commands of the keyspace wait meanwhile.',
+    'How many million steps the scripts of one command or transaction may take before they are aborted. A step is about one Lua instruction. The default lasts a few minutes, enough for a loop over ten million keys; the keyspace runs no other command meanwhile, and SCRIPT KILL ends it sooner.',
   ),
   shards: setting(
     count(1, MAX_SHARDS),

@@ -36,6 +36,9 @@ export const HIGH_DATABASES_VERSION: CommandVersion = 4;
 /** The first version in which a keyspace can have several shards. */
 export const SHARDS_VERSION: CommandVersion = 4;
 
+/** The first version in which a long script proceeds by grants in the log, and so can be killed. */
+export const GRANTS_VERSION: CommandVersion = 5;
+
 /** Validates the version of a committed entry or a snapshot. A replica can neither apply nor skip a newer one. */
 export function knownVersion(version: number): CommandVersion {
   assert(

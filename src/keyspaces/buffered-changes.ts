@@ -95,6 +95,15 @@ export class BufferedChanges implements Changes {
     return keyBytes === key.length && this.#buffer.has(at + KEY_AT, key);
   }
 
+  /** Forgets the buffered changes. */
+  discard(): void {
+    this.#full.length = 0;
+    this.#buffer.reset();
+    this.#last.keyBytes = -1;
+    this.#latest.clear();
+    this.#maxLatest = COALESCED_KEYS;
+  }
+
   /** Passes the buffered changes to the disk. */
   release(): void {
     while (this.#full.length > 0) this.#release(this.#full.shift()!);

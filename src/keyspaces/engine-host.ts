@@ -77,6 +77,8 @@ export interface ScriptingHost {
   publish(space: ChannelSpace, channel: Buffer, payload: Buffer): void;
   /** For `MONITOR` and `OBJECT IDLETIME`: a script of one of this node's clients calls a command. */
   calledByScript(db: number, command: RegisteredCommand, args: readonly Buffer[]): void;
+  /** `busy-reply-threshold`: after this long a script can be killed, and other commands get `BUSY`. */
+  busyAfterMs(): number;
   /** For `INFO`: a command of one of this node's clients has looked up keys. */
   countReads(hits: number, misses: number): void;
   /** For `ACL LOG`: a command in a script or transaction was denied. */

@@ -1,5 +1,6 @@
 import type { Blocking } from '../commands/core/blocking.ts';
 import type { ServerGroup, ServerShards } from '../commands/server-ports/replication.ts';
+import type { KillDone, KillTarget } from '../commands/server-ports/scripts.ts';
 import { transferMs } from '../lib/transfer-ms.ts';
 import { type DatabaseRange, lastDbOf } from '../redis/databases.ts';
 
@@ -132,6 +133,8 @@ export interface StrongCommands {
   readonly reachableLeader: string | undefined;
   submit(request: StrongRequest): void;
   wait(request: BlockingRequest): BlockedRequest;
+  /** Kills the long scripts in all shards. */
+  killScripts(target: KillTarget, done: KillDone): void;
   /** Fails the requests of this node's clients now. Those that have not left this node will never run. */
   abortRequests(): void;
   /**

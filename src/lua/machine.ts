@@ -179,6 +179,21 @@ export class LuaMachine {
     this.#paused!.steps = 0;
   }
 
+  /** Ends the paused script as if it had raised this error, which it cannot catch. */
+  interrupt(message: string): ScriptOutcome {
+    const { instance, coroutine, task, stepsAtFirst, steps } = this.#paused!;
+    this.#paused = undefined;
+    instance.lua.pauses.beginSlice(MAX_STEPS_AT_A_TIME);
+    const error = this.#runTask(instance, { args: 0, results: 0 }, lua => {
+      lua.pushText(message);
+      lua.moveTo(coroutine, 1);
+      lua.pushErrorOf(coroutine);
+      task.finish(lua, 'failed');
+      return 0;
+    });
+    return this.#ended(stepsAtFirst - steps, error);
+  }
+
   /** @returns undefined if the script has paused again. */
   #proceed({ instance, coroutine, task }: Paused): Pick<ScriptOutcome, 'error'> | undefined {
     const { exports, lua, main } = instance;

@@ -100,6 +100,8 @@ export abstract class RaftMember<Result> {
   protected abstract starting(stored: StoredGroup, isNew: boolean): Omit<RaftPorts, 'random'>;
   /** Applies committed entries, possibly over several event-loop iterations. */
   protected abstract apply(entries: readonly Entry[], done: (results: Results<Result>) => void): void;
+  /** Called while `isApplying`, whenever the commit index may have advanced. */
+  protected mayHaveCommitted?(): void;
   /** Takes a snapshot if one is due. */
   protected abstract takeSnapshot(raft: RaftView): Compaction | undefined;
   /** Handles a chunk of the leader's snapshot. @returns the snapshot to persist, after the last chunk. */
@@ -335,6 +337,7 @@ export abstract class RaftMember<Result> {
       raft.compact(compaction.snapshot.meta, compaction.retained);
     }
     const effects = raft.takeEffects(this.isApplying);
+    if (this.isApplying) this.mayHaveCommitted?.();
     if (effects === undefined) return this.#log?.isDirty ? () => {} : undefined;
     for (const entry of effects.entries) this.allowTimeFor(entryBytes(entry));
     const later = this.#sendEarly(effects);

@@ -137,8 +137,6 @@ const PROCESS = {
   'dynamic-hz': toggle('yes'),
   'io-threads': integer(1),
   'io-threads-do-reads': toggle('no'),
-  'busy-reply-threshold': integer(5000),
-  'lua-time-limit': integer(5000),
   'latency-tracking': toggle('yes'),
   'latency-tracking-info-percentiles': text('50 99 99.9'),
   'crash-log-enabled': toggle('yes'),
@@ -195,4 +193,6 @@ export const RUNTIME_NUMBERS = {
   'latency-monitor-threshold': { min: 0 },
   'acllog-max-len': LENGTH_OF_LOG,
   'tracking-table-max-keys': { min: 0 },
+  'busy-reply-threshold': { min: 0 },
+  'lua-time-limit': { min: 0 },
 } as const satisfies Record<string, NumberRange>;

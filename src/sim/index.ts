@@ -51,6 +51,7 @@ export {
   type ReshardingSimulationReport,
   simulateResharding,
 } from './strong/shards/simulate-resharding.ts';
+export { type KillsSimulationOptions, type KillsSimulationReport, simulateKills } from './strong/simulate-kills.ts';
 export { type LimitsSimulationOptions, type LimitsSimulationReport, simulateLimits } from './strong/simulate-limits.ts';
 export { type QueueSimulationOptions, type QueueSimulationReport, simulateQueues } from './strong/simulate-queues.ts';
 export {

@@ -23,7 +23,7 @@
  * - `misplaced`: a node holds a key that it does not own, or a slot is not served by exactly its shard.
  * - `starved`: a client stays blocked although one of its keys has elements.
  * - `moved-expiry`: an expiry time changed, although no client changed it.
- * - `partial-write`: at the memory limit, a transaction or script has run in part.
+ * - `partial-write`: at the memory limit or after `SCRIPT KILL`, a transaction or script has run in part.
  * - `needless-oom`: a write got `OOM`, although evicting keys would have made room.
  * - `rejected`: without a fault, a request got an error instead of being slowed.
  * - `long-turn`: one event-loop iteration did so much work that it is probably unbounded.

@@ -8,6 +8,7 @@ import type { Membership, ServerMoves, ServerNode, ServerSlotRange } from '../..
 import type { ServerKeyspace } from '../../src/commands/server-ports/keyspaces.ts';
 import type { ServerMemory } from '../../src/commands/server-ports/process.ts';
 import type { ExplainSubject, QuarantinedRecord, ReplicaVersion } from '../../src/commands/server-ports/replication.ts';
+import { type KillDone, NOT_BUSY } from '../../src/commands/server-ports/scripts.ts';
 import type { SettingProblem } from '../../src/commands/server-ports/settings.ts';
 import type { ServerDisk } from '../../src/commands/server-ports/storage.ts';
 import type { RemoteMember } from '../../src/lib/remote-regions.ts';
@@ -172,6 +173,12 @@ export class FakeServer implements Server, Membership {
 
   shards(db: number): string {
     return `ERR there is no strong keyspace ${db}`;
+  }
+
+  readonly longScripts = { busyAfterMs: 5_000 };
+
+  killScripts(_db: number, _target: string, done: KillDone): void {
+    done(NOT_BUSY);
   }
 
   reshard(db: number, _count: number, done: (error: string) => void): void {

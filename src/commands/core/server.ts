@@ -5,6 +5,7 @@ import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
 import type { ProcessPort } from '../server-ports/process.ts';
 import type { RdbExportPort } from '../server-ports/rdb-export.ts';
 import type { ReplicationPort } from '../server-ports/replication.ts';
+import type { ScriptsPort } from '../server-ports/scripts.ts';
 import type { SentinelPort } from '../server-ports/sentinel.ts';
 import type { SettingsPort } from '../server-ports/settings.ts';
 import type { StatsPort } from '../server-ports/stats.ts';
@@ -40,6 +41,7 @@ export interface Server
     KeyspacesPort,
     ReplicationPort,
     ClientsPort,
+    ScriptsPort,
     SentinelPort,
     SettingsPort,
     StatsPort {}

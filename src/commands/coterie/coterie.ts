@@ -18,6 +18,7 @@ import { CONSISTENCY } from './consistency.ts';
 import { COTERIE_ADMIN_DEFAULTS, COTERIE_DEFAULTS } from './coterie-command.ts';
 import { DEL_IF_FAILED } from './del-if-failed.ts';
 import { LINK } from './fault-injection.ts';
+import { KILL_SCRIPT } from './kill-script.ts';
 import { NODE } from './node.ts';
 import { QUARANTINE } from './quarantine.ts';
 import { REGION } from './region.ts';
@@ -270,6 +271,8 @@ const HELP = [
   '    PLACEMENT names the group that commits ring changes.',
   'KEYSPACES',
   '    List the keyspaces with their policies and their usage on this node.',
+  'KILLSCRIPT',
+  '    Stop a long script or function even if it has written. Its writes so far remain.',
   'LINK DOWN|UP <node> <node>',
   '    Fault injection: cut the link between two nodes, or restore it.',
   'NODE DOWN|UP <node>',
@@ -316,6 +319,7 @@ export const COTERIE: Command = container(
     REGION,
     LINK,
     DEL_IF_FAILED,
+    KILL_SCRIPT,
   ],
   HELP,
 );

@@ -1,6 +1,7 @@
 import { isKeyword } from '../core/arguments.ts';
-import type { Command, ConnectionCommand, ScriptCommand } from '../core/command.ts';
+import type { Command, ScriptCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
+import { killCommand } from './kill.ts';
 
 export const SCRIPT_DEFAULTS = { scope: 'scripts', group: 'scripting' } as const;
 
@@ -90,22 +91,11 @@ const FLUSH: ScriptCommand = {
   },
 };
 
-/** A script always finishes or is aborted before its node reads the next command, so there is never one to kill. */
-export const KILL_SCRIPT: ConnectionCommand = {
-  ...SCRIPT_DEFAULTS,
-  name: 'kill',
-  scope: 'connection',
-  arity: 2,
-  flags: ['noscript', 'allow_busy'],
-  summary: 'Reply NOTBUSY: no script runs between two commands',
-  run: ({ reply }) => reply.error('NOTBUSY No scripts in execution right now.'),
-};
-
 const SCRIPT = container({ name: 'script', group: 'scripting', summary: 'Manage stored Lua scripts' }, [
   LOAD,
   EXISTS,
   FLUSH,
-  KILL_SCRIPT,
+  killCommand('script'),
 ]);
 
 export const EVAL_COMMANDS: readonly Command[] = [EVAL, EVALSHA, EVAL_RO, EVALSHA_RO, SCRIPT];

@@ -1,9 +1,10 @@
 import { isKeyword } from '../core/arguments.ts';
-import type { Command, ConnectionCommand, ScriptCommand } from '../core/command.ts';
+import type { Command, ScriptCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import type { AnyContext, LibraryPolicy, ListedLibraries } from '../core/context.ts';
 import { echo, wrongSubcommandCall } from '../core/errors.ts';
-import { EVALUATION, KILL_SCRIPT, READ_ONLY, SCRIPT_DEFAULTS } from './eval.ts';
+import { EVALUATION, READ_ONLY, SCRIPT_DEFAULTS } from './eval.ts';
+import { killCommand } from './kill.ts';
 
 /** Redis echoes the whole option, which may be misplaced code. */
 const MAX_ECHOED_OPTION = 1_024;
@@ -146,11 +147,6 @@ const RESTORE: ScriptCommand = {
   },
 };
 
-const KILL: ConnectionCommand = {
-  ...KILL_SCRIPT,
-  summary: 'Reply NOTBUSY: no function runs between two commands',
-};
-
 const FUNCTION = container({ name: 'function', group: 'scripting', summary: 'Manage libraries of Lua functions' }, [
   LOAD,
   DELETE,
@@ -159,7 +155,7 @@ const FUNCTION = container({ name: 'function', group: 'scripting', summary: 'Man
   STATS,
   DUMP,
   RESTORE,
-  KILL,
+  killCommand('function'),
 ]);
 
 export const FUNCTION_COMMANDS: readonly Command[] = [FCALL, FCALL_RO, FUNCTION];

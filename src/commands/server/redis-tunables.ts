@@ -1,9 +1,10 @@
 import { type NumberRange, REDIS_TUNING, RUNTIME_NUMBERS } from '../../redis/tuning-settings.ts';
 import type { ClientsPort } from '../server-ports/clients.ts';
+import type { ScriptsPort } from '../server-ports/scripts.ts';
 import type { SettingsPort } from '../server-ports/settings.ts';
 import type { StatsPort } from '../server-ports/stats.ts';
 
-export type ConfigPorts = ClientsPort & SettingsPort & StatsPort;
+export type ConfigPorts = ClientsPort & ScriptsPort & SettingsPort & StatsPort;
 
 /** How to access a setting of `RUNTIME_NUMBERS`. A change applies to one node until it restarts. */
 interface Accessor {
@@ -27,6 +28,8 @@ const ACCESSORS: Readonly<Record<keyof typeof RUNTIME_NUMBERS, Accessor>> = {
   'latency-monitor-threshold': field(server => server.spikes, 'thresholdMs'),
   'acllog-max-len': field(server => server.users.log, 'maxLength'),
   'tracking-table-max-keys': field(server => server.tracking, 'maxKeys'),
+  'busy-reply-threshold': field(server => server.longScripts, 'busyAfterMs'),
+  'lua-time-limit': field(server => server.longScripts, 'busyAfterMs'),
 };
 
 export const NUMBER_SETTINGS: ReadonlyMap<string, Accessor & NumberRange> = new Map(

@@ -10,6 +10,7 @@ import { CONFIRM, confirm, HAND_OVER, handOver, PUT_BACK, putBack } from './bloc
 import { HAS_ELEMENTS, RESOLVE, replyHasElements, replyResolved } from './blocking/readiness.ts';
 import type { RunCommand } from './blocking/undo-pop.ts';
 import { UNDO_POP, UNDOABLE_POP, undoablePop, undoPop } from './blocking/undoable-pops.ts';
+import { GRANT_STEPS } from './long-scripts/grants.ts';
 import { COUNT_ALL, EVICT, errorReply, REMOVE_EXPIRED, REMOVE_EXPIRED_FIELDS } from './requests/internal-request.ts';
 import { LIST_KEYS, listKeys } from './requests/key-listing.ts';
 import { exportScripts, importScripts, listScripts } from './shards/script-copies.ts';
@@ -72,6 +73,8 @@ export const INTERNAL_COMMANDS: ReadonlyMap<string, Handler> = new Map<string, H
   [LIST_SCRIPTS, listScripts],
   [EXPORT_SCRIPTS, exportScripts],
   [IMPORT_SCRIPTS, importScripts],
+  // The applier has read it ahead of its turn.
+  [GRANT_STEPS, ({ keys }) => keys.reply.ok()],
   // Only 0.3.0 and 0.4.0 propose these.
   [HAND_OVER, ({ keys, run }, args) => handOver(keys, args, run)],
   [

@@ -1,4 +1,5 @@
 import type { ServerGroup, ServerShards } from '../../commands/server-ports/replication.ts';
+import { joinKills, type KillDone, type KillTarget } from '../../commands/server-ports/scripts.ts';
 import { sum } from '../../lib/sum.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import { MINUS } from '../../resp/ascii.ts';
@@ -75,6 +76,12 @@ export class KeyspaceCommands implements StrongCommands {
 
   wait(request: BlockingRequest): BlockedRequest {
     return this.blocked.wait(request);
+  }
+
+  killScripts(target: KillTarget, done: KillDone): void {
+    const { all } = this.#shards;
+    const doneInShard = joinKills(all.length, done);
+    for (const { busyScript } of all) busyScript.kill(target, doneInShard);
   }
 
   abortRequests(): void {

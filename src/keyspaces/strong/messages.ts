@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { SCRIPT_KINDS } from '../../commands/server-ports/scripts.ts';
 import type { LogTime } from '../../data/execution-context.ts';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { GatherWriter } from '../../lib/gather-writer.ts';
@@ -24,6 +25,7 @@ import { type CopyMessage, parseCopyMessage } from './snapshot/copy-messages.ts'
  *   progress.
  * - `run` → `ran`: a node forwards its clients' requests to a voter.
  * - `wait` → `call` → `wait` or `leave`: a node registers blocked clients, and the leader wakes them.
+ * - `kill` → `killed`: a node asks the leader to kill a long script. Only with the feature `commands-5`.
  * - `copy`: snapshots for RDB files, about the whole keyspace.
  * - `map-version` → `map`: the shard map, for a node that has an older one.
  * - `idle` → nothing, or `resume`: one heartbeat for all quiescent shards.
@@ -47,6 +49,8 @@ export type StrongMessage =
       readonly areAll: boolean;
       readonly clients: readonly BlockedClient[];
     }
+  | ({ readonly type: 'kill' } & KillRequest)
+  | ({ readonly type: 'killed' } & Parsed<typeof killed>)
   | { readonly type: 'call'; readonly ids: readonly number[] }
   | { readonly type: 'leave'; readonly actor: string; readonly ids: readonly number[] };
 
@@ -123,6 +127,8 @@ const poll = groupStatus.extend({
   time: z.object({ ms: z.number(), offsetMs: z.number() }).optional(),
   /** Whether the leader is applying a long entry. */
   isApplying: z.boolean().optional(),
+  /** The script that the leader is running: its log entry, and for how long. */
+  script: z.object({ index: natural, kind: z.enum(SCRIPT_KINDS), ms: z.number() }).optional(),
   /** Whether the receiver's responses to the last polls have not arrived. */
   isUnheard: z.boolean().optional(),
   /** With shards: the memory of the leader's keys. */
@@ -134,6 +140,14 @@ const poll = groupStatus.extend({
 });
 export type Poll = Parsed<typeof poll>;
 
+const kill = z.object({ id: natural, target: z.enum([...SCRIPT_KINDS, 'any']) });
+export type KillRequest = Parsed<typeof kill>;
+
+/** Without an error, a script has been killed. */
+const killed = z.object({ id: natural, error: z.string().optional() });
+
+const parseKill = parserOf(kill.extend({ type: z.literal('kill') }));
+const parseKilled = parserOf(killed.extend({ type: z.literal('killed') }));
 const parsePoll = parserOf(poll);
 const parseReport = parserOf(report.extend({ type: z.literal('report') }));
 
@@ -151,6 +165,8 @@ const KIND = {
   idle: 12,
   resume: 13,
   copy: 16,
+  kill: 32,
+  killed: 33,
 } as const;
 /** A `wait` with the database of each client. It is sent only if one is not in the first, which needs log version 3. */
 const WAIT_IN_DATABASES = 8;
@@ -181,6 +197,8 @@ export function encodeStrong(db: number, message: StrongMessage, shard = ROOT_SH
     }
     case 'poll':
     case 'report':
+    case 'kill':
+    case 'killed':
       out.raw(pack(message));
       break;
     case 'map':
@@ -277,6 +295,10 @@ function read(input: ByteReader, kind: number): StrongMessage | undefined {
       return parsePoll(unpack(input.rest()));
     case KIND.report:
       return parseReport(unpack(input.rest()));
+    case KIND.kill:
+      return parseKill(unpack(input.rest()));
+    case KIND.killed:
+      return parseKilled(unpack(input.rest()));
     case KIND.map: {
       const map = decodeMap(input.bytes());
       if (input.remaining === 0) return { type: 'map', map };

@@ -25,6 +25,8 @@ import { type LogLimits, maxLogBytes } from './group/log-limits.ts';
 import { Quiescence } from './group/quiescence.ts';
 import { versionByFeatures } from './group/version-negotiation.ts';
 import { replicasWanted, Voters } from './group/voters.ts';
+import { BusyScript } from './long-scripts/busy-script.ts';
+import { ScriptSupervisor } from './long-scripts/script-supervisor.ts';
 import { encodeStrong, type Poll, type Report, type StrongMessage } from './messages.ts';
 import { Admission } from './requests/admission.ts';
 import { CommandQueue } from './requests/command-queue.ts';
@@ -89,6 +91,7 @@ export class Shard {
   readonly admission: Admission;
   readonly eviction: Evictor;
   readonly quiescence: Quiescence;
+  readonly busyScript: BusyScript;
   readonly #policy: KeyspacePolicy;
   readonly #host: EngineHost;
   readonly #durability: Durability;
@@ -99,6 +102,7 @@ export class Shard {
   readonly #redelivery: Redelivery;
   readonly #voters: Voters;
   readonly #router: RequestRouter;
+  readonly #supervisor: ScriptSupervisor;
   readonly #logger: GroupLogger;
   /** On the leader: the blocked clients of all nodes. */
   readonly #waits: WaitQueue;
@@ -133,7 +137,7 @@ export class Shard {
     );
     this.view = view;
     this.quiescence = new Quiescence(group, view, {
-      hasRequests: () => !this.queue.isEmpty || this.admission.gate.isHolding,
+      hasRequests: () => !this.queue.isEmpty || this.admission.gate.isHolding || this.busyScript.isKilling,
       isSettled: () => this.#voters.isSettled,
     });
     this.eviction = new Evictor(group, policy, host, () => view.leaderPeer, ports.memory);
@@ -141,6 +145,9 @@ export class Shard {
     this.#router = new RequestRouter(context);
     this.queue = new CommandQueue(this.#router, clock, timeoutMs, host.soon);
     this.admission = new Admission(context, this.queue, () => this.keptBytes);
+    const scriptPorts = { busyAfterMs: host.busyAfterMs, deliver: this.#deliver.bind(this) };
+    this.#supervisor = new ScriptSupervisor(group, scriptPorts);
+    this.busyScript = new BusyScript(context, this.#router, scriptPorts);
     this.waitReports = new WaitReports(host, view, message => this.#sendToLeader(message));
     this.#redelivery = new Redelivery(group, {
       clock,
@@ -179,6 +186,9 @@ export class Shard {
       },
       failed: ({ index, args, error }) =>
         this.#log.error(ENTRY_FAILED, { db, index, ...describeFailure(TABLE, args, error) }),
+      needsGrant: () => this.#supervisor.check(),
+      killed: script => this.#supervisor.killed(script),
+      appliedByVoters: () => this.#voters.status.members.filter(({ isVoter }) => isVoter),
       later: action => host.later(action),
       members: () => this.group.configuration?.members().map(nodeOfActor) ?? this.#voters.nodes,
       versionOf: name => this.#versionOf(name),
@@ -205,6 +215,7 @@ export class Shard {
   abortRequests(): void {
     this.admission.gate.abort();
     this.queue.abort();
+    this.busyScript.abort();
   }
 
   get lags(): boolean {
@@ -277,7 +288,12 @@ export class Shard {
         }
         return this.#router.runFor(from, message);
       case 'ran':
+        if (message.outcome.status === 'applied') this.busyScript.ended();
         return this.#router.remote.ran(from, message.id, message.outcome);
+      case 'kill':
+        return this.#supervisor.kill(from, message);
+      case 'killed':
+        return this.busyScript.killed(message.id, message.error);
       case 'wait':
         if (this.view.servesAsLeader) this.#waits.wait(from, message.actor, message.clients, message.areAll);
         return;
@@ -317,7 +333,7 @@ export class Shard {
     if (leader !== undefined) this.#deliver(leader, message);
   }
 
-  /** Sends a message about blocked clients. The receiver may be this node. */
+  /** Sends a message about blocked clients or kills. The receiver may be this node. */
   #deliver(to: Peer, message: StrongMessage): void {
     if (to.isSelf) this.receive(to, message);
     else this.#send(to, message);
@@ -362,6 +378,8 @@ export class Shard {
       this.#logger.tick();
       this.#router.groupTick();
       this.admission.tick();
+      this.#supervisor.check();
+      this.busyScript.tick();
       if (this.group.leads) this.#voters.tick(this.#report(), this.view.topology, nowMs);
     }
     this.#expire();

@@ -8,7 +8,7 @@ import type { SharedState } from '../../data/shared-state.ts';
 import { assert } from '../../lib/assert.ts';
 import type { HashKey } from '../../lib/half-sip-hash.ts';
 import type { Steps } from '../../lib/steps.ts';
-import type { RequestMode } from '../../scripting/scripts/execution.ts';
+import type { Execution, RequestMode } from '../../scripting/scripts/execution.ts';
 import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { MAX_EXPECTED, RecordStore } from '../../store/record-store.ts';
 import type { NodeHost } from '../engine-host.ts';
@@ -96,6 +96,11 @@ export class StateMachine {
     const { executor } = this.#runner;
     executor.dataset = this.databases.forReading(dbIndex);
     return executor;
+  }
+
+  /** The script of the entry that has yielded. */
+  get script(): Pick<Execution, 'pausedRun' | 'hasWritten' | 'needsGrant' | 'grant'> {
+    return this.#runner.execution;
   }
 
   /** The command that is running, or has thrown. */
@@ -247,7 +252,7 @@ export class StateMachine {
     this.databases.forReading(dbIndex).store.lookAhead(keys);
   }
 
-  /** Skips the rest of an entry that has thrown. Its changes so far remain. */
+  /** Skips the rest of an entry that has thrown or yielded. Its changes so far remain. */
   abandonEntry(): void {
     this.#paused = undefined;
     this.#currentCommand = NO_COMMAND;

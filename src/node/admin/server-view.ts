@@ -2,6 +2,7 @@ import { CommandRenames } from '../../commands/core/command-renames.ts';
 import { NO_DISK } from '../../commands/core/errors.ts';
 import type { Server } from '../../commands/core/server.ts';
 import { changeOfImmutable } from '../../commands/server/config-set.ts';
+import { NOT_BUSY } from '../../commands/server-ports/scripts.ts';
 import { type Database, type DatabaseKeys, describeEmpty, keysOf } from '../../keyspaces/database.ts';
 import { NO_GAUGES } from '../../keyspaces/engine-stats.ts';
 import type { KeyspaceEvents } from '../../keyspaces/keyspace-events.ts';
@@ -168,6 +169,12 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
       const commands = databaseOf(db)?.commands;
       if (commands === undefined) done(whyNoShards(db));
       else commands.reshard(count, done);
+    },
+    longScripts: node.clients.longScripts,
+    killScripts(db, target, done) {
+      const commands = databaseOf(db)?.commands;
+      if (commands === undefined) done(NOT_BUSY);
+      else commands.killScripts(target, done);
     },
     quarantined: () => leaderless()?.quarantined() ?? [],
     dropQuarantined: of => leaderless()?.dropQuarantined(of) ?? 0,

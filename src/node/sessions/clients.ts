@@ -22,6 +22,8 @@ export class Clients {
   readonly slowLog = new SlowLog();
   readonly latencies = new CommandLatencies();
   readonly spikes = new LatencySpikes();
+  /** `busy-reply-threshold`, with Redis's default. */
+  readonly longScripts = { busyAfterMs: 5_000 };
   readonly accessTimes: AccessTimes;
   readonly failures: CommandFailures;
   readonly monitors: Monitors;

@@ -101,6 +101,11 @@ export class CommandCalls implements ScriptHost {
     return this;
   }
 
+  /** Whether the script has called a write command, even one that changed nothing. */
+  get hasWritten(): boolean {
+    return this.#hasWritten;
+  }
+
   /** From log version 4 on every change counts, even a deletion, because it is buffered for the disk. */
   get #writtenBytes(): number {
     const { writtenBytes, version } = this.#executor.dataset.shared;

@@ -1,4 +1,5 @@
-import { type CommandVersion, LIMITS_VERSION, NEWEST_VERSION } from '../../data/command-version.ts';
+import type { ScriptKind } from '../../commands/server-ports/scripts.ts';
+import { type CommandVersion, GRANTS_VERSION, LIMITS_VERSION, NEWEST_VERSION } from '../../data/command-version.ts';
 import type { Executor } from '../../data/executor.ts';
 import { CommandCalls, LOG_ONLY, type ScriptPorts } from './command-calls.ts';
 import {
@@ -36,6 +37,9 @@ const LIMITS: Readonly<Record<CommandVersion, { readonly request: number; readon
  */
 const SHARE_BETWEEN_COMMANDS = 1 / 100;
 
+/** The steps that a script may take before it needs a grant. Changing it needs a new log version. */
+const STEPS_WITHOUT_GRANT = 20_000_000;
+
 /** The limit for a script that runs outside the log, and so cannot pause. If it needs more, it is rerun as an entry. */
 const MAX_LOCAL_STEPS = 15_000_000;
 
@@ -58,6 +62,13 @@ export interface RequestMode {
   readonly scriptSteps?: number | undefined;
 }
 
+/** One run of a script or function. */
+export interface ScriptRun {
+  readonly kind: ScriptKind;
+  /** Whether it proceeds by grants, and so can be killed. */
+  readonly takesGrants: boolean;
+}
+
 /** Runs a replica's scripts and functions, one at a time and within their limits. */
 export class Execution {
   readonly #executor: Executor;
@@ -75,6 +86,9 @@ export class Execution {
   #needsEntry = false;
   /** The steps that the paused script had left when it last ran a command. */
   #stepsAtCommand = 0;
+  #run: ScriptRun | undefined;
+  /** The script needs a grant at its first pause with no more than this many steps left. */
+  #grantedDownTo = 0;
 
   constructor(ports: ScriptPorts) {
     this.#executor = ports.executor;
@@ -141,6 +155,28 @@ export class Execution {
   /** Whether a script is paused until `resume`. The dataset must not change meanwhile. */
   get isPaused(): boolean {
     return this.#paused !== undefined || this.#calls.mustProceed;
+  }
+
+  /** The script that is paused. */
+  get pausedRun(): ScriptRun | undefined {
+    return this.#paused && this.#run;
+  }
+
+  /** Whether the paused script has called a write command. */
+  get hasWritten(): boolean {
+    return this.#calls.hasWritten;
+  }
+
+  /** Whether to call `grant` before `resume`. That happens at the same pauses on all replicas. */
+  get needsGrant(): boolean {
+    return this.pausedRun?.takesGrants === true && this.#paused!.stepsLeft <= this.#grantedDownTo;
+  }
+
+  /** Lets the paused script take this many more steps. 0 kills it, though a write command in progress is finished. */
+  grant(steps: number): void {
+    const runner = this.#paused!;
+    if (steps > 0) this.#grantedDownTo = runner.stepsLeft - steps;
+    else this.#ran(runner, runner.kill());
   }
 
   resume(): void {
@@ -214,6 +250,11 @@ export class Execution {
     if (call.function !== undefined) this.#loaded.add(call.sha);
     const runner = acquireRunner(this.#version, this.#lua);
     this.#stepsAtCommand = this.#steps + this.#freeSteps;
+    this.#run = {
+      kind: call.function === undefined ? 'script' : 'function',
+      takesGrants: this.#version >= GRANTS_VERSION,
+    };
+    this.#grantedDownTo = this.#stepsAtCommand - STEPS_WITHOUT_GRANT;
     this.#ran(runner, runner.run(call, this.#steps + this.#freeSteps, host, reply));
   }
 

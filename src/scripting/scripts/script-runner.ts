@@ -109,6 +109,11 @@ export class ScriptRunner {
     this.#machine.exhaust();
   }
 
+  /** Ends the paused script with the error that Redis uses for functions too. @returns the steps used. */
+  kill(): number {
+    return this.#ended(this.#machine.interrupt('Script killed by user with SCRIPT KILL...'))!;
+  }
+
   #ended(ended: ScriptOutcome | undefined): number | undefined {
     if (ended === undefined) return undefined;
     if (ended.error === undefined) this.#replyTo!.append(this.#reply);

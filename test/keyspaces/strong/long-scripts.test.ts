@@ -87,7 +87,7 @@ it("The step limit of a script is that of its client's node, on all replicas", (
   expect([...counts]).toEqual([expect.stringMatching(/^\$4\r\n/)]);
 });
 
-it('A script may take longer than any timeout, and other commands wait for it', SLOW, () => {
+it('A script may take longer than any timeout, and commands that have begun to wait for it go on waiting', SLOW, () => {
   const nodes = threeStrong();
   const client = begin(nodes, "for _ = 1, 5 do for _ = 1, 70000000 do end redis.call('INCR', 'n') end return 1");
   const reader = new StrongClient(nodes, 'n2');

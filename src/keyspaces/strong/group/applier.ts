@@ -1,7 +1,10 @@
+import { isOnScripts } from '../../../data/command-lookup.ts';
 import type { Entry } from '../../../raft/entry.ts';
 import type { Results } from '../../../raft-host/raft-member.ts';
+import type { ScriptRun } from '../../../scripting/scripts/execution.ts';
 import type { Request } from '../../strong-request.ts';
-import { type BatchResult, decodeBatch } from '../requests/batch.ts';
+import { type GrantPoint, GrantReader } from '../long-scripts/grants.ts';
+import { type Batch, type BatchResult, decodeBatch } from '../requests/batch.ts';
 import type { StateMachine } from '../state-machine.ts';
 
 /** An exception while applying an entry. */
@@ -12,7 +15,30 @@ export interface EntryFailure {
   readonly error: unknown;
 }
 
-export interface ApplierPorts {
+/** A script that has outlasted its first time slice. */
+export interface RunningScript extends ScriptRun {
+  /** Its log entry. */
+  readonly index: number;
+  /** For how long this member has run it. */
+  readonly ms: number;
+  readonly hasWritten: boolean;
+  /** Set while it waits for a grant. */
+  readonly awaited: GrantPoint | undefined;
+}
+
+export interface ScriptEvents {
+  /** A script has begun to wait for a grant. */
+  needsGrant(): void;
+  /** A grant is about to kill the script. */
+  killed(script: RunningScript): void;
+}
+
+export interface ApplierPorts extends ScriptEvents {
+  monotonicMs(): number;
+  /** Undefined unless the log has the entry, and it is committed. */
+  committedAt(index: number): Entry | undefined;
+  /** Before entries are applied: the action to take first if they have scripts, if there is one. */
+  beforeScripts(): (() => void) | undefined;
   machine(): StateMachine;
   /** Whether this node proposed the entry, and so needs its replies. */
   isOwn(entry: CommandEntry): boolean;
@@ -38,11 +64,11 @@ export interface ApplierPorts {
 
 type CommandEntry = Entry & { readonly kind: 'command' };
 
-/** What the applier waits for: the next event-loop iteration, the next tick, or `finish`. */
-type Pause = 'soon' | 'tick' | 'failed';
+/** What the applier waits for: the next event-loop iteration, the next tick, a script's grant, or `finish`. */
+type Pause = 'soon' | 'tick' | 'grant' | 'failed';
 
-/** After this many consecutive ticks of backpressure, the disk counts as hung. */
-const MAX_DISK_WAIT_TICKS = 150;
+/** After this many consecutive ticks of waiting, the disk counts as hung, or the grant's majority as lost. */
+const MAX_WAIT_TICKS = 150;
 
 /**
  * Applies committed entries to the state machine, in order. A long entry runs in time slices, one per event-loop
@@ -58,7 +84,10 @@ export class Applier {
   /** Counts time slices, so that a scheduled one is skipped if `finish` has run it already. */
   #slice = 0;
   #isFinishing = false;
-  #diskWaitTicks = 0;
+  #waitTicks = 0;
+  /** While recovering: the entries that count as committed. */
+  #recovered: ApplierPorts['committedAt'] | undefined;
+  #script: { readonly run: ScriptRun; readonly sinceMs: number; readonly grants: GrantReader } | undefined;
   #isResponding = false;
 
   constructor(ports: ApplierPorts) {
@@ -75,9 +104,9 @@ export class Applier {
     return !this.isBusy || this.#isResponding;
   }
 
-  /** Whether entries are being applied, and neither an exception nor a hung disk has stopped that. */
+  /** Whether entries are being applied, and no exception, hung disk or lost majority has stopped that. */
   get isAdvancing(): boolean {
-    return this.isBusy && !this.hasFailed && this.#diskWaitTicks < MAX_DISK_WAIT_TICKS;
+    return this.isBusy && !this.hasFailed && this.#waitTicks < MAX_WAIT_TICKS;
   }
 
   /** Whether all entries have been applied, and only their pages remain to be written. */
@@ -89,34 +118,87 @@ export class Applier {
     return this.#pause === 'failed';
   }
 
+  get waitsForGrant(): boolean {
+    return this.#pause === 'grant';
+  }
+
+  get script(): RunningScript | undefined {
+    if (this.#script === undefined) return undefined;
+    const { run, sinceMs, grants } = this.#script;
+    return {
+      ...run,
+      index: grants.point.index,
+      ms: this.#ports.monotonicMs() - sinceMs,
+      hasWritten: this.#ports.machine().script.hasWritten,
+      awaited: this.waitsForGrant ? grants.point : undefined,
+    };
+  }
+
   /** @param done called when all entries have been applied: synchronously, unless one of them yields. */
   run(entries: readonly Entry[], done: (results: Results<BatchResult>) => void): void {
     this.#running = this.#runAll(entries, done);
     this.#resume();
   }
 
-  /** Applies the remaining entries without yielding. Skips the rest of an entry that fails or has failed. */
-  finish(): void {
+  /**
+   * Applies the remaining entries without yielding. Skips the rest of an entry that fails or has failed.
+   *
+   * @returns false if it has given up at a script that needs a grant. Then `done` is never called, and the state
+   * machine must be discarded.
+   */
+  finish(): boolean {
     this.#isFinishing = true;
-    while (this.isBusy) this.#resume();
+    while (this.isBusy && !this.waitsForGrant) this.#resume();
     this.#isFinishing = false;
+    if (!this.isBusy) return true;
+    this.#ports.machine().abandonEntry();
+    this.#running = undefined;
+    this.#pause = undefined;
+    this.#script = undefined;
+    return false;
+  }
+
+  /**
+   * Like `finish`, for the last member of a group, which will get no further grant. A script that lacks one is killed,
+   * unless it has written: then it runs to its end, so that it stays atomic.
+   *
+   * @param entryAt reads the member's whole log.
+   */
+  recover(entryAt: (index: number) => Entry | undefined): void {
+    this.#recovered = entryAt;
+    if (this.waitsForGrant) this.#pause = 'soon';
+    this.finish();
+    this.#recovered = undefined;
   }
 
   tick(): void {
+    if (this.#pause === 'tick' || this.waitsForGrant) this.#waitTicks++;
     if (this.#pause === 'tick') this.#resume();
   }
 
+  /** Call this when more entries may have been committed. */
+  lookForGrant(): void {
+    if (this.waitsForGrant) this.#resumeLater();
+  }
+
+  #resumeLater(): void {
+    const slice = this.#slice;
+    this.#ports.later(() => this.#slice === slice && this.isBusy && this.#resume());
+  }
+
   #resume(): void {
-    const slice = ++this.#slice;
+    this.#slice++;
+    const previous = this.#pause;
     this.#pause = undefined;
     const { done, value } = this.#running!.next();
-    this.#diskWaitTicks = value === 'tick' ? this.#diskWaitTicks + 1 : 0;
+    if (value !== previous || value === 'soon') this.#waitTicks = 0;
     if (done) {
       this.#running = undefined;
       return this.#ports.idle();
     }
     this.#pause = value;
-    if (value === 'soon') this.#ports.later(() => this.#slice === slice && this.#resume());
+    if (value === 'soon') this.#resumeLater();
+    else if (value === 'grant' && previous !== 'grant') this.#ports.needsGrant();
   }
 
   *#runAll(entries: readonly Entry[], done: (results: Results<BatchResult>) => void): Generator<Pause, void> {
@@ -124,10 +206,13 @@ export class Applier {
     const results = new Map<number, BatchResult>();
     // The trees of a newly installed snapshot must be rebuilt first.
     while (!machine.open()) yield 'soon';
+    const beforeScripts = entries.length > 0 ? this.#ports.beforeScripts() : undefined;
+    if (beforeScripts !== undefined && (yield* hasScripts(entries))) beforeScripts();
     for (const entry of entries) {
       try {
         if (entry.kind === 'command') yield* this.#runOne(machine, entry, results);
       } catch (error) {
+        this.#script = undefined;
         this.#ports.failed({ index: entry.index, args: machine.currentCommand, error });
         yield 'failed';
         machine.abandonEntry();
@@ -142,13 +227,35 @@ export class Applier {
   }
 
   *#runOne(machine: StateMachine, entry: CommandEntry, results: Map<number, BatchResult>): Generator<Pause, void> {
-    const { buffer, byteOffset, length } = entry.data;
-    const decoding = decodeBatch(Buffer.from(buffer, byteOffset, length), this.#ports.takeRequests(entry));
-    let decoded = decoding.next();
-    for (; !decoded.done; decoded = decoding.next()) yield 'soon';
-    let replies = machine.apply(decoded.value, this.#ports.isOwn(entry));
-    for (; replies === undefined; replies = machine.resume()) yield 'soon';
+    const batch = yield* decode(entry, this.#ports.takeRequests(entry));
+    const replies = machine.apply(batch, this.#ports.isOwn(entry)) ?? (yield* this.#runRest(machine, entry.index));
     if (this.#ports.isOwn(entry)) results.set(entry.proposal.number, { replies });
+  }
+
+  /** Runs the further time slices of an entry. @returns its replies. */
+  *#runRest(machine: StateMachine, index: number): Generator<Pause, readonly Buffer[]> {
+    const grants = new GrantReader(index, at => (this.#recovered ?? this.#ports.committedAt)(at));
+    for (;;) {
+      const run = machine.script.pausedRun;
+      if (run !== this.#script?.run) this.#script = run && { run, sinceMs: this.#ports.monotonicMs(), grants };
+      yield 'soon';
+      if (machine.script.needsGrant) machine.script.grant(yield* this.#awaitGrant(grants));
+      const replies = machine.resume();
+      if (replies === undefined) continue;
+      this.#script = undefined;
+      return replies;
+    }
+  }
+
+  /** @returns the steps that the script may take next. */
+  *#awaitGrant(grants: GrantReader): Generator<Pause, number> {
+    let steps = grants.take();
+    for (; steps === undefined; steps = grants.take()) {
+      if (this.#recovered !== undefined) return this.script!.hasWritten ? Number.POSITIVE_INFINITY : 0;
+      yield 'grant';
+    }
+    if (steps === 0) this.#ports.killed(this.script!);
+    return steps;
   }
 
   *#save(index: number): Generator<Pause, void> {
@@ -158,4 +265,22 @@ export class Applier {
       yield pause;
     }
   }
+}
+
+/** @param known as for `decodeBatch`. */
+function* decode({ data }: CommandEntry, known?: readonly Request[]): Generator<Pause, Batch> {
+  const decoding = decodeBatch(Buffer.from(data.buffer, data.byteOffset, data.length), known);
+  let decoded = decoding.next();
+  for (; !decoded.done; decoded = decoding.next()) yield 'soon';
+  return decoded.value;
+}
+
+function* hasScripts(entries: readonly Entry[]): Generator<Pause, boolean> {
+  try {
+    for (const entry of entries)
+      if (entry.kind === 'command' && (yield* decode(entry)).requests.some(isOnScripts)) return true;
+  } catch {
+    // The entry fails in its turn.
+  }
+  return false;
 }

@@ -108,6 +108,12 @@ export class GroupView {
     return this.#pollingLeader !== undefined && this.#lastPoll!.poll.isApplying === true;
   }
 
+  /** The script that the leader was running at its last poll. */
+  get leaderScript(): Poll['script'] {
+    const script = this.#lastPoll?.poll.script;
+    return script && this.#pollingLeader && script;
+  }
+
   get #shownLeader(): NodeName | undefined {
     if (this.#group.failedIndex !== undefined) return this.#pollingLeader?.name;
     const { leader } = this.#voters.status;

@@ -26,7 +26,7 @@ import {
 } from '../../../raft-host/raft-member.ts';
 import type { RecordJournal } from '../../../store/observers.ts';
 import { bytesOf, type Request } from '../../strong-request.ts';
-import type { GroupStatus } from '../messages.ts';
+import type { GroupStatus, MemberStatus } from '../messages.ts';
 import type { Replica } from '../replica.ts';
 import {
   type Batch,
@@ -44,7 +44,7 @@ import { OutgoingSnapshots } from '../snapshot/outgoing-snapshots.ts';
 import { StateDigests } from '../state-digests.ts';
 import type { StateMachine } from '../state-machine.ts';
 import type { ReplicaDisk, RestoredReplica } from '../storage/replica-disk.ts';
-import { Applier, type EntryFailure } from './applier.ts';
+import { Applier, type EntryFailure, type RunningScript, type ScriptEvents } from './applier.ts';
 import { compareGenerations, FIRST_GENERATION, type Generation } from './generation.ts';
 import { LogClock } from './log-clock.ts';
 import { DEFAULT_LOG_LIMITS, type LogLimits, maxLogBytes } from './log-limits.ts';
@@ -75,7 +75,7 @@ interface IncomingReplica {
   readonly installer: SnapshotInstaller;
 }
 
-export interface GroupPorts extends MemberPorts {
+export interface GroupPorts extends MemberPorts, ScriptEvents {
   readonly clock: Clock;
   /** The keyspace's memory limit on this node in bytes; 0 means unlimited. */
   limitBytes(): number;
@@ -85,6 +85,8 @@ export interface GroupPorts extends MemberPorts {
   makeMachine(): StateMachine;
   /** The nodes in the group, as far as this node knows, even if it is not one of them. */
   members(): readonly NodeName[];
+  /** The voters and their progress, as the leader last reported it. */
+  appliedByVoters(): readonly MemberStatus[];
   /** The highest log version that the node supports; the first version while it is disconnected. */
   versionOf(node: NodeName): CommandVersion;
   /** Entries have been applied, and the keys can be read. */
@@ -151,6 +153,14 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
     this.clock = new LogClock(ports.clock);
     this.#applier = new Applier({
       machine: () => this.#machine,
+      monotonicMs: () => ports.clock.monotonicMs(),
+      committedAt: index => (index <= (this.raft?.log.commit ?? 0) ? entryAt(this.raft!.log, index) : undefined),
+      beforeScripts: () => {
+        const lagging = this.#votersBeyondLog();
+        return lagging.length === 0 ? undefined : () => this.#snapshots.reserve(this.lastApplied, lagging);
+      },
+      needsGrant: ports.needsGrant,
+      killed: ports.killed,
       isOwn: ({ proposal }) => this.callbackOf(proposal) !== undefined,
       takeRequests: ({ proposal }) => {
         const done = this.callbackOf(proposal);
@@ -257,6 +267,14 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
   get isAdvancing(): boolean {
     if (this.#applier.waitsForDisk && this.#disk!.refusesPages) return false;
     return (this.#applier.isAdvancing || (this.hasBulkInFlight && this.leader !== undefined)) && !this.isSilent;
+  }
+
+  get script(): RunningScript | undefined {
+    return this.#applier.script;
+  }
+
+  protected override mayHaveCommitted(): void {
+    this.#applier.lookForGrant();
   }
 
   get leads(): boolean {
@@ -463,9 +481,19 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
     return this.#incoming !== undefined || this.raft?.log.isDiscarded === true;
   }
 
+  /** Ends the entries in progress before the keys are replaced. If a script cannot end, they are discarded now. */
+  #finishApplying(): void {
+    if (this.#applier.finish()) return;
+    this.#disk?.discardChanges();
+    this.discardKeys();
+    this.lastApplied = 0;
+    this.failProposals();
+    this.failReads();
+  }
+
   /** Retires this member. The node's next member has a new id. */
   #endMember(): void {
-    this.#applier.finish();
+    this.#finishApplying();
     this.#release(this.#received?.machine);
     this.#release(this.#incoming?.machine);
     this.#received = undefined;
@@ -495,9 +523,9 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
    * lost. The other nodes drop their data when they see the new generation.
    */
   rebootstrap(): void {
-    this.#applier.finish();
-    this.loadSnapshot();
     const log = this.raft?.log;
+    this.#applier.recover(index => log && entryAt(log, index));
+    this.loadSnapshot();
     const next = this.lastApplied + 1;
     // These entries may have been acknowledged to clients, although this member has not learned that they are
     // committed.
@@ -514,12 +542,13 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
   #runNow(entries: readonly Entry[]): void {
     this.#learnVersion(entries);
     this.#applier.run(entries, () => {});
-    this.#applier.finish();
+    this.#applier.recover(index => entries[index - entries[0]!.index]);
   }
 
   override receive(message: Message): void {
     // A snapshot replaces the state machine, which would have to finish a long entry at once. The leader retransmits.
-    if (message.type !== 'snapshot' || !this.#applier.isBusy) super.receive(message);
+    // But a script's grant may be among the entries that the snapshot replaces.
+    if (message.type !== 'snapshot' || !this.#applier.isBusy || this.#applier.waitsForGrant) super.receive(message);
   }
 
   /** Call this every `TICK_MS`. */
@@ -579,6 +608,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
   protected apply(entries: readonly Entry[], done: (results: Results<BatchResult>) => void): void {
     this.#learnVersion(entries);
     this.#applier.run(entries, results => {
+      this.#snapshots.endReserved();
       if (entries.length > 0) this.#ranUpTo(entries.at(-1)!.index);
       if (!this.leads && entries.some(entry => this.#isNewCommand(entry))) this.clock.observe(this.#appliedTime);
       done(results);
@@ -617,7 +647,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
 
   /** Memory never holds two large replicas: the Raft core has discarded the log, and the keys go with it. */
   #beginIncoming(isOnlyChunk: boolean): void {
-    this.#applier.finish();
+    this.#finishApplying();
     this.#release(this.#incoming?.machine);
     if (!isOnlyChunk) {
       this.discardKeys();
@@ -671,7 +701,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
     const { log } = raft;
     const { compactAfter, compactAfterEntries } = this.#logLimits;
     const isDue = log.grownBytes >= compactAfter || log.applied - log.snapshot.index >= compactAfterEntries;
-    if (this.#applier.isBusy) return undefined;
+    if (this.#applier.isBusy) return this.#takeReserved(raft);
     if (!isDue && !this.#snapshots.isSnapshotNeeded) return this.#trimmedUpTo > 0 ? this.#trim(raft) : undefined;
     const meta = raft.snapshotMeta();
     this.#snapshots.begin(meta.index);
@@ -681,6 +711,21 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
     const retained =
       log.bytes > this.#maxLogBytes ? half : Math.max(half, log.applied - this.#snapshots.retainAfterIndex);
     return { snapshot: snapshotAt(meta), retained };
+  }
+
+  /** The other voters that may need a snapshot from this member. */
+  #votersBeyondLog(): readonly MemberId[] {
+    const base = (this.raft?.log.first ?? 0) - 1;
+    if (base <= 0) return [];
+    return this.#ports.appliedByVoters().flatMap(({ id, applied }) => (id !== this.id && applied < base ? id : []));
+  }
+
+  /** Starts the snapshots that were reserved before the entries in progress. No entry is dropped. */
+  #takeReserved(raft: RaftView): Compaction | undefined {
+    const { snapshot, first } = raft.log;
+    if (!this.#snapshots.isSnapshotNeeded || !this.#snapshots.beginReserved() || this.lastApplied === snapshot.index)
+      return undefined;
+    return { snapshot: snapshotAt(raft.snapshotMeta(this.lastApplied)), retained: this.lastApplied - first + 1 };
   }
 
   #trim(raft: RaftView): Compaction | undefined {
@@ -705,6 +750,10 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
     if (progress === undefined || this.raft === undefined) return false;
     return this.raft.log.bytes > this.#maxLogBytes * (0.25 + 0.5 * progress);
   }
+}
+
+function entryAt(log: RaftView['log'], index: number): Entry | undefined {
+  return index >= log.first && index <= log.last ? log.slice(index, index)[0] : undefined;
 }
 
 function snapshotAt(meta: SnapshotMeta): GroupSnapshot {

@@ -292,7 +292,7 @@ export class Voters {
 
   #poll(names: readonly NodeName[]): void {
     const { generation, term, isSettled, members } = this.status;
-    const { clock, isAdvancing } = this.#group;
+    const { clock, isAdvancing, script } = this.#group;
     const poll = { generation, term, isSettled, members, time: clock.now(), isApplying: isAdvancing };
     const { keyCount, usedBytes } = this.#group.machine.databases;
     const size = this.#planned.length > 0 && { bytes: keyCount === 0 ? 0 : usedBytes };
@@ -304,6 +304,7 @@ export class Voters {
         type: 'poll',
         ...poll,
         ...size,
+        ...(script && isAdvancing && { script: { index: script.index, kind: script.kind, ms: script.ms } }),
         ...(this.mapVersion > 0 && { mapVersion: this.mapVersion }),
         commandVersion,
         isUnheard,

@@ -211,6 +211,10 @@ export class RequestFlow implements RequestSource {
     const shard = id === undefined ? undefined : this.#ports.shards.get(id);
     if (shard === undefined) return this.#stall(routed);
     const channel = getOrCreate(this.#channels, shard.id, this.#newChannel);
+    // As in Redis, the commands that follow a script on its own connection wait for it.
+    const mayRefuse = routed.request.source !== undefined && channel.orders.isEmpty;
+    const busy = mayRefuse ? shard.busyScript.refusal : undefined;
+    if (busy !== undefined) return this.#reply(routed.request, busy);
     const complete = (reply: Buffer, hasTimedOut?: boolean): void => {
       channel.orders.drop();
       if (isNotServed(reply)) this.#turnedAway(routed);

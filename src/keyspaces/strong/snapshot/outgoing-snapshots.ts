@@ -25,6 +25,7 @@ export class OutgoingSnapshots implements SnapshotReader {
   readonly #replica: () => Replica;
   readonly #transfers = new Map<MemberId, Transfer>();
   readonly #wanted = new Set<MemberId>();
+  readonly #reserved = new Map<MemberId, SnapshotEncoder>();
 
   constructor(replica: () => Replica) {
     this.#replica = replica;
@@ -58,12 +59,37 @@ export class OutgoingSnapshots implements SnapshotReader {
 
   /** Starts the wanted snapshots. @param index the last applied entry. */
   begin(index: number): void {
-    for (const member of this.#wanted) {
-      this.#drop(member);
-      const snapshot = new SnapshotEncoder(index, this.#replica());
-      this.#transfers.set(member, { snapshot, idleTicks: 0, match: 0 });
+    for (const member of this.#wanted) this.#begin(member, new SnapshotEncoder(index, this.#replica()));
+  }
+
+  #begin(member: MemberId, snapshot: SnapshotEncoder): void {
+    this.#drop(member);
+    this.#transfers.set(member, { snapshot, idleTicks: 0, match: 0 });
+    this.#wanted.delete(member);
+  }
+
+  /**
+   * Keeps the current state for these voters while a script runs. No snapshot can begin in the middle of an entry, but
+   * the script's grants may need a majority that includes one of them.
+   */
+  reserve(index: number, members: readonly MemberId[]): void {
+    for (const member of members)
+      this.#reserved.set(member, new SnapshotEncoder(index, this.#replica(), { outlivesFlush: true }));
+  }
+
+  /** Starts the wanted snapshots that have been reserved. @returns whether there were any. */
+  beginReserved(): boolean {
+    const members = [...this.#reserved.keys()].filter(member => this.#wanted.has(member));
+    for (const member of members) {
+      this.#begin(member, this.#reserved.get(member)!);
+      this.#reserved.delete(member);
     }
-    this.#wanted.clear();
+    return members.length > 0;
+  }
+
+  endReserved(): void {
+    for (const snapshot of this.#reserved.values()) snapshot.end();
+    this.#reserved.clear();
   }
 
   /**
@@ -89,6 +115,7 @@ export class OutgoingSnapshots implements SnapshotReader {
   clear(): void {
     for (const member of this.#transfers.keys()) this.#drop(member);
     this.#wanted.clear();
+    this.endReserved();
   }
 
   #drop(member: MemberId): void {

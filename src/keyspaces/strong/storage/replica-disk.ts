@@ -172,6 +172,11 @@ export class ReplicaDisk {
     return 'soon';
   }
 
+  /** Forgets the changes since the last `putState`. The replica must be discarded with them. */
+  discardChanges(): void {
+    this.#changes.discard();
+  }
+
   /** Call this between entries, after `putState`. */
   compact({ all }: Databases): void {
     for (const [position, { collections }] of all.entries()) this.#pagesOf(position).compact(collections.pages);

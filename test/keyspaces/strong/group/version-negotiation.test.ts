@@ -66,7 +66,7 @@ describe('During a rolling upgrade', () => {
     restart();
     expect(versionsAfterWrite()).toEqual([2, 2, 2]);
     nodes.unknownFeatures.clear();
-    expect(versionsAfterWrite()).toEqual([4, 4, 4]);
+    expect(versionsAfterWrite()).toEqual([5, 5, 5]);
     nodes.unknownFeatures.add('commands-3');
     restart();
     expect(groupOf(nodes, 'n1').commandVersion).toBe(4);

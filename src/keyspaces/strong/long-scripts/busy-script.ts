@@ -1,0 +1,108 @@
+import { busyError, type KillDone, type KillTarget, NOT_BUSY } from '../../../commands/server-ports/scripts.ts';
+import type { Peer } from '../../../peers/peer.ts';
+import type { Poll } from '../messages.ts';
+import { errorReply } from '../requests/internal-request.ts';
+import type { RequestRouter } from '../requests/request-router.ts';
+import type { ShardContext } from '../requests/shard-context.ts';
+import { type SupervisorPorts, TOO_OLD } from './script-supervisor.ts';
+
+/** A kill is repeated at this interval, because the leader may change and messages may be lost. */
+const REPEAT_MS = 500;
+
+interface Kill {
+  readonly target: KillTarget;
+  readonly done: KillDone;
+  repeatMs: number;
+  deadlineMs: number;
+}
+
+/** A shard's long script, as the clients of this node meet it: their commands get `BUSY`, and they can kill it. */
+export class BusyScript {
+  readonly #shard: ShardContext;
+  readonly #router: RequestRouter;
+  readonly #ports: SupervisorPorts;
+  readonly #kills = new Map<number, Kill>();
+  /** Starts at random, so that an answer to an earlier process of this node matches no kill. */
+  #lastId: number | undefined;
+  /** The entry of a script that has ended, although the local voter or the leader's last poll may still show it. */
+  #endedIndex: number | undefined;
+
+  constructor(shard: ShardContext, router: RequestRouter, ports: SupervisorPorts) {
+    this.#shard = shard;
+    this.#router = router;
+    this.#ports = ports;
+  }
+
+  /** The script that a request of this node would wait for. */
+  get #script(): Poll['script'] {
+    const { group, view } = this.#shard;
+    if (group.script === undefined && view.leaderScript === undefined) return undefined;
+    if (!group.leads && !this.#router.canRunHere) return view.leaderScript;
+    return group.isAdvancing ? group.script : undefined;
+  }
+
+  /** The reply to a client's request, if that should not wait for the script. */
+  get refusal(): Buffer | undefined {
+    const script = this.#script;
+    if (script === undefined || script.index === this.#endedIndex) return undefined;
+    const busyAfterMs = this.#ports.busyAfterMs();
+    return busyAfterMs > 0 && script.ms >= busyAfterMs ? errorReply(busyError(script.kind)) : undefined;
+  }
+
+  /** A client has learned that the script has ended, so its next command must not get `BUSY`. */
+  ended(): void {
+    this.#endedIndex = this.#script?.index ?? this.#endedIndex;
+  }
+
+  kill(target: KillTarget, done: KillDone): void {
+    const { host, timeoutMs } = this.#shard;
+    const nowMs = host.clock.monotonicMs();
+    this.#lastId = (this.#lastId ?? host.random.uint32()) + 1;
+    this.#kills.set(this.#lastId, { target, done, repeatMs: nowMs, deadlineMs: nowMs + timeoutMs });
+    this.tick();
+  }
+
+  get isKilling(): boolean {
+    return this.#kills.size > 0;
+  }
+
+  /** Handles the leader's answer. */
+  killed(id: number, error: string | undefined): void {
+    const kill = this.#kills.get(id);
+    if (kill === undefined) return;
+    this.#kills.delete(id);
+    if (error === undefined || error === NOT_BUSY) this.ended();
+    kill.done(error);
+  }
+
+  /** As for other requests, the timeout does not count while the voters are busy. */
+  tick(): void {
+    if (!this.isKilling) return;
+    const { host, view, timeoutMs } = this.#shard;
+    const nowMs = host.clock.monotonicMs();
+    const leader = view.reachesLeader ? view.leaderPeer : undefined;
+    for (const [id, kill] of this.#kills) {
+      if (this.#router.isBusy) kill.deadlineMs = nowMs + timeoutMs;
+      if (nowMs >= kill.deadlineMs) this.#fail(id);
+      else if (leader !== undefined && nowMs >= kill.repeatMs) {
+        kill.repeatMs = nowMs + REPEAT_MS;
+        this.#send(leader, id, kill.target);
+      }
+    }
+  }
+
+  #send(leader: Peer, id: number, target: KillTarget): void {
+    const { host, view } = this.#shard;
+    if (leader.isSelf || host.supports(leader, 'commands-5')) this.#ports.deliver(leader, { type: 'kill', id, target });
+    else this.killed(id, view.isLeaderBusy ? TOO_OLD : NOT_BUSY);
+  }
+
+  /** Fails all kills now, as if they had timed out. */
+  abort(): void {
+    for (const id of this.#kills.keys()) this.#fail(id);
+  }
+
+  #fail(id: number): void {
+    this.killed(id, `UNAVAILABLE ${this.#shard.view.unavailableReason()}`);
+  }
+}

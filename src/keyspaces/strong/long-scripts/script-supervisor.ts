@@ -1,0 +1,93 @@
+import { busyError, type KillTarget, NOT_BUSY } from '../../../commands/server-ports/scripts.ts';
+import type { Peer } from '../../../peers/peer.ts';
+import type { RunningScript } from '../group/applier.ts';
+import type { Group } from '../group/group.ts';
+import type { KillRequest, StrongMessage } from '../messages.ts';
+import { grantRequest } from './grants.ts';
+
+/** Redis's text, but for the advice: its `SHUTDOWN NOSAVE` would only run the script again. */
+const HAS_WRITTEN =
+  'UNKILLABLE Sorry the script already executed write commands against the dataset. You can either wait the script termination or stop it with COTERIE KILLSCRIPT, which keeps its writes so far.';
+
+export const TOO_OLD =
+  'UNKILLABLE The script started before all voters ran 0.6.0. It ends at its script-step-limit at the latest.';
+
+export interface SupervisorPorts {
+  /** As `ScriptingHost.busyAfterMs`. */
+  busyAfterMs(): number;
+  /** Sends a message. The receiver may be this node. */
+  deliver(to: Peer, message: StrongMessage): void;
+}
+
+interface Kill extends KillRequest {
+  readonly from: Peer;
+}
+
+/**
+ * On the leader: grants steps to a long script (`grants.ts`), until a client wants it killed. As in Redis, a kill waits
+ * until the script has ended, or has run for `busy-reply-threshold`. So it never hits a script of ordinary length.
+ */
+export class ScriptSupervisor {
+  readonly #group: Group;
+  readonly #ports: SupervisorPorts;
+  readonly #kills = new Map<string, Kill>();
+  /** The term and the pause of the last grant. A leader's entry is committed unless its term ends. */
+  #granted = '';
+
+  constructor(group: Group, ports: SupervisorPorts) {
+    this.#group = group;
+    this.#ports = ports;
+  }
+
+  /** Handles a node's request, which that node repeats until it has the answer. */
+  kill(from: Peer, { id, target }: KillRequest): void {
+    const key = `${from.name} ${id}`;
+    if (!this.#group.leads || this.#kills.has(key)) return;
+    this.#kills.set(key, { from, id, target });
+    // Once the committed entries have been applied, their scripts have ended.
+    const hasBegun = this.#group.whenUpToDate(isUpToDate =>
+      isUpToDate ? this.#answer(key, NOT_BUSY) : this.#kills.delete(key),
+    );
+    if (!hasBegun) this.#kills.delete(key);
+  }
+
+  /** Call this when a script needs a grant, and at each tick. */
+  check(): void {
+    const { script, leads, raft } = this.#group;
+    if (script === undefined || !leads) return;
+    const isBusy = script.ms >= this.#ports.busyAfterMs();
+    for (const [key, { target }] of isBusy ? this.#kills : []) {
+      const refusal = refusalOf(script, target);
+      if (refusal !== undefined) this.#answer(key, refusal);
+    }
+    const { awaited } = script;
+    if (awaited === undefined) return;
+    const granted = `${raft!.term} ${awaited.index} ${awaited.number}`;
+    if (
+      granted !== this.#granted &&
+      this.#group.propose([grantRequest(awaited, isBusy && this.#kills.size > 0)], () => {})
+    )
+      this.#granted = granted;
+  }
+
+  /** This member has read a grant that kills the script, perhaps from an earlier leader. */
+  killed(script: RunningScript): void {
+    for (const [key, { target }] of this.#kills)
+      if (refusalOf(script, target) === undefined) this.#answer(key, undefined);
+  }
+
+  #answer(key: string, error: string | undefined): void {
+    const kill = this.#kills.get(key);
+    this.#kills.delete(key);
+    if (kill !== undefined)
+      this.#ports.deliver(kill.from, { type: 'killed', id: kill.id, ...(error !== undefined && { error }) });
+  }
+}
+
+/** In the order of Redis's checks (script.c, `scriptKill`). */
+function refusalOf({ kind, takesGrants, hasWritten }: RunningScript, target: KillTarget): string | undefined {
+  if (!takesGrants) return TOO_OLD;
+  if (target === 'any') return undefined;
+  if (hasWritten) return HAS_WRITTEN;
+  return target === kind ? undefined : busyError(kind);
+}
