@@ -417,6 +417,11 @@ flush-interval: 1s
 # Allowed: a size from 32mb to 256mb.
 disk-queue-limit: 64mb
 
+# Whether the only member of a cluster starts with what is readable of a damaged data directory, instead of
+# refusing to start. Keys, users and passwords may then be missing or outdated. Set it for one start.
+# Allowed: yes or no.
+salvage: no
+
 # -- Fault injection -----------------------------------------------------------------------------------------
 
 # Whether COTERIE NODE DOWN and COTERIE LINK DOWN may cut off nodes, for fault injection. Must be the same on

@@ -54,7 +54,7 @@ export async function runUntilStopped(config: Config, log: Log, options: RunOpti
 
   // A stop request may arrive while the node still waits for its disk.
   running = await Promise.race([started, stopped.promise]).catch((error: unknown) => {
-    throw error instanceof DataDirError ? new Failure(1, error.message) : explainListenError(error);
+    throw error instanceof DataDirError ? new Failure(1, error.message).causedBy(error) : explainListenError(error);
   });
   if (running === undefined) return;
   currentConfig = running.config;

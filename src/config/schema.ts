@@ -425,6 +425,11 @@ const durability = {
     '64mb',
     'The maximum size of changes that wait for the disk. Clients are slowed down before it is reached. Above it, writes to durable keyspaces fail.',
   ),
+  salvage: setting(
+    toggle(),
+    'no',
+    'Whether the only member of a cluster starts with what is readable of a damaged data directory, instead of refusing to start. Keys, users and passwords may then be missing or outdated. Set it for one start.',
+  ),
 };
 
 const faults = {

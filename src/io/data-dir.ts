@@ -1,15 +1,19 @@
-import { existsSync } from 'node:fs';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CANNOT_START_FROM_BACKUP, type DiskFailure } from '../ports/disk.ts';
-import type { Log } from '../ports/log.ts';
 import { makeDirectory, readBackupMarker, syncDirectory } from './disk/backup-files.ts';
 import { LevelDisk } from './disk/level-disk.ts';
 
 /** The data directory cannot be used. The message tells the operator what to do. */
 export class DataDirError extends Error {
-  override readonly name = 'DataDirError';
+  override readonly name: string = 'DataDirError';
+}
+
+/** LevelDB cannot open the store, which is unchanged. */
+export class CorruptStoreError extends DataDirError {
+  override readonly name = 'CorruptStoreError';
 }
 
 const LOCK_TIMEOUT_MS = 3_000;
@@ -20,37 +24,68 @@ const LOCK_RETRY_MS = 100;
  * cannot be renamed.
  *
  *     store               the node's data
+ *     member              an empty file: the node has belonged to a cluster, even if the store no longer says so
  *     set-aside-<time>    a store that the node could not use, kept for inspection
  */
 export class DataDir {
   readonly path: string;
   readonly #store: string;
-  readonly #log: Log;
-  /**
-   * Resolves with the open store. A corrupt store is set aside first and replaced by an empty one. Rejects with a
-   * DataDirError when the operator has to act.
-   */
+  /** Resolves with the open store. Rejects with a DataDirError. */
   readonly disk: Promise<LevelDisk>;
 
   /** Starts opening the store in a worker thread, without blocking the caller. */
-  constructor(path: string, log: Log) {
+  constructor(path: string) {
     this.path = path;
     this.#store = join(path, 'store');
-    this.#log = log;
     this.disk = this.#explainErrors(async () => {
       this.#prepare();
-      return this.#open();
+      return this.#open(this.#store);
     });
     // Callers that await `disk` get the error; this only prevents an unhandled rejection.
     this.disk.catch(() => {});
   }
 
-  /** Sets the closed store aside for inspection. @returns a new, empty store. @throws DataDirError */
-  replaceStore(reason: string): Promise<LevelDisk> {
+  /** Whether the node has belonged to a cluster. Its store must then not be mistaken for that of a new node. */
+  get isMember(): boolean {
+    return existsSync(join(this.path, 'member'));
+  }
+
+  /** @throws DataDirError */
+  setMember(isMember: boolean): Promise<void> {
     return this.#explainErrors(async () => {
-      await this.#setAside(reason);
-      return this.#open();
+      if (isMember === this.isMember) return;
+      if (isMember) writeFileSync(join(this.path, 'member'), '');
+      else rmSync(join(this.path, 'member'));
+      syncDirectory(this.path);
     });
+  }
+
+  /**
+   * Sets the closed store aside, and puts a new one in its place.
+   *
+   * @param fill writes to the new store first. After a crash, that may still have what an earlier call has written.
+   * @returns where the old store is now.
+   * @throws DataDirError
+   */
+  replaceStore(fill?: (disk: LevelDisk) => void): Promise<string> {
+    return this.#explainErrors(async () => {
+      const [next, aside] = [`${this.#store}.new`, join(this.path, `set-aside-${Date.now()}`)];
+      if (fill !== undefined) {
+        const disk = await this.#open(next);
+        fill(disk);
+        const failure = await new Promise<DiskFailure | undefined>(resolve => disk.close(resolve));
+        if (failure !== undefined) throw this.#refusal(failure);
+      }
+      await rename(this.#store, aside);
+      if (fill !== undefined) await rename(next, this.#store);
+      syncDirectory(this.path);
+      return aside;
+    });
+  }
+
+  /** Opens the store again after `replaceStore`. @throws DataDirError */
+  reopen(): Promise<LevelDisk> {
+    return this.#explainErrors(() => this.#open(this.#store));
   }
 
   /** Creates the directory if it is missing. Rejects a backup, and a directory that is itself a LevelDB store. */
@@ -62,39 +97,25 @@ export class DataDir {
     makeDirectory(path);
   }
 
-  async #open(): Promise<LevelDisk> {
-    const opened = await this.#openUnlocked();
+  async #open(store: string): Promise<LevelDisk> {
+    const opened = await this.#openUnlocked(store);
     if (opened instanceof LevelDisk) return opened;
-    if (opened.kind !== 'corrupt') throw this.#refusal(opened);
-    await this.#setAside(opened.message);
-    const again = await this.#openUnlocked();
-    if (again instanceof LevelDisk) return again;
-    throw this.#refusal(again);
+    throw opened.kind === 'corrupt' ? new CorruptStoreError(opened.message) : this.#refusal(opened);
   }
 
   /**
    * Waits up to 3 s for another process to release the store: the node's previous process while it shuts down, or one
    * started concurrently that will exit because its port is taken.
    */
-  async #openUnlocked(): Promise<LevelDisk | DiskFailure> {
+  async #openUnlocked(store: string): Promise<LevelDisk | DiskFailure> {
     let lockedSinceMs: number | undefined;
     for (;;) {
-      const opened = await LevelDisk.open(this.#store);
+      const opened = await LevelDisk.open(store);
       if (opened instanceof LevelDisk || opened.kind !== 'locked') return opened;
       lockedSinceMs ??= performance.now();
       if (performance.now() - lockedSinceMs > LOCK_TIMEOUT_MS) return opened;
       await sleep(LOCK_RETRY_MS);
     }
-  }
-
-  async #setAside(reason: string): Promise<void> {
-    const to = join(this.path, `set-aside-${Date.now()}`);
-    await rename(this.#store, to);
-    syncDirectory(this.path);
-    this.#log.error('the store cannot be used: moved it aside, starting empty and rebuilding from the other replicas', {
-      reason,
-      to,
-    });
   }
 
   #refusal({ kind, message }: DiskFailure): DataDirError {

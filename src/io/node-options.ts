@@ -71,6 +71,10 @@ export function nodeOptionsOf(live: LiveConfig, clients: ClientAddresses, bus: B
     faultCommands: config['fault-commands'],
     maxClockDriftMs: config['max-clock-drift'],
     conflictJournalBytes: config.conflictJournalBytes,
-    disk: { flushIntervalMs: config['flush-interval'], maxPendingBytes: config['disk-queue-limit'] },
+    disk: {
+      flushIntervalMs: config['flush-interval'],
+      maxPendingBytes: config['disk-queue-limit'],
+      salvages: config.salvage,
+    },
   };
 }

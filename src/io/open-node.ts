@@ -29,7 +29,7 @@ export async function openNode(requested: Config, log: Log, redisFiles?: RedisFi
   warnOfPlainPorts(config, log);
   warnOfEphemeralName(config, log);
   warnOfMemoryLimit(config, process.constrainedMemory(), log);
-  const dataDir = config['data-dir'] === undefined ? undefined : new DataDir(config['data-dir'], log);
+  const dataDir = config['data-dir'] === undefined ? undefined : new DataDir(config['data-dir']);
   // Loaded while the disk is being opened.
   const { runNode } = await import('./run-node.ts');
   return runNode(config, log, dataDir, certificates, redisFiles);

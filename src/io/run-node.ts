@@ -24,7 +24,7 @@ import type { DataDir } from './data-dir.ts';
 import { FlushQueue } from './flush-queue.ts';
 import { HttpServer } from './http/http-server.ts';
 import { LiveConfig } from './live-config.ts';
-import { loadNode } from './load-node.ts';
+import { loadNode, type Rejoining } from './load-node.ts';
 import { type LoaderSession, openLoaderSession } from './loader-session.ts';
 import { NameClaim } from './name-claim.ts';
 import { nodeOptionsOf } from './node-options.ts';
@@ -39,6 +39,8 @@ import type { Certificates } from './tls/certificates.ts';
 export interface RedisFilePorts {
   readonly datasetOffer?: DatasetOffer | undefined;
   readonly dumpFiles?: DumpFiles | undefined;
+  /** Whether the operator has asked for a new cluster in place of the one that the data directory belonged to. */
+  readonly isRestoring?: boolean;
 }
 
 /** A node with its sockets open. */
@@ -104,7 +106,7 @@ export async function runNode(
   log: Log,
   dataDir?: DataDir,
   certificates?: Certificates,
-  { datasetOffer, dumpFiles }: RedisFilePorts = {},
+  { datasetOffer, dumpFiles, isRestoring = false }: RedisFilePorts = {},
 ): Promise<RunningNode> {
   const { tls, tlsPort, unixsocket } = config;
   const live = new LiveConfig(config, log, certificates);
@@ -214,7 +216,7 @@ export async function runNode(
   const busAddress = await orClose(bus.listen(), dataDir);
   const httpAddress = http && (await orClose(http.listen(), dataDir));
   let { join } = config;
-  const makeNode = (disk: Disk | undefined, formerCluster: readonly BusAddress[] = []): Node => {
+  const makeNode = (disk: Disk | undefined, { onlyJoins, formerCluster = [] }: Rejoining): Node => {
     // A node that bootstrapped without --join must not bootstrap a second cluster after it was removed from the first.
     if (config.join.length === 0) join = formerCluster;
     const ports = {
@@ -240,7 +242,7 @@ export async function runNode(
       backups: disk && new BackupDirectory(disk, config.name, dataDir!.path, config['backup-dir']),
     };
     const made = new Node(
-      { ...nodeOptionsOf(live, clientAddresses, busAddress), alone: join.length === 0, datasetOffer },
+      { ...nodeOptionsOf(live, clientAddresses, busAddress), alone: join.length === 0, onlyJoins, datasetOffer },
       ports,
     );
     node = made;
@@ -248,7 +250,12 @@ export async function runNode(
     http?.serve(made);
     return made;
   };
-  node = dataDir === undefined ? makeNode(undefined) : await orClose(loadNode(dataDir, makeNode));
+  const loadOptions = { hasSeeds: config.join.length > 0, isRestoring, log };
+  node =
+    dataDir === undefined
+      ? makeNode(undefined, { onlyJoins: false })
+      : await orClose(loadNode(dataDir, makeNode, loadOptions));
+  let isMarkedAsMember = false;
   bus.open();
   const seeds = new SeedFinder(join, log, address => bus.dialSeed(address));
   const turnedAway = Promise.withResolvers<string>();
@@ -257,6 +264,7 @@ export async function runNode(
     certificates?.tick(nowMs);
     clients.tick(nowMs);
     pressure.tick();
+    if (!isMarkedAsMember && node.cluster !== undefined) markAsMember();
     pressure.set(node, node.storage?.disk.isBehind === true);
     const others = node.cluster?.peers.filter(peer => !peer.isSelf);
     const isLinked = others?.some(peer => peer.linked) === true;
@@ -320,6 +328,16 @@ export async function runNode(
       await Promise.all([clients.close(0), bus.close(0)]);
       throw error;
     }
+  }
+
+  /** The store gets the cluster's identity first. Otherwise a crash would look like the loss of the store. */
+  function markAsMember(): void {
+    isMarkedAsMember = true;
+    node.storage?.retryUntilDurable(() =>
+      dataDir!
+        .setMember(true)
+        .catch((error: Error) => log.warn('cannot mark the data directory', { reason: error.message })),
+    );
   }
 
   /** Whether this node bootstrapped its cluster alone and is still the only member. */

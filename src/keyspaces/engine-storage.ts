@@ -14,6 +14,8 @@ export interface StoragePorts {
   readonly disk: Disk;
   /** The uncorrected wall clock: after a restart, stored times are read before any clock correction is known. */
   readonly clock: Clock;
+  /** Whether no other node has the data. Then a replica that cannot be loaded is reported as corrupt, not discarded. */
+  readonly isOnlyCopy: boolean;
   /** @param completeness undefined if more than the most recent writes may be missing. */
   setCompleteness(db: number, completeness: Completeness | undefined): void;
 }

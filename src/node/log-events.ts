@@ -25,7 +25,7 @@ export function logBootstrap(log: Log, event: BootstrapEvent, admission?: Admiss
   }
   if (event.type === 'other-datasets') {
     return log.error(
-      'cannot bootstrap a cluster of nodes with different Redis files: set load-redis-files to no on all but the node with the current data',
+      'cannot bootstrap a cluster of nodes with different Redis files: set load-redis-files to no on all but the node with the current data. With restore, all need the same value, and one the file',
       { nodes: event.nodes },
     );
   }

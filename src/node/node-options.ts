@@ -30,6 +30,8 @@ export interface NodeOptions extends LeaderlessOptions {
   readonly expectNodes: number;
   /** Whether this node immediately bootstraps a single-node cluster. */
   readonly alone: boolean;
+  /** Whether this node has lost the data of its cluster, and so must not take part in the bootstrap of an empty one. */
+  readonly onlyJoins?: boolean;
   /** The permanently dead member that this node replaces when it joins. */
   readonly replaces: NodeName | undefined;
   /** Undefined for the default configuration. */
@@ -146,7 +148,7 @@ export const DEFAULT_ANTI_ENTROPY: AntiEntropyOptions = {
   transferBytesPerSecond: 64 << 20,
 };
 
-export const DEFAULT_DISK: NodeDiskOptions = { flushIntervalMs: 1_000, maxPendingBytes: 64 << 20 };
+export const DEFAULT_DISK: NodeDiskOptions = { flushIntervalMs: 1_000, maxPendingBytes: 64 << 20, salvages: true };
 
 export const DEFAULT_HINTS: HintOptions = { maxBytes: 64 << 20, maxAgeMs: 3 * 3_600_000, replayRate: 2000 };
 

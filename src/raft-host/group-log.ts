@@ -199,18 +199,26 @@ export function restoreGroup(
   keys: LogKeys,
   done: (restored: RestoredGroup | DiskFailure) => void,
 ): void {
+  readGroup(disk, keys, disk.lost, restored => {
+    if ('kind' in restored || restored.discardReason === undefined) return done(restored);
+    disk.deleteRange(keys.from, keys.to);
+    // If the flush fails, the deletion is still first in the batch.
+    disk.flush(() => done(restored));
+  });
+}
+
+/** Like `restoreGroup`, but deletes nothing. @param lost a reason to distrust even a log that looks complete. */
+export function readGroup(
+  disk: TableDisk,
+  keys: LogKeys,
+  lost: string | undefined,
+  done: (restored: RestoredGroup | DiskFailure) => void,
+): void {
   const found = new GroupScan(keys);
   disk.scan(keys.from, keys.to, {
     entry: ({ key, value }) => found.add(key, value),
     damaged: () => found.fail('an entry is damaged'),
-    end: failure => {
-      if (failure !== undefined) return done(failure);
-      const restored = found.result(disk.lost);
-      if (restored.discardReason === undefined) return done(restored);
-      disk.deleteRange(keys.from, keys.to);
-      // If the flush fails, the deletion is still first in the batch.
-      disk.flush(() => done(restored));
-    },
+    end: failure => done(failure ?? found.result(lost)),
   });
 }
 

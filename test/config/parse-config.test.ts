@@ -89,6 +89,7 @@ describe('defaults', () => {
       'data-dir': undefined,
       'flush-interval': 1_000,
       'disk-queue-limit': 64 << 20,
+      salvage: false,
       'backup-dir': undefined,
       'hint-max-bytes': 64 << 20,
       'hint-max-age': 10_800_000,

@@ -26,7 +26,7 @@ it.each(['with a data-dir that was emptied', ...(isLong ? ['in memory'] : [])])(
       await until('n2 has the key', async () => (await survivor.call('COTERIE', 'CONVERGED')) === 0);
       const n1 = cluster.nodes[0]!;
       await n1.end('SIGKILL');
-      rmSync(join(directory, 'store'), { recursive: true, force: true });
+      rmSync(directory, { recursive: true });
       n1.start();
       // On a busy machine n2 may dial it before its first tick, in which it would bootstrap.
       const isBack = () => n1.output.includes('"returning":true');
@@ -58,7 +58,7 @@ it('a node with its cluster on disk keeps running, and logs it, when another clu
     n2.signal('SIGSTOP');
     const n1 = cluster.nodes[0]!;
     await n1.end('SIGKILL');
-    rmSync(join(directory, 'store'), { recursive: true });
+    rmSync(directory, { recursive: true });
     n1.start();
     const client = cluster.client(0, 1);
     await until('n1 has bootstrapped another cluster', async () => (await client.set('k', 'v')) === 'OK');

@@ -63,17 +63,20 @@ describe('a data directory with a flipped bit', () => {
   // Unloading crashes the process only if a compaction is ending, so the test reads the trace of glibc's loader.
   it.runIf(process.platform === 'linux')('is set aside without unloading LevelDB', async () => {
     directory = mkdtempSync(join(tmpdir(), 'coterie-damaged-'));
-    const [port, busPort] = await freePorts(2);
-    const node = new TestNode('n1', port!, busPort!, ['--data-dir', directory], { LD_DEBUG: 'files' });
+    const [port, busPort, seedPort] = await freePorts(3);
+    const node = new TestNode('n1', port!, busPort!, ['--data-dir', directory]);
     cluster = new TestCluster([node]);
     node.start();
     await cluster.untilWhole();
     await node.end('SIGKILL');
     flipIn(join(directory, 'store'), KINDS.CURRENT, new SeededRandom(1));
-    node.start();
-    await until('the store is set aside', () => node.output.includes('moved it aside'));
-    expect(node.output).toMatch(/classic-level.*generating link map/);
-    expect(node.output).not.toMatch(/classic-level.*destroying link map/);
+    const flags = ['--data-dir', directory, '--join', `127.0.0.1:${seedPort}`];
+    const again = new TestNode('n1', port!, busPort!, flags, { LD_DEBUG: 'files' });
+    cluster = new TestCluster([again]);
+    again.start();
+    await until('the store is set aside', () => again.output.includes('moved it aside'));
+    expect(again.output).toMatch(/classic-level.*generating link map/);
+    expect(again.output).not.toMatch(/classic-level.*destroying link map/);
   });
 
   it('never serves corrupt data or crashes the node: the damage is detected, dropped and repaired from other replicas', async () => {

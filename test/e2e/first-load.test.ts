@@ -51,7 +51,7 @@ describe('The first start of coterie server', () => {
     await first.kill();
     const second = await new ServerProcess(dir, port, ...AOF).ready();
     expect(await run(port, 'DBSIZE')).toEqual([0]);
-    expect(second.stdout).not.toContain('files of Redis');
+    expect(second.stdout).not.toContain('of Redis');
     await second.kill();
     const renamed = new ServerProcess(dir, port, ...AOF, '--dbfilename', 'cache.rdb');
     expect([(await renamed.ended).status, renamed.stderr]).toEqual([1, expect.stringContaining('may have newer data')]);

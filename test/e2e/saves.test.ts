@@ -1,5 +1,4 @@
 import {
-  copyFileSync,
   existsSync,
   globSync,
   mkdirSync,
@@ -117,27 +116,6 @@ describe('coterie server', () => {
     expect(second.stdout).not.toContain('files of Redis');
     await run(port, 'SAVE');
     expect(kept()).toEqual([]);
-  });
-
-  it('lets the operator choose between a restored backup and newer data', SLOW, async () => {
-    const { dir, port, dump, start } = await site();
-    const backup = join(temporaryDir(), 'backup');
-    const first = await start().ready();
-    await run(port, 'SET k backed-up', 'SAVE');
-    copyFileSync(dump, backup);
-    await run(port, 'SET k newer');
-    await shutDown(first, port);
-
-    copyFileSync(backup, dump);
-    const replaced = start();
-    expect([(await replaced.ended).status, replaced.stderr]).toEqual([1, expect.stringContaining('has been replaced')]);
-    copyFileSync(backup, join(dir, 'renamed.rdb'));
-    const renamed = start('--dbfilename', 'renamed.rdb');
-    expect([(await renamed.ended).status, renamed.stderr]).toEqual([1, expect.stringContaining('was saved from')]);
-
-    rmSync(join(dir, 'coterie'), { recursive: true });
-    await start().ready();
-    expect(await run(port, 'GET k')).toEqual(['backed-up']);
   });
 
   it('replaces the stale files in a directory of 0.4.0, which has no record of saves', SLOW, async () => {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { DataDir, DataDirError } from '../../src/io/data-dir.ts';
 import { LevelDisk } from '../../src/io/disk/level-disk.ts';
-import { loadNode } from '../../src/io/load-node.ts';
+import { LostDataError, loadNode } from '../../src/io/load-node.ts';
 import type { Node } from '../../src/node/node.ts';
 import type { DiskProblem } from '../../src/node/storage/node-storage.ts';
 import type { Disk } from '../../src/ports/disk.ts';
@@ -13,6 +13,7 @@ import type { Log } from '../../src/ports/log.ts';
 import { SLOW } from '../support/long.ts';
 
 const LOG: Log = { info: () => {}, warn: () => {}, error: () => {} };
+const OPTIONS = { hasSeeds: true, isRestoring: false, log: LOG };
 
 /** The part of a node that `loadNode` uses. It has read its disk. */
 function nodeWith(problem: DiskProblem | undefined): Node {
@@ -23,10 +24,13 @@ describe('loadNode', () => {
   let root: string;
   let dataDir: string;
   const disks: Disk[] = [];
+  let hasSeeds: boolean;
+  let mayBootstrap: boolean;
 
   beforeEach(() => {
     root = mkdtempSync(join(tmpdir(), 'load-node-'));
     dataDir = join(root, 'data');
+    hasSeeds = true;
   });
 
   afterEach(async () => {
@@ -40,11 +44,16 @@ describe('loadNode', () => {
 
   /** Loads nodes that find this on their disks, one after another. */
   async function load(...found: (DiskProblem | undefined)[]): Promise<void> {
-    await loadNode(new DataDir(dataDir, LOG), disk => {
-      const problem = found.shift();
-      if (problem === undefined) disks.push(disk);
-      return nodeWith(problem);
-    });
+    await loadNode(
+      new DataDir(dataDir),
+      (disk, { onlyJoins }) => {
+        const problem = found.shift();
+        if (problem === undefined) disks.push(disk);
+        mayBootstrap = !onlyJoins;
+        return nodeWith(problem);
+      },
+      { ...OPTIONS, hasSeeds },
+    );
   }
 
   it('creates the store in the data directory', async () => {
@@ -76,7 +85,7 @@ describe('loadNode', () => {
     const { ino } = statSync(dataDir);
     await load({ found: 'corrupt', reason: 'something is gone' }, undefined);
     expect(statSync(dataDir).ino).toBe(ino);
-    expect(readdirSync(dataDir)).toEqual([expect.stringMatching(/^set-aside-\d+$/), 'store']);
+    expect(readdirSync(dataDir)).toEqual(['member', expect.stringMatching(/^set-aside-\d+$/), 'store']);
   });
 
   it('sets a corrupt store aside that cannot be opened', async () => {
@@ -84,8 +93,30 @@ describe('loadNode', () => {
     await ended(disks.pop()!);
     writeFileSync(join(dataDir, 'store', 'CURRENT'), 'nonsense');
     await load(undefined);
-    const [aside] = readdirSync(dataDir);
+    const [, aside] = readdirSync(dataDir);
     expect(readFileSync(join(dataDir, aside!, 'CURRENT'), 'utf8')).toBe('nonsense');
+  });
+
+  it('lets a node that has lost its store only join, also after a restart', async () => {
+    await load({ found: 'corrupt', reason: 'something is gone' }, undefined);
+    expect(mayBootstrap).toBe(false);
+    await ended(disks.pop()!);
+    await load(undefined);
+    expect(mayBootstrap).toBe(false);
+    await ended(disks.pop()!);
+    await load({ found: 'obsolete', reason: 'it has left' }, undefined);
+    expect(mayBootstrap).toBe(true);
+  });
+
+  it.each([
+    ['corrupt', false, '--join'],
+    ['irreplaceable', true, '--salvage yes'],
+  ] as const)('leaves a store in place that is %s (seeds: %s), and names %s', async (found, seeds, flag) => {
+    hasSeeds = seeds;
+    const loading = load({ found, reason: 'something is gone' });
+    await expect(loading).rejects.toThrow(flag);
+    await expect(loading).rejects.toBeInstanceOf(LostDataError);
+    expect(readdirSync(dataDir)).toEqual(['store']);
   });
 
   it('waits up to 3 s for another process to release the store, then fails', SLOW, async () => {
@@ -100,10 +131,14 @@ describe('loadNode', () => {
     writeFileSync(dataDir, '');
     await expect(load(undefined)).rejects.toThrow(/^the data-dir \S+ cannot be used: EEXIST: .*$/);
     rmSync(dataDir);
-    const removing = loadNode(new DataDir(dataDir, LOG), () => {
-      rmSync(join(dataDir, 'store'), { recursive: true });
-      return nodeWith({ found: 'corrupt', reason: 'something is gone' });
-    });
+    const removing = loadNode(
+      new DataDir(dataDir),
+      () => {
+        rmSync(join(dataDir, 'store'), { recursive: true });
+        return nodeWith({ found: 'corrupt', reason: 'something is gone' });
+      },
+      OPTIONS,
+    );
     await expect(removing).rejects.toThrow(/^the data-dir \S+ cannot be used: ENOENT: .* rename .*$/);
     await expect(removing).rejects.toBeInstanceOf(DataDirError);
   });

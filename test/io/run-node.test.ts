@@ -25,7 +25,7 @@ function emptyDirectory(): string {
 }
 
 function startNode(
-  dataDir = new DataDir(emptyDirectory(), log),
+  dataDir = new DataDir(emptyDirectory()),
   settings: Readonly<Record<string, string>> = {},
   says = log,
 ) {
@@ -71,7 +71,7 @@ describe('the data-dir of a node whose name is taken', () => {
   async function startAndFail(directory: string, settings: Readonly<Record<string, string>> = {}) {
     const claim: { lostBecause: string | undefined } = { lostBecause: 'another node is n1' };
     plant(NameClaim.prototype, 'lostBecause', { value: () => claim.lostBecause });
-    const node = await startNode(new DataDir(directory, log), settings);
+    const node = await startNode(new DataDir(directory), settings);
     await node.turnedAway;
     await node.drain();
     claim.lostBecause = undefined;
@@ -80,7 +80,7 @@ describe('the data-dir of a node whose name is taken', () => {
   /** Starts a node there, and stops it when it has a cluster. */
   async function startAndStop(directory: string, settings: Readonly<Record<string, string>> = {}) {
     const logged: string[] = [];
-    const node = await startNode(new DataDir(directory, log), settings, {
+    const node = await startNode(new DataDir(directory), settings, {
       ...log,
       info: (event: string) => void logged.push(event),
     });
@@ -116,7 +116,7 @@ describe('the data-dir of a node whose name is taken', () => {
 
 it('a client that connects while the node opens its disk is answered afterwards, unless it has disconnected', async () => {
   const [port] = await freePorts(1);
-  const dataDir = new DataDir(emptyDirectory(), log);
+  const dataDir = new DataDir(emptyDirectory());
   const disk = await dataDir.disk;
   const opening = Promise.withResolvers<typeof disk>();
   plant(dataDir, 'disk', { value: opening.promise });

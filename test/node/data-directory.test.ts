@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Node } from '../../src/node/node.ts';
+import { DEFAULT_DISK } from '../../src/node/node-options.ts';
 import { SLOW } from '../support/long.ts';
 import { ALONE, alone, restart, run, storeOf } from './nodes-with-disks.ts';
 import { client, type Nodes, STORE } from './test-nodes.ts';
@@ -78,12 +79,29 @@ describe('A data directory', () => {
     const again = nodes.add('n1', ALONE);
     nodes.advance(100);
     expect(again.storage!.problem).toEqual({
-      found: 'corrupt',
+      found: 'obsolete',
       reason: 'another process has replaced n1',
     });
   });
 
-  it('with lost entries is used if no other node has the data', () => {
+  it.each(['lost entries', 'a damaged setting'])('with %s is left unchanged if it is the only copy', damage => {
+    const nodes = alone();
+    run(nodes, nodes.nodes.get('n1')!, 'ACL SETUSER ann on >secret');
+    nodes.advance(2_000);
+    nodes.kill('n1');
+    const store = nodes.drives.get('n1')!.store(STORE);
+    if (damage === 'lost entries') store.lost = 'something is gone';
+    else store.damage([...store.entries.keys()].find(key => key.startsWith('\x01\x09'))!);
+    const before = new Map(store.entries);
+    const again = nodes.add('n1', { ...ALONE, disk: { ...DEFAULT_DISK, salvages: false } });
+    nodes.advance(100);
+    again.storage!.close(() => {});
+    nodes.advance(100);
+    expect(again.storage!.problem?.found).toBe('irreplaceable');
+    expect(store.entries).toEqual(before);
+  });
+
+  it('with lost entries is salvaged on request if no other node has the data', () => {
     const nodes = alone();
     run(nodes, nodes.nodes.get('n1')!, 'SET a 1');
     nodes.kill('n1');
@@ -98,7 +116,7 @@ describe('A data directory', () => {
 
   it.each([
     ['merge', undefined],
-    ['pass', { found: 'corrupt', reason: 'something is gone' }],
+    ['pass', { found: 'corrupt', reason: 'something is gone', formerCluster: [] }],
   ])('with lost entries is used while another node joins, until the cutover (%s)', (phase, trouble) => {
     const nodes = alone();
     const n1 = nodes.nodes.get('n1')!;

@@ -11,12 +11,20 @@ import { Failure } from '../failure.ts';
 
 const SAMPLE_BYTES = 4096;
 
-export interface ExistingDump extends FoundDump {
-  /** All of its files. A manifest comes first. */
-  readonly paths: readonly string[];
+export interface DumpVersion extends FoundDump {
   /** Tells files apart by their contents, without reading them whole: an RDB file ends in its checksum. */
   readonly fingerprint: string;
 }
+
+export interface ExistingDump extends DumpVersion {
+  readonly kind: DumpKind;
+  /** The `snapshotPath` of the save that would replace it. */
+  readonly path: string;
+  /** All of its files. A manifest comes first. */
+  readonly paths: readonly string[];
+}
+
+export type ExistingDumps = Readonly<Record<DumpKind, ExistingDump | undefined>>;
 
 export function manifestPath({ dir, appenddirname, appendfilename }: DumpNames): string {
   return join(dir, appenddirname, `${appendfilename}.manifest`);
@@ -35,7 +43,8 @@ export async function findDump(names: DumpNames, kind: DumpKind): Promise<Existi
   const single = join(names.dir, kind === 'rdb' ? names.dbfilename : names.appendfilename);
   const parts = (hasManifest ? await partsOf(manifest) : [single]).filter(path => existsSync(path));
   if (!hasManifest && parts.length === 0) return undefined;
-  return { ...(await inspect(parts)), paths: hasManifest ? [manifest, ...parts] : parts };
+  const paths = hasManifest ? [manifest, ...parts] : parts;
+  return { ...(await inspect(parts)), kind, path: snapshotPath(names, kind), paths };
 }
 
 /** A corrupt manifest matters only to a load, which reports it. */
@@ -49,7 +58,7 @@ async function partsOf(manifest: string): Promise<readonly string[]> {
 }
 
 /** @throws the system error. */
-export async function inspect(parts: readonly string[]): Promise<Omit<ExistingDump, 'paths'>> {
+export async function inspect(parts: readonly string[]): Promise<DumpVersion> {
   const samples = (await Promise.all(parts.map(sampleOf))).filter(({ size }) => size > 0);
   const hash = createHash('sha256');
   for (const { size, head, tail } of samples) hash.update(`${size}:`).update(head).update(tail);

@@ -2,14 +2,17 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Config } from '../../config/config.ts';
 import type { RedisFiles } from '../../config/redis/translation.ts';
-import type { RunningNode } from '../../io/run-node.ts';
-import type { DatasetOffer } from '../../membership/bootstrap/initial-dataset.ts';
+import { LostDataError } from '../../io/load-node.ts';
+import type { RedisFilePorts, RunningNode } from '../../io/run-node.ts';
+import type { DumpKind } from '../../ports/dump-files.ts';
 import type { Log } from '../../ports/log.ts';
 import { type DataFiles, loadFiles } from '../data-transfer/load-files.ts';
 import { Failure } from '../failure.ts';
 import { isInterruption } from '../transient-errors.ts';
+import { DumpDirectory } from './dump-directory.ts';
 import { digestOf, findRedisFiles, fingerprintOf } from './redis-files.ts';
 import { readServerState, type ServerState, siblingWith, writeServerState } from './server-state.ts';
+import { chooseStart, dumpsInUse, replaces, restoreId, type StartChoice } from './start-choice.ts';
 
 const POLL_MS = 20;
 const RETRY_MS = 1_000;
@@ -27,29 +30,35 @@ const REMEDY =
  *    has written.
  */
 export class FirstLoad {
+  readonly dumpFiles: DumpDirectory;
   readonly #config: Config;
+  readonly #redisFiles: RedisFiles;
+  readonly #choice: StartChoice;
   readonly #log: Log;
   readonly #isEnabled: boolean;
   #files: DataFiles | undefined;
   #stored: ServerState['offer'];
+  #loaded: DumpKind | undefined;
 
-  private constructor(config: Config, isEnabled: boolean, log: Log) {
+  private constructor(config: Config, files: RedisFiles, dumpFiles: DumpDirectory, choice: StartChoice, log: Log) {
+    this.dumpFiles = dumpFiles;
     this.#config = config;
-    this.#isEnabled = isEnabled;
+    this.#redisFiles = files;
+    this.#choice = choice;
+    this.#isEnabled = files['load-redis-files'] || choice.source === 'restore';
     this.#log = log;
     const dataDir = config['data-dir'];
     this.#stored = dataDir === undefined ? undefined : readServerState(dataDir)?.offer;
   }
 
-  /**
-   * Step 1, before the node starts.
-   *
-   * @param isOwnSnapshot whether the files were saved from the data directory.
-   * @throws Failure
-   */
-  static async prepare(config: Config, files: RedisFiles, isOwnSnapshot: boolean, log: Log): Promise<FirstLoad> {
-    const load = new FirstLoad(config, files['load-redis-files'], log);
-    if (load.#isEnabled && !isOwnSnapshot) await explained(() => load.#prepare(files));
+  /** Step 1, before the node starts. @throws Failure */
+  static async prepare(config: Config, files: RedisFiles, log: Log): Promise<FirstLoad> {
+    const dumpFiles = await DumpDirectory.open(config, files, log);
+    const choice = await chooseStart(config, files, dumpFiles.found, dumpFiles.record, log);
+    const load = new FirstLoad(config, files, dumpFiles, choice, log);
+    if (choice.source === 'files' && load.#isEnabled) await explained(() => load.#prepare(files));
+    else if (choice.source === 'restore' && choice.kind !== undefined)
+      await explained(() => load.#prepare({ ...files, appendonly: choice.kind === 'aof' }));
     return load;
   }
 
@@ -63,7 +72,7 @@ export class FirstLoad {
     if (stored?.isLoaded || stored?.fingerprint === fingerprint) return;
     this.#log.info('found files of Redis', { files: files.paths });
     const digest = await digestOf(files);
-    const dataDir = this.#config['data-dir'];
+    const dataDir = this.#choice.source === 'restore' ? undefined : this.#config['data-dir'];
     // The default data directory depends on the names of Redis's files, which may have been changed.
     const sibling = dataDir === undefined ? undefined : siblingWith(dataDir, digest, fingerprint);
     if (sibling !== undefined)
@@ -72,10 +81,24 @@ export class FirstLoad {
     this.#persist();
   }
 
-  get offer(): DatasetOffer | undefined {
-    const stored = this.#stored;
-    if (this.#files === undefined || stored === undefined || stored.isLoaded) return undefined;
-    return { token: stored.token, digest: stored.digest };
+  /** What the node needs from this step. */
+  get ports(): RedisFilePorts {
+    const [stored, choice, { dumpFiles }] = [this.#stored, this.#choice, this];
+    const isOffered = this.#files !== undefined && stored !== undefined && !stored.isLoaded;
+    const offer = isOffered ? { token: stored.token, digest: stored.digest } : undefined;
+    if (choice.source !== 'restore') return { dumpFiles, datasetOffer: offer };
+    return { dumpFiles, datasetOffer: { ...offer, digest: choice.id }, isRestoring: true };
+  }
+
+  /** Adds the way to restore a file to the failure of a node that has lost its data. */
+  withAdvice(error: unknown): unknown {
+    const { found, record } = this.dumpFiles;
+    const [file] = dumpsInUse(this.#redisFiles, found);
+    const isLost = error instanceof Failure && error.cause instanceof LostDataError;
+    if (!isLost || file === undefined || record.cluster === undefined) return error;
+    const savedAt = new Date(file.modifiedWallMs).toISOString();
+    const advice = `To restore ${file.paths[0]} of ${savedAt}, start with --restore ${restoreId(record.cluster, file)}. Passwords that are only in the damaged store may be lost`;
+    return new Failure(1, ...error.lines, advice);
   }
 
   /** Steps 2 and 3. Resolves when the cluster serves clients, whichever node has loaded it. @throws Failure */
@@ -84,24 +107,46 @@ export class FirstLoad {
     // The node holds the lock of the data directory now, and has verified the name.
     this.#persist();
     while (node.clusterId() === undefined) await sleep(POLL_MS, undefined, { signal });
+    const cluster = node.clusterId()!;
+    await this.#refuseReplacedCluster(cluster);
     const stored = this.#stored;
     const isLoader = stored !== undefined && initialLoad.dataset?.token === stored.token;
     if (isLoader && initialLoad.isPending && !stored.isLoaded) {
       await explained(() => this.#loadWhenAvailable(node, signal));
       this.#stored = { ...stored, isLoaded: true };
       this.#persist();
-    } else if (this.#files !== undefined) {
-      this.#log.warn(
-        'these files of Redis are not loaded, because the cluster has its own data: add them with coterie import, or set load-redis-files to no',
-        { files: this.#files.paths },
-      );
-    }
+    } else this.#reportUnloadedFile(cluster, initialLoad.isPending);
     if (isLoader) initialLoad.complete();
     else if (initialLoad.isPending && initialLoad.dataset?.node === this.#config.name)
       this.#log.error(
         'this node has lost its data while it may have been loading the files of Redis: if the cluster stays in LOADING, stop all nodes, delete their data directories and start again',
       );
+    // Before any client or rule can save.
+    const adopted = this.dumpFiles.adopt(cluster, this.#loaded);
     while (initialLoad.isPending) await sleep(POLL_MS, undefined, { signal });
+    await adopted;
+  }
+
+  /** A node that is to restore a file finds its old cluster if another node still runs with the old data. */
+  async #refuseReplacedCluster(cluster: string): Promise<void> {
+    const choice = this.#choice;
+    if (choice.source !== 'restore' || !replaces(choice.id, cluster)) return;
+    // The store belongs to that cluster again, so the next attempt must set it aside too.
+    await explained(() => this.dumpFiles.record.put(cluster, []));
+    throw new Failure(
+      1,
+      `cannot restore, because other nodes still have the old data: stop all nodes, and start each with --restore ${choice.id}`,
+    );
+  }
+
+  /** A copy with preserved times cannot be told from the node's own last save, so even that one is mentioned. */
+  #reportUnloadedFile(cluster: string, isAnotherLoading: boolean): void {
+    const [file] = dumpsInUse(this.#redisFiles, this.dumpFiles.found);
+    if (file === undefined || isAnotherLoading || !this.#isEnabled) return;
+    const advice = `to restore it, stop all nodes and start each with --restore ${restoreId(cluster, file)}`;
+    const fields = { file: file.paths[0]! };
+    if (this.#files === undefined) this.#log.info(`the data directory is used, and not this file: ${advice}`, fields);
+    else this.#log.warn(`this file of Redis is not loaded, because the cluster has its own data: ${advice}`, fields);
   }
 
   async #loadWhenAvailable(node: RunningNode, signal: AbortSignal): Promise<void> {
@@ -128,7 +173,8 @@ export class FirstLoad {
     });
     if (omissions.length > 0) throw new Failure(1, ...omissions);
     if (!this.#isEnabled) return this.#log.warn('discarded the incomplete load of the files of Redis');
-    node.saves?.loaded(files.isAppendOnly ? 'aof' : 'rdb');
+    this.#loaded = files.isAppendOnly ? 'aof' : 'rdb';
+    node.saves?.loaded(this.#loaded);
     this.#log.info('loaded the files of Redis', { files: files.paths, ms: Math.round(performance.now() - startedMs) });
     this.#warnIfFull(node);
   }

@@ -13,7 +13,6 @@ import { runUntilStopped } from '../run-until-stopped.ts';
 import type { Shell } from '../shell.ts';
 import { configure } from './configure.ts';
 import { DAEMON_VARIABLE, daemonize, keepPidFile, releaseParent } from './daemon.ts';
-import { DumpDirectory } from './dump-directory.ts';
 import { FirstLoad } from './first-load.ts';
 import { readDirectives } from './read-directives.ts';
 import { supervisorOf } from './supervisor.ts';
@@ -21,7 +20,8 @@ import { supervisorOf } from './supervisor.ts';
 const USAGE = `Usage: coterie server [redis.conf] [--directive value…]… [-]
 
 Runs one node in place of redis-server, with --preset redis. A new cluster first loads the
-append-only file or dump.rdb in dir, unless load-redis-files is no.
+append-only file or dump.rdb in dir, unless load-redis-files is no. To restore a backup,
+stop the server, copy the file in and start: it then names the --restore flag to add.
 
 A directive is one of Redis, or one of the settings that "coterie start --help" lists.
 With "-", directives are also read from standard input.
@@ -51,10 +51,9 @@ export async function runServer(args: readonly string[], shell: Shell): Promise<
   const log = createLog(config, logFile);
   logDirectives(translation, log);
   try {
-    const dumpFiles = await DumpDirectory.open(config, files, log);
-    const load = await FirstLoad.prepare(config, files, dumpFiles.isOwnSnapshot, log);
+    const load = await FirstLoad.prepare(config, files, log);
     await runUntilStopped(config, log, {
-      redisFiles: { datasetOffer: load.offer, dumpFiles },
+      redisFiles: load.ports,
       // Redis ignores it, so a closed terminal or a log rotation does not stop the server.
       ignoredSignals: ['SIGHUP'],
       async whenListening(node, signal) {
@@ -63,11 +62,12 @@ export async function runServer(args: readonly string[], shell: Shell): Promise<
         // The other nodes of a new cluster may be started only after this one.
         if (config.join.length > 0) await supervisor?.notifyReady(log);
         await load.run(node, signal);
-        await dumpFiles.adopt(node.clusterId()!);
         // Test frameworks and scripts wait for this line of Redis.
         log.info('Ready to accept connections');
         if (config.join.length === 0) await supervisor?.notifyReady(log);
       },
+    }).catch((error: unknown) => {
+      throw load.withAdvice(error);
     });
   } catch (error) {
     // A daemon's standard error has no reader.

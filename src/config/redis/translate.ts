@@ -1,6 +1,6 @@
 import { nearest } from '../nearest.ts';
 import { configSchema } from '../schema.ts';
-import { ignore, objectTo, type Rule, setting, yesOrNo } from './directive-rules.ts';
+import { ignore, objectTo, type Rule, setting, single, yesOrNo } from './directive-rules.ts';
 import type { ParsedLine } from './directive-syntax.ts';
 import { TRANSLATED, UNSUPPORTED, WITHOUT_EFFECT } from './directives.ts';
 import { Translation } from './translation.ts';
@@ -20,6 +20,15 @@ const RULES: ReadonlyMap<string, Rule> = new Map([
     'load-redis-files',
     yesOrNo((isOn, { files }) => {
       files['load-redis-files'] = isOn;
+    }),
+  ],
+  [
+    'restore',
+    single((value, { files }) => {
+      if (!/^([0-9a-f]{8}-[0-9a-f]{8})?$/.test(value))
+        return 'the value that the server prints when it starts with the file in place, such as 5c0f12aa-9e3779b9';
+      files.restore = value;
+      return undefined;
     }),
   ],
   ...REDIS_RULES,

@@ -14,6 +14,8 @@ export interface RedisFiles {
   'aof-load-truncated': boolean;
   /** Whether a new cluster loads these files. */
   'load-redis-files': boolean;
+  /** Names a cluster, and the file that replaces its data. Empty for none. */
+  restore: string;
 }
 
 /** How the process runs. An empty path means none. */
@@ -36,6 +38,7 @@ export class Translation {
     appendonly: false,
     'aof-load-truncated': true,
     'load-redis-files': true,
+    restore: '',
   };
   readonly process: ProcessOptions = { daemonize: false, supervised: 'no', pidfile: '', logfile: '' };
   /** The directives that the node reads by name, as `CONFIG GET` shows them. */

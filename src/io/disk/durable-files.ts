@@ -1,6 +1,7 @@
 // File operations that are durable when they resolve, and do not block the event loop.
 
-import { open, rename, writeFile } from 'node:fs/promises';
+import { constants } from 'node:fs';
+import { copyFile, open, rename, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
 /** Fsyncs a file, or the entries of a directory. */
@@ -17,6 +18,12 @@ export async function syncPath(path: string): Promise<void> {
 export async function renameDurably(from: string, to: string): Promise<void> {
   await rename(from, to);
   await syncPath(dirname(to));
+}
+
+/** The directory of the copy must still be fsynced. */
+export async function copyDurably(from: string, to: string): Promise<void> {
+  await copyFile(from, to, constants.COPYFILE_FICLONE);
+  await syncPath(to);
 }
 
 /** Creates or replaces a small file atomically. */

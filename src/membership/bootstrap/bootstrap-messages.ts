@@ -53,7 +53,7 @@ const body = z.discriminatedUnion('type', [
     replaces: orNothing(name).optional(),
     preset: orNothing(name).optional(),
     regionLimit: orNothing(regionLimit).optional(),
-    dataset: orNothing(z.object({ digest: name, token: name })).optional(),
+    dataset: orNothing(z.object({ digest: name, token: name.optional() })).optional(),
   }),
   z.object({ type: z.literal('propose'), number: uint32, members: namedActors }),
   z.object({ type: z.literal('promise'), number: uint32 }),

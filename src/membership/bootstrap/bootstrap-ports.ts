@@ -12,6 +12,8 @@ export interface BootstrapOptions {
   readonly expectNodes: number;
   /** Bootstrap a single-node cluster at the first tick, unless a cluster member has linked to this node by then. */
   readonly alone: boolean;
+  /** Never propose or promise a new cluster. */
+  readonly onlyJoins?: boolean;
   /** The member of an existing cluster that this node replaces. */
   readonly replaces: NodeName | undefined;
   readonly keyspaces: readonly LimitingKeyspace[];

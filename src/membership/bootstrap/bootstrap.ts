@@ -138,6 +138,7 @@ export class Bootstrap {
   tick(nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs);
     if (this.#cluster !== undefined) return this.#dropStaleAddresses();
+    if (this.#options.onlyJoins) return this.#sayHello();
     if (this.#options.alone && this.#candidates.clusterMember() === undefined) return this.#propose([]);
     this.#sayHello();
     if (this.#proposal !== undefined) this.#reconsider(this.#proposal);
@@ -397,7 +398,7 @@ export class Bootstrap {
   // Acceptor
 
   #onPropose(proposer: Candidate, number: number, members: readonly NamedActor[]): void {
-    if (this.#cluster !== undefined) return;
+    if (this.#cluster !== undefined || this.#options.onlyJoins) return;
     const { name, actor } = proposer.identity;
     if (this.#vote.isOf({ actor, number })) return void this.#send(name, { type: 'promise', number });
     if (this.#vote.isPast({ actor, number })) return;

@@ -42,7 +42,8 @@ export class MembershipView implements Membership {
 
   get bootstrapStatus(): string {
     const { candidatesSeen } = this.#member;
-    const { expectNodes } = this.#options;
+    const { expectNodes, onlyJoins } = this.#options;
+    if (onlyJoins) return 'this node has lost its data, and waits for a member that has it';
     return `${candidatesSeen} of ${expectNodes} members seen${candidatesSeen < expectNodes ? '' : ', looking for more'}`;
   }
 

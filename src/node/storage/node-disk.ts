@@ -13,6 +13,8 @@ export interface NodeDiskOptions {
   readonly flushIntervalMs: number;
   /** The limit on bytes queued for the disk. Above it, writes are rejected. */
   readonly maxPendingBytes: number;
+  /** Whether a cluster's only member starts with what is readable of a damaged store. */
+  readonly salvages?: boolean;
 }
 
 /** The limit on callbacks waiting for a flush. Above it, writes are rejected. */

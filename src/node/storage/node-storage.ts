@@ -28,11 +28,18 @@ import { TimedDisk } from './timed-disk.ts';
 
 const STOPPING = 'this node is being stopped';
 
-/** Why a disk cannot be used. `corrupt`: its store must be set aside. `unusable`: an operator must act. */
+/**
+ * Why a disk cannot be used.
+ *
+ * - `obsolete`: the cluster has gone on without this store, which must be set aside.
+ * - `corrupt`: the store is damaged. Other nodes may have the data.
+ * - `irreplaceable`: the store is damaged, and no other node has the data.
+ * - `unusable`: an operator must act.
+ */
 export interface DiskProblem {
-  readonly found: 'corrupt' | 'unusable';
+  readonly found: 'obsolete' | 'corrupt' | 'irreplaceable' | 'unusable';
   readonly reason: string;
-  /** The addresses of the cluster that this node was removed from; undefined if it was not removed. */
+  /** The addresses of the other members, if the store is obsolete or corrupt and names any. */
   readonly formerCluster?: readonly BusAddress[] | undefined;
 }
 
@@ -55,7 +62,8 @@ type ClusterReceiver = (identity: ClusterIdentity, cluster: Cluster) => void;
  * replicas.
  *
  * **A gap is worse than no data.** A store with a gap may resurrect a deleted key whose tombstone the other replicas
- * have collected. So a store that has lost durable entries (`Disk.lost`) is used only if no other node has the data.
+ * have collected. So a store that has lost durable entries (`Disk.lost`) is used only if no other node has the data, and
+ * the operator accepts the loss (`salvages`). Until then nothing is written to it.
  */
 export class NodeStorage {
   readonly disk: NodeDisk;
@@ -78,6 +86,8 @@ export class NodeStorage {
   /** The shared settings, as persisted. */
   #settings: ReadonlyMap<string, SettingEntry> = new Map();
   #isLoading = true;
+  /** Whether the stored cluster has no other node with the data. */
+  #isOnlyCopy = false;
   #problem: DiskProblem | undefined;
   #isClosing = false;
   #group: StoredGroup | undefined;
@@ -149,19 +159,20 @@ export class NodeStorage {
     found: ClusterReceiver,
   ): void {
     if (this.#raw.isCopy) return this.#setProblem('unusable', CANNOT_START_FROM_BACKUP);
-    this.#table.read((stored, isDamaged, failure) => {
+    this.#table.read(({ stored, settings, damagedKeys, isDamaged }, failure) => {
       if (failure !== undefined) return this.#cannotRead(failure);
       if (stored !== undefined && stored.name !== this.#name)
         return this.#setProblem('unusable', belongsToAnother(stored.name, this.#name));
       if (stored !== undefined && stored.cluster.preset !== this.#options.preset)
         return this.#setProblem('unusable', hasOtherPreset(stored.cluster.preset));
-      const reason = this.#reasonToSetAside(stored, isDamaged);
-      if (reason !== undefined) return this.#setProblem('corrupt', reason, this.#formerClusterOf(stored));
+      this.#isOnlyCopy = stored !== undefined && isOnlyCopy(stored);
+      this.#problem = this.#problemOf(stored, isDamaged);
+      if (this.#problem !== undefined) return;
       const { region, keyspaces = [] } = this.#options;
       const conflict =
         stored && regionConflictOf(stored.cluster.topology, { name: this.#name, region }, regionLimitOf(keyspaces));
       if (conflict !== undefined) return this.#setProblem('unusable', conflict);
-      const settings = stored?.settings ?? [];
+      for (const key of damagedKeys) this.#raw.delete(key);
       this.#settings = new Map(settings.map(entry => [entry.name, entry]));
       foundSettings(settings);
       if (stored === undefined) this.#isLoading = false;
@@ -169,39 +180,34 @@ export class NodeStorage {
     });
   }
 
-  #setProblem(found: DiskProblem['found'], reason: string, formerCluster?: DiskProblem['formerCluster']): void {
-    this.#problem = { found, reason, formerCluster };
+  #setProblem(found: DiskProblem['found'], reason: string): void {
+    this.#problem = { found, reason };
   }
 
-  #formerClusterOf(stored: StoredNode | undefined): DiskProblem['formerCluster'] {
-    if (stored === undefined || isMember(stored.cluster.topology, this.#name)) return undefined;
-    return stored.cluster.topology.members.map(({ bus }) => bus);
-  }
-
-  /**
-   * Only a corrupt store is replaced by an empty one. Other failures may be temporary, so they are left to the
-   * operator.
-   */
+  /** Failures other than corruption may be temporary, so they are left to the operator. */
   #cannotRead({ kind, message }: DiskFailure): void {
-    this.#setProblem(kind === 'corrupt' ? 'corrupt' : 'unusable', message);
+    if (kind !== 'corrupt') this.#setProblem('unusable', message);
+    else this.#setProblem(this.#isOnlyCopy ? 'irreplaceable' : 'corrupt', message);
   }
 
-  /**
-   * Why the store must be set aside, or undefined. It may contain deleted data whose tombstones the others have
-   * collected.
-   */
-  #reasonToSetAside(stored: StoredNode | undefined, isDamaged: boolean): string | undefined {
+  /** Whether the store is obsolete or damaged. Either may contain deleted data whose tombstones are collected. */
+  #problemOf(stored: StoredNode | undefined, isDamaged: boolean): DiskProblem | undefined {
     const { lost } = this.#raw;
-    if (stored === undefined) return lost ?? (isDamaged ? 'its cluster identity is unreadable' : undefined);
-    if (!isMember(stored.cluster.topology, this.#name)) return `${this.#name} is no longer a member of the cluster`;
-    if (stored.isSuperseded) return `another process has replaced ${this.#name}`;
-    if (lost === undefined) return undefined;
-    const { members, change } = stored.cluster.topology;
-    // Until the cutover, a joining node may lack data that only this node has.
-    if (members.length > 1 || members[0]!.name !== this.#name || change?.phase === 'pass') return lost;
-    this.#log.error('the data directory has lost entries: it is used, because no other node has the data', {
-      reason: lost,
-    });
+    if (stored === undefined) {
+      const reason = lost ?? (isDamaged ? 'its cluster identity is unreadable' : undefined);
+      return reason === undefined ? undefined : { found: 'corrupt', reason };
+    }
+    const { topology } = stored.cluster;
+    const formerCluster = topology.members.filter(({ name }) => name !== this.#name).map(({ bus }) => bus);
+    if (!isMember(topology, this.#name))
+      return { found: 'obsolete', reason: `${this.#name} is no longer a member of the cluster`, formerCluster };
+    if (stored.isSuperseded) return { found: 'obsolete', reason: `another process has replaced ${this.#name}` };
+    if (!this.#isOnlyCopy) return lost === undefined ? undefined : { found: 'corrupt', reason: lost, formerCluster };
+    // The unreadable entry may be the one that holds a password.
+    const reason = lost ?? (isDamaged ? 'an entry with its identity, users or settings is unreadable' : undefined);
+    if (reason === undefined) return undefined;
+    if (!this.#options.salvages) return { found: 'irreplaceable', reason };
+    this.#log.error('the data directory has lost entries: it is used, because no other node has the data', { reason });
     return undefined;
   }
 
@@ -391,6 +397,7 @@ export class NodeStorage {
     const ports = {
       disk: this.#raw,
       clock: this.#clock,
+      isOnlyCopy: this.#isOnlyCopy,
       setCompleteness: (db: number, completeness: Completeness | undefined) =>
         this.#table.setCompleteness(db, completeness),
     };
@@ -435,6 +442,12 @@ export class NodeStorage {
     if (damaged > 0)
       this.#log.error('damaged entries were deleted from the data directory: check the disk', { damaged });
   }
+}
+
+/** Until the cutover, a joining node may lack data that only the first node has. */
+function isOnlyCopy({ name, cluster }: StoredNode): boolean {
+  const { members, change } = cluster.topology;
+  return members.length === 1 && members[0]!.name === name && change?.phase !== 'pass';
 }
 
 /**

@@ -35,7 +35,18 @@ export interface StoredNode {
   readonly incarnations: ReadonlyMap<NodeName, ProcessIncarnation>;
   /** The bus features that all members supported. */
   readonly features: readonly string[];
+}
+
+/** What `NodeTable.read` has found. */
+export interface NodeTableContents {
+  /** Undefined if no identity was found. */
+  readonly stored: StoredNode | undefined;
+  /** The shared settings. A store that replaces another one has them before it has an identity. */
   readonly settings: readonly SettingEntry[];
+  /** The keys of the entries whose checksums have failed. */
+  readonly damagedKeys: readonly Uint8Array[];
+  /** Whether any entry is unreadable. */
+  readonly isDamaged: boolean;
 }
 
 const IDENTITY = 1;
@@ -138,8 +149,9 @@ export class NodeTable {
     else this.#disk.put(key, COMPLETENESS_VALUES[completeness]);
   }
 
-  /** @param done gets undefined for `stored` if no identity was found. `isDamaged` then tells whether one was lost. */
-  read(done: (stored: StoredNode | undefined, isDamaged: boolean, failure: DiskFailure | undefined) => void): void {
+  /** Changes nothing on the disk. */
+  read(done: (contents: NodeTableContents, failure: DiskFailure | undefined) => void): void {
+    const damagedKeys: Uint8Array[] = [];
     let identity: Pick<StoredNode, 'name' | 'cluster'> | undefined;
     let lastStamp = 0;
     const completeness = new Map<number, Completeness>();
@@ -175,24 +187,12 @@ export class NodeTable {
         isDamaged = true;
         // This entry has no value, so its key is enough.
         if (key[1] === SUPERSEDED) isSuperseded = true;
-        else this.#disk.delete(key);
+        else damagedKeys.push(Buffer.from(key));
       },
-      end: failure =>
-        done(
-          identity && {
-            ...identity,
-            lastStamp,
-            completeness,
-            isSuperseded,
-            actors,
-            generation,
-            incarnations,
-            features,
-            settings,
-          },
-          isDamaged,
-          failure,
-        ),
+      end: failure => {
+        const fields = { lastStamp, completeness, isSuperseded, actors, generation, incarnations, features };
+        done({ stored: identity && { ...identity, ...fields }, settings, damagedKeys, isDamaged }, failure);
+      },
     });
   }
 }

@@ -7,7 +7,14 @@ import { type ByteReader, MalformedMessageError, readerOf } from '../../../lib/b
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { runInSlices, type Steps } from '../../../lib/steps.ts';
 import type { DiskFailure, TableDisk } from '../../../ports/disk.ts';
-import { GroupLog, LogKeys, restoreGroup, type StoredGroup } from '../../../raft-host/group-log.ts';
+import {
+  GroupLog,
+  LogKeys,
+  type RestoredGroup,
+  readGroup,
+  restoreGroup,
+  type StoredGroup,
+} from '../../../raft-host/group-log.ts';
 import { readLibrary, writeLibrary } from '../../../scripting/functions/libraries.ts';
 import { type CachedScript, readScript, writeScript } from '../../../scripting/scripts/script-cache.ts';
 import { COLLECTIONS_SCHEMA, DATABASES_SCHEMA, DiskTable } from '../../../store/disk-tables.ts';
@@ -278,18 +285,23 @@ export class ReplicaDisk {
    * reason, and the replica must be discarded.
    *
    * @param later runs an action in a later event-loop iteration.
+   * @param isOnlyCopy whether there is no group to rejoin. Then the member is used even if the disk has lost entries, and
+   * one that cannot be loaded is a failure, which deletes nothing.
    */
   restore(
     replica: Replica,
     later: (action: () => void) => void,
     done: (failure: DiskFailure | undefined, restored: RestoredReplica | string | undefined) => void,
+    isOnlyCopy = false,
   ): void {
-    restoreGroup(this.#disk, this.#logKeys, found => {
+    const withLog = (found: RestoredGroup | DiskFailure): void => {
       if ('kind' in found) return done(found, undefined);
       const { stored, discardReason } = found;
       this.#readState(replica, (failure, state) => {
         if (failure !== undefined) return done(failure, undefined);
         const fault = discardReason ?? faultOf(stored, state);
+        if (fault !== undefined && isOnlyCopy)
+          return done({ kind: 'corrupt', message: `keyspace ${this.#db} cannot be loaded: ${fault}` }, undefined);
         if (stored === undefined || state === undefined || fault !== undefined) {
           this.clear();
           return done(undefined, fault);
@@ -301,7 +313,9 @@ export class ReplicaDisk {
           );
         });
       });
-    });
+    };
+    if (isOnlyCopy) readGroup(this.#disk, this.#logKeys, undefined, withLog);
+    else restoreGroup(this.#disk, this.#logKeys, withLog);
   }
 
   /**

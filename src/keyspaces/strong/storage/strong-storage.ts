@@ -76,23 +76,28 @@ export class StrongStorage implements EngineStorage {
     const disk = this.#diskOf(db, id);
     const later = (action: () => void): void => this.#host.later(action);
     return resultOf(done =>
-      disk.restore(group.machine.replica, later, (failure, restored) => {
-        if (failure !== undefined) return done(failure);
-        group.setDisk(disk);
-        if (typeof restored === 'string') {
-          group.discardKeys();
-          this.#host.log.error('a strong keyspace on disk cannot be used: this node gets it again from the others', {
-            db,
-            ...(id !== ROOT_SHARD && { shard: id }),
-            reason: restored,
-          });
-        } else if (restored !== undefined) {
-          group.restore(restored);
-          this.#recovered.damaged += restored.damaged;
-        }
-        this.#recovered.records += group.machine.databases.keyCount;
-        done(undefined);
-      }),
+      disk.restore(
+        group.machine.replica,
+        later,
+        (failure, restored) => {
+          if (failure !== undefined) return done(failure);
+          group.setDisk(disk);
+          if (typeof restored === 'string') {
+            group.discardKeys();
+            this.#host.log.error('a strong keyspace on disk cannot be used: this node gets it again from the others', {
+              db,
+              ...(id !== ROOT_SHARD && { shard: id }),
+              reason: restored,
+            });
+          } else if (restored !== undefined) {
+            group.restore(restored);
+            this.#recovered.damaged += restored.damaged;
+          }
+          this.#recovered.records += group.machine.databases.keyCount;
+          done(undefined);
+        },
+        this.#ports.isOnlyCopy,
+      ),
     );
   }
 

@@ -1,0 +1,210 @@
+import { cpSync, globSync, readdirSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
+import { SLOW } from '../support/long.ts';
+import { until } from '../support/until.ts';
+import { freePorts } from './test-cluster.ts';
+
+/** @returns the flag that the server names as it refuses to start. */
+async function refusal(server: ServerProcess, reason: string): Promise<readonly string[]> {
+  expect([(await server.ended).status, server.stderr]).toEqual([1, expect.stringContaining(reason)]);
+  return /--restore [\w-]+/.exec(server.stderr)?.[0].split(' ') ?? [];
+}
+
+async function site() {
+  const [dir, port] = [temporaryDir(), (await freePorts(1))[0]!];
+  return {
+    dir,
+    port,
+    dump: join(dir, 'dump.rdb'),
+    start: (...args: readonly string[]) => new ServerProcess(dir, port, ...args),
+  };
+}
+
+function keptIn(dir: string): readonly Buffer[] {
+  return globSync('before-coterie-*/*.rdb', { cwd: dir })
+    .sort()
+    .map(path => readFileSync(join(dir, path)));
+}
+
+describe('A backup that is copied into dir', () => {
+  it('is restored by the flag that the refusal names, once, with the password and the old data kept', async () => {
+    const { dir, port, dump, start } = await site();
+    const first = await start().ready();
+    await run(port, 'SET k backed-up', 'SAVE', 'SET k newer', 'CONFIG SET requirepass secret');
+    await first.kill();
+    // It has the contents of the node's last save.
+    writeFileSync(dump, readFileSync(dump));
+    const flag = await refusal(start(), 'may have newer data');
+    const restored = await start(...flag).ready();
+    expect(await run(port, 'GET k', 'AUTH secret', 'GET k', 'SET k later')).toEqual([
+      expect.stringMatching(/^-NOAUTH/),
+      'OK',
+      'backed-up',
+      'OK',
+    ]);
+    expect(globSync('coterie/set-aside-*/CURRENT', { cwd: dir })).toHaveLength(1);
+    await restored.kill();
+    await start(...flag).ready();
+    expect(await run(port, 'AUTH secret', 'GET k')).toEqual(['OK', 'later']);
+  });
+
+  it('is restored in place of an append-only file, and not under a wrong name or value', SLOW, async () => {
+    const { dir, port, dump, start } = await site();
+    const aof = ['--appendonly', 'yes'];
+    const first = await start(...aof).ready();
+    await run(port, 'SET k backed-up', 'SAVE');
+    const backup = readFileSync(dump);
+    await run(port, 'SET k newer', 'SAVE');
+    await first.kill();
+    writeFileSync(join(dir, 'renamed.rdb'), backup);
+    await refusal(start('--dbfilename', 'renamed.rdb'), 'was saved from');
+    writeFileSync(dump, backup);
+    const flag = await refusal(start(...aof), dump);
+    expect(await refusal(start(...aof, '--restore', `${flag[1]!.slice(0, 9)}00000000`), dump)).toEqual(flag);
+    await start(...aof, ...flag).ready();
+    expect(await run(port, 'GET k')).toEqual(['backed-up']);
+    expect(globSync('before-coterie-*/appendonlydir/*', { cwd: dir })).toHaveLength(2);
+  });
+
+  it('is kept by a save, each time', SLOW, async () => {
+    const { dir, port, dump, start } = await site();
+    await start().ready();
+    const backups: Buffer[] = [];
+    for (const value of ['first', 'second']) {
+      await run(port, `SET k ${value}`, 'SAVE');
+      backups.push(readFileSync(dump));
+    }
+    for (const backup of backups) {
+      writeFileSync(dump, backup);
+      expect(await run(port, 'SAVE', 'SAVE')).toEqual(['OK', 'OK']);
+    }
+    expect(new Set(keptIn(dir))).toEqual(new Set(backups));
+  });
+
+  it('is restored on three nodes, although another one wrote it and the advice is followed late', SLOW, async () => {
+    const ports = await freePorts(6);
+    const dirs = [temporaryDir(), temporaryDir(), temporaryDir()];
+    const seeds = ports.slice(3).map(port => `127.0.0.1:${port}`);
+    const start = (i: number, ...more: readonly string[]) => {
+      const own = ['--name', `n${i}`, '--bus-port', `${ports[3 + i]}`, '--join', seeds.join()];
+      return new ServerProcess(dirs[i]!, ports[i]!, ...own, ...more);
+    };
+    const nodes = await Promise.all([0, 1, 2].map(i => start(i).ready()));
+    await run(ports[1]!, 'SET k backed-up', 'SAVE');
+    const backup = readFileSync(join(dirs[1]!, 'dump.rdb'));
+    await run(ports[1]!, 'SET k newer', 'SAVE');
+    await nodes[2]!.kill();
+    writeFileSync(join(dirs[2]!, 'dump.rdb'), backup);
+    const flag = await refusal(start(2), 'stop all nodes');
+    expect(await refusal(start(2, ...flag), 'other nodes still have the old data')).toEqual(flag);
+    await Promise.all(nodes.map(node => node.kill()));
+
+    // A majority without the file forms no cluster.
+    const early = [0, 1].map(i => start(i, ...flag, '--expect-nodes', '2'));
+    await early[0]!.printed(/cannot bootstrap a cluster/);
+    await Promise.all([...early, start(2, ...flag)].map(node => node.ready()));
+    for (const port of ports.slice(0, 3)) expect(await run(port, 'GET k')).toEqual(['backed-up']);
+  });
+});
+
+describe('A node starts beside its own file', () => {
+  it('after a move of dir, a crash during the rename, and an upgrade from 0.5.0', SLOW, async () => {
+    const { dir, port, dump, start } = await site();
+    const recordPath = join(dir, 'coterie/saves.json');
+    const readRecord = () => JSON.parse(readFileSync(recordPath, 'utf8'));
+    const expectStart = async (at = dir) => {
+      const server = await new ServerProcess(at, port).ready();
+      expect(await run(port, 'GET k', 'SAVE')).toEqual(['newer', 'OK']);
+      expect(keptIn(at)).toEqual([]);
+      await server.kill();
+    };
+    const first = await start().ready();
+    await run(port, 'SET k saved', 'SAVE', 'SET k newer');
+    await first.kill();
+
+    const moved = temporaryDir();
+    cpSync(dir, moved, { recursive: true });
+    const seconds = Math.floor(statSync(dump).mtimeMs / 1000);
+    utimesSync(join(moved, 'dump.rdb'), seconds, seconds);
+    await expectStart(moved);
+
+    const record = readRecord();
+    const unrenamed = { ...record.files[0], fingerprint: '0'.repeat(32) };
+    writeFileSync(recordPath, JSON.stringify({ ...record, files: [unrenamed, ...record.files] }));
+    await expectStart();
+
+    const { cluster, files } = readRecord();
+    const rdb = { path: '../dump.rdb', fingerprints: [files[0].fingerprint] };
+    const aof = { path: '../appendonlydir/appendonly.aof.coterie.base.rdb', fingerprints: [] };
+    writeFileSync(recordPath, JSON.stringify({ cluster, rdb, aof }));
+    rmSync(join(dir, 'coterie/member'));
+    await expectStart();
+  });
+
+  it('if another node of its cluster shares dir and has saved last', SLOW, async () => {
+    const [ports, dir] = [await freePorts(4), temporaryDir()];
+    const seeds = ports.slice(2).map(port => `127.0.0.1:${port}`);
+    const start = (i: number) =>
+      new ServerProcess(dir, ports[i]!, '--data-dir', `n${i}`, '--bus-port', `${ports[2 + i]}`, '--join', seeds.join());
+    const nodes = await Promise.all([0, 1].map(i => start(i).ready()));
+    for (const i of [0, 1, 0, 1]) expect(await run(ports[i]!, 'INCR n', 'SAVE')).toEqual([expect.any(Number), 'OK']);
+    await nodes[0]!.kill();
+    await start(0).ready();
+    expect(keptIn(dir)).toEqual([]);
+  });
+});
+
+describe('A single server with a damaged store', () => {
+  function flipBit(store: string, kind: RegExp): void {
+    const path = join(store, readdirSync(store).find(name => kind.test(name))!);
+    const bytes = readFileSync(path);
+    bytes[bytes.length >> 1]! ^= 0x10;
+    writeFileSync(path, bytes);
+  }
+
+  /** Its store has a table, and a key that dump.rdb lacks. */
+  async function stoppedServer() {
+    const made = await site();
+    for (const commands of [['SET k saved', 'SAVE'], ['SET later 1']]) {
+      const server = await made.start().ready();
+      await run(made.port, ...commands);
+      await server.kill();
+    }
+    return { ...made, store: join(made.dir, 'coterie/store') };
+  }
+
+  it.each([
+    ['manifest', (store: string) => flipBit(store, /^MANIFEST/)],
+    ['directory', (store: string) => rmSync(store, { recursive: true })],
+  ])('(%s) refuses to start each time, and restores dump.rdb with the flag that it names', SLOW, async (_, damage) => {
+    const { port, store, start } = await stoppedServer();
+    damage(store);
+    const flag = await refusal(start(), 'is damaged');
+    expect(await refusal(start(), 'is damaged')).toEqual(flag);
+    await start(...flag).ready();
+    expect(await run(port, 'GET k')).toEqual(['saved']);
+  });
+
+  it('refuses to start if entries may be missing, and keeps the others with salvage', SLOW, async () => {
+    const { port, store, start } = await stoppedServer();
+    writeFileSync(join(store, 'lost'), 'wal-1 is missing');
+    for (let i = 0; i < 2; i++) await refusal(start(), '--salvage yes');
+    await start('--salvage', 'yes').ready();
+    expect(await run(port, 'MGET k later')).toEqual([['saved', '1']]);
+  });
+});
+
+it('Nodes whose stores are all damaged form no empty cluster', SLOW, async () => {
+  const ports = await freePorts(4);
+  const dirs = [temporaryDir(), temporaryDir()];
+  const seeds = ports.slice(2).map(port => `127.0.0.1:${port}`);
+  const start = (i: number, ...more: readonly string[]) =>
+    new ServerProcess(dirs[i]!, ports[i]!, '--bus-port', `${ports[2 + i]}`, '--join', seeds.join(), ...more);
+  const nodes = await Promise.all([0, 1].map(i => start(i).ready()));
+  await Promise.all(nodes.map(node => node.kill()));
+  for (const dir of dirs) writeFileSync(join(dir, 'coterie/store/CURRENT'), 'nonsense');
+  await Promise.all([0, 1].map(i => start(i).printed(/waits for a member that has it[\s\S]*listening/)));
+  await until('clients learn why', async () => /has lost its data/.test(String(await run(ports[0]!, 'GET k'))));
+});
