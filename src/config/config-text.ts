@@ -26,7 +26,7 @@ export function decodeConfigFile(bytes: Uint8Array): string | ConfigFileProblem 
 /** Like `decodeConfigFile`, but comments may be in any encoding, as in Redis. They become empty. */
 export function decodeRedisConf(bytes: Buffer): string | ConfigFileProblem {
   if (utf16Of(bytes) !== undefined) return decodeConfigFile(bytes);
-  const withoutComments = bytes.toString('latin1').replaceAll(/^(\xef\xbb\xbf)?[ \t]*#[^\r\n\0]*/gm, '');
+  const withoutComments = bytes.toString('latin1').replaceAll(/^(\xef\xbb\xbf)?[ \t]*#(?!!coterie )[^\r\n\0]*/gm, '');
   return decodeConfigFile(Buffer.from(withoutComments, 'latin1'));
 }
 

@@ -84,6 +84,14 @@ export interface RedisConf {
   readonly alsoBind: readonly BindAddress[];
   /** The `user` directives, as the text of an ACL file. Undefined if there are none. */
   readonly users: string | undefined;
+  /** The configured password, even if a `user default` line overrides it, without trailing line breaks. Empty for none. */
+  readonly requirepass: string;
+  /** Whether a variable or the YAML file gives a password, which applies unless `requirepass` does. */
+  readonly hasPasswordVariable: boolean;
+  /** False if `Config.clusterSecret` is empty or comes from a password. */
+  readonly hasClusterSecret: boolean;
+  /** What the main file cannot override, by `keyOf`: the directives of options, and the users of included files. */
+  readonly elsewhere: ReadonlySet<string>;
   /** The `rename-command` directives, as `CommandRenames.text`. Undefined if there are none. */
   readonly renames?: string | undefined;
   /** Values of `RUNTIME_NUMBERS` and `REDIS_TUNING`. */

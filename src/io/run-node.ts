@@ -6,6 +6,8 @@ import type { DatasetOffer } from '../membership/bootstrap/initial-dataset.ts';
 import type { Saves } from '../node/export/saves.ts';
 import type { InitialLoad } from '../node/initial-load.ts';
 import { Node } from '../node/node.ts';
+import type { ConfigChanges } from '../node/settings/unsaved-config.ts';
+import type { UsersByName } from '../node/users/configured-users.ts';
 import { LUA_MODULE } from '../package/lua-module.ts';
 import { isRetryable } from '../placement-group/requests.ts';
 import type { Disk } from '../ports/disk.ts';
@@ -19,7 +21,8 @@ import { Bus } from './bus/bus.ts';
 import { BusGuard } from './bus-guard.ts';
 import { ClientBackpressure } from './client/client-backpressure.ts';
 import { ClientServer } from './client/client-server.ts';
-import { rewriteConfig } from './config-rewriter.ts';
+import { configOriginOf } from './config-origin.ts';
+import { ConfigRewriter } from './config-rewriter.ts';
 import type { DataDir } from './data-dir.ts';
 import { FlushQueue } from './flush-queue.ts';
 import { HttpServer } from './http/http-server.ts';
@@ -165,12 +168,16 @@ export async function runNode(
   const busGuard = new BusGuard(
     config,
     {
-      clientsNeedPassword: () => node.users.needsPassword,
-      needsPeers: () => join.length > 0 || (node.cluster?.peers.length ?? 1) > 1,
+      access: () => ({ defaultUser: node.users.default.rules, needsPassword: node.users.needsPassword }),
+      configuredDefault: () => node.users.configuredDefault,
+      settings: () => node.settings,
+      needsPeers: () => join.length > 0 || hasPeers(),
+      hasOlderMembers: () => node.cluster?.allSupport('commands-5') === false,
       hasCluster: () => node.cluster !== undefined,
     },
     log,
   );
+  const rewriter = new ConfigRewriter(config, busGuard);
   const bus = new Bus(
     {
       flushQueue,
@@ -178,6 +185,9 @@ export async function runNode(
       identity: () => node.member.identity(),
       get secret() {
         return busGuard.secret;
+      },
+      get otherSecrets() {
+        return busGuard.otherSecrets;
       },
       isSecretOptional: config['cluster-secret-optional'],
       tls:
@@ -233,10 +243,10 @@ export async function runNode(
       lua: LUA_MODULE,
       stop: shutdownRequested.resolve,
       reconfigure: (values: ReadonlyMap<string, string>) => live.change(values),
-      rewriteConfig: (changed: ReadonlyMap<string, string>, users: readonly string[] | undefined) =>
-        rewriteConfig(live.current, changed, users),
+      rewriteConfig: (changes: ConfigChanges) => rewriter.rewrite(live.current, changes, hasPeers()),
+      configOrigin: configOriginOf(config),
       aclFile: aclFileOf(config),
-      refusalOfPasswords: () => busGuard.passwordRefusal(),
+      refusalOfUsers: (proposed: () => UsersByName) => busGuard.refusalOfUsers(proposed),
       disk,
       dumpFiles,
       backups: disk && new BackupDirectory(disk, config.name, dataDir!.path, config['backup-dir']),
@@ -338,6 +348,10 @@ export async function runNode(
         .setMember(true)
         .catch((error: Error) => log.warn('cannot mark the data directory', { reason: error.message })),
     );
+  }
+
+  function hasPeers(): boolean {
+    return (node.cluster?.peers.length ?? 1) > 1;
   }
 
   /** Whether this node bootstrapped its cluster alone and is still the only member. */

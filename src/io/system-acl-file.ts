@@ -17,7 +17,12 @@ export function aclFileOf({ aclfile, redisConf }: Config): AclFile | undefined {
   if (aclfile !== undefined) return new SystemAclFile(aclfile);
   const users = redisConf?.users;
   if (users === undefined) return undefined;
-  return { path: 'user directives', read: () => Buffer.from(users), write: () => 'move them to an aclfile' };
+  return {
+    path: 'user directives',
+    isDirectives: true,
+    read: () => Buffer.from(users),
+    write: () => 'move them to an aclfile',
+  };
 }
 
 /** The ACL file. It is small and rarely accessed, so I/O is synchronous, as in Redis. */

@@ -13,7 +13,10 @@ import type { Log } from '../ports/log.ts';
 import type { BusAddress, NodeName, Outbox } from '../ports/outbox.ts';
 import type { Random } from '../ports/random.ts';
 import type { RingCache } from '../ring/ring-cache.ts';
+import type { ConfigOrigin } from './settings/config-edits.ts';
+import type { ConfigChanges } from './settings/unsaved-config.ts';
 import type { NodeDiskOptions } from './storage/node-disk.ts';
+import type { UsersByName } from './users/configured-users.ts';
 import type { Vitals } from './vitals.ts';
 
 /** A node's settings. Only `CONFIG SET` changes any while the node runs. */
@@ -103,20 +106,14 @@ export interface NodePorts {
   stop?(): void;
   /** Undefined if all startup settings are immutable. */
   readonly reconfigure?: Server['reconfigure'];
-  /**
-   * Writes changed settings to the configuration file.
-   *
-   * @param users each user's name and rules; undefined if no user has changed.
-   * @returns the reason for a failure.
-   */
-  readonly rewriteConfig?: (
-    changed: ReadonlyMap<string, string>,
-    users: readonly string[] | undefined,
-  ) => string | undefined;
+  /** Writes changes to the configuration file. @returns the reason for a failure. */
+  readonly rewriteConfig?: (changes: ConfigChanges) => string | undefined;
+  /** Undefined if the configuration cannot be edited between starts. */
+  readonly configOrigin?: ConfigOrigin;
   /** Undefined without the setting `aclfile`. */
   readonly aclFile?: AclFile | undefined;
-  /** Why no command may make clients need a password; undefined if one may. */
-  readonly refusalOfPasswords?: () => string | undefined;
+  /** Why no command may change the users to these, because of what the bus would admit; undefined if one may. */
+  readonly refusalOfUsers?: (proposed: () => UsersByName) => string | undefined;
   /** Undefined if the node makes no backups. */
   readonly backups?: Backups | undefined;
   /** Undefined if the node does not write Redis's files. */

@@ -15,7 +15,7 @@ import { MalformedMessageError } from '../lib/byte-reader.ts';
 import { randomHex } from '../lib/random.ts';
 import type { Peer } from '../peers/peer.ts';
 import type { NodeName, PeerIdentity } from '../ports/outbox.ts';
-import { KEYSPACE_EVENTS } from '../redis/keyspace-event-flags.ts';
+import { KEYSPACE_EVENTS, parseEventSelection } from '../redis/keyspace-event-flags.ts';
 import type { ClusterIdentity } from '../topology/topology.ts';
 import { MessageType } from '../wire/message-type.ts';
 import { featureOfQuery } from './admin/client-messages.ts';
@@ -46,9 +46,10 @@ import { requestGate } from './sessions/request-gate.ts';
 import { Session, type SessionEnvironment } from './sessions/session.ts';
 import { makeEnvironment } from './sessions/session-environment.ts';
 import { ClusterConfig } from './settings/cluster-config.ts';
-import type { SettingEntry } from './settings/setting-messages.ts';
+import { ConfigEdits } from './settings/config-edits.ts';
+import { compareStamps, type SettingEntry } from './settings/setting-messages.ts';
 import { SharedSettings } from './settings/shared-settings.ts';
-import { UnsavedConfig } from './settings/unsaved-config.ts';
+import { type ConfigChanges, UnsavedConfig } from './settings/unsaved-config.ts';
 import { NodeStorage } from './storage/node-storage.ts';
 import { ClusterUsers } from './users/cluster-users.ts';
 import { enforceChanges, reachesMajority, refusalOfUserChanges } from './users/user-changes.ts';
@@ -102,6 +103,7 @@ export class Node implements NodeStatus {
   /** The node's data on disk. Undefined if it keeps everything in memory. */
   readonly storage: NodeStorage | undefined;
   readonly #memoryBudget: MemoryBudget;
+  readonly #configEdits: ConfigEdits | undefined;
   readonly #hitReports = new HitReports(({ name }, message) => {
     if (this.#ports.outbox.supports(name, 'eviction')) this.member.links.send(name, { kind: 'hits', message });
   });
@@ -198,7 +200,17 @@ export class Node implements NodeStatus {
     this.server = serverOf(this, options, this.#guarded, member.startedWallMs);
     for (const [name, value] of options.tunables ?? []) setTunable(this.server, name, value);
     this.clusterConfig = new ClusterConfig(options, this.settings, this.server.reconfigure, ports.log);
-    this.unsavedConfig = new UnsavedConfig(this.server, ports.rewriteConfig);
+    this.unsavedConfig = new UnsavedConfig(this.server, this.users, changes => this.#rewriteConfig(changes));
+    this.#configEdits =
+      ports.configOrigin &&
+      new ConfigEdits({
+        self: options.name,
+        clock: this.#guard,
+        log: ports.log,
+        origin: ports.configOrigin,
+        settings,
+        parts: [this.clusterConfig, this.users],
+      });
     this.memoryUsage = new MemoryUsage(ports.process, this.server, options.preset !== undefined);
     this.clientQueries = new ClientQueries(
       {
@@ -327,6 +339,7 @@ export class Node implements NodeStatus {
     if (this.cluster !== undefined) {
       this.#memoryBudget.tick(this.cluster.databases);
       this.cluster.tick();
+      if (!member.hasLeft) this.#configEdits?.tick(name => this.cluster!.peerOf(name) !== undefined);
       this.#hitReports.tick(nowMs, this.cluster.databases, this.cluster.peers.length);
     }
     member.freeMemoryReports?.tick(nowMs);
@@ -426,7 +439,9 @@ export class Node implements NodeStatus {
 
   // Shared settings and users
 
-  #onSettings(entries: readonly SettingEntry[]): void {
+  #onSettings(adopted: readonly SettingEntry[]): void {
+    this.#configEdits?.apply();
+    const entries = adopted.filter(entry => compareStamps(entry, this.settings.entries.get(entry.name)) >= 0);
     const events = entries.find(({ name }) => name === KEYSPACE_EVENTS);
     if (events !== undefined) this.keyspaceEvents.select(events.value);
     this.storage?.persistSettings(this.settings.entries);
@@ -437,8 +452,21 @@ export class Node implements NodeStatus {
 
   #onStoredSettings(entries: readonly SettingEntry[]): void {
     this.settings.merge(entries);
+    this.#configEdits?.ignoreLaterRecord();
     this.users.warnOfOverridden();
     this.clients.resume();
+  }
+
+  #rewriteConfig(changes: ConfigChanges): string | undefined {
+    const { rewriteConfig } = this.#ports;
+    const failure =
+      rewriteConfig === undefined ? 'The server is running without a config file' : rewriteConfig(changes);
+    if (failure !== undefined) return failure;
+    const shared = [...changes.settings].filter(([name]) => this.clusterConfig.isClusterWide(name));
+    const values = new Map([...shared, ...this.users.directivesOf(changes.users)]);
+    if (values.has(KEYSPACE_EVENTS)) values.set(KEYSPACE_EVENTS, parseEventSelection(values.get(KEYSPACE_EVENTS)!));
+    this.#configEdits?.rewritten(values);
+    return undefined;
   }
 
   #makeUsers(): ClusterUsers {
@@ -455,7 +483,7 @@ export class Node implements NodeStatus {
         this.cluster === undefined
           ? notBootstrapped(this.server.membership)
           : refusalOfUserChanges(this.cluster.peers, ({ name }) => outbox.supports(name, 'setting')),
-      refusalOfPasswords: () => this.#ports.refusalOfPasswords?.(),
+      refusalOfUsers: proposed => this.#ports.refusalOfUsers?.(proposed),
       memberCount: () => this.cluster?.peers.length ?? 1,
       queryFiles: (action, done) => {
         const responses: string[] = [];

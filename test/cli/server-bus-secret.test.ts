@@ -43,6 +43,10 @@ describe('coterie server with join and no cluster secret', () => {
     expect(await secretOf(`${text}\n${JOIN}`)).toBe('');
   });
 
+  it('takes the password of a default user who may do everything', async () => {
+    expect(await secretOf(`user default on >p ~* &* +@all\n${JOIN}`)).toMatch(/^password:148de9c5/);
+  });
+
   it('refuses cluster-secret-optional', async () => {
     await expect(secretOf(`${JOIN}\ncluster-secret-optional yes`)).rejects.toMatchObject({
       lines: ['cluster-secret-optional: has no effect alone; expected a cluster-secret too'],

@@ -116,6 +116,8 @@ export class FakeServer implements Server, Membership {
   };
   readonly executable = '/usr/bin/coterie';
   readonly configFile = '';
+  readonly refusalOfSetting = () => undefined;
+  readonly rememberPassword = () => {};
   readonly shareSettings: Server['shareSettings'] = (_, done) => done();
   readonly rewriteConfig = () => 'The server is running without a config file';
   readonly tuning = new Map<string, string>();

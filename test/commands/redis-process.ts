@@ -10,6 +10,7 @@ import { encodeRequest } from '../../src/resp/request-encoder.ts';
 const INSTALLED = join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'coterie/redis-7.2/bin');
 const executable = (name: string): string => (existsSync(join(INSTALLED, name)) ? join(INSTALLED, name) : name);
 const SERVER = executable('redis-server');
+export const REDIS_SERVER = SERVER;
 export const REDIS_CLI = executable('redis-cli');
 
 /** For example `7.2.11`; empty without a Redis. */

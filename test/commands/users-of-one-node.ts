@@ -23,7 +23,7 @@ export function usersOfOneNode(password = ''): ClusterUsers {
     file: undefined,
     settings,
     refusalOfChanges: () => undefined,
-    refusalOfPasswords: () => undefined,
+    refusalOfUsers: () => undefined,
     memberCount: () => 1,
     queryFiles: (action, done) => done([users.useFile(action)]),
     changed: () => {},

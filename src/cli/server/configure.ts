@@ -2,15 +2,16 @@ import { randomUUID } from 'node:crypto';
 import { existsSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { parseAclFile } from '../../commands/acl/acl-file.ts';
+import { DEFAULT_USER } from '../../commands/acl/users.ts';
 import { type Config, ConfigError } from '../../config/config.ts';
-import type { ParsedLine } from '../../config/redis/directive-syntax.ts';
+import { keyOf, type ParsedLine } from '../../config/redis/directive-syntax.ts';
 import { aclLineOf, serverConfig } from '../../config/redis/server-config.ts';
 import { translate } from '../../config/redis/translate.ts';
 import type { Translation } from '../../config/redis/translation.ts';
-import { SET_CLUSTER_SECRET } from '../../io/bus-guard.ts';
+import { busSecretsOf, SET_CLUSTER_SECRET } from '../../io/bus-guard.ts';
 import { thisMachine } from '../../io/machine.ts';
 import { aclFileOf } from '../../io/system-acl-file.ts';
-import { readUsers } from '../../node/users/configured-users.ts';
+import { readUsers, type UsersByName } from '../../node/users/configured-users.ts';
 import { needsPassword } from '../../node/users/needs-password.ts';
 import { Failure } from '../failure.ts';
 import { readSettingsFile } from '../load-config.ts';
@@ -38,6 +39,7 @@ export async function configure(
     { env, file: readSettingsFile(undefined, env), machine: thisMachine() },
     {
       file: file && resolve(file),
+      elsewhere: definedElsewhere(lines, file),
       resolve: path => resolve(files.dir, path),
       exists: existsSync,
       storedName: dataDir => readServerState(dataDir)?.name,
@@ -46,22 +48,40 @@ export async function configure(
   );
   if (config instanceof ConfigError) throw new Failure(2, ...config.problems);
   if (config.preset !== 'redis') throw new Failure(2, 'preset: coterie server needs redis; use coterie start instead');
-  const credential = config.clusterSecret === '' ? await credentialOfClients(config) : undefined;
-  if (credential !== undefined)
-    throw new Failure(2, `clients need ${credential}, but any node could join without one: ${SET_CLUSTER_SECRET}`);
-  return { config: { ...config, redisConf: { ...config.redisConf!, renames: renames?.text } }, translation };
+  const clusterSecret = config.clusterSecret || (await secretFromUsers(config));
+  return {
+    config: { ...config, clusterSecret, redisConf: { ...config.redisConf!, renames: renames?.text } },
+    translation,
+  };
 }
 
-/** What clients must present, and nodes on a bus without a secret need not. An unusable ACL file is reported later. */
-async function credentialOfClients(config: Config): Promise<string | undefined> {
+/** See `RedisConf.elsewhere`. */
+function definedElsewhere(lines: readonly ParsedLine[], file: string | undefined): Set<string> {
+  const directives = lines.flatMap(line => ('problem' in line || line.origin.startsWith(`${file}:`) ? [] : line));
+  return new Set(
+    directives.filter(({ name, origin }) => name === 'user' || /^(--|standard input:)/.test(origin)).map(keyOf),
+  );
+}
+
+/** The secret of a bus that has no other. @throws Failure if the bus would be a way around what clients must present. */
+async function secretFromUsers(config: Config): Promise<string> {
+  const users = await configuredUsers(config);
+  const [secret] = busSecretsOf(users.get(DEFAULT_USER));
   const { port, tls } = config;
-  if (port === undefined && tls?.authClients === 'yes' && config.tlsPort !== undefined && tls.cluster !== 'yes')
-    return 'a certificate';
+  const needsCertificate =
+    port === undefined && tls?.authClients === 'yes' && config.tlsPort !== undefined && tls.cluster !== 'yes';
+  if (!needsCertificate && (secret !== undefined || !needsPassword(users))) return secret ?? '';
+  const credential = needsCertificate ? 'a certificate' : 'a password';
+  throw new Failure(2, `clients need ${credential}, but any node could join without one: ${SET_CLUSTER_SECRET}`);
+}
+
+/** An unusable ACL file is reported later. */
+async function configuredUsers(config: Config): Promise<UsersByName> {
   const file = aclFileOf(config);
-  if (file === undefined) return undefined;
+  if (file === undefined) return new Map();
   const { TABLE } = await import('../../data/command-lookup.ts');
   const users = readUsers(file, TABLE);
-  return typeof users !== 'string' && needsPassword(users) ? 'a password' : undefined;
+  return typeof users === 'string' ? new Map() : users;
 }
 
 async function problemsOfUsers({ users }: Translation): Promise<string[]> {

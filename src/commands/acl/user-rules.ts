@@ -73,6 +73,11 @@ export class UserRules {
     return [...(this.#hashes ?? [])];
   }
 
+  /** The rules that replace any passwords with these, separated by spaces. */
+  get passwordRules(): string {
+    return this.needsPassword ? ['resetpass', ...this.hashes.map(hash => `#${hash}`)].join(' ') : 'nopass';
+  }
+
   get flags(): readonly string[] {
     const flags = [this.#isOn ? 'on' : 'off', this.needsPassword ? undefined : 'nopass', this.#sanitizing];
     return flags.filter(flag => flag !== undefined);

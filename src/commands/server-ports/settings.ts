@@ -12,6 +12,10 @@ export interface SettingsPort {
   readonly tuning: Map<string, string>;
   /** Changes startup settings atomically: all or none. */
   reconfigure(values: ReadonlyMap<string, string>): SettingProblem | undefined;
+  /** The error for clients if this setting is cluster-wide, and the node is not a member of a cluster. */
+  refusalOfSetting(name: string): string | undefined;
+  /** Keeps the value of `CONFIG SET requirepass` in memory, for `rewriteConfig`. */
+  rememberPassword(password: Buffer): void;
   /** Gives all nodes this node's values of those settings that are cluster-wide. */
   shareSettings(names: readonly string[], done: () => void): void;
   /** Writes what has changed since the start to the configuration file. @returns the reason for a failure. */

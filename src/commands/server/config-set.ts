@@ -6,7 +6,6 @@ import { parseInteger } from '../core/arguments.ts';
 import type { Connection } from '../core/connection.ts';
 import type { CommandContext } from '../core/context.ts';
 import { echo, SYNTAX_ERROR } from '../core/errors.ts';
-import type { ClientsPort } from '../server-ports/clients.ts';
 import type { SettingProblem } from '../server-ports/settings.ts';
 import { type ConfigPorts, NUMBER_SETTINGS, setTunable, settingsOf } from './redis-tunables.ts';
 
@@ -37,6 +36,8 @@ export function changeSettings({ args, reply, server, connection }: CommandConte
     if (value.length > MAX_VALUE_BYTES) return refuse(shown, `argument has more than ${MAX_VALUE_BYTES} bytes`);
     if (PROTECTED.includes(name) && value.toString() !== present.get(name) && !maySetProtected(present, connection))
       return refuse(shown, "can't set protected config");
+    const refusal = server.refusalOfSetting(name);
+    if (refusal !== undefined) return reply.error(refusal);
     named.add(name);
     const change = changeOf(server, name, value);
     if (typeof change === 'string') return refuse(shown, change);
@@ -69,7 +70,7 @@ function changeOf(server: ConfigPorts, name: string, value: Buffer): Change | st
     if (events === undefined) return "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.";
     return done => server.selectKeyspaceEvents(events, () => done());
   }
-  if (name === 'requirepass') return changeOfPassword(server, value.toString('latin1'));
+  if (name === 'requirepass') return changeOfPassword(server, Buffer.from(value));
   const parsed = REDIS_TUNING.get(name)?.parse(value.toString()) ?? parseNumber(name, value);
   if (typeof parsed !== 'string') return parsed?.reason;
   return done => {
@@ -89,15 +90,23 @@ function parseNumber(name: string, value: Buffer): string | { readonly reason: s
   return String(number);
 }
 
-function changeOfPassword({ users }: ClientsPort, password: string): Change | string {
+function changeOfPassword(server: ConfigPorts, bytes: Buffer): Change | string {
+  const { users } = server;
+  const password = bytes.toString('latin1');
   const before = users.get(DEFAULT_USER)!.rules;
   const rules = before.with(password === '' ? ['nopass'] : ['resetpass', `>${password}`]);
   if (!(rules instanceof UserRules)) return rules.reason;
-  if (rules.text === before.text) return done => done();
+  const remembered =
+    (change: Change): Change =>
+    done => {
+      server.rememberPassword(bytes);
+      change(done);
+    };
+  if (rules.text === before.text) return remembered(done => done());
   // `CONFIG GET` shows an empty password, and a tool that writes that back must not remove the real one.
   if (password === '') return 'to remove the password, run ACL SETUSER default nopass';
   const changes = new Map([[DEFAULT_USER, rules]]);
-  return users.changeError(changes) ?? (done => users.change(changes, done));
+  return users.changeError(changes) ?? remembered(done => users.change(changes, done));
 }
 
 export const IMMUTABLE = "can't set immutable config";

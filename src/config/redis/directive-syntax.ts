@@ -7,6 +7,16 @@ export interface Directive {
   readonly args: readonly string[];
   /** For messages: `redis.conf:12: port`, or `--port`. */
   readonly origin: string;
+  /** Whether the line has `OWN_PREFIX`. */
+  readonly isOwn?: true;
+}
+
+/** Begins a directive that Redis would refuse. To Redis the line is a comment. */
+export const OWN_PREFIX = '#!coterie ';
+
+/** What a directive defines: its name, or `user NAME`. */
+export function keyOf({ name, args }: Directive): string {
+  return name === 'user' ? `user ${args[0]}` : name;
 }
 
 /** A directive, or a complete message about a line that is not one. Messages never quote values. */
@@ -14,12 +24,14 @@ export type ParsedLine = Directive | { readonly problem: string };
 
 /** Parses the text of a redis.conf. Only a whole line can be a comment. */
 export function parseDirectives(text: string, fileName: string): ParsedLine[] {
-  return text.split(/\r\n?|\n/).flatMap((line, index): ParsedLine[] => {
+  return text.split(/\r\n?|\n/).flatMap((whole, index): ParsedLine[] => {
+    const isOwn = whole.startsWith(OWN_PREFIX);
+    const line = isOwn ? whole.slice(OWN_PREFIX.length) : whole;
     if (/^\s*(#|$)/.test(line)) return [];
     const words = splitWords(line);
     if ('reason' in words) return [{ problem: `${fileName}:${index + 1}: ${words.reason}` }];
     const name = words[0]!.toLowerCase();
-    return [{ name, args: words.slice(1), origin: `${fileName}:${index + 1}: ${name}` }];
+    return [{ name, args: words.slice(1), origin: `${fileName}:${index + 1}: ${name}`, ...(isOwn && { isOwn }) }];
   });
 }
 

@@ -88,6 +88,14 @@ const databases = single((value, to, directive) => {
   return undefined;
 });
 
+/** `CONFIG REWRITE` may write a line for Redis, followed by the complete one. */
+const user: Rule = (directive, { users }) => {
+  if (directive.args.length === 0) return 'a name and rules';
+  if (directive.isOwn && users.at(-1)?.args[0] === directive.args[0]) users.pop();
+  users.push(directive);
+  return undefined;
+};
+
 const SECRETS_AND_PATHS = [
   'aclfile',
   'unixsocket',
@@ -120,7 +128,7 @@ export const TRANSLATED: Readonly<Record<string, Rule>> = {
   port: keyword('port', { 0: 'none' }),
   'tls-port': keyword('tls-port', { 0: 'none' }),
   requirepass: setting('password'),
-  user: (directive, to) => (directive.args.length === 0 ? 'a name and rules' : void to.users.push(directive)),
+  user,
   'rename-command': (directive, to) =>
     directive.args.length === 2 ? void to.renames.push(directive) : 'a command and its new name, or ""',
   'notify-keyspace-events': setting(),

@@ -1,6 +1,6 @@
 import { sha256Hex } from '../../lib/sha.ts';
 import { isLoopback } from '../address.ts';
-import { type BindAddress, type Config, ConfigError } from '../config.ts';
+import { type BindAddress, type Config, ConfigError, type RedisConf } from '../config.ts';
 import { type ConfigSources, givenSettings, parseConfig, type Sourced } from '../parse-config.ts';
 import type { Directive } from './directive-syntax.ts';
 import { defaultOutputLimits } from './output-limits.ts';
@@ -11,6 +11,8 @@ import type { Translation } from './translation.ts';
 export interface ServerHost {
   /** The absolute path of the redis.conf, if there is one. */
   readonly file?: string | undefined;
+  /** See `RedisConf.elsewhere`. */
+  readonly elsewhere?: ReadonlySet<string>;
   /** The absolute form of a path that is relative to `dir`. */
   resolve(path: string): string;
   exists(path: string): boolean;
@@ -54,6 +56,10 @@ export function serverConfig(
   reconcileTls(directives, given);
   const defaults = { ...REDIS_DEFAULTS, ...clusterDefaults(translation, given, host) };
   Object.assign(defaults, storageDefaults(translation, given, host, sources.machine.hostname));
+  const secrets = {
+    requirepass: passwordOf(given) ?? '',
+    hasPasswordVariable: givenSettings({ ...sources, flags: {} }).has('password'),
+  };
   // As in Redis, this directive defines the whole user. `requirepass` is still the default of the cluster secret.
   if (users.some(({ args }) => args[0] === 'default')) directives.delete('password');
   const config = parseConfig({ ...sources, flags: {}, directives, program: defaults });
@@ -65,7 +71,16 @@ export function serverConfig(
   if (translation.bind === undefined && config.bind === '0.0.0.0') alsoBind.push(ALL_IPV6);
   const aclText = users.length === 0 ? undefined : users.map(aclLineOf).join('\n');
   const outputLimits = { ...defaultOutputLimits(config['output-buffer-limit']), ...translation.outputLimits };
-  const redisConf = { file: host.file, values: valuesOf(translation, host), alsoBind, users: aclText, tunables };
+  const redisConf: RedisConf = {
+    ...secrets,
+    hasClusterSecret: config.clusterSecret === host.randomSecret || (given('cluster-secret') ?? '') !== '',
+    file: host.file,
+    elsewhere: host.elsewhere ?? new Set(),
+    values: valuesOf(translation, host),
+    alsoBind,
+    users: aclText,
+    tunables,
+  };
   return { ...config, outputLimits, redisConf };
 }
 
@@ -110,10 +125,9 @@ function isProtected(given: Given): boolean {
  * the bus is protected like the client port: by the password, or else by not accepting other nodes at all. A node with
  * `join` cannot do the latter, so `cli/server/configure.ts` refuses it if it has no secret.
  */
-function clusterDefaults({ users }: Translation, given: Given, host: ServerHost): Record<string, string> {
-  const password = given('password');
-  const secret =
-    password === undefined ? {} : { 'cluster-secret': String(password).replace(/(?<=[^\r\n])[\r\n]+$/, '') };
+function clusterDefaults({ users, acceptsNodes }: Translation, given: Given, host: ServerHost): Record<string, string> {
+  const password = passwordOf(given);
+  const secret = password === undefined ? {} : { 'cluster-secret': password };
   if (isOn(given('join'))) {
     // A list of three or more host names is a list of nodes, unlike a single name that resolves to all of them.
     const listed = String(given('join')).split(',').filter(isOn).length;
@@ -121,9 +135,15 @@ function clusterDefaults({ users }: Translation, given: Given, host: ServerHost)
   }
   const hasUsers = users.length > 0 || given('aclfile') !== undefined;
   const hasOtherGuard = hasUsers || given('port') === 'none' || (password === undefined && isProtected(given));
-  if (hasOtherGuard && given('cluster-secret') === undefined)
+  if (hasOtherGuard && !acceptsNodes && given('cluster-secret') === undefined)
     return { 'cluster-secret': host.randomSecret, 'bus-bind': '127.0.0.1', 'bus-port': '0' };
   return { ...secret, ...(clientPort(given) > MAX_BASE_PORT && { 'bus-port': '0' }) };
+}
+
+function passwordOf(given: Given): string | undefined {
+  return given('password')
+    ?.toString()
+    .replace(/(?<=[^\r\n])[\r\n]+$/, '');
 }
 
 /** NaN if there is no TCP port. */

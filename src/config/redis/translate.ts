@@ -31,8 +31,19 @@ const RULES: ReadonlyMap<string, Rule> = new Map([
       return undefined;
     }),
   ],
+  [
+    'accept-nodes',
+    yesOrNo((isOn, to) => {
+      to.acceptsNodes = isOn;
+    }),
+  ],
   ...REDIS_RULES,
 ]);
+
+/** Whether Redis or Valkey has a directive of this name. */
+export function isOfRedis(name: string): boolean {
+  return REDIS_RULES.has(name);
+}
 
 /** Whether Redis has a directive of this name, and Coterie no setting. */
 export function isOnlyOfRedis(name: string): boolean {

@@ -46,6 +46,8 @@ export class Translation {
   readonly outputLimits: Partial<OutputLimits> = {};
   /** Undefined without a `bind` directive. */
   bind: readonly BindAddress[] | undefined;
+  /** Whether a node without `join` and `cluster-secret` accepts other nodes despite its users or protected mode. */
+  acceptsNodes = false;
   readonly users: Directive[] = [];
   readonly renames: Directive[] = [];
   readonly tunables = new Map<string, string>();

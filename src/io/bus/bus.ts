@@ -6,7 +6,13 @@ import { Backpressure } from '../backpressure.ts';
 import { FlushQueue } from '../flush-queue.ts';
 import { type BusTls, busAcceptor } from './bus-tls.ts';
 import { DialQueue } from './dial-queue.ts';
-import { type Agreement, type HandshakeOptions, PROTOCOL_OFFER, type ProtocolOffer } from './handshake.ts';
+import {
+  type Agreement,
+  type BusSecret,
+  type HandshakeOptions,
+  PROTOCOL_OFFER,
+  type ProtocolOffer,
+} from './handshake.ts';
 import { NONCE_BYTES } from './handshake-wire.ts';
 import { type BusLimits, DEFAULT_BUS_LIMITS } from './limits.ts';
 import { Link, type LinkHost, type LinkVerdict } from './link.ts';
@@ -22,6 +28,8 @@ export interface BusOptions {
   readonly identity: () => PeerIdentity;
   /** The cluster's shared secret, read at each handshake. If empty, any process that reaches the port is a peer. */
   readonly secret: string;
+  /** Further secrets, also read at each handshake. All are accepted, and a dialler tries them in order. */
+  readonly otherSecrets?: readonly BusSecret[];
   /** Whether peers that have no secret are dialled and accepted too. */
   readonly isSecretOptional?: boolean | undefined;
   /** Undefined for links without TLS. */
@@ -55,7 +63,7 @@ export interface BusEvents {
   message(from: NodeName, message: Buffer): void;
   /** Either side rejected the handshake with this address. The bus will redial it. */
   refused(address: BusAddress, reason: string): void;
-  /** Whether this cluster has a member with this name. Called when a node of another cluster has that name. */
+  /** Whether this cluster has a member with this name. */
   isMember?(name: NodeName): boolean;
   /**
    * A node of another cluster dialled this node because that cluster lists it as a member. `reason` tells the operator
@@ -211,10 +219,11 @@ export class Bus implements Outbox {
   }
 
   #handshakeOptions(vet: (peer: PeerIdentity) => string | undefined): HandshakeOptions {
+    const { otherSecrets = [], isSecretOptional } = this.#options;
     return {
       identity: this.#options.identity(),
       secret: this.#options.secret,
-      isSecretOptional: this.#options.isSecretOptional,
+      otherSecrets: isSecretOptional ? [...otherSecrets, { text: '', isForMembers: false }] : otherSecrets,
       nonce: randomBytes(NONCE_BYTES),
       offer: this.#options.offer ?? PROTOCOL_OFFER,
       vet,

@@ -108,9 +108,9 @@ export class Transcript {
     this.#secret = secret;
   }
 
-  /** Keys the remaining proofs like a node that has no secret. */
-  dropSecret(): void {
-    this.#secret = '';
+  /** Keys the remaining proofs with another secret. */
+  useSecret(secret: string): void {
+    this.#secret = secret;
   }
 
   add(frame: Buffer): void {

@@ -37,8 +37,10 @@ export interface HandshakeOptions {
   readonly identity: PeerIdentity;
   /** If empty, the exchange is the same, but any process passes it. */
   readonly secret: string;
-  /** Whether the acceptor also admits a dialler that has no secret. */
-  readonly isSecretOptional?: boolean | undefined;
+  /** Dialler only: see `BusSecret.isForMembers`. */
+  readonly isSecretForMembers?: boolean | undefined;
+  /** What the acceptor admits besides `secret`. A dialler needs another exchange for each. */
+  readonly otherSecrets?: readonly BusSecret[] | undefined;
   /** `NONCE_BYTES` unpredictable bytes. */
   readonly nonce: Uint8Array;
   /**
@@ -51,8 +53,14 @@ export interface HandshakeOptions {
   readonly vet: (peer: PeerIdentity) => string | undefined;
   /** The current cluster id: the bootstrap may complete during the exchange, after `identity` was read. */
   readonly clusterId?: () => string;
-  /** Whether this node's cluster has a member of this name. Called for a node of another cluster. */
+  /** Whether this node's cluster has a member of this name. */
   readonly isMember?: (name: NodeName) => boolean;
+}
+
+export interface BusSecret {
+  readonly text: string;
+  /** Whether it links only to members of this node's cluster. */
+  readonly isForMembers: boolean;
 }
 
 /**
@@ -102,6 +110,7 @@ class Exchange {
   readonly options: HandshakeOptions;
   readonly transcript: Transcript;
   readonly identity: Buffer;
+  isSecretForMembers: boolean;
   readonly #input = new HandshakeInput();
   #version = 0;
   #features: readonly string[] = [];
@@ -110,6 +119,7 @@ class Exchange {
     assert(options.nonce.length === NONCE_BYTES, `Cannot send a hello with a nonce of ${options.nonce.length} bytes`);
     this.options = options;
     this.transcript = new Transcript(options.secret);
+    this.isSecretForMembers = options.isSecretForMembers === true;
     if (options.channelBinding !== undefined) this.transcript.add(options.channelBinding);
     this.identity = encodeIdentity(options.identity);
     assert(
@@ -173,6 +183,11 @@ class Exchange {
     return this.isInOtherCluster(peer)
       ? `the nodes are members of different clusters, ${peer.clusterId} and ${cluster}`
       : undefined;
+  }
+
+  /** Whether the secret of this exchange is valid for the peer. */
+  admits({ name }: PeerIdentity): boolean {
+    return !this.isSecretForMembers || this.options.isMember?.(name) === true;
   }
 
   hasSameName({ name, actor }: PeerIdentity): boolean {
@@ -243,6 +258,7 @@ export class DiallerHandshake {
     if (!transcript.verify(mac, 'acceptor identity', identity)) return refuse(WRONG_SECRET);
     const peer = decodeIdentity(identity);
     if (peer === undefined) return MALFORMED;
+    if (!this.#exchange.admits(peer)) return refuse(WRONG_SECRET);
     transcript.add(bytes);
     const mismatch = this.#exchange.mismatch(peer);
     if (mismatch !== undefined) {
@@ -294,8 +310,12 @@ export class AcceptorHandshake {
 
   #onProof(mac: Uint8Array, bytes: Buffer): HandshakeOutcome {
     const { transcript, options } = this.#exchange;
-    if (options.isSecretOptional && !transcript.verify(mac, 'dialler proof')) transcript.dropSecret();
-    if (!transcript.verify(mac, 'dialler proof')) return refuseAndNotify(WRONG_SECRET);
+    const secret = [{ text: options.secret, isForMembers: false }, ...(options.otherSecrets ?? [])].find(({ text }) => {
+      transcript.useSecret(text);
+      return transcript.verify(mac, 'dialler proof');
+    });
+    if (secret === undefined) return refuseAndNotify(WRONG_SECRET);
+    this.#exchange.isSecretForMembers = secret.isForMembers;
     transcript.add(bytes);
     this.#expects = 'identity';
     return { kind: 'continue', reply: this.#exchange.introduce('acceptor identity') };
@@ -306,6 +326,7 @@ export class AcceptorHandshake {
     if (!transcript.verify(mac, 'dialler identity', identity)) return refuseAndNotify(WRONG_SECRET);
     const peer = decodeIdentity(identity);
     if (peer === undefined) return MALFORMED;
+    if (!this.#exchange.admits(peer)) return refuseAndNotify(WRONG_SECRET);
     transcript.add(bytes);
     const { name } = options.identity;
     if (!this.#exchange.hasSameName(peer) && this.#exchange.isInOtherCluster(peer))

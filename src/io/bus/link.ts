@@ -43,8 +43,10 @@ type LinkState =
       readonly hasTls: boolean;
       /** With optional TLS: why the preceding TLS attempt failed. */
       readonly tlsFailure: string | undefined;
-      /** With an optional secret: `first` offers it, and `dropped` is the attempt after the peer has rejected it. */
-      secretUse: 'only' | 'first' | 'dropped';
+      /** The secrets that the peer has rejected in the preceding attempts. */
+      readonly rejected: readonly string[];
+      /** The secret of this attempt, and whether there is another to try. Set with `handshake`. */
+      secret: { readonly text: string; readonly isLast: boolean } | undefined;
       /** `connected`: the host has accepted the connection. `greeted`: the peer has sent its hello. */
       progress: 'none' | 'connected' | 'greeted';
       /** Defined once the connection is established, including its TLS handshake. */
@@ -72,7 +74,7 @@ type Dialling = Extract<LinkState, { kind: 'dialling' }>;
  * `close`. It owns only the socket or timer of its current `LinkState`.
  *
  * With optional TLS, every attempt starts with TLS. If the peer accepts the connection but sends no hello, a plaintext
- * attempt follows immediately. Likewise, if the peer rejects an optional secret, an attempt without it follows.
+ * attempt follows immediately. Likewise, if the peer rejects a secret, an attempt with the next one follows.
  */
 export class Link implements Dialler {
   readonly address: BusAddress;
@@ -123,7 +125,7 @@ export class Link implements Dialler {
     this.#connect(this.#host.tls, undefined);
   }
 
-  #connect(tls: BusTls | undefined, tlsFailure: string | undefined, secretUse: Dialling['secretUse'] = 'only'): void {
+  #connect(tls: BusTls | undefined, tlsFailure: string | undefined, rejected: readonly string[] = []): void {
     const { host, port } = this.address;
     let socket: Socket;
     try {
@@ -137,7 +139,8 @@ export class Link implements Dialler {
       socket,
       hasTls: tls !== undefined,
       tlsFailure,
-      secretUse,
+      rejected,
+      secret: undefined,
       progress: 'none',
       handshake: undefined,
       elapsedMs: 0,
@@ -217,9 +220,16 @@ export class Link implements Dialler {
   #begin(state: Dialling): void {
     if (this.#state !== state) return;
     const options = this.#host.options(peer => this.#vet(peer));
-    if (options.isSecretOptional && state.secretUse === 'only') state.secretUse = 'first';
-    const secret = state.secretUse === 'dropped' ? '' : options.secret;
-    state.handshake = new DiallerHandshake({ ...options, secret, channelBinding: channelBindingOf(state.socket) });
+    const first = { text: options.secret, isForMembers: false };
+    const untried = [first, ...(options.otherSecrets ?? [])].filter(({ text }) => !state.rejected.includes(text));
+    const { text, isForMembers } = untried[0] ?? first;
+    state.secret = { text, isLast: untried.length <= 1 };
+    state.handshake = new DiallerHandshake({
+      ...options,
+      secret: text,
+      isSecretForMembers: isForMembers,
+      channelBinding: channelBindingOf(state.socket),
+    });
     state.socket.write(state.handshake.start());
   }
 
@@ -253,7 +263,7 @@ export class Link implements Dialler {
         );
         return;
       case 'refused':
-        if (outcome.reason === WRONG_SECRET && state.secretUse === 'first') this.#retryWithoutSecret(state);
+        if (outcome.reason === WRONG_SECRET && state.secret?.isLast === false) this.#retryWithNextSecret(state);
         else if (!this.#retryWithoutTls(state, outcome.reason)) this.#refuse(state, outcome.reason);
         return;
       case 'nonsense':
@@ -262,7 +272,7 @@ export class Link implements Dialler {
     }
   }
 
-  #enterUp({ socket, tlsFailure, secretUse }: Dialling, agreement: Agreement): void {
+  #enterUp({ socket, tlsFailure, secret, rejected }: Dialling, agreement: Agreement): void {
     const { peer } = agreement;
     const sender = new Sender(socket, this.#host.context);
     const sinceMs = performance.now();
@@ -272,7 +282,8 @@ export class Link implements Dialler {
     this.#host.dialQueue.leave(this);
     this.#host.log.info('link up', { peer: peer.name, actor: peer.actor, address: this.#addressText() });
     if (tlsFailure !== undefined) this.#host.log.warn('the link has no TLS', { peer: peer.name, reason: tlsFailure });
-    if (secretUse === 'dropped') this.#host.log.warn('the peer has no cluster secret', { peer: peer.name });
+    if (secret?.text === '' && rejected.length > 0)
+      this.#host.log.warn('the peer has no cluster secret', { peer: peer.name });
     this.#host.up(agreement, sender);
   }
 
@@ -302,9 +313,9 @@ export class Link implements Dialler {
     return true;
   }
 
-  #retryWithoutSecret({ socket, hasTls, tlsFailure }: Dialling): void {
+  #retryWithNextSecret({ socket, hasTls, tlsFailure, secret, rejected }: Dialling): void {
     socket.destroy();
-    this.#connect(hasTls ? this.#host.tls : undefined, tlsFailure, 'dropped');
+    this.#connect(hasTls ? this.#host.tls : undefined, tlsFailure, [...rejected, secret!.text]);
   }
 
   #giveUp({ tlsFailure }: Dialling, reason: string): void {

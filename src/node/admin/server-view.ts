@@ -1,5 +1,5 @@
 import { CommandRenames } from '../../commands/core/command-renames.ts';
-import { NO_DISK } from '../../commands/core/errors.ts';
+import { NO_DISK, notBootstrapped } from '../../commands/core/errors.ts';
 import type { Server } from '../../commands/core/server.ts';
 import { changeOfImmutable } from '../../commands/server/config-set.ts';
 import { NOT_BUSY } from '../../commands/server-ports/scripts.ts';
@@ -207,6 +207,15 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
       new Map([...options.settings, [KEYSPACE_EVENTS, shownEventSelection(node.keyspaceEvents.selection)]]),
     tuning: new Map(),
     reconfigure: ports.reconfigure ?? (values => changeOfImmutable(values, options.settings)),
+    refusalOfSetting(name) {
+      if (!node.clusterConfig.isClusterWide(name)) return undefined;
+      // Until it joins, a node may not know that its cluster needs a password.
+      if (node.cluster === undefined) return notBootstrapped(membership);
+      return node.member.unavailableReason && `UNAVAILABLE ${node.member.unavailableReason}`;
+    },
+    rememberPassword(password) {
+      node.unsavedConfig.password = password;
+    },
     shareSettings: (names, done) => node.clusterConfig.share(names, done),
     rewriteConfig: () => node.unsavedConfig.save(),
     selectKeyspaceEvents(selection, done) {

@@ -1,6 +1,8 @@
 import type { SettingsPort } from '../../commands/server-ports/settings.ts';
 import type { Log } from '../../ports/log.ts';
+import { KEYSPACE_EVENTS } from '../../redis/keyspace-event-flags.ts';
 import type { NodeOptions } from '../node-options.ts';
+import type { Overridable } from './config-edits.ts';
 import type { SettingEntry } from './setting-messages.ts';
 import type { SharedSettings } from './shared-settings.ts';
 
@@ -8,16 +10,17 @@ const PREFIX = 'config:';
 /** Precedes each value, because an empty entry is a tombstone. */
 const MARK = '=';
 
-type Options = Pick<NodeOptions, 'preset' | 'settings'>;
+type Options = Pick<NodeOptions, 'preset' | 'settings'> & Partial<Pick<NodeOptions, 'keyspaceEvents'>>;
 
 /**
  * The settings that decide which keys exist, and that `CONFIG SET` therefore changes on all nodes: eviction policies,
  * and under the preset, where any node may be the leader that evicts, also `maxmemory`.
  *
- * As with users, the latest `CONFIG SET` overrides every node's configuration. A start never changes the cluster's
- * value: a node cannot tell whether its file is newer than that value.
+ * As with users, the latest `CONFIG SET` overrides every node's configuration, until that is edited (`ConfigEdits`).
  */
-export class ClusterConfig {
+export class ClusterConfig implements Overridable {
+  /** What this node has started with, including `notify-keyspace-events`. */
+  readonly #configured: ReadonlyMap<string, string>;
   readonly #values: Options['settings'];
   readonly #settings: Pick<SharedSettings, 'set'>;
   readonly #reconfigure: SettingsPort['reconfigure'];
@@ -36,6 +39,25 @@ export class ClusterConfig {
     this.#log = log;
     this.#sharedNames =
       options.preset === undefined ? /^(db\d+\.)?maxmemory-policy$/ : /^(db\d+\.)?maxmemory(-policy)?$/;
+    const shared = [...options.settings].filter(([name]) => this.#isShared(name));
+    this.#configured = new Map([...shared, [KEYSPACE_EVENTS, options.keyspaceEvents ?? '']]);
+  }
+
+  /** Whether `CONFIG SET` of this setting changes all nodes. */
+  isClusterWide(name: string): boolean {
+    return this.#configured.has(name);
+  }
+
+  configuredValues(): ReadonlyMap<string, string> {
+    return this.#configured;
+  }
+
+  settingFor(directive: string): Pick<SettingEntry, 'name' | 'value'> | undefined {
+    const value = this.#configured.get(directive);
+    if (value === undefined) return undefined;
+    return directive === KEYSPACE_EVENTS
+      ? { name: directive, value }
+      : { name: PREFIX + directive, value: MARK + value };
   }
 
   /** Implements `SettingsPort.shareSettings`. */
@@ -71,7 +93,7 @@ export class ClusterConfig {
     if (problem !== undefined)
       this.#log.warn("cannot use the cluster's value of a setting", { setting, value, reason: problem.reason });
     else if (isStarting)
-      this.#log.warn('an earlier CONFIG SET overrides the configuration: to change this setting, run CONFIG SET', {
+      this.#log.warn("the cluster's value of a setting overrides the configuration: CONFIG REWRITE saves it", {
         setting,
         value,
         configured: former,

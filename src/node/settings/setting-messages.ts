@@ -2,12 +2,13 @@ import { z } from 'zod';
 import { list, name, natural, type Parsed, parserOf } from '../../lib/message-schemas.ts';
 
 export const MAX_ENTRIES_PER_MESSAGE = 256;
+export const MAX_VALUE_LENGTH = 32_768;
 
 /** A cluster-wide value set by a client. */
 const entry = z.object({
   name: z.string().max(512),
   /** Empty if the setting is deleted or off. */
-  value: z.string().max(32_768),
+  value: z.string().max(MAX_VALUE_LENGTH),
   /** Unix milliseconds on the client's node, but after all values known there. */
   atMs: natural,
   by: name,

@@ -1,32 +1,55 @@
+import type { UserRules } from '../../commands/acl/user-rules.ts';
+import { DEFAULT_USER } from '../../commands/acl/users.ts';
 import { type ConfigPorts, settingsOf } from '../../commands/server/redis-tunables.ts';
-import type { NodePorts } from '../node-options.ts';
+import type { ClusterUsers } from '../users/cluster-users.ts';
+import type { UsersByName } from '../users/configured-users.ts';
+
+/** What differs from the configuration file. */
+export interface ConfigChanges {
+  readonly settings: ReadonlyMap<string, string>;
+  /** By name, in latin1. Undefined for a deleted user. */
+  readonly users: ReadonlyMap<string, UserRules | undefined>;
+  readonly defaultUser: UserRules;
+  /** Whether the default user's passwords are among the changes. */
+  readonly hasNewPasswords: boolean;
+  /** The value of the last `CONFIG SET requirepass` on this node. It may have been replaced since. */
+  readonly password: Buffer | undefined;
+}
 
 /** Tracks what differs from the configuration file, for `CONFIG REWRITE`. Create it before anything changes. */
 export class UnsavedConfig {
+  /** See `ConfigChanges.password`. */
+  password: Buffer | undefined;
   readonly #server: ConfigPorts;
-  readonly #write: NodePorts['rewriteConfig'];
+  readonly #users: ClusterUsers;
+  readonly #write: (changes: ConfigChanges) => string | undefined;
   #savedSettings: ReadonlyMap<string, string>;
-  #savedUsers: string;
+  #savedUsers: UsersByName;
 
-  constructor(server: ConfigPorts, write: NodePorts['rewriteConfig']) {
+  /** @param write returns the reason for a failure. */
+  constructor(server: ConfigPorts, users: ClusterUsers, write: (changes: ConfigChanges) => string | undefined) {
     this.#server = server;
+    this.#users = users;
     this.#write = write;
     this.#savedSettings = settingsOf(server);
-    this.#savedUsers = this.#users().join('\n');
+    this.#savedUsers = users.rulesByName();
   }
 
   /** Implements `SettingsPort.rewriteConfig`. */
   save(): string | undefined {
-    if (this.#write === undefined) return 'The server is running without a config file';
-    const [settings, users] = [settingsOf(this.#server), this.#users()];
-    const changed = new Map([...settings].filter(([name, value]) => value !== this.#savedSettings.get(name)));
-    const failure = this.#write(changed, users.join('\n') === this.#savedUsers ? undefined : users);
-    if (failure === undefined) [this.#savedSettings, this.#savedUsers] = [settings, users.join('\n')];
+    const [settings, users, saved] = [settingsOf(this.#server), this.#users.rulesByName(), this.#savedUsers];
+    const names = [...new Set([...saved.keys(), ...users.keys()])].sort();
+    const defaultUser = users.get(DEFAULT_USER)!;
+    const failure = this.#write({
+      settings: new Map([...settings].filter(([name, value]) => value !== this.#savedSettings.get(name))),
+      users: new Map(
+        names.filter(name => users.get(name)?.text !== saved.get(name)?.text).map(name => [name, users.get(name)]),
+      ),
+      defaultUser,
+      hasNewPasswords: defaultUser.passwordRules !== saved.get(DEFAULT_USER)!.passwordRules,
+      password: this.password,
+    });
+    if (failure === undefined) [this.#savedSettings, this.#savedUsers] = [settings, users];
     return failure;
-  }
-
-  #users(): string[] {
-    const lines = Array.from(this.#server.users.all(), ({ name, rules }) => `${name} ${rules.text}`);
-    return lines.map(line => Buffer.from(line, 'latin1').toString());
   }
 }

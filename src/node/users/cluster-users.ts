@@ -6,11 +6,13 @@ import { sha256Hex } from '../../lib/sha.ts';
 import type { AclFile } from '../../ports/acl-file.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
+import type { Overridable } from '../settings/config-edits.ts';
 import { compareStamps, type SettingEntry } from '../settings/setting-messages.ts';
 import type { SharedSettings } from '../settings/shared-settings.ts';
 import { AclLog } from './acl-log.ts';
 import { latin1Of, readUsers, type UsersByName, withDefaultUser, withoutLineBreak } from './configured-users.ts';
 import { needsPassword } from './needs-password.ts';
+import { DEFAULT_USER_LINE, directivesOfUser, REQUIREPASS, userOfDirective } from './user-directives.ts';
 
 /**
  * Names of shared settings: the prefix for users, and the last `ACL LOAD`, whose value is a hash of the file's users.
@@ -38,8 +40,8 @@ export interface UsersHost {
   readonly settings: Pick<SharedSettings, 'entries' | 'set'>;
   /** The error for clients if users cannot be changed now. */
   refusalOfChanges(): string | undefined;
-  /** Why no change may make clients need a password; undefined if one may. */
-  refusalOfPasswords(): string | undefined;
+  /** See `NodePorts.refusalOfUsers`. */
+  refusalOfUsers(proposed: () => UsersByName): string | undefined;
   memberCount(): number;
   /** Calls `useFile` on every reachable node. `done` gets the responses, or an error for clients. */
   queryFiles(action: 'check' | 'save', done: (responses: readonly string[] | string) => void): void;
@@ -56,7 +58,7 @@ export interface UsersHost {
  * `DELUSER` override them. These are shared settings, so the last change replaces a user as a whole. `ACL LOAD` is a
  * shared setting too: a node that receives it rereads its file and discards all earlier changes.
  */
-export class ClusterUsers implements Users {
+export class ClusterUsers implements Users, Overridable {
   readonly table: CommandTable;
   readonly log: AclLog;
   readonly #host: UsersHost;
@@ -77,6 +79,11 @@ export class ClusterUsers implements Users {
   /** Whether clients need a password for anything. */
   get needsPassword(): boolean {
     return this.#needsPassword;
+  }
+
+  /** The default user as the configuration defines it. */
+  get configuredDefault(): UserRules {
+    return this.#configured.get(DEFAULT_USER)!;
   }
 
   get default(): User {
@@ -106,16 +113,11 @@ export class ClusterUsers implements Users {
   // Changes
 
   changeError(changes: ReadonlyMap<string, UserRules | undefined>): string | undefined {
-    return this.#host.refusalOfChanges() ?? this.#refusalOfPasswords(() => this.#rulesWith(changes));
+    return this.#host.refusalOfChanges() ?? this.#host.refusalOfUsers(() => this.rulesByName(changes));
   }
 
-  /** If clients already need a password, changes stay possible, so that it can be replaced or removed. */
-  #refusalOfPasswords(proposed: () => UsersByName): string | undefined {
-    const refusal = this.#needsPassword ? undefined : this.#host.refusalOfPasswords();
-    return refusal !== undefined && needsPassword(proposed()) ? refusal : undefined;
-  }
-
-  #rulesWith(changes: ReadonlyMap<string, UserRules | undefined> = new Map()): UsersByName {
+  /** The current users, or what they would be after these changes. */
+  rulesByName(changes: ReadonlyMap<string, UserRules | undefined> = new Map()): UsersByName {
     const users = new Map(Array.from(this.#users, ([name, { rules }]) => [name, rules]));
     for (const [name, rules] of changes) {
       if (rules === undefined) users.delete(name);
@@ -131,7 +133,7 @@ export class ClusterUsers implements Users {
     const added = [...values.values()].join('').length;
     if (added > 0 && bytes + added > MAX_CHANGED_BYTES)
       return done(`ERR the users that ACL SETUSER has changed have at most ${MAX_CHANGED_BYTES} bytes of rules`);
-    const refusal = this.#refusalOfPasswords(() => this.#rulesWith(users));
+    const refusal = this.#host.refusalOfUsers(() => this.rulesByName(users));
     if (refusal !== undefined) return done(`ERR ${refusal}`);
     this.#share(values, done);
   }
@@ -160,7 +162,7 @@ export class ClusterUsers implements Users {
       // Timestamps are rounded down to a millisecond.
       if (user !== undefined) changed.set(user, clock.monotonicMs() - (clock.wallMs() - (atMs + 1)));
     }
-    if (stamps.size > 0) this.#needsPassword = needsPassword(this.#rulesWith());
+    if (stamps.size > 0) this.#needsPassword = needsPassword(this.rulesByName());
     if (changed.size > 0) this.#host.changed(changed);
   }
 
@@ -189,12 +191,50 @@ export class ClusterUsers implements Users {
 
   // The file
 
-  /** Tells an operator who changed the file or the password why that has no effect. */
+  /** `ACL LOAD` applies the edits of an ACL file, so only `password` counts beside one. */
+  configuredValues(): ReadonlyMap<string, string> {
+    const names = this.#hasAclFile ? [] : [...this.#configured.keys()];
+    const values = new Map(
+      this.directivesOf(new Map([DEFAULT_USER, ...names].map(name => [name, this.#configured.get(name)]))),
+    );
+    if (this.#hasAclFile && this.#host.password === '') values.set(REQUIREPASS, '');
+    return values as Map<string, string>;
+  }
+
+  /** The directives that define these users in a redis.conf, with their values. */
+  directivesOf(users: ReadonlyMap<string, UserRules | undefined>): [string, string | undefined][] {
+    const all = [...users].flatMap(([name, rules]) => directivesOfUser(name, rules));
+    return all.filter(([directive]) => !this.#hasAclFile || directive === REQUIREPASS);
+  }
+
+  get #hasAclFile(): boolean {
+    return this.#host.file !== undefined && !this.#host.file.isDirectives;
+  }
+
+  /** An edit never removes the default user's password: a template or a variable may have dropped it by accident. */
+  settingFor(
+    directive: string,
+    isEdited: (directive: string) => boolean,
+  ): Pick<SettingEntry, 'name' | 'value'> | undefined {
+    const name = userOfDirective(directive);
+    if (name === undefined || this.#changeOf(name) === undefined) return undefined;
+    if (this.#hasAclFile && (directive !== REQUIREPASS || this.#host.password === '')) return undefined;
+    const configured = this.#configured.get(name);
+    if (name !== DEFAULT_USER) return { name: USER + name, value: configured?.text ?? '' };
+    const current = this.#rulesOf(name)!;
+    const permissions = isEdited(DEFAULT_USER_LINE) && !this.#hasAclFile ? configured! : current;
+    const passwords = isEdited(REQUIREPASS) && configured!.needsPassword ? configured! : current;
+    const edited = permissions.with(passwords.passwordRules.split(' '));
+    if (!(edited instanceof UserRules) || (edited.admits([]) && !current.admits([]))) return undefined;
+    return { name: USER + name, value: edited.text };
+  }
+
+  /** Tells an operator why the file or the password has no effect. */
   warnOfOverridden(): void {
     const { file, password, log } = this.#host;
     const users = [...this.#configured].filter(([name, { text }]) => (this.#changeOf(name) ?? text) !== text);
     if (users.length === 0 || (file === undefined && password === '')) return;
-    const remedy = file === undefined ? 'CONFIG SET requirepass changes the password' : 'ACL LOAD undoes that';
+    const remedy = this.#hasAclFile ? 'ACL LOAD undoes that' : 'CONFIG REWRITE saves them';
     log.warn(`commands have changed these users, which overrides aclfile and password: ${remedy}`, {
       users: users.slice(0, 10).map(([name]) => name),
     });
@@ -258,7 +298,7 @@ export class ClusterUsers implements Users {
     }
     const users = readUsers(file, this.table);
     if (typeof users === 'string') return `${self} cannot read ${users}. No change was made`;
-    const refusal = this.#refusalOfPasswords(() => users);
+    const refusal = this.#host.refusalOfUsers(() => users);
     if (refusal !== undefined) return `${refusal}. No change was made`;
     return OK_PREFIX + sha256Hex(linesOf([...users.keys()].sort().map(name => ({ name, rules: users.get(name)! }))));
   }

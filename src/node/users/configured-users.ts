@@ -23,8 +23,13 @@ export function latin1Of(text: string): string {
 /** Adds the default user if the file lacks it. The `password` setting replaces any passwords that the file gives it. */
 export function withDefaultUser(inFile: UsersByName, password: string, table: CommandTable): UsersByName {
   const user = inFile.get(DEFAULT_USER) ?? UserRules.read('on nopass ~* &* +@all', table);
-  const rules = password === '' ? '' : ` resetpass #${sha256Hex(withoutLineBreak(Buffer.from(password)))}`;
+  const rules = password === '' ? '' : ` resetpass #${hashOfPassword(password)}`;
   return new Map([...inFile, [DEFAULT_USER, UserRules.read(user.text + rules, table)]]);
+}
+
+/** The hash that the `password` setting gives the default user. */
+export function hashOfPassword(password: string): string {
+  return sha256Hex(withoutLineBreak(Buffer.from(password)));
 }
 
 /**

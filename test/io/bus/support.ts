@@ -27,6 +27,7 @@ export interface TestBusOptions extends Partial<Omit<BusOptions, 'identity' | 'l
   readonly port?: number;
   readonly onMessage?: BusEvents['message'];
   readonly isAlive?: BusEvents['isAlive'];
+  readonly isMember?: BusEvents['isMember'];
   /** The announced address, if it differs from the real one. */
   readonly announced?: BusAddress;
 }
@@ -44,6 +45,7 @@ export async function startBus(options: TestBusOptions): Promise<TestBus> {
     port = 0,
     onMessage,
     isAlive = () => false,
+    isMember = () => false,
     announced,
     ...rest
   } = options;
@@ -72,6 +74,7 @@ export async function startBus(options: TestBusOptions): Promise<TestBus> {
       pressure: on => reports.push(`pressure ${on}`),
       message: onMessage ?? ((from, message) => messages.push({ from, message })),
       isAlive,
+      isMember,
     },
   );
   const address = await bus.listen();
