@@ -91,8 +91,11 @@ function scoreIn(input: RdbInput): number {
   return length === 253 ? checked(Number.NaN) : parseScore(input.raw(length));
 }
 
+/** Far longer than any score that Redis writes. */
+const MAX_SCORE_BYTES = 4_096;
+
 function parseScore(bytes: Buffer): number {
-  const text = bytes.toString('latin1');
+  const text = bytes.length > MAX_SCORE_BYTES ? '' : bytes.toString('latin1');
   if (/^[+-]?inf$/.test(text)) return text.startsWith('-') ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
   return checked(text === '' ? Number.NaN : Number(text));
 }

@@ -113,8 +113,8 @@ function* entriesOf(nodeId: bigint, elements: Iterator<Buffer, unknown>): Genera
     return element.value;
   };
   const integer = (): bigint => {
-    const text = next().toString('latin1');
-    if (/^-?\d+$/.test(text)) return BigInt(text);
+    const text = next().toString('latin1', 0, 22);
+    if (/^-?\d{1,20}$/.test(text)) return BigInt(text);
     throw new RdbFormatError('a stream entry has text instead of a number');
   };
   const take = (count: bigint | number): Buffer[] => {

@@ -27,6 +27,25 @@ export function parseInteger(argument: Buffer): number | undefined {
   return parseShortInteger(argument) ?? parseInt64(argument.toString('latin1'));
 }
 
+/**
+ * An argument may have 512 MiB. V8 cannot make a string of that, and takes seconds to parse one that is nearly as long.
+ * So no argument is decoded without a limit, and this is the one for numbers and names that have none of their own.
+ */
+export const MAX_TEXT_BYTES = 64 << 10;
+
+/** The first log version with that limit for numbers and function names. */
+const TEXT_LIMIT_VERSION = 5;
+
+/** Decodes as latin1; undefined if the argument is too long in this log version. */
+export function textOf(argument: Buffer, logVersion: number): string | undefined {
+  return argument.length > MAX_TEXT_BYTES && logVersion >= TEXT_LIMIT_VERSION ? undefined : argument.toString('latin1');
+}
+
+/** Decodes as latin1, where an overlong argument may be cut: it is only shown, or is invalid either way. */
+export function truncatedText(argument: Buffer): string {
+  return argument.toString('latin1', 0, MAX_TEXT_BYTES);
+}
+
 /** Longer than any name of a user, node or backup. */
 const MAX_NAME_BYTES = 256;
 

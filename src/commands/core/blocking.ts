@@ -1,4 +1,5 @@
 import { parseDouble } from '../../redis/parse-double.ts';
+import { textOf } from './arguments.ts';
 import { CommandError } from './command-error.ts';
 import type { DatasetKeys } from './context.ts';
 import { isRedis72 } from './redis-version.ts';
@@ -58,7 +59,7 @@ export const TIMEOUT_OUT_OF_RANGE = 'ERR timeout is out of range';
 
 /** Parses seconds into milliseconds; 0 means no timeout and returns Infinity. @throws CommandError */
 export function timeoutMsOf(seconds: Buffer, logVersion = Number.POSITIVE_INFINITY): number {
-  const parsed = parseDouble(seconds.toString('latin1'), true);
+  const parsed = parseDouble(textOf(seconds, logVersion) ?? '', true);
   if (parsed === undefined) throw new CommandError('ERR timeout is not a float or out of range');
   if (parsed * 1000 >= MAX_TIMEOUT_MS && isRedis72(logVersion)) throw new CommandError(TIMEOUT_OUT_OF_RANGE);
   if (parsed < 0 || parsed * 1000 >= MAX_TIMEOUT_MS) throw new CommandError('ERR timeout is negative');

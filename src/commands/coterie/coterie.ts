@@ -2,7 +2,7 @@ import { regionOf } from '../../lib/region.ts';
 import type { RemoteMember } from '../../lib/remote-regions.ts';
 import { keyspaceWith } from '../../redis/databases.ts';
 import { slotOf } from '../../redis/slots.ts';
-import { isKeyword } from '../core/arguments.ts';
+import { isKeyword, parseName } from '../core/arguments.ts';
 import { type Command, type ConnectionCommand, SECOND_ARGUMENT } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
@@ -211,7 +211,7 @@ function bootstrapGroup({ args, connection, reply, server }: CommandContext<Clus
       fill(later => replyOutcome(later, error && `ERR ${error}`)),
     );
   }
-  const [, db, shard] = /^(-?\d+)(?:\/(\d+))?$/.exec(String(group)) ?? [];
+  const [, db, shard] = /^(-?\d+)(?:\/(\d+))?$/.exec(parseName(group)) ?? [];
   if (db === undefined) return reply.error(SYNTAX_ERROR);
   replyOutcome(reply, server.bootstrapGroup(Number(db), isForced, shard === undefined ? undefined : Number(shard)));
 }

@@ -5,6 +5,9 @@ import type { ClusterPort } from '../server-ports/cluster.ts';
 import { COTERIE_DEFAULTS } from './coterie-command.ts';
 
 /** `COTERIE SESSION [token]`: transfers a session to another connection, possibly on another node. */
+/** Far longer than any token. */
+const MAX_TOKEN_BYTES = 16 << 20;
+
 export const SESSION: ConnectionCommand<ClusterPort> = {
   ...COTERIE_DEFAULTS,
   name: 'session',
@@ -16,7 +19,7 @@ export const SESSION: ConnectionCommand<ClusterPort> = {
   run({ args, connection, reply, server }) {
     if (args.length > 3) return reply.error(wrongArity('coterie|session'));
     if (server.membership.cluster === undefined) return reply.errorBytes(notBootstrapped(server.membership));
-    const token = args[2]?.toString('latin1');
+    const token = args[2]?.toString('latin1', 0, MAX_TOKEN_BYTES);
     if (token === undefined) {
       const fill = server.deferReply(connection);
       connection.saveSession(made => fill(writer => writer.bulkString(made)));

@@ -22,14 +22,14 @@ const UNITS = { m: 1, km: 1_000, ft: 0.3048, mi: 1_609.34 } as const;
 const SHOWN_DIGITS = 4;
 
 /** @throws CommandError, as do the other parsers in this file. */
-export function numberOf(argument: Buffer, error = NOT_A_FLOAT): number {
-  const number = parseScore(argument);
+export function numberOf(argument: Buffer, logVersion: number, error = NOT_A_FLOAT): number {
+  const number = parseScore(argument, logVersion);
   if (number === undefined) throw new CommandError(error);
   return number;
 }
 
-export function parsePoint(longitude: Buffer, latitude: Buffer): GeoPoint {
-  const point = { longitude: numberOf(longitude), latitude: numberOf(latitude) };
+export function parsePoint(longitude: Buffer, latitude: Buffer, logVersion: number): GeoPoint {
+  const point = { longitude: numberOf(longitude, logVersion), latitude: numberOf(latitude, logVersion) };
   if (!isOnMap(point))
     throw new CommandError(
       `ERR invalid longitude,latitude pair ${withSixDigits(point.longitude)},${withSixDigits(point.latitude)}`,

@@ -32,7 +32,7 @@ const GEOADD: DatasetCommand = {
     const scores = new Float64Array(count);
     const parse = (from: number, to: number): void => {
       for (let i = from; i < to; i++) {
-        const point = parsePoint(args[first + 3 * i]!, args[first + 3 * i + 1]!);
+        const point = parsePoint(args[first + 3 * i]!, args[first + 3 * i + 1]!, keys.logVersion);
         scores[i] = scoreOf(cellAt(point, MAX_STEPS));
       }
     };

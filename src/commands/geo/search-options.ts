@@ -14,6 +14,8 @@ export interface SearchKind {
 }
 
 export interface SearchOptions {
+  /** Limits the length of numbers. */
+  readonly logVersion: number;
   /** Undefined only if the sorted set is empty. */
   centre?: GeoPoint;
   shape?: Shape;
@@ -43,9 +45,15 @@ interface Given {
  * @param members resolves a centre that is given as a member. If it is empty, the lookup is skipped.
  * @throws CommandError
  */
-export function parseSearch(args: readonly Buffer[], kind: SearchKind, members: SortedSet): SearchOptions {
+export function parseSearch(
+  args: readonly Buffer[],
+  kind: SearchKind,
+  members: SortedSet,
+  logVersion: number,
+): SearchOptions {
   const { area, mayStore } = kind;
   const options: SearchOptions = {
+    logVersion,
     unit: 1,
     count: 0,
     isAny: false,
@@ -97,7 +105,8 @@ function parseArea(
   if (area === 'options') return mayStore ? 3 : 2;
   const optionsAt = area === 'point' ? 6 : 5;
   if (area === 'member' && members.size === 0) return optionsAt;
-  options.centre = area === 'point' ? parsePoint(args[2]!, args[3]!) : pointOfMember(members, args[2]!);
+  options.centre =
+    area === 'point' ? parsePoint(args[2]!, args[3]!, options.logVersion) : pointOfMember(members, args[2]!);
   parseCircle(args, optionsAt - 2, options);
   return optionsAt;
 }
@@ -110,7 +119,7 @@ function pointOfMember(members: SortedSet, member: Buffer): GeoPoint {
 
 /** Parses `radius unit`. */
 function parseCircle(args: readonly Buffer[], at: number, options: SearchOptions): void {
-  const radius = numberOf(args[at]!, 'ERR need numeric radius');
+  const radius = numberOf(args[at]!, options.logVersion, 'ERR need numeric radius');
   if (radius < 0) throw new CommandError('ERR radius cannot be negative');
   options.unit = unitFrom(args[at + 1]!);
   options.shape = { kind: 'circle', radius: radius * options.unit };
@@ -118,8 +127,8 @@ function parseCircle(args: readonly Buffer[], at: number, options: SearchOptions
 
 /** Parses `width height unit`. */
 function parseBox(args: readonly Buffer[], at: number, options: SearchOptions): void {
-  const width = numberOf(args[at]!, 'ERR need numeric width');
-  const height = numberOf(args[at + 1]!, 'ERR need numeric height');
+  const width = numberOf(args[at]!, options.logVersion, 'ERR need numeric width');
+  const height = numberOf(args[at + 1]!, options.logVersion, 'ERR need numeric height');
   if (width < 0 || height < 0) throw new CommandError('ERR height or width cannot be negative');
   options.unit = unitFrom(args[at + 2]!);
   options.shape = { kind: 'box', width: width * options.unit, height: height * options.unit };
@@ -171,7 +180,7 @@ function parseAreaOption(
     return 2;
   }
   if (isKeyword(option, 'fromlonlat') && left >= 2 && given.centre !== 'member') {
-    options.centre = parsePoint(args[at + 1]!, args[at + 2]!);
+    options.centre = parsePoint(args[at + 1]!, args[at + 2]!, options.logVersion);
     given.centre = 'point';
     return 3;
   }

@@ -43,7 +43,7 @@ class FoundMembers {
 export function searchArea(context: DatasetContext, kind: SearchKind): void {
   const { args, keys } = context;
   const members = keys.openSortedSet(args[kind.area === 'options' && kind.mayStore ? 2 : 1]!);
-  const options = parseSearch(args, kind, members);
+  const options = parseSearch(args, kind, members, keys.logVersion);
   const { count, isAny, order = count > 0 && !isAny ? 'asc' : undefined } = options;
   find(keys, members, options, found => {
     const shown = count === 0 ? found.size : Math.min(count, found.size);

@@ -1,4 +1,4 @@
-import { isKeyword } from '../core/arguments.ts';
+import { isKeyword, truncatedText } from '../core/arguments.ts';
 import type { Command, ScriptCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import type { AnyContext, LibraryPolicy, ListedLibraries } from '../core/context.ts';
@@ -54,7 +54,7 @@ const DELETE: ScriptCommand = {
   arity: 3,
   flags: ['write', 'noscript'],
   summary: 'Remove one library with its functions',
-  run: ({ args, functions }) => functions.delete(args[2]!.toString('latin1')),
+  run: ({ args, functions }) => functions.delete(truncatedText(args[2]!)),
 };
 
 const FLUSH: ScriptCommand = {
@@ -101,8 +101,8 @@ function listedBy(options: readonly Buffer[]): ListedLibraries | string {
   for (let i = 0; i < options.length; i++) {
     if (!withCode && isKeyword(options[i]!, 'withcode')) withCode = true;
     else if (pattern === undefined && isKeyword(options[i]!, 'libraryname')) {
-      pattern = options[++i]?.toString('latin1');
-      if (pattern === undefined) return 'ERR library name argument was not given';
+      if (++i === options.length) return 'ERR library name argument was not given';
+      pattern = truncatedText(options[i]!);
     } else return `ERR Unknown argument ${echo(options[i]!, MAX_ECHOED_OPTION)}`;
   }
   return { pattern, withCode };

@@ -1,4 +1,5 @@
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import { truncatedText } from '../core/arguments.ts';
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
@@ -85,7 +86,7 @@ const noReplicas = (name: string): ConnectionCommand => ({
 });
 
 function nameIn({ args }: CommandContext): string {
-  return args[2]!.toString('latin1');
+  return truncatedText(args[2]!);
 }
 
 function replyWithMaster(

@@ -1,3 +1,4 @@
+import { truncatedText } from '../core/arguments.ts';
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import { FAULTS_ARE_OFF } from '../core/errors.ts';
@@ -18,7 +19,7 @@ const SLEEP: ConnectionCommand<ClusterPort & ClientsPort> = {
   summary: 'Fault injection: pause all clients of this node for some seconds',
   run({ args, connection, reply, server }) {
     if (!server.faultCommands) return reply.error(FAULTS_ARE_OFF);
-    const text = args[2]!.toString('latin1');
+    const text = truncatedText(args[2]!);
     const seconds = /^\d+(?:\.\d+)?$/.test(text) ? Number(text) : Number.NaN;
     if (!(seconds <= MAX_SECONDS)) return reply.error(`ERR the seconds must be a number from 0 to ${MAX_SECONDS}`);
     const fill = server.deferReply(connection);
@@ -34,7 +35,7 @@ const ERROR: ConnectionCommand<ClusterPort> = {
   arity: 3,
   summary: 'Fault injection: reply with this error',
   run({ args, reply, server }) {
-    if (server.faultCommands) reply.errorBytes(args[2]!.toString('latin1'));
+    if (server.faultCommands) reply.errorBytes(truncatedText(args[2]!));
     else reply.error(FAULTS_ARE_OFF);
   },
 };

@@ -1,6 +1,6 @@
 import { parseDouble } from '../../redis/parse-double.ts';
 import { MINUS, PLUS } from '../../resp/ascii.ts';
-import { integerOf, parseInteger } from '../core/arguments.ts';
+import { integerOf, parseInteger, textOf } from '../core/arguments.ts';
 import type { SortedSet, Span } from '../core/collections.ts';
 import { CommandError } from '../core/command-error.ts';
 
@@ -16,8 +16,8 @@ const OPEN = 0x28;
 const CLOSED = 0x5b;
 
 /** @throws CommandError if a bound is not a number. */
-export function scoreRange(min: Buffer, max: Buffer): MemberRange {
-  const [low, high] = [parseScoreBound(min), parseScoreBound(max)];
+export function scoreRange(min: Buffer, max: Buffer, logVersion: number): MemberRange {
+  const [low, high] = [parseScoreBound(min, logVersion), parseScoreBound(max, logVersion)];
   if (low === undefined || high === undefined) throw new CommandError('ERR min or max is not a float');
   return members => ({
     from: members.countBelow(low.value, low.isExclusive),
@@ -26,10 +26,11 @@ export function scoreRange(min: Buffer, max: Buffer): MemberRange {
 }
 
 /** Parses a score with an optional `(`. Like `strtod` in Redis, it skips whitespace and reads an empty string as 0. */
-function parseScoreBound(argument: Buffer): Bound<number> | undefined {
+function parseScoreBound(argument: Buffer, logVersion: number): Bound<number> | undefined {
   const isExclusive = argument[0] === OPEN;
-  const [text] = argument.toString('latin1', isExclusive ? 1 : 0).split('\0', 1);
-  const value = text === '' ? 0 : parseDouble(text!.replace(/^[\t-\r ]+/, ''), false);
+  const [text] = textOf(argument.subarray(isExclusive ? 1 : 0), logVersion)?.split('\0', 1) ?? [];
+  if (text === undefined) return undefined;
+  const value = text === '' ? 0 : parseDouble(text.replace(/^[\t-\r ]+/, ''), false);
   return value === undefined ? undefined : { value, isExclusive };
 }
 
@@ -81,6 +82,6 @@ export function applyLimit({ from, to }: Span, offset: number, count: number, is
 }
 
 /** Parses a score or weight like Redis (util.c, `string2d`). */
-export function parseScore(argument: Buffer): number | undefined {
-  return parseInteger(argument) ?? parseDouble(argument.toString('latin1'), true);
+export function parseScore(argument: Buffer, logVersion: number): number | undefined {
+  return parseInteger(argument) ?? parseDouble(textOf(argument, logVersion) ?? '', true);
 }

@@ -45,7 +45,7 @@ export function openSets(
   const open = (from: number, to: number): void => {
     for (let i = from; i < to; i++) sets.push({ members: openAny(keys, args[1 + i]!), weight: 1 });
   };
-  keys.inSlices(count, open, () => done(parseOptions(args.slice(1 + count), sets, allowed)));
+  keys.inSlices(count, open, () => done(parseOptions(args.slice(1 + count), sets, allowed, keys.logVersion)));
 }
 
 function openAny(keys: DatasetKeys, key: Buffer): WeightedSet['members'] {
@@ -60,7 +60,12 @@ function withScores(set: MemberSet): WeightedSet['members'] {
   };
 }
 
-function parseOptions(args: readonly Buffer[], sets: WeightedSet[], allowed: readonly SetOption[]): SetQuery {
+function parseOptions(
+  args: readonly Buffer[],
+  sets: WeightedSet[],
+  allowed: readonly SetOption[],
+  logVersion: number,
+): SetQuery {
   let aggregate: Aggregate = 'sum';
   let withScores = false;
   let limit = 0;
@@ -68,7 +73,7 @@ function parseOptions(args: readonly Buffer[], sets: WeightedSet[], allowed: rea
     const option = allowed.find(name => isKeyword(args[i]!, name));
     const left = args.length - i - 1;
     if (option === 'weights' && left >= sets.length) {
-      for (const set of sets) set.weight = weightOf(args[++i]!);
+      for (const set of sets) set.weight = weightOf(args[++i]!, logVersion);
     } else if (option === 'aggregate' && left >= 1) aggregate = aggregateOf(args[++i]!);
     else if (option === 'limit' && left >= 1) limit = integerFrom(0, args[++i]!, "ERR LIMIT can't be negative");
     else if (option === 'withscores') withScores = true;
@@ -77,8 +82,8 @@ function parseOptions(args: readonly Buffer[], sets: WeightedSet[], allowed: rea
   return { sets, aggregate, withScores, limit: limit === 0 ? Number.POSITIVE_INFINITY : limit };
 }
 
-function weightOf(argument: Buffer): number {
-  const weight = parseScore(argument);
+function weightOf(argument: Buffer, logVersion: number): number {
+  const weight = parseScore(argument, logVersion);
   if (weight === undefined) throw new CommandError('ERR weight value is not a float');
   return weight;
 }

@@ -48,7 +48,7 @@ function changeScores(context: DatasetContext, isIncrement: boolean): void {
   const scores = new Float64Array(count);
   const parse = (from: number, to: number): void => {
     for (let i = from; i < to; i++) {
-      const score = parseScore(args[first + 2 * i]!);
+      const score = parseScore(args[first + 2 * i]!, keys.logVersion);
       if (score === undefined) throw new CommandError(NOT_A_FLOAT);
       scores[i] = score;
     }

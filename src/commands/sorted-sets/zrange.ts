@@ -53,7 +53,7 @@ function fixedRangeCommand(
 
 function replyRange(context: DatasetContext, kind: Kind): void {
   const { args, keys, reply } = context;
-  const { range, isReversed, withScores, offset, count } = parseQuery(args.slice(2), kind);
+  const { range, isReversed, withScores, offset, count } = parseQuery(args.slice(2), kind, keys.logVersion);
   const members = keys.openSortedSet(args[1]!);
   const span = applyLimit(range(members), offset, count, isReversed);
   beginMembers(reply, Math.max(0, span.to - span.from), withScores);
@@ -73,7 +73,7 @@ const ZRANGESTORE: DatasetCommand = {
   summary: 'Like ZRANGE, but store the result in a key',
   run(context) {
     const { args, keys } = context;
-    const { range, isReversed, offset, count } = parseQuery(args.slice(3), { isStored: true });
+    const { range, isReversed, offset, count } = parseQuery(args.slice(3), { isStored: true }, keys.logVersion);
     const members = keys.openSortedSet(args[2]!);
     const span = applyLimit(range(members), offset, count, isReversed);
     const found = new ScoredMembers(Math.max(0, span.to - span.from));
@@ -83,7 +83,7 @@ const ZRANGESTORE: DatasetCommand = {
 };
 
 /** @param args two bounds, then options. @throws CommandError */
-function parseQuery(args: readonly Buffer[], { order, isReversed, isStored }: Kind): Query {
+function parseQuery(args: readonly Buffer[], { order, isReversed, isStored }: Kind, logVersion: number): Query {
   let by = order;
   let reversed = isReversed;
   let [withScores, offset, count] = [false, 0, -1];
@@ -102,17 +102,17 @@ function parseQuery(args: readonly Buffer[], { order, isReversed, isStored }: Ki
     throw new CommandError(`${SYNTAX_ERROR}, LIMIT is only supported in combination with either BYSCORE or BYLEX`);
   if (withScores && by === 'lex')
     throw new CommandError(`${SYNTAX_ERROR}, WITHSCORES not supported in combination with BYLEX`);
-  const range = parseRange(args, by ?? 'rank', reversed === true);
+  const range = parseRange(args, by ?? 'rank', reversed === true, logVersion);
   const isRanked = by === undefined || by === 'rank';
   return { range, isReversed: reversed === true, withScores, offset: isRanked ? 0 : offset, count };
 }
 
 /** Reversed score and lex ranges give the upper bound first; rank ranges do not. */
-function parseRange(args: readonly Buffer[], order: Order, isReversed: boolean): MemberRange {
+function parseRange(args: readonly Buffer[], order: Order, isReversed: boolean, logVersion: number): MemberRange {
   const [first, second] = [args[0]!, args[1]!];
   if (order === 'rank') return rankRange(first, second, isReversed);
   const [min, max] = isReversed ? [second, first] : [first, second];
-  return order === 'score' ? scoreRange(min, max) : lexRange(min, max);
+  return order === 'score' ? scoreRange(min, max, logVersion) : lexRange(min, max);
 }
 
 function removalCommand(name: string, order: Order, usage: string, summary: string): DatasetCommand {
@@ -130,7 +130,7 @@ function removalCommand(name: string, order: Order, usage: string, summary: stri
 
 function removeRange({ args, keys, reply }: DatasetContext, order: Order): void {
   const key = args[1]!;
-  const range = parseRange(args.slice(2), order, false);
+  const range = parseRange(args.slice(2), order, false, keys.logVersion);
   const members = keys.openSortedSet(key);
   const { from, to } = range(members);
   if (to > from) keys.notify(key);

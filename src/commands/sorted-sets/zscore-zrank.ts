@@ -93,7 +93,7 @@ const ZCOUNT: DatasetCommand = {
   ...COUNT_DEFAULTS,
   name: 'zcount',
   summary: 'Count the members in a range of scores',
-  run: context => replyCount(context, scoreRange(context.args[2]!, context.args[3]!)),
+  run: context => replyCount(context, scoreRange(context.args[2]!, context.args[3]!, context.keys.logVersion)),
 };
 
 const ZLEXCOUNT: DatasetCommand = {

@@ -2,7 +2,7 @@ import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { FIRST_ARGUMENT } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
 import type { DatasetContext, DatasetKeys } from '../core/context.ts';
-import { echo } from '../core/errors.ts';
+import { quote } from '../core/errors.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import type { Consumer, ConsumerGroup } from './consumer-group.ts';
@@ -110,12 +110,7 @@ export function writeEntryOf(reply: ReplyWriter, stream: Stream, id: StreamId): 
 
 /** Replies with `NOGROUP`. */
 export function refuseGroup(reply: ReplyWriter, key: Buffer, group: Buffer, where = ''): void {
-  reply.errorBytes(`NOGROUP No such key '${cText(key)}' or consumer group '${cText(group)}'${where}`);
-}
-
-/** Decodes as latin1 up to the first NUL, as Redis prints a C string. */
-export function cText(argument: Buffer): string {
-  return echo(argument, argument.length);
+  reply.errorBytes(`NOGROUP No such key '${quote(key)}' or consumer group '${quote(group)}'${where}`);
 }
 
 /** Writes `count` entries starting at a position, without the array header. */

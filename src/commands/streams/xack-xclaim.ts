@@ -2,14 +2,13 @@ import { integerFrom, integerOf, isKeyword } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
+import { quote, SYNTAX_ERROR } from '../core/errors.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 import { replyCount } from '../core/replies.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import type { ConsumerGroup } from './consumer-group.ts';
 import type { Stream } from './stream.ts';
 import {
-  cText,
   openStream,
   parseIds,
   parseRangeStart,
@@ -176,7 +175,7 @@ function parseClaimOptions(
 }
 
 function unknownOption(option: Buffer): CommandError {
-  return new CommandError(`ERR Unrecognized XCLAIM option '${cText(option)}'`);
+  return new CommandError(`ERR Unrecognized XCLAIM option '${quote(option)}'`);
 }
 
 /** `XAUTOCLAIM` examines this many pending entries for each one that it may claim. */

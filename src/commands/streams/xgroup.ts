@@ -4,12 +4,12 @@ import { type DatasetCommand, SECOND_ARGUMENT } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
 import { container } from '../core/container.ts';
 import type { DatasetContext, DatasetKeys } from '../core/context.ts';
-import { wrongSubcommandCall } from '../core/errors.ts';
+import { quote, wrongSubcommandCall } from '../core/errors.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 import { replyBoolean } from '../core/replies.ts';
 import type { ConsumerGroup } from './consumer-group.ts';
 import type { Stream } from './stream.ts';
-import { cText, openStream, STREAM_DEFAULTS } from './stream-command.ts';
+import { openStream, STREAM_DEFAULTS } from './stream-command.ts';
 import { parseId, parseIdOrEnd } from './stream-id.ts';
 import { NEVER_ACTIVE, UNKNOWN } from './stream-values.ts';
 
@@ -163,7 +163,7 @@ function findGroup({
 
 /** The `NOGROUP` error of `XGROUP` and `XINFO`. */
 export function refuseNamedGroup(reply: DatasetContext['reply'], [, , key, group]: readonly Buffer[]): void {
-  reply.errorBytes(`NOGROUP No such consumer group '${cText(group!)}' for key name '${cText(key!)}'`);
+  reply.errorBytes(`NOGROUP No such consumer group '${quote(group!)}' for key name '${quote(key!)}'`);
 }
 
 export const XGROUP = container(

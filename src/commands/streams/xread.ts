@@ -1,6 +1,7 @@
+import { sha1Hex } from '../../lib/sha.ts';
 import { DOLLAR } from '../../resp/ascii.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
-import { isKeyword, isSymbol } from '../core/arguments.ts';
+import { isKeyword, isSymbol, MAX_TEXT_BYTES } from '../core/arguments.ts';
 import type { Awaited, Blocking } from '../core/blocking.ts';
 import { type DatasetCommand, NO_KEYS } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
@@ -117,7 +118,7 @@ function idAfter(argument: Buffer): StreamId {
 function awaitedDeliveries({ count, keys }: ReadOptions, name: Buffer): Awaited {
   return {
     keys,
-    share: `group ${name.toString('latin1')}`,
+    share: `group ${name.length > MAX_TEXT_BYTES ? sha1Hex(name) : name.toString('latin1')}`,
     maxCount: Math.min(count, MAX_AFTER_BLOCKING),
     countAt(held, key) {
       const stream = held.find(key)?.type === 'stream' ? openStream(held, key) : undefined;

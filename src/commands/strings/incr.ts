@@ -1,6 +1,7 @@
 import { MIN_INT64, parseExactInt64, parseShortInteger } from '../../resp/int64.ts';
 import { type Increment, sumOf } from '../../store/operations/increment.ts';
 import { latin1Of, MAX_NUMBER_BYTES } from '../../store/records/counter-crdt.ts';
+import { truncatedText } from '../core/arguments.ts';
 import type { KeyCommand } from '../core/command.ts';
 import type { KeyCommandContext } from '../core/context.ts';
 import { NOT_AN_INTEGER } from '../core/errors.ts';
@@ -71,7 +72,7 @@ const INCRBYFLOAT: KeyCommand = {
 };
 
 function integerIn({ args }: KeyCommandContext): number | bigint | undefined {
-  return parseShortInteger(args[2]!) ?? parseExactInt64(latin1Of(args[2]!));
+  return parseShortInteger(args[2]!) ?? parseExactInt64(truncatedText(args[2]!));
 }
 
 function addInteger(context: KeyCommandContext, increment: number | bigint): void {

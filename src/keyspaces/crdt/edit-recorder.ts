@@ -2,6 +2,7 @@ import type { Origin } from '../../commands/core/collections.ts';
 import type { ChangeListener, ElementChange } from '../../data/changes.ts';
 import { keyName } from '../../redis/key-name.ts';
 import { nameOf, valueOfScore } from './field-names.ts';
+import { MAX_FIELD_BYTES } from './limits.ts';
 
 export interface FieldEdit {
   readonly name: Buffer;
@@ -40,7 +41,9 @@ export class EditRecorder implements ChangeListener {
   elementChanged({ key, type, element, value, origin }: ElementChange): void {
     const name = nameOf(type, element);
     const edit = { name, value: typeof value === 'number' ? valueOfScore(value) : value, origin };
-    this.#editsOf(key).fields.set(keyName(name), edit);
+    // An overlong field is never stored, so its start is enough to tell it from the valid ones.
+    const id = keyName(element.length > MAX_FIELD_BYTES ? name.subarray(0, MAX_FIELD_BYTES + 2) : name);
+    this.#editsOf(key).fields.set(id, edit);
   }
 
   #editsOf(key: Buffer): KeyEdits {

@@ -7,6 +7,7 @@ import { type Executor, SLICE_SIZE } from '../../data/executor.ts';
 import type { SharedState } from '../../data/shared-state.ts';
 import { assert } from '../../lib/assert.ts';
 import type { HashKey } from '../../lib/half-sip-hash.ts';
+import { isSizeLimitError } from '../../lib/size-limit-error.ts';
 import type { Steps } from '../../lib/steps.ts';
 import type { Execution, RequestMode } from '../../scripting/scripts/execution.ts';
 import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
@@ -191,15 +192,19 @@ export class StateMachine {
           const replyStart = reply.byteLength;
           const { selected } = selection;
           const { visited } = shared.work;
+          const changes = shared.version;
           this.#currentCommand = args;
           try {
             if (command === undefined) yield* runner.runInternal(args);
             else runner.start(command, args);
             if (runner.mustPause) yield* runner.runToEnd();
           } catch (error) {
-            // A failed read leaves this replica equal to the others, so it only gets an error.
-            if (!request.isRead && !(command !== undefined && isRead(command))) throw error;
+            // A command only gets an error if this replica stays equal to the others: if it is a read, or fails on all
+            // of them before its first change.
+            const isWrite = !request.isRead && !(command !== undefined && isRead(command));
+            if (isWrite && !isSizeLimitError(error)) throw error;
             runner.abandon(replyStart);
+            if (isWrite && shared.version !== changes) throw error;
             reply.error(this.#ports.commandFailed(args, error));
           }
           this.#currentCommand = NO_COMMAND;

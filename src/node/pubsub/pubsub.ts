@@ -1,3 +1,4 @@
+import { truncatedText } from '../../commands/core/arguments.ts';
 import type { Channels, SubscriptionKind } from '../../commands/pubsub/subscriptions.ts';
 import { ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
 import type { Peer } from '../../peers/peer.ts';
@@ -113,7 +114,7 @@ export class PubSub implements Channels {
   }
 
   remove(kind: SubscriptionKind, name: Buffer, subscriber: Subscriber): void {
-    if (!this.#table.remove(kind, name.toString('latin1'), subscriber)) return;
+    if (!this.#table.remove(kind, truncatedText(name), subscriber)) return;
     if (kind === 'pattern') this.#announcer.removePattern();
     else this.#announcer.removeSlot(slotOf(name));
   }

@@ -1,3 +1,4 @@
+import { MAX_TEXT_BYTES, textOf } from '../../commands/core/arguments.ts';
 import { CommandError } from '../../commands/core/command-error.ts';
 import type { FunctionAccess, LibraryPolicy, ListedLibraries } from '../../commands/core/context.ts';
 import { matchesGlob } from '../../commands/core/glob.ts';
@@ -36,7 +37,7 @@ export class Functions implements FunctionAccess {
 
   call(args: readonly Buffer[], isReadOnly: boolean): void {
     const { reply } = this.#executor;
-    const called = this.#libraries.findFunction(args[1]!.toString('latin1'));
+    const called = this.#libraries.findFunction(textOf(args[1]!, this.#executor.logVersion) ?? '');
     if (called === undefined) return reply.error('ERR Function not found');
     const callArguments = keysAndArguments(args, 'ERR Bad number of keys provided');
     if (typeof callArguments === 'string') return reply.error(callArguments);
@@ -179,7 +180,7 @@ function parseLibraryCode(code: Buffer): LibraryCode {
   };
   if (code.toString('latin1', 0, 2) !== '#!') return fail('Missing library metadata');
   const end = code.indexOf(LF);
-  const tokens = end < 0 ? undefined : splitInlineArguments(code.subarray(0, end));
+  const tokens = end < 0 || end > MAX_TEXT_BYTES ? undefined : splitInlineArguments(code.subarray(0, end));
   if (tokens === undefined) return fail('Invalid library metadata');
   const [engine, ...options] = tokens.map(String) as [string, ...string[]];
   const other = options.find(option => !/^name=/i.test(option));

@@ -5,7 +5,7 @@ import { sha1Hex } from '../../lib/sha.ts';
 import { keysAndArguments } from './call-arguments.ts';
 import type { Execution } from './execution.ts';
 import type { ScriptCache } from './script-cache.ts';
-import { parseShebang, type Shebang } from './shebang.ts';
+import { parseShebang } from './shebang.ts';
 
 const NO_SCRIPT = 'NOSCRIPT No matching script. Please use EVAL.';
 const CACHE_IS_FULL = 'ERR the cache has no room for more scripts: SCRIPT FLUSH empties it';
@@ -62,7 +62,9 @@ export class Scripts implements ScriptAccess {
     const source = this.#cache.get(sha)?.source ?? given;
     if (source === undefined) return reply.error(NO_SCRIPT);
     if (!this.#recordUse(sha, source)) return;
-    const shebang = parseShebang(source) as Shebang;
+    const shebang = parseShebang(source);
+    // An earlier release may have cached a script with an overlong shebang.
+    if (typeof shebang === 'string') return reply.errorBytes(shebang);
     const call = { sha, source: shebang.source, keys: callArguments.keys, args: callArguments.args };
     this.#execution.run(call, shebang, isReadOnly);
   }

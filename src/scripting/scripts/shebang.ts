@@ -1,3 +1,4 @@
+import { MAX_TEXT_BYTES } from '../../commands/core/arguments.ts';
 import { LF } from '../../resp/ascii.ts';
 import { splitInlineArguments } from '../../resp/inline-arguments.ts';
 
@@ -22,7 +23,7 @@ export type ScriptFlag = (typeof SCRIPT_FLAGS)[number];
 export function parseShebang(source: Buffer): Shebang | string {
   if (source[0] !== 0x23 || source[1] !== 0x21) return { isDeclared: false, has: () => false, source };
   const end = source.indexOf(LF);
-  if (end < 0) return 'ERR Invalid script shebang';
+  if (end < 0 || end > MAX_TEXT_BYTES) return 'ERR Invalid script shebang';
   const [engine, ...options] = (splitInlineArguments(source.subarray(0, end)) ?? []).map(each =>
     each.toString('latin1'),
   );

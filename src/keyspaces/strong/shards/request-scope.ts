@@ -1,7 +1,7 @@
 import type { RegisteredCommand } from '../../../commands/core/registered-command.ts';
 import { keyPatternsOf } from '../../../commands/keys/sort-options.ts';
 import { knownCommand } from '../../../data/command-lookup.ts';
-import { RESTORE_PREFIX } from '../../../redis/key-name.ts';
+import { MAX_KEY_BYTES, RESTORE_PREFIX } from '../../../redis/key-name.ts';
 import { slotOf } from '../../../redis/slots.ts';
 import { slotAt } from '../../../store/operations/key-page.ts';
 import type { Request } from '../../strong-request.ts';
@@ -129,7 +129,7 @@ function refusal({ fullName }: RegisteredCommand, error: string): Refusal {
 
 /** Whether all keys with this prefix are in the slot, because it has their hash tag. */
 function fixesSlot(prefix: Buffer, slot: number): boolean {
-  return /^[^{]*\{[^}]+\}/.test(prefix.toString('latin1')) && slotOf(prefix) === slot;
+  return /^[^{]*\{[^}]+\}/.test(prefix.toString('latin1', 0, MAX_KEY_BYTES)) && slotOf(prefix) === slot;
 }
 
 function hasPatterns({ definition }: RegisteredCommand): boolean {

@@ -69,7 +69,7 @@ describe('During a rolling upgrade', () => {
     expect(versionsAfterWrite()).toEqual([5, 5, 5]);
     nodes.unknownFeatures.add('commands-3');
     restart();
-    expect(groupOf(nodes, 'n1').commandVersion).toBe(4);
+    expect(groupOf(nodes, 'n1').commandVersion).toBe(5);
   });
 
   it('a follower does not raise the version by what it knows of the members, which may be out of date', () => {
