@@ -22,7 +22,10 @@ export async function callNode(address: Endpoint, password: string, request: Req
 }
 
 export async function listShards(address: Endpoint, password: string, db: number): Promise<ShardList> {
-  const reply = await callNode(address, password, ['COTERIE', 'SHARDS', String(db)]);
+  return shardsIn(await callNode(address, password, ['COTERIE', 'SHARDS', String(db)]));
+}
+
+export function shardsIn(reply: Reply): ShardList {
   const listOf = (map: Reply, name: string): readonly Reply[] => fieldOf(map, name) as readonly Reply[];
   return {
     version: Number(fieldOf(reply, 'version')),

@@ -1,8 +1,8 @@
-import { statfs } from 'node:fs/promises';
 import { totalmem } from 'node:os';
 import { performance } from 'node:perf_hooks';
 import { Histogram } from '../lib/histogram.ts';
 import type { CertificateInfo, DiskSpace, Vitals } from '../node/vitals.ts';
+import { diskSpaceOf } from './disk/disk-space.ts';
 
 const DISK_INTERVAL_MS = 2_000;
 
@@ -33,8 +33,7 @@ export class SystemVitals implements Vitals {
   /** Asynchronous, with one call in flight, because a disk may hang. */
   async #pollDisk(path: string): Promise<void> {
     this.#nextPollMs = Number.POSITIVE_INFINITY;
-    const stats = await statfs(path).catch(() => undefined);
-    this.disk = stats && { totalBytes: stats.blocks * stats.bsize, freeBytes: stats.bavail * stats.bsize };
+    this.disk = await diskSpaceOf(path).catch(() => undefined);
     this.#nextPollMs = performance.now() + DISK_INTERVAL_MS;
   }
 }

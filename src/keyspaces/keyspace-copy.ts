@@ -5,8 +5,8 @@ export class CopyError extends Error {
   override readonly name = 'CopyError';
 }
 
-/** A key and its database's number; or a request to yield to the event loop. */
-export type CopyStep = (EncodedKey & { readonly db: number }) | undefined;
+/** A key and its database's number; a further part of the last key's value; or a request to yield to the event loop. */
+export type CopyStep = (EncodedKey & { readonly db: number }) | Uint8Array | undefined;
 
 /** Asks the caller to resume only after `wake`. */
 export const WAITING: unique symbol = Symbol('waiting');

@@ -4,13 +4,15 @@ import type { SharedSettings } from './settings/shared-settings.ts';
 
 /** The shared setting that holds the dataset's token once it is loaded. */
 const LOADED = 'initial-dataset';
+/** The shared setting that holds the token if the dataset is a snapshot, which can be loaded into shards. */
+const DIVISIBLE = 'initial-dataset-divisible';
 
 /**
  * Keeps clients out of a new cluster until one of its nodes has loaded the files of a Redis server.
  *
  * The bootstrap names that node in the cluster's identity, so no member can know the cluster without knowing about the
  * load, and a cluster that exists never accepts another one. The loader announces the end in a shared setting.
- * The keyspace has one shard until then.
+ * The keyspace has one shard until then, unless the loader allows more.
  */
 export class InitialLoad {
   /**
@@ -40,6 +42,16 @@ export class InitialLoad {
   update(): void {
     const { entries } = this.#settings;
     this.isPending = this.dataset !== undefined && entries.get(LOADED)?.value !== this.dataset.token;
+  }
+
+  /** Whether the keyspace may be divided. The commands of an append-only file cross slots. */
+  get allowsShards(): boolean {
+    return !this.isPending || this.#settings.entries.get(DIVISIBLE)?.value === this.dataset!.token;
+  }
+
+  /** Only the loader calls this. */
+  allowShards(): void {
+    if (!this.allowsShards) this.#settings.set(new Map([[DIVISIBLE, this.dataset!.token]]), () => {});
   }
 
   /** Opens the cluster to clients. Only the loader calls this, and it must never load again afterwards. */

@@ -417,7 +417,7 @@ export class Node implements NodeStatus {
       publish: (space, channel, payload) => this.pubsub.publish(space, channel, payload),
       calledByScript: (db, command, args) => this.clients.calledByScript(db, command, args),
       busyAfterMs: () => this.clients.longScripts.busyAfterMs,
-      isLoadingFiles: () => this.initialLoad.isPending,
+      isLoadingFiles: () => !this.initialLoad.allowsShards,
       commandFailed: (args, error) => this.clients.failures.report(args, error),
       countReads: (hits, misses) => this.clients.counters.countReads(hits, misses),
       refused: refusal => this.users.log.add(refusal),

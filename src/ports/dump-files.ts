@@ -7,6 +7,8 @@ export interface SaveMark {
   readonly node: string;
   /** The number of changes that the cluster had applied since its bootstrap. */
   readonly changes: number;
+  /** The number of shards that the keyspace was to have. Undefined in a file of 0.5.0. */
+  readonly shards?: number | undefined;
 }
 
 /** A file that was there when the process started. */

@@ -57,13 +57,14 @@ export class RdbFileOutput {
     }
     out.u8(encoding);
     out.string(key);
-    for (const part of parts) {
-      if (part.length <= CHUNK_BYTES) out.raw(part);
-      else {
-        this.#queued.push(this.#takeShort());
-        for (let at = 0; at < part.length; at += CHUNK_BYTES) this.#queued.push(part.subarray(at, at + CHUNK_BYTES));
-      }
-    }
+    for (const part of parts) this.addPart(part);
+  }
+
+  /** Continues the value of the last key. The part must not change later. */
+  addPart(part: Uint8Array): void {
+    if (part.length <= CHUNK_BYTES) return this.#short.raw(part);
+    this.#queued.push(this.#takeShort());
+    for (let at = 0; at < part.length; at += CHUNK_BYTES) this.#queued.push(part.subarray(at, at + CHUNK_BYTES));
   }
 
   /** The next bytes of the file, which may be none. */

@@ -1,8 +1,8 @@
 import { decompress, MAX_RATIO } from './lzf.ts';
 import { MissingBytesError, RdbFormatError, StringTooLongError } from './rdb-error.ts';
 
-/** Redis's limit on string length. */
-const MAX_STRING_BYTES = 512 << 20;
+/** Redis's limit on a listpack, which a file stores as a string. One with an element of 512 MiB exceeds that size. */
+const MAX_STRING_BYTES = 1 << 30;
 /** Decompressing a longer string would block a node for too long. */
 const MAX_PAYLOAD_STRING_BYTES = 16 << 20;
 

@@ -8,7 +8,7 @@ const MAX_INTEGER_BYTES = 11;
 /** Shorter strings are not compressed. */
 const MIN_COMPRESSED_BYTES = 21;
 /** Compressing a longer string would take more than about 40 ms. */
-const MAX_COMPRESSED_BYTES = 2 << 20;
+export const MAX_COMPRESSED_BYTES = 2 << 20;
 
 /** Writes the numbers and strings that `RdbInput` reads, as Redis does with its default settings. */
 export class RdbOutput extends ByteWriter {

@@ -1,11 +1,11 @@
 import { ListpackBuilder } from './listpack-builder.ts';
 import { RdbOutput } from './rdb-output.ts';
-import { SAME_FIELDS, type StreamState } from './streams.ts';
-import { countOf } from './value-output.ts';
+import { SAME_FIELDS, type StreamEntry, type StreamState } from './streams.ts';
+import { countOf, stringOf, stringParts } from './value-output.ts';
 
 /** Redis starts a new node when one has this many entries, or would have this many bytes. */
-const MAX_NODE_ENTRIES = 100;
-const MAX_NODE_BYTES = 4096;
+export const MAX_NODE_ENTRIES = 100;
+export const MAX_NODE_BYTES = 4096;
 /** A node's header: the counts of its live and deleted entries. */
 const COUNTS_BYTES = 4;
 
@@ -14,13 +14,10 @@ export class StreamOutput {
   readonly #nodes = new RdbOutput();
   #nodeCount = 0;
   #node: StreamNode | undefined;
-  #length = 0;
-  #firstId = 0n;
   readonly #rest = new RdbOutput();
 
   /** @param pairs alternating field names and values. */
   addEntry(id: bigint, pairs: readonly Buffer[]): void {
-    if (this.#length++ === 0) this.#firstId = id;
     const bytes = pairs.reduce((sum, { length }) => sum + length, 0);
     if (this.#node === undefined || !this.#node.fits(bytes)) {
       this.#endNode();
@@ -29,10 +26,15 @@ export class StreamOutput {
     this.#node.add(id, pairs);
   }
 
-  setState({ lastId, maxDeletedId, entriesAdded }: Omit<StreamState, 'kind' | 'length'>, groupCount: number): void {
+  /** @param firstId 0 if there is no entry. */
+  setState(
+    { length, lastId, maxDeletedId, entriesAdded }: Omit<StreamState, 'kind'>,
+    firstId: bigint,
+    groupCount: number,
+  ): void {
     this.#endNode();
-    this.#rest.count(this.#length);
-    for (const id of [lastId, this.#firstId, maxDeletedId]) this.#writeId(id);
+    this.#rest.count(length);
+    for (const id of [lastId, firstId, maxDeletedId]) this.#writeId(id);
     this.#rest.count(entriesAdded);
     this.#rest.count(groupCount);
   }
@@ -67,7 +69,12 @@ export class StreamOutput {
   }
 
   finish(): readonly Uint8Array[] {
-    return [countOf(this.#nodeCount), this.#nodes.view(), this.#rest.view()];
+    return [countOf(this.#nodeCount), this.#nodes.view(), this.afterNodes];
+  }
+
+  /** The state and the groups, for a caller that writes the nodes with `streamNodeParts`. */
+  get afterNodes(): Uint8Array {
+    return this.#rest.view();
   }
 
   #endNode(): void {
@@ -82,6 +89,13 @@ export class StreamOutput {
     this.#rest.count(id >> 64n);
     this.#rest.count(BigInt.asUintN(64, id));
   }
+}
+
+/** Encodes one node with these entries, of which there must be at least one. */
+export function streamNodeParts(entries: readonly Omit<StreamEntry, 'kind'>[]): readonly Uint8Array[] {
+  const node = new StreamNode(entries[0]!.id, entries[0]!.pairs);
+  for (const { id, pairs } of entries) node.add(id, pairs);
+  return [stringOf(idBytes(node.id)), ...stringParts(node.finish())];
 }
 
 /** A listpack of entries, which omit field names that equal the first entry's. `streams.ts` reads them. */

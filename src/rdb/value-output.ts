@@ -1,11 +1,13 @@
 import { printfG } from '../redis/printf-g.ts';
 import { PACKED } from './encodings.ts';
 import { ListpackBuilder } from './listpack-builder.ts';
-import { fits, integerIn, RdbOutput } from './rdb-output.ts';
+import { fits, integerIn, MAX_COMPRESSED_BYTES, RdbOutput } from './rdb-output.ts';
 
 /** The type bytes that Redis 7.0 writes. */
 export const ENCODING = {
   string: 0,
+  /** A count and the items. Redis no longer writes it, but loads it. */
+  plainList: 1,
   setTable: 2,
   hashTable: 4,
   sortedSetTable: 5,
@@ -123,6 +125,11 @@ export function stringOf(bytes: Uint8Array): Uint8Array {
   const output = new RdbOutput(MAX_HEADER_BYTES + bytes.length);
   output.string(bytes);
   return output.view();
+}
+
+/** Like `stringOf`, but a long string is not copied, and so must not change later. */
+export function stringParts(bytes: Uint8Array): readonly Uint8Array[] {
+  return bytes.length > MAX_COMPRESSED_BYTES ? [countOf(bytes.length), bytes] : [stringOf(bytes)];
 }
 
 export function countOf(count: number): Uint8Array {

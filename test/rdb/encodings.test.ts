@@ -110,7 +110,7 @@ describe('Encodings', () => {
         i << 64n,
         ['name', 'Ann', 'visits', `${i}`].map(word => Buffer.from(word)),
       );
-    output.setState({ lastId: 4n << 64n, maxDeletedId: 0n, entriesAdded: 4n }, 1);
+    output.setState({ length: 4n, lastId: 4n << 64n, maxDeletedId: 0n, entriesAdded: 4n }, 1n << 64n, 1);
     output.addGroup(Buffer.from('readers'), 2n << 64n, 2n, 1);
     output.addPending(2n << 64n, 1_000, 1n);
     output.addConsumerCount(1);

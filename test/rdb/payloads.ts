@@ -33,7 +33,7 @@ function collectionPayload(output: CollectionOutput, ...elements: readonly (read
 function streamPayload(): string {
   const output = new StreamOutput();
   output.addEntry(1n << 64n, [Buffer.from('a'), Buffer.from('1')]);
-  output.setState({ lastId: 1n << 64n, maxDeletedId: 0n, entriesAdded: 1n }, 0);
+  output.setState({ length: 1n, lastId: 1n << 64n, maxDeletedId: 0n, entriesAdded: 1n }, 1n << 64n, 0);
   return sealed(ENCODING.stream, output.finish());
 }
 

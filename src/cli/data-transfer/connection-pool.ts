@@ -1,7 +1,5 @@
-import { formatAddress } from '../../config/address.ts';
-import type { Endpoint } from '../endpoint.ts';
 import { Failure } from '../failure.ts';
-import { type Connection, firstErrorIn, type Request, RespConnection } from '../resp-client.ts';
+import { type Connection, firstErrorIn, type Request } from '../resp-client.ts';
 import type { SendRequests } from './restore-step.ts';
 
 const TIMEOUT_MS = 60_000;
@@ -17,13 +15,16 @@ export function requestsOver(connection: Connection, name: string): SendRequests
 
 /** Connections to one node, which are opened on demand. Transactions after `WATCH` cannot be pipelined on one. */
 export class ConnectionPool {
-  readonly #address: Endpoint;
+  readonly #name: string;
+  readonly #connect: () => Connection;
   readonly #login: readonly Request[];
   readonly #open: { readonly connection: Connection; db?: number }[] = [];
   #isClosed = false;
 
-  constructor(address: Endpoint, login: readonly Request[]) {
-    this.#address = address;
+  /** @param name the node's, for messages. */
+  constructor(name: string, connect: () => Connection, login: readonly Request[] = []) {
+    this.#name = name;
+    this.#connect = connect;
     this.#login = login;
   }
 
@@ -42,9 +43,9 @@ export class ConnectionPool {
   }
 
   async #select(index: number, db: number): Promise<SendRequests> {
-    const name = formatAddress(this.#address);
+    const name = this.#name;
     if (this.#isClosed) throw new Failure(1, `the connections to ${name} are closed`);
-    this.#open[index] ??= { connection: new RespConnection(this.#address) };
+    this.#open[index] ??= { connection: this.#connect() };
     const open = this.#open[index];
     const send = requestsOver(open.connection, name);
     if (open.db === db) return send;

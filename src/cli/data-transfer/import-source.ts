@@ -35,6 +35,7 @@ export async function importPath(path: string, importer: Importer, shell: Shell)
     if (isNamedAsBase(path)) await refuseOutdatedBase(path);
     const chunks = createReadStream(path, { highWaterMark: CHUNK_BYTES });
     await importStream(path, { chunks, byteLength: size || undefined }, importer, shell, async reader => {
+      if (size > 0) reader.path = path;
       await importFile(reader, importer, () => refuseOutdatedBase(path));
       await importer.finish();
       await refuseTail(path, reader);

@@ -14,6 +14,7 @@ import {
   readStreamState,
   type StreamEntry,
   type StreamPart,
+  type StreamState,
   skipProducers,
 } from '../../rdb/streams.ts';
 import {
@@ -25,14 +26,13 @@ import {
   skipModulePart,
 } from '../../rdb/unsupported-values.ts';
 import { compactScore, ENCODING } from '../../rdb/value-output.ts';
-import { type KeyRequest, rdbStreamRequests } from './stream-requests.ts';
+import { type KeyRequest, RdbStreamRequests } from './stream-requests.ts';
 import {
   Batch,
   type ChunkedValue,
   collectionPart,
   lengthOfArgs,
   lengthOfRequest,
-  MAX_ARGUMENT_BYTES,
   streamPart,
   type ValuePart,
 } from './value-parts.ts';
@@ -40,7 +40,8 @@ import {
 /** The maximum number of elements read at once. */
 const ELEMENTS_PER_READ = 1_000;
 
-const TOO_LONG = `collections with an element of more than ${MAX_ARGUMENT_BYTES >> 20} MiB`;
+/** If a stream has more, its end is read first, so that its entries need not wait in memory. */
+const MAX_HELD_BYTES = 1 << 20;
 
 /** A value that cannot be imported. */
 export interface Unsupported {
@@ -128,22 +129,45 @@ function streamParts(reader: RdbReader, encoding: number): AsyncGenerator<ValueP
   return partsOf(streamRequests(reader, encoding), lengthOfRequest, streamPart);
 }
 
-/** The nodes are held until the groups have been read, which tell where the entries need placeholders. */
+/** The groups come last, and tell where the entries need placeholders. Unless they can be read first, all nodes wait. */
 async function* streamRequests(reader: RdbReader, encoding: number): AsyncGenerator<Iterable<KeyRequest>> {
-  const nodes: Iterable<StreamEntry>[] = [];
-  for (const count = await reader.read(readCount); nodes.length < count; )
-    nodes.push(...(await reader.readSome(Math.min(count - nodes.length, ELEMENTS_PER_READ), readStreamNode)));
+  let left = await reader.read(readCount);
+  const readNodes = async (): Promise<readonly Iterable<StreamEntry>[]> => {
+    const nodes = await reader.readSome(Math.min(left, ELEMENTS_PER_READ), readStreamNode);
+    left -= nodes.length;
+    return nodes;
+  };
+  const held: Iterable<StreamEntry>[] = [];
+  const maxOffset = reader.path === undefined ? Number.POSITIVE_INFINITY : reader.offset + MAX_HELD_BYTES;
+  while (left > 0 && reader.offset < maxOffset) held.push(...(await readNodes()));
+  const looksAhead = left > 0;
+  const readEnd = (from: RdbReader) => readStreamEnd(from, left, encoding);
+  const end = await (looksAhead ? reader.lookAhead(readEnd) : readEnd(reader));
+  if (end === undefined) {
+    if (looksAhead) await readEnd(reader);
+    throw new BrokenCollectionError(REDIS_8_STREAMS);
+  }
+  const requests = new RdbStreamRequests(end.state, end.groups);
+  yield requests.forEntries(entriesIn(held.splice(0)));
+  while (left > 0) yield requests.forEntries(entriesIn(await readNodes()));
+  if (looksAhead) await readEnd(reader);
+  yield requests.forRest();
+}
+
+/** Skips this many nodes, and reads what follows them. @returns undefined if the stream cannot be recreated. */
+async function readStreamEnd(
+  reader: RdbReader,
+  nodeCount: number,
+  encoding: number,
+): Promise<{ readonly state: StreamState; readonly groups: readonly StreamPart[] } | undefined> {
+  for (let left = nodeCount; left > 0; )
+    left -= (await reader.readSome(Math.min(left, ELEMENTS_PER_READ), readStreamNode)).length;
   const state = await reader.read(input => readStreamState(input, encoding));
   const groups: (readonly StreamPart[] | undefined)[] = [];
   for (let left = await reader.read(readCount); left > 0; left--)
     groups.push(await reader.read(input => readStreamGroup(input, encoding)));
   const hasProducers = isStreamOfRedis8(encoding) && (await reader.read(skipProducers));
-  if (hasProducers || groups.includes(undefined)) throw new BrokenCollectionError(REDIS_8_STREAMS);
-  yield rdbStreamRequests(
-    entriesIn(nodes),
-    state,
-    groups.flatMap(parts => parts!),
-  );
+  return hasProducers || groups.includes(undefined) ? undefined : { state, groups: groups.flatMap(parts => parts!) };
 }
 
 function* entriesIn(nodes: Iterable<Iterable<StreamEntry>>): Generator<StreamEntry> {
@@ -154,21 +178,18 @@ function readCount(input: RdbInput): number {
   return input.length();
 }
 
-/** Groups items into batches. Oversized items are still consumed, because other values follow in the input. */
+/** Groups items into batches. */
 async function* partsOf<T>(
   items: AsyncIterable<Iterable<T>>,
   lengthOf: (item: T) => number,
   partOf: (items: readonly T[]) => ValuePart,
 ): AsyncGenerator<ValuePart> {
   const batch = new Batch(lengthOf);
-  let longest = 0;
   for await (const some of items)
     for (const item of some) {
-      longest = Math.max(longest, lengthOf(item));
-      const full = longest > MAX_ARGUMENT_BYTES ? [] : batch.add(item);
+      const full = batch.add(item);
       if (full.length > 0) yield partOf(full);
     }
-  if (longest > MAX_ARGUMENT_BYTES) throw new BrokenCollectionError(TOO_LONG);
   const last = batch.take();
   if (last.length > 0) yield partOf(last);
 }

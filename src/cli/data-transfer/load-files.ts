@@ -7,10 +7,11 @@ import { readAofCommand } from '../../rdb/aof.ts';
 import { MissingBytesError, RdbFormatError } from '../../rdb/rdb-error.ts';
 import { tooFewDatabases } from '../../redis/databases.ts';
 import { Failure } from '../failure.ts';
-import { type Connection, throwOnError } from '../resp-client.ts';
+import { type Connection, type Reply, type Request, throwOnError } from '../resp-client.ts';
 import { CommandReplay } from './aof/command-replay.ts';
 import { postponed, restoreExpiries, type Send, setsExpiry } from './aof/postponed-expiry.ts';
 import { restoreFieldExpiries, setsFieldExpiry } from './aof/postponed-fields.ts';
+import { ConnectionPool } from './connection-pool.ts';
 import { FencedWriter } from './fenced-writer.ts';
 import { importFile } from './import-file.ts';
 import { Importer } from './importer.ts';
@@ -39,7 +40,7 @@ export interface LoadObserver {
 
 /**
  * Replaces all data of a node's cluster with the contents of Redis's files. All databases must be one strong
- * keyspace, which no client uses meanwhile.
+ * keyspace, which no client uses meanwhile. The commands of an append-only file need it to have one shard.
  *
  * @returns what could not be loaded, one line per reason.
  * @throws Failure, or the system error for an unreadable file.
@@ -53,19 +54,15 @@ export async function loadFiles(
   const megabytes = (bytes: readonly number[]) => Math.round(bytes.reduce((sum, each) => sum + each, 0) / 1e6);
   const readers: RdbReader[] = [];
   const report = () => observer.progress(`${megabytes(readers.map(({ offset }) => offset))} of ${megabytes(sizes)} MB`);
-  const target = await RestoreTarget.over(LocalConnection.ofText(node, observer.signal), 'this node');
+  const connect = () => LocalConnection.ofText(node, observer.signal);
+  const target = await RestoreTarget.over(connect(), 'this node', new ConnectionPool('this node', connect));
+  target.takesLongStrings = true;
   const connection = LocalConnection.ofBytes(node, observer.signal);
   const writer = new FencedWriter(requests => connection.send(requests), 0);
   const timer = setInterval(report, REPORT_MS);
   try {
     // An interrupted load may have left data behind.
-    await target.select(0);
-    await target.add({
-      requests: transaction(['FLUSHALL'], ['FUNCTION', 'FLUSH']),
-      completesKey: false,
-      freesMemory: true,
-    });
-    await target.finish();
+    await deleteAll(connection, target, (node.keyspaces()[0]!.shards ?? 1) > 1);
     const sameNumbers = new Map([...target.keyspaces.keys()].map(db => [db, db]));
     const importer = new Importer(target, sameNumbers, files.isAppendOnly ? postponed : undefined);
     const renamed = node.config().redisConf?.renames;
@@ -74,6 +71,7 @@ export async function loadFiles(
     for (const [index, path] of files.paths.entries()) {
       const stream = createReadStream(path, { highWaterMark: CHUNK_BYTES });
       const reader = new RdbReader(stream);
+      reader.path = path;
       readers.push(reader);
       try {
         if (!files.isAppendOnly || (await hasPreamble(reader))) await importFile(reader, importer);
@@ -99,6 +97,40 @@ export async function loadFiles(
     target.close();
     connection.close();
   }
+}
+
+/**
+ * Every deletion of a key is fenced, so that one from an interrupted load cannot run late. With shards, no transaction
+ * can do that for `FLUSHALL`.
+ *
+ * @param connection only reads.
+ * @throws Failure
+ */
+async function deleteAll(connection: Connection<Buffer>, target: RestoreTarget, isSharded: boolean): Promise<void> {
+  const read = async (...request: Request): Promise<Reply<Buffer>> => {
+    const [reply] = await connection.send([request], TIMEOUT_MS);
+    if (reply instanceof Error) throw new Failure(1, `this node replied ${reply.message}`).causedBy(reply);
+    return reply!;
+  };
+  await target.select(0);
+  if (!isSharded) {
+    const requests = transaction(['FLUSHALL'], ['FUNCTION', 'FLUSH']);
+    await target.add({ requests, completesKey: false, freesMemory: true });
+    return target.finish();
+  }
+  if (((await read('FUNCTION', 'LIST')) as readonly unknown[]).length > 0) await target.request(['FUNCTION', 'FLUSH']);
+  for (const db of target.keyspaces.keys()) {
+    await read('SELECT', String(db));
+    await target.select(db);
+    let cursor = '0';
+    do {
+      const [next, keys] = (await read('SCAN', cursor, 'COUNT', '1000')) as [Buffer, readonly Buffer[]];
+      for (const key of keys) await target.add({ requests: [['DEL', key]], completesKey: false });
+      cursor = String(next);
+    } while (cursor !== '0');
+  }
+  await read('SELECT', '0');
+  await target.finish();
 }
 
 /** @param connection only reads. @throws Failure */

@@ -37,6 +37,8 @@ export class RestoreTarget {
   readonly keyspaces: ReadonlyMap<number, ListedKeyspace>;
   /** The number of acknowledged keys, by keyspace. */
   readonly restored = new Map<number, number>();
+  /** Whether a string of any length may be sent in one command: no voter runs 0.4.0, and no protocol limit applies. */
+  takesLongStrings = false;
   /** By keyspace name. */
   readonly #strongSenders = new Map<string, StrongSender>();
   #batch: Step[] = [];
@@ -90,17 +92,19 @@ export class RestoreTarget {
     try {
       const replies = await connection.send([...login, ['COTERIE', 'KEYSPACES']], TIMEOUT_MS);
       const keyspaces = keyspacesIn(throwOnError(replies).at(-1)!);
-      return RestoreTarget.#onNode(connection, formatAddress(address), keyspaces, new ConnectionPool(address, login));
+      const name = formatAddress(address);
+      const pool = new ConnectionPool(name, () => new RespConnection(address), login);
+      return RestoreTarget.#onNode(connection, name, keyspaces, pool);
     } catch (error) {
       connection.close();
       return noResponse(address, error as Error);
     }
   }
 
-  /** Like `open`, over a connection that needs no authentication. The keyspaces must have one shard. */
-  static async over(connection: Connection, name: string): Promise<RestoreTarget> {
+  /** Like `open`, over a connection that needs no authentication. Shards need a pool. */
+  static async over(connection: Connection, name: string, pool?: ConnectionPool): Promise<RestoreTarget> {
     const [list] = throwOnError(await connection.send([['COTERIE', 'KEYSPACES']], TIMEOUT_MS));
-    return RestoreTarget.#onNode(connection, name, keyspacesIn(list!));
+    return RestoreTarget.#onNode(connection, name, keyspacesIn(list!), pool);
   }
 
   /** The number of the selected keyspace. */

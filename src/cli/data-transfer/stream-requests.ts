@@ -57,44 +57,55 @@ function claimPending(
   return key => ['XCLAIM', key, group, consumer, '0', textOfId(id), ...options];
 }
 
-/**
- * The commands that recreate a stream of an RDB file, with placeholders as in `streamRequests`.
- *
- * @param groups the results of `readStreamGroup`.
- */
-export function* rdbStreamRequests(
-  entries: Iterable<StreamEntry>,
-  state: Omit<StreamState, 'lastGroup'>,
-  groups: readonly StreamPart[],
-): Generator<KeyRequest> {
-  // No entry can be added above the last ID, to which `XSETID` may have rewound the stream.
-  const ids = groups.flatMap(part => (part.kind === 'pending' && part.id <= state.lastId ? part.id : []));
-  const pending = [...new Set(ids)].sort((a, b) => (a < b ? 1 : -1));
-  const deleted: StreamId[] = [];
-  function* placeholdersBefore(end: StreamId): Generator<KeyRequest> {
-    while (pending.length > 0 && pending.at(-1)! <= end) {
-      const id = pending.pop()!;
+/** The commands that recreate a stream of an RDB file, with placeholders as in `streamRequests`. */
+export class RdbStreamRequests {
+  readonly #state: Omit<StreamState, 'lastGroup'>;
+  readonly #groups: readonly StreamPart[];
+  /** The pending IDs that no entry has passed yet, descending. */
+  readonly #pending: StreamId[];
+  readonly #deleted: StreamId[] = [];
+  #firstId: StreamId | undefined;
+  #length = 0;
+
+  /** @param groups the results of `readStreamGroup`. */
+  constructor(state: Omit<StreamState, 'lastGroup'>, groups: readonly StreamPart[]) {
+    this.#state = state;
+    this.#groups = groups;
+    // No entry can be added above the last ID, to which `XSETID` may have rewound the stream.
+    const ids = groups.flatMap(part => (part.kind === 'pending' && part.id <= state.lastId ? part.id : []));
+    this.#pending = [...new Set(ids)].sort((a, b) => (a < b ? 1 : -1));
+  }
+
+  /** Call this with all entries, in order. */
+  *forEntries(entries: Iterable<StreamEntry>): Generator<KeyRequest> {
+    for (const { id, pairs } of entries) {
+      yield* this.#placeholdersBefore(id);
+      yield addEntry(id, pairs);
+      this.#firstId ??= id;
+      this.#length++;
+    }
+  }
+
+  *forRest(): Generator<KeyRequest> {
+    const state = this.#state;
+    yield* this.#placeholdersBefore(state.lastId + 1n);
+    const added = BigInt(this.#length + this.#deleted.length);
+    if (added === 0n) yield CREATE_EMPTY;
+    // Redis 8 limits a new group's count of read entries to the stream's count, so the state comes first.
+    yield* setState({ ...state, entriesAdded: added > state.entriesAdded ? added : state.entriesAdded });
+    yield* groupRequests(this.#groups);
+    yield* removePlaceholders(this.#deleted, this.#length, this.#firstId);
+    if (added > state.entriesAdded) yield* setState(state);
+  }
+
+  *#placeholdersBefore(end: StreamId): Generator<KeyRequest> {
+    while (this.#pending.length > 0 && this.#pending.at(-1)! <= end) {
+      const id = this.#pending.pop()!;
       if (id === end) return;
-      deleted.push(id);
+      this.#deleted.push(id);
       yield addEntry(id, PLACEHOLDER);
     }
   }
-  let firstId: StreamId | undefined;
-  let length = 0;
-  for (const { id, pairs } of entries) {
-    yield* placeholdersBefore(id);
-    yield addEntry(id, pairs);
-    firstId ??= id;
-    length++;
-  }
-  yield* placeholdersBefore(state.lastId + 1n);
-  const added = BigInt(length + deleted.length);
-  if (added === 0n) yield CREATE_EMPTY;
-  // Redis 8 limits a new group's count of read entries to the stream's count, so the state comes first.
-  yield* setState({ ...state, entriesAdded: added > state.entriesAdded ? added : state.entriesAdded });
-  yield* groupRequests(groups);
-  yield* removePlaceholders(deleted, length, firstId);
-  if (added > state.entriesAdded) yield* setState(state);
 }
 
 /** `XDEL` records the highest deleted ID, which `XSETID` cannot reset. So those before the first entry are trimmed. */

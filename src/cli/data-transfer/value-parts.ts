@@ -7,7 +7,7 @@ import { entriesAddedBy, type KeyRequest, streamRequests } from './stream-reques
 const MAX_ELEMENTS = 2_000;
 const MAX_BYTES = 1 << 20;
 
-/** The size limit of one value or element, since a strong keyspace with a voter of 0.4.0 accepts only 16 MiB. */
+/** A longer string is sent in chunks, since a strong keyspace with a voter of 0.4.0 accepts only 16 MiB. */
 export const MAX_ARGUMENT_BYTES = 15 << 20;
 
 const ADD = { hash: 'HSET', list: 'RPUSH', set: 'SADD', zset: 'ZADD' } as const;
@@ -20,6 +20,8 @@ export interface ValuePart {
   readonly expiring?: number;
   /** Bytes of the longest field, member or item. */
   readonly longestName?: number;
+  /** Whether it has an element so long that a request may have no room for a second copy of it, or of a long key. */
+  readonly isHuge?: boolean;
 }
 
 /** A value that is read in chunks, because it may not fit in memory. */
@@ -58,8 +60,9 @@ export class Batch<T> {
 
 export function collectionPart(type: keyof typeof ADD, elements: readonly ElementArgs[]): ValuePart {
   const longestName = Math.max(...elements.map(args => args[type === 'zset' ? 1 : 0]!.length));
-  if (type === 'hash' && elements.some(args => args.length > 2)) return { ...expiringHashPart(elements), longestName };
-  return { requests: [key => [ADD[type], key, ...elements.flat()]], elements: elements.length, longestName };
+  const sizes = { longestName, isHuge: lengthOfArgs(elements[0]!) > MAX_ARGUMENT_BYTES };
+  if (type === 'hash' && elements.some(args => args.length > 2)) return { ...expiringHashPart(elements), ...sizes };
+  return { requests: [key => [ADD[type], key, ...elements.flat()]], elements: elements.length, ...sizes };
 }
 
 /** One `HPEXPIREAT` for each run of fields with the same expiry. Redis 7.4 has no `HSETEX`. */
@@ -77,7 +80,8 @@ function expiringHashPart(elements: readonly ElementArgs[]): ValuePart {
 }
 
 export function streamPart(requests: readonly KeyRequest[]): ValuePart {
-  return { requests, elements: requests.reduce((sum, request) => sum + entriesAddedBy(request), 0) };
+  const elements = requests.reduce((sum, request) => sum + entriesAddedBy(request), 0);
+  return { requests, elements, isHuge: lengthOfRequest(requests[0]!) > MAX_ARGUMENT_BYTES };
 }
 
 /**

@@ -72,7 +72,8 @@ export class ValueRestorer {
   ): Promise<RestoreFailure | undefined> {
     const { isStrong, hasDefaultTtl } = this.#target.keyspace;
     const persist: Request[] = hasDefaultTtl && expiryAtMs === undefined ? [['PERSIST', key]] : [];
-    if (value instanceof Uint8Array && !(isStrong && value.length > MAX_ARGUMENT_BYTES)) {
+    const isChunked = isStrong && !this.#target.takesLongStrings;
+    if (value instanceof Uint8Array && !(isChunked && value.length > MAX_ARGUMENT_BYTES)) {
       if (persist.length === 0) await this.#target.setString(key, value, expiryAtMs);
       else await this.#target.add({ requests: transaction(['SET', key, value], ...persist), completesKey: true });
       return undefined;
@@ -137,7 +138,7 @@ export class ValueRestorer {
     this.#countedParts = 0;
     this.#hasGrown = false;
     const last = await this.#growAllButLast(parts);
-    if (!this.#hasGrown) {
+    if (!this.#hasGrown && !last.isHuge) {
       const requests = transaction(['DEL', key], ...last.requests.map(request => request(key)), ...expiry);
       return this.#target.add({ requests, completesKey: true });
     }
@@ -161,7 +162,11 @@ export class ValueRestorer {
     return last;
   }
 
-  async #grow({ requests: added, elements, expiring = 0 }: ValuePart): Promise<void> {
+  async #grow({ requests: added, elements, expiring = 0, isHuge }: ValuePart): Promise<void> {
+    if (isHuge && added.length > 1) {
+      await this.#grow({ requests: added.slice(0, 1), elements, expiring });
+      return this.#grow({ requests: added.slice(1), elements: 0 });
+    }
     // This is the last moment at which the number of fields is exact.
     if (expiring > 0 && this.#expiring === 0 && this.#hasGrown) await this.#checkCount('hash');
     this.#expiring += expiring;

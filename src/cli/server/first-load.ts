@@ -9,6 +9,7 @@ import type { Log } from '../../ports/log.ts';
 import { type DataFiles, loadFiles } from '../data-transfer/load-files.ts';
 import { Failure } from '../failure.ts';
 import { isInterruption } from '../transient-errors.ts';
+import { divideKeyspace } from './divide-keyspace.ts';
 import { DumpDirectory } from './dump-directory.ts';
 import { digestOf, findRedisFiles, fingerprintOf } from './redis-files.ts';
 import { readServerState, type ServerState, siblingWith, writeServerState } from './server-state.ts';
@@ -166,7 +167,13 @@ export class FirstLoad {
       throw new Failure(1, 'an earlier start began to load them, but they are gone from dir');
     const files = this.#files ?? NO_FILES;
     const startedMs = performance.now();
-    const omissions = await loadFiles(files, node, {
+    const dump = this.dumpFiles.found[files.isAppendOnly ? 'aof' : 'rdb'];
+    // The append-only file of a save has no commands.
+    const hasCommands = files.isAppendOnly && files.paths.some(path => path !== dump?.path);
+    const savedShards = this.#choice.source === 'restore' ? dump?.mark?.shards : undefined;
+    const shards = [this.#config.keyspaces[0]!.shards, savedShards].find(count => count !== undefined && count > 1);
+    if (shards !== undefined && !hasCommands) await divideKeyspace(node, shards, this.#log, signal);
+    const omissions = await loadFiles({ ...files, isAppendOnly: hasCommands }, node, {
       progress: progress => this.#log.info('loading the files of Redis', { progress }),
       warn: text => this.#log.warn(text),
       signal,

@@ -1,4 +1,5 @@
-import { stat, statfs } from 'node:fs/promises';
+import { stat } from 'node:fs/promises';
+import { diskSpaceOf } from '../../io/disk/disk-space.ts';
 
 /** Enough for the data directory's growth between two writes of a save. */
 const MAX_RESERVE_BYTES = 64 << 20;
@@ -32,6 +33,5 @@ export class SpaceReserve {
 }
 
 async function freeBytesIn(dir: string): Promise<number> {
-  const { bavail, bsize } = await statfs(dir);
-  return bavail * bsize;
+  return (await diskSpaceOf(dir)).freeBytes;
 }

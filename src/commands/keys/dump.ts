@@ -73,22 +73,23 @@ function dumpInSlices(keys: DatasetKeys, key: Buffer, reply: ReplyWriter): void 
  * Encodes a key's value in time slices.
  *
  * @param done gets the RDB type byte and what follows it.
- * @param keepsFieldExpiry false to encode the live fields of a hash as if they never expired.
+ * @param file given if the value is for an RDB file. Without `hasFieldExpiry`, the live fields of a hash are encoded as
+ * if they never expired.
  */
 export function encodeValue(
   keys: DatasetKeys,
   key: Buffer,
   found: LiveValue,
   done: (encoding: number, parts: readonly Uint8Array[]) => void,
-  keepsFieldExpiry = true,
+  file?: { readonly hasFieldExpiry: boolean },
 ): void {
   if (found.type === 'string') return done(ENCODING.string, [stringOf(bytesOf(found))]);
   if (found.type === 'stream') {
     const output = new StreamOutput();
-    const steps = writeStream(openStream(keys, key), output);
+    const steps = writeStream(openStream(keys, key), output, file !== undefined);
     return runSteps(keys, steps, () => done(ENCODING.stream, output.finish()));
   }
-  const { size, output, write } = sourceOf(keys, key, found, keepsFieldExpiry);
+  const { size, output, write } = sourceOf(keys, key, found, file?.hasFieldExpiry ?? true);
   keys.inSlices(
     size,
     (from, to) => write(from, to - from),

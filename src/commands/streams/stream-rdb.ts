@@ -4,34 +4,53 @@ import type { StreamPart } from '../../rdb/streams.ts';
 import { CommandError } from '../core/command-error.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 import type { Consumer, ConsumerGroup } from './consumer-group.ts';
-import type { Stream } from './stream.ts';
+import type { Entry, Stream } from './stream.ts';
 import { damagedEntry } from './stream-command.ts';
 import type { StreamId } from './stream-id.ts';
 
 /** Entries, groups or consumers per time slice. */
 const STEP = 1_000;
 
-/** Serializes a whole stream, for `DUMP`. */
-export function* writeStream(stream: Stream, output: StreamOutput): Steps<void> {
+/**
+ * Serializes a whole stream.
+ *
+ * @param isForFile Redis 8 rejects a file in which a group has read more entries than were added. `XGROUP` and `XSETID`
+ * can cause that, so the count is then lowered, as that version does when it is set.
+ */
+export function* writeStream(stream: Stream, output: StreamOutput, isForFile: boolean): Steps<void> {
   for (let position = 0; position < stream.length; position += STEP) {
-    stream.visit(position, STEP, ({ id, parts }) => {
-      if (parts.count() === undefined) throw new CommandError(damagedEntry(id));
-      const pairs: Buffer[] = [];
-      parts.visit(item => pairs.push(item));
-      output.addEntry(id, pairs);
-    });
+    stream.visit(position, STEP, entry => output.addEntry(entry.id, pairsOf(entry)));
     yield;
   }
-  output.setState(stream.state, stream.groupCount);
+  yield* writeStreamState(stream, { length: stream.length, firstId: stream.idAt(0) }, output, isForFile);
+}
+
+/** @throws CommandError if the entry is corrupt. */
+export function pairsOf({ id, parts }: Entry): readonly Buffer[] {
+  if (parts.count() === undefined) throw new CommandError(damagedEntry(id));
+  const pairs: Buffer[] = [];
+  parts.visit(item => pairs.push(item));
+  return pairs;
+}
+
+/** Serializes what follows the entries. The stream need not have them. */
+export function* writeStreamState(
+  stream: Stream,
+  { length, firstId = 0n }: { readonly length: number; readonly firstId: StreamId | undefined },
+  output: StreamOutput,
+  isForFile: boolean,
+): Steps<void> {
+  const { state } = stream;
+  output.setState({ ...state, length: BigInt(length) }, firstId, stream.groupCount);
   for (const [i, group] of stream.groups().entries()) {
-    yield* writeGroup(group, output);
+    const { entriesRead } = group.state;
+    yield* writeGroup(group, isForFile && entriesRead > state.entriesAdded ? state.entriesAdded : entriesRead, output);
     if ((i + 1) % STEP === 0) yield;
   }
 }
 
-function* writeGroup(group: ConsumerGroup, output: StreamOutput): Steps<void> {
-  const { lastDelivered, entriesRead } = group.state;
-  output.addGroup(group.name, lastDelivered, entriesRead, group.pendingCount());
+function* writeGroup(group: ConsumerGroup, entriesRead: bigint, output: StreamOutput): Steps<void> {
+  output.addGroup(group.name, group.state.lastDelivered, entriesRead, group.pendingCount());
   yield* eachPending(group, undefined, id => {
     const { deliveredMs, deliveries } = group.pending(id)!;
     output.addPending(id, deliveredMs, deliveries);

@@ -1,3 +1,4 @@
+import { createReadStream } from 'node:fs';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { Crc64 } from '../../rdb/crc64.ts';
 import { MissingBytesError, RdbFormatError } from '../../rdb/rdb-error.ts';
@@ -14,6 +15,8 @@ export class RdbReader {
   /** The offset in the window up to which the checksum is computed. */
   #checked = 0;
   readonly #hasChunk: () => boolean;
+  /** The path of the input, if that is a regular file. Setting it enables `lookAhead`. */
+  path: string | undefined;
 
   /** @param hasChunk for a live stream: whether the next chunk has arrived. Only a needed one is waited for. */
   constructor(chunks: AsyncIterable<Buffer> | Iterable<Buffer>, hasChunk = () => true) {
@@ -60,6 +63,16 @@ export class RdbReader {
       }
     }
     return found;
+  }
+
+  /** Reads what follows with a second reader, and leaves this one where it is. Requires `path`. */
+  async lookAhead<T>(read: (reader: RdbReader) => Promise<T>): Promise<T> {
+    const chunks = createReadStream(this.path!, { start: this.offset, highWaterMark: 1 << 20 });
+    try {
+      return await read(new RdbReader(chunks));
+    } finally {
+      chunks.destroy();
+    }
   }
 
   /** The next `count` bytes, or fewer if the input ends before. Does not consume them. */

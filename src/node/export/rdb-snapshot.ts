@@ -137,6 +137,7 @@ export class RdbSnapshot {
       for (const step of steps) {
         if (step === WAITING || step === RETRYING) yield step;
         else if (step === undefined) yield file.take();
+        else if (step instanceof Uint8Array) file.addPart(step);
         else if (CHECKPOINT_KEY.equals(step.key))
           throw new CopyError(`the import into database ${step.db} has not ended, so its keys would never expire`);
         else {

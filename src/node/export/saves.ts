@@ -277,7 +277,8 @@ export class Saves implements ServerSaves {
         }),
       begin: copies => {
         const version = versionOf(this.#keyspaces, copies);
-        const mark = { cluster: this.#node.cluster!.id, node: name, changes: version.changes };
+        const shards = this.#keyspaces.find(each => each instanceof StrongKeyspace)?.shards.map.wanted;
+        const mark = { cluster: this.#node.cluster!.id, node: name, changes: version.changes, shards };
         job.writer = this.#files.create(namesOf(settings), [...job.kinds], mark, {
           drained: () => job.snapshot!.resume(),
           closed: failure =>

@@ -89,7 +89,6 @@ describe('An RDB file', () => {
         addModuleParts(output);
       }
       addString(output, 'k'.repeat(600_000), '1');
-      addList(output, 'list', Buffer.alloc(16 << 20), Buffer.from('short'));
       addList(output, 'empty');
       output.u8(253);
       output.littleEndian(1, 4);
@@ -105,7 +104,6 @@ describe('An RDB file', () => {
       'coterie: not imported: 1 auxiliary records of modules, such as "search-ix"',
       'coterie: not imported: 2 values of the module type ReJSON-RL, such as "doc:1"',
       `coterie: not imported: 1 keys with a name of more than 512 KiB, such as "${'k'.repeat(60)}"`,
-      'coterie: not imported: 1 collections with an element of more than 15 MiB, such as "list"',
       '',
     ]);
     expect([...cluster.held]).toEqual([

@@ -124,7 +124,7 @@ it('RESTORE refuses a stream with a time that no reply could have', () => {
   const restore = (seenMs: number, deliveredMs: number): string => {
     const output = new StreamOutput();
     output.addEntry(1n, [Buffer.from('a'), Buffer.from('1')]);
-    output.setState({ lastId: 1n, maxDeletedId: 0n, entriesAdded: 1n }, 1);
+    output.setState({ length: 1n, lastId: 1n, maxDeletedId: 0n, entriesAdded: 1n }, 1n, 1);
     output.addGroup(Buffer.from('group'), 1n, 1n, 1);
     output.addPending(1n, deliveredMs, 1n);
     output.addConsumerCount(1);

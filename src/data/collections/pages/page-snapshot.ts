@@ -1,3 +1,4 @@
+import { assert } from '../../../lib/assert.ts';
 import type { EncodedPage, PageNumber } from './page-memory.ts';
 import { PreservedPages } from './preserved-pages.ts';
 
@@ -51,6 +52,12 @@ export class PageSnapshot {
     }
     this.end();
     return undefined;
+  }
+
+  /** Any page that `next` has not passed, as often as needed. Valid until the next call or change. */
+  at(page: PageNumber): EncodedPage | undefined {
+    assert(page >= this.#next && page < this.#end, 'Cannot read a page: it is not in the snapshot');
+    return this.#preserved.has(page) ? this.#preserved.get(page) : this.#pages.encode(page);
   }
 
   /** Discards the unread pages. */

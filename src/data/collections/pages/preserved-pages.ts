@@ -46,17 +46,22 @@ export class PreservedPages {
 
   /** Removes and returns a page. The result is valid until the next call. */
   take(page: PageNumber): EncodedPage | undefined {
-    const block = this.#blocks[page]!;
+    const encoded = this.get(page);
+    if (encoded !== undefined) this.#slab.free(this.#blocks[page]!);
     this.#blocks[page] = NO_BLOCK;
+    this.#tails.delete(page);
+    return encoded;
+  }
+
+  /** The result is valid until the next call. */
+  get(page: PageNumber): EncodedPage | undefined {
+    const block = this.#blocks[page]!;
     if (block === ABSENT) return undefined;
     const { bytes } = this.#slab.pageOf(block);
     const at = byteOffset(block);
     const content = this.#taken.subarray(0, bytes.readUInt32LE(at));
     bytes.copy(this.#taken, 0, at + LENGTH_BYTES, at + LENGTH_BYTES + content.length);
-    this.#slab.free(block);
-    const tail = this.#tails.get(page);
-    this.#tails.delete(page);
-    return { page, content, tail };
+    return { page, content, tail: this.#tails.get(page) };
   }
 
   clear(): void {

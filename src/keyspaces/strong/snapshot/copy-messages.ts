@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { bytes, list, natural, type Parsed, parserOf, uint32 } from '../../../lib/message-schemas.ts';
 import type { Peer } from '../../../peers/peer.ts';
-import { MAX_SHARDS } from '../../../redis/databases.ts';
+import { MAX_DB, MAX_SHARDS } from '../../../redis/databases.ts';
 import { SLOT_COUNT } from '../../../redis/slots.ts';
 
 const slot = natural.lt(SLOT_COUNT);
@@ -24,10 +24,12 @@ const summary = z.object({
 /** What an RDB file must know of a shard's snapshot before its first key. */
 export type SnapshotSummary = Parsed<typeof summary>;
 
+const filter = z.object({ databases: list(natural, MAX_DB + 1), hasFieldExpiry: z.boolean() });
+
 const copyMessage = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('open'), id, shard: uint32 }),
-  z.object({ kind: z.literal('opened'), id, summary }),
-  z.object({ kind: z.literal('read'), id, offset: natural }),
+  z.object({ kind: z.literal('opened'), id, summary, encodesKeys: z.boolean().optional() }),
+  z.object({ kind: z.literal('read'), id, offset: natural, filter: filter.optional() }),
   z.object({ kind: z.literal('chunk'), id, offset: natural, data: bytes, isLast: z.boolean() }),
   z.object({ kind: z.literal('keep'), id }),
   z.object({ kind: z.literal('close'), id }),
@@ -39,7 +41,8 @@ const copyMessage = z.discriminatedUnion('kind', [
 /**
  * With these messages a node saves or exports the shards of which it has no replica:
  * - `open` → `opened`: a voter takes a snapshot that has all acknowledged writes.
- * - `read` → `chunk`: the reader pulls it at its own pace.
+ * - `read` → `chunk`: the reader pulls it at its own pace. With a `filter`, which needs `encodesKeys`, the chunks are
+ *   those of `KeyChunks`. Between this version and 0.5.0 they are those of `SnapshotEncoder`.
  * - `keep`, `close`: the reader still needs it, or no longer does.
  * - `gone`: the response if the voter has no such snapshot, or cannot take one.
  * - `count` → `counts`: the changes in each shard of the receiver, for the save rules.

@@ -34,6 +34,7 @@ export class DatasetEncoder {
   #preserved = new Fifo<Frame>();
   #nextSlot = 0;
   #nextHash = 0;
+  #hasLentPages = false;
 
   /** @param onCleared called if the dataset is cleared. The encoder then goes on with the old store. */
   constructor(dataset: Dataset, hasTypes: boolean, onCleared: () => void) {
@@ -67,7 +68,13 @@ export class DatasetEncoder {
   }
 
   get isComplete(): boolean {
-    return this.#nextSlot === SLOT_COUNT && this.#preserved.isEmpty && this.#pages.isAtEnd;
+    return this.#nextSlot === SLOT_COUNT && this.#preserved.isEmpty && (this.#hasLentPages || this.#pages.isAtEnd);
+  }
+
+  /** Leaves the pages out of the frames. The caller may read them in any order until `end`. */
+  lendPages(): PageSnapshot {
+    this.#hasLentPages = true;
+    return this.#pages;
   }
 
   /** Stops copying on write and frees the preserved records. */

@@ -12,8 +12,16 @@ import { DATASET, FrameAssembler, PAGES } from './frames.ts';
 /** @param position the dataset's, in `Databases.all`. */
 type OnPage = (position: number, page: PageNumber, content: Uint8Array) => void;
 
-/** The key and the value are valid only during the call. */
-type OnKey = (dataset: Dataset, key: Buffer, record: { readonly type: ValueType; readonly value: Uint8Array }) => void;
+/** A key's record in a snapshot. Times are on the log's clock. */
+export interface SnapshotRecord {
+  readonly type: ValueType;
+  readonly version: number;
+  readonly expiryAtMs: number;
+  readonly value: Buffer;
+}
+
+/** Receives a key in place of the replica. The key and the value are views of a chunk, or own their memory. */
+type OnKey = (dataset: Dataset, key: Buffer, record: SnapshotRecord) => void;
 
 /**
  * Snapshot installation (Raft's InstallSnapshot): decodes the chunks of a `SnapshotEncoder` into an empty replica.
@@ -57,8 +65,8 @@ export class SnapshotInstaller {
       const key = input.bytes();
       const type = this.#dataset.types.typeAt(this.#replica.expiresByLog ? input.u8() : 0);
       const record = { type, version: input.f64(), expiryAtMs: input.f64(), value: input.bytes() };
-      this.#dataset.restore(slot, key, record);
-      this.#onKey?.(this.#dataset, key, record);
+      if (this.#onKey === undefined) this.#dataset.restore(slot, key, record);
+      else this.#onKey(this.#dataset, key, record);
     }
   }
 

@@ -9,7 +9,7 @@ import { ChangeCounts } from './change-counts.ts';
 import type { CopyMessage, SendCopyMessage } from './copy-messages.ts';
 import { RemoteSnapshot, type SnapshotDone } from './remote-snapshot.ts';
 import { SnapshotServer } from './snapshot-server.ts';
-import { SnapshotSet } from './snapshot-set.ts';
+import { copyRequest, SnapshotSet } from './snapshot-set.ts';
 
 const ID_BYTES = 12;
 /** A copy that still lacks a shard after this long releases the snapshots of the others. */
@@ -39,7 +39,7 @@ export class KeyspaceCopies {
     this.#db = db;
     this.#host = host;
     this.#send = (to, message) => void host.send(to, encodeStrong(db, { type: 'copy', message }));
-    this.#server = new SnapshotServer(host.clock, this.#send);
+    this.#server = new SnapshotServer(host.clock, this.#send, filter => copyRequest(shards, db, filter));
     this.changes = new ChangeCounts(shards, host.clock, this.#send);
   }
 
@@ -94,7 +94,7 @@ export class KeyspaceCopies {
       case 'open':
         return this.#server.open(from, message.id, this.#shards.get(message.shard));
       case 'read':
-        return this.#server.read(from, message.id, message.offset);
+        return this.#server.read(from, message);
       case 'keep':
         return void this.#server.keep(from, message.id);
       case 'close':

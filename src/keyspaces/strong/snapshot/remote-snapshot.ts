@@ -1,10 +1,13 @@
 import type { Peer } from '../../../peers/peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { ChunkData } from '../../../raft/snapshot.ts';
-import { CopyError, WAITING } from '../../keyspace-copy.ts';
+import { CopyError, type CopyStep, WAITING } from '../../keyspace-copy.ts';
 import type { ShardId } from '../shards/shard-map.ts';
 import type { CopyMessage, SendCopyMessage } from './copy-messages.ts';
-import { type ShardSnapshot, SLICE_BYTES } from './shard-snapshot.ts';
+import { SLICE_BYTES } from './frames.ts';
+import { stepsIn } from './key-chunks.ts';
+import { type CopyRequest, ReplicaCopy } from './replica-copy.ts';
+import type { ShardSnapshot } from './shard-snapshot.ts';
 
 /** After this long a `read` is repeated, or a `keep` is sent. */
 const RESEND_MS = 1_000;
@@ -26,6 +29,8 @@ export class RemoteSnapshot {
   #opened: SnapshotDone | undefined;
   /** Set while a `read` awaits its response. */
   #offset: number | undefined;
+  /** Set if the voter encodes the keys. */
+  #filter: Extract<CopyMessage, { kind: 'read' }>['filter'];
   #chunk: ChunkData | undefined;
   #wake: (() => void) | undefined;
   #sentMs = 0;
@@ -49,7 +54,14 @@ export class RemoteSnapshot {
   receive(message: Extract<CopyMessage, { kind: 'opened' | 'chunk' | 'gone' }>): void {
     if (message.kind === 'gone') this.#end();
     else if (message.kind === 'opened' && this.#opened !== undefined)
-      this.#resume({ summary: message.summary, slices: wake => this.#slices(wake), end: () => this.#end() });
+      this.#resume({
+        summary: message.summary,
+        keys: (request, wake) =>
+          message.encodesKeys
+            ? this.#keys(request, wake)
+            : new ReplicaCopy(request, undefined).keys(this.#slices(wake)),
+        end: () => this.#end(),
+      });
     else if (message.kind === 'chunk' && message.offset === this.#offset) {
       this.#chunk = message;
       this.#resume();
@@ -60,16 +72,31 @@ export class RemoteSnapshot {
     const [id, offset, nowMs] = [this.#id, this.#offset, this.#clock.monotonicMs()];
     if (nowMs >= this.#deadlineMs || !this.#voter.alive) this.#end();
     else if (nowMs - this.#sentMs >= RESEND_MS)
-      this.#send(offset === undefined ? { kind: 'keep', id } : { kind: 'read', id, offset });
+      this.#send(offset === undefined ? { kind: 'keep', id } : this.#readAt(offset));
+  }
+
+  *#keys({ databases, hasFieldExpiry }: CopyRequest, wake: () => void): Generator<CopyStep | typeof WAITING> {
+    this.#filter = { databases: [...databases.keys()], hasFieldExpiry };
+    for (const chunk of this.#chunks(wake)) {
+      if (chunk !== WAITING) yield* stepsIn(chunk);
+      yield chunk === WAITING ? WAITING : undefined;
+    }
   }
 
   *#slices(wake: () => void): Generator<Uint8Array | typeof WAITING> {
+    for (const chunk of this.#chunks(wake)) {
+      if (chunk === WAITING) yield WAITING;
+      else for (let at = 0; at < chunk.length; at += SLICE_BYTES) yield chunk.subarray(at, at + SLICE_BYTES);
+    }
+  }
+
+  *#chunks(wake: () => void): Generator<Uint8Array | typeof WAITING> {
     this.#request(0);
     for (let offset = 0; ; ) {
       const { data, isLast } = yield* this.#nextChunk(wake);
       offset += data.length;
       if (!isLast) this.#request(offset);
-      for (let at = 0; at < data.length; at += SLICE_BYTES) yield data.subarray(at, at + SLICE_BYTES);
+      yield data;
       if (isLast) return;
     }
   }
@@ -87,7 +114,11 @@ export class RemoteSnapshot {
     this.#chunk = undefined;
     this.#offset = offset;
     this.#deadlineMs = this.#clock.monotonicMs() + READ_TIMEOUT_MS;
-    this.#send({ kind: 'read', id: this.#id, offset });
+    this.#send(this.#readAt(offset));
+  }
+
+  #readAt(offset: number): CopyMessage {
+    return { kind: 'read', id: this.#id, offset, ...(this.#filter && { filter: this.#filter }) };
   }
 
   /** Ends the wait for a response. */

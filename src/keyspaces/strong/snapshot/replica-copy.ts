@@ -1,95 +1,144 @@
+import { CommandError } from '../../../commands/core/command-error.ts';
 import { encodeValue } from '../../../commands/keys/dump.ts';
-import { isTree } from '../../../data/collections/open-collection.ts';
+import { type CollectionType, isTree } from '../../../data/collections/open-collection.ts';
+import type { PageSnapshot } from '../../../data/collections/pages/page-snapshot.ts';
+import { PageTable } from '../../../data/collections/pages/page-table.ts';
 import { INTERNAL_INDEX } from '../../../data/databases.ts';
 import type { Dataset } from '../../../data/dataset.ts';
 import { Executor } from '../../../data/executor.ts';
 import type { EncodedKey } from '../../../rdb/file-output.ts';
+import { ENCODING, stringParts } from '../../../rdb/value-output.ts';
 import { slotOf } from '../../../redis/slots.ts';
 import { ReplyWriter } from '../../../resp/reply-writer.ts';
 import { NEVER } from '../../../store/records/record.ts';
-import { CopyError, type CopyFilter, type CopyStep, WAITING } from '../../keyspace-copy.ts';
+import { CopyError, type CopyFilter, type CopyStep, type WAITING } from '../../keyspace-copy.ts';
 import type { Replica } from '../replica.ts';
-import { SnapshotInstaller } from './install-snapshot.ts';
-import type { ShardSnapshot } from './shard-snapshot.ts';
+import { SnapshotInstaller, type SnapshotRecord } from './install-snapshot.ts';
+import { type PageSource, TreeEncoder } from './tree-encoder.ts';
 
-interface ArrivedKey {
+/** What a copy reads of a shard. */
+export interface CopyRequest extends CopyFilter {
+  /** The number of the keyspace's first database. */
+  readonly firstDb: number;
+  /** Creates an empty replica. */
+  newScratch(): Replica;
+}
+
+interface ArrivedKey extends SnapshotRecord {
   readonly dataset: Dataset;
   readonly key: Buffer;
 }
 
 /**
- * Reads a replica as it was at one log index, while commands continue to run.
- *
- * It installs a copy-on-write snapshot into a scratch replica, as a follower would, and takes each key out again as soon
- * as it has arrived. Only large collections stay until the end, because their pages come last and in any order. So the
- * copy needs memory for those, and for the keys that change before they are read.
+ * Turns the bytes of a `SnapshotEncoder` into the keys of an RDB file, each as soon as it has arrived. The copy needs
+ * memory for one frame, and for what changes before it is read.
  */
 export class ReplicaCopy {
-  readonly #firstDb: number;
-  readonly #snapshot: ShardSnapshot;
-  readonly #hasSlot: (slot: number) => boolean;
+  readonly #request: CopyRequest;
+  /** Has the snapshot's header, and one small collection at a time. */
   readonly #scratch: Replica;
+  readonly #pages: readonly PageSnapshot[] | undefined;
+  readonly #scratchPages: PageTable;
   /** Receives only errors. */
   readonly #reply = new ReplyWriter();
   readonly #executor: Executor;
 
-  /** @param scratch an empty replica. @param hasSlot selects the keys. */
-  constructor(snapshot: ShardSnapshot, scratch: Replica, firstDb: number, hasSlot: (slot: number) => boolean) {
-    this.#firstDb = firstDb;
-    this.#snapshot = snapshot;
-    this.#hasSlot = hasSlot;
-    this.#scratch = scratch;
-    this.#executor = new Executor(this.#scratch.databases.at(0), this.#reply);
+  /**
+   * @param pages by the position of their dataset. Undefined if the snapshot has them, as when 0.5.0 sends it. They then
+   * come last and in any order, so all large collections are in memory at once.
+   */
+  constructor(request: CopyRequest, pages: readonly PageSnapshot[] | undefined) {
+    this.#request = request;
+    this.#scratch = request.newScratch();
+    this.#pages = pages;
+    const first = this.#scratch.databases.at(0);
+    this.#scratchPages = new PageTable({ hashKey: first.store.hashKey });
+    this.#executor = new Executor(first, this.#reply);
   }
 
   /** As `KeyspaceCopy.keys`. */
-  *keys(filter: CopyFilter, wake: () => void): Generator<CopyStep | typeof WAITING> {
-    const small: ArrivedKey[] = [];
-    const large: ArrivedKey[] = [];
+  *keys<Pause extends typeof WAITING = never>(slices: Iterable<Uint8Array | Pause>): Generator<CopyStep | Pause> {
+    const arrived: ArrivedKey[] = [];
+    const postponed: ArrivedKey[] = [];
     const installer = new SnapshotInstaller(
       this.#scratch,
       () => {},
-      (dataset, key, { type, value }) =>
-        (type !== 'string' && isTree(value) ? large : small).push({ dataset, key: Buffer.from(key) }),
+      (dataset, key, record) => {
+        if (!this.#isWanted(dataset, record)) return;
+        if (this.#pages !== undefined || !isLarge(record)) arrived.push({ ...record, dataset, key });
+        else postponed.push({ ...record, dataset, key: Buffer.from(key), value: Buffer.from(record.value) });
+      },
     );
-    for (const slice of this.#snapshot.slices(wake)) {
-      if (slice === WAITING) {
+    for (const slice of slices) {
+      if (!(slice instanceof Uint8Array)) {
         yield slice;
         continue;
       }
       installer.add(slice);
-      for (const arrived of small.splice(0)) yield* this.#takeOut(arrived, filter);
+      for (const each of arrived.splice(0)) yield* this.#encode(each);
       for (const dataset of this.#scratch.databases.all) dataset.compact();
       yield;
     }
-    this.#snapshot.end();
-    for (const { collections } of this.#scratch.databases.all) while (!collections.openSome()) yield;
-    for (const arrived of large) {
-      yield* this.#takeOut(arrived, filter);
-      yield;
+    for (const each of postponed) yield* this.#encode(each);
+  }
+
+  #isWanted({ dbIndex, shared }: Dataset, { expiryAtMs }: SnapshotRecord): boolean {
+    const { databases, firstDb } = this.#request;
+    const isLive = expiryAtMs === NEVER || expiryAtMs > shared.context.time.ms;
+    return isLive && dbIndex !== INTERNAL_INDEX && databases.has(firstDb + dbIndex);
+  }
+
+  *#encode(arrived: ArrivedKey): Generator<CopyStep> {
+    const { dataset, key, type, value } = arrived;
+    const db = this.#request.firstDb + dataset.dbIndex;
+    const { time } = dataset.shared.context;
+    const head = { db, key, expiryAtMs: arrived.expiryAtMs === NEVER ? undefined : arrived.expiryAtMs + time.offsetMs };
+    if (type === 'string') return yield { ...head, encoding: ENCODING.string, parts: stringParts(value) };
+    try {
+      yield* isTree(value) ? this.#encodeTree(arrived, type, head) : this.#encodePacked(arrived, head);
+    } catch (error) {
+      if (!(error instanceof CommandError)) throw error;
+      throw new CopyError(
+        `the key ${JSON.stringify(key.toString())} of database ${db} cannot be read: ${error.message}`,
+      );
     }
   }
 
-  *#takeOut({ dataset, key }: ArrivedKey, filter: CopyFilter): Generator<CopyStep> {
-    const db = this.#firstDb + dataset.dbIndex;
-    const isWanted = dataset.dbIndex !== INTERNAL_INDEX && filter.databases.has(db) && this.#hasSlot(slotOf(key));
-    const found = isWanted ? dataset.find(key) : undefined;
+  *#encodeTree({ dataset, value }: ArrivedKey, type: CollectionType, head: KeyHead): Generator<CopyStep> {
+    const lent = this.#pages?.[this.#scratch.databases.all.indexOf(dataset)];
+    const pageAt: PageSource = page => (lent === undefined ? dataset.collections.pages.encode(page) : lent.at(page));
+    const encoder = new TreeEncoder(pageAt, dataset.shared.context.time, this.#scratchPages);
+    const tree = yield* encoder.encode(type, value, this.#request.hasFieldExpiry);
+    if (tree === undefined) return;
+    yield { ...head, encoding: tree.encoding, parts: [] };
+    yield* tree.parts;
+    // The key's record says nothing of this work, and a frame may have hundreds of them.
+    yield;
+  }
+
+  *#encodePacked(arrived: ArrivedKey, head: KeyHead): Generator<CopyStep> {
+    const { dataset, key } = arrived;
+    dataset.restore(slotOf(key), key, arrived);
+    const found = dataset.find(key);
     if (found !== undefined) {
-      const expiryAtMs = found.expiryAtMs === NEVER ? undefined : found.expiryAtMs;
       const executor = this.#executor;
       let value: Pick<EncodedKey, 'encoding' | 'parts'> | undefined;
       executor.dataset = dataset;
       const done = (encoding: number, parts: EncodedKey['parts']): void => {
         value = { encoding, parts };
       };
-      executor.run(() => encodeValue(executor, key, found, done, filter.hasFieldExpiry));
+      executor.run(() => encodeValue(executor, key, found, done, this.#request));
       for (; executor.isRunning; executor.proceed()) yield;
-      if (value === undefined) {
-        const error = Buffer.concat(this.#reply.takeSegments()).toString().slice(1).trim();
-        throw new CopyError(`the key ${JSON.stringify(key.toString())} of database ${db} cannot be read: ${error}`);
-      }
-      yield { db, key, expiryAtMs, ...value };
+      if (value === undefined)
+        throw new CommandError(Buffer.concat(this.#reply.takeSegments()).toString().slice(1).trim());
+      yield { ...head, ...value };
     }
     dataset.remove(key);
   }
+}
+
+type KeyHead = Pick<EncodedKey, 'key' | 'expiryAtMs'> & { readonly db: number };
+
+function isLarge({ type, value }: SnapshotRecord): boolean {
+  return type !== 'string' && isTree(value);
 }

@@ -1,18 +1,17 @@
 import type { ChunkData } from '../../../raft/snapshot.ts';
-import type { WAITING } from '../../keyspace-copy.ts';
+import type { CopyStep, WAITING } from '../../keyspace-copy.ts';
 import { ROOT_SHARD, runsOf } from '../shards/shard-map.ts';
 import type { StateMachine } from '../state-machine.ts';
 import type { SnapshotSummary } from './copy-messages.ts';
+import { SLICE_BYTES } from './frames.ts';
+import { type CopyRequest, ReplicaCopy } from './replica-copy.ts';
 import { SnapshotEncoder } from './snapshot.ts';
-
-/** The snapshot bytes per time slice: a few milliseconds of small keys. */
-export const SLICE_BYTES = 32 << 10;
 
 /** A shard at one log index, on this node or another one. */
 export interface ShardSnapshot {
   readonly summary: SnapshotSummary;
-  /** The bytes of a `SnapshotEncoder`, one time slice at a time. Can be read once. @throws CopyError */
-  slices(wake: () => void): Iterable<Uint8Array | typeof WAITING>;
+  /** As `KeyspaceCopy.keys`. */
+  keys(request: CopyRequest, wake: () => void): Iterable<CopyStep | typeof WAITING>;
   /** Stops copying on write. Call this in any case. */
   end(): void;
 }
@@ -39,12 +38,16 @@ export class LocalSnapshot implements ShardSnapshot {
     this.#encoder = new SnapshotEncoder(0, replica, { outlivesFlush: true });
   }
 
-  /** As `SnapshotEncoder.read`. */
+  /** As `SnapshotEncoder.read`, for a reader of 0.5.0. It excludes `keys`. */
   read(offset: number, maxBytes: number): ChunkData | undefined {
     return this.#encoder.read(offset, maxBytes);
   }
 
-  *slices(): Generator<Uint8Array> {
+  keys(request: CopyRequest): Generator<CopyStep> {
+    return new ReplicaCopy(request, this.#encoder.lendPages()).keys<never>(this.#slices());
+  }
+
+  *#slices(): Generator<Uint8Array> {
     for (let offset = 0; ; ) {
       const { data, isLast } = this.read(offset, SLICE_BYTES)!;
       yield data;

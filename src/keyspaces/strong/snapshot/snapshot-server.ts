@@ -1,7 +1,10 @@
 import type { Peer } from '../../../peers/peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
+import type { CopyFilter } from '../../keyspace-copy.ts';
 import type { Shard } from '../shard.ts';
-import type { SendCopyMessage } from './copy-messages.ts';
+import type { CopyMessage, SendCopyMessage } from './copy-messages.ts';
+import { KeyChunks } from './key-chunks.ts';
+import type { CopyRequest } from './replica-copy.ts';
 import type { LocalSnapshot } from './shard-snapshot.ts';
 
 const CHUNK_BYTES = 128 << 10;
@@ -11,6 +14,8 @@ const IDLE_TIMEOUT_MS = 15_000;
 interface Served {
   /** Undefined until the leader has confirmed that the replica is up to date. */
   snapshot?: LocalSnapshot;
+  /** Undefined until the first `read` with a filter. */
+  keys?: KeyChunks;
   heardMs: number;
 }
 
@@ -18,9 +23,11 @@ interface Served {
 export class SnapshotServer {
   readonly #clock: Clock;
   readonly #send: SendCopyMessage;
+  readonly #requestFor: (filter: CopyFilter) => CopyRequest;
   readonly #served = new Map<string, Served>();
 
-  constructor(clock: Clock, send: SendCopyMessage) {
+  constructor(clock: Clock, send: SendCopyMessage, requestFor: (filter: CopyFilter) => CopyRequest) {
+    this.#requestFor = requestFor;
     this.#clock = clock;
     this.#send = send;
   }
@@ -38,13 +45,20 @@ export class SnapshotServer {
       if (this.#served.get(id) !== served) return snapshot?.end();
       if (snapshot === undefined) return this.#send(from, { kind: 'gone', id });
       served.snapshot = snapshot;
-      this.#send(from, { kind: 'opened', id, summary: snapshot.summary });
+      this.#send(from, { kind: 'opened', id, summary: snapshot.summary, encodesKeys: true });
     });
   }
 
-  read(from: Peer, id: string, offset: number): void {
+  read(from: Peer, { id, offset, filter }: Extract<CopyMessage, { kind: 'read' }>): void {
+    const snapshot = this.keep(from, id);
+    if (snapshot === undefined) return;
+    const served = this.#served.get(id)!;
+    if (filter !== undefined && served.keys === undefined) {
+      const databases = new Map(filter.databases.map(db => [db, db]));
+      served.keys = new KeyChunks(snapshot.keys(this.#requestFor({ ...filter, databases })));
+    }
     // Only a delayed duplicate has an offset that is no longer available.
-    const chunk = this.keep(from, id)?.read(offset, CHUNK_BYTES);
+    const chunk = (served.keys ?? snapshot).read(offset, CHUNK_BYTES);
     if (chunk !== undefined) this.#send(from, { kind: 'chunk', id, offset, data: chunk.data, isLast: chunk.isLast });
   }
 

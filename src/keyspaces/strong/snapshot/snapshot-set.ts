@@ -1,9 +1,10 @@
+import { slotOf } from '../../../redis/slots.ts';
 import type { CopyFilter, CopyStep, KeyspaceCopy, WAITING } from '../../keyspace-copy.ts';
 import { Replica } from '../replica.ts';
 import { cutByServer, ownerOf, ROOT_SHARD, type ShardId } from '../shards/shard-map.ts';
 import type { ShardSet } from '../shards/shard-set.ts';
 import type { SnapshotSummary } from './copy-messages.ts';
-import { ReplicaCopy } from './replica-copy.ts';
+import type { CopyRequest } from './replica-copy.ts';
 import type { ShardSnapshot } from './shard-snapshot.ts';
 import { SlotCoverage } from './slot-coverage.ts';
 
@@ -59,17 +60,23 @@ export class SnapshotSet implements KeyspaceCopy {
 
   *keys(filter: CopyFilter, wake: () => void): Generator<CopyStep | typeof WAITING> {
     const coverage = new SlotCoverage(this.#summaries);
-    const { store } = this.#shards.root.group.machine.databases.at(0);
     for (const snapshot of this.#snapshots.values()) {
-      const hasSlot = (slot: number): boolean => coverage.sourceOf(slot) === snapshot.summary;
-      yield* new ReplicaCopy(snapshot, new Replica(() => store.createEmpty()), this.#firstDb, hasSlot).keys(
-        filter,
-        wake,
-      );
+      let isWanted = true;
+      for (const step of snapshot.keys(copyRequest(this.#shards, this.#firstDb, filter), wake)) {
+        const isKey = typeof step === 'object' && !(step instanceof Uint8Array);
+        if (isKey) isWanted = coverage.sourceOf(slotOf(step.key)) === snapshot.summary;
+        if (isWanted || typeof step !== 'object') yield step;
+      }
+      snapshot.end();
     }
   }
 
   end(): void {
     for (const snapshot of this.#snapshots.values()) snapshot.end();
   }
+}
+
+export function copyRequest(shards: ShardSet, firstDb: number, { databases, hasFieldExpiry }: CopyFilter): CopyRequest {
+  const { store } = shards.root.group.machine.databases.at(0);
+  return { databases, hasFieldExpiry, firstDb, newScratch: () => new Replica(() => store.createEmpty()) };
 }

@@ -1,3 +1,4 @@
+import type { PageSnapshot } from '../../../data/collections/pages/page-snapshot.ts';
 import { DATABASES_VERSION } from '../../../data/command-version.ts';
 import { Fifo } from '../../../lib/fifo.ts';
 import { GatherWriter } from '../../../lib/gather-writer.ts';
@@ -24,6 +25,7 @@ export class SnapshotEncoder {
   /** The dataset of the last frame. */
   #current: DatasetEncoder | undefined;
   #hasEnded = false;
+  #hasLentPages = false;
   /** Encoded parts that have not been read yet, except for the first `#readBytes` of the first one. */
   #unread = new Fifo<Uint8Array>();
   #readBytes = 0;
@@ -40,6 +42,12 @@ export class SnapshotEncoder {
     this.#datasets = datasets.map(dataset => new DatasetEncoder(dataset, expiresByLog, onCleared));
     this.#current = this.#datasets[0];
     for (const part of headerOf(replica)) this.#unread.put(part);
+  }
+
+  /** As `DatasetEncoder.lendPages`, by the position of the dataset. Call this before the first `read`. */
+  lendPages(): readonly PageSnapshot[] {
+    this.#hasLentPages = true;
+    return this.#datasets.map(dataset => dataset.lendPages());
   }
 
   /** @returns undefined if the offset is neither the next nor a recent one, or the snapshot has ended. */
@@ -108,7 +116,7 @@ export class SnapshotEncoder {
     const next = datasets.find(({ hasPreserved }) => hasPreserved) ?? datasets.find(({ isComplete }) => !isComplete)!;
     if (next === this.#current) {
       const frame = next.takeFrame();
-      if (next.isComplete) next.end();
+      if (next.isComplete && !this.#hasLentPages) next.end();
       return frame;
     }
     this.#current = next;
