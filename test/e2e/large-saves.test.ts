@@ -113,7 +113,17 @@ describe('A saved file', () => {
     for (const [, write] of cases) for (const request of write(big)) await send(port, request);
     await send(port, ['SAVE']);
     await first.kill();
-    await new ServerProcess(dir, port, ...IN_MEMORY).ready();
+    // The limits of clients do not apply to the load.
+    await new ServerProcess(
+      dir,
+      port,
+      ...IN_MEMORY,
+      '--output-buffer-limit',
+      '16mb',
+      '--proto-max-bulk-len',
+      '1mb',
+    ).ready();
+    await send(port, ['CONFIG', 'SET', 'proto-max-bulk-len', '512mb']);
     const client = clientOf(port);
     for (const [type, , [name, ...args]] of cases) {
       const reply = [await client.callBuffer(name as string, ...(args as string[]))].flat(4).at(-1) as Buffer;

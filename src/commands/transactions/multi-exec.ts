@@ -145,7 +145,8 @@ export function queueCommand(
   for (const { length } of args) bytes += ARGUMENT_BYTES + length;
   transaction.bytes += bytes;
   const error = command.fullName === 'select' ? queueSelect(context) : rejectionOf(command, transaction);
-  if (error !== undefined || transaction.bytes > server.maxReplyBytes) {
+  // The loader writes even the largest value in a transaction, which a client could write without one.
+  if (error !== undefined || (transaction.bytes > server.maxReplyBytes && connection.isLoader !== true)) {
     transaction.isAborted = true;
     transaction.commands.length = 0;
     reply.error(error ?? `ERR the commands of a transaction have at most ${server.maxReplyBytes} bytes`);
