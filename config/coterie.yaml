@@ -234,11 +234,16 @@ redelivery-window: 0
 # Allowed: a whole number from 1 to 10000000.
 script-step-limit: 20000
 
-# The number of Raft groups among which a strong keyspace divides its slots. With more than one, the rules of
-# Redis Cluster apply to commands. Once a keyspace has been divided, only coterie reshard changes the number.
-# Set the same on every node.
+# The number of Raft groups among which a new strong keyspace divides its slots. With more than one, the rules
+# of Redis Cluster apply to commands. It is read once, when the cluster is created; later only coterie reshard
+# changes the number. Set the same on every node.
 # Allowed: a whole number from 1 to 256.
 shards: 1
+
+# How long a voter of a strong keyspace that has a data-dir may be down before its replica is copied to
+# another node. COTERIE NODE FORGET ends the wait. 0: at once, as for a voter without a disk.
+# Allowed: a duration from 1s to 24h, or 0.
+replace-voter-after: 5m
 
 # How strong keyspaces keep reads linearizable. confirmed: with one round trip to another voter. local: with
 # none, under a lease; this trusts the rates of the clocks, and writes wait for every voter that serves reads.

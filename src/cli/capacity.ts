@@ -3,10 +3,15 @@ import { SLOT_COUNT } from '../redis/slots.ts';
 import { authRequests, type Endpoint } from './endpoint.ts';
 import { endpointOf, type NodeEntry } from './node-list.ts';
 import { sendRequests, throwOnError } from './resp-client.ts';
+import { findHomelessShard } from './shard-capacity.ts';
+import { listAllShards, type ShardList } from './shard-list.ts';
 
 /** One node's part of a keyspace. */
 interface KeyspaceUsage {
+  readonly db: number;
   readonly name: string;
+  /** 0 means unlimited. */
+  readonly maxMemoryBytes: number;
   /** Whether a replica holds all keys. */
   readonly isWhole: boolean;
   /** A node holds a whole number of these equal parts. */
@@ -18,6 +23,7 @@ interface KeyspaceUsage {
 
 interface Usage {
   readonly node: string;
+  readonly zone: string;
   /** `maxmemory-total`; infinite if there is none. */
   readonly limit: number;
   /** Without those that may evict any key. */
@@ -40,11 +46,41 @@ export async function whyDataDoesNotFit(
   timeoutMs: number,
 ): Promise<string | undefined> {
   let usages: readonly Usage[];
+  let sharded: ReadonlyMap<number, ShardList>;
   try {
     usages = await Promise.all(members.map(member => usageOf(member, entry, password, timeoutMs)));
+    const hasShards = usages.some(({ keyspaces }) => keyspaces.some(({ shards }) => shards !== SLOT_COUNT));
+    sharded = hasShards ? await listAllShards(entry, password) : new Map();
   } catch (error) {
     return (error as Error).message;
   }
+  return whyTotalDoesNotFit(usages, remaining, regions) ?? whyShardsDoNotFit(usages, remaining, sharded);
+}
+
+/** A leaving node stays until each of its shards has found room on another one. */
+function whyShardsDoNotFit(
+  usages: readonly Usage[],
+  remaining: readonly string[],
+  sharded: ReadonlyMap<number, ShardList>,
+): string | undefined {
+  for (const [db, list] of sharded) {
+    const hosts = usages.map(({ node, zone, keyspaces }) => ({
+      name: node,
+      zone,
+      maxMemoryBytes: keyspaces.find(each => each.db === db)?.maxMemoryBytes ?? 0,
+    }));
+    const shard = findHomelessShard(list, hosts, remaining);
+    if (shard !== undefined)
+      return `no remaining node has ${mebibytes(shard.bytes)} free for a replica of shard ${db}/${shard.id}: raise maxmemory first, or delete keys`;
+  }
+  return undefined;
+}
+
+function whyTotalDoesNotFit(
+  usages: readonly Usage[],
+  remaining: readonly string[],
+  regions: number,
+): string | undefined {
   const byName = Map.groupBy(
     usages.flatMap(({ keyspaces }) => keyspaces),
     ({ name }) => name,
@@ -79,19 +115,26 @@ async function usageOf(member: NodeEntry, entry: Endpoint, password: string, tim
       throw new Error(`${node} does not report its memory: ${error.message}`);
     });
   const info = String(replies.at(-1));
-  const keyspaces = [...info.matchAll(/^keyspace_\d+:(.*)$/gm)].flatMap(([, line]) => {
+  const keyspaces = [...info.matchAll(/^keyspace_(\d+):(.*)$/gm)].flatMap(([, db, line]) => {
     const fields = Object.fromEntries(line!.split(',').map(field => field.split('=')));
     if (fields.maxmemory_policy?.startsWith('allkeys-')) return [];
     const isWhole = (fields.policy === 'strong' && fields.shards === undefined) || fields.policy === 'mirror';
     return {
+      db: Number(db),
       name: fields.name,
+      maxMemoryBytes: Number(fields.maxmemory ?? 0),
       isWhole,
       shards: Number(fields.shards ?? SLOT_COUNT),
       replicas: Number(fields.n),
       bytes: Number(fields.used_bytes),
     };
   });
-  return { node, limit: Number(/^maxmemory_total:(\d+)/m.exec(info)?.[1]) || Number.POSITIVE_INFINITY, keyspaces };
+  return {
+    node,
+    zone: member.get('zone') ?? '',
+    limit: Number(/^maxmemory_total:(\d+)/m.exec(info)?.[1]) || Number.POSITIVE_INFINITY,
+    keyspaces,
+  };
 }
 
 const mebibytes = (bytes: number): string => `${(bytes / 2 ** 20).toFixed(1)} MiB`;

@@ -5,9 +5,10 @@ import { isRetryable } from '../placement-group/requests.ts';
 import { authRequests, type Endpoint } from './endpoint.ts';
 import { Failure } from './failure.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from './node-address.ts';
-import { listNodes, movesOf, noResponse } from './node-list.ts';
+import { listNodes, movesOf, type NodeEntry, noResponse } from './node-list.ts';
 import { type Reply, sendRequests } from './resp-client.ts';
 import { waitUntilRedundant } from './safe-restart.ts';
+import { listAllShards, type ShardList } from './shard-list.ts';
 import type { Shell } from './shell.ts';
 import { AccessDenied, stopCauseOf } from './stateful-set.ts';
 import { errorCodeOf } from './transient-errors.ts';
@@ -97,12 +98,30 @@ async function advance(
       1,
       `this address leads to ${[...seen].join(' and ')}: connect to one node, and check coterie status`,
     );
-  if (ring === 'leaving' || ring === 'departing') return [`the node is ${ring}`, ...nodes.flatMap(movesOf)].join('; ');
+  if (ring === 'leaving' || ring === 'departing') {
+    const obstacles = await obstaclesIn(nodes, address, password);
+    return [`the node is ${ring}`, ...nodes.flatMap(movesOf), ...obstacles].join('; ');
+  }
   const reply = await call('COTERIE', 'NODE', 'LEAVE', name!);
   if (!(reply instanceof Error)) return 'the node is leaving';
   const reason = reply.message.replace(/^ERR /, '');
   if (isRetryable(reason)) return `waiting: ${reason}`;
   throw new Failure(1, `the node cannot leave: ${reason}`);
+}
+
+/** What may keep the other members from taking over this node's data. */
+async function obstaclesIn(
+  nodes: readonly NodeEntry[],
+  address: Endpoint,
+  password: string,
+): Promise<readonly string[]> {
+  const dead = nodes.filter(node => node.get('ring') !== 'none' && ['dead', 'left'].includes(node.get('status')!));
+  // The user may lack the permission to list the shards.
+  const sharded = await listAllShards(address, password).catch(() => new Map<number, ShardList>());
+  return [
+    ...dead.map(node => `${node.get('name')} is down: start it, or remove it with COTERIE NODE FORGET`),
+    ...[...sharded].flatMap(([db, { problem }]) => (problem === '' ? [] : `database ${db}: ${problem}`)),
+  ];
 }
 
 async function retrying<T>(action: () => Promise<T>): Promise<T> {

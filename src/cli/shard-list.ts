@@ -12,7 +12,13 @@ export interface ShardList {
   readonly slotsToMove: number;
   /** Empty if there is none. */
   readonly problem: string;
-  readonly shards: readonly { readonly id: number; readonly slots: number; readonly voters: readonly string[] }[];
+  readonly shards: readonly {
+    readonly id: number;
+    readonly slots: number;
+    readonly voters: readonly string[];
+    /** The memory of one replica; 0 from a node that does not report it. */
+    readonly bytes: number;
+  }[];
   readonly refusals: readonly { readonly command: string; readonly calls: number }[];
 }
 
@@ -37,6 +43,7 @@ export function shardsIn(reply: Reply): ShardList {
       // First and last slots alternate.
       slots: sum(listOf(shard, 'slots').map((slot, i) => (i % 2 === 0 ? 1 - Number(slot) : Number(slot)))),
       voters: listOf(shard, 'voters').map(String),
+      bytes: Number(fieldOf(shard, 'bytes') ?? 0),
     })),
     refusals: listOf(reply, 'would-refuse').map(each => ({
       command: String(fieldOf(each, 'command')),
@@ -56,13 +63,18 @@ export function formatShards(db: number, list: ShardList): string {
   const rows = list.shards.map(({ id, slots, voters }) => [`${db}/${id}`, String(slots), voters.join() || '-']);
   const progress = progressOf(list);
   const table = formatTable(['shard', 'slots', 'voters'], rows);
-  return progress === undefined ? `${table}\n` : `${table}\nresharding to ${list.wanted}: ${progress}\n`;
+  const status = progress === undefined ? list.problem : `resharding to ${list.wanted}: ${progress}`;
+  return status === '' ? `${table}\n` : `${table}\n${status}\n`;
+}
+
+/** The shards of each keyspace that has several, by its first database. */
+export async function listAllShards(address: Endpoint, password: string): Promise<ReadonlyMap<number, ShardList>> {
+  const groups = (await callNode(address, password, ['COTERIE', 'GROUPS'])) as readonly Reply[];
+  const databases = groups.filter(group => fieldOf(group, 'shard') === 0).map(group => Number(fieldOf(group, 'db')));
+  return new Map(await Promise.all(databases.map(async db => [db, await listShards(address, password, db)] as const)));
 }
 
 /** A table for each keyspace that has several shards, after an empty line. */
 export async function describeAllShards(address: Endpoint, password: string): Promise<string> {
-  const groups = (await callNode(address, password, ['COTERIE', 'GROUPS'])) as readonly Reply[];
-  const databases = groups.filter(group => fieldOf(group, 'shard') === 0).map(group => Number(fieldOf(group, 'db')));
-  const tables = databases.map(async db => `\n${formatShards(db, await listShards(address, password, db))}`);
-  return (await Promise.all(tables)).join('');
+  return Array.from(await listAllShards(address, password), ([db, list]) => `\n${formatShards(db, list)}`).join('');
 }

@@ -247,7 +247,12 @@ const clients = {
   shards: setting(
     count(1, MAX_SHARDS),
     '1',
-    'The number of Raft groups among which a strong keyspace divides its slots. With more than one, the rules of Redis Cluster apply to commands. Once a keyspace has been divided, only coterie reshard changes the number. Set the same on every node.',
+    'The number of Raft groups among which a new strong keyspace divides its slots. With more than one, the rules of Redis Cluster apply to commands. It is read once, when the cluster is created; later only coterie reshard changes the number. Set the same on every node.',
+  ),
+  'replace-voter-after': setting(
+    duration('1s', '24h', true),
+    '5m',
+    'How long a voter of a strong keyspace that has a data-dir may be down before its replica is copied to another node. COTERIE NODE FORGET ends the wait. 0: at once, as for a voter without a disk.',
   ),
   reads: setting(
     choice('confirmed', 'local'),

@@ -21,6 +21,7 @@ export function nodeOptionsOf(live: LiveConfig, clients: ClientAddresses, bus: B
     keyspaces: config.keyspaces.map((keyspace, index) => ({
       ...keyspace,
       redeliveryWindowMs: config['redelivery-window'],
+      replaceVoterAfterMs: config['replace-voter-after'],
       scriptSteps: config['script-step-limit'] * 1_000_000,
       leaderRegion: keyspace.policy === 'strong' ? (keyspace.leaderRegion ?? config['leader-region']) : undefined,
       shards: keyspace.shards ?? config.shards,

@@ -1,5 +1,5 @@
 import type { Clock } from '../ports/clock.ts';
-import type { Disk, DiskFailure } from '../ports/disk.ts';
+import type { Disk, DiskFailure, KeyRange } from '../ports/disk.ts';
 
 /**
  * How much of a keyspace would survive if the process crashed now.
@@ -18,6 +18,8 @@ export interface StoragePorts {
   readonly isOnlyCopy: boolean;
   /** @param completeness undefined if more than the most recent writes may be missing. */
   setCompleteness(db: number, completeness: Completeness | undefined): void;
+  /** Copies these keys to where an operator can restore them from, and then calls back. It retries until it succeeds. */
+  setAside(ranges: readonly KeyRange[], done: () => void): void;
 }
 
 /** The result of loading an engine's data. */

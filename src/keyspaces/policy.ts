@@ -34,7 +34,9 @@ export interface KeyspacePolicy extends DatabaseRange {
   readonly scriptSteps?: number;
   /** For strong keyspaces: whether reads are confirmed by a majority (the default), or served under a lease. */
   readonly reads?: 'confirmed' | 'local' | undefined;
-  /** For strong keyspaces: the number of shards until the first resharding. Absent means 1. */
+  /** `replace-voter-after`, for strong keyspaces. Absent means the default. */
+  readonly replaceVoterAfterMs?: number;
+  /** For strong keyspaces: the number of shards that a new one gets. Absent means 1. */
   readonly shards?: number | undefined;
   /** For strong keyspaces: the region that should have the leader and the most voters. */
   readonly leaderRegion?: string | undefined;

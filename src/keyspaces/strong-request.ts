@@ -138,12 +138,12 @@ export interface StrongCommands {
   /** Fails the requests of this node's clients now. Those that have not left this node will never run. */
   abortRequests(): void;
   /**
-   * Bootstraps a new Raft group from this node's data, after a majority of the voters was lost.
+   * Bootstraps a new Raft group from the best replica on any live member, after a majority of the voters was lost.
    *
-   * @param isForced also if the other voters may merely be unreachable.
-   * @returns an error for clients if that is unnecessary, or may lose writes.
+   * @param isForced also if members that may have later writes cannot be asked.
+   * @param done gets an error for clients if that is unnecessary, or may lose writes.
    */
-  rebootstrap(isForced: boolean, shard?: number): string | undefined;
+  rebootstrap(shard: number | undefined, isForced: boolean, done: (error: string | undefined) => void): void;
   /**
    * The first step of a shutdown: blocked clients get no further elements that they would have to confirm.
    *

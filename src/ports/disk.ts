@@ -47,6 +47,9 @@ export interface DiskReader {
   end(failure: DiskFailure | undefined): void;
 }
 
+/** The keys in [`from`, `to`). */
+export type KeyRange = readonly [from: Uint8Array, to: Uint8Array];
+
 /** Keys that begin with this byte are reserved for the disk itself. */
 export const RESERVED_FIRST_BYTE = 0;
 
@@ -135,8 +138,10 @@ export interface Disk {
   /**
    * Copies what is durable at the time of the call to a new store at `to`, which must not exist. Writes continue
    * meanwhile. A failed copy is removed.
+   *
+   * @param ranges the keys to copy; by default all. They must not overlap.
    */
-  backup(to: string, done: DiskDone): void;
+  backup(to: string, done: DiskDone, ranges?: readonly KeyRange[]): void;
   /** Flushes and releases the lock, even if the flush fails. No method may be called afterwards. */
   close(done: DiskDone): void;
 }
@@ -164,4 +169,6 @@ export interface Backups {
    * asynchronously.
    */
   make(name: string, done: (made: BackupResult) => void): void;
+  /** Like `make`, for keys that are about to be deleted. The copy stays in the data directory. */
+  setAside(ranges: readonly KeyRange[], done: (made: BackupResult) => void): void;
 }

@@ -118,16 +118,18 @@ export class GroupMembers {
     return this.#reports.get(name)?.actor === actor;
   }
 
-  /**
-   * Whether the member can never return. A node that is down may come back with its log, unless the log was in memory.
-   * Without a report, the node is assumed to persist its log if this node does.
-   */
+  /** Whether the node persists its log. Without a report, it is assumed to if this node does. */
+  keepsLog(name: NodeName): boolean {
+    return this.#reports.get(name)?.keepsLog ?? this.#keepsLog;
+  }
+
+  /** Whether the member can never return. A node that is down may come back with its log, unless that was in memory. */
   isGone(id: MemberId): boolean {
     const name = nodeOfActor(id);
     const report = this.#reports.get(name);
     const actor = this.#facts.actorOf(name);
     if (actor !== undefined && report?.member !== id) return this.#hasReported(name, actor);
-    return !(report?.keepsLog ?? this.#keepsLog) && this.#facts.isGone(processOf(id));
+    return !this.keepsLog(name) && this.#facts.isGone(processOf(id));
   }
 }
 

@@ -8,8 +8,6 @@ export interface VoterCandidate extends InRegion {
   readonly name: NodeName;
   readonly zone: string;
   readonly id: MemberId;
-  /** Whether a plan wants a voter on this node. That only decides between equally fault-tolerant choices. */
-  readonly isPreferred?: boolean;
 }
 
 /** The nodes from which the leader chooses the voters. */
@@ -56,8 +54,7 @@ export function chooseVoters(candidates: readonly VoterCandidate[], count: numbe
  * after its replacement has been promoted, because its vote may still be needed for a majority.
  *
  * A replacement may come from a zone that already has a voter. Once a zone with fewer voters has a candidate again,
- * that candidate becomes an extra voter, and then the most crowded zone loses one. A preferred candidate replaces another
- * voter in the same way, while all voters are alive.
+ * that candidate becomes an extra voter, and then the most crowded zone loses one.
  *
  * A voter that may return is replaced only within its region. Otherwise a partition would move the majority into one
  * region, whose loss would then stop the group for good.
@@ -92,8 +89,7 @@ function usefulCandidates(
   const useful = free.filter(candidate => {
     const neighbours = inRegionOf(candidate, voting);
     if (neighbours.length < quotaOf(candidate.id, pool)) return true;
-    if (voters.length !== wanted) return false;
-    return improvesSpread(candidate, neighbours) || (voting.length === wanted && followsPlan(candidate, neighbours));
+    return voters.length === wanted && improvesSpread(candidate, neighbours);
   });
   // A region's voters are gone for good, and it has no candidate: any other is better than none.
   const isTooSmall = voters.filter(id => quotaOf(id, pool) > 0).length < wanted;
@@ -139,17 +135,11 @@ function improvesSpread(candidate: VoterCandidate, neighbours: readonly VoterCan
   return neighbours.some(voter => countInZoneOf(voter, neighbours) >= countInZoneOf(candidate, neighbours) + 2);
 }
 
-/** Whether the candidate is preferred, and the voter that it would displace is not. So no move is ever reversed. */
-function followsPlan(candidate: VoterCandidate, neighbours: readonly VoterCandidate[]): boolean {
-  return candidate.isPreferred === true && !leastNeeded([...neighbours, candidate])!.isPreferred;
+function byName(a: VoterCandidate, b: VoterCandidate): number {
+  return a.name < b.name ? -1 : 1;
 }
 
-/** Preferred nodes first, then by name. */
-function byPreference(a: VoterCandidate, b: VoterCandidate): number {
-  return Number(!a.isPreferred) - Number(!b.isPreferred) || (a.name < b.name ? -1 : 1);
-}
-
-/** The candidate in the region, and then the zone, with the fewest of the `others`; the first by preference. */
+/** The candidate in the region, and then the zone, with the fewest of the `others`; the first by name. */
 function bestCandidate(
   candidates: readonly VoterCandidate[],
   others: readonly VoterCandidate[],
@@ -159,12 +149,12 @@ function bestCandidate(
     (a, b) =>
       inRegionOf(a, others).length - inRegionOf(b, others).length ||
       countInZoneOf(a, others) - countInZoneOf(b, others) ||
-      byPreference(a, b),
+      byName(a, b),
   )[0];
 }
 
-/** The voter in the zone with the most voters; the last by preference. */
+/** The voter in the zone with the most voters; the last by name. */
 function leastNeeded(voting: readonly VoterCandidate[]): VoterCandidate | undefined {
   const crowdOf = (voter: VoterCandidate) => countInZoneOf(voter, voting);
-  return [...voting].sort((a, b) => crowdOf(b) - crowdOf(a) || byPreference(b, a))[0];
+  return [...voting].sort((a, b) => crowdOf(b) - crowdOf(a) || byName(b, a))[0];
 }

@@ -31,6 +31,7 @@ export interface SnapshotChunk extends ChunkData {
 
 /** The term before a group's first election. */
 export const BOOTSTRAP_TERM = 1;
+export const BOOTSTRAP_INDEX = 1;
 
 /**
  * The snapshot that all initial members of a group start with, together with the state machine's initial state. Its
@@ -38,7 +39,7 @@ export const BOOTSTRAP_TERM = 1;
  * from this snapshot or a later one.
  */
 export function bootstrapSnapshot(configuration: Configuration): SnapshotMeta {
-  return { index: 1, term: BOOTSTRAP_TERM, configuration };
+  return { index: BOOTSTRAP_INDEX, term: BOOTSTRAP_TERM, configuration };
 }
 
 /** What a member starts with when it joins an existing group: no log and no configuration. */

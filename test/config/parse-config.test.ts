@@ -63,6 +63,7 @@ describe('defaults', () => {
       'auth-timeout': 10_000,
       'request-timeout': 500,
       'redelivery-window': 0,
+      'replace-voter-after': 300_000,
       'script-step-limit': 20000,
       'cluster-secret-optional': false,
       'session-timeout': 1000,

@@ -2,6 +2,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { coterie } from '../cli/coterie-process.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
+import { untilShards } from './shards-of.ts';
 import { TestCluster } from './test-cluster.ts';
 
 it(
@@ -39,5 +40,34 @@ it(
         (await run(0, 'status', '--ready')).stderr,
       ),
     );
+  },
+);
+
+it(
+  'a leave whose shards fit nowhere is refused by the check, says why it waits, and ends after a join',
+  SLOW,
+  async () => {
+    const flags = ['--preset', 'redis', '--shards', '5', '--maxmemory', '4mb'];
+    const cluster = await TestCluster.start(5, flags);
+    onTestFinished(() => cluster.stop());
+    const [first, last] = [cluster.nodes[0]!.port, cluster.nodes[4]!.port];
+    const client = cluster.client(0);
+    await untilShards(first, 5);
+    // Each node holds three of the five shards, and has no room for a fourth.
+    const keys = Array.from({ length: 2_900 }, (_, i) => `key:${i}`);
+    await Promise.all(keys.map(key => client.set(key, 'x'.repeat(1_900))));
+    await until('the check refuses the shrink', async () =>
+      /no remaining node has 1\.\d MiB free for a replica of shard 0\/\d/.test(
+        (await coterie(['status', '-p', `${first}`, '--can-shrink-to', 'n1,n2,n3,n4'])).stderr,
+      ),
+    );
+
+    const leave = coterie(['leave', '-p', `${last}`]);
+    await until('status shows the cause', async () =>
+      /no node has 1\.\d MiB free for a replica of shard \d/.test((await coterie(['status', '-p', `${first}`])).stdout),
+    );
+    await cluster.add('n6', flags);
+    expect(await leave).toMatchObject({ status: 0 });
+    expect(await client.dbsize()).toBe(keys.length);
   },
 );

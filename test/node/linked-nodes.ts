@@ -2,6 +2,7 @@ import type { Node } from '../../src/node/node.ts';
 import type { NodeOptions } from '../../src/node/node-options.ts';
 import type { Session } from '../../src/node/sessions/session.ts';
 import type { AclFile } from '../../src/ports/acl-file.ts';
+import type { Backups } from '../../src/ports/disk.ts';
 import { splitInlineArguments } from '../../src/resp/inline-arguments.ts';
 import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
 import { STRONG } from '../keyspaces/strong/strong-nodes.ts';
@@ -27,6 +28,8 @@ export class FileInMemory implements AclFile {
 /** Nodes with keyspaces 0, 1 and 3, all linked. */
 export class LinkedNodes extends Nodes {
   readonly files = new Map<string, FileInMemory>();
+  /** For the nodes that start from now on. */
+  backups: Backups | undefined;
   readonly #options: Partial<NodeOptions>;
 
   /** @param fileText gives each node an aclfile. */
@@ -48,7 +51,7 @@ export class LinkedNodes extends Nodes {
 
   /** Starts a process, without links. */
   start(name: string): Node {
-    return this.add(name, this.#options, { aclFile: this.files.get(name) });
+    return this.add(name, this.#options, { aclFile: this.files.get(name), backups: this.backups });
   }
 
   connect(name: string): void {

@@ -88,10 +88,9 @@ describe('COTERIE REGION FORGET', () => {
     nodes.call('a1', 'SET kept v', 3);
     nodes.advance(1_000);
     cutOff(nodes, 'a');
-    expect(nodes.call('b1', 'COTERIE REGION FORGET a FORCE')).toMatch(/BOOTSTRAP 3 on b1$/);
-    expect(nodes.call('b2', 'COTERIE GROUPS BOOTSTRAP 3')).toMatch(/^-ERR this node has none of the data: .* on b1,/);
-    expect(nodes.call('b1', 'COTERIE GROUPS BOOTSTRAP 3')).toBe('+OK');
-    expect(nodes.call('b2', 'COTERIE GROUPS BOOTSTRAP 3')).toMatch(/^-ERR /);
+    expect(nodes.call('b1', 'COTERIE REGION FORGET a FORCE')).toMatch(/BOOTSTRAP 3$/);
+    expect(nodes.call('b2', 'COTERIE GROUPS BOOTSTRAP 3')).toBe('+OK');
+    expect(nodes.call('b1', 'COTERIE GROUPS BOOTSTRAP 3')).toMatch(/^-ERR the keyspace has a leader, b1/);
     nodes.form('b1 b2');
     expect(nodes.call('b2', 'EXISTS kept', 3)).toBe(':1');
   });
@@ -105,7 +104,7 @@ describe('COTERIE REGION FORGET', () => {
     cutOff(nodes, 'a');
     for (const db of [0, 2, 3]) expect(nodes.call('a1', 'SET unsent v', db)).toBe('+OK');
     expect(nodes.call('b1', 'COTERIE REGION FORGET a FORCE')).toBe(
-      `+OK removed a1, a2: ${LOST}; database 3 has lost 2 of 3 voters: run COTERIE GROUPS BOOTSTRAP 3 on b1`,
+      `+OK removed a1, a2: ${LOST}; database 3 has lost 2 of 3 voters: run COTERIE GROUPS BOOTSTRAP 3`,
     );
     expect(nodes.call('b1', 'COTERIE GROUPS BOOTSTRAP 3')).toBe('+OK');
     nodes.form('b1');

@@ -20,6 +20,7 @@ class Bench {
 
   start(store = 'n1', alone = true): Node {
     const backups: Backups = {
+      setAside() {},
       make: (name, done) => {
         this.asked.push(name);
         this.finish = done;

@@ -28,29 +28,6 @@ describe('Voters', () => {
   });
 });
 
-describe('Preferred candidates', () => {
-  it.for([
-    ['replace all other voters', 'n1 n2 n3 n4 n5 n6', 'n4 n5 n6', 'n4 n5 n6'],
-    ['do not crowd a zone', 'n1@a n2@b n3@c n4@a n5@a', 'n1 n4 n5', 'n1 n2 n3'],
-    ['replace a voter of their own zone', 'n1@a n2@b n3@c n4@a n5@a', 'n4 n5 n3', 'n2 n3 n4'],
-    ['replace a dead voter', 'n1 n2 n4 n5', 'n1 n2 n5', 'n1 n2 n5'],
-    ['are not waited for', 'n1 n2 n4', 'n1 n2 n5', 'n1 n2 n4'],
-  ] as const)('%s', ([, alive, preferred, expected]) => {
-    const living = candidates(...alive.split(' ')).map(each => ({
-      ...each,
-      isPreferred: preferred.includes(each.name),
-    }));
-    const pool = { wanted: 3, living, isGone: () => false };
-    let configuration = new Configuration(voters('n1', 'n2', 'n3'));
-    for (let steps = 0; nextStep(configuration, pool) !== undefined; steps++) {
-      expect(steps).toBeLessThan(9);
-      configuration = configuration.changed(nextStep(configuration, pool)!) as Configuration;
-      expect(configuration.voters.length).toBeGreaterThanOrEqual(3);
-    }
-    expect(configuration.voters.toSorted()).toEqual(voters(...expected.split(' ')));
-  });
-});
-
 describe('The next step of the placement group', () => {
   it('is undefined while as many voters as wanted are alive', () => {
     expect(nextStep(new Configuration(voters('n1', 'n2', 'n3')), living('n1', 'n2', 'n3', 'n4'))).toBeUndefined();

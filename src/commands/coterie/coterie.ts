@@ -213,7 +213,10 @@ function bootstrapGroup({ args, connection, reply, server }: CommandContext<Clus
   }
   const [, db, shard] = /^(-?\d+)(?:\/(\d+))?$/.exec(parseName(group)) ?? [];
   if (db === undefined) return reply.error(SYNTAX_ERROR);
-  replyOutcome(reply, server.bootstrapGroup(Number(db), isForced, shard === undefined ? undefined : Number(shard)));
+  const fill = server.deferReply(connection);
+  server.bootstrapGroup(Number(db), shard === undefined ? undefined : Number(shard), isForced, error =>
+    fill(later => replyOutcome(later, error)),
+  );
 }
 
 const KEYSPACES: ConnectionCommand<KeyspacesPort> = {

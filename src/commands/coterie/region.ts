@@ -48,9 +48,8 @@ function adviceFor(group: ServerGroup, removed: readonly string[]): string | und
   const voters = group.members.filter(({ isVoter }) => isVoter);
   const lost = voters.filter(({ node }) => removed.includes(node));
   if (lost.length === 0 || 2 * lost.length < voters.length) return undefined;
-  const left = voters.filter(voter => !lost.includes(voter)).map(({ node }) => node);
   const loss = `database ${db} has lost ${lost.length} of ${voters.length} voters`;
-  if (left.length === 0) return `${loss}, and all its data: COTERIE GROUPS BOOTSTRAP ${db} restarts it empty`;
-  const where = left.length === 1 ? left[0] : `the one of ${left.join(', ')} with the latest log in COTERIE GROUPS`;
-  return `${loss}: run COTERIE GROUPS BOOTSTRAP ${db} on ${where}`;
+  return lost.length === voters.length
+    ? `${loss}, and all its data: COTERIE GROUPS BOOTSTRAP ${db} restarts it empty`
+    : `${loss}: run COTERIE GROUPS BOOTSTRAP ${db}`;
 }

@@ -24,10 +24,11 @@ export const SHARDS: ConnectionCommand<ReplicationPort> = {
       wanted: found.wanted,
       'slots-to-move': found.slotsToMove,
       problem: found.problem ?? '',
-      shards: found.shards.map(({ id, slots, voters }) => ({
+      shards: found.shards.map(({ id, slots, voters, bytes }) => ({
         id,
         slots: slots.flatMap(({ first, last }) => [first, last]),
         voters,
+        bytes: Math.ceil(bytes),
       })),
       'would-refuse': [...found.refusals].map(([command, calls]) => ({ command, calls })),
     });

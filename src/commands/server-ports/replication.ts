@@ -77,13 +77,15 @@ export interface ServerShards {
   /** A resharding has ended when the keyspace has this many shards, and no slots to move. */
   readonly wanted: number;
   readonly slotsToMove: number;
-  /** What keeps a resharding from advancing. */
+  /** What keeps a resharding, a leave or the replacement of a voter from advancing. */
   readonly problem: string | undefined;
   readonly shards: readonly {
     readonly id: number;
     readonly slots: readonly { readonly first: number; readonly last: number }[];
     /** The leader first. */
     readonly voters: readonly string[];
+    /** The memory of one replica, as its leader has last reported it. */
+    readonly bytes: number;
   }[];
   /** How often this node's clients have sent each command in a way that several shards would refuse. */
   readonly refusals: ReadonlyMap<string, number>;
@@ -106,8 +108,13 @@ export type ExplainSubject = 'version' | 'conflicts';
 export interface ReplicationPort {
   /** The groups of the strong keyspaces. */
   groups(): readonly ServerGroup[];
-  /** Bootstraps a new Raft group for a strong keyspace from this node's data. @returns an error reply on failure. */
-  bootstrapGroup(db: number, isForced: boolean, shard?: number): string | undefined;
+  /** Bootstraps a new Raft group for a strong keyspace. Calls `done` once, with an error reply on failure. */
+  bootstrapGroup(
+    db: number,
+    shard: number | undefined,
+    isForced: boolean,
+    done: (error: string | undefined) => void,
+  ): void;
   /** An error reply unless the database is in a strong keyspace. */
   shards(db: number): ServerShards | string;
   /** Starts a resharding. Calls `done` once, with an error reply on failure. */

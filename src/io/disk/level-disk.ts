@@ -1,6 +1,13 @@
 import { closeSync, openSync } from 'node:fs';
 import { assert } from '../../lib/assert.ts';
-import { type Disk, type DiskDone, type DiskFailure, type DiskReader, RESERVED_FIRST_BYTE } from '../../ports/disk.ts';
+import {
+  type Disk,
+  type DiskDone,
+  type DiskFailure,
+  type DiskReader,
+  type KeyRange,
+  RESERVED_FIRST_BYTE,
+} from '../../ports/disk.ts';
 import { SPLIT_BATCHES_SCHEMA } from '../../store/disk-tables.ts';
 import { type Batch, BatchWriter } from './batch-writer.ts';
 import { FileSync } from './file-sync.ts';
@@ -191,9 +198,9 @@ export class LevelDisk implements Disk {
     this.#level.scan(from, to, reader);
   }
 
-  backup(to: string, done: DiskDone): void {
+  backup(to: string, done: DiskDone, ranges?: readonly KeyRange[]): void {
     this.#follow();
-    this.#level.backup(to, done);
+    this.#level.backup(to, done, ranges);
   }
 
   close(done: DiskDone): void {

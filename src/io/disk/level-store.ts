@@ -2,7 +2,7 @@ import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readFileSync, st
 import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { ClassicLevel } from 'classic-level';
-import { type DiskFailure, RESERVED_FIRST_BYTE } from '../../ports/disk.ts';
+import { type DiskFailure, type KeyRange, RESERVED_FIRST_BYTE } from '../../ports/disk.ts';
 import { NEWEST_SCHEMA } from '../../store/disk-tables.ts';
 import { isSmallContainer } from '../small-container.ts';
 import { readBackupMarker, syncDirectory, writeBackup } from './backup-files.ts';
@@ -284,12 +284,12 @@ export class LevelStore {
   }
 
   /** Copies a snapshot of the store, including damaged entries. */
-  async backup(to: string): Promise<void> {
-    const iterator = this.#iterator(AFTER_RESERVED);
+  async backup(to: string, ranges?: readonly KeyRange[]): Promise<void> {
+    const iterators = ranges?.map(range => this.#iterator(...range)) ?? [this.#iterator(AFTER_RESERVED)];
     try {
-      await writeBackup(to, path => this.#fill(path, iterator));
+      await writeBackup(to, path => this.#fill(path, iterators));
     } finally {
-      await iterator.close();
+      for (const iterator of iterators) await iterator.close();
     }
   }
 
@@ -297,18 +297,19 @@ export class LevelStore {
    * Fills a backup and moves all its data into tables, because one wrong byte in a log makes LevelDB drop a whole
    * batch. @returns the number of entries.
    */
-  async #fill(path: string, iterator: Cursor): Promise<number> {
+  async #fill(path: string, iterators: readonly Cursor[]): Promise<number> {
     const copy = new ClassicLevel<Bytes, Bytes>(path, OPTIONS);
     let count = 0;
     try {
       await copy.open();
       await copy.put(SCHEMA_KEY, (await this.#db.get(SCHEMA_KEY))!);
       const batch = new ReusedBatch(copy);
-      for await (const entries of chunksOf<Entry>(iterator)) {
-        for (const [key, stored] of entries) batch.put(key, stored);
-        await batch.write();
-        count += entries.length;
-      }
+      for (const iterator of iterators)
+        for await (const entries of chunksOf<Entry>(iterator)) {
+          for (const [key, stored] of entries) batch.put(key, stored);
+          await batch.write();
+          count += entries.length;
+        }
     } finally {
       await copy.close();
     }

@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 import { Worker } from 'node:worker_threads';
 import { poison } from '../../lib/poison.ts';
-import type { DiskDone, DiskFailure, DiskReader } from '../../ports/disk.ts';
+import type { DiskDone, DiskFailure, DiskReader, KeyRange } from '../../ports/disk.ts';
 import { BlockReader, type FilledBlock } from './batch-block.ts';
 import { failureOf } from './level-failure.ts';
 import type { LogPart, StoreCondition } from './logged-store.ts';
@@ -13,7 +13,12 @@ export type ThreadRequest =
   | { readonly kind: 'settle' }
   | { readonly kind: 'scan'; readonly id: number; readonly from: Uint8Array; readonly to: Uint8Array }
   | { readonly kind: 'more'; readonly id: number }
-  | { readonly kind: 'backup'; readonly id: number; readonly to: string }
+  | {
+      readonly kind: 'backup';
+      readonly id: number;
+      readonly to: string;
+      readonly ranges: readonly KeyRange[] | undefined;
+    }
   | { readonly kind: 'retry'; readonly id: number }
   | { readonly kind: 'raise-schema'; readonly id: number; readonly version: number }
   | { readonly kind: 'close'; readonly id: number };
@@ -126,8 +131,8 @@ export class LevelThread {
     this.#send({ kind: 'scan', id, from, to });
   }
 
-  backup(to: string, done: DiskDone): void {
-    this.#send({ kind: 'backup', id: this.#register(done), to });
+  backup(to: string, done: DiskDone, ranges?: readonly KeyRange[]): void {
+    this.#send({ kind: 'backup', id: this.#register(done), to, ranges });
   }
 
   close(done: () => void): void {

@@ -91,8 +91,12 @@ async function sendChunks(id: number, scan: StoreScan): Promise<void> {
   send({ kind: 'done', id, failure });
 }
 
-async function backup({ id, to }: ThreadRequest & { kind: 'backup' }): Promise<void> {
-  send({ kind: 'done', id, failure: await attempt(`back ${path} up to ${to}`, () => store.complete.backup(to)) });
+async function backup({ id, to, ranges }: ThreadRequest & { kind: 'backup' }): Promise<void> {
+  send({
+    kind: 'done',
+    id,
+    failure: await attempt(`back ${path} up to ${to}`, () => store.complete.backup(to, ranges)),
+  });
 }
 
 async function attempt(doing: string, run: () => Promise<void>): Promise<DiskFailure | undefined> {

@@ -27,11 +27,16 @@ export interface Victim<Source> {
   readonly bytes: number;
 }
 
+/** @param hasMetHits whether the lap has spared a key that had been read. */
+export type LapEnd = (hasMetHits: boolean) => void;
+
 /** How much to evict: `neededBytes`, and then up to `wantedBytes` while there are fewer than `maxVictims`. */
 export interface Demand {
   readonly neededBytes: number;
   readonly wantedBytes: number;
   readonly maxVictims: number;
+  /** If given, the search stops when the hand completes a lap, and does not count as failed. */
+  readonly onLapEnd?: LapEnd | undefined;
 }
 
 const SAMPLE_SIZE = 64;
@@ -74,6 +79,8 @@ export class ClockHand {
   #shortSearches = 0;
   /** The laps completed since the hand last passed a key that may be evicted. */
   #emptyLaps = 0;
+  /** What the current lap has done. One that only passes recently written keys does not count for `onLapEnd`. */
+  #lap = { hasMetHits: false, hasEvicted: false };
 
   /** @param slot where to start. Replicas that evict concurrently should not start together. */
   constructor(slot = 0) {
@@ -89,7 +96,7 @@ export class ClockHand {
   choose<Source extends VictimSource>(
     sources: readonly Source[],
     policy: EvictionPolicy,
-    { neededBytes, wantedBytes, maxVictims }: Demand,
+    { neededBytes, wantedBytes, maxVictims, onLapEnd }: Demand,
   ): readonly Victim<Source>[] {
     this.#adopt(policy);
     const onlyExpiring = isVolatile(policy);
@@ -113,22 +120,40 @@ export class ClockHand {
       chosen[this.#sourceIndex]!.add(ref);
       victims.push({ source, slot: this.#slot, key: source.store.keyOf(ref), bytes: candidate.bytes });
       bytes += candidate.bytes;
+      this.#lap.hasEvicted = true;
     };
-    while (!isDone() && laps < fruitfulLap + 2 && visits < BASE_VISITS + VISITS_PER_VICTIM * victims.length) {
+    let hasStopped = false;
+    while (
+      !isDone() &&
+      !hasStopped &&
+      laps < fruitfulLap + 2 &&
+      visits < BASE_VISITS + VISITS_PER_VICTIM * victims.length
+    ) {
       const store = sources[this.#sourceIndex]?.store;
-      if (store === undefined) laps += this.#nextSlot(sources, onlyExpiring);
-      else {
+      if (store !== undefined) {
         // Near the end the hand moves one key at a time, so that it evicts no more than it must.
         const isFarFromDone = bytes > 0 && bytes + (RECORDS_PER_SCAN * bytes) / victims.length < wantedBytes;
         const next = store.scan(this.#slot, this.#hash, isFarFromDone ? RECORDS_PER_SCAN : 1, visit);
         this.#hash = Math.max(0, next);
         if (next < 0) this.#sourceIndex++;
+      } else if (this.#nextSlot(sources, onlyExpiring)) {
+        laps++;
+        hasStopped = this.#endLap(onLapEnd);
       }
     }
     this.#emptyLaps = hasPassedCandidate ? 0 : this.#emptyLaps + laps;
-    this.#shortSearches = bytes >= neededBytes ? 0 : this.#shortSearches + 1;
-    this.#futileLaps = isDone() ? 0 : this.#futileLaps + laps;
+    this.#shortSearches = bytes >= neededBytes || hasStopped ? 0 : this.#shortSearches + 1;
+    this.#futileLaps = isDone() || hasStopped ? 0 : this.#futileLaps + laps;
     return victims;
+  }
+
+  /** @returns whether the search stops. */
+  #endLap(onLapEnd: LapEnd | undefined): boolean {
+    const { hasMetHits, hasEvicted } = this.#lap;
+    this.#lap = { hasMetHits: false, hasEvicted: false };
+    if (onLapEnd === undefined || !(hasMetHits || hasEvicted)) return false;
+    onLapEnd(hasMetHits);
+    return true;
   }
 
   #adopt(policy: EvictionPolicy): void {
@@ -138,8 +163,8 @@ export class ClockHand {
     this.#threshold = Number.NEGATIVE_INFINITY;
   }
 
-  /** Moves to the next slot that may have a candidate. @returns 1 if that completes a lap, otherwise 0. */
-  #nextSlot(sources: readonly VictimSource[], onlyExpiring: boolean): number {
+  /** Moves to the next slot that may have a candidate. @returns whether that completes a lap. */
+  #nextSlot(sources: readonly VictimSource[], onlyExpiring: boolean): boolean {
     let next = SLOT_COUNT;
     for (const { store } of sources) {
       const slot = (onlyExpiring ? store.expiringSlots : store.slots).firstFrom(this.#slot + 1);
@@ -148,7 +173,7 @@ export class ClockHand {
     this.#slot = next % SLOT_COUNT;
     this.#sourceIndex = 0;
     this.#hash = 0;
-    return next === SLOT_COUNT ? 1 : 0;
+    return next === SLOT_COUNT;
   }
 
   #isVictim(store: RecordStore, ref: RecordRef, { stamp, expiryAtMs }: Candidate): boolean {
@@ -158,6 +183,7 @@ export class ClockHand {
     if (!this.#ranksLow(stamp, 7 / 8)) return false;
     const hits = store.hitsOf(ref);
     if (hits > 0) store.setHits(ref, (isLfu(policy) ? hits : Math.min(hits, EXACT_HITS)) - 1);
+    this.#lap.hasMetHits ||= hits > 0;
     return hits === 0;
   }
 

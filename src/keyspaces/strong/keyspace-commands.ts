@@ -10,12 +10,13 @@ import type { BlockedRequest, BlockingRequest, StrongCommands, StrongRequest } f
 import { BlockedClients } from './blocking/blocked-clients.ts';
 import { errorIn, MAY_HAVE_LOST } from './blocking/undo-pop.ts';
 import type { KeyspaceMemory } from './group/evictor.ts';
+import { Recovery } from './recovery/recovery.ts';
 import { errorReply, internalRequest } from './requests/internal-request.ts';
 import { refusalOf } from './shards/request-scope.ts';
 import { Resharder } from './shards/resharder.ts';
 import { ScriptSharing } from './shards/script-sharing.ts';
 import { commandOf, WANT_SHARDS } from './shards/shard-commands.ts';
-import { isSharded, ROOT_SHARD, runsOf } from './shards/shard-map.ts';
+import { isSharded, runsOf } from './shards/shard-map.ts';
 import type { ShardSet } from './shards/shard-set.ts';
 import { slotsToMove } from './shards/slot-plan.ts';
 import { SlotRouter } from './shards/slot-router.ts';
@@ -29,6 +30,7 @@ import { SlotRouter } from './shards/slot-router.ts';
 export class KeyspaceCommands implements StrongCommands {
   readonly blocked: BlockedClients;
   readonly router: SlotRouter;
+  readonly recovery: Recovery;
   readonly #shards: ShardSet;
   readonly #policy: KeyspacePolicy;
   readonly #host: EngineHost;
@@ -42,6 +44,7 @@ export class KeyspaceCommands implements StrongCommands {
     this.#scripts = new ScriptSharing(shards, host.clock);
     this.#resharder = new Resharder(shards, memory, policy, host, timeoutMs);
     this.router = new SlotRouter(shards, this.#scripts, host.clock, timeoutMs);
+    this.recovery = new Recovery(shards, policy.db, host);
     this.blocked = this.#makeBlockedClients();
   }
 
@@ -109,6 +112,7 @@ export class KeyspaceCommands implements StrongCommands {
     this.router.retry();
     this.#scripts.tick();
     this.#resharder.tick();
+    this.recovery.tick();
   }
 
   // Operators
@@ -129,6 +133,7 @@ export class KeyspaceCommands implements StrongCommands {
         id,
         slots: runsOf(map, id),
         voters: view.voters().map(({ name }) => name),
+        bytes: view.memberBytes,
       })),
       refusals,
     };
@@ -145,17 +150,8 @@ export class KeyspaceCommands implements StrongCommands {
     );
   }
 
-  rebootstrap(isForced: boolean, id?: number): string | undefined {
-    if (id === undefined && isSharded(this.#shards.map))
-      return `ERR the keyspace has shards: name one, as in ${this.#policy.db}/0`;
-    const shard = this.#shards.get(id ?? ROOT_SHARD);
-    if (shard === undefined) return `ERR the keyspace has no shard ${id}`;
-    // The recovered root shard makes this node's map final. A shard that is down may have given slots away since.
-    const { all, map } = this.#shards;
-    const down = all.filter(other => other !== shard && !other.view.confirms(map));
-    if (shard.id !== ROOT_SHARD || shard.view.hasLeader || down.length === 0) return shard.rebootstrap(isForced);
-    const names = down.map(other => `${this.#policy.db}/${other.id}`).join(', ');
-    return `ERR shard 0 comes last: first start the voters of ${names}, or recover those shards`;
+  rebootstrap(shard: number | undefined, isForced: boolean, done: (error: string | undefined) => void): void {
+    this.recovery.begin(shard, isForced, done);
   }
 
   // Shutdown and departure

@@ -14,6 +14,7 @@ import { awaitedBy } from './blocking/readiness.ts';
 import type { BlockedClient } from './blocking/wait-queue.ts';
 import type { Generation } from './group/generation.ts';
 import { readDbIndex, writeDbIndex } from './placements.ts';
+import { parseRecoveryMessage, type RecoveryMessage } from './recovery/recovery-messages.ts';
 import { type BatchOutcome, readRequests, writeRequests } from './requests/batch.ts';
 import { decodeMap, encodeMap, ROOT_SHARD, type ShardId, type ShardMap } from './shards/shard-map.ts';
 import { type CopyMessage, parseCopyMessage } from './snapshot/copy-messages.ts';
@@ -27,15 +28,17 @@ import { type CopyMessage, parseCopyMessage } from './snapshot/copy-messages.ts'
  * - `wait` → `call` → `wait` or `leave`: a node registers blocked clients, and the leader wakes them.
  * - `kill` → `killed`: a node asks the leader to kill a long script. Only with the feature `commands-5`.
  * - `copy`: snapshots for RDB files, about the whole keyspace.
+ * - `recovery`: `COTERIE GROUPS BOOTSTRAP`.
  * - `map-version` → `map`: the shard map, for a node that has an older one.
  * - `idle` → nothing, or `resume`: one heartbeat for all quiescent shards.
  *
- * All but `copy`, `map-version`, `map` and `idle` belong to one shard.
+ * All but `copy`, `recovery`, `map-version`, `map` and `idle` belong to one shard.
  */
 export type StrongMessage =
   | { readonly type: 'raft'; readonly generation: Generation; readonly message: Message }
   | MapMessage
   | { readonly type: 'copy'; readonly message: CopyMessage }
+  | { readonly type: 'recovery'; readonly message: RecoveryMessage }
   | { readonly type: 'map-version'; readonly version: number }
   | { readonly type: 'idle'; readonly shards: readonly IdleShard[] }
   | { readonly type: 'resume' }
@@ -109,7 +112,9 @@ const report = z.object({
   /** The member's digest at some index (`state-digests.ts`). */
   checkpoint: z.object({ index: natural, digest: natural }).optional().catch(undefined),
   leaderRegion: name.optional(),
-  /** Whether the node has no member, and no memory for one. */
+  /** The node's memory limit for the keyspace; 0 means unlimited. */
+  maxMemoryBytes: z.number().optional(),
+  /** Whether the node has no member, and declines to become one. */
   isFull: z.boolean().optional(),
   /** Whether the member is `draining`, and no request waits for it any more. */
   isDrained: z.boolean().optional(),
@@ -165,6 +170,7 @@ const KIND = {
   idle: 12,
   resume: 13,
   copy: 16,
+  recovery: 20,
   kill: 32,
   killed: 33,
 } as const;
@@ -208,6 +214,7 @@ export function encodeStrong(db: number, message: StrongMessage, shard = ROOT_SH
       out.raw(Buffer.from(message.status.problem ?? ''));
       break;
     case 'copy':
+    case 'recovery':
       out.raw(pack(message.message));
       break;
     case 'map-version':
@@ -311,6 +318,10 @@ function read(input: ByteReader, kind: number): StrongMessage | undefined {
     case KIND.copy: {
       const message = parseCopyMessage(unpack(input.rest()));
       return message && { type: 'copy', message };
+    }
+    case KIND.recovery: {
+      const message = parseRecoveryMessage(unpack(input.rest()));
+      return message && { type: 'recovery', message };
     }
     case KIND['map-version']:
       return { type: 'map-version', version: input.f64() };

@@ -109,7 +109,6 @@ export class Shard {
   /** Members that have been reported as diverged. */
   readonly #diverged = new Set<MemberId>();
   #nextTickMs = 0;
-  #declines = false;
   #isStopping = false;
 
   constructor(id: ShardId, policy: KeyspacePolicy, host: EngineHost & ScriptingHost, ports: ShardPorts) {
@@ -257,17 +256,6 @@ export class Shard {
     }
   }
 
-  rebootstrap(isForced: boolean): string | undefined {
-    const error = this.view.rebootstrapError(isForced);
-    if (error !== undefined) return error;
-    this.#log.warn('a client has bootstrapped a strong keyspace again from the data of this node', {
-      db: this.#policy.db,
-      keys: this.group.machine.databases.keyCount,
-    });
-    this.group.rebootstrap();
-    return undefined;
-  }
-
   // Messages and ticks
 
   receive(from: Peer, message: StrongMessage): void {
@@ -313,19 +301,9 @@ export class Shard {
     const isFromLeader = this.view.polled(from, poll);
     if (isFromLeader) this.group.versions.learn(poll.commandVersion ?? FIRST_VERSION);
     if (isFromLeader && poll.time !== undefined && !this.group.leads) this.group.clock.synchronize(poll.time);
-    this.#send(from, { ...this.#report(), ...(this.#checkIsFull() && { isFull: true }) });
-  }
-
-  /** Whether this node has no member and no memory for one. Warns once if it should have one. */
-  #checkIsFull(): boolean {
-    const isFull = !this.hasMember && !this.#ports.memory().hasRoomFor(this.id);
-    const declines = isFull && this.view.mayNeedThisNode;
-    if (declines && !this.#declines)
-      this.#log.warn('has no memory to become a voter of a shard: raise maxmemory, or add nodes', {
-        db: this.#policy.db,
-      });
-    this.#declines = declines;
-    return isFull;
+    // A leader on 0.5.0 would otherwise add any node, whatever the map says.
+    const declines = this.group.isSettingAside || (!this.hasMember && this.#voters.excludesThisNode);
+    this.#send(from, { ...this.#report(), ...(declines && { isFull: true }) });
   }
 
   #sendToLeader(message: StrongMessage): void {
@@ -376,7 +354,7 @@ export class Shard {
       this.#nextTickMs = nowMs + TICK_MS;
       this.group.tick();
       this.#logger.tick();
-      this.#router.groupTick();
+      this.#router.groupTick(isSharded(this.#ports.map()));
       this.admission.tick();
       this.#supervisor.check();
       this.busyScript.tick();
@@ -424,13 +402,14 @@ export class Shard {
     const { id, isDurable, raft } = this.group;
     const applied = raft?.log.applied ?? 0;
     const { latest } = this.group.digests;
-    const { leaderRegion } = this.#policy;
+    const { leaderRegion, maxMemoryBytes } = this.#policy;
     const member = { member: id, keepsLog: isDurable, ...(leaderRegion !== undefined && { leaderRegion }) };
     const isDrained = this.view.isDraining && !this.group.isAwaited;
     return {
       type: 'report',
       actor: this.#host.actor,
       ...member,
+      maxMemoryBytes,
       ...(this.#isStopping && { isStopping: true }),
       ...(isDrained && { isDrained }),
       applied,
@@ -462,9 +441,14 @@ export class Shard {
     return (!hasLeft && this.#voters.transferLeadership()) || holdsLease;
   }
 
-  /** The map no longer has this shard. It gets no further message or tick. */
-  retire(): void {
-    this.group.dropMember();
+  /**
+   * The map no longer has this shard. It gets no further message or tick.
+   *
+   * @param isEmptied whether other shards have taken its slots. A recovered root shard may simply not know of it.
+   */
+  retire(isEmptied: boolean): void {
+    if (isEmptied) this.group.dropMember();
+    else this.group.setMemberAside();
     this.queue.recall(undefined, NOT_SERVED);
     this.abortRequests();
   }

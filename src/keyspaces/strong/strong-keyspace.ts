@@ -69,7 +69,7 @@ export class StrongKeyspace implements StrongDatabase {
       makeShard: id => new Shard(id, policy, host, ports),
       mapChanged: () => this.#mapChanged(),
     });
-    this.eviction = new ShardMemory(this.shards, policy);
+    this.eviction = new ShardMemory(this.shards, policy, host.clock);
     this.commands = new KeyspaceCommands(this.shards, this.eviction, policy, host, ports.timeoutMs);
     this.copies = new KeyspaceCopies(this.shards, policy.db, host);
     this.#idle = new IdleShards(this.shards, policy.db, host);
@@ -93,6 +93,7 @@ export class StrongKeyspace implements StrongDatabase {
     const message = decodeStrong(bytes);
     if (message.type === 'map') this.shards.receive(from, message);
     else if (message.type === 'copy') this.copies.receive(from, message.message);
+    else if (message.type === 'recovery') this.commands.recovery.receive(from, message.message);
     else if (message.type === 'map-version') this.shards.receiveVersion(from, message.version);
     else if (message.type === 'idle') this.#idle.receive(from, message.shards);
     // Otherwise the shard is retired, or so new that the map has yet to arrive.

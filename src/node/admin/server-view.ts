@@ -160,9 +160,10 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
       else database.sync(done);
     },
     groups: () => options.keyspaces.flatMap(({ db }) => databaseOf(db)?.commands?.describeGroups() ?? []),
-    bootstrapGroup(db, isForced, shard) {
+    bootstrapGroup(db, shard, isForced, done) {
       const commands = databaseOf(db)?.commands;
-      return commands === undefined ? notStrong(db) : commands.rebootstrap(isForced, shard);
+      if (commands === undefined) done(notStrong(db));
+      else commands.rebootstrap(shard, isForced, done);
     },
     shards: db => databaseOf(db)?.commands?.describeShards() ?? whyNoShards(db),
     reshard(db, count, done) {

@@ -1,6 +1,6 @@
 import { nodeOfActor } from '../../clock/actors.ts';
 import { Durability, IN_MEMORY } from '../../keyspaces/durability.ts';
-import type { Completeness, EngineStorage, Recovered } from '../../keyspaces/engine-storage.ts';
+import type { EngineStorage, Recovered, StoragePorts } from '../../keyspaces/engine-storage.ts';
 import type { DurabilityMode } from '../../keyspaces/policy.ts';
 import { Histogram } from '../../lib/histogram.ts';
 import type { MemberState, ProcessIncarnation } from '../../membership/swim/member.ts';
@@ -24,6 +24,7 @@ import { hiddenKeysProblem } from '../hidden-databases.ts';
 import type { SettingEntry } from '../settings/setting-messages.ts';
 import { NodeDisk, type NodeDiskOptions } from './node-disk.ts';
 import { NodeTable, type StoredNode } from './node-table.ts';
+import { SetAsideReplicas } from './set-aside-replicas.ts';
 import { TimedDisk } from './timed-disk.ts';
 
 const STOPPING = 'this node is being stopped';
@@ -73,6 +74,7 @@ export class NodeStorage {
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #backups: Backups | undefined;
+  readonly #setAside: SetAsideReplicas;
   readonly #table: NodeTable;
   readonly #name: NodeName;
   readonly #options: NodeStorageOptions;
@@ -108,6 +110,7 @@ export class NodeStorage {
     this.#options = options;
     this.#start = { atMs: ports.clock.wallMs(), former: undefined };
     this.disk = new NodeDisk(this.#raw, options, { log: ports.log, wallMs: () => ports.clock.wallMs() });
+    this.#setAside = new SetAsideReplicas(this.disk, ports.backups, ports.log);
     this.#table = new NodeTable(disk, this.#name);
   }
 
@@ -275,6 +278,7 @@ export class NodeStorage {
     this.#waitingForDisk = [];
     for (const done of waiting) this.retryUntilDurable(done);
     this.disk.tick(nowMs);
+    if (!this.#isLoading && !this.#isClosing) this.#setAside.tick(nowMs);
   }
 
   /**
@@ -332,6 +336,7 @@ export class NodeStorage {
   /** Flushes and closes the disk. Nothing may be written afterwards. */
   close(done: (failure: string | undefined) => void): void {
     this.#isClosing = true;
+    this.#setAside.abandon();
     this.#persistCompleteness();
     if (this.#cluster !== undefined) this.#table.putLastStamp(this.#cluster.stamps.last);
     this.#raw.close(failure => done(failure?.message));
@@ -394,12 +399,12 @@ export class NodeStorage {
   }
 
   #openEngines(cluster: Cluster): void {
-    const ports = {
+    const ports: StoragePorts = {
       disk: this.#raw,
       clock: this.#clock,
       isOnlyCopy: this.#isOnlyCopy,
-      setCompleteness: (db: number, completeness: Completeness | undefined) =>
-        this.#table.setCompleteness(db, completeness),
+      setCompleteness: (db, completeness) => this.#table.setCompleteness(db, completeness),
+      setAside: (ranges, done) => this.#setAside.add(ranges, done),
     };
     this.#engines = cluster.engines.map(engine => engine.openStorage(ports));
   }

@@ -1,6 +1,6 @@
 import type { Histogram } from '../../lib/histogram.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { Disk, DiskDone, DiskFailure, DiskReader } from '../../ports/disk.ts';
+import type { Disk, DiskDone, DiskFailure, DiskReader, KeyRange } from '../../ports/disk.ts';
 
 /**
  * Measures the latency of each `flush`, including the wait for the previous one. It wraps the port, because the Raft
@@ -84,8 +84,8 @@ export class TimedDisk implements Disk {
     this.#disk.scan(from, to, reader);
   }
 
-  backup(to: string, done: DiskDone): void {
-    this.#disk.backup(to, done);
+  backup(to: string, done: DiskDone, ranges?: readonly KeyRange[]): void {
+    this.#disk.backup(to, done, ranges);
   }
 
   close(done: DiskDone): void {

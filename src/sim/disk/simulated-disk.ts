@@ -5,6 +5,7 @@ import {
   type DiskEntry,
   type DiskFailure,
   type DiskReader,
+  type KeyRange,
   RESERVED_FIRST_BYTE,
 } from '../../ports/disk.ts';
 import type { VirtualTime } from '../world/virtual-clock.ts';
@@ -152,8 +153,10 @@ export class SimulatedDisk implements Disk {
     this.#runLater(CHUNK_MS, () => this.#enter(() => deliver(0)));
   }
 
-  backup(to: string, done: DiskDone): void {
-    const copy = this.#store.copy();
+  backup(to: string, done: DiskDone, ranges?: readonly KeyRange[]): void {
+    const copy = this.#store.copy(
+      key => ranges?.some(([from, end]) => key >= latin1(from) && key < latin1(end)) ?? true,
+    );
     const complete = (failure: DiskFailure | undefined): void => this.#enter(() => done(failure));
     this.#runLater(this.#drive.flushMs(), () => {
       const refusal = this.#drive.refusal(`back up to ${to}`);

@@ -76,9 +76,9 @@ export class SimulatedStore {
     this.entries.set(key, { value: entry.value, isDamaged: true });
   }
 
-  copy(): SimulatedStore {
+  copy(isWanted: (key: string) => boolean = () => true): SimulatedStore {
     const copy = new SimulatedStore(this.schemaVersion);
-    for (const [key, entry] of this.entries) copy.entries.set(key, entry);
+    for (const [key, entry] of this.entries) if (isWanted(key)) copy.entries.set(key, entry);
     return copy;
   }
 }

@@ -125,7 +125,7 @@ export class BackupMaker {
 function writeStrong(disk: Disk, actors: Actors, fill: (keys: Executor) => void, origin: typeof ONLY_NODE): void {
   const machine = testMachine({}, actors);
   const [replica, executor] = [machine.replica, machine.keysAt(0)];
-  const stored = new ReplicaDisk(disk, 3, actors);
+  const stored = new ReplicaDisk(disk, 3, actors, () => {});
   stored.persist(replica);
   executor.run(() => fill(executor));
   stored.putState(origin.applied, replica, origin.generation);
@@ -134,7 +134,12 @@ function writeStrong(disk: Disk, actors: Actors, fill: (keys: Executor) => void,
 function writeShard(disk: Disk, actors: Actors, { id, map, nodeMap, keys }: ShardReplica): void {
   const { replica, shard } = testMachine({}, actors);
   replica.restore({ ...replica.header, logVersion: SHARDS_VERSION });
-  const stored = new ReplicaDisk(id === ROOT_SHARD ? disk : new PrefixedDisk(disk, shardPrefix(3, id)), 3, actors);
+  const stored = new ReplicaDisk(
+    id === ROOT_SHARD ? disk : new PrefixedDisk(disk, shardPrefix(3, id)),
+    3,
+    actors,
+    () => {},
+  );
   stored.persist(replica);
   shard.adopt(encodeMap(map));
   for (const key of keys) replica.databases.at(0).put(Buffer.from(key), NO_BYTES, NEVER);

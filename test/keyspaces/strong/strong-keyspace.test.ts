@@ -161,7 +161,7 @@ describe('a strong keyspace on three nodes', () => {
     client.send('GET k');
     nodes.advance(3_000);
     expect(client.replies()).toBe(
-      "-UNAVAILABLE no leader: 1 of 3 voters reachable; 2 are lost for good, and COTERIE GROUPS BOOTSTRAP 3 restarts the group from one node's data\r\n",
+      '-UNAVAILABLE no leader: 1 of 3 voters reachable; 2 are lost for good, and COTERIE GROUPS BOOTSTRAP 3 restarts the group from the best replica that is left\r\n',
     );
     expect(client.call(`COTERIE GROUPS ${verb} 3`)).toBe('+OK\r\n');
     nodes.advance(5_000);
@@ -188,7 +188,7 @@ describe('a strong keyspace on three nodes', () => {
     nodes.advance(3_000);
     expect(operator.call('GET k')).toBe('$5\r\nafter\r\n');
     nodes.lost = ({ from, to }) => from === away || to === away;
-    nodes.advance(5_000);
+    nodes.advance(20_000);
     expect(operator.call('COTERIE GROUPS FOUND 3 FORCE')).toBe('+OK\r\n');
     expect(operator.call('GET k')).toBe('$5\r\nafter\r\n');
   });
@@ -226,6 +226,7 @@ describe('a strong keyspace on three nodes', () => {
     }
     expect(client.replies()).toBe(':1\r\n:2\r\n');
     for (const lost of [leader!, other]) nodes.kill(lost);
+    for (const lost of [leader!, other]) nodes.nodes.get(left)!.linkDown(lost);
     nodes.advance(3_000);
     const operator = new StrongClient(nodes, left);
     expect(operator.call('COTERIE GROUPS FOUND 3 FORCE')).toBe('+OK\r\n');

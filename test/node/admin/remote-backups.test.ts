@@ -13,7 +13,7 @@ function setUp() {
     nodes.add(
       name,
       { keyspaces: [{ ...EVENTUAL, durability: 'sync' }] },
-      { backups: { make: (_, done) => void running.push(done) } },
+      { backups: { make: (_, done) => void running.push(done), setAside() {} } },
     );
   nodes.advance(100);
   linkAll(nodes);

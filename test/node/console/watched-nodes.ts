@@ -15,7 +15,10 @@ export const ON_DISK: readonly KeyspacePolicy[] = IN_MEMORY.map(policy => ({
   durability: policy.write === 'one' ? 'batched' : 'sync',
 }));
 
-const BACKUPS: Backups = { make: (name, done) => done({ path: `/backups/${name}` }) };
+const BACKUPS: Backups = {
+  setAside: (_, done) => done({ path: '/data/set-aside' }),
+  make: (name, done) => done({ path: `/backups/${name}` }),
+};
 
 /** Nodes n1, n2, … with an open console. */
 export class WatchedNodes extends Nodes {

@@ -6,7 +6,7 @@ import { CHECKPOINT_KEY, REDELIVERY_KEY, RESTORE_PREFIX } from '../../../redis/k
 import type { RecordStore } from '../../../store/record-store.ts';
 import { NEVER } from '../../../store/records/record.ts';
 import type { NodeHost } from '../../engine-host.ts';
-import { ClockHand, type VictimSource } from '../../eviction/clock-hand.ts';
+import { ClockHand, type LapEnd, type VictimSource } from '../../eviction/clock-hand.ts';
 import { type HitCounters, VICTIMS_PER_STEP } from '../../eviction/eviction.ts';
 import { evictionPolicyOf, type KeyspacePolicy } from '../../policy.ts';
 import { EVICT, internalRequest } from '../requests/internal-request.ts';
@@ -38,8 +38,8 @@ export interface KeyspaceMemory {
   limitOf(id: ShardId): number;
   /** The size down to which the shard evicts, so that all together use this share of `maxmemory`. */
   levelOf(id: ShardId, share: number): number;
-  /** Whether this node can take a member of a shard of which it has none. */
-  hasRoomFor(id: ShardId): boolean;
+  /** What the shard's hand calls when it stops at the end of a lap; undefined if it need not stop. */
+  lapEndOf(id: ShardId): LapEnd | undefined;
   /** The part of the shard's size that does not count, because another shard owns those keys. */
   transitBytesOf(id: ShardId): number;
 }
@@ -206,7 +206,7 @@ export class Evictor implements HitCounters {
     const sources = databases.filled.map(dataset =>
       sourceOf(dataset, this.#policy.maxMemoryBytes, slot => serverOf(map, slot) === id),
     );
-    const demand = { neededBytes, wantedBytes, maxVictims: VICTIMS_PER_STEP };
+    const demand = { neededBytes, wantedBytes, maxVictims: VICTIMS_PER_STEP, onLapEnd: this.#memory().lapEndOf(id) };
     const policy = evictionPolicyOf(this.#policy);
     const victims = this.#hand.choose(sources, policy, demand);
     const budget = new KeyBudget();

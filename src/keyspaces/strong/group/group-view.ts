@@ -4,7 +4,7 @@ import type { Peer } from '../../../peers/peer.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import type { MemberId } from '../../../raft/configuration.ts';
 import { processOf } from '../../../raft-host/group-members.ts';
-import { allMembers, type Topology } from '../../../topology/topology.ts';
+import type { Topology } from '../../../topology/topology.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
 import type { IdleGroup, Poll } from '../messages.ts';
@@ -129,6 +129,11 @@ export class GroupView {
       : this.#group.leader !== undefined;
   }
 
+  /** Undefined unless `hasLeader`. */
+  get liveLeader(): NodeName | undefined {
+    return this.hasLeader ? this.#shownLeader : undefined;
+  }
+
   /** On the leader: the `leader-region` on which the nodes agree. */
   get leaderRegion(): string | undefined {
     return this.#voters.leaderRegionIn(this.topology);
@@ -146,8 +151,14 @@ export class GroupView {
     return this.#voters.nodes.length > 0;
   }
 
-  get mayNeedThisNode(): boolean {
-    return this.#voters.mayNeedThisNode;
+  /** As `Voters.awaits`. */
+  awaits(name: NodeName): boolean {
+    return this.#voters.awaits(name);
+  }
+
+  /** As `Voters.maxMemoryOf`. */
+  maxMemoryOf(name: NodeName): number {
+    return this.#voters.maxMemoryOf(name);
   }
 
   get hasLearner(): boolean {
@@ -156,7 +167,7 @@ export class GroupView {
 
   /** The memory that a member needs, according to the leader. */
   get memberBytes(): number {
-    return this.#group.leads ? this.#group.machine.databases.usedBytes : (this.#lastPoll?.poll.bytes ?? 0);
+    return this.#group.leads ? this.#group.keyBytes : (this.#lastPoll?.poll.bytes ?? 0);
   }
 
   get voterCount(): number {
@@ -197,44 +208,18 @@ export class GroupView {
       return `this node knows no voter of the keyspace: if there is none, run COTERIE GROUPS BOOTSTRAP ${this.#name()}`;
     const reachable = voters.filter(({ id }) => !this.#isLost(id) && this.#voters.isReachable(nodeOfActor(id)));
     const lost = voters.filter(({ id }) => this.#isLost(id));
-    const advice =
-      lost.length * 2 < voters.length
-        ? ''
-        : `; ${lost.length} are lost for good, and COTERIE GROUPS BOOTSTRAP ${this.#name()} restarts the group from one node's data`;
+    const bootstrap = `COTERIE GROUPS BOOTSTRAP ${this.#name()} restarts the group from the best replica that is left`;
+    let advice = '';
+    if (lost.length * 2 >= voters.length) advice = `; ${lost.length} are lost for good, and ${bootstrap}`;
+    else if (!this.hasLeader && reachable.length * 2 > voters.length)
+      advice = `; if a majority has lost its data, ${bootstrap}`;
     return `${this.hasLeader ? 'no answer in time' : 'no leader'}: ${reachable.length} of ${voters.length} voters reachable${advice}`;
-  }
-
-  /** The error for `COTERIE GROUPS BOOTSTRAP` if a new group is unnecessary, or may lose writes. */
-  rebootstrapError(isForced: boolean): string | undefined {
-    if (this.hasLeader) return `ERR the keyspace has a leader, ${this.#shownLeader}: it needs no new group`;
-    if (this.#group.hasDiscardedKeys && this.#group.isDurable)
-      return 'ERR this node was receiving a snapshot, and has its data only on disk: restart it first';
-    if (this.#group.hasDiscardedKeys && !isForced)
-      return 'ERR this node was receiving a snapshot, and has none of the data: run the command on another voter, or add the word FORCE to start empty';
-    const unreachable = isForced ? [] : this.#mayReturn();
-    if (unreachable.length > 0)
-      return `ERR ${unreachable.join(' and ')} may come back, with later writes: to give those up, add the word FORCE`;
-    const voters = isForced || this.#group.raft !== undefined ? [] : this.#survivingVoters();
-    if (voters.length > 0)
-      return `ERR this node has none of the data: run the command on ${voters.join(' or ')}, or add the word FORCE to start empty`;
-    return undefined;
   }
 
   /** The nodes whose voters still have their logs, as far as this node knows. */
   #survivingVoters(): readonly string[] {
     const { members } = this.#voters.status;
     return members.filter(({ id, isVoter }) => isVoter && !this.#isLost(id)).map(({ id }) => nodeOfActor(id));
-  }
-
-  /** The unreachable nodes that could still restore the group, as far as this node knows. */
-  #mayReturn(): readonly string[] {
-    const left = this.#survivingVoters();
-    if (left.length * 2 > this.#voters.nodes.length) return left.filter(name => name !== this.#host.self.name);
-    // The voters may have changed since, and any unreachable node could be one: a leader polls all nodes that it
-    // reaches.
-    return allMembers(this.topology).flatMap(({ name }) =>
-      this.#voters.isReachable(name) || this.#isForgotten(name) ? [] : name,
-    );
   }
 
   get #hasVacancy(): boolean {

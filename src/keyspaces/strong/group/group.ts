@@ -6,6 +6,7 @@ import {
   higherVersion,
 } from '../../../data/command-version.ts';
 import type { LogTime } from '../../../data/execution-context.ts';
+import { assert } from '../../../lib/assert.ts';
 import { COPIED_PER_SLICE } from '../../../lib/concat-in-slices.ts';
 import { runAllSteps, runInSlices } from '../../../lib/steps.ts';
 import type { Clock } from '../../../ports/clock.ts';
@@ -124,6 +125,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
   readonly #proposed = new WeakMap<BatchDone, readonly Request[]>();
   readonly #applier: Applier;
   #failedIndex = 0;
+  #isSettingAside = false;
   /** The argument of `trimLog`, until the next compaction. */
   #trimmedUpTo = 0;
   /** Readers that wait for the applier. */
@@ -180,6 +182,8 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
       },
       idle: () => {
         for (const action of this.#whenIdle.splice(0)) action();
+        // The last entries of a discarded member may not be committed, so nothing may act on them.
+        if (this.#isSettingAside) return;
         ports.applied();
         this.#runDueTasks();
         this.run();
@@ -203,6 +207,12 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
 
   get machine(): StateMachine {
     return this.#machine;
+  }
+
+  /** The memory that another member would need; 0 without keys, so that any node has room for a new shard. */
+  get keyBytes(): number {
+    const { keyCount, usedBytes } = this.#machine.databases;
+    return keyCount === 0 ? 0 : usedBytes;
   }
 
   /** Bootstraps the group together with the other voters. */
@@ -439,15 +449,41 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
     if (!this.#applier.isAdvancing) this.dropMember();
   }
 
-  /** Ends this member, and deletes its log and keys. */
+  /** Ends this member, and deletes its log and keys. The remaining voters must have all that it has committed. */
   dropMember(): void {
+    if (this.#isSettingAside) return;
     this.#endMember();
     this.#disk?.clear();
-    this.discardKeys();
+    this.#discardKeys();
+  }
+
+  /** Ends a member that may have writes which no other has. Its keys are kept in a copy on disk. */
+  setMemberAside(): void {
+    if (this.#disk === undefined || this.raft === undefined) return this.dropMember();
+    const isInMemory = !this.hasDiscardedKeys || this.#received !== undefined;
+    this.#isSettingAside = true;
+    this.#endAfterWholeLog();
+    if (isInMemory) this.#disk.putState(this.lastApplied, this.#machine.replica, this.#generation);
+    this.setStoredMemberAside();
+  }
+
+  /** Sets aside whatever the disk has of a member that is not running. */
+  setStoredMemberAside(): void {
+    assert(this.raft === undefined, 'Cannot set a replica aside: its member is running');
+    this.#discardKeys();
+    this.#isSettingAside = true;
+    this.#disk!.setAside(() => {
+      this.#isSettingAside = false;
+    });
+  }
+
+  /** Whether the disk still has the former member's keys. A new member would overwrite them. */
+  get isSettingAside(): boolean {
+    return this.#isSettingAside;
   }
 
   /** Replaces the state machine by an empty one, so that key versions too are rebuilt from the log. */
-  discardKeys(): void {
+  #discardKeys(): void {
     this.#replaceMachine(this.#ports.makeMachine());
   }
 
@@ -485,7 +521,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
   #finishApplying(): void {
     if (this.#applier.finish()) return;
     this.#disk?.discardChanges();
-    this.discardKeys();
+    this.#discardKeys();
     this.lastApplied = 0;
     this.failProposals();
     this.failReads();
@@ -511,41 +547,46 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
   isCurrent(generation: Generation): boolean {
     const order = compareGenerations(generation, this.#generation);
     if (order > 0) {
+      this.setMemberAside();
       this.#generation = generation;
-      this.dropMember();
       this.versions.reset();
     }
     return order >= 0;
   }
 
   /**
-   * Bootstraps a new generation with this node as the only voter, from everything in its log. All other writes are
-   * lost. The other nodes drop their data when they see the new generation.
+   * Bootstraps a new generation with this node as the only voter, from everything in its log. The other nodes set their
+   * replicas aside when they see the new generation.
    */
-  rebootstrap(): void {
+  rebootstrap(number: number): void {
+    assert(number > this.#generation.number, `Cannot bootstrap generation ${number}: it is not the latest`);
+    const index = this.#endAfterWholeLog() + 1;
+    this.#machine.shard.recover();
+    this.#generation = { number, by: this.#actor };
+    this.bootstrapWith(snapshotAt({ index, term: BOOTSTRAP_TERM, configuration: new Configuration([this.id]) }));
+  }
+
+  /**
+   * Ends this member, and applies the rest of its log. Clients may have been told that those entries are committed,
+   * although this member has not learned that.
+   *
+   * @returns the last index of the log.
+   */
+  #endAfterWholeLog(): number {
     const log = this.raft?.log;
     this.#applier.recover(index => log && entryAt(log, index));
     this.loadSnapshot();
     const next = this.lastApplied + 1;
-    // These entries may have been acknowledged to clients, although this member has not learned that they are
-    // committed.
     const rest = log !== undefined && next >= log.first && next <= log.last ? log.slice(next, log.last) : [];
     this.#endMember();
-    this.#runNow(rest);
-    this.#machine.shard.recover();
-    this.#generation = { number: this.#generation.number + 1, by: this.#actor };
-    this.bootstrapWith(
-      snapshotAt({ index: (log?.last ?? 0) + 1, term: BOOTSTRAP_TERM, configuration: new Configuration([this.id]) }),
-    );
-  }
-
-  #runNow(entries: readonly Entry[]): void {
-    this.#learnVersion(entries);
-    this.#applier.run(entries, () => {});
-    this.#applier.recover(index => entries[index - entries[0]!.index]);
+    this.#learnVersion(rest);
+    this.#applier.run(rest, () => {});
+    this.#applier.recover(index => rest[index - next]);
+    return log?.last ?? 0;
   }
 
   override receive(message: Message): void {
+    if (this.#isSettingAside) return;
     // A snapshot replaces the state machine, which would have to finish a long entry at once. The leader retransmits.
     // But a script's grant may be among the entries that the snapshot replaces.
     if (message.type !== 'snapshot' || !this.#applier.isBusy || this.#applier.waitsForGrant) super.receive(message);
@@ -577,12 +618,13 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
 
   readonly #compact = (): void => {
     // While a snapshot is being installed, the state machine is not the one on disk.
-    if (this.#incoming !== undefined || this.#received !== undefined) return;
+    if (this.#incoming !== undefined || this.#received !== undefined || this.#isSettingAside) return;
     for (const dataset of this.#machine.databases.all) dataset.compact();
     this.#disk?.compact(this.#machine.databases);
   };
 
   protected starting({ entries }: StoredGroup, isNew: boolean): Omit<RaftPorts, 'random'> {
+    assert(!this.#isSettingAside, 'Cannot start a member: the last one is still being set aside');
     if (isNew) {
       this.#disk?.persist(this.#machine.replica);
       this.#disk?.putState(this.lastApplied, this.#machine.replica, this.#generation);
@@ -650,7 +692,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
     this.#finishApplying();
     this.#release(this.#incoming?.machine);
     if (!isOnlyChunk) {
-      this.discardKeys();
+      this.#discardKeys();
       this.digests.clear();
       this.lastApplied = 0;
     }

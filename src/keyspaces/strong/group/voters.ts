@@ -2,15 +2,17 @@ import { nodeOfActor } from '../../../clock/actors.ts';
 import { regionOf, regionsOf } from '../../../lib/region.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import type { ConfigurationChange, MemberId } from '../../../raft/configuration.ts';
-import { GroupMembers } from '../../../raft-host/group-members.ts';
-import { nextStep, type VoterCandidate, votersWanted } from '../../../raft-host/voters.ts';
+import { GroupMembers, stayingMembers } from '../../../raft-host/group-members.ts';
+import { nextStep, type VoterCandidate, type VoterPool, votersWanted } from '../../../raft-host/voters.ts';
 import { allMembers, type Topology } from '../../../topology/topology.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
 import type { GroupStatus, MemberStatus, Poll, Report, StrongMessage } from '../messages.ts';
+import { Absences } from './absences.ts';
 import { compareGenerations, FIRST_GENERATION } from './generation.ts';
 import type { Group } from './group.ts';
 import { LeaderRegion } from './leader-region.ts';
+import { plannedStep } from './planned-step.ts';
 import { VoterDrain } from './voter-drain.ts';
 
 const POLL_MS = 500;
@@ -26,11 +28,11 @@ export function replicasWanted({ replicas }: KeyspacePolicy, members: number): n
 }
 
 /**
- * Membership changes: keeps as many live voters as the keyspace has replicas. The leader polls all nodes for their
- * member ids, and changes one voter at a time. It adds a learner, promotes it, and only then removes the voter that is
- * dead, leaving, or in an overrepresented region or zone. It also moves the leadership into `leader-region`.
+ * Membership changes: keeps as many voters as the keyspace has replicas. The leader polls all nodes for their member ids,
+ * and changes one voter at a time. It adds a learner, promotes it, and only then removes the voter that it replaces. It
+ * also moves the leadership into `leader-region`.
  *
- * One of several shards also has a plan (`Balancer`), which it follows wherever that costs no fault tolerance.
+ * With several shards, the shard map alone says which nodes vote (`Balancer`). Otherwise the leader chooses them.
  */
 export class Voters {
   /** The version of this node's shard map, for polls. */
@@ -45,6 +47,7 @@ export class Voters {
   readonly #send: (to: NodeName, message: StrongMessage) => void;
   /** The voters that `transferLeadership` has sent `TimeoutNow`. */
   readonly #transferTargets = new Set<MemberId>();
+  #absences: Absences;
   #leaderRegion = new LeaderRegion();
   /** The values of `leader-region` that this node has last warned of. */
   #warnedOf = '';
@@ -82,6 +85,7 @@ export class Voters {
     this.#policy = policy;
     this.#host = host;
     this.#members = new GroupMembers(host.processes, group.isDurable);
+    this.#absences = new Absences(host.processes, policy.replaceVoterAfterMs);
     this.#send = send;
   }
 
@@ -114,20 +118,26 @@ export class Voters {
   /** On the leader: whether the group is as planned, and all voters have applied the whole log. */
   get isSettled(): boolean {
     const { raft, id, configuration } = this.#group;
-    // Only polls show that a node has memory again.
-    if (this.#planned.some(name => this.#reports.get(name)?.isFull)) return false;
+    if (this.#planned.some(name => !this.nodes.includes(name))) return false;
     if (this.#hasStep || raft!.transferTarget !== undefined || nodeOfActor(id) !== this.#planned[0]) return false;
     return configuration!.voters.every(
       voter => this.#applied.get(voter) === raft!.log.last && !this.isUnheard(nodeOfActor(voter)),
     );
   }
 
-  /** Whether the leader may want this node as a voter: the plan has it, or the group is short of live voters. */
-  get mayNeedThisNode(): boolean {
-    return (
-      this.#planned.includes(this.#host.self.name) ||
-      this.nodes.filter(name => this.isReachable(name)).length < this.#planned.length
-    );
+  /** Whether the shard map names the voters, and not this node. */
+  get excludesThisNode(): boolean {
+    return this.#planned.length > 0 && !this.#planned.includes(this.#host.self.name);
+  }
+
+  /** On the leader: whether the node is down, but expected back with its replicas. */
+  awaits(name: NodeName): boolean {
+    return this.#absences.isBrief(name) && this.#members.keepsLog(name);
+  }
+
+  /** On the leader: the node's `maxmemory` for the keyspace. Without a report, it is assumed to be that of this node. */
+  maxMemoryOf(name: NodeName): number {
+    return this.#reports.get(name)?.maxMemoryBytes ?? this.#policy.maxMemoryBytes;
   }
 
   get isDraining(): boolean {
@@ -174,6 +184,7 @@ export class Voters {
       // gone.
       this.#term = raft!.term;
       this.#members = new GroupMembers(this.#host.processes, this.#group.isDurable);
+      this.#absences = new Absences(this.#host.processes, this.#policy.replaceVoterAfterMs);
       this.#nextPollMs = nowMs;
       this.#unanswered.clear();
       this.#leaderRegion = new LeaderRegion();
@@ -190,21 +201,37 @@ export class Voters {
     if (isDue) {
       this.#nextPollMs = nowMs + POLL_MS;
       this.#polledCommit = raft!.log.commit;
+      this.#absences.observe(names, nowMs);
     }
     // On every tick, not only on polls: until a dead voter is replaced, one more failure stops the group.
     const wantedOf = (members: number): number => replicasWanted(this.#policy, members);
     const electorate = this.#members.voterPool(topology, configuration!, wantedOf);
     const members = configuration!.members();
-    const living = electorate.living
-      .filter(({ id, name }) => members.includes(id) || (this.#group.canAdd(name) && !this.#reports.get(name)?.isFull))
-      .map(each => ({ ...each, isPreferred: this.#planned.includes(each.name) }));
-    const step = nextStep(configuration!, { ...electorate, living });
+    const living = electorate.living.filter(
+      ({ id, name }) => members.includes(id) || (this.#group.canAdd(name) && !this.#reports.get(name)?.isFull),
+    );
+    const step = this.#nextStep({ ...electorate, living }, topology);
     this.#hasStep = step !== undefined;
     if (step?.member !== this.#drain?.member) this.#drain = undefined;
     if (this.#planned.length > 0 && !this.#prepare(step, nowMs)) return;
     if (step === undefined) return this.#moveLeader(living, topology, nowMs);
     // A leader transfers leadership instead of removing itself, which would cost an election timeout.
     if (step.member !== this.#group.id || !this.transferLeadership()) this.#group.changeMembers(step);
+  }
+
+  #nextStep(pool: VoterPool, topology: Topology): ConfigurationChange | undefined {
+    const configuration = this.#group.configuration!;
+    if (this.#planned.length > 0)
+      return plannedStep(configuration, this.#planned, pool, id => this.isReachable(nodeOfActor(id)));
+    const step = nextStep(configuration, pool);
+    if (step?.type !== 'add-learner') return step;
+    // A voter that is expected back leaves no vacancy.
+    const voters = stayingMembers(topology).filter(({ name }) =>
+      configuration.voters.some(id => nodeOfActor(id) === name),
+    );
+    const awaited = voters.filter(({ name }) => this.awaits(name));
+    const voting = pool.living.filter(({ id }) => configuration.isVoter(id));
+    return awaited.length > 0 && awaited.length + voting.length >= pool.wanted ? undefined : step;
   }
 
   /** A plan may replace all voters between two regular polls, and the other nodes would know none of them. */
@@ -294,8 +321,7 @@ export class Voters {
     const { generation, term, isSettled, members } = this.status;
     const { clock, isAdvancing, script } = this.#group;
     const poll = { generation, term, isSettled, members, time: clock.now(), isApplying: isAdvancing };
-    const { keyCount, usedBytes } = this.#group.machine.databases;
-    const size = this.#planned.length > 0 && { bytes: keyCount === 0 ? 0 : usedBytes };
+    const size = this.#planned.length > 0 && { bytes: this.#group.keyBytes };
     for (const name of names) {
       const isUnheard = this.isUnheard(name);
       this.#unanswered.set(name, (this.#unanswered.get(name) ?? 0) + 1);

@@ -22,6 +22,8 @@ export interface BatchRunner {
   withdraw(done: BatchDone): void;
   /** Whether the voters are making progress with a long entry. */
   readonly isBusy: boolean;
+  /** Whether the group is known to be down, so that requests should fail without waiting. */
+  readonly isDown: boolean;
   /** Why requests cannot run now, for error replies. */
   unavailableReason(): string;
 }
@@ -294,6 +296,8 @@ export class CommandQueue {
   }
 
   #put(lane: Lane, request: StrongRequest): void {
+    if (lane !== this.#staleReads && this.#runner.isDown && lane.isEmpty)
+      return request.complete(errorReply(this.#readError()), true);
     const bytes = bytesOf(request);
     const extraMs = extraMsFor(bytes, argumentsIn(request));
     if (!lane.isGathering) this.#arrivalMs = this.#clock.monotonicMs();
@@ -303,7 +307,8 @@ export class CommandQueue {
   tick(): void {
     const nowMs = this.#clock.monotonicMs();
     this.#arrivalMs = nowMs;
-    const { isBusy } = this.#runner;
+    const { isBusy, isDown } = this.#runner;
+    if (isDown) this.#abortOrdered();
     this.#reads.expire(nowMs, this.#timeoutMs, isBusy, this.#readError);
     this.#writes.expire(nowMs, this.#timeoutMs, isBusy, this.#writeError);
     this.#writes.retry();
@@ -321,6 +326,11 @@ export class CommandQueue {
   /** Fails all requests now, as if they had timed out. */
   abort(): void {
     this.#staleReads.abort(this.#readError);
+    this.#abortOrdered();
+  }
+
+  /** Fails the requests that need a leader. */
+  #abortOrdered(): void {
     this.#reads.abort(this.#readError);
     this.#writes.abort(this.#writeError);
   }

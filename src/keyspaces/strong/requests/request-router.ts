@@ -7,6 +7,7 @@ import type { ForwardedBatch } from '../messages.ts';
 import { WriteThrottle } from '../storage/write-throttle.ts';
 import type { BatchDone } from './batch.ts';
 import type { BatchRunner } from './command-queue.ts';
+import { Outage } from './outage.ts';
 import { RemoteVoter } from './remote-voter.ts';
 import type { ShardContext } from './shard-context.ts';
 import type { StaleReader } from './stale-reads.ts';
@@ -18,6 +19,7 @@ export class RequestRouter implements BatchRunner {
   readonly #group: Group;
   readonly #shard: ShardContext;
   readonly #monitor: VoterMonitor;
+  readonly #outage: Outage;
   readonly #throttle: WriteThrottle;
   readonly #lastForwarded = new Map<Peer, Pick<ForwardedBatch, 'actor' | 'id'>>();
   /** Writes that have timed out. One that is still being delayed must not run after its successors. */
@@ -29,6 +31,9 @@ export class RequestRouter implements BatchRunner {
     this.#shard = shard;
     this.remote = new RemoteVoter(shard);
     this.#monitor = new VoterMonitor(group, this.remote, shard.timeoutMs);
+    this.#outage = new Outage(group, shard.view, shard.timeoutMs, answered =>
+      this.read([], ({ status }) => status === 'applied' && answered()),
+    );
     this.#throttle = new WriteThrottle(() => group.leads && group.outgrowsSnapshots);
   }
 
@@ -52,6 +57,10 @@ export class RequestRouter implements BatchRunner {
 
   get isBusy(): boolean {
     return this.#group.isAdvancing || this.#shard.view.isLeaderBusy;
+  }
+
+  get isDown(): boolean {
+    return this.#outage.isDown;
   }
 
   unavailableReason(): string {
@@ -109,8 +118,10 @@ export class RequestRouter implements BatchRunner {
       if (this.#shard.host.peerOf(peer.name) !== peer) this.#lastForwarded.delete(peer);
   }
 
-  /** Call this at each tick of the group. */
-  groupTick(): void {
+  /** Call this at each tick of the group. @param isSharded whether the keyspace has other shards. */
+  groupTick(isSharded: boolean): void {
+    if (isSharded) this.#outage.tick();
+    else this.#outage.reset();
     this.#throttle.tick();
     if (this.#group.isVoter && this.#group.failedIndex === undefined) this.#monitor.tick();
     else this.#monitor.reset();

@@ -3,25 +3,30 @@ import type { NodeName } from '../../../ports/outbox.ts';
 import { stayingMembers } from '../../../raft-host/group-members.ts';
 import { type RegionQuotas, regionQuotas } from '../../../raft-host/region-quotas.ts';
 import type { EngineHost } from '../../engine-host.ts';
-import type { KeyspacePolicy } from '../../policy.ts';
+import { evictionPolicyOf, type KeyspacePolicy } from '../../policy.ts';
 import { replicasWanted } from '../group/voters.ts';
 import { ROOT_SHARD, type ShardEntry, type ShardId, type ShardMap } from './shard-map.ts';
 import type { ShardSet } from './shard-set.ts';
-import { type PlanCluster, type PlanShard, planVoters } from './voter-plan.ts';
+import { findUnplaced, type PlanCluster, type PlanNode, type PlanShard, planVoters } from './voter-plan.ts';
 
 const CHECK_INTERVAL_MS = 500;
+/** The sizes of shards change all the time, so a plan whose other inputs are the same is checked only this often. */
+const RECHECK_MS = 5_000;
 /** A node that was down must be up for this long before voters and leaders move to it. */
 const STABLE_AFTER_MS = 30_000;
 /** The limit on voters that are being copied for balance at the same time. */
 const MAX_MOVING_VOTERS = 2;
-/** A move that has no learner this long after the last plan lacks memory, and must not hold up the others. */
+/** A move that has no learner this long after the last plan is stuck, and must not hold up the others. */
 const MOVE_BEGINS_MS = 3_000;
 
 /**
  * On the leader of the root shard: observes nodes and shards for `planVoters`. The `Resharder` commits the plan in the
- * map, and each shard's leader carries out its part (`Voters`).
+ * map, and each shard's leader carries out its part (`Voters`). Only this node sees all shards, so nothing else
+ * chooses their voters.
  */
 export class Balancer {
+  /** Why the last plan leaves a shard short of voters. */
+  problem: string | undefined;
   readonly #shards: ShardSet;
   readonly #policy: KeyspacePolicy;
   readonly #host: EngineHost;
@@ -29,6 +34,7 @@ export class Balancer {
   #downMs: ReadonlyMap<NodeName, number> = new Map();
   #nextCheckMs = 0;
   #plannedMs = 0;
+  #recheckMs = 0;
   #term: number | undefined;
   /** The inputs of the last check that found the keyspace balanced. */
   #balanced = '';
@@ -62,8 +68,10 @@ export class Balancer {
       this.#term = term;
       return undefined;
     }
-    const inputs = JSON.stringify([version, cluster, ...cluster.quotas]);
-    if (inputs === this.#balanced) return undefined;
+    const hasLeaders = shards.map(({ id }) => this.#shards.get(id)!.view.hasHeardLeader);
+    const inputs = JSON.stringify([version, hasLeaders, cluster, ...cluster.quotas]);
+    if (inputs === this.#balanced && nowMs < this.#recheckMs) return undefined;
+    this.#recheckMs = nowMs + RECHECK_MS;
     const isUnderWay = ({ id }: ShardEntry): boolean =>
       nowMs - this.#plannedMs < MOVE_BEGINS_MS || this.#shards.get(id)!.view.hasLearner;
     const moving = shards
@@ -97,40 +105,65 @@ export class Balancer {
     return view?.hasHeardLeader ? view.voters().map(({ name }) => name) : [];
   }
 
-  /** Shards that are being emptied stay where they are. */
+  /** A shard without a leader keeps its plan: it cannot change its voters, and this node does not know them. */
   #plan(entries: readonly ShardEntry[], wanted: number, cluster: PlanCluster, maxMoves: number): readonly ShardEntry[] {
-    const shards = entries.slice(0, wanted).map(entry => this.#describe(entry));
+    const shards = entries.map((entry, i) => this.#describe(entry, i >= wanted));
     const plan = planVoters(shards, cluster, maxMoves);
-    return entries.map(({ id, voters }, i) => ({ id, voters: [...(plan[i] ?? voters)] }));
+    const unplaced = findUnplaced(shards, cluster, plan);
+    this.problem = unplaced < 0 ? undefined : lackOfMemory(entries[unplaced]!.id, shards[unplaced]!.bytes);
+    return entries.map((entry, i) => (this.#hasLostLeader(entry) ? entry : { id: entry.id, voters: [...plan[i]!] }));
+  }
+
+  #hasLostLeader({ id, voters }: ShardEntry): boolean {
+    return voters.length > 0 && this.#votersOf(id).length === 0;
   }
 
   /** This node keeps the root shard, because a change of that leader aborts the slot transfer in progress. */
-  #describe({ id, voters }: ShardEntry): PlanShard {
-    const actual = this.#votersOf(id);
-    if (id !== ROOT_SHARD) return { planned: voters, actual, keepsLeader: false };
-    return { planned: [...new Set([this.#host.self.name, ...voters])], actual, keepsLeader: true };
+  #describe(entry: ShardEntry, isEmptying: boolean): PlanShard {
+    const { id, voters } = entry;
+    const shard = this.#shards.get(id);
+    const isFixed = this.#hasLostLeader(entry);
+    return {
+      planned: id === ROOT_SHARD ? [...new Set([this.#host.self.name, ...voters])] : voters,
+      actual: isFixed ? voters : this.#votersOf(id),
+      keepsLeader: id === ROOT_SHARD || isFixed,
+      isEmptying,
+      bytes: shard?.view.memberBytes ?? 0,
+      canAdd: name => !isFixed && (shard?.group.canAdd(name) ?? true),
+    };
   }
 
   #observe(): PlanCluster {
-    const { topology, leaderRegion } = this.#shards.root.view;
+    const { view } = this.#shards.root;
     const nowMs = this.#host.clock.monotonicMs();
-    const staying = stayingMembers(topology);
+    const staying = stayingMembers(view.topology);
+    const isAlive = (name: NodeName): boolean => this.#host.processes.actorOf(name) !== undefined;
     const downMsOf = (name: NodeName): number => this.#downMs.get(name) ?? Number.NEGATIVE_INFINITY;
-    this.#downMs = new Map(staying.map(({ name }) => [name, this.#canVote(name) ? downMsOf(name) : nowMs]));
+    this.#downMs = new Map(staying.map(({ name }) => [name, isAlive(name) ? downMsOf(name) : nowMs]));
+    const stateOf = (name: NodeName): PlanNode['state'] => {
+      if (!isAlive(name)) return 'down';
+      return nowMs - downMsOf(name) >= STABLE_AFTER_MS ? 'stable' : 'returned';
+    };
     const nodes = staying
-      .filter(({ name }) => this.#canVote(name))
+      .filter(({ name }) => isAlive(name) || view.awaits(name))
       .map(member => ({
         name: member.name,
         region: regionOf(member),
         zone: member.zone,
-        isStable: nowMs - downMsOf(member.name) >= STABLE_AFTER_MS,
+        state: stateOf(member.name),
+        maxMemoryBytes: view.maxMemoryOf(member.name),
       }));
     const { wanted, byRegion } = this.quotas;
-    return { nodes, leaderRegion, quotas: byRegion ?? new Map(nodes.map(({ region }) => [region, wanted])) };
+    return {
+      nodes,
+      leaderRegion: view.leaderRegion,
+      quotas: byRegion ?? new Map(nodes.map(({ region }) => [region, wanted])),
+      // If every node must vote, no other could take the place of a full one.
+      mayOverfill: evictionPolicyOf(this.#policy).startsWith('allkeys') || staying.length <= wanted,
+    };
   }
+}
 
-  #canVote(name: NodeName): boolean {
-    const isOutdated = this.#host.peerOf(name)?.features?.includes('commands-4') === false;
-    return this.#host.processes.actorOf(name) !== undefined && !isOutdated;
-  }
+function lackOfMemory(id: ShardId, bytes: number): string {
+  return `no node has ${(bytes / 2 ** 20).toFixed(1)} MiB free for a replica of shard ${id}: raise maxmemory, or add nodes`;
 }

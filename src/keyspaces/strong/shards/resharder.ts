@@ -10,6 +10,7 @@ import { stringsIn } from '../blocking/undo-pop.ts';
 import type { KeyspaceMemory } from '../group/evictor.ts';
 import type { BatchOutcome } from '../requests/batch.ts';
 import { Balancer } from './balancer.ts';
+import { isFirstLeader } from './initial-shards.ts';
 import { adoptionOf } from './map-adoption.ts';
 import { NodeCapacity } from './node-capacity.ts';
 import { copyScripts } from './script-sharing.ts';
@@ -26,6 +27,7 @@ import {
   WANT_SHARDS,
 } from './shard-commands.ts';
 import {
+  assertSuccessor,
   FIRST_MAP,
   isSharded,
   nextShardId,
@@ -76,6 +78,9 @@ export class Resharder {
   readonly #host: EngineHost;
   readonly #timeoutMs: number;
   readonly #balancer: Balancer;
+  /** Why the last step has failed. */
+  #problem: string | undefined;
+  #hasIgnoredSetting = false;
   #isRunning = false;
   #retryMs = 0;
   #announceMs = 0;
@@ -93,7 +98,8 @@ export class Resharder {
 
   /** Why the keyspace cannot be resharded now. */
   get obstacle(): string | undefined {
-    if (!this.#host.allSupport('commands-4')) return 'a member runs a version without shards: upgrade it first';
+    // A new shard begins with the latest log version, so an older node could not become its voter.
+    if (!this.#host.allSupport('commands-5')) return 'a member runs an older version: upgrade it first';
     const { group, view } = this.#shards.root;
     if (!isSharded(this.#shards.map) && group.machine.databases.filled.some(hasCheckpoint))
       return 'import --follow needs one shard: cut over first, or use import --finish';
@@ -108,49 +114,73 @@ export class Resharder {
     this.#atNextTick = undefined;
     resume?.();
     this.#advance();
-    this.#announceProgress();
+    this.#announceStatus();
   }
 
   /** A transfer advances until one of its requests times out, even if it waits for a long script or a large value. */
-  #announceProgress(): void {
-    const { map, root } = this.#shards;
-    if (map.transfer === null || !root.view.servesAsLeader || this.#host.clock.monotonicMs() < this.#announceMs) return;
+  #announceStatus(): void {
+    const { map, root, problem: announced } = this.#shards;
+    if (!root.view.servesAsLeader || this.#host.clock.monotonicMs() < this.#announceMs) return;
+    const problem = this.#problem ?? (isSharded(map) ? this.#balancer.problem : undefined);
+    if (map.transfer === null && problem === undefined && announced === undefined) return;
     this.#announceMs = this.#host.clock.monotonicMs() + PROGRESS_INTERVAL_MS;
-    this.#shards.announce({ isAdvancing: true });
+    if (problem !== undefined && problem !== announced)
+      this.#host.log.warn(this.#problem === undefined ? 'a shard is short of voters' : 'resharding is delayed', {
+        db: this.#policy.db,
+        problem,
+      });
+    this.#shards.announce({ isAdvancing: map.transfer !== null, problem });
   }
 
   #advance(): void {
-    // The commands of an append-only file cross slots.
-    if (this.#host.isLoadingFiles?.()) return;
-    const step =
-      this.#isRunning || !this.#shards.root.view.servesAsLeader ? undefined : this.#nextStep(this.#shards.map);
-    if (step === undefined) return;
+    if (this.#isRunning || !this.#shards.root.view.servesAsLeader) return;
+    const step = this.#nextStep(this.#shards.map);
+    if (step === undefined) {
+      if (this.#host.clock.monotonicMs() >= this.#retryMs) this.#problem = undefined;
+      return;
+    }
     this.#isRunning = true;
     runTask(step, problem => {
       this.#isRunning = false;
       if (problem === undefined) return this.#host.later(() => this.#advance());
+      this.#problem = problem;
       this.#retryMs = this.#host.clock.monotonicMs() + RETRY_MS;
-      if (problem !== this.#shards.problem)
-        this.#host.log.warn('resharding is delayed', { db: this.#policy.db, problem });
-      this.#shards.announce({ isAdvancing: false, problem });
     });
   }
 
   #nextStep(map: ShardMap): Task<void> | undefined {
-    if (predates(map, this.#shards.root.group.generation) && (map !== FIRST_MAP || this.#shards.hasSeenObsoleteMap))
+    const { group } = this.#shards.root;
+    if (predates(map, group.generation) && (map !== FIRST_MAP || this.#shards.hasSeenObsoleteMap))
       return this.#supersede(map);
     if (map.transfer !== null) return this.#abort(map);
-    const wanted =
-      this.#shards.root.group.machine.shard.wanted.get() ??
-      (map === FIRST_MAP ? (this.#policy.shards ?? 1) : map.wanted);
-    if ((wanted === 1 && !isSharded(map) && map.wanted === 1) || this.#host.clock.monotonicMs() < this.#retryMs)
-      return undefined;
+    if (this.#host.clock.monotonicMs() < this.#retryMs) return undefined;
+    const committed = group.machine.shard.wanted.get();
+    const { shards: configured = 1 } = this.#policy;
+    if (committed === undefined && map === FIRST_MAP && configured > 1) return this.#applySetting(configured);
+    const wanted = committed ?? map.wanted;
+    // The commands of an append-only file cross slots.
+    if ((wanted === 1 && !isSharded(map) && map.wanted === 1) || this.#host.isLoadingFiles?.()) return undefined;
     if (wanted !== map.wanted) return this.#resize(map, wanted);
     const shards = this.#balancer.rebalance(map);
     if (shards !== undefined) return this.#replan(map, shards);
     if (!possibleMoves(map).next().done) return this.#move(map);
     if (map.shards.length < wanted) return this.#resize(map, wanted);
     return map.shards.length > wanted ? this.#retireEmptied(map) : undefined;
+  }
+
+  #applySetting(count: number): Task<void> | undefined {
+    if (isFirstLeader(this.#shards.root.group)) return this.#want(count);
+    if (!this.#hasIgnoredSetting)
+      this.#host.log.warn('shards is ignored, because the keyspace was created with one: use coterie reshard', {
+        db: this.#policy.db,
+      });
+    this.#hasIgnoredSetting = true;
+    return undefined;
+  }
+
+  *#want(count: number): Task<void> {
+    if (this.obstacle !== undefined) throw new TaskError(this.obstacle);
+    yield* call(this.#shards, ROOT_SHARD, 'write', WANT_SHARDS, count);
   }
 
   /** After the root shard was bootstrapped again: makes this node's map replace those that it may have missed. */
@@ -203,6 +233,7 @@ export class Resharder {
     if (isFirst) yield* copyScripts(shards, move.to);
     yield* this.#copy(frozen.version, transfer, targetMs);
     yield* this.#commit(frozen, { runs: runsAfter(frozen, transfer), transfer: null });
+    this.#problem = undefined;
   }
 
   /**
@@ -220,7 +251,9 @@ export class Resharder {
     const isUsable = (shard: ShardEntry): boolean =>
       runsOf(map, shard.id).length > 0 || this.#shards.get(shard.id)?.view.hasHeardLeader === true;
     if (!view.hasHeardLeader) yield* this.#commit(map, { shards: map.shards.filter(isUsable) });
-    throw new TaskError(`shard ${id} has ${count} of ${wanted} voters`);
+    const down = this.#shards.root.view.topology.members.filter(({ name }) => !this.#host.peerOf(name)?.reachable);
+    const reason = down.length > 0 ? `start ${down.map(({ name }) => name).join(', ')}` : this.#balancer.problem;
+    throw new TaskError(`shard ${id} has ${count} of ${wanted} voters${reason === undefined ? '' : `: ${reason}`}`);
   }
 
   /** @param askedMs the target's time. */
@@ -263,20 +296,21 @@ export class Resharder {
   }
 
   *#abort(map: ShardMap): Task<void> {
-    yield* this.#commit(map, { transfer: null }, this.#shards.problem);
+    yield* this.#commit(map, { transfer: null });
     this.#retryMs = this.#host.clock.monotonicMs() + RETRY_MS;
   }
 
   /** Commits the successor of a map, and announces it. @throws TaskError if that may have failed. */
-  *#commit(map: ShardMap, changes: Partial<ShardMap>, problem?: string): Task<ShardMap> {
+  *#commit(map: ShardMap, changes: Partial<ShardMap>): Task<ShardMap> {
     const next = { ...map, ...changes, version: nextVersion(map, this.#shards.root.group.generation) };
+    assertSuccessor(map, next);
     const outcome = yield* resultOf<BatchOutcome>(done => {
       if (!this.#shards.root.group.propose([adoptionOf(next)], done)) done({ status: 'not-applied' });
     });
     if (outcome.status !== 'applied' || integerIn(outcome.replies[0]!) === 0)
       throw new TaskError('the leader of shard 0 has changed');
     this.#shards.learn(next);
-    this.#shards.announce({ isAdvancing: false, problem });
+    this.#shards.announce({ isAdvancing: false, problem: this.#shards.problem });
     return next;
   }
 

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { assert } from '../../../lib/assert.ts';
 import { MalformedMessageError } from '../../../lib/byte-reader.ts';
 import { list, name, natural, type Parsed, parserOf, uint32 } from '../../../lib/message-schemas.ts';
 import { sum } from '../../../lib/sum.ts';
@@ -81,12 +82,42 @@ export function predates({ version }: ShardMap, generation: Generation): boolean
   return version < (generation.number - 1) * VERSIONS_PER_GENERATION;
 }
 
+/** Whether both maps come from the same generation of the root shard, so that the later one follows from the earlier. */
+export function areOfOneGeneration(a: ShardMap, b: ShardMap): boolean {
+  return Math.floor(a.version / VERSIONS_PER_GENERATION) === Math.floor(b.version / VERSIONS_PER_GENERATION);
+}
+
 export function nextVersion({ version }: ShardMap, generation: Generation): number {
   return Math.max(version, (generation.number - 1) * VERSIONS_PER_GENERATION + (version % VERSIONS_PER_GENERATION)) + 1;
 }
 
 export function nextShardId({ nextId }: ShardMap, generation: Generation): ShardId {
   return Math.max(nextId, (generation.number - 1) * IDS_PER_GENERATION);
+}
+
+/**
+ * Shards delete keys because of a map, so each step is checked before it is committed. Only the slots of a transfer change
+ * their owner, and only to its target. So a shard is retired only when it has no slot.
+ */
+export function assertSuccessor(map: ShardMap, next: ShardMap): void {
+  assert(next.version > map.version && parseMap(next) !== undefined, 'Cannot commit a shard map: it is malformed');
+  const isCompleted =
+    map.transfer !== null && next.transfer === null && haveSameRuns(next.runs, runsAfter(map, map.transfer));
+  assert(
+    isCompleted || haveSameRuns(next.runs, map.runs),
+    'Cannot commit a shard map: it reassigns slots that were not copied',
+  );
+  if (next.transfer === null) return;
+  const { from, to, first, last } = next.transfer;
+  const source = runAt(next, first);
+  assert(
+    source.shard === from && last <= source.last && from !== to && next.shards.some(({ id }) => id === to),
+    `Cannot move slots ${first}-${last} from shard ${from} to shard ${to}`,
+  );
+}
+
+function haveSameRuns(a: readonly SlotRun[], b: readonly SlotRun[]): boolean {
+  return a.length === b.length && a.every(({ last, shard }, i) => last === b[i]!.last && shard === b[i]!.shard);
 }
 
 const parseMap = parserOf(shardMap);

@@ -1,10 +1,13 @@
 import type { Dataset } from '../../../data/dataset.ts';
 import { sum } from '../../../lib/sum.ts';
+import type { Clock } from '../../../ports/clock.ts';
 import { isVolatile } from '../../../redis/eviction-policy.ts';
+import type { LapEnd } from '../../eviction/clock-hand.ts';
 import type { Eviction, HitCounters } from '../../eviction/eviction.ts';
 import { evictionPolicyOf, type KeyspacePolicy } from '../../policy.ts';
 import { type KeyspaceMemory, START_SHARE } from '../group/evictor.ts';
 import type { Shard } from '../shard.ts';
+import { EvictionRounds } from './eviction-rounds.ts';
 import { isSharded, type ShardId, type ShardMap, type SlotRange } from './shard-map.ts';
 import type { ShardSet } from './shard-set.ts';
 import { bytesOfKey, countIn, keysIn } from './slot-keys.ts';
@@ -12,15 +15,14 @@ import { bytesOfKey, countIn, keysIn } from './slot-keys.ts';
 /** Up to this many keys in transit are measured one by one. Only a large slot, which moves alone, has more. */
 const MEASURED_KEYS = 4_096;
 
-/** A full node is a little above its limit. If it restarts without its data, its shards must fit again. */
-const VACANCY_SHARE = 1.1;
-
 interface Usage {
   readonly bytes: number;
   /** The part of `bytes` in slots that another shard owns: those that are arriving, or have left. */
   readonly transitBytes: number;
   /** The keys that the policy may evict. */
   readonly candidates: number;
+  /** Their estimated part of `bytes`. */
+  readonly candidateBytes: number;
   /** What was left when the shard last had no candidate. It is forgotten once the node is within its limit. */
   readonly pinnedBytes: number;
   /** The state that was measured. */
@@ -30,19 +32,21 @@ interface Usage {
 /**
  * The shards on a node share its `maxmemory`, and each may use what the others leave. A moving slot counts once.
  *
- * When they are full together, they evict in proportion to their numbers of keys, much as Redis samples all keys alike.
- * A shard with less than half as many as another evicts none, since it may have only hot ones left.
+ * When they are full together, they evict in proportion to their sizes, and take turns (`EvictionRounds`).
  */
 export class ShardMemory implements Eviction, KeyspaceMemory {
   evictedKeys = 0;
   readonly #shards: ShardSet;
   readonly #policy: KeyspacePolicy;
+  readonly #clock: Clock;
+  readonly #rounds = new EvictionRounds();
   /** Empty unless there are several shards and a limit. */
   readonly #usages = new Map<ShardId, Usage>();
   /** The sum of all usages, without what is in transit. */
   #totalBytes = 0;
 
-  constructor(shards: ShardSet, policy: KeyspacePolicy) {
+  constructor(shards: ShardSet, policy: KeyspacePolicy, clock: Clock) {
+    this.#clock = clock;
     this.#shards = shards;
     this.#policy = policy;
   }
@@ -76,35 +80,19 @@ export class ShardMemory implements Eviction, KeyspaceMemory {
     const usage = this.#usages.get(id);
     if (usage === undefined) return isSharded(this.#shards.map) ? Number.POSITIVE_INFINITY : freeBytes;
     if (freeBytes >= 0) return usage.bytes + freeBytes;
-    const counts = Array.from(this.#usages.values(), ({ candidates }) => candidates);
-    const least = Math.max(1, Math.max(...counts) / 2);
-    if (usage.candidates < least) return Number.POSITIVE_INFINITY;
-    return usage.bytes + (freeBytes * usage.candidates) / sum(counts.filter(count => count >= least));
+    const weightOf = ([each, { candidateBytes }]: readonly [ShardId, Usage]): number =>
+      this.#rounds.isResting(each) ? 0 : candidateBytes;
+    const weight = weightOf([id, usage]);
+    if (weight === 0) return Number.POSITIVE_INFINITY;
+    return usage.bytes + (freeBytes * weight) / sum(Array.from(this.#usages, weightOf));
   }
 
-  /**
-   * Several shards may need a voter at once, so the free memory goes to them in order. One that needs none now may act on
-   * this answer later, and is promised room only if all would fit.
-   */
-  hasRoomFor(id: ShardId): boolean {
-    if (!this.#isShared || evictionPolicyOf(this.#policy).startsWith('allkeys')) return true;
-    const { all, map, root } = this.#shards;
-    // No other node could take this one's place.
-    if (map.shards.every(({ voters }) => voters.length >= root.view.topology.members.length)) return true;
-    const arriving = all
-      .filter(({ hasMember, group }) => hasMember && (!group.isVoter || group.hasDiscardedKeys))
-      .map(({ id, view }) => Math.max(0, view.memberBytes - (this.#usages.get(id)?.bytes ?? 0)));
-    const hasVacancy = map.shards.some(({ voters }, i) => all[i]!.id === id && all[i]!.view.voterCount < voters.length);
-    const limitBytes = (hasVacancy ? VACANCY_SHARE : 1) * this.#policy.maxMemoryBytes;
-    let freeBytes = Math.max(0, limitBytes - this.#totalBytes - sum(arriving));
-    const absent = all.filter(({ hasMember }) => !hasMember);
-    if (sum(absent.map(({ view }) => view.memberBytes)) <= freeBytes) return true;
-    for (const { id: candidate, view } of absent) {
-      if (view.memberBytes > freeBytes || !view.mayNeedThisNode) continue;
-      if (candidate === id) return true;
-      freeBytes -= view.memberBytes;
-    }
-    return false;
+  lapEndOf(id: ShardId): LapEnd | undefined {
+    if (!this.#isShared || !this.#rounds.limitsLaps) return undefined;
+    return hasMetHits => {
+      this.#rounds.lapEnded(id, hasMetHits);
+      this.#updateRounds();
+    };
   }
 
   /** Call this at each tick, and when the map has changed. */
@@ -128,8 +116,14 @@ export class ShardMemory implements Eviction, KeyspaceMemory {
   }
 
   #evictIfFull(): void {
-    if (this.#totalBytes > START_SHARE * this.#policy.maxMemoryBytes)
-      for (const { eviction } of this.#shards.all) eviction.check();
+    if (this.#totalBytes <= START_SHARE * this.#policy.maxMemoryBytes) return this.#rounds.relieved();
+    this.#updateRounds();
+    for (const { eviction } of this.#shards.all) eviction.check();
+  }
+
+  #updateRounds(): void {
+    const excessBytes = this.#totalBytes - this.#policy.maxMemoryBytes;
+    this.#rounds.update(this.#usages, excessBytes, this.evictedKeys, this.#clock.monotonicMs());
   }
 
   #measure({ id, group, eviction }: Shard): void {
@@ -153,7 +147,13 @@ export class ShardMemory implements Eviction, KeyspaceMemory {
     const transitBytes = Math.ceil(Math.min(1, transitShare) * bytes);
     const pinnedBefore = this.#totalBytes > this.#policy.maxMemoryBytes ? (before?.pinnedBytes ?? 0) : 0;
     const pinnedBytes = Math.min(bytes - transitBytes, candidates === 0 ? bytes : pinnedBefore);
-    this.#set(id, { bytes, transitBytes, candidates, pinnedBytes, map });
+    const candidateBytes =
+      (bytes * candidates) /
+      Math.max(
+        1,
+        databases.sum(({ store }) => store.keyCount),
+      );
+    this.#set(id, { bytes, transitBytes, candidates, candidateBytes, pinnedBytes, map });
   }
 
   #set(id: ShardId, usage: Usage | undefined): void {

@@ -4,7 +4,15 @@ import { allMembers } from '../../../topology/topology.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import { encodeStrong, type MapMessage } from '../messages.ts';
 import type { Shard } from '../shard.ts';
-import { FIRST_MAP, ownerOf, predates, ROOT_SHARD, type ShardId, type ShardMap } from './shard-map.ts';
+import {
+  areOfOneGeneration,
+  FIRST_MAP,
+  ownerOf,
+  predates,
+  ROOT_SHARD,
+  type ShardId,
+  type ShardMap,
+} from './shard-map.ts';
 
 /** Each node sends the version of its map to a random member this often, in case either has missed an announcement. */
 const GOSSIP_INTERVAL_MS = 250;
@@ -18,7 +26,6 @@ export interface ShardSetPorts {
 export interface ShardJournal {
   mapChanged(map: ShardMap): void;
   added(shard: Shard): void;
-  retired(shard: Shard): void;
 }
 
 /**
@@ -78,14 +85,12 @@ export class ShardSet {
   learn(map: ShardMap): void {
     if (map.version <= this.#map.version) return;
     const before = this.#all;
+    const isSuccessor = areOfOneGeneration(this.#map, map);
     this.journal?.mapChanged(map);
     this.#all = map.shards.map(({ id }) => this.get(id) ?? this.#add(id));
     this.#byId = new Map(this.#all.map(shard => [shard.id, shard]));
     this.#map = map;
-    for (const shard of before.filter(({ id }) => !this.#byId.has(id))) {
-      shard.retire();
-      this.journal?.retired(shard);
-    }
+    for (const shard of before) if (!this.#byId.has(shard.id)) shard.retire(isSuccessor);
     this.#ports.mapChanged();
   }
 

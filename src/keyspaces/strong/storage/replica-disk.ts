@@ -6,7 +6,7 @@ import type { Dataset } from '../../../data/dataset.ts';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { runInSlices, type Steps } from '../../../lib/steps.ts';
-import type { DiskFailure, TableDisk } from '../../../ports/disk.ts';
+import type { DiskFailure, KeyRange, TableDisk } from '../../../ports/disk.ts';
 import {
   GroupLog,
   LogKeys,
@@ -19,6 +19,7 @@ import { readLibrary, writeLibrary } from '../../../scripting/functions/librarie
 import { type CachedScript, readScript, writeScript } from '../../../scripting/scripts/script-cache.ts';
 import { COLLECTIONS_SCHEMA, DATABASES_SCHEMA, DiskTable } from '../../../store/disk-tables.ts';
 import { BufferedChanges } from '../../buffered-changes.ts';
+import type { StoragePorts } from '../../engine-storage.ts';
 import { RecordReader, RecordTable } from '../../record-table.ts';
 import type { Generation } from '../group/generation.ts';
 import {
@@ -115,13 +116,15 @@ export class ReplicaDisk {
   readonly #changes: BufferedChanges;
   readonly #db: number;
   readonly #actors: Actors;
+  readonly #setAside: StoragePorts['setAside'];
   readonly #logKeys: LogKeys;
   /** By side, then by the position of the dataset. */
   readonly #pages: [StoredPages[], StoredPages[]] = [[], []];
   #log: GroupLog;
   #side: Side = 0;
 
-  constructor(disk: TableDisk, db: number, actors: Actors) {
+  constructor(disk: TableDisk, db: number, actors: Actors, setAside: StoragePorts['setAside']) {
+    this.#setAside = setAside;
     this.#disk = disk;
     this.#changes = new BufferedChanges(disk);
     this.#db = db;
@@ -275,14 +278,33 @@ export class ReplicaDisk {
   /** Deletes everything. */
   clear(): void {
     this.#log.delete();
-    this.#disk.deleteRange(this.#stateKey(), Buffer.of(DiskTable.strongState, this.#db + 1));
-    for (const side of [0, 1] as const) this.#clearKeys(side);
+    for (const range of this.#replicaRanges) this.#disk.deleteRange(...range);
+    for (const side of [0, 1] as const) this.#pages[side] = [];
   }
 
   /**
-   * Loads the member into an empty replica after a restart. Damaged or incomplete data is deleted, and the node rejoins
-   * the group under a new id, because the old member's votes and acknowledgements are unknown. `done` then gets the
-   * reason, and the replica must be discarded.
+   * Like `clear`, but first copies the replica to where an operator can restore it from. The log is deleted at once, so
+   * after a crash `restore` reports an incomplete member, which is set aside again. Nothing may be written until `done`.
+   */
+  setAside(done: () => void): void {
+    this.#log.delete();
+    this.#setAside(this.#replicaRanges, () => {
+      this.clear();
+      done();
+    });
+  }
+
+  /** All keys but those of the log. */
+  get #replicaRanges(): readonly KeyRange[] {
+    const ofSide = (side: Side): readonly KeyRange[] =>
+      (['records', 'pages'] as const).flatMap(content => datasetRanges(content, side, this.#db));
+    return [[this.#stateKey(), Buffer.of(DiskTable.strongState, this.#db + 1)], ...ofSide(0), ...ofSide(1)];
+  }
+
+  /**
+   * Loads the member into an empty replica after a restart. If its data is damaged or incomplete, `done` gets the reason,
+   * and the caller must set the member aside. The node then rejoins the group under a new id, because the old member's
+   * votes and acknowledgements are unknown.
    *
    * @param later runs an action in a later event-loop iteration.
    * @param isOnlyCopy whether there is no group to rejoin. Then the member is used even if the disk has lost entries, and
@@ -302,9 +324,11 @@ export class ReplicaDisk {
         const fault = discardReason ?? faultOf(stored, state);
         if (fault !== undefined && isOnlyCopy)
           return done({ kind: 'corrupt', message: `keyspace ${this.#db} cannot be loaded: ${fault}` }, undefined);
-        if (stored === undefined || state === undefined || fault !== undefined) {
+        if (fault !== undefined) return done(undefined, fault);
+        if (stored === undefined || state === undefined) {
+          // A member that never had a state may have received a part of a snapshot.
           this.clear();
-          return done(undefined, fault);
+          return done(undefined, undefined);
         }
         this.#readKeys(replica, state, (failure, damaged) => {
           if (failure !== undefined) return done(failure, undefined);
@@ -332,10 +356,7 @@ export class ReplicaDisk {
   ): RestoredReplica | string {
     const lost = damaged.length + broken.length;
     // The only replica is worth keeping even with some keys missing.
-    if (lost > 0 && !isOnlyVoter(log)) {
-      this.clear();
-      return `${lost} keys are damaged`;
-    }
+    if (lost > 0 && !isOnlyVoter(log)) return `${lost} keys are damaged`;
     for (const key of damaged) this.#disk.delete(key);
     this.#log = new GroupLog(this.#disk, log, this.#logKeys, true);
     this.#setJournals(replica, this.#side);

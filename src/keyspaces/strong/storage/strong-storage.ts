@@ -1,4 +1,4 @@
-import type { DiskFailure } from '../../../ports/disk.ts';
+import type { DiskFailure, KeyRange } from '../../../ports/disk.ts';
 import { DiskTable, SHARDS_SCHEMA } from '../../../store/disk-tables.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import type { Completeness, EngineStorage, Recovered, StoragePorts } from '../../engine-storage.ts';
@@ -83,7 +83,7 @@ export class StrongStorage implements EngineStorage {
           if (failure !== undefined) return done(failure);
           group.setDisk(disk);
           if (typeof restored === 'string') {
-            group.discardKeys();
+            group.setStoredMemberAside();
             this.#host.log.error('a strong keyspace on disk cannot be used: this node gets it again from the others', {
               db,
               ...(id !== ROOT_SHARD && { shard: id }),
@@ -104,7 +104,6 @@ export class StrongStorage implements EngineStorage {
   /** The map precedes the first log entry of a new shard on the disk, so a restart finds every member. */
   #setJournal({ shards, policy: { db } }: StrongKeyspace): void {
     const { disk } = this.#ports;
-    const clear = ({ id }: Shard): void => disk.deleteRange(shardPrefix(db, id), shardPrefix(db, id + 1));
     shards.journal = {
       mapChanged: map => {
         disk.requireSchema(SHARDS_SCHEMA);
@@ -112,19 +111,19 @@ export class StrongStorage implements EngineStorage {
       },
       added: shard => {
         // If the map was damaged, a former member is still there.
-        clear(shard);
+        disk.deleteRange(shardPrefix(db, shard.id), shardPrefix(db, shard.id + 1));
         shard.group.setDisk(this.#diskOf(db, shard.id));
       },
-      retired: clear,
     };
   }
 
   #diskOf(db: number, id: ShardId): ReplicaDisk {
-    const { disk } = this.#ports;
-    return new ReplicaDisk(
-      id === ROOT_SHARD ? disk : new PrefixedDisk(disk, shardPrefix(db, id)),
-      db,
-      this.#host.actors,
+    const { disk, setAside } = this.#ports;
+    if (id === ROOT_SHARD) return new ReplicaDisk(disk, db, this.#host.actors, setAside);
+    const prefix = shardPrefix(db, id);
+    const prefixed = ([from, to]: KeyRange): KeyRange => [Buffer.concat([prefix, from]), Buffer.concat([prefix, to])];
+    return new ReplicaDisk(new PrefixedDisk(disk, prefix), db, this.#host.actors, (ranges, done) =>
+      setAside(ranges.map(prefixed), done),
     );
   }
 }

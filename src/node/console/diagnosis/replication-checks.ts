@@ -43,11 +43,8 @@ export function checkFailedVoters({ groups, command }: Situation): Problem | und
   }
   const skip: Step = {
     label: 'Then',
-    text: 'Skip the entry on the most up-to-date voter, and check the affected key: it may be partly modified.',
-    command: {
-      ...command(`COTERIE GROUPS BOOTSTRAP ${groupName(group)} FORCE`),
-      where: 'with the address of that voter',
-    },
+    text: 'Skip the entry, and check the affected key: it may be partly modified.',
+    command: command(`COTERIE GROUPS BOOTSTRAP ${groupName(group)} FORCE`),
   };
   return {
     ...problem,
@@ -76,11 +73,8 @@ export function checkLeaders({ groups, command }: Situation): Problem | undefine
   };
   const bootstrap: Step = {
     label: 'Do this',
-    text: 'A majority of voters lost their logs. Bootstrap the group on the most up-to-date voter; writes it lacks are lost.',
-    command: {
-      ...command(`COTERIE GROUPS BOOTSTRAP ${groupName(stopped[0]!)}`),
-      where: 'with the address of that voter',
-    },
+    text: 'A majority of voters lost their logs. Bootstrap the group from the best replica that is left; writes it lacks are lost.',
+    command: command(`COTERIE GROUPS BOOTSTRAP ${groupName(stopped[0]!)}`),
   };
   return {
     level: 'bad',

@@ -23,6 +23,7 @@ class Driven {
       localVoter: { canReadStale: false, readStale: () => false },
       withdraw: () => {},
       isBusy: false,
+      isDown: false,
       unavailableReason: () => 'no leader',
     },
     { monotonicMs: () => 0, wallMs: () => 0 },

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { hashTagOf } from '../../../../src/redis/slots.ts';
 import { SLOW } from '../../../support/long.ts';
+import { STRONG } from '../strong-nodes.ts';
 import { ShardedNodes } from './sharded-nodes.ts';
 
 const shardsOf = (nodes: ShardedNodes, name = 'n1') => nodes.keyspaceOf(name).commands.describeShards().shards;
@@ -91,6 +92,54 @@ describe('Voters and leaders of shards', () => {
     nodes.advanceUntil(() => group.leader?.startsWith(fails!) === false);
     expectMaster(group.leader!.slice(0, 2));
   });
+});
+
+describe.for([1, 4])('A dead voter with a disk, in a keyspace of %i shards,', shards => {
+  /** @returns the node that was killed, and a test of whether it still votes. */
+  function kill(nodes: ShardedNodes): readonly [dead: string, alive: string, votes: () => boolean] {
+    const [alive, dead] = shardsOf(nodes)[0]!.voters as [string, string];
+    nodes.disconnect(dead);
+    nodes.kill(dead);
+    return [dead, alive, () => shardsOf(nodes, alive).some(({ voters }) => voters.includes(dead))];
+  }
+
+  it('keeps its place until replace-voter-after has passed', SLOW, () => {
+    const nodes = new ShardedNodes({ shards, durability: 'sync', replaceVoterAfterMs: 20_000 }, 4);
+    nodes.advance(5_000);
+    const layout = (name: string) => shardsOf(nodes, name).map(({ voters }) => voters.toSorted());
+    const before = layout('n1');
+    const [, alive, votes] = kill(nodes);
+    nodes.advance(19_000);
+    expect(layout(alive)).toEqual(before);
+    nodes.advance(15_000);
+    expect(votes()).toBe(false);
+    expect(layout(alive).flat()).toHaveLength(3 * shards);
+  });
+
+  it('is replaced at once when it is forgotten', SLOW, () => {
+    const nodes = new ShardedNodes({ shards, durability: 'sync' }, 4);
+    const [dead, alive, votes] = kill(nodes);
+    nodes.advance(10_000);
+    expect(nodes.client(alive).call(`COTERIE NODE FORGET ${dead}`)).toBe('+OK');
+    nodes.advance(10_000);
+    expect(votes()).toBe(false);
+    expect(shardsOf(nodes, alive).flatMap(({ voters }) => voters)).toHaveLength(3 * shards);
+  });
+});
+
+it('the shards setting of a later leader does not divide a keyspace', () => {
+  const nodes = new ShardedNodes({ durability: 'sync' }, 1);
+  nodes.client('n1', 'SET k v');
+  nodes.kill('n1');
+  nodes.add('n1', {
+    alone: true,
+    expectNodes: 1,
+    keyspaces: [{ ...STRONG, db: 0, lastDb: 15, durability: 'sync', shards: 4 }],
+  });
+  nodes.advance(5_000);
+  expect(nodes.client('n1').call('GET k')).toBe('$1 v');
+  expect(shardsOf(nodes)).toHaveLength(1);
+  expect(nodes.logged.join()).toContain('shards is ignored');
 });
 
 it('a stopping node gets no leadership back, however long its last save takes', SLOW, () => {

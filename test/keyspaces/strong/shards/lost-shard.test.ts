@@ -46,6 +46,26 @@ it('a lost shard delays no other, and gets its slots and scripts back when it is
   expect(client.call(`EVALSHA e0e1f9fabfc9d4800c877a703b823ac0578ff8db 1 ${MOVES}`)).toBe(':1');
 });
 
+it('a shard without a majority fails its requests at once, and serves again when it has a leader', SLOW, () => {
+  const nodes = new ShardedNodes({ shards: 2, replicas: 1, durability: 'sync' });
+  nodes.advance(10_000);
+  const { shards } = nodes.keyspaceOf('n1').commands.describeShards();
+  const [root, lost] = shards.map(({ voters }) => voters[0]!) as [string, string];
+  const client = nodes.client(root, `MSET ${MOVES} 1 ${STAYS} 2`);
+  nodes.disconnect(lost);
+  nodes.kill(lost);
+  nodes.advance(10_000);
+  for (const line of [`GET ${MOVES}`, `INCR ${MOVES}`, `GET ${STAYS}`]) client.send(line);
+  nodes.settle();
+  client.session.resume();
+  expect(client.received()).toMatch(/^(-UNAVAILABLE no leader: 0 of 1 voters reachable ){2}\$1 2$/);
+  nodes.start(lost);
+  nodes.advance(100);
+  nodes.connect(lost);
+  nodes.advance(2_000);
+  expect(client.call(`GET ${MOVES}`)).toBe('$1 1');
+});
+
 it.for([
   [2, 1, ['0/1', '0/0']],
   [1, 2, ['0']],

@@ -76,6 +76,28 @@ describe('A sharded keyspace', () => {
     },
   );
 
+  it.for([1, 3])('keeps a shard of keys in constant use while others have unread ones, on %i nodes', SLOW, count => {
+    const nodes = new ShardedNodes({ shards: 3, maxMemoryBytes: LIMIT, evictionPolicy: 'allkeys-lru' }, count);
+    nodes.advance(5_000);
+    const hot = Array.from({ length: 100 }, (_, i) => `${STAYS}${i}`);
+    const client = nodes.client('n1', `MSET ${hot.join(` ${VALUE} `)} ${VALUE}`);
+    const { shards } = nodes.keyspaceOf('n1').commands.describeShards();
+    const cold = shards.slice(1).map(({ slots }) => hashTagOf(slots[0]!.first));
+    const write = (from: number, to: number, meanwhile: () => void): void => {
+      for (let i = from; i < to; i++) {
+        expect(client.call(`SET ${cold[i % 2]}${i} ${VALUE.repeat(10)}`)).toBe('+OK');
+        nodes.advance(20);
+        if (i % 5 === 0) meanwhile();
+      }
+    };
+    write(0, 150, () => client.call(`MGET ${hot.join(' ')}`));
+    expect(client.call(`EXISTS ${hot.join(' ')}`)).toBe(':100');
+    expect(nodes.keyspaceOf('n1').describe().usedBytes).toBeLessThan(1.05 * LIMIT);
+    // Once they are no longer read, they make room too.
+    write(150, 450, () => {});
+    expect(Number(client.call(`EXISTS ${hot.join(' ')}`).slice(1))).toBeLessThan(50);
+  });
+
   it.each(['allkeys-lru', 'noeviction'] as const)('counts a moving slot once under %s', SLOW, evictionPolicy => {
     const nodes = new ShardedNodes({ maxMemoryBytes: 10 * LIMIT, evictionPolicy });
     repeat(nodes, 25, () => `RPUSH ${MOVES} ${VALUE.repeat(100)}`);
@@ -115,7 +137,7 @@ describe('A sharded keyspace', () => {
   });
 
   it('replaces a dead voter only on a node that has the memory', SLOW, () => {
-    const nodes = new ShardedNodes({ shards: 4, maxMemoryBytes: LIMIT, durability: 'sync' }, 4);
+    const nodes = new ShardedNodes({ shards: 4, maxMemoryBytes: LIMIT, durability: 'sync', replaceVoterAfterMs: 0 }, 4);
     nodes.advance(5_000);
     expect(repeat(nodes, 100, i => `SET k${i} ${VALUE.repeat(4)}`)).toEqual([]);
     nodes.advance(1_000);
@@ -123,6 +145,7 @@ describe('A sharded keyspace', () => {
     nodes.kill('n4');
     nodes.advance(15_000);
     expect(repeat(nodes, 10, i => `SET small${i} v`)).toEqual([]);
+    expect(nodes.client('n2').call('COTERIE SHARDS 0')).toMatch(/no node has 0.\d MiB free for a replica of shard \d/);
     nodes.client('n1', 'FLUSHDB');
     nodes.advanceUntil(() =>
       nodes
@@ -130,6 +153,7 @@ describe('A sharded keyspace', () => {
         .commands.describeShards()
         .shards.every(({ voters }) => !voters.includes('n4')),
     );
+    expect(nodes.client('n2').call('COTERIE SHARDS 0')).not.toContain('no node has');
   });
 
   it('holds back the parts of MGETs while another shard does not respond', SLOW, () => {

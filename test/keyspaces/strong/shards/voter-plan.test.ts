@@ -9,18 +9,26 @@ function clusterOf(size: number, of: (i: number) => Partial<PlanNode> = () => ({
     name: `${i}`,
     region: '',
     zone: '',
-    isStable: true,
+    state: 'stable' as const,
+    maxMemoryBytes: 0,
     ...of(i),
   }));
   const regions = [...new Set(nodes.map(({ region }) => region))];
-  return { nodes, quotas: new Map(regions.map(region => [region, 3 / regions.length])), leaderRegion: undefined };
+  return {
+    nodes,
+    quotas: new Map(regions.map(region => [region, 3 / regions.length])),
+    leaderRegion: undefined,
+    mayOverfill: false,
+  };
 }
+
+const SHARD = { keepsLeader: false, isEmptying: false, bytes: 10, canAdd: () => true };
 
 const empty = (shards: number): Plan => Array.from({ length: shards }, () => []);
 
 function step(plan: Plan, cluster: PlanCluster): Plan {
   return planVoters(
-    plan.map((planned, i) => ({ planned, actual: planned, keepsLeader: i === 0 })),
+    plan.map((planned, i) => ({ ...SHARD, planned, actual: planned, keepsLeader: i === 0 })),
     cluster,
     2,
   );
@@ -65,13 +73,41 @@ describe('The plan of voters', () => {
     expect(
       step(
         before,
-        clusterOf(4, i => ({ isStable: i < 3 })),
+        clusterOf(4, i => ({ state: i < 3 ? 'stable' : 'returned' })),
       ),
     ).toEqual(before);
   });
 
-  it('keeps the substitute that a shard has chosen for a dead voter', () => {
-    const shard = { planned: ['dead', '0', '1'], actual: ['1', '0', '4'], keepsLeader: false };
+  it('keeps the voters of a node that is expected back, but neither leads from it nor gives it more', () => {
+    const before = settle(empty(6), clusterOf(6));
+    const cluster = clusterOf(7, i => ({ state: i === 2 || i === 6 ? 'down' : 'stable' }));
+    const after = settle(before, cluster);
+    expect(added(before, after)).toEqual([]);
+    expect(after.flat()).toHaveLength(18);
+    expect(leadersOf(after)).not.toContain('2');
+  });
+
+  it('spreads the voters of a lost node, and only over nodes that have the memory', () => {
+    const before = settle(empty(6), clusterOf(6));
+    const withRoomOn = (...names: readonly number[]) =>
+      added(
+        before,
+        settle(
+          before,
+          clusterOf(5, i => ({ maxMemoryBytes: names.includes(i) ? 40 : 35 })),
+        ),
+      );
+    expect(new Set(withRoomOn(0, 1, 2, 3, 4)).size).toBe(3);
+    expect(withRoomOn()).toEqual([]);
+  });
+
+  it('adds no node whose release cannot apply the log', () => {
+    const shard = { ...SHARD, planned: ['0', '1', '2'], actual: ['0', '1'], canAdd: (name: string) => name === '4' };
+    expect(planVoters([shard], clusterOf(5), 0)).toEqual([['0', '1', '4']]);
+  });
+
+  it('prefers a node that has the data already', () => {
+    const shard = { ...SHARD, planned: ['dead', '0', '1'], actual: ['1', '0', '4'], keepsLeader: false };
     expect(planVoters([shard], clusterOf(5), 2)).toEqual([shard.actual]);
   });
 

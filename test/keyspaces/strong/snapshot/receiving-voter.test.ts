@@ -153,7 +153,7 @@ describe('A voter that receives a snapshot', () => {
     for (const name of [leader, other]) nodes.kill(name);
     nodes.advance(20_000);
     const client = new StrongClient(nodes, follower);
-    expect(client.call('COTERIE GROUPS BOOTSTRAP 3')).toMatch(/^-ERR this node was receiving a snapshot, and has none/);
+    expect(client.call('COTERIE GROUPS BOOTSTRAP 3')).toMatch(/^-ERR .* may come back, with later writes/);
     expect(client.call('COTERIE GROUPS BOOTSTRAP 3 FORCE')).toBe('+OK\r\n');
     nodes.advance(1_000);
     expect(client.call('DBSIZE')).toBe(':0\r\n');
@@ -164,7 +164,7 @@ describe('A voter that receives a snapshot', () => {
     for (const name of [leader, other]) nodes.kill(name);
     nodes.advance(20_000);
     const bootstrap = (): string => new StrongClient(nodes, follower).call('COTERIE GROUPS BOOTSTRAP 3 FORCE');
-    expect(bootstrap()).toMatch(/^-ERR this node was receiving a snapshot, .* restart it first/);
+    expect(bootstrap()).toMatch(/^-ERR n\d was receiving a snapshot, .* restart it first/);
     nodes.kill(follower);
     add(follower);
     nodes.advance(2_000);

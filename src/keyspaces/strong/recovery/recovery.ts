@@ -1,0 +1,167 @@
+import { fnv1a } from '../../../lib/fnv1a.ts';
+import type { Peer } from '../../../peers/peer.ts';
+import { Polls } from '../../../peers/polls.ts';
+import type { NodeName } from '../../../ports/outbox.ts';
+import { allMembers, lostMembers } from '../../../topology/topology.ts';
+import type { EngineHost } from '../../engine-host.ts';
+import { FIRST_GENERATION } from '../group/generation.ts';
+import { encodeStrong } from '../messages.ts';
+import { isSharded, ROOT_SHARD, type ShardId } from '../shards/shard-map.ts';
+import type { ShardSet } from '../shards/shard-set.ts';
+import { chooseReplica, hasLeaderError, type Survey } from './choose-replica.ts';
+import type { RecoveryMessage, ReplicaReport } from './recovery-messages.ts';
+
+/** The chosen node applies its whole log before it responds. */
+const TIMEOUT_MS = 10_000;
+const RESEND_MS = 500;
+
+type Done = (error: string | undefined) => void;
+
+/**
+ * `COTERIE GROUPS BOOTSTRAP`: restarts a Raft group that has lost its majority for good. One node's view may be empty or
+ * old, so the node that gets the command only coordinates. It asks every live member for its replica, and the node with
+ * the best one starts a new generation. The others then set theirs aside (`Group.setMemberAside`).
+ */
+export class Recovery {
+  readonly #shards: ShardSet;
+  readonly #db: number;
+  readonly #host: EngineHost;
+  readonly #surveys: Polls<ReplicaReport>;
+  readonly #bootstraps: Polls<string | null>;
+
+  constructor(shards: ShardSet, db: number, host: EngineHost) {
+    this.#shards = shards;
+    this.#db = db;
+    this.#host = host;
+    // A late response to an earlier process of this node must match no request.
+    const ports = { clock: host.clock, firstId: fnv1a(host.actor) };
+    this.#surveys = new Polls(ports);
+    this.#bootstraps = new Polls(ports);
+  }
+
+  /** As `StrongCommands.rebootstrap`. */
+  begin(shard: ShardId | undefined, isForced: boolean, done: Done): void {
+    if (shard === undefined && isSharded(this.#shards.map))
+      return done(`ERR the keyspace has shards: name one, as in ${this.#db}/0`);
+    const id = shard ?? ROOT_SHARD;
+    if (this.#shards.get(id) === undefined) return done(`ERR the keyspace has no shard ${id}`);
+    this.#survey(id, survey => {
+      const choice = typeof survey === 'string' ? { error: survey } : chooseReplica(survey, isForced);
+      if ('error' in choice) done(choice.error);
+      else this.#bootstrapOn(choice.node, id, choice.generation, done);
+    });
+  }
+
+  /** @param done gets an error reply if a live member does not respond. */
+  #survey(shard: ShardId, done: (survey: Survey | string) => void): void {
+    const { topology } = this.#shards.root.view;
+    const others = allMembers(topology)
+      .flatMap(({ name }) => this.#host.peerOf(name) ?? [])
+      .filter(({ name, isSelf }) => !isSelf && !lostMembers(topology).includes(name));
+    const live = others.filter(({ isConnected }) => isConnected);
+    const members = live.filter(peer => this.#host.supports(peer, 'commands-5'));
+    const outdated = live.filter(peer => !members.includes(peer)).map(({ name }) => name);
+    const reports = new Map<NodeName, ReplicaReport>();
+    this.#surveys.begin({
+      members,
+      timeoutMs: TIMEOUT_MS,
+      resendMs: RESEND_MS,
+      send: (to, id) => this.#send(to, { kind: 'describe', id, shard }),
+      onResponse: (report, from) => void reports.set(from.name, report),
+      isDone: () => members.every(({ name, isConnected }) => reports.has(name) || !isConnected),
+      done: failure => {
+        if (failure !== undefined) return done(`UNAVAILABLE ${failure}: try again`);
+        const unreachable = others
+          .map(({ name }) => name)
+          .filter(name => !reports.has(name) && !outdated.includes(name));
+        done({ reports: reports.set(this.#host.self.name, this.#describe(shard)), unreachable, outdated });
+      },
+    });
+  }
+
+  #bootstrapOn(node: NodeName, shard: ShardId, generation: number, done: Done): void {
+    const peer = this.#host.peerOf(node);
+    if (peer === undefined) return done(`UNAVAILABLE ${node} has left the cluster: try again`);
+    if (peer.isSelf) return done(this.#bootstrap(shard, generation));
+    let error: string | undefined;
+    this.#bootstraps.begin({
+      members: [peer],
+      timeoutMs: TIMEOUT_MS,
+      send: (to, id) => this.#send(to, { kind: 'bootstrap', id, shard, generation }),
+      onResponse: response => {
+        error = response ?? undefined;
+      },
+      done: failure => done(failure === undefined ? error : `INDETERMINATE ${failure}: check COTERIE GROUPS`),
+    });
+  }
+
+  receive(from: Peer, message: RecoveryMessage): void {
+    const { id } = message;
+    switch (message.kind) {
+      case 'describe':
+        return void this.#send(from, { kind: 'described', id, report: this.#describe(message.shard) });
+      case 'described':
+        return this.#surveys.receive(from, id, message.report);
+      case 'bootstrap': {
+        const error = this.#bootstrap(message.shard, message.generation) ?? null;
+        return void this.#send(from, { kind: 'bootstrapped', id, error });
+      }
+      case 'bootstrapped':
+        return this.#bootstraps.receive(from, id, message.error);
+    }
+  }
+
+  tick(): void {
+    this.#surveys.tick();
+    this.#bootstraps.tick();
+  }
+
+  #describe(id: ShardId): ReplicaReport {
+    const { group, view } = this.#shards.get(id) ?? {};
+    const log = group?.hasDiscardedKeys === false ? group.raft?.log : undefined;
+    return {
+      leader: view?.liveLeader ?? null,
+      generation: (group?.generation ?? FIRST_GENERATION).number,
+      mapVersion: this.#shards.map.version,
+      needsRestart: group?.hasDiscardedKeys === true && group.isDurable,
+      log:
+        group === undefined || log === undefined || log.last === 0
+          ? null
+          : {
+              member: group.id,
+              voters: log.configurations.latest.voters,
+              lastTerm: log.lastTerm,
+              lastIndex: log.last,
+              hasFailed: group.failedIndex !== undefined,
+            },
+    };
+  }
+
+  /** Starts the generation from this node's replica. @returns an error reply if that is no longer right. */
+  #bootstrap(id: ShardId, generation: number): string | undefined {
+    const { all, map } = this.#shards;
+    const shard = this.#shards.get(id);
+    if (shard === undefined) return `ERR the keyspace has no shard ${id}`;
+    const { group, view } = shard;
+    if (view.liveLeader !== undefined) return hasLeaderError(view.liveLeader);
+    if (generation <= group.generation.number || group.isSettingAside)
+      return 'UNAVAILABLE another recovery of this group is in progress: try again';
+    // The recovered root shard makes this node's map final. A shard that is down may have given slots away since.
+    const down = id === ROOT_SHARD ? all.filter(other => other !== shard && !other.view.confirms(map)) : [];
+    if (down.length > 0) {
+      const names = down.map(other => `${this.#db}/${other.id}`).join(', ');
+      return `ERR shard 0 comes last: first start the voters of ${names}, or recover those shards`;
+    }
+    this.#host.log.warn('a client has bootstrapped a strong keyspace again from the data of this node', {
+      db: this.#db,
+      ...(id !== ROOT_SHARD && { shard: id }),
+      keys: group.machine.databases.keyCount,
+    });
+    group.rebootstrap(generation);
+    return undefined;
+  }
+
+  #send(to: Peer, message: RecoveryMessage): boolean {
+    return this.#host.send(to, encodeStrong(this.#db, { type: 'recovery', message }));
+  }
+}
