@@ -8,7 +8,7 @@ import { extractRelease } from './old-program.ts';
 import { DEPLOYMENTS, httpPortOf, UpgradingCluster } from './upgrading-cluster.ts';
 import { Writers } from './writers.ts';
 
-const OLD_VERSION = '0.4.0';
+const OLD_VERSION = '0.5.0';
 const OLD_PROGRAM = extractRelease(OLD_VERSION);
 
 /** Every node knows the version of every other one, and its console finds the cluster healthy. */
@@ -55,10 +55,10 @@ describe(`A rolling upgrade from ${OLD_VERSION} and a resharding lose no acknowl
   timeout: 1_800_000,
 }, () => {
   it.each([
-    { name: 'coterie start on disk', nonVoter: 'first' },
-    { name: 'coterie start in memory', nonVoter: 'last' },
-    { name: 'coterie server', nonVoter: 'last' },
-  ] as const)('$name, with the node without a voter $nonVoter', async ({ name, nonVoter }) => {
+    { name: 'coterie start on disk', nonVoter: 'first', shards: 2 },
+    { name: 'coterie start in memory', nonVoter: 'last', shards: 1 },
+    { name: 'coterie server', nonVoter: 'last', shards: 1 },
+  ] as const)('$name, from $shards shards, with the node without a voter $nonVoter', async ({ name, nonVoter, shards }) => {
     const deployment = DEPLOYMENTS[name];
     const { hasDisks } = deployment;
     const upgrading = new UpgradingCluster(OLD_PROGRAM, deployment);
@@ -68,7 +68,12 @@ describe(`A rolling upgrade from ${OLD_VERSION} and a resharding lose no acknowl
       if (task.result?.state === 'fail') console.info(upgrading.log.join('\n'));
       await Promise.all([writers?.stop(), upgrading.stop()]);
     });
+    const reshard = async (count: number): Promise<void> => {
+      const flags = ['-p', String(nodes[0]!.port), '--db', String(deployment.strongDbs[0]), '--shards', String(count)];
+      expect(await coterie(['reshard', ...flags])).toMatchObject({ status: 0, stderr: '' });
+    };
     await upgrading.start();
+    if (shards > 1) await reshard(shards);
     writers = new Writers(upgrading.cluster, deployment);
     await writers.untilProgress();
     await fillLog(upgrading);
@@ -76,7 +81,7 @@ describe(`A rolling upgrade from ${OLD_VERSION} and a resharding lose no acknowl
     let restarts = 0;
     /**
      * Restarts an old node that has the given role, if there is one, and runs the cluster like that for a while. Roles
-     * can change: the fourth node replaces a voter that has no disk or is slow to return.
+     * can change: the fourth node replaces a voter that has no disk, or under an old leader one that is slow to return.
      */
     const restart = async (role: 'follower' | 'voter' | 'non-voter', program: 'old' | 'new'): Promise<void> => {
       const { leader, voters } = await upgrading.group();
@@ -113,8 +118,7 @@ describe(`A rolling upgrade from ${OLD_VERSION} and a resharding lose no acknowl
     await restart('non-voter', 'new');
 
     await upgrading.untilLogVersionAgreed();
-    const reshard = ['reshard', '-p', String(nodes[0]!.port), '--db', String(deployment.strongDbs[0]), '--shards', '3'];
-    expect(await coterie(reshard)).toMatchObject({ status: 0, stderr: '' });
+    await reshard(3);
     await Promise.all([writers.untilProgress(), expectConsoles(upgrading)]);
 
     await writers.stop();

@@ -10,7 +10,7 @@ import { until } from '../support/until.ts';
 
 const BASE_PORT = Number(process.env['BASE_PORT'] ?? 7700);
 const NODES = 4;
-const OLD_LOG_VERSION = 3;
+const OLD_LOG_VERSION = 4;
 /** On a busy machine hardly a write would be acknowledged within the default. */
 const FLAGS = ['--request-timeout', '5s', '--session-timeout', '5s'];
 
@@ -120,10 +120,7 @@ export class UpgradingCluster {
     return group!;
   }
 
-  /**
-   * Waits until each upgraded node reports the highest log version that all voters support. The old release reports
-   * none.
-   */
+  /** Waits until each upgraded node reports the highest log version that all voters support. */
   async untilLogVersionAgreed(): Promise<void> {
     const isAgreed = async (): Promise<boolean> => {
       const { voters } = await this.group();
