@@ -1,10 +1,15 @@
 import type { Clock } from '../ports/clock.ts';
 
 /** How long the leader's lease lasts from the heartbeat that renews it. */
-export const LEASE_MS = 600;
+export const LEASE_MS = 550;
 
-/** A member that waits out a lease waits this much longer. One member's clock may run up to 10 % faster than another's. */
-export const DRIFT_FACTOR = 1.1;
+/**
+ * A member that waits out a lease waits this much longer. One member's clock may run up to 20 % faster than another's:
+ * chrony slews a clock by up to 8.3 % in either direction, which makes 18.2 % between two.
+ *
+ * `LEASE_MS` times this factor must stay 660 ms: that is what voters of 0.5.0 promise, and what its leaders expect.
+ */
+export const DRIFT_FACTOR = 1.2;
 
 /** A follower stops renewing its lease this long after its last read, so that writes need not wait for it. */
 const IDLE_MS = 10_000;

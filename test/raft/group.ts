@@ -243,8 +243,8 @@ export class Group {
       entries: [],
       incoming: [],
     };
-    // As far apart as leases tolerate.
-    const clock = this.#hasLeases ? new DriftingClock(this, this.pick([1, 1.099])) : undefined;
+    // As far apart as leases tolerate, which is more than two clocks that chrony slews in opposite directions.
+    const clock = this.#hasLeases ? new DriftingClock(this, this.pick([1, 1.199])) : undefined;
     const peer: Peer = { id, disk, clock, raft: undefined, machine, actor: '', starts: 0 };
     this.peers.set(id, peer);
     this.start(peer);

@@ -65,7 +65,7 @@ export const DURABLE_STRONG_FAULTS: FaultRates = {
 /** Options that test leases: clocks at the limit of the drift that they tolerate, transfers, and many reads. */
 export const LOCAL_READS = {
   reads: 'local',
-  monotonicDrift: 0.045,
+  monotonicDrift: 0.09,
   transferEveryMs: 10_000,
   clients: 9,
   readers: 5,
