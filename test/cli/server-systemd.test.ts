@@ -1,7 +1,7 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { mkdirSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { SLOW } from '../support/long.ts';
 import { readFile } from '../support/read-file.ts';
@@ -21,6 +21,32 @@ it.runIf(has('systemd-analyze'))('the unit passes systemd-analyze verify', SLOW,
   const { status, stderr } = spawnSync('systemd-analyze', ['verify', unit], { encoding: 'utf8' });
   const complaints = stderr.split('\n').filter(line => line.includes('coterie.service'));
   expect({ status, complaints }).toEqual({ status: 0, complaints: [] });
+});
+
+it.runIf(has('systemd-analyze') && has('systemctl'))('the unit satisfies Requires=redis-server.service', SLOW, () => {
+  const root = temporaryDir();
+  const units = join(root, 'etc/systemd/system');
+  mkdirSync(units, { recursive: true });
+  const unit = readFile('deploy/systemd/coterie.service').replace('/usr/local/bin/coterie-server', process.execPath);
+  writeFileSync(join(units, 'coterie.service'), unit);
+  const needs = 'redis-server.service redis.service';
+  const app = `[Unit]\nRequires=${needs}\nAfter=${needs}\n[Service]\nExecStart=${process.execPath}\n`;
+  writeFileSync(join(units, 'app.service'), app);
+  expect(spawnSync('systemctl', ['--root', root, 'enable', 'coterie']).status).toBe(0);
+  for (const name of needs.split(' ')) {
+    // The link is absolute within the root.
+    const target = basename(readlinkSync(join(units, name)));
+    rmSync(join(units, name));
+    symlinkSync(target, join(units, name));
+  }
+  const env = { ...process.env, SYSTEMD_LOG_LEVEL: 'debug' };
+  const { status, stdout, stderr } = spawnSync('systemd-analyze', ['verify', join(units, 'app.service')], {
+    encoding: 'utf8',
+    env,
+    maxBuffer: 1 << 26,
+  });
+  expect(status).toBe(0);
+  expect(stdout + stderr).toMatch(/Requires: coterie\.service/);
 });
 
 /** Prints the datagrams that arrive at a Unix socket, which Node.js cannot open. */
