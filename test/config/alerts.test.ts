@@ -114,6 +114,13 @@ describe('The alerts', () => {
     expect(promtoolOn(['test', 'rules'], { rule_files: [pathOf(FILE)], tests })).toBe('');
   });
 
+  it('cover every transient error of docs/using/errors.md, as the dashboard does', () => {
+    const [, transient] = readFile('docs/using/errors.md').split(/^## /m);
+    const codes = Array.from(transient!.matchAll(/^\| `([A-Z]+)` /gm), ([, code]) => code).sort();
+    for (const file of [FILE, 'deploy/grafana/dashboards/coterie.json'])
+      expect(/code=~\\?"([A-Z|]+)/.exec(readFile(file))![1]!.split('|').sort()).toEqual(codes);
+  });
+
   it('are all in the table of docs/operating/monitoring.md, with their severities', () => {
     const rows = [...readFile('docs/operating/monitoring.md').matchAll(/^\| `(Coterie\w+)` \| (\w+) \|/gm)];
     expect(rows.map(row => row.slice(1))).toEqual(RULES.map(({ alert, labels }) => [alert, labels.severity]));
