@@ -1,4 +1,5 @@
 import { isMap, isScalar, LineCounter, parseDocument } from 'yaml';
+import { noteOnInvisible } from '../lib/invisible-characters.ts';
 
 /** A parsed configuration file, not validated yet. */
 export interface ConfigFile {
@@ -17,7 +18,20 @@ export interface ConfigFileProblem {
  * Parses YAML. An error is reported by the parser's code, never by its message: that quotes the text around it, which
  * may contain a password.
  */
-export function readConfigFile(text: string): ConfigFile | ConfigFileProblem {
+export function readConfigFile(given: string): ConfigFile | ConfigFileProblem {
+  // YAML allows a lone CR as a line end, but the parser would continue a comment beyond it.
+  const text = given.replaceAll(/\r(?!\n)/g, '\n');
+  const read = parse(text);
+  if (!('reason' in read)) return read;
+  // Such a character may make the parser fail on the line after it.
+  const near = text.split('\n').slice(Math.max(0, read.line - 2), read.line);
+  return {
+    ...read,
+    reason: read.reason + noteOnInvisible(near.join('\n')).replace('contains', 'this line or the one before contains'),
+  };
+}
+
+function parse(text: string): ConfigFile | ConfigFileProblem {
   const lines = new LineCounter();
   const document = parseDocument(text, { lineCounter: lines, prettyErrors: false, keepSourceTokens: false });
   const lineAt = (offset: number) => Math.max(1, lines.linePos(offset).line);

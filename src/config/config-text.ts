@@ -45,18 +45,18 @@ function decode(encoding: string, bytes: Uint8Array): string | undefined {
   }
 }
 
-const NEWLINE = 0x0a;
+const LINE_END = /\r\n?|\n/;
 
-/** No multi-byte UTF-8 sequence contains a newline byte, so each line can be validated separately. */
+/** No multi-byte UTF-8 sequence contains a CR or LF, so each line can be validated separately. */
 function firstLineNotUtf8(bytes: Uint8Array): number {
-  let start = 0;
-  for (let line = 1; ; line++) {
-    const end = bytes.indexOf(NEWLINE, start);
-    if (end === -1 || decode('utf-8', bytes.subarray(start, end)) === undefined) return line;
-    start = end + 1;
-  }
+  return linesOf(bytes).findIndex(line => decode('utf-8', Buffer.from(line, 'latin1')) === undefined) + 1;
 }
 
 function lineAt(bytes: Uint8Array, offset: number): number {
-  return bytes.subarray(0, offset).filter(byte => byte === NEWLINE).length + 1;
+  return linesOf(bytes.subarray(0, offset)).length;
+}
+
+/** In latin1. */
+function linesOf(bytes: Uint8Array): string[] {
+  return Buffer.from(bytes).toString('latin1').split(LINE_END);
 }

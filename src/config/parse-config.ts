@@ -1,4 +1,5 @@
 import type { z } from 'zod';
+import { noteOnInvisible } from '../lib/invisible-characters.ts';
 import { type Config, ConfigError, type Machine } from './config.ts';
 import { type ConfigFile, readConfigFile } from './config-file.ts';
 import { deriveConfig } from './derive.ts';
@@ -148,14 +149,19 @@ function describeIssue(issue: Issue, input: unknown, sources: Sources): string[]
   if (issue.code === 'unrecognized_keys') {
     const known = Object.keys(issue.path.length === 0 ? configSchema.shape : keyspaceSchema.shape);
     return issue.keys.map(key => {
-      return `${originOf([...issue.path, key], sources)}: no such setting${suggestion(key, known)}`;
+      // If a colon or a space is missing, the value has become part of the key.
+      const origin = originOf([...issue.path, key], sources);
+      const shown = /^[\w-]+$/.test(key) ? origin : origin.slice(0, -key.length).replace(/(: |\.)$/, '');
+      return `${shown}${noteOnInvisible(key)}: no such setting${suggestion(key, known)}`;
     });
   }
   const origin = originOf(issue.path, sources);
   const value = valueAt(input, issue.path);
   if (value === undefined) return [`${origin}: is missing; expected ${allowedBy(issue)}`];
-  const shown = isSecret(issue.path) ? 'this value (not shown)' : show(value);
-  return [`${origin}: ${shown} is not allowed; expected ${allowedBy(issue)}`];
+  const shown = isSecret(issue.path) || mayContainSecret(value) ? 'this value (not shown)' : show(value);
+  return [
+    `${origin}: ${shown}${typeof value === 'string' ? noteOnInvisible(value) : ''} is not allowed; expected ${allowedBy(issue)}`,
+  ];
 }
 
 function allowedBy(issue: Issue): string {
@@ -174,6 +180,11 @@ function allowedBy(issue: Issue): string {
 function isSecret(path: readonly PropertyKey[]): boolean {
   const schema = (configSchema.shape as Record<string, z.ZodType>)[String(path[0])];
   return schema !== undefined && settings.get(schema)?.secret === true;
+}
+
+/** Where two lines have been joined, a value may continue with the name and the value of a secret. */
+function mayContainSecret(value: unknown): boolean {
+  return typeof value === 'string' && /pass|secret|auth|\buser\b/i.test(value);
 }
 
 function valueAt(input: unknown, path: readonly PropertyKey[]): unknown {

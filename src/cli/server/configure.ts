@@ -88,11 +88,12 @@ async function problemsOfUsers({ users }: Translation): Promise<string[]> {
   if (users.length === 0) return [];
   const { TABLE } = await import('../../data/command-lookup.ts');
   return users.flatMap((directive, index) => {
-    const { args, origin } = directive;
+    const { args, note = '' } = directive;
+    const origin = directive.origin + note;
     if (users.findIndex(other => other.args[0] === args[0]) < index) return `${origin}: this user is defined twice`;
     const line = aclLineOf(directive);
     if (/\s/.test(args[0]!) || /[\r\n]/.test(line)) return `${origin}: a name or pattern contains white space`;
     const parsed = parseAclFile(Buffer.from(line).toString('latin1'), TABLE);
-    return typeof parsed === 'string' ? `${origin}: ${parsed.replace(/^line 1: /, '')}` : [];
+    return typeof parsed === 'string' ? `${origin}: ${parsed.replace(/^line 1[^:]*: /, '')}` : [];
   });
 }

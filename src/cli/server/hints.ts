@@ -14,6 +14,6 @@ export async function hintAtServer(args: readonly string[], code: string): Promi
 
 /** Whether the first setting in a file is written as for Redis, `port 6379`, rather than as YAML. */
 export function isRedisConf(text: string): boolean {
-  const first = text.split('\n').find(line => !/^\s*(#|$)/.test(line)) ?? '';
+  const first = text.split(/[\r\n]/).find(line => !/^\s*(#|$)/.test(line)) ?? '';
   return /^\s*[a-z][\w-]*[ \t]+(?!:\s)\S/i.test(first);
 }

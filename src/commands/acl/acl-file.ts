@@ -1,6 +1,10 @@
+import { noteOnInvisible } from '../../lib/invisible-characters.ts';
 import type { CommandCatalog } from '../core/description.ts';
 import { UserRules } from './user-rules.ts';
-import { type User, usernameError } from './users.ts';
+import { DEFAULT_USER, type User, usernameError } from './users.ts';
+
+/** A rule with a prefix, in ASCII. Any other token may be a password that lacks its `>`, or the space before it. */
+const SAFE_TO_ECHO = /^([-+~%&]|db=)[!-;=?-~]*$/;
 
 /** Formats a user for `ACL LIST` and the ACL file, in latin1. */
 export function lineOf({ name, rules }: User): string {
@@ -17,14 +21,19 @@ export function parseAclFile(text: string, table: CommandCatalog): Map<string, U
   for (const [i, line] of text.split(/\r\n?|\n/).entries()) {
     const [keyword, name = '', ...tokens] = line.split(/[ \t]+/).filter(token => token !== '');
     if (keyword === undefined || keyword.startsWith('#')) continue;
-    if (keyword.toLowerCase() !== 'user')
-      return `line ${i + 1} should start with user keyword followed by the username`;
+    const where = `line ${i + 1}${noteIn(line)}`;
+    if (keyword.toLowerCase() !== 'user') return `${where} should start with user keyword followed by the username`;
+    // Otherwise the default user would stay open, and another user would get its rules.
+    if (name.includes(DEFAULT_USER) && noteIn(name) !== '') return `${where}: expected a space after the username`;
     const problem = users.has(name) ? `Duplicate user '${name}' found` : usernameError(name);
-    if (problem !== undefined) return `line ${i + 1}: ${problem}`;
+    if (problem !== undefined) return `${where}: ${problem}`;
     const rules = UserRules.parse(tokens, table);
     if (rules instanceof UserRules) users.set(name, rules);
-    // Echo only rules that have a prefix: any other token may be a password without its `>`.
-    else return `line ${i + 1}: ${/^[-+~%&]|^db=/.test(rules.rule ?? '') ? `${rules.rule}: ` : ''}${rules.reason}`;
+    else return `${where}: ${SAFE_TO_ECHO.test(rules.rule ?? '') ? `${rules.rule}: ` : ''}${rules.reason}`;
   }
   return users;
+}
+
+function noteIn(latin1: string): string {
+  return noteOnInvisible(Buffer.from(latin1, 'latin1').toString());
 }

@@ -1,3 +1,4 @@
+import { noteOnInvisible } from '../../lib/invisible-characters.ts';
 import { splitInlineArguments } from '../../resp/inline-arguments.ts';
 
 /** One line of a redis.conf, or one option of `redis-server`. */
@@ -7,6 +8,10 @@ export interface Directive {
   readonly args: readonly string[];
   /** For messages: `redis.conf:12: port`, or `--port`. */
   readonly origin: string;
+  /** `origin` without the name, which in a mistyped line may be a password: `redis.conf:12`, or `argument 3`. */
+  readonly location?: string;
+  /** Names an invisible character in the line; see `noteOnInvisible`. */
+  readonly note?: string;
   /** Whether the line has `OWN_PREFIX`. */
   readonly isOwn?: true;
 }
@@ -29,9 +34,10 @@ export function parseDirectives(text: string, fileName: string): ParsedLine[] {
     const line = isOwn ? whole.slice(OWN_PREFIX.length) : whole;
     if (/^\s*(#|$)/.test(line)) return [];
     const words = splitWords(line);
-    if ('reason' in words) return [{ problem: `${fileName}:${index + 1}: ${words.reason}` }];
+    const [location, note] = [`${fileName}:${index + 1}`, noteOnInvisible(line)];
+    if ('reason' in words) return [{ problem: `${location}${note}: ${words.reason}` }];
     const name = words[0]!.toLowerCase();
-    return [{ name, args: words.slice(1), origin: `${fileName}:${index + 1}: ${name}`, ...(isOwn && { isOwn }) }];
+    return [{ name, args: words.slice(1), origin: `${location}: ${name}`, location, note, ...(isOwn && { isOwn }) }];
   });
 }
 
@@ -50,7 +56,7 @@ export function parseServerArguments(args: readonly string[]): ServerArguments {
   const file = args[0]?.startsWith('-') === false ? args[0] : undefined;
   const lines: ParsedLine[] = [];
   let readsInput = false;
-  let open: { name: string; args: string[]; origin: string } | undefined;
+  let open: { name: string; args: string[]; origin: string; location: string; note: string } | undefined;
   for (const [i, arg] of args.entries()) {
     if (i === 0 && file !== undefined) continue;
     const needsValue = open?.args.length === 0 && !WITHOUT_VALUE.includes(open.name);
@@ -61,7 +67,13 @@ export function parseServerArguments(args: readonly string[]): ServerArguments {
       if ('reason' in words) return { file, readsInput, lines: [{ problem: `argument ${i + 1}: ${words.reason}` }] };
       const [name = '', ...joined] = (words[0] ?? '').split('=');
       const values = joined.length > 0 ? [joined.join('='), ...words.slice(1)] : words.slice(1);
-      open = { name: name.toLowerCase(), args: values, origin: `--${name}` };
+      open = {
+        name: name.toLowerCase(),
+        args: values,
+        origin: `--${name}`,
+        location: `argument ${i + 1}`,
+        note: noteOnInvisible(arg),
+      };
       lines.push(open);
     } else if (open !== undefined) open.args.push(arg);
     else lines.push({ problem: `argument ${i + 1} is not allowed; expected [redis.conf] [--directive value…]` });

@@ -1,7 +1,7 @@
 import { nearest } from '../nearest.ts';
 import { configSchema } from '../schema.ts';
 import { ignore, objectTo, type Rule, setting, single, yesOrNo } from './directive-rules.ts';
-import type { ParsedLine } from './directive-syntax.ts';
+import type { Directive, ParsedLine } from './directive-syntax.ts';
 import { TRANSLATED, UNSUPPORTED, WITHOUT_EFFECT } from './directives.ts';
 import { Translation } from './translation.ts';
 
@@ -50,6 +50,14 @@ export function isOnlyOfRedis(name: string): boolean {
   return REDIS_RULES.has(name.toLowerCase()) && !Object.hasOwn(configSchema.shape, name);
 }
 
+/** The name is shown only if it is a typo: it may be a password on a line of its own, or one that lacks its space. */
+function unknownDirective({ name, args, origin, location = origin, note = '' }: Directive): string {
+  const meant = nearest(name, RULES.keys());
+  const isName = /^[\w-]+$/.test(name) && (origin.startsWith('--') || (args.length > 0 && meant !== undefined));
+  const isGlued = [...RULES.keys()].some(known => /pass|secret|auth/.test(known) && name.startsWith(known));
+  return `${isName && !isGlued ? origin : location}${note}: no such directive${meant === undefined ? '' : `; did you mean ${meant}?`}`;
+}
+
 /** Applies the directives in order. @param problems receives a line for each one that prevents the start. */
 export function translate(lines: readonly ParsedLine[], problems: string[]): Translation {
   const translation = new Translation();
@@ -60,10 +68,8 @@ export function translate(lines: readonly ParsedLine[], problems: string[]): Tra
     }
     const rule = RULES.get(line.name);
     const expected = rule?.(line, translation);
-    if (expected !== undefined) problems.push(`${line.origin}: expected ${expected}`);
-    if (rule !== undefined) continue;
-    const meant = nearest(line.name, RULES.keys());
-    problems.push(`${line.origin}: no such directive${meant === undefined ? '' : `; did you mean ${meant}?`}`);
+    if (expected !== undefined) problems.push(`${line.origin}${line.note ?? ''}: expected ${expected}`);
+    if (rule === undefined) problems.push(unknownDirective(line));
   }
   for (const { isFatal, text } of translation.objections.values()) if (isFatal) problems.push(text);
   // Init scripts rely on this default of Redis.
