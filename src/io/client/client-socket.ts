@@ -1,10 +1,12 @@
 import type { Socket } from 'node:net';
+import { TLSSocket } from 'node:tls';
 import { MAX_CLIENT_UNITS_PER_ITERATION, workMeter } from '../../lib/work-meter.ts';
 import type { Session } from '../../node/sessions/session.ts';
 import { RequestDecoder } from '../../resp/request-decoder.ts';
 import type { RequestLimits } from '../../resp/request-limits.ts';
 import { requestNextRead } from '../request-next-read.ts';
 import { CommandPipeline } from './command-pipeline.ts';
+import { ignoreWriteErrors } from './ignore-write-errors.ts';
 import { type OutputLimit, OutputLimiter } from './output-limit.ts';
 import { UnreadReplies } from './unread-replies.ts';
 
@@ -63,6 +65,8 @@ export interface ClientSocketHost {
  * Reading stops while a command has to wait, and under backpressure from the bus or the disk. It continues while
  * commands wait only for the client to read its replies, because many clients send a whole pipeline before reading. It
  * also continues while the client is blocked.
+ *
+ * The commands of a client that has gone still run, up to a blocking one, and their replies are discarded.
  */
 export class ClientSocketPump {
   readonly id: number;
@@ -78,6 +82,11 @@ export class ClientSocketPump {
   readonly #unread: UnreadReplies;
   readonly #limiter = new OutputLimiter(() => this.#enforceClassLimit());
   #session!: Session;
+  /** `orphaned`: the client has reset the connection, and its remaining commands run. `closed`: none run. */
+  #state: 'open' | 'orphaned' | 'closed' = 'open';
+  /** Whether the client's FIN has been read. */
+  #hasReadAll = false;
+  #isReleased = false;
   #isPaused = false;
   #willFlush = false;
   /** Arguments of the commands run in this iteration. */
@@ -128,17 +137,38 @@ export class ClientSocketPump {
     });
     socket.on('drain', () => this.#repliesWritten());
     socket.on('end', () => {
+      this.#hasReadAll = true;
       this.#session.endInput();
       this.pump();
     });
-    socket.on('error', () => socket.destroy());
+    // A failed write leaves a TLS session unusable.
+    if (!(socket instanceof TLSSocket)) ignoreWriteErrors(socket, () => this.#session.endInput());
+    socket.on('error', () => this.#orphan());
     socket.on('close', () => {
-      clearTimeout(this.#authTimer);
-      clearTimeout(this.#readerTimer);
-      this.#limiter.reset();
-      this.#decoder.release();
-      this.#host.closed(this);
+      if (this.#state === 'orphaned') this.pump();
+      else this.#close();
     });
+  }
+
+  /** Called when the connection has failed. The stream may hold commands that were read while it was paused. */
+  #orphan(): void {
+    const socket = this.#socket;
+    socket.destroy();
+    if (this.#state !== 'open') return;
+    this.#state = 'orphaned';
+    for (let chunk = socket.read(); chunk !== null; chunk = socket.read()) this.#decoder.push(chunk);
+    this.#session.endInput();
+  }
+
+  /** Idempotent: an orphaned connection may finish before its socket has closed. */
+  #close(): void {
+    if (this.#isReleased) return;
+    this.#isReleased = true;
+    clearTimeout(this.#authTimer);
+    clearTimeout(this.#readerTimer);
+    this.#limiter.reset();
+    this.#decoder.release();
+    this.#host.closed(this);
   }
 
   get queuedBytes(): number {
@@ -147,7 +177,7 @@ export class ClientSocketPump {
 
   /** Bytes of replies that the client has not read yet. */
   get unreadBytes(): number {
-    return this.#unread.byteLength;
+    return this.#state === 'orphaned' ? 0 : this.#unread.byteLength;
   }
 
   /** See `Session.isRunning`. */
@@ -200,13 +230,14 @@ export class ClientSocketPump {
 
   /** Runs commands, writes replies, and resumes or pauses reading. */
   pump(): void {
+    if (this.#state === 'orphaned') return this.#runOrphaned();
     if (this.#socket.destroyed) return;
     if (this.#session.isClosed) return this.destroy();
     const isCaughtUp = this.#runCommands();
     this.#flush();
     this.#enforceClassLimit();
-    const { isClosing, hasEndedInput, blocked } = this.#session.connection;
-    const isDone = isClosing || (hasEndedInput && isCaughtUp);
+    const { isClosing, blocked } = this.#session.connection;
+    const isDone = isClosing || (this.#hasReadAll && isCaughtUp);
     // The client may keep its side open indefinitely; this side closes once all replies are written.
     if (isDone && !this.#session.isWaiting && !this.#unread.isWaiting) this.#socket.destroySoon();
     else if (blocked !== undefined) this.#watchBlockedClient();
@@ -222,7 +253,21 @@ export class ClientSocketPump {
   }
 
   destroy(): void {
+    // Like the socket's `close`, this must not re-enter the caller.
+    if (this.#state === 'orphaned') setImmediate(() => this.#close());
+    this.#state = 'closed';
     this.#socket.destroy();
+  }
+
+  #runOrphaned(): void {
+    if (this.#session.isClosed || this.#runCommands()) this.destroy();
+    else this.#discardOutput();
+  }
+
+  #discardOutput(): void {
+    this.#session.sendMessages(Number.POSITIVE_INFINITY);
+    this.#session.output.takeSegments();
+    this.#session.output.recycle();
   }
 
   /** @returns whether all commands read so far have run. */
@@ -274,6 +319,10 @@ export class ClientSocketPump {
    * socket first.
    */
   #outputIsFull(): boolean {
+    if (this.#state === 'orphaned') {
+      this.#discardOutput();
+      return false;
+    }
     const { output, unsentBytes } = this.#session;
     if (output.byteLength >= OUTPUT_HIGH_WATER_BYTES || unsentBytes > 0) this.#flush();
     return this.#unread.byteLength >= OUTPUT_HIGH_WATER_BYTES || (unsentBytes > 0 && this.#session.unsentBytes > 0);
@@ -362,7 +411,7 @@ export class ClientSocketPump {
   #refuse(error: string): void {
     if (this.#decoder.crossProtocol) {
       this.#host.log('closed a connection that speaks HTTP', { client: this.address });
-      this.#socket.destroy();
+      this.destroy();
     } else {
       this.#session.fail(`ERR ${error}`);
     }
@@ -378,7 +427,7 @@ export class ClientSocketPump {
 
   #dropUnauthenticated(): void {
     this.#host.log('closed a connection that did not authenticate in time', { client: this.address });
-    this.#socket.destroy();
+    this.destroy();
   }
 
   #dropSlowReader(): void {
@@ -395,7 +444,7 @@ export class ClientSocketPump {
 
   #disconnect(event: string, bytes: number): void {
     this.#host.log(event, { client: this.address, bytes });
-    this.#socket.destroy();
+    this.destroy();
   }
 }
 
