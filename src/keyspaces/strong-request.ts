@@ -159,6 +159,8 @@ export interface StrongCommands {
   /** One for each shard. */
   describeGroups(): readonly ServerGroup[];
   describeShards(): ServerShards;
+  /** The number of shards that `describeShards` lists. */
+  readonly shardCount: number;
   /** Starts a resharding, or changes its goal. `done` does not wait for its end. */
   reshard(count: number, done: (error: string | undefined) => void): void;
 }

@@ -168,6 +168,7 @@ export class Node implements NodeStatus {
       timeoutMs,
       peers: () => member.peers,
       canSend: ({ name, linked }) => linked && ports.outbox.supports(name, 'pubsub'),
+      isDraining: ({ name }) => ports.outbox.isDraining?.(name) === true,
       countsReceivers: ({ name }) => ports.outbox.supports(name, 'commands-4'),
       send: ({ name }, { head, body }) => ports.outbox.send(name, head, body),
     });

@@ -72,6 +72,8 @@ export interface Outbox {
    * those are lost. Later messages may overtake it.
    */
   sendOrdered(to: NodeName, head: Uint8Array, body?: Uint8Array): boolean;
+  /** Whether the link is up and the peer is reading it, so that a full queue will have room again. By default no. */
+  isDraining?(to: NodeName): boolean;
   /** Whether the peer has a link to this node. Without one it cannot respond. */
   hasLinkFrom(peer: NodeName): boolean;
   /** Whether the peer understands the messages of this feature. False without a link to it. */

@@ -165,6 +165,10 @@ export class FakeServer implements Server, Membership {
     return this.ranges;
   }
 
+  isMasterOf(): boolean {
+    return false;
+  }
+
   replicasOf(): readonly ServerNode[] {
     return this.members;
   }

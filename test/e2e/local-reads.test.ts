@@ -21,7 +21,7 @@ beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'coterie-local-reads-'));
   const config = join(directory, 'coterie.yaml');
   writeFileSync(config, KEYSPACES);
-  cluster = await TestCluster.start(3, ['--config', config]);
+  cluster = await TestCluster.start(3, ['--config', config, '--cluster-enabled', 'no']);
 });
 afterAll(async () => {
   await cluster?.stop();

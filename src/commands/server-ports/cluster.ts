@@ -61,6 +61,8 @@ export interface Membership {
   readonly self: ServerNode;
   nodes(db: number): readonly ServerNode[];
   slotRanges(db: number): readonly ServerSlotRange[];
+  /** Whether `CLUSTER SLOTS` on this node lists it as the slot's master. */
+  isMasterOf(db: number, slot: number): boolean;
   /** The slot's preference list, in ring order. */
   replicasOf(db: number, slot: number): readonly ServerNode[];
 }

@@ -141,6 +141,12 @@ export class Bus implements Outbox {
     return this.#senders.get(to)?.offerOrdered(head, body) ?? false;
   }
 
+  isDraining(to: NodeName): boolean {
+    // Longer than for backpressure: a busy peer is worth waiting for if the alternative is to drop messages.
+    const sender = this.#senders.get(to);
+    return sender !== undefined && sender.stalledMs < 3 * this.#limits.pressureStallMs;
+  }
+
   hasLinkFrom(peer: NodeName): boolean {
     return this.#listener.hasLinkFrom(peer);
   }

@@ -122,6 +122,10 @@ export class KeyspaceCommands implements StrongCommands {
     return all.map(({ id, view }) => ({ ...view.describe(), ...(isSharded(map) && { shard: id }) }));
   }
 
+  get shardCount(): number {
+    return this.#shards.all.length;
+  }
+
   describeShards(): ServerShards {
     const { all, map, problem, refusals } = this.#shards;
     return {

@@ -1,3 +1,4 @@
+import { rangesInRegionOf, servedRanges } from '../../commands/cluster/cluster-slots.ts';
 import type { Membership, ServerNode, ServerSlotRange } from '../../commands/server-ports/cluster.ts';
 import type { ServerShards } from '../../commands/server-ports/replication.ts';
 import type { Database } from '../../keyspaces/database.ts';
@@ -67,6 +68,20 @@ export class MembershipView implements Membership {
     return view.ranges;
   }
 
+  isMasterOf(db: number, slot: number): boolean {
+    const { self } = this;
+    const nodes = this.#isSharded(db) ? this.#votersOf(db, slot) : rangeWith(this.slotRanges(db), slot)?.nodes;
+    const range = { first: slot, last: slot, nodes: nodes?.length ? nodes : [self] };
+    return servedRanges(rangesInRegionOf(self, [range]))[0]!.nodes[0]!.isSelf;
+  }
+
+  /** What `shardRanges` lists for one slot. */
+  #votersOf(db: number, slot: number): readonly ServerNode[] {
+    const { nodes } = this.#viewOf(db);
+    const voters = this.#databaseOf(db)!.replicasOf(slot);
+    return voters.flatMap(voter => nodes.find(({ name }) => name === voter.name) ?? []);
+  }
+
   replicasOf(db: number, slot: number): readonly ServerNode[] {
     const nodes = this.nodes(db);
     const replicas = this.#databaseOf(db)?.replicasOf(slot) ?? [];
@@ -80,8 +95,11 @@ export class MembershipView implements Membership {
 
   /** Undefined unless the keyspace has several. They are not cached: leaders change without a new `viewVersion`. */
   #shardsOf(db: number): ServerShards['shards'] | undefined {
-    const shards = this.#databaseOf(db)?.commands?.describeShards().shards ?? [];
-    return shards.length > 1 ? shards : undefined;
+    return this.#isSharded(db) ? this.#databaseOf(db)!.commands!.describeShards().shards : undefined;
+  }
+
+  #isSharded(db: number): boolean {
+    return (this.#databaseOf(db)?.commands?.shardCount ?? 1) > 1;
   }
 
   #viewOf(db: number): KeyspaceView {
@@ -175,6 +193,17 @@ export class MembershipView implements Membership {
     }
     return id;
   }
+}
+
+/** Binary search in ranges that cover all slots. */
+function rangeWith(ranges: readonly ServerSlotRange[], slot: number): ServerSlotRange | undefined {
+  let [low, high] = [0, ranges.length - 1];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (ranges[middle]!.last < slot) low = middle + 1;
+    else high = middle;
+  }
+  return ranges[low];
 }
 
 function isUp(node: ServerNode): boolean {

@@ -9,6 +9,7 @@ import { slotOf } from '../../redis/slots.ts';
 import { type Encoded, LONG_MESSAGE_BYTES, MessageType } from '../../wire/message-type.ts';
 import { type Publication, PubSubMessages } from '../../wire/pubsub-messages.ts';
 import { Announcer } from './announcer.ts';
+import { Backlog, type Unsent } from './backlog.ts';
 import { Interest } from './interest.ts';
 import { Message } from './message.ts';
 import { OrderedInbox } from './ordered-inbox.ts';
@@ -26,6 +27,8 @@ export interface PubSubHost extends PollPorts {
   canSend(to: Peer): boolean;
   /** Whether the member can report the receivers of a publication. */
   countsReceivers(peer: Peer): boolean;
+  /** See `Outbox.isDraining`. */
+  isDraining?(to: Peer): boolean;
   /** Returns false if the message was certainly not sent. */
   send(to: Peer, message: Encoded): boolean;
 }
@@ -37,18 +40,22 @@ interface Member {
   /** The id of this node's stream of publications to the member, and the number of long ones in it. */
   stream: number;
   long: number;
+  readonly backlog: Backlog;
   readonly inbox: OrderedInbox;
 }
 
 /** The limit on subscriptions across all clients of a node. */
 const MAX_SUBSCRIPTIONS = 1_000_000;
 
+const QUEUE_IS_FULL = 'dropped a published message: the send queue is full';
+
 /** Message loss is logged at most once per interval. */
 const LOG_INTERVAL_MS = 10_000;
 
 /**
  * Cluster-wide Pub/Sub. A node delivers each publication to its own subscribers, and sends it to every member that may
- * have others. Delivery is at most once: nothing is retransmitted.
+ * have others. Delivery is at most once: nothing is retransmitted. If the send queue to a member is full,
+ * publications and their clients wait, unless the member has stopped reading.
  */
 export class PubSub implements Channels {
   readonly #host: PubSubHost;
@@ -60,6 +67,9 @@ export class PubSub implements Channels {
   readonly #members = new WeakMap<Peer, Member>();
   /** A cache of the other members, rebuilt when the host returns a different `peers` list. */
   #others: { readonly peers: readonly Peer[]; readonly members: readonly (readonly [Peer, Member])[] } | undefined;
+  /** The members with a backlog, and the clients that wait for its end. */
+  readonly #backlogged = new Set<Peer>();
+  readonly #delayed = new Set<() => void>();
   #lastStream = 0;
   #hasMissed = false;
   #nextLogMs = 0;
@@ -137,7 +147,17 @@ export class PubSub implements Channels {
     const local = this.#deliver(publication);
     if (counting.length === 0) return done(local);
     const send = (to: Peer, id: number): boolean => this.#send(to, publication, id);
-    this.#receivers.collect(counting, send, remote => done(local + remote));
+    this.#receivers.collect(counting, payload.length, send, remote => done(local + remote));
+  }
+
+  /** Whether publications wait for a member. Clients must not add more until then. */
+  get hasBacklog(): boolean {
+    return this.#backlogged.size > 0;
+  }
+
+  /** Calls back once, when there is no backlog. */
+  afterBacklog(resume: () => void): void {
+    this.#delayed.add(resume);
   }
 
   /** The connected members that may have subscribers of the channel. */
@@ -198,6 +218,11 @@ export class PubSub implements Channels {
   tick(): void {
     this.#announcer.tick();
     this.#receivers.tick();
+    for (const peer of this.#backlogged) this.#sendBacklog(peer);
+    if (this.hasBacklog || this.#delayed.size === 0) return;
+    const delayed = [...this.#delayed];
+    this.#delayed.clear();
+    for (const resume of delayed) resume();
   }
 
   #receivePublication(from: Peer, publication: Publication, bytes: number): void {
@@ -226,19 +251,35 @@ export class PubSub implements Channels {
     this.#host.send(from, this.#messages.encodeInterestReply(notice.id));
   }
 
-  /** @returns false if the publication was certainly not sent. */
-  #send(
-    to: Peer,
-    { space, channel, payload }: Pick<Publication, 'space' | 'channel' | 'payload'>,
-    id?: number,
-  ): boolean {
+  /** @returns false if the publication will certainly not be sent. */
+  #send(to: Peer, { space, channel, payload }: Unsent, id?: number): boolean {
+    const { backlog } = this.#memberOf(to);
+    const publication = { space, channel, payload, id };
+    if (backlog.isEmpty && this.#offer(to, publication)) return true;
+    const isKept = this.#host.isDraining?.(to) === true && backlog.add(publication);
+    if (isKept) this.#backlogged.add(to);
+    else this.#logLoss(QUEUE_IS_FULL, to);
+    return isKept;
+  }
+
+  #sendBacklog(to: Peer): void {
+    const { backlog } = this.#memberOf(to);
+    backlog.drain(publication => this.#offer(to, publication));
+    if (!backlog.isEmpty && !this.#host.isDraining?.(to)) {
+      backlog.drain(() => true);
+      this.#logLoss(QUEUE_IS_FULL, to);
+    }
+    if (backlog.isEmpty) this.#backlogged.delete(to);
+  }
+
+  /** @returns false if the send queue is full. */
+  #offer(to: Peer, { space, channel, payload, id }: Unsent): boolean {
     const member = this.#memberOf(to);
     const { stream, long: longBefore } = member;
     const message = this.#messages.encodePublish({ space, channel, payload, stream, longBefore, id });
     const bytes = message.head.length + (message.body?.length ?? 0);
     const isSent = this.#host.send(to, message);
-    if (!isSent) this.#logLoss('dropped a published message: the send queue is full', to);
-    else if (bytes > LONG_MESSAGE_BYTES) member.long++;
+    if (isSent && bytes > LONG_MESSAGE_BYTES) member.long++;
     return isSent;
   }
 
@@ -260,7 +301,7 @@ export class PubSub implements Channels {
     let member = this.#members.get(peer);
     if (member === undefined) {
       const inbox = new OrderedInbox(publication => this.#report(peer, publication, this.#deliver(publication)));
-      member = { interest: undefined, stream: 0, long: 0, inbox };
+      member = { interest: undefined, stream: 0, long: 0, backlog: new Backlog(), inbox };
       this.#members.set(peer, member);
     }
     return member;

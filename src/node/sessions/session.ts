@@ -62,13 +62,15 @@ const MAX_UNREAD_BYTES = 1024 * 1024;
 const CONGESTED_BYTES = 32 << 20;
 
 const MONITOR = [Buffer.from('monitor')];
+const NO_ARGUMENTS: readonly Buffer[] = [];
 
 /** One client connection: executes commands and writes their replies in order. It does no socket I/O. */
 export class Session implements CommandContext, ReplyTimer, RequestSource {
   readonly connection: ClientConnection;
   readonly keys: SessionKeys;
   readonly server: Server;
-  args: readonly Buffer[] = [];
+  /** The current command. Empty once all commands have replied, so that an idle connection holds no large value. */
+  args = NO_ARGUMENTS;
   latency: CommandLatency | undefined;
   readonly #environment: SessionEnvironment;
   readonly #replies: ReplyQueue;
@@ -112,7 +114,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     const progressed = (): void => {
       if (!this.#isExecuting) onProgress();
     };
-    this.#strong = new StrongSession(this.connection, runner, this.#replies, this, progressed, server.renames?.text);
+    this.#strong = new StrongSession(this.connection, runner, this.#replies, this, progressed, server);
   }
 
   get strong(): StrongSession | undefined {
@@ -239,7 +241,12 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     if (!(isTracking ? this.#beginTracked(args, isRenamed) : this.#begin(args, isRenamed))) return false;
     if (this.#queued !== undefined) this.#runQueued();
     else if (this.#replies.suppressed > 0) this.#replies.next();
+    this.#releaseArguments();
     return true;
+  }
+
+  #releaseArguments(): void {
+    if (!this.#hasPending && !this.keys.hasPaused) this.args = NO_ARGUMENTS;
   }
 
   /** Prefetches the keys of the next commands. */
@@ -307,6 +314,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     if (command.isBarrier && this.#hasPending && !(command.isPublication && this.#hasPublished)) return false;
     if (command.usesKeyspace && this.connection.keyed?.delaysCommand?.(this.#onProgress)) return false;
     if (command.mayGrow && this.connection.database?.eviction?.delaysWrite?.(this.#onProgress)) return false;
+    if (this.#environment.pubsub.hasBacklog && this.#waitsForBacklog(command)) return false;
     // A message is sent before its command returns, so later commands need not wait for the reply.
     this.#ranBarrier = command.isBarrier && !command.isPublication;
     this.#hasPublished = command.isPublication;
@@ -316,6 +324,13 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     if (command.isWrite || this.connection.transaction?.isRead === false) this.connection.willWrite();
     if (this.#environment.monitors.isOn || this.connection.tracking !== undefined) this.#runWatched(command, args);
     else this.#run(command, args);
+    return true;
+  }
+
+  /** Backpressure for the commands that may publish. */
+  #waitsForBacklog({ isPublication, definition, fullName }: RegisteredCommand): boolean {
+    if (!isPublication && definition.scope !== 'scripts' && fullName !== 'exec') return false;
+    this.#environment.pubsub.afterBacklog(this.#onProgress);
     return true;
   }
 
@@ -512,6 +527,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
       this.#replies.failPending(this.failed(this.args, error));
     }
     if (this.#queued !== undefined) this.#runQueued();
+    this.#releaseArguments();
     if (!this.#isClosed) return;
     this.output.takeSegments();
     this.output.recycle();

@@ -4,7 +4,8 @@ import type { Transaction } from '../../commands/core/connection.ts';
 import type { StrongTransactions } from '../../commands/core/context.ts';
 import { WATCHED_ELSEWHERE } from '../../commands/core/errors.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
-import { isOnScripts } from '../../data/command-lookup.ts';
+import type { Server } from '../../commands/core/server.ts';
+import { isOnScripts, TABLE } from '../../data/command-lookup.ts';
 import type { StrongDatabase } from '../../keyspaces/database.ts';
 import {
   bytesOf,
@@ -15,6 +16,7 @@ import {
   type WatchedKey,
 } from '../../keyspaces/strong-request.ts';
 import { Fifo } from '../../lib/fifo.ts';
+import { slotOf } from '../../redis/slots.ts';
 import { COLON, MINUS, STAR } from '../../resp/ascii.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { ClientConnection } from './client-connection.ts';
@@ -25,6 +27,8 @@ import type { ReplyQueue } from './reply-queue.ts';
 export interface StrongRunner {
   submit(database: StrongDatabase, request: StrongRequest): void;
 }
+
+type StrongServer = Pick<Server, 'renames' | 'clusterEnabled' | 'membership'>;
 
 type WriteReply = (reply: ReplyWriter, bytes: Buffer) => void;
 
@@ -86,6 +90,7 @@ export class StrongSession implements StrongTransactions {
   readonly #held = new Fifo<SessionRequest>();
   #isRunningHeld = false;
   #watched: Watched | undefined;
+  readonly #server: StrongServer;
   /** As `CommandRenames.text`. */
   readonly #renames: string | undefined;
   /** Confirms the last elements delivered to the client; see `BlockingRequest.complete`. */
@@ -97,11 +102,12 @@ export class StrongSession implements StrongTransactions {
     replies: ReplyQueue,
     source: RequestSource,
     onProgress: () => void,
-    renames?: string,
+    server: StrongServer,
   ) {
     this.#connection = connection;
     this.#runner = runner;
-    this.#renames = renames;
+    this.#server = server;
+    this.#renames = server.renames?.text;
     this.#replies = replies;
     this.#source = source;
     this.#onProgress = onProgress;
@@ -270,7 +276,7 @@ export class StrongSession implements StrongTransactions {
       source: this.#source,
       isAfterWrite: false,
       // A read that is older than the WATCH before it would let the transaction overwrite a change.
-      mayBeStale: this.#connection.isReadOnly && !this.isWatching && guard === undefined,
+      mayBeStale: this.#connection.isReadOnly && !this.isWatching && guard === undefined && !this.#isMasterFor(request),
       mayGrow,
       complete,
       database,
@@ -278,6 +284,20 @@ export class StrongSession implements StrongTransactions {
     };
     this.#held.put(own);
     this.#runHeld();
+  }
+
+  /** Some cluster clients send `READONLY` on every connection, and expect current data from a slot's master. */
+  #isMasterFor({ commands }: Request): boolean {
+    const { clusterEnabled, membership } = this.#server;
+    const isMasterOf = (key: Buffer): boolean => membership.isMasterOf(this.#connection.db, slotOf(key));
+    return (
+      clusterEnabled &&
+      commands.some(args =>
+        TABLE.lookupCall(args)
+          ?.keyIndexes(args)
+          .some(i => isMasterOf(args[i]!)),
+      )
+    );
   }
 
   #runHeld(): void {

@@ -17,9 +17,9 @@ export const STRONG: KeyspacePolicy = {
 export const ON_DISK: KeyspacePolicy = { ...STRONG, durability: 'sync' };
 
 /** Three nodes with a strong keyspace, after they have elected a leader. */
-export function threeStrong(policy = STRONG): Nodes {
+export function threeStrong(policy = STRONG, { clusterEnabled = true } = {}): Nodes {
   const nodes = new Nodes();
-  for (const name of ['n1', 'n2', 'n3']) nodes.add(name, { keyspaces: [EVENTUAL, policy] });
+  for (const name of ['n1', 'n2', 'n3']) nodes.add(name, { keyspaces: [EVENTUAL, policy], clusterEnabled });
   linkAll(nodes);
   nodes.advance(5_000);
   return nodes;

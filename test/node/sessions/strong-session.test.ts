@@ -6,6 +6,7 @@ import type { ClientConnection } from '../../../src/node/sessions/client-connect
 import { ReplyQueue } from '../../../src/node/sessions/reply-queue.ts';
 import { StrongSession } from '../../../src/node/sessions/strong-session.ts';
 import { BlockPool } from '../../../src/resp/block-pool.ts';
+import { FakeServer } from '../../commands/fake-server.ts';
 import { usersOfOneNode } from '../../commands/users-of-one-node.ts';
 
 /** A session with a keyspace in which no key exists, and the requests that arrive there. */
@@ -18,7 +19,14 @@ function sessionOnNothing() {
   };
   const replies = new ReplyQueue(new BlockPool());
   const connection = { protocol: 2, db: 0, strong: {}, user: usersOfOneNode().default } as ClientConnection;
-  const session = new StrongSession(connection, { submit }, replies, { isCongested: false }, () => {});
+  const session = new StrongSession(
+    connection,
+    { submit },
+    replies,
+    { isCongested: false },
+    () => {},
+    new FakeServer(),
+  );
   return { session, requests, output: () => Buffer.concat(replies.ready.takeSegments()).toString() };
 }
 

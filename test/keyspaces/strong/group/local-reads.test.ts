@@ -26,7 +26,8 @@ interface Voter {
 
 /** Three voters that have the key `k`, and have each read it. */
 function cluster(policy: KeyspacePolicy): { nodes: Nodes; leader: Voter; follower: Voter; other: Voter } {
-  const nodes = threeStrong(policy);
+  // So that no node is the master of a slot, and READONLY applies to all.
+  const nodes = threeStrong(policy, { clusterEnabled: false });
   const leads = (name: string): number => Number(name === groupSeenBy(nodes, 'n1').leader);
   const names = ['n1', 'n2', 'n3'].sort((a, b) => leads(b) - leads(a));
   const voters = names.map(name => ({ name, client: new StrongClient(nodes, name) }));
