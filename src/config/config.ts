@@ -90,7 +90,7 @@ export interface RedisConf {
   readonly hasPasswordVariable: boolean;
   /** False if `Config.clusterSecret` is empty or comes from a password. */
   readonly hasClusterSecret: boolean;
-  /** What the main file cannot override, by `keyOf`: the directives of options, and the users of included files. */
+  /** What a rewrite cannot remove, by `keyOf`: the directives of options, and the users and passwords of included files. */
   readonly elsewhere: ReadonlySet<string>;
   /** The `rename-command` directives, as `CommandRenames.text`. Undefined if there are none. */
   readonly renames?: string | undefined;

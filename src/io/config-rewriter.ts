@@ -65,6 +65,8 @@ export class ConfigRewriter {
     if (changes.hasNewPasswords && defaultUser.needsPassword) {
       if (redisConf.hasPasswordVariable && (password === '' || needsDefaultLine))
         return 'COTERIE_PASSWORD or the YAML file would override the password: move it to requirepass in this file';
+      if (config.aclfile !== undefined && password === '' && redisConf.elsewhere.has('requirepass'))
+        return 'a requirepass outside of this file would override the aclfile: move it here';
       if (config.aclfile !== undefined && !isPasswordSaved(config, password, defaultUser))
         return "the aclfile lacks the default user's password: first run ACL SAVE, or CONFIG SET requirepass on this node";
     }

@@ -70,6 +70,10 @@ it('CONFIG REWRITE fails if the next start would not have the password', SLOW, a
   expect(server.text).not.toContain('requirepass');
 
   await server.loseDisk();
+  await server.start({ args: ['--requirepass', 'old'] }).ready();
+  expect((await run(server.port, ...rotate))[2]).toContain('a requirepass outside of this file');
+
+  await server.loseDisk();
   server.edit(/^aclfile .*/m, '');
   await server.start({ env: { COTERIE_PASSWORD: 'old' } }).ready();
   expect((await run(server.port, ...rotate))[2]).toContain('COTERIE_PASSWORD');

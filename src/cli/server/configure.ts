@@ -59,7 +59,9 @@ export async function configure(
 function definedElsewhere(lines: readonly ParsedLine[], file: string | undefined): Set<string> {
   const directives = lines.flatMap(line => ('problem' in line || line.origin.startsWith(`${file}:`) ? [] : line));
   return new Set(
-    directives.filter(({ name, origin }) => name === 'user' || /^(--|standard input:)/.test(origin)).map(keyOf),
+    directives
+      .filter(({ name, origin }) => ['user', 'requirepass'].includes(name) || /^(--|standard input:)/.test(origin))
+      .map(keyOf),
   );
 }
 
