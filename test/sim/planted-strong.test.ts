@@ -87,6 +87,6 @@ describe('the simulator catches, with reads: local,', SLOW, () => {
 
   it('a read that overtakes a write of its key', () => {
     plant(PendingWrites.prototype, 'timeFor', { value: (...[, , , , time]: Arguments) => time.ms });
-    expectCaught(4, { ...READING, faults: { ...NO_FAULTS, delay: 0.01 } });
+    expectCaught(2, { ...READING, faults: { ...NO_FAULTS, delay: 0.01 } });
   });
 });
