@@ -50,7 +50,7 @@ class Trial {
 
   /** With an even seed, the strong keyspace has shards. */
   constructor(seed: number) {
-    const keyspaces = [EVENTUAL, QUORUM, MIRROR, { ...STRONG, shards: 2 - (seed % 2) }];
+    const keyspaces = [EVENTUAL, QUORUM, MIRROR, { ...STRONG, lastDb: STRONG.db + 1, shards: 2 - (seed % 2) }];
     this.#nodes = new LinkedNodes({
       keyspaces: keyspaces.map(each => ({ ...each, maxMemoryBytes: MAX_MEMORY_BYTES })),
     });

@@ -3,6 +3,7 @@ import { parseUsage, type UsageArgument } from '../../src/commands/server/argume
 import { TABLE } from '../../src/data/command-lookup.ts';
 import { randomChance, randomElement } from '../../src/lib/random.ts';
 import type { Random } from '../../src/ports/random.ts';
+import { argumentsNamed } from '../compatibility/odd-arguments.ts';
 
 export type Call = readonly Buffer[];
 
@@ -21,7 +22,7 @@ export const SET_UP: readonly Call[] = [
   'SADD set a b',
   'ZADD sorted-set 1 a 2 b',
   'GEOADD geo 1 1 a 2 2 b',
-  'RPUSH list 1 2 a b',
+  'RPUSH list 1 2 3 4',
   'PFADD hyperloglog a',
   'XADD stream 1-1 a 1',
   'XADD stream 2-1 a 1',
@@ -39,6 +40,8 @@ const USAGES: Readonly<Record<string, string>> = {
     '[ID client-id] [TYPE PUBSUB] [USER username] [ADDR address] [LADDR address] [SKIPME YES] ID client-id',
   'coterie|groups': 'BOOTSTRAP db',
   'acl|dryrun': 'default-user command key',
+  move: 'key destination-db',
+  restore: 'newkey milliseconds serialized-value REPLACE [ABSTTL] [IDLETIME seconds|FREQ frequency]',
   set: 'key value [NX|XX|IFEQ value] [GET] [EX seconds|PX milliseconds|EXAT seconds|PXAT milliseconds]',
   xadd: 'key [NOMKSTREAM] [(MAXLEN|MINID) tilde count [LIMIT count]] new-id field value',
   xclaim: 'key group consumer count id [IDLE count] [TIME count] [RETRYCOUNT count] [FORCE] [LASTID id]',
@@ -49,13 +52,15 @@ const USAGES: Readonly<Record<string, string>> = {
 
 /** Valid arguments by name, where `1` is none or finds nothing. */
 const VALID: readonly (readonly [RegExp, string])[] = [
-  [/^(?:field|member1?|pivot|group(?:name)?|consumer(?:name)?|function|library-name)$/, 'a'],
+  [/^(?:field|member1?|group(?:name)?|consumer(?:name)?|function|library-name)$/, 'a'],
   [/^member2$/, 'b'],
-  [/^(?:newkey|dst|dest.*|username)$/, 'other'],
+  [/^(?:newkey|dst|dest(?:key|ination)|username)$/, 'other'],
   [/^(?:cursor|min-idle-time)$/, '0'],
-  [/^(?:client-id|seconds|milliseconds|last-id|new-id)$/, '999999'],
+  [/^(?:client-id|seconds|milliseconds|last-id|new-id|entries_added)$/, '999999'],
   [/^timeout$/, '0.01'],
-  [/^db$/, '3'],
+  [/^(?:db|index1)$/, '3'],
+  [/^(?:destination-db|index2)$/, '4'],
+  [/^serialized-value$/, argumentsNamed('serialized-value')[0]!],
   [/^protover$/, '3'],
   [/^encoding$/, 'u8'],
   [/^tilde$/, '~'],
@@ -193,6 +198,7 @@ export class ExtremeCalls {
 function validOf({ name, type }: UsageArgument, { fullName, definition: { group } }: RegisteredCommand): string {
   const [, text] = VALID.find(([pattern]) => pattern.test(name)) ?? [];
   if (text !== undefined) return text;
+  if (name === 'numkeys' && group === 'scripting') return '0';
   if (type !== 'key') return fullName.includes('lex') && /^(?:min|max)$/.test(name) ? '[a' : '1';
   if (fullName.startsWith('sort')) return 'list';
   return ['hash', 'set', 'sorted-set', 'geo', 'list', 'stream', 'hyperloglog'].includes(group) ? group : 'string';
