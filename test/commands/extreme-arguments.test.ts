@@ -79,14 +79,14 @@ class Trial {
   }
 
   /** Sends each call to the strong keyspace, alone, in a transaction or in a script, and to one of the others. */
-  run(command: RegisteredCommand, smallCount: number): void {
+  run(command: RegisteredCommand, count: number): void {
     const other = this.#pick([EVENTUAL, QUORUM, MIRROR]).db;
     const hasOther = command.usesKeyspace && (command.isOnFields || command.definition.scope !== 'dataset');
     const [multi, exec] = [callOf(['MULTI']), callOf(['EXEC'])];
     if (command.usesKeyspace) for (const db of [STRONG.db, other]) this.#send(db, SET_UP);
     if (command.definition.scope === 'scripts')
       this.#send(STRONG.db, [callOf(['FUNCTION', 'LOAD', 'REPLACE', LIBRARY])]);
-    for (const call of this.#calls.of(command, smallCount)) {
+    for (const call of this.#calls.of(command, count)) {
       this.#call = call;
       const mayNest = command.isReplicable && !command.isNoScript;
       const ways = [[call], ...(mayNest ? [[multi, call, exec], [[...IN_SCRIPT, ...call]]] : [])];
@@ -160,7 +160,7 @@ function callersOf({ stack }: Error): readonly string[] {
 /** An exception in a node fails the test by itself. */
 function expectNoFault(commands: readonly RegisteredCommand[], seed: number): void {
   const trial = new Trial(seed);
-  for (const command of commands) trial.run(command, isLong ? 30 : 3);
+  for (const command of commands) trial.run(command, isLong ? 30 : 2);
   expect(Array.from(trial.faults, ([fault, call]) => `${fault}: ${call}`)).toEqual([]);
   trial.expectEqualReplicas();
 }

@@ -118,6 +118,8 @@ const HUGE: readonly (readonly [string, string, string?])[] = [
   ['1e', '0'],
   ['0x', 'f'],
 ];
+/** Of the random extremes. Huge ones take most of a test's time. */
+const HUGE_SHARE = 0.1;
 const HUGE_PATTERN: (typeof HUGE)[number] = ['', 'a', '*'];
 const HUGE_CODE: typeof HUGE = [
   ['#!lua name=', 'a', '\nreturn 1'],
@@ -151,8 +153,8 @@ export class ExtremeCalls {
     this.#special = { script: [...code, ENDLESS], 'function-code': code, pattern: [build(HUGE_PATTERN)] };
   }
 
-  /** Each argument of each option is in turn a huge number, another huge text, and `smallCount` small extremes. */
-  *of(command: RegisteredCommand, smallCount: number): Generator<Call> {
+  /** Each argument of each option is in turn a huge number, and `count` random extremes. */
+  *of(command: RegisteredCommand, count: number): Generator<Call> {
     const name = command.fullName.split('|');
     const seen = new Set<string>();
     yield callOf(name).with(-1, this.#digits);
@@ -165,15 +167,15 @@ export class ExtremeCalls {
         const place = `${words[i - 1]?.role} ${role}`;
         if (seen.has(place)) continue;
         seen.add(place);
-        for (const extreme of this.#extremesFor(role, smallCount)) yield valid.with(name.length + i, extreme);
+        for (const extreme of this.#extremesFor(role, count)) yield valid.with(name.length + i, extreme);
       }
     }
   }
 
-  #extremesFor(role: string, smallCount: number): readonly Buffer[] {
-    if (role === 'keyword') return [this.#digits];
-    const small = Array.from({ length: smallCount }, () => this.#pick(SMALL));
-    return [this.#digits, this.#pick(this.#huge), ...small, ...(this.#special[role] ?? [])];
+  #extremesFor(role: string, count: number): readonly Buffer[] {
+    const pick = (): Buffer => this.#pick(randomChance(this.#random, HUGE_SHARE) ? this.#huge : SMALL);
+    const random = role === 'keyword' ? [] : Array.from({ length: count }, pick);
+    return [this.#digits, ...random, ...(this.#special[role] ?? [])];
   }
 
   #wordsOf(

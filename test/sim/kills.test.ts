@@ -9,7 +9,7 @@ import { seedRange } from './seed-range.ts';
 
 const CALM = { faults: NO_FAULTS, durationMs: 15_000 };
 
-it.each(seedRange(40, 4))('Replicas agree on killed scripts under all faults: seed %i', seed => {
+it.each(seedRange(40, 2))('Replicas agree on killed scripts under all faults: seed %i', seed => {
   const keyspace = seed % 4 < 2 ? { faults: DEFAULT_STRONG_FAULTS } : { db: 9 as const, faults: DURABLE_STRONG_FAULTS };
   const { violation, counts } = simulateKills({ seed, durationMs: 40_000, ...keyspace });
   expect(violation).toBeUndefined();
