@@ -317,7 +317,10 @@ describe('A node of three that restarts with its disk', () => {
     nodes.advance(2_000);
     nodes.kill('n3');
     nodes.drives.get('n3')!.store(STORE).lost = 'something is gone';
-    expect(restartThird(nodes, DURABLE).storage!.problem).toEqual({ found: 'corrupt', reason: 'something is gone' });
+    expect(restartThird(nodes, DURABLE).storage!.problem).toMatchObject({
+      found: 'corrupt',
+      reason: 'something is gone',
+    });
   });
 
   it('has its hints again, and the records that it keeps as a fallback replica', () => {

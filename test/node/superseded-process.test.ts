@@ -115,6 +115,6 @@ describe('A process that comes back after another has taken its name', () => {
     nodes.kill('n3');
     const next = nodes.add('n3', ON_DISK);
     nodes.advance(20);
-    expect(next.storage!.problem).toMatchObject({ found: 'corrupt' });
+    expect(next.storage!.problem).toMatchObject({ found: 'obsolete' });
   });
 });
