@@ -82,6 +82,12 @@ describe('A saved file', () => {
       onTestFinished(() => redis.stop());
     }
     expect(await contentsOf(clientOf(otherPort))).toEqual(await contentsOf(clientOf(port)));
+    // Redis 8.8.0 would report a negative lag, and later releases reject the file.
+    for (const [key, entriesAdded] of Object.entries({ stream: 3000, small: 1 })) {
+      const [groups] = (await run(otherPort, `XINFO GROUPS ${key}`)) as unknown[][][];
+      const ahead = groups![0]!;
+      expect(ahead[ahead.indexOf('entries-read') + 1]).toBe(entriesAdded);
+    }
   });
 
   const MIB = isLong ? 512 : 17;

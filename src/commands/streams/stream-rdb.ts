@@ -14,8 +14,8 @@ const STEP = 1_000;
 /**
  * Serializes a whole stream.
  *
- * @param isForFile Redis 8 rejects a file in which a group has read more entries than were added. `XGROUP` and `XSETID`
- * can cause that, so the count is then lowered, as that version does when it is set.
+ * @param isForFile Redis after 8.8.0 rejects a file in which a group has read more entries than were added. `XGROUP`
+ * and `XSETID` can cause that, so the count is then lowered, as those releases do when it is set.
  */
 export function* writeStream(stream: Stream, output: StreamOutput, isForFile: boolean): Steps<void> {
   for (let position = 0; position < stream.length; position += STEP) {
