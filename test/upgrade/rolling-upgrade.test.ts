@@ -58,76 +58,86 @@ describe(`A rolling upgrade from ${OLD_VERSION} and a resharding lose no acknowl
     { name: 'coterie start on disk', nonVoter: 'first', shards: 2 },
     { name: 'coterie start in memory', nonVoter: 'last', shards: 1 },
     { name: 'coterie server', nonVoter: 'last', shards: 1 },
-  ] as const)('$name, from $shards shards, with the node without a voter $nonVoter', async ({ name, nonVoter, shards }) => {
-    const deployment = DEPLOYMENTS[name];
-    const { hasDisks } = deployment;
-    const upgrading = new UpgradingCluster(OLD_PROGRAM, deployment);
-    const { nodes } = upgrading.cluster;
-    let writers: Writers | undefined;
-    onTestFinished(async ({ task }) => {
-      if (task.result?.state === 'fail') console.info(upgrading.log.join('\n'));
-      await Promise.all([writers?.stop(), upgrading.stop()]);
-    });
-    const reshard = async (count: number): Promise<void> => {
-      const flags = ['-p', String(nodes[0]!.port), '--db', String(deployment.strongDbs[0]), '--shards', String(count)];
-      expect(await coterie(['reshard', ...flags])).toMatchObject({ status: 0, stderr: '' });
-    };
-    await upgrading.start();
-    if (shards > 1) await reshard(shards);
-    writers = new Writers(upgrading.cluster, deployment);
-    await writers.untilProgress();
-    await fillLog(upgrading);
+  ] as const)(
+    '$name, from $shards shards, with the node without a voter $nonVoter',
+    async ({ name, nonVoter, shards }) => {
+      const deployment = DEPLOYMENTS[name];
+      const { hasDisks } = deployment;
+      const upgrading = new UpgradingCluster(OLD_PROGRAM, deployment);
+      const { nodes } = upgrading.cluster;
+      let writers: Writers | undefined;
+      onTestFinished(async ({ task }) => {
+        if (task.result?.state === 'fail') console.info(upgrading.log.join('\n'));
+        await Promise.all([writers?.stop(), upgrading.stop()]);
+      });
+      const reshard = async (count: number): Promise<void> => {
+        const flags = [
+          '-p',
+          String(nodes[0]!.port),
+          '--db',
+          String(deployment.strongDbs[0]),
+          '--shards',
+          String(count),
+        ];
+        expect(await coterie(['reshard', ...flags])).toMatchObject({ status: 0, stderr: '' });
+      };
+      await upgrading.start();
+      if (shards > 1) await reshard(shards);
+      writers = new Writers(upgrading.cluster, deployment);
+      await writers.untilProgress();
+      await fillLog(upgrading);
 
-    let restarts = 0;
-    /**
-     * Restarts an old node that has the given role, if there is one, and runs the cluster like that for a while. Roles
-     * can change: the fourth node replaces a voter that has no disk, or under an old leader one that is slow to return.
-     */
-    const restart = async (role: 'follower' | 'voter' | 'non-voter', program: 'old' | 'new'): Promise<void> => {
-      const { leader, voters } = await upgrading.group();
-      const candidates = {
-        follower: voters.filter(node => node !== leader),
-        voter: [leader, ...voters],
-        'non-voter': nodes.filter(node => !voters.includes(node)),
-      }[role];
-      const node = candidates.find(each => upgrading.isOld(each));
-      if (node === undefined) return;
-      await upgrading.restart(node, program);
-      const group = await upgrading.group();
-      await Promise.all([
-        writers.untilProgress(),
-        upgrading.untilLogVersionAgreed(),
-        expectConsoles(upgrading),
-        hasDisks && expectBackups(upgrading, `restart-${++restarts}`),
-      ]);
-      const shown = group.voters.map(node => `${node.name} ${upgrading.isOld(node) ? 'old' : 'new'}`).join(', ');
-      console.info(`${role} restarted as ${program}; voters: ${shown}; leader: ${group.leader.name}`);
-    };
+      let restarts = 0;
+      /**
+       * Restarts an old node that has the given role, if there is one, and runs the cluster like that for a while. Roles
+       * can change: the fourth node replaces a voter that has no disk, or under an old leader one that is slow to return.
+       */
+      const restart = async (role: 'follower' | 'voter' | 'non-voter', program: 'old' | 'new'): Promise<void> => {
+        const { leader, voters } = await upgrading.group();
+        const candidates = {
+          follower: voters.filter(node => node !== leader),
+          voter: [leader, ...voters],
+          'non-voter': nodes.filter(node => !voters.includes(node)),
+        }[role];
+        const node = candidates.find(each => upgrading.isOld(each));
+        if (node === undefined) return;
+        await upgrading.restart(node, program);
+        const group = await upgrading.group();
+        await Promise.all([
+          writers.untilProgress(),
+          upgrading.untilLogVersionAgreed(),
+          expectConsoles(upgrading),
+          hasDisks && expectBackups(upgrading, `restart-${++restarts}`),
+        ]);
+        const shown = group.voters.map(node => `${node.name} ${upgrading.isOld(node) ? 'old' : 'new'}`).join(', ');
+        console.info(`${role} restarted as ${program}; voters: ${shown}; leader: ${group.leader.name}`);
+      };
 
-    if (nonVoter === 'first') await restart('non-voter', 'new');
-    // An old leader serves a new follower.
-    await restart('follower', 'new');
-    // Without a disk a voter ends with its process. If it is the last old one, the log moves on, and it cannot come back.
-    if (!hasDisks) await restart('voter', 'old');
-    await restart('voter', 'new');
-    // A new leader serves an old follower that has restarted.
-    if (hasDisks)
-      do await restart('voter', 'old');
-      while (upgrading.isOld((await upgrading.group()).leader));
-    while ((await upgrading.group()).voters.some(node => upgrading.isOld(node))) await restart('voter', 'new');
-    await restart('non-voter', 'new');
+      if (nonVoter === 'first') await restart('non-voter', 'new');
+      // An old leader serves a new follower.
+      await restart('follower', 'new');
+      // Without a disk a voter ends with its process. If it is the last old one, the log moves on, and it cannot come back.
+      if (!hasDisks) await restart('voter', 'old');
+      await restart('voter', 'new');
+      // A new leader serves an old follower that has restarted.
+      if (hasDisks)
+        do await restart('voter', 'old');
+        while (upgrading.isOld((await upgrading.group()).leader));
+      while ((await upgrading.group()).voters.some(node => upgrading.isOld(node))) await restart('voter', 'new');
+      await restart('non-voter', 'new');
 
-    await upgrading.untilLogVersionAgreed();
-    await reshard(3);
-    await Promise.all([writers.untilProgress(), expectConsoles(upgrading)]);
+      await upgrading.untilLogVersionAgreed();
+      await reshard(3);
+      await Promise.all([writers.untilProgress(), expectConsoles(upgrading)]);
 
-    await writers.stop();
-    await writers.expectAllWrites();
-    expect([...writers.unexpectedErrors]).toEqual([]);
-    expect(nodes.filter(node => !node.isRunning)).toEqual([]);
-    expect(
-      upgrading.log.filter(line => /"level":"(?:error|fatal)"|cannot be read|malformed message/.test(line)),
-    ).toEqual([]);
-    console.info(writers.summary);
-  });
+      await writers.stop();
+      await writers.expectAllWrites();
+      expect([...writers.unexpectedErrors]).toEqual([]);
+      expect(nodes.filter(node => !node.isRunning)).toEqual([]);
+      expect(
+        upgrading.log.filter(line => /"level":"(?:error|fatal)"|cannot be read|malformed message/.test(line)),
+      ).toEqual([]);
+      console.info(writers.summary);
+    },
+  );
 });
