@@ -5,6 +5,7 @@ import type { AclLogEvent } from '../commands/acl/users.ts';
 import type { CommandFailed } from '../commands/core/command-failures.ts';
 import type { KeyOperation } from '../commands/core/key-operation.ts';
 import type { RegisteredCommand } from '../commands/core/registered-command.ts';
+import type { LongScripts } from '../commands/server-ports/scripts.ts';
 import type { HashKey } from '../lib/half-sip-hash.ts';
 import type { Peer } from '../peers/peer.ts';
 import type { EpochMembers } from '../placement/members.ts';
@@ -77,8 +78,7 @@ export interface ScriptingHost {
   publish(space: ChannelSpace, channel: Buffer, payload: Buffer): void;
   /** For `MONITOR` and `OBJECT IDLETIME`: a script of one of this node's clients calls a command. */
   calledByScript(db: number, command: RegisteredCommand, args: readonly Buffer[]): void;
-  /** `busy-reply-threshold`: after this long a script can be killed, and other commands get `BUSY`. */
-  busyAfterMs(): number;
+  longScripts(): Readonly<LongScripts>;
   /** For `INFO`: a command of one of this node's clients has looked up keys. */
   countReads(hits: number, misses: number): void;
   /** For `ACL LOG`: a command in a script or transaction was denied. */

@@ -417,7 +417,7 @@ export class Node implements NodeStatus {
       keyspaceEvents: this.keyspaceEvents,
       publish: (space, channel, payload) => this.pubsub.publish(space, channel, payload),
       calledByScript: (db, command, args) => this.clients.calledByScript(db, command, args),
-      busyAfterMs: () => this.clients.longScripts.busyAfterMs,
+      longScripts: () => this.clients.longScripts,
       isLoadingFiles: () => !this.initialLoad.allowsShards,
       commandFailed: (args, error) => this.clients.failures.report(args, error),
       countReads: (hits, misses) => this.clients.counters.countReads(hits, misses),

@@ -181,7 +181,7 @@ export class FakeServer implements Server, Membership {
     return `ERR there is no strong keyspace ${db}`;
   }
 
-  readonly longScripts = { busyAfterMs: 5_000 };
+  readonly longScripts = { busyAfterMs: 5_000, refusesCommands: false };
 
   killScripts(_db: number, _target: string, done: KillDone): void {
     done(NOT_BUSY);

@@ -8,6 +8,14 @@ export type KillTarget = ScriptKind | 'any';
 
 export const NOT_BUSY = 'NOTBUSY No scripts in execution right now.';
 
+/** `busy-reply-threshold`. */
+export interface LongScripts {
+  /** After this long a script can be killed. */
+  busyAfterMs: number;
+  /** Whether other commands then get `BUSY`. Unless the threshold has been set, they wait. */
+  refusesCommands: boolean;
+}
+
 /** Redis's error for other commands while a script exceeds `busy-reply-threshold`. */
 export function busyError(kind: ScriptKind): string {
   return `BUSY Redis is busy running a script. You can only call ${kind.toUpperCase()} KILL or SHUTDOWN NOSAVE.`;
@@ -28,8 +36,7 @@ export function joinKills(count: number, done: KillDone): KillDone {
 
 /** Long scripts in strong keyspaces. */
 export interface ScriptsPort {
-  /** `busy-reply-threshold`. */
-  readonly longScripts: { busyAfterMs: number };
+  readonly longScripts: LongScripts;
   /** Kills the long scripts in all shards of the keyspace. */
   killScripts(db: number, target: KillTarget, done: KillDone): void;
 }

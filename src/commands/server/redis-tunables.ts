@@ -22,14 +22,22 @@ function field<Name extends string>(partOf: (server: ConfigPorts) => Record<Name
   };
 }
 
+const BUSY_THRESHOLD: Accessor = {
+  get: ({ longScripts }) => longScripts.busyAfterMs,
+  set({ longScripts }, value) {
+    longScripts.busyAfterMs = value;
+    longScripts.refusesCommands = value > 0;
+  },
+};
+
 const ACCESSORS: Readonly<Record<keyof typeof RUNTIME_NUMBERS, Accessor>> = {
   'slowlog-log-slower-than': field(server => server.slowCommands, 'slowerThanMicros'),
   'slowlog-max-len': field(server => server.slowCommands, 'maxLength'),
   'latency-monitor-threshold': field(server => server.spikes, 'thresholdMs'),
   'acllog-max-len': field(server => server.users.log, 'maxLength'),
   'tracking-table-max-keys': field(server => server.tracking, 'maxKeys'),
-  'busy-reply-threshold': field(server => server.longScripts, 'busyAfterMs'),
-  'lua-time-limit': field(server => server.longScripts, 'busyAfterMs'),
+  'busy-reply-threshold': BUSY_THRESHOLD,
+  'lua-time-limit': BUSY_THRESHOLD,
 };
 
 export const NUMBER_SETTINGS: ReadonlyMap<string, Accessor & NumberRange> = new Map(

@@ -144,7 +144,7 @@ export class Shard {
     this.#router = new RequestRouter(context);
     this.queue = new CommandQueue(this.#router, clock, timeoutMs, host.soon);
     this.admission = new Admission(context, this.queue, () => this.keptBytes);
-    const scriptPorts = { busyAfterMs: host.busyAfterMs, deliver: this.#deliver.bind(this) };
+    const scriptPorts = { longScripts: host.longScripts, deliver: this.#deliver.bind(this) };
     this.#supervisor = new ScriptSupervisor(group, scriptPorts);
     this.busyScript = new BusyScript(context, this.#router, scriptPorts);
     this.waitReports = new WaitReports(host, view, message => this.#sendToLeader(message));

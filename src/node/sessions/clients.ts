@@ -23,7 +23,7 @@ export class Clients {
   readonly latencies = new CommandLatencies();
   readonly spikes = new LatencySpikes();
   /** `busy-reply-threshold`, with Redis's default. */
-  readonly longScripts = { busyAfterMs: 5_000 };
+  readonly longScripts = { busyAfterMs: 5_000, refusesCommands: false };
   readonly accessTimes: AccessTimes;
   readonly failures: CommandFailures;
   readonly monitors: Monitors;

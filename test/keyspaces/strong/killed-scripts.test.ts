@@ -19,6 +19,7 @@ const LONG_WRITER = `for _ = 1, 300 do redis.call('INCR', KEYS[1]) ${SLICE} end 
 
 const KILLED = /^-ERR Script killed by user with SCRIPT KILL\.\.\. script: \w{40}, on @user_script:1\.$/;
 const BUSY = '-BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.';
+const SET_THRESHOLD = 'CONFIG SET busy-reply-threshold 5000';
 const NOT_BUSY = '-NOTBUSY No scripts in execution right now.';
 
 const POLICY: KeyspacePolicy = { ...STRONG, db: 0 };
@@ -97,12 +98,22 @@ describe('SCRIPT KILL', () => {
     const nodes = new ScriptNodes(POLICY, 4);
     const { voters } = nodes;
     const name = voters[i] ?? [...nodes.nodes.keys()].find(each => !voters.includes(each))!;
-    const operator = nodes.client(name, 'SET k v');
+    const operator = nodes.client(name, 'SET k v', SET_THRESHOLD);
     expect(operator.call('SCRIPT KILL')).toBe(NOT_BUSY);
     const caller = begin(nodes, voters[1], ENDLESS);
     expect(['GET k', 'SET k w', 'FUNCTION KILL'].map(line => operator.call(line))).toEqual([BUSY, BUSY, BUSY]);
     expect(['SCRIPT KILL', 'GET k', 'SCRIPT KILL'].map(line => operator.call(line))).toEqual(['+OK', '$1 v', NOT_BUSY]);
     expect(replyOf(nodes, caller)).toMatch(KILLED);
+  });
+
+  it('releases the commands that wait for the script while no threshold is set', () => {
+    const nodes = new ScriptNodes();
+    const other = nodes.client('n2', 'SET k v');
+    begin(nodes, 'n1', ENDLESS);
+    other.send('GET k');
+    nodes.advance(500);
+    expect(nodes.client('n3').call('SCRIPT KILL')).toBe('+OK');
+    expect(replyOf(nodes, other)).toBe('$1 v');
   });
 
   it('waits for a script that ends before busy-reply-threshold', () => {
@@ -152,7 +163,7 @@ describe('SCRIPT KILL', () => {
     nodes.reshard(2);
     nodes.areSlow = true;
     const caller = begin(nodes, 'n1', ENDLESS, 7_000, `{${MOVES}}`);
-    const operator = nodes.client('n2');
+    const operator = nodes.client('n2', SET_THRESHOLD);
     const lines = [`GET {${MOVES}}`, `INCR {${STAYS}}`, 'SCRIPT KILL', `GET {${MOVES}}`];
     expect(lines.map(line => operator.call(line))).toEqual([BUSY, ':1', '+OK', '$-1']);
     expect(replyOf(nodes, caller)).toMatch(KILLED);

@@ -45,8 +45,8 @@ export class BusyScript {
   get refusal(): Buffer | undefined {
     const script = this.#script;
     if (script === undefined || script.index === this.#endedIndex) return undefined;
-    const busyAfterMs = this.#ports.busyAfterMs();
-    return busyAfterMs > 0 && script.ms >= busyAfterMs ? errorReply(busyError(script.kind)) : undefined;
+    const { busyAfterMs, refusesCommands } = this.#ports.longScripts();
+    return refusesCommands && script.ms >= busyAfterMs ? errorReply(busyError(script.kind)) : undefined;
   }
 
   /** A client has learned that the script has ended, so its next command must not get `BUSY`. */

@@ -1,3 +1,4 @@
+import type { LongScripts } from '../../../commands/server-ports/scripts.ts';
 import { busyError, type KillTarget, NOT_BUSY } from '../../../commands/server-ports/scripts.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import type { RunningScript } from '../group/applier.ts';
@@ -13,8 +14,7 @@ export const TOO_OLD =
   'UNKILLABLE The script started before all voters ran 0.6.0. It ends at its script-step-limit at the latest.';
 
 export interface SupervisorPorts {
-  /** As `ScriptingHost.busyAfterMs`. */
-  busyAfterMs(): number;
+  longScripts(): Readonly<LongScripts>;
   /** Sends a message. The receiver may be this node. */
   deliver(to: Peer, message: StrongMessage): void;
 }
@@ -55,7 +55,7 @@ export class ScriptSupervisor {
   check(): void {
     const { script, leads, raft } = this.#group;
     if (script === undefined || !leads) return;
-    const isBusy = script.ms >= this.#ports.busyAfterMs();
+    const isBusy = script.ms >= this.#ports.longScripts().busyAfterMs;
     for (const [key, { target }] of isBusy ? this.#kills : []) {
       const refusal = refusalOf(script, target);
       if (refusal !== undefined) this.#answer(key, refusal);
