@@ -1,4 +1,6 @@
+/** A full-sized page. */
 export const PAGE_BYTES = 1 << 20;
+const MIN_PAGE_BYTES = 64 << 10;
 /** The alignment of blocks and of their lengths. */
 export const UNIT_BYTES = 16;
 const UNITS_PER_PAGE = PAGE_BYTES / UNIT_BYTES;
@@ -50,8 +52,17 @@ export function blockUnitsOf(sizeClass: number): number {
 }
 
 /** How many blocks of this class a page holds. */
-export function blocksPerPage(sizeClass: number): number {
-  return BLOCKS_PER_PAGE[sizeClass]!;
+export function blocksPerPage(sizeClass: number, pageBytes = PAGE_BYTES): number {
+  if (pageBytes === PAGE_BYTES) return BLOCKS_PER_PAGE[sizeClass]!;
+  return Math.floor((pageBytes / UNIT_BYTES - FIRST_UNIT) / BLOCK_UNITS[sizeClass]!);
+}
+
+/**
+ * The size of the next page of a class whose pages have this many bytes: a power of two, and at most a quarter more. Each
+ * database of each shard has its own pages, so full-sized ones would waste a mebibyte for every class that it uses.
+ */
+export function nextPageBytes(classBytes: number): number {
+  return 2 ** Math.floor(Math.log2(Math.min(PAGE_BYTES, Math.max(MIN_PAGE_BYTES, classBytes / 4))));
 }
 
 /** The unit at which the `index`-th block of a page of this class begins. */

@@ -4,7 +4,7 @@ import {
   blocksPerPage,
   blockUnitsOf,
   MAX_BLOCK_BYTES,
-  PAGE_BYTES,
+  nextPageBytes,
   SIZE_CLASS_COUNT,
   sizeClassOf,
   UNIT_BYTES,
@@ -19,7 +19,7 @@ export type BlockRef = number;
 
 export const NO_BLOCK: BlockRef = 0;
 
-/** A ref has 15 bits for the page index: 32 GiB of pages. */
+/** A ref has 15 bits for the page index: about 32 GiB of pages. */
 const MAX_PAGES = 1 << 15;
 /**
  * One in 128 pages is reserved for blocks that must be stored even when the slab is full: tombstones and moved blocks.
@@ -31,13 +31,15 @@ const NO_LIST = -1;
 /** Pages returned to the OS per event-loop iteration: about 4 ms. */
 const RELEASED_PER_STEP = 128;
 
-/** One mebibyte, cut into blocks of one size. Only `Slab` changes the fields; other code reads and writes blocks. */
+/** Up to a mebibyte, cut into blocks of one size. Only `Slab` changes the fields; other code reads and writes blocks. */
 export class SlabPage {
   readonly bytes: Buffer;
   /** The same memory in units of 4 and 8 bytes, in this machine's byte order. It never leaves the process. */
   readonly words: Uint32Array;
   readonly doubles: Float64Array;
   sizeClass = 0;
+  /** The number of blocks. */
+  capacity = 0;
   /** Blocks allocated now. */
   used = 0;
   /** Blocks below this index have been allocated at least once; the rest of the page is untouched. */
@@ -49,10 +51,10 @@ export class SlabPage {
   /** No new blocks are allocated in a page that is being evacuated. */
   isEvacuating = false;
 
-  constructor() {
-    this.bytes = Buffer.allocUnsafeSlow(PAGE_BYTES);
-    this.words = new Uint32Array(this.bytes.buffer, this.bytes.byteOffset, PAGE_BYTES / 4);
-    this.doubles = new Float64Array(this.bytes.buffer, this.bytes.byteOffset, PAGE_BYTES / 8);
+  constructor(bytes: number) {
+    this.bytes = Buffer.allocUnsafeSlow(bytes);
+    this.words = new Uint32Array(this.bytes.buffer, this.bytes.byteOffset, bytes / 4);
+    this.doubles = new Float64Array(this.bytes.buffer, this.bytes.byteOffset, bytes / 8);
   }
 
   /**
@@ -67,7 +69,7 @@ export class SlabPage {
 /**
  * Allocates blocks of 32 bytes to 32 KiB outside the JavaScript heap.
  *
- *     page (1 MiB), class of 96-byte blocks       freeUnit ──┐
+ *     page, class of 96-byte blocks       freeUnit ──┐
  *     ┌────┬────────┬────────┬────────┬────────┬─────────    ▼
  *     │ 16 │ block  │ freed ●──▶ 0   │ block  │ freed ●──▶ (the one before) … untouched
  *     └────┴────────┴────────┴────────┴────────┴─────────
@@ -83,11 +85,15 @@ export class Slab {
   readonly #partialPages: number[][] = Array.from({ length: SIZE_CLASS_COUNT }, () => []);
   /** For each class, the number of free blocks in those pages. */
   readonly #freeBlocks = new Uint32Array(SIZE_CLASS_COUNT);
+  /** For each class, the bytes of all its pages. */
+  readonly #classBytes = new Float64Array(SIZE_CLASS_COUNT);
+  /** Oldest first. */
   readonly #spares: SlabPage[] = [];
   readonly #maxSpares: number;
   /** Pages of a cleared slab that await release or reuse. */
   #cleared: SlabPage[] = [];
   #usedBytes = 0;
+  #reservedBytes = 0;
   #pageCount = 0;
   #evacuatingCount = 0;
   /**
@@ -115,7 +121,7 @@ export class Slab {
 
   /** Bytes of all pages, including those without blocks. */
   get reservedBytes(): number {
-    return (this.#pageCount + this.#spares.length + this.#cleared.length) * PAGE_BYTES;
+    return this.#reservedBytes;
   }
 
   /** Allocates a block of at least `bytes`, up to 32 KiB. Its content is undefined. */
@@ -205,6 +211,7 @@ export class Slab {
     this.#freeIndexes.length = 0;
     for (const partial of this.#partialPages) partial.length = 0;
     this.#freeBlocks.fill(0);
+    this.#classBytes.fill(0);
     this.#spares.length = 0;
     this.#usedBytes = 0;
     this.#pageCount = 0;
@@ -212,21 +219,25 @@ export class Slab {
   }
 
   #releaseCleared(): void {
-    if (this.#cleared.length > 0) for (const page of this.#cleared.splice(-RELEASED_PER_STEP)) page.release();
+    if (this.#cleared.length > 0) for (const page of this.#cleared.splice(-RELEASED_PER_STEP)) this.#release(page);
+  }
+
+  #release(page: SlabPage): void {
+    this.#reservedBytes -= page.bytes.length;
+    page.release();
   }
 
   #choosePagesToEvacuateOf(sizeClass: number): void {
-    const perPage = blocksPerPage(sizeClass);
     let free = this.#freeBlocks[sizeClass]!;
-    if (free < perPage) return;
-    const most = this.hasSpace ? perPage / 2 : perPage;
-    const candidates = this.#partialPages[sizeClass]!.filter(index => this.#pages[index]!.used <= most);
-    for (const index of candidates.sort((a, b) => this.#pages[a]!.used - this.#pages[b]!.used)) {
+    if (free < blocksPerPage(sizeClass)) return;
+    const fullness = (index: number): number => this.#pages[index]!.used / this.#pages[index]!.capacity;
+    const candidates = this.#partialPages[sizeClass]!.filter(index => fullness(index) <= (this.hasSpace ? 0.5 : 1));
+    for (const index of candidates.sort((a, b) => fullness(a) - fullness(b))) {
       const page = this.#pages[index]!;
-      free -= perPage;
-      if (free < 0) return;
+      if (free < page.capacity) continue;
+      free -= page.capacity;
       this.#unlist(index, page);
-      this.#freeBlocks[sizeClass]! -= perPage - page.used;
+      this.#freeBlocks[sizeClass]! -= page.capacity - page.used;
       page.isEvacuating = true;
       this.#evacuatingCount++;
     }
@@ -246,35 +257,45 @@ export class Slab {
     page.used++;
     this.#freeBlocks[sizeClass]!--;
     this.#usedBytes += blockUnitsOf(sizeClass) * UNIT_BYTES;
-    if (page.used === blocksPerPage(sizeClass)) this.#unlist(index, page);
+    if (page.used === page.capacity) this.#unlist(index, page);
     return (index << PAGE_SHIFT) | unit;
   }
 
   #addPage(sizeClass: number): number {
     const index = this.#freeIndexes.pop() ?? this.#pages.length;
     assert(index < this.#maxPages, 'Cannot allocate a block: all pages are in use');
-    const page = this.#spares.pop() ?? this.#cleared.pop() ?? new SlabPage();
+    const page = this.#takePage(nextPageBytes(this.#classBytes[sizeClass]!));
     page.sizeClass = sizeClass;
+    page.capacity = blocksPerPage(sizeClass, page.bytes.length);
     page.used = 0;
     page.fresh = 0;
     page.freeUnit = 0;
     page.isEvacuating = false;
     this.#pages[index] = page;
     this.#pageCount++;
-    this.#freeBlocks[sizeClass]! += blocksPerPage(sizeClass);
+    this.#classBytes[sizeClass]! += page.bytes.length;
+    this.#freeBlocks[sizeClass]! += page.capacity;
     this.#list(index, page);
     return index;
   }
 
+  #takePage(bytes: number): SlabPage {
+    const spareAt = this.#spares.findLastIndex(page => page.bytes.length === bytes);
+    if (spareAt >= 0) return this.#spares.splice(spareAt, 1)[0]!;
+    if (this.#cleared.at(-1)?.bytes.length === bytes) return this.#cleared.pop()!;
+    this.#reservedBytes += bytes;
+    return new SlabPage(bytes);
+  }
+
   #removePage(index: number, page: SlabPage): void {
     if (page.isEvacuating) this.#evacuatingCount--;
-    else this.#freeBlocks[page.sizeClass]! -= blocksPerPage(page.sizeClass);
+    else this.#freeBlocks[page.sizeClass]! -= page.capacity;
+    this.#classBytes[page.sizeClass]! -= page.bytes.length;
     if (page.listedAt !== NO_LIST) this.#unlist(index, page);
     this.#pages[index] = undefined;
     this.#freeIndexes.push(index);
     this.#pageCount--;
-    if (this.#spares.length < this.#maxSpares) this.#spares.push(page);
-    else page.release();
+    if (this.#spares.push(page) > this.#maxSpares) this.#release(this.#spares.shift()!);
   }
 
   #list(index: number, page: SlabPage): void {

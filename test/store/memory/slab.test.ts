@@ -31,8 +31,9 @@ test('the blocks of every class fill all but 2 % of a page', () => {
 
 test('reports that it is full while some pages are left for tombstones and moved blocks', () => {
   const slab = new Slab(256);
+  const pages = new Set<SlabPage>();
   const fillPages = (count: number) => {
-    for (let i = 0; i < count * blocksPerPage(sizeClassOf(MAX_BLOCK_BYTES)); i++) slab.allocate(MAX_BLOCK_BYTES);
+    for (const goal = pages.size + count; pages.size < goal; ) pages.add(slab.pageOf(slab.allocate(MAX_BLOCK_BYTES)));
   };
   fillPages(253);
   expect(slab.hasSpace).toBe(true);
@@ -131,8 +132,21 @@ test('a page is freed with its last block, except for one that is kept in reserv
   expect(slab.usedBytes).toBe(0);
   expect(slab.reservedBytes).toBe(PAGE_BYTES);
   expect(refs.filter(ref => slab.pageOf(ref) !== undefined)).toEqual([]);
+});
+
+test('an empty page is used again by another class', () => {
+  const slab = new Slab();
+  slab.free(slab.allocate(1000));
+  const { reservedBytes } = slab;
   slab.allocate(5000);
-  expect(slab.reservedBytes).toBe(PAGE_BYTES);
+  expect(slab.reservedBytes).toBe(reservedBytes);
+});
+
+test.for([1, 30, 300])('%i blocks of every class take little more than their own size', count => {
+  const slab = new Slab();
+  for (let bytes = 32; bytes <= 4096; bytes = Math.ceil(bytes * 1.125))
+    for (let i = 0; i < count; i++) slab.allocate(bytes);
+  expect(slab.reservedBytes).toBeLessThan(1.25 * slab.usedBytes + 3 * PAGE_BYTES);
 });
 
 test('freed blocks are used again before a new page is', () => {
@@ -190,18 +204,18 @@ test('a freed page returns its memory to the system at once, except for one that
   const slab = new Slab();
   const pages: SlabPage[] = [];
   const refs: number[] = [];
-  for (let i = 0; i < 4 * blocksPerPage(sizeClassOf(MAX_BLOCK_BYTES)); i++) {
+  for (let i = 0; i < 8 * blocksPerPage(sizeClassOf(MAX_BLOCK_BYTES)); i++) {
     const ref = slab.allocate(MAX_BLOCK_BYTES);
     refs.push(ref);
     pages.push(slab.pageOf(ref));
   }
-  const lengths = () => [...new Set(pages)].map(({ bytes }) => bytes.length).sort((a, b) => a - b);
-  expect(lengths()).toEqual(Array(4).fill(PAGE_BYTES));
+  const lengths = () => [...new Set(pages)].map(({ bytes }) => bytes.length).filter(length => length > 0);
+  expect(lengths().slice(-4)).toEqual(Array(4).fill(PAGE_BYTES));
   for (const ref of refs) slab.free(ref);
-  expect(lengths()).toEqual([0, 0, 0, PAGE_BYTES]);
+  expect(lengths()).toEqual([PAGE_BYTES]);
   expect(slab.reservedBytes).toBe(PAGE_BYTES);
   slab.clear();
-  expect(lengths()).toEqual([0, 0, 0, 0]);
+  expect(lengths()).toEqual([]);
 });
 
 test('a cleared slab returns its memory in steps, or uses it again', () => {
