@@ -3,6 +3,7 @@ import { describeFailure } from '../../commands/core/command-failures.ts';
 import { groupName } from '../../commands/server-ports/replication.ts';
 import { TABLE } from '../../data/command-lookup.ts';
 import { type CommandVersion, FIRST_VERSION, NEWEST_VERSION, SHARDS_VERSION } from '../../data/command-version.ts';
+import { assert } from '../../lib/assert.ts';
 import type { Peer } from '../../peers/peer.ts';
 import { type Log, withFields } from '../../ports/log.ts';
 import type { NodeName } from '../../ports/outbox.ts';
@@ -33,7 +34,7 @@ import { CommandQueue } from './requests/command-queue.ts';
 import { errorReply } from './requests/internal-request.ts';
 import { RequestRouter } from './requests/request-router.ts';
 import { MapAdoption } from './shards/map-adoption.ts';
-import { isSharded, ROOT_SHARD, type ShardId, type ShardMap } from './shards/shard-map.ts';
+import { isSharded, ROOT_SHARD, runsOf, type ShardId, type ShardMap } from './shards/shard-map.ts';
 import { NOT_SERVED } from './shards/shard-state.ts';
 import { LocalSnapshot } from './snapshot/shard-snapshot.ts';
 import { REPLICAS_DIFFER } from './state-digests.ts';
@@ -447,6 +448,10 @@ export class Shard {
    * @param isEmptied whether other shards have taken its slots. A recovered root shard may simply not know of it.
    */
   retire(isEmptied: boolean): void {
+    assert(
+      this.id !== ROOT_SHARD && runsOf(this.#ports.map(), this.id).length === 0,
+      `Cannot retire shard ${this.id}: it is in use`,
+    );
     if (isEmptied) this.group.dropMember();
     else this.group.setMemberAside();
     this.queue.recall(undefined, NOT_SERVED);

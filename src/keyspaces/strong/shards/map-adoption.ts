@@ -1,3 +1,4 @@
+import { assert } from '../../../lib/assert.ts';
 import type { StrongRequest } from '../../strong-request.ts';
 import type { Group } from '../group/group.ts';
 import { KeyBudget } from '../group/key-budget.ts';
@@ -57,6 +58,12 @@ export class MapAdoption {
   #deletions(): readonly StrongRequest[] {
     const { databases, shard } = this.#group.machine;
     const ranges = foreignRanges(shard);
+    const latest = this.#latest();
+    const owned = latest.version < shard.map.version ? [] : runsOf(latest, shard.id);
+    assert(
+      !owned.some(run => ranges.some(({ first, last }) => first <= run.last && run.first <= last)),
+      `Cannot delete the keys of slots that shard ${shard.id} has given away: the latest map assigns them to it`,
+    );
     for (const dataset of databases.all) {
       const budget = new KeyBudget();
       const keys: Buffer[] = [];

@@ -1,13 +1,15 @@
 import { type Databases, INTERNAL_INDEX } from '../../../data/databases.ts';
 import type { Dataset } from '../../../data/dataset.ts';
+import { assert } from '../../../lib/assert.ts';
 import { type ByteReader, readerOf } from '../../../lib/byte-reader.ts';
 import { concatInSlices } from '../../../lib/concat-in-slices.ts';
 import type { Steps } from '../../../lib/steps.ts';
+import { slotOf } from '../../../redis/slots.ts';
 import { NEVER } from '../../../store/records/record.ts';
 import { TOLERANCE_MS } from '../group/log-clock.ts';
 import type { ShardCommandContext } from './shard-command-context.ts';
 import { parseRanges } from './shard-commands.ts';
-import type { SlotRange } from './shard-map.ts';
+import { includesSlot, type SlotRange } from './shard-map.ts';
 import { NOT_SERVED } from './shard-state.ts';
 import { type EachElement, KEY_TYPES, type KeyType, Piece } from './slot-chunk.ts';
 import { keysIn } from './slot-keys.ts';
@@ -48,6 +50,10 @@ export function* importSlots(
     const piece = input.u8();
     if (piece !== Piece.database) {
       const key = input.bytes();
+      assert(
+        dataset.dbIndex === INTERNAL_INDEX || includesSlot(map.transfer, slotOf(key)),
+        'Cannot import a key: its slot is not being moved',
+      );
       if (piece === Piece.expired) dataset.remove(key);
       else if (!(yield* importKey(databases, dataset, key, input, toOwnTime))) partial = key;
       if (!dataset.has(key)) context.effects.expiredInTransit(dataset, key);

@@ -1,3 +1,4 @@
+import { assert } from '../../../lib/assert.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { sum } from '../../../lib/sum.ts';
 import { slotOf } from '../../../redis/slots.ts';
@@ -21,6 +22,7 @@ export function* dropForeign(
   [, ...named]: readonly Buffer[],
 ): Steps<void> {
   const foreign = foreignRanges(shard);
+  assert(!foreign.some(({ first }) => shard.serves(first)), `Cannot drop slots: shard ${shard.id} serves them`);
   // Their owner reports those that have expired.
   effects.isReplying = false;
   for (const key of named) {
