@@ -1,5 +1,5 @@
 // @module-tag slow
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
@@ -35,11 +35,14 @@ it('writes that a forced recovery gives up can be restored from what a returning
   for (const group of ['0/1', '0/0']) await replies(n3, `COTERIE GROUPS BOOTSTRAP ${group} FORCE`, 'OK');
   await replies(n3, 'DBSIZE', 0);
 
+  const leftByCrash = join(directory, 'n1', '.set-aside-replica-1.unfinished');
+  mkdirSync(leftByCrash);
   n1.start();
   await until('n1 votes in both shards', async () => {
     const [groups] = await run(n3.port, 'COTERIE GROUPS');
     return String(groups).match(/n1,voter,yes/g)?.length === 2;
   });
+  expect(existsSync(leftByCrash)).toBe(false);
   const copies = readdirSync(join(directory, 'n1')).filter(name => name.startsWith('set-aside-replica-'));
   const from = copies.map(name => join(directory, 'n1', name));
   const restore = await coterie(['restore', '-p', String(n3.port), '--partial', '--from', ...from]);

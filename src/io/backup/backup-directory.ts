@@ -1,7 +1,11 @@
+import { readdir, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { assert } from '../../lib/assert.ts';
 import { IDENTIFIER } from '../../lib/identifier.ts';
 import type { BackupResult, Backups, Disk, KeyRange } from '../../ports/disk.ts';
+
+/** What `writeBackup` leaves if the process dies while it sets a replica aside. */
+const UNFINISHED = /^\.set-aside-replica-\d+\.unfinished$/;
 
 /**
  * Writes backups of a node's disk to `<backup-dir>/<backup name>/<node name>`, so nodes can share the directory. A
@@ -27,7 +31,16 @@ export class BackupDirectory implements Backups {
   }
 
   setAside(ranges: readonly KeyRange[], done: (made: BackupResult) => void): void {
-    this.#copy(join(this.#dataDir, `set-aside-replica-${Date.now()}`), done, ranges);
+    this.#removeUnfinished().then(
+      () => this.#copy(join(this.#dataDir, `set-aside-replica-${Date.now()}`), done, ranges),
+      (error: Error) => done({ error: `ERR ${error.message}` }),
+    );
+  }
+
+  /** Their replicas are still in the store. Otherwise each crash would take more of the space that the copy needs. */
+  async #removeUnfinished(): Promise<void> {
+    for (const name of await readdir(this.#dataDir))
+      if (UNFINISHED.test(name)) await rm(join(this.#dataDir, name), { recursive: true });
   }
 
   #copy(path: string, done: (made: BackupResult) => void, ranges?: readonly KeyRange[]): void {
