@@ -1,7 +1,8 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
 import type { Group } from '../../../src/keyspaces/strong/group/group.ts';
 import { DEFAULT_LOG_LIMITS } from '../../../src/keyspaces/strong/group/log-limits.ts';
+import { SnapshotEncoder } from '../../../src/keyspaces/strong/snapshot/snapshot.ts';
 import { StrongEngine } from '../../../src/keyspaces/strong/strong-engine.ts';
 import type { StrongKeyspace } from '../../../src/keyspaces/strong/strong-keyspace.ts';
 import type { EngineFactory } from '../../../src/node/make-engines.ts';
@@ -268,6 +269,47 @@ describe('A script that has written', () => {
     expect(nodes.client(lagging).call('GET n')).toBe('$3 300');
   });
 
+  it.each([
+    ['restarts', (nodes: ScriptNodes, name: string) => nodes.restart(name)],
+    ['stalls for over a minute', (nodes: ScriptNodes) => nodes.advance(70_000)],
+  ])('ends even if that voter %s in the middle of the snapshot', SLOW, (_, interrupt) => {
+    const nodes = new ScriptNodes(ON_DISK);
+    const [leader, lost, lagging] = nodes.voters;
+    nodes.disconnect(lagging);
+    nodes.client(leader, 'SETRANGE large 20000000 x');
+    nodes.write(leader, 30);
+    begin(nodes, leader, LONG_WRITER, 1_500);
+    nodes.disconnect(lost);
+    nodes.kill(lost);
+    nodes.connect(lagging);
+    let chunks = 0;
+    const { lost: isLost } = nodes;
+    nodes.lost = ({ to, bytes }) => to === lagging && bytes.length > 100_000 && ++chunks > 10;
+    nodes.advance(5_000);
+    expect(nodes.groupOf(lagging).hasDiscardedKeys).toBe(true);
+    interrupt(nodes, lagging);
+    nodes.lost = isLost;
+    nodes.advance(25_000);
+    nodes.expectEqualReplicas();
+    expect(nodes.client(lagging).call('GET n')).toBe('$3 300');
+  });
+
+  it('shares a reserved snapshot with the scripts after it, which is given up when they end', () => {
+    const nodes = new ScriptNodes();
+    const [leader, , lagging] = nodes.voters;
+    nodes.disconnect(lagging);
+    nodes.write(leader, 30);
+    nodes.advance(1_000);
+    const ended = vi.spyOn(SnapshotEncoder.prototype, 'end');
+    const client = nodes.client(leader);
+    for (let i = 0; i < 30; i++) expect(client.call(`EVAL "return redis.call('INCR', 'n')" 0`)).toBe(`:${i + 1}`);
+    const replaced = ended.mock.calls.length;
+    nodes.advance(2_000);
+    // The log is compacted every ten entries, on each of two voters.
+    expect(replaced).toBeLessThan(10);
+    expect(ended.mock.calls.length).toBeGreaterThan(replaced);
+  });
+
   it('leaves nothing on the disk of a voter whose member is dropped meanwhile', () => {
     const nodes = new ScriptNodes(ON_DISK);
     const [leader, , dropped] = nodes.voters;
@@ -296,4 +338,57 @@ it.each([
   nodes.advance(20_000);
   expect(call(nodes, survivor, 'COTERIE GROUPS BOOTSTRAP 0 FORCE')).toBe('+OK');
   expect(call(nodes, survivor, 'GET n')).toBe(count);
+});
+
+describe('A recovery with an endless script that has written', () => {
+  function recovering(policy: KeyspacePolicy) {
+    const nodes = new ScriptNodes(policy);
+    const [survivor, ...lost] = nodes.voters;
+    nodes.client(survivor, 'SET k v');
+    begin(nodes, survivor, ENDLESS_WRITER, 1_500);
+    for (const name of lost) nodes.disconnect(name);
+    for (const name of lost) nodes.drives.delete(name);
+    nodes.restart(...lost);
+    nodes.advance(10_000);
+    expect(call(nodes, lost[0], 'COTERIE GROUPS BOOTSTRAP 0')).toMatch(/^-INDETERMINATE .* COTERIE KILLSCRIPT/);
+    return { nodes, survivor, other: lost[0] };
+  }
+
+  it('leaves the node responsive, admits no second recovery, and ends with COTERIE KILLSCRIPT', SLOW, () => {
+    const { nodes, survivor, other } = recovering(POLICY);
+    const advice = new RegExp(`^-UNAVAILABLE ${survivor} starts the new group .* COTERIE KILLSCRIPT`);
+    expect(call(nodes, survivor, 'GET k')).toMatch(advice);
+    expect(call(nodes, other, 'COTERIE GROUPS BOOTSTRAP 0 FORCE')).toMatch(advice);
+    expect(call(nodes, survivor, 'COTERIE KILLSCRIPT')).toBe('+OK');
+    nodes.expectEqualReplicas();
+    expect(call(nodes, other, 'GET k')).toBe('$1 v');
+  });
+
+  it('can be repeated after a restart', SLOW, () => {
+    const { nodes, survivor, other } = recovering(ON_DISK);
+    nodes.restart(survivor);
+    nodes.advance(5_000);
+    expect(call(nodes, survivor, 'COTERIE GROUPS BOOTSTRAP 0')).toMatch(/^-INDETERMINATE/);
+    expect(call(nodes, survivor, 'COTERIE KILLSCRIPT')).toBe('+OK');
+    nodes.expectEqualReplicas();
+    expect(call(nodes, other, 'GET k')).toBe('$1 v');
+  });
+
+  it('does not block a voter that sets its replica aside', SLOW, () => {
+    const nodes = new ScriptNodes(ON_DISK);
+    const [leader, lost, behind] = nodes.voters;
+    nodes.disconnect(behind);
+    begin(nodes, leader, ENDLESS_WRITER, 1_500);
+    nodes.disconnect(leader);
+    nodes.disconnect(lost);
+    nodes.kill(lost);
+    nodes.advance(10_000);
+    expect(call(nodes, behind, 'COTERIE GROUPS BOOTSTRAP 0 FORCE')).toBe('+OK');
+    nodes.connect(leader);
+    nodes.advance(5_000);
+    expect([call(nodes, leader, 'SET k v'), nodes.groupOf(leader).isSettingAside]).toEqual(['+OK', true]);
+    expect(call(nodes, leader, 'COTERIE KILLSCRIPT')).toBe('+OK');
+    nodes.advance(5_000);
+    expect(nodes.groupOf(leader).isVoter).toBe(true);
+  });
 });

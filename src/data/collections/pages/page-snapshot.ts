@@ -20,6 +20,8 @@ export class PageSnapshot {
   readonly #preserved: PreservedPages;
   #next: PageNumber = 1;
   #isAborted = false;
+  /** Whether pages are still preserved after they have been read, for `rewind`. Set it before the first read. */
+  isRewindable = false;
 
   /** @param ended called when the snapshot needs no more `beforeChange` calls. */
   constructor(pages: PageSource, ended: (copy: PageSnapshot) => void) {
@@ -47,11 +49,21 @@ export class PageSnapshot {
   next(): EncodedPage | undefined {
     while (this.#next < this.#end) {
       const page = this.#next++;
-      const encoded = this.#preserved.has(page) ? this.#preserved.take(page) : this.#pages.encode(page);
+      const encoded = this.#preserved.has(page) ? this.#readPreserved(page) : this.#pages.encode(page);
       if (encoded !== undefined) return encoded;
     }
-    this.end();
+    if (!this.isRewindable) this.end();
     return undefined;
+  }
+
+  #readPreserved(page: PageNumber): EncodedPage | undefined {
+    return this.isRewindable ? this.#preserved.get(page) : this.#preserved.take(page);
+  }
+
+  /** Makes `next` start again. */
+  rewind(): void {
+    assert(this.isRewindable, 'Cannot rewind a snapshot of pages: it has not kept those that were read');
+    this.#next = 1;
   }
 
   /** Any page that `next` has not passed, as often as needed. Valid until the next call or change. */
@@ -69,7 +81,7 @@ export class PageSnapshot {
 
   /** Call this before a page is changed, freed or created. */
   beforeChange(page: PageNumber): void {
-    if (page < this.#next || page >= this.#end || this.#preserved.has(page)) return;
+    if ((page < this.#next && !this.isRewindable) || page >= this.#end || this.#preserved.has(page)) return;
     this.#preserved.add(page, this.#pages.encode(page));
   }
 

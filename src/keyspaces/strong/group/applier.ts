@@ -3,7 +3,7 @@ import type { Entry } from '../../../raft/entry.ts';
 import type { Results } from '../../../raft-host/raft-member.ts';
 import type { ScriptRun } from '../../../scripting/scripts/execution.ts';
 import type { Request } from '../../strong-request.ts';
-import { type GrantPoint, GrantReader } from '../long-scripts/grants.ts';
+import { type GrantPoint, GrantReader, STEPS_PER_GRANT } from '../long-scripts/grants.ts';
 import { type Batch, type BatchResult, decodeBatch } from '../requests/batch.ts';
 import type { StateMachine } from '../state-machine.ts';
 
@@ -46,7 +46,7 @@ export interface ApplierPorts extends ScriptEvents {
   takeRequests(entry: CommandEntry): readonly Request[] | undefined;
   /** The entry at this index has been applied. */
   ran(index: number): void;
-  /** An entry has thrown. The applier stays busy, and applies nothing more unless `finish` is called. */
+  /** An entry has thrown. The applier stays busy, and applies nothing more unless `finish` or `recover` is called. */
   failed(failure: EntryFailure): void;
   /**
    * Writes part of a large set of changes to disk.
@@ -67,6 +67,13 @@ type CommandEntry = Entry & { readonly kind: 'command' };
 /** What the applier waits for: the next event-loop iteration, the next tick, a script's grant, or `finish`. */
 type Pause = 'soon' | 'tick' | 'grant' | 'failed';
 
+interface Recovery {
+  /** The entries that count as committed. */
+  readonly entryAt: (index: number) => Entry | undefined;
+  readonly done: () => void;
+  killed?: ScriptRun;
+}
+
 /** After this many consecutive ticks of waiting, the disk counts as hung, or the grant's majority as lost. */
 const MAX_WAIT_TICKS = 150;
 
@@ -85,8 +92,7 @@ export class Applier {
   #slice = 0;
   #isFinishing = false;
   #waitTicks = 0;
-  /** While recovering: the entries that count as committed. */
-  #recovered: ApplierPorts['committedAt'] | undefined;
+  #recovery: Recovery | undefined;
   #script: { readonly run: ScriptRun; readonly sinceMs: number; readonly grants: GrantReader } | undefined;
   #isResponding = false;
 
@@ -159,16 +165,29 @@ export class Applier {
   }
 
   /**
-   * Like `finish`, for the last member of a group, which will get no further grant. A script that lacks one is killed,
-   * unless it has written: then it runs to its end, so that it stays atomic.
+   * For a member that has ended: applies the entries in progress and the rest of its log, in time slices. An entry that
+   * fails is skipped, and nothing is saved. No further grant will come, so a script that lacks one is killed, unless it has
+   * written: then it runs to its end, so that it stays atomic.
    *
    * @param entryAt reads the member's whole log.
+   * @param rest called when the entries in progress have been applied.
    */
-  recover(entryAt: (index: number) => Entry | undefined): void {
-    this.#recovered = entryAt;
-    if (this.waitsForGrant) this.#pause = 'soon';
-    this.finish();
-    this.#recovered = undefined;
+  recover(entryAt: Recovery['entryAt'], rest: () => readonly Entry[], done: () => void): void {
+    this.#recovery = { entryAt, done };
+    this.#running = this.#runAfter(this.#running, rest);
+    this.#resume();
+  }
+
+  *#runAfter(running: Iterable<Pause> | undefined, rest: () => readonly Entry[]): Generator<Pause, void> {
+    yield* running ?? [];
+    yield* this.#runAll(rest(), () => {});
+  }
+
+  /** Kills the script that `recover` is running. No other replica has to agree. @returns false if there is none. */
+  killRecoveredScript(): boolean {
+    if (this.#recovery === undefined || this.#script?.run.takesGrants !== true) return false;
+    this.#recovery.killed = this.#script.run;
+    return true;
   }
 
   tick(): void {
@@ -192,12 +211,15 @@ export class Applier {
     this.#pause = undefined;
     const { done, value } = this.#running!.next();
     if (value !== previous || value === 'soon') this.#waitTicks = 0;
+    const recovery = this.#recovery;
     if (done) {
       this.#running = undefined;
-      return this.#ports.idle();
+      this.#recovery = undefined;
+      this.#ports.idle();
+      return recovery?.done();
     }
-    this.#pause = value;
-    if (value === 'soon') this.#resumeLater();
+    this.#pause = recovery === undefined ? value : 'soon';
+    if (this.#pause === 'soon') this.#resumeLater();
     else if (value === 'grant' && previous !== 'grant') this.#ports.needsGrant();
   }
 
@@ -234,7 +256,7 @@ export class Applier {
 
   /** Runs the further time slices of an entry. @returns its replies. */
   *#runRest(machine: StateMachine, index: number): Generator<Pause, readonly Buffer[]> {
-    const grants = new GrantReader(index, at => (this.#recovered ?? this.#ports.committedAt)(at));
+    const grants = new GrantReader(index, at => (this.#recovery?.entryAt ?? this.#ports.committedAt)(at));
     for (;;) {
       const run = machine.script.pausedRun;
       if (run !== this.#script?.run) this.#script = run && { run, sinceMs: this.#ports.monotonicMs(), grants };
@@ -249,9 +271,10 @@ export class Applier {
 
   /** @returns the steps that the script may take next. */
   *#awaitGrant(grants: GrantReader): Generator<Pause, number> {
+    if (this.#recovery?.killed === this.#script!.run) return 0;
     let steps = grants.take();
     for (; steps === undefined; steps = grants.take()) {
-      if (this.#recovered !== undefined) return this.script!.hasWritten ? Number.POSITIVE_INFINITY : 0;
+      if (this.#recovery !== undefined) return this.script!.hasWritten ? STEPS_PER_GRANT : 0;
       yield 'grant';
     }
     if (steps === 0) this.#ports.killed(this.script!);
@@ -259,7 +282,7 @@ export class Applier {
   }
 
   *#save(index: number): Generator<Pause, void> {
-    for (;;) {
+    while (this.#recovery === undefined) {
       const pause = this.#ports.save(index, this.#isFinishing);
       if (pause === undefined) return;
       yield pause;

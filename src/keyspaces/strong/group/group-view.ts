@@ -8,6 +8,7 @@ import type { Topology } from '../../../topology/topology.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
 import type { IdleGroup, Poll } from '../messages.ts';
+import { stillApplying } from '../recovery/choose-replica.ts';
 import type { ShardMap } from '../shards/shard-map.ts';
 import type { Group } from './group.ts';
 import { replicasWanted, type Voters } from './voters.ts';
@@ -198,7 +199,8 @@ export class GroupView {
 
   /** Why requests cannot run now, for error replies. */
   unavailableReason(): string {
-    const { failedIndex } = this.#group;
+    const { failedIndex, isBootstrapping } = this.#group;
+    if (isBootstrapping) return stillApplying(this.#host.self.name);
     if (failedIndex !== undefined && !this.hasLeader)
       return `the keyspace has stopped at log entry ${failedIndex} because of an internal error: see the log of this node`;
     const { refusal } = this.#host.durabilityOf(this.#policy.durability);

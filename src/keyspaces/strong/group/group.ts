@@ -126,6 +126,8 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
   readonly #applier: Applier;
   #failedIndex = 0;
   #isSettingAside = false;
+  /** The generation that `rebootstrap` is about to start. */
+  #nextGeneration: Generation | undefined;
   /** The argument of `trimLog`, until the next compaction. */
   #trimmedUpTo = 0;
   /** Readers that wait for the applier. */
@@ -159,7 +161,9 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
       committedAt: index => (index <= (this.raft?.log.commit ?? 0) ? entryAt(this.raft!.log, index) : undefined),
       beforeScripts: () => {
         const lagging = this.#votersBeyondLog();
-        return lagging.length === 0 ? undefined : () => this.#snapshots.reserve(this.lastApplied, lagging);
+        if (lagging.length === 0) return undefined;
+        const compacted = this.raft!.log.snapshot.index;
+        return () => this.#snapshots.reserve(this.lastApplied, lagging, compacted);
       },
       needsGrant: ports.needsGrant,
       killed: ports.killed,
@@ -275,7 +279,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
 
   /** Whether this member is occupied with a long or large entry and makes progress, so that requests should wait for it. */
   get isAdvancing(): boolean {
-    if (this.#applier.waitsForDisk && this.#disk!.refusesPages) return false;
+    if (this.#isSettingAside || (this.#applier.waitsForDisk && this.#disk!.refusesPages)) return false;
     return (this.#applier.isAdvancing || (this.hasBulkInFlight && this.leader !== undefined)) && !this.isSilent;
   }
 
@@ -451,7 +455,9 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
 
   /** Ends this member, and deletes its log and keys. The remaining voters must have all that it has committed. */
   dropMember(): void {
+    this.#nextGeneration = undefined;
     if (this.#isSettingAside) return;
+    this.#finishApplying();
     this.#endMember();
     this.#disk?.clear();
     this.#discardKeys();
@@ -459,25 +465,21 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
 
   /** Ends a member that may have writes which no other has. Its keys are kept in a copy on disk. */
   setMemberAside(): void {
-    if (this.#disk === undefined || this.raft === undefined) return this.dropMember();
-    const isInMemory = !this.hasDiscardedKeys || this.#received !== undefined;
-    this.#isSettingAside = true;
-    this.#endAfterWholeLog();
-    if (isInMemory) this.#disk.putState(this.lastApplied, this.#machine.replica, this.#generation);
-    this.setStoredMemberAside();
+    if (this.#disk === undefined || this.raft === undefined) this.dropMember();
+    else this.#endAfterWholeLog();
   }
 
   /** Sets aside whatever the disk has of a member that is not running. */
   setStoredMemberAside(): void {
     assert(this.raft === undefined, 'Cannot set a replica aside: its member is running');
     this.#discardKeys();
-    this.#isSettingAside = true;
-    this.#disk!.setAside(() => {
+    this.#isSettingAside = this.#disk !== undefined;
+    this.#disk?.setAside(() => {
       this.#isSettingAside = false;
     });
   }
 
-  /** Whether the disk still has the former member's keys. A new member would overwrite them. */
+  /** Whether this node still has the former member's keys. A new member would overwrite them. */
   get isSettingAside(): boolean {
     return this.#isSettingAside;
   }
@@ -529,7 +531,6 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
 
   /** Retires this member. The node's next member has a new id. */
   #endMember(): void {
-    this.#finishApplying();
     this.#release(this.#received?.machine);
     this.#release(this.#incoming?.machine);
     this.#received = undefined;
@@ -555,34 +556,58 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
   }
 
   /**
-   * Bootstraps a new generation with this node as the only voter, from everything in its log. The other nodes set their
-   * replicas aside when they see the new generation.
+   * Bootstraps a new generation with this node as the only voter, once it has applied everything in its log. The other
+   * nodes set their replicas aside when they see the new generation.
    */
   rebootstrap(number: number): void {
     assert(number > this.#generation.number, `Cannot bootstrap generation ${number}: it is not the latest`);
-    const index = this.#endAfterWholeLog() + 1;
-    this.#machine.shard.recover();
-    this.#generation = { number, by: this.#actor };
-    this.bootstrapWith(snapshotAt({ index, term: BOOTSTRAP_TERM, configuration: new Configuration([this.id]) }));
+    this.#nextGeneration = { number, by: this.#actor };
+    this.#endAfterWholeLog();
+  }
+
+  /** Whether `rebootstrap` is still applying the log. */
+  get isBootstrapping(): boolean {
+    return this.#nextGeneration !== undefined;
+  }
+
+  /** As `Applier.killRecoveredScript`. */
+  killRecoveredScript(): boolean {
+    return this.#applier.killRecoveredScript();
   }
 
   /**
    * Ends this member, and applies the rest of its log. Clients may have been told that those entries are committed,
-   * although this member has not learned that.
+   * although this member has not learned that. The keys then start the next generation, or are set aside.
    *
-   * @returns the last index of the log.
+   * Until then the disk keeps the member as it was, so a restart resumes it.
    */
-  #endAfterWholeLog(): number {
-    const log = this.raft?.log;
-    this.#applier.recover(index => log && entryAt(log, index));
+  #endAfterWholeLog(): void {
+    const [log, generation] = [this.raft?.log, this.#generation];
+    const last = log?.last ?? 0;
+    const isInMemory = !this.hasDiscardedKeys || this.#received !== undefined;
+    this.#isSettingAside = true;
     this.loadSnapshot();
-    const next = this.lastApplied + 1;
-    const rest = log !== undefined && next >= log.first && next <= log.last ? log.slice(next, log.last) : [];
     this.#endMember();
-    this.#learnVersion(rest);
-    this.#applier.run(rest, () => {});
-    this.#applier.recover(index => rest[index - next]);
-    return log?.last ?? 0;
+    const rest = (): readonly Entry[] => {
+      const next = this.lastApplied + 1;
+      const entries = log !== undefined && next >= log.first && next <= last ? log.slice(next, last) : [];
+      if (this.isBootstrapping) this.#learnVersion(entries);
+      return entries;
+    };
+    const done = (): void => {
+      if (this.#nextGeneration !== undefined) return this.#beginGeneration(this.#nextGeneration, last + 1);
+      if (isInMemory) this.#disk?.putState(last, this.#machine.replica, generation);
+      this.setStoredMemberAside();
+    };
+    this.#applier.recover(index => log && entryAt(log, index), rest, done);
+  }
+
+  #beginGeneration(generation: Generation, index: number): void {
+    this.#isSettingAside = false;
+    this.#nextGeneration = undefined;
+    this.#generation = generation;
+    this.#machine.shard.recover();
+    this.bootstrapWith(snapshotAt({ index, term: BOOTSTRAP_TERM, configuration: new Configuration([this.id]) }));
   }
 
   override receive(message: Message): void {
@@ -599,6 +624,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
       this.failReads();
     } else if (!this.isFailing) {
       this.#applier.tick();
+      this.betweenEntries(this.#snapshots.expireReservation);
       this.#snapshots.tick(this.raft?.log, member => this.raft?.matchOf(member) ?? 0);
     }
     super.tick();
@@ -607,6 +633,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
   /** Whether this member has a lease to renew, bulk data to wait for, or memory to free. */
   get needsTicks(): boolean {
     if (this.#lease?.isWanted || this.hasBulkInFlight || this.#released.length > 0) return true;
+    if (this.#snapshots.hasReservation) return true;
     return this.#machine.databases.all.some(({ collections }) => collections.pages.hasReleased);
   }
 
@@ -650,7 +677,6 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
   protected apply(entries: readonly Entry[], done: (results: Results<BatchResult>) => void): void {
     this.#learnVersion(entries);
     this.#applier.run(entries, results => {
-      this.#snapshots.endReserved();
       if (entries.length > 0) this.#ranUpTo(entries.at(-1)!.index);
       if (!this.leads && entries.some(entry => this.#isNewCommand(entry))) this.clock.observe(this.#appliedTime);
       done(results);
@@ -665,7 +691,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
   #ranUpTo(index: number): void {
     this.lastApplied = index;
     if (this.#disk === undefined) this.#machine.replica.discardUnsaved();
-    else this.#disk.putState(index, this.#machine.replica, this.#generation);
+    else if (!this.#isSettingAside) this.#disk.putState(index, this.#machine.replica, this.#generation);
   }
 
   #learnVersion(entries: readonly Entry[]): void {
@@ -765,9 +791,9 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
   /** Starts the snapshots that were reserved before the entries in progress. No entry is dropped. */
   #takeReserved(raft: RaftView): Compaction | undefined {
     const { snapshot, first } = raft.log;
-    if (!this.#snapshots.isSnapshotNeeded || !this.#snapshots.beginReserved() || this.lastApplied === snapshot.index)
-      return undefined;
-    return { snapshot: snapshotAt(raft.snapshotMeta(this.lastApplied)), retained: this.lastApplied - first + 1 };
+    const index = this.#snapshots.isSnapshotNeeded ? this.#snapshots.beginReserved(snapshot.index) : undefined;
+    if (index === undefined || index === snapshot.index) return undefined;
+    return { snapshot: snapshotAt(raft.snapshotMeta(index)), retained: index - first + 1 };
   }
 
   #trim(raft: RaftView): Compaction | undefined {

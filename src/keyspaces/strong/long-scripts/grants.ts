@@ -29,7 +29,7 @@ export interface GrantPoint {
 }
 
 /** About a quarter of a second, and so the delay of a kill. Each grant costs the script one commit. */
-const STEPS = 50_000_000;
+export const STEPS_PER_GRANT = 50_000_000;
 /** Grants double after this many. Their proposals stay undecided until the script ends, and Raft limits those. */
 const GRANTS_PER_DOUBLING = 256;
 
@@ -38,7 +38,7 @@ const MAX_GRANT_BYTES = 128;
 
 /** The request that lets the script continue, or kills it. */
 export function grantRequest({ index, number }: GrantPoint, kills: boolean): Request {
-  const steps = kills ? 0 : STEPS * 2 ** Math.floor(number / GRANTS_PER_DOUBLING);
+  const steps = kills ? 0 : STEPS_PER_GRANT * 2 ** Math.floor(number / GRANTS_PER_DOUBLING);
   const args = [GRANT_STEPS, index, number, steps].map(each => Buffer.from(String(each)));
   return internalRequest('write', 0, args);
 }

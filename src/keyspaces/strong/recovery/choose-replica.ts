@@ -32,8 +32,13 @@ export function hasLeaderError(leader: NodeName): string {
   return `ERR the keyspace has a leader, ${leader}: it needs no new group`;
 }
 
+export function stillApplying(node: NodeName): string {
+  return `${node} starts the new group once it has applied its log: COTERIE KILLSCRIPT on that node stops a script that does not end`;
+}
+
 function obstacleIn({ reports }: Survey): string | undefined {
   for (const { leader } of reports.values()) if (leader !== null) return hasLeaderError(leader);
+  for (const [node, { isBootstrapping }] of reports) if (isBootstrapping) return `UNAVAILABLE ${stillApplying(node)}`;
   for (const [node, { needsRestart }] of reports)
     if (needsRestart) return `ERR ${node} was receiving a snapshot, and has its data only on disk: restart it first`;
   return undefined;

@@ -10,6 +10,8 @@ const replicaReport = z.object({
   mapVersion: natural,
   /** Whether the node is receiving a snapshot, and has its former keys only on disk. */
   needsRestart: z.boolean(),
+  /** Whether an earlier recovery has chosen the node, which is still applying its log. */
+  isBootstrapping: z.boolean(),
   /** Null if the node has no member, or that has no entry yet. */
   log: z
     .object({

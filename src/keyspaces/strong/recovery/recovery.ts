@@ -5,17 +5,28 @@ import type { NodeName } from '../../../ports/outbox.ts';
 import { allMembers, lostMembers } from '../../../topology/topology.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import { FIRST_GENERATION } from '../group/generation.ts';
+import type { Group } from '../group/group.ts';
 import { encodeStrong } from '../messages.ts';
 import { isSharded, ROOT_SHARD, type ShardId } from '../shards/shard-map.ts';
 import type { ShardSet } from '../shards/shard-set.ts';
-import { chooseReplica, hasLeaderError, type Survey } from './choose-replica.ts';
+import { chooseReplica, hasLeaderError, type Survey, stillApplying } from './choose-replica.ts';
 import type { RecoveryMessage, ReplicaReport } from './recovery-messages.ts';
 
-/** The chosen node applies its whole log before it responds. */
 const TIMEOUT_MS = 10_000;
+/** The chosen node responds when it has applied its whole log, or after this long. */
+const APPLY_MS = 8_000;
 const RESEND_MS = 500;
 
+const IN_PROGRESS = 'UNAVAILABLE another recovery of this group is in progress: try again';
+
 type Done = (error: string | undefined) => void;
+
+/** A group that this node is bootstrapping again. */
+interface Starting {
+  readonly group: Group;
+  readonly deadlineMs: number;
+  readonly done: Done;
+}
 
 /**
  * `COTERIE GROUPS BOOTSTRAP`: restarts a Raft group that has lost its majority for good. One node's view may be empty or
@@ -28,6 +39,7 @@ export class Recovery {
   readonly #host: EngineHost;
   readonly #surveys: Polls<ReplicaReport>;
   readonly #bootstraps: Polls<string | null>;
+  readonly #starting = new Set<Starting>();
 
   constructor(shards: ShardSet, db: number, host: EngineHost) {
     this.#shards = shards;
@@ -82,7 +94,7 @@ export class Recovery {
   #bootstrapOn(node: NodeName, shard: ShardId, generation: number, done: Done): void {
     const peer = this.#host.peerOf(node);
     if (peer === undefined) return done(`UNAVAILABLE ${node} has left the cluster: try again`);
-    if (peer.isSelf) return done(this.#bootstrap(shard, generation));
+    if (peer.isSelf) return this.#bootstrap(shard, generation, done);
     let error: string | undefined;
     this.#bootstraps.begin({
       members: [peer],
@@ -102,10 +114,10 @@ export class Recovery {
         return void this.#send(from, { kind: 'described', id, report: this.#describe(message.shard) });
       case 'described':
         return this.#surveys.receive(from, id, message.report);
-      case 'bootstrap': {
-        const error = this.#bootstrap(message.shard, message.generation) ?? null;
-        return void this.#send(from, { kind: 'bootstrapped', id, error });
-      }
+      case 'bootstrap':
+        return this.#bootstrap(message.shard, message.generation, error =>
+          this.#send(from, { kind: 'bootstrapped', id, error: error ?? null }),
+        );
       case 'bootstrapped':
         return this.#bootstraps.receive(from, id, message.error);
     }
@@ -114,6 +126,15 @@ export class Recovery {
   tick(): void {
     this.#surveys.tick();
     this.#bootstraps.tick();
+    for (const starting of this.#starting) this.#respondIfDue(starting);
+  }
+
+  #respondIfDue(starting: Starting): void {
+    const { group, deadlineMs, done } = starting;
+    if (group.isBootstrapping && this.#host.clock.monotonicMs() < deadlineMs) return;
+    this.#starting.delete(starting);
+    if (group.isBootstrapping) done(`INDETERMINATE ${stillApplying(this.#host.self.name)}`);
+    else done(group.generation.by === this.#host.actor ? undefined : IN_PROGRESS);
   }
 
   #describe(id: ShardId): ReplicaReport {
@@ -124,6 +145,7 @@ export class Recovery {
       generation: (group?.generation ?? FIRST_GENERATION).number,
       mapVersion: this.#shards.map.version,
       needsRestart: group?.hasDiscardedKeys === true && group.isDurable,
+      isBootstrapping: group?.isBootstrapping === true,
       log:
         group === undefined || log === undefined || log.last === 0
           ? null
@@ -137,20 +159,19 @@ export class Recovery {
     };
   }
 
-  /** Starts the generation from this node's replica. @returns an error reply if that is no longer right. */
-  #bootstrap(id: ShardId, generation: number): string | undefined {
+  /** Starts the generation from this node's replica. @param done gets an error reply if that is no longer right. */
+  #bootstrap(id: ShardId, generation: number, done: Done): void {
     const { all, map } = this.#shards;
     const shard = this.#shards.get(id);
-    if (shard === undefined) return `ERR the keyspace has no shard ${id}`;
+    if (shard === undefined) return done(`ERR the keyspace has no shard ${id}`);
     const { group, view } = shard;
-    if (view.liveLeader !== undefined) return hasLeaderError(view.liveLeader);
-    if (generation <= group.generation.number || group.isSettingAside)
-      return 'UNAVAILABLE another recovery of this group is in progress: try again';
+    if (view.liveLeader !== undefined) return done(hasLeaderError(view.liveLeader));
+    if (generation <= group.generation.number || group.isSettingAside) return done(IN_PROGRESS);
     // The recovered root shard makes this node's map final. A shard that is down may have given slots away since.
     const down = id === ROOT_SHARD ? all.filter(other => other !== shard && !other.view.confirms(map)) : [];
     if (down.length > 0) {
       const names = down.map(other => `${this.#db}/${other.id}`).join(', ');
-      return `ERR shard 0 comes last: first start the voters of ${names}, or recover those shards`;
+      return done(`ERR shard 0 comes last: first start the voters of ${names}, or recover those shards`);
     }
     this.#host.log.warn('a client has bootstrapped a strong keyspace again from the data of this node', {
       db: this.#db,
@@ -158,7 +179,9 @@ export class Recovery {
       keys: group.machine.databases.keyCount,
     });
     group.rebootstrap(generation);
-    return undefined;
+    const starting = { group, deadlineMs: this.#host.clock.monotonicMs() + APPLY_MS, done };
+    this.#starting.add(starting);
+    this.#respondIfDue(starting);
   }
 
   #send(to: Peer, message: RecoveryMessage): boolean {

@@ -32,12 +32,14 @@ export class DatasetEncoder {
   readonly #removedAt: Float64Array;
   /** Frames with the old records of keys that have changed ahead of the cursor. */
   #preserved = new Fifo<Frame>();
+  /** If the encoder can be rewound: the frames of all keys that have changed. */
+  #changed: Frame[] | undefined;
   #nextSlot = 0;
   #nextHash = 0;
   #hasLentPages = false;
 
   /** @param onCleared called if the dataset is cleared. The encoder then goes on with the old store. */
-  constructor(dataset: Dataset, hasTypes: boolean, onCleared: () => void) {
+  constructor(dataset: Dataset, hasTypes: boolean, onCleared: () => void, isRewindable = false) {
     const { pages } = dataset.collections;
     this.bytes = Math.max(1, dataset.usedBytes);
     this.#dataset = dataset;
@@ -46,6 +48,8 @@ export class DatasetEncoder {
     this.#version = dataset.shared.version;
     this.#removedAt = dataset.removedAt.slice();
     this.#pages = pages.snapshot();
+    this.#pages.isRewindable = isRewindable;
+    this.#changed = isRewindable ? [] : undefined;
     this.#shareOfPages = pages.usedBytes / this.bytes;
     this.#unlisten = dataset.listen({
       readsStore: true,
@@ -77,20 +81,33 @@ export class DatasetEncoder {
     return this.#pages;
   }
 
+  /** Starts again at the first key. The frames may differ from those of the last pass. */
+  rewind(): void {
+    this.#pages.rewind();
+    this.#nextSlot = 0;
+    this.#nextHash = 0;
+    this.#preserved = new Fifo();
+    for (const frame of this.#changed!) this.#preserved.put(frame);
+  }
+
   /** Stops copying on write and frees the preserved records. */
   end(): void {
     this.#unlisten();
     this.#preserved = new Fifo();
+    this.#changed = undefined;
     this.#pages.end();
   }
 
-  /** Copy-on-write: encodes a record that is about to change, if it belongs to the snapshot and is ahead of the cursor. */
+  /** Copy-on-write: encodes a record that is about to change, if it belongs to the snapshot and may yet be read. */
   #preserve(slot: number, hash: number, ref: RecordRef): void {
     const isAhead = slot > this.#nextSlot || (slot === this.#nextSlot && hash >= this.#nextHash);
-    if (!isAhead || ref === NO_RECORD || this.#store.newestStampOf(ref) > this.#version) return;
+    if (!isAhead && this.#changed === undefined) return;
+    if (ref === NO_RECORD || this.#store.newestStampOf(ref) > this.#version) return;
     this.#beginSlot(slot);
     this.#writeKey(ref);
-    this.#preserved.put(this.#framed());
+    const frame = this.#framed();
+    if (isAhead) this.#preserved.put(frame);
+    this.#changed?.push(frame);
   }
 
   /** The next frame. May be empty. */

@@ -10,6 +10,14 @@ const IDLE_TICKS = 200;
 const STALL_TICKS = 1_200;
 /** A follower that has made no progress for this many ticks no longer throttles writes. */
 const SLOW_TICKS = 20;
+/** A reservation ends after this many ticks between entries, because it keeps the old values of changed keys. */
+const RESERVED_TICKS = 20;
+
+interface Reservation {
+  readonly index: number;
+  readonly snapshots: Map<MemberId, SnapshotEncoder>;
+  ticks: number;
+}
 
 interface Transfer {
   readonly snapshot: SnapshotEncoder;
@@ -25,7 +33,7 @@ export class OutgoingSnapshots implements SnapshotReader {
   readonly #replica: () => Replica;
   readonly #transfers = new Map<MemberId, Transfer>();
   readonly #wanted = new Set<MemberId>();
-  readonly #reserved = new Map<MemberId, SnapshotEncoder>();
+  #reservation: Reservation | undefined;
 
   constructor(replica: () => Replica) {
     this.#replica = replica;
@@ -69,32 +77,63 @@ export class OutgoingSnapshots implements SnapshotReader {
   }
 
   /**
-   * Keeps the current state for these voters while a script runs. No snapshot can begin in the middle of an entry, but
-   * the script's grants may need a majority that includes one of them.
+   * Keeps a state for these voters while a script runs. No snapshot can begin in the middle of an entry, but the script's
+   * grants may need a majority that includes one of them. A reservation costs more than a short script, so a recent one
+   * is reused.
+   *
+   * @param index the last applied entry.
+   * @param compacted the index of the log's snapshot. An earlier state cannot be sent.
    */
-  reserve(index: number, members: readonly MemberId[]): void {
-    for (const member of members)
-      this.#reserved.set(member, new SnapshotEncoder(index, this.#replica(), { outlivesFlush: true }));
+  reserve(index: number, members: readonly MemberId[], compacted: number): void {
+    const last = this.#reservation;
+    if (last !== undefined && last.index >= compacted && members.every(member => last.snapshots.has(member))) return;
+    this.#endReservation();
+    const options = { outlivesFlush: true, isRewindable: true };
+    const snapshots = new Map(members.map(member => [member, new SnapshotEncoder(index, this.#replica(), options)]));
+    this.#reservation = { index, snapshots, ticks: 0 };
   }
 
-  /** Starts the wanted snapshots that have been reserved. @returns whether there were any. */
-  beginReserved(): boolean {
-    const members = [...this.#reserved.keys()].filter(member => this.#wanted.has(member));
-    for (const member of members) {
-      this.#begin(member, this.#reserved.get(member)!);
-      this.#reserved.delete(member);
+  /**
+   * Starts the wanted snapshots that have been reserved.
+   *
+   * @param compacted as for `reserve`.
+   * @returns their index; undefined if there were none.
+   */
+  beginReserved(compacted: number): number | undefined {
+    const reservation = this.#reservation;
+    if (reservation === undefined || reservation.index < compacted) return undefined;
+    const wanted = [...reservation.snapshots].filter(([member]) => this.#wanted.has(member));
+    for (const [member, snapshot] of wanted) {
+      if (this.#isReserved(member)) this.#wanted.delete(member);
+      else this.#begin(member, snapshot);
     }
-    return members.length > 0;
+    return wanted.length > 0 ? reservation.index : undefined;
   }
 
-  endReserved(): void {
-    for (const snapshot of this.#reserved.values()) snapshot.end();
-    this.#reserved.clear();
+  get hasReservation(): boolean {
+    return this.#reservation !== undefined;
+  }
+
+  /** Call this between entries, at most once for each tick. */
+  readonly expireReservation = (): void => {
+    if (this.#reservation !== undefined && ++this.#reservation.ticks >= RESERVED_TICKS) this.#endReservation();
+  };
+
+  /** Transfers that have begun go on. */
+  #endReservation(): void {
+    for (const [member, snapshot] of this.#reservation?.snapshots ?? []) if (!this.#isReserved(member)) snapshot.end();
+    this.#reservation = undefined;
+  }
+
+  /** Whether the member is being sent its reserved snapshot. */
+  #isReserved(member: MemberId): boolean {
+    const snapshot = this.#reservation?.snapshots.get(member);
+    return snapshot !== undefined && snapshot === this.#transfers.get(member)?.snapshot;
   }
 
   /**
    * Drops idle snapshots, except one of the current state: its replacement would have the same index, and the follower
-   * could mix the chunks of the two.
+   * could mix the chunks of the two. A reserved one could not be replaced.
    *
    * @param log undefined unless this node is a member.
    */
@@ -107,7 +146,8 @@ export class OutgoingSnapshots implements SnapshotReader {
       // The follower has this state, perhaps from another leader, and needs only the log after it.
       if (match >= index) transfer.snapshot.end();
       const canResume = transfer.match < index && log !== undefined && log.first <= index + 1;
-      if (transfer.idleTicks >= (canResume ? STALL_TICKS : IDLE_TICKS) && index !== log?.applied) this.#drop(member);
+      const isIdle = transfer.idleTicks >= (canResume ? STALL_TICKS : IDLE_TICKS);
+      if (isIdle && index !== log?.applied && !this.#isReserved(member)) this.#drop(member);
     }
   }
 
@@ -115,10 +155,11 @@ export class OutgoingSnapshots implements SnapshotReader {
   clear(): void {
     for (const member of this.#transfers.keys()) this.#drop(member);
     this.#wanted.clear();
-    this.endReserved();
+    this.#endReservation();
   }
 
   #drop(member: MemberId): void {
+    if (this.#isReserved(member)) this.#reservation!.snapshots.delete(member);
     this.#transfers.get(member)?.snapshot.end();
     this.#transfers.delete(member);
   }

@@ -24,6 +24,8 @@ export class SnapshotEncoder {
   #datasets: readonly DatasetEncoder[];
   /** The dataset of the last frame. */
   #current: DatasetEncoder | undefined;
+  /** Undefined unless the snapshot can be read again from its start. */
+  #header: Frame | undefined;
   #hasEnded = false;
   #hasLentPages = false;
   /** Encoded parts that have not been read yet, except for the first `#readBytes` of the first one. */
@@ -32,16 +34,28 @@ export class SnapshotEncoder {
   /** The latest chunks, for retransmission. */
   #recent: readonly (ChunkData & { readonly offset: number })[] = [];
 
-  /** @param outlivesFlush whether to go on after all keys are deleted, which keeps their memory. */
-  constructor(index: number, replica: Replica, { outlivesFlush = false } = {}) {
+  /**
+   * @param outlivesFlush whether to go on after all keys are deleted, which keeps their memory.
+   * @param isRewindable whether the first chunk can always be read again, which keeps the old value of every changed key.
+   */
+  constructor(index: number, replica: Replica, { outlivesFlush = false, isRewindable = false } = {}) {
     const { databases, header, expiresByLog } = replica;
     const datasets = header.logVersion >= DATABASES_VERSION ? databases.all : [databases.at(0)];
     // If no key is left, a new snapshot is quicker than the rest of this one.
     const onCleared = (): void => void (databases.isEmpty && !outlivesFlush && this.end());
     this.index = index;
-    this.#datasets = datasets.map(dataset => new DatasetEncoder(dataset, expiresByLog, onCleared));
+    this.#datasets = datasets.map(dataset => new DatasetEncoder(dataset, expiresByLog, onCleared, isRewindable));
+    const first = headerOf(replica);
+    if (isRewindable) this.#header = first;
+    this.#start(first);
+  }
+
+  #start(header: Frame): void {
     this.#current = this.#datasets[0];
-    for (const part of headerOf(replica)) this.#unread.put(part);
+    this.#unread = new Fifo();
+    this.#readBytes = 0;
+    this.#recent = [];
+    for (const part of header) this.#unread.put(part);
   }
 
   /** As `DatasetEncoder.lendPages`, by the position of the dataset. Call this before the first `read`. */
@@ -55,6 +69,10 @@ export class SnapshotEncoder {
     if (this.#hasEnded) return undefined;
     const known = this.#recent.find(chunk => chunk.offset === offset);
     if (known !== undefined) return known;
+    if (offset === 0 && this.#header !== undefined) {
+      for (const dataset of this.#datasets) dataset.rewind();
+      this.#start(this.#header);
+    }
     const last = this.#recent.at(-1);
     if (offset !== (last === undefined ? 0 : last.offset + last.data.length)) return undefined;
     const data = this.#takeBytes(maxBytes);
@@ -106,6 +124,7 @@ export class SnapshotEncoder {
     this.#hasEnded = true;
     for (const dataset of this.#datasets) dataset.end();
     this.#datasets = [];
+    this.#header = undefined;
     this.#unread = new Fifo();
     this.#current = undefined;
   }
@@ -116,7 +135,7 @@ export class SnapshotEncoder {
     const next = datasets.find(({ hasPreserved }) => hasPreserved) ?? datasets.find(({ isComplete }) => !isComplete)!;
     if (next === this.#current) {
       const frame = next.takeFrame();
-      if (next.isComplete && !this.#hasLentPages) next.end();
+      if (next.isComplete && !this.#hasLentPages && this.#header === undefined) next.end();
       return frame;
     }
     this.#current = next;

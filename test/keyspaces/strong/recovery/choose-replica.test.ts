@@ -2,7 +2,14 @@ import { expect, it } from 'vitest';
 import { chooseReplica, type Survey } from '../../../../src/keyspaces/strong/recovery/choose-replica.ts';
 import type { ReplicaReport } from '../../../../src/keyspaces/strong/recovery/recovery-messages.ts';
 
-const EMPTY: ReplicaReport = { leader: null, generation: 1, mapVersion: 0, needsRestart: false, log: null };
+const EMPTY: ReplicaReport = {
+  leader: null,
+  generation: 1,
+  mapVersion: 0,
+  needsRestart: false,
+  isBootstrapping: false,
+  log: null,
+};
 
 /** A voter of five. */
 function voter(member: string, lastTerm: number, lastIndex: number, generation = 1): ReplicaReport {

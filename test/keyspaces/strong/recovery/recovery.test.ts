@@ -1,4 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
+import { decodeState } from '../../../../src/keyspaces/strong/storage/replica-disk.ts';
 import type { BackupResult, Disk } from '../../../../src/ports/disk.ts';
 import { DiskTable } from '../../../../src/store/disk-tables.ts';
 import { SLOW } from '../../../support/long.ts';
@@ -71,6 +72,31 @@ describe('A replica that a forced recovery discards', () => {
     copies.pop()!({ path: '/data/set-aside' });
     nodes.advance(5_000);
     expect([isOnDisk(), votes(), copies.length]).toEqual([false, true, 0]);
+  });
+
+  it('has a state that includes all its pages, even if the end of its log changes many', SLOW, () => {
+    const nodes = new ShardedNodes({ durability: 'sync' });
+    nodes.backups = { make() {}, setAside() {} };
+    const leader = nodes.keyspaceOf('n1').shards.root.view.leader!;
+    const [first, second] = ['n1', 'n2', 'n3'].filter(name => name !== leader) as [string, string];
+    stop(nodes, first, second);
+    nodes.client(leader).send(`EVAL "for i = 1, 5000 do redis.call('HSET', 'h', i, string.rep('x', 900)) end" 0`);
+    nodes.advance(1_000);
+    stop(nodes, leader);
+    restart(nodes, first);
+    expect(nodes.client(first).call('COTERIE GROUPS BOOTSTRAP 0 FORCE')).toBe('+OK');
+    const opened = vi.spyOn(nodes, 'diskOf');
+    restart(nodes, leader);
+    const valuesIn = (table: number): readonly Buffer[] => {
+      const values: Buffer[] = [];
+      const disk: Disk = opened.mock.results.at(-1)!.value;
+      const entry = ({ value }: { value: Buffer }): void => void values.push(Buffer.from(value));
+      disk.scan(Uint8Array.of(table), Uint8Array.of(table + 1), { entry, damaged() {}, end() {} });
+      nodes.advance(1_000);
+      return values;
+    };
+    const indexes = new Set(valuesIn(DiskTable.strongPage).map(page => page.readDoubleBE()));
+    expect([...indexes]).toEqual([decodeState(valuesIn(DiskTable.strongState)[0]!).applied]);
   });
 
   it('is copied by the next process after a crash', SLOW, () => {

@@ -205,6 +205,26 @@ describe('A snapshot', () => {
     expect(runOn(readAll(snapshot, 1 << 20), increment)).toBe('*1\r\n:2\r\n');
   });
 
+  it('can be read again if it is rewindable, whatever has changed before, during and after a pass', () => {
+    const random = new SeededRandom(3);
+    const source = machine();
+    const keys = Array.from({ length: 300 }, (_, i) => `k${i}`);
+    runOn(source, ['MSET', ...keys.flatMap(key => [key, key.repeat(20)])]);
+    runOn(source, ['RPUSH', 'list', ...keys.map(key => key.repeat(100))]);
+    const contentOf = (of: StateMachine) => [runOn(of, ['MGET', ...keys]), runOn(of, ['LRANGE', 'list', '0', '-1'])];
+    const expected = contentOf(source);
+    const snapshot = new SnapshotEncoder(1, source.replica, { outlivesFlush: true, isRewindable: true });
+    const change = (): void => {
+      runOn(source, ['SET', keys[randomBelow(random, 300)]!, 'new']);
+      runOn(source, ['DEL', keys[randomBelow(random, 300)]!]);
+      runOn(source, ['LSET', 'list', String(randomBelow(random, 300)), 'new']);
+    };
+    for (const after of [change, () => runOn(source, ['FLUSHALL']), change]) {
+      expect(contentOf(readAll(snapshot, 2_000, change))).toEqual(expected);
+      after();
+    }
+  });
+
   it.each([
     ['has been gone for a minute', 1_200, 2, 0],
     ['has been gone for 10 s, and the log has moved on', 200, 3, 0],
