@@ -13,6 +13,7 @@ import type { Request } from '../strong-request.ts';
 import { awaitedBy } from './blocking/readiness.ts';
 import type { BlockedClient } from './blocking/wait-queue.ts';
 import type { Generation } from './group/generation.ts';
+import { scriptStatus } from './long-scripts/script-status.ts';
 import { readDbIndex, writeDbIndex } from './placements.ts';
 import { parseRecoveryMessage, type RecoveryMessage } from './recovery/recovery-messages.ts';
 import { type BatchOutcome, readRequests, writeRequests } from './requests/batch.ts';
@@ -132,8 +133,8 @@ const poll = groupStatus.extend({
   time: z.object({ ms: z.number(), offsetMs: z.number() }).optional(),
   /** Whether the leader is applying a long entry. */
   isApplying: z.boolean().optional(),
-  /** The script that the leader is running: its log entry, and for how long. */
-  script: z.object({ index: natural, kind: z.enum(SCRIPT_KINDS), ms: z.number() }).optional(),
+  /** The script that the leader is running. */
+  script: scriptStatus.optional(),
   /** Whether the receiver's responses to the last polls have not arrived. */
   isUnheard: z.boolean().optional(),
   /** With shards: the memory of the leader's keys. */

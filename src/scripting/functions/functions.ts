@@ -9,6 +9,7 @@ import { LF } from '../../resp/ascii.ts';
 import { splitInlineArguments } from '../../resp/inline-arguments.ts';
 import { keysAndArguments } from '../scripts/call-arguments.ts';
 import type { Execution } from '../scripts/execution.ts';
+import { writeFunctionStats } from './function-stats.ts';
 import { Libraries, type Library, type LibraryFunction } from './libraries.ts';
 import { codesIn, payloadOf } from './library-payload.ts';
 
@@ -117,18 +118,8 @@ export class Functions implements FunctionAccess {
 
   /** No function is ever running between two commands. */
   stats(): void {
-    const { reply } = this.#executor;
-    reply.map(2);
-    reply.bulkString('running_script');
-    reply.nullBulk();
-    reply.bulkString('engines');
-    reply.map(1);
-    reply.bulkString('LUA');
-    reply.map(2);
-    reply.bulkString('libraries_count');
-    reply.integer(this.#libraries.count);
-    reply.bulkString('functions_count');
-    reply.integer(this.#libraries.functionCount);
+    const { count: libraryCount, functionCount } = this.#libraries;
+    writeFunctionStats(this.#executor.reply, { libraryCount, functionCount });
   }
 
   dump(): void {

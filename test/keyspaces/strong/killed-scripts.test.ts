@@ -225,6 +225,19 @@ it('With a busy-reply-threshold of 0, other commands wait, and a script can be k
   expect(replyOf(nodes, reader)).toBe('$-1');
 });
 
+it('FUNCTION STATS shows a running function through every node', () => {
+  const nodes = new ScriptNodes(POLICY, 4);
+  const caller = nodes.client('n1');
+  caller.call(`FUNCTION LOAD "#!lua name=l\\nredis.register_function('f', function(KEYS) ${ENDLESS} end)"`);
+  caller.send('FCALL f 1 n');
+  nodes.advance(2_000);
+  const running =
+    /running_script \*6 \$4 name \$1 f \$7 command \*4 \$5 FCALL \$1 f \$1 1 \$1 n \$11 duration_ms :\d{4} .* functions_count :1$/;
+  for (const name of nodes.nodes.keys()) expect(nodes.client(name).call('FUNCTION STATS')).toMatch(running);
+  expect(call(nodes, 'n2', 'FUNCTION KILL')).toBe('+OK');
+  expect(nodes.client('n2').call('FUNCTION STATS')).toContain('running_script $-1');
+});
+
 describe('A script that has written', () => {
   it('is unkillable but for COTERIE KILLSCRIPT, and a replay stops at the same write', () => {
     const nodes = new ScriptNodes(ON_DISK);
@@ -270,9 +283,9 @@ describe('A script that has written', () => {
   });
 
   it.each([
-    ['restarts', (nodes: ScriptNodes, name: string) => nodes.restart(name)],
-    ['stalls for over a minute', (nodes: ScriptNodes) => nodes.advance(70_000)],
-  ])('ends even if that voter %s in the middle of the snapshot', SLOW, (_, interrupt) => {
+    ['restarts', 0],
+    ['is cut off for over a minute', 90_000],
+  ])('ends even if that voter %s in the middle of the snapshot', SLOW, (_, awayMs) => {
     const nodes = new ScriptNodes(ON_DISK);
     const [leader, lost, lagging] = nodes.voters;
     nodes.disconnect(lagging);
@@ -287,7 +300,10 @@ describe('A script that has written', () => {
     nodes.lost = ({ to, bytes }) => to === lagging && bytes.length > 100_000 && ++chunks > 10;
     nodes.advance(5_000);
     expect(nodes.groupOf(lagging).hasDiscardedKeys).toBe(true);
-    interrupt(nodes, lagging);
+    nodes.disconnect(lagging);
+    nodes.advance(awayMs);
+    if (awayMs === 0) nodes.restart(lagging);
+    else nodes.connect(lagging);
     nodes.lost = isLost;
     nodes.advance(25_000);
     nodes.expectEqualReplicas();

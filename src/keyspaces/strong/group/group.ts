@@ -27,6 +27,7 @@ import {
 } from '../../../raft-host/raft-member.ts';
 import type { RecordJournal } from '../../../store/observers.ts';
 import { bytesOf, type Request } from '../../strong-request.ts';
+import { type ScriptStatus, statusOf } from '../long-scripts/script-status.ts';
 import type { GroupStatus, MemberStatus } from '../messages.ts';
 import type { Replica } from '../replica.ts';
 import {
@@ -285,6 +286,12 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
 
   get script(): RunningScript | undefined {
     return this.#applier.script;
+  }
+
+  /** Undefined unless this member is making progress with a script. */
+  get scriptStatus(): ScriptStatus | undefined {
+    const { script } = this;
+    return script !== undefined && this.isAdvancing ? statusOf(script, this.#machine) : undefined;
   }
 
   protected override mayHaveCommitted(): void {

@@ -319,7 +319,7 @@ export class Voters {
 
   #poll(names: readonly NodeName[]): void {
     const { generation, term, isSettled, members } = this.status;
-    const { clock, isAdvancing, script } = this.#group;
+    const { clock, isAdvancing, scriptStatus: script } = this.#group;
     const poll = { generation, term, isSettled, members, time: clock.now(), isApplying: isAdvancing };
     const size = this.#planned.length > 0 && { bytes: this.#group.keyBytes };
     for (const name of names) {
@@ -330,7 +330,7 @@ export class Voters {
         type: 'poll',
         ...poll,
         ...size,
-        ...(script && isAdvancing && { script: { index: script.index, kind: script.kind, ms: script.ms } }),
+        ...(script && { script }),
         ...(this.mapVersion > 0 && { mapVersion: this.mapVersion }),
         commandVersion,
         isUnheard,

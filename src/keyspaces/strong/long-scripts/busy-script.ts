@@ -1,9 +1,13 @@
 import { busyError, type KillDone, type KillTarget, NOT_BUSY } from '../../../commands/server-ports/scripts.ts';
+import { knownCommand } from '../../../data/command-lookup.ts';
 import type { Peer } from '../../../peers/peer.ts';
-import type { Poll } from '../messages.ts';
+import { ReplyWriter } from '../../../resp/reply-writer.ts';
+import { writeFunctionStats } from '../../../scripting/functions/function-stats.ts';
+import type { Request } from '../../strong-request.ts';
 import { errorReply } from '../requests/internal-request.ts';
 import type { RequestRouter } from '../requests/request-router.ts';
 import type { ShardContext } from '../requests/shard-context.ts';
+import type { ScriptStatus } from './script-status.ts';
 import { type SupervisorPorts, TOO_OLD } from './script-supervisor.ts';
 
 /** A kill is repeated at this interval, because the leader may change and messages may be lost. */
@@ -34,17 +38,18 @@ export class BusyScript {
   }
 
   /** The script that a request of this node would wait for. */
-  get #script(): Poll['script'] {
+  get #script(): ScriptStatus | undefined {
     const { group, view } = this.#shard;
     if (group.script === undefined && view.leaderScript === undefined) return undefined;
     if (!group.leads && !this.#router.canRunHere) return view.leaderScript;
-    return group.isAdvancing ? group.script : undefined;
+    return group.scriptStatus;
   }
 
   /** The reply to a client's request, if that should not wait for the script. */
-  get refusal(): Buffer | undefined {
+  replyTo(request: Request): Buffer | undefined {
     const script = this.#script;
     if (script === undefined || script.index === this.#endedIndex) return undefined;
+    if (script.command.length > 1 && isFunctionStats(request)) return functionStats(script, request.protocol);
     const { busyAfterMs, refusesCommands } = this.#ports.longScripts();
     return refusesCommands && script.ms >= busyAfterMs ? errorReply(busyError(script.kind)) : undefined;
   }
@@ -106,4 +111,15 @@ export class BusyScript {
   #fail(id: number): void {
     this.killed(id, `UNAVAILABLE ${this.#shard.view.unavailableReason()}`);
   }
+}
+
+function isFunctionStats({ commands, watched }: Request): boolean {
+  return watched === undefined && knownCommand(commands[0]!)?.fullName === 'function|stats';
+}
+
+function functionStats(script: ScriptStatus, protocol: Request['protocol']): Buffer {
+  const reply = new ReplyWriter();
+  reply.protocol = protocol;
+  writeFunctionStats(reply, { ...script, running: script });
+  return Buffer.concat(reply.takeSegments());
 }

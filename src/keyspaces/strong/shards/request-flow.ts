@@ -213,7 +213,7 @@ export class RequestFlow implements RequestSource {
     const channel = getOrCreate(this.#channels, shard.id, this.#newChannel);
     // As in Redis, the commands that follow a script on its own connection wait for it.
     const mayRefuse = routed.request.source !== undefined && channel.orders.isEmpty;
-    const busy = mayRefuse ? shard.busyScript.refusal : undefined;
+    const busy = mayRefuse ? shard.busyScript.replyTo(routed.request) : undefined;
     if (busy !== undefined) return this.#reply(routed.request, busy);
     const complete = (reply: Buffer, hasTimedOut?: boolean): void => {
       channel.orders.drop();

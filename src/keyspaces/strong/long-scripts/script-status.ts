@@ -1,0 +1,31 @@
+import { z } from 'zod';
+import { SCRIPT_KINDS } from '../../../commands/server-ports/scripts.ts';
+import { list, natural, type Parsed } from '../../../lib/message-schemas.ts';
+import type { RunningScript } from '../group/applier.ts';
+import type { StateMachine } from '../state-machine.ts';
+
+/** Every poll carries the command, so it is cut to this many arguments of this length. */
+const MAX_ARGUMENTS = 32;
+const MAX_ARGUMENT_BYTES = 256;
+
+export const scriptStatus = z.object({
+  /** Its log entry. */
+  index: natural,
+  kind: z.enum(SCRIPT_KINDS),
+  /** For how long it has run. */
+  ms: z.number(),
+  /** The start of a function's command, in latin1. Empty for `EVAL`. */
+  command: list(z.string().max(MAX_ARGUMENT_BYTES), MAX_ARGUMENTS),
+  libraryCount: natural,
+  functionCount: natural,
+});
+
+/** A long script, as `BUSY` and `FUNCTION STATS` need it on any node. */
+export type ScriptStatus = Parsed<typeof scriptStatus>;
+
+export function statusOf({ index, kind, ms }: RunningScript, machine: StateMachine): ScriptStatus {
+  const args = kind === 'function' ? machine.currentCommand.slice(0, MAX_ARGUMENTS) : [];
+  const command = args.map(arg => arg.toString('latin1', 0, MAX_ARGUMENT_BYTES));
+  const { count: libraryCount, functionCount } = machine.replica.libraries;
+  return { index, kind, ms, command, libraryCount, functionCount };
+}
