@@ -86,8 +86,10 @@ export interface RedisConf {
   readonly users: string | undefined;
   /** The configured password, even if a `user default` line overrides it, without trailing line breaks. Empty for none. */
   readonly requirepass: string;
-  /** Whether a variable or the YAML file gives a password, which applies unless `requirepass` does. */
-  readonly hasPasswordVariable: boolean;
+  /** The password of a variable or the YAML file, which applies unless `requirepass` does. Empty for none. */
+  readonly passwordVariable: string;
+  /** Whether `requirepass` is an option, which overrides the file. */
+  readonly hasPasswordOption: boolean;
   /** False if `Config.clusterSecret` is empty or comes from a password. */
   readonly hasClusterSecret: boolean;
   /** What a rewrite cannot remove, by `keyOf`: the directives of options, and the users and passwords of included files. */

@@ -114,6 +114,11 @@ export class BusGuard {
     return this.#kind === 'open' ? 'any node' : 'by password';
   }
 
+  /** Whether the secret comes from a password, so that the next start needs one too. */
+  get followsPassword(): boolean {
+    return this.#kind === 'password';
+  }
+
   /** Whether a member could not link to this node if it restarted with another `requirepass`. */
   get needsRequirepass(): boolean {
     return this.#kind === 'password' && this.#requirepass !== '' && this.#node.hasOlderMembers();

@@ -246,6 +246,7 @@ export async function runNode(
       rewriteConfig: (changes: ConfigChanges) => rewriter.rewrite(live.current, changes, hasPeers()),
       configOrigin: configOriginOf(config),
       aclFile: aclFileOf(config),
+      refusalOfAclSave: () => rewriter.refusalOfAclSave(live.current, node.users.default.rules, hasPeers()),
       refusalOfUsers: (proposed: () => UsersByName) => busGuard.refusalOfUsers(proposed),
       disk,
       dumpFiles,

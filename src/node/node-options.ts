@@ -114,6 +114,8 @@ export interface NodePorts {
   readonly aclFile?: AclFile | undefined;
   /** Why no command may change the users to these, because of what the bus would admit; undefined if one may. */
   readonly refusalOfUsers?: (proposed: () => UsersByName) => string | undefined;
+  /** Why `ACL SAVE` must not write the current users, because the node could not start with them. */
+  readonly refusalOfAclSave?: () => string | undefined;
   /** Undefined if the node makes no backups. */
   readonly backups?: Backups | undefined;
   /** Undefined if the node does not write Redis's files. */

@@ -485,6 +485,7 @@ export class Node implements NodeStatus {
           ? notBootstrapped(this.server.membership)
           : refusalOfUserChanges(this.cluster.peers, ({ name }) => outbox.supports(name, 'setting')),
       refusalOfUsers: proposed => this.#ports.refusalOfUsers?.(proposed),
+      refusalOfSave: () => this.#ports.refusalOfAclSave?.(),
       memberCount: () => this.cluster?.peers.length ?? 1,
       queryFiles: (action, done) => {
         const responses: string[] = [];

@@ -107,3 +107,55 @@ it('an edit on a node without a disk changes all nodes', SLOW, async () => {
   await b.serves('p');
   expect((await run(c.port, 'AUTH p', 'CONFIG GET maxmemory')).join()).toBe(`OK,maxmemory,${30 << 20}`);
 });
+
+it('a restart after CONFIG REWRITE undoes no command', SLOW, async () => {
+  const aclfile = join(temporaryDir(), 'users.acl');
+  writeFileSync(aclfile, '');
+  const server = await configuredServer(`aclfile ${aclfile}`, 'requirepass p1', 'maxmemory-policy allkeys-lru');
+  await server.start().ready();
+  const changes = ['CONFIG SET db0.maxmemory-policy noeviction', 'ACL SETUSER default >p2', 'ACL SAVE'];
+  await run(server.port, 'AUTH p1', ...changes, 'CONFIG REWRITE');
+  await server.restart();
+  expect((await run(server.port, 'AUTH p1', 'AUTH p2', 'CONFIG GET db0.maxmemory-policy')).join()).toBe(
+    'OK,OK,db0.maxmemory-policy,noeviction',
+  );
+});
+
+it('CONFIG REWRITE lets neither an option nor a variable bring back a former password', SLOW, async () => {
+  const server = await configuredServer('save ""');
+  const rotate = ['AUTH old', 'CONFIG SET requirepass new', 'CONFIG REWRITE'];
+  await server.start({ env: { COTERIE_PASSWORD: 'old' } }).ready();
+  const replies = await run(server.port, ...rotate, 'ACL SETUSER default -flushall', 'CONFIG REWRITE');
+  expect(replies).toEqual(['OK', 'OK', 'OK', 'OK', expect.stringContaining('COTERIE_PASSWORD')]);
+
+  const option = { args: ['--requirepass', 'old'] };
+  await server.restart(option);
+  await run(server.port, ...rotate);
+  await server.restart(option);
+  expect(await run(server.port, 'AUTH old', 'AUTH new')).toEqual([expect.stringMatching(/^-WRONGPASS/), 'OK']);
+});
+
+it('a single server starts after CONFIG REWRITE has saved a disabled default user', SLOW, async () => {
+  const server = await configuredServer('requirepass p');
+  await server.start().ready();
+  await run(server.port, 'AUTH p', 'ACL SETUSER admin on >a ~* &* +@all', 'CONFIG REWRITE');
+  await run(server.port, 'AUTH admin a', 'ACL SETUSER default reset', 'CONFIG REWRITE');
+  await server.restart();
+  expect(await run(server.port, 'PING', 'AUTH admin a')).toEqual([NOAUTH, 'OK']);
+});
+
+it.each(['CONFIG REWRITE', 'ACL SAVE'])('%s leaves no member without a secret for the bus', SLOW, async save => {
+  const first = await configuredServer('requirepass p');
+  const second = await configuredServer(joinLine(first), 'expect-nodes 2');
+  const user = 'user default on >p ~* &* +@all\n';
+  const aclfile = join(second.dir, 'users.acl');
+  writeFileSync(aclfile, user);
+  second.edit(/$/, save === 'ACL SAVE' ? `aclfile ${aclfile}\n` : user);
+  await first.start().ready();
+  await second.start().serves('p');
+  // Only the first node has a `requirepass`, which stays a secret of the bus.
+  expect(await run(first.port, 'AUTH p', 'ACL SETUSER default -flushall')).toEqual(['OK', 'OK']);
+  expect((await run(second.port, 'AUTH p', save))[1]).toMatch(/^-ERR/);
+  await second.restart();
+  await second.serves('p');
+});

@@ -94,6 +94,20 @@ describe('A node that restarts with its disk', () => {
     expect(output()).toBe('$-1\r\n');
   });
 
+  it('accepts and keeps a cluster-wide CONFIG SET while it loads its keys', () => {
+    const nodes = alone();
+    const again = restart(nodes, 'n1');
+    const lastStep = vi.spyOn(again.storage!, 'retryUntilDurable').mockImplementationOnce(() => {});
+    nodes.advance(100);
+    expect(run(nodes, again, 'CONFIG SET notify-keyspace-events AKE', 0, 20)).toBe('+OK\r\n');
+    expect(run(nodes, again, 'ACL SETUSER ann')).toContain('this node is loading its data directory');
+    again.storage!.retryUntilDurable(lastStep.mock.calls[0]![0]);
+    nodes.advance(100);
+    const third = restart(nodes, 'n1');
+    nodes.advance(100);
+    expect(run(nodes, third, 'CONFIG GET notify-keyspace-events')).toContain('AKE');
+  });
+
   it('has the users whose change it has acknowledged, and admits no client before it has read them', () => {
     const nodes = alone();
     expect(run(nodes, nodes.nodes.get('n1')!, 'ACL SETUSER default >secret', 0, 20)).toBe('+OK\r\n');

@@ -40,6 +40,7 @@ export async function configure(
     {
       file: file && resolve(file),
       elsewhere: definedElsewhere(lines, file),
+      hasPasswordOption: lines.some(line => 'name' in line && line.name === 'requirepass' && isOption(line.origin)),
       resolve: path => resolve(files.dir, path),
       exists: existsSync,
       storedName: dataDir => readServerState(dataDir)?.name,
@@ -59,10 +60,12 @@ export async function configure(
 function definedElsewhere(lines: readonly ParsedLine[], file: string | undefined): Set<string> {
   const directives = lines.flatMap(line => ('problem' in line || line.origin.startsWith(`${file}:`) ? [] : line));
   return new Set(
-    directives
-      .filter(({ name, origin }) => ['user', 'requirepass'].includes(name) || /^(--|standard input:)/.test(origin))
-      .map(keyOf),
+    directives.filter(({ name, origin }) => ['user', 'requirepass'].includes(name) || isOption(origin)).map(keyOf),
   );
+}
+
+function isOption(origin: string): boolean {
+  return /^(--|standard input:)/.test(origin);
 }
 
 /** The secret of a bus that has no other. @throws Failure if the bus would be a way around what clients must present. */

@@ -13,6 +13,7 @@ export interface ServerHost {
   readonly file?: string | undefined;
   /** See `RedisConf.elsewhere`. */
   readonly elsewhere?: ReadonlySet<string>;
+  readonly hasPasswordOption?: boolean;
   /** The absolute form of a path that is relative to `dir`. */
   resolve(path: string): string;
   exists(path: string): boolean;
@@ -58,7 +59,8 @@ export function serverConfig(
   Object.assign(defaults, storageDefaults(translation, given, host, sources.machine.hostname));
   const secrets = {
     requirepass: passwordOf(given) ?? '',
-    hasPasswordVariable: givenSettings({ ...sources, flags: {} }).has('password'),
+    hasPasswordOption: host.hasPasswordOption === true,
+    passwordVariable: passwordOf(name => givenSettings({ ...sources, flags: {} }).get(name)) ?? '',
   };
   // As in Redis, this directive defines the whole user. `requirepass` is still the default of the cluster secret.
   if (users.some(({ args }) => args[0] === 'default')) directives.delete('password');

@@ -42,8 +42,9 @@ export class MembershipView implements Membership {
   }
 
   get bootstrapStatus(): string {
-    const { candidatesSeen } = this.#member;
+    const { candidatesSeen, isLoading } = this.#member;
     const { expectNodes, onlyJoins } = this.#options;
+    if (isLoading) return 'this node is loading its data directory';
     if (onlyJoins) return 'this node has lost its data, and waits for a member that has it';
     return `${candidatesSeen} of ${expectNodes} members seen${candidatesSeen < expectNodes ? '' : ', looking for more'}`;
   }

@@ -210,6 +210,8 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     reconfigure: ports.reconfigure ?? (values => changeOfImmutable(values, options.settings)),
     refusalOfSetting(name) {
       if (!node.clusterConfig.isClusterWide(name)) return undefined;
+      // The stored users are loaded before the keys.
+      if (node.member.isLoading) return undefined;
       // Until it joins, a node may not know that its cluster needs a password.
       if (node.cluster === undefined) return notBootstrapped(membership);
       return node.member.unavailableReason && `UNAVAILABLE ${node.member.unavailableReason}`;

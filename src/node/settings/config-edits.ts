@@ -25,7 +25,7 @@ const record = z.object({
 export interface ConfigOrigin {
   /** The modification time of the redis.conf, in Unix milliseconds; undefined without one. */
   modifiedMs(): number | undefined;
-  /** The directives that `CONFIG REWRITE` cannot change, because options override the file. */
+  /** What `CONFIG REWRITE` cannot change, because an option overrides the file, or the setting has no directive. */
   readonly overridden: ReadonlySet<string>;
 }
 

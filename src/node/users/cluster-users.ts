@@ -42,6 +42,8 @@ export interface UsersHost {
   refusalOfChanges(): string | undefined;
   /** See `NodePorts.refusalOfUsers`. */
   refusalOfUsers(proposed: () => UsersByName): string | undefined;
+  /** See `NodePorts.refusalOfAclSave`. */
+  refusalOfSave?(): string | undefined;
   memberCount(): number;
   /** Calls `useFile` on every reachable node. `done` gets the responses, or an error for clients. */
   queryFiles(action: 'check' | 'save', done: (responses: readonly string[] | string) => void): void;
@@ -293,7 +295,7 @@ export class ClusterUsers implements Users, Overridable {
     const { file, self } = this.#host;
     if (file === undefined) return `${self} is not configured to use an ACL file: set aclfile on every node`;
     if (action === 'save') {
-      const error = file.write(linesOf(this.all()));
+      const error = this.#host.refusalOfSave?.() ?? file.write(linesOf(this.all()));
       return error === undefined ? OK_PREFIX : latin1Of(`${self} cannot write ${file.path}: ${error}`);
     }
     const users = readUsers(file, this.table);
