@@ -19,7 +19,7 @@ export const START_SHARE = 63 / 64;
 const STOP_SHARE = 31 / 32;
 
 /** A follower evicts only after being over its limit for this long: the leader then has a higher limit, or none. */
-const FOLLOWER_DELAY_MS = 1_000;
+export const FOLLOWER_DELAY_MS = 1_000;
 
 /** Bounds the memory that counts beyond the keys' own size, because a snapshot in progress retains deleted pages. */
 const MAX_OVERHEAD = 1.5;

@@ -105,13 +105,18 @@ export class Balancer {
     return view?.hasHeardLeader ? view.voters().map(({ name }) => name) : [];
   }
 
-  /** A shard without a leader keeps its plan: it cannot change its voters, and this node does not know them. */
+  /**
+   * A shard without a leader keeps its plan: it cannot change its voters, and this node does not know them. So does one
+   * that no node has room for, because an empty plan would let its leader choose any.
+   */
   #plan(entries: readonly ShardEntry[], wanted: number, cluster: PlanCluster, maxMoves: number): readonly ShardEntry[] {
     const shards = entries.map((entry, i) => this.#describe(entry, i >= wanted));
     const plan = planVoters(shards, cluster, maxMoves);
     const unplaced = findUnplaced(shards, cluster, plan);
     this.problem = unplaced < 0 ? undefined : lackOfMemory(entries[unplaced]!.id, shards[unplaced]!.bytes);
-    return entries.map((entry, i) => (this.#hasLostLeader(entry) ? entry : { id: entry.id, voters: [...plan[i]!] }));
+    return entries.map((entry, i) =>
+      this.#hasLostLeader(entry) || plan[i]!.length === 0 ? entry : { id: entry.id, voters: [...plan[i]!] },
+    );
   }
 
   #hasLostLeader({ id, voters }: ShardEntry): boolean {

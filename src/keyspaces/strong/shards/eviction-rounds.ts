@@ -1,10 +1,14 @@
 import { sum } from '../../../lib/sum.ts';
+import { FOLLOWER_DELAY_MS } from '../group/evictor.ts';
 import type { ShardId } from './shard-map.ts';
 
-/** The next round begins without the other shards if the node's memory has not fallen for this long. */
-const STALL_MS = 100;
 /** If this many rounds leave the node above its limit, all keys are in use. The hands then run freely. */
 const MAX_ROUNDS = 8;
+/**
+ * The next round begins without the other shards if the node's memory has not fallen for this long. Their leaders may not
+ * be full, so the rounds must last until this node's followers evict.
+ */
+const STALL_MS = (2 * FOLLOWER_DELAY_MS) / MAX_ROUNDS;
 
 /**
  * Keeps the `ClockHand`s of a node's shards in step, so that together they act like one hand over all keys. A hand that

@@ -98,6 +98,23 @@ describe('A sharded keyspace', () => {
     expect(Number(client.call(`EXISTS ${hot.join(' ')}`).slice(1))).toBeLessThan(50);
   });
 
+  it('keeps a shard of keys in constant use if its leader is full before those of the other shards', SLOW, () => {
+    const nodes = new ShardedNodes({ shards: 4, maxMemoryBytes: LIMIT, evictionPolicy: 'allkeys-lfu' }, 4);
+    nodes.advance(5_000);
+    const hot = Array.from({ length: 140 }, (_, i) => `${STAYS}${i}`);
+    const client = nodes.client('n1', `MSET ${hot.join(` ${VALUE} `)} ${VALUE}`);
+    const { shards } = nodes.keyspaceOf('n1').commands.describeShards();
+    const cold = shards.slice(1).map(({ slots }) => hashTagOf(slots[0]!.first));
+    for (let i = 0; i < 200; i++) {
+      expect(client.call(`SET ${cold[i % 3]}${i} ${VALUE.repeat(5)}`)).toBe('+OK');
+      nodes.advance(20);
+      if (i % 5 === 0) client.call(`MGET ${hot.join(' ')}`);
+    }
+    expect(client.call(`EXISTS ${hot.join(' ')}`)).toBe(':140');
+    nodes.advance(3_000);
+    expect(nodes.keyspaceOf('n1').describe().usedBytes).toBeLessThan(1.05 * LIMIT);
+  });
+
   it.each(['allkeys-lru', 'noeviction'] as const)('counts a moving slot once under %s', SLOW, evictionPolicy => {
     const nodes = new ShardedNodes({ maxMemoryBytes: 10 * LIMIT, evictionPolicy });
     repeat(nodes, 25, () => `RPUSH ${MOVES} ${VALUE.repeat(100)}`);
@@ -154,6 +171,20 @@ describe('A sharded keyspace', () => {
         .shards.every(({ voters }) => !voters.includes('n4')),
     );
     expect(nodes.client('n2').call('COTERIE SHARDS 0')).not.toContain('no node has');
+  });
+
+  it('keeps the only replica of a shard on a leaving node until another has the memory', SLOW, () => {
+    const nodes = new ShardedNodes({ shards: 3, replicas: 1, maxMemoryBytes: LIMIT, evictionPolicy: 'volatile-lru' });
+    nodes.advance(5_000);
+    expect(repeat(nodes, 150, i => `SET k${i} ${VALUE.repeat(5)} EX 9000`)).toEqual([]);
+    nodes.advance(1_000);
+    const client = nodes.client('n1');
+    expect(nodes.client('n2').call('COTERIE NODE LEAVE')).toBe('+OK');
+    nodes.advance(15_000);
+    expect(client.call('DBSIZE')).toBe(':150');
+    expect(client.call('COTERIE SHARDS 0')).toContain('no node has');
+    client.call('FLUSHDB');
+    nodes.advanceUntil(() => nodes.nodes.get('n2')!.member.hasLeft);
   });
 
   it('holds back the parts of MGETs while another shard does not respond', SLOW, () => {
