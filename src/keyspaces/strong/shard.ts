@@ -140,7 +140,7 @@ export class Shard {
       hasRequests: () => !this.queue.isEmpty || this.admission.gate.isHolding || this.busyScript.isKilling,
       isSettled: () => this.#voters.isSettled,
     });
-    this.eviction = new Evictor(group, policy, host, () => view.leaderPeer, ports.memory);
+    this.eviction = new Evictor(group, policy, host, () => this.#evictors, ports.memory);
     const context = { policy, host, group, view, eviction: this.eviction, timeoutMs, send: this.#send.bind(this) };
     this.#router = new RequestRouter(context);
     this.queue = new CommandQueue(this.#router, clock, timeoutMs, host.soon);
@@ -194,6 +194,13 @@ export class Shard {
       versionOf: name => this.#versionOf(name),
       send: (to, message) => void this.#sendTo(to, { type: 'raft', generation: this.group.generation, message }),
     };
+  }
+
+  /** With shards, nodes fill at different times, so any voter may have to choose victims. */
+  get #evictors(): readonly Peer[] {
+    if (isSharded(this.#ports.map())) return this.view.voters();
+    const { leaderPeer } = this.view;
+    return leaderPeer === undefined ? [] : [leaderPeer];
   }
 
   #versionOf(name: NodeName): CommandVersion {

@@ -56,7 +56,7 @@ export class Evictor implements HitCounters {
   readonly #group: Group;
   readonly #policy: KeyspacePolicy;
   readonly #host: NodeHost;
-  readonly #leader: () => Peer | undefined;
+  readonly evictorsOf: () => readonly Peer[];
   readonly #memory: () => KeyspaceMemory;
   readonly #hand = new ClockHand();
   #isScheduled = false;
@@ -74,14 +74,14 @@ export class Evictor implements HitCounters {
     group: Group,
     policy: KeyspacePolicy,
     host: NodeHost,
-    leader: () => Peer | undefined,
+    evictors: () => readonly Peer[],
     memory: () => KeyspaceMemory,
   ) {
     this.#memory = memory;
     this.#group = group;
     this.#policy = policy;
     this.#host = host;
-    this.#leader = leader;
+    this.evictorsOf = evictors;
   }
 
   get canEvict(): boolean {
@@ -148,11 +148,6 @@ export class Evictor implements HitCounters {
     const stores: (RecordStore | undefined)[] = [];
     for (const { dbIndex, store } of this.#group.machine.databases.filled) stores[dbIndex] = store;
     return stores;
-  }
-
-  evictorsOf(): readonly Peer[] {
-    const leader = this.#leader();
-    return leader === undefined ? [] : [leader];
   }
 
   /** Call this after entries have been applied, and at each tick. */

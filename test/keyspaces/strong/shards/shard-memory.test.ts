@@ -115,6 +115,24 @@ describe('A sharded keyspace', () => {
     expect(nodes.keyspaceOf('n1').describe().usedBytes).toBeLessThan(1.05 * LIMIT);
   });
 
+  it('keeps keys that are read through another node if a follower is full first', SLOW, () => {
+    const nodes = new ShardedNodes({ shards: 2, maxMemoryBytes: 1.3 * LIMIT, evictionPolicy: 'allkeys-lru' });
+    nodes.advance(5_000);
+    const follower = [...nodes.nodes.keys()].find(
+      name => !nodes.keyspaceOf(name).shards.all.some(({ group }) => group.leads),
+    )!;
+    Object.defineProperty(nodes.keyspaceOf(follower).policy, 'maxMemoryBytes', { value: LIMIT });
+    const hot = Array.from({ length: 100 }, (_, i) => `hot${i}`);
+    const client = nodes.client(follower === 'n1' ? 'n2' : 'n1', `MSET ${hot.join(` ${VALUE} `)} ${VALUE}`);
+    for (let i = 0; i < 100; i++) {
+      expect(client.call(`SET cold${i} ${VALUE.repeat(5)}`)).toBe('+OK');
+      client.call(`MGET ${hot.join(' ')}`);
+      nodes.advance(100);
+    }
+    expect(nodes.keyspaceOf(follower).describe().evictedKeys).toBeGreaterThan(20);
+    expect(client.call(`EXISTS ${hot.join(' ')}`)).toBe(':100');
+  });
+
   it.each(['allkeys-lru', 'noeviction'] as const)('counts a moving slot once under %s', SLOW, evictionPolicy => {
     const nodes = new ShardedNodes({ maxMemoryBytes: 10 * LIMIT, evictionPolicy });
     repeat(nodes, 25, () => `RPUSH ${MOVES} ${VALUE.repeat(100)}`);
