@@ -14,10 +14,10 @@ import { type ChangeListener, COALESCED_KEYS, type KeyChange, MIN_COALESCED_BYTE
 import { type CollectionRecords, Collections } from './collections/collections.ts';
 import type { OpenCollection } from './collections/open-collection.ts';
 import { PageTable } from './collections/pages/page-table.ts';
-import { FIRST_VERSION, LIMITS_VERSION } from './command-version.ts';
 import { DatasetValue } from './dataset-value.ts';
 import type { ExecutionContext } from './execution-context.ts';
 import { GrowingValues } from './growing-values.ts';
+import { FIRST_VERSION, LIMITS_VERSION } from './log-version.ts';
 import { SharedState } from './shared-state.ts';
 import { ValueTypes } from './value-types.ts';
 import type { WorkBudget } from './work-budget.ts';

@@ -1,4 +1,4 @@
-import { type CommandVersion, FIRST_VERSION } from './command-version.ts';
+import { FIRST_VERSION, type LogVersion } from './log-version.ts';
 
 /** A time on the log's clock. Keys expire by `ms`, which never goes back. Clients see the Unix time `ms + offsetMs`. */
 export interface LogTime {
@@ -10,7 +10,7 @@ export interface LogTime {
 export interface ExecutionContext {
   readonly time: LogTime;
   /** The highest version of the log entries so far. */
-  readonly logVersion: CommandVersion;
+  readonly logVersion: LogVersion;
   /** Memory limit in bytes; 0 means unlimited. */
   readonly limitBytes: number;
   /** Only for a read outside the log. */

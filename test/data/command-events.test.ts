@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { NEWEST_VERSION } from '../../src/data/command-version.ts';
+import { NEWEST_VERSION } from '../../src/data/log-version.ts';
 import { testMachine } from '../keyspaces/strong/test-machine.ts';
 
 /** Runs commands as entries of the log. @returns the keyspace events, such as `set a`. */

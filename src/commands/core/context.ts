@@ -76,7 +76,7 @@ export interface StrongTransactions {
 
 /** The keys of one node's `Dataset`. Commands run on it serially, so each can read and write atomically. */
 export interface DatasetKeys extends KeyAccess {
-  /** The highest version of the log entries applied so far (`command-version.ts`). The same on all replicas. */
+  /** The highest version of the log entries applied so far (`log-version.ts`). The same on all replicas. */
   readonly logVersion: number;
   /** The key's live value, valid until any key changes. */
   find(key: Buffer): LiveValue | undefined;

@@ -105,7 +105,7 @@ export interface Description extends CommandFacts {
   readonly waitsForAll?: boolean;
   /** Whether the command is a barrier: it waits for earlier commands of its connection, and later ones wait for it. */
   readonly isBarrier?: boolean;
-  /** The first log entry version in which strong keyspaces support the command (`command-version.ts`); default 1. */
+  /** The first log entry version in which strong keyspaces support the command (`log-version.ts`); default 1. */
   readonly logVersion?: number;
   /** What differs in log entries before version 3, which follow Redis 7.0. */
   readonly formerly?: {

@@ -58,7 +58,7 @@ export class KeyspaceCommands implements StrongCommands {
       windowMs: redeliveryWindowMs,
       queueOf: slot => shards.ownerOf(slot).waitReports,
       isSharded: () => isSharded(shards.map),
-      version: slot => shards.ownerOf(slot).group.commandVersion,
+      version: slot => shards.ownerOf(slot).group.logVersion,
       mayHaveLost: (dbIndex, key, reason) => log.warn(MAY_HAVE_LOST, { db: db + dbIndex, key: key.toString(), reason }),
       admit: (request, slot, done) => {
         const refusal = refusalOf({ commands: [request.args], watched: undefined });

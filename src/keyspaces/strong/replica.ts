@@ -1,7 +1,7 @@
 import type { KeyChange } from '../../data/changes.ts';
-import { type CommandVersion, FIRST_VERSION } from '../../data/command-version.ts';
 import { Databases, type Placement } from '../../data/databases.ts';
 import type { LogTime } from '../../data/execution-context.ts';
+import { FIRST_VERSION, type LogVersion } from '../../data/log-version.ts';
 import { digestWith } from '../../data/running-digest.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { Libraries } from '../../scripting/functions/libraries.ts';
@@ -15,7 +15,7 @@ export interface ReplicaHeader {
   /** The number of changes so far. */
   readonly version: number;
   readonly time: LogTime;
-  readonly logVersion: CommandVersion;
+  readonly logVersion: LogVersion;
   readonly digest: number;
   /** One for each dataset, in the order of `Databases.all`. */
   readonly placements: readonly Placement[];

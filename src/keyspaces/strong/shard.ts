@@ -2,7 +2,7 @@ import { nodeOfActor } from '../../clock/actors.ts';
 import { describeFailure } from '../../commands/core/command-failures.ts';
 import { groupName } from '../../commands/server-ports/replication.ts';
 import { TABLE } from '../../data/command-lookup.ts';
-import { type CommandVersion, FIRST_VERSION, NEWEST_VERSION, SHARDS_VERSION } from '../../data/command-version.ts';
+import { FIRST_VERSION, type LogVersion, NEWEST_VERSION, SHARDS_VERSION } from '../../data/log-version.ts';
 import { assert } from '../../lib/assert.ts';
 import type { Peer } from '../../peers/peer.ts';
 import { type Log, withFields } from '../../ports/log.ts';
@@ -203,7 +203,7 @@ export class Shard {
     return leaderPeer === undefined ? [] : [leaderPeer];
   }
 
-  #versionOf(name: NodeName): CommandVersion {
+  #versionOf(name: NodeName): LogVersion {
     const peer = this.#host.peerOf(name);
     if (peer === undefined) return FIRST_VERSION;
     if (peer.isSelf) return NEWEST_VERSION;

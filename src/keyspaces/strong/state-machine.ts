@@ -1,9 +1,9 @@
 import type { Actors } from '../../clock/actors.ts';
 import { isOnScripts, knownCommand, replicatedCommand } from '../../data/command-lookup.ts';
-import { type CommandVersion, FIRST_VERSION, higherVersion, LIMITS_VERSION } from '../../data/command-version.ts';
 import { type Databases, INTERNAL_INDEX } from '../../data/databases.ts';
 import type { LocalRead } from '../../data/execution-context.ts';
 import { type Executor, SLICE_SIZE } from '../../data/executor.ts';
+import { FIRST_VERSION, higherVersion, LIMITS_VERSION, type LogVersion } from '../../data/log-version.ts';
 import type { SharedState } from '../../data/shared-state.ts';
 import { assert } from '../../lib/assert.ts';
 import type { HashKey } from '../../lib/half-sip-hash.ts';
@@ -161,7 +161,7 @@ export class StateMachine {
   }
 
   /** @returns the steps that join the replies. Other requests may run between them. */
-  *#runAll(requests: readonly Request[], version: CommandVersion, mode: BatchMode): Steps<Steps<Replies>> {
+  *#runAll(requests: readonly Request[], version: LogVersion, mode: BatchMode): Steps<Steps<Replies>> {
     const runner = this.#runner;
     const { reply, execution, executor, selection, slots } = runner;
     slots.beginBatch();
@@ -271,7 +271,7 @@ export class StateMachine {
    * is the case if they need time slicing, or read a key that has expired by the local clock but not by the log's: it
    * could be missing in one reply, and back in a later one from another node.
    */
-  read(requests: readonly Request[], local: LocalRead, version: CommandVersion): Steps<Replies> | undefined {
+  read(requests: readonly Request[], local: LocalRead, version: LogVersion): Steps<Replies> | undefined {
     assert(this.#paused === undefined, 'Cannot read: an entry has not ended');
     if (requests.some(mayTakeLong)) return undefined;
     const { time, logVersion, limitBytes } = this.#shared.context;
@@ -285,7 +285,7 @@ export class StateMachine {
     return replies;
   }
 
-  #readNow(requests: readonly Request[], version: CommandVersion): Steps<Replies> | undefined {
+  #readNow(requests: readonly Request[], version: LogVersion): Steps<Replies> | undefined {
     const steps = this.#runAll(requests, version, { isLocal: true, isReplying: true });
     let step = steps.next();
     while (!step.done && !this.#isLongRead) step = steps.next();
@@ -301,7 +301,7 @@ export class StateMachine {
   }
 
   /** @returns the commands to run: none if memory is full, or a watched key has changed. */
-  #begin(request: Request, version: CommandVersion, mode: BatchMode): Request['commands'] {
+  #begin(request: Request, version: LogVersion, mode: BatchMode): Request['commands'] {
     const { commands, watched, scriptSteps } = request;
     const { reply, execution } = this.#runner;
     this.#runner.beginRequest(request, mode.isReplying);
@@ -330,7 +330,7 @@ export class StateMachine {
    *
    * @returns whether memory is full.
    */
-  #checkMemory(request: Request, version: CommandVersion): boolean {
+  #checkMemory(request: Request, version: LogVersion): boolean {
     const shared = this.#shared;
     const wasFull = request.isOutOfMemory === true;
     shared.isAdmitted = false;

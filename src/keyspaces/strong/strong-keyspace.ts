@@ -1,6 +1,6 @@
 import type { ServerKeyspace } from '../../commands/server-ports/keyspaces.ts';
-import { DATABASES_VERSION } from '../../data/command-version.ts';
 import type { Dataset } from '../../data/dataset.ts';
+import { DATABASES_VERSION } from '../../data/log-version.ts';
 import { sum } from '../../lib/sum.ts';
 import type { Peer } from '../../peers/peer.ts';
 import type { NodeName } from '../../ports/outbox.ts';
@@ -184,7 +184,7 @@ export class StrongKeyspace implements StrongDatabase {
   /** Submits a request on all databases. In earlier log versions only the first one can have keys. */
   #submitForAll(requestFor: (hasSeveral: boolean) => StrongRequest): void {
     if (lastDbOf(this.policy) === this.policy.db) return this.commands.submit(requestFor(false));
-    const isSupported = (): boolean => this.group.commandVersion >= DATABASES_VERSION;
+    const isSupported = (): boolean => this.group.logVersion >= DATABASES_VERSION;
     if (isSupported()) this.commands.submit(requestFor(true));
     else {
       const { admission, view } = this.shards.root;

@@ -2,9 +2,9 @@ import { KEY_TOO_LONG } from '../../commands/core/errors.ts';
 import { isRedis72 } from '../../commands/core/redis-version.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { knownCommand } from '../../data/command-lookup.ts';
-import { type CommandVersion, FIRST_VERSION, LIMITS_VERSION } from '../../data/command-version.ts';
 import { KEY_BYTES } from '../../data/dataset.ts';
 import type { Executor } from '../../data/executor.ts';
+import { FIRST_VERSION, LIMITS_VERSION, type LogVersion } from '../../data/log-version.ts';
 import type { Log } from '../../ports/log.ts';
 import { MAX_KEY_BYTES } from '../../redis/key-name.ts';
 import { BlockPool } from '../../resp/block-pool.ts';
@@ -30,11 +30,11 @@ const NOT_IN_FIRST_VERSION: ReadonlySet<string> = new Set(['dbsize', 'randomkey'
 const FOUND_IN_FIRST_VERSION: ReadonlySet<string> = new Set(['function|list', 'function|flush']);
 
 /** In earlier versions the step limit can stop a script inside a write command, which stays half done. */
-const ATOMIC_CALLS_VERSION: CommandVersion = 3;
+const ATOMIC_CALLS_VERSION: LogVersion = 3;
 
 /** What the script may do. */
 export interface CallPolicy {
-  readonly version: CommandVersion;
+  readonly version: LogVersion;
   readonly mayWrite: boolean;
   readonly mayGrow: boolean;
   /** Whether this replica replies to the client. Only one replica may log. */

@@ -1,6 +1,6 @@
 import type { ScriptKind } from '../../commands/server-ports/scripts.ts';
-import { type CommandVersion, GRANTS_VERSION, LIMITS_VERSION, NEWEST_VERSION } from '../../data/command-version.ts';
 import type { Executor } from '../../data/executor.ts';
+import { GRANTS_VERSION, LIMITS_VERSION, type LogVersion, NEWEST_VERSION } from '../../data/log-version.ts';
 import { CommandCalls, LOG_ONLY, type ScriptPorts } from './command-calls.ts';
 import {
   acquireRunner,
@@ -23,7 +23,7 @@ export const DEFAULT_SCRIPT_STEPS = 20_000_000_000;
  * All other commands of the keyspace wait for a script. A version 1 script cannot pause, so it must finish before the
  * election timeout: 15 million steps take up to 0.15 s. Versions 2 and 3 get about a second.
  */
-const LIMITS: Readonly<Record<CommandVersion, { readonly request: number; readonly entry: number }>> = {
+const LIMITS: Readonly<Record<LogVersion, { readonly request: number; readonly entry: number }>> = {
   1: { request: 15_000_000, entry: 15_000_000 },
   2: { request: 100_000_000, entry: 20_000_000 },
   3: { request: 100_000_000, entry: 20_000_000 },
@@ -74,7 +74,7 @@ export class Execution {
   readonly #executor: Executor;
   readonly #lua: Uint8Array;
   readonly #calls: CommandCalls;
-  #version: CommandVersion = NEWEST_VERSION;
+  #version: LogVersion = NEWEST_VERSION;
   #paused: ScriptRunner | undefined;
   #mode: RequestMode = { isLocal: false, isReplying: false, isOutOfMemory: false };
   /** The steps left for the current request. */
@@ -97,7 +97,7 @@ export class Execution {
   }
 
   /** Call this before each batch of requests. @param version determines the Lua libraries and step limits. */
-  beginBatch(version: CommandVersion): void {
+  beginBatch(version: LogVersion): void {
     this.#version = version;
     this.#needsEntry = false;
     this.#loaded.clear();

@@ -1,10 +1,10 @@
-import type { CommandVersion } from '../../data/command-version.ts';
+import type { LogVersion } from '../../data/log-version.ts';
 
 /**
  * Runs once, before the first script. Removes what Redis scripts cannot use, and makes errors and globals behave as in
  * Redis.
  */
-export function preludeOf(version: CommandVersion): string {
+export function preludeOf(version: LogVersion): string {
   // The version 1 text must never change, because it also determines the memory addresses of tables.
   if (version === 1) return BEGINNING + errorHandler('err', '', 2) + PCALL_IN_1 + END;
   // The script runs in a coroutine so that it can pause. Its error is handled after the coroutine has ended.

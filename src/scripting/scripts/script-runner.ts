@@ -1,4 +1,4 @@
-import { type CommandVersion, FIRST_VERSION } from '../../data/command-version.ts';
+import { FIRST_VERSION, type LogVersion } from '../../data/log-version.ts';
 import { assert } from '../../lib/assert.ts';
 import { BIT } from '../../lua/libraries/bit.ts';
 import { COROUTINE } from '../../lua/libraries/coroutine.ts';
@@ -41,7 +41,7 @@ export interface LoadedLibrary extends ScriptOutcome {
  * share it.
  */
 export class ScriptRunner {
-  readonly version: CommandVersion;
+  readonly version: LogVersion;
   readonly #library = new RedisLibrary();
   readonly #json = new Json();
   readonly #machine: LuaMachine;
@@ -51,7 +51,7 @@ export class ScriptRunner {
   #call: ScriptCall | undefined;
   #replyTo: ReplyWriter | undefined;
 
-  constructor(version: CommandVersion, module: Uint8Array) {
+  constructor(version: LogVersion, module: Uint8Array) {
     this.version = version;
     this.#machine = new LuaMachine(module, (lua, push) => this.#setUp(lua, push));
   }
@@ -237,10 +237,10 @@ function errorOf(lua: Lua, name: string): string {
 /** Each runner holds a few megabytes, and few scripts are paused at the same time. */
 const MAX_IDLE = 4;
 
-const idle = new Map<CommandVersion, ScriptRunner[]>();
+const idle = new Map<LogVersion, ScriptRunner[]>();
 
 /** @returns a runner that the caller owns until `releaseRunner`. */
-export function acquireRunner(version: CommandVersion, module: Uint8Array): ScriptRunner {
+export function acquireRunner(version: LogVersion, module: Uint8Array): ScriptRunner {
   return idle.get(version)?.pop() ?? new ScriptRunner(version, module);
 }
 

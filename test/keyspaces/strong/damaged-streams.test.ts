@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { ENTRIES, keyWithId } from '../../../src/commands/streams/stream-keys.ts';
 import { entryBytes } from '../../../src/commands/streams/stream-values.ts';
-import type { CommandVersion } from '../../../src/data/command-version.ts';
+import type { LogVersion } from '../../../src/data/log-version.ts';
 import { SLOW } from '../../support/long.ts';
 import { runOn, testMachine } from './test-machine.ts';
 
 /** Stops a script somewhere in an `XREADGROUP` of many entries. Each `shift` moves that point by a few steps. */
-function stoppedReader(version: CommandVersion, shift: number, entries = 300) {
+function stoppedReader(version: LogVersion, shift: number, entries = 300) {
   const machine = testMachine();
   const run = (...args: readonly string[]): string => runOn(machine, args, version);
   run('EVAL', `for i = 1, ${entries} do redis.call('XADD', 's', i .. '-0', 'f', 'v') end`, '0');

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { CommandVersion } from '../../../src/data/command-version.ts';
+import type { LogVersion } from '../../../src/data/log-version.ts';
 import { DEFAULT_LOG_LIMITS } from '../../../src/keyspaces/strong/group/log-limits.ts';
 import { REMOVE_EXPIRED_FIELDS } from '../../../src/keyspaces/strong/requests/internal-request.ts';
 import type { StateMachine } from '../../../src/keyspaces/strong/state-machine.ts';
@@ -28,7 +28,7 @@ function requestOf(args: readonly string[], isRead: boolean) {
 interface Entry {
   readonly isRead?: boolean;
   readonly wantsReplies?: boolean;
-  readonly version?: CommandVersion;
+  readonly version?: LogVersion;
 }
 
 /** Applies an entry with one command at a time on the log's clock. */

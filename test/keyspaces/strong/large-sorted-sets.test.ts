@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { NEWEST_VERSION } from '../../../src/data/command-version.ts';
+import { NEWEST_VERSION } from '../../../src/data/log-version.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { elements, textOf } from '../../compatibility/replies.ts';
 import { testMachine } from './test-machine.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { CommandVersion } from '../../../src/data/command-version.ts';
+import type { LogVersion } from '../../../src/data/log-version.ts';
 import type { Request } from '../../../src/keyspaces/strong-request.ts';
 import { applyOn, requestOf, runOn, testMachine, transactionOf } from './test-machine.ts';
 
@@ -13,8 +13,7 @@ function withFreeBytes(freeBytes: number) {
     runOn(machine, line.split(' '));
   const limitBytes = machine.databases.shared.bytes + freeBytes;
   return {
-    run: (request: Request, version?: CommandVersion): string =>
-      applyOn(machine, [request], { limitBytes, version })[0]!,
+    run: (request: Request, version?: LogVersion): string => applyOn(machine, [request], { limitBytes, version })[0]!,
     jobs: (): string => runOn(machine, ['LLEN', 'todo']),
   };
 }

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { type CommandVersion, NEWEST_VERSION } from '../../../src/data/command-version.ts';
+import { type LogVersion, NEWEST_VERSION } from '../../../src/data/log-version.ts';
 import { compress } from '../../../src/rdb/lzf.ts';
 import { Payload } from '../../../src/rdb/payload.ts';
 import { RdbOutput } from '../../../src/rdb/rdb-output.ts';
@@ -15,7 +15,7 @@ type Words = readonly (string | Buffer)[];
 class Replica {
   readonly #machine = testMachine();
   #ms = 0;
-  version: CommandVersion = NEWEST_VERSION;
+  version: LogVersion = NEWEST_VERSION;
 
   /** Runs a command as an entry of the log. @returns its reply. */
   run(...words: Words): Buffer {

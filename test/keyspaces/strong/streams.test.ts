@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type CommandVersion, NEWEST_VERSION } from '../../../src/data/command-version.ts';
+import { type LogVersion, NEWEST_VERSION } from '../../../src/data/log-version.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { SLOW } from '../../support/long.ts';
 import { testMachine } from './test-machine.ts';
@@ -7,7 +7,7 @@ import { testMachine } from './test-machine.ts';
 const ENTRIES = 3_000;
 
 /** Runs one command after the other. @returns the reply, and the number of event-loop iterations that it took. */
-function runner(version: () => CommandVersion = () => NEWEST_VERSION) {
+function runner(version: () => LogVersion = () => NEWEST_VERSION) {
   const machine = testMachine();
   return (...args: readonly string[]): { readonly reply: string; readonly turns: number } => {
     const commands = [args.map(argument => Buffer.from(argument))];
@@ -62,7 +62,7 @@ describe('A command on a stream', () => {
 
 describe('The lag of a consumer group', () => {
   /** A group that has read the first of eight entries. */
-  function group(version?: () => CommandVersion) {
+  function group(version?: () => LogVersion) {
     const run = runner(version);
     const call = (line: string): string => run(...line.split(' ')).reply;
     for (let id = 1; id <= 8; id++) call(`XADD s ${id} f v`);
@@ -96,7 +96,7 @@ describe('The lag of a consumer group', () => {
   });
 
   it.each(['XTRIM s MAXLEN 2', 'XDEL s 2'])('stays too high after %s in log version 2, until version 3', removal => {
-    let version: CommandVersion = 2;
+    let version: LogVersion = 2;
     const { call, read, lag } = group(() => version);
     call(removal);
     read(10);

@@ -1,6 +1,6 @@
 import { Actors } from '../../../src/clock/actors.ts';
 import { RETHROW } from '../../../src/commands/core/command-failures.ts';
-import { type CommandVersion, NEWEST_VERSION } from '../../../src/data/command-version.ts';
+import { type LogVersion, NEWEST_VERSION } from '../../../src/data/log-version.ts';
 import { StateMachine, type StateMachinePorts } from '../../../src/keyspaces/strong/state-machine.ts';
 import type { Request } from '../../../src/keyspaces/strong-request.ts';
 import { LUA_MODULE } from '../../../src/package/lua-module.ts';
@@ -34,7 +34,7 @@ export function transactionOf(...lines: readonly Line[]): Request {
 }
 
 interface EntryOptions {
-  readonly version?: CommandVersion | undefined;
+  readonly version?: LogVersion | undefined;
   readonly limitBytes?: number;
   readonly wantsReplies?: boolean;
 }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { NEWEST_VERSION } from '../../../src/data/command-version.ts';
 import { GrowingValues } from '../../../src/data/growing-values.ts';
+import { NEWEST_VERSION } from '../../../src/data/log-version.ts';
 import type { StrongKeyspace } from '../../../src/keyspaces/strong/strong-keyspace.ts';
 import type { Request } from '../../../src/keyspaces/strong-request.ts';
 import { runAllSteps } from '../../../src/lib/steps.ts';

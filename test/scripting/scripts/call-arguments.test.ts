@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
-import type { CommandVersion } from '../../../src/data/command-version.ts';
+import type { LogVersion } from '../../../src/data/log-version.ts';
 import { Lua } from '../../../src/lua/lua.ts';
 import { LUA_MODULE } from '../../../src/package/lua-module.ts';
 import { ReplyWriter } from '../../../src/resp/reply-writer.ts';
@@ -16,7 +16,7 @@ const ARGUMENT = fc.oneof(
   { arbitrary: fc.constantFrom('nil', 'true', '{}'), weight: 1 },
 );
 
-function outcomeOf(version: CommandVersion, source: string, limit: number): object {
+function outcomeOf(version: LogVersion, source: string, limit: number): object {
   const calls: string[][] = [];
   const call = (args: readonly Buffer[]): Buffer => {
     calls.push(args.map(argument => argument.toString('hex')));

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { CommandVersion } from '../../../src/data/command-version.ts';
+import type { LogVersion } from '../../../src/data/log-version.ts';
 import { LUA_MODULE } from '../../../src/package/lua-module.ts';
 import { BlockPool } from '../../../src/resp/block-pool.ts';
 import { ReplyWriter } from '../../../src/resp/reply-writer.ts';
@@ -31,7 +31,7 @@ const EXPRESSIONS = [
 
 it('a script does what the version of its log entry says, whatever came before', () => {
   const replica = testMachine();
-  const run = (version: CommandVersion, script: string): string => {
+  const run = (version: LogVersion, script: string): string => {
     const commands = [['EVAL', script, '0'].map(argument => Buffer.from(argument))];
     const requests = [{ protocol: 2, isRead: false, commands, watched: undefined } as const];
     const replies = replica.apply({ version, time: { ms: 1_000, offsetMs: 0 }, limitBytes: 0, requests }, true);
@@ -45,7 +45,7 @@ it('a script does what the version of its log entry says, whatever came before',
   }
 });
 
-function stepsOf(version: CommandVersion, expression: string): number {
+function stepsOf(version: LogVersion, expression: string): number {
   const host = { call: () => Buffer.from('+OK\r\n'), allows: () => true, log: () => {} };
   const call = { sha: expression, source: Buffer.from(`return ${expression}`), keys: [], args: [] };
   const runner = acquireRunner(version, LUA_MODULE);
@@ -71,7 +71,7 @@ it.each([
 });
 
 it('HSCAN rejects a simple pattern on long fields only before log version 3', SLOW, () => {
-  const replyIn = (version: CommandVersion): string => {
+  const replyIn = (version: LogVersion): string => {
     const machine = testMachine();
     runOn(machine, ['HSET', 'h', `${'x'.repeat(500_000)}5`, '1'], version);
     return runOn(machine, ['HSCAN', 'h', '0', 'MATCH', '*[0-4]'], version);

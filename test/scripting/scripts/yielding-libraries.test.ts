@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { CommandVersion } from '../../../src/data/command-version.ts';
+import type { LogVersion } from '../../../src/data/log-version.ts';
 import { LUA_MODULE } from '../../../src/package/lua-module.ts';
 import { BlockPool } from '../../../src/resp/block-pool.ts';
 import { ReplyWriter } from '../../../src/resp/reply-writer.ts';
@@ -8,7 +8,7 @@ import { SLOW } from '../../support/long.ts';
 
 const HOST = { call: () => Buffer.from('+OK\r\n'), allows: () => true, log: () => {} };
 
-function run(version: CommandVersion, source: string): { reply: string; steps: number; turns: number } {
+function run(version: LogVersion, source: string): { reply: string; steps: number; turns: number } {
   const runner = acquireRunner(version, LUA_MODULE);
   const writer = new ReplyWriter(new BlockPool());
   let steps = runner.run({ sha: 'sha', source: Buffer.from(source), keys: [], args: [] }, 100_000_000, HOST, writer);

@@ -1,5 +1,5 @@
 import { formatAddress } from '../../../config/address.ts';
-import { HIGH_DATABASES_VERSION } from '../../../data/command-version.ts';
+import { HIGH_DATABASES_VERSION } from '../../../data/log-version.ts';
 import { DEFAULT_DATABASES } from '../../../redis/databases.ts';
 import { CHECKPOINT_KEY } from '../../../redis/key-name.ts';
 import { authRequests, type Endpoint } from '../../endpoint.ts';

@@ -1,5 +1,5 @@
 import { isRedis72 } from '../../../commands/core/redis-version.ts';
-import type { CommandVersion } from '../../../data/command-version.ts';
+import type { LogVersion } from '../../../data/log-version.ts';
 import { slotOf } from '../../../redis/slots.ts';
 import { MINUS } from '../../../resp/ascii.ts';
 import type { BlockedRequest, BlockingRequest, StrongRequest } from '../../strong-request.ts';
@@ -17,7 +17,7 @@ export interface BlockedPorts extends DeliveryPorts {
   queueOf(slot: number): WaitReports;
   isSharded(): boolean;
   /** The highest log version that all voters support. */
-  version(slot: number): CommandVersion;
+  version(slot: number): LogVersion;
   /** Calls back once it is known whether the voters support the request: with an error reply if they do not. */
   admit(request: BlockingRequest, slot: number, done: (error: Buffer | undefined) => void): void;
   submit(request: StrongRequest): void;

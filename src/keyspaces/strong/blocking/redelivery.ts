@@ -1,5 +1,5 @@
-import { LIMITS_VERSION } from '../../../data/command-version.ts';
 import { INTERNAL_INDEX } from '../../../data/databases.ts';
+import { LIMITS_VERSION } from '../../../data/log-version.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import { END_OF_KEYS, FIRST_POSITION } from '../../../store/operations/key-page.ts';
 import type { StrongRequest } from '../../strong-request.ts';
@@ -44,8 +44,8 @@ export class Redelivery {
 
   /** A leader that runs 0.4.0 ignores the records, so until all voters are upgraded, each upgraded one stands in. */
   get #isResponsible(): boolean {
-    const { leads, canServe, leader, commandVersion } = this.#group;
-    return leads || (commandVersion < LIMITS_VERSION && canServe && leader !== undefined);
+    const { leads, canServe, leader, logVersion } = this.#group;
+    return leads || (logVersion < LIMITS_VERSION && canServe && leader !== undefined);
   }
 
   tick(): void {

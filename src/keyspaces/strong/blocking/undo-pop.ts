@@ -1,7 +1,7 @@
 import { isKeyword, parseInteger } from '../../../commands/core/arguments.ts';
 import { knownCommand } from '../../../data/command-lookup.ts';
-import type { CommandVersion } from '../../../data/command-version.ts';
 import type { Executor } from '../../../data/executor.ts';
+import type { LogVersion } from '../../../data/log-version.ts';
 import { MalformedMessageError, readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
@@ -11,7 +11,7 @@ import { NEVER } from '../../../store/records/record.ts';
 import { awaitedBy } from './readiness.ts';
 
 /** The first log version with undo records, and with delivery records in several parts. */
-export const UNDO_VERSION: CommandVersion = 3;
+export const UNDO_VERSION: LogVersion = 3;
 
 /** Runs a command in time slices, and returns its reply. */
 export type RunCommand = (args: readonly Buffer[]) => Steps<Buffer>;

@@ -1,8 +1,8 @@
 import type { OpenList } from '../../../data/collections/open-list.ts';
-import { LIMITS_VERSION } from '../../../data/command-version.ts';
 import { type Databases, INTERNAL_INDEX } from '../../../data/databases.ts';
 import type { Dataset } from '../../../data/dataset.ts';
 import type { Executor } from '../../../data/executor.ts';
+import { LIMITS_VERSION } from '../../../data/log-version.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { hashTagOf, slotOf } from '../../../redis/slots.ts';

@@ -239,7 +239,7 @@ export class GroupView {
       leader: this.#shownLeader,
       failedIndex: this.#group.failedIndex,
       term: raft?.term ?? 0,
-      logVersion: this.#group.commandVersion,
+      logVersion: this.#group.logVersion,
       localReads: this.#group.localReads,
       ...(this.#hasVacancy && { hasVacancy: true }),
       commit: raft?.log.commit ?? 0,

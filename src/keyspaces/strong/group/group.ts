@@ -1,11 +1,11 @@
+import type { LogTime } from '../../../data/execution-context.ts';
 import {
-  type CommandVersion,
   commonVersion,
   DATABASES_VERSION,
   FIRST_VERSION,
   higherVersion,
-} from '../../../data/command-version.ts';
-import type { LogTime } from '../../../data/execution-context.ts';
+  type LogVersion,
+} from '../../../data/log-version.ts';
 import { assert } from '../../../lib/assert.ts';
 import { COPIED_PER_SLICE } from '../../../lib/concat-in-slices.ts';
 import { runAllSteps, runInSlices } from '../../../lib/steps.ts';
@@ -90,7 +90,7 @@ export interface GroupPorts extends MemberPorts, ScriptEvents {
   /** The voters and their progress, as the leader last reported it. */
   appliedByVoters(): readonly MemberStatus[];
   /** The highest log version that the node supports; the first version while it is disconnected. */
-  versionOf(node: NodeName): CommandVersion;
+  versionOf(node: NodeName): LogVersion;
   /** Entries have been applied, and the keys can be read. */
   applied(): void;
   /** An entry has thrown, and this member has stopped. */
@@ -303,13 +303,13 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
   }
 
   /** The version of the entries that this node proposes. The leader may raise it. */
-  get commandVersion(): CommandVersion {
+  get logVersion(): LogVersion {
     return this.versions.known;
   }
 
   /** The version to announce to another node. 0.4.0 would ignore one that it does not know, and assume the first. */
-  commandVersionFor(node: NodeName): CommandVersion {
-    return commonVersion([this.commandVersion, higherVersion(this.#ports.versionOf(node), DATABASES_VERSION)]);
+  logVersionFor(node: NodeName): LogVersion {
+    return commonVersion([this.logVersion, higherVersion(this.#ports.versionOf(node), DATABASES_VERSION)]);
   }
 
   /** On the leader: whether the node supports the versions of all entries in the log. */
@@ -319,7 +319,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
 
   /** Proposes requests as one batch. @returns as `proposeBytes`. */
   propose(requests: readonly Request[], done: BatchDone): boolean {
-    const version = this.commandVersion;
+    const version = this.logVersion;
     if (!requests.every(request => fitsVersion(version, request))) return false;
     // The leader overwrites this header. In log version 1 it does not, and entries keep the proposer's time.
     const time = { ms: this.#ports.clock.wallMs(), offsetMs: 0 };
@@ -394,7 +394,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
    * @param leastMs as `#timeOfLocalRead`.
    */
   #readNow(requests: readonly Request[], leastMs: number | undefined, done: BatchDone): void {
-    const version = this.commandVersion;
+    const version = this.logVersion;
     const nowMs = version === FIRST_VERSION ? this.#ports.clock.wallMs() : Math.max(leastMs ?? 0, this.clock.readMs());
     const joining = this.#machine.read(requests, { nowMs, expiresKeys: false }, version);
     if (joining === undefined) {
@@ -417,7 +417,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
 
   readStale(requests: readonly Request[], done: (replies: readonly Buffer[]) => void): boolean {
     const local = { nowMs: this.clock.readMs(), expiresKeys: true };
-    const joining = this.#machine.read(requests, local, this.commandVersion);
+    const joining = this.#machine.read(requests, local, this.logVersion);
     if (joining === undefined) return false;
     runInSlices(joining, this.#ports.later, replies => {
       this.#countLocal(replies);
@@ -442,7 +442,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
     if (!isStuck || !this.isOnlyVoter || this.lastApplied < this.#lastRestored) return false;
     const local = { nowMs: this.clock.readMs(), expiresKeys: true };
     const read = (request: Request): Buffer => {
-      const joining = this.#machine.read([request], local, this.commandVersion);
+      const joining = this.#machine.read([request], local, this.logVersion);
       return joining === undefined ? errorReply(NEEDS_ENTRY) : runAllSteps(joining)[0]!;
     };
     done({ status: 'applied', replies: requests.map(read) });

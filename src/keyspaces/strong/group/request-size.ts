@@ -1,4 +1,4 @@
-import { type CommandVersion, LIMITS_VERSION } from '../../../data/command-version.ts';
+import { LIMITS_VERSION, type LogVersion } from '../../../data/log-version.ts';
 import { argumentsIn, bytesOf, type Request } from '../../strong-request.ts';
 
 /** The limit on a request before log version 4: 0.4.0 would lose its leader over a larger entry. */
@@ -15,12 +15,12 @@ const LENGTH_BYTES = 4;
 const WATCH_BYTES = 13;
 
 /** Whether the request is too large for this log version, but perhaps not for a later one. */
-export function needsLargeEntry(version: CommandVersion, request: Request): boolean {
+export function needsLargeEntry(version: LogVersion, request: Request): boolean {
   return version < LIMITS_VERSION && bytesOf(request) > MAX_OLD_REQUEST_BYTES;
 }
 
 /** The error for a request that does not fit in an entry of this version. @param bytes its `bytesOf`. */
-export function sizeErrorOf(version: CommandVersion, request: Request, bytes: number): string | undefined {
+export function sizeErrorOf(version: LogVersion, request: Request, bytes: number): string | undefined {
   if (version < LIMITS_VERSION && bytes > MAX_OLD_REQUEST_BYTES)
     return 'ERR a command or transaction in a strong keyspace may have 16 MiB until all voters run 0.5.0';
   const { commands, watched } = request;

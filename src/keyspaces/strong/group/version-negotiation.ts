@@ -1,18 +1,18 @@
 import { knownCommand, TABLE } from '../../../data/command-lookup.ts';
 import {
-  type CommandVersion,
   DATABASES_VERSION,
   EVICTION_VERSION,
   FIRST_VERSION,
   higherVersion,
   LIMITS_VERSION,
+  type LogVersion,
   NEWEST_VERSION,
-} from '../../../data/command-version.ts';
+} from '../../../data/log-version.ts';
 import type { BusFeature } from '../../../ports/outbox.ts';
 import type { Request } from '../../strong-request.ts';
 
 /** A 0.3.0 leader appends a forwarded entry unchanged, so followers must choose up to this version themselves. */
-const HIGHEST_OWN_CHOICE: CommandVersion = 2;
+const HIGHEST_OWN_CHOICE: LogVersion = 2;
 
 /**
  * Chooses the version of new log entries: the highest one that all members support.
@@ -22,18 +22,18 @@ const HIGHEST_OWN_CHOICE: CommandVersion = 2;
  * committed entries. Every later leader has those entries, and adds no member that cannot apply them.
  */
 export class VersionNegotiation {
-  readonly #ofMembers: () => CommandVersion;
+  readonly #ofMembers: () => LogVersion;
   #known = FIRST_VERSION;
   /** The highest version that this node has given to an entry as the leader of a term. */
   #appended = { term: 0, version: FIRST_VERSION };
 
   /** @param ofMembers the highest version that all known members support; the first one if any was never connected. */
-  constructor(ofMembers: () => CommandVersion) {
+  constructor(ofMembers: () => LogVersion) {
     this.#ofMembers = ofMembers;
   }
 
   /** The version that any node may rely on. It does not decrease while a member is unreachable. */
-  get known(): CommandVersion {
+  get known(): LogVersion {
     if (this.#known < HIGHEST_OWN_CHOICE && this.#ofMembers() >= HIGHEST_OWN_CHOICE) this.#known = HIGHEST_OWN_CHOICE;
     return this.#known;
   }
@@ -44,24 +44,24 @@ export class VersionNegotiation {
   }
 
   /** Whether all members support this version now, although no entry may have it yet. */
-  canReach(version: CommandVersion): boolean {
+  canReach(version: LogVersion): boolean {
     return this.#ofMembers() >= version;
   }
 
   /** Records that all members support this version: an entry of it is committed, or the leader says so. */
-  learn(version: CommandVersion): void {
+  learn(version: LogVersion): void {
     this.#known = higherVersion(this.#known, version);
   }
 
   /** The version of the leader's next entry, which a new member must support. */
-  ofLeader(term: number): CommandVersion {
+  ofLeader(term: number): LogVersion {
     if (this.#known === NEWEST_VERSION) return NEWEST_VERSION;
     const least = this.#appended.term === term ? higherVersion(this.known, this.#appended.version) : this.known;
     return higherVersion(least, this.#ofMembers());
   }
 
   /** Like `ofLeader`, for an entry that is being appended. */
-  append(term: number): CommandVersion {
+  append(term: number): LogVersion {
     const version = this.ofLeader(term);
     if (version > this.#known) this.#appended = { term, version };
     return version;
@@ -75,7 +75,7 @@ export class VersionNegotiation {
 }
 
 /** The highest version that a peer supports, given the features in its bus handshake. */
-export function versionByFeatures(supports: (feature: BusFeature) => boolean): CommandVersion {
+export function versionByFeatures(supports: (feature: BusFeature) => boolean): LogVersion {
   if (!supports('commands-2')) return 1;
   if (!supports('commands-3')) return 2;
   if (!supports('commands-4')) return 3;
@@ -88,7 +88,7 @@ const NEW_ACL_RULE =
 
 /** Whether a log entry of this version can carry the request. */
 export function fitsVersion(
-  version: CommandVersion,
+  version: LogVersion,
   { commands, caller, selection, watched, ttlMs, scriptSteps }: Request,
 ): boolean {
   if (version === NEWEST_VERSION) return true;
@@ -107,7 +107,7 @@ export function fitsVersion(
 }
 
 /** A replica that cannot parse an ACL rule denies everything, and so would diverge from the others. */
-function namesNewerCommand(version: CommandVersion, rule: string): boolean {
+function namesNewerCommand(version: LogVersion, rule: string): boolean {
   if (!/^[+-]/.test(rule)) return false;
   const name = rule.slice(1);
   return [name, name.split('|')[0]!].some(

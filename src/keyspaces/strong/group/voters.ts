@@ -325,14 +325,14 @@ export class Voters {
     for (const name of names) {
       const isUnheard = this.isUnheard(name);
       this.#unanswered.set(name, (this.#unanswered.get(name) ?? 0) + 1);
-      const commandVersion = this.#group.commandVersionFor(name);
+      const logVersion = this.#group.logVersionFor(name);
       this.#send(name, {
         type: 'poll',
         ...poll,
         ...size,
         ...(script && { script }),
         ...(this.mapVersion > 0 && { mapVersion: this.mapVersion }),
-        commandVersion,
+        commandVersion: logVersion,
         isUnheard,
         ...(this.#drain && { draining: this.#drain.member }),
       });

@@ -33,7 +33,7 @@ export class Admission {
 
   submit(given: StrongRequest): void {
     const request = this.#withSettings(given);
-    if (mayNeedLaterVersion(this.#shard.group.commandVersion, this.#shard.policy.db, request))
+    if (mayNeedLaterVersion(this.#shard.group.logVersion, this.#shard.policy.db, request))
       this.#submitWhenSettled(request);
     else if (this.gate.isHolding) this.gate.whenSettled(() => this.#submitNow(request));
     else this.#submitNow(request);
@@ -55,7 +55,7 @@ export class Admission {
   }
 
   #submitNow(given: StrongRequest): void {
-    const version = this.#shard.group.commandVersion;
+    const version = this.#shard.group.logVersion;
     const request = adaptTo(version, this.#shard.policy.db, given);
     if (request === undefined) return given.complete(this.#tooNew());
     const mayGrowByScript = !request.mayGrow && !request.isRead && isOnScripts(request);
@@ -91,7 +91,7 @@ export class Admission {
   /** Calls back with an error if a voter's release cannot serve the blocking command. */
   admitBlocking(request: BlockingRequest, done: (error: Buffer | undefined) => void): void {
     const needed = versionForBlocking(this.#shard.policy.db, request);
-    const isSupported = (): boolean => this.#shard.group.commandVersion >= needed;
+    const isSupported = (): boolean => this.#shard.group.logVersion >= needed;
     if (isSupported()) done(undefined);
     else this.gate.whenSettled(() => done(isSupported() ? undefined : this.#tooNew()));
   }

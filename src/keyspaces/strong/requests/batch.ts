@@ -1,5 +1,5 @@
-import { type CommandVersion, FIRST_VERSION, higherVersion, knownVersion } from '../../../data/command-version.ts';
 import type { LogTime } from '../../../data/execution-context.ts';
+import { FIRST_VERSION, higherVersion, knownVersion, type LogVersion } from '../../../data/log-version.ts';
 import { ByteReader } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { concatInSlices } from '../../../lib/concat-in-slices.ts';
@@ -11,7 +11,7 @@ import { readDbIndex, writeDbIndex } from '../placements.ts';
 
 /** The requests of one log entry. */
 export interface Batch {
-  readonly version: CommandVersion;
+  readonly version: LogVersion;
   readonly time: LogTime;
   /** Memory limit in bytes; 0 means unlimited. */
   readonly limitBytes: number;
@@ -86,8 +86,8 @@ export function setHeader(batch: Uint8Array, { version, time, limitBytes }: Entr
   for (const [i, value] of [time.ms, time.offsetMs, limitBytes].entries()) view.setFloat64(8 * i, value);
 }
 
-export function versionOf(batch: Uint8Array): CommandVersion {
-  return batch[0] as CommandVersion;
+export function versionOf(batch: Uint8Array): LogVersion {
+  return batch[0] as LogVersion;
 }
 
 export function writeRequests(to: ByteWriter, requests: readonly Request[]): void {

@@ -6,7 +6,7 @@ import { CommandRenames } from '../../../commands/core/command-renames.ts';
 import { isRedis72 } from '../../../commands/core/redis-version.ts';
 import type { RegisteredCommand } from '../../../commands/core/registered-command.ts';
 import { TABLE } from '../../../data/command-lookup.ts';
-import { DATABASES_VERSION } from '../../../data/command-version.ts';
+import { DATABASES_VERSION } from '../../../data/log-version.ts';
 import type { Caller } from '../../strong-request.ts';
 
 /** Parsing ACL rules takes far longer than most commands, so this many results are cached. */

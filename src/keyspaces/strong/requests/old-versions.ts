@@ -2,12 +2,12 @@ import { parseInteger } from '../../../commands/core/arguments.ts';
 import { isOnScripts, knownCommand } from '../../../data/command-lookup.ts';
 import {
   BLOCKING_VERSION,
-  type CommandVersion,
   DATABASES_VERSION,
   HIGH_DATABASES_VERSION,
   LIMITS_VERSION,
+  type LogVersion,
   NEWEST_VERSION,
-} from '../../../data/command-version.ts';
+} from '../../../data/log-version.ts';
 import { DEFAULT_DATABASES } from '../../../redis/databases.ts';
 import type { BlockingRequest, Request } from '../../strong-request.ts';
 import { UNDO_VERSION } from '../blocking/undo-pop.ts';
@@ -18,7 +18,7 @@ import { isHighDatabase } from '../placements.ts';
 // What becomes of requests while a voter runs an older release, and so the group has an older log version.
 
 /** Whether the request would be rejected, or mean something else, in this log version. */
-export function mayNeedLaterVersion(version: CommandVersion, firstDb: number, request: Request): boolean {
+export function mayNeedLaterVersion(version: LogVersion, firstDb: number, request: Request): boolean {
   if (version === NEWEST_VERSION) return false;
   return (
     !fitsVersion(version, request) ||
@@ -29,7 +29,7 @@ export function mayNeedLaterVersion(version: CommandVersion, firstDb: number, re
 }
 
 /** The request without the settings that this log version lacks; undefined if that version cannot run it. */
-export function adaptTo<T extends Request>(version: CommandVersion, firstDb: number, given: T): T | undefined {
+export function adaptTo<T extends Request>(version: LogVersion, firstDb: number, given: T): T | undefined {
   if (version === NEWEST_VERSION) return given;
   const hasHighDatabases = version >= HIGH_DATABASES_VERSION;
   if (!hasHighDatabases && namesHighDatabase(firstDb, given)) return undefined;

@@ -1,5 +1,5 @@
-import { SHARDS_VERSION } from '../../../data/command-version.ts';
 import type { Dataset } from '../../../data/dataset.ts';
+import { SHARDS_VERSION } from '../../../data/log-version.ts';
 import { maxRoundTripMs } from '../../../peers/peer.ts';
 import { CHECKPOINT_KEY } from '../../../redis/key-name.ts';
 import { slotOf } from '../../../redis/slots.ts';
@@ -103,7 +103,7 @@ export class Resharder {
     const { group, view } = this.#shards.root;
     if (!isSharded(this.#shards.map) && group.machine.databases.filled.some(hasCheckpoint))
       return 'import --follow needs one shard: cut over first, or use import --finish';
-    if (group.commandVersion >= SHARDS_VERSION || group.versions.canReach(SHARDS_VERSION)) return undefined;
+    if (group.logVersion >= SHARDS_VERSION || group.versions.canReach(SHARDS_VERSION)) return undefined;
     return view.hasLeader
       ? 'a voter may run a version without shards: start or upgrade it first'
       : view.unavailableReason();

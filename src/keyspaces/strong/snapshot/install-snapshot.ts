@@ -1,6 +1,6 @@
 import type { PageNumber } from '../../../data/collections/pages/page-memory.ts';
-import { DATABASES_VERSION, knownVersion } from '../../../data/command-version.ts';
 import type { Dataset } from '../../../data/dataset.ts';
+import { DATABASES_VERSION, knownVersion } from '../../../data/log-version.ts';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../../lib/byte-reader.ts';
 import { readLibrary } from '../../../scripting/functions/libraries.ts';
 import { readScript } from '../../../scripting/scripts/script-cache.ts';

@@ -1,5 +1,5 @@
 import type { PageSnapshot } from '../../../data/collections/pages/page-snapshot.ts';
-import { DATABASES_VERSION } from '../../../data/command-version.ts';
+import { DATABASES_VERSION } from '../../../data/log-version.ts';
 import { Fifo } from '../../../lib/fifo.ts';
 import { GatherWriter } from '../../../lib/gather-writer.ts';
 import type { ChunkData } from '../../../raft/snapshot.ts';

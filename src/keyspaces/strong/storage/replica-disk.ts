@@ -1,8 +1,8 @@
 import type { Actors } from '../../../clock/actors.ts';
 import type { PageNumber } from '../../../data/collections/pages/page-memory.ts';
-import { DATABASES_VERSION, knownVersion } from '../../../data/command-version.ts';
 import type { Databases } from '../../../data/databases.ts';
 import type { Dataset } from '../../../data/dataset.ts';
+import { DATABASES_VERSION, knownVersion } from '../../../data/log-version.ts';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { runInSlices, type Steps } from '../../../lib/steps.ts';

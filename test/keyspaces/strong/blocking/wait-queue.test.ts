@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { NEWEST_VERSION } from '../../../../src/data/command-version.ts';
+import { NEWEST_VERSION } from '../../../../src/data/log-version.ts';
 import { WaitQueue } from '../../../../src/keyspaces/strong/blocking/wait-queue.ts';
 import type { Peer } from '../../../../src/peers/peer.ts';
 import { runOn, testMachine } from '../test-machine.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { LIMITS_VERSION } from '../../../../src/data/command-version.ts';
+import { LIMITS_VERSION } from '../../../../src/data/log-version.ts';
 import { DEFAULT_BUS_LIMITS } from '../../../../src/io/bus/limits.ts';
 import { MAX_ENTRY_BYTES, sizeErrorOf } from '../../../../src/keyspaces/strong/group/request-size.ts';
 import { encodeBatch, encodeLargeBatch } from '../../../../src/keyspaces/strong/requests/batch.ts';

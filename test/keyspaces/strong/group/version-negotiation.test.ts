@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { NEWEST_VERSION } from '../../../../src/data/command-version.ts';
+import { NEWEST_VERSION } from '../../../../src/data/log-version.ts';
 import { Group } from '../../../../src/keyspaces/strong/group/group.ts';
 import type { StrongKeyspace } from '../../../../src/keyspaces/strong/strong-keyspace.ts';
 import { linkAll, Nodes } from '../../../node/test-nodes.ts';
@@ -69,7 +69,7 @@ describe('During a rolling upgrade', () => {
     expect(versionsAfterWrite()).toEqual([5, 5, 5]);
     nodes.unknownFeatures.add('commands-3');
     restart();
-    expect(groupOf(nodes, 'n1').commandVersion).toBe(5);
+    expect(groupOf(nodes, 'n1').logVersion).toBe(5);
   });
 
   it('a follower does not raise the version by what it knows of the members, which may be out of date', () => {
@@ -157,7 +157,7 @@ describe('During a rolling upgrade', () => {
   it('a voter that receives an entry of a later version exits with instructions', () => {
     const nodes = threeStrong();
     const group = groupOf(nodes, 'n1');
-    plant(Group.prototype, 'commandVersion', { get: () => NEWEST_VERSION + 1 });
+    plant(Group.prototype, 'logVersion', { get: () => NEWEST_VERSION + 1 });
     group.propose([{ protocol: 2, isRead: false, commands: [[Buffer.from('GET')]], watched: undefined }], () => {});
     expect(() => nodes.advance(1_000)).toThrow(/Cannot run a log entry of version \d: .* Start a later version of it/);
   });

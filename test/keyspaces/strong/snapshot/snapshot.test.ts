@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { PreservedPages } from '../../../../src/data/collections/pages/preserved-pages.ts';
 import { knownCommand } from '../../../../src/data/command-lookup.ts';
-import { NEWEST_VERSION } from '../../../../src/data/command-version.ts';
+import { NEWEST_VERSION } from '../../../../src/data/log-version.ts';
 import type { Batch } from '../../../../src/keyspaces/strong/requests/batch.ts';
 import { SnapshotInstaller } from '../../../../src/keyspaces/strong/snapshot/install-snapshot.ts';
 import { OutgoingSnapshots } from '../../../../src/keyspaces/strong/snapshot/outgoing-snapshots.ts';

@@ -13,46 +13,46 @@ import { assert } from '../lib/assert.ts';
  * | 4 | 0.5.0, and later releases while a voter runs 0.5.0 |
  * | 5 | 0.6.0 |
  */
-export type CommandVersion = 1 | 2 | 3 | 4 | 5;
+export type LogVersion = 1 | 2 | 3 | 4 | 5;
 
-export const FIRST_VERSION: CommandVersion = 1;
-export const NEWEST_VERSION: CommandVersion = 5;
+export const FIRST_VERSION: LogVersion = 1;
+export const NEWEST_VERSION: LogVersion = 5;
 
 /** The first version with blocking commands, and with the bus messages about blocked clients. */
-export const BLOCKING_VERSION: CommandVersion = 2;
+export const BLOCKING_VERSION: LogVersion = 2;
 
 /** The first version in which a keyspace can have several databases. */
-export const DATABASES_VERSION: CommandVersion = 3;
+export const DATABASES_VERSION: LogVersion = 3;
 
 /** The first version with eviction and a default TTL. */
-export const EVICTION_VERSION: CommandVersion = 3;
+export const EVICTION_VERSION: LogVersion = 3;
 
 /** The first version in which memory is checked once per request, and with the current limits of scripts and entries. */
-export const LIMITS_VERSION: CommandVersion = 4;
+export const LIMITS_VERSION: LogVersion = 4;
 
 /** The first version with databases above 15. */
-export const HIGH_DATABASES_VERSION: CommandVersion = 4;
+export const HIGH_DATABASES_VERSION: LogVersion = 4;
 
 /** The first version in which a keyspace can have several shards. */
-export const SHARDS_VERSION: CommandVersion = 4;
+export const SHARDS_VERSION: LogVersion = 4;
 
 /** The first version in which a long script proceeds by grants in the log, and so can be killed. */
-export const GRANTS_VERSION: CommandVersion = 5;
+export const GRANTS_VERSION: LogVersion = 5;
 
 /** Validates the version of a committed entry or a snapshot. A replica can neither apply nor skip a newer one. */
-export function knownVersion(version: number): CommandVersion {
+export function knownVersion(version: number): LogVersion {
   assert(
     version >= FIRST_VERSION && version <= NEWEST_VERSION,
     `Cannot run a log entry of version ${version}: this program knows ${NEWEST_VERSION}. Start a later version of it`,
   );
-  return version as CommandVersion;
+  return version as LogVersion;
 }
 
-export function higherVersion(a: CommandVersion, b: CommandVersion): CommandVersion {
-  return Math.max(a, b) as CommandVersion;
+export function higherVersion(a: LogVersion, b: LogVersion): LogVersion {
+  return Math.max(a, b) as LogVersion;
 }
 
 /** The lowest of the versions, which all nodes support; the first version for an empty list. */
-export function commonVersion(versions: readonly CommandVersion[]): CommandVersion {
-  return versions.length === 0 ? FIRST_VERSION : (Math.min(...versions) as CommandVersion);
+export function commonVersion(versions: readonly LogVersion[]): LogVersion {
+  return versions.length === 0 ? FIRST_VERSION : (Math.min(...versions) as LogVersion);
 }
