@@ -5,12 +5,12 @@ import { assert } from '../lib/assert.ts';
  * reply of a command or script needs a new version. That includes Lua's libraries and its step counts. Each log entry
  * carries its version, and replicas keep the old semantics for old entries.
  *
- * | version | written by |
+ * | version | introduced by |
  * | ---: | --- |
- * | 1 | 0.2.0, and later releases while a voter runs 0.2.0 |
- * | 2 | 0.3.0, and later releases while a voter runs 0.3.0 |
- * | 3 | 0.4.0, and later releases while a voter runs 0.4.0 |
- * | 4 | 0.5.0, and later releases while a voter runs 0.5.0 |
+ * | 1 | 0.2.0 |
+ * | 2 | 0.3.0 |
+ * | 3 | 0.4.0 |
+ * | 4 | 0.5.0 |
  * | 5 | 0.6.0 |
  */
 export type LogVersion = 1 | 2 | 3 | 4 | 5;
@@ -18,23 +18,17 @@ export type LogVersion = 1 | 2 | 3 | 4 | 5;
 export const FIRST_VERSION: LogVersion = 1;
 export const NEWEST_VERSION: LogVersion = 5;
 
-/** The first version with blocking commands, and with the bus messages about blocked clients. */
-export const BLOCKING_VERSION: LogVersion = 2;
+/** The version of the previous release, which every peer supports. Earlier ones are only replayed. */
+export const OLDEST_PROPOSED_VERSION: LogVersion = 4;
 
 /** The first version in which a keyspace can have several databases. */
 export const DATABASES_VERSION: LogVersion = 3;
-
-/** The first version with eviction and a default TTL. */
-export const EVICTION_VERSION: LogVersion = 3;
 
 /** The first version in which memory is checked once per request, and with the current limits of scripts and entries. */
 export const LIMITS_VERSION: LogVersion = 4;
 
 /** The first version with databases above 15. */
 export const HIGH_DATABASES_VERSION: LogVersion = 4;
-
-/** The first version in which a keyspace can have several shards. */
-export const SHARDS_VERSION: LogVersion = 4;
 
 /** The first version in which a long script proceeds by grants in the log, and so can be killed. */
 export const GRANTS_VERSION: LogVersion = 5;
@@ -52,7 +46,7 @@ export function higherVersion(a: LogVersion, b: LogVersion): LogVersion {
   return Math.max(a, b) as LogVersion;
 }
 
-/** The lowest of the versions, which all nodes support; the first version for an empty list. */
+/** The lowest of the versions, which all nodes support. */
 export function commonVersion(versions: readonly LogVersion[]): LogVersion {
-  return versions.length === 0 ? FIRST_VERSION : (Math.min(...versions) as LogVersion);
+  return versions.length === 0 ? OLDEST_PROPOSED_VERSION : (Math.min(...versions) as LogVersion);
 }

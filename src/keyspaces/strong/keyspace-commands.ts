@@ -58,14 +58,13 @@ export class KeyspaceCommands implements StrongCommands {
       windowMs: redeliveryWindowMs,
       queueOf: slot => shards.ownerOf(slot).waitReports,
       isSharded: () => isSharded(shards.map),
-      version: slot => shards.ownerOf(slot).group.logVersion,
       mayHaveLost: (dbIndex, key, reason) => log.warn(MAY_HAVE_LOST, { db: db + dbIndex, key: key.toString(), reason }),
-      admit: (request, slot, done) => {
+      refusalOf: request => {
         const refusal = refusalOf({ commands: [request.args], watched: undefined });
         const error = this.#departureError ?? (isSharded(shards.map) ? refusal?.error : undefined);
-        if (error !== undefined) return done(errorReply(error));
+        if (error !== undefined) return errorReply(error);
         if (refusal !== undefined) shards.countRefusal(refusal.command);
-        shards.ownerOf(slot).admission.admitBlocking(request, done);
+        return undefined;
       },
       submit: request => this.submit(request),
       submitInternal: request => this.router.submitInternal(request),

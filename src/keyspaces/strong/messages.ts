@@ -127,7 +127,10 @@ export type Report = Parsed<typeof report>;
 /** 0.3.0 sends none of the optional fields. */
 const poll = groupStatus.extend({
   type: z.literal('poll'),
-  /** The version of the leader's entries, or the receiver's highest if that is lower. An unknown version is treated as absent. */
+  /**
+   * The leader's log version, or the receiver's highest if that is lower. An unknown version is treated as absent. The
+   * field's name is wire format: 0.5.0 reads it.
+   */
   commandVersion: z.literal([1, 2, 3, 4, 5]).optional().catch(undefined),
   /** The log's clock on the leader. */
   time: z.object({ ms: z.number(), offsetMs: z.number() }).optional(),

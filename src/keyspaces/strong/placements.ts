@@ -31,7 +31,7 @@ export function hasManyDatabases(firstDb: number, placements: readonly Placement
 }
 
 /** Whether the index is that of a database above 15, which log versions before 4 lack. */
-export function isHighDatabase(firstDb: number, dbIndex: number): boolean {
+function isHighDatabase(firstDb: number, dbIndex: number): boolean {
   return dbIndex !== INTERNAL_INDEX && firstDb + dbIndex >= DEFAULT_DATABASES;
 }
 

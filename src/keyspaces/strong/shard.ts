@@ -2,7 +2,7 @@ import { nodeOfActor } from '../../clock/actors.ts';
 import { describeFailure } from '../../commands/core/command-failures.ts';
 import { groupName } from '../../commands/server-ports/replication.ts';
 import { TABLE } from '../../data/command-lookup.ts';
-import { FIRST_VERSION, type LogVersion, NEWEST_VERSION, SHARDS_VERSION } from '../../data/log-version.ts';
+import { type LogVersion, NEWEST_VERSION, OLDEST_PROPOSED_VERSION } from '../../data/log-version.ts';
 import { assert } from '../../lib/assert.ts';
 import type { Peer } from '../../peers/peer.ts';
 import { type Log, withFields } from '../../ports/log.ts';
@@ -24,14 +24,12 @@ import { GroupLogger } from './group/group-logger.ts';
 import { GroupView } from './group/group-view.ts';
 import { type LogLimits, maxLogBytes } from './group/log-limits.ts';
 import { Quiescence } from './group/quiescence.ts';
-import { versionByFeatures } from './group/version-negotiation.ts';
 import { replicasWanted, Voters } from './group/voters.ts';
 import { BusyScript } from './long-scripts/busy-script.ts';
 import { ScriptSupervisor } from './long-scripts/script-supervisor.ts';
 import { encodeStrong, type Poll, type Report, type StrongMessage } from './messages.ts';
 import { Admission } from './requests/admission.ts';
 import { CommandQueue } from './requests/command-queue.ts';
-import { errorReply } from './requests/internal-request.ts';
 import { RequestRouter } from './requests/request-router.ts';
 import { MapAdoption } from './shards/map-adoption.ts';
 import { isSharded, ROOT_SHARD, runsOf, type ShardId, type ShardMap } from './shards/shard-map.ts';
@@ -60,8 +58,6 @@ export interface ShardPorts {
 
 /** A node may have dozens of shards besides the root. Their heartbeats at every tick would take much of its CPU. */
 const SPARSE_HEARTBEAT_TICKS = 3;
-
-const NEEDS_UPGRADE = errorReply('UNAVAILABLE the keyspace has shards: upgrade this node to 0.5.0');
 
 const ENTRY_FAILED =
   'a log entry has failed with an internal error, and this voter of a strong keyspace has stopped: see "A log entry fails" in docs/using/strong.md';
@@ -129,7 +125,6 @@ export class Shard {
     });
     const group = new Group(actor, this.#groupPorts(host), logLimits);
     this.group = group;
-    if (id !== ROOT_SHARD) group.versions.learn(SHARDS_VERSION);
     this.#adoption = new MapAdoption(group, ports.map, ports.isMapConfirmed);
     this.#voters = new Voters(group, policy, host, (to, message) => void this.#sendTo(to, message));
     const view = new GroupView(group, this.#voters, policy, host, () =>
@@ -205,11 +200,11 @@ export class Shard {
 
   #versionOf(name: NodeName): LogVersion {
     const peer = this.#host.peerOf(name);
-    if (peer === undefined) return FIRST_VERSION;
+    if (peer === undefined) return OLDEST_PROPOSED_VERSION;
     if (peer.isSelf) return NEWEST_VERSION;
-    // A member that is down counts with its last release. Otherwise it would hold back eviction and the newer commands.
-    const { linked, features = [] } = peer;
-    return versionByFeatures(feature => (linked ? this.#host.supports(peer, feature) : features.includes(feature)));
+    // A member that is down counts with its last release. Otherwise it would hold back the newer commands.
+    const isNewest = peer.linked ? this.#host.supports(peer, 'commands-5') : peer.features?.includes('commands-5');
+    return isNewest ? NEWEST_VERSION : OLDEST_PROPOSED_VERSION;
   }
 
   // Requests
@@ -277,11 +272,6 @@ export class Shard {
         this.#compare(message);
         return this.#voters.reported(from.name, message);
       case 'run':
-        // An older node would pass `NOT_SERVED` on to its client.
-        if (isSharded(this.#ports.map()) && this.#versionOf(from.name) < SHARDS_VERSION) {
-          const replies = message.requests.map(() => NEEDS_UPGRADE);
-          return void this.#send(from, { type: 'ran', id: message.id, outcome: { status: 'applied', replies } });
-        }
         return this.#router.runFor(from, message);
       case 'ran':
         if (message.outcome.status === 'applied') this.busyScript.ended();
@@ -307,7 +297,7 @@ export class Shard {
     this.group.learnMembers(poll);
     this.#voters.polled(poll);
     const isFromLeader = this.view.polled(from, poll);
-    if (isFromLeader) this.group.versions.learn(poll.commandVersion ?? FIRST_VERSION);
+    if (isFromLeader) this.group.versions.learn(poll.commandVersion ?? OLDEST_PROPOSED_VERSION);
     if (isFromLeader && poll.time !== undefined && !this.group.leads) this.group.clock.synchronize(poll.time);
     // A leader on 0.5.0 would otherwise add any node, whatever the map says.
     const declines = this.group.isSettingAside || (!this.hasMember && this.#voters.excludesThisNode);
@@ -432,8 +422,6 @@ export class Shard {
 
   #send(to: Peer, message: StrongMessage): boolean {
     this.quiescence.observe(message);
-    // Polls go to all nodes, also to those that know of no shards.
-    if (message.type === 'poll' && this.id !== ROOT_SHARD && !this.#host.supports(to, 'commands-4')) return false;
     const encoded = encodeStrong(this.#policy.db, message, this.id);
     return mayOvertake(message) ? this.#host.send(to, encoded) : this.#host.sendOrdered(to, encoded);
   }

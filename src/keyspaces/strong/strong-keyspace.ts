@@ -1,6 +1,5 @@
 import type { ServerKeyspace } from '../../commands/server-ports/keyspaces.ts';
 import type { Dataset } from '../../data/dataset.ts';
-import { DATABASES_VERSION } from '../../data/log-version.ts';
 import { sum } from '../../lib/sum.ts';
 import type { Peer } from '../../peers/peer.ts';
 import type { NodeName } from '../../ports/outbox.ts';
@@ -12,12 +11,11 @@ import type { Durability } from '../durability.ts';
 import type { EngineHost, ScriptingHost } from '../engine-host.ts';
 import type { KeyspaceCopy } from '../keyspace-copy.ts';
 import type { KeyspacePolicy } from '../policy.ts';
-import type { StrongRequest } from '../strong-request.ts';
 import type { Group } from './group/group.ts';
 import type { LogLimits } from './group/log-limits.ts';
 import { KeyspaceCommands } from './keyspace-commands.ts';
 import { decodeStrong, shardOf } from './messages.ts';
-import { COUNT_ALL, errorReply } from './requests/internal-request.ts';
+import { COUNT_ALL } from './requests/internal-request.ts';
 import { Shard, type ShardPorts } from './shard.ts';
 import { IdleShards } from './shards/idle-shards.ts';
 import { ShardMemory } from './shards/shard-memory.ts';
@@ -174,26 +172,15 @@ export class StrongKeyspace implements StrongDatabase {
   }
 
   countKeys(done: CountDone): void {
-    this.#submitForAll(hasSeveral => countRequest(hasSeveral ? COUNT_ALL : 'dbsize', 0, done));
+    this.commands.submit(countRequest(this.#hasSeveralDatabases ? COUNT_ALL : 'dbsize', 0, done));
   }
 
   flush(sink: OutcomeSink): void {
-    this.#submitForAll(hasSeveral => flushRequest(hasSeveral ? 'flushall' : 'flushdb', 0, sink));
+    this.commands.submit(flushRequest(this.#hasSeveralDatabases ? 'flushall' : 'flushdb', 0, sink));
   }
 
-  /** Submits a request on all databases. In earlier log versions only the first one can have keys. */
-  #submitForAll(requestFor: (hasSeveral: boolean) => StrongRequest): void {
-    if (lastDbOf(this.policy) === this.policy.db) return this.commands.submit(requestFor(false));
-    const isSupported = (): boolean => this.group.logVersion >= DATABASES_VERSION;
-    if (isSupported()) this.commands.submit(requestFor(true));
-    else {
-      const { admission, view } = this.shards.root;
-      admission.gate.whenSettled(isSettled => {
-        const request = requestFor(isSupported());
-        if (isSettled) this.commands.submit(request);
-        else request.complete(errorReply(`UNAVAILABLE ${view.unavailableReason()}`));
-      });
-    }
+  get #hasSeveralDatabases(): boolean {
+    return lastDbOf(this.policy) > this.policy.db;
   }
 
   whenReadable(slot: number, action: () => void): void {

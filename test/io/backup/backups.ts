@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach } from 'vitest';
 import { Actors } from '../../../src/clock/actors.ts';
 import type { Executor } from '../../../src/data/executor.ts';
-import { SHARDS_VERSION } from '../../../src/data/log-version.ts';
+import { OLDEST_PROPOSED_VERSION } from '../../../src/data/log-version.ts';
 import { BlockWriter } from '../../../src/io/disk/batch-block.ts';
 import { LevelStore } from '../../../src/io/disk/level-store.ts';
 import { writeFlush } from '../../../src/keyspaces/leaderless/storage/flush-table.ts';
@@ -133,7 +133,7 @@ function writeStrong(disk: Disk, actors: Actors, fill: (keys: Executor) => void,
 
 function writeShard(disk: Disk, actors: Actors, { id, map, nodeMap, keys }: ShardReplica): void {
   const { replica, shard } = testMachine({}, actors);
-  replica.restore({ ...replica.header, logVersion: SHARDS_VERSION });
+  replica.restore({ ...replica.header, logVersion: OLDEST_PROPOSED_VERSION });
   const stored = new ReplicaDisk(
     id === ROOT_SHARD ? disk : new PrefixedDisk(disk, shardPrefix(3, id)),
     3,

@@ -446,7 +446,7 @@ describe('eviction', () => {
     expect(cache.at('n1').keys).toBeLessThan(13);
   });
 
-  it.each([EVENTUAL, STRONG])('waits in a $name keyspace until no member runs 0.3.0', SLOW, kind => {
+  it.each([EVENTUAL])('waits in a $name keyspace until no member runs 0.3.0', SLOW, kind => {
     const cache = new Cache(kind, 'allkeys-lru');
     const relink = (): void => {
       for (const name of ['n1', 'n2']) {

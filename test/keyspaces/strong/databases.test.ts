@@ -63,31 +63,9 @@ describe('A keyspace with several databases', () => {
 
   it('is usable if a voter is lost before the first write', () => {
     const nodes = threeStrong(WIDE);
-    nodes.outdated.add('n3');
     nodes.kill('n3');
     nodes.advance(3_000);
     expect(callAll(new StrongClient(nodes, 'n1'), 'SELECT 9', 'INCR n')).toBe('+OK :1');
-  });
-
-  it('offers only the first until all voters are upgraded', () => {
-    const nodes = new Nodes();
-    nodes.unknownFeatures.add('commands-3');
-    for (const name of NAMES) nodes.add(name, { keyspaces: [EVENTUAL, WIDE] });
-    linkAll(nodes);
-    nodes.advance(5_000);
-    const [first, other] = [new StrongClient(nodes, 'n1'), new StrongClient(nodes, 'n2')];
-    other.call('SELECT 4');
-    expect(callAll(first, 'SET k v', 'FLUSHALL', 'EXISTS k')).toBe('+OK +OK :0');
-    for (const reply of [other.call('GET k'), other.call('BLPOP q 0'), first.call('SWAPDB 3 4')])
-      expect(reply).toMatch(/^-UNAVAILABLE .* upgrade it first/);
-    expect(first.call(['EVAL', "return redis.pcall('select', 4)", '0'])).toMatch(/not allowed from script/);
-    callAll(first, 'ACL SETUSER u on nopass ~* +@all -swapdb', 'AUTH u any');
-    expect(first.call(['EVAL', 'return 1', '0'])).toMatch(/^-UNAVAILABLE .* upgrade it first/);
-    nodes.unknownFeatures.clear();
-    // The read raises the version by itself, and the write after it must not overtake it.
-    for (const command of ['GET k', 'SELECT 3', 'SET k v', 'MOVE k 4']) other.send(command);
-    nodes.advance(1_000);
-    expect(other.replies()).toBe('$-1\r\n+OK\r\n+OK\r\n:1\r\n');
   });
 
   it('refuses FLUSHALL and scripts on a node that has not learned the log version', () => {

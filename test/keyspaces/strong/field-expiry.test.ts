@@ -230,17 +230,8 @@ describe('In a cluster, hash fields that expire', () => {
     expect(NAMES.map(name => stateOf(name)[0])).toEqual([0, 0, 0]);
   });
 
-  it('are refused until all voters are upgraded, and in other keyspaces', () => {
-    const nodes = new Nodes();
-    nodes.unknownFeatures.add('commands-3');
-    for (const name of NAMES) nodes.add(name, { keyspaces: [EVENTUAL, STRONG] });
-    linkAll(nodes);
-    nodes.advance(5_000);
-    const client = new StrongClient(nodes, 'n1');
-    for (const line of ['HSETEX h EX 9 FIELDS 1 a v', 'HTTL h FIELDS 1 a'])
-      expect(client.call(line)).toMatch(/^-UNAVAILABLE .* upgrade it first/);
-    nodes.unknownFeatures.clear();
-    expect(client.call('HSETEX h EX 9 FIELDS 1 a v')).toBe(':1\r\n');
+  it('are refused in other keyspaces', () => {
+    const client = new StrongClient(threeStrong(), 'n1');
     client.call('SELECT 0');
     expect(client.call('HEXPIRE h 9 FIELDS 1 a')).toMatch(/^-ERR HEXPIRE needs a strong keyspace.*SELECT 3/);
   });

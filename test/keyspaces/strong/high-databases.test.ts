@@ -13,7 +13,7 @@ import { ByteWriter } from '../../../src/lib/byte-writer.ts';
 import type { EngineFactory } from '../../../src/node/make-engines.ts';
 import { linkAll, Nodes } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
-import { ON_DISK, STRONG, StrongClient } from './strong-nodes.ts';
+import { ON_DISK, StrongClient } from './strong-nodes.ts';
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
 
@@ -107,28 +107,5 @@ describe('Databases above 15', () => {
     expect(callAll(new StrongClient(nodes, 'n3'), ...reads)).toBe(
       '+OK :2001 :256 +OK :29 -ERR DB index is out of range',
     );
-  });
-
-  it('are refused until all voters are upgraded, while the others work', () => {
-    const nodes = new Nodes();
-    nodes.unknownFeatures.add('commands-4');
-    for (const name of ['n1', 'n2', 'n3'])
-      nodes.add(name, { keyspaces: [{ ...STRONG, lastDb: 63 }], defaultKeyspace: 3 });
-    linkAll(nodes);
-    nodes.advance(5_000);
-    const [low, high] = [new StrongClient(nodes, 'n1'), new StrongClient(nodes, 'n2')];
-    const select = (db: number) => ['EVAL', `return redis.pcall('SELECT', ${db})`, '0'];
-    high.call('SELECT 16');
-    expect(callAll(low, 'SET k v', select(15), select(16))).toBe('+OK +OK -ERR DB index is out of range');
-    const refused = [
-      high.call('GET k'),
-      high.call('BLPOP q 0'),
-      low.call('MOVE k 40'),
-      callAll(low, 'MULTI', 'SELECT 40', 'DEL k', 'EXEC'),
-      callAll(new StrongClient(nodes, 'n3'), 'ACL SETUSER u on nopass ~* +@all db=3,40', 'AUTH u any', select(3)),
-    ];
-    for (const reply of refused) expect(reply).toMatch(/-UNAVAILABLE .* upgrade it first$/m);
-    nodes.unknownFeatures.clear();
-    expect(callAll(low, select(63), 'MOVE k 16') + high.call('EXISTS k')).toBe('+OK :1:1\r\n');
   });
 });

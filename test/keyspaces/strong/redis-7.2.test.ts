@@ -1,12 +1,20 @@
-import { describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { VersionNegotiation } from '../../../src/keyspaces/strong/group/version-negotiation.ts';
 import { linkAll, Nodes } from '../../node/test-nodes.ts';
 import { EVENTUAL } from '../leaderless/test-network.ts';
 import { STRONG, StrongClient } from './strong-nodes.ts';
 
-/** Three voters after their first entry. With version 2 they behave as if one ran Coterie 0.3.0. */
+afterEach(() => void vi.restoreAllMocks());
+
+/** Three voters after their first entry. With version 2 they write the log that Coterie 0.3.0 would. */
 function inLogVersion(version: 2 | 3): { readonly nodes: Nodes; readonly client: StrongClient } {
   const nodes = new Nodes();
-  if (version === 2) nodes.unknownFeatures.add('commands-3');
+  vi.restoreAllMocks();
+  if (version === 2) {
+    vi.spyOn(VersionNegotiation.prototype, 'known', 'get').mockReturnValue(2);
+    vi.spyOn(VersionNegotiation.prototype, 'canRise', 'get').mockReturnValue(false);
+    vi.spyOn(VersionNegotiation.prototype, 'ofLeader').mockReturnValue(2);
+  }
   for (const name of ['n1', 'n2', 'n3']) nodes.add(name, { keyspaces: [EVENTUAL, STRONG] });
   linkAll(nodes);
   nodes.advance(5_000);
@@ -26,7 +34,6 @@ const words = (reply: string): string =>
 const CHANGES: readonly (readonly [string | string[], string, string])[] = [
   ['ZSCORE z a', '0.10000000000000001', '0.1'],
   ['ZSCAN z 0', '0 a 0.10000000000000001', '0 a 0.1'],
-  ['ZRANK z a WITHSCORE', '-UNAVAILABLE a voter runs', ':0 0.1'],
   [script("return redis.pcall('ZRANK', 'z', 'a', 'WITHSCORE')"), '-ERR Wrong number of args', ':0 0.1'],
   [script("return redis.pcall('BLPOP', 'l', 0)"), '-ERR This Redis command is not allowed', 'l a'],
   [script("return redis.pcall('WAITAOF', 0, 0, 0)"), '-ERR Unknown Redis command', '-ERR This Redis command is not'],
@@ -66,6 +73,12 @@ describe('Commands that Redis 7.2 has changed', () => {
     expect(client.call(script("return redis.pcall('GET', 'k')"))).toContain(error);
   });
 
+  it('have their new meaning in a read that precedes the first write to an old store', () => {
+    const { client } = inLogVersion(2);
+    vi.restoreAllMocks();
+    expect(words(client.call('ZRANK z a WITHSCORE'))).toBe(':0 0.1');
+  });
+
   it('check the database that COPY names only from log version 3 on', () => {
     const errors = ([2, 3] as const).map(version => {
       const { client } = inLogVersion(version);
@@ -74,15 +87,6 @@ describe('Commands that Redis 7.2 has changed', () => {
       return client.call(script("return redis.pcall('COPY', 's', 't', 'DB', 4)"));
     });
     expect(errors).toEqual([expect.not.stringMatching(/access database/), expect.stringMatching(/access database 4/)]);
-  });
-
-  it('are not named in the permissions of an entry that an older voter would misread', () => {
-    const { client } = inLogVersion(2);
-    for (const name of ['module', 'sync', 'replconf', 'coterie|region']) {
-      client.call(`ACL SETUSER ${name} on nopass ~* +@all -${name}`);
-      expect(client.call(`AUTH ${name} x`)).toBe('+OK\r\n');
-      expect(client.call(script("return redis.call('SET', 'k', 'v')"))).toMatch(/^-UNAVAILABLE a voter runs/);
-    }
   });
 });
 
@@ -109,10 +113,10 @@ describe('A consumer of a stream', () => {
   });
 
   it('of log version 2 counts as active when it was last seen', () => {
-    const { nodes, client } = inLogVersion(2);
+    const { client } = inLogVersion(2);
     client.call('XGROUP CREATECONSUMER s g c');
     expect(timesOf(client)).toHaveLength(1);
-    nodes.unknownFeatures.clear();
+    vi.restoreAllMocks();
     client.call('SET k v');
     const [idleMs, inactiveMs] = timesOf(client);
     expect(idleMs).toBeGreaterThan(0);

@@ -1,5 +1,3 @@
-import { isRedis72 } from '../../../commands/core/redis-version.ts';
-import type { LogVersion } from '../../../data/log-version.ts';
 import { slotOf } from '../../../redis/slots.ts';
 import { MINUS } from '../../../resp/ascii.ts';
 import type { BlockedRequest, BlockingRequest, StrongRequest } from '../../strong-request.ts';
@@ -16,15 +14,13 @@ export interface BlockedPorts extends DeliveryPorts {
   /** The way to the `WaitQueue` of the slot's shard. */
   queueOf(slot: number): WaitReports;
   isSharded(): boolean;
-  /** The highest log version that all voters support. */
-  version(slot: number): LogVersion;
-  /** Calls back once it is known whether the voters support the request: with an error reply if they do not. */
-  admit(request: BlockingRequest, slot: number, done: (error: Buffer | undefined) => void): void;
+  /** The error reply if this node cannot let the client block. */
+  refusalOf(request: BlockingRequest): Buffer | undefined;
   submit(request: StrongRequest): void;
 }
 
 /**
- * - `resolving`: it has yet to be admitted, or a read is turning `$` into a stream id.
+ * - `resolving`: it is not queued yet. A read may be turning `$` into a stream id.
  * - `waiting`: queued on the leader.
  * - `taking`: its command is in flight.
  * - `checking`: it has timed out, and a final read checks for elements that the leader may have missed.
@@ -135,14 +131,13 @@ export class BlockedClients {
       pop: undefined,
       isDisconnected: false,
       isPolling: false,
-      sideEffects: request.blocking.whenBlocked && isRedis72(this.#ports.version(slot)) ? 'due' : 'done',
+      sideEffects: request.blocking.whenBlocked ? 'due' : 'done',
     };
     this.#blocked.set(id, blocked);
-    this.#ports.admit(request, slot, error => {
-      if (error !== undefined || !this.#blocked.has(id)) this.#end(blocked, error ?? NO_REPLY);
-      else if (request.blocking.beginsNow?.(args)) this.#resolve(blocked);
-      else this.#enqueue(blocked);
-    });
+    const refusal = this.#ports.refusalOf(request);
+    if (refusal !== undefined) this.#end(blocked, refusal);
+    else if (request.blocking.beginsNow?.(args)) this.#resolve(blocked);
+    else this.#enqueue(blocked);
     return {
       timeoutMs: request.timeoutMs,
       unblock: error => this.#unblock(blocked, error),

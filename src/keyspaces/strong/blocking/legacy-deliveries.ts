@@ -19,8 +19,8 @@ import {
 
 /*
  * How 0.3.0 and 0.4.0 record deliveries under `redelivery-window`. This version proposes no `hand-over`
- * (`undoable-pops.ts` has the current protocol), but such entries are in old logs, and come from old nodes during an
- * upgrade.
+ * (`undoable-pops.ts` has the current protocol), but such entries are in old logs, and an old store may have records
+ * that the leader has yet to put back.
  *
  *     client's node    hand-over: pop and record ──→ reply ──→ client's next command ──→ confirm
  *     leader                        sees the record ····· window + grace ·····──→ put-back, if it still exists

@@ -1,5 +1,4 @@
 import { INTERNAL_INDEX } from '../../../data/databases.ts';
-import { LIMITS_VERSION } from '../../../data/log-version.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import { END_OF_KEYS, FIRST_POSITION } from '../../../store/operations/key-page.ts';
 import type { StrongRequest } from '../../strong-request.ts';
@@ -42,33 +41,26 @@ export class Redelivery {
     this.#ports = ports;
   }
 
-  /** A leader that runs 0.4.0 ignores the records, so until all voters are upgraded, each upgraded one stands in. */
-  get #isResponsible(): boolean {
-    const { leads, canServe, leader, logVersion } = this.#group;
-    return leads || (logVersion < LIMITS_VERSION && canServe && leader !== undefined);
-  }
-
   tick(): void {
-    if (!this.#group.leads) this.#legacy.clear();
+    if (this.#group.leads) this.#group.betweenEntries(this.#scan);
     // Without a leader no node could settle its pops, so the timers restart.
-    if (this.#isResponsible) this.#group.betweenEntries(this.#scan);
-    else for (const orphans of [this.#orphans, this.#formerOrphans]) orphans.clear();
+    else for (const timers of [this.#orphans, this.#formerOrphans, this.#legacy]) timers.clear();
   }
 
   readonly #scan = (): void => {
     const { leads, machine } = this.#group;
     const nowMs = this.#ports.clock.monotonicMs();
-    if (!this.#isResponsible || nowMs < this.#nextScanMs) return;
+    if (!leads || nowMs < this.#nextScanMs) return;
     this.#nextScanMs = nowMs + SCAN_INTERVAL_MS;
     const { version } = machine.databases.shared;
     if (version === this.#emptyAt) return;
     const from = this.#position;
     const { keys, next } = machine.databases.forReading(INTERNAL_INDEX).list(from, EXAMINED_PER_SCAN, 'list');
-    const requests = [...this.#undosOf(keys, nowMs), ...(leads ? this.#legacy.putBacks(machine, nowMs) : [])];
+    const requests = [...this.#undosOf(keys, nowMs), ...this.#legacy.putBacks(machine, nowMs)];
     this.#position = next === END_OF_KEYS ? FIRST_POSITION : next;
     if (next === END_OF_KEYS) [this.#formerOrphans, this.#orphans] = [this.#orphans, new Map()];
     const isEmpty = from === this.#position && keys.length + requests.length === 0 && this.#legacy.isEmpty;
-    this.#emptyAt = isEmpty && leads ? version : undefined;
+    this.#emptyAt = isEmpty ? version : undefined;
     // If the entry is lost, a later scan finds the records again.
     if (requests.length > 0) this.#group.propose(requests, () => {});
   };

@@ -1,5 +1,4 @@
 import { type Dataset, KEY_BYTES } from '../../../data/dataset.ts';
-import { EVICTION_VERSION } from '../../../data/log-version.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import { isVolatile } from '../../../redis/eviction-policy.ts';
 import { CHECKPOINT_KEY, REDELIVERY_KEY, RESTORE_PREFIX } from '../../../redis/key-name.ts';
@@ -86,13 +85,8 @@ export class Evictor implements HitCounters {
 
   get canEvict(): boolean {
     const policy = evictionPolicyOf(this.#policy);
-    if (policy === 'noeviction' || !this.#isSupported) return false;
+    if (policy === 'noeviction') return false;
     return !isVolatile(policy) || this.#group.machine.databases.sum(({ store }) => store.expiringCount) > 0;
-  }
-
-  /** The leader's next entry has the highest version that all members support. */
-  get #isSupported(): boolean {
-    return this.#group.logVersion >= EVICTION_VERSION || this.#group.versions.canReach(EVICTION_VERSION);
   }
 
   /** The memory limit for the leader's next entry. While keys can be evicted, it only rejects runaway commands. */
@@ -172,7 +166,7 @@ export class Evictor implements HitCounters {
 
   #evictIfFull(): void {
     const { maxMemoryBytes } = this.#policy;
-    const { leads, canServe, logVersion } = this.#group;
+    const { leads, canServe } = this.#group;
     const bytes = this.usedBytes();
     this.#isBehind &&= bytes > this.#levelAt(1) && maxMemoryBytes > 0;
     if (bytes <= this.#levelAt(leads ? START_SHARE : 1) || maxMemoryBytes === 0) {
@@ -183,7 +177,7 @@ export class Evictor implements HitCounters {
     const nowMs = this.#host.clock.monotonicMs();
     this.#fullSinceMs ??= nowMs;
     const isResponsible = leads || nowMs - this.#fullSinceMs >= FOLLOWER_DELAY_MS;
-    if (isResponsible && canServe && logVersion >= EVICTION_VERSION && this.canEvict) this.#evict(bytes);
+    if (isResponsible && canServe && this.canEvict) this.#evict(bytes);
   }
 
   /** Pages of deleted collections do not count, although they are freed only gradually. */

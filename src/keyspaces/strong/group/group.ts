@@ -1,11 +1,5 @@
 import type { LogTime } from '../../../data/execution-context.ts';
-import {
-  commonVersion,
-  DATABASES_VERSION,
-  FIRST_VERSION,
-  higherVersion,
-  type LogVersion,
-} from '../../../data/log-version.ts';
+import { commonVersion, type LogVersion, OLDEST_PROPOSED_VERSION } from '../../../data/log-version.ts';
 import { assert } from '../../../lib/assert.ts';
 import { COPIED_PER_SLICE } from '../../../lib/concat-in-slices.ts';
 import { runAllSteps, runInSlices } from '../../../lib/steps.ts';
@@ -89,7 +83,7 @@ export interface GroupPorts extends MemberPorts, ScriptEvents {
   members(): readonly NodeName[];
   /** The voters and their progress, as the leader last reported it. */
   appliedByVoters(): readonly MemberStatus[];
-  /** The highest log version that the node supports; the first version while it is disconnected. */
+  /** The highest log version that the node is known to support. */
   versionOf(node: NodeName): LogVersion;
   /** Entries have been applied, and the keys can be read. */
   applied(): void;
@@ -307,9 +301,9 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
     return this.versions.known;
   }
 
-  /** The version to announce to another node. 0.4.0 would ignore one that it does not know, and assume the first. */
+  /** The version to announce to another node, which would ignore one that it does not know. */
   logVersionFor(node: NodeName): LogVersion {
-    return commonVersion([this.logVersion, higherVersion(this.#ports.versionOf(node), DATABASES_VERSION)]);
+    return commonVersion([this.logVersion, this.#ports.versionOf(node)]);
   }
 
   /** On the leader: whether the node supports the versions of all entries in the log. */
@@ -321,7 +315,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
   propose(requests: readonly Request[], done: BatchDone): boolean {
     const version = this.logVersion;
     if (!requests.every(request => fitsVersion(version, request))) return false;
-    // The leader overwrites this header. In log version 1 it does not, and entries keep the proposer's time.
+    // The leader overwrites this header.
     const time = { ms: this.#ports.clock.wallMs(), offsetMs: 0 };
     const batch = { version, time, limitBytes: 0, requests };
     // A large request is alone in its batch.
@@ -394,9 +388,10 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
    * @param leastMs as `#timeOfLocalRead`.
    */
   #readNow(requests: readonly Request[], leastMs: number | undefined, done: BatchDone): void {
-    const version = this.logVersion;
-    const nowMs = version === FIRST_VERSION ? this.#ports.clock.wallMs() : Math.max(leastMs ?? 0, this.clock.readMs());
-    const joining = this.#machine.read(requests, { nowMs, expiresKeys: false }, version);
+    const local = { nowMs: Math.max(leastMs ?? 0, this.clock.readMs()), expiresKeys: false };
+    // Commands have the semantics of the last applied entry. If an older release wrote that, a new entry updates them.
+    const isOutdated = this.#machine.databases.shared.context.logVersion < OLDEST_PROPOSED_VERSION;
+    const joining = isOutdated ? undefined : this.#machine.read(requests, local, this.logVersion);
     if (joining === undefined) {
       if (!this.propose(requests, done)) done({ status: 'not-applied' });
       return;

@@ -1,8 +1,4 @@
-import { LIMITS_VERSION, type LogVersion } from '../../../data/log-version.ts';
-import { argumentsIn, bytesOf, type Request } from '../../strong-request.ts';
-
-/** The limit on a request before log version 4: 0.4.0 would lose its leader over a larger entry. */
-const MAX_OLD_REQUEST_BYTES = 16 << 20;
+import { argumentsIn, type Request } from '../../strong-request.ts';
 
 /** A log entry travels in one bus message of at most 513 MiB. The rest is for the message's other fields. */
 export const MAX_ENTRY_BYTES = (513 << 20) - (64 << 10);
@@ -14,15 +10,8 @@ const MAX_REQUEST_BYTES = (512 << 20) + (768 << 10);
 const LENGTH_BYTES = 4;
 const WATCH_BYTES = 13;
 
-/** Whether the request is too large for this log version, but perhaps not for a later one. */
-export function needsLargeEntry(version: LogVersion, request: Request): boolean {
-  return version < LIMITS_VERSION && bytesOf(request) > MAX_OLD_REQUEST_BYTES;
-}
-
-/** The error for a request that does not fit in an entry of this version. @param bytes its `bytesOf`. */
-export function sizeErrorOf(version: LogVersion, request: Request, bytes: number): string | undefined {
-  if (version < LIMITS_VERSION && bytes > MAX_OLD_REQUEST_BYTES)
-    return 'ERR a command or transaction in a strong keyspace may have 16 MiB until all voters run 0.5.0';
+/** The error for a request that does not fit in an entry. @param bytes its `bytesOf`. */
+export function sizeErrorOf(request: Request, bytes: number): string | undefined {
   const { commands, watched } = request;
   const total = bytes + LENGTH_BYTES * (argumentsIn(request) + commands.length) + WATCH_BYTES * (watched?.length ?? 0);
   if (total <= MAX_REQUEST_BYTES) return undefined;

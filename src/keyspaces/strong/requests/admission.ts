@@ -1,19 +1,19 @@
 import { isOnScripts } from '../../../data/command-lookup.ts';
 import { DEFAULT_SCRIPT_STEPS } from '../../../scripting/scripts/execution.ts';
 import { OUT_OF_MEMORY, outOfMemoryOn } from '../../../store/operations/outcome.ts';
-import { type BlockingRequest, bytesOf, type StrongRequest } from '../../strong-request.ts';
+import { bytesOf, type StrongRequest } from '../../strong-request.ts';
 import { sizeErrorOf } from '../group/request-size.ts';
+import { fitsVersion } from '../group/version-negotiation.ts';
 import type { CommandQueue } from './command-queue.ts';
 import { errorReply } from './internal-request.ts';
-import { adaptTo, mayNeedLaterVersion, versionForBlocking } from './old-versions.ts';
 import type { ShardContext } from './shard-context.ts';
 import { VersionGate } from './version-gate.ts';
 
 const TOO_NEW = 'UNAVAILABLE a voter runs a version that cannot run this command or transaction: upgrade it first';
 
 /**
- * Admission control on the client's node. It adapts a request to the group's log version, and rejects it if it is too
- * new, too large, or memory is full. All other requests enter the queue, in order.
+ * Admission control on the client's node. It rejects a request if it is too new for the group's log version, too large,
+ * or memory is full. All other requests enter the queue, in order.
  */
 export class Admission {
   readonly gate: VersionGate;
@@ -33,8 +33,7 @@ export class Admission {
 
   submit(given: StrongRequest): void {
     const request = this.#withSettings(given);
-    if (mayNeedLaterVersion(this.#shard.group.logVersion, this.#shard.policy.db, request))
-      this.#submitWhenSettled(request);
+    if (!fitsVersion(this.#shard.group.logVersion, request)) this.#submitWhenSettled(request);
     else if (this.gate.isHolding) this.gate.whenSettled(() => this.#submitNow(request));
     else this.#submitNow(request);
   }
@@ -46,31 +45,25 @@ export class Admission {
     return scriptSteps !== DEFAULT_SCRIPT_STEPS && isOnScripts(given) ? { ...request, scriptSteps } : request;
   }
 
-  /** For a request whose meaning depends on the log version. It must not run while that is unknown. */
+  /** For a request that needs a later log version, which the group may be about to reach. */
   #submitWhenSettled(request: StrongRequest): void {
+    const { group, view } = this.#shard;
     this.gate.whenSettled(isSettled => {
-      if (isSettled) this.#submitNow(request);
-      else request.complete(errorReply(`UNAVAILABLE ${this.#shard.view.unavailableReason()}`));
+      if (isSettled && fitsVersion(group.logVersion, request)) return this.#submitNow(request);
+      request.complete(errorReply(isSettled && view.hasLeader ? TOO_NEW : `UNAVAILABLE ${view.unavailableReason()}`));
     });
   }
 
-  #submitNow(given: StrongRequest): void {
-    const version = this.#shard.group.logVersion;
-    const request = adaptTo(version, this.#shard.policy.db, given);
-    if (request === undefined) return given.complete(this.#tooNew());
+  #submitNow(request: StrongRequest): void {
     const mayGrowByScript = !request.mayGrow && !request.isRead && isOnScripts(request);
     const bytes = bytesOf(request);
-    const sizeError = sizeErrorOf(version, request, bytes);
+    const sizeError = sizeErrorOf(request, bytes);
     if (sizeError !== undefined) return request.complete(errorReply(sizeError));
     const error = request.mayGrow || mayGrowByScript ? this.#checkMemory(bytes) : undefined;
     if (error === undefined) this.#queue.submit(request);
     // A script may free memory, so it runs, restricted.
     else if (mayGrowByScript) this.#queue.submit({ ...request, isOutOfMemory: true });
     else request.complete(errorReply(error));
-  }
-
-  #tooNew(): Buffer {
-    return errorReply(this.#shard.view.hasLeader ? TOO_NEW : `UNAVAILABLE ${this.#shard.view.unavailableReason()}`);
   }
 
   /** The `OOM` error if a voter cannot take this many more bytes. */
@@ -86,13 +79,5 @@ export class Admission {
 
   tick(): void {
     this.#leastFreeBytes = undefined;
-  }
-
-  /** Calls back with an error if a voter's release cannot serve the blocking command. */
-  admitBlocking(request: BlockingRequest, done: (error: Buffer | undefined) => void): void {
-    const needed = versionForBlocking(this.#shard.policy.db, request);
-    const isSupported = (): boolean => this.#shard.group.logVersion >= needed;
-    if (isSupported()) done(undefined);
-    else this.gate.whenSettled(() => done(isSupported() ? undefined : this.#tooNew()));
   }
 }

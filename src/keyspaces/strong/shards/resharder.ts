@@ -1,5 +1,4 @@
 import type { Dataset } from '../../../data/dataset.ts';
-import { SHARDS_VERSION } from '../../../data/log-version.ts';
 import { maxRoundTripMs } from '../../../peers/peer.ts';
 import { CHECKPOINT_KEY } from '../../../redis/key-name.ts';
 import { slotOf } from '../../../redis/slots.ts';
@@ -100,13 +99,10 @@ export class Resharder {
   get obstacle(): string | undefined {
     // A new shard begins with the latest log version, so an older node could not become its voter.
     if (!this.#host.allSupport('commands-5')) return 'a member runs an older version: upgrade it first';
-    const { group, view } = this.#shards.root;
+    const { group } = this.#shards.root;
     if (!isSharded(this.#shards.map) && group.machine.databases.filled.some(hasCheckpoint))
       return 'import --follow needs one shard: cut over first, or use import --finish';
-    if (group.logVersion >= SHARDS_VERSION || group.versions.canReach(SHARDS_VERSION)) return undefined;
-    return view.hasLeader
-      ? 'a voter may run a version without shards: start or upgrade it first'
-      : view.unavailableReason();
+    return undefined;
   }
 
   tick(): void {

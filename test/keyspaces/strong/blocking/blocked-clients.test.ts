@@ -4,10 +4,9 @@ import { BlockedClients } from '../../../../src/keyspaces/strong/blocking/blocke
 import { RECORD_TTL_MS } from '../../../../src/keyspaces/strong/blocking/undoable-pops.ts';
 import { WaitQueue } from '../../../../src/keyspaces/strong/blocking/wait-queue.ts';
 import type { StrongKeyspace } from '../../../../src/keyspaces/strong/strong-keyspace.ts';
-import { linkAll, Nodes } from '../../../node/test-nodes.ts';
+import type { Nodes } from '../../../node/test-nodes.ts';
 import { SLOW } from '../../../support/long.ts';
 import { plant } from '../../../support/plant.ts';
-import { EVENTUAL } from '../../leaderless/test-network.ts';
 import { groupSeenBy, STRONG, StrongClient, threeStrong } from '../strong-nodes.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
@@ -248,15 +247,6 @@ describe('Blocked clients', () => {
     expect(nodes.nodes.has(name)).toBe(false);
     expect(client.session.isClosed).toBe(true);
     expect(producer.call('LRANGE jobs 0 -1')).toBe('*1\r\n$1\r\n1\r\n');
-  });
-
-  it('get no pop that could not be undone, while a voter runs 0.3.0', () => {
-    const nodes = new Nodes();
-    nodes.unknownFeatures.add('commands-3');
-    for (const name of NAMES) nodes.add(name, { keyspaces: [EVENTUAL, STRONG] });
-    linkAll(nodes);
-    nodes.advance(5_000);
-    expect(new StrongClient(nodes, 'n1').call('BLPOP jobs 0')).toMatch(/^-UNAVAILABLE a voter runs a version/);
   });
 
   /** A follower's client pops these jobs, and no message reaches that follower from then on. */

@@ -1,9 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { knownCommand } from '../../../../src/data/command-lookup.ts';
-import { linkAll, Nodes } from '../../../node/test-nodes.ts';
+import type { Nodes } from '../../../node/test-nodes.ts';
 import { SLOW } from '../../../support/long.ts';
-import { EVENTUAL } from '../../leaderless/test-network.ts';
-import { groupSeenBy, STRONG, StrongClient, threeStrong } from '../strong-nodes.ts';
+import { groupSeenBy, StrongClient, threeStrong } from '../strong-nodes.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 
@@ -41,46 +39,6 @@ describe('Clients blocked on a stream', () => {
     const client = new StrongClient(nodes, 'n1');
     client.call('XADD s 1-1 f v');
     for (const ids of ['0 $', '$ 0']) expect(client.call(`XREAD BLOCK 0 STREAMS s s ${ids}`)).toBe(entries('s', '1-1'));
-  });
-
-  it.each([
-    'XREAD BLOCK 9223372036854775807 STREAMS s $',
-    'XREADGROUP GROUP g c BLOCK 9223372036854775807 STREAMS s >',
-  ])('are served, like the other clients of their node, with a timeout that only 0.3.0 accepts: %s', command => {
-    const nodes = new Nodes();
-    nodes.unknownFeatures.add('commands-3');
-    for (const name of NAMES) nodes.add(name, { keyspaces: [EVENTUAL, STRONG] });
-    linkAll(nodes);
-    nodes.advance(5_000);
-    const follower = NAMES.find(name => name !== groupSeenBy(nodes, 'n1').leader)!;
-    const producer = new StrongClient(nodes, 'n1');
-    producer.call('XGROUP CREATE s g $ MKSTREAM');
-    const worker = waiting(nodes, follower, 'BLMOVE queue taken LEFT LEFT 0');
-    // Bypasses the session, which rejects this timeout.
-    const args = command.split(' ').map(word => Buffer.from(word));
-    const { blocking, isWrite } = knownCommand(args)!;
-    let reply = '';
-    nodes.nodes
-      .get(follower)!
-      .cluster!.databases.get(STRONG.db)!
-      .commands!.wait({
-        protocol: 2,
-        selection: undefined,
-        args,
-        blocking: blocking!,
-        timeoutMs: 2 ** 63,
-        isRead: !isWrite,
-        mayGrow: false,
-        complete: bytes => {
-          reply = bytes.toString();
-        },
-      });
-    // Long enough for the leader to drop the clients of a node whose reports it cannot read.
-    nodes.advance(7_000);
-    producer.call('RPUSH queue job');
-    producer.call('XADD s 1-1 f v');
-    expect(worker.replies()).toContain('job');
-    expect(reply).toBe(entries('s', '1-1'));
   });
 
   it('miss no entry that arrives during a leader change', () => {

@@ -5,10 +5,9 @@ import { MAX_ENTRY_BYTES, sizeErrorOf } from '../../../../src/keyspaces/strong/g
 import { encodeBatch, encodeLargeBatch } from '../../../../src/keyspaces/strong/requests/batch.ts';
 import type { Request } from '../../../../src/keyspaces/strong-request.ts';
 import { bytesOf } from '../../../../src/keyspaces/strong-request.ts';
-import { linkAll, Nodes } from '../../../node/test-nodes.ts';
+import type { Nodes } from '../../../node/test-nodes.ts';
 import { SLOW } from '../../../support/long.ts';
-import { EVENTUAL } from '../../leaderless/test-network.ts';
-import { groupSeenBy, ON_DISK, STRONG, StrongClient, threeStrong } from '../strong-nodes.ts';
+import { groupSeenBy, ON_DISK, StrongClient, threeStrong } from '../strong-nodes.ts';
 
 const LARGE = 'x'.repeat(17 << 20);
 
@@ -66,21 +65,10 @@ describe('A request above 16 MiB', () => {
     }
   });
 
-  it('is refused while a voter runs 0.4.0', () => {
-    const nodes = new Nodes();
-    nodes.unknownFeatures.add('commands-4');
-    for (const name of ['n1', 'n2', 'n3']) nodes.add(name, { keyspaces: [EVENTUAL, STRONG] });
-    linkAll(nodes);
-    nodes.advance(3_000);
-    expect(new StrongClient(nodes, 'n1').call(['HDEL', 'key', LARGE])).toBe(
-      '-ERR a command or transaction in a strong keyspace may have 16 MiB until all voters run 0.5.0\r\n',
-    );
-  });
-
   it('may have the largest value under the largest key, and always fits in a bus message', () => {
     // Uninitialized, so that the memory is never touched.
     const set = [Buffer.from('SET'), Buffer.allocUnsafe(512 << 10), Buffer.allocUnsafe(512 << 20)];
-    const errorOf = (request: Request) => sizeErrorOf(LIMITS_VERSION, request, bytesOf(request));
+    const errorOf = (request: Request) => sizeErrorOf(request, bytesOf(request));
     expect(errorOf(requestOf(set))).toBeUndefined();
     const emptyArguments = Array<Buffer>((MAX_ENTRY_BYTES - (512 << 20) - (512 << 10)) / 4).fill(Buffer.alloc(0));
     expect(errorOf(requestOf(set, emptyArguments))).toMatch(/^ERR .* may have 537657344 bytes, and this one has \d+$/);

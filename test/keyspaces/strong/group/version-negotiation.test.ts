@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { knownCommand } from '../../../../src/data/command-lookup.ts';
 import { NEWEST_VERSION } from '../../../../src/data/log-version.ts';
 import { Group } from '../../../../src/keyspaces/strong/group/group.ts';
 import type { StrongKeyspace } from '../../../../src/keyspaces/strong/strong-keyspace.ts';
@@ -11,7 +12,7 @@ import { STRONG, StrongClient, threeStrong } from '../strong-nodes.ts';
 const NAMES = ['n1', 'n2', 'n3'];
 const ON_DISK = { ...STRONG, durability: 'sync' } as const;
 
-/** Three nodes, of which n3 still runs version 0.2.0. */
+/** Three nodes, of which n3 still runs version 0.5.0. */
 function duringUpgrade(): Nodes {
   const nodes = new Nodes();
   nodes.outdated.add('n3');
@@ -21,12 +22,15 @@ function duringUpgrade(): Nodes {
   return nodes;
 }
 
-/** In the first version this script takes too long. */
+/** Whether a write through this node gets an entry of the newest version. */
 function runsNewest(nodes: Nodes, name: string): boolean {
-  const client = new StrongClient(nodes, name);
-  client.send(['EVAL', "for _ = 1, 40000 do redis.call('EXISTS', 'k') end return 'new'", '0']);
-  nodes.advance(1_000);
-  return client.replies() === '$3\r\nnew\r\n';
+  expect(new StrongClient(nodes, name).call('SET k v')).toBe('+OK\r\n');
+  return groupOf(nodes, name).machine.databases.shared.context.logVersion === NEWEST_VERSION;
+}
+
+/** For this test, the command counts as introduced by this log version. */
+function introduce(command: string, version: number = NEWEST_VERSION): void {
+  plant(knownCommand(command.split(' ').map(word => Buffer.from(word)))!.definition, 'logVersion', { value: version });
 }
 
 function groupOf(nodes: Nodes, name: string): Group {
@@ -35,6 +39,7 @@ function groupOf(nodes: Nodes, name: string): Group {
 
 describe('A new cluster', () => {
   it('reaches the newest version although a voter has stopped before the first write', () => {
+    introduce('HSETEX h EX 9 FIELDS 1 f v');
     const nodes = threeStrong();
     nodes.kill('n3');
     for (const name of ['n1', 'n2']) nodes.nodes.get(name)!.linkDown('n3');
@@ -47,7 +52,7 @@ describe('A new cluster', () => {
 describe('During a rolling upgrade', () => {
   it('entries have the highest version that all voters know, also those of a voter that has restarted', SLOW, () => {
     const nodes = new Nodes();
-    nodes.unknownFeatures.add('commands-3');
+    nodes.unknownFeatures.add('commands-5');
     for (const name of NAMES) nodes.add(name, { keyspaces: [EVENTUAL, ON_DISK] });
     linkAll(nodes);
     nodes.advance(5_000);
@@ -62,19 +67,19 @@ describe('During a rolling upgrade', () => {
       linkAll(nodes);
       nodes.advance(5_000);
     };
-    expect(versionsAfterWrite()).toEqual([2, 2, 2]);
+    expect(versionsAfterWrite()).toEqual([4, 4, 4]);
     restart();
-    expect(versionsAfterWrite()).toEqual([2, 2, 2]);
+    expect(versionsAfterWrite()).toEqual([4, 4, 4]);
     nodes.unknownFeatures.clear();
     expect(versionsAfterWrite()).toEqual([5, 5, 5]);
-    nodes.unknownFeatures.add('commands-3');
+    nodes.unknownFeatures.add('commands-5');
     restart();
     expect(groupOf(nodes, 'n1').logVersion).toBe(5);
   });
 
   it('a follower does not raise the version by what it knows of the members, which may be out of date', () => {
     const nodes = new Nodes();
-    nodes.unknownFeatures.add('commands-3');
+    nodes.unknownFeatures.add('commands-5');
     for (const name of NAMES) nodes.add(name, { keyspaces: [EVENTUAL, ON_DISK] });
     linkAll(nodes);
     nodes.advance(5_000);
@@ -83,23 +88,24 @@ describe('During a rolling upgrade', () => {
     nodes.unknownFeatures.clear();
     const client = new StrongClient(nodes, follower);
     client.send('GET k');
-    nodes.unknownFeatures.add('commands-3');
+    nodes.unknownFeatures.add('commands-5');
     client.call('SET k v');
-    expect(NAMES.map(name => groupOf(nodes, name).machine.databases.shared.context.logVersion)).toEqual([2, 2, 2]);
+    expect(NAMES.map(name => groupOf(nodes, name).machine.databases.shared.context.logVersion)).toEqual([4, 4, 4]);
   });
 
-  it.each([2, 3])(
+  it.each([4, 5])(
     'a node without a voter accepts the commands of version %d while a voter is unreachable',
     SLOW,
     version => {
+      introduce('HSET h f v', version);
       const nodes = new Nodes();
-      if (version === 2) nodes.unknownFeatures.add('commands-3');
+      if (version === 4) nodes.unknownFeatures.add('commands-5');
       for (const name of NAMES) nodes.add(name, { keyspaces: [EVENTUAL, ON_DISK] });
       linkAll(nodes);
       nodes.advance(5_000);
-      // As without a link: nothing is known of the features of n3.
+      // As without a link: nothing is known of the features of a follower.
       expect(new StrongClient(nodes, 'n1').call('SET k v')).toBe('+OK\r\n');
-      nodes.outdated.add('n3');
+      nodes.outdated.add(NAMES.find(name => !groupOf(nodes, name).leads)!);
       nodes.add('n4', { keyspaces: [EVENTUAL, ON_DISK], expectNodes: 9 });
       for (const name of NAMES) nodes.link(name, 'n4');
       nodes.advance(10_000);
@@ -108,7 +114,7 @@ describe('During a rolling upgrade', () => {
     },
   );
 
-  it('a script means the same on all voters: what it means to the oldest one', SLOW, () => {
+  it('an entry means the same on all voters: what it means to the oldest one', SLOW, () => {
     const nodes = duringUpgrade();
     for (const name of ['n1', 'n2']) expect(runsNewest(nodes, name)).toBe(false);
     nodes.outdated.clear();
@@ -117,30 +123,51 @@ describe('During a rolling upgrade', () => {
 
   it('a transaction has no command that a voter does not know yet', () => {
     const nodes = duringUpgrade();
+    introduce('ECHO PONG');
     const transact = (name: string, command: string): string => {
       const client = new StrongClient(nodes, name);
       for (const each of ['MULTI', command, 'INCR runs']) client.send(each);
       return client.call('EXEC').replace('+OK\r\n+QUEUED\r\n+QUEUED\r\n', '');
     };
     for (const name of ['n1', 'n2']) {
-      expect(transact(name, 'PING')).toMatch(/^-UNAVAILABLE a voter runs a version that cannot run this/);
+      expect(transact(name, 'ECHO PONG')).toMatch(/^-UNAVAILABLE a voter runs a version that cannot run this/);
       expect(transact(name, 'DBSIZE')).toMatch(/^\*2\r\n:\d/);
     }
     nodes.outdated.clear();
-    for (const name of NAMES) expect(transact(name, 'PING')).toMatch(/^\*2\r\n\+PONG\r\n:\d/);
+    for (const name of NAMES) expect(transact(name, 'ECHO PONG')).toMatch(/^\*2\r\n\$4\r\nPONG\r\n:\d/);
   });
 
   it('a command that a voter does not know yet is refused, and a script does not find it', () => {
     const nodes = duringUpgrade();
+    introduce('HSET h f v');
     const script = "return redis.pcall('HSET', 'h', 'field', 'value').err";
     const client = new StrongClient(nodes, 'n1');
     expect(client.call(['HSET', 'h', 'field', 'value'])).toMatch(/^-UNAVAILABLE a voter runs a version that cannot/);
-    expect(client.call(['BLPOP', 'l', '0'])).toMatch(/^-UNAVAILABLE a voter runs a version that cannot/);
-    expect(client.call(['FUNCTION', 'LIST'])).toMatch(/^-UNAVAILABLE a voter runs a version that cannot/);
     expect(client.call(['EVAL', script, '0'])).toContain('Unknown Redis command called from script');
     expect(client.call(['EXISTS', 'h'])).toBe(':0\r\n');
     nodes.outdated.clear();
     expect(client.call(['HSET', 'h', 'field', 'value'])).toBe(':1\r\n');
+  });
+
+  it('a script is refused if the permissions of its user name a command that a voter does not know yet', () => {
+    const nodes = new Nodes();
+    nodes.unknownFeatures.add('commands-5');
+    for (const name of NAMES) nodes.add(name, { keyspaces: [EVENTUAL, STRONG] });
+    linkAll(nodes);
+    nodes.advance(5_000);
+    const client = new StrongClient(nodes, 'n1');
+    for (const line of ['ACL SETUSER u on nopass ~* +@all -coterie|killscript', 'AUTH u any']) client.call(line);
+    expect(client.call(['EVAL', 'return 1', '0'])).toMatch(/^-UNAVAILABLE .* upgrade it first/);
+  });
+
+  it('a read that needs the newest version raises it, and no later write overtakes the read', () => {
+    const nodes = duringUpgrade();
+    introduce('HGET h f');
+    nodes.outdated.clear();
+    const client = new StrongClient(nodes, 'n2');
+    for (const command of ['HGET h f', 'HSET h f v']) client.send(command);
+    nodes.advance(1_000);
+    expect(client.replies()).toBe('$-1\r\n:1\r\n');
   });
 
   it('a transaction may have very many commands', SLOW, () => {
