@@ -5,6 +5,7 @@ await dispatch(
   'bench',
   {
     throughput: { file: 'bench/throughput.ts', summary: 'throughput against Redis (the default)' },
+    compare: { file: 'bench/compare.ts', summary: 'coterie-server against a commit (the default with --against)' },
     latency: {
       file: 'bench/latency.ts',
       summary: "one client's reads of a strong keyspace, on loopback and across zones",
@@ -31,5 +32,5 @@ await dispatch(
     regions: { file: 'bench/regions.ts', summary: 'latency and traffic between regions, in simulated time' },
     profile: { file: 'bench/profile.ts', summary: 'a CPU profile of a throughput case' },
   },
-  'throughput',
+  process.argv.some(arg => arg.startsWith('--against')) ? 'compare' : 'throughput',
 );

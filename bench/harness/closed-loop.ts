@@ -2,9 +2,11 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import RedisParser from 'redis-parser';
 import { encodeRequest } from '../../src/resp/request-encoder.ts';
+import { login } from './contestant.ts';
 
 export interface ClosedLoop {
   readonly port: number;
+  readonly password?: string | undefined;
   readonly db: number;
   readonly clients: number;
   readonly seconds: number;
@@ -15,6 +17,7 @@ export interface ClosedLoop {
 }
 
 export interface LoopResult {
+  readonly operations: number;
   readonly perSecond: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
@@ -27,11 +30,11 @@ export async function runClosedLoop(loop: ClosedLoop): Promise<LoopResult> {
   const latencies = (await Promise.all(clients)).flat().toSorted((a, b) => a - b);
   const quantile = (share: number): number => latencies[Math.floor(share * latencies.length)]!;
   const perSecond = (1_000 * latencies.length) / (performance.now() - startMs);
-  return { perSecond, p50Ms: quantile(0.5), p99Ms: quantile(0.99) };
+  return { operations: latencies.length, perSecond, p50Ms: quantile(0.5), p99Ms: quantile(0.99) };
 }
 
 /** @returns the latencies. */
-async function runClient({ port, db, operation, pace }: ClosedLoop, endMs: number): Promise<number[]> {
+async function runClient({ port, password, db, operation, pace }: ClosedLoop, endMs: number): Promise<number[]> {
   const socket = connect({ host: '127.0.0.1', port, noDelay: true });
   await once(socket, 'connect');
   let awaited = 0;
@@ -48,7 +51,7 @@ async function runClient({ port, db, operation, pace }: ClosedLoop, endMs: numbe
   };
   const latencies: number[] = [];
   try {
-    await call([['SELECT', String(db)]]);
+    await call([...login(password), ['SELECT', String(db)]]);
     for (let sentMs = performance.now(); sentMs < endMs; sentMs = performance.now()) {
       await call(operation());
       latencies.push(performance.now() - sentMs);

@@ -51,9 +51,13 @@ export class Contestant {
   }
 }
 
+/** The commands that authenticate a connection. */
+export const login = (password: string | undefined): string[][] => (password === undefined ? [] : [['AUTH', password]]);
+
 /** Sends one command on a new connection. @throws an error reply as an Error. */
 export async function command(server: ServerProcess, ...args: string[]): Promise<Reply> {
-  const [reply] = await sendRequests({ host: '127.0.0.1', port: server.port }, [args], REQUEST_TIMEOUT_MS);
+  const requests = [...login(server.password), args];
+  const reply = (await sendRequests({ host: '127.0.0.1', port: server.port }, requests, REQUEST_TIMEOUT_MS)).at(-1);
   if (reply instanceof Error) throw reply;
   return reply!;
 }

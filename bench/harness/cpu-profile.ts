@@ -60,13 +60,56 @@ export function selfTimes(profile: CpuProfile, lastUs: number): { rows: Function
   return { rows: rows.sort((a, b) => b.self - a.self), busyShare: busy / (busy + idle) };
 }
 
-function timesFrom({ samples, timeDeltas, startTime }: CpuProfile, fromUs: number): Map<number, number> {
+/** The stages of a command, each with the locations of its functions. The first match counts. */
+const STAGE_LOCATIONS = {
+  'Socket and kernel': /^\(program\)| node:(net|internal\/stream)|^write(Buffer|v|\w+String)$/,
+  'Decoding and session': / src\/(io\/client|node\/sessions)\//,
+  Disk: / src\/(io\/disk|node\/storage|keyspaces\/(strong\/storage|durability))/,
+  Bus: / src\/(io\/bus|wire)\//,
+  'Data structures': / src\/(store|digest|data\/(collections|dataset|running-digest))/,
+  Executor: / src\/(data|scripting|commands\/(?!core|acl)|keyspaces\/strong\/(state-machine|command-runner))/,
+  'Queue, encoding and Raft': / src\/(keyspaces|raft)/,
+  'Garbage collection': /^\(garbage collector\)/,
+  Other: /^\(root\)/,
+} as const;
+
+export const STAGES = Object.keys(STAGE_LOCATIONS);
+
+/** Samples in which the thread mostly waits. */
+const WAITING = /^(\(idle\)|fdatasync|fsync)$/;
+
+/**
+ * The share of each of `STAGES` in the busy time between two readings of the monotonic clock. A function of no stage,
+ * such as a utility, counts towards the stage of its caller.
+ */
+export function stageShares(profile: CpuProfile, fromUs: number, toUs: number): number[] {
+  const byNode = timesFrom(profile, fromUs, toUs);
+  const nodes = new Map(profile.nodes.map(node => [node.id, node]));
+  const times = STAGES.map(() => 0);
+  const visit = (id: number, callerStage: number): void => {
+    const { callFrame, children = [] } = nodes.get(id)!;
+    const location = locationOf(callFrame);
+    const ownStage = Object.values(STAGE_LOCATIONS).findIndex(pattern => pattern.test(location));
+    const stage = ownStage < 0 ? callerStage : ownStage;
+    if (!WAITING.test(location)) times[stage]! += byNode.get(id) ?? 0;
+    for (const child of children) visit(child, stage);
+  };
+  visit(profile.nodes[0]!.id, STAGES.length - 1);
+  const busy = times.reduce((a, b) => a + b);
+  return times.map(us => us / busy);
+}
+
+function timesFrom(
+  { samples, timeDeltas, startTime }: CpuProfile,
+  fromUs: number,
+  toUs = Infinity,
+): Map<number, number> {
   const times = new Map<number, number>();
   let nowUs = startTime;
   for (const [index, id] of samples.entries()) {
     nowUs += timeDeltas[index]!;
     // A sample's time runs to the next one.
-    if (nowUs >= fromUs) times.set(id, (times.get(id) ?? 0) + (timeDeltas[index + 1] ?? 0));
+    if (nowUs >= fromUs && nowUs < toUs) times.set(id, (times.get(id) ?? 0) + (timeDeltas[index + 1] ?? 0));
   }
   return times;
 }

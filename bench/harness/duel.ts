@@ -2,6 +2,7 @@ import { measureJobs } from './bullmq.ts';
 import type { Case } from './cases.ts';
 import type { Contestant } from './contestant.ts';
 import { Noise } from './noise.ts';
+import { cpuSeconds } from './proc.ts';
 import { type BenchmarkResult, runRedisBenchmark } from './redis-benchmark.ts';
 
 const CONNECTIONS = 50;
@@ -21,6 +22,8 @@ export interface Sample extends Partial<BenchmarkResult> {
   readonly requests: number;
   /** CPU time of all the contestant's servers for each request, including background work. */
   readonly cpuUs: number;
+  /** `cpuUs` by server. */
+  readonly serverCpuUs?: readonly number[];
   /** The share of the machine that other processes used. */
   readonly noise: number;
 }
@@ -38,33 +41,59 @@ const QUIET_SHARE = 0.1;
 /** The limit on rounds, as a multiple of the requested number. */
 const MAX_REPETITION = 3;
 
+/** A contestant with its load. */
+export interface Side {
+  readonly contestant: Contestant;
+  /** Runs before each round, and is not measured. */
+  prepare?(): Promise<void>;
+  run(): Promise<Omit<Sample, 'cpuUs' | 'serverCpuUs' | 'noise'>>;
+}
+
 /**
- * Measures each contestant once per round, so that a slow phase of the machine affects all of them. The order rotates
- * between rounds. Noisy rounds are repeated, and the quietest ones are kept.
+ * Measures a case on each contestant.
  *
  * @throws ErrorReply when a server replies with an error.
  * @returns each contestant's samples in round order.
  */
 export async function duel(each: Case, contestants: readonly Contestant[], length: Length): Promise<Sample[][]> {
-  const requests: number[] = [];
+  const { setting, command, pipeline } = each;
+  const tries = command === 'BULLMQ' ? CALIBRATION_JOBS : Math.min(400_000, CALIBRATION_REQUESTS * pipeline);
+  const sides: Side[] = [];
   for (const contestant of contestants) {
-    const tries =
-      each.command === 'BULLMQ' ? CALIBRATION_JOBS : Math.min(400_000, CALIBRATION_REQUESTS * each.pipeline);
-    const { requestsPerSecond } = await measure(each, contestant, contestants, length.requests ?? tries);
-    requests.push(length.requests ?? Math.ceil(requestsPerSecond * length.seconds));
+    const { port } = contestant;
+    const db = contestant.name === 'coterie' ? setting.keyspace : 0;
+    const load = { port, db, pipeline, connections: CONNECTIONS, keys: KEYS, valueBytes: VALUE_BYTES };
+    const run = async (requests: number) =>
+      command === 'BULLMQ'
+        ? { requests, requestsPerSecond: await measureJobs(port, db, requests) }
+        : { requests, ...(await runRedisBenchmark({ ...load, command, requests })) };
+    const { requestsPerSecond } = await run(length.requests ?? tries);
+    await contestant.rest();
+    sides.push({ contestant, run: () => run(length.requests ?? Math.ceil(requestsPerSecond * length.seconds)) });
   }
+  return alternate(sides, length.rounds);
+}
+
+/**
+ * Measures each side once per round, so that a slow phase of the machine affects all of them. The order rotates
+ * between rounds. Noisy rounds are repeated, and the `count` quietest ones are kept.
+ *
+ * @returns each side's samples in round order.
+ */
+export async function alternate(sides: readonly Side[], count: number): Promise<Sample[][]> {
+  const pids = sides.flatMap(({ contestant }) => contestant.pids);
   const rounds: Sample[][] = [];
   const quietRounds = () => rounds.filter(round => loudest(round) <= QUIET_SHARE).length;
-  while (quietRounds() < length.rounds && rounds.length < length.rounds * MAX_REPETITION) {
-    const round: Sample[] = new Array(contestants.length);
-    for (let turn = 0; turn < contestants.length; turn++) {
-      const index = (rounds.length + turn) % contestants.length;
-      round[index] = await measure(each, contestants[index]!, contestants, requests[index]!);
+  while (quietRounds() < count && rounds.length < count * MAX_REPETITION) {
+    const round: Sample[] = new Array(sides.length);
+    for (let turn = 0; turn < sides.length; turn++) {
+      const index = (rounds.length + turn) % sides.length;
+      round[index] = await measure(sides[index]!, pids);
     }
     rounds.push(round);
   }
-  const kept = quietest(rounds, length.rounds);
-  return contestants.map((_, index) => kept.map(round => round[index]!));
+  const kept = quietest(rounds, count);
+  return sides.map((_, index) => kept.map(round => round[index]!));
 }
 
 /** The `count` least noisy rounds, in their original order. */
@@ -75,23 +104,13 @@ export function quietest(rounds: readonly (readonly Sample[])[], count: number):
 
 const loudest = (round: readonly Sample[]) => Math.max(...round.map(({ noise }) => noise));
 
-async function measure(
-  { setting, command, pipeline }: Case,
-  contestant: Contestant,
-  all: readonly Contestant[],
-  requests: number,
-): Promise<Sample> {
-  const noise = new Noise(all.flatMap(({ pids }) => pids));
-  const before = contestant.cpuSeconds();
-  const { port } = contestant;
-  const db = contestant.name === 'coterie' ? setting.keyspace : 0;
-  const [connections, keys, valueBytes] = [CONNECTIONS, KEYS, VALUE_BYTES];
-  const result =
-    command === 'BULLMQ'
-      ? { requestsPerSecond: await measureJobs(port, db, requests) }
-      : await runRedisBenchmark({ port, db, command, pipeline, connections, keys, valueBytes, requests });
+async function measure({ contestant, prepare, run }: Side, allPids: readonly number[]): Promise<Sample> {
+  await prepare?.();
+  const noise = new Noise(allPids);
+  const before = contestant.pids.map(cpuSeconds);
+  const result = await run();
   const share = noise.share();
   await contestant.rest();
-  const cpuUs = ((contestant.cpuSeconds() - before) / requests) * 1e6;
-  return { ...result, requests, cpuUs, noise: share };
+  const serverCpuUs = contestant.pids.map((pid, i) => (1e6 * (cpuSeconds(pid) - before[i]!)) / result.requests);
+  return { ...result, cpuUs: serverCpuUs.reduce((a, b) => a + b), serverCpuUs, noise: share };
 }

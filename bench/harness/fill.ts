@@ -4,9 +4,11 @@ import { connect } from 'node:net';
 import RedisParser from 'redis-parser';
 import { sendRequests } from '../../src/cli/resp-client.ts';
 import { encodeRequest } from '../../src/resp/request-encoder.ts';
+import { login } from './contestant.ts';
 
 export interface Filling {
   readonly port: number;
+  readonly password?: string | undefined;
   readonly db: number;
   readonly keys: number;
   readonly valueBytes: number;
@@ -72,7 +74,7 @@ export async function fill(filling: Filling): Promise<void> {
     if (failure !== undefined) throw failure;
   };
   try {
-    await send([encodeRequest(['SELECT', String(db)])]);
+    await send([...login(filling.password), ['SELECT', String(db)]].map(request => encodeRequest(request)));
     const perBatch = Math.max(1, Math.floor(BATCH_BYTES / (valueBytes + 50)));
     for (let first = 0; first < keys; first += perBatch) {
       const count = Math.min(perBatch, keys - first);

@@ -32,3 +32,13 @@ export function commandLine(script: string): string {
   const shown = args.filter((arg, index) => !/^--json/.test(arg) && args[index - 1] !== '--json');
   return ['npm run', script, ...shown].join(' ');
 }
+
+/** Parses a comma-separated choice, in any case; by default everything. @throws an Error that names what is allowed. */
+export function listFlag<T extends string>(name: string, text: string | undefined, allowed: readonly T[]): T[] {
+  const known = allowed.map(word => word.toLowerCase());
+  const words = text?.toLowerCase().split(',') ?? known;
+  const unknown = words.find(word => !known.includes(word));
+  if (unknown !== undefined)
+    throw new Error(`--${name}: "${unknown}" is not allowed; expected some of ${known.join(', ')}`);
+  return allowed.filter(word => words.includes(word.toLowerCase()));
+}

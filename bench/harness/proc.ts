@@ -1,5 +1,5 @@
 /** Statistics of processes, from Linux's `/proc`. */
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 /** Clock ticks per second in `/proc`: 100 on every Linux that Node.js supports. */
@@ -35,6 +35,19 @@ function field(status: string, name: string): number {
 export function cpuSeconds(pid: number | 'self'): number {
   const fields = statFields(pid);
   return (fields[11]! + fields[12]!) / TICKS_PER_SECOND;
+}
+
+/** The CPU time of a process's threads, in seconds. The threads that are neither the main one nor V8's serve the disk. */
+export function threadSeconds(pid: number): Record<'main' | 'v8' | 'disk', number> {
+  const seconds = { main: 0, v8: 0, disk: 0 };
+  for (const thread of readdirSync(`/proc/${pid}/task`)) {
+    const read = (file: string) => readFileSync(`/proc/${pid}/task/${thread}/${file}`, 'utf8');
+    // The thread of V8's profiler.
+    if (read('comm').includes('ProfEvntProc')) continue;
+    const kind = Number(thread) === pid ? 'main' : read('comm').includes('V8Worker') ? 'v8' : 'disk';
+    seconds[kind] += Number.parseInt(read('schedstat'), 10) / 1e9;
+  }
+  return seconds;
 }
 
 /** The CPU time of this process's exited children, in seconds. */

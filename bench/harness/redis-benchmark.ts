@@ -29,6 +29,7 @@ export type BenchmarkCommand = 'GET' | 'SET' | keyof typeof CUSTOM_COMMANDS;
 /** One run of `redis-benchmark`. */
 export interface BenchmarkRun {
   readonly port: number;
+  readonly password?: string | undefined;
   readonly db: number;
   readonly command: BenchmarkCommand;
   readonly pipeline: number;
@@ -60,6 +61,7 @@ export class ErrorReply extends Error {
 export function runRedisBenchmark(run: BenchmarkRun): Promise<BenchmarkResult> {
   const flags = ['-h', '127.0.0.1', '-p', run.port, '--dbnum', run.db, '--csv'];
   flags.push('-P', run.pipeline, '-c', run.connections, '-r', run.keys, '-d', run.valueBytes, '-n', run.requests);
+  if (run.password !== undefined) flags.push('-a', run.password);
   if (run.usesTls) flags.push('--tls', '--insecure');
   const words = wordsOf(run);
   const what = words.length === 1 ? ['-t', run.command.toLowerCase()] : words;

@@ -24,6 +24,8 @@ for (const [signal, status] of [
 export class ServerProcess {
   readonly name: string;
   readonly port: number;
+  /** The value of `--requirepass` among its arguments. */
+  readonly password: string | undefined;
   /** The lines of its output. */
   readonly lines: string[] = [];
   readonly #child: ChildProcess;
@@ -32,6 +34,7 @@ export class ServerProcess {
   constructor(name: string, port: number, command: string, args: readonly string[]) {
     this.name = name;
     this.port = port;
+    this.password = args.find((_, i) => args[i - 1] === '--requirepass');
     const [file, argv] = existsSync(SETPRIV)
       ? [SETPRIV, ['--pdeathsig', 'KILL', command, ...args]]
       : [command, [...args]];

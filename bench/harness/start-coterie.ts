@@ -18,6 +18,8 @@ Object.assign(process.env, { ...NODE_ENVIRONMENT, ...process.env });
 export interface Variant {
   /** The program that runs the nodes instead of Node.js, such as Bun. */
   readonly runtime?: string | undefined;
+  /** The executable `coterie`, instead of the sources of this checkout. */
+  readonly program?: string;
   /** More flags for the node with this client port. */
   flags?(port: number): readonly string[];
   /** The port at which the others reach a node's bus, if that is a proxy's. */
@@ -50,16 +52,31 @@ export async function startCoterie(
     }
     if (directory !== undefined) flags.push(...diskFlags(directory, name, durability));
     flags.push(...(variant.flags?.(ports[index]!) ?? []), '--log-format', 'json');
-    const args = [...(variant.runtime === undefined ? NODE_FLAGS : []), ...nodeArgs, MAIN, 'start', ...flags];
+    const args = [
+      ...(variant.runtime === undefined ? NODE_FLAGS : []),
+      ...nodeArgs,
+      variant.program ?? MAIN,
+      'start',
+      ...flags,
+    ];
     return new ServerProcess(`coterie ${name}`, ports[index]!, variant.runtime ?? process.execPath, args);
   });
+  await untilFormed(servers);
+  return new Contestant('coterie', servers);
+}
+
+/** Waits until every node sees all nodes alive. */
+export async function untilFormed(servers: readonly ServerProcess[]): Promise<void> {
   for (const server of servers) {
     await untilReady(server, async () => {
-      const entries = await listNodes({ host: '127.0.0.1', port: server.port }, '', REQUEST_TIMEOUT_MS);
-      return entries.length === nodes && entries.every(isReady);
+      const entries = await listNodes(
+        { host: '127.0.0.1', port: server.port },
+        server.password ?? '',
+        REQUEST_TIMEOUT_MS,
+      );
+      return entries.length === servers.length && entries.every(isReady);
     });
   }
-  return new Contestant('coterie', servers);
 }
 
 function diskFlags(directory: string, name: string, durability: string): readonly string[] {
@@ -112,10 +129,15 @@ export async function startPlain(appendfsync?: 'always' | 'everysec'): Promise<C
 export async function leaderOf({ servers }: Contestant): Promise<ServerProcess> {
   let leader: ServerProcess | undefined;
   await untilReady(servers[0]!, async () => {
-    const [group] = (await command(servers[0]!, 'COTERIE', 'GROUPS')) as unknown[][];
-    const name = String(group![group!.findIndex(field => String(field) === 'leader') + 1]);
+    const name = await groupField(servers[0]!, 'leader');
     leader = servers.find(server => server.name === `coterie ${name}`);
     return leader !== undefined;
   });
   return leader!;
+}
+
+/** A field of the first Raft group in `COTERIE GROUPS`. */
+export async function groupField(server: ServerProcess, name: 'leader' | 'term'): Promise<string> {
+  const [group] = (await command(server, 'COTERIE', 'GROUPS')) as unknown[][];
+  return String(group![group!.findIndex(field => String(field) === name) + 1]);
 }

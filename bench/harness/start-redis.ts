@@ -34,7 +34,11 @@ export function redisVersion(): string | undefined {
  *
  * @param appendfsync the policy of the append-only file; by default Redis keeps nothing on disk.
  */
-export async function startRedis(replicas: number, appendfsync?: 'always' | 'everysec'): Promise<Contestant> {
+export async function startRedis(
+  replicas: number,
+  appendfsync?: 'always' | 'everysec',
+  password?: string,
+): Promise<Contestant> {
   const ports = await freePorts(replicas + 1);
   const servers = ports.map((port, index) => {
     const flags = ['--port', String(port), '--bind', '127.0.0.1', '--save', ''];
@@ -44,6 +48,7 @@ export async function startRedis(replicas: number, appendfsync?: 'always' | 'eve
     flags.push('--dir', temporaryDirectory(), '--repl-diskless-sync-delay', '0');
     // A replica may fall behind when all servers share two CPUs. It must not be disconnected then.
     flags.push('--client-output-buffer-limit', 'replica 0 0 0');
+    if (password !== undefined) flags.push('--requirepass', password, '--masterauth', password);
     if (index > 0) flags.push('--replicaof', `127.0.0.1 ${ports[0]}`);
     return new ServerProcess(index === 0 ? 'redis' : `redis replica ${index}`, port, 'redis-server', flags);
   });

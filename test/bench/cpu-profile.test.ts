@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type CpuProfile, selfTimes } from '../../bench/harness/cpu-profile.ts';
+import { type CpuProfile, STAGES, selfTimes, stageShares } from '../../bench/harness/cpu-profile.ts';
 
 const frame = (functionName: string, url = '') => ({ functionName, url, lineNumber: 9 });
 /** root → idle, root → read → hash, root → read → read (recursion) */
@@ -32,4 +32,14 @@ test('only the last part of the profile counts', () => {
     ['read src/io/read.ts:10', 0.5],
     ['hash src/lib/hash.ts:10', 0.5],
   ]);
+});
+
+test('a utility counts towards the stage of its caller, and waiting towards none', () => {
+  const nodes = PROFILE.nodes
+    .with(2, { id: 3, callFrame: frame('read', 'file:///some/where/src/io/client/read.ts'), children: [4, 5] })
+    .with(4, { id: 5, callFrame: frame('append', 'file:///some/where/src/raft/log.ts') });
+  const sharesUntil = (toUs: number) =>
+    stageShares({ ...PROFILE, nodes }, 0, toUs).flatMap((share, i) => (share > 0 ? [STAGES[i], share] : []));
+  expect(sharesUntil(600)).toEqual(['Decoding and session', 0.75, 'Queue, encoding and Raft', 0.25]);
+  expect(sharesUntil(400)).toEqual(['Decoding and session', 1]);
 });

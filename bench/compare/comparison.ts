@@ -1,0 +1,35 @@
+import type { Sample } from '../harness/duel.ts';
+import { percent } from '../harness/report.ts';
+import { median, pairwiseRatio } from '../harness/statistics.ts';
+import type { Build } from './builds.ts';
+import type { Command } from './loads.ts';
+
+/** The options of every part of a comparison. A part returns a Markdown table. */
+export interface Comparison {
+  readonly builds: readonly [checkout: Build, commit: Build];
+  readonly commands: readonly Command[];
+  readonly rounds: number;
+  /** The approximate duration of one side's turn. */
+  readonly seconds: number;
+}
+
+type Figure = 'cpuUs' | 'requestsPerSecond' | 'p99Ms' | 'noise';
+
+const figures = (samples: readonly Sample[], figure: Figure) => samples.map(sample => sample[figure]!);
+
+export const medianOf = (samples: readonly Sample[], figure: Figure) => median(figures(samples, figure));
+
+/** The median and the range of `a ÷ b` over the rounds. */
+export function ratioCell(a: readonly Sample[], b: readonly Sample[], figure: Figure): string {
+  const ratio = pairwiseRatio(figures(a, figure), figures(b, figure));
+  return `${ratio.median.toFixed(2)} (${ratio.min.toFixed(2)}–${ratio.max.toFixed(2)})`;
+}
+
+export const noiseCell = (samples: readonly Sample[]) => percent(medianOf(samples, 'noise'));
+
+/** The results of consecutive rounds. */
+export async function repeat<T>(rounds: number, measure: () => Promise<T>): Promise<T[]> {
+  const results: T[] = [];
+  while (results.length < rounds) results.push(await measure());
+  return results;
+}

@@ -1,0 +1,66 @@
+import { runClosedLoop } from '../harness/closed-loop.ts';
+import type { Contestant } from '../harness/contestant.ts';
+import { alternate, type Side } from '../harness/duel.ts';
+import { benchmarkKey } from '../harness/fill.ts';
+import { runH2load } from '../harness/h2load.ts';
+import { grouped, markdownTable } from '../harness/report.ts';
+import { startEtcd } from '../harness/start-etcd.ts';
+import { startRedis } from '../harness/start-redis.ts';
+import { median } from '../harness/statistics.ts';
+import { PASSWORD, startServers } from './builds.ts';
+import { type Comparison, medianOf, noiseCell, ratioCell } from './comparison.ts';
+import { DURABLE_KEYS, DURABLE_WARM_UP_TURNS, loadOn, unpipelinedSide, warmedUp } from './loads.ts';
+
+/** The load of `bench/durable.ts`, at the leader. */
+export async function compareWithWait({ builds, rounds, seconds }: Comparison): Promise<string> {
+  const sideOf = async (contestant: Contestant, warmUpTurns: number, ...after: string[][]): Promise<Side> => {
+    const load = loadOn(contestant);
+    const value = 'x'.repeat(load.valueBytes);
+    const operation = () => [['SET', benchmarkKey(Math.floor(Math.random() * DURABLE_KEYS)), value], ...after];
+    const run = async () => {
+      const { operations, perSecond, p99Ms } = await runClosedLoop({
+        ...load,
+        clients: load.connections,
+        seconds,
+        operation,
+      });
+      return { requests: operations, requestsPerSecond: perSecond, p99Ms };
+    };
+    for (let turn = 0; turn < warmUpTurns; turn++) await run();
+    await contestant.rest();
+    return { contestant, run };
+  };
+  const sides: Side[] = [];
+  for (const build of builds) sides.push(await sideOf(await startServers(build, 3, 'disk'), DURABLE_WARM_UP_TURNS));
+  sides.push(await sideOf(await startRedis(2, 'always', PASSWORD), 2, ['WAIT', '1', '0']));
+  return measureAndStop(sides, rounds);
+}
+
+/** The writes of `bench/strong.ts`. */
+export async function compareWithEtcd({ builds, rounds, seconds }: Comparison): Promise<string> {
+  const sides: Side[] = [];
+  for (const build of builds) sides.push(await unpipelinedSide(await startServers(build, 3, 'disk'), seconds));
+  const etcd = await startEtcd(3);
+  const run = (requests: number) => runH2load(etcd.port, 'Put', { ...loadOn(etcd), requests });
+  sides.push(await warmedUp(etcd, { run, seconds, turns: 2 }));
+  return measureAndStop(sides, rounds);
+}
+
+/** The ratios refer to the last side. */
+async function measureAndStop(sides: readonly Side[], rounds: number): Promise<string> {
+  const all = await alternate(sides, rounds);
+  await Promise.all(sides.map(({ contestant }) => contestant.stop()));
+  const rows = all.map((samples, i) => [
+    sides[i]!.contestant.name,
+    grouped(medianOf(samples, 'requestsPerSecond')),
+    ratioCell(samples, all.at(-1)!, 'requestsPerSecond'),
+    `${medianOf(samples, 'p99Ms').toFixed(1)} ms`,
+    ...[0, 1, 2].map(node => `${grouped(median(samples.map(({ serverCpuUs }) => serverCpuUs![node]!)))} µs`),
+    noiseCell(samples),
+  ]);
+  const cpu = ['CPU of the leader', 'follower', 'follower'];
+  return markdownTable(
+    ['', 'writes per second', `÷ ${sides.at(-1)!.contestant.name}`, 'p99', ...cpu, 'other processes'],
+    rows,
+  );
+}

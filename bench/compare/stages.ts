@@ -1,0 +1,70 @@
+import { globSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { STAGES, stageShares } from '../harness/cpu-profile.ts';
+import type { Side } from '../harness/duel.ts';
+import { threadSeconds } from '../harness/proc.ts';
+import { markdownTable } from '../harness/report.ts';
+import { temporaryDirectory } from '../harness/temporary-directory.ts';
+import { startServers } from './builds.ts';
+import type { Comparison } from './comparison.ts';
+import { pipelinedSide, preload, unpipelinedSide } from './loads.ts';
+
+const MAIN = fileURLToPath(new URL('../../src/main.ts', import.meta.url));
+
+/** One process during one load. */
+interface Interval {
+  readonly pid: number;
+  readonly fromUs: number;
+  readonly toUs: number;
+  /** CPU time per command. */
+  readonly threadUs: ReturnType<typeof threadSeconds>;
+}
+
+/**
+ * Divides the CPU time of this checkout's main thread by its profile, and adds the other threads. The nodes run from
+ * source, since a stage is known by its files. That and the profiler make them slower than the bundle.
+ */
+export async function profileStages({ commands, seconds }: Comparison): Promise<string> {
+  const directory = temporaryDirectory();
+  const build = {
+    name: 'checkout',
+    program: MAIN,
+    nodeArgs: ['--cpu-prof', `--cpu-prof-dir=${directory}`, '--cpu-prof-interval=2000'],
+  };
+  const intervals: Interval[] = [];
+
+  const node = await startServers(build, 1, 'memory');
+  await preload(node, commands);
+  for (const command of commands) intervals.push(...(await record(await pipelinedSide(node, command, 2 * seconds))));
+  await node.stop();
+
+  const cluster = await startServers(build, 3, 'disk');
+  intervals.push(...(await record(await unpipelinedSide(cluster, 3 * seconds))).slice(0, 2));
+  await cluster.stop();
+
+  const columns = intervals.map(({ pid, fromUs, toUs, threadUs: { main, v8, disk } }) => {
+    const [file] = globSync(join(directory, `CPU.*.${pid}.0.*.cpuprofile`));
+    if (file === undefined) throw new Error(`Process ${pid} has written no profile`);
+    const shares = stageShares(JSON.parse(readFileSync(file, 'utf8')), fromUs, toUs);
+    return [...shares.map(share => share * main), v8, disk, main + v8 + disk];
+  });
+  const rows = [...STAGES, "V8's threads", "The disk's threads", 'Total'];
+  return markdownTable(
+    ['', ...commands, 'durable SET, leader', 'follower'],
+    rows.map((name, row) => [name, ...columns.map(column => column[row]!.toFixed(1))]),
+  );
+}
+
+/** Runs one turn. @returns an interval for each server. */
+async function record({ contestant, prepare, run }: Side): Promise<Interval[]> {
+  const nowUs = () => Number(process.hrtime.bigint() / 1_000n);
+  await prepare?.();
+  const [before, fromUs] = [contestant.pids.map(threadSeconds), nowUs()];
+  const { requests } = await run();
+  return contestant.pids.map((pid, i) => {
+    const after = threadSeconds(pid);
+    const us = (kind: keyof typeof after) => (1e6 * (after[kind] - before[i]![kind])) / requests;
+    return { pid, fromUs, toUs: nowUs(), threadUs: { main: us('main'), v8: us('v8'), disk: us('disk') } };
+  });
+}
