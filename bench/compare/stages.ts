@@ -1,6 +1,7 @@
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { NODE_FLAGS } from '../../src/cli/process-tuning.ts';
 import { STAGES, stageShares } from '../harness/cpu-profile.ts';
 import type { Side } from '../harness/duel.ts';
 import { threadSeconds } from '../harness/proc.ts';
@@ -30,7 +31,8 @@ export async function profileStages({ commands, seconds }: Comparison): Promise<
   const build = {
     name: 'checkout',
     program: MAIN,
-    nodeArgs: ['--cpu-prof', `--cpu-prof-dir=${directory}`, '--cpu-prof-interval=2000'],
+    // Without `NODE_FLAGS` a node replaces its process, and writes two profiles.
+    nodeArgs: [...NODE_FLAGS, '--cpu-prof', `--cpu-prof-dir=${directory}`, '--cpu-prof-interval=2000'],
   };
   const intervals: Interval[] = [];
 
