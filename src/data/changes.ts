@@ -1,20 +1,6 @@
 import type { Origin } from '../commands/core/collections.ts';
 import type { RecordRef } from '../store/record-store.ts';
 import type { CrdtType, ValueType } from '../store/records/value-type.ts';
-import type { OpenCollection } from './collections/open-collection.ts';
-
-/** A key that has been written or deleted. Valid only during the call. */
-export interface KeyChange {
-  readonly slot: number;
-  readonly hash: number;
-  readonly key: Buffer;
-  /** The type of the previous value, even an expired one; undefined if there was none. */
-  readonly previous: ValueType | undefined;
-  /** Undefined for a deletion, which is reported even if the key did not exist. */
-  readonly value: Uint8Array | undefined;
-  /** Set if `value` belongs to a collection. */
-  readonly collection: OpenCollection | undefined;
-}
 
 /** A field of a hash, or a member of a set or sorted set, that a command sets or removes. */
 export interface ElementChange {
@@ -27,8 +13,8 @@ export interface ElementChange {
 }
 
 /**
- * The one way to observe a `Dataset`. Snapshots, the replica digest, blocked clients, client tracking and CRDT collections
- * are all listeners. Calls are synchronous, and a listener must not modify the dataset.
+ * The one way to observe a `Dataset`. Snapshots, blocked clients, client tracking and CRDT collections
+ * are all listeners. Calls are synchronous, and a listener must not modify the dataset or look up its keys.
  */
 export interface ChangeListener {
   /** Whether the listener is reading the store and the pages. Clearing the dataset then leaves those intact. */
@@ -37,7 +23,13 @@ export interface ChangeListener {
   beforeChange?(slot: number, hash: number, ref: RecordRef): void;
   /** The value that is about to be overwritten or deleted has expired. */
   expired?(key: Buffer): void;
-  changed?(change: KeyChange): void;
+  /**
+   * A key has been written or deleted.
+   *
+   * @param previous the type of the old value, even an expired one; undefined if there was none.
+   * @param type undefined for a deletion.
+   */
+  changed?(slot: number, key: Buffer, previous: ValueType | undefined, type: ValueType | undefined): void;
   expiryChanged?(slot: number, key: Buffer): void;
   /** All keys have been deleted. */
   cleared?(): void;
@@ -49,6 +41,22 @@ export interface ChangeListener {
   replaced?(key: Buffer): void;
   /** Costs an allocation per element, so it is only reported while some listener has this method. */
   elementChanged?(change: ElementChange): void;
+}
+
+/** A dataset's listeners. Frequent calls have their own lists, so that they cost nothing while no listener wants them. */
+export type Listeners = Readonly<
+  Record<'all' | 'beforeChange' | 'changed' | 'missed' | 'elementChanged', readonly ChangeListener[]>
+>;
+
+export function listenersOf(all: readonly ChangeListener[]): Listeners {
+  const having = (method: keyof ChangeListener) => all.filter(listener => listener[method] !== undefined);
+  return {
+    all,
+    beforeChange: having('beforeChange'),
+    changed: having('changed'),
+    missed: having('missed'),
+    elementChanged: having('elementChanged'),
+  };
 }
 
 /**

@@ -1,17 +1,28 @@
-import { MAX_DB } from '../redis/databases.ts';
+import { NO_BYTES } from '../lib/own-bytes.ts';
+import { DEFAULT_DATABASES, MAX_DB } from '../redis/databases.ts';
 import type { RecordStore } from '../store/record-store.ts';
 import { Dataset } from './dataset.ts';
+import { digestWith } from './running-digest.ts';
 import { SharedState } from './shared-state.ts';
 
 /** The index of a dataset for the keyspace's own records. Clients cannot see it, and no limit or flush applies to it. */
 export const INTERNAL_INDEX = MAX_DB + 1;
 
 /**
+ * A database's index in logs, snapshots and digests. Log version 3 has 16 databases, and gave the next number to the
+ * internal dataset, so further databases skip that.
+ */
+export function storedIndexOf(dbIndex: number): number {
+  if (dbIndex < DEFAULT_DATABASES) return dbIndex;
+  return dbIndex === INTERNAL_INDEX ? DEFAULT_DATABASES : dbIndex + 1;
+}
+
+/**
  * The datasets of a keyspace, one for each of its databases that has been written to. A database is addressed by its index:
  * its number minus that of the keyspace's first database.
  */
 export class Databases {
-  readonly shared = new SharedState(() => this.sum(({ bytes }) => bytes));
+  readonly shared = new SharedState(() => this.#bytes());
   readonly #newStore: () => RecordStore;
   readonly #all: Dataset[] = [];
   readonly #byIndex: (Dataset | undefined)[] = [];
@@ -68,6 +79,7 @@ export class Databases {
 
   #place(dataset: Dataset, dbIndex: number): void {
     dataset.dbIndex = dbIndex;
+    dataset.digestSalt = storedIndexOf(dbIndex);
     this.#byIndex[dbIndex] = dataset;
   }
 
@@ -86,7 +98,8 @@ export class Databases {
     this.shared.version++;
     for (const dataset of [first, second]) {
       dataset.swappedAt = this.shared.version;
-      for (const listener of dataset.listeners) listener.swapped?.();
+      this.shared.digest = digestWith(this.shared.digest, dataset.digestSalt, NO_BYTES);
+      for (const listener of dataset.listeners.all) listener.swapped?.();
     }
   }
 
@@ -109,6 +122,13 @@ export class Databases {
   /** A total over the clients' datasets. */
   sum(of: (dataset: Dataset) => number): number {
     return this.#all.reduce((sum, dataset) => (dataset.dbIndex === INTERNAL_INDEX ? sum : sum + of(dataset)), 0);
+  }
+
+  /** Most writes check this, so it does without the callback of `sum`. */
+  #bytes(): number {
+    let bytes = 0;
+    for (const dataset of this.#all) if (dataset.dbIndex !== INTERNAL_INDEX) bytes += dataset.bytes;
+    return bytes;
   }
 
   get keyCount(): number {

@@ -1,5 +1,4 @@
-import { MAX_INLINE_VALUE } from '../store/memory/record-layout.ts';
-import { StoredValue } from '../store/operations/stored-value.ts';
+import type { LiveValue } from '../store/operations/outcome.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../store/record-store.ts';
 import { NEVER } from '../store/records/record.ts';
 import type { ValueSink, ValueType } from '../store/records/value-type.ts';
@@ -12,31 +11,29 @@ interface ValueSource {
   readonly store: RecordStore;
   readonly collections: Collections;
   readonly context: ExecutionContext;
-  typeOf(ref: RecordRef): ValueType;
   share(): void;
 }
 
 /** The result of a lookup: a view of a live value, with its expiry as a Unix time. */
-export class DatasetValue extends StoredValue {
+export class DatasetValue implements LiveValue {
   readonly #source: ValueSource;
   #ref = NO_RECORD;
   type: ValueType = 'string';
 
   constructor(source: ValueSource) {
-    super();
     this.#source = source;
   }
 
-  override at(store: RecordStore, ref: RecordRef): this {
+  at(ref: RecordRef, type: ValueType): this {
     this.#ref = ref;
-    this.type = this.#source.typeOf(ref);
-    return super.at(store, ref);
+    this.type = type;
+    return this;
   }
 
   /** For a large collection, the size of its elements. */
-  override get length(): number {
+  get length(): number {
     return this.type === 'string'
-      ? super.length
+      ? this.#source.store.valueLength(this.#ref)
       : this.#source.collections.bytesOf(this.#source.store.valueInPlace(this.#ref));
   }
 
@@ -44,14 +41,25 @@ export class DatasetValue extends StoredValue {
     return this.type === 'string' ? undefined : encodingOf(this.type, this.#source.store.valueInPlace(this.#ref));
   }
 
-  override get expiryAtMs(): number {
-    const atMs = super.expiryAtMs;
+  get expiryAtMs(): number {
+    const atMs = this.#source.store.expiryAtMs(this.#ref);
     return atMs === NEVER ? NEVER : atMs + this.#source.context.time.offsetMs;
   }
 
-  override writeValue(sink: ValueSink): void {
-    // The sink may keep a reference until all replies have been sent.
-    if (this.length > MAX_INLINE_VALUE) this.#source.share();
-    super.writeValue(sink);
+  get hits(): number {
+    return this.#source.store.hitsOf(this.#ref);
+  }
+
+  writeValue(sink: ValueSink): void {
+    const { store } = this.#source;
+    store.countHit(this.#ref);
+    // The sink may keep the reference until all replies have been sent.
+    if (store.writeValue(this.#ref, sink)) this.#source.share();
+  }
+
+  valueInPlace(): Uint8Array {
+    const { store } = this.#source;
+    store.countHit(this.#ref);
+    return store.valueInPlace(this.#ref);
   }
 }

@@ -1,8 +1,10 @@
 import { CommandError } from '../commands/core/command-error.ts';
 import { WRONG_TYPE } from '../commands/core/errors.ts';
 import { Stream } from '../commands/streams/stream.ts';
+import type { ByteRange } from '../lib/byte-range.ts';
 import { NO_BYTES, ownCopy } from '../lib/own-bytes.ts';
-import { SLOT_COUNT, slotOf } from '../redis/slots.ts';
+import { SLOT_COUNT } from '../redis/slots.ts';
+import type { RecordCursor } from '../store/memory/record-cursor.ts';
 import { MAX_INLINE_VALUE } from '../store/memory/record-layout.ts';
 import { bytesOf } from '../store/operations/detached-value.ts';
 import { type PositionedKeys, pageOf, type ScanPosition } from '../store/operations/key-page.ts';
@@ -10,7 +12,7 @@ import type { LiveValue } from '../store/operations/outcome.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../store/record-store.ts';
 import { NEVER } from '../store/records/record.ts';
 import type { ValueType } from '../store/records/value-type.ts';
-import { type ChangeListener, COALESCED_KEYS, type KeyChange, MIN_COALESCED_BYTES } from './changes.ts';
+import { type ChangeListener, COALESCED_KEYS, type Listeners, listenersOf, MIN_COALESCED_BYTES } from './changes.ts';
 import { type CollectionRecords, Collections } from './collections/collections.ts';
 import type { OpenCollection } from './collections/open-collection.ts';
 import { PageTable } from './collections/pages/page-table.ts';
@@ -18,6 +20,7 @@ import { DatasetValue } from './dataset-value.ts';
 import type { ExecutionContext } from './execution-context.ts';
 import { GrowingValues } from './growing-values.ts';
 import { FIRST_VERSION, LIMITS_VERSION } from './log-version.ts';
+import { digestWith, digestWithWords } from './running-digest.ts';
 import { SharedState } from './shared-state.ts';
 import { ValueTypes } from './value-types.ts';
 import type { WorkBudget } from './work-budget.ts';
@@ -36,6 +39,8 @@ export interface ValueSize {
   readonly elements: number | undefined;
 }
 
+type Found = Readonly<RecordCursor>;
+
 interface RestoredValue {
   readonly type: ValueType;
   readonly version: number;
@@ -47,11 +52,16 @@ interface RestoredValue {
  * The keys of one Redis database on one node: strings, collections and expiry times. It knows nothing of replication, but
  * it is deterministic: the same calls in the same contexts lead to the same keys and versions.
  *
+ * Every method finds its key with `RecordStore.seek`, so consecutive calls for one key share a hash and a lookup. A
+ * key's Buffer must therefore never be refilled with another key.
+ *
  * Parameters and results are Unix times. The store holds log times.
  */
 export class Dataset implements CollectionRecords {
   /** The position of its database in the keyspace, from 0. `Databases` sets it. */
   dbIndex = 0;
+  /** Tells its changes from those of other databases in the digest. `Databases` sets it. */
+  digestSalt = 0;
   /** Its `dbIndex` before any `SWAPDB`. This identifies the dataset on all replicas. */
   homeIndex = 0;
   /** The version of the last `SWAPDB` that moved it; 0 if there was none. */
@@ -66,14 +76,11 @@ export class Dataset implements CollectionRecords {
   readonly #found: DatasetValue;
   readonly #growing = new GrowingValues();
   readonly #removedAt = new Float64Array(SLOT_COUNT);
-  #listeners: readonly ChangeListener[] = [];
-  #focus: Buffer | undefined;
-  #focusSlot = 0;
-  #focusHash = 0;
+  #listeners = listenersOf([]);
   #recordBytes = 0;
   #hasHadCollections = false;
 
-  /** @param store must be empty. */
+  /** @param store must be empty. Its slot digests are not maintained. */
   constructor(store: RecordStore, shared: SharedState = new SharedState(() => this.bytes)) {
     this.#store = store;
     this.#collections = this.#newCollections();
@@ -97,15 +104,15 @@ export class Dataset implements CollectionRecords {
     return this.#collections;
   }
 
-  get listeners(): readonly ChangeListener[] {
+  get listeners(): Listeners {
     return this.#listeners;
   }
 
   /** @returns a function that removes the listener. */
   listen(listener: ChangeListener): () => void {
-    this.#listeners = [...this.#listeners, listener];
+    this.#listeners = listenersOf([...this.#listeners.all, listener]);
     return () => {
-      this.#listeners = this.#listeners.filter(each => each !== listener);
+      this.#listeners = listenersOf(this.#listeners.all.filter(each => each !== listener));
     };
   }
 
@@ -115,35 +122,16 @@ export class Dataset implements CollectionRecords {
 
   // Lookups
 
-  /**
-   * Computes the position of a command's first key once, for all of its lookups. The key's bytes must not change until
-   * the next call.
-   */
-  focusOn(key: Buffer | undefined): void {
-    this.#focus = key;
-    if (key === undefined) return;
-    this.#focusSlot = slotOf(key);
-    this.#focusHash = this.#store.hashOf(key);
-  }
-
-  #slotOf(key: Buffer): number {
-    return key === this.#focus ? this.#focusSlot : slotOf(key);
-  }
-
-  #hashOf(key: Buffer): number {
-    return key === this.#focus ? this.#focusHash : this.#store.hashOf(key);
-  }
-
   /** The key's live value. Valid until the next lookup. */
   find(key: Buffer): LiveValue | undefined {
-    const ref = this.#liveRef(this.#slotOf(key), key);
-    return ref === NO_RECORD ? undefined : this.#found.at(this.#store, ref);
+    const live = this.#lookUp(key);
+    return live && this.#found.at(live.ref, this.types.typeOf(live.actor));
   }
 
   /** Like `find`, but the result stays valid across other lookups. */
   findStable(key: Buffer): LiveValue | undefined {
-    const ref = this.#liveRef(this.#slotOf(key), key);
-    return ref === NO_RECORD ? undefined : new DatasetValue(this).at(this.#store, ref);
+    const live = this.#lookUp(key);
+    return live && new DatasetValue(this).at(live.ref, this.types.typeOf(live.actor));
   }
 
   findString(key: Buffer): LiveValue | undefined {
@@ -152,17 +140,18 @@ export class Dataset implements CollectionRecords {
     return found;
   }
 
-  valueInPlace(key: Buffer): { readonly type: ValueType; readonly value: Buffer } | undefined {
-    const ref = this.#liveRef(this.#slotOf(key), key);
-    if (ref === NO_RECORD) return undefined;
-    this.#store.countHit(ref);
-    return { type: this.typeOf(ref), value: this.#store.valueInPlace(ref) };
+  valueInPlace(key: Buffer, type: ValueType): ByteRange | undefined {
+    const live = this.#lookUp(key);
+    if (live === undefined) return undefined;
+    this.#store.countHit(live.ref);
+    if (this.types.typeOf(live.actor) !== type) throw new CommandError(WRONG_TYPE);
+    return live;
   }
 
   /** Whether the key is live by the log's time. Does not count as a lookup. */
   has(key: Buffer): boolean {
-    const ref = this.#store.find(this.#slotOf(key), this.#hashOf(key), key);
-    return ref !== NO_RECORD && this.#store.isLive(ref, this.shared.context.time.ms);
+    const record = this.#store.seek(key);
+    return record.ref !== NO_RECORD && !this.#hasExpired(record);
   }
 
   typeOf(ref: RecordRef): ValueType {
@@ -180,11 +169,11 @@ export class Dataset implements CollectionRecords {
 
   /** Does not count as a lookup. */
   valueSizeOf(key: Buffer): ValueSize | undefined {
-    const ref = this.#store.find(this.#slotOf(key), this.#hashOf(key), key);
-    if (ref === NO_RECORD) return undefined;
-    const bytes = this.#store.valueLength(ref);
-    if (this.typeOf(ref) === 'string') return { bytes, elements: undefined };
-    const tree = this.#collections.treeOf(this.#store.valueInPlace(ref));
+    const record = this.#store.seek(key);
+    if (record.ref === NO_RECORD) return undefined;
+    const bytes = record.end - record.start;
+    if (this.types.typeOf(record.actor) === 'string') return { bytes, elements: undefined };
+    const tree = this.#collections.treeOf(record);
     return { bytes: tree?.bytes ?? bytes, elements: Math.max(1, tree?.size ?? 1) };
   }
 
@@ -194,12 +183,18 @@ export class Dataset implements CollectionRecords {
     return pageOf(this.#store, from, limit, ref => isWanted(ref) && this.#isLive(ref));
   }
 
-  #liveRef(slot: number, key: Buffer): RecordRef {
+  /** The key's record, if it is live. */
+  #lookUp(key: Buffer): Found | undefined {
     this.work.spend(1);
-    const ref = this.#store.find(slot, this.#hashOf(key), key);
-    if (ref !== NO_RECORD && this.#isLive(ref)) return ref;
-    for (const listener of this.#listeners) listener.missed?.(key);
-    return NO_RECORD;
+    const record = this.#store.seek(key);
+    if (record.ref !== NO_RECORD && (record.expiryAtMs === NEVER || this.#isLive(record.ref))) return record;
+    for (const listener of this.#listeners.missed) listener.missed!(key);
+    return undefined;
+  }
+
+  /** By the log's time. */
+  #hasExpired({ ref, expiryAtMs }: Found): boolean {
+    return expiryAtMs !== NEVER && !this.#store.isLive(ref, this.shared.context.time.ms);
   }
 
   #isLive(ref: RecordRef): boolean {
@@ -219,9 +214,8 @@ export class Dataset implements CollectionRecords {
    * `SWAPDB` changes all keys.
    */
   versionOf(key: Buffer): number {
-    const slot = this.#slotOf(key);
-    const ref = this.#liveRef(slot, key);
-    if (ref === NO_RECORD) return -Math.max(this.#removedAt[slot]!, this.swappedAt);
+    const { slot, ref } = this.#store.seek(key);
+    if (this.#lookUp(key) === undefined) return -Math.max(this.#removedAt[slot]!, this.swappedAt);
     return Math.max(this.#store.newestStampOf(ref), this.swappedAt);
   }
 
@@ -262,12 +256,13 @@ export class Dataset implements CollectionRecords {
     this.#collections.pages.compact(MOVED_PER_STEP);
     this.#collections.expiringHashes.compact(MOVED_PER_STEP);
     this.#store.compact(MOVED_PER_STEP);
+    this.#store.releaseCursor();
   }
 
   /** Frees pages of replaced collections in proportion to new allocations. @returns whether to call this again. */
   freeOverdue(): boolean {
     const freed = this.#collections.pages.freeOverdue(FREED_PER_STEP);
-    this.work.spend(freed / FREED_PER_WORK_UNIT);
+    if (freed > 0) this.work.spend(freed / FREED_PER_WORK_UNIT);
     return freed > 0;
   }
 
@@ -282,53 +277,66 @@ export class Dataset implements CollectionRecords {
   put(key: Buffer, value: Uint8Array, expiry: number | 'keep'): void {
     // The store keeps a large value by reference, which must not pin a log entry that is noticeably larger.
     const isView = value.length > MAX_INLINE_VALUE && value.buffer.byteLength - value.length > value.length >>> 10;
-    this.#put(key, isView ? Buffer.from(value) : value, expiry, undefined);
+    this.#put(key, isView ? Buffer.from(value) : value, 0, value.length, expiry, undefined);
   }
 
   putCollection(collection: OpenCollection): void {
     this.#hasHadCollections = true;
-    this.#put(collection.key, collection.value, collection.expiry, collection);
+    const { bytes, start, end } = collection.value;
+    this.#put(collection.key, bytes, start, end, collection.expiry, collection);
   }
 
-  #put(key: Buffer, value: Uint8Array, expiry: number | 'keep', collection: OpenCollection | undefined): void {
-    const slot = this.#slotOf(key);
+  #put(
+    key: Buffer,
+    source: Uint8Array,
+    start: number,
+    end: number,
+    expiry: number | 'keep',
+    collection: OpenCollection | undefined,
+  ): void {
     const atMs =
       expiry === 'keep'
-        ? this.#expiryOf(this.#liveRef(slot, key))
+        ? this.#keptExpiry(this.#lookUp(key))
         : expiry === NEVER
-          ? this.#defaultExpiry
+          ? this.#defaultExpiry()
           : this.#toLogTime(expiry);
     // As in Redis, an expiry time in the past deletes the key.
     if (this.#isPast(atMs)) return void this.remove(key);
-    const hash = this.#hashOf(key);
-    this.shared.writtenBytes -= this.#coalescedBytes(slot, hash, key, value.length);
-    const previous = this.#release(slot, hash, key, collection);
-    this.#write({ slot, hash, key, previous, value, collection }, atMs, value.length);
+    const length = end - start;
+    this.#countWritten(key, length, length);
+    if (length >= MIN_COALESCED_BYTES) this.shared.writtenBytes -= this.#coalescedBytes(key, length);
+    this.#write(key, source, start, end, atMs, this.#release(key, collection), collection);
+  }
+
+  #countWritten(key: Buffer, length: number, addedBytes: number): void {
+    const { shared } = this;
+    // In log version 1, modifying a string counts as writing all of it.
+    shared.writtenBytes += key.length + (shared.context.logVersion > FIRST_VERSION ? addedBytes : length);
+    this.work.spend(addedBytes >>> 10);
   }
 
   /** How much of a new value only replaces a recent one. Each change of a packed collection rewrites all of it. */
-  #coalescedBytes(slot: number, hash: number, key: Buffer, length: number): number {
+  #coalescedBytes(key: Buffer, length: number): number {
     const { context, version } = this.shared;
-    if (length < MIN_COALESCED_BYTES || length > MAX_INLINE_VALUE || context.logVersion < LIMITS_VERSION) return 0;
-    const ref = this.#store.find(slot, hash, key);
+    if (length > MAX_INLINE_VALUE || context.logVersion < LIMITS_VERSION) return 0;
+    const { ref, start, end } = this.#store.seek(key);
     const isRecent = ref !== NO_RECORD && version - this.#store.newestStampOf(ref) < COALESCED_KEYS;
-    return isRecent ? Math.min(length, this.#store.valueLength(ref)) : 0;
+    return isRecent ? Math.min(length, end - start) : 0;
   }
 
   /** Overwrites part of a string, padding it with zeros if necessary. @returns the new length. */
   writeInto(key: Buffer, offset: number, bytes: Uint8Array): number {
-    const slot = this.#slotOf(key);
-    const hash = this.#hashOf(key);
-    const ref = this.#liveRef(slot, key);
-    const old = ref === NO_RECORD ? NO_BYTES : this.#store.valueOf(ref)!;
+    const live = this.#lookUp(key);
+    const atMs = this.#keptExpiry(live);
+    const old = live === undefined ? NO_BYTES : this.#store.valueOf(live.ref)!;
     // A large value may be modified in place, so listeners must see it first.
-    const previous = this.#release(slot, hash, key, undefined);
+    const previous = this.#release(key, undefined);
     const length = Math.max(old.length, offset + bytes.length);
     const value = length > MAX_INLINE_VALUE ? this.#growing.extend(old, offset, length) : extended(old, length);
     if (value.buffer !== old.buffer) this.work.spend(old.length >>> 10);
     value.set(bytes, offset);
-    const addedBytes = Math.max(bytes.length, length - old.length);
-    this.#write({ slot, hash, key, previous, value, collection: undefined }, this.#expiryOf(ref), addedBytes);
+    this.#countWritten(key, length, Math.max(bytes.length, length - old.length));
+    this.#write(key, value, 0, length, atMs, previous, undefined);
     return length;
   }
 
@@ -349,36 +357,31 @@ export class Dataset implements CollectionRecords {
   expireAt(key: Buffer, expiryAtMs: number): void {
     const atMs = this.#toLogTime(expiryAtMs);
     if (this.#isPast(atMs)) return void this.remove(key);
-    const slot = this.#slotOf(key);
-    const hash = this.#hashOf(key);
-    const ref = this.#store.find(slot, hash, key);
-    for (const listener of this.#listeners) listener.beforeChange?.(slot, hash, ref);
-    this.#store.setExpiry(slot, hash, key, atMs, ++this.shared.version, this.#store.actorOf(ref));
+    const { slot, hash, ref, actor } = this.#store.seek(key);
+    for (const listener of this.#listeners.beforeChange) listener.beforeChange!(slot, hash, ref);
+    this.#store.setExpiry(slot, hash, key, atMs, ++this.shared.version, actor);
     this.#recordExpiry(slot, atMs);
-    for (const listener of this.#listeners) listener.expiryChanged?.(slot, key);
+    for (const listener of this.#listeners.all) listener.expiryChanged?.(slot, key);
   }
 
   /** @returns whether the key was live. */
   remove(key: Buffer): boolean {
-    const slot = this.#slotOf(key);
-    const hash = this.#hashOf(key);
-    const wasLive = this.#liveRef(slot, key) !== NO_RECORD;
-    const previous = this.#release(slot, hash, key, undefined);
+    const { slot, hash } = this.#store.seek(key);
+    const wasLive = this.#lookUp(key) !== undefined;
+    const previous = this.#release(key, undefined);
     this.#store.remove(slot, hash, key);
     this.shared.version++;
     if (wasLive) this.recordRemoval(slot, this.shared.version);
-    this.#notify({ slot, hash, key, previous, value: undefined, collection: undefined });
+    this.#removed(slot, hash, key, previous);
     return wasLive;
   }
 
   removeExpired(key: Buffer): void {
-    const slot = this.#slotOf(key);
-    const hash = this.#hashOf(key);
-    const ref = this.#store.find(slot, hash, key);
-    if (ref === NO_RECORD || this.#store.isLive(ref, this.shared.context.time.ms)) return;
-    const previous = this.#release(slot, hash, key, undefined);
+    const { slot, hash, ref } = this.#store.seek(key);
+    if (ref === NO_RECORD || this.has(key)) return;
+    const previous = this.#release(key, undefined);
     this.#store.removeExpired(slot, hash, key, this.shared.context.time.ms);
-    this.#notify({ slot, hash, key, previous, value: undefined, collection: undefined });
+    this.#removed(slot, hash, key, previous);
   }
 
   /** Deletes expired keys. @param budget how many records to examine. */
@@ -391,14 +394,14 @@ export class Dataset implements CollectionRecords {
     // Expired keys do not count: replicas may differ in which of them are left.
     for (const slot of this.#store.slots.toArray())
       if (this.#hasLiveKeys(slot)) this.recordRemoval(slot, this.shared.version);
-    if (this.#listeners.some(({ readsStore }) => readsStore)) {
+    if (this.#listeners.all.some(({ readsStore }) => readsStore)) {
       this.#store = this.#store.handOver();
       this.#collections = this.#newCollections();
     }
     this.#store.clear();
     this.#collections.clear();
     this.#recordBytes = 0;
-    for (const listener of this.#listeners) listener.cleared?.();
+    for (const listener of this.#listeners.all) listener.cleared?.();
   }
 
   #hasLiveKeys(slot: number): boolean {
@@ -416,35 +419,62 @@ export class Dataset implements CollectionRecords {
    * @param successor the collection that the key will hold, which may keep the old pages.
    * @returns the type of the old value, if any.
    */
-  #release(slot: number, hash: number, key: Buffer, successor: OpenCollection | undefined): ValueType | undefined {
-    const ref = this.#store.find(slot, hash, key);
-    for (const listener of this.#listeners) listener.beforeChange?.(slot, hash, ref);
-    if (ref === NO_RECORD) return undefined;
-    const type = this.typeOf(ref);
-    this.#recordBytes -= KEY_BYTES + key.length + this.#store.valueLength(ref);
-    if (type !== 'string') this.#collections.replaced(this.#store.valueInPlace(ref), successor, key);
-    if (!this.#store.isLive(ref, this.shared.context.time.ms))
-      for (const listener of this.#listeners) listener.expired?.(key);
+  #release(key: Buffer, successor: OpenCollection | undefined): ValueType | undefined {
+    const record = this.#store.seek(key);
+    const { beforeChange } = this.#listeners;
+    for (let i = 0; i < beforeChange.length; i++) beforeChange[i]!.beforeChange!(record.slot, record.hash, record.ref);
+    if (record.ref === NO_RECORD) return undefined;
+    const type = this.types.typeOf(record.actor);
+    this.#recordBytes -= KEY_BYTES + key.length + record.end - record.start;
+    if (type !== 'string') this.#collections.replaced(record, successor, key);
+    if (this.#hasExpired(record)) for (const listener of this.#listeners.all) listener.expired?.(key);
     return type;
   }
 
-  #write(change: KeyChange & { readonly value: Uint8Array }, atMs: number, addedBytes: number): void {
-    const { slot, hash, key, previous, value } = change;
-    const type = change.collection?.type ?? 'string';
-    // In log version 1, modifying a string counts as writing all of it.
-    this.shared.writtenBytes +=
-      key.length + (this.shared.context.logVersion > FIRST_VERSION ? addedBytes : value.length);
-    this.#recordBytes += KEY_BYTES + key.length + value.length;
-    this.work.spend(addedBytes >>> 10);
-    // The record's actor encodes the type, and the store would keep the old actor in a version vector.
+  /** Stores `source[start, end)`. @param previous the result of `#release`. */
+  #write(
+    key: Buffer,
+    source: Uint8Array,
+    start: number,
+    end: number,
+    atMs: number,
+    previous: ValueType | undefined,
+    collection: OpenCollection | undefined,
+  ): void {
+    const { shared } = this;
+    const { slot, hash, actor } = this.#store.seek(key);
+    const type = collection?.type ?? 'string';
+    const tree = collection?.tree;
+    // Page numbers differ between replicas, so a tree contributes its size and content digest instead of its record.
+    shared.digest =
+      tree === undefined
+        ? digestWith(shared.digest, hash ^ this.digestSalt, source, start, end)
+        : digestWithWords(shared.digest, hash ^ this.digestSalt, tree.size, collection!.digest);
+    this.#recordBytes += KEY_BYTES + key.length + end - start;
+    // A value of another type does not inherit the hit counter.
     if (previous !== undefined && previous !== type) this.#store.remove(slot, hash, key);
-    this.#store.putValue(slot, hash, key, value, ++this.shared.version, this.types.actorOf(type), atMs);
+    this.#store.overwrite(
+      key,
+      source,
+      start,
+      end,
+      ++shared.version,
+      previous === type ? actor : this.types.actorOf(type),
+      atMs,
+    );
     this.#recordExpiry(slot, atMs);
-    this.#notify(change);
+    this.#notify(slot, key, previous, type);
   }
 
-  #notify(change: KeyChange): void {
-    for (const listener of this.#listeners) listener.changed?.(change);
+  /** The digest includes the deletion of a key that did not exist. */
+  #removed(slot: number, hash: number, key: Buffer, previous: ValueType | undefined): void {
+    this.shared.digest = digestWith(this.shared.digest, hash ^ this.digestSalt, NO_BYTES);
+    if (previous !== undefined) this.#notify(slot, key, previous, undefined);
+  }
+
+  #notify(slot: number, key: Buffer, previous: ValueType | undefined, type: ValueType | undefined): void {
+    const { changed } = this.#listeners;
+    for (let i = 0; i < changed.length; i++) changed[i]!.changed!(slot, key, previous, type);
   }
 
   /** A key that will expire counts as removed already, because replicas may delete it at different times. */
@@ -452,11 +482,11 @@ export class Dataset implements CollectionRecords {
     if (atMs !== NEVER) this.recordRemoval(slot, this.shared.version);
   }
 
-  #expiryOf(ref: RecordRef): number {
-    return ref === NO_RECORD ? this.#defaultExpiry : this.#store.expiryAtMs(ref);
+  #keptExpiry(live: Found | undefined): number {
+    return live === undefined ? this.#defaultExpiry() : live.expiryAtMs;
   }
 
-  get #defaultExpiry(): number {
+  #defaultExpiry(): number {
     const { defaultTtlMs, context } = this.shared;
     return defaultTtlMs === 0 ? NEVER : context.time.ms + defaultTtlMs;
   }
@@ -479,7 +509,7 @@ export class Dataset implements CollectionRecords {
     }
     // The store keeps a large value by reference, and the disk reuses its read buffers.
     const kept = value.length > MAX_INLINE_VALUE ? ownCopy(value) : value;
-    this.#store.putValue(slot, this.#hashOf(key), key, kept, version, this.types.actorOf(type), expiryAtMs);
+    this.#store.putValue(slot, this.#store.hashOf(key), key, kept, version, this.types.actorOf(type), expiryAtMs);
   }
 }
 

@@ -12,7 +12,10 @@ import type {
 } from '../commands/core/context.ts';
 import { MAX_REPLY_BYTES, needsStrong, replyTooLong } from '../commands/core/errors.ts';
 import { eventsOf, type KeyEvent } from '../commands/core/key-events.ts';
+import { type ByteRange, copyBytes } from '../lib/byte-range.ts';
 import { SeededRandom } from '../lib/seeded-random.ts';
+import { MINUS } from '../resp/ascii.ts';
+import { MAX_DECIMAL_BYTES, writeDecimal } from '../resp/decimal.ts';
 import { parseShortInteger } from '../resp/int64.ts';
 import type { ReplyWriter } from '../resp/reply-writer.ts';
 import { bytesOf, DetachedValue } from '../store/operations/detached-value.ts';
@@ -24,7 +27,7 @@ import type { CrdtType } from '../store/records/value-type.ts';
 import type { ChangeListener } from './changes.ts';
 import type { Opened } from './collections/collections.ts';
 import { OpenExpiringHash } from './collections/field-expiry/open-expiring-hash.ts';
-import type { CollectionType, OpenCollection } from './collections/open-collection.ts';
+import type { CollectionType, OpenCollection, Report } from './collections/open-collection.ts';
 import type { CommandEvents } from './command-events.ts';
 import type { Dataset } from './dataset.ts';
 import { NO_SCRIPT } from './work-budget.ts';
@@ -38,12 +41,9 @@ const ELEMENTS_PER_STEP = 10;
 /** The RESP overhead that a reply may have on top of `MAX_REPLY_BYTES`. */
 const PROTOCOL_BYTES = 1 << 20;
 
-export interface RequestOptions {
-  /** Whether other replicas skip this request. It must then not affect the random numbers of later ones. */
-  readonly isLocal: boolean;
-  /** Collects keyspace notifications; undefined if this node publishes none. */
-  readonly events: CommandEvents | undefined;
-}
+/** Scratch space for the text of a counter, as one view for each length. */
+const DIGITS = Buffer.alloc(MAX_DECIMAL_BYTES);
+const DIGITS_OF_LENGTH = Array.from({ length: DIGITS.length + 1 }, (_, length) => DIGITS.subarray(0, length));
 
 /**
  * Runs commands on a dataset, one at a time. Provides the reply writer, time slicing, keyspace notifications and a
@@ -52,11 +52,12 @@ export interface RequestOptions {
 export class Executor implements DatasetKeys {
   /** The selected database. */
   dataset: Dataset;
+  /** Whether other replicas skip this request. It must then not affect the random numbers of later ones. */
+  isLocal = false;
   readonly #isCrdt: boolean;
   #reply: ReplyWriter;
   #events: CommandEvents | undefined;
   #random: SeededRandom | undefined;
-  #isLocal = false;
   /** Part of the random seed of local requests, so that two in the same millisecond differ. */
   #localRequests = 0;
   #replyStart = 0;
@@ -74,10 +75,11 @@ export class Executor implements DatasetKeys {
 
   // Running commands
 
-  beginRequest({ isLocal, events }: RequestOptions): void {
+  /** @param events collects keyspace notifications; undefined if this node publishes none. */
+  beginRequest(isLocal: boolean, events: CommandEvents | undefined): void {
     this.#random = undefined;
     if (isLocal) this.#localRequests++;
-    this.#isLocal = isLocal;
+    this.isLocal = isLocal;
     this.#events = events;
   }
 
@@ -104,23 +106,17 @@ export class Executor implements DatasetKeys {
     return this.#slices;
   }
 
-  /** Runs a command's first time slice. @param firstKey for `Dataset.focusOn`. */
-  run(command: () => void, firstKey?: Buffer): void {
-    const { dataset } = this;
-    dataset.focusOn(firstKey);
+  /** Runs a command's first time slice. @param argument is passed to it, which saves a closure. */
+  run<T = undefined>(command: (argument: T) => void, argument?: T): void {
     this.#replyStart = this.#reply.byteLength;
     this.#slices = 0;
-    try {
-      this.#runSlice(command);
-    } finally {
-      dataset.focusOn(undefined);
-    }
+    this.#runSlice(command, argument as T);
   }
 
   proceed(): void {
     const slice = this.#nextSlice!;
     this.#nextSlice = undefined;
-    this.#runSlice(slice);
+    this.#runSlice(slice, undefined);
   }
 
   /**
@@ -142,12 +138,13 @@ export class Executor implements DatasetKeys {
     }
   }
 
-  #runSlice(slice: () => void): void {
+  #runSlice<T>(slice: (argument: T) => void, argument: T): void {
     this.#slices++;
-    replyingErrors(this.#reply, slice);
+    replyingErrors(this.#reply, slice, argument);
     if (!this.isRunning) this.#commit();
+    this.dataset.store.releaseCursor();
     // Publishing after each slice bounds the notifications that a command on many keys holds.
-    if (!this.dataset.collections.hasChanges) this.#events?.publish();
+    if (this.#events !== undefined && !this.dataset.collections.hasChanges) this.#events.publish();
   }
 
   #commit(): void {
@@ -198,7 +195,7 @@ export class Executor implements DatasetKeys {
 
   random(bound: number): number {
     const { version, nowMs } = this.dataset.shared;
-    this.#random ??= new SeededRandom(version + nowMs + (this.#isLocal ? this.#localRequests : 0));
+    this.#random ??= new SeededRandom(version + nowMs + (this.isLocal ? this.#localRequests : 0));
     return this.#random.uint32() % bound;
   }
 
@@ -235,11 +232,10 @@ export class Executor implements DatasetKeys {
   }
 
   addShort(key: Buffer, amount: number): number | undefined {
-    const found = this.dataset.valueInPlace(key);
-    if (found !== undefined && found.type !== 'string') return undefined;
-    const before = found === undefined ? 0 : parseShortInteger(found.value);
+    const found = this.dataset.valueInPlace(key, 'string');
+    const before = found === undefined ? 0 : shortIntegerIn(found);
     if (before === undefined) return undefined;
-    this.dataset.put(key, Buffer.from(`${before + amount}`, 'latin1'), 'keep');
+    this.dataset.put(key, digitsOf(before + amount), 'keep');
     if (found === undefined) this.#events?.add(key, 'new');
     this.#events?.add(key, 'incrby');
     return before + amount;
@@ -366,17 +362,14 @@ export class Executor implements DatasetKeys {
   }
 
   #reportReplaced(key: Buffer): void {
-    for (const listener of this.dataset.listeners) listener.replaced?.(key);
+    for (const listener of this.dataset.listeners.all) listener.replaced?.(key);
   }
 
   /** Opens a collection, and has it report its elements if a listener wants them. */
   #open<T extends CrdtType>(key: Buffer, type: T): Opened[T] {
     const { collections, listeners } = this.dataset;
     const opened = collections.open(key, type);
-    if (listeners.some(wantsElements))
-      opened.report = (element, value, origin) => {
-        for (const listener of listeners) listener.elementChanged?.({ key, type, element, value, origin });
-      };
+    if (listeners.elementChanged.length > 0) opened.report = reportTo(listeners.elementChanged, key, type);
     return opened;
   }
 
@@ -507,6 +500,20 @@ export class Executor implements DatasetKeys {
   }
 }
 
-function wantsElements(listener: ChangeListener): boolean {
-  return listener.elementChanged !== undefined;
+function shortIntegerIn({ bytes, start, end }: ByteRange): number | undefined {
+  if (end - start > DIGITS.length) return undefined;
+  copyBytes(bytes, start, DIGITS, 0, end - start);
+  return parseShortInteger(DIGITS_OF_LENGTH[end - start]!);
+}
+
+/** Valid until the next call. */
+function digitsOf(integer: number): Buffer {
+  DIGITS[0] = MINUS;
+  return DIGITS_OF_LENGTH[writeDecimal(DIGITS, integer < 0 ? 1 : 0, Math.abs(integer))]!;
+}
+
+function reportTo(listeners: readonly ChangeListener[], key: Buffer, type: CrdtType): Report {
+  return (element, value, origin) => {
+    for (const listener of listeners) listener.elementChanged!({ key, type, element, value, origin });
+  };
 }

@@ -8,6 +8,8 @@ export class SharedState {
   context = INITIAL_CONTEXT;
   /** The number of changes so far. */
   version = 0;
+  /** A running hash of all changes, which reveals replicas that have diverged. */
+  digest = 0;
   /** The bytes of keys and values written so far. */
   writtenBytes = 0;
   /** Whether a lookup in this context found a key that is live by the log's time but expired by the local clock. */

@@ -12,6 +12,8 @@ const ACTOR_NAMES: readonly (readonly [ValueType, string])[] = [
   ['stream', 'log.stream'],
 ];
 
+const TYPES = ACTOR_NAMES.map(([type]) => type);
+
 /**
  * Encodes a value's type in the actor of its record's dot. A dataset has a single writer, so that field is otherwise
  * unused.
@@ -24,7 +26,7 @@ export class ValueTypes {
   }
 
   actorOf(type: ValueType): ActorIndex {
-    return this.#actors[ACTOR_NAMES.findIndex(([each]) => each === type)]!;
+    return this.#actors[TYPES.indexOf(type)]!;
   }
 
   typeOf(actor: ActorIndex): ValueType {
@@ -33,12 +35,15 @@ export class ValueTypes {
 
   /** The type's index in snapshots. */
   numberOf(actor: ActorIndex): number {
-    return this.#actors.indexOf(actor);
+    const actors = this.#actors;
+    // `indexOf` would be a call for each lookup.
+    for (let number = 0; number < actors.length; number++) if (actors[number] === actor) return number;
+    return -1;
   }
 
   typeAt(number: number): ValueType {
-    const found = ACTOR_NAMES[number];
+    const found = TYPES[number];
     if (found === undefined) throw new MalformedMessageError(`Cannot read a value: its type has the number ${number}`);
-    return found[0];
+    return found;
   }
 }

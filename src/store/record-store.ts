@@ -5,14 +5,17 @@ import { type Digest, EMPTY_DIGEST } from '../digest/contribution.ts';
 import { LEAF_STEP, leafBitsFor } from '../digest/merkle-leaves.ts';
 import type { SlotDigests } from '../digest/slot-digests.ts';
 import { assert } from '../lib/assert.ts';
+import { copyBytes } from '../lib/byte-range.ts';
 import { clientKeyOf, isFieldKey } from '../lib/field-key.ts';
 import type { HashKey } from '../lib/half-sip-hash.ts';
+import { NO_BYTES } from '../lib/own-bytes.ts';
 import { slotOf } from '../redis/slots.ts';
 import type { HitLog } from './hit-log.ts';
 import { DroppedTables } from './memory/dropped-tables.ts';
 import { KeyHasher } from './memory/key-hasher.ts';
 import { KeyIndex } from './memory/key-index.ts';
 import { PackedRecords, type RecordRef } from './memory/packed-records.ts';
+import { RecordCursor } from './memory/record-cursor.ts';
 import { MAX_INLINE_VALUE } from './memory/record-layout.ts';
 import { Slab } from './memory/slab.ts';
 import { SlotAccounts } from './memory/slot-accounts.ts';
@@ -66,6 +69,7 @@ export class RecordStore {
   readonly #accounts: SlotAccounts;
   readonly #index = new KeyIndex(this.#records, this.#slab);
   readonly #dropped = new DroppedTables(this.#records, this.#index);
+  readonly #cursor = new RecordCursor();
   readonly #expiryWalk = new SlotWalk();
   #expiredCount = 0;
   #collectedCount = 0;
@@ -94,8 +98,8 @@ export class RecordStore {
   }
 
   /** An empty store with the same hash key and actors, and without a journal. */
-  createEmpty(): RecordStore {
-    return new RecordStore({ actors: this.actors, hashKey: this.hashKey, hasDigests: this.#accounts.hasDigests });
+  createEmpty(hasDigests = this.#accounts.hasDigests): RecordStore {
+    return new RecordStore({ actors: this.actors, hashKey: this.hashKey, hasDigests });
   }
 
   /** An empty store that takes over the journal and the statistics. This one keeps its records, for reading. */
@@ -291,6 +295,31 @@ export class RecordStore {
     return this.#index.refAt(slot, this.#index.locate(slot, hash, key));
   }
 
+  /**
+   * Moves the store's one cursor to a key. Repeated calls with the same object neither hash nor search again, so its
+   * bytes must not change until `releaseCursor`. The result is valid until the next call or change.
+   */
+  seek(key: Uint8Array): Readonly<RecordCursor> {
+    const cursor = this.#cursor;
+    if (cursor.key !== key || cursor.isStale) this.#moveCursor(key);
+    return cursor;
+  }
+
+  #moveCursor(key: Uint8Array): void {
+    const cursor = this.#cursor;
+    if (cursor.key !== key) this.#hasher.position(cursor, key);
+    cursor.isStale = false;
+    cursor.cell = this.#index.locate(cursor.slot, cursor.hash, key);
+    cursor.ref = this.#index.refAt(cursor.slot, cursor.cell);
+    if (cursor.ref !== NO_RECORD) this.#records.decode(cursor);
+  }
+
+  /** Drops the cursor's references, which may keep a large request or a deleted value in memory. */
+  releaseCursor(): void {
+    this.#cursor.key = undefined;
+    this.#cursor.bytes = NO_BYTES;
+  }
+
   /** The record of some key with this hash, or `NO_RECORD`. There is rarely more than one. */
   firstWithHash(slot: number, hash: number): RecordRef {
     return this.#index.refAt(slot, this.#index.firstWithHash(slot, hash));
@@ -311,7 +340,11 @@ export class RecordStore {
   /** Prefetches these keys, whose bytes must not change afterwards. */
   lookAhead(keys: readonly (Uint8Array | undefined)[]): void {
     this.#hasher.clear();
-    for (const key of keys) if (key !== undefined) this.expect(slotOf(key), this.#hasher.hashAhead(key));
+    for (const key of keys) {
+      if (key === undefined) continue;
+      const slot = slotOf(key);
+      this.expect(slot, this.#hasher.hashAhead(key, slot));
+    }
     this.load();
   }
 
@@ -375,10 +408,9 @@ export class RecordStore {
     return this.#records.valueLength(ref);
   }
 
-  /** Passes the value to the sink without an intermediate copy. The record must have a value. */
-  writeValue(ref: RecordRef, sink: ValueSink): void {
-    assert(this.#records.hasValue(ref), 'Cannot write a value: the record is a tombstone');
-    this.#records.writeValue(ref, sink);
+  /** Passes the record's value to the sink without a copy. @returns whether it is large, so that the sink may keep it. */
+  writeValue(ref: RecordRef, sink: ValueSink): boolean {
+    return this.#records.writeValue(ref, sink);
   }
 
   /** A value that the caller may keep: a copy, or the immutable large Buffer. Undefined for a tombstone. */
@@ -454,6 +486,31 @@ export class RecordStore {
     return this.#supersede(slot, hash, key);
   }
 
+  /**
+   * Stores `source[start, end)` as the key's value, in place if it fits, and keeps no version vector. Only for a store
+   * with a single writer, which has no digests, watcher or fields, and is never flushed by timestamp. Uses the cursor.
+   */
+  overwrite(
+    key: Uint8Array,
+    source: Uint8Array,
+    start: number,
+    end: number,
+    stamp: Stamp,
+    actor: ActorIndex,
+    expiryAtMs: number,
+  ): void {
+    const cursor = this.seek(key);
+    const { slot, ref } = cursor;
+    if (ref !== NO_RECORD && cursor.actor === actor && this.#records.reuse(cursor, end - start, stamp, expiryAtMs)) {
+      copyBytes(source, start, cursor.bytes, cursor.start, end - start);
+      if (expiryAtMs !== NEVER) this.#accounts.earliestExpiryMs = Math.min(this.#accounts.earliestExpiryMs, expiryAtMs);
+      this.#journal?.recordStored(slot, key, this.#records.read(ref, partOf(source, start, end)));
+    } else {
+      this.#merger.draft.setValue(partOf(source, start, end), stamp, actor, expiryAtMs);
+      this.#storeDraft(slot, cursor.hash, key, cursor.cell);
+    }
+  }
+
   /** Like `putValue`, for a complete record. Its vector is joined with the superseded record's vector. */
   put(slot: number, hash: number, key: Uint8Array, record: StoredRecord): void {
     this.#merger.draft.setVersion(record);
@@ -484,7 +541,7 @@ export class RecordStore {
    * timestamps of the stored record.
    */
   setExpiry(slot: number, hash: number, key: Uint8Array, atMs: number, stamp: Stamp, actor: ActorIndex): RecordRef {
-    const cell = this.#index.locate(slot, hash, key);
+    const cell = this.#cellOf(slot, hash, key);
     assert(cell !== NO_CELL, 'Cannot set an expiry: there is no record');
     const ref = this.#index.refAt(slot, cell);
     assert(atMs === DELETED || this.#records.hasValue(ref), 'Cannot set an expiry: the record is a tombstone');
@@ -538,8 +595,9 @@ export class RecordStore {
 
   /** Removes the record completely, including its dot and vector. @returns whether there was one. */
   remove(slot: number, hash: number, key: Uint8Array): boolean {
-    const cell = this.#index.locate(slot, hash, key);
+    const cell = this.#cellOf(slot, hash, key);
     if (cell === NO_CELL) return false;
+    this.#cursor.isStale = true;
     const ref = this.#index.refAt(slot, cell);
     if (this.watcher !== undefined && this.#records.hasValue(ref)) this.watcher.changed(slot, clientKeyOf(key));
     if (this.isTombstone(ref)) this.#collectedCount++;
@@ -562,6 +620,7 @@ export class RecordStore {
   dropSlot(slot: number): number {
     const count = this.#index.countOf(slot);
     if (count === 0) return 0;
+    this.#cursor.isStale = true;
     this.#accounts.drop(slot);
     this.#dropped.add(this.#index.drop(slot));
     this.fieldObserver?.slotDropped(slot);
@@ -651,6 +710,7 @@ export class RecordStore {
    */
   compact(budget: number): number {
     if (this.#slab.evacuatingCount === 0 && this.#slab.choosePagesToEvacuate() === 0) return 0;
+    this.#cursor.isStale = true;
     this.#index.relocateTables(budget);
     let moved = 0;
     this.#compactionWalk.step(this.#index, budget, this.#index.slots, (slot, cell) => {
@@ -690,6 +750,7 @@ export class RecordStore {
   }
 
   clear(): void {
+    this.#cursor.isStale = true;
     this.#slab.clear();
     this.#index.clear();
     this.#dropped.clear();
@@ -698,6 +759,11 @@ export class RecordStore {
     this.fieldObserver?.cleared();
     this.#journal?.cleared();
     this.watcher?.changedAll();
+  }
+
+  #cellOf(slot: number, hash: number, key: Uint8Array): number {
+    const cursor = this.#cursor;
+    return cursor.key === key && !cursor.isStale ? cursor.cell : this.#index.locate(slot, hash, key);
   }
 
   #isExpired(ref: RecordRef, wallMs: number): boolean {
@@ -729,6 +795,7 @@ export class RecordStore {
     const { draft } = this.#merger;
     const { value, valueInPlace } = draft;
     const observer = isFieldKey(key) ? this.fieldObserver : undefined;
+    this.#cursor.isStale = true;
     let ref: RecordRef;
     if (cell === NO_CELL) {
       ref = this.#records.add(key, draft);
@@ -754,14 +821,7 @@ export class RecordStore {
       // If the value was a view into the store, the record may have moved: the journal gets a new view.
       const isLarge = value !== undefined && value.length > MAX_INLINE_VALUE;
       const heldValue = valueInPlace || isLarge ? this.#records.valueView(ref) : value;
-      const dot = this.dotOf(ref);
-      this.#journal.recordStored(slot, key, {
-        dot,
-        value: heldValue,
-        vector: this.vectorOf(ref),
-        expiry: this.expiryOf(ref),
-        counter: this.counterOf(ref),
-      });
+      this.#journal.recordStored(slot, key, this.#records.read(ref, heldValue));
     }
     return ref;
   }
@@ -786,4 +846,8 @@ export class RecordStore {
     this.#expiredCount++;
     return true;
   }
+}
+
+function partOf(source: Uint8Array, start: number, end: number): Uint8Array {
+  return end - start === source.length ? source : source.subarray(start, end);
 }

@@ -4,9 +4,9 @@ import type { ReplyWriter } from '../../resp/reply-writer.ts';
 export class CommandError extends Error {}
 
 /** Runs `action`, and turns a thrown `CommandError` into the reply. */
-export function replyingErrors(reply: ReplyWriter, action: () => void): void {
+export function replyingErrors<T = undefined>(reply: ReplyWriter, action: (argument: T) => void, argument?: T): void {
   try {
-    action();
+    action(argument as T);
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
     reply.error(error.message);

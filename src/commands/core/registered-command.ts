@@ -43,6 +43,8 @@ export class RegisteredCommand implements CommandSpec {
   readonly isWrite: boolean;
   /** Whether the command is refused above `maxmemory`. */
   readonly mayGrow: boolean;
+  /** Whether the command runs, loads or lists scripts or functions. */
+  readonly isOnScripts: boolean;
   readonly isNoScript: boolean;
   readonly isPubSub: boolean;
   readonly isPublication: boolean;
@@ -89,6 +91,7 @@ export class RegisteredCommand implements CommandSpec {
       definition.isBarrier === true || isOnAllKeys || flags.includes('pubsub') || this.blocking !== undefined;
     this.isWrite = this.has('write') || (scope === 'scripts' && definition.mayWrite);
     this.mayGrow = this.has('denyoom');
+    this.isOnScripts = scope === 'scripts';
     this.isNoScript = this.has('noscript');
     this.isPubSub = this.has('pubsub');
     this.isPublication = scope === 'channels';

@@ -1,6 +1,7 @@
 import { CommandError } from '../../commands/core/command-error.ts';
 import { WRONG_TYPE } from '../../commands/core/errors.ts';
 import { assert } from '../../lib/assert.ts';
+import { type ByteRange, rangeOf, viewOf } from '../../lib/byte-range.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { NEVER } from '../../store/records/record.ts';
 import type { ValueType } from '../../store/records/value-type.ts';
@@ -37,8 +38,8 @@ import type { PageTable } from './pages/page-table.ts';
 import { BrokenTreeError, openTrees } from './tree/open-tree.ts';
 
 export interface CollectionRecords {
-  /** A view of the key's live value in the store. */
-  valueInPlace(key: Buffer): { readonly type: ValueType; readonly value: Buffer } | undefined;
+  /** The key's live value, valid until the next lookup. @throws CommandError if it has another type. */
+  valueInPlace(key: Buffer, type: ValueType): ByteRange | undefined;
   putCollection(collection: OpenCollection): void;
   remove(key: Buffer): void;
   /** Absent if visits are not metered. */
@@ -111,10 +112,13 @@ export class Collections implements CollectionHost {
 
   /** @throws CommandError if the key has a value of another type. */
   open<T extends CollectionType>(key: Buffer, type: T): Opened[T] {
-    const changed = this.#changed.length === 0 ? undefined : this.#changed.findLast(each => each.key.equals(key));
-    const found = changed ?? this.#records.valueInPlace(key);
-    if (found !== undefined && found.type !== type) throw new CommandError(WRONG_TYPE);
-    return (changed ?? this.#make(key, type, found?.value)) as Opened[T];
+    for (let i = this.#changed.length - 1; i >= 0; i--) {
+      const changed = this.#changed[i]!;
+      if (!changed.key.equals(key)) continue;
+      if (changed.type !== type) throw new CommandError(WRONG_TYPE);
+      return changed as Opened[T];
+    }
+    return this.#make(key, type, this.#records.valueInPlace(key, type)) as Opened[T];
   }
 
   /**
@@ -130,9 +134,7 @@ export class Collections implements CollectionHost {
 
   /** Like `open`, for a command that may give fields an expiry. The command must not have changed the key yet. */
   openExpiringHash(key: Buffer): OpenExpiringHash {
-    const found = this.#records.valueInPlace(key);
-    if (found !== undefined && found.type !== 'hash') throw new CommandError(WRONG_TYPE);
-    return this.#makeExpiring(key, found?.value);
+    return this.#makeExpiring(key, this.#records.valueInPlace(key, 'hash'));
   }
 
   /** Like `create`. */
@@ -143,7 +145,7 @@ export class Collections implements CollectionHost {
     return created;
   }
 
-  #makeExpiring(key: Buffer, value: Buffer | undefined): OpenExpiringHash {
+  #makeExpiring(key: Buffer, value: ByteRange | undefined): OpenExpiringHash {
     return new OpenExpiringHash(key, value, this, this.#records.shared!);
   }
 
@@ -154,8 +156,8 @@ export class Collections implements CollectionHost {
 
   /** Renames a collection. The destination must not exist. */
   move(from: Buffer, to: Buffer, type: CollectionType, expiry: number): void {
-    const { value } = this.#records.valueInPlace(from)!;
-    const moved = this.#make(to, type, Buffer.from(value));
+    const value = Buffer.from(viewOf(this.#records.valueInPlace(from, type)!));
+    const moved = this.#make(to, type, rangeOf(value));
     moved.expiry = expiry;
     const held = isTree(value) ? this.#trees.get(firstRootIn(value)) : undefined;
     // Unregistering the tree keeps `remove` from releasing its pages.
@@ -165,10 +167,10 @@ export class Collections implements CollectionHost {
     this.#put(moved);
   }
 
-  #make(key: Buffer, type: CollectionType, value: Buffer | undefined): OpenCollection {
+  #make(key: Buffer, type: CollectionType, value: ByteRange | undefined): OpenCollection {
     switch (type) {
       case 'hash':
-        if (value !== undefined && hasDeadlines(value)) return this.#makeExpiring(key, value);
+        if (value !== undefined && hasDeadlines(value.bytes, value.start)) return this.#makeExpiring(key, value);
         return new OpenHash(key, value, HASH_ENCODINGS, this);
       case 'list':
         return new OpenList(key, value, LIST_ENCODINGS, this);
@@ -183,7 +185,7 @@ export class Collections implements CollectionHost {
 
   treeAt(root: PageNumber): Tree {
     const held = this.#trees.get(root);
-    assert(held !== undefined, `Cannot open a collection: there is no tree with the root ${root}`);
+    assert(held !== undefined, 'Cannot open a collection: its tree is missing');
     return held.tree;
   }
 
@@ -245,8 +247,8 @@ export class Collections implements CollectionHost {
         if (tree !== undefined) this.#release(tree.roots[0]!);
       }
     }
-    // `length = 0` is a call into the runtime.
-    this.#changed = [];
+    // Unlike `length = 0`, this keeps the array's capacity.
+    while (this.#changed.length > 0) this.#changed.pop()!.close();
   }
 
   #count(tree: Tree): void {
@@ -260,21 +262,21 @@ export class Collections implements CollectionHost {
 
   /** The size of a collection's elements, given the value of its record. */
   bytesOf(value: Buffer): number {
-    return this.treeOf(value)?.bytes ?? value.length;
+    return this.treeOf(rangeOf(value))?.bytes ?? value.length;
   }
 
   /** The size of the tree that a record's value names; undefined if the collection is packed into the value. */
-  treeOf(value: Buffer): { readonly bytes: number; readonly size: number } | undefined {
-    return isTree(value) ? this.treeAt(firstRootIn(value)) : undefined;
+  treeOf({ bytes, start }: ByteRange): { readonly bytes: number; readonly size: number } | undefined {
+    return isTree(bytes, start) ? this.treeAt(firstRootIn(bytes, start)) : undefined;
   }
 
   /**
    * The record's value is about to be overwritten or deleted. Releases its tree, unless the new value is the same tree.
    */
-  replaced(value: Buffer, by: OpenCollection | undefined, key: Buffer = NO_KEY): void {
-    if (hasDeadlines(value) && !(by instanceof OpenExpiringHash)) this.expiringHashes.set(key, NEVER);
-    if (!isTree(value)) return;
-    const root = firstRootIn(value);
+  replaced({ bytes, start }: ByteRange, by: OpenCollection | undefined, key: Buffer = NO_KEY): void {
+    if (hasDeadlines(bytes, start) && !(by instanceof OpenExpiringHash)) this.expiringHashes.set(key, NEVER);
+    if (!isTree(bytes, start)) return;
+    const root = firstRootIn(bytes, start);
     if (by?.tree?.roots[0] !== root) this.#release(root);
   }
 
@@ -299,7 +301,7 @@ export class Collections implements CollectionHost {
     const encodings = hasDeadlines(value) ? EXPIRING_HASH_ENCODINGS : ENCODINGS[type];
     if (isTree(value)) this.#restored.push({ key: Buffer.from(key), encodings, roots: rootsIn(value) });
     else if (hasDeadlines(value))
-      this.expiringHashes.set(key, new PackedExpiringHash(Buffer.from(value)).earliestDeadline);
+      this.expiringHashes.set(key, new PackedExpiringHash(rangeOf(Buffer.from(value))).earliestDeadline);
   }
 
   /** Runs one step of `openRestored` for an installed snapshot. @returns whether it has finished. */

@@ -1,4 +1,5 @@
 import type { Hash, List, MemberSet, SortedMap, SortedSet } from '../../commands/core/collections.ts';
+import type { ByteRange } from '../../lib/byte-range.ts';
 import { TreeExpiringHash } from './field-expiry/tree-expiring-hash.ts';
 import type { PackedElements } from './packed/packed-elements.ts';
 import { PackedHash } from './packed/packed-hash.ts';
@@ -36,7 +37,7 @@ export interface Tree extends Encoding {
 
 /** The two encodings of a collection type. */
 export interface Encodings<F extends Encoding> {
-  pack(value: Buffer | undefined): F & Packed;
+  pack(value: ByteRange | undefined): F & Packed;
   /** One for each tree of the large encoding. */
   readonly layouts: readonly Layout[];
   /** @param trees restored trees, one for each layout; omitted for a new collection. */

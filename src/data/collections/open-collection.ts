@@ -1,4 +1,5 @@
 import type { Origin } from '../../commands/core/collections.ts';
+import { type ByteRange, rangeOf } from '../../lib/byte-range.ts';
 import type { ValueType } from '../../store/records/value-type.ts';
 import { digestWith } from '../running-digest.ts';
 import type { Encoding, Encodings, Packed, Tree } from './encodings.ts';
@@ -51,15 +52,16 @@ export abstract class OpenCollection<F extends Encoding = Encoding> {
   #tree: (F & Tree) | undefined;
   #isConverted: boolean;
 
-  /** @param value a view of the record's value in the store. */
-  constructor(key: Buffer, value: Buffer | undefined, encodings: Encodings<F>, host: CollectionHost) {
+  /** @param value the record's value in the store. */
+  constructor(key: Buffer, value: ByteRange | undefined, encodings: Encodings<F>, host: CollectionHost) {
     this.key = key;
     this.#encodings = encodings;
     this.#host = host;
-    if (value !== undefined && isTree(value)) this.#tree = host.treeAt(firstRootIn(value)) as F & Tree;
+    if (value !== undefined && isTree(value.bytes, value.start))
+      this.#tree = host.treeAt(firstRootIn(value.bytes, value.start)) as F & Tree;
     else this.#packed = encodings.pack(value);
     this.encoded = (this.#tree ?? this.#packed)!;
-    this.#isConverted = value !== undefined && (value[0]! & IS_CONVERTED) !== 0;
+    this.#isConverted = value !== undefined && (value.bytes[value.start]! & IS_CONVERTED) !== 0;
   }
 
   get size(): number {
@@ -71,12 +73,17 @@ export abstract class OpenCollection<F extends Encoding = Encoding> {
     return this.#tree;
   }
 
-  /** The value to store in the key's record. */
-  get value(): Buffer {
+  /** The value to store in the key's record. Valid until that of another collection is read. */
+  get value(): ByteRange {
     if (this.#packed === undefined) return valueOfTree(this.#tree!.roots, this.#isConverted);
     const { elements } = this.#packed;
     elements.flags = this.#isConverted ? IS_CONVERTED : 0;
-    return elements.value;
+    return elements;
+  }
+
+  /** Call this once the value has been stored. The collection must not be used afterwards. */
+  close(): void {
+    this.#packed?.elements.recycle();
   }
 
   /** Copies a range of elements from another collection of the same type. */
@@ -115,26 +122,29 @@ export abstract class OpenCollection<F extends Encoding = Encoding> {
 
 const ROOTS_AT = 1;
 
-function valueOfTree(roots: readonly PageNumber[], isConverted: boolean): Buffer {
-  const value = Buffer.allocUnsafe(ROOTS_AT + 4 * roots.length);
-  value[0] = IS_TREE | (isConverted ? IS_CONVERTED : 0);
-  for (let i = 0; i < roots.length; i++) value.writeUInt32LE(roots[i]!, ROOTS_AT + 4 * i);
+/** Reusable values, by the number of roots. */
+const TREE_VALUES = [0, 1, 2, 3].map(roots => rangeOf(Buffer.alloc(ROOTS_AT + 4 * roots)));
+
+function valueOfTree(roots: readonly PageNumber[], isConverted: boolean): ByteRange {
+  const value = TREE_VALUES[roots.length]!;
+  value.bytes[0] = IS_TREE | (isConverted ? IS_CONVERTED : 0);
+  for (let i = 0; i < 4 * roots.length; i++) value.bytes[ROOTS_AT + i] = roots[i >> 2]! >>> (8 * (i & 3));
   return value;
 }
 
 /** Whether a record's value names a tree instead of holding the elements. */
-export function isTree(value: Uint8Array): boolean {
-  return (value[0]! & IS_TREE) !== 0;
+export function isTree(value: Uint8Array, start = 0): boolean {
+  return (value[start]! & IS_TREE) !== 0;
 }
 
 /** Whether a collection's record belongs to a hash with fields that expire. */
-export function hasDeadlines(value: Uint8Array): boolean {
-  return (value[0]! & HAS_DEADLINES) !== 0;
+export function hasDeadlines(value: Uint8Array, start = 0): boolean {
+  return (value[start]! & HAS_DEADLINES) !== 0;
 }
 
 /** The first root identifies the collection. */
-export function firstRootIn(value: Uint8Array): PageNumber {
-  return rootIn(value, ROOTS_AT);
+export function firstRootIn(value: Uint8Array, start = 0): PageNumber {
+  return rootIn(value, start + ROOTS_AT);
 }
 
 export function rootsIn(value: Uint8Array): readonly PageNumber[] {

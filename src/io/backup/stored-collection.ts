@@ -22,6 +22,7 @@ import {
   SORTED_KEYS,
 } from '../../data/collections/tree/layout.ts';
 import { scoreOf } from '../../data/collections/tree/score-words.ts';
+import { rangeOf } from '../../lib/byte-range.ts';
 import { MalformedMessageError } from '../../lib/byte-reader.ts';
 import { NEVER } from '../../store/records/record.ts';
 
@@ -94,7 +95,7 @@ export class StoredCollection implements BackupCollection {
     const timed = (args: ElementArgs, deadline: number): ElementArgs =>
       deadline === NEVER ? args : [...args, String(deadline + this.#offsetMs)];
     if (!isTree(this.#value)) {
-      const hash = new PackedExpiringHash(this.#value);
+      const hash = new PackedExpiringHash(rangeOf(this.#value));
       const fields: ElementArgs[] = [];
       hash.visit(0, hash.size, (name, value, deadline) => fields.push(timed([name, value], deadline)));
       return yield* fields;
@@ -156,13 +157,13 @@ export class StoredCollection implements BackupCollection {
 function packedElements(type: CollectionType, value: Buffer): readonly ElementArgs[] {
   const elements: ElementArgs[] = [];
   if (type === 'hash' || type === 'stream') {
-    const pairs = type === 'hash' ? new PackedHash(value) : new PackedSortedMap(value);
+    const pairs = type === 'hash' ? new PackedHash(rangeOf(value)) : new PackedSortedMap(rangeOf(value));
     pairs.visit(0, pairs.size, (name, value) => elements.push([name, value]));
   } else if (type === 'zset') {
-    const sortedSet = new PackedSortedSet(value);
+    const sortedSet = new PackedSortedSet(rangeOf(value));
     sortedSet.visit(0, sortedSet.size, (member, score) => elements.push([scoreText(score), member]));
   } else {
-    const members = type === 'list' ? new PackedList(value) : new PackedMemberSet(value);
+    const members = type === 'list' ? new PackedList(rangeOf(value)) : new PackedMemberSet(rangeOf(value));
     members.visit(0, members.size, member => elements.push([member]));
   }
   return elements;

@@ -72,7 +72,7 @@ export class CollectionCache {
   /** @param store the keyspace's store. */
   constructor(store: RecordStore, failed: CommandFailed) {
     this.#failed = failed;
-    this.#dataset = new Dataset(store.createEmpty());
+    this.#dataset = new Dataset(store.createEmpty(false));
     this.#dataset.listen(this.#edits);
     this.#executor = new Executor(this.#dataset, this.#reply, true);
   }
@@ -183,7 +183,7 @@ export class CollectionCache {
     const context = { args, reply, keys, server, keyspace: { countSteps: () => {} } };
     reply.protocol = protocol;
     this.#dataset.shared.enter({ time: { ms: nowMs, offsetMs: 0 }, logVersion: NEWEST_VERSION, limitBytes: MAX_BYTES });
-    keys.beginRequest({ isLocal: true, events: wantsEvents ? this.#eventsOfCommand : undefined });
+    keys.beginRequest(true, wantsEvents ? this.#eventsOfCommand : undefined);
     keys.events?.begin(command?.event, []);
     const error = this.#runToEnd(args, () => {
       if (command?.mayMerge(args)) command.runOnFields(context);

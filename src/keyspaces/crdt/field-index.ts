@@ -2,6 +2,7 @@ import type { ActorIndex } from '../../clock/actors.ts';
 import { type CollectionRecords, Collections } from '../../data/collections/collections.ts';
 import type { OpenCollection } from '../../data/collections/open-collection.ts';
 import { PageTable } from '../../data/collections/pages/page-table.ts';
+import { type ByteRange, rangeOf, viewOf } from '../../lib/byte-range.ts';
 import { SLOT_COUNT, slotOf } from '../../redis/slots.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../store/record-store.ts';
 import { NEVER } from '../../store/records/record.ts';
@@ -156,7 +157,7 @@ export class FieldIndex implements CollectionRecords {
     this.entries.scan(slot, 0, Number.POSITIVE_INFINITY, ref => {
       this.#count(slot, this.entries.keyInPlace(ref), this.#statsAt(ref), -1);
       const names = this.#namesAt(ref);
-      if (names.length > 0) this.#names.replaced(names, undefined);
+      if (names.length > 0) this.#names.replaced(rangeOf(names), undefined);
     });
     this.#surplus -= this.#surplusIn[slot]!;
     this.#surplusIn[slot] = 0;
@@ -176,14 +177,14 @@ export class FieldIndex implements CollectionRecords {
 
   // `CollectionRecords`, for the sets of names
 
-  valueInPlace(key: Buffer): { readonly type: 'set'; readonly value: Buffer } | undefined {
+  valueInPlace(key: Buffer): ByteRange | undefined {
     const ref = this.#find(key);
     const value = ref === NO_RECORD ? NO_NAMES : this.#namesAt(ref);
-    return value.length === 0 ? undefined : { type: 'set', value };
+    return value.length === 0 ? undefined : rangeOf(value);
   }
 
   putCollection({ key, value }: OpenCollection): void {
-    this.#putNames(key, value);
+    this.#putNames(key, viewOf(value));
   }
 
   remove(key: Buffer): void {

@@ -37,6 +37,8 @@ export interface RunnerPorts extends SideEffectPorts, Pick<ScriptingHost, 'lua'>
 const MAX_REPLY_BYTES = 1 << 30;
 const REPLIES_TOO_LONG = `ERR the replies to these commands have more than ${MAX_REPLY_BYTES} bytes: send fewer at once`;
 
+const NO_ARGUMENTS: readonly Buffer[] = [];
+
 /** Whether the command leaves the replica unchanged. Even a read-only script may be added to the cache. */
 export function isRead({ definition, isWrite }: RegisteredCommand): boolean {
   return !isWrite && definition.scope !== 'scripts' && definition.flags.includes('readonly');
@@ -61,8 +63,9 @@ export class CommandRunner {
   readonly #permissions: CallerPermissions;
   /** For replies that an internal command inspects first. */
   readonly #innerReply = new ReplyWriter();
-  /** The part of a command's context that never changes. */
-  readonly #services: Omit<ReplicaContext, 'args' | 'reply' | 'keys'>;
+  /** Reused for all commands. Those that a script calls replace its `args` and `reply`. */
+  readonly #context: { -readonly [K in keyof ReplicaContext]: ReplicaContext[K] };
+  readonly #callHandler = (command: RegisteredCommand): void => command.runOnReplica(this.#context);
   readonly #internalContext: InternalContext;
 
   constructor(replica: Replica, ports: RunnerPorts) {
@@ -99,7 +102,10 @@ export class CommandRunner {
       lua,
     });
     const scripts = new Scripts(executor, replica.scripts, this.execution);
-    this.#services = {
+    this.#context = {
+      args: NO_ARGUMENTS,
+      reply: this.reply,
+      keys: executor,
       request: this.request,
       databases: selection,
       keyspace: new WholeKeyspace(executor),
@@ -134,7 +140,7 @@ export class CommandRunner {
     this.#shared.defaultTtlMs = ttlMs;
     this.reply.protocol = protocol;
     const events = this.effects.beginRequest(request, isReplying);
-    this.executor.beginRequest({ isLocal: isRead && !isOnScripts(request), events });
+    this.executor.beginRequest(isRead && (request.watched === undefined || !isOnScripts(request)), events);
   }
 
   /** Starts a client's command, or rejects it. If `mustPause` afterwards, `runToEnd` finishes it. */
@@ -154,21 +160,14 @@ export class CommandRunner {
 
   #run(command: RegisteredCommand, args: readonly Buffer[]): void {
     const executor = this.executor;
-    const { databases, keyspace, scripts, functions, server, channels, request } = this.#services;
-    const context = {
-      args,
-      reply: executor.reply,
-      keys: executor,
-      databases,
-      keyspace,
-      scripts,
-      functions,
-      server,
-      channels,
-      request,
-    };
+    const context = this.#context;
+    context.args = args;
+    context.reply = executor.reply;
+    if (command.isOnScripts) executor.isLocal = false;
     this.effects.beginCommand(command, args);
-    executor.run(() => command.runOnReplica(context), firstKeyOf(args, command));
+    executor.run(this.#callHandler, command);
+    // The arguments would keep their log entry in memory.
+    if (!executor.isRunning) context.args = NO_ARGUMENTS;
     this.effects.endCommand(command, args);
   }
 
@@ -212,6 +211,7 @@ export class CommandRunner {
       if (this.execution.isPaused) this.execution.resume();
       else if (this.executor.isRunning) this.executor.redirected(reply, () => this.executor.proceed());
     }
+    this.#context.args = NO_ARGUMENTS;
   }
 
   /** Aborts the current command and discards its partial reply. */

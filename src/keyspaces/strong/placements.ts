@@ -1,4 +1,4 @@
-import { INTERNAL_INDEX, type Placement } from '../../data/databases.ts';
+import { INTERNAL_INDEX, type Placement, storedIndexOf } from '../../data/databases.ts';
 import { type ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
 import type { ByteWriter } from '../../lib/byte-writer.ts';
 import { DEFAULT_DATABASES, MAX_DB } from '../../redis/databases.ts';
@@ -33,15 +33,6 @@ export function hasManyDatabases(firstDb: number, placements: readonly Placement
 /** Whether the index is that of a database above 15, which log versions before 4 lack. */
 function isHighDatabase(firstDb: number, dbIndex: number): boolean {
   return dbIndex !== INTERNAL_INDEX && firstDb + dbIndex >= DEFAULT_DATABASES;
-}
-
-/**
- * A database's index in logs, snapshots and digests. Log version 3 has 16 databases, and gave the next number to the
- * internal dataset, so further databases skip that.
- */
-export function storedIndexOf(dbIndex: number): number {
-  if (dbIndex < DEFAULT_DATABASES) return dbIndex;
-  return dbIndex === INTERNAL_INDEX ? DEFAULT_DATABASES : dbIndex + 1;
 }
 
 export function writeDbIndex(out: ByteWriter, dbIndex: number): void {

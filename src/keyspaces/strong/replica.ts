@@ -1,14 +1,10 @@
-import type { KeyChange } from '../../data/changes.ts';
 import { Databases, type Placement } from '../../data/databases.ts';
 import type { LogTime } from '../../data/execution-context.ts';
 import { FIRST_VERSION, type LogVersion } from '../../data/log-version.ts';
-import { digestWith } from '../../data/running-digest.ts';
-import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { Libraries } from '../../scripting/functions/libraries.ts';
 import { ScriptCache } from '../../scripting/scripts/script-cache.ts';
 import type { RecordJournal } from '../../store/observers.ts';
 import type { RecordStore } from '../../store/record-store.ts';
-import { storedIndexOf } from './placements.ts';
 
 /** The scalar state of a replica, as snapshots and the disk store it. */
 export interface ReplicaHeader {
@@ -26,8 +22,6 @@ export class Replica {
   readonly databases: Databases;
   readonly scripts = new ScriptCache();
   readonly libraries = new Libraries();
-  /** A running hash of all changes, which reveals replicas that have diverged. */
-  #digest = 0;
   #journalOf: ((position: number) => RecordJournal) | undefined;
 
   constructor(newStore: () => RecordStore) {
@@ -36,15 +30,7 @@ export class Replica {
     databases.observe(dataset => {
       const position = databases.all.indexOf(dataset);
       if (this.#journalOf !== undefined && position >= 0) dataset.store.setJournal(this.#journalOf(position));
-      dataset.listen({
-        changed: change => {
-          this.#digest = digestWith(this.#digest, change.hash ^ storedIndexOf(dataset.dbIndex), digestInput(change));
-        },
-        swapped: () => {
-          this.#digest = digestWith(this.#digest, storedIndexOf(dataset.dbIndex), NO_BYTES);
-        },
-        cleared: () => databases.isEmpty && this.resetDigest(),
-      });
+      dataset.listen({ cleared: () => databases.isEmpty && this.resetDigest() });
     });
   }
 
@@ -62,18 +48,18 @@ export class Replica {
   get header(): ReplicaHeader {
     const { shared, all } = this.databases;
     const { time, logVersion } = shared.context;
-    return { version: shared.version, time, logVersion, digest: this.#digest, placements: all };
+    return { version: shared.version, time, logVersion, digest: shared.digest >>> 0, placements: all };
   }
 
   restore({ version, time, logVersion, digest, placements }: ReplicaHeader): void {
     this.databases.restore(placements);
     this.databases.shared.version = version;
     this.databases.shared.enter({ time, logVersion, limitBytes: 0 });
-    this.#digest = digest;
+    this.databases.shared.digest = digest | 0;
   }
 
   resetDigest(): void {
-    this.#digest = 0;
+    this.databases.shared.digest = 0;
   }
 
   /** For a node without a disk, which never persists scripts and libraries. */
@@ -81,13 +67,4 @@ export class Replica {
     this.scripts.unsaved.clear();
     this.libraries.unsaved.clear();
   }
-}
-
-/** Page numbers differ between replicas, so a tree contributes its size and content digest instead of its record. */
-function digestInput({ value = NO_BYTES, collection }: KeyChange): Uint8Array {
-  if (collection?.tree === undefined) return value;
-  const summary = Buffer.allocUnsafe(8);
-  summary.writeUInt32LE(collection.tree.size);
-  summary.writeUInt32LE(collection.digest, 4);
-  return summary;
 }

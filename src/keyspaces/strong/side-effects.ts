@@ -70,7 +70,7 @@ export class SideEffects {
       expired: key => {
         if (this.#replica.expiresByLog) this.#notify(dataset, key, 'expired');
       },
-      changed: ({ slot, key, previous, value }) => (previous ?? value) !== undefined && changed(slot, key),
+      changed,
       expiryChanged: changed,
       cleared: () => this.watcher?.changedAll(),
       swapped: () => this.watcher?.changedAll(),
@@ -97,8 +97,7 @@ export class SideEffects {
 
   /** Counts hits and misses. A command may look up a key more than once. One that needs several time slices is not counted. */
   endCommand(command: RegisteredCommand, args: readonly Buffer[]): void {
-    if (command.isWrite || !this.isReplying || command.definition.scope === 'scripts' || this.#executor.isRunning)
-      return;
+    if (command.isWrite || !this.isReplying || command.isOnScripts || this.#executor.isRunning) return;
     const keys = command.keyIndexes(args).length;
     const misses = Math.min(keys, this.#misses);
     this.#ports.countReads?.(keys - misses, misses);

@@ -2,12 +2,14 @@ import type { ActorIndex } from '../../clock/actors.ts';
 import type { Stamp } from '../../clock/hybrid-clock.ts';
 import { type Dot, EMPTY_VECTOR, type VersionVector } from '../../clock/version-vector.ts';
 import { assert } from '../../lib/assert.ts';
+import { copyBytes } from '../../lib/byte-range.ts';
 import type { Counter } from '../records/counter-crdt.ts';
 import { type Expiry, NEVER, type StoredRecord } from '../records/record.ts';
 import type { RecordDraft, VectorDraft } from '../records/record-draft.ts';
 import type { ValueSink } from '../records/value-type.ts';
 import { HitCounter } from './hit-counter.ts';
 import { counterBytes, LargeTable } from './large-table.ts';
+import type { RecordCursor } from './record-cursor.ts';
 import {
   ACTOR_SHIFT,
   EXPIRES,
@@ -31,8 +33,6 @@ import { type BlockRef, byteOffset, doubleOffset, type Slab, type SlabPage, word
 /** A record's position in the store; 0 for none. Valid until the store changes. */
 export type RecordRef = BlockRef;
 
-/** Up to this many bytes a loop is faster than `TypedArray.set`. */
-const SHORT_COPY = 16;
 /** Up to this many bytes a loop is faster than creating a view and copying that. */
 const SHORT_KEY = 64;
 const LENGTH_BITS = 16;
@@ -79,6 +79,44 @@ export class PackedRecords {
     const moved = this.add(key, draft);
     this.remove(ref);
     return moved;
+  }
+
+  /** Reads the header of the cursor's record. */
+  decode(cursor: RecordCursor): void {
+    const { ref } = cursor;
+    const page = this.#slab.pageOf(ref);
+    const lengths = page.words[wordOffset(ref)]!;
+    const header = page.words[wordOffset(ref) + 1]!;
+    const large = header & LARGE ? this.#largeValue(ref) : undefined;
+    cursor.actor = (header >>> ACTOR_SHIFT) & (MAX_ACTORS - 1);
+    cursor.expiryAtMs = header & EXPIRES ? page.doubles[doubleOffset(ref) + 2]! : NEVER;
+    cursor.bytes = large ?? page.bytes;
+    cursor.start =
+      large === undefined ? byteOffset(ref) + prefixBytes(header & SHAPE_MASK) + (lengths & LENGTH_MASK) : 0;
+    cursor.end = large?.length ?? cursor.start + (lengths >>> LENGTH_BITS);
+  }
+
+  /**
+   * Rewrites the header of the cursor's record for a new value of this length, which the caller then copies to the
+   * cursor's range. Counts as a hit.
+   *
+   * @returns false, without a change, if that needs another shape or block.
+   */
+  reuse(cursor: RecordCursor, length: number, stamp: Stamp, expiryAtMs: number): boolean {
+    const { ref, start } = cursor;
+    const { words, doubles } = this.#slab.pageOf(ref);
+    const at = wordOffset(ref);
+    if ((words[at + 1]! & SHAPE_MASK) !== (expiryAtMs === NEVER ? HAS_VALUE : HAS_VALUE | EXPIRES)) return false;
+    if (start + length !== cursor.end) {
+      if (length > MAX_INLINE_VALUE || !this.#slab.fits(ref, start + length - byteOffset(ref))) return false;
+      words[at] = (length << LENGTH_BITS) | (words[at]! & LENGTH_MASK);
+      cursor.end = start + length;
+    }
+    doubles[doubleOffset(ref) + 1] = stamp;
+    if (expiryAtMs !== NEVER) doubles[doubleOffset(ref) + 2] = expiryAtMs;
+    cursor.expiryAtMs = expiryAtMs;
+    this.countHit(ref);
+    return true;
   }
 
   remove(ref: RecordRef): void {
@@ -199,10 +237,10 @@ export class PackedRecords {
     return this.#shapeOf(ref) & LARGE ? this.#large.counterAt(this.#largeIndex(ref)) : undefined;
   }
 
-  /** A copy of the record. */
-  read(ref: RecordRef): StoredRecord {
-    const [dot, value, vector] = [this.dotOf(ref), this.valueOf(ref), this.vectorOf(ref)];
-    return { dot, value, vector, expiry: this.expiryOf(ref), counter: this.counterOf(ref) };
+  /** A copy of the record. @param value saves the copy of its value. */
+  read(ref: RecordRef, value = this.valueOf(ref)): StoredRecord {
+    const dot = this.dotOf(ref);
+    return { dot, value, vector: this.vectorOf(ref), expiry: this.expiryOf(ref), counter: this.counterOf(ref) };
   }
 
   /** Prefetches the record's first two cache lines. */
@@ -266,16 +304,16 @@ export class PackedRecords {
     return this.#largeValue(ref)?.length ?? this.#slab.pageOf(ref).words[wordOffset(ref)]! >>> LENGTH_BITS;
   }
 
-  /** Passes the value to the sink without allocating a view. The record must have a value. */
-  writeValue(ref: RecordRef, sink: ValueSink): void {
-    const large = this.#largeValue(ref);
-    if (large !== undefined) {
-      sink.bulk(large);
-      return;
-    }
+  /** See `RecordStore`. */
+  writeValue(ref: RecordRef, sink: ValueSink): boolean {
     const page = this.#slab.pageOf(ref);
+    const header = page.words[wordOffset(ref) + 1]!;
+    assert(header & HAS_VALUE, 'Cannot write a value: the record is a tombstone');
+    const large = header & LARGE ? this.#largeValue(ref) : undefined;
     const start = this.#valueStart(ref, page);
-    sink.bulkRange(page.bytes, start, start + (page.words[wordOffset(ref)]! >>> LENGTH_BITS));
+    if (large !== undefined) sink.bulk(large);
+    else sink.bulkRange(page.bytes, start, start + (page.words[wordOffset(ref)]! >>> LENGTH_BITS));
+    return large !== undefined;
   }
 
   /** A view of the value, valid until the store changes; undefined for a tombstone. */
@@ -342,14 +380,9 @@ export class PackedRecords {
       words[word + vectorWord(shape) + i] = draft.vector.actors[i]!;
     }
     const start = byteOffset(ref) + prefixBytes(shape);
-    copyInto(bytes, start, key, keyLength);
-    if (valueLength > 0) copyInto(bytes, start + keyLength, draft.value!, valueLength);
+    copyBytes(key, 0, bytes, start, keyLength);
+    if (valueLength > 0) copyBytes(draft.value!, 0, bytes, start + keyLength, valueLength);
   }
-}
-
-function copyInto(target: Buffer, start: number, source: Uint8Array, length: number): void {
-  if (length > SHORT_COPY) target.set(source, start);
-  else for (let i = 0; i < length; i++) target[start + i] = source[i]!;
 }
 
 function inlineKeyLength(key: Uint8Array): number {

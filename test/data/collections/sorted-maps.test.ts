@@ -79,5 +79,5 @@ test('A small sorted map behaves like a sorted array', () => {
     change(map, model, rng, rng.text().slice(0, 300));
     if (i % 20 === 0) compareAll(map, model, rng);
   }
-  expect(pairsOf(new PackedSortedMap(map.elements.value))).toEqual(inOrder(model));
+  expect(pairsOf(new PackedSortedMap(map.elements))).toEqual(inOrder(model));
 });

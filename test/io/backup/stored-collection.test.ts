@@ -12,6 +12,7 @@ import { OpenMemberSet } from '../../../src/data/collections/open-member-set.ts'
 import { OpenSortedSet } from '../../../src/data/collections/open-sorted-set.ts';
 import { PageTable } from '../../../src/data/collections/pages/page-table.ts';
 import { BrokenCollectionError, type PageSource, StoredCollection } from '../../../src/io/backup/stored-collection.ts';
+import { viewOf } from '../../../src/lib/byte-range.ts';
 
 const KEY = Buffer.from('key');
 const SCORES = [Number.NEGATIVE_INFINITY, -1.5, 0, 1e-320, 3, 2 ** 53, 1e300, Number.POSITIVE_INFINITY];
@@ -35,7 +36,7 @@ class Disk {
       if (content !== undefined) this.pages.set(page, Buffer.concat([content, tail]));
     });
     const pageAt: PageSource = page => this.pages.get(page);
-    return new StoredCollection(type, Buffer.from(value), pageAt);
+    return new StoredCollection(type, Buffer.from(viewOf(value)), pageAt);
   }
 }
 

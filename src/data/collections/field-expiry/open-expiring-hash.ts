@@ -1,4 +1,5 @@
 import type { ExpiringHash, Origin } from '../../../commands/core/collections.ts';
+import type { ByteRange } from '../../../lib/byte-range.ts';
 import { NEVER } from '../../../store/records/record.ts';
 import { digestWith } from '../../running-digest.ts';
 import type { SharedState } from '../../shared-state.ts';
@@ -32,7 +33,7 @@ export class OpenExpiringHash extends OpenHash implements ExpiringHash {
   hasReplacedExpired = false;
   readonly #shared: SharedState;
 
-  constructor(key: Buffer, value: Buffer | undefined, host: CollectionHost, shared: SharedState) {
+  constructor(key: Buffer, value: ByteRange | undefined, host: CollectionHost, shared: SharedState) {
     super(key, value, EXPIRING_HASH_ENCODINGS, host);
     this.#shared = shared;
   }
@@ -42,17 +43,17 @@ export class OpenExpiringHash extends OpenHash implements ExpiringHash {
     return this.encoded.earliestDeadline;
   }
 
-  override get value(): Buffer {
+  override get value(): ByteRange {
     const { encoded } = this;
     const value = super.value;
     if (this.earliestDeadline !== NEVER) {
-      value[0]! |= HAS_DEADLINES;
+      value.bytes[value.start]! |= HAS_DEADLINES;
       return value;
     }
     if (!(encoded instanceof PackedExpiringHash)) return value;
     const { elements } = encoded.toPlain();
-    elements.flags = value[0]!;
-    return elements.value;
+    elements.flags = value.bytes[value.start]!;
+    return elements;
   }
 
   /** Copies expired fields too, so that the copy of a hash that exists is never empty. */

@@ -1,3 +1,4 @@
+import type { ByteRange } from '../../../lib/byte-range.ts';
 import { NEVER } from '../../../store/records/record.ts';
 import { hasDeadlines } from '../open-collection.ts';
 import { PackedHash } from '../packed/packed-hash.ts';
@@ -8,8 +9,8 @@ const DEADLINE_BYTES = 8;
 /** A small hash with expiring fields: a `PackedHash` in which every value ends with its deadline (f64). */
 export class PackedExpiringHash extends PackedHash implements HashWithDeadlines {
   /** @param value a record's value with or without deadlines. */
-  constructor(value: Buffer | undefined) {
-    const isPlain = value !== undefined && !hasDeadlines(value);
+  constructor(value: ByteRange | undefined) {
+    const isPlain = value !== undefined && !hasDeadlines(value.bytes, value.start);
     super(isPlain ? undefined : value);
     if (!isPlain) return;
     const plain = new PackedHash(value);
@@ -77,7 +78,7 @@ export class PackedExpiringHash extends PackedHash implements HashWithDeadlines 
 }
 
 function append({ elements }: PackedHash, field: Uint8Array, stored: Uint8Array): void {
-  elements.replace(elements.length, elements.length, [field, stored], 2);
+  elements.replace(elements.length, elements.length, 2, field, stored);
 }
 
 function withDeadline(value: Uint8Array, deadline: number): Buffer {

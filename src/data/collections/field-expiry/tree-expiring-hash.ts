@@ -1,5 +1,4 @@
 import { NEVER } from '../../../store/records/record.ts';
-import type { PageNumber } from '../pages/page-memory.ts';
 import type { PageTable } from '../pages/page-table.ts';
 import type { PageTree } from '../tree/page-tree.ts';
 import { TreeHash } from '../tree/tree-hash.ts';
@@ -18,11 +17,12 @@ export class TreeExpiringHash extends TreeHash implements HashWithDeadlines {
   constructor(table: PageTable, trees?: readonly PageTree[]) {
     super(table, trees);
     this.#table = table;
-    if (trees !== undefined && trees.length > 1) this.#deadlines = new TreeSortedSet(table, trees.slice(1));
+    if (trees !== undefined && trees.length > 1) this.#setDeadlines(new TreeSortedSet(table, trees.slice(1)));
   }
 
-  override get roots(): readonly PageNumber[] {
-    return this.#deadlines === undefined ? [this.tree.first] : [this.tree.first, ...this.#deadlines.roots];
+  #setDeadlines(deadlines: TreeSortedSet | undefined): void {
+    this.#deadlines = deadlines;
+    this.roots = [this.tree.first, ...(deadlines?.roots ?? [])];
   }
 
   override get bytes(): number {
@@ -48,11 +48,11 @@ export class TreeExpiringHash extends TreeHash implements HashWithDeadlines {
 
   setDeadline(field: Uint8Array, deadline: number): void {
     if (deadline !== NEVER) {
-      this.#deadlines ??= new TreeSortedSet(this.#table);
-      this.#deadlines.set(field, deadline);
+      if (this.#deadlines === undefined) this.#setDeadlines(new TreeSortedSet(this.#table));
+      this.#deadlines!.set(field, deadline);
     } else if (this.#deadlines?.delete(field) && this.#deadlines.size === 0) {
       this.#deadlines.release();
-      this.#deadlines = undefined;
+      this.#setDeadlines(undefined);
     }
   }
 

@@ -1,11 +1,12 @@
 import type { Hash } from '../../../commands/core/collections.ts';
+import type { ByteRange } from '../../../lib/byte-range.ts';
 import { PackedElements } from './packed-elements.ts';
 
 /** A small hash: fields in insertion order, each followed by its value. */
 export class PackedHash implements Hash {
   readonly elements: PackedElements;
 
-  constructor(value: Buffer | undefined) {
+  constructor(value: ByteRange | undefined) {
     this.elements = new PackedElements(value);
   }
 
@@ -23,10 +24,10 @@ export class PackedHash implements Hash {
     const at = elements.find(field, 2);
     if (at < 0) {
       const to = this.insertionOffset(field);
-      elements.replace(to, to, [field, value], 2);
+      elements.replace(to, to, 2, field, value);
     } else {
       const valueAt = elements.next(at);
-      elements.replace(valueAt, elements.next(valueAt), [value], 0);
+      elements.replace(valueAt, elements.next(valueAt), 0, value);
     }
     return at < 0;
   }
@@ -39,7 +40,7 @@ export class PackedHash implements Hash {
     const { elements } = this;
     const at = elements.find(field, 2);
     if (at < 0) return false;
-    elements.replace(at, elements.next(elements.next(at)), [], -2);
+    elements.replace(at, elements.next(elements.next(at)), -2);
     return true;
   }
 

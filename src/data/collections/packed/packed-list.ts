@@ -1,11 +1,12 @@
 import type { List } from '../../../commands/core/collections.ts';
+import type { ByteRange } from '../../../lib/byte-range.ts';
 import { PackedElements } from './packed-elements.ts';
 
 /** A small list. */
 export class PackedList implements List {
   readonly elements: PackedElements;
 
-  constructor(value: Buffer | undefined) {
+  constructor(value: ByteRange | undefined) {
     this.elements = new PackedElements(value);
   }
 
@@ -20,12 +21,12 @@ export class PackedList implements List {
 
   set(position: number, value: Uint8Array): void {
     const at = this.elements.offsetOf(position);
-    this.elements.replace(at, this.elements.next(at), [value], 0);
+    this.elements.replace(at, this.elements.next(at), 0, value);
   }
 
   insert(position: number, value: Uint8Array): void {
     const at = position === this.size ? this.elements.length : this.elements.offsetOf(position);
-    this.elements.replace(at, at, [value], 1);
+    this.elements.replace(at, at, 1, value);
   }
 
   remove(position: number, count: number): void {

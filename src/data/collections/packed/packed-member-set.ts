@@ -1,11 +1,12 @@
 import type { MemberSet } from '../../../commands/core/collections.ts';
+import type { ByteRange } from '../../../lib/byte-range.ts';
 import { PackedElements } from './packed-elements.ts';
 
 /** A small set: members in insertion order. */
 export class PackedMemberSet implements MemberSet {
   readonly elements: PackedElements;
 
-  constructor(value: Buffer | undefined) {
+  constructor(value: ByteRange | undefined) {
     this.elements = new PackedElements(value);
   }
 
@@ -20,7 +21,7 @@ export class PackedMemberSet implements MemberSet {
   add(member: Uint8Array): boolean {
     const { elements } = this;
     if (elements.find(member) >= 0) return false;
-    elements.replace(elements.length, elements.length, [member], 1);
+    elements.replace(elements.length, elements.length, 1, member);
     return true;
   }
 
@@ -28,7 +29,7 @@ export class PackedMemberSet implements MemberSet {
     const { elements } = this;
     const at = elements.find(member);
     if (at < 0) return false;
-    elements.replace(at, elements.next(at), [], -1);
+    elements.replace(at, elements.next(at), -1);
     return true;
   }
 

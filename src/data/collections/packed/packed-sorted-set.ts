@@ -1,4 +1,5 @@
 import type { SortedSet } from '../../../commands/core/collections.ts';
+import type { ByteRange } from '../../../lib/byte-range.ts';
 import { PackedElements } from './packed-elements.ts';
 
 export const SCORE_BYTES = 8;
@@ -7,7 +8,7 @@ export const SCORE_BYTES = 8;
 export class PackedSortedSet implements SortedSet {
   readonly elements: PackedElements;
 
-  constructor(value: Buffer | undefined) {
+  constructor(value: ByteRange | undefined) {
     this.elements = new PackedElements(value, SCORE_BYTES);
   }
 
@@ -25,10 +26,10 @@ export class PackedSortedSet implements SortedSet {
     const held = elements.find(member);
     if (held >= 0) {
       if (this.#scoreAt(held) === score) return false;
-      elements.replace(held, elements.next(held), [], -1);
+      elements.replace(held, elements.next(held), -1);
     }
     const at = this.#firstAfter(score, member);
-    elements.replace(at, at, [member], 1);
+    elements.replace(at, at, 1, member);
     elements.writeDouble(elements.tailAt(at), score);
     return held < 0;
   }
@@ -37,7 +38,7 @@ export class PackedSortedSet implements SortedSet {
     const { elements } = this;
     const at = elements.find(member);
     if (at < 0) return false;
-    elements.replace(at, elements.next(at), [], -1);
+    elements.replace(at, elements.next(at), -1);
     return true;
   }
 

@@ -1,3 +1,4 @@
+import { copyBytes } from '../../../lib/byte-range.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import { NO_PAGE, type PageNumber } from '../pages/page-memory.ts';
 
@@ -74,10 +75,4 @@ function writePart(to: Buffer, at: number, part: Uint8Array, page: PageNumber): 
   if (page !== NO_PAGE) return to.writeUInt32BE(page, at);
   copyBytes(part, 0, to, at, part.length);
   return at + part.length;
-}
-
-/** For short ranges, which are the common case, a loop is faster than a native call. */
-export function copyBytes(from: Uint8Array, start: number, to: Uint8Array, at: number, length: number): void {
-  if (length > 48) to.set(length === from.length ? from : from.subarray(start, start + length), at);
-  else for (let i = 0; i < length; i++) to[at + i] = from[start + i]!;
 }

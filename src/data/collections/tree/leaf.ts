@@ -1,9 +1,9 @@
 import { assert } from '../../../lib/assert.ts';
+import { copyBytes } from '../../../lib/byte-range.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import { type BlockRef, wordOffset } from '../../../store/memory/slab.ts';
 import { NO_PAGE, type PageMemory, type PageNumber } from '../pages/page-memory.ts';
 import {
-  copyBytes,
   HAS_LARGE_KEY,
   HAS_LARGE_VALUE,
   LENGTH_MASK,

@@ -3,17 +3,15 @@ import type { PageTree } from './page-tree.ts';
 
 /** A large collection that consists of one B+ tree. */
 export class SingleTree {
+  roots: readonly PageNumber[];
   protected readonly tree: PageTree;
   readonly #elementBytes: number;
 
   /** @param elementBytes the per-element overhead in `bytes`. */
   constructor(tree: PageTree, elementBytes: number) {
     this.tree = tree;
+    this.roots = [tree.first];
     this.#elementBytes = elementBytes;
-  }
-
-  get roots(): readonly PageNumber[] {
-    return [this.tree.first];
   }
 
   get size(): number {

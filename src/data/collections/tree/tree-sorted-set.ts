@@ -16,6 +16,7 @@ const MEMBER_BYTES = 40;
  * skiplist.
  */
 export class TreeSortedSet implements SortedSet {
+  readonly roots: readonly PageNumber[];
   readonly #table: PageTable;
   readonly #scores: PageTree;
   readonly #ranking: PageTree;
@@ -24,10 +25,7 @@ export class TreeSortedSet implements SortedSet {
     this.#table = table;
     this.#scores = trees?.[0] ?? new PageTree(table, SCORES);
     this.#ranking = trees?.[1] ?? new PageTree(table, RANKING);
-  }
-
-  get roots(): readonly PageNumber[] {
-    return [this.#scores.first, this.#ranking.first];
+    this.roots = [this.#scores.first, this.#ranking.first];
   }
 
   get size(): number {

@@ -1,6 +1,6 @@
 import type { Awaited } from '../../../commands/core/blocking.ts';
 import type { DatasetKeys } from '../../../commands/core/context.ts';
-import type { ChangeListener, KeyChange } from '../../../data/changes.ts';
+import type { ChangeListener } from '../../../data/changes.ts';
 import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
@@ -72,14 +72,16 @@ export class WaitQueue {
     const changedAll = (): void => {
       for (const name of this.#byKey.keys()) if (dbIndexIn(name) === dataset.dbIndex) this.#readyKeys.add(name);
     };
-    return { changed: change => this.#changed(dataset.dbIndex, change), cleared: changedAll, swapped: changedAll };
-  }
-
-  /** Only collections can unblock a client: by gaining elements, or by disappearing. */
-  #changed(dbIndex: number, { key, previous = 'string', collection }: KeyChange): void {
-    if (this.#byKey.size === 0 || (collection === undefined && previous === 'string')) return;
-    const name = nameOf(dbIndex, key);
-    if (this.#byKey.has(name)) this.#readyKeys.add(name);
+    return {
+      changed: (_slot, key, previous = 'string', type = 'string') => {
+        // Only collections can unblock a client: by gaining elements, or by disappearing.
+        if (this.#byKey.size === 0 || (type === 'string' && previous === 'string')) return;
+        const name = nameOf(dataset.dbIndex, key);
+        if (this.#byKey.has(name)) this.#readyKeys.add(name);
+      },
+      cleared: changedAll,
+      swapped: changedAll,
+    };
   }
 
   /**

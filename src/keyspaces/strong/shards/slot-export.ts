@@ -1,6 +1,7 @@
 import { OpenExpiringHash } from '../../../data/collections/field-expiry/open-expiring-hash.ts';
 import { type Databases, INTERNAL_INDEX } from '../../../data/databases.ts';
 import type { Dataset } from '../../../data/dataset.ts';
+import { viewOf } from '../../../lib/byte-range.ts';
 import { readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { REDELIVERY_KEY } from '../../../redis/key-name.ts';
@@ -171,7 +172,7 @@ interface Elements {
 
 function elementsOf(dataset: Dataset, key: Buffer, type: ValueType): Elements {
   if (type === 'string') {
-    const { value } = dataset.valueInPlace(key)!;
+    const value = viewOf(dataset.valueInPlace(key, type)!);
     const partAt = (i: number): Buffer => value.subarray(i * STRING_PART_BYTES, (i + 1) * STRING_PART_BYTES);
     return {
       type,

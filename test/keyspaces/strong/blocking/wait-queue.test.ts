@@ -14,7 +14,7 @@ it.each([
   let looks = 0;
   const called: number[] = [];
   const machine = testMachine({
-    listenerOf: dataset => ({ changed: change => queue.listenerOf(dataset).changed!(change) }),
+    listenerOf: dataset => ({ changed: (...change) => queue.listenerOf(dataset).changed!(...change) }),
   });
   const queue = new WaitQueue({
     clock: { monotonicMs: () => 0, wallMs: () => 0 },
