@@ -26,8 +26,8 @@ import { NEVER } from '../store/records/record.ts';
 import type { CrdtType } from '../store/records/value-type.ts';
 import type { ChangeListener } from './changes.ts';
 import type { Opened } from './collections/collections.ts';
-import { OpenExpiringHash } from './collections/field-expiry/open-expiring-hash.ts';
-import type { CollectionType, OpenCollection, Report } from './collections/open-collection.ts';
+import { expiringHashOf, OpenExpiringHash } from './collections/field-expiry/open-expiring-hash.ts';
+import type { CollectionType, OpenCollection, Report, TypedCollection } from './collections/open-collection.ts';
 import type { CommandEvents } from './command-events.ts';
 import type { Dataset } from './dataset.ts';
 import { NO_SCRIPT } from './work-budget.ts';
@@ -216,13 +216,12 @@ export class Executor implements DatasetKeys {
   }
 
   #notifyCollection(collection: OpenCollection): void {
-    const { key, size, expiry } = collection;
-    const exists = size > 0 && (expiry === 'keep' || expiry === NEVER || expiry > this.dataset.shared.nowMs);
+    const { key, isEmpty, expiry } = collection;
+    const exists = !isEmpty && (expiry === 'keep' || expiry === NEVER || expiry > this.dataset.shared.nowMs);
     const change = { existed: this.dataset.has(key), exists };
     if (expiry === 'keep') this.#events!.addCollection(key, change);
     else this.#events!.addValue(key, change);
-    if (collection instanceof OpenExpiringHash && collection.hasReplacedExpired)
-      this.#events!.addFirst(key, 'hexpired');
+    if (expiringHashOf(collection)?.hasReplacedExpired) this.#events!.addFirst(key, 'hexpired');
   }
 
   put(key: Buffer, value: Uint8Array, expiry: number | 'keep'): void {
@@ -261,7 +260,7 @@ export class Executor implements DatasetKeys {
       if (type === 'string') this.#requireOrder('RENAME of a string');
       // Only the fields that move are removed from the old key. Other replicas may have added more.
       const source = this.#open(from, type as CrdtType);
-      source.visit(0, Number.POSITIVE_INFINITY, field => source.report?.(field, undefined));
+      source.visit(0, Number.POSITIVE_INFINITY, field => source.collection.report?.(field, undefined));
     }
     this.#reportReplaced(to);
     // Redis deletes the destination first, so it is always new.
@@ -282,7 +281,7 @@ export class Executor implements DatasetKeys {
       return done();
     }
     const source = this.dataset.collections.open(from, type);
-    const copy: OpenCollection = this.in(destination, () =>
+    const copy: TypedCollection = this.in(destination, () =>
       source instanceof OpenExpiringHash ? this.newExpiringHash(to, expiryAtMs) : this.#create(to, type, expiryAtMs),
     );
     const commit = (): void => {
@@ -291,7 +290,11 @@ export class Executor implements DatasetKeys {
       done();
     };
     this.#destination = destination;
-    this.inSlices(source.size, (first, end) => copy.copyFrom(source, first, end - first), commit);
+    const slice = (first: number, end: number): void => {
+      if (copy instanceof OpenExpiringHash) copy.copyFrom(source as OpenExpiringHash, first, end - first);
+      else copy.collection.copyFrom(source.collection, first, end - first);
+    };
+    this.inSlices(source.size, slice, commit);
   }
 
   // Collections
@@ -369,7 +372,7 @@ export class Executor implements DatasetKeys {
   #open<T extends CrdtType>(key: Buffer, type: T): Opened[T] {
     const { collections, listeners } = this.dataset;
     const opened = collections.open(key, type);
-    if (listeners.elementChanged.length > 0) opened.report = reportTo(listeners.elementChanged, key, type);
+    if (listeners.elementChanged.length > 0) opened.collection.report = reportTo(listeners.elementChanged, key, type);
     return opened;
   }
 

@@ -16,7 +16,7 @@ import {
   type Tree,
 } from './encodings.ts';
 import { ExpiringHashes } from './field-expiry/expiring-hashes.ts';
-import { EXPIRING_HASH_ENCODINGS, OpenExpiringHash } from './field-expiry/open-expiring-hash.ts';
+import { EXPIRING_HASH_ENCODINGS, expiringHashOf, OpenExpiringHash } from './field-expiry/open-expiring-hash.ts';
 import { PackedExpiringHash } from './field-expiry/packed-expiring-hash.ts';
 import { TreeExpiringHash } from './field-expiry/tree-expiring-hash.ts';
 import {
@@ -90,7 +90,7 @@ export class Collections implements CollectionHost {
   readonly #records: CollectionRecords;
   /** Usually empty or one collection. */
   #changed: OpenCollection[] = [];
-  readonly #scratch: OpenMemberSet[] = [];
+  readonly #scratch: OpenCollection[] = [];
   /** The large collections, by the first leaf of their first tree. */
   readonly #trees = new Map<PageNumber, CountedTree>();
   /** The size of the large collections. The same on all replicas. */
@@ -116,7 +116,7 @@ export class Collections implements CollectionHost {
       const changed = this.#changed[i]!;
       if (!changed.key.equals(key)) continue;
       if (changed.type !== type) throw new CommandError(WRONG_TYPE);
-      return changed as Opened[T];
+      return changed.typed as Opened[T];
     }
     return this.#make(key, type, this.#records.valueInPlace(key, type)) as Opened[T];
   }
@@ -127,8 +127,8 @@ export class Collections implements CollectionHost {
    */
   create<T extends CollectionType>(key: Buffer, type: T, expiry = NEVER): Opened[T] {
     const created = this.#make(key, type, undefined);
-    created.expiry = expiry;
-    this.#changed.push(created);
+    created.collection.expiry = expiry;
+    this.#changed.push(created.collection);
     return created as Opened[T];
   }
 
@@ -140,8 +140,8 @@ export class Collections implements CollectionHost {
   /** Like `create`. */
   createExpiringHash(key: Buffer, expiry = NEVER): OpenExpiringHash {
     const created = this.#makeExpiring(key, undefined);
-    created.expiry = expiry;
-    this.#changed.push(created);
+    created.collection.expiry = expiry;
+    this.#changed.push(created.collection);
     return created;
   }
 
@@ -151,13 +151,14 @@ export class Collections implements CollectionHost {
 
   #put(collection: OpenCollection): void {
     this.#records.putCollection(collection);
-    if (collection instanceof OpenExpiringHash) this.expiringHashes.set(collection.key, collection.earliestDeadline);
+    const hash = expiringHashOf(collection);
+    if (hash !== undefined) this.expiringHashes.set(collection.key, hash.earliestDeadline);
   }
 
   /** Renames a collection. The destination must not exist. */
   move(from: Buffer, to: Buffer, type: CollectionType, expiry: number): void {
     const value = Buffer.from(viewOf(this.#records.valueInPlace(from, type)!));
-    const moved = this.#make(to, type, rangeOf(value));
+    const moved = this.#make(to, type, rangeOf(value)).collection;
     moved.expiry = expiry;
     const held = isTree(value) ? this.#trees.get(firstRootIn(value)) : undefined;
     // Unregistering the tree keeps `remove` from releasing its pages.
@@ -167,7 +168,7 @@ export class Collections implements CollectionHost {
     this.#put(moved);
   }
 
-  #make(key: Buffer, type: CollectionType, value: ByteRange | undefined): OpenCollection {
+  #make(key: Buffer, type: CollectionType, value: ByteRange | undefined): Opened[CollectionType] {
     switch (type) {
       case 'hash':
         if (value !== undefined && hasDeadlines(value.bytes, value.start)) return this.#makeExpiring(key, value);
@@ -191,7 +192,7 @@ export class Collections implements CollectionHost {
 
   changed(collection: OpenCollection): void {
     this.visiting(VISITS_PER_CHANGE);
-    if (!this.#changed.includes(collection)) this.#changed.push(collection);
+    if (this.#changed.length === 0 || !this.#changed.includes(collection)) this.#changed.push(collection);
   }
 
   visiting(count: number): void {
@@ -207,7 +208,7 @@ export class Collections implements CollectionHost {
       visiting: count => this.visiting(count),
     };
     const scratch = new OpenMemberSet(NO_KEY, undefined, SET_ENCODINGS, host);
-    this.#scratch.push(scratch);
+    this.#scratch.push(scratch.collection);
     return scratch;
   }
 
@@ -240,7 +241,7 @@ export class Collections implements CollectionHost {
     for (const collection of this.#changed) {
       const { tree } = collection;
       if (tree !== undefined) this.#count(tree);
-      if (collection.size > 0) this.#put(collection);
+      if (!collection.isEmpty) this.#put(collection);
       else {
         this.#records.remove(collection.key);
         // The tree may never have been stored, so `remove` has not released it.
@@ -274,7 +275,7 @@ export class Collections implements CollectionHost {
    * The record's value is about to be overwritten or deleted. Releases its tree, unless the new value is the same tree.
    */
   replaced({ bytes, start }: ByteRange, by: OpenCollection | undefined, key: Buffer = NO_KEY): void {
-    if (hasDeadlines(bytes, start) && !(by instanceof OpenExpiringHash)) this.expiringHashes.set(key, NEVER);
+    if (hasDeadlines(bytes, start) && expiringHashOf(by) === undefined) this.expiringHashes.set(key, NEVER);
     if (!isTree(bytes, start)) return;
     const root = firstRootIn(bytes, start);
     if (by?.tree?.roots[0] !== root) this.#release(root);

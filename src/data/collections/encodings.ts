@@ -1,5 +1,6 @@
 import type { Hash, List, MemberSet, SortedMap, SortedSet } from '../../commands/core/collections.ts';
 import type { ByteRange } from '../../lib/byte-range.ts';
+import type { ValueType } from '../../store/records/value-type.ts';
 import { TreeExpiringHash } from './field-expiry/tree-expiring-hash.ts';
 import type { PackedElements } from './packed/packed-elements.ts';
 import { PackedHash } from './packed/packed-hash.ts';
@@ -37,6 +38,7 @@ export interface Tree extends Encoding {
 
 /** The two encodings of a collection type. */
 export interface Encodings<F extends Encoding> {
+  readonly type: Exclude<ValueType, 'string'>;
   pack(value: ByteRange | undefined): F & Packed;
   /** One for each tree of the large encoding. */
   readonly layouts: readonly Layout[];
@@ -44,9 +46,12 @@ export interface Encodings<F extends Encoding> {
   makeTree(pages: PageTable, trees?: readonly PageTree[]): F & Tree;
   /** Copies a range of elements. In a list they are appended. */
   copy(from: F, to: F, position: number, count: number): void;
+  /** Adjusts the value of the record before it is stored. */
+  finish?(encoded: F, value: ByteRange): ByteRange;
 }
 
 export const HASH_ENCODINGS: Encodings<Hash> = {
+  type: 'hash',
   pack: value => new PackedHash(value),
   layouts: [FIELDS],
   makeTree: (pages, trees) => new TreeExpiringHash(pages, trees),
@@ -54,6 +59,7 @@ export const HASH_ENCODINGS: Encodings<Hash> = {
 };
 
 export const LIST_ENCODINGS: Encodings<List> = {
+  type: 'list',
   pack: value => new PackedList(value),
   layouts: [ITEMS],
   makeTree: (pages, trees) => new TreeList(pages, trees),
@@ -61,6 +67,7 @@ export const LIST_ENCODINGS: Encodings<List> = {
 };
 
 export const SET_ENCODINGS: Encodings<MemberSet> = {
+  type: 'set',
   pack: value => new PackedMemberSet(value),
   layouts: [MEMBERS],
   makeTree: (pages, trees) => new TreeMemberSet(pages, trees),
@@ -68,6 +75,7 @@ export const SET_ENCODINGS: Encodings<MemberSet> = {
 };
 
 export const SORTED_SET_ENCODINGS: Encodings<SortedSet> = {
+  type: 'zset',
   pack: value => new PackedSortedSet(value),
   layouts: [SCORES, RANKING],
   makeTree: (pages, trees) => new TreeSortedSet(pages, trees),
@@ -75,6 +83,7 @@ export const SORTED_SET_ENCODINGS: Encodings<SortedSet> = {
 };
 
 export const SORTED_MAP_ENCODINGS: Encodings<SortedMap> = {
+  type: 'stream',
   pack: value => new PackedSortedMap(value),
   layouts: [SORTED_KEYS],
   makeTree: (pages, trees) => new TreeSortedMap(pages, trees),

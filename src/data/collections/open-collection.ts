@@ -2,7 +2,8 @@ import type { Origin } from '../../commands/core/collections.ts';
 import { type ByteRange, rangeOf } from '../../lib/byte-range.ts';
 import type { ValueType } from '../../store/records/value-type.ts';
 import { digestWith } from '../running-digest.ts';
-import type { Encoding, Encodings, Packed, Tree } from './encodings.ts';
+import type { Encoding, Encodings, Tree } from './encodings.ts';
+import type { PackedElements } from './packed/packed-elements.ts';
 import type { PageNumber } from './pages/page-memory.ts';
 import type { PageTable } from './pages/page-table.ts';
 
@@ -31,12 +32,23 @@ export interface CollectionHost {
   visiting(count: number): void;
 }
 
+/** What commands see of an open collection: the methods of its type. */
+export interface TypedCollection<F extends Encoding = Encoding> {
+  readonly type: CollectionType;
+  readonly size: number;
+  readonly collection: OpenCollection<F>;
+}
+
 /**
  * A collection that a command has opened. Its changes are stored when the command ends. A missing key and an empty
  * collection are the same thing.
+ *
+ * `OpenHash` and the other types wrap this class instead of extending it. With more than four subclasses, V8 would look up
+ * each of its fields in a hash table.
  */
-export abstract class OpenCollection<F extends Encoding = Encoding> {
-  abstract readonly type: CollectionType;
+export class OpenCollection<F extends Encoding = Encoding> {
+  readonly typed: TypedCollection<F>;
+  readonly type: CollectionType;
   readonly key: Buffer;
   /** Unix milliseconds, `NEVER`, or `keep` for the key's current expiry. */
   expiry: number | 'keep' = 'keep';
@@ -44,28 +56,41 @@ export abstract class OpenCollection<F extends Encoding = Encoding> {
   digest = 0;
   /** If set, it is called before each element of a hash, set or sorted set is set or removed. */
   report: Report | undefined = undefined;
-  protected encoded: F;
-  readonly #encodings: Encodings<F>;
+  encoded: F;
+  readonly encodings: Encodings<F>;
   readonly #host: CollectionHost;
   /** Exactly one of the two is set. */
-  #packed: (F & Packed) | undefined;
-  #tree: (F & Tree) | undefined;
+  #packed: PackedElements | undefined;
+  #tree: Tree | undefined;
   #isConverted: boolean;
 
   /** @param value the record's value in the store. */
-  constructor(key: Buffer, value: ByteRange | undefined, encodings: Encodings<F>, host: CollectionHost) {
+  constructor(
+    typed: TypedCollection<F>,
+    key: Buffer,
+    value: ByteRange | undefined,
+    encodings: Encodings<F>,
+    host: CollectionHost,
+  ) {
+    this.typed = typed;
+    this.type = encodings.type;
     this.key = key;
-    this.#encodings = encodings;
+    this.encodings = encodings;
     this.#host = host;
-    if (value !== undefined && isTree(value.bytes, value.start))
-      this.#tree = host.treeAt(firstRootIn(value.bytes, value.start)) as F & Tree;
-    else this.#packed = encodings.pack(value);
-    this.encoded = (this.#tree ?? this.#packed)!;
-    this.#isConverted = value !== undefined && (value.bytes[value.start]! & IS_CONVERTED) !== 0;
+    const flags = value === undefined ? 0 : value.bytes[value.start]!;
+    this.#isConverted = (flags & IS_CONVERTED) !== 0;
+    if (flags & IS_TREE) {
+      this.#tree = host.treeAt(firstRootIn(value!.bytes, value!.start));
+      this.encoded = this.#tree as F & Tree;
+    } else {
+      const packed = encodings.pack(value);
+      this.#packed = packed.elements;
+      this.encoded = packed;
+    }
   }
 
-  get size(): number {
-    return this.encoded.size;
+  get isEmpty(): boolean {
+    return (this.#packed?.count ?? this.#tree!.size) === 0;
   }
 
   /** Undefined for a small collection. */
@@ -75,34 +100,34 @@ export abstract class OpenCollection<F extends Encoding = Encoding> {
 
   /** The value to store in the key's record. Valid until that of another collection is read. */
   get value(): ByteRange {
-    if (this.#packed === undefined) return valueOfTree(this.#tree!.roots, this.#isConverted);
-    const { elements } = this.#packed;
-    elements.flags = this.#isConverted ? IS_CONVERTED : 0;
-    return elements;
+    if (this.#packed !== undefined) this.#packed.flags = this.#isConverted ? IS_CONVERTED : 0;
+    const value = this.#packed ?? valueOfTree(this.#tree!.roots, this.#isConverted);
+    return this.encodings.finish?.(this.encoded, value) ?? value;
   }
 
   /** Call this once the value has been stored. The collection must not be used afterwards. */
   close(): void {
-    this.#packed?.elements.recycle();
+    this.#packed?.recycle();
   }
 
   /** Copies a range of elements from another collection of the same type. */
   copyFrom(other: OpenCollection<F>, position: number, count: number): void {
-    this.#encodings.copy(other as unknown as F, this as unknown as F, position, count);
+    this.encodings.copy(other.typed as unknown as F, this.typed as unknown as F, position, count);
   }
 
   /** Call this before elements are visited. */
-  protected willVisit(from: number, count: number): void {
-    this.#host.visiting(Math.max(0, Math.min(count, this.size - from)));
+  willVisit(from: number, count: number): void {
+    this.#host.visiting(Math.max(0, Math.min(count, this.encoded.size - from)));
   }
 
   /** Converts a packed collection to a tree if adding this many bytes would exceed the threshold. */
-  protected convertIfNeeded(bytes: number): void {
-    if (this.#packed === undefined || this.#packed.elements.length + bytes <= MAX_PACKED_BYTES) return;
-    this.#tree = this.#encodings.makeTree(this.#host.pages);
-    this.#encodings.copy(this.#packed, this.#tree, 0, this.#packed.size);
+  convertIfNeeded(bytes: number): void {
+    if (this.#packed === undefined || this.#packed.length + bytes <= MAX_PACKED_BYTES) return;
+    const tree = this.encodings.makeTree(this.#host.pages);
+    this.encodings.copy(this.encoded, tree, 0, this.encoded.size);
     this.#packed = undefined;
-    this.encoded = this.#tree;
+    this.#tree = tree;
+    this.encoded = tree;
     // The tree must be committed even if the insertion turns out to change nothing.
     this.#host.changed(this);
   }
@@ -113,8 +138,8 @@ export abstract class OpenCollection<F extends Encoding = Encoding> {
    * @param element the element that was added or removed.
    * @param isCompact whether the collection still fits Redis's listpack or intset.
    */
-  protected markChanged(element: Uint8Array, isCompact = true): void {
-    if (this.#tree !== undefined) this.digest = digestWith(this.digest, this.size, element);
+  markChanged(element: Uint8Array, isCompact = true): void {
+    if (this.#tree !== undefined) this.digest = digestWith(this.digest, this.encoded.size, element);
     if (!isCompact) this.#isConverted = true;
     this.#host.changed(this);
   }

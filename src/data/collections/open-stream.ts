@@ -1,41 +1,52 @@
 import type { SortedMap } from '../../commands/core/collections.ts';
+import type { ByteRange } from '../../lib/byte-range.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
-import { OpenCollection } from './open-collection.ts';
+import type { Encodings } from './encodings.ts';
+import { type CollectionHost, OpenCollection } from './open-collection.ts';
 import { packedBytes } from './packed/packed-elements.ts';
 
 /** The sorted map that holds a stream. `commands/streams/stream.ts` describes its content. */
-export class OpenStream extends OpenCollection<SortedMap> implements SortedMap {
+export class OpenStream implements SortedMap {
   readonly type = 'stream';
+  readonly collection: OpenCollection<SortedMap>;
+
+  constructor(key: Buffer, value: ByteRange | undefined, encodings: Encodings<SortedMap>, host: CollectionHost) {
+    this.collection = new OpenCollection(this, key, value, encodings, host);
+  }
+
+  get size(): number {
+    return this.collection.encoded.size;
+  }
 
   get(key: Uint8Array): Buffer | undefined {
-    return this.encoded.get(key);
+    return this.collection.encoded.get(key);
   }
 
   set(key: Uint8Array, value: Uint8Array): boolean {
-    this.convertIfNeeded(packedBytes(key.length) + packedBytes(value.length));
-    const isNew = this.encoded.set(key, value);
-    this.markChanged(value);
+    this.collection.convertIfNeeded(packedBytes(key.length) + packedBytes(value.length));
+    const isNew = this.collection.encoded.set(key, value);
+    this.collection.markChanged(value);
     return isNew;
   }
 
   delete(key: Uint8Array): boolean {
-    const hadIt = this.encoded.delete(key);
-    if (hadIt) this.markChanged(key);
+    const hadIt = this.collection.encoded.delete(key);
+    if (hadIt) this.collection.markChanged(key);
     return hadIt;
   }
 
   remove(position: number, count: number): void {
     if (count === 0) return;
-    this.encoded.remove(position, count);
-    this.markChanged(NO_BYTES);
+    this.collection.encoded.remove(position, count);
+    this.collection.markChanged(NO_BYTES);
   }
 
   countBefore(key: Uint8Array): number {
-    return this.encoded.countBefore(key);
+    return this.collection.encoded.countBefore(key);
   }
 
   visit(from: number, count: number, each: (key: Buffer, value: Buffer) => void): void {
-    this.willVisit(from, count);
-    this.encoded.visit(from, count, each);
+    this.collection.willVisit(from, count);
+    this.collection.encoded.visit(from, count, each);
   }
 }

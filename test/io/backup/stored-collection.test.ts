@@ -5,7 +5,7 @@ import {
   SET_ENCODINGS,
   SORTED_SET_ENCODINGS,
 } from '../../../src/data/collections/encodings.ts';
-import type { CollectionHost, OpenCollection } from '../../../src/data/collections/open-collection.ts';
+import type { CollectionHost, TypedCollection } from '../../../src/data/collections/open-collection.ts';
 import { OpenHash } from '../../../src/data/collections/open-hash.ts';
 import { OpenList } from '../../../src/data/collections/open-list.ts';
 import { OpenMemberSet } from '../../../src/data/collections/open-member-set.ts';
@@ -31,7 +31,7 @@ class Disk {
     visiting: () => {},
   };
 
-  store({ type, value }: OpenCollection): StoredCollection {
+  store({ collection: { type, value } }: TypedCollection): StoredCollection {
     this.#table.takeChanged((page, content, tail = Buffer.alloc(0)) => {
       if (content !== undefined) this.pages.set(page, Buffer.concat([content, tail]));
     });

@@ -4,7 +4,7 @@ import { NEVER } from '../../../store/records/record.ts';
 import { digestWith } from '../../running-digest.ts';
 import type { SharedState } from '../../shared-state.ts';
 import type { Encodings } from '../encodings.ts';
-import { type CollectionHost, HAS_DEADLINES } from '../open-collection.ts';
+import { type CollectionHost, HAS_DEADLINES, type OpenCollection } from '../open-collection.ts';
 import { OpenHash } from '../open-hash.ts';
 import { FIELDS, RANKING, SCORES } from '../tree/layout.ts';
 import { copyWithDeadlines, type HashWithDeadlines } from './deadlines.ts';
@@ -12,10 +12,20 @@ import { PackedExpiringHash } from './packed-expiring-hash.ts';
 import { TreeExpiringHash } from './tree-expiring-hash.ts';
 
 export const EXPIRING_HASH_ENCODINGS: Encodings<HashWithDeadlines> = {
+  type: 'hash',
   pack: value => new PackedExpiringHash(value),
   layouts: [FIELDS, SCORES, RANKING],
   makeTree: (pages, trees) => new TreeExpiringHash(pages, trees),
   copy: copyWithDeadlines,
+  finish(encoded, value) {
+    if (encoded.earliestDeadline !== NEVER) value.bytes[value.start]! |= HAS_DEADLINES;
+    else if (encoded instanceof PackedExpiringHash) {
+      const { elements } = encoded.toPlain();
+      elements.flags = value.bytes[value.start]!;
+      return elements;
+    }
+    return value;
+  },
 };
 
 const DEADLINE = Buffer.alloc(8);
@@ -28,7 +38,7 @@ const DEADLINE = Buffer.alloc(8);
  * stored as a plain one again.
  */
 export class OpenExpiringHash extends OpenHash implements ExpiringHash {
-  declare protected encoded: HashWithDeadlines;
+  declare readonly collection: OpenCollection<HashWithDeadlines>;
   /** Whether `set` has overwritten a field that had expired. */
   hasReplacedExpired = false;
   readonly #shared: SharedState;
@@ -40,24 +50,11 @@ export class OpenExpiringHash extends OpenHash implements ExpiringHash {
 
   /** On the log's clock; `NEVER` if no field expires. */
   get earliestDeadline(): number {
-    return this.encoded.earliestDeadline;
-  }
-
-  override get value(): ByteRange {
-    const { encoded } = this;
-    const value = super.value;
-    if (this.earliestDeadline !== NEVER) {
-      value.bytes[value.start]! |= HAS_DEADLINES;
-      return value;
-    }
-    if (!(encoded instanceof PackedExpiringHash)) return value;
-    const { elements } = encoded.toPlain();
-    elements.flags = value.bytes[value.start]!;
-    return elements;
+    return this.collection.encoded.earliestDeadline;
   }
 
   /** Copies expired fields too, so that the copy of a hash that exists is never empty. */
-  override copyFrom(other: OpenExpiringHash, position: number, count: number): void {
+  copyFrom(other: OpenExpiringHash, position: number, count: number): void {
     other.#visitStored(position, count, (field, value, deadline) => {
       super.set(field, value);
       this.#setDeadline(field, deadline);
@@ -91,17 +88,17 @@ export class OpenExpiringHash extends OpenHash implements ExpiringHash {
 
   get expiredCount(): number {
     const { time, local } = this.#shared.context;
-    const byLog = this.encoded.countDue(time.ms);
+    const byLog = this.collection.encoded.countDue(time.ms);
     if (local === undefined || local.nowMs <= time.ms) return byLog;
-    const byLocalClock = this.encoded.countDue(local.nowMs);
+    const byLocalClock = this.collection.encoded.countDue(local.nowMs);
     return byLocalClock > byLog && this.#hasPassed(local.nowMs) ? byLocalClock : byLog;
   }
 
   expiredPositions(from: number, count: number): number[] {
     const { time, local } = this.#shared.context;
     const ms = local?.expiresKeys ? Math.max(time.ms, local.nowMs) : time.ms;
-    this.willVisit(from, count);
-    return this.encoded.dueFields(ms, from, count).map(field => this.encoded.positionOf(field));
+    this.collection.willVisit(from, count);
+    return this.collection.encoded.dueFields(ms, from, count).map(field => this.collection.encoded.positionOf(field));
   }
 
   get earliestExpiry(): number {
@@ -109,7 +106,7 @@ export class OpenExpiringHash extends OpenHash implements ExpiringHash {
   }
 
   expiryOf(field: Uint8Array): number {
-    return this.#toUnixTime(this.encoded.deadlineOf(field));
+    return this.#toUnixTime(this.collection.encoded.deadlineOf(field));
   }
 
   expireAt(field: Uint8Array, atMs: number): void {
@@ -122,13 +119,13 @@ export class OpenExpiringHash extends OpenHash implements ExpiringHash {
 
   /** Deletes fields that have expired by the log's clock. @returns how many. */
   removeExpired(limit: number): number {
-    const due = this.encoded.dueFields(this.#shared.context.time.ms, 0, limit);
+    const due = this.collection.encoded.dueFields(this.#shared.context.time.ms, 0, limit);
     for (const field of due) this.#remove(field);
     return due.length;
   }
 
   #visitStored(from: number, count: number, each: (field: Buffer, value: Buffer, deadline: number) => void): void {
-    super.visit(from, count, (field, value) => each(field, value, this.encoded.deadlineOf(field)));
+    super.visit(from, count, (field, value) => each(field, value, this.collection.encoded.deadlineOf(field)));
   }
 
   #remove(field: Uint8Array): boolean {
@@ -137,13 +134,13 @@ export class OpenExpiringHash extends OpenHash implements ExpiringHash {
   }
 
   #setDeadline(field: Uint8Array, deadline: number): void {
-    if (this.encoded.deadlineOf(field) === deadline) return;
+    if (this.collection.encoded.deadlineOf(field) === deadline) return;
     // The first deadline of a packed hash makes all its values longer.
-    if (deadline !== NEVER) this.convertIfNeeded(0);
-    this.encoded.setDeadline(field, deadline);
+    if (deadline !== NEVER) this.collection.convertIfNeeded(0);
+    this.collection.encoded.setDeadline(field, deadline);
     DEADLINE.writeDoubleLE(deadline);
-    this.digest = digestWith(this.digest, 0, DEADLINE);
-    this.markChanged(field);
+    this.collection.digest = digestWith(this.collection.digest, 0, DEADLINE);
+    this.collection.markChanged(field);
   }
 
   #skippingExpired(each: (field: Buffer, value: Buffer) => void): (field: Buffer, value: Buffer) => void {
@@ -154,7 +151,7 @@ export class OpenExpiringHash extends OpenHash implements ExpiringHash {
   }
 
   #isExpired(field: Uint8Array): boolean {
-    const deadline = this.encoded.deadlineOf(field);
+    const deadline = this.collection.encoded.deadlineOf(field);
     return deadline !== NEVER && this.#hasPassed(deadline);
   }
 
@@ -170,4 +167,9 @@ export class OpenExpiringHash extends OpenHash implements ExpiringHash {
   #toUnixTime(deadline: number): number {
     return deadline === NEVER ? NEVER : deadline + this.#shared.context.time.offsetMs;
   }
+}
+
+/** Undefined for any other kind of collection. */
+export function expiringHashOf(collection: OpenCollection | undefined): OpenExpiringHash | undefined {
+  return collection?.encodings === EXPIRING_HASH_ENCODINGS ? (collection.typed as OpenExpiringHash) : undefined;
 }
