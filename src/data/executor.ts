@@ -12,6 +12,7 @@ import type {
 } from '../commands/core/context.ts';
 import { MAX_REPLY_BYTES, needsStrong, replyTooLong } from '../commands/core/errors.ts';
 import { eventsOf, type KeyEvent } from '../commands/core/key-events.ts';
+import { SLICE_SIZE } from '../commands/core/time-slicing.ts';
 import { type ByteRange, copyBytes } from '../lib/byte-range.ts';
 import { SeededRandom } from '../lib/seeded-random.ts';
 import { MINUS } from '../resp/ascii.ts';
@@ -22,6 +23,7 @@ import { bytesOf, DetachedValue } from '../store/operations/detached-value.ts';
 import { type Increment, valueAfter } from '../store/operations/increment.ts';
 import { conditionHolds, type Mutation, refusalOf, resolveExpiry } from '../store/operations/mutation.ts';
 import type { LiveValue } from '../store/operations/outcome.ts';
+import { MAX_EXPECTED } from '../store/record-store.ts';
 import { NEVER } from '../store/records/record.ts';
 import type { CrdtType } from '../store/records/value-type.ts';
 import type { ChangeListener } from './changes.ts';
@@ -32,8 +34,10 @@ import type { CommandEvents } from './command-events.ts';
 import type { Dataset } from './dataset.ts';
 import { NO_SCRIPT } from './work-budget.ts';
 
-/** A command processes this many keys or elements per time slice. */
-export const SLICE_SIZE = 1_000;
+export { SLICE_SIZE };
+
+const APPLIED: Written = { status: 'written', applied: true, before: undefined };
+const NOT_APPLIED: Written = { status: 'written', applied: false, before: undefined };
 
 /** One step of a `LongRead` costs as much as visiting this many elements. */
 const ELEMENTS_PER_STEP = 10;
@@ -434,7 +438,12 @@ export class Executor implements DatasetKeys {
 
   #forEach(keys: readonly Buffer[], action: (key: Buffer, index: number) => void, done: () => void): void {
     const slice = (from: number, to: number): void => {
-      for (let i = from; i < to; i++) action(keys[i]!, i);
+      for (let i = from; i < to; i++) {
+        // A few keys are not worth discarding the hashes of the commands that follow.
+        if (i % MAX_EXPECTED === 0 && keys.length >= MAX_EXPECTED)
+          this.dataset.store.lookAhead(keys.slice(i, i + MAX_EXPECTED));
+        action(keys[i]!, i);
+      }
     };
     this.inSlices(keys.length, slice, done);
   }
@@ -479,11 +488,12 @@ export class Executor implements DatasetKeys {
   #change(key: Buffer, mutation: Mutation): Written {
     const found = this.find(key);
     const applied = conditionHolds(mutation, found);
-    const before = found && DetachedValue.copyOf(found, mutation.returnBefore === true);
+    const before = mutation.returnBefore ? found && DetachedValue.copyOf(found, true) : undefined;
     // Commands run serially here, so an increment needs no CRDT counter.
     if (mutation.kind === 'add') this.dataset.put(key, valueAfter(found, mutation), 'keep');
     else if (applied) this.#apply(key, resolveExpiry(mutation, found));
-    if (applied) this.#notifyOf(key, mutation, before === undefined);
+    if (applied) this.#notifyOf(key, mutation, found === undefined);
+    if (before === undefined) return applied ? APPLIED : NOT_APPLIED;
     return { status: 'written', applied, before };
   }
 

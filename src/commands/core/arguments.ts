@@ -16,6 +16,12 @@ export function isKeyword(argument: Uint8Array, keyword: string): boolean {
   return true;
 }
 
+/** The keyword that the argument equals, as in `isKeyword`. */
+export function keywordIn<K extends string>(argument: Uint8Array, keywords: readonly K[]): K | undefined {
+  for (const keyword of keywords) if (isKeyword(argument, keyword)) return keyword;
+  return undefined;
+}
+
 /** Whether an argument is this one character, such as `$`. */
 export function isSymbol(argument: Uint8Array, symbol: number): boolean {
   return argument.length === 1 && argument[0] === symbol;

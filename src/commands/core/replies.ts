@@ -1,6 +1,7 @@
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import type { MemberSet } from './collections.ts';
 import type { DatasetContext, ReadReply, ReadsReply, WriteReply, WritesReply } from './context.ts';
-import { eachInSlices } from './time-slicing.ts';
+import { type ElementLoop, eachInSlices, runLoop } from './time-slicing.ts';
 
 /** Replies that several commands share. The functions capture nothing, so that using them allocates nothing. */
 
@@ -47,18 +48,20 @@ export function replyBoolean(reply: ReplyWriter, isTrue: boolean): void {
   reply.integer(isTrue ? 1 : 0);
 }
 
-/** Applies `action` to each argument after the key, and replies with the number of true results. */
-export function replyCountOfArguments(context: DatasetContext, action: (argument: Buffer) => boolean): void {
-  replyCount(context, context.args.length - 2, i => action(context.args[2 + i]!));
+type Deletable = Pick<MemberSet, 'delete'>;
+
+const DELETE_EACH: ElementLoop<Deletable> = { each: (collection, args, i) => collection.delete(args[2 + i]!) };
+
+/** Deletes the elements that follow the key, and replies with how many existed. */
+export function deleteArguments(context: DatasetContext, collection: Deletable): void {
+  runLoop(context, DELETE_EACH, collection, context.args.length - 2);
 }
 
+const CALL_EACH: ElementLoop<(index: number) => boolean> = { each: (action, _args, i) => action(i) };
+
 /** Applies `action` to each index in [0, count), time-sliced, and replies with the number of true results. */
-export function replyCount({ keys, reply }: DatasetContext, count: number, action: (index: number) => boolean): void {
-  let counted = 0;
-  const each = (index: number): void => {
-    if (action(index)) counted++;
-  };
-  eachInSlices(keys, count, each, () => reply.integer(counted));
+export function replyCount(context: DatasetContext, count: number, action: (index: number) => boolean): void {
+  runLoop(context, CALL_EACH, action, count);
 }
 
 /** Replies with one element for each argument after the key. */

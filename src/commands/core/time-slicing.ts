@@ -1,5 +1,42 @@
 import type { Span } from './collections.ts';
-import type { DatasetKeys } from './context.ts';
+import type { DatasetContext, DatasetKeys } from './context.ts';
+
+/** A command processes this many keys or elements per time slice. */
+export const SLICE_SIZE = 1_000;
+
+/** What a command does for each of its elements. It captures nothing, so that a short command allocates nothing. */
+export interface ElementLoop<Target> {
+  /** Must not write a reply. @returns whether the element counts. */
+  each(target: Target, args: readonly Buffer[], index: number): boolean;
+  /** By default the count is the reply. */
+  done?(context: DatasetContext, target: Target): void;
+}
+
+/** Runs the loop for every index in [0, count), in time slices if it needs more than one. */
+export function runLoop<Target>(
+  context: DatasetContext,
+  loop: ElementLoop<Target>,
+  target: Target,
+  count: number,
+): void {
+  if (count > SLICE_SIZE) return runLongLoop(context, loop, target, count);
+  let counted = 0;
+  for (let index = 0; index < count; index++) if (loop.each(target, context.args, index)) counted++;
+  endLoop(context, loop, target, counted);
+}
+
+function runLongLoop<Target>(context: DatasetContext, loop: ElementLoop<Target>, target: Target, count: number): void {
+  let counted = 0;
+  const each = (index: number): void => {
+    if (loop.each(target, context.args, index)) counted++;
+  };
+  eachInSlices(context.keys, count, each, () => endLoop(context, loop, target, counted));
+}
+
+function endLoop<Target>(context: DatasetContext, loop: ElementLoop<Target>, target: Target, counted: number): void {
+  if (loop.done === undefined) context.reply.integer(counted);
+  else loop.done(context, target);
+}
 
 /** Calls `each` for every index in [0, count), time-sliced. */
 export function eachInSlices(keys: DatasetKeys, count: number, each: (index: number) => void, done = () => {}): void {

@@ -1,10 +1,9 @@
-import { isKeyword } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { replyForEach } from '../core/replies.ts';
-import { setScores } from '../sorted-sets/zadd.ts';
+import { ScoreUpdate, setScores } from '../sorted-sets/zadd.ts';
 import { distanceText, GEO_DEFAULTS, parsePoint, unitFrom, writePoint } from './geo-command.ts';
 import { cellAt, decodePoint, distanceBetween, type GeoPoint, geohashOf, MAX_STEPS, scoreOf } from './geohash.ts';
 
@@ -19,24 +18,17 @@ const GEOADD: DatasetCommand = {
   summary: 'Add points to a sorted set by longitude and latitude',
   run(context) {
     const { args, keys } = context;
-    const options = new Set<'nx' | 'xx' | 'ch'>();
-    let first = 2;
-    for (; first < args.length; first++) {
-      const option = (['nx', 'xx', 'ch'] as const).find(name => isKeyword(args[first]!, name));
-      if (option === undefined) break;
-      options.add(option);
-    }
+    const update = new ScoreUpdate(args, ['nx', 'xx', 'ch'], 3);
+    const { first, scores } = update;
     const count = (args.length - first) / 3;
-    if (count === 0 || !Number.isInteger(count) || (options.has('nx') && options.has('xx')))
-      throw new CommandError(SYNTAX_ERROR);
-    const scores = new Float64Array(count);
+    if (count === 0 || !Number.isInteger(count) || (update.nx && update.xx)) throw new CommandError(SYNTAX_ERROR);
     const parse = (from: number, to: number): void => {
       for (let i = from; i < to; i++) {
         const point = parsePoint(args[first + 3 * i]!, args[first + 3 * i + 1]!, keys.logVersion);
         scores[i] = scoreOf(cellAt(point, MAX_STEPS));
       }
     };
-    keys.inSlices(count, parse, () => setScores(context, options, scores, i => args[first + 3 * i + 2]!));
+    keys.inSlices(count, parse, () => setScores(context, update));
   },
 };
 

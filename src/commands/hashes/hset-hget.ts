@@ -1,7 +1,9 @@
+import type { Hash } from '../core/collections.ts';
 import { type DatasetCommand, FIRST_ARGUMENT } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { wrongArity } from '../core/errors.ts';
-import { replyBoolean, replyBulk, replyCountOfArguments, replyForEach } from '../core/replies.ts';
+import { deleteArguments, replyBoolean, replyBulk, replyForEach } from '../core/replies.ts';
+import { type ElementLoop, runLoop } from '../core/time-slicing.ts';
 import { liveSize } from './live-fields.ts';
 
 export const HASH_DEFAULTS = {
@@ -12,6 +14,9 @@ export const HASH_DEFAULTS = {
   logVersion: 2,
 } as const;
 
+const SET_EACH: ElementLoop<Hash> = { each: (hash, args, i) => hash.set(args[2 + 2 * i]!, args[3 + 2 * i]!) };
+const SET_EACH_THEN_OK: ElementLoop<Hash> = { each: SET_EACH.each, done: ({ reply }) => reply.ok() };
+
 const HSET: DatasetCommand = {
   ...HASH_DEFAULTS,
   name: 'hset',
@@ -20,7 +25,7 @@ const HSET: DatasetCommand = {
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'update'],
   summary: 'Set hash fields, and return the number of new ones',
-  run: context => setFields(context, 'hset', added => context.reply.integer(added)),
+  run: context => setFields(context, 'hset', SET_EACH),
 };
 
 const HMSET: DatasetCommand = {
@@ -28,21 +33,13 @@ const HMSET: DatasetCommand = {
   name: 'hmset',
   event: 'hset',
   summary: 'Like HSET, but reply OK',
-  run: context => setFields(context, 'hmset', () => context.reply.ok()),
+  run: context => setFields(context, 'hmset', SET_EACH_THEN_OK),
 };
 
-/** @param done gets the number of new fields. */
-function setFields({ args, keys, reply }: DatasetContext, name: string, done: (added: number) => void): void {
-  if (args.length % 2 !== 0) return reply.error(wrongArity(name));
-  const hash = keys.openHash(args[1]!);
-  let added = 0;
-  keys.inSlices(
-    (args.length - 2) / 2,
-    (from, to) => {
-      for (let i = from; i < to; i++) if (hash.set(args[2 + 2 * i]!, args[3 + 2 * i]!)) added++;
-    },
-    () => done(added),
-  );
+function setFields(context: DatasetContext, name: string, loop: ElementLoop<Hash>): void {
+  const { args, keys, reply } = context;
+  if (args.length % 2 !== 0) reply.error(wrongArity(name));
+  else runLoop(context, loop, keys.openHash(args[1]!), (args.length - 2) / 2);
 }
 
 const HSETNX: DatasetCommand = {
@@ -71,10 +68,7 @@ const HDEL: DatasetCommand = {
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'delete'],
   summary: 'Delete hash fields, and return the number deleted',
-  run(context) {
-    const hash = context.keys.openHash(context.args[1]!);
-    replyCountOfArguments(context, field => hash.delete(field));
-  },
+  run: context => deleteArguments(context, context.keys.openHash(context.args[1]!)),
 };
 
 const HGET: DatasetCommand = {

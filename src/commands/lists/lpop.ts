@@ -5,7 +5,7 @@ import type { DatasetContext } from '../core/context.ts';
 import { wrongArity } from '../core/errors.ts';
 import { findFirst, type MultiplePop, parseMultiplePop } from '../core/multiple-pop.ts';
 import { removePositions } from '../core/time-slicing.ts';
-import { type End, endOf, LIST_DEFAULTS, POPPED, pop } from './list-command.ts';
+import { type End, endOf, LIST_DEFAULTS, POPPED } from './list-command.ts';
 
 function popCommand(name: string, end: End, summary: string): DatasetCommand {
   return {
@@ -28,7 +28,12 @@ function popFromKey(context: DatasetContext, name: string, end: End): void {
   if (count !== undefined && list.size > 0) return popElements(context, args[1]!, list, end, count);
   if (count !== undefined) reply.nullArray();
   else if (list.size === 0) reply.nullBulk();
-  else reply.bulk(pop(list, end));
+  else {
+    // Replying first saves a copy of the element.
+    const position = end === 'left' ? 0 : list.size - 1;
+    reply.bulk(list.at(position)!);
+    list.remove(position, 1);
+  }
 }
 
 /** Pops up to `count` elements, and replies with them in pop order. */

@@ -1,12 +1,18 @@
 import { integerOf } from '../core/arguments.ts';
-import type { Span } from '../core/collections.ts';
+import type { List, Span } from '../core/collections.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import type { DatasetContext } from '../core/context.ts';
 import { replyBulk } from '../core/replies.ts';
-import { eachInSlices, removePositions } from '../core/time-slicing.ts';
+import { type ElementLoop, removePositions, runLoop } from '../core/time-slicing.ts';
 import { type End, LIST_DEFAULTS, PUSHED, push } from './list-command.ts';
 
-function pushCommand(name: string, end: End, handler: typeof pushAll, summary: string): DatasetCommand {
+function pushCommand(name: string, end: End, lists: 'any' | 'existing', summary: string): DatasetCommand {
+  const pushEach: ElementLoop<List> = {
+    each(list, args, i) {
+      push(list, end, args[2 + i]!);
+      return true;
+    },
+    done: ({ reply }, list) => reply.integer(list.size),
+  };
   return {
     ...LIST_DEFAULTS,
     name,
@@ -16,20 +22,12 @@ function pushCommand(name: string, end: End, handler: typeof pushAll, summary: s
     flags: ['write', 'denyoom', 'fast'],
     keyFlags: ['RW', 'insert'],
     summary,
-    run: context => handler(context, end),
+    run(context) {
+      const { args, keys, reply } = context;
+      if (lists === 'existing' && keys.openList(args[1]!).size === 0) reply.integer(0);
+      else runLoop(context, pushEach, keys.openList(args[1]!), args.length - 2);
+    },
   };
-}
-
-function pushToExisting(context: DatasetContext, end: End): void {
-  const { args, keys, reply } = context;
-  if (keys.openList(args[1]!).size === 0) reply.integer(0);
-  else pushAll(context, end);
-}
-
-function pushAll({ args, keys, reply }: DatasetContext, end: End): void {
-  const list = keys.openList(args[1]!);
-  const add = (i: number) => push(list, end, args[2 + i]!);
-  eachInSlices(keys, args.length - 2, add, () => reply.integer(list.size));
 }
 
 const LLEN: DatasetCommand = {
@@ -127,10 +125,10 @@ const LTRIM: DatasetCommand = {
 };
 
 export const LPUSH_LRANGE_COMMANDS: readonly DatasetCommand[] = [
-  pushCommand('lpush', 'left', pushAll, 'Push elements onto the head of a list'),
-  pushCommand('rpush', 'right', pushAll, 'Push elements onto the tail of a list'),
-  pushCommand('lpushx', 'left', pushToExisting, 'Like LPUSH, but only if the list exists'),
-  pushCommand('rpushx', 'right', pushToExisting, 'Like RPUSH, but only if the list exists'),
+  pushCommand('lpush', 'left', 'any', 'Push elements onto the head of a list'),
+  pushCommand('rpush', 'right', 'any', 'Push elements onto the tail of a list'),
+  pushCommand('lpushx', 'left', 'existing', 'Like LPUSH, but only if the list exists'),
+  pushCommand('rpushx', 'right', 'existing', 'Like RPUSH, but only if the list exists'),
   LLEN,
   LINDEX,
   LSET,

@@ -1,6 +1,8 @@
+import type { MemberSet } from '../core/collections.ts';
 import { type Command, type DatasetCommand, FIRST_ARGUMENT, TWO_KEYS } from '../core/command.ts';
-import { replyBoolean, replyCountOfArguments, replyForEach } from '../core/replies.ts';
+import { deleteArguments, replyBoolean, replyForEach } from '../core/replies.ts';
 import { scanCollection } from '../core/scan-options.ts';
+import { type ElementLoop, runLoop } from '../core/time-slicing.ts';
 import { replyMembers } from './set-selection.ts';
 
 export const SET_DEFAULTS = {
@@ -11,6 +13,8 @@ export const SET_DEFAULTS = {
   logVersion: 2,
 } as const;
 
+const ADD_EACH: ElementLoop<MemberSet> = { each: (set, args, i) => set.add(args[2 + i]!) };
+
 const SADD: DatasetCommand = {
   ...SET_DEFAULTS,
   name: 'sadd',
@@ -19,10 +23,7 @@ const SADD: DatasetCommand = {
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'insert'],
   summary: 'Add members to a set, and return the number of new ones',
-  run(context) {
-    const set = context.keys.openSet(context.args[1]!);
-    replyCountOfArguments(context, member => set.add(member));
-  },
+  run: context => runLoop(context, ADD_EACH, context.keys.openSet(context.args[1]!), context.args.length - 2),
 };
 
 const SREM: DatasetCommand = {
@@ -33,10 +34,7 @@ const SREM: DatasetCommand = {
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'delete'],
   summary: 'Remove members from a set, and return the number removed',
-  run(context) {
-    const set = context.keys.openSet(context.args[1]!);
-    replyCountOfArguments(context, member => set.delete(member));
-  },
+  run: context => deleteArguments(context, context.keys.openSet(context.args[1]!)),
 };
 
 const SMOVE: DatasetCommand = {

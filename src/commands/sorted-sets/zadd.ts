@@ -1,13 +1,40 @@
-import { isKeyword } from '../core/arguments.ts';
+import { keywordIn } from '../core/arguments.ts';
+import type { SortedSet } from '../core/collections.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { NOT_A_FLOAT, SYNTAX_ERROR } from '../core/errors.ts';
+import { type ElementLoop, runLoop } from '../core/time-slicing.ts';
 import { parseScore } from './member-range.ts';
 import { SORTED_SET_DEFAULTS, writeScore } from './sorted-set-command.ts';
 
 const OPTIONS = ['nx', 'xx', 'gt', 'lt', 'ch', 'incr'] as const;
-type Options = ReadonlySet<(typeof OPTIONS)[number]>;
+type Option = (typeof OPTIONS)[number];
+
+/** The arguments of `ZADD` or `GEOADD`. */
+export class ScoreUpdate {
+  nx = false;
+  xx = false;
+  gt = false;
+  lt = false;
+  ch = false;
+  incr = false;
+  /** The index of the first argument after the options. */
+  readonly first: number = 2;
+  /** The arguments for each member, which is the last of them. */
+  readonly step: number;
+  /** The caller parses all of them first: nothing may change if one is invalid. */
+  readonly scores: number[] = [];
+
+  constructor(args: readonly Buffer[], options: readonly Option[], step: number) {
+    this.step = step;
+    for (; this.first < args.length; this.first++) {
+      const option = keywordIn(args[this.first]!, options);
+      if (option === undefined) break;
+      this[option] = true;
+    }
+  }
+}
 
 export const ZADD: DatasetCommand = {
   ...SORTED_SET_DEFAULTS,
@@ -34,79 +61,65 @@ export const ZINCRBY: DatasetCommand = {
 
 function changeScores(context: DatasetContext, isIncrement: boolean): void {
   const { args, keys } = context;
-  const options = new Set<(typeof OPTIONS)[number]>(isIncrement ? ['incr'] : []);
-  let first = 2;
-  for (; first < args.length; first++) {
-    const option = OPTIONS.find(name => isKeyword(args[first]!, name));
-    if (option === undefined) break;
-    options.add(option);
-  }
-  const count = (args.length - first) / 2;
-  const error = errorIn(options, count);
+  const update = new ScoreUpdate(args, OPTIONS, 2);
+  update.incr ||= isIncrement;
+  const count = (args.length - update.first) / 2;
+  const error = errorIn(update, count);
   if (error !== undefined) throw new CommandError(error);
-  // Parse all scores first: nothing may change if one is invalid.
-  const scores = new Float64Array(count);
-  const parse = (from: number, to: number): void => {
-    for (let i = from; i < to; i++) {
-      const score = parseScore(args[first + 2 * i]!, keys.logVersion);
-      if (score === undefined) throw new CommandError(NOT_A_FLOAT);
-      scores[i] = score;
-    }
-  };
-  keys.inSlices(count, parse, () => {
-    if (options.has('incr')) increment(context, options, args[first + 1]!, scores[0]!);
-    else setScores(context, options, scores, i => args[first + 1 + 2 * i]!);
-  });
+  runLoop(context, PARSE_EACH, { update, logVersion: keys.logVersion }, count);
 }
 
-function errorIn(options: Options, count: number): string | undefined {
+const PARSE_EACH: ElementLoop<{ readonly update: ScoreUpdate; readonly logVersion: number }> = {
+  each({ update, logVersion }, args, i) {
+    const score = parseScore(args[update.first + 2 * i]!, logVersion);
+    if (score === undefined) throw new CommandError(NOT_A_FLOAT);
+    update.scores.push(score);
+    return true;
+  },
+  done(context, { update }) {
+    if (update.incr) increment(context, update, context.args[update.first + 1]!, update.scores[0]!);
+    else setScores(context, update);
+  },
+};
+
+function errorIn(options: ScoreUpdate, count: number): string | undefined {
   if (count === 0 || !Number.isInteger(count)) return SYNTAX_ERROR;
-  if (options.has('nx') && options.has('xx')) return 'ERR XX and NX options at the same time are not compatible';
-  if (['gt', 'lt', 'nx'].filter(option => (options as ReadonlySet<string>).has(option)).length > 1)
+  if (options.nx && options.xx) return 'ERR XX and NX options at the same time are not compatible';
+  if ((options.gt && options.lt) || (options.nx && (options.gt || options.lt)))
     return 'ERR GT, LT, and/or NX options at the same time are not compatible';
-  return options.has('incr') && count > 1 ? 'ERR INCR option supports a single increment-element pair' : undefined;
+  return options.incr && count > 1 ? 'ERR INCR option supports a single increment-element pair' : undefined;
 }
 
 /** Whether the options allow setting `score`, given the member's current score, if any. */
-function allows(options: Options, held: number | undefined, score: number): boolean {
-  if (held === undefined) return !options.has('xx');
-  if (options.has('nx') || (options.has('gt') && score <= held)) return false;
-  return !options.has('lt') || score < held;
+function allows(options: ScoreUpdate, held: number | undefined, score: number): boolean {
+  if (held === undefined) return !options.xx;
+  if (options.nx || (options.gt && score <= held)) return false;
+  return !options.lt || score < held;
 }
 
-/** Sets the scores, and replies like `ZADD`. @param memberAt returns the member for each score. */
-export function setScores(
-  { args, keys, reply }: DatasetContext,
-  options: Options,
-  scores: Float64Array,
-  memberAt: (index: number) => Buffer,
-): void {
-  const members = keys.openSortedSet(args[1]!);
-  let added = 0;
-  let updated = 0;
-  const slice = (from: number, to: number): void => {
-    for (let i = from; i < to; i++) {
-      const member = memberAt(i);
-      const held = members.score(member);
-      if (!allows(options, held, scores[i]!)) continue;
-      if (held === scores[i]) {
-        members.confirm?.(member);
-        continue;
-      }
-      members.set(member, scores[i]!);
-      if (held === undefined) added++;
-      else updated++;
-    }
-  };
-  keys.inSlices(scores.length, slice, () => reply.integer(options.has('ch') ? added + updated : added));
+const SET_EACH: ElementLoop<{ readonly update: ScoreUpdate; readonly members: SortedSet }> = {
+  each({ update, members }, args, i) {
+    const member = args[update.first + update.step * (i + 1) - 1]!;
+    const score = update.scores[i]!;
+    const held = members.score(member);
+    if (!allows(update, held, score)) return false;
+    if (held === score) members.confirm?.(member);
+    else members.set(member, score);
+    return held === undefined || (update.ch && held !== score);
+  },
+};
+
+/** Sets the scores, and replies like `ZADD`. */
+export function setScores(context: DatasetContext, update: ScoreUpdate): void {
+  runLoop(context, SET_EACH, { update, members: context.keys.openSortedSet(context.args[1]!) }, update.scores.length);
 }
 
-function increment(context: DatasetContext, options: Options, member: Buffer, amount: number): void {
+function increment(context: DatasetContext, options: ScoreUpdate, member: Buffer, amount: number): void {
   const { args, keys, reply } = context;
   const members = keys.openSortedSet(args[1]!);
   const held = members.score(member);
   const score = held === undefined ? amount : held + amount;
-  const isLeftOut = held !== undefined && options.has('nx');
+  const isLeftOut = held !== undefined && options.nx;
   if (Number.isNaN(score) && !isLeftOut) throw new CommandError('ERR resulting score is not a number (NaN)');
   if (!allows(options, held, score)) return reply.nullBulk();
   if (score !== held) {

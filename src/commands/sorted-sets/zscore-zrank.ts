@@ -2,7 +2,7 @@ import { isKeyword } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR, wrongArity } from '../core/errors.ts';
-import { replyCountOfArguments, replyForEach } from '../core/replies.ts';
+import { deleteArguments, replyForEach } from '../core/replies.ts';
 import { lexRange, type MemberRange, scoreRange } from './member-range.ts';
 import { SORTED_SET_DEFAULTS, writeScore } from './sorted-set-command.ts';
 
@@ -16,10 +16,7 @@ const ZREM: DatasetCommand = {
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'delete'],
   summary: 'Remove members from a sorted set, and return the number removed',
-  run(context) {
-    const members = context.keys.openSortedSet(context.args[1]!);
-    replyCountOfArguments(context, member => members.delete(member));
-  },
+  run: context => deleteArguments(context, context.keys.openSortedSet(context.args[1]!)),
 };
 
 const ZCARD: DatasetCommand = {

@@ -1,5 +1,5 @@
 import { NEVER } from '../../store/records/record.ts';
-import { isKeyword, parseInteger } from '../core/arguments.ts';
+import { isKeyword, keywordIn, parseInteger } from '../core/arguments.ts';
 import { NOT_AN_INTEGER } from '../core/errors.ts';
 import { expiryAtMs, invalidExpireTime, OUT_OF_RANGE, TIME_OPTIONS, TIME_UNITS } from '../core/expiry-time.ts';
 
@@ -28,7 +28,7 @@ export class ExpiryOption {
 
   /** @returns the number of arguments consumed; 0 if the option is unknown or conflicts with an earlier one. */
   parse(args: readonly Buffer[], at: number): number {
-    const kind = TIME_OPTIONS.find(keyword => isKeyword(args[at]!, keyword));
+    const kind = keywordIn(args[at]!, TIME_OPTIONS);
     if (kind !== undefined && !this.#isKeywordGiven && (this.#kind ?? kind) === kind && at + 1 < args.length) {
       this.#kind = kind;
       this.#time = args[at + 1]!;

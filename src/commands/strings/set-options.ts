@@ -35,8 +35,6 @@ export function parseSetOptions(args: readonly Buffer[], nowMs: number): SetOpti
     else if (isKeyword(option, 'get')) returnBefore = true;
     else return SYNTAX_ERROR;
   }
-  const options = { condition, expected, returnBefore };
-  if (time.isKeywordGiven) return { expiry: 'keep', ...options };
-  const expiry = time.atMs(nowMs, 'set');
-  return typeof expiry === 'string' ? expiry : { expiry, ...options };
+  const expiry = time.isKeywordGiven ? 'keep' : time.atMs(nowMs, 'set');
+  return typeof expiry === 'number' || expiry === 'keep' ? { expiry, condition, expected, returnBefore } : expiry;
 }

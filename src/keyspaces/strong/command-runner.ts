@@ -155,7 +155,9 @@ export class CommandRunner {
   /** Checks a single command, and before log version 4 each command of a transaction. */
   #hasMemoryFor(command: RegisteredCommand, args: readonly Buffer[]): boolean {
     if (this.#shared.context.limitBytes === 0 || !command.mayGrow) return true;
-    return this.#shared.hasMemoryFor(args.reduce((bytes, { length }) => bytes + length, 0));
+    let bytes = 0;
+    for (let i = 0; i < args.length; i++) bytes += args[i]!.length;
+    return this.#shared.hasMemoryFor(bytes);
   }
 
   #run(command: RegisteredCommand, args: readonly Buffer[]): void {
