@@ -6,6 +6,7 @@ import type { Encoding, Encodings, Tree } from './encodings.ts';
 import type { PackedElements } from './packed/packed-elements.ts';
 import type { PageNumber } from './pages/page-memory.ts';
 import type { PageTable } from './pages/page-table.ts';
+import { SingleTree } from './tree/single-tree.ts';
 
 /** A larger collection becomes a B+ tree. All replicas use this threshold, so they choose the same encodings. */
 const MAX_PACKED_BYTES = 4096;
@@ -110,9 +111,20 @@ export class OpenCollection<F extends Encoding = Encoding> {
     this.#packed?.recycle();
   }
 
-  /** Copies a range of elements from another collection of the same type. */
+  /** Continues to copy a collection of the same type, whose elements before `position` this one has. */
   copyFrom(other: OpenCollection<F>, position: number, count: number): void {
-    this.encodings.copy(other.typed as unknown as F, this.typed as unknown as F, position, count);
+    const [from, to] = [other.#tree, this.#tree];
+    const mayConvert = !this.#isConverted && this.type !== 'list' && this.type !== 'stream';
+    if (mayConvert || !(from instanceof SingleTree && to instanceof SingleTree))
+      return this.encodings.copy(other.typed as unknown as F, this.typed as unknown as F, position, count);
+    // Whole leaves are copied, but the digest and a script's steps must be those of single insertions.
+    other.willVisit(position, count);
+    let size = position;
+    from.tree.visit(position, count, (leaf, slot) => {
+      this.digest = leaf.digestAt(slot, this.digest, ++size);
+      this.#host.changed(this);
+    });
+    to.tree.appendFrom(from.tree, position, count);
   }
 
   /** Call this before elements are visited. */

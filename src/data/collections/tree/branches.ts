@@ -64,11 +64,18 @@ export class Branches {
   seekPosition(position: number): void {
     let page = this.#root;
     let left = position;
+    let size = this.#size;
     for (let level = 0; level < this.#height; level++) {
       const node = this.#cursor.node.open(page);
-      const last = node.count - 1;
       let index = 0;
-      for (; index < last && left >= node.sizeAt(index); index++) left -= node.sizeAt(index);
+      // Count from the nearer end, because lists are mostly used at their ends.
+      if (2 * left < size) for (; left >= node.sizeAt(index); index++) left -= node.sizeAt(index);
+      else {
+        index = node.count - 1;
+        left -= size - node.sizeAt(index);
+        while (left < 0) left += node.sizeAt(--index);
+      }
+      size = node.sizeAt(index);
       this.#cursor.pages[level] = page;
       this.#cursor.indexes[level] = index;
       page = node.pageAt(index);

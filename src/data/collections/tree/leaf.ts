@@ -2,6 +2,7 @@ import { assert } from '../../../lib/assert.ts';
 import { copyBytes } from '../../../lib/byte-range.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import { type BlockRef, wordOffset } from '../../../store/memory/slab.ts';
+import { digestWith } from '../../running-digest.ts';
 import { NO_PAGE, type PageMemory, type PageNumber } from '../pages/page-memory.ts';
 import {
   HAS_LARGE_KEY,
@@ -153,11 +154,26 @@ export class Leaf {
     return [this.keyPageAt(slot), this.valuePageAt(slot)].filter(page => page !== NO_PAGE);
   }
 
+  /** Replaces the overflow pages that the element has. */
+  setLargePages(slot: number, keyPage: PageNumber, valuePage: PageNumber): void {
+    this.#read(slot);
+    if ((this.#flags & HAS_LARGE_KEY) !== 0) this.#bytes.writeUInt32BE(keyPage, this.#keyFrom);
+    if ((this.#flags & HAS_LARGE_VALUE) !== 0) this.#bytes.writeUInt32BE(valuePage, this.#keyTo);
+  }
+
   /** Length of the key and the value together. */
   contentBytesAt(slot: number): number {
     this.#read(slot);
     if (this.#flags === 0) return this.#end - this.#keyFrom;
     return this.keyAt(slot).length + this.valueAt(slot).length;
+  }
+
+  /** `digestWith` of the value, or of the key if the layout has no values. */
+  digestAt(slot: number, digest: number, hash: number): number {
+    this.#read(slot);
+    const { hasValue } = this.layout;
+    if (this.#flags !== 0) return digestWith(digest, hash, hasValue ? this.valueAt(slot) : this.keyAt(slot));
+    return digestWith(digest, hash, this.#bytes, hasValue ? this.#keyTo : this.#keyFrom, this.#end);
   }
 
   /** Overwrites the value in place, or the key if the layout has no values. @returns false if the lengths differ. */
@@ -240,20 +256,41 @@ export class Leaf {
     const after = at + count * this.#stride;
     let bytes = 0;
     for (let word = at + this.#stride - 1; word < after; word += this.#stride) bytes += words[word]! & LENGTH_MASK;
-    words.copyWithin(at, after, this.#slotAt(this.size));
+    if (slot + count < this.size) words.copyWithin(at, after, this.#slotAt(this.size));
     words[head] = words[head]! - count;
     words[head + 1] = words[head + 1]! - bytes;
   }
 
   /** Appends a range of elements of another leaf. They must fit. */
   append(from: Leaf, start: number, end: number): void {
-    for (let slot = start; slot < end; slot++) {
-      const size = from.entryWordAt(slot) & SIZE_MASK;
-      const at = this.#slotAt(this.size);
-      const read = from.#slotAt(slot);
-      const to = this.appendEntry(size);
-      for (let i = 0; i < this.layout.words; i++) this.#words[at + i] = from.#words[read + i]!;
-      copyBytes(from.#bytes, from.entryOffsetAt(slot), this.#bytes, to, size & LENGTH_MASK);
+    const stride = this.#stride;
+    const source = from.#words;
+    const words = this.#words;
+    const first = from.#slotAt(start);
+    const last = from.#slotAt(end);
+    const shift = this.#slotAt(this.size) - first;
+    let bytes = 0;
+    let low = SIZE_MASK;
+    let high = 0;
+    for (let at = first + stride - 1; at < last; at += stride) {
+      const length = source[at]! & LENGTH_MASK;
+      bytes += length;
+      low = Math.min(low, source[at]! >>> OFFSET_SHIFT);
+      high = Math.max(high, (source[at]! >>> OFFSET_SHIFT) + length);
+    }
+    words[this.#head]! += end - start;
+    let free = this.#takeBytes(bytes);
+    // Entries without gaps between them move in one copy.
+    const isContiguous = high - low === bytes;
+    if (isContiguous) copyBytes(from.#bytes, 4 * from.#head + low, this.#bytes, 4 * this.#head + free, bytes);
+    for (let at = first + stride - 1; at < last; at += stride) {
+      const offset = source[at]! >>> OFFSET_SHIFT;
+      const size = source[at]! & SIZE_MASK;
+      for (let word = at - stride + 1; word < at; word++) words[word + shift] = source[word]!;
+      words[at + shift] = ((isContiguous ? free + offset - low : free) << OFFSET_SHIFT) | size;
+      if (isContiguous) continue;
+      copyBytes(from.#bytes, 4 * from.#head + offset, this.#bytes, 4 * this.#head + free, size & LENGTH_MASK);
+      free += size & LENGTH_MASK;
     }
   }
 
@@ -271,7 +308,7 @@ export class Leaf {
     return 4 * this.#stride + (this.entryWordAt(slot) & LENGTH_MASK);
   }
 
-  // Raw entries, for `append` and the codec
+  // Raw entries, for the codec
 
   entryWordAt(slot: number): number {
     return this.#words[this.#slotAt(slot) + this.#stride - 1]!;

@@ -149,6 +149,37 @@ export class PageTree {
     this.#insertEntry(key, value);
   }
 
+  /**
+   * Appends a range of another tree's elements, a leaf at a time. This tree must have the same layout and table options,
+   * must not be empty, and must sort before the range.
+   */
+  appendFrom(source: PageTree, position: number, count: number): void {
+    source.seek(position);
+    let { page, slot } = source.#cursor;
+    const leaf = new Leaf(source.#table.memory, this.#cursor.layout);
+    for (let left = count; left > 0; page = leaf.next, slot = 0) {
+      const end = Math.min(leaf.open(page).size, slot + left);
+      this.#appendSlots(leaf, slot, end);
+      left -= end - slot;
+    }
+  }
+
+  #appendSlots(from: Leaf, start: number, end: number): void {
+    let bytes = HEADER_BYTES;
+    for (let slot = start; slot < end; slot++) {
+      bytes += from.bytesAt(slot);
+      this.#contentBytes += from.contentBytesAt(slot);
+    }
+    this.seek(this.size);
+    this.#table.beforeChange(this.#cursor.page);
+    this.#branches.addToSize(end - start);
+    this.#addLeaf(from, start, end, bytes);
+    const added = this.#cursor.otherLeaf.open(this.#cursor.leaf.next);
+    for (let slot = start; slot < end; slot++)
+      if (from.hasLargeAt(slot))
+        added.setLargePages(slot - start, this.#pageFor(from.keyAt(slot)), this.#pageFor(from.valueAt(slot)));
+  }
+
   /** Replaces the value at the cursor, or the key if the layout has no values. */
   replace(key: Uint8Array, value: Uint8Array = NO_BYTES): void {
     const { leaf } = this.#cursor;
@@ -249,15 +280,21 @@ export class PageTree {
     let moved = HEADER_BYTES;
     for (let slot = start; slot < size; slot++) moved += leaf.bytesAt(slot);
     const left = leaf.usedBytes + HEADER_BYTES - moved;
-    const page = this.#table.addLeaf(this.#cursor.layout, moved, leaf.next);
+    this.#addLeaf(leaf, start, size, moved);
+    this.#rebuild(0, start, left);
+  }
+
+  /** Links in a leaf with copies of these slots after the cursor's leaf, whose count in the branches includes them. */
+  #addLeaf(from: Leaf, start: number, end: number, bytes: number): void {
+    const { leaf } = this.#cursor;
+    const page = this.#table.addLeaf(this.#cursor.layout, bytes, leaf.next);
     const other = this.#cursor.otherLeaf.open(page);
-    other.append(leaf, start, size);
+    other.append(from, start, end);
     const words = this.#cursor.layout.sortWords;
     const first = words > 0 ? other.wordAt(0, 0) : 0;
     const second = words > 1 ? other.wordAt(0, 1) : 0;
-    this.#rebuild(0, start, left);
     leaf.next = page;
-    this.#branches.addLeaf(page, size - start, first, second);
+    this.#branches.addLeaf(page, end - start, first, second);
   }
 
   /** Removes elements of the current leaf, starting at the cursor. */
@@ -266,7 +303,7 @@ export class PageTree {
     this.#table.beforeChange(this.#cursor.page);
     for (let slot = this.#cursor.slot; slot < this.#cursor.slot + count; slot++) {
       this.#contentBytes -= leaf.contentBytesAt(slot);
-      for (const large of leaf.largePagesAt(slot)) this.#table.free(large);
+      if (leaf.hasLargeAt(slot)) for (const large of leaf.largePagesAt(slot)) this.#table.free(large);
     }
     leaf.remove(this.#cursor.slot, count);
     this.#branches.addToSize(-count);

@@ -4,7 +4,7 @@ import type { PageTree } from './page-tree.ts';
 /** A large collection that consists of one B+ tree. */
 export class SingleTree {
   roots: readonly PageNumber[];
-  protected readonly tree: PageTree;
+  readonly tree: PageTree;
   readonly #elementBytes: number;
 
   /** @param elementBytes the per-element overhead in `bytes`. */

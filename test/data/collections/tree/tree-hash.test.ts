@@ -64,3 +64,23 @@ test.each(SHAPES)('A hash behaves like a Map, with $name', shape => {
   hash.release();
   pages.expectEmpty();
 });
+
+test.each(SHAPES)('A hash that is copied leaf by leaf equals its source and outlives it, with $name', shape => {
+  const rng = new Rng(1);
+  const pages = new TestedPages(shape, rng);
+  const [source, copy] = [new TreeHash(pages.table), new TreeHash(pages.table)];
+  for (let i = 0; i < 1000; i++) source.set(Buffer.from(`${rng.text()}${i}`), Buffer.from(rng.text()));
+  HASH_ENCODINGS.copy(source, copy, 0, 1);
+  while (copy.size < source.size) {
+    copy.tree.appendFrom(source.tree, copy.size, Math.min(1 + rng.below(100), source.size - copy.size));
+    pages.step();
+  }
+  const model = contentOf(source);
+  expect(copy.bytes).toBe(source.bytes);
+  source.release();
+  pages.table.freeReleased(Number.POSITIVE_INFINITY);
+  expect([...contentOf(reopen(HASH_ENCODINGS, pages.reopened(), copy.roots))]).toEqual([...model]);
+  for (const field of model.keys()) expect(copy.delete(Buffer.from(field))).toBe(true);
+  copy.release();
+  pages.expectEmpty();
+});
