@@ -14,7 +14,18 @@ export function replicatedCommand(args: readonly Buffer[]): RegisteredCommand | 
   return command?.isReplicable ? command : undefined;
 }
 
+/** The part of a strong keyspace's `Request` that names commands. */
+interface Calls {
+  readonly commands: readonly (readonly Buffer[])[];
+  readonly resolved?: readonly (RegisteredCommand | undefined)[] | undefined;
+}
+
+/** The `knownCommand` of each call. */
+export function commandsOf({ commands, resolved }: Calls): readonly (RegisteredCommand | undefined)[] {
+  return resolved ?? commands.map(knownCommand);
+}
+
 /** Whether the request runs, loads or lists scripts or functions. */
-export function isOnScripts({ commands }: { readonly commands: readonly (readonly Buffer[])[] }): boolean {
-  return commands.some(args => knownCommand(args)?.definition.scope === 'scripts');
+export function isOnScripts(request: Calls): boolean {
+  return commandsOf(request).some(command => command?.isOnScripts);
 }

@@ -33,6 +33,9 @@ export const HIGH_DATABASES_VERSION: LogVersion = 4;
 /** The first version in which a long script proceeds by grants in the log, and so can be killed. */
 export const GRANTS_VERSION: LogVersion = 5;
 
+/** The first version in which a request can be a run of several commands. */
+export const RUNS_VERSION: LogVersion = 5;
+
 /** Validates the version of a committed entry or a snapshot. A replica can neither apply nor skip a newer one. */
 export function knownVersion(version: number): LogVersion {
   assert(

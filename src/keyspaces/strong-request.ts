@@ -1,4 +1,5 @@
 import type { Blocking } from '../commands/core/blocking.ts';
+import type { RegisteredCommand } from '../commands/core/registered-command.ts';
 import type { ServerGroup, ServerShards } from '../commands/server-ports/replication.ts';
 import type { KillDone, KillTarget } from '../commands/server-ports/scripts.ts';
 import { transferMs } from '../lib/transfer-ms.ts';
@@ -39,7 +40,10 @@ export interface Caller {
   readonly db: number;
 }
 
-/** The unit of atomic execution: one command, or the commands of a transaction. */
+/**
+ * One command, a transaction, or a *run*: consecutive commands on keys from one socket read. A run only saves work. Its
+ * commands behave as if each were a request of its own, and it is split into those wherever they fare differently.
+ */
 export interface Request {
   /** The RESP version of the reply. */
   readonly protocol: 2 | 3;
@@ -48,6 +52,8 @@ export interface Request {
   /** Whether memory was full when it was sent. Its scripts may then not run `denyoom` commands. */
   readonly isOutOfMemory?: boolean;
   readonly commands: readonly (readonly Buffer[])[];
+  /** The entry of the command table for each of `commands`, if they have been looked up. */
+  readonly resolved?: readonly (RegisteredCommand | undefined)[] | undefined;
   /** Set only for a transaction, which runs if none of these keys has changed. */
   readonly watched: readonly WatchedKey[] | undefined;
   /**
@@ -75,14 +81,29 @@ export interface RequestSource {
 export interface StrongRequest extends Request {
   /** Absent for the keyspace's own requests. The requests of one source run in order. */
   readonly source?: RequestSource;
-  /** Whether the connection has a write in flight, which a read must not overtake. */
-  readonly isAfterWrite: boolean;
+  /** Whether it goes through the log although it is a read. */
+  readonly usesLog?: boolean;
   /** Whether it may miss the latest writes, if it is a read (`READONLY`). */
-  readonly mayBeStale?: boolean;
+  mayBeStale?: boolean;
   /** Whether it is rejected above `maxmemory`. */
   readonly mayGrow: boolean;
-  /** Called once with the encoded reply, now or later. */
-  complete(reply: Buffer, hasTimedOut?: boolean): void;
+  // The keyspace sets these three when it admits the request.
+  isOutOfMemory?: boolean;
+  ttlMs?: number | undefined;
+  scriptSteps?: number | undefined;
+  /** Called once with the encoded reply, now or later. An error is the reply to every command of a run. */
+  complete(reply: Buffer): void;
+  /** Replaces a run by one request for each of its commands. */
+  split?(): readonly StrongRequest[];
+}
+
+export function isRun({ commands, watched }: Pick<Request, 'commands' | 'watched'>): boolean {
+  return commands.length > 1 && watched === undefined;
+}
+
+/** The number of replies that the client gets: one, except for a run. */
+export function lengthOf({ commands, watched }: Request): number {
+  return watched === undefined ? commands.length : 1;
 }
 
 /** A blocking command, such as `BLPOP`. */
@@ -179,15 +200,11 @@ export function extraMs(requests: readonly Request[]): number {
     bytes += bytesOf(request);
     count += argumentsIn(request);
   }
-  return extraMsFor(bytes, count);
-}
-
-export function extraMsFor(bytes: number, argumentCount: number): number {
-  return 3 * transferMs(bytes) + Math.floor(argumentCount / ARGUMENTS_PER_MS);
+  return 3 * transferMs(bytes) + Math.floor(count / ARGUMENTS_PER_MS);
 }
 
 /** The total length of the request's arguments, watched keys and permissions. */
-export function bytesOf({ commands, watched, caller }: Request): number {
+export function bytesOf({ commands, watched, caller }: Pick<Request, 'commands' | 'watched' | 'caller'>): number {
   let bytes = caller === undefined ? 0 : caller.permissions.length + (caller.renames?.length ?? 0);
   if (watched !== undefined) for (const { key } of watched) bytes += key.length;
   for (const args of commands) for (const argument of args) bytes += argument.length;

@@ -1,3 +1,4 @@
+import { bufferView } from '../lib/buffer-view.ts';
 import { CR, DOLLAR, LF, NINE, STAR, ZERO } from './ascii.ts';
 
 /** `endOfCompleteCommand` leaves the command to `CommandFramer`. */
@@ -40,10 +41,11 @@ export function endOfCompleteCommand(
 }
 
 /** The name and arguments of a valid multibulk command that begins at `from`, as views of `bytes`. */
-export function argumentsOf(bytes: Buffer, from: number): Buffer[] {
+export function argumentsOf(bytes: Buffer, from: number, memory = bytes.buffer): Buffer[] {
   // Both numbers are parsed inline, because a function would have to return the number and its end.
   let at = from + 1;
   let count = 0;
+  const { byteOffset } = bytes;
   for (let byte = bytes[at]!; byte !== CR; byte = bytes[++at]!) count = count * 10 + byte - ZERO;
   const args: Buffer[] = new Array(count);
   for (let index = 0; index < count; index++) {
@@ -53,7 +55,7 @@ export function argumentsOf(bytes: Buffer, from: number): Buffer[] {
     for (let byte = bytes[at]!; byte !== CR; byte = bytes[++at]!) length = length * 10 + byte - ZERO;
     const begin = at + 2;
     at = begin + length;
-    args[index] = index === 0 ? commandName(bytes, begin, at) : bytes.subarray(begin, at);
+    args[index] = index === 0 ? commandName(bytes, begin, at) : bufferView(memory, byteOffset + begin, length);
   }
   return args;
 }

@@ -89,7 +89,7 @@ export class RequestDecoder {
   /** Decodes the next command if it is complete in its chunk and valid. */
   #decodeComplete(): Buffer[] | undefined {
     if (this.#partial.byteLength > 0) return undefined;
-    const { current: chunk, offset } = this.#input;
+    const { current: chunk, offset, memory } = this.#input;
     const limits = this.#limits;
     const maxArguments = this.authenticated
       ? limits.maxArguments
@@ -100,7 +100,7 @@ export class RequestDecoder {
     const end = endOfCompleteCommand(chunk, offset, maxArguments, maxBulkBytes);
     if (end === NOT_COMPLETE) return undefined;
     this.#input.advanceTo(end);
-    return argumentsOf(chunk, offset);
+    return argumentsOf(chunk, offset, memory);
   }
 
   /** Scans the next command up to its end or the end of its chunk. */

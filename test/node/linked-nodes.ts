@@ -106,13 +106,25 @@ export class Client {
     return this.session.execute(splitInlineArguments(Buffer.from(line)) as Buffer[]);
   }
 
+  /** Sends the lines as one socket read. @returns how many have started. */
+  sendTogether(lines: readonly string[]): number {
+    const waiting = lines.findIndex(line => !this.session.executePipelined(splitInlineArguments(Buffer.from(line))!));
+    this.session.flush();
+    return waiting < 0 ? lines.length : waiting;
+  }
+
   /** Lets time pass until there is a reply, but not more than necessary. */
   call(line: string): string {
-    for (let turn = 0, hasBegun = false; turn < 500; turn++) {
-      hasBegun ||= this.send(line);
+    return this.pipeline([line]);
+  }
+
+  /** Like `call`, for all replies. */
+  pipeline(lines: readonly string[]): string {
+    for (let turn = 0, begun = 0; turn < 500; turn++) {
+      begun += this.sendTogether(lines.slice(begun));
       this.#nodes.settle();
       this.session.resume();
-      if (hasBegun && (!this.session.isWaiting || this.session.connection.blocked)) break;
+      if (begun === lines.length && (!this.session.isWaiting || this.session.connection.blocked)) break;
       this.#nodes.advance(20);
     }
     return this.received();

@@ -53,12 +53,12 @@ describe('with tiny limits the simulator catches', SLOW, () => {
   });
 
   it('a connection that rejects a command instead of waiting', () => {
-    const { execute } = Session.prototype;
+    const { executePipelined: execute } = Session.prototype;
     const rejects: typeof execute = function (this: Session, ...args) {
       if (!execute.apply(this, args)) this.output.error('UNAVAILABLE too many commands wait');
       return true;
     };
-    plant(Session.prototype, 'execute', { value: rejects });
+    plant(Session.prototype, 'executePipelined', { value: rejects });
     expectCaught('rejected', 1, 'allkeys-lru');
   });
 

@@ -31,9 +31,9 @@ test.each([800, -800])(
     machines.clocks[target.index]!.set(aheadMs);
 
     const { submit } = CommandQueue.prototype;
-    const delayed: typeof submit = function (this: CommandQueue, request) {
-      if (String(request.commands[0]![0]) !== EXPORT_SLOTS) submit.call(this, request);
-      else time.in(DELAY_MS, () => target.enter(() => submit.call(this, request)));
+    const delayed: typeof submit = function (this: CommandQueue, request, ...rest) {
+      if (String(request.commands[0]![0]) !== EXPORT_SLOTS) submit.call(this, request, ...rest);
+      else time.in(DELAY_MS, () => target.enter(() => submit.call(this, request, ...rest)));
     };
     plant(CommandQueue.prototype, 'submit', { value: delayed });
     const endMs = time.nowMs + TTL_MS;

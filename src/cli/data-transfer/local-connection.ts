@@ -73,8 +73,9 @@ export class LocalConnection<Text extends string | Buffer> implements Connection
     }
     session.resume();
     const end = Math.min(pending.requests.length, pending.started + MAX_COMMANDS_PER_ITERATION);
-    while (pending.started < end && session.execute(pending.requests[pending.started]!.map(toBuffer)))
+    while (pending.started < end && session.executePipelined(pending.requests[pending.started]!.map(toBuffer)))
       pending.started++;
+    session.flush();
     // The session reuses its buffers, so the parser gets a copy.
     const output = Buffer.concat(session.output.takeSegments());
     session.output.recycle();

@@ -47,6 +47,12 @@ export class RegisteredCommand implements CommandSpec {
   readonly isOnScripts: boolean;
   readonly isNoScript: boolean;
   readonly isPubSub: boolean;
+  /** Whether the command leaves the replica unchanged. Even a read-only script may be added to the cache. */
+  readonly isPureRead: boolean;
+  /** Whether the command can be part of a run in a strong keyspace. */
+  readonly joinsRuns: boolean;
+  /** Whether the first argument is the only key that the command accesses. */
+  readonly hasOneKey: boolean;
   readonly isPublication: boolean;
   readonly isAdmin: boolean;
   /** Whether operators use the command to inspect or repair a node. */
@@ -94,6 +100,10 @@ export class RegisteredCommand implements CommandSpec {
     this.isOnScripts = scope === 'scripts';
     this.isNoScript = this.has('noscript');
     this.isPubSub = this.has('pubsub');
+    this.isPureRead = !this.isWrite && !this.isOnScripts && this.has('readonly');
+    this.joinsRuns = (scope === 'keys' || scope === 'dataset') && !this.isBarrier;
+    this.hasOneKey =
+      this.hasKeys && keys.first === 1 && keys.last === 1 && !isElsewhere && definition.keyPatternIndex === undefined;
     this.isPublication = scope === 'channels';
     this.isAdmin = this.has('admin');
     this.isOperational = this.isAdmin || container === 'coterie';
@@ -178,6 +188,7 @@ export class RegisteredCommand implements CommandSpec {
 
   /** The indexes of the key arguments. Do not modify the result: single-key calls share one array. */
   keyIndexes(args: readonly Buffer[]): readonly number[] {
+    if (this.hasOneKey) return ONLY_FIRST;
     if (!this.hasKeys) return NO_INDEXES;
     if (this.#keyCountAt !== undefined)
       return [...keyIndexes(this.keys, args.length), ...countedKeyIndexes(args, this.#keyCountAt)];

@@ -111,7 +111,7 @@ export class ClientSocketPump {
     this.#limits = limits;
     this.#host = host;
     this.#decoder = new RequestDecoder(limits.request);
-    this.#commands = new CommandPipeline(this.#decoder, keys => this.#session.lookAhead(keys));
+    this.#commands = new CommandPipeline(this.#decoder, () => this.#session.connection.keyed);
     this.#unread = new UnreadReplies(socket, () => this.#repliesWritten());
   }
 
@@ -272,6 +272,12 @@ export class ClientSocketPump {
 
   /** @returns whether all commands read so far have run. */
   #runCommands(): boolean {
+    const isCaughtUp = this.#startCommands();
+    this.#session.flush();
+    return isCaughtUp;
+  }
+
+  #startCommands(): boolean {
     const { connection } = this.#session;
     let untilMs: number | undefined;
     for (let count = 1; !connection.isClosing; count++) {
@@ -297,7 +303,7 @@ export class ClientSocketPump {
         return false;
       }
       const { units } = workMeter;
-      if (!this.#session.execute(args)) return false;
+      if (!this.#session.executePipelined(args)) return false;
       this.#unitsRun += workMeter.units - units;
       this.#commands.drop();
       this.#argumentsRun += args.length;

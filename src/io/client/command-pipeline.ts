@@ -1,50 +1,56 @@
-import { Fifo } from '../../lib/fifo.ts';
 import type { RequestDecoder } from '../../resp/request-decoder.ts';
 
 /** Limit on commands decoded together. */
 const MAX_COMMANDS = 16;
 
-/** Receives each command's first argument, which is almost always a key. */
-export type LookAhead = (keys: readonly (Buffer | undefined)[]) => void;
+/** The selected keyspace. */
+export interface Prefetcher {
+  /** Receives each command's first argument, which is almost always a key. */
+  prefetch?(keys: readonly (Buffer | undefined)[]): void;
+}
 
-/** A client's pipelined commands, in order. They are decoded together, so that the keyspace can prefetch their keys. */
+/** A client's pipelined commands, in order. For a keyspace that prefetches keys, several are decoded together. */
 export class CommandPipeline {
   readonly #decoder: RequestDecoder;
-  readonly #lookAhead: LookAhead;
-  readonly #decoded = new Fifo<Buffer[]>();
+  readonly #keyspace: () => Prefetcher | undefined;
+  #next: Buffer[] | undefined;
+  /** The decoded commands after the next, in reverse. */
+  #later: Buffer[][] = [];
 
-  constructor(decoder: RequestDecoder, lookAhead: LookAhead) {
+  constructor(decoder: RequestDecoder, keyspace: () => Prefetcher | undefined) {
     this.#decoder = decoder;
-    this.#lookAhead = lookAhead;
+    this.#keyspace = keyspace;
   }
 
   /** Whether the next command is decoded. */
   get isReady(): boolean {
-    return !this.#decoded.isEmpty;
+    return this.#next !== undefined;
   }
 
   /** The next command; undefined if more bytes are needed, or after a protocol error. */
   peek(): Buffer[] | undefined {
-    if (!this.isReady) this.#decode();
-    return this.#decoded.peek();
+    this.#next ??= this.#decode();
+    return this.#next;
   }
 
   /** Removes the next command after it has run. */
   drop(): void {
-    this.#decoded.drop();
+    this.#next = this.#later.pop();
   }
 
-  #decode(): void {
+  #decode(): Buffer[] | undefined {
     const first = this.#decoder.next();
-    if (first === undefined) return;
-    this.#decoded.put(first);
-    let command = this.#decoder.nextComplete();
-    if (command === undefined) return;
-    const keys = [first[1]];
+    const keyspace = first && this.#keyspace();
+    let command = keyspace?.prefetch && this.#decoder.nextComplete();
+    if (command === undefined) return first;
+    const keys = [first![1]];
+    const later: Buffer[][] = [];
     while (command !== undefined) {
-      this.#decoded.put(command);
+      later.push(command);
       command = keys.push(command[1]) < MAX_COMMANDS ? this.#decoder.nextComplete() : undefined;
     }
-    this.#lookAhead(keys);
+    this.#later = later.reverse();
+    keyspace!.prefetch!(keys);
+    return first;
   }
 }

@@ -68,6 +68,6 @@ function readStrong(node: Node, database: StrongDatabase, key: Buffer): Promise<
   return new Promise(resolve => {
     const complete = (reply: Buffer): void =>
       resolve(reply[0] === MINUS ? reply.toString('utf8', 1, reply.length - 2) : undefined);
-    node.runner.submit(database, { ...request, isAfterWrite: false, mayGrow: false, complete });
+    node.runner.submit(database, { ...request, mayGrow: false, complete });
   });
 }

@@ -1,6 +1,6 @@
 import type { ReplicaContext } from '../../commands/core/context.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
-import { isOnScripts, knownCommand, replicatedCommand } from '../../data/command-lookup.ts';
+import { isOnScripts, replicatedCommand } from '../../data/command-lookup.ts';
 import { DatabaseSelection } from '../../data/database-selection.ts';
 import type { Databases } from '../../data/databases.ts';
 import { Executor } from '../../data/executor.ts';
@@ -38,15 +38,6 @@ const MAX_REPLY_BYTES = 1 << 30;
 const REPLIES_TOO_LONG = `ERR the replies to these commands have more than ${MAX_REPLY_BYTES} bytes: send fewer at once`;
 
 const NO_ARGUMENTS: readonly Buffer[] = [];
-
-/** Whether the command leaves the replica unchanged. Even a read-only script may be added to the cache. */
-export function isRead({ definition, isWrite }: RegisteredCommand): boolean {
-  return !isWrite && definition.scope !== 'scripts' && definition.flags.includes('readonly');
-}
-
-export function firstKeyOf(args: readonly Buffer[], command = knownCommand(args)): Buffer | undefined {
-  return command?.keys.first === 1 ? args[1] : undefined;
-}
 
 /** Runs single commands on a replica, with their client's permissions and in time slices. */
 export class CommandRunner {
@@ -132,8 +123,9 @@ export class CommandRunner {
     };
   }
 
-  beginRequest(request: Request, isReplying: boolean): void {
-    const { protocol, isRead, caller, selection, ttlMs = 0 } = request;
+  /** Call this for each command of a run. @param isRead as in `Request`, but for that command. */
+  beginRequest(request: Request, isReplying: boolean, isRead: boolean): void {
+    const { protocol, caller, selection, ttlMs = 0 } = request;
     this.selection.begin(selection?.dbIndex ?? 0, selection?.count ?? 1, isRead);
     this.#permissions.begin(caller);
     this.request.hasFailedWrite = false;
@@ -148,7 +140,7 @@ export class CommandRunner {
     const denied = this.#permissions.check(command, args, 'multi');
     if (denied !== undefined) this.reply.errorBytes(denied);
     else if (!this.#hasMemoryFor(command, args)) this.reply.error(OUT_OF_MEMORY.error);
-    else if (this.reply.byteLength >= MAX_REPLY_BYTES && isRead(command)) this.reply.error(REPLIES_TOO_LONG);
+    else if (this.reply.byteLength >= MAX_REPLY_BYTES && command.isPureRead) this.reply.error(REPLIES_TOO_LONG);
     else this.#run(command, args);
   }
 

@@ -12,7 +12,7 @@ import { errorIn, MAY_HAVE_LOST } from './blocking/undo-pop.ts';
 import type { KeyspaceMemory } from './group/evictor.ts';
 import { Recovery } from './recovery/recovery.ts';
 import { errorReply, internalRequest } from './requests/internal-request.ts';
-import { refusalOf } from './shards/request-scope.ts';
+import { refusalsOf } from './shards/request-scope.ts';
 import { Resharder } from './shards/resharder.ts';
 import { ScriptSharing } from './shards/script-sharing.ts';
 import { commandOf, WANT_SHARDS } from './shards/shard-commands.ts';
@@ -60,7 +60,7 @@ export class KeyspaceCommands implements StrongCommands {
       isSharded: () => isSharded(shards.map),
       mayHaveLost: (dbIndex, key, reason) => log.warn(MAY_HAVE_LOST, { db: db + dbIndex, key: key.toString(), reason }),
       refusalOf: request => {
-        const refusal = refusalOf({ commands: [request.args], watched: undefined });
+        const [refusal] = refusalsOf({ commands: [request.args], watched: undefined });
         const error = this.#departureError ?? (isSharded(shards.map) ? refusal?.error : undefined);
         if (error !== undefined) return errorReply(error);
         if (refusal !== undefined) shards.countRefusal(refusal.command);

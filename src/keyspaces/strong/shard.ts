@@ -449,7 +449,7 @@ export class Shard {
     );
     if (isEmptied) this.group.dropMember();
     else this.group.setMemberAside();
-    this.queue.recall(undefined, NOT_SERVED);
+    this.queue.recall(NOT_SERVED);
     this.abortRequests();
   }
 

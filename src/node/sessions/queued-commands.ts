@@ -9,6 +9,8 @@ export type Step = readonly Buffer[] | Buffer;
 
 /** What this node has left to do for an `EXEC`. The steps start one after another, as in a pipeline. */
 export class QueuedCommands {
+  /** Whether the transaction is paused until the client reads its replies. */
+  waitsForReader = false;
   /** Undefined while the transaction waits for the replicas. */
   #steps: Iterator<Step, void> | undefined;
   #next: Step | undefined;

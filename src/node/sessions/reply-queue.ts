@@ -3,6 +3,12 @@ import { type ErrorObserver, ReplyWriter } from '../../resp/reply-writer.ts';
 import type { CommandLatency } from './command-latencies.ts';
 import { InFlightBytes } from './in-flight-bytes.ts';
 
+/** A client's command, with the statistics that it counts towards. */
+export interface Call {
+  readonly args: readonly Buffer[];
+  readonly latency: CommandLatency;
+}
+
 /** Measures the latency of deferred replies. */
 export interface ReplyTimer {
   /** The current command. */
@@ -10,16 +16,15 @@ export interface ReplyTimer {
   readonly latency: CommandLatency | undefined;
   /** The node's count of error replies. */
   readonly errorReplies: number;
-  /** Called when the current command's reply is deferred. @returns the monotonic time. */
-  deferred(): number;
-  answered(args: readonly Buffer[], latency: CommandLatency, sinceMs: number): void;
+  monotonicMs(): number;
+  answered(args: readonly Buffer[], latency: CommandLatency, ms: number): void;
   /** Called when the command throws. @returns the error for the client. */
   failed(args: readonly Buffer[], error: unknown): string;
 }
 
-/** A reserved position in a connection's reply order. */
+/** A reserved position in a connection's reply order, for one command or a run. */
 export class PendingReply {
-  readonly #queue: ReplyQueue;
+  next: PendingReply | undefined;
   /** The reply, if it was written before all earlier ones were ready. */
   body: ReplyWriter | undefined;
   /** Synchronous replies to later commands. */
@@ -28,59 +33,25 @@ export class PendingReply {
   callbacks: (() => void)[] | undefined;
   readonly protocol: 2 | 3;
   readonly isSuppressed: boolean;
-  /** What its command counts towards `InFlightBytes`. */
+  /** Empty in a queue without a timer. */
+  readonly calls: Call[];
+  /** What its commands count towards `InFlightBytes`. */
   inFlightBytes = 0;
-  readonly #timer: ReplyTimer | undefined;
-  readonly #args: readonly Buffer[] | undefined;
-  readonly #latency: CommandLatency | undefined;
   /** Undefined if the command is not timed. */
-  readonly #sinceMs: number | undefined;
-  #filled = false;
+  sinceMs: number | undefined;
+  isFilled = false;
+  readonly #queue: ReplyQueue;
 
-  constructor(
-    queue: ReplyQueue,
-    protocol: 2 | 3,
-    isSuppressed: boolean,
-    timer: ReplyTimer | undefined,
-    isTimed: boolean,
-  ) {
+  constructor(queue: ReplyQueue, protocol: 2 | 3, isSuppressed: boolean, calls: Call[]) {
     this.#queue = queue;
-    this.#timer = timer;
-    this.#args = timer?.args;
-    this.#latency = timer?.latency;
-    this.#sinceMs = isTimed ? timer?.deferred() : undefined;
     this.protocol = protocol;
     this.isSuppressed = isSuppressed;
-  }
-
-  get filled(): boolean {
-    return this.#filled;
+    this.calls = calls;
   }
 
   /** Writes the reply. A second call has no effect: the command may have failed meanwhile. */
   fill(write: (reply: ReplyWriter) => void): void {
-    this.fillWith(write, undefined);
-  }
-
-  /** Like `fill`, for callers that would otherwise need a closure. */
-  fillWith<T>(write: (reply: ReplyWriter, value: T) => void, value: T): void {
-    if (this.#filled) return;
-    this.#filled = true;
-    this.#queue.release(this);
-    const reply = this.#queue.writerFor(this);
-    const start = reply.byteLength;
-    const errorsBefore = this.#timer?.errorReplies;
-    try {
-      write(reply, value);
-    } catch (error) {
-      if (this.#timer === undefined) throw error;
-      reply.truncate(start);
-      reply.error(this.#timer.failed(this.#args!, error));
-    }
-    if (this.body !== undefined) this.#queue.hold(this.body);
-    if (this.#latency !== undefined && this.#timer!.errorReplies !== errorsBefore) this.#latency.failedCalls++;
-    if (this.#sinceMs !== undefined) this.#timer!.answered(this.#args!, this.#latency!, this.#sinceMs);
-    this.#queue.settle();
+    this.#queue.fill(this, write, undefined);
   }
 }
 
@@ -100,10 +71,13 @@ export class ReplyQueue {
   readonly #sidePool: BlockPool;
   readonly #errors: ErrorObserver | undefined;
   readonly #timer: ReplyTimer | undefined;
-  #waiting: PendingReply[] = [];
-  #head = 0;
-  /** The offset of the current command's reply in `current`; undefined if it is deferred. */
-  #currentStart: number | undefined;
+  #first: PendingReply | undefined;
+  #last: PendingReply | undefined;
+  #length = 0;
+  /** The offset of the current command's reply in `current`. */
+  #currentStart = 0;
+  /** Set if the command since `markCurrent` has deferred its reply. */
+  deferral: 'timed' | 'untimed' | undefined;
   /** Bytes of all bodies, and of all tails except the last, which may still grow. */
   #heldBytes = 0;
   readonly #inFlight: InFlightBytes;
@@ -127,12 +101,12 @@ export class ReplyQueue {
 
   /** The number of pending replies, including filled ones queued after them. */
   get length(): number {
-    return this.#waiting.length - this.#head;
+    return this.#length;
   }
 
   /** Bytes of replies that wait for an earlier one. */
   get heldBytes(): number {
-    return this.#heldBytes + (this.#waiting.at(-1)?.tail?.byteLength ?? 0);
+    return this.#heldBytes + (this.#last?.tail?.byteLength ?? 0);
   }
 
   /** Whether the commands without a reply are so large that the next one must wait. */
@@ -143,7 +117,7 @@ export class ReplyQueue {
   /** The writer for a synchronous reply to the current command. */
   get current(): ReplyWriter {
     if (this.suppressed > 0) return this.#discard();
-    const last = this.#waiting.at(-1);
+    const last = this.#last;
     if (last === undefined) {
       this.ready.protocol = this.protocol;
       return this.ready;
@@ -159,60 +133,124 @@ export class ReplyQueue {
    * @param isTimed false for a blocking command, whose wait is not latency.
    * @param bytes the size of the request; by default the length of the current command's arguments.
    */
-  defer(isTimed = true, bytes = lengthOf(this.#timer?.args)): PendingReply {
-    const pending = new PendingReply(this, this.protocol, this.suppressed > 0, this.#timer, isTimed);
-    pending.inFlightBytes = bytes;
-    this.#inFlightBytes += bytes;
-    this.#inFlight.total += bytes;
-    this.#currentStart = undefined;
+  defer(isTimed = true, bytes = bytesIn(this.#timer?.args ?? [])): PendingReply {
+    const timer = this.#timer;
+    const calls = timer?.latency === undefined ? [] : [{ args: timer.args, latency: timer.latency }];
+    const pending = new PendingReply(this, this.protocol, this.suppressed > 0, calls);
+    if (isTimed) pending.sinceMs = timer?.monotonicMs();
+    this.deferral = isTimed ? 'timed' : 'untimed';
+    this.#addBytes(pending, bytes);
+    this.#length++;
     this.#heldBytes = this.heldBytes;
-    this.#waiting.push(pending);
+    if (this.#last === undefined) this.#first = pending;
+    else this.#last.next = pending;
+    this.#last = pending;
     return pending;
   }
 
-  /** The pending reply's command is no longer in flight. */
-  release({ inFlightBytes }: PendingReply): void {
-    this.#inFlightBytes -= inFlightBytes;
-    this.#inFlight.total -= inFlightBytes;
+  /**
+   * Lets a pending reply cover the next command too.
+   *
+   * @returns false if anything lies between the two, or their arguments would exceed `maxBytes`.
+   */
+  extend(pending: PendingReply, call: Call, maxBytes: number): boolean {
+    const bytes = bytesIn(call.args);
+    if (pending !== this.#last || pending.tail !== undefined || pending.callbacks !== undefined) return false;
+    if (pending.isSuppressed !== this.suppressed > 0 || pending.inFlightBytes + bytes > maxBytes) return false;
+    pending.calls.push(call);
+    this.#addBytes(pending, bytes);
+    this.#length++;
+    return true;
+  }
+
+  /** Gives each command of a run its own pending reply. The first keeps this one. */
+  split(pending: PendingReply): readonly PendingReply[] {
+    if (pending.isFilled) return pending.calls.map(() => pending);
+    const { protocol, isSuppressed, sinceMs, next, tail, callbacks } = pending;
+    const all = [pending];
+    let last = pending;
+    for (const call of pending.calls.splice(1)) {
+      last.next = new PendingReply(this, protocol, isSuppressed, [call]);
+      last = last.next;
+      last.sinceMs = sinceMs;
+      last.inFlightBytes = bytesIn(call.args);
+      pending.inFlightBytes -= last.inFlightBytes;
+      all.push(last);
+    }
+    pending.tail = pending.callbacks = undefined;
+    Object.assign(last, { next, tail, callbacks });
+    if (this.#last === pending) this.#last = last;
+    return all;
+  }
+
+  #addBytes(pending: PendingReply, bytes: number): void {
+    pending.inFlightBytes += bytes;
+    this.#inFlightBytes += bytes;
+    this.#inFlight.total += bytes;
+  }
+
+  /** Like `PendingReply.fill`, for callers that would otherwise need a closure. */
+  fill<T>(pending: PendingReply, write: (reply: ReplyWriter, value: T) => void, value: T): void {
+    if (pending.isFilled) return;
+    pending.isFilled = true;
+    this.#addBytes(pending, -pending.inFlightBytes);
+    const { calls, sinceMs } = pending;
+    const timer = this.#timer;
+    const reply = this.#writerFor(pending);
+    const start = reply.byteLength;
+    const errorsBefore = timer?.errorReplies;
+    try {
+      write(reply, value);
+    } catch (error) {
+      if (timer === undefined) throw error;
+      reply.truncate(start);
+      reply.error(timer.failed(calls[0]!.args, error));
+    }
+    this.#heldBytes += pending.body?.byteLength ?? 0;
+    if (timer?.errorReplies !== errorsBefore) for (const { latency } of calls) latency.failedCalls++;
+    if (sinceMs !== undefined) {
+      const ms = timer!.monotonicMs() - sinceMs;
+      for (const { args, latency } of calls) timer!.answered(args, latency, ms);
+    }
+    this.#advance();
   }
 
   /** The writer for filling a pending reply: `ready` if all earlier replies are complete. */
-  writerFor(pending: PendingReply): ReplyWriter {
+  #writerFor(pending: PendingReply): ReplyWriter {
     if (pending.isSuppressed) return this.#discard();
-    const isNext = this.#waiting[this.#head] === pending;
-    const writer = isNext ? this.ready : new ReplyWriter(this.#sidePool, this.#errors);
-    if (!isNext) pending.body = writer;
+    if (pending !== this.#first) pending.body = new ReplyWriter(this.#sidePool, this.#errors);
+    const writer = pending.body ?? this.ready;
     writer.protocol = pending.protocol;
     return writer;
   }
 
   /** Call this before a command runs, so that `failCurrent` can discard its partial reply. */
   markCurrent(): void {
-    const last = this.#waiting.at(-1);
-    this.#currentStart = last === undefined ? this.ready.byteLength : (last.tail?.byteLength ?? 0);
-  }
-
-  /** Whether the command since `markCurrent` has replied without deferring. */
-  get isCurrentWritten(): boolean {
-    return this.#currentStart !== undefined;
+    this.deferral = undefined;
+    this.#currentStart = this.#last === undefined ? this.ready.byteLength : (this.#last.tail?.byteLength ?? 0);
   }
 
   /** Replaces the current command's reply with an error, after the command has thrown. */
   failCurrent(error: string): void {
-    if (this.#currentStart === undefined) return this.failPending(error);
+    if (this.deferral !== undefined) return this.failPending(error);
     const reply = this.current;
     reply.truncate(this.#currentStart);
     reply.error(error);
   }
 
-  /** Fills all pending replies with the error. */
+  /** Gives the error to all commands that have no reply yet. */
   failPending(error: string): void {
-    for (const pending of this.#waiting.slice(this.#head)) pending.fill(reply => reply.error(error));
+    for (let pending = this.#first; pending !== undefined && !pending.isFilled; pending = this.#first) {
+      const count = commandsOf(pending);
+      pending.fill(reply => {
+        for (let i = 0; i < count; i++) reply.error(error);
+      });
+    }
   }
 
   /** Runs the action once all currently pending replies can be sent. */
   whenReady(action: () => void): void {
-    const last = this.#waiting.at(-1);
+    const last = this.#last;
     if (last === undefined) return action();
     last.callbacks ??= [];
     last.callbacks.push(action);
@@ -233,37 +271,29 @@ export class ReplyQueue {
     return this.#suppressedReply;
   }
 
-  /** Accounts for a reply that was written out of order. */
-  hold(body: ReplyWriter): void {
-    this.#heldBytes += body.byteLength;
-  }
-
   /** Moves all replies up to the first pending one to `ready`. */
-  settle(): void {
-    while (this.#head < this.#waiting.length && this.#waiting[this.#head]!.filled) {
-      const isLast = this.#head === this.#waiting.length - 1;
-      const { body, tail, callbacks } = this.#waiting[this.#head++]!;
-      this.#heldBytes -= (body?.byteLength ?? 0) + (isLast ? 0 : (tail?.byteLength ?? 0));
+  #advance(): void {
+    for (let pending = this.#first; pending?.isFilled; pending = this.#first) {
+      const { body, tail, callbacks, next } = pending;
+      this.#first = next;
+      if (next === undefined) this.#last = undefined;
+      // Garbage in V8's old generation would keep all later commands alive until the next full collection.
+      pending.next = undefined;
+      this.#length -= commandsOf(pending);
+      this.#heldBytes -= (body?.byteLength ?? 0) + (next === undefined ? 0 : (tail?.byteLength ?? 0));
       if (body !== undefined) this.ready.append(body);
       if (tail !== undefined) this.ready.append(tail);
       if (callbacks !== undefined) for (const action of callbacks) action();
     }
-    if (this.#head === this.#waiting.length) {
-      // `length = 0` would free the array's memory, which the next reply needs again.
-      if (this.#waiting.length === 1) this.#waiting.pop();
-      else this.#waiting.length = 0;
-      this.#head = 0;
-    } else if (this.#head >= COMPACT_AFTER) {
-      this.#waiting = this.#waiting.slice(this.#head);
-      this.#head = 0;
-    }
   }
 }
 
-const COMPACT_AFTER = 256;
+function commandsOf({ calls }: PendingReply): number {
+  return Math.max(1, calls.length);
+}
 
-function lengthOf(args: readonly Buffer[] = []): number {
+function bytesIn(args: readonly Buffer[]): number {
   let bytes = 0;
-  for (const { length } of args) bytes += length;
+  for (let i = 0; i < args.length; i++) bytes += args[i]!.length;
   return bytes;
 }

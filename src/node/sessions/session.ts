@@ -64,7 +64,11 @@ const CONGESTED_BYTES = 32 << 20;
 const MONITOR = [Buffer.from('monitor')];
 const NO_ARGUMENTS: readonly Buffer[] = [];
 
-/** One client connection: executes commands and writes their replies in order. It does no socket I/O. */
+/**
+ * One client connection: executes commands and writes their replies in order. It does no socket I/O.
+ *
+ *     execute → #begin: must it wait? is it valid? → #run → its handler, `SessionKeys` or `StrongSession`
+ */
 export class Session implements CommandContext, ReplyTimer, RequestSource {
   readonly connection: ClientConnection;
   readonly keys: SessionKeys;
@@ -81,21 +85,13 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
    * anyway.
    */
   #isExecuting = false;
-  /** Whether the last command had to run alone (`RegisteredCommand.isBarrier`). The next one waits for it. */
-  #ranBarrier = false;
-  /** Whether the last command was a publication. All pending replies are then only counts of receivers. */
-  #hasPublished = false;
-  /** Whether a tracking client's `isNextOverridden` still applies to its next command. */
-  #keepsOverride = false;
+  /** The last command that has started. The next one may have to wait for it. */
+  #last: RegisteredCommand | undefined;
   /** The commands of a transaction, until all have replied. */
   #queued: QueuedCommands | undefined;
-  /** Whether a transaction is paused until the client reads its replies. Call `resume` once it has. */
-  waitsForReader = false;
   #isClosed = false;
   /** Whether a command has thrown. Its operations may then be counted as in flight forever. */
   #hasFailed = false;
-  /** Whether the reply to the current command has been deferred. */
-  #isDeferred = false;
   readonly #socket: ClientSocket;
 
   /**
@@ -111,11 +107,12 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     this.#replies = new ReplyQueue(pool, sidePool, counters, this, environment.inFlight);
     this.connection = new ClientConnection(socket, this.#replies, keyspaces, initial, clock.monotonicMs());
     this.keys = new SessionKeys(this.connection, this.#replies, environment, onProgress);
-    const progressed = (): void => {
-      if (!this.#isExecuting) onProgress();
-    };
-    this.#strong = new StrongSession(this.connection, runner, this.#replies, this, progressed, server);
+    this.#strong = new StrongSession(this.connection, runner, this.#replies, this, this.#progressed, server);
   }
+
+  readonly #progressed = (): void => {
+    if (!this.#isExecuting) this.#onProgress();
+  };
 
   get strong(): StrongSession | undefined {
     return this.connection.database?.commands && this.#strong;
@@ -125,9 +122,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     this.connection.subscriptions ??= new SessionSubscriptions(
       this.#environment.pubsub,
       this.#replies,
-      () => {
-        if (!this.#isExecuting) this.#onProgress();
-      },
+      this.#progressed,
       () => this.connection.user.rules.permissions,
     );
     return this.connection.subscriptions;
@@ -179,9 +174,14 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
   get isInTransaction(): boolean {
     if (this.#queued?.allStarted && !this.#hasPending) {
       this.#queued = undefined;
-      this.#replies.next();
+      this.#endCommand(false);
     }
     return this.#queued !== undefined;
+  }
+
+  /** Whether a transaction is paused until the client reads its replies. Call `resume` once it has. */
+  get waitsForReader(): boolean {
+    return this.#queued?.waitsForReader === true;
   }
 
   /** Whether a transaction or a command on keys is still running. Both continue after the client has disconnected. */
@@ -221,7 +221,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     const pending = this.#replies.defer();
     return fill => {
       pending.fill(fill);
-      if (!this.#isExecuting) this.#onProgress();
+      this.#progressed();
     };
   }
 
@@ -230,28 +230,50 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
    * paused, or it would overtake an operation of this connection (`SessionKeys.mustWait`, `isBarrier`). The caller then
    * retries it after `onProgress`, before any other command.
    */
-  execute(given: readonly Buffer[]): boolean {
+  execute(args: readonly Buffer[]): boolean {
+    const hasBegun = this.executePipelined(args);
+    this.#isExecuting = true;
+    this.flush();
+    this.#isExecuting = false;
+    return hasBegun;
+  }
+
+  /** Like `execute`, but the command may form a run with the next ones. Call `flush` after the last. */
+  executePipelined(given: readonly Buffer[]): boolean {
     if (this.#queued !== undefined && this.isInTransaction) return false;
     const { renames } = this.#environment.server;
     const translated = renames === undefined || this.connection.isLoader ? given : renames.translate(given);
     const args = translated ?? given;
-    const isRenamed = translated === undefined;
     if (this.#environment.pause.isOn && this.#isPaused(args)) return false;
-    const isTracking = this.connection.tracking !== undefined;
-    if (!(isTracking ? this.#beginTracked(args, isRenamed) : this.#begin(args, isRenamed))) return false;
+    if (!this.#begin(args, translated === undefined)) return false;
     if (this.#queued !== undefined) this.#runQueued();
-    else if (this.#replies.suppressed > 0) this.#replies.next();
-    this.#releaseArguments();
+    else this.#endCommand(this.connection.tracking !== undefined && isKeyword(args[0]!, 'client'));
     return true;
+  }
+
+  /** Submits the commands that wait for others to join them. */
+  flush(): void {
+    this.#submitRun();
+    this.#releaseArguments();
+  }
+
+  #submitRun(): void {
+    try {
+      this.#strong.flush();
+    } catch (error) {
+      this.#replies.failPending(this.failed(this.args, error));
+    }
+  }
+
+  /** `CLIENT REPLY SKIP` and `CLIENT CACHING` apply to the next command or transaction, even if that is rejected. */
+  #endCommand(isClientCommand: boolean): void {
+    const { tracking, transaction } = this.connection;
+    this.#replies.next();
+    if (tracking !== undefined && transaction === undefined && !isClientCommand) tracking.isNextOverridden = false;
   }
 
   #releaseArguments(): void {
     if (!this.#hasPending && !this.keys.hasPaused) this.args = NO_ARGUMENTS;
-  }
-
-  /** Prefetches the keys of the next commands. */
-  lookAhead(keys: readonly (Buffer | undefined)[]): void {
-    this.connection.keyed?.prefetch?.(keys);
   }
 
   exists(key: Buffer, done: (result: boolean | string) => void): void {
@@ -282,10 +304,11 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
   }
 
   #runQueued(): void {
-    this.waitsForReader = false;
-    const isCut = this.#queued!.run(step => {
-      this.waitsForReader = this.#unreadBytes >= MAX_UNREAD_BYTES;
-      if (this.waitsForReader) return false;
+    const queued = this.#queued!;
+    queued.waitsForReader = false;
+    const isCut = queued.run(step => {
+      queued.waitsForReader = this.#unreadBytes >= MAX_UNREAD_BYTES;
+      if (queued.waitsForReader) return false;
       if (!Buffer.isBuffer(step)) return this.#begin(step);
       writeReply(this.#replies.current, step);
       return true;
@@ -293,44 +316,53 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     if (isCut) this.#onProgress();
   }
 
-  /** `CLIENT CACHING` applies to the next command or transaction, even if that is rejected. */
-  #beginTracked(args: readonly Buffer[], isRenamed: boolean): boolean {
-    const { connection } = this;
-    if (!this.#keepsOverride) connection.tracking!.isNextOverridden = false;
-    if (!this.#begin(args, isRenamed)) return false;
-    this.#keepsOverride = connection.transaction !== undefined || isKeyword(args[0]!, 'client');
-    return true;
-  }
-
   #begin(args: readonly Buffer[], isRenamed = false): boolean {
-    if (this.#replies.length >= this.#environment.maxPendingReplies || this.#replies.isSaturated) return false;
-    if (this.#replies.heldBytes >= MAX_HELD_REPLY_BYTES || this.keys.hasPaused) return false;
-    if (this.#ranBarrier && this.#hasPending) return false;
+    const { connection } = this;
+    const { table, counters, monitors } = this.#environment;
+    if (this.#isBusy) return false;
     this.args = args;
     const errorsBefore = this.errorReplies;
-    const command = this.#environment.table.resolve(this, isRenamed);
+    const command = table.resolve(this, isRenamed);
     if (command === undefined) return isRenamed || this.#countRejected(errorsBefore);
-    if (this.keys.hasInFlight && this.#mustWait(command)) return false;
-    if (command.isBarrier && this.#hasPending && !(command.isPublication && this.#hasPublished)) return false;
-    if (command.usesKeyspace && this.connection.keyed?.delaysCommand?.(this.#onProgress)) return false;
-    if (command.mayGrow && this.connection.database?.eviction?.delaysWrite?.(this.#onProgress)) return false;
-    if (this.#environment.pubsub.hasBacklog && this.#waitsForBacklog(command)) return false;
-    // A message is sent before its command returns, so later commands need not wait for the reply.
-    this.#ranBarrier = command.isBarrier && !command.isPublication;
-    this.#hasPublished = command.isPublication;
-    this.#environment.counters.totalCommandsProcessed++;
-    this.connection.lastCommand = command.fullName;
+    if (this.#wouldOvertake(command) || this.#hasBackpressure(command)) return false;
+    this.#last = command;
+    counters.totalCommandsProcessed++;
+    connection.lastCommand = command.fullName;
     this.#recordAccess(command, args);
-    if (command.isWrite || this.connection.transaction?.isRead === false) this.connection.willWrite();
-    if (this.#environment.monitors.isOn || this.connection.tracking !== undefined) this.#runWatched(command, args);
+    if (command.isWrite || connection.transaction?.isRead === false) connection.willWrite();
+    if (monitors.isOn || connection.tracking !== undefined) this.#runWatched(command, args);
     else this.#run(command, args);
     return true;
   }
 
-  /** Backpressure for the commands that may publish. */
-  #waitsForBacklog({ isPublication, definition, fullName }: RegisteredCommand): boolean {
-    if (!isPublication && definition.scope !== 'scripts' && fullName !== 'exec') return false;
-    this.#environment.pubsub.afterBacklog(this.#onProgress);
+  /** Whether any command has to wait. */
+  get #isBusy(): boolean {
+    const { length, isSaturated, heldBytes } = this.#replies;
+    if (length >= this.#environment.maxPendingReplies || isSaturated || heldBytes >= MAX_HELD_REPLY_BYTES) return true;
+    // A message is sent before its command returns, so later commands need not wait for the reply.
+    return this.keys.hasPaused || (this.#last?.isBarrier === true && !this.#last.isPublication && this.#hasPending);
+  }
+
+  /** Whether the command has to wait for earlier ones. */
+  #wouldOvertake(command: RegisteredCommand): boolean {
+    // After a publication, all pending replies are only counts of receivers.
+    if (command.isBarrier && this.#hasPending && !(command.isPublication && this.#last?.isPublication)) return true;
+    // The reply to WATCH carries the versions that the transaction needs.
+    if (this.#strong.isWatching && this.#strong.hasInFlight && command.fullName === 'exec') return true;
+    if (!this.keys.hasInFlight) return false;
+    if (this.#hasFailed) return this.#replies.length > 0;
+    if (this.keys.isSaturated || command.definition.waitsForAll === true) return true;
+    return command.keyIndexes(this.args).some(index => this.keys.mustWait(this.args[index]!));
+  }
+
+  /** Whether the command has to wait for its keyspace, for eviction, or for published messages to be sent. */
+  #hasBackpressure(command: RegisteredCommand): boolean {
+    const { pubsub } = this.#environment;
+    if (command.usesKeyspace && this.connection.keyed?.delaysCommand?.(this.#onProgress)) return true;
+    if (command.mayGrow && this.connection.database?.eviction?.delaysWrite?.(this.#onProgress)) return true;
+    if (!pubsub.hasBacklog || !(command.isPublication || command.isOnScripts || command.fullName === 'exec'))
+      return false;
+    pubsub.afterBacklog(this.#onProgress);
     return true;
   }
 
@@ -381,12 +413,13 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
   #run(command: RegisteredCommand, args: readonly Buffer[]): void {
     const { clock, latencies, slowLog, spikes } = this.#environment;
     const latency = latencies.of(this.connection.firstDb, command);
+    if (this.#strong.join(args, command, latency)) return;
+    this.#isExecuting = true;
+    this.#submitRun();
     // CONFIG SET may lower the threshold so far that it counts as slow itself.
     const isTimed = latencies.takesSample() || slowLog.timesAll || spikes.thresholdMs > 0 || command.isAdmin;
     const sinceMs = isTimed ? clock.monotonicMs() : 0;
     this.latency = latency;
-    this.#isDeferred = false;
-    this.#isExecuting = true;
     this.#replies.markCurrent();
     const errorsBefore = this.errorReplies;
     try {
@@ -398,10 +431,12 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     } finally {
       this.#isExecuting = false;
     }
-    if (this.#replies.isCurrentWritten && this.errorReplies > errorsBefore) latency.failedCalls++;
-    if (this.#isDeferred) return;
-    if (isTimed) latency.sampleMs = this.answered(args, latency, sinceMs);
-    else latency.add(latency.sampleMs);
+    const { deferral } = this.#replies;
+    if (deferral === undefined && this.errorReplies > errorsBefore) latency.failedCalls++;
+    if (deferral === 'timed') return;
+    if (!isTimed) return latency.add(latency.sampleMs);
+    latency.sampleMs = clock.monotonicMs() - sinceMs;
+    this.answered(args, latency, latency.sampleMs);
   }
 
   /** Handles a command that threw. The session's state is unknown, so the error is its last reply. */
@@ -411,22 +446,19 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     return this.#environment.failures.report(args, error);
   }
 
-  deferred(): number {
-    this.#isDeferred = true;
+  monotonicMs(): number {
     return this.#environment.clock.monotonicMs();
   }
 
-  /** Records a completed command's latency, also in `SLOWLOG` if it was slow. @returns the milliseconds. */
-  answered(args: readonly Buffer[], latency: CommandLatency, sinceMs: number): number {
+  /** Records a completed command's latency, also in `SLOWLOG` if it was slow. */
+  answered(args: readonly Buffer[], latency: CommandLatency, ms: number): void {
     const { clock, slowLog, spikes } = this.#environment;
     const { command } = latency;
-    const ms = clock.monotonicMs() - sinceMs;
     latency.add(ms);
     if (spikes.thresholdMs > 0) spikes.add(command.has('fast') ? 'fast-command' : 'command', ms, clock.wallMs());
     // An EXEC's commands are logged instead of it, except in a strong keyspace, which runs them as one.
     if (slowLog.isSlow(ms) && (!command.has('skip_slowlog') || this.strong !== undefined))
       slowLog.add(redact(command.fullName, args), ms, clock.wallMs(), this.connection);
-    return ms;
   }
 
   #isPaused(args: readonly Buffer[]): boolean {
@@ -436,7 +468,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
 
   /** Called when `CLIENT PAUSE` ends, so that a held command can run. */
   endPause(): void {
-    if (!this.#isExecuting) this.#onProgress();
+    this.#progressed();
   }
 
   /** Whether the client has disconnected or been killed. The socket can then close even with replies pending. */
@@ -531,11 +563,5 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     if (!this.#isClosed) return;
     this.output.takeSegments();
     this.output.recycle();
-  }
-
-  #mustWait(command: RegisteredCommand): boolean {
-    if (this.#hasFailed) return this.#replies.length > 0;
-    if (this.keys.isSaturated || command.definition.waitsForAll === true) return true;
-    return command.keyIndexes(this.args).some(index => this.keys.mustWait(this.args[index]!));
   }
 }

@@ -5,7 +5,7 @@ import type { StrongTransactions } from '../../commands/core/context.ts';
 import { WATCHED_ELSEWHERE } from '../../commands/core/errors.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import type { Server } from '../../commands/core/server.ts';
-import { isOnScripts, TABLE } from '../../data/command-lookup.ts';
+import { isOnScripts, knownCommand } from '../../data/command-lookup.ts';
 import type { StrongDatabase } from '../../keyspaces/database.ts';
 import {
   bytesOf,
@@ -15,11 +15,12 @@ import {
   type StrongRequest,
   type WatchedKey,
 } from '../../keyspaces/strong-request.ts';
-import { Fifo } from '../../lib/fifo.ts';
 import { slotOf } from '../../redis/slots.ts';
 import { COLON, MINUS, STAR } from '../../resp/ascii.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { ClientConnection } from './client-connection.ts';
+import { ClientRequest, type RequestOwner } from './client-request.ts';
+import type { CommandLatency } from './command-latencies.ts';
 import { writeReply } from './pending-operations.ts';
 import type { ReplyQueue } from './reply-queue.ts';
 
@@ -32,14 +33,6 @@ type StrongServer = Pick<Server, 'renames' | 'clusterEnabled' | 'membership'>;
 
 type WriteReply = (reply: ReplyWriter, bytes: Buffer) => void;
 
-/** One object serves the session and the keyspace. Copying it with a spread cost a seventh of the time of a `SET`. */
-interface SessionRequest extends StrongRequest {
-  isAfterWrite: boolean;
-  readonly database: StrongDatabase;
-  /** Set for a transaction after `WATCH`. It waits for all earlier replies, which carry the watched versions. */
-  readonly guard: Watched | undefined;
-}
-
 /** The rest of a transaction of which the replicas run only a part. */
 export interface Remainder {
   /** The number of commands in the whole transaction. */
@@ -50,7 +43,7 @@ export interface Remainder {
 
 interface Watched {
   readonly database: StrongDatabase;
-  /** A WATCH adds its keys when its reply arrives, possibly while the EXEC is already waiting. */
+  /** A WATCH adds its keys when its reply arrives, which EXEC waits for. */
   readonly keys: WatchedKey[];
   /** The keys in latin1, each after the index of its database. */
   readonly names: Set<string>;
@@ -62,33 +55,28 @@ interface Watched {
 const WATCH = Buffer.from('watch');
 /** Unlike `EXISTS`, it causes no `keymiss` event. It replies with an integer or nil. */
 const OBJECT_REFCOUNT = [Buffer.from('object'), Buffer.from('refcount')];
-const UNGUARDED = Buffer.from(
-  '-EXECABORT Transaction discarded because a WATCH before it has failed: watch the keys again.\r\n',
-);
+const UNGUARDED = 'EXECABORT Transaction discarded because a WATCH before it has failed: watch the keys again.';
+
+/** A run is a connection's turn in the queue, so it is short. */
+const MAX_RUN_COMMANDS = 32;
+const MAX_RUN_BYTES = 16 << 10;
 
 /** The limit on a connection's watched keys in bytes, and the memory overhead per key. */
 const MAX_WATCHED_BYTES = 128 << 20;
 const WATCHED_KEY_BYTES = 100;
 const TOO_MANY_WATCHED = `ERR the watched keys of a client have at most ${MAX_WATCHED_BYTES} bytes`;
 
-/**
- * A connection's requests to strong keyspaces, executed in the order sent. A read needs no log entry unless a write is
- * in flight, and a write waits for earlier reads.
- */
-export class StrongSession implements StrongTransactions {
+/** Turns a connection's commands in strong keyspaces into requests. */
+export class StrongSession implements StrongTransactions, RequestOwner {
+  readonly replies: ReplyQueue;
+  readonly source: RequestSource;
   readonly #connection: ClientConnection;
   readonly #runner: StrongRunner;
-  readonly #replies: ReplyQueue;
-  readonly #source: RequestSource;
   readonly #onProgress: () => void;
-  /** Requests in flight. */
-  #reads = 0;
-  #writes = 0;
-  /** Whether the reads in flight may be stale. The two kinds have separate queues, so they do not overlap. */
-  #mayBeStale = false;
-  /** Requests that wait for earlier ones. */
-  readonly #held = new Fifo<SessionRequest>();
-  #isRunningHeld = false;
+  /** The commands and transactions without a reply. */
+  #inFlight = 0;
+  /** The last request until `flush`. Further commands may join it. */
+  #open: ClientRequest | undefined;
   #watched: Watched | undefined;
   readonly #server: StrongServer;
   /** As `CommandRenames.text`. */
@@ -108,29 +96,60 @@ export class StrongSession implements StrongTransactions {
     this.#runner = runner;
     this.#server = server;
     this.#renames = server.renames?.text;
-    this.#replies = replies;
-    this.#source = source;
+    this.replies = replies;
+    this.source = source;
     this.#onProgress = onProgress;
   }
 
   /** Whether a request other than a blocking command has no reply yet. */
   get hasInFlight(): boolean {
-    return this.#reads + this.#writes > 0;
+    return this.#inFlight > 0;
   }
 
   get isWatching(): boolean {
     return this.#watched !== undefined;
   }
 
-  /** Runs one command on keys. */
+  /** Starts a request for a command on keys or scripts. Call `flush` before this, and after it. */
   run(args: readonly Buffer[], command: RegisteredCommand): void {
-    const { protocol, selection } = this.#connection;
     const timeoutMs = command.blocking && timeoutIn(args, command.blocking);
     if (timeoutMs !== undefined) return this.#block(args, command, timeoutMs);
-    const isScript = command.definition.scope === 'scripts';
-    const caller = this.#callerOf(isScript, isScript);
-    const request = { protocol, isRead: !command.isWrite, commands: [args], watched: undefined, caller, selection };
-    this.#submit(request, command.mayGrow, writeReply);
+    const caller = this.#callerOf(command.isOnScripts, command.isOnScripts);
+    const bytes = caller && bytesOf({ commands: [args], watched: undefined, caller });
+    const request = new ClientRequest(this, this.replies.defer(true, bytes), args, command);
+    request.caller = caller;
+    request.selection = this.#connection.selection;
+    request.mayBeStale = request.isRead && this.#mayBeStale(args);
+    this.#inFlight++;
+    this.#open = request;
+  }
+
+  /**
+   * Adds the connection's next command to the open request, if the two can form a run. Reads may follow a write, but
+   * no write a read: reads that need no log entry must not fail with one.
+   */
+  join(args: readonly Buffer[], command: RegisteredCommand, latency: CommandLatency): boolean {
+    const run = this.#open;
+    if (!run?.resolved[0]?.joinsRuns || !command.joinsRuns || run.commands.length === MAX_RUN_COMMANDS) return false;
+    if (run.isRead && (command.isWrite || run.mayBeStale !== this.#mayBeStale(args))) return false;
+    if (!this.replies.extend(run.pending, { args, latency }, MAX_RUN_BYTES)) return false;
+    run.add(args, command);
+    this.#inFlight++;
+    return true;
+  }
+
+  /** Submits the open request. */
+  flush(): void {
+    const request = this.#open;
+    if (request === undefined) return;
+    this.#open = undefined;
+    this.#runner.submit(this.#connection.strong!, request);
+  }
+
+  completed({ commands, pending }: ClientRequest, reply: Buffer): void {
+    this.#inFlight -= commands.length;
+    this.replies.fill(pending, writeReply, reply);
+    this.#onProgress();
   }
 
   /** @param hasCommands whether the request contains nested commands, whose permissions only the replicas can check. */
@@ -148,7 +167,7 @@ export class StrongSession implements StrongTransactions {
     const connection = this.#connection;
     const { protocol, strong, selection } = connection;
     if (connection.hasEndedInput) return connection.closeAfterReply();
-    const pending = this.#replies.defer(false, 0);
+    const pending = this.replies.defer(false, 0);
     let hasEnded = false;
     const complete = (bytes: Buffer, confirm?: () => void): void => {
       hasEnded = true;
@@ -192,22 +211,24 @@ export class StrongSession implements StrongTransactions {
     const { protocol, strong: database, selection } = this.#connection;
     const watched = this.#watched;
     this.#watched = undefined;
-    if (watched !== undefined && watched.database !== database) {
-      this.#replies.current.error(WATCHED_ELSEWHERE);
+    if (watched !== undefined && (watched.database !== database || watched.hasFailed)) {
+      this.replies.current.error(watched.database === database ? UNGUARDED : WATCHED_ELSEWHERE);
       return remainder?.run(undefined);
     }
     const request = {
       protocol,
       isRead,
       commands,
+      resolved: commands.map(knownCommand),
       watched: watched?.keys ?? [],
       caller: this.#callerOf(true, this.#renames !== undefined && isOnScripts({ commands })),
       selection,
+      mayGrow,
+      mayBeStale: watched === undefined && this.#connection.isReadOnly && commands.every(this.#mayBeStale, this),
     };
-    if (remainder === undefined) return this.#submit(request, mayGrow, writeReply, watched);
     const write: WriteReply = (reply, bytes) =>
-      isArray(bytes) ? reply.array(remainder.length) : writeReply(reply, bytes);
-    this.#submit(request, mayGrow, write, watched, remainder);
+      remainder !== undefined && isArray(bytes) ? reply.array(remainder.length) : writeReply(reply, bytes);
+    this.#submit(request, write, remainder);
   }
 
   watch(keys: readonly Buffer[]): void {
@@ -216,11 +237,9 @@ export class StrongSession implements StrongTransactions {
     const watched = this.#watched;
     if (watched.database !== database) {
       watched.hasFailed = true;
-      return this.#replies.current.error(WATCHED_ELSEWHERE);
+      return this.replies.current.error(WATCHED_ELSEWHERE);
     }
-    const { selection } = this.#connection;
-    const dbIndex = selection?.dbIndex ?? 0;
-    const request: Request = { protocol: 2, isRead: true, commands: [[WATCH, ...keys]], watched: undefined, selection };
+    const dbIndex = this.#connection.selection?.dbIndex ?? 0;
     const write: WriteReply = (reply, bytes) => {
       const isError = bytes[0] === MINUS;
       watched.hasFailed ||= isError || watched.bytes >= MAX_WATCHED_BYTES;
@@ -229,21 +248,14 @@ export class StrongSession implements StrongTransactions {
       for (const [i, version] of versionsIn(bytes).entries()) addTo(watched, dbIndex, keys[i]!, version);
       reply.ok();
     };
-    this.#submit(request, false, write);
+    this.#submit(this.#readOf([WATCH, ...keys]), write);
   }
 
   /** As in `CommandContext`. */
   exists(key: Buffer, done: (result: boolean | string) => void): void {
-    const { strong, selection } = this.#connection;
-    this.#runner.submit(strong!, {
-      protocol: 2,
-      isRead: true,
-      commands: [[...OBJECT_REFCOUNT, key]],
-      watched: undefined,
-      selection,
-      source: this.#source,
-      isAfterWrite: false,
-      mayGrow: false,
+    this.#runner.submit(this.#connection.strong!, {
+      ...this.#readOf([...OBJECT_REFCOUNT, key]),
+      source: this.source,
       complete: bytes => done(bytes[0] === MINUS ? bytes.toString('latin1', 1, bytes.length - 2) : bytes[0] === COLON),
     });
   }
@@ -255,81 +267,31 @@ export class StrongSession implements StrongTransactions {
     return wasWatching;
   }
 
-  #submit(request: Request, mayGrow: boolean, write: WriteReply, guard?: Watched, remainder?: Remainder): void {
-    const { protocol, isRead, commands, watched, caller, selection } = request;
-    const pending = this.#replies.defer(true, bytesOf(request));
+  #readOf(args: readonly Buffer[]): Omit<StrongRequest, 'complete'> {
+    const { selection } = this.#connection;
+    return { protocol: 2, isRead: true, commands: [args], watched: undefined, selection, mayGrow: false };
+  }
+
+  #submit(request: Omit<StrongRequest, 'complete'>, write: WriteReply, remainder?: Remainder): void {
+    const pending = this.replies.defer(true, bytesOf(request));
     const complete = (bytes: Buffer): void => {
-      this.#count(own, -1);
-      pending.fillWith(write, bytes);
+      this.#inFlight--;
+      this.replies.fill(pending, write, bytes);
       remainder?.run(isArray(bytes) ? bytes : undefined);
-      this.#runHeld();
       this.#onProgress();
     };
-    const database = this.#connection.strong!;
-    const own: SessionRequest = {
-      protocol,
-      isRead,
-      commands,
-      watched,
-      caller,
-      selection,
-      source: this.#source,
-      isAfterWrite: false,
-      // A read that is older than the WATCH before it would let the transaction overwrite a change.
-      mayBeStale: this.#connection.isReadOnly && !this.isWatching && guard === undefined && !this.#isMasterFor(request),
-      mayGrow,
-      complete,
-      database,
-      guard,
-    };
-    this.#held.put(own);
-    this.#runHeld();
+    this.#inFlight++;
+    this.#runner.submit(this.#connection.strong!, Object.assign(request, { source: this.source, complete }));
   }
 
-  /** Some cluster clients send `READONLY` on every connection, and expect current data from a slot's master. */
-  #isMasterFor({ commands }: Request): boolean {
+  #mayBeStale(args: readonly Buffer[]): boolean {
+    const { isReadOnly, db } = this.#connection;
+    // A read that is older than the WATCH before it would let the transaction overwrite a change.
+    if (!isReadOnly || this.isWatching) return false;
+    // Some cluster clients send `READONLY` on every connection, and expect current data from a slot's master.
     const { clusterEnabled, membership } = this.#server;
-    const isMasterOf = (key: Buffer): boolean => membership.isMasterOf(this.#connection.db, slotOf(key));
-    return (
-      clusterEnabled &&
-      commands.some(args =>
-        TABLE.lookupCall(args)
-          ?.keyIndexes(args)
-          .some(i => isMasterOf(args[i]!)),
-      )
-    );
-  }
-
-  #runHeld(): void {
-    // A rejected request completes synchronously, and thousands in a row would overflow the stack.
-    if (this.#isRunningHeld) return;
-    this.#isRunningHeld = true;
-    try {
-      for (let held = this.#held.peek(); held !== undefined && !this.#mustWait(held); held = this.#held.peek()) {
-        this.#held.drop();
-        this.#run(held);
-      }
-    } finally {
-      this.#isRunningHeld = false;
-    }
-  }
-
-  #mustWait({ isRead, mayBeStale, guard }: SessionRequest): boolean {
-    if (guard !== undefined) return this.hasInFlight;
-    return this.#reads > 0 && (!isRead || mayBeStale !== this.#mayBeStale);
-  }
-
-  #run(request: SessionRequest): void {
-    request.isAfterWrite = this.#writes > 0;
-    this.#mayBeStale = request.mayBeStale === true;
-    this.#count(request, 1);
-    if (request.guard?.hasFailed) request.complete(UNGUARDED);
-    else this.#runner.submit(request.database, request);
-  }
-
-  #count({ isRead, isAfterWrite }: SessionRequest, change: 1 | -1): void {
-    if (isRead && !isAfterWrite) this.#reads += change;
-    else this.#writes += change;
+    const indexes = clusterEnabled ? knownCommand(args)?.keyIndexes(args) : undefined;
+    return !indexes?.some(i => membership.isMasterOf(db, slotOf(args[i]!)));
   }
 }
 

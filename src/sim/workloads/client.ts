@@ -50,6 +50,8 @@ interface Link extends Connection {
   /** When the last bytes sent arrive, in either direction: bytes arrive in order. */
   toServerMs: number;
   toClientMs: number;
+  /** When each command in transit arrives. Those with the same time form one socket read. */
+  readonly arrivalsMs: number[];
 }
 
 /**
@@ -142,6 +144,7 @@ export class SimClient {
       untilMs: time.nowMs + CONNECTION_MIN_MS + (CONNECTION_MAX_MS - CONNECTION_MIN_MS) * randomFraction(this.#random),
       toServerMs: 0,
       toClientMs: 0,
+      arrivalsMs: [],
     };
     const restored = this.#token === undefined ? IGNORED : recordSession!(link.name, [this.#token]);
     this.#toServer(link, () =>
@@ -198,14 +201,16 @@ export class SimClient {
     const { time, trace } = this.#world;
     const { process } = link;
     this.#toServer(link, () => {
+      const hasMore = link.arrivalsMs.shift() === link.arrivalsMs[0];
       if (!process.running) return;
       trace.record(TraceKind.request, time.nowMs, this.#index, process.index);
       for (const arg of args) trace.bytes(arg);
       process.enter(() => {
-        this.#request(link, args, isLast ? reply => this.#ended(link, reply) : IGNORED);
+        this.#request(link, args, isLast ? reply => this.#ended(link, reply) : IGNORED, hasMore);
         if (isLast) this.#fetchTokenIfDue(link);
       });
     });
+    link.arrivalsMs.push(link.toServerMs);
   }
 
   #fetchTokenIfDue(link: Link): void {
@@ -219,9 +224,9 @@ export class SimClient {
   }
 
   /** Hands a command to the node. Call this within `enter` of the process. */
-  #request(link: Link, args: readonly Buffer[], onReply: OnReply): void {
+  #request(link: Link, args: readonly Buffer[], onReply: OnReply, hasMore = false): void {
     link.expected.push(onReply);
-    link.server!.request(args);
+    link.server!.request(args, hasMore);
   }
 
   /** Runs an action when bytes that are sent now reach the node's machine. */

@@ -34,10 +34,11 @@ export class ServerConnection {
     this.#session = node.openSession(this, this.#wake);
   }
 
-  request(args: readonly Buffer[]): void {
+  /** @param hasMore whether another command follows in the same socket read. */
+  request(args: readonly Buffer[], hasMore = false): void {
     if (!this.#isOpen) return;
     this.#waiting.put(args);
-    this.pump();
+    if (!hasMore) this.pump();
   }
 
   /** The client has disconnected. Waiting requests never run. */
@@ -50,7 +51,9 @@ export class ServerConnection {
     this.#session.resume();
     if (!this.#isOpen) return;
     this.#session.sendMessages(Number.POSITIVE_INFINITY);
-    while (this.#isOpen && !this.#waiting.isEmpty && this.#session.execute(this.#waiting.peek()!)) this.#waiting.drop();
+    while (this.#isOpen && !this.#waiting.isEmpty && this.#session.executePipelined(this.#waiting.peek()!))
+      this.#waiting.drop();
+    this.#session.flush();
     const { output } = this.#session;
     if (output.byteLength === 0) return;
     const replies = Buffer.concat(output.takeSegments());

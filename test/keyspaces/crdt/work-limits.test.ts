@@ -34,7 +34,7 @@ function countDeletions(): { total: number; mostAtOnce: number } {
     },
   });
   plant(Node.prototype, 'tick', measured(Node.prototype.tick));
-  plant(Session.prototype, 'execute', measured(Session.prototype.execute));
+  plant(Session.prototype, 'executePipelined', measured(Session.prototype.executePipelined));
   plant(Session.prototype, 'resume', measured(Session.prototype.resume));
   return counts;
 }

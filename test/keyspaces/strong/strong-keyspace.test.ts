@@ -64,7 +64,8 @@ describe('a strong keyspace on three nodes', () => {
   it('accepts a whole pipelined transaction, whose keys it watches', () => {
     const nodes = threeStrong();
     const client = new StrongClient(nodes, 'n3');
-    for (const line of ['SET k 1', 'WATCH k', 'GET k', 'MULTI', 'INCR k', 'GET k', 'EXEC', 'GET k']) client.send(line);
+    for (const line of ['SET k 1', 'WATCH k', 'GET k', 'MULTI', 'INCR k', 'GET k', 'EXEC', 'GET k'])
+      while (!client.send(line)) nodes.advance(20);
     nodes.advance(1_000);
     expect(client.replies()).toBe(
       '+OK\r\n+OK\r\n$1\r\n1\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:2\r\n$1\r\n2\r\n$1\r\n2\r\n',

@@ -2,6 +2,7 @@ import type { LogTime } from '../../../data/execution-context.ts';
 import { commonVersion, type LogVersion, OLDEST_PROPOSED_VERSION } from '../../../data/log-version.ts';
 import { assert } from '../../../lib/assert.ts';
 import { COPIED_PER_SLICE } from '../../../lib/concat-in-slices.ts';
+import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import { runAllSteps, runInSlices } from '../../../lib/steps.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
@@ -20,7 +21,7 @@ import {
   type Results,
 } from '../../../raft-host/raft-member.ts';
 import type { RecordJournal } from '../../../store/observers.ts';
-import { bytesOf, type Request } from '../../strong-request.ts';
+import { bytesOf, isRun, type Request } from '../../strong-request.ts';
 import { type ScriptStatus, statusOf } from '../long-scripts/script-status.ts';
 import type { GroupStatus, MemberStatus } from '../messages.ts';
 import type { Replica } from '../replica.ts';
@@ -33,8 +34,9 @@ import {
   setHeader,
   versionOf,
 } from '../requests/batch.ts';
+import type { StaleReader } from '../requests/command-queue.ts';
 import { errorReply } from '../requests/internal-request.ts';
-import type { StaleReader } from '../requests/stale-reads.ts';
+import { countReplied } from '../requests/run-reply.ts';
 import { SnapshotInstaller } from '../snapshot/install-snapshot.ts';
 import { OutgoingSnapshots } from '../snapshot/outgoing-snapshots.ts';
 import { StateDigests } from '../state-digests.ts';
@@ -397,7 +399,7 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
       return;
     }
     runInSlices(joining, this.#ports.later, replies => {
-      if (leastMs !== undefined) this.#countLocal(replies);
+      if (leastMs !== undefined) this.localReads += countReplied(requests, replies);
       // A node without a voter learns from the leader's polls that its replies may take a while.
       this.allowTimeFor(replies.reduce((bytes, { length }) => bytes + length, 0));
       done({ status: 'applied', replies });
@@ -415,15 +417,10 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
     const joining = this.#machine.read(requests, local, this.logVersion);
     if (joining === undefined) return false;
     runInSlices(joining, this.#ports.later, replies => {
-      this.#countLocal(replies);
+      this.localReads += countReplied(requests, replies);
       done(replies);
     });
     return true;
-  }
-
-  /** An empty reply means that its request has not run yet. */
-  #countLocal(replies: readonly Buffer[]): void {
-    for (const { length } of replies) if (length > 0) this.localReads++;
   }
 
   /**
@@ -438,7 +435,9 @@ export class Group extends RaftMember<BatchResult> implements StaleReader {
     const local = { nowMs: this.clock.readMs(), expiresKeys: true };
     const read = (request: Request): Buffer => {
       const joining = this.#machine.read([request], local, this.logVersion);
-      return joining === undefined ? errorReply(NEEDS_ENTRY) : runAllSteps(joining)[0]!;
+      if (joining !== undefined) return runAllSteps(joining)[0]!;
+      // A run that has not started comes back as single commands.
+      return isRun(request) ? NO_BYTES : errorReply(NEEDS_ENTRY);
     };
     done({ status: 'applied', replies: requests.map(read) });
     return true;

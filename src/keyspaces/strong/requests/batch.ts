@@ -1,3 +1,4 @@
+import { knownCommand } from '../../../data/command-lookup.ts';
 import type { LogTime } from '../../../data/execution-context.ts';
 import { FIRST_VERSION, higherVersion, knownVersion, type LogVersion } from '../../../data/log-version.ts';
 import { ByteReader } from '../../../lib/byte-reader.ts';
@@ -43,6 +44,8 @@ const HEADER_AT = 1;
  *     watched    keys u32, each: version f64 · key · with a selection, its database index
  *     request    flags u8 · [default TTL f64, from log version 3 on] · [script steps f64, from 4 on] ·
  *                [caller] · [selection] · [watched] · commands u32, each: arguments u32, each bytes
+ *
+ * A request with several commands and no `watched` is a run, from log version 5 on.
  */
 export function writeBatch(to: ByteWriter, { version, time, limitBytes, requests }: Batch): void {
   to.u8(version);
@@ -168,6 +171,7 @@ function* decodeRequests(input: ByteReader): Steps<readonly Request[]> {
       ttlMs,
       scriptSteps,
       commands,
+      resolved: commands.map(args => args[0] && knownCommand(args)),
     });
   }
   return requests;

@@ -17,7 +17,6 @@ export function internalRequest(
     commands: [args],
     watched: undefined,
     selection,
-    isAfterWrite: false,
     mayGrow: false,
     complete,
   };

@@ -1,4 +1,5 @@
 import { nodeOfActor } from '../../../clock/actors.ts';
+import { RUNS_VERSION } from '../../../data/log-version.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import type { Message } from '../../../raft/messages.ts';
 import { bytesOf, type Request } from '../../strong-request.ts';
@@ -6,11 +7,10 @@ import type { Group } from '../group/group.ts';
 import type { ForwardedBatch } from '../messages.ts';
 import { WriteThrottle } from '../storage/write-throttle.ts';
 import type { BatchDone } from './batch.ts';
-import type { BatchRunner } from './command-queue.ts';
+import type { BatchRunner, StaleReader } from './command-queue.ts';
 import { Outage } from './outage.ts';
 import { RemoteVoter } from './remote-voter.ts';
 import type { ShardContext } from './shard-context.ts';
-import type { StaleReader } from './stale-reads.ts';
 import { VoterMonitor } from './voter-monitor.ts';
 
 /** Routes requests to the local voter, or to another one if there is none or it cannot serve. */
@@ -53,6 +53,10 @@ export class RequestRouter implements BatchRunner {
   withdraw(done: BatchDone): void {
     this.#withdrawn.add(done);
     this.#group.withdraw(done);
+  }
+
+  get acceptsRuns(): boolean {
+    return this.#group.logVersion >= RUNS_VERSION;
   }
 
   get isBusy(): boolean {

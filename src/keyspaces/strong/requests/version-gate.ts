@@ -1,6 +1,8 @@
 import { Fifo } from '../../../lib/fifo.ts';
+import type { Request } from '../../strong-request.ts';
+import { fitsVersion } from '../group/version-negotiation.ts';
 import type { CommandQueue } from './command-queue.ts';
-import { internalRequest } from './internal-request.ts';
+import { errorReply, internalRequest } from './internal-request.ts';
 import type { ShardContext } from './shard-context.ts';
 
 /** An entry without effect, which carries the new version. */
@@ -8,13 +10,12 @@ const PROBE = [Buffer.from('ping')];
 
 /**
  * Holds requests that need a higher log version than this node knows, for as long as that is about to change: the node
- * has just started, or all voters support the version and no entry has had it yet. Later requests wait too, so that
- * none overtakes another.
+ * has just started, or all voters support the version and no entry has had it yet.
  */
 export class VersionGate {
   readonly #shard: ShardContext;
   readonly #queue: CommandQueue;
-  readonly #held = new Fifo<{ readonly untilMs: number; readonly proceed: (isSettled: boolean) => void }>();
+  readonly #held = new Fifo<{ readonly untilMs: number; readonly proceed: (error?: Buffer) => void }>();
   #isProbing = false;
   /** Whether to raise the version without waiting for a request that needs it. */
   isEager = false;
@@ -28,9 +29,13 @@ export class VersionGate {
     return !this.#held.isEmpty;
   }
 
-  /** Calls back when the version has settled, or with false when the timeout has passed. */
-  whenSettled(proceed: (isSettled: boolean) => void): void {
-    if (!this.isHolding && this.#isSettled) return proceed(true);
+  /** Whether the request has to wait for `whenSettled`. */
+  holds(request: Request): boolean {
+    return !fitsVersion(this.#shard.group.logVersion, request) && !this.#isSettled;
+  }
+
+  /** Calls back when the version has settled, or with an error when the timeout has passed. */
+  whenSettled(proceed: (error?: Buffer) => void): void {
     this.#held.put({ untilMs: this.#shard.host.clock.monotonicMs() + this.#shard.timeoutMs, proceed });
   }
 
@@ -59,7 +64,7 @@ export class VersionGate {
   #release(dueMs: number, isSettled: boolean): void {
     for (let first = this.#held.peek(); first !== undefined && first.untilMs <= dueMs; first = this.#held.peek()) {
       this.#held.drop();
-      first.proceed(isSettled);
+      first.proceed(isSettled ? undefined : errorReply(`UNAVAILABLE ${this.#shard.view.unavailableReason()}`));
     }
   }
 }

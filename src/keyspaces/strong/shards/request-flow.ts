@@ -1,9 +1,10 @@
-import { Fifo } from '../../../lib/fifo.ts';
 import { getOrCreate } from '../../../lib/get-or-create.ts';
 import { MINUS } from '../../../resp/ascii.ts';
-import type { RequestSource, StrongRequest } from '../../strong-request.ts';
+import { isRun, lengthOf, type RequestSource, type StrongRequest } from '../../strong-request.ts';
+import { Channel, type ChannelOwner, type OrderedRequest } from '../requests/channel.ts';
 import { errorReply } from '../requests/internal-request.ts';
-import { refusalOf, scopeOf } from './request-scope.ts';
+import type { Shard } from '../shard.ts';
+import { refusalsOf, scopeOf } from './request-scope.ts';
 import type { ScriptSharing } from './script-sharing.ts';
 import { isSharded, ROOT_SHARD, type ShardId, type ShardMap, serverOf } from './shard-map.ts';
 import type { ShardSet } from './shard-set.ts';
@@ -17,62 +18,41 @@ export interface FlowPorts {
   stalled(flow: RequestFlow): void;
 }
 
-interface Routed {
-  readonly request: StrongRequest;
-  /** Its position among the connection's requests. The parts of a request share it. */
-  readonly order: number;
+interface Routed extends OrderedRequest {
   readonly hasSharedScripts?: boolean;
 }
 
 const MAX_PART_BYTES = 32 << 20;
 
-/** A connection as the queue of one shard sees it. */
-class Channel implements RequestSource {
-  /** `Routed.order` of the requests in flight. */
-  readonly orders = new Fifo<number>();
-  readonly #client: RequestSource;
-  readonly #all: ReadonlyMap<ShardId, Channel>;
-
-  constructor(client: RequestSource, all: ReadonlyMap<ShardId, Channel>) {
-    this.#client = client;
-    this.#all = all;
-  }
-
-  /** Replies are sent in order, so those of a fast shard would pile up behind one of a slow shard. */
-  get isCongested(): boolean {
-    if (this.#client.isCongested) return true;
-    if (this.#all.size === 1 || this.#client.hasReplyBacklog !== true) return false;
-    const oldest = this.orders.peek() ?? 0;
-    return this.#all.values().some(({ orders }) => (orders.peek() ?? oldest) < oldest);
-  }
-}
+/** `NOT_SERVED` for a request that its flow has recalled. Compare it by identity. */
+const RECALLED = Buffer.from(NOT_SERVED);
 
 /**
- * The requests of one connection on their way to the shards. Those for one slot run in the order sent.
+ * Routes the requests of one connection to its `Channel` in each shard. Those for one slot run in the order sent.
  *
- * All requests in flight were routed by the same map, so those for one slot are in one queue. When a shard turns one
- * away, or the map changes, the flow stalls: it sends nothing more, waits for the requests in flight, and then routes
- * those that have not run again, in their original order.
+ * All requests in the channels were routed by the same map, so those for one slot are in one channel. When a shard turns
+ * one away, or the map changes, the flow stalls: it holds all further requests, waits until its channels are empty, and
+ * then routes those that have not run again, in their original order.
  */
-export class RequestFlow implements RequestSource {
+export class RequestFlow implements ChannelOwner {
   /** The number of requests and parts that have ended. */
   replies = 0;
   readonly #client: RequestSource;
   readonly #ports: FlowPorts;
   readonly #needsAdmission: boolean;
   readonly #channels = new Map<ShardId, Channel>();
-  readonly #newChannel = (): Channel => new Channel(this, this.#channels);
-  readonly #unsent = new Fifo<Routed>();
-  /** Requests that have not run, and precede those in `#unsent`. */
-  #returned: Routed[] = [];
+  readonly #newChannel = (): Channel => new Channel(this);
   #map: ShardMap;
-  #lastOrder = 0;
+  /** The requests that wait for `retry`, in any order. */
+  #held: Routed[] = [];
+  /** How many things besides the channels they wait for, such as a script that is being copied to all shards. */
+  #pauses = 0;
+  #nextOrder = 0;
+  /** The total `lengthOf` the requests in the channels. */
   #inFlight = 0;
   /** The replies to parts that wait for the other parts of their requests. */
   #partBytes = 0;
-  #isSending = false;
-  #isSharingScripts = false;
-  #isRecalling = false;
+  #isRouting = false;
 
   constructor(client: RequestSource, ports: FlowPorts, needsAdmission: boolean) {
     this.#client = client;
@@ -81,116 +61,98 @@ export class RequestFlow implements RequestSource {
     this.#map = ports.shards.map;
   }
 
-  get isCongested(): boolean {
-    return this.#client.isCongested;
-  }
-
-  get hasReplyBacklog(): boolean {
-    return this.#partBytes >= MAX_PART_BYTES || this.#client.hasReplyBacklog === true;
-  }
-
   get isStalled(): boolean {
-    return this.#returned.length > 0;
+    return this.#held.length > 0;
   }
 
   /** Whether the flow is stalled, and waits for nothing that has a timeout of its own. */
   get awaitsRetry(): boolean {
-    return this.isStalled && this.#inFlight === 0 && !this.#isSharingScripts;
+    return this.isStalled && this.#inFlight + this.#pauses === 0 && !this.#isRouting;
   }
 
   submit(request: StrongRequest): void {
-    this.#unsent.put({ request, order: ++this.#lastOrder });
-    this.#sendAll();
+    const routed = { request, order: this.#nextOrder };
+    this.#nextOrder += lengthOf(request);
+    // A rejected request completes synchronously, and its session may then submit the next.
+    if (this.#isRouting) this.#hold(routed);
+    else this.#routeAll([routed]);
   }
 
   retry(): void {
-    if (!this.awaitsRetry) return;
-    for (const routed of this.#takeWaiting()) this.#unsent.put(routed);
-    this.#sendAll();
+    if (this.awaitsRetry) this.#routeAll(this.#takeHeld());
   }
 
-  /** Replies to all requests that are not in flight. */
+  /** Replies to all requests that are in no channel. */
   fail(error: Buffer): void {
-    for (const { request } of this.#takeWaiting()) this.#reply(request, error, true);
+    for (const { request } of this.#takeHeld()) this.#reply(request, error);
   }
 
-  #takeWaiting(): readonly Routed[] {
-    const waiting = this.#returned.sort((a, b) => a.order - b.order);
-    this.#returned = [];
-    for (; !this.#unsent.isEmpty; this.#unsent.drop()) waiting.push(this.#unsent.peek()!);
-    return waiting;
-  }
+  // Routing
 
-  #sendAll(): void {
-    // A request may complete synchronously, and its session then submits the next.
-    if (this.#isSending) return;
-    this.#isSending = true;
+  #routeAll(requests: readonly Routed[]): void {
+    this.#isRouting = true;
     try {
-      while (!this.#unsent.isEmpty && !this.isStalled && !this.#isSharingScripts) {
-        const routed = this.#unsent.peek()!;
-        this.#unsent.drop();
-        this.#route(routed);
-      }
+      for (const routed of requests) this.#route(routed);
     } finally {
-      this.#isSending = false;
+      this.#isRouting = false;
     }
   }
 
   #route(routed: Routed): void {
     const { shards } = this.#ports;
-    if (this.#map !== shards.map) {
-      if (this.#inFlight > 0) return this.#stall(routed);
+    if (this.#map !== shards.map && this.#inFlight === 0) {
       this.#map = shards.map;
       this.#channels.clear();
     }
-    if (isSharded(this.#map)) return this.#routeBySlot(routed);
-    const refusal = refusalOf(routed.request);
-    if (refusal !== undefined) shards.countRefusal(refusal.command);
-    this.#send(ROOT_SHARD, routed);
+    if (this.isStalled || this.#pauses > 0 || this.#map !== shards.map) this.#hold(routed);
+    else if (isSharded(this.#map)) this.#routeBySlot(routed);
+    else this.#send(ROOT_SHARD, routed);
+  }
+
+  #routeEachCommand({ request, order }: Routed): void {
+    for (const [i, single] of request.split!().entries()) this.#route({ request: single, order: order + i });
   }
 
   #routeBySlot(routed: Routed): void {
     const { request, order } = routed;
     const scope = scopeOf(request);
-    if (scope.kind === 'refused') return this.#reply(request, errorReply(scope.error));
-    if (scope.kind === 'scripts') return this.#changeScripts(routed);
-    if (scope.kind === 'keys') return this.#sendParts(splitByKeys(this.#map, request, scope.step), order);
-    if (scope.kind === 'slots') return this.#sendParts(splitBySlots(this.#map, request, scope.ranges), order);
+    switch (scope.kind) {
+      case 'refused':
+        return this.#reply(request, errorReply(scope.error));
+      case 'scripts':
+        return this.#changeScripts(routed);
+      case 'keys':
+        return this.#sendParts(splitByKeys(this.#map, request, scope.step), order);
+      case 'slots':
+        return this.#sendParts(splitBySlots(this.#map, request, scope.ranges), order);
+      case 'run': {
+        const ids = scope.slots.map(slot => (slot === undefined ? undefined : serverOf(this.#map, slot)));
+        const hasOneShard = ids.every(id => id !== undefined && id === ids[0]);
+        return hasOneShard ? this.#send(ids[0], routed) : this.#routeEachCommand(routed);
+      }
+    }
     const sources = routed.hasSharedScripts ? undefined : this.#ports.scripts.unsharedIn(request);
-    if (sources !== undefined) this.#shareFirst(sources, routed);
-    else this.#send(scope.kind === 'slot' ? serverOf(this.#map, scope.slot) : ROOT_SHARD, routed);
-  }
-
-  #shareFirst(sources: readonly Buffer[], routed: Routed): void {
-    this.#isSharingScripts = true;
-    this.#stall({ ...routed, hasSharedScripts: true });
-    this.#ports.scripts.shareSources(sources, () => {
-      this.#isSharingScripts = false;
-      this.retry();
-      this.#sendAll();
-    });
+    if (sources === undefined)
+      return this.#send(scope.kind === 'slot' ? serverOf(this.#map, scope.slot) : ROOT_SHARD, routed);
+    this.#hold({ request, order, hasSharedScripts: true });
+    this.#ports.scripts.shareSources(sources, this.#pause());
   }
 
   /** The change takes effect after the connection's earlier requests and before its later ones, in all shards. */
   #changeScripts(routed: Routed): void {
-    if (this.#inFlight > 0) return this.#stall(routed);
+    if (this.#inFlight > 0) return this.#hold(routed);
     const { request, order } = routed;
-    const end = (reply: Buffer): void => {
-      this.#isSharingScripts = false;
-      request.complete(reply);
-      this.#sendAll();
-    };
+    if (this.#waitsForVersion(this.#ports.shards.root, routed)) return;
+    const resume = this.#pause();
     const complete = (reply: Buffer): void => {
-      if (reply[0] === MINUS) return end(reply);
-      this.#ports.scripts.shareChange(problem =>
-        end(
-          problem === undefined
-            ? reply
-            : errorReply(`INDETERMINATE the change has not reached all shards yet: ${problem}`),
-        ),
-      );
+      const end = (problem?: string): void => {
+        const error = problem && errorReply(`INDETERMINATE the change has not reached all shards yet: ${problem}`);
+        request.complete(error || reply);
+        resume();
+      };
+      if (reply[0] === MINUS) end();
+      else this.#ports.scripts.shareChange(end);
     };
-    this.#isSharingScripts = true;
     this.#send(ROOT_SHARD, { request: { ...request, complete }, order });
   }
 
@@ -208,68 +170,80 @@ export class RequestFlow implements RequestSource {
 
   /** @param id undefined for frozen slots. */
   #send(id: ShardId | undefined, routed: Routed): void {
-    const shard = id === undefined ? undefined : this.#ports.shards.get(id);
-    if (shard === undefined) return this.#stall(routed);
+    const { shards } = this.#ports;
+    const { request, order } = routed;
+    const shard = id === undefined ? undefined : shards.get(id);
+    if (shard === undefined) return this.#hold(routed);
+    if (this.#waitsForVersion(shard, routed)) return;
     const channel = getOrCreate(this.#channels, shard.id, this.#newChannel);
     // As in Redis, the commands that follow a script on its own connection wait for it.
-    const mayRefuse = routed.request.source !== undefined && channel.orders.isEmpty;
-    const busy = mayRefuse ? shard.busyScript.replyTo(routed.request) : undefined;
-    if (busy !== undefined) return this.#reply(routed.request, busy);
-    const complete = (reply: Buffer, hasTimedOut?: boolean): void => {
-      channel.orders.drop();
-      if (isNotServed(reply)) this.#turnedAway(routed);
-      this.#inFlight--;
-      if (!isNotServed(reply)) this.#reply(routed.request, reply, hasTimedOut);
-      if (this.#map !== this.#ports.shards.map) this.retry();
-    };
-    channel.orders.put(routed.order);
-    this.#inFlight++;
-    // A spread would cost a seventh of the time of a `SET`.
-    const {
-      protocol,
-      isRead,
-      commands,
-      watched,
-      caller,
-      selection,
-      isAfterWrite,
-      mayBeStale = false,
-      mayGrow,
-    } = routed.request;
-    const sent = {
-      protocol,
-      isRead,
-      commands,
-      watched,
-      caller,
-      selection,
-      isAfterWrite,
-      mayBeStale,
-      mayGrow,
-      source: channel,
-      complete,
-    };
-    if (this.#needsAdmission) shard.admission.submit(sent);
-    else shard.queue.submit(sent);
+    const busy = request.source && !channel.first ? shard.busyScript.replyTo(request) : undefined;
+    const rejection = busy ?? (this.#needsAdmission ? shard.admission.admit(request) : undefined);
+    if (rejection !== undefined && isRun(request)) return this.#routeEachCommand(routed);
+    if (!isSharded(this.#map)) for (const { command } of refusalsOf(request)) shards.countRefusal(command);
+    if (rejection !== undefined) return this.#reply(request, rejection);
+    this.#inFlight += lengthOf(request);
+    shard.queue.submit(request, channel, order);
   }
 
-  /** Recalls the queued requests too: the shard may serve the slot again before this one is retried. */
-  #turnedAway(routed: Routed): void {
-    // A stale replica may take long to adopt the map.
-    this.#stall({ ...routed, request: { ...routed.request, mayBeStale: false } });
-    if (this.#isRecalling) return;
-    this.#isRecalling = true;
-    for (const [id, channel] of this.#channels) this.#ports.shards.get(id)?.queue.recall(channel, NOT_SERVED);
-    this.#isRecalling = false;
+  // Stalling
+
+  #waitsForVersion({ admission: { gate } }: Shard, routed: Routed): boolean {
+    if (!gate.holds(routed.request)) return false;
+    this.#hold(routed);
+    const resume = this.#pause();
+    gate.whenSettled(error => {
+      if (error !== undefined) this.fail(error);
+      resume();
+    });
+    return true;
   }
 
-  #stall(routed: Routed): void {
-    this.#returned.push(routed);
+  #hold(routed: Routed): void {
+    this.#held.push(routed);
     this.#ports.stalled(this);
   }
 
-  #reply(request: StrongRequest, reply: Buffer, hasTimedOut?: boolean): void {
+  #takeHeld(): readonly Routed[] {
+    return this.#held.splice(0).sort((a, b) => a.order - b.order);
+  }
+
+  /** Holds all requests until the returned function is called. */
+  #pause(): () => void {
+    this.#pauses++;
+    return () => {
+      this.#pauses--;
+      this.retry();
+    };
+  }
+
+  // Replies
+
+  /** Replies are sent in order, so those of a fast shard would pile up behind one of a slow shard. */
+  isCongested(channel: Channel): boolean {
+    if (this.#client.isCongested) return true;
+    if (this.#channels.size === 1 || (this.#partBytes < MAX_PART_BYTES && !this.#client.hasReplyBacklog)) return false;
+    return this.#channels.values().some(({ first }) => first !== undefined && first.order < channel.first!.order);
+  }
+
+  ended({ request, order }: OrderedRequest, reply: Buffer): void {
+    const length = lengthOf(request);
+    if (isNotServed(reply)) this.#turnedAway({ request, order }, reply !== RECALLED);
+    this.#inFlight -= length;
+    if (!isNotServed(reply)) this.#reply(request, reply);
+    if (this.#map !== this.#ports.shards.map) this.retry();
+  }
+
+  /** Recalls the queued requests too: the shard may serve the slot again before this one is retried. */
+  #turnedAway(routed: Routed, isByShard: boolean): void {
+    // A stale replica may take long to adopt the map.
+    routed.request.mayBeStale = false;
+    this.#hold(routed);
+    if (isByShard) for (const channel of this.#channels.values()) channel.recall(RECALLED);
+  }
+
+  #reply(request: StrongRequest, reply: Buffer): void {
     this.replies++;
-    request.complete(reply, hasTimedOut);
+    request.complete(reply);
   }
 }

@@ -1,10 +1,10 @@
 import type { RegisteredCommand } from '../../../commands/core/registered-command.ts';
 import { keyPatternsOf } from '../../../commands/keys/sort-options.ts';
-import { knownCommand } from '../../../data/command-lookup.ts';
+import { commandsOf, knownCommand } from '../../../data/command-lookup.ts';
 import { MAX_KEY_BYTES, RESTORE_PREFIX } from '../../../redis/key-name.ts';
 import { slotOf } from '../../../redis/slots.ts';
 import { slotAt } from '../../../store/operations/key-page.ts';
-import type { Request } from '../../strong-request.ts';
+import { isRun, type Request } from '../../strong-request.ts';
 import { HAS_ELEMENTS, RESOLVE } from '../blocking/readiness.ts';
 import { UNDO_POP, UNDOABLE_POP } from '../blocking/undoable-pops.ts';
 import { COUNT_ALL } from '../requests/internal-request.ts';
@@ -22,6 +22,8 @@ export type Scope =
   | { readonly kind: 'slots'; readonly ranges?: readonly SlotRange[] }
   /** A change of scripts or functions, which all shards need. */
   | { readonly kind: 'scripts' }
+  /** A run, with the slot of each command; undefined for one that does not have exactly one. */
+  | { readonly kind: 'run'; readonly slots: readonly (number | undefined)[] }
   | Refusal;
 
 export interface Refusal {
@@ -40,11 +42,19 @@ const STEPS: ReadonlyMap<string, number> = new Map(
   Object.entries({ mget: 1, mset: 2, del: 1, unlink: 1, exists: 1, touch: 1 }),
 );
 
-export function scopeOf({ commands, watched }: Pick<Request, 'commands' | 'watched'>): Scope {
-  if (watched === undefined) return scopeOfCommand(commands[0]!);
+type Calls = Pick<Request, 'commands' | 'resolved' | 'watched'>;
+
+export function scopeOf(request: Calls): Scope {
+  const { commands, watched } = request;
+  const resolved = commandsOf(request);
+  if (isRun(request)) {
+    const scopes = commands.map((args, i) => scopeOfCommand(args, resolved[i]));
+    return { kind: 'run', slots: scopes.map(scope => (scope.kind === 'slot' ? scope.slot : undefined)) };
+  }
+  if (watched === undefined) return scopeOfCommand(commands[0]!, resolved[0]);
   const slots = new Set(watched.map(({ key }) => slotOf(key)));
-  for (const args of commands) {
-    const scope = nestedScopeOf(knownCommand(args)!, args);
+  for (const [i, args] of commands.entries()) {
+    const scope = nestedScopeOf(resolved[i]!, args);
     if (scope.kind === 'refused') return scope;
     if (scope.kind === 'slot') slots.add(scope.slot);
   }
@@ -53,26 +63,27 @@ export function scopeOf({ commands, watched }: Pick<Request, 'commands' | 'watch
   return slot === undefined ? KEYLESS : { kind: 'slot', slot };
 }
 
-/** Like `scopeOf`, if only refusals matter. It hashes no key of most commands. */
-export function refusalOf(request: Pick<Request, 'commands' | 'watched'>): Refusal | undefined {
-  if (request.watched === undefined) {
-    const args = request.commands[0]!;
-    const command = args.length > 2 ? knownCommand(args) : undefined;
-    if (command === undefined || (command.keyIndexes(args).length === 1 && !hasPatterns(command))) return undefined;
-  }
-  const scope = scopeOf(request);
-  return scope.kind === 'refused' && !isFenced(request, scope) ? scope : undefined;
+const NO_REFUSALS: readonly Refusal[] = [];
+
+/** What a sharded keyspace would refuse. It hashes no key of most commands. */
+export function refusalsOf(request: Calls): readonly Refusal[] {
+  const { commands, watched } = request;
+  const isSafe = (command: RegisteredCommand | undefined, i: number): boolean =>
+    command === undefined || command.hasOneKey || commands[i]!.length <= 2;
+  if (watched === undefined && commandsOf(request).every(isSafe)) return NO_REFUSALS;
+  const scopes = isRun(request) ? commands.map(args => scopeOfCommand(args)) : [scopeOf(request)];
+  return scopes.filter(scope => scope.kind === 'refused').filter(scope => !isFenced(request, scope));
 }
 
 /** Whether the request comes from an import or a restore, and so says nothing about the application. */
-function isFenced({ commands, watched }: Pick<Request, 'commands' | 'watched'>, { command }: Refusal): boolean {
+function isFenced({ commands, watched }: Calls, { command }: Refusal): boolean {
   const key = command === 'watch' ? commands[0]!.at(-1) : watched?.at(-1)?.key;
   return key?.toString('latin1', 0, RESTORE_PREFIX.length) === RESTORE_PREFIX;
 }
 
-export function scopeOfCommand(args: readonly Buffer[]): Scope {
-  const command = knownCommand(args);
+export function scopeOfCommand(args: readonly Buffer[], command = knownCommand(args)): Scope {
   if (command === undefined) return scopeOfInternal(args);
+  if (command.hasOneKey) return { kind: 'slot', slot: slotOf(args[1]!) };
   const step = STEPS.get(command.fullName);
   if (step !== undefined && args.length > 1 + step)
     // With a missing value, the handler replies with an error before it touches a key.

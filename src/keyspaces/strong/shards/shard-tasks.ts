@@ -53,7 +53,7 @@ export function* call(
   if (shard === undefined) throw new TaskError(`shard ${id} has been retired`);
   const reply = yield* resultOf<Buffer>(done => {
     const request = internalRequest(kind === 'write' ? kind : 'read', 0, commandOf(...args), done);
-    shard.queue.submit({ ...request, isAfterWrite: kind === 'ordered read' });
+    shard.queue.submit({ ...request, usesLog: kind === 'ordered read' });
   });
   if (shards.get(id) === undefined) throw new TaskError(`shard ${id} has been retired`);
   if (reply[0] === MINUS) throw new TaskError(`shard ${id}: ${errorIn(reply).replace(/^\w+ /, '')}`);

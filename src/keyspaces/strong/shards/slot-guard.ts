@@ -60,6 +60,8 @@ export class SlotGuard {
         return true;
       case 'slot':
         return this.#serves(scope.slot);
+      case 'run':
+        return scope.slots.every(slot => slot !== undefined && this.#serves(slot));
       case 'keys':
         return commands[0]!.every((key, i) => i === 0 || (i - 1) % scope.step > 0 || this.#serves(slotOf(key)));
       case 'slots':

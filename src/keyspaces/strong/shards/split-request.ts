@@ -54,13 +54,12 @@ function partsOf(
 ): readonly Part[] {
   const replies = new Map<Part['shard'], Buffer>();
   return [...commands].map(([shard, args]) => {
-    const collect = (reply: Buffer): void => {
-      if (replies.set(shard, reply).size === commands.size) request.complete(join(replies, servers, request.isRead));
+    const complete = (reply: Buffer): void => {
+      if (commands.size === 1) request.complete(reply);
+      else if (replies.set(shard, reply).size === commands.size)
+        request.complete(join(replies, servers, request.isRead));
     };
-    return {
-      shard,
-      request: { ...request, commands: [args], complete: commands.size === 1 ? request.complete : collect },
-    };
+    return { shard, request: { ...request, commands: [args], resolved: undefined, complete } };
   });
 }
 

@@ -1,6 +1,10 @@
+import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { Channel } from '../../../../src/keyspaces/strong/requests/channel.ts';
 import { CommandQueue } from '../../../../src/keyspaces/strong/requests/command-queue.ts';
 import { internalRequest } from '../../../../src/keyspaces/strong/requests/internal-request.ts';
+import type { StrongRequest } from '../../../../src/keyspaces/strong-request.ts';
+import { getOrCreate } from '../../../../src/lib/get-or-create.ts';
 
 const OK = Buffer.from('+OK\r\n');
 
@@ -8,13 +12,19 @@ const OK = Buffer.from('+OK\r\n');
 class Driven {
   /** The number of requests in each batch that has begun. */
   readonly batches: number[] = [];
+  /** The commands of the last batch, and those that have a reply. */
+  names = '';
+  readonly replied: string[] = [];
+  readonly congested = new Set<string>();
+  readonly #channels = new Map<string, Channel>();
   /** @param ran how many of its requests have run; by default all. */
   endBatch: (ran?: number) => void = () => {};
   readonly #actions: (() => void)[] = [];
-  readonly #queue = new CommandQueue(
+  readonly queue = new CommandQueue(
     {
       write: (requests, done) => {
         this.batches.push(requests.length);
+        this.names = requests.map(({ commands }) => commands.join('+')).join(' ');
         this.endBatch = (ran = requests.length) =>
           done({ status: 'applied', replies: requests.map((_, i) => (i < ran ? OK : Buffer.alloc(0))) });
         return true;
@@ -22,6 +32,7 @@ class Driven {
       read: () => false,
       localVoter: { canReadStale: false, readStale: () => false },
       withdraw: () => {},
+      acceptsRuns: true,
       isBusy: false,
       isDown: false,
       unavailableReason: () => 'no leader',
@@ -31,9 +42,41 @@ class Driven {
     action => void this.#actions.push(action),
   );
 
+  /** Submits requests such as `a1`, or runs such as `a2+a3`. The letter is the connection. */
+  submit(names: string): this {
+    for (const name of names.split(' ')) {
+      const channel = getOrCreate(this.#channels, name[0]!, () => this.#channelOf(name[0]!));
+      this.queue.submit(this.#requestOf(name.split('+')), channel);
+    }
+    return this;
+  }
+
+  #channelOf(connection: string): Channel {
+    return new Channel({
+      isCongested: () => this.congested.has(connection),
+      ended: ({ request }) => this.replied.push(...request.commands.map(String)),
+    });
+  }
+
+  #requestOf(names: readonly string[]): StrongRequest {
+    return {
+      ...internalRequest('write', 0, []),
+      commands: names.map(name => [Buffer.from(name)]),
+      split: () => names.map(name => this.#requestOf([name])),
+    };
+  }
+
+  /** Ends the batch in flight, if there is one. @returns the commands of the next. */
+  next(ran?: number): string {
+    this.endBatch(ran);
+    this.turn();
+    this.queue.tick();
+    return this.names;
+  }
+
   /** Runs one event-loop iteration in which this many requests arrive. */
   turn(requests = 0): void {
-    for (let i = 0; i < requests; i++) this.#queue.submit(internalRequest('write', 0, [Buffer.from('flushdb')]));
+    for (let i = 0; i < requests; i++) this.queue.submit(internalRequest('write', 0, [Buffer.from('flushdb')]));
     for (const action of this.#actions.splice(0)) action();
   }
 }
@@ -81,5 +124,47 @@ describe('The next batch of a strong keyspace', () => {
     const queue = afterFirstBatch(1, 0);
     queue.turn(1);
     expect(queue.batches).toEqual([1, 1]);
+  });
+});
+
+describe('Connections', () => {
+  it('take turns, a request or a run each', () => {
+    expect(new Driven().submit('a1+a2 a3 a4 b1 b2 c1').next()).toBe('a1+a2 b1 c1 a3 b2 a4');
+  });
+
+  it('get a command each after a batch was cut short, and first those that had none', () => {
+    const queue = new Driven().submit('a1 a2+a3 b1+b2');
+    expect([queue.next(), queue.next(1)]).toEqual(['a1 b1+b2 a2+a3', 'b1 a2 b2 a3']);
+  });
+
+  it('keep their requests while they are congested', () => {
+    const queue = new Driven().submit('a1 a2 b1');
+    queue.congested.add('a');
+    expect(queue.next()).toBe('b1');
+    queue.congested.clear();
+    expect(queue.next()).toBe('a1 a2');
+  });
+
+  it('share no batch with a request of more than a megabyte', () => {
+    const queue = new Driven().submit(`a1 b${'1'.repeat(1 << 20)} c1`);
+    expect([queue.next(), queue.next(), queue.next()].map(({ length }) => length)).toEqual([2, 1 + (1 << 20), 2]);
+  });
+
+  it('get one reply to each command, in order', () => {
+    const step = fc.oneof(fc.constantFrom('a', 'aaa', 'b', 'bb', 'c', 'abort'), fc.nat(6));
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 60, size: 'max' }), steps => {
+        const driven = new Driven();
+        const sent: string[] = [];
+        for (const each of steps) {
+          if (typeof each === 'number') driven.next(each);
+          else if (each === 'abort') driven.queue.abort();
+          else driven.submit([...each].map(letter => sent[sent.push(letter + sent.length) - 1]).join('+'));
+        }
+        for (let i = 0; i < 10; i++) driven.next();
+        const byConnection = (a: string, b: string): number => a.charCodeAt(0) - b.charCodeAt(0);
+        expect([driven.queue.isEmpty, driven.replied.sort(byConnection)]).toEqual([true, sent.sort(byConnection)]);
+      }),
+    );
   });
 });

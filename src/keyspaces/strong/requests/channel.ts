@@ -1,0 +1,133 @@
+import { assert } from '../../../lib/assert.ts';
+import { bytesOf, lengthOf, type StrongRequest } from '../../strong-request.ts';
+
+/** The submitter of a channel's requests. */
+export interface ChannelOwner {
+  /** Whether the channel's requests must wait, because their replies would pile up. */
+  isCongested(channel: Channel): boolean;
+  ended(request: OrderedRequest, reply: Buffer): void;
+}
+
+export interface OrderedRequest {
+  readonly request: StrongRequest;
+  /** The position of its first command among those of its connection. */
+  readonly order: number;
+}
+
+/** The part of a `Lane` that channels keep up to date. */
+export interface LaneQueue {
+  /** The channels whose oldest request is in this lane, in the order of their turns. */
+  readonly turns: Set<Channel>;
+  /** The total `lengthOf` the lane's requests, including those in flight. */
+  length: number;
+}
+
+export interface Queued extends OrderedRequest {
+  request: StrongRequest;
+  bytes: number;
+  lane: LaneQueue;
+  state: 'waiting' | 'in flight' | 'ended';
+  next: Queued | undefined;
+  readonly channel: Channel;
+  /** When it was submitted, on the monotonic clock. */
+  readonly sinceMs: number;
+}
+
+const NO_OWNER: ChannelOwner = { isCongested: () => false, ended: ({ request }, reply) => request.complete(reply) };
+
+/**
+ * The queue of one connection's requests to one shard. A request stays here until it has its reply. Only the lane of the
+ * oldest request serves the channel, so a write cannot overtake a read, nor a retry reorder anything.
+ */
+export class Channel {
+  first: Queued | undefined;
+  last: Queued | undefined;
+  /** Until this time its requests have waited for their client or for another lane, which no timeout counts. */
+  heldUntilMs = Number.NEGATIVE_INFINITY;
+  /** When one of its requests last timed out. */
+  timedOutMs = Number.NEGATIVE_INFINITY;
+  readonly #owner: ChannelOwner;
+
+  constructor(owner = NO_OWNER) {
+    this.#owner = owner;
+  }
+
+  get isCongested(): boolean {
+    return this.#owner.isCongested(this);
+  }
+
+  put(request: StrongRequest, order: number, lane: LaneQueue, sinceMs: number): void {
+    const bytes = bytesOf(request);
+    const queued: Queued = { request, order, bytes, lane, state: 'waiting', next: undefined, channel: this, sinceMs };
+    lane.length += lengthOf(request);
+    if (this.last === undefined) this.#setFirst(queued);
+    else this.last.next = queued;
+    this.last = queued;
+  }
+
+  /** Replaces a run by one request for each command. `queued` becomes the first, and the others are waiting. */
+  split(queued: Queued): void {
+    const [first, ...others] = queued.request.split!();
+    queued.request = first!;
+    queued.bytes = bytesOf(first!);
+    let previous = queued;
+    for (const request of others) {
+      previous.next = { ...previous, request, order: previous.order + 1, bytes: bytesOf(request), state: 'waiting' };
+      previous = previous.next;
+    }
+    if (this.last === queued) this.last = previous;
+  }
+
+  moveToLane(queued: Queued, lane: LaneQueue): void {
+    const length = lengthOf(queued.request);
+    if (queued === this.first) {
+      queued.lane.turns.delete(this);
+      lane.turns.add(this);
+    }
+    queued.lane.length -= length;
+    lane.length += length;
+    queued.lane = lane;
+  }
+
+  /** The oldest requests, for as long as they match. */
+  oldestWhile(matches: (queued: Queued) => boolean): Queued[] {
+    const oldest: Queued[] = [];
+    for (let queued = this.first; queued !== undefined && matches(queued); queued = queued.next) oldest.push(queued);
+    return oldest;
+  }
+
+  /** Replies to the oldest request, unless it has ended already. The channel's next turn is after all others. */
+  end(queued: Queued, reply: Buffer): void {
+    if (queued.state === 'ended') return;
+    assert(queued === this.first, 'Cannot reply to a request: an earlier one of its channel has no reply');
+    this.#setFirst(queued.next);
+    this.#remove(queued);
+    this.#owner.ended(queued, reply);
+  }
+
+  /** Gives this reply to all requests that are not in flight. */
+  recall(reply: Buffer): void {
+    if (this.last?.state !== 'waiting') return;
+    const all = this.oldestWhile(() => true);
+    const recalled = all.splice(all.findLastIndex(({ state }) => state === 'in flight') + 1);
+    this.last = all.at(-1);
+    if (this.last === undefined) this.#setFirst(undefined);
+    else this.last.next = undefined;
+    for (const queued of recalled) this.#remove(queued);
+    for (const queued of recalled) this.#owner.ended(queued, reply);
+  }
+
+  #setFirst(first: Queued | undefined): void {
+    this.first?.lane.turns.delete(this);
+    this.first = first;
+    if (first === undefined) this.last = undefined;
+    else first.lane.turns.add(this);
+  }
+
+  #remove(queued: Queued): void {
+    queued.state = 'ended';
+    queued.lane.length -= lengthOf(queued.request);
+    // Garbage in V8's old generation would keep all later requests alive until the next full collection.
+    queued.next = undefined;
+  }
+}

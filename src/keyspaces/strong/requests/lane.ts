@@ -1,0 +1,221 @@
+import { extraMs, isRun, lengthOf, type StrongRequest } from '../../strong-request.ts';
+import type { BatchDone, BatchOutcome } from './batch.ts';
+import type { Channel, LaneQueue, Queued } from './channel.ts';
+import { errorReply } from './internal-request.ts';
+import { countReplied, indexedReplies } from './run-reply.ts';
+
+export interface LanePorts {
+  /** As `BatchRunner.write`. */
+  run(requests: readonly StrongRequest[], done: BatchDone): boolean;
+  withdraw?(done: BatchDone): void;
+  acceptsRuns(): boolean;
+  /** Takes the reply to a request, in the order of its channel. */
+  reply(queued: Queued, reply: Buffer): void;
+  /** A batch has ended, so its channels may now wait for other lanes. */
+  ended(): void;
+  /** The error for a request that has timed out. */
+  errorOf(isInFlight: boolean): string;
+  /** Runs the action at the end of this event-loop iteration. */
+  soon(action: () => void): void;
+}
+
+/** The limits of one batch, in commands (`lengthOf`) and bytes. A single request may be larger. */
+const MAX_BATCH_LENGTH = 4_096;
+const MAX_BATCH_BYTES = 1 << 20;
+/** After a batch was cut short, the next has twice as many commands as have run, but at least this many. */
+const MIN_BATCH_LENGTH = 16;
+/** A batch of this many commands amortizes its costs well enough, and waits for no more. */
+const TARGET_BATCH_LENGTH = 128;
+/** A batch stops waiting after this many event-loop iterations without a new request. The first sends the last replies. */
+const QUIET_ITERATIONS = 2;
+
+const LOST = errorReply(
+  'INDETERMINATE the voter that had the command cannot tell its outcome: it may or may not have run',
+);
+
+/**
+ * Group commit for the reads, or the writes, of this node's clients. One batch is in flight at a time, and all requests
+ * that arrive meanwhile form the next one. Thus many clients share a log entry, and retries cannot reorder requests.
+ * Pipelining several batches was not faster.
+ *
+ * Every batch costs messages and an fsync on each voter, however small it is. Most clients send their next request as
+ * soon as they have a reply. A batch that started immediately would miss those, and the clients would stay split into
+ * two alternating halves. So it waits for them, as long as requests keep arriving.
+ */
+export class Lane implements LaneQueue {
+  readonly turns = new Set<Channel>();
+  length = 0;
+  readonly #ports: LanePorts;
+  #inFlight: { readonly batch: readonly Queued[]; readonly done: BatchDone } | undefined;
+  #maxLength = MAX_BATCH_LENGTH;
+  /** How many commands the next batch waits for. */
+  #expected = 0;
+  #isStarting = false;
+  /** Whether a start is scheduled for the end of this event-loop iteration. */
+  #willStart = false;
+  /** Set if the last batch has not run completely. Nothing is tried before then. */
+  #stalledUntil: 'tick' | 'next iteration' | undefined;
+  /** Whether a batch has been applied since the last `expire`. */
+  #hasProgressed = false;
+  /** The last time that this lane or the voters were seen to make progress. */
+  #progressMs = Number.NEGATIVE_INFINITY;
+
+  constructor(ports: LanePorts) {
+    this.#ports = ports;
+  }
+
+  get isGathering(): boolean {
+    return this.#willStart && this.length > 0;
+  }
+
+  /** @param seen the lane's length at the end of the previous iteration. */
+  startSoon(seen = 0, quietIterations = 0): void {
+    if (this.#willStart) return;
+    this.#willStart = true;
+    this.#ports.soon(() => {
+      this.#willStart = false;
+      const quiet = this.length > seen ? 0 : quietIterations + 1;
+      if (this.#expectsMore && quiet < QUIET_ITERATIONS) this.startSoon(this.length, quiet);
+      else this.#start();
+    });
+  }
+
+  get #expectsMore(): boolean {
+    return this.length > 0 && this.length < this.#expected;
+  }
+
+  /** Starts the next batch now, unless more requests are expected. */
+  proceed(): void {
+    if (this.#expectsMore) this.startSoon();
+    else this.#start();
+  }
+
+  tick(): void {
+    if (this.#stalledUntil === 'tick') this.#stalledUntil = undefined;
+    this.#start();
+  }
+
+  /** Starts batches for as long as they complete synchronously. */
+  #start(): void {
+    if (this.#isStarting) return;
+    this.#isStarting = true;
+    while (this.turns.size > 0 && this.#inFlight === undefined && this.#stalledUntil === undefined) {
+      const batch = this.#take();
+      if (batch.length === 0) break;
+      const requests = batch.map(({ request }) => request);
+      const done: BatchDone = outcome => this.#inFlight?.done === done && this.#ended(batch, requests, outcome);
+      this.#expected = 0;
+      this.#inFlight = { batch, done };
+      if (!this.#ports.run(requests, done)) done({ status: 'not-applied' });
+    }
+    this.#isStarting = false;
+  }
+
+  /**
+   * Channels take turns, one request each, so a deep pipeline delays another client by a single batch. While commands
+   * are so expensive that batches are cut short, a turn is one command.
+   */
+  #take(): readonly Queued[] {
+    const takesRuns = this.#maxLength === MAX_BATCH_LENGTH && this.#ports.acceptsRuns();
+    const batch: Queued[] = [];
+    let length = 0;
+    let bytes = 0;
+    const add = (queued: Queued): boolean => {
+      if (!takesRuns && isRun(queued.request)) queued.channel.split(queued);
+      length += lengthOf(queued.request);
+      bytes += queued.bytes;
+      if (batch.length > 0 && (length > this.#maxLength || bytes > MAX_BATCH_BYTES)) return false;
+      queued.state = 'in flight';
+      batch.push(queued);
+      return true;
+    };
+    for (const channel of this.turns) if (!channel.isCongested && !add(channel.first!)) return batch;
+    // This also visits the requests that it adds.
+    for (const { next } of batch) if (next?.lane === this && !add(next)) break;
+    return batch;
+  }
+
+  #ended(batch: readonly Queued[], requests: readonly StrongRequest[], outcome: BatchOutcome): void {
+    if (outcome.status === 'not-applied') {
+      for (const queued of batch) putBack(queued);
+      this.#inFlight = undefined;
+      this.#stalledUntil = 'tick';
+      return;
+    }
+    this.#hasProgressed ||= outcome.status === 'applied';
+    // A batch that completed synchronously cost neither messages nor an fsync, so waiting would gain nothing.
+    if (!this.#isStarting) this.#expected = Math.min(this.length, TARGET_BATCH_LENGTH);
+    const replies = outcome.status === 'applied' ? outcome.replies : batch.map(() => LOST);
+    const ran = countReplied(requests, replies);
+    const isCut = ran < requests.reduce((length, request) => length + lengthOf(request), 0);
+    this.#maxLength = Math.min(Math.max(MIN_BATCH_LENGTH, 2 * (isCut ? ran : this.#maxLength)), MAX_BATCH_LENGTH);
+    this.#respond(batch, replies);
+    this.#inFlight = undefined;
+    if (isCut && (ran > 0 || requests.some(isRun))) this.#continueInNextIteration();
+    else if (isCut) this.#stalledUntil = 'tick';
+    this.#ports.ended();
+  }
+
+  /** What has not run is put back before any reply, which may recall the waiting requests of its channel. */
+  #respond(batch: readonly Queued[], replies: readonly Buffer[]): void {
+    const answered: { readonly queued: Queued; readonly reply: Buffer }[] = [];
+    for (let i = 0; i < batch.length; i++) {
+      let queued = batch[i]!;
+      const reply = replies[i]!;
+      if (reply.length === 0) putBack(queued);
+      if (queued.state !== 'in flight') continue;
+      const parts = indexedReplies(queued.request, reply);
+      if (parts !== undefined) queued.channel.split(queued);
+      for (const part of parts ?? [reply]) {
+        queued.state = 'in flight';
+        answered.push({ queued, reply: part });
+        queued = queued.next!;
+      }
+    }
+    for (const { queued, reply } of answered) this.#ports.reply(queued, reply);
+  }
+
+  /** Lets this node do other work first. */
+  #continueInNextIteration(): void {
+    this.#stalledUntil = 'next iteration';
+    this.#ports.soon(() => {
+      this.#stalledUntil = undefined;
+      this.#start();
+    });
+  }
+
+  /**
+   * Fails the requests that have seen no progress for the timeout.
+   *
+   * @param areVotersBusy as `BatchRunner.isBusy`.
+   */
+  expire(nowMs: number, timeoutMs: number, areVotersBusy: boolean): void {
+    if (this.#hasProgressed || areVotersBusy) this.#progressMs = nowMs;
+    this.#hasProgressed = false;
+    if (this.turns.size === 0 || nowMs - this.#progressMs < timeoutMs) return;
+    for (const channel of this.turns) if (channel.isCongested) channel.heldUntilMs = nowMs;
+    // Queued requests also wait for the transfer of the batch in flight.
+    const batchMs = extraMs(this.#inFlight?.batch.map(({ request }) => request) ?? []);
+    this.fail(nowMs, ({ request, lane, sinceMs, channel }) => {
+      const lateMs = nowMs - Math.max(sinceMs, this.#progressMs, channel.heldUntilMs) - timeoutMs;
+      return lane === this && lateMs >= batchMs && lateMs >= extraMs([request]);
+    });
+  }
+
+  /** Lets the oldest requests of each channel time out, for as long as they are due. */
+  fail(nowMs: number, isDue: (queued: Queued) => boolean): void {
+    for (const queued of [...this.turns].flatMap(channel => channel.oldestWhile(isDue))) {
+      queued.channel.timedOutMs = nowMs;
+      this.#ports.reply(queued, errorReply(this.#ports.errorOf(queued.state === 'in flight')));
+    }
+    const inFlight = this.#inFlight;
+    if (!inFlight?.batch.every(({ state }) => state === 'ended')) return;
+    // The batch may yet be applied, but the next one need not wait for that.
+    this.#inFlight = undefined;
+    this.#ports.withdraw?.(inFlight.done);
+  }
+}
+
+function putBack(queued: Queued): void {
+  if (queued.state === 'in flight') queued.state = 'waiting';
+}

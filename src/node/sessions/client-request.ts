@@ -1,0 +1,62 @@
+import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
+import type { Caller, RequestSource, Selection, StrongRequest, WatchedKey } from '../../keyspaces/strong-request.ts';
+import { MINUS } from '../../resp/ascii.ts';
+import type { PendingReply, ReplyQueue } from './reply-queue.ts';
+
+export interface RequestOwner {
+  readonly source: RequestSource;
+  readonly replies: ReplyQueue;
+  completed(request: ClientRequest, reply: Buffer): void;
+}
+
+/** A client's command in a strong keyspace, and those that have joined it to form a run. */
+export class ClientRequest implements StrongRequest {
+  readonly protocol: 2 | 3;
+  readonly isRead: boolean;
+  readonly commands: (readonly Buffer[])[];
+  readonly resolved: RegisteredCommand[];
+  readonly watched: readonly WatchedKey[] | undefined;
+  readonly source: RequestSource;
+  caller: Caller | undefined;
+  selection: Selection | undefined;
+  ttlMs: number | undefined;
+  scriptSteps: number | undefined;
+  isOutOfMemory = false;
+  mayBeStale = false;
+  mayGrow: boolean;
+  readonly pending: PendingReply;
+  readonly #owner: RequestOwner;
+
+  constructor(owner: RequestOwner, pending: PendingReply, args: readonly Buffer[], command: RegisteredCommand) {
+    this.protocol = pending.protocol;
+    this.isRead = !command.isWrite;
+    this.commands = [args];
+    this.resolved = [command];
+    this.source = owner.source;
+    this.mayGrow = command.mayGrow;
+    this.pending = pending;
+    this.#owner = owner;
+  }
+
+  add(args: readonly Buffer[], command: RegisteredCommand): void {
+    this.commands.push(args);
+    this.resolved.push(command);
+    this.mayGrow ||= command.mayGrow;
+  }
+
+  complete(reply: Buffer): void {
+    if (reply[0] === MINUS && this.commands.length > 1) for (const single of this.split()) single.complete(reply);
+    else this.#owner.completed(this, reply);
+  }
+
+  split(): readonly ClientRequest[] {
+    return this.#owner.replies.split(this.pending).map((pending, i) => {
+      const single = new ClientRequest(this.#owner, pending, this.commands[i]!, this.resolved[i]!);
+      single.caller = this.caller;
+      single.selection = this.selection;
+      single.ttlMs = single.isRead ? undefined : this.ttlMs;
+      single.mayBeStale = this.mayBeStale;
+      return single;
+    });
+  }
+}

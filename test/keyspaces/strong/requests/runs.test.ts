@@ -1,0 +1,145 @@
+import fc from 'fast-check';
+import { describe, expect, it, vi } from 'vitest';
+import { RequestRouter } from '../../../../src/keyspaces/strong/requests/request-router.ts';
+import { ReplyWriter } from '../../../../src/resp/reply-writer.ts';
+import { LinkedNodes } from '../../../node/linked-nodes.ts';
+import { plant } from '../../../support/plant.ts';
+import { MOVES, ShardedNodes, STAYS } from '../shards/sharded-nodes.ts';
+import { groupSeenBy } from '../strong-nodes.ts';
+
+function cluster(...options: ConstructorParameters<typeof ShardedNodes>): ShardedNodes {
+  const nodes = new ShardedNodes(...options);
+  nodes.defersSoon = true;
+  return nodes;
+}
+
+/** @returns a function that gives the number of commands in each request of each batch so far. */
+function watchBatches(kind: 'read' | 'write'): () => number[][] {
+  const { mock } = vi.spyOn(RequestRouter.prototype, kind);
+  return () => mock.calls.map(([requests]) => requests.map(({ commands }) => commands.length));
+}
+
+const times = (count: number, line: string): string[] => new Array(count).fill(line);
+const integers = (from: number, to: number): string =>
+  Array.from({ length: to - from + 1 }, (_, i) => `:${from + i}`).join(' ');
+
+const KEY = fc.constantFrom(`${MOVES}a`, `${MOVES}b`, `${STAYS}c`);
+const ON_KEYS = fc.constantFrom(
+  ...['GET #', 'SET # 1', 'SET # x', 'INCR #', 'DEL #', 'RPUSH # e', 'LPOP #', 'LRANGE # 0 -1', 'HSET # f v'],
+  ...['HGETALL #', `MGET # ${STAYS}c`, `MSET # 2 ${STAYS}c 3`, `RENAME # ${MOVES}b`],
+);
+const BETWEEN_RUNS = fc.constantFrom(
+  ...['PING', 'GET', 'NOSUCH', 'SELECT 0', 'SELECT 1', 'CLIENT REPLY SKIP', 'WATCH #', 'MULTI;INCR #;EXEC'],
+  `EVAL "return redis.call('exists', KEYS[1])" 1 #`,
+);
+const PIPELINE = fc
+  .array(fc.tuple(fc.oneof({ weight: 5, arbitrary: ON_KEYS }, BETWEEN_RUNS), KEY), { maxLength: 60, size: 'max' })
+  .map(calls => calls.flatMap(([lines, key]) => lines.replace('#', key).split(';')));
+
+/** Compares pipelines with the same commands sent one at a time. */
+function compareWithSingleCommands(nodes: ShardedNodes, name: string): void {
+  const outcomeOf = (pipelines: readonly (readonly string[])[]) => {
+    const operator = nodes.client(name, 'FLUSHALL', 'CONFIG RESETSTAT');
+    const client = nodes.client(name);
+    const replies = pipelines.map(lines => client.pipeline(lines)).filter(Boolean);
+    const info = operator.call('INFO commandstats errorstats stats');
+    const counts = info.match(/\w+:(?:calls|count)=\d+|_calls=\d+|keyspace_(?:hits|misses):\d+/g);
+    return { replies: replies.join(' ').split(/\s+/), counts };
+  };
+  fc.assert(
+    fc.property(PIPELINE, lines => void expect(outcomeOf([lines])).toEqual(outcomeOf(lines.map(line => [line])))),
+    { numRuns: 15, endOnFailure: true },
+  );
+}
+
+describe('A pipeline has the replies and statistics of its commands sent one at a time', () => {
+  it('on a voter, and on a node that forwards them', () => {
+    const nodes = cluster({}, 4);
+    const [voters, others] = [true, false].map(isVoter =>
+      [...nodes.nodes.keys()].filter(name => nodes.keyspaceOf(name).group.isVoter === isVoter),
+    );
+    compareWithSingleCommands(nodes, voters![0]!);
+    compareWithSingleCommands(nodes, others![0]!);
+    nodes.advance(2_000);
+    expect(new Set(voters!.map(name => nodes.keyspaceOf(name).group.machine.replica.header.digest)).size).toBe(1);
+  });
+
+  it('with shards', () => compareWithSingleCommands(cluster({ shards: 2 }, 1), 'n1'));
+
+  it('unless the errors in a run go unnoticed', () => {
+    plant(ReplyWriter.prototype, 'isErrorAt', { value: () => false });
+    expect(() => compareWithSingleCommands(cluster({}, 1), 'n1')).toThrow('Property failed');
+  });
+});
+
+describe('The commands of one socket read', () => {
+  it('are one request, except that reads before the first write stay out of the log', () => {
+    const client = cluster().client('n1');
+    const [reads, writes] = [watchBatches('read'), watchBatches('write')];
+    expect(client.pipeline(['EXISTS k', 'EXISTS k', 'INCR k', 'EXISTS k', 'INCR k'])).toBe(':0 :0 :1 :1 :2');
+    expect([reads(), writes()]).toEqual([[[2]], [[3]]]);
+  });
+
+  it('are separate requests while a voter runs 0.5.0', () => {
+    const nodes = cluster();
+    const client = nodes.client('n1');
+    vi.spyOn(nodes.keyspaceOf('n1').group, 'logVersion', 'get').mockReturnValue(4);
+    const writes = watchBatches('write');
+    expect(client.pipeline(times(3, 'INCR k'))).toBe(':1 :2 :3');
+    expect(writes()).toEqual([[1, 1, 1]]);
+  });
+
+  it('are refused one by one when memory is full', () => {
+    const client = cluster({ maxMemoryBytes: 1 << 20 }).client('n1', 'SET a 1', 'SET b 2');
+    client.call(`EVAL "redis.call('set', 'ballast', string.rep('x', 2e6))" 0`);
+    expect(client.pipeline(['DEL a', 'SET c 3', 'GET b', 'INCR b'])).toMatch(/^:1 -OOM [^$]* \$1 2 -OOM [^$]*$/);
+  });
+
+  it('run once each on all replicas if their entry ends in between', () => {
+    const nodes = cluster();
+    const client = nodes.client('n1', `SETRANGE large ${8 << 20} x`);
+    const writes = watchBatches('write');
+    // The entry is charged for the reply that the string would give.
+    const replies = client.pipeline(times(12, 'INCR n').flatMap(line => [line, 'HGETALL large']));
+    expect(replies.replaceAll(/ -WRONGTYPE [a-zA-Z ]*value/g, '')).toBe(integers(1, 12));
+    expect(writes()).toEqual([[24], new Array(8).fill(1)]);
+    expect(nodes.replies(0, 'GET n')).toEqual(['12']);
+  });
+
+  it('pick the same random members on all replicas, although only one runs the reads', () => {
+    const nodes = cluster();
+    const client = nodes.client('n1', `SADD s ${integers(1, 40)}`);
+    client.pipeline(times(10, 'SPOP s').flatMap(line => [line, 'SRANDMEMBER s 3']));
+    expect(nodes.sortedReplies(0, 'SMEMBERS s')).toHaveLength(1);
+  });
+
+  it('keep their order while their slots move', () => {
+    const nodes = cluster();
+    const clients = ['n1', 'n2', 'n3'].map(name => nodes.client(name));
+    let rounds = 0;
+    nodes.areSlow = true;
+    nodes.reshard(3, () => {
+      if (rounds === 200) return;
+      rounds++;
+      for (const [i, client] of clients.entries())
+        expect(client.sendTogether([MOVES, STAYS, MOVES, STAYS].map(tag => `INCR ${tag}${i}`))).toBe(4);
+    });
+    nodes.advance(2_000);
+    for (const client of clients) expect(client.received()).toBe(integers(1, 2 * rounds).replaceAll(/\S+/g, '$& $&'));
+  });
+
+  it('each get an error without a majority, while READONLY reads before a write succeed', () => {
+    const nodes = new LinkedNodes({ clusterEnabled: false });
+    const name = groupSeenBy(nodes, 'n1').leader === 'n1' ? 'n2' : 'n1';
+    const client = nodes.client(name, 'SELECT 3', 'SET k 1', 'READONLY');
+    nodes.disconnect(name);
+    const replies = client.pipeline(['EXISTS k', 'EXISTS k', 'INCR k', 'EXISTS k', 'INCR k']);
+    expect(replies.match(/:1|-UNAVAILABLE/g)).toEqual([':1', ':1', ...times(3, '-UNAVAILABLE')]);
+  });
+
+  it('each have an entry in SLOWLOG', () => {
+    const client = cluster({}, 1).client('n1', 'CONFIG SET slowlog-log-slower-than 0');
+    client.pipeline(['INCR first', 'GET second', 'INCR third']);
+    expect(client.call('SLOWLOG GET').match(/first|second|third/g)).toEqual(['third', 'second', 'first']);
+  });
+});
