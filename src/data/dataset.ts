@@ -15,6 +15,7 @@ import type { ValueType } from '../store/records/value-type.ts';
 import { type ChangeListener, COALESCED_KEYS, type Listeners, listenersOf, MIN_COALESCED_BYTES } from './changes.ts';
 import { type CollectionRecords, Collections } from './collections/collections.ts';
 import type { OpenCollection } from './collections/open-collection.ts';
+import { NumberSet } from './collections/pages/number-set.ts';
 import { PageTable } from './collections/pages/page-table.ts';
 import { DatasetValue } from './dataset-value.ts';
 import type { ExecutionContext } from './execution-context.ts';
@@ -69,8 +70,8 @@ export class Dataset implements CollectionRecords {
   readonly shared: SharedState;
   readonly types: ValueTypes;
   readonly work: WorkBudget;
-  /** Slots whose `removedAt` has changed. The caller that persists them clears the set. */
-  readonly slotsWithRemovals = new Set<number>();
+  /** Slots whose `removedAt` has changed. The caller that persists them takes them out. */
+  readonly slotsWithRemovals = new NumberSet();
   #store: RecordStore;
   #collections: Collections;
   readonly #found: DatasetValue;

@@ -229,12 +229,11 @@ export class ReplicaDisk {
   /** Writes what the dataset's journal does not cover. */
   #putDataset(applied: number, dataset: Dataset, position: number, side: Side): void {
     const { collections, slotsWithRemovals, removedAt } = dataset;
-    for (const slot of slotsWithRemovals) {
+    for (const slot of slotsWithRemovals.take()) {
       out.reset();
       out.f64(removedAt[slot]!);
       this.#disk.put(this.#removalKey(side, slot, position), out.view());
     }
-    slotsWithRemovals.clear();
     const pages = this.#pagesOf(position, side);
     if (collections.wasCleared) pages.clear();
     collections.wasCleared = false;
