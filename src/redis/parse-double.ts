@@ -17,6 +17,31 @@ export function parseDouble(text: string, isExact: boolean): number | undefined 
   return isLost ? undefined : value;
 }
 
+/** A double holds any integer of this many digits exactly. */
+const EXACT_DIGITS = 15;
+const ZERO = 0x30;
+const POINT = 0x2e;
+
+/**
+ * Like `parseDouble` for a short, unsigned decimal without an exponent, but needs no string. Undefined for anything else.
+ * The digits and the power of ten are both exact, so their quotient is correctly rounded.
+ */
+export function parseShortDecimal(bytes: Uint8Array): number | undefined {
+  if (bytes.length === 0 || bytes.length > EXACT_DIGITS) return undefined;
+  let digits = 0;
+  /** 0 until the point. */
+  let divisor = 0;
+  for (let at = 0; at < bytes.length; at++) {
+    const digit = bytes[at]! - ZERO;
+    if (digit >= 0 && digit <= 9) {
+      digits = 10 * digits + digit;
+      divisor *= 10;
+    } else if (bytes[at] === POINT && at > 0 && divisor === 0) divisor = 1;
+    else return undefined;
+  }
+  return digits / (divisor || 1);
+}
+
 function parseHexadecimal(text: string): number | undefined {
   const match = HEXADECIMAL.exec(text);
   if (match === null) return undefined;

@@ -1,5 +1,6 @@
+import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { parseDouble } from '../../src/redis/parse-double.ts';
+import { parseDouble, parseShortDecimal } from '../../src/redis/parse-double.ts';
 
 it('A number is read as C reads it, and a long text in linear time', () => {
   for (const [text, value] of [
@@ -25,4 +26,14 @@ it('A number is read as C reads it, and a long text in linear time', () => {
     [`0x${'1'.repeat(1_000_000)}x`, undefined],
   ] as const)
     expect(parseDouble(text, true), text.slice(0, 20)).toBe(value);
+});
+
+it('parseShortDecimal agrees with parseDouble on short decimals, and declines other texts', () => {
+  fc.assert(
+    fc.property(fc.string({ unit: fc.constantFrom(...'00123456789..-e'), maxLength: 18, size: 'max' }), text => {
+      const isShort = text.length <= 15 && /^\d+\.?\d*$/.test(text);
+      expect(parseShortDecimal(Buffer.from(text))).toBe(isShort ? parseDouble(text, true) : undefined);
+    }),
+    { numRuns: 2_000 },
+  );
 });

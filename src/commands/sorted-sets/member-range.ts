@@ -1,4 +1,4 @@
-import { parseDouble } from '../../redis/parse-double.ts';
+import { parseDouble, parseShortDecimal } from '../../redis/parse-double.ts';
 import { MINUS, PLUS } from '../../resp/ascii.ts';
 import { integerOf, parseInteger, textOf } from '../core/arguments.ts';
 import type { SortedSet, Span } from '../core/collections.ts';
@@ -83,5 +83,5 @@ export function applyLimit({ from, to }: Span, offset: number, count: number, is
 
 /** Parses a score or weight like Redis (util.c, `string2d`). */
 export function parseScore(argument: Buffer, logVersion: number): number | undefined {
-  return parseInteger(argument) ?? parseDouble(textOf(argument, logVersion) ?? '', true);
+  return parseShortDecimal(argument) ?? parseInteger(argument) ?? parseDouble(textOf(argument, logVersion) ?? '', true);
 }
