@@ -1,6 +1,8 @@
 import { createHash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { gunzipSync } from 'node:zlib';
 
-/** A log entry, and what 0.3.0 made of it. */
+/** A log entry, and what a release made of it. */
 export interface RecordedEntry {
   /** In base64. */
   readonly entry: string;
@@ -16,8 +18,18 @@ export interface EntryOutcome {
   readonly steps: number;
 }
 
-/** Gzipped JSON: a list of logs, each a list of `RecordedEntry` that starts from an empty replica. */
-export const RECORDING = new URL('../keyspaces/strong/logs-0.3.0.json.gz', import.meta.url);
+/** Gzipped JSON, by log version. Those of 0.4.0 and 0.5.0 include a log at the limits of memory, scripts and replies. */
+export const RECORDINGS = {
+  1: new URL('../keyspaces/strong/logs-0.5.0-version-1.json.gz', import.meta.url),
+  2: new URL('../keyspaces/strong/logs-0.3.0.json.gz', import.meta.url),
+  3: new URL('../keyspaces/strong/logs-0.4.0.json.gz', import.meta.url),
+  4: new URL('../keyspaces/strong/logs-0.5.0.json.gz', import.meta.url),
+};
+
+/** A list of logs, each of which starts from an empty replica. */
+export function readRecording(version: keyof typeof RECORDINGS): readonly (readonly RecordedEntry[])[] {
+  return JSON.parse(gunzipSync(readFileSync(RECORDINGS[version])).toString());
+}
 
 type Run = (...args: never[]) => number | undefined;
 

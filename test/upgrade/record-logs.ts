@@ -13,7 +13,7 @@ import { SCRIPT_GROUPS } from '../keyspaces/strong/script-lines.ts';
 import { SORTED_SET_GROUPS } from '../keyspaces/strong/sorted-set-lines.ts';
 import { STREAM_GROUPS } from '../keyspaces/strong/stream-lines.ts';
 import { STRING_GROUPS } from '../keyspaces/strong/string-lines.ts';
-import { applyAndObserve, RECORDING, type RecordedEntry } from './log-recording.ts';
+import { applyAndObserve, RECORDINGS, type RecordedEntry } from './log-recording.ts';
 import { extractRelease } from './old-program.ts';
 
 const source = dirname(extractRelease('0.3.0'));
@@ -69,7 +69,7 @@ const sequences = [
     new RandomCommands(seed, 3, true).sequence().map(words => words.map(word => Buffer.from(word, 'latin1'))),
   ),
 ];
-writeFileSync(RECORDING, gzipSync(JSON.stringify(sequences.map(record))));
+writeFileSync(RECORDINGS[2], gzipSync(JSON.stringify(sequences.map(record))));
 
 function record(commands: readonly (readonly Buffer[])[]): readonly RecordedEntry[] {
   const log = { info: () => {}, warn: () => {}, error: () => {} };

@@ -1,12 +1,10 @@
-import { readFileSync } from 'node:fs';
-import { gunzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { decodeBatch } from '../../../src/keyspaces/strong/requests/batch.ts';
 import { runAllSteps } from '../../../src/lib/steps.ts';
 import { Lua } from '../../../src/lua/lua.ts';
 import { ScriptRunner } from '../../../src/scripting/scripts/script-runner.ts';
 import { plant } from '../../support/plant.ts';
-import { applyAndObserve, RECORDING, type RecordedEntry } from '../../upgrade/log-recording.ts';
+import { applyAndObserve, type RecordedEntry, readRecording } from '../../upgrade/log-recording.ts';
 import { testMachine } from './test-machine.ts';
 
 /** The first entry of a log that has another outcome than when it was recorded. */
@@ -22,19 +20,16 @@ function differenceIn(log: readonly RecordedEntry[]): object[] {
   return [];
 }
 
-describe.each([
-  ['0.3.0', RECORDING],
-  // The same commands in log version 3, and a log at the limits of memory, scripts and replies.
-  ['0.4.0', new URL('logs-0.4.0.json.gz', import.meta.url)],
-])('Logs that %s has written', (_, file) => {
-  const LOGS: readonly (readonly RecordedEntry[])[] = JSON.parse(gunzipSync(readFileSync(file)).toString());
+describe.each([1, 2, 3, 4] as const)('Logs of version %d that a release has recorded', version => {
+  const LOGS = readRecording(version);
 
   it('replay with the same replies, digests and script steps', () => {
     expect(LOGS.flat().length).toBeGreaterThan(1_000);
     expect(LOGS.flatMap(differenceIn)).toEqual([]);
   });
 
-  it('expose a change in what a script is charged', () => {
+  // Version 1 lacks the collections of this log.
+  it.runIf(version > 1)('expose a change in what a script is charged', () => {
     const { burn } = Lua.prototype;
     plant(Lua.prototype, 'burn', {
       value(this: Lua, steps: number, since?: 1 | 2) {
