@@ -32,8 +32,6 @@ function makeNodes(size: number): readonly PubSub[] {
         timeoutMs: 500,
         peers: () => peers,
         firstId: 1,
-        canSend: () => true,
-        countsReceivers: () => true,
         send(to, { head }) {
           sent.set(head[0]!, (sent.get(head[0]!) ?? 0) + 1);
           const index = Number(to.name.slice(1));

@@ -3,7 +3,6 @@ import type { ClockGuard } from '../clock/clock-guard.ts';
 import type { HybridClock } from '../clock/hybrid-clock.ts';
 import type { AclLogEvent } from '../commands/acl/users.ts';
 import type { CommandFailed } from '../commands/core/command-failures.ts';
-import type { KeyOperation } from '../commands/core/key-operation.ts';
 import type { RegisteredCommand } from '../commands/core/registered-command.ts';
 import type { LongScripts } from '../commands/server-ports/scripts.ts';
 import type { HashKey } from '../lib/half-sip-hash.ts';
@@ -14,7 +13,6 @@ import type { BusFeature, NodeName } from '../ports/outbox.ts';
 import type { Random } from '../ports/random.ts';
 import type { ProcessFacts } from '../raft-host/group-members.ts';
 import type { ChannelSpace } from '../redis/channel-space.ts';
-import type { Outcome } from '../store/operations/outcome.ts';
 import type { Topology } from '../topology/topology.ts';
 import type { Encoded } from '../wire/message-type.ts';
 import type { Durability } from './durability.ts';
@@ -83,18 +81,4 @@ export interface ScriptingHost {
   countReads(hits: number, misses: number): void;
   /** For `ACL LOG`: a command in a script or transaction was denied. */
   refused(refusal: AclLogEvent): void;
-}
-
-/** Rejects a write whose records a connected member's release cannot decode; undefined if all members can. */
-export function refusalForOldMembers(
-  operation: KeyOperation,
-  peers: readonly Peer[],
-  supports: EngineHost['supports'],
-): Extract<Outcome, { status: 'unavailable' }> | undefined {
-  const isIncrement = operation.kind === 'write' && operation.mutation.kind === 'add';
-  if (!isIncrement && !(operation.kind === 'call' && operation.isWrite)) return undefined;
-  const old = peers.find(peer => !peer.isSelf && peer.linked && !supports(peer, isIncrement ? 'counters' : 'fields'));
-  if (old === undefined) return undefined;
-  const what = isIncrement ? 'has no counters in this keyspace' : 'has no hashes, sets or sorted sets in this keyspace';
-  return { status: 'unavailable', reason: `${old.name} runs a version that ${what}: upgrade it first` };
 }

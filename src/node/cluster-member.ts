@@ -7,7 +7,7 @@ import type { MemberState, MembershipEvent } from '../membership/swim/member.ts'
 import { Swim } from '../membership/swim/swim.ts';
 import type { SwimMessage } from '../membership/swim/swim-messages.ts';
 import { NO_LIMITS, type Peer } from '../peers/peer.ts';
-import { BUS_FEATURES, type BusFeature, type NodeName, type PeerIdentity } from '../ports/outbox.ts';
+import { BUS_FEATURES, type NodeName, type PeerIdentity } from '../ports/outbox.ts';
 import { allMembers, type ClusterIdentity, isOwner, type Topology } from '../topology/topology.ts';
 import { FaultInjector } from './admin/fault-injection.ts';
 import type { Cluster } from './cluster.ts';
@@ -108,7 +108,6 @@ export class ClusterMember {
         send: (to, message) => this.links.send(to, { kind: 'founding', message }),
         dial: address => ports.outbox.dial(address),
         disconnect: address => this.#addresses.disconnectIfUnused(address),
-        supportsRegions: name => ports.outbox.supports(name, 'regions'),
         join: (peer, replaces, limit) => this.ringChanges!.requestJoin(peer, replaces, limit),
         event: event => this.#onBootstrap(event),
       },
@@ -134,10 +133,9 @@ export class ClusterMember {
     return this.cluster?.peers ?? NO_PEERS;
   }
 
-  /** The other members that are linked, and whose release has the feature. */
-  peersSupporting(feature: BusFeature): readonly Peer[] {
-    const { outbox } = this.#ports;
-    return this.peers.filter(({ name, isSelf, linked }) => !isSelf && linked && outbox.supports(name, feature));
+  /** The other members that are linked. */
+  get linkedPeers(): readonly Peer[] {
+    return this.peers.filter(({ isSelf, linked }) => !isSelf && linked);
   }
 
   /** Whether this node was a member of the cluster and no longer is. */
@@ -191,7 +189,7 @@ export class ClusterMember {
   #onLinkUp(peer: PeerIdentity): void {
     this.viewVersion++;
     // Must precede the welcome: a new member must not accept clients that the cluster would reject.
-    if (this.#ports.outbox.supports(peer.name, 'setting')) this.#parts.settings.linkUp(peer.name);
+    this.#parts.settings.linkUp(peer.name);
     this.#bootstrap.linkUp(peer);
     this.#swim?.linkUp(peer, this.#nowMs());
     this.cluster?.linkUp(peer.name);

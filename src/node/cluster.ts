@@ -81,8 +81,6 @@ export class Cluster {
 
   #host({ hashKey, topology }: ClusterIdentity): ClusterHost {
     const { outbox } = this.#ports;
-    const canRead = ({ name }: Peer, feature: BusFeature | undefined): boolean =>
-      feature === undefined || outbox.supports(name, feature);
     return {
       self: this.self,
       hashKey,
@@ -91,12 +89,10 @@ export class Cluster {
       peerOf: name => this.peerOf(name),
       supports: ({ name }, feature) => outbox.supports(name, feature),
       allSupport: feature => this.allSupport(feature),
-      send: (to, { head, body, feature }) =>
-        to.linked && !to.isSelf && canRead(to, feature) && outbox.send(to.name, head, body),
+      send: (to, { head, body }) => to.linked && !to.isSelf && outbox.send(to.name, head, body),
       respond: (to, { head, body }) =>
         (to.linked || this.#departed.some(({ peer }) => peer === to)) && outbox.send(to.name, head, body),
-      sendOrdered: (to, { head, body, feature }) =>
-        to.linked && !to.isSelf && canRead(to, feature) && outbox.sendOrdered(to.name, head, body),
+      sendOrdered: (to, { head, body }) => to.linked && !to.isSelf && outbox.sendOrdered(to.name, head, body),
     };
   }
 

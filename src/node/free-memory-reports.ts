@@ -14,7 +14,7 @@ const INTERVAL_PER_MEMBER_MS = 1;
  * the limit is exceeded by whatever arrives before the report does.
  *
  * A report is sent when a keyspace's free memory has changed by an eighth, and when a link comes up. It is a `gossip`
- * message without rumors, which 0.1.0 nodes ignore. A node without a limit reports nothing.
+ * message without rumors. A node without a limit reports nothing.
  */
 export class FreeMemoryReports {
   readonly #cluster: Pick<Cluster, 'peers' | 'databases'>;

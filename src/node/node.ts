@@ -18,7 +18,6 @@ import type { NodeName, PeerIdentity } from '../ports/outbox.ts';
 import { KEYSPACE_EVENTS, parseEventSelection } from '../redis/keyspace-event-flags.ts';
 import type { ClusterIdentity } from '../topology/topology.ts';
 import { MessageType } from '../wire/message-type.ts';
-import { featureOfQuery } from './admin/client-messages.ts';
 import { ClientQueries } from './admin/client-queries.ts';
 import { Explainer } from './admin/explainer.ts';
 import { HttpAuthenticator } from './admin/http-auth.ts';
@@ -105,7 +104,7 @@ export class Node implements NodeStatus {
   readonly #memoryBudget: MemoryBudget;
   readonly #configEdits: ConfigEdits | undefined;
   readonly #hitReports = new HitReports(({ name }, message) => {
-    if (this.#ports.outbox.supports(name, 'eviction')) this.member.links.send(name, { kind: 'hits', message });
+    this.member.links.send(name, { kind: 'hits', message });
   });
   /** When this node was last unable to reach a majority of the members. */
   #cutOffMs = Number.NEGATIVE_INFINITY;
@@ -167,9 +166,7 @@ export class Node implements NodeStatus {
       log: ports.log,
       timeoutMs,
       peers: () => member.peers,
-      canSend: ({ name, linked }) => linked && ports.outbox.supports(name, 'pubsub'),
       isDraining: ({ name }) => ports.outbox.isDraining?.(name) === true,
-      countsReceivers: ({ name }) => ports.outbox.supports(name, 'commands-4'),
       send: ({ name }, { head, body }) => ports.outbox.send(name, head, body),
     });
     this.keyspaceEvents = new KeyspaceEvents((space, channel, payload) => this.pubsub.publish(space, channel, payload));
@@ -181,7 +178,7 @@ export class Node implements NodeStatus {
       clock: this.#guard,
       firstId,
       timeoutMs,
-      peers: () => member.peersSupporting('feeds'),
+      peers: () => member.linkedPeers,
       send: ({ name }, message) => links.send(name, { kind: 'feed', message }, true),
       soon: action => ports.soon(action),
     };
@@ -220,7 +217,6 @@ export class Node implements NodeStatus {
         firstId,
         timeoutMs,
         peers: () => member.peers,
-        canRead: ({ name }, query) => ports.outbox.supports(name, featureOfQuery(query)),
         send: (to, message, isOrdered) => links.send(to, { kind: 'clients', message }, isOrdered),
         later: action => ports.later(action),
       },
@@ -230,14 +226,13 @@ export class Node implements NodeStatus {
       clock: ports.clock,
       firstId,
       peerOf: name => this.cluster?.peerOf(name),
-      canRead: ({ name }) => ports.outbox.supports(name, 'backup'),
       send: (to, message) => links.send(to, { kind: 'backup', message }),
       backUp: (name, done) => this.server.backup(name, done),
     });
     this.reports = new Reports(this, options, {
       clock: this.#guard,
       firstId,
-      peers: () => member.peersSupporting('reports'),
+      peers: () => member.linkedPeers,
       send: ({ name }, message) => links.send(name, { kind: 'report', message }),
     });
     this.explainer = new Explainer({
@@ -471,7 +466,7 @@ export class Node implements NodeStatus {
   }
 
   #makeUsers(): ClusterUsers {
-    const { aclFile, log, outbox } = this.#ports;
+    const { aclFile, log } = this.#ports;
     return new ClusterUsers({
       self: this.#options.name,
       clock: this.#guard,
@@ -481,9 +476,7 @@ export class Node implements NodeStatus {
       file: aclFile,
       settings: this.settings,
       refusalOfChanges: () =>
-        this.cluster === undefined
-          ? notBootstrapped(this.server.membership)
-          : refusalOfUserChanges(this.cluster.peers, ({ name }) => outbox.supports(name, 'setting')),
+        this.cluster === undefined ? notBootstrapped(this.server.membership) : refusalOfUserChanges(this.cluster.peers),
       refusalOfUsers: proposed => this.#ports.refusalOfUsers?.(proposed),
       refusalOfSave: () => this.#ports.refusalOfAclSave?.(),
       memberCount: () => this.cluster?.peers.length ?? 1,

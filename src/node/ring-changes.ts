@@ -17,7 +17,6 @@ import type { Random } from '../ports/random.ts';
 import type { ProcessFacts } from '../raft-host/group-members.ts';
 import { clusterMember } from '../topology/cluster.ts';
 import {
-  lacksRegions,
   type RegionLimit,
   regionLimitOf,
   replicaLimitOf,
@@ -271,17 +270,14 @@ export class RingChanges {
   /**
    * Proposes the node's join to the placement group.
    *
-   * @param limit undefined if the node does not support regions.
    * @returns the reason for rejection, if known. The placement group's decision is returned when the node retries.
    */
-  requestJoin(peer: PeerIdentity, replaces: NodeName | undefined, limit?: RegionLimit): string | undefined {
+  requestJoin(peer: PeerIdentity, replaces: NodeName | undefined, limit: RegionLimit): string | undefined {
     const { name, actor } = peer;
     const reason = this.#rejections.get(actor);
     this.#rejections.delete(actor);
     if (replaces !== undefined && this.#ports.processes.actorOf(replaces) !== undefined)
       return `${replaces} is alive, so ${name} cannot replace it`;
-    const obstacle = usesRegions([peer]) ? this.#obstacleToRegions() : undefined;
-    if (obstacle !== undefined) return obstacle;
     if (reason === undefined && !this.#joinRequests.has(name) && this.#joinRequests.size < MAX_JOIN_REQUESTS) {
       this.#joinRequests.add(name);
       this.agent.request(this.#joinOf(peer, replaces, limit), error => {
@@ -292,15 +288,6 @@ export class RingChanges {
     return reason;
   }
 
-  /** Why the cluster cannot get its first node outside the default region; undefined if it can, or has one. */
-  #obstacleToRegions(): string | undefined {
-    if (usesRegions(allMembers(this.agent.topology))) return undefined;
-    const member = this.#cluster.peers.find(({ isSelf, features }) => !isSelf && !features?.includes('regions'));
-    if (member === undefined) return undefined;
-    if (member.features !== undefined) return lacksRegions(member.name);
-    return `${member.name} cannot be reached, and may not support regions: start it, or remove it with COTERIE NODE FORGET`;
-  }
-
   /** At the limit, the oldest rejection is evicted: its process may never retry. */
   #recordRejection(actor: string, reason: string): void {
     const [oldest] = this.#rejections.keys();
@@ -308,7 +295,7 @@ export class RingChanges {
     this.#rejections.set(actor, reason);
   }
 
-  #joinOf(peer: PeerIdentity, replaces: NodeName | undefined, limit: RegionLimit | undefined): TopologyCommand {
+  #joinOf(peer: PeerIdentity, replaces: NodeName | undefined, limit: RegionLimit): TopologyCommand {
     const regionLimit = limit && stricterLimit(limit, regionLimitOf(this.#ports.keyspaces));
     return { type: 'join', member: clusterMember(peer), replaces, epoch: this.agent.topology.epoch, regionLimit };
   }

@@ -31,7 +31,7 @@ import { member, parseTopology, regionLimit } from '../topology/topology-wire.ts
  * The steps that the placement group commits:
  * - `join`: adds a node, replacing `replaces` if that is a member, or updates a member's zone, weight or addresses.
  *   Otherwise `replaces` is ignored: a restarted node still names the member that it has already replaced.
- *   `regionLimit` is absent if the node, or the member that it has contacted, does not support regions.
+ *   `regionLimit` is absent in the entries of releases without regions.
  * - `leave`: the member hands off its records and leaves. `forget`: the member is permanently lost.
  * - `forget-regions`: all members of these regions are permanently lost.
  * - `advance`: the ring change moves to its next phase, if `epoch` is still current.
@@ -96,7 +96,7 @@ function stepOf(topology: Topology, command: TopologyCommand): Topology {
   }
 }
 
-/** The first region may join only at the epoch in which all members were found to support regions. */
+/** The first region may join only at the epoch of its request, in which 0.5.0 has checked the members for support. */
 function checkRegions(
   before: Topology,
   after: Topology,

@@ -17,8 +17,6 @@ interface Request {
 }
 
 export const NO_MAJORITY = 'the placement group cannot reach a majority, so the ring cannot change';
-/** How nodes of 0.4.0 begin `NO_MAJORITY`. */
-const FORMER_NO_MAJORITY = 'the placement group has no majority';
 
 /** Monotonic milliseconds. */
 const RETRY_MS = 500;
@@ -94,7 +92,7 @@ export class Requests {
 
 /** Whether a request that failed with this error may succeed on retry. Advice may follow the error. */
 export function isRetryable(error: string): boolean {
-  return [NO_MAJORITY, FORMER_NO_MAJORITY, BUSY, STALE].some(start => error.startsWith(start));
+  return [NO_MAJORITY, BUSY, STALE].some(start => error.startsWith(start));
 }
 
 /** For an operator's request: adds the way out to the error of a frozen ring. */

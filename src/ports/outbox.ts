@@ -21,38 +21,15 @@ export interface PeerIdentity {
   readonly region?: string | undefined;
   readonly zone: string;
   readonly weight: number;
-  /** The release that the peer runs. Undefined for 0.2.0 and earlier, which do not report it. */
+  /** The release that the peer runs. */
   readonly version?: string | undefined;
 }
 
 /**
- * The protocol features added after version 0.1.0: message types, record kinds and strong log entry kinds. Two nodes
+ * The protocol features that the previous release lacks: message types, record kinds and log versions. Two nodes
  * negotiate them in the handshake, and a node sends nothing that its peer does not support. The names are wire format.
  */
-export const BUS_FEATURES = [
-  'mirror',
-  'keys',
-  'flush',
-  'pubsub',
-  'sessions',
-  'counters',
-  'joined',
-  'commands-2',
-  'clients',
-  'setting',
-  'reports',
-  'feeds',
-  'joined-writes',
-  'fields',
-  'commands-3',
-  'backup',
-  'generations',
-  'eviction',
-  'regions',
-  'commands-4',
-  'mirror-ranges',
-  'commands-5',
-] as const;
+export const BUS_FEATURES = ['commands-5'] as const;
 export type BusFeature = (typeof BUS_FEATURES)[number];
 
 /**

@@ -70,13 +70,9 @@ export function missingRegion(members: readonly InRegion[], node: NodeInRegion):
   return `${node.name} has no region, but all members do (${regions.join(', ')}): start it with --region`;
 }
 
-/** Whether releases without regions would misplace these nodes. */
+/** Whether any of the nodes is outside the default region. */
 export function usesRegions(nodes: readonly InRegion[]): boolean {
   return nodes.some(node => regionOf(node) !== DEFAULT_REGION);
-}
-
-export function lacksRegions(name: NodeName): string {
-  return `${name} runs a version of Coterie without regions: upgrade it before any node has a --region`;
 }
 
 export function tooOldForRegions(name: NodeName): string {

@@ -47,7 +47,7 @@ export class BatchedReadWriter {
   }
 
   end(): Encoded {
-    return { head: this.#out.view(), body: undefined, feature: 'joined' };
+    return { head: this.#out.view(), body: undefined };
   }
 }
 
@@ -76,7 +76,7 @@ export class BatchMessages {
     this.#out.f64(id);
     this.#out.u32(others.length);
     for (const index of others) this.#out.u32(index);
-    return { head: this.#out.view(), body: undefined, feature: 'joined' };
+    return { head: this.#out.view(), body: undefined };
   }
 
   decodeReadReply(input: ByteReader): BatchedReadReply {
@@ -112,7 +112,7 @@ export class BatchedWritesWriter {
   /** The message, which is valid until `add` begins the next one. */
   take(): Encoded {
     this.#isEmpty = true;
-    return { head: this.#out.view(), body: undefined, feature: 'joined-writes' };
+    return { head: this.#out.view(), body: undefined };
   }
 }
 

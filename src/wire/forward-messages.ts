@@ -50,7 +50,7 @@ const LOCAL_ONE = 254;
 const ALL = 255;
 
 /** Encodes R or W in one byte. */
-function countCode(count: ReplicaCount, knowsRegions: boolean): number {
+function countCode(count: ReplicaCount): number {
   switch (count) {
     case 'one':
       return 1;
@@ -59,9 +59,9 @@ function countCode(count: ReplicaCount, knowsRegions: boolean): number {
     case 'all':
       return ALL;
     case 'local-one':
-      return knowsRegions ? LOCAL_ONE : 1;
+      return LOCAL_ONE;
     case 'local-quorum':
-      return knowsRegions ? LOCAL_QUORUM : QUORUM;
+      return LOCAL_QUORUM;
     default:
       return count;
   }
@@ -88,7 +88,7 @@ const SET_CONDITIONS = ['always', 'absent', 'present'] as const;
 const EXPIRE_CONDITIONS = ['always', 'not-expiring', 'expiring', 'later', 'sooner', 'expiring-sooner'] as const;
 const KEEP_EXPIRY = -1;
 
-/** A mutation has one of these or neither. Version 0.1.0 reads `ADMITTED` as neither. */
+/** A mutation has one of these or neither. */
 const RETURN_BEFORE = 1;
 const ADMITTED = 2;
 
@@ -105,22 +105,11 @@ export class ForwardMessages {
     this.#seen = new SeenCodec(actors);
   }
 
-  /**
-   * @param isForSession whether the receiver supports sessions. If not, the operation's session is omitted.
-   * @param knowsRegions whether it supports local levels. If not, the cluster has one region, where they are not needed.
-   */
-  encodeForward(
-    id: number,
-    actor: ActorIndex,
-    epoch: number,
-    operation: KeyOperation,
-    isForSession = operation.session !== undefined,
-    knowsRegions = true,
-  ): Encoded {
+  encodeForward(id: number, actor: ActorIndex, epoch: number, operation: KeyOperation): Encoded {
     this.#out.reset();
-    if (isForSession) {
+    if (operation.session !== undefined) {
       this.#out.u8(MessageType.sessionForward);
-      this.#seen.writeRequirement(this.#out, operation.session!);
+      this.#seen.writeRequirement(this.#out, operation.session);
     }
     const out = this.#begin(MessageType.forward, id);
     const name = this.#actors.encode(actor);
@@ -129,14 +118,14 @@ export class ForwardMessages {
     out.u32(epoch);
     out.u8(operation.db);
     out.bytes(operation.key);
-    out.u8(countCode(operation.need, knowsRegions));
+    out.u8(countCode(operation.need));
     if (operation.kind === 'read') {
       out.u8(READ);
       out.u32(operation.maxValueBytes);
       return this.#end(undefined);
     }
     out.u8(operation.kind === 'call' ? CALL : mutationCode(operation.mutation));
-    out.u8(countCode(operation.readNeed, knowsRegions));
+    out.u8(countCode(operation.readNeed));
     return operation.kind === 'call' ? this.#endCall(operation) : this.#endMutation(operation.mutation);
   }
 
@@ -245,7 +234,7 @@ export class ForwardMessages {
     out.u8(protocol);
     out.u32(args.length);
     for (const argument of args) out.bytes(argument);
-    return { head: out.view(), body: undefined, feature: 'fields' };
+    return { head: out.view(), body: undefined };
   }
 
   #endMutation(mutation: Mutation): Encoded {
@@ -265,7 +254,7 @@ export class ForwardMessages {
       case 'add':
         out.u8(mutation.isInteger ? 1 : 0);
         out.text(mutation.amount);
-        return { head: out.view(), body: undefined, feature: 'counters' };
+        return { head: out.view(), body: undefined };
     }
   }
 

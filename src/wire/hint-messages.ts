@@ -3,8 +3,6 @@ import { bytes, type Field, natural, struct, u8, u32, type ValueOf } from './fie
 import { layout } from './layout.ts';
 import { BODY_THRESHOLD_BYTES, MessageType } from './message-type.ts';
 
-const key: Field<Uint8Array> = { write: ({ out, records }, value) => records.writeKey(out, value), read: bytes.read };
-
 /** A record whose value is the rest of the message. */
 const record: Field<StoredRecord> = {
   write(draft, stored) {
@@ -18,7 +16,7 @@ const record: Field<StoredRecord> = {
 };
 
 /** Hinted handoff of a record to a replica that missed it. The response is `Hinted`. */
-export const HintHandoff = layout(MessageType.hint, struct({ id: natural, epoch: u32, db: u8, key, record }));
+export const HintHandoff = layout(MessageType.hint, struct({ id: natural, epoch: u32, db: u8, key: bytes, record }));
 export type HintHandoff = ValueOf<typeof HintHandoff>;
 
 /** Acknowledges that this node holds the record that was sent under this id, or a newer one. */
@@ -30,6 +28,6 @@ export const Hinted = layout(MessageType.hinted, natural);
  */
 export const FallbackRequest = layout(
   MessageType.fallback,
-  struct({ id: natural, replicas: u32, epoch: u32, db: u8, key, record }),
+  struct({ id: natural, replicas: u32, epoch: u32, db: u8, key: bytes, record }),
 );
 export type FallbackRequest = ValueOf<typeof FallbackRequest>;

@@ -34,7 +34,7 @@ export class LayoutCodec {
     draft.out.reset();
     draft.out.u8(type);
     write(draft, message);
-    return this.#records.encoded(draft.out, draft.body);
+    return { head: draft.out.view(), body: draft.body };
   }
 
   /** Starts after the type byte. @throws MalformedMessageError */

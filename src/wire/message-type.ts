@@ -1,5 +1,3 @@
-import type { BusFeature } from '../ports/outbox.ts';
-
 /** The first byte of every bus message. docs/internals/bus.md describes each type with an example. */
 export const MessageType = {
   control: 0,
@@ -54,8 +52,6 @@ export const MessageType = {
 export interface Encoded {
   readonly head: Uint8Array;
   readonly body: Uint8Array | undefined;
-  /** The feature needed to decode the message. It is not sent to a node without that feature. */
-  readonly feature?: BusFeature;
 }
 
 /** Shorter messages may overtake messages longer than this (docs/internals/bus.md, "Lanes and order"). */

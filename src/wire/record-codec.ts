@@ -3,13 +3,11 @@ import type { Stamp } from '../clock/hybrid-clock.ts';
 import { type Dot, EMPTY_VECTOR, type VersionVector } from '../clock/version-vector.ts';
 import { type ByteReader, MalformedMessageError } from '../lib/byte-reader.ts';
 import type { ByteWriter } from '../lib/byte-writer.ts';
-import { isFieldKey } from '../lib/field-key.ts';
 import { DELETED, type Expiry, type StoredRecord } from '../store/records/record.ts';
 import type { KnownVersion } from '../store/records/versions.ts';
 import { ActorCodec } from './actor-codec.ts';
 import { naturalOf, readNatural, readStamp } from './checked-reads.ts';
 import { CounterCodec } from './counter-codec.ts';
-import type { Encoded } from './message-type.ts';
 
 const TOMBSTONE = 1;
 const EXPIRY = 2;
@@ -31,26 +29,10 @@ const MARK = 4;
 export class RecordCodec {
   readonly actors: ActorCodec;
   readonly counters: CounterCodec;
-  /** The feature needed to decode the message being written. `fields` implies `counters`. */
-  #feature: 'counters' | 'fields' | undefined;
 
   constructor(actors: Actors) {
     this.actors = new ActorCodec(actors);
     this.counters = new CounterCodec(actors, this);
-  }
-
-  /** Finishes a message, and tags it with the feature that its counters or fields need. */
-  encoded(out: ByteWriter, body?: Uint8Array): Encoded {
-    const feature = this.#feature;
-    if (feature === undefined) return { head: out.view(), body };
-    this.#feature = undefined;
-    return { head: out.view(), body, feature };
-  }
-
-  /** Writes a record's key with a length prefix (u32). */
-  writeKey(out: ByteWriter, key: Uint8Array): void {
-    if (isFieldKey(key)) this.#feature = 'fields';
-    out.bytes(key);
   }
 
   /** Writes everything of a record except its value. */
@@ -73,10 +55,7 @@ export class RecordCodec {
       out.u8(vector.size);
       for (const [actor, stamp] of vector) this.writeDot(out, actor, stamp);
     }
-    if (counter !== undefined) {
-      this.counters.write(out, counter);
-      this.#feature ??= 'counters';
-    }
+    if (counter !== undefined) this.counters.write(out, counter);
   }
 
   /** Reads a record whose value is the rest of the message. */
@@ -111,9 +90,7 @@ export class RecordCodec {
     out.u8((expiryDot === undefined ? 1 : 2) + (mark === 0 ? 0 : MARK));
     this.writeDot(out, dot.actor, dot.stamp);
     if (expiryDot !== undefined) this.writeDot(out, expiryDot.actor, expiryDot.stamp);
-    if (mark === 0) return;
-    out.f64(mark);
-    this.#feature ??= 'counters';
+    if (mark !== 0) out.f64(mark);
   }
 
   readDots(input: ByteReader): KnownVersion | undefined {

@@ -25,14 +25,14 @@ export interface Replicate {
  * - `stored`: the replica holds the record; this is an acknowledgement.
  * - `behind`: the replica holds a higher timestamp for the key, `stamp`, and has never held the record; this is not an
  *   acknowledgement.
- * - `overtaken`: the same, but the replica may have held the record before. Version 0.1.0 gets `behind` instead.
+ * - `overtaken`: the same, but the replica may have held the record before.
  * - `rebuilding`: stored, but the replica has lost data, possibly including a higher timestamp.
  */
 export interface Replicated {
   readonly id: number;
   readonly status: 'stored' | 'behind' | 'rebuilding' | 'overtaken';
   readonly stamp: Stamp;
-  /** Optional bytes at the end of the message, which 0.4.0 ignores. */
+  /** Optional bytes at the end of the message. */
   readonly remnants?: Remnants | undefined;
 }
 
@@ -58,7 +58,7 @@ export interface ReplicaReadReply {
   readonly rebuilding: boolean;
   readonly status: 'same' | 'absent' | 'record';
   readonly record: StoredRecord | undefined;
-  /** Present only if the replica has live fields of the key, and the coordinator supports fields. */
+  /** Present only if the replica has live fields of the key. */
   readonly fields?: FieldsSummary | undefined;
 }
 
@@ -107,7 +107,7 @@ export class ReplicaMessages {
   #endWithRecord(out: ByteWriter, epoch: number, db: number, key: Uint8Array, record: StoredRecord): Encoded {
     out.u32(epoch);
     out.u8(db);
-    this.#records.writeKey(out, key);
+    out.bytes(key);
     this.#records.writeVersion(out, record);
     return this.#endWithValue(record.value);
   }
@@ -144,7 +144,7 @@ export class ReplicaMessages {
     const out = this.#begin(MessageType.read, id);
     out.u32(epoch);
     out.u8(db);
-    this.#records.writeKey(out, key);
+    out.bytes(key);
     this.#records.writeDots(out, known);
     return this.#endWithValue(undefined);
   }
@@ -201,9 +201,9 @@ export class ReplicaMessages {
   }
 
   #endWithValue(value: Uint8Array | undefined): Encoded {
-    if (value === undefined) return this.#records.encoded(this.#out);
-    if (value.length >= BODY_THRESHOLD_BYTES) return this.#records.encoded(this.#out, value);
+    if (value === undefined) return { head: this.#out.view(), body: undefined };
+    if (value.length >= BODY_THRESHOLD_BYTES) return { head: this.#out.view(), body: value };
     this.#out.raw(value);
-    return this.#records.encoded(this.#out);
+    return { head: this.#out.view(), body: undefined };
   }
 }

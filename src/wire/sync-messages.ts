@@ -138,7 +138,7 @@ const keyedRecords: Field<readonly KeyedRecord[]> = {
     const { out, records } = draft;
     out.u32(keyed.length);
     for (const { key, record } of keyed) {
-      records.writeKey(out, key);
+      out.bytes(key);
       records.writeVersion(out, record);
       out.u32(record.value?.length ?? 0);
       if (record === keyed.at(-1)!.record) draft.body = record.value;

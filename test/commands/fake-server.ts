@@ -79,8 +79,6 @@ export class FakeServer implements Server, Membership {
     timeoutMs: 500,
     peers: () => [],
     firstId: 1,
-    canSend: () => false,
-    countsReceivers: () => false,
     send: () => false,
   });
   idleSeconds = (): number => 0;

@@ -32,7 +32,6 @@ const OTHER_REPLIES = `
 - \`WAITAOF\` counts the copies that are on disk on any nodes, the first as local, and does not wait for more than W. With \`durability: batched\` it flushes all nodes first, and subtracts those that do not respond. It cannot detect that a node crashed and restarted since the write.
 - \`CLIENT TRACKING\` tracks the declared keys of a script, not the keys that it reads.
 - \`INFO commandstats\` omits the commands within scripts and within transactions of \`strong\` keyspaces. \`OOM\` errors count in \`failed_calls\`.
-- While a voter runs Coterie 0.3.0 or older, its \`strong\` keyspace replies as Redis 7.0 does.
 - \`OBJECT IDLETIME\` is an [estimate](eviction.md).
 - Some errors quote only 128 bytes of an argument. Line breaks in a script's error become spaces.
 - Keys are limited to 512 KiB, and databases to 256. A \`maxmemory\` is at least 1 MiB.

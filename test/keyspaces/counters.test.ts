@@ -108,15 +108,6 @@ describe.each([0, 1, 2])('A counter in database %i', db => {
     expectEverywhere('GET k', bulk('1'));
   });
 
-  it('refuses increments while a node of version 0.1.0 is a member, which could not read them', () => {
-    nodes.unknownFeatures.add('counters');
-    expect(asks[0]!('INCR k')).toBe(
-      '-UNAVAILABLE n2 runs a version that has no counters in this keyspace: upgrade it first\r\n',
-    );
-    nodes.unknownFeatures.clear();
-    expect(asks[0]!('INCR k')).toBe(':1\r\n');
-  });
-
   it('accepts increments from 1,000 processes, and rejects the next with advice', SLOW, () => {
     const bytes = Buffer.from('k');
     for (const name of NAMES) {

@@ -149,13 +149,4 @@ describe('notify-keyspace-events', () => {
     nodes.advance(1_000);
     expect(run(GET)).toBe(shown('AKE'));
   });
-
-  it('is set although a node of an older version does not know the message', () => {
-    const { nodes, at, ask } = cluster();
-    nodes.unknownFeatures.add('setting');
-    for (const name of ['n2', 'n3']) at('n1').linkDown(name);
-    linkAll(nodes);
-    expect(ask(at('n1'), 'CONFIG SET notify-keyspace-events KEA')).toBe('+OK\r\n');
-    expect([ask(at('n1'), GET), ask(at('n2'), GET)]).toEqual([shown('AKE'), shown('')]);
-  });
 });

@@ -1,5 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { PeerIdentity } from '../../src/ports/outbox.ts';
+import { regionLimitOf } from '../../src/topology/region-rules.ts';
 import { SLOW } from '../support/long.ts';
 import { Nodes, three } from './test-nodes.ts';
 
@@ -52,7 +53,7 @@ describe('The reason why a node may not join', () => {
     nodes.advance(200);
     const ringChanges = node.member.ringChanges!;
     vi.spyOn(ringChanges.agent, 'request').mockImplementation((_, done) => done('no room'));
-    return peer => ringChanges.requestJoin(peer, undefined);
+    return peer => ringChanges.requestJoin(peer, undefined, regionLimitOf([]));
   }
 
   it('is returned to the requesting process when it retries, and to no later process with its name', () => {

@@ -15,42 +15,8 @@ const TOO_MANY =
 const NOT_SLOPPY = 'cannot have 2 regions, because database 1 is sloppy, which needs a single region: set sloppy: no';
 const MOVED =
   'b1 is a member in region b, and cannot move to c: start it with --region b, or remove it from the cluster first';
-const lacksRegions = (name: string) =>
-  `${name} runs a version of Coterie without regions: upgrade it before any node has a --region`;
 
 describe('A node with a region, and a release without regions', () => {
-  it.each(['a1', 'x1'])('do not bootstrap a cluster when %s would propose it', proposer => {
-    const nodes = new RegionNodes('', { expectNodes: 3 });
-    nodes.outdated.add('x2');
-    for (const name of [proposer, 'x2', 'y1']) nodes.start(name);
-    nodes.advance(12_000);
-    expect(nodes.logged).toContain(`${proposer}: cannot form or join a cluster: ${lacksRegions('x2')}`);
-    expect(nodes.members(proposer)).toBe('');
-  });
-
-  it('the node joins once the last member is upgraded', () => {
-    const nodes = new RegionNodes('', { expectNodes: 2 });
-    nodes.outdated.add('x2');
-    for (const name of ['x1', 'x2']) nodes.start(name);
-    nodes.form().start('b1', LATER);
-    nodes.advance(2_000);
-    expect(nodes.logged).toContain(`b1: cannot form or join a cluster: ${lacksRegions('x2')}`);
-    expect(nodes.members('x1')).toBe('x1 x2');
-    nodes.outdated.clear();
-    nodes.start('x2');
-    nodes.form('b1 x1 x2');
-  });
-
-  it.each(['x1', 'x9'])('the old release is refused as %s', name => {
-    const nodes = new RegionNodes('a1 x1').form();
-    nodes.outdated.add(name);
-    nodes.start(name, LATER);
-    expect(nodes.refusalOf(name)).toBe(
-      `${name} runs a version of Coterie without regions, and this cluster uses them: start it with the version of the others`,
-    );
-    expect([nodes.members('a1'), nodes.members(name)]).toEqual(['a1 x1', '']);
-  });
-
   it('the store gets schema 5, which the old release rejects, only when a region joins', SLOW, () => {
     const required = vi.spyOn(SimulatedDisk.prototype, 'requireSchema');
     const nodes = new RegionNodes('x1 x2', { keyspaces: [SYNC] }).form();

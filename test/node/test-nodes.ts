@@ -17,23 +17,6 @@ import { nodeOptions } from '../support/node-options.ts';
 /** The name of a node's store on its drive. */
 export const STORE = 'data';
 
-/** The bus features that version 0.2.0 lacks. */
-const NEW_FEATURES: readonly BusFeature[] = [
-  'commands-2',
-  'clients',
-  'setting',
-  'reports',
-  'feeds',
-  'joined-writes',
-  'fields',
-  'commands-3',
-  'generations',
-  'eviction',
-  'regions',
-  'commands-4',
-  'commands-5',
-];
-
 export interface Envelope {
   readonly from: string;
   readonly to: string;
@@ -64,9 +47,9 @@ export class Nodes {
   lost: (envelope: Envelope) => boolean = () => false;
   /** Broken links, as `n1>n2`. */
   readonly broken = new Set<string>();
-  /** Kinds of message that no peer knows, as if all were of version 0.1.0. */
+  /** Kinds of message that no peer knows, as if all were of version 0.5.0. */
   readonly unknownFeatures = new Set<BusFeature>();
-  /** Nodes of version 0.2.0, which have fewer features. */
+  /** Nodes of version 0.5.0, whose links have none of the negotiated features. */
   readonly outdated = new Set<string>();
   /** An event-loop iteration takes 20 ms instead of no time, and messages are in flight for one iteration. */
   areSlow = false;
@@ -123,9 +106,7 @@ export class Nodes {
         sendOrdered: (to, head, body) => this.#post(name, to, head, body, true),
         hasLinkFrom: from => !this.broken.has(`${from}>${name}`),
         supports: (peer, feature) =>
-          !this.unknownFeatures.has(feature) &&
-          !(NEW_FEATURES.includes(feature) && this.outdated.has(peer)) &&
-          !(feature.startsWith('commands-') && this.outdated.has(name)),
+          !this.unknownFeatures.has(feature) && !this.outdated.has(peer) && !this.outdated.has(name),
         dial: ({ host }) => void dialled.add(host),
         disconnect: ({ host }) => void dialled.delete(host),
       },

@@ -10,7 +10,7 @@ import { extractRelease } from './old-program.ts';
 
 const NEW_PROGRAM = join(import.meta.dirname, '../../src/main.ts');
 
-it('A cluster with passwords and an open bus gets a secret in two rolling restarts, and fails no write', async () => {
+it('A cluster with only a password gets a secret in two rolling restarts, and fails no write', async () => {
   const [stranger, ...ports] = (await freePorts(4)) as [number, ...number[]];
   const dirs = new Map([stranger, ...ports].map(port => [port, temporaryDir()]));
   const running = new Map<number, ChildProcess>();
@@ -41,8 +41,8 @@ it('A cluster with passwords and an open bus gets a secret in two rolling restar
   const call = async (port: number, line: string) => (await run(port, 'AUTH p', line))[1];
   const serves = (port: number) =>
     until(`${port} serves`, async () => (await call(port, 'SET probe 1').catch(() => {})) === 'OK');
-  const passwords = ['requirepass p', 'user default on >p ~* &* +@all'];
-  const oldProgram = extractRelease('0.4.0');
+  const passwords = ['requirepass p'];
+  const oldProgram = extractRelease('0.5.0');
   for (const port of ports) start(oldProgram, port, ...passwords);
   for (const port of ports) await serves(port);
 

@@ -28,7 +28,7 @@ export interface ServerNode extends InRegion {
   /** The numbers of slots in the selected keyspace for which the node is its region's primary, and any replica. */
   readonly primarySlots: number;
   readonly replicaSlots: number;
-  /** The release of Coterie. Unknown without a link to the node, or if it runs 0.2.0 or earlier. */
+  /** The release of Coterie. Unknown without a link to the node. */
   readonly version?: string | undefined;
 }
 

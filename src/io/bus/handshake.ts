@@ -70,9 +70,45 @@ export interface ProtocolOffer {
   readonly versionMin: number;
   readonly versionMax: number;
   readonly features: readonly string[];
+  /** A peer that lacks one of these features is refused. */
+  readonly required?: readonly string[];
 }
 
-export const PROTOCOL_OFFER: ProtocolOffer = { versionMin: 1, versionMax: 1, features: BUS_FEATURES };
+/** The features of 0.5.0, which this node uses unconditionally. The hello lists them, because 0.5.0 checks for each. */
+const REQUIRED_FEATURES = [
+  'mirror',
+  'keys',
+  'flush',
+  'pubsub',
+  'sessions',
+  'counters',
+  'joined',
+  'commands-2',
+  'clients',
+  'setting',
+  'reports',
+  'feeds',
+  'joined-writes',
+  'fields',
+  'commands-3',
+  'backup',
+  'generations',
+  'eviction',
+  'regions',
+  'commands-4',
+  'mirror-ranges',
+];
+
+export const PROTOCOL_OFFER: ProtocolOffer = {
+  versionMin: 1,
+  versionMax: 1,
+  features: [...REQUIRED_FEATURES, ...BUS_FEATURES],
+  required: REQUIRED_FEATURES,
+};
+
+/** Both nodes log this. */
+const TOO_OLD =
+  'one of the two nodes runs a version before 0.5.0: upgrade all nodes to 0.5.0 before any runs a later version';
 
 export type HandshakeOutcome =
   /** The exchange continues: send `reply`. It is undefined while a frame is incomplete. */
@@ -153,14 +189,15 @@ class Exchange {
     return Buffer.concat([MAGIC, encodeHandshakeFrame(fields)]);
   }
 
-  /** Adds the other side's hello to the transcript. @returns a reason when the two have no version in common. */
+  /** Adds the other side's hello to the transcript. @returns a reason if the two cannot work together. */
   agree(hello: Hello, bytes: Buffer): string | undefined {
     this.transcript.add(bytes);
-    const { versionMin, versionMax, features } = this.options.offer;
+    const { versionMin, versionMax, features, required = [] } = this.options.offer;
     this.#version = Math.min(versionMax, hello.versionMax);
     this.#features = features.filter(feature => hello.features.includes(feature));
-    if (this.#version >= versionMin && this.#version >= hello.versionMin) return undefined;
-    return `bus versions ${hello.versionMin} to ${hello.versionMax} and ${versionMin} to ${versionMax} do not overlap`;
+    if (this.#version < versionMin || this.#version < hello.versionMin)
+      return `bus versions ${hello.versionMin} to ${hello.versionMax} and ${versionMin} to ${versionMax} do not overlap`;
+    return required.every(feature => hello.features.includes(feature)) ? undefined : TOO_OLD;
   }
 
   /** The frame with this side's identity. */

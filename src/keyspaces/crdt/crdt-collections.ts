@@ -112,13 +112,10 @@ export class CrdtCollections implements FieldListener {
   readonly #store: RecordStore;
   readonly #conflicts: ConflictJournal;
   readonly #failed: CommandFailed;
-  readonly #mayOpenLifetime: () => boolean;
   readonly #loader: CacheLoader;
   #cache: CollectionCache | undefined;
 
-  /** @param mayOpenLifetime false while a member runs 0.3.0, which would ignore the TTL of a later lifetime. */
-  constructor(store: RecordStore, conflicts: ConflictJournal, failed = RETHROW, mayOpenLifetime = () => true) {
-    this.#mayOpenLifetime = mayOpenLifetime;
+  constructor(store: RecordStore, conflicts: ConflictJournal, failed = RETHROW) {
     this.#failed = failed;
     this.#store = store;
     this.#conflicts = conflicts;
@@ -319,7 +316,7 @@ export class CrdtCollections implements FieldListener {
       return expiryChangeOf(key, register, value, nowMs);
     };
     const isExpired = stats !== undefined && hasPassed(stats.atMs, nowMs);
-    if (!(isExpired || stats?.hasLifetimes) || !this.#mayOpenLifetime()) return write(0);
+    if (!(isExpired || stats?.hasLifetimes)) return write(0);
     const lifetimes = newestFirst(this.records.lifetimesOf(key, stats));
     if (!isExpired) return write(lifetimes[0]!.register, lifetimes[0]!.sinceMs);
     // The newest registers decide the cutoff, and the other side of a partition may still extend one of the oldest.

@@ -109,7 +109,6 @@ export class RecordEvictor implements Eviction {
     const { policy } = this.#keyspace;
     const evictionPolicy = evictionPolicyOf(policy);
     if (evictionPolicy === 'noeviction') return false;
-    if (this.#ports.peers().some(({ features }) => features?.includes('eviction') === false)) return false;
     if (!isVolatile(evictionPolicy)) return true;
     if (sizesOf(this.#keyspace).expiring === 0 && !this.#fitsWithoutExpired) return false;
     return (

@@ -14,7 +14,7 @@ import type { Topology } from '../../topology/topology.ts';
 import { MessageType } from '../../wire/message-type.ts';
 import { RecordCodec } from '../../wire/record-codec.ts';
 import type { Engine, EngineMembership, NextEpoch, ReplicaRepair, Sharding, TransferProgress } from '../engine.ts';
-import { type EngineHost, refusalForOldMembers } from '../engine-host.ts';
+import type { EngineHost } from '../engine-host.ts';
 import type { EngineGauges, ReplicationLag } from '../engine-stats.ts';
 import type { EngineStorage, StoragePorts } from '../engine-storage.ts';
 import { RecordEvictor } from '../eviction/record-evictor.ts';
@@ -184,9 +184,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     // A node whose disk has failed rejects its clients' writes, even if another replica could take them: it needs an
     // operator.
     const { refusal } = keyspace.durability;
-    const declined = refusalForOldMembers(operation, this.context.peers, this.context.supports);
     if (isWrite(operation) && refusal !== undefined) sink.complete({ status: 'refused', error: refusal });
-    else if (declined !== undefined) sink.complete(declined);
     else if (this.#shouldCoordinate(keyspace, operation)) this.coordinator.run(keyspace, operation, sink);
     else this.forwarder.forward(keyspace, operation, sink);
   }
@@ -466,7 +464,6 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
       keyspaceEvents: host.keyspaceEvents,
       soon: action => host.soon(action),
       sawEpoch: (from, epoch) => host.sawEpoch(from, epoch),
-      supports: (peer, feature) => host.supports(peer, feature),
       sendBatched: (to, message) => batched.send(to, message),
       send: afterBatch((to, message) => host.send(to, message)),
       respond: afterBatch((to, message) => host.respond(to, message)),
@@ -496,9 +493,7 @@ function makeKeyspaces(
     placements.set(replicas, placement);
     const conflicts = new ConflictJournal(conflictJournalBytes);
     const store = new RecordStore({ actors, hashKey, conflicts });
-    return new Keyspace(policy, store, placement, conflicts, host.durabilityOf(policy.durability), commandFailed, () =>
-      host.allSupport('generations'),
-    );
+    return new Keyspace(policy, store, placement, conflicts, host.durabilityOf(policy.durability), commandFailed);
   };
   return new Map(keyspaces.map(policy => [policy.db, make(policy)]));
 }

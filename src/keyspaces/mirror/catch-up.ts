@@ -85,8 +85,7 @@ export class CatchUp {
   }
 
   #untried(members: readonly Peer[]): readonly Peer[] {
-    // A node of version 0.1.0 has no mirror keyspaces.
-    return members.filter(peer => !this.#exhausted.has(peer) && !(peer.linked && !this.#host.supports(peer, 'mirror')));
+    return members.filter(peer => !this.#exhausted.has(peer));
   }
 
   /** How many dead members the replica does not wait for. */

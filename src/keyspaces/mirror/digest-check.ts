@@ -66,8 +66,7 @@ export class DigestCheck {
     if (clock.monotonicMs() < this.#nextMs) return;
     this.#nextMs = clock.monotonicMs() + INTERVAL_MS;
     if (!isComplete || store.keyCount === 0) return;
-    const peers = this.#gossip.linkedPeers().filter(peer => this.#host.supports(peer, 'mirror-ranges'));
-    const peer = randomElement(random, peers);
+    const peer = randomElement(random, this.#gossip.linkedPeers());
     if (peer === undefined) return;
     const atMs = Math.floor(clock.wallMs()) + EXPIRY_MARGIN_MS;
     const { runs, records } = this.#nextRuns(atMs);

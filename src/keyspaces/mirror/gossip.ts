@@ -13,7 +13,7 @@ import { CatchUp } from './catch-up.ts';
 import type { DeltaLimits } from './delta-limits.ts';
 import { IncomingDelta } from './incoming-delta.ts';
 import type { MergeLock } from './merge-lock.ts';
-import { type DeltaPart, declinedPull, type KeyRange, type MirrorMessage, type MirrorMessages } from './messages.ts';
+import type { DeltaPart, KeyRange, MirrorMessage, MirrorMessages } from './messages.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import { OutgoingDelta } from './outgoing-delta.ts';
 import type { SummaryVector } from './summary-vector.ts';
@@ -221,7 +221,7 @@ export class Gossip {
       case 'greeting': {
         this.#keyspace.markStable(message.stableUpTo);
         if (this.#refusals.get(from)?.cause === 'catching-up') this.#refusals.delete(from);
-        const [low, high] = this.#digestFor(from);
+        const [low, high] = this.#digest();
         // Only complete members greet, and a node that started empty needs the delta of one, even an empty delta.
         const startedEmpty = this.#keyspace.state.coverage === 'partial';
         if (startedEmpty || low !== message.digest[0] || high !== message.digest[1]) return this.pullFrom(from);
@@ -245,7 +245,7 @@ export class Gossip {
     const { summary } = this.#keyspace;
     const repairs = this.#repairs.get(peer);
     this.#repairs.delete(peer);
-    const ranges = repairs ?? this.#fetchedRange(peer);
+    const ranges = repairs ?? this.#fetchedRange();
     if (!this.#send(peer, ranges ? { kind: 'pullRanges', id, summary, ranges } : { kind: 'pull', id, summary })) return;
     const delta = new IncomingDelta(this.#keyspace, this.#limits.stagedBytes, repairs !== undefined);
     const writeLimit = this.#keyspace.writtenBytes + this.#limits.writeAllowanceBytes;
@@ -273,9 +273,9 @@ export class Gossip {
    * The keys that an interrupted delta has covered. Any member can continue from there. A range also requests the pages
    * of the member's own catch-up, so a replica with a gap always names one.
    */
-  #fetchedRange(source: Peer): readonly KeyRange[] | undefined {
+  #fetchedRange(): readonly KeyRange[] | undefined {
     const { progress, hasGap } = this.#keyspace.state;
-    if ((progress === undefined && !hasGap) || !this.#host.supports(source, 'mirror-ranges')) return undefined;
+    if (progress === undefined && !hasGap) return undefined;
     const summary = this.#keyspace.summary.copy();
     if (progress === undefined) return [{ from: FIRST_POSITION, to: FIRST_POSITION + 1, summary }];
     summary.join(progress.summary);
@@ -303,17 +303,17 @@ export class Gossip {
   }
 
   linkedPeers(peers = this.#peers): readonly Peer[] {
-    return peers.filter(peer => !peer.isSelf && peer.reachable && this.#host.supports(peer, 'mirror'));
+    return peers.filter(peer => !peer.isSelf && peer.reachable);
   }
 
   #greetAny(): void {
     const { stableUpTo } = this.#keyspace;
     const peer = randomElement(this.#host.random, this.linkedPeers());
-    if (peer !== undefined) this.#send(peer, { kind: 'greeting', digest: this.#digestFor(peer), stableUpTo });
+    if (peer !== undefined) this.#send(peer, { kind: 'greeting', digest: this.#digest(), stableUpTo });
   }
 
-  #digestFor(peer: Peer): Digest {
-    return this.#keyspace.summary.digest(this.#host.actors, this.#host.supports(peer, 'mirror-ranges'));
+  #digest(): Digest {
+    return this.#keyspace.summary.digest(this.#host.actors);
   }
 
   #onPull(from: Peer, id: number, known: SummaryVector, ranges: readonly KeyRange[]): void {
@@ -334,7 +334,7 @@ export class Gossip {
   #sendPart(to: Peer, id: number): void {
     const answer = this.#answers.get(to);
     if (answer?.delta.id !== id) return;
-    const part = this.#host.supports(to, 'mirror-ranges') ? answer.delta.makePart() : this.#oldPartOf(answer.delta);
+    const part = answer.delta.makePart();
     const encoded = this.#messages.encode(this.#keyspace.policy.db, { kind: 'delta', ...part });
     const bytes = encoded.head.length + (encoded.body?.length ?? 0);
     answer.untilMs = this.#host.clock.monotonicMs() + THROTTLE_MS + to.roundTripMs + transferMs(bytes);
@@ -342,13 +342,6 @@ export class Gossip {
     if (part.isLast && !answer.delta.isLarge) this.#answers.delete(to);
     this.#updateWriteLimit();
     this.#host.send(to, encoded);
-  }
-
-  /** A node before 0.5.0 takes a status only in the last part, and nothing from a node that is catching up. */
-  #oldPartOf(delta: OutgoingDelta): DeltaPart {
-    if (!this.#keyspace.isComplete) return declinedPull(delta.id);
-    const part = delta.makePart();
-    return { ...part, index: undefined, status: part.isLast ? part.status : undefined };
   }
 
   #updateWriteLimit(): void {

@@ -24,8 +24,6 @@ export class IncomingDelta {
   readonly #isRepair: boolean;
   #staged: ReceivedChange[] = [];
   #stagedBytes = 0;
-  /** Changes that wait for the sender's summary vector, which a node before 0.5.0 sends last. */
-  readonly #deferred: ReceivedChange[] = [];
   /** The base of the sender's summary vector when it sent the first part. */
   #firstBase: Stamp | undefined;
 
@@ -40,20 +38,19 @@ export class IncomingDelta {
   /** @param bytes the size of the part. @returns whether to request the next part. */
   *add({ changes, status, isLast }: DeltaPart, bytes: number): Steps<boolean> {
     const keyspace = this.#keyspace;
-    if (isLast && status === undefined) return false;
+    if (status === undefined) return false;
     const isFull = this.#stagedBytes > this.#maxStagedBytes;
     const sendersBase = sendersBaseOf(status);
     this.#firstBase ??= sendersBase ?? NO_STAMP;
     this.#stage(changes, bytes, sendersBase);
     // A record from before the stable timestamp may be missing here because its key was deleted since.
     const restores = this.#isRepair && this.#firstBase >= keyspace.stableUpTo;
-    if (!keyspace.isComplete) yield* keyspace.mergePage(this.#take(status), status, restores);
-    else if (status !== undefined && this.#isConsistent(status, isLast))
-      yield* keyspace.mergeDelta(this.#take(status), status, restores);
+    if (!keyspace.isComplete) yield* keyspace.mergePage(this.#take(), status, restores);
+    else if (this.#isConsistent(status, isLast)) yield* keyspace.mergeDelta(this.#take(), status, restores);
     else if (isFull) {
       // Catching up with a node that is itself catching up could leave both waiting for a third.
-      if (status?.sender.isComplete === false) return false;
-      yield* keyspace.mergePage(this.#take(status), status, restores);
+      if (!status.sender.isComplete) return false;
+      yield* keyspace.mergePage(this.#take(), status, restores);
     }
     return !isLast;
   }
@@ -85,14 +82,11 @@ export class IncomingDelta {
   }
 
   /** Empties the staging buffer. */
-  #take(status: DeltaStatus | undefined): readonly ReceivedChange[] {
+  #take(): readonly ReceivedChange[] {
     const staged = this.#staged;
     this.#staged = [];
     this.#stagedBytes = 0;
-    if (status !== undefined) return this.#deferred.splice(0).concat(staged);
-    const ready: ReceivedChange[] = [];
-    for (const change of staged) (this.#keyspace.mayBeRecreated(change) ? this.#deferred : ready).push(change);
-    return ready;
+    return staged;
   }
 }
 

@@ -49,8 +49,7 @@ export interface DeltaStatus {
 }
 
 /** Undefined if the sender does not know up to which timestamp its records reflect all writes. */
-export function sendersBaseOf(status: DeltaStatus | undefined): Stamp | undefined {
-  if (status === undefined) return undefined;
+export function sendersBaseOf(status: DeltaStatus): Stamp | undefined {
   const { summary, isComplete } = status.sender;
   return isComplete || summary.base > NO_STAMP ? summary.base : undefined;
 }
@@ -58,13 +57,13 @@ export function sendersBaseOf(status: DeltaStatus | undefined): Stamp | undefine
 /** One part of the response to a pull. */
 export interface DeltaPart {
   readonly id: number;
-  /** Counts the parts from 0. Nodes before 0.5.0 neither send nor accept it. */
+  /** Counts the parts from 0. Absent if the pull is declined. */
   readonly index?: number | undefined;
   readonly changes: readonly Change[];
   /** The size of the next part if it is large, so that the receiver extends its timeout; otherwise 0. */
   readonly nextBytes: number;
   readonly isLast: boolean;
-  /** Nodes before 0.5.0 send and accept it only in the last part. A last part without it declines the pull. */
+  /** A last part without it declines the pull. */
   readonly status: DeltaStatus | undefined;
 }
 
@@ -159,7 +158,7 @@ function writeChange(draft: Draft, { key, record }: Change, isLast: boolean): vo
   const { out, records } = draft;
   const { value } = record;
   out.u8(CHANGE);
-  records.writeKey(out, key);
+  out.bytes(key);
   records.writeVersion(out, record);
   out.u32(value?.length ?? 0);
   if (value === undefined) return;
@@ -222,7 +221,7 @@ export class MirrorMessages {
     const draft: Draft = { out, records: this.#records, body: undefined };
     const fields: Field<object> = FIELDS[message.kind];
     fields.write(draft, message);
-    return this.#records.encoded(out, draft.body);
+    return { head: out.view(), body: draft.body };
   }
 
   /** @throws MalformedMessageError */

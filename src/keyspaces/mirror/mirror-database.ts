@@ -24,7 +24,7 @@ import { bytesAddedBy, deletionOf } from '../crdt/record-changes.ts';
 import { type ConvergenceResult, describeEmpty, type KeyedDatabase, NEEDS_PEERS } from '../database.ts';
 import type { Durability } from '../durability.ts';
 import type { NextEpoch } from '../engine.ts';
-import { type EngineHost, refusalForOldMembers } from '../engine-host.ts';
+import type { EngineHost } from '../engine-host.ts';
 import { RecordEvictor } from '../eviction/record-evictor.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import { StoreMaintenance } from '../store-maintenance.ts';
@@ -386,7 +386,7 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   #refusalOf(operation: KeyOperation): Outcome | undefined {
-    const declined = this.#declineReason() ?? refusalForOldMembers(operation, this.#peers, this.#host.supports);
+    const declined = this.#declineReason();
     if (declined !== undefined || operation.kind !== 'write' || operation.mutation.kind === 'delete') return declined;
     const bytes = bytesToAdmit(operation.key, operation.mutation);
     if (bytes !== undefined) return this.#outOfMemoryError(bytes);

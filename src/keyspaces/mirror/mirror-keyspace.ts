@@ -43,7 +43,7 @@ const BUSY_ITERATION_MS = 20;
 const MAX_SLICE_FACTOR = 6;
 
 export interface ReceivedChange extends Change {
-  /** The base of the sender's summary vector when it read the record. Nodes before 0.5.0 send it only at the end. */
+  /** The base of the sender's summary vector when it read the record, if it knew one. */
   readonly sendersBase?: Stamp | undefined;
 }
 
@@ -91,9 +91,7 @@ export class MirrorKeyspace {
     this.durability = host.durabilityOf(policy.durability);
     this.conflicts = new ConflictJournal(conflictJournalBytes);
     this.store = new RecordStore({ actors: host.actors, hashKey: host.hashKey, conflicts: this.conflicts });
-    this.collections = new CrdtCollections(this.store, this.conflicts, host.commandFailed, () =>
-      host.allSupport('generations'),
-    );
+    this.collections = new CrdtCollections(this.store, this.conflicts, host.commandFailed);
     this.collections.defaultTtlMs = policy.ttlMs ?? 0;
   }
 
@@ -259,7 +257,7 @@ export class MirrorKeyspace {
   }
 
   /** Like `mergeDelta`, for a part of a round. The change log does not list its writes. */
-  *mergePage(changes: readonly ReceivedChange[], status: DeltaStatus | undefined, restores: boolean): Steps<void> {
+  *mergePage(changes: readonly ReceivedChange[], status: DeltaStatus, restores: boolean): Steps<void> {
     yield* this.#merge(changes, status, restores, ({ record }) => this.state.addMerged(record));
     const before = this.summary.copy();
     this.state.advance(status);
@@ -270,15 +268,15 @@ export class MirrorKeyspace {
   /** @param onStored gets each change that has changed the store. */
   *#merge(
     changes: readonly ReceivedChange[],
-    status: DeltaStatus | undefined,
+    status: DeltaStatus,
     restores: boolean,
     onStored: (change: Change) => void,
   ): Steps<void> {
     this.#journal?.begin();
     const { usedBytes } = this.store;
-    const senders = status?.sender.summary;
+    const senders = status.sender.summary;
     // The flush comes first, or a counter from after it would merge with its flushed predecessor.
-    if (senders !== undefined) this.#adoptFlush(senders.flushedUpTo);
+    this.#adoptFlush(senders.flushedUpTo);
     const base = sendersBaseOf(status);
     const stored: Change[] = [];
     let sliceEnd = workMeter.units + this.#sliceUnits;
@@ -323,17 +321,6 @@ export class MirrorKeyspace {
     const counter = store.counterOf(ref);
     if (counter !== undefined && counter.base === undefined)
       this.#apply(slot, key, { kind: 'expire', atMs, condition: 'always' });
-  }
-
-  /**
-   * Whether a counter is involved, and the change began after the local record. The sender may then have flushed or
-   * collected that record, which only its summary vector shows.
-   */
-  mayBeRecreated({ key, record }: Change): boolean {
-    const { store } = this;
-    const ref = store.find(slotOf(key), store.hashOf(key), key);
-    if (ref === NO_RECORD || (record.counter ?? store.counterOf(ref)) === undefined) return false;
-    return beginningOf(record) > store.beginningOf(ref);
   }
 
   /** Whether the store has everything in the change. */

@@ -97,14 +97,11 @@ export class ReplicaState {
   }
 
   /** Call when everything up to this part of a delta is stored. */
-  advance(status: DeltaStatus | undefined): void {
-    if (status !== undefined) {
-      const { progress, sender } = status;
-      if (progress.position === END_OF_KEYS) {
-        this.#summary.join(progress.summary);
-        if (sender.isComplete && this.#summary.includes(this.#former)) this.#coverage = 'complete';
-      } else if (this.#isFurther(progress)) this.#unfinished = [...this.#unfinishedBeyond(progress.summary), progress];
-    }
+  advance({ progress, sender }: DeltaStatus): void {
+    if (progress.position === END_OF_KEYS) {
+      this.#summary.join(progress.summary);
+      if (sender.isComplete && this.#summary.includes(this.#former)) this.#coverage = 'complete';
+    } else if (this.#isFurther(progress)) this.#unfinished = [...this.#unfinishedBeyond(progress.summary), progress];
     this.#update();
   }
 

@@ -134,8 +134,7 @@ export class Stability {
 
   #begin(): void {
     const own = this.#response();
-    // Members of version 0.1.0 have no mirror keyspaces.
-    const others = this.#peers.filter(peer => !peer.isSelf && (!peer.linked || this.#host.supports(peer, 'mirror')));
+    const others = this.#peers.filter(peer => !peer.isSelf);
     if (own === undefined || others.some(({ reachable }) => !reachable)) return;
     const { self } = this.#host;
     const survey: Survey = {

@@ -91,13 +91,12 @@ export class SummaryVector {
   /**
    * 64 bits that are equal on two nodes if and only if their vectors are, except with negligible probability.
    *
-   * @param coversFlush false for a node before 0.5.0. An interrupted catch-up may bring a flush without its write, so
-   * vectors can differ in nothing else.
+   * It covers the flush: an interrupted catch-up may bring one without its write, so vectors can differ in nothing else.
    */
-  digest(actors: Actors, coversFlush = true): Digest {
+  digest(actors: Actors): Digest {
     const words = new Uint32Array(2);
     toggleInto(words, 0, 0, this.#base, 0);
-    if (coversFlush && this.#flushedUpTo > NO_STAMP) toggleInto(words, 0, 1, this.#flushedUpTo, 0);
+    if (this.#flushedUpTo > NO_STAMP) toggleInto(words, 0, 1, this.#flushedUpTo, 0);
     for (const [actor, stamp] of this.#entries) toggleInto(words, 0, 0, stamp, actors.wordOf(actor));
     return [words[0]!, words[1]!];
   }

@@ -124,7 +124,6 @@ const report = z.object({
 });
 export type Report = Parsed<typeof report>;
 
-/** 0.3.0 sends none of the optional fields. */
 const poll = groupStatus.extend({
   type: z.literal('poll'),
   /**

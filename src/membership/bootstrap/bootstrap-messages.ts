@@ -44,9 +44,7 @@ const body = z.discriminatedUnion('type', [
     type: z.literal('hello'),
     nonce,
     keyspaces: list<SharedKeyspace>(z.tuple([db, z.union([uint32, z.literal('all')])]), 256),
-    /**
-     * The tokens per member that this node would bootstrap with. If absent, the node supports only `DEFAULT_TOKENS`.
-     */
+    /** The tokens per member that this node would bootstrap with. 0.5.0 takes a node without them for 0.1.0. */
     tokens: orNothing(tokens).optional(),
     candidates: list<CandidateAddress>(z.tuple([name, host, port]), MAX_MEMBERS).optional(),
     /** The member that this node replaces. */

@@ -61,14 +61,11 @@ export interface BootstrapPorts {
   dial(address: BusAddress): void;
   /** Drops the link to this address, unless a member needs it. */
   disconnect(address: BusAddress): void;
-  /** Whether a linked peer has the bus feature `regions`. */
-  supportsRegions(name: NodeName): boolean;
   /**
    * Submits a join request for `peer` to the placement group.
    *
-   * @param limit undefined if the peer does not support regions.
    * @returns the reason for a refusal, if already known.
    */
-  join(peer: PeerIdentity, replaces: NodeName | undefined, limit: RegionLimit | undefined): string | undefined;
+  join(peer: PeerIdentity, replaces: NodeName | undefined, limit: RegionLimit): string | undefined;
   event(event: BootstrapEvent): void;
 }

@@ -1,15 +1,13 @@
 import { assert } from '../../lib/assert.ts';
 import { randomHex } from '../../lib/random.ts';
 import type { NodeName, PeerIdentity } from '../../ports/outbox.ts';
-import { BOOTSTRAP_TOKENS, DEFAULT_TOKENS } from '../../ring/tokens.ts';
+import { BOOTSTRAP_TOKENS } from '../../ring/tokens.ts';
 import { clusterMember, isSameAddress } from '../../topology/cluster.ts';
 import {
-  lacksRegions,
   type RegionLimit,
   regionLimitOf,
   stricterLimit,
   tooManyRegions,
-  tooOldForRegions,
   usesRegions,
 } from '../../topology/region-rules.ts';
 import type { InitialDataset } from '../../topology/topology.ts';
@@ -233,11 +231,6 @@ export class Bootstrap {
     const { listMs, version } = this.#candidates;
     for (const peer of this.#candidates.toGreet(this.#nowMs)) {
       peer.greetedMs = this.#nowMs;
-      // An older release would put this node into the default region.
-      if (usesRegions([this.#options.self]) && !this.#ports.supportsRegions(peer.identity.name)) {
-        this.#reportRegionConflict(lacksRegions(peer.identity.name));
-        continue;
-      }
       const isWhole = peer.listSent === 0 || this.#nowMs - peer.listSentMs >= listMs;
       const candidates = this.#candidates.addresses(isWhole ? 0 : peer.listSent);
       const { replaces, preset, datasetOffer } = this.#options;
@@ -260,7 +253,6 @@ export class Bootstrap {
   #onHello(peer: Candidate, message: BootstrapMessage & { type: 'hello' }): void {
     if (this.#cluster !== undefined) return this.#admit(peer, message);
     peer.lastHelloMs = this.#nowMs;
-    peer.tokens = message.tokens;
     peer.datasetOffer = message.dataset;
     peer.regionLimit = message.regionLimit;
     const difference =
@@ -296,8 +288,6 @@ export class Bootstrap {
   #regionConflictAmong(others: readonly Candidate[]): string | undefined {
     const nodes = [this.#options.self, ...others.map(({ identity }) => identity)];
     if (!usesRegions(nodes)) return undefined;
-    const old = others.find(({ identity }) => !this.#ports.supportsRegions(identity.name));
-    if (old !== undefined) return lacksRegions(old.identity.name);
     return tooManyRegions(nodes, others.map(({ regionLimit }) => regionLimit).reduce(stricterLimit, this.#regionLimit));
   }
 
@@ -377,7 +367,7 @@ export class Bootstrap {
     const cluster: ClusterIdentity = {
       id: randomHex(random, 16),
       hashKey: [random.uint32(), random.uint32()],
-      tokens: this.#tokensFor(proposal),
+      tokens: BOOTSTRAP_TOKENS,
       ...(preset !== undefined && { preset }),
       ...(this.#proposedDataset && { dataset: this.#proposedDataset }),
       topology: bootstrapTopology(proposal.members.map(clusterMember)),
@@ -387,12 +377,6 @@ export class Bootstrap {
     this.#join(cluster, { proposal: { actor, number: proposal.number }, founders });
     this.#ports.event({ type: 'bootstrapped', cluster, bootstrapMembers: founders });
     for (const { name } of proposal.members.slice(1)) this.#send(name, this.#welcome(''));
-  }
-
-  /** A token count that all proposed members support. Version 0.1.0 computes every ring with `DEFAULT_TOKENS`. */
-  #tokensFor({ members }: Proposal): number {
-    const isKnownToAll = members.slice(1).every(({ name }) => this.#candidates.of(name)?.tokens === BOOTSTRAP_TOKENS);
-    return isKnownToAll ? BOOTSTRAP_TOKENS : DEFAULT_TOKENS;
   }
 
   // Acceptor
@@ -448,16 +432,11 @@ export class Bootstrap {
     const { nonce, keyspaces, replaces } = message;
     const { name } = peer.identity;
     this.#keepLinkTo(peer);
-    const { topology, tokens } = this.#cluster!;
-    // Even a member is refused if its version would compute a different ring.
-    if (message.tokens === undefined && tokens !== DEFAULT_TOKENS) {
-      const reason = `${name} runs a version of Coterie that is too old for this cluster, whose members have ${tokens} tokens: start it with the version of the others`;
-      return void this.#send(name, { type: 'refused', nonce, reason });
-    }
+    const { topology } = this.#cluster!;
     // An unreachable node could receive neither the response nor its slots. It will resend its `hello`.
     if (!peer.linked) return;
-    const limit = this.#ports.supportsRegions(name) ? message.regionLimit : undefined;
-    const conflict = regionRefusalOf(topology, peer.identity, limit);
+    const limit = message.regionLimit ?? this.#regionLimit;
+    const conflict = regionConflictOf(topology, peer.identity, limit);
     if (conflict !== undefined) return void this.#send(name, { type: 'refused', nonce, reason: conflict });
     // An owner is admitted even with different keyspaces: refusing it would take its replicas of all keyspaces offline.
     // With another preset it could serve none of them.
@@ -524,10 +503,6 @@ export class Bootstrap {
     // The sender has not yet learned of a departure that another member has seen complete. This process would exit at
     // the sender's next epoch, while its join commits.
     if (this.#isJoining && cluster.topology.departing.some(member => member.name === name)) return;
-    // Versions up to 0.3.0 know no presets, and welcome every former member.
-    const difference = presetDifference(this.#options.preset, cluster.preset);
-    if (difference !== undefined)
-      return this.#refusedBy(peer, `${name} has other keyspaces than the cluster: ${difference}`);
     const conflict = regionConflictOf(cluster.topology, this.#options.self, this.#regionLimit);
     if (conflict !== undefined) return this.#refusedBy(peer, conflict);
     this.#join(cluster, { proposal, founders });
@@ -571,10 +546,4 @@ export class Bootstrap {
     this.#proposal = undefined;
     this.#vote.release();
   }
-}
-
-/** @param limit undefined if the node does not support regions. */
-function regionRefusalOf(topology: Topology, node: PeerIdentity, limit: RegionLimit | undefined): string | undefined {
-  if (limit !== undefined) return regionConflictOf(topology, node, limit);
-  return usesRegions(allMembers(topology)) ? tooOldForRegions(node.name) : undefined;
 }

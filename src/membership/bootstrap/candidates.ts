@@ -15,8 +15,6 @@ export interface Candidate {
   lastHelloMs: number | undefined;
   /** The peer's keyspaces differ from this node's, so the two cannot bootstrap a cluster together. */
   hasOtherKeyspaces: boolean;
-  /** The token count in the peer's last `hello`, if it had one. */
-  tokens: number | undefined;
   /** The offer in the peer's last `hello`. */
   datasetOffer: DatasetOffer | undefined;
   /** The limit in the peer's last `hello`. */
@@ -122,7 +120,6 @@ export class Candidates {
       dialUntilMs: 0,
       lastHelloMs: undefined,
       hasOtherKeyspaces: false,
-      tokens: undefined,
       datasetOffer: undefined,
       regionLimit: undefined,
       hasCluster: identity.clusterId !== '',

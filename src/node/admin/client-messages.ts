@@ -2,7 +2,6 @@ import { z } from 'zod';
 import { SUBSCRIPTION_KINDS } from '../../commands/pubsub/subscriptions.ts';
 import { CLIENT_TYPES, type ClientFilter, type ClientQuery, MAX_IDS } from '../../commands/server-ports/clients.ts';
 import { list, type Parsed, parserOf } from '../../lib/message-schemas.ts';
-import type { BusFeature } from '../../ports/outbox.ts';
 import { CHANNEL_SPACES } from '../../redis/channel-space.ts';
 
 const text = z.string();
@@ -38,9 +37,3 @@ const message = z.discriminatedUnion('type', [
 export type ClientMessage = Parsed<typeof message>;
 
 export const parseClientMessage = parserOf(message);
-
-/** The feature that a member needs to understand the query. */
-export function featureOfQuery({ about }: ClientQuery): BusFeature {
-  if (about === 'idle') return 'commands-4';
-  return about === 'flush' ? 'commands-3' : 'clients';
-}

@@ -13,8 +13,6 @@ export interface ClientQueriesPorts extends PollPorts {
   readonly self: NodeName;
   /** The cluster's members. Empty before the bootstrap. */
   peers(): readonly Peer[];
-  /** Whether the member understands the query. */
-  canRead(peer: Peer, query: ClientQuery): boolean;
   /**
    * Returns false if the message was certainly not sent.
    *
@@ -68,9 +66,7 @@ export class ClientQueries {
     this.#polls.begin({
       ...awaitReachable(this.#ports.timeoutMs),
       members: [this.#self, ...others],
-      send: (peer, id) =>
-        (peer.isSelf || this.#ports.canRead(peer, query)) &&
-        this.#send(peer, { type: 'ask', id, question: query }, false),
+      send: (peer, id) => this.#send(peer, { type: 'ask', id, question: query }, false),
       onResponse: ({ answer }) => take(answer),
       isComplete: ({ isLast }) => isLast,
       done: () => done(),

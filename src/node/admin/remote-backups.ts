@@ -8,8 +8,6 @@ import type { BackupMessage } from './backup-messages.ts';
 export interface RemoteBackupsPorts extends PollPorts {
   /** Undefined if no member has this name. */
   peerOf(name: NodeName): Peer | undefined;
-  /** Whether the member understands these messages. */
-  canRead(peer: Peer): boolean;
   /** Returns false if the message was certainly not sent. */
   send(to: NodeName, message: BackupMessage): boolean;
   backUp(name: string, done: (made: BackupResult) => void): void;
@@ -46,7 +44,6 @@ export class RemoteBackups {
     if (peer === undefined) return done({ error: 'ERR no member of the cluster has this name' });
     if (peer.isSelf) return this.#ports.backUp(name, done);
     if (!peer.linked || !peer.alive) return done({ error: `${NO_REMOTE_BACKUP}: ${node} cannot be reached` });
-    if (!this.#ports.canRead(peer)) return done({ error: `${NO_REMOTE_BACKUP}: ${node} runs an older version` });
     if (this.#polls.size >= MAX_REQUESTS) return done({ error: `UNAVAILABLE ${MAX_REQUESTS} backups are running` });
     let made: BackupResult | undefined;
     this.#polls.begin({
@@ -54,7 +51,7 @@ export class RemoteBackups {
       timeoutMs: STATUS_TIMEOUT_MS,
       isTimeoutRenewed: true,
       resendMs: RETRY_MS,
-      send: (_, id) => this.#ports.canRead(peer) && this.#ports.send(node, { type: 'request', id, name }),
+      send: (_, id) => this.#ports.send(node, { type: 'request', id, name }),
       onResponse: outcome => {
         made = outcome;
       },

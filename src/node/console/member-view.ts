@@ -50,11 +50,10 @@ export function membersOf({ server, reports }: Node): readonly Member[] {
 }
 
 function contactOf({ status, linked }: ServerNode, state: ReportState): NodeView['contact'] {
-  const { ageMs = Number.POSITIVE_INFINITY, unansweredForMs = 0, isOutdated } = state;
+  const { ageMs = Number.POSITIVE_INFINITY, unansweredForMs = 0 } = state;
   if (status === 'dead' || status === 'left') return 'down';
   if (!linked) return status === 'alive' ? 'unlinked' : 'down';
   if (ageMs <= STALE_AFTER_MS) return 'reports';
   if (status === 'suspect') return 'silent';
-  if (isOutdated) return 'outdated';
   return unansweredForMs < GRACE_MS ? 'awaited' : 'silent';
 }

@@ -11,7 +11,7 @@ import type { Report, ReportMessage } from './report-messages.ts';
 import type { KeyspaceView } from './views.ts';
 
 export interface ReportPorts extends PollPorts {
-  /** The connected peers that understand these messages. */
+  /** The connected peers. */
   peers(): readonly Peer[];
   /** Returns false if the message was certainly not sent. */
   send(to: Peer, message: ReportMessage): boolean;
@@ -24,15 +24,12 @@ export interface ReportState {
   readonly ageMs?: number | undefined;
   /** The age of the oldest request since that report. */
   readonly unansweredForMs?: number | undefined;
-  /** Whether the member ran a version without reports at the last poll. */
-  readonly isOutdated?: boolean | undefined;
 }
 
 /** The times are monotonic. */
 interface Entry {
   readonly last?: { readonly report: Report; readonly atMs: number };
   readonly requestedMs?: number;
-  readonly isOutdated?: boolean;
 }
 
 /** The minimum interval between load samples, and between polls of the members. */
@@ -88,12 +85,11 @@ export class Reports {
     this.#nextPollMs = nowMs + INTERVAL_MS;
     this.#waiting = [done];
     for (const { db } of this.#options.keyspaces) this.keyCounts.refresh(db);
-    const capable = new Set(this.#ports.peers());
-    for (const peer of cluster.peers.filter(({ linked, isSelf }) => linked && !isSelf))
-      this.#entries.set(peer, { requestedMs: nowMs, ...this.#entries.get(peer), isOutdated: !capable.has(peer) });
+    const peers = this.#ports.peers();
+    for (const peer of peers) this.#entries.set(peer, { requestedMs: nowMs, ...this.#entries.get(peer) });
     this.#polls.begin({
       ...awaitReachable(TIMEOUT_MS),
-      members: [...capable],
+      members: peers,
       send: (peer, id) => this.#ports.send(peer, { type: 'ask', id }),
       done: () => {
         for (const caller of this.#waiting.splice(0)) caller();
@@ -105,10 +101,10 @@ export class Reports {
   stateOf(name: NodeName): ReportState {
     if (name === this.#options.name) return { report: this.#local(), ageMs: 0 };
     const peer = this.#node.cluster?.peerOf(name);
-    const { last, requestedMs, isOutdated } = (peer && this.#entries.get(peer)) ?? {};
+    const { last, requestedMs } = (peer && this.#entries.get(peer)) ?? {};
     const nowMs = this.#ports.clock.monotonicMs();
     const unansweredForMs = requestedMs === undefined ? undefined : nowMs - requestedMs;
-    return { report: last?.report, ageMs: last && nowMs - last.atMs, unansweredForMs, isOutdated };
+    return { report: last?.report, ageMs: last && nowMs - last.atMs, unansweredForMs };
   }
 
   receive(from: Peer, message: ReportMessage): void {

@@ -45,10 +45,9 @@ export interface NodeView extends InRegion {
   readonly version: string | undefined;
   /**
    * `down`: SWIM considers it dead, or suspects it while its link is broken. `unlinked`: alive, but not connected to
-   * this node. `silent`: connected, but not responding. `awaited`: its response is not due yet. `outdated`: it runs a
-   * version without reports.
+   * this node. `silent`: connected, but not responding. `awaited`: its response is not due yet.
    */
-  readonly contact: 'reports' | 'awaited' | 'outdated' | 'silent' | 'unlinked' | 'down';
+  readonly contact: 'reports' | 'awaited' | 'silent' | 'unlinked' | 'down';
   readonly awayForMs: number | undefined;
   /** Whether a fault command isolates it. */
   readonly isHeldDown: boolean;

@@ -5,7 +5,7 @@ import type { FeedMessage, FeedName } from './feed-messages.ts';
 export interface FeedPorts extends PollPorts {
   /** The timeout since the last response. */
   readonly timeoutMs: number;
-  /** The connected peers that support feeds. */
+  /** The connected peers. */
   peers(): readonly Peer[];
   /** Ordered with all other messages to the peer. Returns false if the message was certainly not sent. */
   send(to: Peer, message: FeedMessage): boolean;

@@ -58,9 +58,6 @@ export class KeyTracking implements Tracking {
   }
 
   begin({ id }: Connection, options: TrackingOptions, done: (error?: string) => void): void {
-    const capable = this.#ports.peers();
-    const old = this.#ports.cluster()!.peers.find(peer => !peer.isSelf && peer.linked && !capable.includes(peer));
-    if (old !== undefined) return done(`UNAVAILABLE ${old.name} runs a version that tracks no keys: upgrade it first`);
     const begin = (): void => {
       const session = this.#sessions.get(id);
       if (session !== undefined) this.clients.add(session, options);

@@ -23,10 +23,6 @@ export interface PubSubHost extends PollPorts {
   readonly timeoutMs: number;
   /** The members of the cluster, this node included. */
   peers(): readonly Peer[];
-  /** Whether the member is connected and supports Pub/Sub. */
-  canSend(to: Peer): boolean;
-  /** Whether the member can report the receivers of a publication. */
-  countsReceivers(peer: Peer): boolean;
   /** See `Outbox.isDraining`. */
   isDraining?(to: Peer): boolean;
   /** Returns false if the message was certainly not sent. */
@@ -139,15 +135,11 @@ export class PubSub implements Channels {
 
   publishAndCount(space: ChannelSpace, channel: Buffer, payload: Buffer, done: (receivers: number) => void): void {
     const publication = { space, channel, payload };
-    const counting: Peer[] = [];
-    for (const peer of this.#interestedIn(channel)) {
-      if (this.#host.countsReceivers(peer)) counting.push(peer);
-      else this.#send(peer, publication);
-    }
+    const peers = this.#interestedIn(channel);
     const local = this.#deliver(publication);
-    if (counting.length === 0) return done(local);
+    if (peers.length === 0) return done(local);
     const send = (to: Peer, id: number): boolean => this.#send(to, publication, id);
-    this.#receivers.collect(counting, payload.length, send, remote => done(local + remote));
+    this.#receivers.collect(peers, payload.length, send, remote => done(local + remote));
   }
 
   /** Whether publications wait for a member. Clients must not add more until then. */
@@ -165,7 +157,7 @@ export class PubSub implements Channels {
     const slot = slotOf(channel);
     const peers: Peer[] = [];
     for (const [peer, { interest }] of this.#otherMembers())
-      if ((interest === undefined || interest.has(slot)) && this.#host.canSend(peer)) peers.push(peer);
+      if ((interest === undefined || interest.has(slot)) && peer.linked) peers.push(peer);
     return peers;
   }
 
@@ -204,7 +196,6 @@ export class PubSub implements Channels {
 
   /** Called when this node can send to the member. */
   linkUp(peer: Peer): void {
-    if (!this.#host.canSend(peer)) return;
     this.#beginStream(this.#memberOf(peer));
     this.#announcer.linkUp(peer);
     this.#receivers.linkUp(peer);

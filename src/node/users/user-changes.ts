@@ -8,9 +8,7 @@ import type { Session } from '../sessions/session.ts';
  *
  * @param peers the members, including this node.
  */
-export function refusalOfUserChanges(peers: readonly Peer[], hasUsers: (peer: Peer) => boolean): string | undefined {
-  const old = peers.find(peer => !peer.isSelf && peer.linked && !hasUsers(peer));
-  if (old !== undefined) return `UNAVAILABLE ${old.name} runs a version that has no users: upgrade it first`;
+export function refusalOfUserChanges(peers: readonly Peer[]): string | undefined {
   if (reachesMajority(peers)) return undefined;
   return `UNAVAILABLE a change of users needs a majority: ${countReached(peers)} of ${peers.length} nodes reachable`;
 }

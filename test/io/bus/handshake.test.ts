@@ -12,7 +12,7 @@ import {
 import { encodeHandshakeFrame, MAGIC, Transcript } from '../../../src/io/bus/handshake-wire.ts';
 import { decodeIdentity, encodeIdentity } from '../../../src/io/bus/identity.ts';
 import { decodePayload, encodePayload } from '../../../src/io/bus/payload.ts';
-import { BUS_FEATURES, type PeerIdentity } from '../../../src/ports/outbox.ts';
+import type { PeerIdentity } from '../../../src/ports/outbox.ts';
 
 const identity = (name: string, clusterId = ''): PeerIdentity => ({
   name,
@@ -87,11 +87,23 @@ describe('the handshake', () => {
     expect(last.map(outcome => outcome.kind)).toEqual(['done', 'done']);
   });
 
-  test('agrees on the features of this release, and with version 0.1.0 on none', () => {
+  test('agrees on the features of this release, and with 0.5.0 on those of that release', () => {
     const present = { offer: PROTOCOL_OFFER };
     const featuresOf = ({ dialler }: Run) => dialler.kind === 'done' && dialler.link.features;
-    expect(featuresOf(talk(terms('n1', 1, present), terms('n2', 2, present)))).toEqual(BUS_FEATURES);
-    expect(featuresOf(talk(terms('n1', 1, present), terms('n2', 2)))).toEqual([]);
+    expect(featuresOf(talk(terms('n1', 1, present), terms('n2', 2, present)))).toEqual(PROTOCOL_OFFER.features);
+    const previous = { ...FIRST_RELEASE, features: PROTOCOL_OFFER.required! };
+    expect(featuresOf(talk(terms('n1', 1, present), terms('n2', 2, { offer: previous })))).toEqual(previous.features);
+  });
+
+  test('refuses a release before 0.5.0 in either role, and says how to upgrade', () => {
+    const features = PROTOCOL_OFFER.required!.filter(feature => feature !== 'commands-4');
+    const [present, old] = [
+      terms('n1', 1, { offer: PROTOCOL_OFFER }),
+      terms('n2', 2, { offer: { ...FIRST_RELEASE, features } }),
+    ];
+    const refusal = { kind: 'refused', reason: expect.stringMatching(/upgrade all nodes to 0.5.0 .* later version$/) };
+    expect(talk(present, old).dialler).toMatchObject(refusal);
+    expect(talk(old, present)).toMatchObject({ dialler: refusal, acceptor: refusal });
   });
 
   test('agrees on the highest common version and the common features', () => {

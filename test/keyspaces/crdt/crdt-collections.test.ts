@@ -167,29 +167,6 @@ describe.each([0, 1, 2])('collections in database %i', db => {
     expect(nodes.replies(db, 'ZSCORE z m')).toEqual(['2.5']);
     expect(Number(nodes.at('n2', db).call('TTL h').slice(1))).toBeGreaterThan(900);
   });
-
-  it('are refused while a member runs a version without them', () => {
-    const nodes = new CrdtNodes();
-    nodes.outdated.add('n3');
-    const client = nodes.at('n1', db);
-    expect(client.call('HSET h f v')).toBe(
-      '-UNAVAILABLE n3 runs a version that has no hashes, sets or sorted sets in this keyspace: upgrade it first',
-    );
-    expect([client.call('HGETALL h'), client.call('SET k v')]).toEqual(['*0', '+OK']);
-  });
-
-  it('send no field to a member that returns with such a version, until it is upgraded', () => {
-    const nodes = new CrdtNodes();
-    nodes.whileCut(db, most => {
-      expect(most.call('HSET h f1 v f2 v f3 v')).toBe(':3');
-      nodes.outdated.add('n3');
-    });
-    const keysOnN3 = (): number => nodes.nodes.get('n3')!.server.keyspaces()[db]!.keys;
-    expect(keysOnN3()).toBe(0);
-    nodes.outdated.clear();
-    nodes.advance(30_000);
-    expect(keysOnN3()).toBe(1);
-  });
 });
 
 it('a field that is added during RENAME stays under the old name', () => {

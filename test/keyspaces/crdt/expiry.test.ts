@@ -149,14 +149,8 @@ describe.each([0, 2])('the expiry of a collection in database %i', db => {
     expect(nodes.sortedReplies(db, 'SMEMBERS s')).toEqual(['m other']);
   });
 
-  it.each([
-    { version: '0.3.0', registers: 1 },
-    { version: 'this release', registers: 2 },
-  ])('remembers across a restart that a member which is down runs $version', ({ registers }) => {
+  it('gets a register for a new lifetime after a restart, although a member is down', () => {
     const nodes = CrdtNodes.onDisks();
-    if (registers === 1) nodes.unknownFeatures.add('generations');
-    nodes.restartAll();
-    nodes.unknownFeatures.clear();
     for (const name of ['n1', 'n3']) nodes.kill(name);
     nodes.start('n1');
     nodes.advance(100);
@@ -165,26 +159,7 @@ describe.each([0, 2])('the expiry of a collection in database %i', db => {
     const client = nodes.client('n1', `SELECT ${db}`, 'SADD s a', 'PEXPIRE s 100');
     nodes.advance(200);
     for (const line of ['SADD s b', 'PEXPIRE s 100']) client.call(line);
-    expect(nodes.expiryCount('n1', db, 's')).toBe(registers);
-  });
-
-  it('stays in the one register that 0.3.0 reads while a member runs that version, even an unreachable one', () => {
-    const nodes = new CrdtNodes();
-    nodes.unknownFeatures.add('generations');
-    nodes.disconnect('n3');
-    nodes.connect('n3');
-    nodes.advance(1_000);
-    nodes.disconnect('n3');
-    nodes.unknownFeatures.clear();
-    const client = nodes.client('n1', `SELECT ${db}`, 'SADD s a', 'PEXPIRE s 100');
-    const recreate = (): unknown[] => {
-      nodes.advance(200);
-      for (const line of ['SADD s b', 'PEXPIRE s 100']) client.call(line);
-      return [client.call('SCARD s'), nodes.expiryCount('n1', db, 's')];
-    };
-    expect(recreate()).toEqual([':1', 1]);
-    nodes.connect('n3');
-    expect(recreate()).toEqual([':1', 2]);
+    expect(nodes.expiryCount('n1', db, 's')).toBe(2);
   });
 
   it.each([

@@ -446,27 +446,6 @@ describe('eviction', () => {
     expect(cache.at('n1').keys).toBeLessThan(13);
   });
 
-  it.each([EVENTUAL])('waits in a $name keyspace until no member runs 0.3.0', SLOW, kind => {
-    const cache = new Cache(kind, 'allkeys-lru');
-    const relink = (): void => {
-      for (const name of ['n1', 'n2']) {
-        cache.nodes.disconnect(name);
-        cache.nodes.connect(name);
-      }
-      cache.nodes.advance(3_000);
-    };
-    // A new cluster, because a log version never falls.
-    cache.nodes.unknownFeatures.add('eviction').add('commands-3');
-    cache.nodes.restartAll();
-    cache.client = cache.nodes.at('n1', kind.db);
-    expect(cache.fill(120).at(-1)).toMatch(/^-OOM/);
-    expect(cache.at('n1').evictedKeys).toBe(0);
-    cache.nodes.unknownFeatures.clear();
-    relink();
-    expect(cache.fill(120)).toEqual(['+OK']);
-    expect(cache.at('n1').usedBytes).toBeLessThanOrEqual(LIMIT);
-  });
-
   it('spares the undo and delivery records of blocking pops, and the checkpoint of an import', () => {
     const cache = new Cache(STRONG, 'allkeys-random', {}, 1);
     const { machine } = (cache.nodes.nodes.get('n1')!.cluster!.databaseOf(3) as StrongKeyspace).group;

@@ -17,7 +17,6 @@ import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { Cluster, type ClusterPorts } from '../../../src/node/cluster.ts';
 import type { NodeOptions } from '../../../src/node/node-options.ts';
 import type { Log, LogFields } from '../../../src/ports/log.ts';
-import type { BusFeature } from '../../../src/ports/outbox.ts';
 import { slotOf } from '../../../src/redis/slots.ts';
 import { RingCache } from '../../../src/ring/ring-cache.ts';
 import { bytesOf } from '../../../src/store/operations/detached-value.ts';
@@ -132,8 +131,6 @@ export interface NetworkOptions {
   readonly limits?: Partial<NodeOptions['replication']>;
   readonly antiEntropy?: Partial<NodeOptions['antiEntropy']>;
   readonly hints?: Partial<NodeOptions['hints']>;
-  /** Bus features that the nodes' peers do not support. */
-  readonly unknownFeatures?: readonly BusFeature[];
 }
 
 /**
@@ -479,7 +476,7 @@ export class TestNetwork {
         send: (to, head, body) => this.#send(name, to, head, body, false),
         sendOrdered: (to, head, body) => this.#send(name, to, head, body, true),
         hasLinkFrom: () => true,
-        supports: (_, feature) => this.#options.unknownFeatures?.includes(feature) !== true,
+        supports: () => true,
         dial: () => {},
         disconnect: () => {},
       },

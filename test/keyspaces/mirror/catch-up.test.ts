@@ -586,30 +586,6 @@ describe('A mirror replica that lags far behind', () => {
     nodes.advance(3_000);
     expect([call('n2', 'GET own'), call('n2', 'EXISTS k0 k1 k2'), isComplete('n3')]).toEqual(['$1 v', ':0', false]);
   });
-
-  it('catches up from a node of 0.4.0, which is sent nothing that it cannot read', () => {
-    start();
-    nodes.unknownFeatures.add('mirror-ranges');
-    beginCatchUp();
-    const { lost } = nodes;
-    const kinds = new Set<number>();
-    nodes.lost = envelope => {
-      if (envelope.bytes[0] === MessageType.mirror) kinds.add(envelope.bytes[2]!);
-      return lost(envelope);
-    };
-    asker(nodes, 'n1')('FLUSHDB');
-    asker(nodes, 'n1')('INCR hits', 'EXPIRE hits 100');
-    nodes.nodes.get('n3')!.linkDown('n1');
-    nodes.link('n1', 'n3');
-    write('n1', KEYS, 'later');
-    nodes.advance(20_000);
-    expect(['DBSIZE', 'GET hits', 'PERSIST hits'].map(line => call('n3', line))).toEqual([
-      `:${KEYS + 1}`,
-      '$1 1',
-      ':1',
-    ]);
-    expect(Math.max(...kinds)).toBeLessThanOrEqual(7);
-  });
 });
 
 describe.each([
@@ -866,7 +842,7 @@ describe('A mirror replica keeps recreated counters, although its source still h
     expectAllKept();
   });
 
-  it('when it starts over after pages without a status, which 0.4.0 sends', () => {
+  it('when it starts over after pages that have left no progress', () => {
     recreateWithoutN2('none');
     nodes.lost = without('n1n2', 'n1n3', 'n2n3');
     restart('n3');
@@ -874,8 +850,10 @@ describe('A mirror replica keeps recreated counters, although its source still h
     const part = new OutgoingDelta(1, source, deltaLimits(undefined), new SummaryVector(), []).makePart();
     const { head } = messagesOf(source).encode(2, { kind: 'delta', ...part });
     const empty = keyspaceOf(nodes, 'n3');
+    const summary = new SummaryVector();
+    const status = { sender: { summary, isComplete: false }, progress: { position: 0, summary } };
     runAllSteps(
-      empty.mergePage((messagesOf(empty).decode(Buffer.from(head)).message as DeltaPart).changes, undefined, false),
+      empty.mergePage((messagesOf(empty).decode(Buffer.from(head)).message as DeltaPart).changes, status, false),
     );
     expect(keysOn('n3')).toBeGreaterThan(20);
     expectAllKept();

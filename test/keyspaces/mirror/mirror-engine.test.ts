@@ -273,22 +273,6 @@ describe('A mirror keyspace of three nodes', () => {
     expect(ask()).toBe('$1\r\nv\r\n');
   });
 
-  it('does not wait for nodes of version 0.1.0, nor send them anything', () => {
-    nodes.kill('n3');
-    nodes.unknownFeatures.add('mirror');
-    const sent = new Set<number>();
-    nodes.lost = ({ from, bytes }) => {
-      if (from === 'n3') sent.add(bytes[0]!);
-      return false;
-    };
-    nodes.add('n3', WITH_MIRROR);
-    linkAll(nodes);
-    nodes.advance(1_000);
-    expect(asker(nodes, 'n3')('SET k v', 'GET k')).toBe('+OK\r\n$1\r\nv\r\n');
-    nodes.advance(10_000);
-    expect([sent.size > 0, sent.has(MessageType.mirror)]).toEqual([true, false]);
-  });
-
   it('lets a session that has moved to another node wait for what it has seen, and reports what is missing', () => {
     nodes.lost = ({ bytes }) => bytes[0] === MessageType.mirror;
     asks[0]!('SET k v');

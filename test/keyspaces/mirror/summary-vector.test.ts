@@ -1,7 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../src/clock/actors.ts';
-import { toggleInto } from '../../../src/digest/contribution.ts';
 import { ChangeLog } from '../../../src/keyspaces/mirror/change-log.ts';
 import { SummaryVector } from '../../../src/keyspaces/mirror/summary-vector.ts';
 import { END_OF_KEYS } from '../../../src/store/operations/key-page.ts';
@@ -73,12 +72,6 @@ describe('A summary vector', () => {
     expect(new SummaryVector(4, same).digest(there)).not.toEqual(digest);
     expect(new SummaryVector(5, [[v, 9]]).digest(there)).not.toEqual(digest);
     expect(new SummaryVector(5, same, 3).digest(there)).not.toEqual(digest);
-  });
-
-  it('omits its flush from the digest for a node of 0.4.0', () => {
-    const words = new Uint32Array(2);
-    toggleInto(words, 0, 0, 5, 0);
-    expect(new SummaryVector(5, [], 3).digest(new Actors(), false)).toEqual([...words]);
   });
 });
 

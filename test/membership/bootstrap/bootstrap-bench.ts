@@ -44,7 +44,6 @@ export class BootstrapBench {
         send: (to, message) => this.inFlight.push({ from: name, to, message }) > 0,
         dial: address => dialled.push(address),
         disconnect: address => hungUp.push(address),
-        supportsRegions: () => true,
         join: ({ name }) => {
           this.joiners.push(name);
           return this.refusal;

@@ -13,8 +13,6 @@ export interface BootstrapNetworkOptions {
   /** The names whose addresses every node knows at its start. */
   readonly seeds: readonly string[];
   readonly alone?: boolean;
-  /** Nodes of version 0.1.0, whose `hello` states no number of tokens. */
-  readonly former?: Set<string>;
 }
 
 export interface Node {
@@ -78,7 +76,6 @@ export class BootstrapNetwork {
         send: (to, message) => this.#send(node, core, to, message),
         dial: address => this.#dial(node, core, address),
         disconnect: () => {},
-        supportsRegions: () => true,
         join: () => 'the ring cannot change',
         event: event => this.#event(node, event),
       },
@@ -164,7 +161,6 @@ export class BootstrapNetwork {
     const parsed = parseBootstrapMessage(structuredClone(message));
     if (parsed === undefined) throw new Error(`Cannot send ${JSON.stringify(message)}: its receiver refuses it`);
     if (this.#cut.has(`${from.name}>${to}`)) return false;
-    if (parsed.type === 'hello' && this.#options.former?.has(from.name)) Object.assign(parsed, { tokens: undefined });
     const copies = randomChance(this.random, this.loss) ? 0 : randomChance(this.random, this.duplication) ? 2 : 1;
     for (let copy = 0; copy < copies; copy++) {
       const maxMs = randomChance(this.random, this.stragglers) ? this.longDelayMs : this.maxDelayMs;

@@ -76,7 +76,6 @@ export function runSchedule(options: ScheduleOptions): Outcome {
         },
         dial: () => {},
         disconnect: () => {},
-        supportsRegions: () => true,
         join: () => 'the ring cannot change',
         event: event => {
           if (event.type === 'bootstrapped') bootstraps++;

@@ -144,14 +144,6 @@ describe('A cluster-wide query', () => {
     expect(idsIn(asking!.output())).toEqual(['id=1', 'id=2', 'id=3']);
   });
 
-  it('is not sent to a node of version 0.2.0, which would not understand it', () => {
-    const nodes = three();
-    const [asking] = clientsAt(nodes, 'n1', 'n2', 'n3');
-    nodes.outdated.add('n2');
-    expect(idsIn(asking!.run('CLIENT LIST'))).toEqual(['id=1', 'id=3']);
-    expect(nodes.logged.filter(line => line.includes('malformed message'))).toEqual([]);
-  });
-
   it('is answered locally by a node that has no cluster yet', () => {
     const nodes = new Nodes();
     nodes.add('n1');

@@ -49,13 +49,10 @@ describe('COTERIE BACKUP for another node', () => {
     expect(replyAfter(20)).toBe('-UNAVAILABLE cannot forward the backup: n2 cannot be reached\r\n');
   });
 
-  it('is refused for a non-member, and for a node of an older version', () => {
-    const { nodes, running, execute, replyAfter } = setUp();
+  it('is refused for a non-member', () => {
+    const { running, execute, replyAfter } = setUp();
     execute('COTERIE BACKUP monday NODE n9');
     expect(replyAfter(20)).toBe('-ERR no member of the cluster has this name\r\n');
-    nodes.unknownFeatures.add('backup');
-    execute('COTERIE BACKUP monday NODE n2');
-    expect(replyAfter(20)).toBe('-UNAVAILABLE cannot forward the backup: n2 runs an older version\r\n');
     expect(running).toEqual([]);
   });
 

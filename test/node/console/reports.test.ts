@@ -54,14 +54,6 @@ describe('Reports', () => {
     expect(contactsOf(nodes)).toEqual(['reports', 'reports', 'reports']);
   });
 
-  it('are not requested from members of 0.2.0, and the console reports that these cannot report', () => {
-    const nodes = new WatchedNodes(IN_MEMORY);
-    nodes.unknownFeatures.add('reports');
-    const envelopes = overhear(nodes);
-    expect(nodes.look().diagnosis.headline).toBe('Clients are served, but n2 and n3 cannot report');
-    expect(envelopes).toEqual([]);
-  });
-
   it('of a node without a cluster report what it waits for', () => {
     const node = new Nodes().add('n1');
     let isDone = false;

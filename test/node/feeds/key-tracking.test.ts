@@ -169,12 +169,6 @@ describe('A client that tracks keys', () => {
     nodes.advance(5_100);
     expect([...nodes.nodes.values()].filter(({ clients }) => clients.tracking.feed.hasListeners)).toEqual([]);
   });
-
-  it('is refused while a member is too old', () => {
-    const nodes = nodesOf(3);
-    nodes.outdated.add('n3');
-    expect(nodes.client('n1').call('CLIENT TRACKING ON')).toMatch(/^-UNAVAILABLE n3 runs a version that tracks no/);
-  });
 });
 
 /** A client that caches what it reads until it is invalidated. */

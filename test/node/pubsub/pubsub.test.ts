@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { MessageType } from '../../../src/wire/message-type.ts';
-import { linkAll, Nodes, three } from '../test-nodes.ts';
+import { type Nodes, three } from '../test-nodes.ts';
 
 /** A client of one node that can subscribe. */
 function clientOf(nodes: Nodes, name: string, id = 1) {
@@ -97,23 +97,6 @@ describe('A published message', () => {
     nodes.advance(10_020);
     publisher.run('PUBLISH news 2');
     expect(sent).toEqual(['n3']);
-  });
-
-  it('is not sent to a node of version 0.1.0, which would not understand it', () => {
-    const nodes = new Nodes();
-    nodes.unknownFeatures.add('pubsub');
-    const types = new Set<number>();
-    nodes.lost = ({ bytes }) => {
-      types.add(bytes[0]!);
-      return false;
-    };
-    for (const name of ['n1', 'n2', 'n3']) nodes.add(name);
-    linkAll(nodes);
-    nodes.advance(3000);
-    expect(clientOf(nodes, 'n1').run('SUBSCRIBE news')).toContain('subscribe');
-    expect(clientOf(nodes, 'n1', 2).run('PUBLISH news hello')).toBe(':1');
-    nodes.advance(1000);
-    expect(Math.max(...types)).toBeLessThan(MessageType.publish);
   });
 });
 
@@ -219,13 +202,6 @@ describe('PUBLISH', () => {
     nodes.lost = () => false;
     publisher.run('PUBLISH news 3');
     expect(publisher.run('PUBLISH news 4')).toBe(':2');
-  });
-
-  it('reaches the subscribers on a node of 0.4.0, without counting them', () => {
-    const { nodes, subscribers, publisher } = remoteSubscribers();
-    nodes.unknownFeatures.add('commands-4');
-    expect(publisher.run('PUBLISH news hello')).toBe(':0');
-    expect(subscribers[0]!.received()).toBe(message('news', 'hello'));
   });
 
   it('waits for earlier commands of its connection, so that subscribers find what they have written', () => {

@@ -230,10 +230,8 @@ describe('A change of users', () => {
     expect([node.cluster, early.isConnected]).toEqual([undefined, false]);
   });
 
-  it('is refused without a majority, and while a member is too old', () => {
+  it('is refused without a majority', () => {
     const nodes = new LinkedNodes();
-    nodes.outdated.add('n3');
-    expect(nodes.client('n1').call(ANN)).toBe('-UNAVAILABLE n3 runs a version that has no users: upgrade it first');
     nodes.disconnect('n1');
     expect(nodes.client('n1').call(ANN)).toBe(
       '-UNAVAILABLE a change of users needs a majority: 1 of 3 nodes reachable',

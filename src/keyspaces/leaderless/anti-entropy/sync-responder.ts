@@ -130,8 +130,7 @@ export class SyncResponder {
   #respond(to: Peer, { keyspace, isOffer }: Pick<SyncPair, 'keyspace' | 'isOffer'>, encode: () => Encoded): void {
     const send = (): void => void this.#context.send(to, encode());
     const sendDurable = isOffer === true ? (): void => keyspace.durability.whenDurable(send) : send;
-    if (this.#context.supports(to, 'flush')) keyspace.lastFlush.whenKnownTo(to, sendDurable);
-    else sendDurable();
+    keyspace.lastFlush.whenKnownTo(to, sendDurable);
   }
 
   /** Discards all offers, whose slots may have other owners now. */

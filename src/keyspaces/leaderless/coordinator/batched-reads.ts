@@ -178,7 +178,7 @@ export class BatchedReads {
     let best: Peer | undefined;
     for (const peer of owners)
       if (!peer.isSelf && (best === undefined || isPreferredReplica(peer, best, nowMs))) best = peer;
-    return best !== undefined && isReady(best) && this.#context.supports(best, 'joined') ? best : undefined;
+    return best !== undefined && isReady(best) ? best : undefined;
   }
 
   #addToBatch(peer: Peer, read: WaitingRead): void {

@@ -19,7 +19,7 @@ const MAX_FIELD_READS = 1_000;
 export function recordDifferingFields(context: ReplicationContext, read: PendingRead, answer: OtherFields): void {
   const { keyspace, slot, key } = read.here;
   const digest = answer.summary?.digest;
-  if (isSameDigest(digest, read.knownFields) || !context.supports(answer.peer, 'fields')) return;
+  if (isSameDigest(digest, read.knownFields)) return;
   if (isSameDigest(digest, summaryOf(context, keyspace, slot, key)?.digest)) return;
   read.otherFields = [...read.otherFields.filter(({ peer }) => peer !== answer.peer), answer];
 }

@@ -19,7 +19,6 @@ import {
   type OutcomeSink,
   outOfMemoryOn,
 } from '../../../store/operations/outcome.ts';
-import type { SeenVersion } from '../../../store/records/seen-version.ts';
 import type { Declined, Forward, ForwardMessages, ForwardReply } from '../../../wire/forward-messages.ts';
 import { MessageType } from '../../../wire/message-type.ts';
 import { forwardedFieldsMs } from '../../crdt/limits.ts';
@@ -151,9 +150,7 @@ export class Forwarder {
       this.#replies.send(from, this.#messages.encodeReply(id, outcome, maxValueBytes));
     };
     const complete =
-      operation.session === undefined
-        ? reply
-        : (outcome: Outcome) => this.#replyWithSeen(from, operation, outcome, reply);
+      operation.session === undefined ? reply : (outcome: Outcome) => this.#replyWithSeen(operation, outcome, reply);
     const keyspace = this.#context.keyspaces.get(operation.db);
     if (message.epoch !== this.#context.epoch) this.#context.sawEpoch(from, message.epoch);
     if (keyspace === undefined || !mayCoordinate(keyspace, operation)) {
@@ -182,7 +179,7 @@ export class Forwarder {
    * Adds to the reply the version that the remote session has now seen: the local one, or a newer one. A reply about
    * fields waits until a second owner has them, so that the session can continue if this node fails.
    */
-  #replyWithSeen(to: Peer, { db, slot, key }: KeyOperation, outcome: Outcome, reply: (outcome: Outcome) => void): void {
+  #replyWithSeen({ db, slot, key }: KeyOperation, outcome: Outcome, reply: (outcome: Outcome) => void): void {
     if (isFailure(outcome) || outcome.seen !== undefined) return reply(outcome);
     const keyspace = this.#context.keyspaces.get(db)!;
     const version = versionSeenHere(this.#context, keyspace, slot, key) ?? keyspace.lastFlush.seen;
@@ -190,17 +187,11 @@ export class Forwarder {
     const isSynced = version !== undefined && version.expiryStamp <= keyspace.syncWatermark.upTo;
     if (isSynced || version?.fields === undefined)
       return reply({ ...outcome, seen: { version: isSynced ? undefined : version } });
-    if (!this.#understands(to, version)) return reply(outcome);
     const { fieldAcks } = this.#coordinator.writes;
     const confirm = (): void => reply({ ...outcome, seen: { version: fieldAcks.confirm(keyspace, slot, version) } });
     // A string that hid the fields may have expired since the read. Its value is valid only during this call.
     if (outcome.status === 'read' && outcome.found !== undefined && outcome.found.type === undefined) confirm();
     else fieldAcks.whenResponded(keyspace, slot, confirm);
-  }
-
-  /** Whether the peer can decode this session state. */
-  #understands(peer: Peer, seen: SeenVersion | undefined): boolean {
-    return this.#context.supports(peer, seen?.fields === undefined ? 'sessions' : 'fields');
   }
 
   #decline(from: Peer, id: number, declined: Declined): void {
@@ -336,9 +327,7 @@ export class Forwarder {
       pending.tried |= 1 << index;
       const candidate = candidates[index]!;
       if (candidate.isSelf) return this.#runHere(pending, id);
-      const isForSession = operation.session !== undefined && this.#understands(candidate, operation.session.minimum);
-      const knowsRegions = this.#context.supports(candidate, 'regions');
-      const message = this.#messages.encodeForward(id, self, epoch, operation, isForSession, knowsRegions);
+      const message = this.#messages.encodeForward(id, self, epoch, operation);
       if (this.#context.send(candidate, message)) {
         pending.coordinator = candidate;
         // A read that waits for another region says nothing about the candidate's speed.

@@ -14,7 +14,7 @@
  *       │◀─────── stored ────────────────│
  *
  * An increment that was made on top of the new value is never a remnant (`EarlierTotals`). The second round has no
- * timestamp of its own, so it cannot undo a later write. Replicas of 0.4.0 report nothing.
+ * timestamp of its own, so it cannot undo a later write.
  */
 import { NO_STAMP, type Stamp } from '../../../clock/hybrid-clock.ts';
 import { isFieldKey } from '../../../lib/field-key.ts';

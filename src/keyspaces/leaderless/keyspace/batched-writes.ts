@@ -34,8 +34,7 @@ export class BatchedWrites {
   /** @returns false if the message was certainly not sent. */
   send(to: Peer, message: Encoded): boolean {
     const link = this.#links.get(to) ?? this.#addLink(to);
-    const { head, body, feature } = message;
-    if (feature !== undefined && !this.#host.supports(to, feature)) return false;
+    const { head, body } = message;
     if (link.isOpen && body === undefined && head.length <= MAX_PART_BYTES) {
       link.writer.add(head);
       if (link.writer.byteLength >= MAX_BYTES) this.flush(to);
@@ -43,7 +42,7 @@ export class BatchedWrites {
     }
     this.flush(to);
     const isSent = this.#host.send(to, message);
-    link.isOpen = isSent && this.#host.supports(to, 'joined-writes');
+    link.isOpen = isSent;
     if (link.isOpen && !this.#isFlushScheduled) {
       this.#isFlushScheduled = true;
       this.#host.soon(this.#flushAll);

@@ -101,13 +101,12 @@ export class Keyspace {
     conflicts: ConflictJournal,
     durability = IN_MEMORY,
     commandFailed?: CommandFailed,
-    mayOpenLifetime?: () => boolean,
   ) {
     this.durability = durability;
     this.conflicts = conflicts;
     this.policy = policy;
     this.store = store;
-    this.collections = new CrdtCollections(store, conflicts, commandFailed, mayOpenLifetime);
+    this.collections = new CrdtCollections(store, conflicts, commandFailed);
     this.collections.defaultTtlMs = policy.ttlMs ?? 0;
     this.#placement = placement;
     this.#beginPendingSlots();

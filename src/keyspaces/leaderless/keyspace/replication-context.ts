@@ -4,7 +4,6 @@ import type { HybridClock } from '../../../clock/hybrid-clock.ts';
 import { isFieldKey } from '../../../lib/field-key.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
-import type { BusFeature } from '../../../ports/outbox.ts';
 import type { ProcessFacts } from '../../../raft-host/group-members.ts';
 import { type MergeOutcome, NO_RECORD } from '../../../store/record-store.ts';
 import type { StoredRecord } from '../../../store/records/record.ts';
@@ -72,8 +71,6 @@ export interface ReplicationContext {
   soon(action: () => void): void;
   /** Reports a message of another epoch, so that the lagging node learns of the later one. */
   sawEpoch(from: Peer, epoch: number): void;
-  /** Whether the peer understands the messages of this feature. */
-  supports(peer: Peer, feature: BusFeature): boolean;
   /** @returns false if the message was certainly not sent. */
   send(to: Peer, message: Encoded): boolean;
   /** Like `send`, for a write or its acknowledgement. Batched per event-loop iteration. */

@@ -115,8 +115,7 @@ export class Replica {
     const rebuilding = keyspace.rebuild.isPending(slot);
     const { id } = message;
     const record = status === 'record' ? (flushed ?? this.#withoutExpired(store.read(ref))) : undefined;
-    const summary = summaryOf(this.#context, keyspace, slot, message.key);
-    const fields = summary !== undefined && this.#context.supports(from, 'fields') ? summary : undefined;
+    const fields = summaryOf(this.#context, keyspace, slot, message.key);
     const reply = { id, rebuilding, status, record, fields } as const;
     // With blocking read repair the response also acknowledges that this node holds the version.
     if (keyspace.policy.readRepair === 'async' || keyspace.durability.mayAcknowledge) this.#reply(from, reply);
@@ -175,7 +174,7 @@ export class Replica {
     if (record.dot.actor === this.#context.self) keyspace.reads.record(slot);
     const status =
       outcome === 'behind'
-        ? this.#mayHaveHeld(from, keyspace, slot, record)
+        ? this.#mayHaveHeld(keyspace, slot, record)
           ? 'overtaken'
           : 'behind'
         : keyspace.rebuild.isPending(slot)
@@ -190,9 +189,8 @@ export class Replica {
   }
 
   /** Whether the record that has just lost the merge may have been the newest here before. */
-  #mayHaveHeld(from: Peer, keyspace: Keyspace, slot: number, { dot }: StoredRecord): boolean {
-    if (keyspace.storeOf(slot).wasConflict || !this.#context.heldVersions.mayHaveHeld(dot)) return false;
-    return this.#context.supports(from, 'sessions');
+  #mayHaveHeld(keyspace: Keyspace, slot: number, { dot }: StoredRecord): boolean {
+    return !keyspace.storeOf(slot).wasConflict && this.#context.heldVersions.mayHaveHeld(dot);
   }
 
   #sendReplicated(to: Peer, replicated: Replicated): void {

@@ -221,17 +221,10 @@ export class LeaderlessSession implements SessionState {
     const keys = [...here, ...(this.#elsewhere?.entries() ?? [])];
     const holders = this.#holdsUntracked ? [...new Set([...this.#holders, self])] : this.#holders;
     // A node that is cut off has not seen this node's timestamps, and must still order later writes after them.
-    const heldUpTo = holders.length > 0 && this.#allDecodeHeldUpTo ? this.#context.stamps.last : undefined;
+    const heldUpTo = holders.length > 0 ? this.#context.stamps.last : undefined;
     return keys.length + holders.length === 0
       ? undefined
       : Uint8Array.from(this.#shared.seen.encodeToken({ holders, keys, heldUpTo }));
-  }
-
-  get #allDecodeHeldUpTo(): boolean {
-    const { peers } = this.#context;
-    return (
-      this.#keyspace.placement.hasRegions || peers.every(peer => peer.isSelf || peer.features?.includes('regions'))
-    );
   }
 
   restore(part: Buffer): void {

@@ -50,14 +50,12 @@ export class Flushes {
   }
 
   flush(keyspace: Keyspace, sink: OutcomeSink): void {
-    const { peers, guard, here, supports } = this.#context;
+    const { guard, here } = this.#context;
     const { refused } = keyspace.durability;
     const fail = (reason: string): void => sink.complete({ status: 'unavailable', reason });
     if (refused !== undefined) return sink.complete(refused);
     if (guard.cannotTimestampReason !== undefined)
       return fail(`the clock of ${here.name} ${guard.cannotTimestampReason}`);
-    const old = peers.find(peer => !peer.isSelf && peer.linked && peer.alive && !supports(peer, 'flush'));
-    if (old !== undefined) return fail(`${old.name} runs a version that cannot flush: upgrade it first`);
     const { db } = keyspace;
     this.polls.begin({
       send: (peer, id) =>
@@ -155,7 +153,7 @@ export class Flushes {
   /** A notification also confirms that this node will keep the flush, so it waits for the disk as a write does. */
   #notify(peer: Peer, keyspace: Keyspace): void {
     const { lastFlush, durability, db } = keyspace;
-    if (lastFlush.dot === undefined || !this.#context.supports(peer, 'flush')) return;
+    if (lastFlush.dot === undefined) return;
     durability.whenMayAcknowledge(() => {
       const message = { db, flush: lastFlush.dot!, wantsAnswer: !lastFlush.isKnownTo(peer) };
       this.#context.send(peer, this.#context.codec.encode(Flushed, message));

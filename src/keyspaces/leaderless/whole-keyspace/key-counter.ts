@@ -37,8 +37,8 @@ export class KeyCounter {
     this.polls.begin({
       level: keyspace.policy.read,
       send: (peer, id) => {
-        const { epoch, supports, send } = this.#context;
-        return supports(peer, 'keys') && send(peer, this.#context.codec.encode(CountKeys, { id, epoch, db }));
+        const { epoch, send } = this.#context;
+        return send(peer, this.#context.codec.encode(CountKeys, { id, epoch, db }));
       },
       localResponse: () => countHere(keyspace),
       shortfall: replies =>

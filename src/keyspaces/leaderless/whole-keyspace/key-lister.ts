@@ -38,9 +38,9 @@ export class KeyLister {
     this.polls.begin({
       level: keyspace.policy.read,
       send: (peer, id) => {
-        const { epoch, supports, send, codec } = this.#context;
+        const { epoch, send, codec } = this.#context;
         const own = this.#limitOfMember(keyspace, limit);
-        return supports(peer, 'keys') && send(peer, codec.encode(ListKeys, { id, epoch, db, from, limit: own }));
+        return send(peer, codec.encode(ListKeys, { id, epoch, db, from, limit: own }));
       },
       localResponse: () => this.#localReply(keyspace, from, this.#limitOfMember(keyspace, limit)),
       shortfall: replies => {

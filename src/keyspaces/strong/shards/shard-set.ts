@@ -142,7 +142,7 @@ export class ShardSet {
   peers(): readonly Peer[] {
     return allMembers(this.root.view.topology)
       .flatMap(({ name }) => this.#host.peerOf(name) ?? [])
-      .filter(peer => !peer.isSelf && peer.linked && this.#host.supports(peer, 'commands-4'));
+      .filter(peer => !peer.isSelf && peer.linked);
   }
 
   #send(to: Peer, status?: MapMessage['status']): void {

@@ -141,16 +141,6 @@ export function checkLinks({ nodes, reporting }: Situation): Problem | undefined
   };
 }
 
-export function checkOutdated({ nodes }: Situation): Problem | undefined {
-  const outdated = nodes.filter(({ contact }) => contact === 'outdated');
-  if (outdated.length === 0) return undefined;
-  return {
-    ...warning(outdated, 'cannot report', `${namesOf(outdated)} cannot report`),
-    affected: `Only this page: it cannot show the load, memory and disk of ${namesOf(outdated)}.`,
-    steps: [{ label: 'Do this', text: `Upgrade ${namesOf(outdated)} to the version of this node.` }],
-  };
-}
-
 /** What the page shows when it can no longer reach this node. */
 export function lostConnectionOf({ self, nodes, command }: Situation): Problem {
   const isOther = ({ name, contact }: NodeView): boolean => name !== self && contact !== 'down';

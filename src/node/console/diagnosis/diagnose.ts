@@ -1,12 +1,5 @@
 import type { ClusterView, Diagnosis } from '../views.ts';
-import {
-  checkDown,
-  checkLinks,
-  checkOutdated,
-  checkOutside,
-  checkUnresponsive,
-  lostConnectionOf,
-} from './connectivity-checks.ts';
+import { checkDown, checkLinks, checkOutside, checkUnresponsive, lostConnectionOf } from './connectivity-checks.ts';
 import { databasesOf, namesOf, verb } from './phrases.ts';
 import { checkRegionLag, checkRegionsAway } from './region-checks.ts';
 import {
@@ -47,7 +40,6 @@ const CHECKS: readonly Check[] = [
   checkMemory,
   checkLoad,
   checkQuarantine,
-  checkOutdated,
 ];
 
 /** Reports what is wrong with the cluster, who is affected, and what to do. */
@@ -87,8 +79,7 @@ function adviceOf({ outside, nodes, reporting, failing, fragile, ring }: Situati
   if (failing.length > 0) return 'Do not stop a node now.';
   if (fragile.length > 0)
     return `Do not stop a node now: ${databasesOf(fragile)} ${verb(fragile, 'has', 'have')} no replica to spare.`;
-  if (nodes.some(({ contact }) => contact !== 'reports' && contact !== 'outdated'))
-    return 'Do not restart a node until all nodes respond.';
+  if (nodes.some(({ contact }) => contact !== 'reports')) return 'Do not restart a node until all nodes respond.';
   if (ring?.phase !== 'settled') return 'Do not restart a node until the ring has settled.';
   if (nodes.some(({ isRebuilding }) => isRebuilding) || reporting.some(({ health }) => health.hints > 0))
     return 'Do not restart a node until all replicas have caught up.';

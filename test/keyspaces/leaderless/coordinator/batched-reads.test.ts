@@ -76,16 +76,6 @@ describe('Quorum reads of one event-loop iteration', () => {
     expect(network.node('n1').engine.coordinator.reads.pendingCount).toBe(0);
   });
 
-  test('are sent one by one to a node that does not support batched reads', () => {
-    const network = new TestNetwork({ nodes: 3, unknownFeatures: ['joined'] });
-    network.set('n1', 'k', 'v');
-    network.settle();
-    network.sent.length = 0;
-    const outcomes = network.get('n1', 'k');
-    network.settle();
-    expect([only(outcomes), network.sent.map(({ type }) => type)]).toEqual([read('v'), ['read', 'readReply']]);
-  });
-
   test('are refused when too many wait', () => {
     const network = new TestNetwork({ nodes: 3, limits: { maxPendingOperations: 10 } });
     for (const key of KEYS) {

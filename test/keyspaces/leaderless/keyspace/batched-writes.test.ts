@@ -31,12 +31,6 @@ describe('Writes of one event-loop iteration', () => {
     expect(Math.max(...network.sent.map(({ bytes }) => bytes.length))).toBeLessThan(20_000);
   });
 
-  test('are sent one by one to a node that does not support batched writes', () => {
-    const network = new TestNetwork({ nodes: 3, unknownFeatures: ['joined-writes'] });
-    network.inOneTurn(() => writeAll(network));
-    expect(typesBetween(network, 'n1', 'n2')).toEqual(KEYS.map(() => 'replicate'));
-  });
-
   test('reach a replica at once by anti-entropy if its link refuses them', () => {
     const network = new TestNetwork({ nodes: 3 });
     network.refuse(ofType('batchedWrites'));

@@ -53,7 +53,6 @@ describe('The diagnosis', () => {
     ['ok', 'The cluster is healthy, and n2 and n3 are leaving', [node('n2', { ring: 'leaving' }), node('n3', { ring: 'departing' })]],
     ['warn', `${served} n3 is down`, [down('n3'), copies(1, 2)]],
     ['warn', `${served} n3 does not respond to n1`, [node('n3', { contact: 'silent' })]],
-    ['warn', `${served} n3 cannot report`, [node('n3', { contact: 'outdated' })]],
     ['warn', `${served} the link n1–n3 is broken`, [health('n1', { unlinked: ['n3'] }), node('n3', { contact: 'unlinked' })]],
     ['warn', `${served} the disk of n2 is nearly full`, [health('n2', { disk: full(90) })]],
     ['warn', `${served} the memory of n2 is nearly full`, [health('n2', { memory: full(95) })]],
