@@ -187,7 +187,8 @@ export class Shard {
       later: action => host.later(action),
       members: () => this.group.configuration?.members().map(nodeOfActor) ?? this.#voters.nodes,
       versionOf: name => this.#versionOf(name),
-      send: (to, message) => void this.#sendTo(to, { type: 'raft', generation: this.group.generation, message }),
+      send: (to, message) =>
+        void this.#sendTo(to, { type: 'raft', generation: this.group.lifeCycle.generation, message }),
     };
   }
 
@@ -265,7 +266,9 @@ export class Shard {
     this.quiescence.observe(message);
     switch (message.type) {
       case 'raft':
-        return this.group.isCurrent(message.generation) ? this.#router.receiveRaft(message.message) : undefined;
+        return this.group.lifeCycle.isCurrent(message.generation)
+          ? this.#router.receiveRaft(message.message)
+          : undefined;
       case 'poll':
         return this.#polled(from, message);
       case 'report':
@@ -293,14 +296,14 @@ export class Shard {
   }
 
   #polled(from: Peer, poll: Poll): void {
-    if (!this.group.isCurrent(poll.generation)) return;
-    this.group.learnMembers(poll);
+    if (!this.group.lifeCycle.isCurrent(poll.generation)) return;
+    this.group.lifeCycle.learnMembers(poll);
     this.#voters.polled(poll);
     const isFromLeader = this.view.polled(from, poll);
     if (isFromLeader) this.group.versions.learn(poll.commandVersion ?? OLDEST_PROPOSED_VERSION);
     if (isFromLeader && poll.time !== undefined && !this.group.leads) this.group.clock.synchronize(poll.time);
     // A leader on 0.5.0 would otherwise add any node, whatever the map says.
-    const declines = this.group.isSettingAside || (!this.hasMember && this.#voters.excludesThisNode);
+    const declines = this.group.lifeCycle.isSettingAside || (!this.hasMember && this.#voters.excludesThisNode);
     this.#send(from, { ...this.#report(), ...(declines && { isFull: true }) });
   }
 
@@ -393,7 +396,7 @@ export class Shard {
     const live = this.#voters.status.members.filter(({ id }) => this.#voters.isReachable(nodeOfActor(id)));
     const upTo = Math.min(log.applied, ...live.map(({ applied }) => applied));
     const maxBytes = maxLogBytes(this.#ports.logLimits, length * this.group.machine.databases.usedBytes);
-    this.group.trimLog(length * log.bytes < maxBytes ? Math.min(upTo, this.group.retainAfterIndex) : upTo);
+    this.group.trimLog(length * log.bytes < maxBytes ? Math.min(upTo, this.group.compaction.retainAfterIndex) : upTo);
   }
 
   #report(): StrongMessage & { readonly type: 'report' } {
@@ -447,8 +450,8 @@ export class Shard {
       this.id !== ROOT_SHARD && runsOf(this.#ports.map(), this.id).length === 0,
       `Cannot retire shard ${this.id}: it is in use`,
     );
-    if (isEmptied) this.group.dropMember();
-    else this.group.setMemberAside();
+    if (isEmptied) this.group.lifeCycle.dropMember();
+    else this.group.lifeCycle.setMemberAside();
     this.queue.recall(NOT_SERVED);
     this.abortRequests();
   }

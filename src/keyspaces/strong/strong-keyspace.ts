@@ -184,6 +184,6 @@ export class StrongKeyspace implements StrongDatabase {
   }
 
   whenReadable(slot: number, action: () => void): void {
-    this.shards.ownerOf(slot).group.whenIdle(action);
+    this.shards.ownerOf(slot).group.gaps.whenIdle(action);
   }
 }

@@ -332,7 +332,7 @@ describe('A script that has written', () => {
     const caller = begin(nodes, leader, `${LONG_WRITER.replace('return 1', '')} return redis.call('DEL', 'n')`, 1_500);
     nodes.disconnect(dropped);
     expect(replyOf(nodes, caller)).toBe(':1');
-    nodes.groupOf(dropped).dropMember();
+    nodes.groupOf(dropped).lifeCycle.dropMember();
     nodes.groupOf(dropped).bootstrap([nodes.groupOf(dropped).id]);
     nodes.advance(1_000);
     nodes.kill(dropped);
@@ -402,7 +402,7 @@ describe('A recovery with an endless script that has written', () => {
     expect(call(nodes, behind, 'COTERIE GROUPS BOOTSTRAP 0 FORCE')).toBe('+OK');
     nodes.connect(leader);
     nodes.advance(5_000);
-    expect([call(nodes, leader, 'SET k v'), nodes.groupOf(leader).isSettingAside]).toEqual(['+OK', true]);
+    expect([call(nodes, leader, 'SET k v'), nodes.groupOf(leader).lifeCycle.isSettingAside]).toEqual(['+OK', true]);
     expect(call(nodes, leader, 'COTERIE KILLSCRIPT')).toBe('+OK');
     nodes.advance(5_000);
     expect(nodes.groupOf(leader).isVoter).toBe(true);

@@ -42,7 +42,7 @@ export class Redelivery {
   }
 
   tick(): void {
-    if (this.#group.leads) this.#group.betweenEntries(this.#scan);
+    if (this.#group.leads) this.#group.gaps.schedule(this.#scan);
     // Without a leader no node could settle its pops, so the timers restart.
     else for (const timers of [this.#orphans, this.#formerOrphans, this.#legacy]) timers.clear();
   }

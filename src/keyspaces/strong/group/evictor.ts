@@ -153,7 +153,7 @@ export class Evictor implements HitCounters {
     this.#isScheduled = true;
     this.#host.soon(() => {
       this.#isScheduled = false;
-      this.#group.betweenEntries(this.#step);
+      this.#group.gaps.schedule(this.#step);
     });
   }
 

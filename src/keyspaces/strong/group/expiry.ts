@@ -26,7 +26,7 @@ export class Expiry {
   }
 
   tick(): void {
-    if (this.#group.leads) this.#group.betweenEntries(this.#step);
+    if (this.#group.leads) this.#group.gaps.schedule(this.#step);
   }
 
   readonly #step = (): void => {

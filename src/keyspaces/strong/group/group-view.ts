@@ -199,8 +199,8 @@ export class GroupView {
 
   /** Why requests cannot run now, for error replies. */
   unavailableReason(): string {
-    const { failedIndex, isBootstrapping } = this.#group;
-    if (isBootstrapping) return stillApplying(this.#host.self.name);
+    const { failedIndex, lifeCycle } = this.#group;
+    if (lifeCycle.isBootstrapping) return stillApplying(this.#host.self.name);
     if (failedIndex !== undefined && !this.hasLeader)
       return `the keyspace has stopped at log entry ${failedIndex} because of an internal error: see the log of this node`;
     const { refusal } = this.#host.durabilityOf(this.#policy.durability);
@@ -240,7 +240,7 @@ export class GroupView {
       failedIndex: this.#group.failedIndex,
       term: raft?.term ?? 0,
       logVersion: this.#group.logVersion,
-      localReads: this.#group.localReads,
+      localReads: this.#group.reads.localCount,
       ...(this.#hasVacancy && { hasVacancy: true }),
       commit: raft?.log.commit ?? 0,
       logBytes: raft?.log.bytes ?? 0,

@@ -1,12 +1,23 @@
 import { knownCommand, TABLE } from '../../../data/command-lookup.ts';
 import {
+  commonVersion,
   FIRST_VERSION,
   higherVersion,
   type LogVersion,
   NEWEST_VERSION,
   OLDEST_PROPOSED_VERSION,
 } from '../../../data/log-version.ts';
+import type { NodeName } from '../../../ports/outbox.ts';
+import type { Entry } from '../../../raft/entry.ts';
 import type { Request } from '../../strong-request.ts';
+import { versionOf } from '../requests/batch.ts';
+
+export interface VersionPorts {
+  /** The nodes in the group, as far as this node knows, even if it is not one of them. */
+  members(): readonly NodeName[];
+  /** The highest log version that the node is known to support. */
+  versionOf(node: NodeName): LogVersion;
+}
 
 /**
  * Chooses the version of new log entries: the highest one that all members support.
@@ -16,14 +27,17 @@ import type { Request } from '../../strong-request.ts';
  * later leader has those entries, and adds no member that cannot apply them.
  */
 export class VersionNegotiation {
-  readonly #ofMembers: () => LogVersion;
+  readonly #ports: VersionPorts;
   #known = OLDEST_PROPOSED_VERSION;
   /** The highest version that this node has given to an entry as the leader of a term. */
   #appended = { term: 0, version: OLDEST_PROPOSED_VERSION };
 
-  /** @param ofMembers the highest version that all members are known to support. */
-  constructor(ofMembers: () => LogVersion) {
-    this.#ofMembers = ofMembers;
+  constructor(ports: VersionPorts) {
+    this.#ports = ports;
+  }
+
+  #ofMembers(): LogVersion {
+    return commonVersion(this.#ports.members().map(node => this.#ports.versionOf(node)));
   }
 
   /** The version that any node may rely on. It does not decrease while a member is unreachable. */
@@ -39,6 +53,15 @@ export class VersionNegotiation {
   /** Records that all members support this version: an entry of it is committed, or the leader says so. */
   learn(version: LogVersion): void {
     this.#known = higherVersion(this.#known, version);
+  }
+
+  learnFrom(committed: readonly Entry[]): void {
+    for (const entry of committed) if (entry.kind === 'command') this.learn(versionOf(entry.data));
+  }
+
+  /** The version to announce to another node, which would ignore one that it does not know. */
+  announcedTo(node: NodeName): LogVersion {
+    return commonVersion([this.known, this.#ports.versionOf(node)]);
   }
 
   /** The version of the leader's next entry, which a new member must support. */

@@ -96,7 +96,8 @@ export class Voters {
 
   /** The group's status: from the log on a member, and from the leader's last poll on other nodes. */
   get status(): GroupStatus & { readonly leader: MemberId | undefined } {
-    const { leader, raft, id, generation } = this.#group;
+    const { leader, raft, id } = this.#group;
+    const { generation } = this.#group.lifeCycle;
     // The committed configuration. The next leader may not have a later one.
     const configuration = raft?.log.configurations.at(raft.log.commit);
     const members = configuration?.members() ?? [];
@@ -325,7 +326,7 @@ export class Voters {
     for (const name of names) {
       const isUnheard = this.isUnheard(name);
       this.#unanswered.set(name, (this.#unanswered.get(name) ?? 0) + 1);
-      const logVersion = this.#group.logVersionFor(name);
+      const logVersion = this.#group.versions.announcedTo(name);
       this.#send(name, {
         type: 'poll',
         ...poll,

@@ -61,7 +61,7 @@ export class BusyScript {
 
   kill(target: KillTarget, done: KillDone): void {
     const { host, group, timeoutMs } = this.#shard;
-    if (target === 'any' && group.killRecoveredScript()) return done(undefined);
+    if (target === 'any' && group.lifeCycle.killRecoveredScript()) return done(undefined);
     const nowMs = host.clock.monotonicMs();
     this.#lastId = (this.#lastId ?? host.random.uint32()) + 1;
     this.#kills.set(this.#lastId, { target, done, repeatMs: nowMs, deadlineMs: nowMs + timeoutMs });

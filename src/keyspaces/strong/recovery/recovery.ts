@@ -31,7 +31,7 @@ interface Starting {
 /**
  * `COTERIE GROUPS BOOTSTRAP`: restarts a Raft group that has lost its majority for good. One node's view may be empty or
  * old, so the node that gets the command only coordinates. It asks every live member for its replica, and the node with
- * the best one starts a new generation. The others then set theirs aside (`Group.setMemberAside`).
+ * the best one starts a new generation. The others then set theirs aside (`LifeCycle.setMemberAside`).
  */
 export class Recovery {
   readonly #shards: ShardSet;
@@ -131,10 +131,10 @@ export class Recovery {
 
   #respondIfDue(starting: Starting): void {
     const { group, deadlineMs, done } = starting;
-    if (group.isBootstrapping && this.#host.clock.monotonicMs() < deadlineMs) return;
+    if (group.lifeCycle.isBootstrapping && this.#host.clock.monotonicMs() < deadlineMs) return;
     this.#starting.delete(starting);
-    if (group.isBootstrapping) done(`INDETERMINATE ${stillApplying(this.#host.self.name)}`);
-    else done(group.generation.by === this.#host.actor ? undefined : IN_PROGRESS);
+    if (group.lifeCycle.isBootstrapping) done(`INDETERMINATE ${stillApplying(this.#host.self.name)}`);
+    else done(group.lifeCycle.generation.by === this.#host.actor ? undefined : IN_PROGRESS);
   }
 
   #describe(id: ShardId): ReplicaReport {
@@ -142,10 +142,10 @@ export class Recovery {
     const log = group?.hasDiscardedKeys === false ? group.raft?.log : undefined;
     return {
       leader: view?.liveLeader ?? null,
-      generation: (group?.generation ?? FIRST_GENERATION).number,
+      generation: (group?.lifeCycle.generation ?? FIRST_GENERATION).number,
       mapVersion: this.#shards.map.version,
       needsRestart: group?.hasDiscardedKeys === true && group.isDurable,
-      isBootstrapping: group?.isBootstrapping === true,
+      isBootstrapping: group?.lifeCycle.isBootstrapping === true,
       log:
         group === undefined || log === undefined || log.last === 0
           ? null
@@ -166,7 +166,7 @@ export class Recovery {
     if (shard === undefined) return done(`ERR the keyspace has no shard ${id}`);
     const { group, view } = shard;
     if (view.liveLeader !== undefined) return done(hasLeaderError(view.liveLeader));
-    if (generation <= group.generation.number || group.isSettingAside) return done(IN_PROGRESS);
+    if (generation <= group.lifeCycle.generation.number || group.lifeCycle.isSettingAside) return done(IN_PROGRESS);
     // The recovered root shard makes this node's map final. A shard that is down may have given slots away since.
     const down = id === ROOT_SHARD ? all.filter(other => other !== shard && !other.view.confirms(map)) : [];
     if (down.length > 0) {
@@ -178,7 +178,7 @@ export class Recovery {
       ...(id !== ROOT_SHARD && { shard: id }),
       keys: group.machine.databases.keyCount,
     });
-    group.rebootstrap(generation);
+    group.lifeCycle.rebootstrap(generation);
     const starting = { group, deadlineMs: this.#host.clock.monotonicMs() + APPLY_MS, done };
     this.#starting.add(starting);
     this.#respondIfDue(starting);

@@ -34,7 +34,7 @@ export class RequestRouter implements BatchRunner {
     this.#outage = new Outage(group, shard.view, shard.timeoutMs, answered =>
       this.read([], ({ status }) => status === 'applied' && answered()),
     );
-    this.#throttle = new WriteThrottle(() => group.leads && group.outgrowsSnapshots);
+    this.#throttle = new WriteThrottle(() => group.leads && group.compaction.outgrowsSnapshots);
   }
 
   write(requests: readonly Request[], done: BatchDone): boolean {
@@ -42,12 +42,12 @@ export class RequestRouter implements BatchRunner {
   }
 
   read(requests: readonly Request[], done: BatchDone): boolean {
-    if (this.#group.readWithoutDisk(requests, done)) return true;
-    return this.canRunHere ? this.#group.read(requests, done) : this.remote.run(true, requests, done);
+    if (this.#group.reads.readWithoutDisk(requests, done)) return true;
+    return this.canRunHere ? this.#group.reads.read(requests, done) : this.remote.run(true, requests, done);
   }
 
   get localVoter(): StaleReader {
-    return this.#group;
+    return this.#group.reads;
   }
 
   withdraw(done: BatchDone): void {
@@ -113,7 +113,7 @@ export class RequestRouter implements BatchRunner {
     this.#lastForwarded.set(from, { actor, id });
     const done: BatchDone = outcome => void this.#shard.send(from, { type: 'ran', id, outcome });
     const hasBegun =
-      this.canRunHere && (isRead ? this.#group.read(requests, done) : this.#writeThrottled(requests, done));
+      this.canRunHere && (isRead ? this.#group.reads.read(requests, done) : this.#writeThrottled(requests, done));
     if (!hasBegun) done({ status: 'not-applied' });
   }
 

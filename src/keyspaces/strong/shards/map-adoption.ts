@@ -32,7 +32,7 @@ export class MapAdoption {
 
   /** Call this when the node's map has changed, after entries have been applied, and at each tick. */
   check(): void {
-    if (this.#latest() !== FIRST_MAP && this.#group.leads) this.#group.betweenEntries(this.#step);
+    if (this.#latest() !== FIRST_MAP && this.#group.leads) this.#group.gaps.schedule(this.#step);
   }
 
   readonly #step = (): void => {

@@ -146,7 +146,7 @@ export class Resharder {
 
   #nextStep(map: ShardMap): Task<void> | undefined {
     const { group } = this.#shards.root;
-    if (predates(map, group.generation) && (map !== FIRST_MAP || this.#shards.hasSeenObsoleteMap))
+    if (predates(map, group.lifeCycle.generation) && (map !== FIRST_MAP || this.#shards.hasSeenObsoleteMap))
       return this.#supersede(map);
     if (map.transfer !== null) return this.#abort(map);
     if (this.#host.clock.monotonicMs() < this.#retryMs) return undefined;
@@ -191,7 +191,7 @@ export class Resharder {
   *#resize(map: ShardMap, wanted: number): Task<void> {
     if (this.obstacle !== undefined) throw new TaskError(this.obstacle);
     const length = Math.min(MAX_NEW_SHARDS, Math.max(0, wanted - map.shards.length));
-    const firstId = nextShardId(map, this.#shards.root.group.generation);
+    const firstId = nextShardId(map, this.#shards.root.group.lifeCycle.generation);
     const added = Array.from({ length }, (_, i) => ({ id: firstId + i, voters: [] }));
     const shards = this.#balancer.place([...map.shards, ...added], wanted);
     yield* this.#commit(map, { wanted, shards, nextId: firstId + added.length });
@@ -298,7 +298,7 @@ export class Resharder {
 
   /** Commits the successor of a map, and announces it. @throws TaskError if that may have failed. */
   *#commit(map: ShardMap, changes: Partial<ShardMap>): Task<ShardMap> {
-    const next = { ...map, ...changes, version: nextVersion(map, this.#shards.root.group.generation) };
+    const next = { ...map, ...changes, version: nextVersion(map, this.#shards.root.group.lifeCycle.generation) };
     assertSuccessor(map, next);
     const outcome = yield* resultOf<BatchOutcome>(done => {
       if (!this.#shards.root.group.propose([adoptionOf(next)], done)) done({ status: 'not-applied' });

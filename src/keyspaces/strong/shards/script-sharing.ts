@@ -104,7 +104,7 @@ export class ScriptSharing {
     // A shard that was bootstrapped again may have lost its copy.
     const state = [
       root.group.machine.shard.scriptsVersion.get(),
-      ...this.#shards.all.map(({ group }) => group.generation.number),
+      ...this.#shards.all.map(({ group }) => group.lifeCycle.generation.number),
     ].join();
     if (state === this.#copiedState) return;
     this.#copyToAll(problem => {

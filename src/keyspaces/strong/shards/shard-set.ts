@@ -109,7 +109,7 @@ export class ShardSet {
 
   receive(from: Peer, { map, status }: MapMessage): void {
     if (map.version < this.#map.version) return this.#send(from);
-    if (predates(map, this.root.group.generation)) {
+    if (predates(map, this.root.group.lifeCycle.generation)) {
       this.hasSeenObsoleteMap = true;
       return;
     }

@@ -83,7 +83,7 @@ export class StrongStorage implements EngineStorage {
           if (failure !== undefined) return done(failure);
           group.setDisk(disk);
           if (typeof restored === 'string') {
-            group.setStoredMemberAside();
+            group.lifeCycle.setStoredMemberAside();
             this.#host.log.error('a strong keyspace on disk cannot be used: this node gets it again from the others', {
               db,
               ...(id !== ROOT_SHARD && { shard: id }),

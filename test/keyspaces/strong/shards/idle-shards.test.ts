@@ -68,11 +68,11 @@ describe('An idle shard', () => {
 
   it('lets its lease expire, and keeps the next one while clients read', SLOW, () => {
     const { nodes, on, leader } = quiescent({ reads: 'local' });
-    const before = on(leader).group.localReads;
+    const before = on(leader).group.reads.localCount;
     for (let i = 0; i < 6; i++) {
       nodes.advance(1_000);
       nodes.client(leader, `GET ${MOVES}`);
-      expect(on(leader).group.localReads - before).toBe(i);
+      expect(on(leader).group.reads.localCount - before).toBe(i);
     }
   });
 });

@@ -1,0 +1,135 @@
+import { type LogVersion, OLDEST_PROPOSED_VERSION } from '../../../data/log-version.ts';
+import { NO_BYTES } from '../../../lib/own-bytes.ts';
+import { runAllSteps, runInSlices } from '../../../lib/steps.ts';
+import type { RaftMember } from '../../../raft-host/raft-member.ts';
+import { isRun, type Request } from '../../strong-request.ts';
+import type { BatchDone, BatchResult } from '../requests/batch.ts';
+import type { StaleReader } from '../requests/command-queue.ts';
+import { errorReply } from '../requests/internal-request.ts';
+import { countReplied } from '../requests/run-reply.ts';
+import type { StateMachine } from '../state-machine.ts';
+import type { Applier } from './applier.ts';
+import type { LogClock } from './log-clock.ts';
+import { PendingWrites } from './pending-writes.ts';
+
+const NEEDS_ENTRY = 'UNAVAILABLE the disk refuses writes, and this read is so long that it needs an entry in the log';
+
+interface ReadingMember extends Pick<RaftMember<BatchResult>, 'raft' | 'whenUpToDate'> {
+  readonly machine: StateMachine;
+  readonly clock: LogClock;
+  readonly logVersion: LogVersion;
+  readonly lastApplied: number;
+  readonly lastRestored: number;
+  readonly canServe: boolean;
+  readonly isOnlyVoter: boolean;
+  readonly isStuckOnDisk: boolean;
+  readonly hasDiscardedKeys: boolean;
+  propose(requests: readonly Request[], done: BatchDone): boolean;
+}
+
+interface ReadPorts {
+  localReadIndex(): number | undefined;
+  allowTimeFor(bytes: number): void;
+  later(action: () => void): void;
+}
+
+/** Serves reads from this node's voter without a log entry: by ReadIndex, under a lease, or stale for `READONLY`. */
+export class Reads implements StaleReader {
+  readonly #member: ReadingMember;
+  readonly #applier: Applier;
+  readonly #ports: ReadPorts;
+  readonly #pendingWrites = new PendingWrites();
+  /** The read requests that have needed no message. */
+  localCount = 0;
+
+  constructor(member: ReadingMember, applier: Applier, ports: ReadPorts) {
+    this.#member = member;
+    this.#applier = applier;
+    this.#ports = ports;
+  }
+
+  /** Runs read-only requests: at once if that is linearizable, otherwise with ReadIndex. @returns as `Group.propose`. */
+  read(requests: readonly Request[], done: BatchDone): boolean {
+    const leastMs = this.#timeOfLocalRead(requests);
+    if (leastMs === undefined)
+      return this.#member.whenUpToDate(isUpToDate =>
+        isUpToDate ? this.#readNow(requests, undefined, done) : done({ status: 'not-applied' }),
+      );
+    this.#readNow(requests, leastMs, done);
+    return true;
+  }
+
+  /** The least log time for reads that need no message; undefined if they do need one. */
+  #timeOfLocalRead(requests: readonly Request[]): number | undefined {
+    const index = this.#ports.localReadIndex();
+    if (index === undefined || !this.#hasReadableKeys) return undefined;
+    const { time } = this.#member.machine.databases.shared.context;
+    return this.#pendingWrites.timeFor(requests, this.#member.raft!.log, this.#member.lastApplied, index, time);
+  }
+
+  get #hasReadableKeys(): boolean {
+    return this.#applier.isReadable && !this.#member.hasDiscardedKeys;
+  }
+
+  /**
+   * Reads the dataset, or proposes the requests if they have to go through the log.
+   *
+   * @param leastMs as `#timeOfLocalRead`.
+   */
+  #readNow(requests: readonly Request[], leastMs: number | undefined, done: BatchDone): void {
+    const { clock, machine, logVersion } = this.#member;
+    const local = { nowMs: Math.max(leastMs ?? 0, clock.readMs()), expiresKeys: false };
+    // Commands have the semantics of the last applied entry. If an older release wrote that, a new entry updates them.
+    const isOutdated = machine.databases.shared.context.logVersion < OLDEST_PROPOSED_VERSION;
+    const joining = isOutdated ? undefined : machine.read(requests, local, logVersion);
+    if (joining === undefined) {
+      if (!this.#member.propose(requests, done)) done({ status: 'not-applied' });
+      return;
+    }
+    runInSlices(joining, this.#ports.later, replies => {
+      if (leastMs !== undefined) this.localCount += countReplied(requests, replies);
+      // A node without a voter learns from the leader's polls that its replies may take a while.
+      this.#ports.allowTimeFor(replies.reduce((bytes, { length }) => bytes + length, 0));
+      done({ status: 'applied', replies });
+    });
+  }
+
+  get canReadStale(): boolean {
+    // The only voter is never stale, so after a restart it first applies its log.
+    const leastIndex = Math.max(1, this.#member.isOnlyVoter ? this.#member.lastRestored : 0);
+    return this.#member.canServe && this.#hasReadableKeys && this.#member.lastApplied >= leastIndex;
+  }
+
+  readStale(requests: readonly Request[], done: (replies: readonly Buffer[]) => void): boolean {
+    const { clock, machine, logVersion } = this.#member;
+    const local = { nowMs: clock.readMs(), expiresKeys: true };
+    const joining = machine.read(requests, local, logVersion);
+    if (joining === undefined) return false;
+    runInSlices(joining, this.#ports.later, replies => {
+      this.localCount += countReplied(requests, replies);
+      done(replies);
+    });
+    return true;
+  }
+
+  /**
+   * Runs reads on the only voter while its disk rejects writes. No other member can have committed anything, so the
+   * dataset is up to date once the restored log has been applied.
+   *
+   * @returns as `Group.propose`.
+   */
+  readWithoutDisk(requests: readonly Request[], done: BatchDone): boolean {
+    if (!this.#member.isStuckOnDisk) return false;
+    const { isOnlyVoter, lastApplied, lastRestored, clock, machine, logVersion } = this.#member;
+    if (!isOnlyVoter || lastApplied < lastRestored) return false;
+    const local = { nowMs: clock.readMs(), expiresKeys: true };
+    const read = (request: Request): Buffer => {
+      const joining = machine.read([request], local, logVersion);
+      if (joining !== undefined) return runAllSteps(joining)[0]!;
+      // A run that has not started comes back as single commands.
+      return isRun(request) ? NO_BYTES : errorReply(NEEDS_ENTRY);
+    };
+    done({ status: 'applied', replies: requests.map(read) });
+    return true;
+  }
+}
