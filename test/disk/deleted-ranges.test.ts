@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { BlockWriter } from '../../src/io/disk/batch-block.ts';
 import { DeletedRanges } from '../../src/io/disk/deleted-ranges.ts';
+import { ReusedBatch } from '../../src/io/disk/level-batch.ts';
 import { randomBelow } from '../../src/lib/random.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { SLOW } from '../support/long.ts';
@@ -70,6 +71,26 @@ describe('A store whose batches delete ranges', () => {
         await store.write(block.take());
         expect(await contentsOf(store)).toEqual(new Map([...model].sort(([a], [b]) => (a < b ? -1 : 1))));
       }
+    });
+  });
+
+  it('gives LevelDB only the last change of each key, in key order', async () => {
+    const { put } = ReusedBatch.prototype;
+    const keys: string[] = [];
+    plant(ReusedBatch.prototype, 'put', {
+      value(this: ReusedBatch, key: Uint8Array, value: Uint8Array) {
+        keys.push(String(Buffer.from(key)));
+        put.call(this, key, value);
+      },
+    });
+    await withStore(async store => {
+      const block = new BlockWriter();
+      for (let i = 0; i < 100; i++)
+        for (const key of ['c', 'ab', 'b', 'a']) block.add('put', bytes(key), bytes(`${i}`));
+      block.add('deleteRange', bytes('b'), bytes('c'));
+      await store.write(block.take());
+      expect(keys).toEqual(['a', 'ab', 'c']);
+      expect([...(await contentsOf(store)).values()]).toEqual(['99', '99', '99']);
     });
   });
 

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { BlockWriter, readBlock } from '../../src/io/disk/batch-block.ts';
+import { BlockReader, BlockWriter } from '../../src/io/disk/batch-block.ts';
 import { LevelStore } from '../../src/io/disk/level-store.ts';
 import type { StoreScan } from '../../src/io/disk/store-scan.ts';
 
@@ -36,9 +36,8 @@ export async function contentsOf(store: LevelStore): Promise<Contents> {
 export async function readAll(scan: StoreScan): Promise<Contents> {
   const found: Contents = new Map();
   for (let chunk = await scan.next(); chunk !== undefined; chunk = await scan.next())
-    readBlock(chunk, (operation, key, value) => {
-      found.set(textOf(key), operation === 'damaged' ? undefined : textOf(value));
-    });
+    for (const entry = new BlockReader(chunk); entry.next(); )
+      found.set(textOf(entry.key), entry.operation === 'damaged' ? undefined : textOf(entry.value));
   await scan.close();
   return found;
 }

@@ -143,15 +143,24 @@ export class BlockReader implements DiskEntry {
 
   /** Advances to the next entry; the first call moves to the first. @returns false at the end. */
   next(): boolean {
+    if (this.#next === this.bytes.length) return false;
+    this.seek(this.#next);
+    return true;
+  }
+
+  /** The offset of the current entry. */
+  get at(): number {
+    return this.keyAt - HEADER_BYTES;
+  }
+
+  /** Moves to the entry at this offset. */
+  seek(at: number): void {
     const { bytes } = this;
-    const at = this.#next;
-    if (at === bytes.length) return false;
     this.operation = OPERATIONS[bytes[at]!]!;
     this.keyAt = at + HEADER_BYTES;
     this.valueAt = this.keyAt + bytes.readUInt32LE(at + 1);
     this.end = this.valueAt + bytes.readUInt32LE(at + 5);
     this.#next = this.end + CHECKSUM_BYTES;
-    return true;
   }
 
   get key(): Buffer {
@@ -163,16 +172,23 @@ export class BlockReader implements DiskEntry {
   }
 }
 
-/** Visits the entries of a block in order. Keys and values are views of the block. */
-export function readBlock(
-  filled: FilledBlock,
-  visit: (operation: BatchOperation, key: Uint8Array, value: Uint8Array) => void,
-): void {
+/** The offsets of the last `put` or `delete` of each key in a block, in key order. */
+export function lastChangesIn(filled: FilledBlock): number[] {
   const reader = new BlockReader(filled);
-  while (reader.next()) visit(reader.operation, reader.key, reader.value);
-}
-
-/** Extends a value of `readBlock` by the space for the checksum that follows it. */
-export function withChecksumSpace({ buffer, byteOffset, length }: Uint8Array): Uint8Array {
-  return new Uint8Array(buffer, byteOffset, length + CHECKSUM_BYTES);
+  const { bytes } = reader;
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  // Most keys differ within a few bytes, which is less work than a native call.
+  const compareKeys = (a: number, b: number): number => {
+    const lengthA = view.getUint32(a + 1, true);
+    const lengthB = view.getUint32(b + 1, true);
+    for (let i = HEADER_BYTES, end = i + Math.min(lengthA, lengthB); i < end; i++)
+      if (bytes[a + i] !== bytes[b + i]) return bytes[a + i]! - bytes[b + i]!;
+    return lengthA - lengthB;
+  };
+  const offsets: number[] = [];
+  while (reader.next()) if (reader.operation !== 'deleteRange') offsets.push(reader.at);
+  // The sort is stable, so the changes of one key stay in order.
+  return offsets
+    .sort(compareKeys)
+    .filter((at, i) => i === offsets.length - 1 || compareKeys(at, offsets[i + 1]!) !== 0);
 }

@@ -54,7 +54,8 @@ export class BatchWriter {
   /** Returns the batch and begins a new one, in the block `next` if given. */
   take(next?: Uint8Array<ArrayBuffer>): Batch {
     const { byteLength } = this;
-    const batch = { ...this.#block.take(next), parts: this.#parts, byteLength };
+    const { block, length } = this.#block.take(next);
+    const batch = { block, length, parts: this.#parts, byteLength };
     this.#parts = [];
     this.#partBytes = 0;
     this.#count = 0;

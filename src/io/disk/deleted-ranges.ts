@@ -1,6 +1,6 @@
 type Bytes = Uint8Array;
 
-/** The half-open key range [`from`, `to`). `at` is the index of the deletion in its batch. */
+/** The half-open key range [`from`, `to`). `at` is the position of the deletion in its batch. */
 export interface DeletedRange {
   readonly at: number;
   readonly from: Bytes;
@@ -9,19 +9,19 @@ export interface DeletedRange {
 
 /**
  * The ranges that one batch deletes, indexed for lookups by key. The sorted ends of all ranges split the keys into
- * intervals, and each interval has the index of the last range that covers it:
+ * intervals, and each interval has the position of the last range that covers it:
  *
  *     0: a–e, 1: c–g     ends a c e g     last a–c 0, c–e 1, e–g 1
  */
 export class DeletedRanges {
   readonly #ends: readonly Bytes[];
   /** For the interval that begins at the same index of `#ends`; -1 when no range covers it. */
-  readonly #last: Int32Array;
+  readonly #last: Float64Array;
 
   constructor(ranges: readonly DeletedRange[]) {
     const sorted = ranges.flatMap(({ from, to }) => [from, to]).sort(Buffer.compare);
     this.#ends = sorted.filter((end, i) => i === 0 || Buffer.compare(sorted[i - 1]!, end) !== 0);
-    this.#last = new Int32Array(this.#ends.length).fill(-1);
+    this.#last = new Float64Array(this.#ends.length).fill(-1);
     // Ranges are visited from the last to the first, so each interval is assigned once. `next` skips the assigned ones
     // (union-find).
     const next = Int32Array.from({ length: this.#ends.length + 1 }, (_, i) => i);
@@ -41,7 +41,7 @@ export class DeletedRanges {
     }
   }
 
-  /** The index of the last deletion in the batch that covers the key, or -1. */
+  /** The position of the last deletion in the batch that covers the key, or -1. */
   lastCovering(key: Bytes): number {
     const interval = this.#intervalOf(key);
     return interval < 0 ? -1 : this.#last[interval]!;

@@ -17,32 +17,44 @@ export interface LevelBatch {
   write(): Promise<void>;
 }
 
-/** `_write` belongs to abstract-level's interface for implementors. Unlike `write` it leaves the batch open. */
-type ChainedBatch = ReturnType<Level['batch']> & { _write(options: { sync: boolean }): Promise<void> };
+/**
+ * abstract-level's interface for implementors. Unlike the public one it leaves the batch open after a write, and does
+ * not build an object with encodings and hooks for each change.
+ */
+interface ChainedBatch {
+  _put(key: Bytes, value: Bytes): void;
+  _del(key: Bytes): void;
+  _write(options: { sync: boolean }): Promise<void>;
+  _clear(): void;
+}
 
 /** One chained batch, reused for many writes. It retains the memory of the largest until the store is closed. */
 export class ReusedBatch implements LevelBatch {
+  length = 0;
+  readonly #db: Level;
   readonly #batch: ChainedBatch;
 
   constructor(db: Level) {
-    this.#batch = db.batch() as ChainedBatch;
-  }
-
-  get length(): number {
-    return this.#batch.length;
+    this.#db = db;
+    this.#batch = db.batch() as unknown as ChainedBatch;
   }
 
   put(key: Bytes, value: Bytes): void {
-    this.#batch.put(key, value);
+    this.#batch._put(key, value);
+    this.length++;
   }
 
   delete(key: Bytes): void {
-    this.#batch.del(key);
+    this.#batch._del(key);
+    this.length++;
   }
 
   async write(): Promise<void> {
+    // The addon would crash.
+    if (this.#db.status !== 'open') throw new Error('LevelDB is not open');
     await this.#batch._write({ sync: true });
-    this.#batch.clear();
+    this.#batch._clear();
+    this.length = 0;
   }
 }
 

@@ -6,9 +6,10 @@ import { type DiskFailure, type KeyRange, RESERVED_FIRST_BYTE } from '../../port
 import { NEWEST_SCHEMA } from '../../store/disk-tables.ts';
 import { isSmallContainer } from '../small-container.ts';
 import { readBackupMarker, syncDirectory, writeBackup } from './backup-files.ts';
-import { BlockReader, CHECKSUM_BYTES, type FilledBlock, readBlock, withChecksumSpace } from './batch-block.ts';
+import { BlockReader, CHECKSUM_BYTES, type FilledBlock, lastChangesIn } from './batch-block.ts';
 import { DamageMarkers } from './damage-markers.ts';
 import { type DeletedRange, DeletedRanges } from './deleted-ranges.ts';
+import { entryCrc } from './entry-crc.ts';
 import { crashesOnOpen } from './level-abort-check.ts';
 import { ArrayBatch, type LevelBatch, ReusedBatch } from './level-batch.ts';
 import { failureOf } from './level-failure.ts';
@@ -209,12 +210,7 @@ export class LevelStore {
     const batch = filled.length > MAX_REUSED_BYTES ? new ArrayBatch(this.#db) : this.#reusedBatch;
     const ranges = new DeletedRanges(rangesIn(filled));
     await this.#deleteStoredKeys(ranges, batch);
-    let at = 0;
-    readBlock(filled, (operation, key, value) => {
-      // A change is omitted if a later range of the same batch covers it.
-      if (operation !== 'deleteRange' && ranges.lastCovering(key) < at) add(batch, operation, key, value);
-      at++;
-    });
+    addChanges(batch, filled, ranges);
     if (segment !== undefined) batch.put(SEGMENT_KEY, withChecksum(SEGMENT_KEY, bytesOf(segment)));
     if (batch.length === 0) return;
     await batch.write();
@@ -352,33 +348,36 @@ function bytesOf(segment: number): Buffer {
 function rangesIn(filled: FilledBlock): DeletedRange[] {
   const ranges: DeletedRange[] = [];
   const reader = new BlockReader(filled);
-  for (let at = 0; reader.next(); at++)
-    if (reader.operation === 'deleteRange') ranges.push({ at, from: reader.key, to: reader.value });
+  while (reader.next())
+    if (reader.operation === 'deleteRange') ranges.push({ at: reader.at, from: reader.key, to: reader.value });
   return ranges;
 }
 
-function add(batch: LevelBatch, operation: string, key: Bytes, value: Bytes): void {
-  if (operation === 'delete') {
-    batch.delete(key);
-    return;
+/**
+ * Adds the changes that no later one of the block overrides. They are sorted, because LevelDB's skip list then finds
+ * most of each search path in the CPU cache.
+ */
+function addChanges(batch: LevelBatch, filled: FilledBlock, ranges: DeletedRanges): void {
+  const reader = new BlockReader(filled);
+  const { buffer, byteOffset } = filled.block;
+  for (const at of lastChangesIn(filled)) {
+    reader.seek(at);
+    const { bytes, operation, keyAt, valueAt, end } = reader;
+    const key = new Uint8Array(buffer, byteOffset + keyAt, valueAt - keyAt);
+    if (ranges.lastCovering(key) > at) continue;
+    if (operation === 'delete') batch.delete(key);
+    else {
+      bytes.writeUInt32LE(entryCrc(bytes, keyAt, end), end);
+      batch.put(key, new Uint8Array(buffer, byteOffset + valueAt, end + CHECKSUM_BYTES - valueAt));
+    }
   }
-  const stored = withChecksumSpace(value);
-  writeChecksum(stored, crc32(value, crc32(key)), value.length);
-  batch.put(key, stored);
 }
 
 /** Appends the checksum of key and value to the value, as it is stored. */
 export function withChecksum(key: Bytes, value: Bytes): Bytes {
   const all = Buffer.concat([value, Buffer.alloc(CHECKSUM_BYTES)]);
-  writeChecksum(all, crc32(value, crc32(key)), value.length);
+  all.writeUInt32LE(crc32(value, crc32(key)), value.length);
   return all;
-}
-
-function writeChecksum(target: Bytes, sum: number, at: number): void {
-  target[at] = sum & 255;
-  target[at + 1] = (sum >>> 8) & 255;
-  target[at + 2] = (sum >>> 16) & 255;
-  target[at + 3] = sum >>> 24;
 }
 
 /**
