@@ -4,7 +4,7 @@ import type { MemberId } from '../raft/configuration.ts';
 import type { Effects, HardState } from '../raft/effects.ts';
 import type { Entry } from '../raft/entry.ts';
 import type { SnapshotMeta } from '../raft/snapshot.ts';
-import { pack, packEntry, unpack } from './packed.ts';
+import { packEntry, packToView, unpack } from './packed.ts';
 import { parseEntry, parsePosition, parseSnapshotMeta } from './raft-wire.ts';
 
 /** A member's snapshot: the state after the entry at its position. */
@@ -38,12 +38,14 @@ export class LogKeys {
   /** The key range `[from, to)`. */
   readonly from: Buffer;
   readonly to: Buffer;
+  readonly state: Buffer;
   /** Validates a snapshot's bytes. */
   readonly isSnapshot: (bytes: Uint8Array) => boolean;
 
   constructor(prefix: readonly number[], isSnapshot: (bytes: Uint8Array) => boolean) {
     this.from = Buffer.from(prefix);
     this.to = Buffer.from([...prefix.slice(0, -1), prefix.at(-1)! + 1]);
+    this.state = this.key(KEY.state);
     this.isSnapshot = isSnapshot;
   }
 
@@ -166,7 +168,7 @@ export class GroupLog {
   }
 
   #putState(): void {
-    this.#put(this.#keys.key(KEY.state), { ...this.#hardState, last: this.#last });
+    this.#put(this.#keys.state, { ...this.#hardState, last: this.#last });
   }
 
   #putSnapshot({ meta, bytes }: GroupSnapshot): void {
@@ -174,7 +176,7 @@ export class GroupLog {
   }
 
   #put(key: Uint8Array, value: unknown): void {
-    this.#disk.put(key, pack(value));
+    this.#disk.put(key, packToView(value));
     this.#isDirty = true;
   }
 }

@@ -1,4 +1,4 @@
-import { Packr } from 'msgpackr';
+import { Packr, RESET_BUFFER_MODE } from 'msgpackr';
 import { assert } from '../lib/assert.ts';
 import { NO_BYTES } from '../lib/own-bytes.ts';
 import type { Entry } from '../raft/entry.ts';
@@ -16,19 +16,25 @@ const BIN_32 = 0xc6;
 
 /** One MessagePack value: `head`, then `tail`, which is a large command by reference. */
 export interface Packed {
+  /** Valid until the next value is packed. */
   readonly head: Uint8Array;
   readonly tail?: Uint8Array;
 }
 
 export function pack(value: unknown): Uint8Array {
-  return Uint8Array.from(packr.pack(value));
+  return new Uint8Array(packToView(value));
+}
+
+/** Like `pack`, but allocates no memory: the result is valid until the next value is packed. */
+export function packToView(value: unknown): Buffer {
+  return packr.pack(value, RESET_BUFFER_MODE);
 }
 
 export function packEntry(entry: Entry): Packed {
-  return isLarge(entry) ? packBefore(withDataLast(entry), entry.data) : { head: pack(entry) };
+  return isLarge(entry) ? packBefore(withDataLast(entry), entry.data) : { head: packToView(entry) };
 }
 
-/** Raft sends a large command in a message of its own. The result pins a larger buffer, so it should not be kept. */
+/** Raft sends a large command in a message of its own. */
 export function packMessage(message: Message): Packed {
   if (message.type === 'append' && message.entries.length === 1) {
     const [entry] = message.entries;
@@ -37,7 +43,7 @@ export function packMessage(message: Message): Packed {
     const [command] = message.commands;
     if (isLarge(command!)) return packBefore(withLast(message, 'commands', [withDataLast(command)]), command.data);
   }
-  return { head: packr.pack(message) };
+  return { head: packToView(message) };
 }
 
 function isLarge<T extends object>(value: T): value is T & { readonly data: Uint8Array } {
@@ -55,7 +61,7 @@ function withLast(value: object, name: string, field: unknown): object {
 
 /** Packs a value that ends with empty binary data, as if that were `tail`. */
 function packBefore(value: object, tail: Uint8Array): Packed {
-  const packed = packr.pack(value);
+  const packed = packToView(value);
   assert(packed.at(-2) === BIN_8 && packed.at(-1) === 0, 'Cannot pack a command: it is not the last field');
   const head = Buffer.concat([packed.subarray(0, -2), Buffer.of(BIN_32, 0, 0, 0, 0)]);
   head.writeUInt32BE(tail.length, head.length - 4);

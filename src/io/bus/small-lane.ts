@@ -4,7 +4,7 @@ import { HEADER_BYTES, WHOLE, writeHeader } from './frame.ts';
 import { SLAB_BYTES, type SlabPool } from './slab-pool.ts';
 
 /** Up to this size a copy is cheaper than another buffer in a `writev`. */
-const INLINE_BYTES = 4_096;
+const INLINE_BYTES = 16_384;
 
 /** Part of the byte stream: a slice of a slab, or a body passed by reference. */
 interface Segment {

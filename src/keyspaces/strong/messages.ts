@@ -6,7 +6,7 @@ import { GatherWriter } from '../../lib/gather-writer.ts';
 import { actor, list, name, natural, type Parsed, parserOf } from '../../lib/message-schemas.ts';
 import { MAX_MEMBERS } from '../../raft/configuration.ts';
 import type { Message } from '../../raft/messages.ts';
-import { LARGE_COMMAND_BYTES, pack, packMessage, unpack, unpackInPlace } from '../../raft-host/packed.ts';
+import { LARGE_COMMAND_BYTES, packMessage, packToView, unpack, unpackInPlace } from '../../raft-host/packed.ts';
 import { parseRaftMessage } from '../../raft-host/raft-wire.ts';
 import { type Encoded, MessageType } from '../../wire/message-type.ts';
 import type { Request } from '../strong-request.ts';
@@ -208,7 +208,7 @@ export function encodeStrong(db: number, message: StrongMessage, shard = ROOT_SH
     case 'report':
     case 'kill':
     case 'killed':
-      out.raw(pack(message));
+      out.raw(packToView(message));
       break;
     case 'map':
       out.bytes(encodeMap(message.map));
@@ -218,7 +218,7 @@ export function encodeStrong(db: number, message: StrongMessage, shard = ROOT_SH
       break;
     case 'copy':
     case 'recovery':
-      out.raw(pack(message.message));
+      out.raw(packToView(message.message));
       break;
     case 'map-version':
       out.f64(message.version);

@@ -118,6 +118,7 @@ export class ReplicaDisk {
   readonly #actors: Actors;
   readonly #setAside: StoragePorts['setAside'];
   readonly #logKeys: LogKeys;
+  readonly #stateKey: Buffer;
   /** By side, then by the position of the dataset. */
   readonly #pages: [StoredPages[], StoredPages[]] = [[], []];
   #log: GroupLog;
@@ -129,6 +130,7 @@ export class ReplicaDisk {
     this.#changes = new BufferedChanges(disk);
     this.#db = db;
     this.#actors = actors;
+    this.#stateKey = Buffer.of(DiskTable.strongState, db);
     this.#logKeys = new LogKeys([DiskTable.strongLog, db], () => true);
     this.#log = new GroupLog(disk, undefined, this.#logKeys, true);
   }
@@ -215,7 +217,7 @@ export class ReplicaDisk {
       out.u8(logVersion);
     }
     if (logVersion >= DATABASES_VERSION) writePlacements(out, placements);
-    this.#disk.put(this.#stateKey(), out.view());
+    this.#disk.put(this.#stateKey, out.view());
     for (const [position, dataset] of datasets.entries()) this.#putDataset(applied, dataset, position, side);
     this.#putNamed(replica.scripts, sha => this.#scriptKey(side, sha), writeScript);
     this.#putNamed(replica.libraries, name => this.#libraryKey(side, name), writeLibrary);
@@ -297,7 +299,7 @@ export class ReplicaDisk {
   get #replicaRanges(): readonly KeyRange[] {
     const ofSide = (side: Side): readonly KeyRange[] =>
       (['records', 'pages'] as const).flatMap(content => datasetRanges(content, side, this.#db));
-    return [[this.#stateKey(), Buffer.of(DiskTable.strongState, this.#db + 1)], ...ofSide(0), ...ofSide(1)];
+    return [[this.#stateKey, Buffer.of(DiskTable.strongState, this.#db + 1)], ...ofSide(0), ...ofSide(1)];
   }
 
   /**
@@ -364,7 +366,7 @@ export class ReplicaDisk {
   }
 
   #readState(replica: Replica, done: (failure: DiskFailure | undefined, state: StoredState | undefined) => void): void {
-    const key = this.#stateKey();
+    const key = this.#stateKey;
     let state: StoredState | undefined;
     const scripts: [string, CachedScript][] = [];
     let isDamaged = false;
@@ -461,10 +463,6 @@ export class ReplicaDisk {
     suffix.reset();
     writePosition(suffix, position);
     return Buffer.concat([key, suffix.view()]);
-  }
-
-  #stateKey(): Buffer {
-    return Buffer.of(DiskTable.strongState, this.#db);
   }
 }
 
