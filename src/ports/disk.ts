@@ -115,6 +115,8 @@ export interface Disk {
    * key.
    */
   deleteRange(from: Uint8Array, to: Uint8Array): void;
+  /** Creates a buffer for changes that must join one batch together, but take several iterations to make. */
+  stage(): StagedChanges;
   /**
    * Raises the store's schema version to at least `version` before the open batch becomes durable, because older
    * releases would misread what is put from now on. The version never falls.
@@ -146,10 +148,25 @@ export interface Disk {
   close(done: DiskDone): void;
 }
 
+/** Changes that are not in any batch yet. They are discarded by dropping this object. */
+export interface StagedChanges extends Pick<Disk, 'put' | 'delete' | 'deleteRange'> {
+  /** Moves the changes so far to the end of the open batch, without work for each of them. */
+  commit(): void;
+}
+
 /** What the owner of some tables needs. */
 export type TableDisk = Pick<
   Disk,
-  'pendingBytes' | 'backlogBytes' | 'lost' | 'put' | 'delete' | 'deleteRange' | 'requireSchema' | 'flush' | 'scan'
+  | 'pendingBytes'
+  | 'backlogBytes'
+  | 'lost'
+  | 'put'
+  | 'delete'
+  | 'deleteRange'
+  | 'stage'
+  | 'requireSchema'
+  | 'flush'
+  | 'scan'
 >;
 
 /**

@@ -398,6 +398,27 @@ export function describeDisk(kind: string, makeBench: () => Promise<DiskBench>, 
       expect(disk.pendingChanges).toBe(0);
     });
 
+    it.each([0, 5])('adds staged changes to the batch that is open at their commit, with %i MiB more', async mib => {
+      const disk = await open();
+      const staged = disk.stage();
+      staged.put(key('a'), key('staged'));
+      for (let i = 0; i < mib; i++) staged.put(key(`large${i}`), Buffer.alloc(1 << 20));
+      staged.deleteRange(key('l'), key('m'));
+      staged.delete(key('b'));
+      staged.put(key('c'), key('staged'));
+      put(disk, 'b=flushed');
+      await flush(disk);
+      expect(await contents(disk)).toEqual(['b=flushed']);
+      put(disk, 'a=before');
+      staged.commit();
+      expect(disk.pendingChanges).toBe(5 + mib);
+      put(disk, 'c=after');
+      staged.commit();
+      await flush(disk);
+      await crash(disk);
+      expect(await contents(await open())).toEqual(['a=staged', 'c=after']);
+    });
+
     it('refuses its reserved keys', async () => {
       const disk = await open();
       expect(() => disk.put(Buffer.alloc(0), FIRST)).toThrow('reserved');

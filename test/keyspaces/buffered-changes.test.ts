@@ -3,10 +3,13 @@ import { COALESCED_KEYS, MIN_COALESCED_BYTES } from '../../src/data/changes.ts';
 import { BufferedChanges } from '../../src/keyspaces/buffered-changes.ts';
 import type { Changes } from '../../src/keyspaces/record-table.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
+import { stageFor } from '../../src/sim/disk/staged-changes.ts';
+
+const bufferFor = (disk: Changes) => new BufferedChanges(Object.assign(disk, { stage: () => stageFor(disk) }));
 
 test('Only the last of successive values of a key is written to disk, and everything else in order', () => {
   const seen: string[] = [];
-  const held = new BufferedChanges({
+  const held = bufferFor({
     put: (key, value) => void seen.push(`${key}=${value}`),
     delete: key => void seen.push(`-${key}`),
     deleteRange: (from, to) => void seen.push(`-${from}..${to}`),
@@ -30,7 +33,7 @@ test('Only the last of successive values of a key is written to disk, and everyt
 test('Alternating writes of a few keys are coalesced, and the disk ends as without the buffer', () => {
   const random = new SeededRandom(1);
   const [direct, buffered] = [new MapDisk(), new MapDisk()];
-  const held = new BufferedChanges(buffered);
+  const held = bufferFor(buffered);
   for (let i = 0; i < 5_000; i++) {
     const [kind, key] = [random.uint32() % 20, Buffer.of(120 + (random.uint32() % 16))];
     for (const changes of [direct, held]) {
@@ -47,7 +50,7 @@ test('Alternating writes of a few keys are coalesced, and the disk ends as witho
 
 test('Of many large values, most reach the disk by reference', () => {
   const put = vi.fn<Changes['put']>();
-  const held = new BufferedChanges({ put, delete() {}, deleteRange() {} });
+  const held = bufferFor({ put, delete() {}, deleteRange() {} });
   const value = Buffer.alloc(500_000);
   for (let key = 0; key < 200; key++) held.put(Buffer.of(key), Buffer.of(), value);
   held.release();
@@ -57,11 +60,35 @@ test('Of many large values, most reach the disk by reference', () => {
 test('The last value of each key wins among more keys than are coalesced', () => {
   const rounds = new Uint8Array(COALESCED_KEYS + 10_000);
   const put: Changes['put'] = (key, value) => rounds.set([value[0]!], Number(String(key)));
-  const held = new BufferedChanges({ put, delete() {}, deleteRange() {} });
+  const held = bufferFor({ put, delete() {}, deleteRange() {} });
   for (const value of [1, 2].map(round => Buffer.alloc(MIN_COALESCED_BYTES, round)))
     for (const key of rounds.keys()) held.put(Buffer.from(String(key)), value);
   held.release();
   expect(new Set(rounds)).toEqual(new Set([2]));
+});
+
+test('Releasing many changes takes no work for each of them', () => {
+  let calls = 0;
+  const count = (): void => void calls++;
+  const changes = { put: count, delete: count, deleteRange: count };
+  const held = new BufferedChanges({ ...changes, stage: () => ({ ...changes, commit: count }) });
+  for (let key = 0; key < 50_000; key++) {
+    held.delete(Buffer.from(`old:${key}`));
+    held.put(Buffer.from(`new:${key}`), Buffer.alloc(64));
+  }
+  calls = 0;
+  held.release();
+  expect(calls).toBe(2);
+});
+
+test('Discarded changes never reach the disk', () => {
+  const disk = new MapDisk();
+  const held = bufferFor(disk);
+  for (const key of [1, 2]) held.put(Buffer.of(key), Buffer.of(key));
+  held.discard();
+  held.put(Buffer.of(3), Buffer.of(3));
+  held.release();
+  expect([...disk.values.keys()]).toEqual([3]);
 });
 
 /** For keys of one byte. */

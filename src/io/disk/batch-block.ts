@@ -90,6 +90,13 @@ export class BlockWriter {
     this.#length = end;
   }
 
+  /** Moves the entries of another writer here. That one keeps its memory. */
+  moveFrom(other: BlockWriter): void {
+    other.#block?.copy(this.#blockOf(this.#length + other.#length), this.#length, 0, other.#length);
+    this.#length += other.#length;
+    other.#length = 0;
+  }
+
   /** Returns the block and begins a new one, in `next` if given. */
   take(next?: Uint8Array<ArrayBuffer>): FilledBlock {
     const filled = { block: this.#block ?? this.#grow(0), length: this.#length };

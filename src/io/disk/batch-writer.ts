@@ -1,3 +1,6 @@
+import { assert } from '../../lib/assert.ts';
+import { NO_BYTES } from '../../lib/own-bytes.ts';
+import { RESERVED_FIRST_BYTE } from '../../ports/disk.ts';
 import { type BatchOperation, BlockWriter, CHECKSUM_BYTES, type FilledBlock } from './batch-block.ts';
 
 /** A block is closed at this size, so that a large batch is never reallocated as a whole. */
@@ -11,7 +14,7 @@ export interface Batch extends FilledBlock {
   readonly byteLength: number;
 }
 
-/** Accumulates the open batch. */
+/** Accumulates the open batch, or staged changes. */
 export class BatchWriter {
   readonly #block = new BlockWriter();
   #parts: Uint8Array[] = [];
@@ -25,6 +28,32 @@ export class BatchWriter {
   /** The number of changes. */
   get count(): number {
     return this.#count;
+  }
+
+  put(key: Uint8Array, value: Uint8Array, tail?: Uint8Array): void {
+    assertOwn(key);
+    if (tail === undefined) this.add('put', key, value);
+    else this.addLarge(key, value, tail);
+  }
+
+  delete(key: Uint8Array): void {
+    assertOwn(key);
+    this.add('delete', key, NO_BYTES);
+  }
+
+  deleteRange(from: Uint8Array, to: Uint8Array): void {
+    assertOwn(from);
+    this.add('deleteRange', from, to);
+  }
+
+  /** Moves the changes of another writer here. Only its last block is copied. */
+  moveFrom(other: BatchWriter): void {
+    if (other.#parts.length > 0) this.#addParts(this.#closeBlock());
+    for (const part of other.#parts) this.#addParts(part);
+    this.#block.moveFrom(other.#block);
+    this.#count += other.#count;
+    other.#reset();
+    if (this.#block.length >= BLOCK_BYTES) this.#addParts(this.#closeBlock());
   }
 
   add(operation: BatchOperation, key: Uint8Array, value: Uint8Array): void {
@@ -56,11 +85,20 @@ export class BatchWriter {
     const { byteLength } = this;
     const { block, length } = this.#block.take(next);
     const batch = { block, length, parts: this.#parts, byteLength };
+    this.#reset();
+    return batch;
+  }
+
+  #reset(): void {
     this.#parts = [];
     this.#partBytes = 0;
     this.#count = 0;
-    return batch;
   }
+}
+
+/** Asserts that the key is not reserved by the disk. */
+function assertOwn(key: Uint8Array): void {
+  assert(key.length > 0 && key[0] !== RESERVED_FIRST_BYTE, 'Cannot use a key: it is empty or reserved');
 }
 
 /** Yields the bytes [`from`, `to`) of a batch in order, in chunks of at most `maxBytes`. */

@@ -1,13 +1,5 @@
 import { closeSync, openSync } from 'node:fs';
-import { assert } from '../../lib/assert.ts';
-import {
-  type Disk,
-  type DiskDone,
-  type DiskFailure,
-  type DiskReader,
-  type KeyRange,
-  RESERVED_FIRST_BYTE,
-} from '../../ports/disk.ts';
+import type { Disk, DiskDone, DiskFailure, DiskReader, KeyRange, StagedChanges } from '../../ports/disk.ts';
 import { SPLIT_BATCHES_SCHEMA } from '../../store/disk-tables.ts';
 import { type Batch, BatchWriter } from './batch-writer.ts';
 import { FileSync } from './file-sync.ts';
@@ -34,7 +26,6 @@ const MAX_SEGMENTS_BEHIND = 32;
 const MAX_BYTES_BEHIND = 1 << 30;
 /** A group commit waits at most this many event-loop iterations for more changes. */
 const MAX_GROUP_COMMIT_ITERATIONS = 10;
-const NOTHING = Buffer.alloc(0);
 
 /**
  * The real disk: a WAL written by the main thread, and a LevelDB that applies it in a worker thread (`LoggedStore`). A
@@ -143,20 +134,29 @@ export class LevelDisk implements Disk {
   }
 
   put(key: Uint8Array, value: Uint8Array, tail?: Uint8Array): void {
-    assertOwn(key);
-    if (tail === undefined) this.#open.add('put', key, value);
-    else this.#open.addLarge(key, value, tail);
-    if (this.#open.byteLength >= EARLY_BYTES) this.#scheduleFlush();
+    this.#open.put(key, value, tail);
+    this.#flushIfLarge();
   }
 
   delete(key: Uint8Array): void {
-    assertOwn(key);
-    this.#open.add('delete', key, NOTHING);
+    this.#open.delete(key);
   }
 
   deleteRange(from: Uint8Array, to: Uint8Array): void {
-    assertOwn(from);
-    this.#open.add('deleteRange', from, to);
+    this.#open.deleteRange(from, to);
+  }
+
+  stage(): StagedChanges {
+    const staged = new BatchWriter();
+    const commit = (): void => {
+      this.#open.moveFrom(staged);
+      this.#flushIfLarge();
+    };
+    return Object.assign(staged, { commit });
+  }
+
+  #flushIfLarge(): void {
+    if (this.#open.byteLength >= EARLY_BYTES) this.#scheduleFlush();
   }
 
   requireSchema(version: number): void {
@@ -401,9 +401,4 @@ function lagOf(segmentBytes: number): number {
 
 function callAll(all: readonly DiskDone[], failure: DiskFailure | undefined): void {
   for (const done of all) done(failure);
-}
-
-/** Asserts that the key is not reserved by the disk. */
-function assertOwn(key: Uint8Array): void {
-  assert(key.length > 0 && key[0] !== RESERVED_FIRST_BYTE, 'Cannot use a key: it is empty or reserved');
 }

@@ -1,6 +1,6 @@
 import type { Histogram } from '../../lib/histogram.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { Disk, DiskDone, DiskFailure, DiskReader, KeyRange } from '../../ports/disk.ts';
+import type { Disk, DiskDone, DiskFailure, DiskReader, KeyRange, StagedChanges } from '../../ports/disk.ts';
 
 /**
  * Measures the latency of each `flush`, including the wait for the previous one. It wraps the port, because the Raft
@@ -70,6 +70,10 @@ export class TimedDisk implements Disk {
 
   deleteRange(from: Uint8Array, to: Uint8Array): void {
     this.#disk.deleteRange(from, to);
+  }
+
+  stage(): StagedChanges {
+    return this.#disk.stage();
   }
 
   requireSchema(version: number): void {

@@ -7,9 +7,11 @@ import {
   type DiskReader,
   type KeyRange,
   RESERVED_FIRST_BYTE,
+  type StagedChanges,
 } from '../../ports/disk.ts';
 import type { VirtualTime } from '../world/virtual-clock.ts';
 import type { Change, SimulatedStore } from './simulated-store.ts';
+import { stageFor } from './staged-changes.ts';
 
 /**
  * `put`: a change was added to the open batch. `flush`: the flush of a batch has begun. `flushed`: the batch is
@@ -97,6 +99,10 @@ export class SimulatedDisk implements Disk {
 
   deleteRange(from: Uint8Array, to: Uint8Array): void {
     this.#add({ change: 'deleteRange', key: named(from), to: latin1(to) }, from.length + to.length);
+  }
+
+  stage(): StagedChanges {
+    return stageFor(this);
   }
 
   #add(change: Change, bytes: number): void {

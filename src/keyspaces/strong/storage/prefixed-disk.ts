@@ -1,16 +1,15 @@
-import type { DiskDone, DiskEntry, DiskReader, TableDisk } from '../../../ports/disk.ts';
+import { ByteWriter } from '../../../lib/byte-writer.ts';
+import type { DiskDone, DiskEntry, DiskReader, StagedChanges, TableDisk } from '../../../ports/disk.ts';
 
 /** The keys of a disk that begin with a prefix, as a disk of their own. Batches and flushes are shared. */
 export class PrefixedDisk implements TableDisk {
   readonly #disk: TableDisk;
   readonly #prefix: Buffer;
-  /** The prefix, and room for most keys. */
-  readonly #scratch: Buffer;
+  readonly #scratch = new ByteWriter(256);
 
   constructor(disk: TableDisk, prefix: Buffer) {
     this.#disk = disk;
     this.#prefix = prefix;
-    this.#scratch = Buffer.concat([prefix], 1_024);
   }
 
   get pendingBytes(): number {
@@ -26,10 +25,7 @@ export class PrefixedDisk implements TableDisk {
   }
 
   put(key: Uint8Array, value: Uint8Array, tail?: Uint8Array): void {
-    const length = this.#prefix.length + key.length;
-    if (length > this.#scratch.length) return this.#disk.put(this.#prefixed(key), value, tail);
-    this.#scratch.set(key, this.#prefix.length);
-    this.#disk.put(this.#scratch.subarray(0, length), value, tail);
+    this.#disk.put(this.#prefixedView(key), value, tail);
   }
 
   delete(key: Uint8Array): void {
@@ -38,6 +34,16 @@ export class PrefixedDisk implements TableDisk {
 
   deleteRange(from: Uint8Array, to: Uint8Array): void {
     this.#disk.deleteRange(this.#prefixed(from), this.#prefixed(to));
+  }
+
+  stage(): StagedChanges {
+    const staged = this.#disk.stage();
+    return {
+      put: (key, value, tail) => staged.put(this.#prefixedView(key), value, tail),
+      delete: key => staged.delete(this.#prefixedView(key)),
+      deleteRange: (from, to) => staged.deleteRange(this.#prefixed(from), this.#prefixed(to)),
+      commit: () => staged.commit(),
+    };
   }
 
   requireSchema(version: number): void {
@@ -55,6 +61,14 @@ export class PrefixedDisk implements TableDisk {
       damaged: key => reader.damaged(key.subarray(length)),
       end: failure => reader.end(failure),
     });
+  }
+
+  /** Valid until the next call. */
+  #prefixedView(key: Uint8Array): Buffer {
+    this.#scratch.reset();
+    this.#scratch.raw(this.#prefix);
+    this.#scratch.raw(key);
+    return this.#scratch.view();
   }
 
   #prefixed(key: Uint8Array): Buffer {
