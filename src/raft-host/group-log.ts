@@ -104,9 +104,9 @@ export class GroupLog {
     return this.#isDirty;
   }
 
-  /** What the next flush has to write, including the changes of the disk's other users. */
-  get pendingBytes(): number {
-    return this.#disk.pendingBytes;
+  /** What the disk has to write before or during the next flush, including the changes of its other users. */
+  get backlogBytes(): number {
+    return this.#disk.backlogBytes;
   }
 
   /** Deletes any earlier log and starts a new one. */

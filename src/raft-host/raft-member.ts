@@ -161,7 +161,7 @@ export abstract class RaftMember<Result> {
   #makeSteps(): DurableSteps {
     return new DurableSteps(this.#log, () => {
       const next = this.#raft && this.#step(this.#raft);
-      if (this.#log?.isDirty) this.allowTimeFor(this.#log.pendingBytes);
+      if (this.#log?.isDirty) this.allowTimeFor(this.#log.backlogBytes);
       return next;
     });
   }

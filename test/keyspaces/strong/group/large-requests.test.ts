@@ -5,8 +5,10 @@ import { MAX_ENTRY_BYTES, sizeErrorOf } from '../../../../src/keyspaces/strong/g
 import { encodeBatch, encodeLargeBatch } from '../../../../src/keyspaces/strong/requests/batch.ts';
 import type { Request } from '../../../../src/keyspaces/strong-request.ts';
 import { bytesOf } from '../../../../src/keyspaces/strong-request.ts';
+import { SimulatedDisk } from '../../../../src/sim/disk/simulated-disk.ts';
 import type { Nodes } from '../../../node/test-nodes.ts';
 import { SLOW } from '../../../support/long.ts';
+import { plant } from '../../../support/plant.ts';
 import { groupSeenBy, ON_DISK, StrongClient, threeStrong } from '../strong-nodes.ts';
 
 const LARGE = 'x'.repeat(17 << 20);
@@ -21,6 +23,21 @@ function untilReply(nodes: Nodes, client: StrongClient, command: readonly string
     if (reply !== '') return reply;
   }
 }
+
+it('A small flush that is slow because of earlier large writes causes no election', () => {
+  const nodes = threeStrong(ON_DISK);
+  const { leader, term } = groupSeenBy(nodes, 'n1');
+  const client = new StrongClient(nodes, leader!);
+  expect(client.call('SET small value')).toBe('+OK\r\n');
+  plant(SimulatedDisk.prototype, 'backlogBytes', { get: () => 20 << 20 });
+  for (const drive of nodes.drives.values()) {
+    const durationsMs = [1_500];
+    drive.flushMs = () => durationsMs.pop() ?? 1;
+  }
+  expect(untilReply(nodes, client, ['INCR', 'n'])).toBe(':1\r\n');
+  nodes.advance(2_000);
+  expect(groupSeenBy(nodes, 'n1')).toMatchObject({ leader, term });
+});
 
 describe('A request above 16 MiB', () => {
   it.each(['leader', 'follower'])('causes no election through a %s, although its flush takes a second', SLOW, role => {
