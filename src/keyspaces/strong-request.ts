@@ -207,7 +207,13 @@ export function extraMs(requests: readonly Request[]): number {
 export function bytesOf({ commands, watched, caller }: Pick<Request, 'commands' | 'watched' | 'caller'>): number {
   let bytes = caller === undefined ? 0 : caller.permissions.length + (caller.renames?.length ?? 0);
   if (watched !== undefined) for (const { key } of watched) bytes += key.length;
-  for (const args of commands) for (const argument of args) bytes += argument.length;
+  for (let i = 0; i < commands.length; i++) bytes += bytesIn(commands[i]!);
+  return bytes;
+}
+
+export function bytesIn(args: readonly Buffer[]): number {
+  let bytes = 0;
+  for (let i = 0; i < args.length; i++) bytes += args[i]!.length;
   return bytes;
 }
 

@@ -92,6 +92,12 @@ export class ByteWriter {
     this.raw(bytes);
   }
 
+  /** Writes a 32-bit count, then each item as `bytes` does. */
+  list(items: readonly Uint8Array[]): void {
+    this.u32(items.length);
+    for (let i = 0; i < items.length; i++) this.bytes(items[i]!);
+  }
+
   /** Writes a 16-bit length, then the text in UTF-8. */
   text(text: string): void {
     const length = Buffer.byteLength(text);

@@ -1,10 +1,12 @@
 import { bufferView } from '../lib/buffer-view.ts';
+import type { Steps } from '../lib/steps.ts';
 import { CR, DOLLAR, LF, NINE, STAR, ZERO } from './ascii.ts';
 
 /** `endOfCompleteCommand` leaves the command to `CommandFramer`. */
 export const NOT_COMPLETE = -1;
 
 const MAX_DIGITS = 7;
+const ARGUMENTS_PER_STEP = 25_000;
 
 const MAX_KNOWN_BYTES = 16;
 const KNOWN_NAMES = 64;
@@ -42,13 +44,40 @@ export function endOfCompleteCommand(
 
 /** The name and arguments of a valid multibulk command that begins at `from`, as views of `bytes`. */
 export function argumentsOf(bytes: Buffer, from: number, memory = bytes.buffer): Buffer[] {
-  // Both numbers are parsed inline, because a function would have to return the number and its end.
-  let at = from + 1;
+  const args = new Array<Buffer>(countAt(bytes, from));
+  fillArguments(args, 0, args.length, bytes, from, memory);
+  return args;
+}
+
+/** `argumentsOf` for a command of any length that begins at 0. */
+export function* argumentsInSteps(bytes: Buffer): Steps<Buffer[]> {
+  const args = new Array<Buffer>(countAt(bytes, 0));
+  for (let first = 0, at = 0; first < args.length; first += ARGUMENTS_PER_STEP) {
+    if (first > 0) yield;
+    at = fillArguments(args, first, Math.min(first + ARGUMENTS_PER_STEP, args.length), bytes, at, bytes.buffer);
+  }
+  return args;
+}
+
+function countAt(bytes: Buffer, from: number): number {
   let count = 0;
+  for (let at = from + 1; bytes[at] !== CR; at++) count = count * 10 + bytes[at]! - ZERO;
+  return count;
+}
+
+/** Decodes `args[first, end)`, which follow the next CRLF after `from`. @returns the offset of their last CRLF. */
+function fillArguments(
+  args: Buffer[],
+  first: number,
+  end: number,
+  bytes: Buffer,
+  from: number,
+  memory: ArrayBufferLike,
+): number {
   const { byteOffset } = bytes;
-  for (let byte = bytes[at]!; byte !== CR; byte = bytes[++at]!) count = count * 10 + byte - ZERO;
-  const args: Buffer[] = new Array(count);
-  for (let index = 0; index < count; index++) {
+  let at = from;
+  while (bytes[at] !== CR) at++;
+  for (let index = first; index < end; index++) {
     // Skips a CRLF and the dollar.
     at += 3;
     let length = 0;
@@ -57,7 +86,7 @@ export function argumentsOf(bytes: Buffer, from: number, memory = bytes.buffer):
     at = begin + length;
     args[index] = index === 0 ? commandName(bytes, begin, at) : bufferView(memory, byteOffset + begin, length);
   }
-  return args;
+  return at;
 }
 
 /**

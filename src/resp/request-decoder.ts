@@ -1,6 +1,7 @@
+import type { Steps } from '../lib/steps.ts';
 import { ChunkQueue } from './chunk-queue.ts';
 import { CommandFramer } from './command-framer.ts';
-import { argumentsOf, endOfCompleteCommand, NOT_COMPLETE } from './complete-command.ts';
+import { argumentsInSteps, argumentsOf, endOfCompleteCommand, NOT_COMPLETE } from './complete-command.ts';
 import { splitInlineArguments } from './inline-arguments.ts';
 import { PartialCommand } from './partial-command.ts';
 import { CROSS_PROTOCOL, PROTOCOL_ERROR } from './protocol-error.ts';
@@ -28,6 +29,8 @@ export class RequestDecoder {
   readonly #framer: CommandFramer;
   readonly #input = new ChunkQueue();
   readonly #partial = new PartialCommand();
+  /** A command that has arrived, while its arguments are being decoded. */
+  #decoding: Steps<Buffer[]> | undefined;
   #error: string | undefined;
   #crossProtocol = false;
 
@@ -65,11 +68,26 @@ export class RequestDecoder {
 
   /** The next request: its name and arguments. Undefined if more bytes are needed, or after an `error`. */
   next(): Buffer[] | undefined {
-    while (this.#input.byteLength > 0) {
+    let request = this.nextInSteps();
+    while (this.isDecoding) request = this.nextInSteps();
+    return request;
+  }
+
+  /** Like `next`, but a command with very many arguments takes several calls, between which `isDecoding` is true. */
+  nextInSteps(): Buffer[] | undefined {
+    while (this.#decoding === undefined) {
+      if (this.#input.byteLength === 0) return undefined;
       const request = this.#decodeComplete() ?? this.#decodePartial();
       if (request !== undefined) return request;
     }
-    return undefined;
+    const { done, value } = this.#decoding.next();
+    if (!done) return undefined;
+    this.#decoding = undefined;
+    return value;
+  }
+
+  get isDecoding(): boolean {
+    return this.#decoding !== undefined;
   }
 
   /**
@@ -118,8 +136,9 @@ export class RequestDecoder {
       return undefined;
     }
     const command = this.#partial.byteLength > 0 ? this.#partial.finish(chunk, end) : chunk.subarray(offset, end);
-    if (outcome === 'empty') return undefined;
-    return outcome === 'inline' ? this.#decodeInline(command) : argumentsOf(command, 0);
+    if (outcome === 'inline') return this.#decodeInline(command);
+    if (outcome !== 'empty') this.#decoding = argumentsInSteps(command);
+    return undefined;
   }
 
   #decodeInline(command: Buffer): Buffer[] | undefined {

@@ -5,6 +5,7 @@ import { isOnSentinelPort, isRefusable, refusalError } from '../sentinel/admissi
 import { queueCommand, refuseExec } from '../transactions/multi-exec.ts';
 import type { Command } from './command.ts';
 import { CommandNames } from './command-names.ts';
+import type { Connection } from './connection.ts';
 import type { CommandContext } from './context.ts';
 import type { CommandCatalog } from './description.ts';
 import {
@@ -80,6 +81,14 @@ export class CommandTable implements CommandCatalog {
       return undefined;
     }
     return transaction !== undefined && queueCommand(context, command!) ? undefined : command;
+  }
+
+  /** The command, if it passes those checks of `resolve` that depend on its arguments. */
+  lookupValid(args: readonly Buffer[], { user, db }: Connection): RegisteredCommand | undefined {
+    const command = this.lookupCall(args);
+    if (!command?.acceptsArgumentCount(args.length) || errorInKeys(command, args) !== undefined) return undefined;
+    const { permissions } = user.rules;
+    return permissions.isUnrestricted || permissions.denialOf(command, args, db) === undefined ? command : undefined;
   }
 
   /** Returns the latin1 error that rejects the command, or undefined. A cut-off node also closes the connection. */

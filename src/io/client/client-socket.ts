@@ -293,12 +293,13 @@ export class ClientSocketPump {
       }
       const isNew = !this.#commands.isReady;
       const args = this.#commands.peek();
-      if (args === undefined) {
+      if (args === undefined && !this.#decoder.isDecoding) {
         if (this.#decoder.error !== undefined) this.#refuse(this.#decoder.error);
         return true;
       }
-      // Decoding this many arguments used up the iteration. The command runs in the next one.
-      if (isNew && args.length > MAX_ARGUMENTS_PER_ITERATION) {
+      // Decoding this many arguments used up the iteration. The command runs in a later one.
+      if (args === undefined || (isNew && args.length > MAX_ARGUMENTS_PER_ITERATION)) {
+        this.#argumentsRun = MAX_ARGUMENTS_PER_ITERATION;
         this.wake();
         return false;
       }

@@ -27,7 +27,7 @@ export class CommandPipeline {
     return this.#next !== undefined;
   }
 
-  /** The next command; undefined if more bytes are needed, or after a protocol error. */
+  /** The next command; undefined if more bytes or steps (`RequestDecoder.isDecoding`) are needed, or after a protocol error. */
   peek(): Buffer[] | undefined {
     this.#next ??= this.#decode();
     return this.#next;
@@ -39,7 +39,7 @@ export class CommandPipeline {
   }
 
   #decode(): Buffer[] | undefined {
-    const first = this.#decoder.next();
+    const first = this.#decoder.nextInSteps();
     const keyspace = first && this.#keyspace();
     let command = keyspace?.prefetch && this.#decoder.nextComplete();
     if (command === undefined) return first;

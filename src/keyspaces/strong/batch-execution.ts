@@ -71,7 +71,7 @@ export class BatchExecution {
     // Indexes, because V8 allocates an iterator for each `for…of` in a generator.
     for (let r = 0; r < requests.length; r++) {
       const request = requests[r]!;
-      if (this.#hasTurn && this.#serves(request)) {
+      if (this.#hasTurn() && this.#serves(request)) {
         yield* request.watched === undefined ? this.#runCommands(request) : this.#runTransaction(request);
         this.#budget.chargeScripts(execution.share);
       }
@@ -94,7 +94,7 @@ export class BatchExecution {
   }
 
   /** Whether another request, or another command of a run, may start. */
-  get #hasTurn(): boolean {
+  #hasTurn(): boolean {
     const { slots, reply } = this.#runner;
     return !this.#budget.isSpent && !slots.endsBatch && !(this.#mode.isLocal && reply.byteLength >= MAX_READ_BYTES);
   }
@@ -118,7 +118,7 @@ export class BatchExecution {
     const lengths: number[] = [];
     let hasErrors = false;
     this.#begin(request);
-    for (let c = 0; c < commands.length && this.#hasTurn; c++) {
+    for (let c = 0; c < commands.length && this.#hasTurn(); c++) {
       const command = resolved[c];
       const isReadOnly = commands.length === 1 ? request.isRead : !command!.isWrite;
       this.#prefetch(request);

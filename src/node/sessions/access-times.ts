@@ -16,6 +16,9 @@ export class AccessTimes {
   /** Seconds since the start. Allocated on first use. */
   #cells: Uint32Array | undefined;
   #nowSeconds = 0;
+  /** Cells to be written. Writing several together overlaps their cache misses. */
+  readonly #due = new Int32Array(64);
+  #dueCount = 0;
   /** Whether a command uses its keys, by its id. */
   readonly #usesKeys: (boolean | undefined)[] = [];
 
@@ -24,6 +27,7 @@ export class AccessTimes {
   }
 
   tick(nowMs: number): void {
+    this.#writeDue();
     this.#nowSeconds = Math.floor((nowMs - this.#startedMs) / 1000);
   }
 
@@ -31,19 +35,28 @@ export class AccessTimes {
   record(command: RegisteredCommand, args: readonly Buffer[], isNoTouch = false): void {
     this.#usesKeys[command.id] ??= command.hasKeys && !INSPECTS.test(command.fullName);
     if (!this.#usesKeys[command.id] || (isNoTouch && !command.isWrite && command.fullName !== 'touch')) return;
-    this.#cells ??= new Uint32Array(CELLS);
-    for (const index of command.keyIndexes(args)) this.#cells[cellOf(args[index]!)] = this.#nowSeconds;
+    for (const index of command.keyIndexes(args)) {
+      this.#due[this.#dueCount++] = cellOf(args[index]!);
+      if (this.#dueCount === this.#due.length) this.#writeDue();
+    }
+  }
+
+  #writeDue(): void {
+    if (this.#dueCount > 0) this.#cells ??= new Uint32Array(CELLS);
+    for (let i = 0; i < this.#dueCount; i++) this.#cells![this.#due[i]!] = this.#nowSeconds;
+    this.#dueCount = 0;
   }
 
   /** For a key that was never used, the age of this process. */
   idleSeconds(key: Uint8Array): number {
+    this.#writeDue();
     return this.#nowSeconds - (this.#cells?.[cellOf(key)] ?? 0);
   }
 }
 
 /** FNV-1a, folded. */
 function cellOf(key: Uint8Array): number {
-  let hash = 0x811c9dc5;
+  let hash = 0x811c9dc5 | 0;
   for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key[i]!, 0x01000193);
   return (hash ^ (hash >>> 20)) & (CELLS - 1);
 }

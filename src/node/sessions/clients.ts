@@ -76,6 +76,7 @@ export class Clients {
   tick(nowMs: number): void {
     this.rates.tick(nowMs);
     this.latencies.tick();
+    this.slowLog.copyArguments();
     this.accessTimes.tick(nowMs);
     if (this.pause.hasExpired(nowMs)) this.resume();
   }

@@ -1,3 +1,4 @@
+import { bytesIn } from '../../keyspaces/strong-request.ts';
 import type { BlockPool } from '../../resp/block-pool.ts';
 import { type ErrorObserver, ReplyWriter } from '../../resp/reply-writer.ts';
 import type { CommandLatency } from './command-latencies.ts';
@@ -290,10 +291,4 @@ export class ReplyQueue {
 
 function commandsOf({ calls }: PendingReply): number {
   return Math.max(1, calls.length);
-}
-
-function bytesIn(args: readonly Buffer[]): number {
-  let bytes = 0;
-  for (let i = 0; i < args.length; i++) bytes += args[i]!.length;
-  return bytes;
 }

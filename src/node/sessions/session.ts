@@ -67,7 +67,8 @@ const NO_ARGUMENTS: readonly Buffer[] = [];
 /**
  * One client connection: executes commands and writes their replies in order. It does no socket I/O.
  *
- *     execute → #begin: must it wait? is it valid? → #run → its handler, `SessionKeys` or `StrongSession`
+ *     execute → #begin: is it valid? must it wait? → #run → its handler, `SessionKeys` or `StrongSession`
+ *        └────→ #join the run of the previous command
  */
 export class Session implements CommandContext, ReplyTimer, RequestSource {
   readonly connection: ClientConnection;
@@ -163,16 +164,16 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
 
   /** Whether a reply is pending. */
   get isWaiting(): boolean {
-    return this.#hasPending || this.isInTransaction;
+    return this.#hasPending() || this.isInTransaction;
   }
 
-  get #hasPending(): boolean {
+  #hasPending(): boolean {
     return this.#replies.length > 0 || this.connection.subscriptions?.isSubscribing === true;
   }
 
   /** Whether a transaction's reply is incomplete. */
   get isInTransaction(): boolean {
-    if (this.#queued?.allStarted && !this.#hasPending) {
+    if (this.#queued?.allStarted && !this.#hasPending()) {
       this.#queued = undefined;
       this.#endCommand(false);
     }
@@ -189,7 +190,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     return this.isInTransaction || ((this.keys.hasInFlight || this.#strong.hasInFlight) && !this.#hasFailed);
   }
 
-  get #unreadBytes(): number {
+  #unreadBytes(): number {
     return this.#isClosed ? 0 : this.output.byteLength + this.#socket.unreadBytes;
   }
 
@@ -198,7 +199,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
   }
 
   get isCongested(): boolean {
-    return this.#unreadBytes >= CONGESTED_BYTES;
+    return this.#unreadBytes() >= CONGESTED_BYTES;
   }
 
   /**
@@ -245,7 +246,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     const translated = renames === undefined || this.connection.isLoader ? given : renames.translate(given);
     const args = translated ?? given;
     if (this.#environment.pause.isOn && this.#isPaused(args)) return false;
-    if (!this.#begin(args, translated === undefined)) return false;
+    if (!(translated && this.#join(args)) && !this.#begin(args, translated === undefined)) return false;
     if (this.#queued !== undefined) this.#runQueued();
     else this.#endCommand(this.connection.tracking !== undefined && isKeyword(args[0]!, 'client'));
     return true;
@@ -273,7 +274,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
   }
 
   #releaseArguments(): void {
-    if (!this.#hasPending && !this.keys.hasPaused) this.args = NO_ARGUMENTS;
+    if (!this.#hasPending() && !this.keys.hasPaused) this.args = NO_ARGUMENTS;
   }
 
   exists(key: Buffer, done: (result: boolean | string) => void): void {
@@ -307,7 +308,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     const queued = this.#queued!;
     queued.waitsForReader = false;
     const isCut = queued.run(step => {
-      queued.waitsForReader = this.#unreadBytes >= MAX_UNREAD_BYTES;
+      queued.waitsForReader = this.#unreadBytes() >= MAX_UNREAD_BYTES;
       if (queued.waitsForReader) return false;
       if (!Buffer.isBuffer(step)) return this.#begin(step);
       writeReply(this.#replies.current, step);
@@ -316,37 +317,50 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     if (isCut) this.#onProgress();
   }
 
+  /** Adds a valid command to the open run. The state of the connection was checked for the run's first command. */
+  #join(args: readonly Buffer[]): boolean {
+    const { table, latencies, maxPendingReplies } = this.#environment;
+    if (!this.#strong.hasOpenRun || this.#replies.length >= maxPendingReplies || this.#replies.isSaturated)
+      return false;
+    const command = table.lookupValid(args, this.connection);
+    if (!command?.joinsRuns || !this.#strong.join(args, latencies.of(this.connection.firstDb, command))) return false;
+    this.#record(command, args);
+    if (this.connection.tracking !== undefined) this.#environment.tracking.clients.trim();
+    return true;
+  }
+
   #begin(args: readonly Buffer[], isRenamed = false): boolean {
     const { connection } = this;
-    const { table, counters, monitors } = this.#environment;
-    if (this.#isBusy) return false;
+    const { table, tracking } = this.#environment;
+    if (this.#isBusy()) return false;
     this.args = args;
     const errorsBefore = this.errorReplies;
     const command = table.resolve(this, isRenamed);
     if (command === undefined) return isRenamed || this.#countRejected(errorsBefore);
     if (this.#wouldOvertake(command) || this.#hasBackpressure(command)) return false;
     this.#last = command;
-    counters.totalCommandsProcessed++;
-    connection.lastCommand = command.fullName;
-    this.#recordAccess(command, args);
+    this.#record(command, args);
     if (command.isWrite || connection.transaction?.isRead === false) connection.willWrite();
-    if (monitors.isOn || connection.tracking !== undefined) this.#runWatched(command, args);
-    else this.#run(command, args);
+    const isTracking = connection.tracking !== undefined;
+    if (isTracking) tracking.runningId = connection.id;
+    this.#run(command, args);
+    tracking.runningId = 0;
+    if (isTracking) tracking.clients.trim();
     return true;
   }
 
   /** Whether any command has to wait. */
-  get #isBusy(): boolean {
+  #isBusy(): boolean {
     const { length, isSaturated, heldBytes } = this.#replies;
     if (length >= this.#environment.maxPendingReplies || isSaturated || heldBytes >= MAX_HELD_REPLY_BYTES) return true;
     // A message is sent before its command returns, so later commands need not wait for the reply.
-    return this.keys.hasPaused || (this.#last?.isBarrier === true && !this.#last.isPublication && this.#hasPending);
+    return this.keys.hasPaused || (this.#last?.isBarrier === true && !this.#last.isPublication && this.#hasPending());
   }
 
   /** Whether the command has to wait for earlier ones. */
   #wouldOvertake(command: RegisteredCommand): boolean {
     // After a publication, all pending replies are only counts of receivers.
-    if (command.isBarrier && this.#hasPending && !(command.isPublication && this.#last?.isPublication)) return true;
+    if (command.isBarrier && this.#hasPending() && !(command.isPublication && this.#last?.isPublication)) return true;
     // The reply to WATCH carries the versions that the transaction needs.
     if (this.#strong.isWatching && this.#strong.hasInFlight && command.fullName === 'exec') return true;
     if (!this.keys.hasInFlight) return false;
@@ -366,12 +380,24 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     return true;
   }
 
-  #recordAccess(command: RegisteredCommand, args: readonly Buffer[]): void {
-    const { accessTimes, table } = this.#environment;
-    const { transaction, noTouch } = this.connection;
+  /** Reports a command to the statistics, `MONITOR` and client tracking. */
+  #record(command: RegisteredCommand, args: readonly Buffer[]): void {
+    const { connection } = this;
+    const { accessTimes, counters, monitors, table, tracking } = this.#environment;
+    const { transaction, noTouch } = connection;
+    counters.totalCommandsProcessed++;
+    connection.lastCommand = command.fullName;
     accessTimes.record(command, args, noTouch);
-    if (transaction?.isAtomic && command.fullName === 'exec')
-      for (const call of transaction.commands) accessTimes.record(table.lookupCall(call)!, call, noTouch);
+    if (transaction === undefined && !monitors.isOn && connection.tracking === undefined) return;
+    // The replicas of a strong keyspace execute a transaction's commands together, at its EXEC.
+    const queued = command.fullName === 'exec' && transaction?.isAborted === false ? transaction.commands : [];
+    if (transaction?.isAtomic) for (const call of queued) accessTimes.record(table.lookupCall(call)!, call, noTouch);
+    if (monitors.isOn && !this.isInExec)
+      for (const call of [...queued, args])
+        monitors.show(connection.db, connection.address, table.lookupCall(call)!, call);
+    if (connection.tracking !== undefined)
+      for (const call of transaction?.isAtomic ? queued : [args])
+        tracking.clients.willRun(connection, table.lookupCall(call)!, call);
   }
 
   /** Counts the current command as rejected, unless a transaction has queued it. */
@@ -386,24 +412,6 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     return this.#environment.counters.totalErrorReplies;
   }
 
-  /** Runs a command that is monitored, or whose keys the client tracks. */
-  #runWatched(command: RegisteredCommand, args: readonly Buffer[]): void {
-    const { monitors, tracking, table } = this.#environment;
-    const { connection } = this;
-    const { id, db, address, transaction, tracking: state } = connection;
-    const queued = command.fullName === 'exec' && transaction?.isAborted === false ? transaction.commands : [];
-    // The replicas of a strong keyspace execute a transaction's commands together, at its EXEC.
-    if (monitors.isOn && !this.isInExec)
-      for (const call of [...queued, args]) monitors.show(db, address, table.lookupCall(call)!, call);
-    if (state !== undefined)
-      for (const call of transaction?.isAtomic ? queued : [args])
-        tracking.clients.willRun(connection, table.lookupCall(call)!, call);
-    tracking.runningId = id;
-    this.#run(command, args);
-    tracking.runningId = 0;
-    tracking.clients.trim();
-  }
-
   /** Runs the action once the replies to all commands so far can be sent. Does not wait for a blocking command. */
   whenReplied(action: () => void): void {
     if (this.connection.blocked === undefined) this.#replies.whenReady(action);
@@ -413,7 +421,6 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
   #run(command: RegisteredCommand, args: readonly Buffer[]): void {
     const { clock, latencies, slowLog, spikes } = this.#environment;
     const latency = latencies.of(this.connection.firstDb, command);
-    if (this.#strong.join(args, command, latency)) return;
     this.#isExecuting = true;
     this.#submitRun();
     // CONFIG SET may lower the threshold so far that it counts as slow itself.

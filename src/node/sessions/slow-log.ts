@@ -18,6 +18,8 @@ export class SlowLog implements SlowCommands {
   /** Oldest first. Entries beyond `maxLength` are trimmed lazily. */
   #commands: SlowCommand[] = [];
   #nextId = 0;
+  /** Entries from this id on still reference their request. Under load, most are gone before they would be copied. */
+  #firstUncopied = 0;
 
   get maxLength(): number {
     return this.#maxLength;
@@ -39,7 +41,7 @@ export class SlowLog implements SlowCommands {
 
   add(args: readonly Buffer[], ms: number, wallMs: number, { db, address, name }: Connection): void {
     const micros = Math.round(ms * 1000);
-    this.#commands.push({ id: this.#nextId++, wallMs, micros, args: truncate(args), db, address, name });
+    this.#commands.push({ id: this.#nextId++, wallMs, micros, args, db, address, name });
     this.#trim();
   }
 
@@ -48,8 +50,17 @@ export class SlowLog implements SlowCommands {
   }
 
   latest(count: number): readonly SlowCommand[] {
+    this.copyArguments();
     const first = this.#commands.length - Math.min(count, this.length);
     return this.#commands.slice(first).toReversed();
+  }
+
+  /** Call this at each tick, so that no entry retains its request. */
+  copyArguments(): void {
+    if (this.#firstUncopied === this.#nextId) return;
+    const kept = this.#commands.slice(this.#commands.length - this.length);
+    this.#commands = kept.map(each => (each.id < this.#firstUncopied ? each : { ...each, args: truncate(each.args) }));
+    this.#firstUncopied = this.#nextId;
   }
 
   clear(): void {

@@ -106,6 +106,12 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     return this.#inFlight > 0;
   }
 
+  /** Whether a request has yet to be submitted, and has space for another command. */
+  get hasOpenRun(): boolean {
+    const commands = this.#open?.resolved;
+    return commands !== undefined && commands[0]!.joinsRuns && commands.length < MAX_RUN_COMMANDS;
+  }
+
   get isWatching(): boolean {
     return this.#watched !== undefined;
   }
@@ -125,12 +131,12 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   }
 
   /**
-   * Adds the connection's next command to the open request, if the two can form a run. Reads may follow a write, but
+   * Adds the connection's next command to the open run, if it fits there. Reads may follow a write, but
    * no write a read: reads that need no log entry must not fail with one.
    */
-  join(args: readonly Buffer[], command: RegisteredCommand, latency: CommandLatency): boolean {
-    const run = this.#open;
-    if (!run?.resolved[0]?.joinsRuns || !command.joinsRuns || run.commands.length === MAX_RUN_COMMANDS) return false;
+  join(args: readonly Buffer[], latency: CommandLatency): boolean {
+    const run = this.#open!;
+    const { command } = latency;
     if (run.isRead && (command.isWrite || run.mayBeStale !== this.#mayBeStale(args))) return false;
     if (!this.replies.extend(run.pending, { args, latency }, MAX_RUN_BYTES)) return false;
     run.add(args, command);

@@ -119,7 +119,7 @@ export class Execution {
   /** Call this before each request that may run a script. */
   begin(mode: RequestMode): void {
     this.#mode = mode;
-    this.#steps = this.#limit;
+    this.#steps = this.#limit();
     this.#calls.wasRefusedMemory = false;
   }
 
@@ -133,18 +133,18 @@ export class Execution {
     return this.#calls.wasRefusedMemory;
   }
 
-  get #limit(): number {
-    return this.isLocal ? Math.min(this.#limitInEntry, MAX_LOCAL_STEPS) : this.#limitInEntry;
+  #limit(): number {
+    return this.isLocal ? Math.min(this.#limitInEntry(), MAX_LOCAL_STEPS) : this.#limitInEntry();
   }
 
-  get #limitInEntry(): number {
+  #limitInEntry(): number {
     return this.#mode.scriptSteps ?? LIMITS[this.#version].request;
   }
 
   /** The share of an entry's step budget that the current request has used. At 1, the entry runs no further request. */
   get share(): number {
-    if (this.#steps === this.#limit) return 0;
-    return (1 - this.#steps / this.#limit) * (this.#limit / LIMITS[this.#version].entry);
+    if (this.#steps === this.#limit()) return 0;
+    return (1 - this.#steps / this.#limit()) * (this.#limit() / LIMITS[this.#version].entry);
   }
 
   /** See `RequestMode.isLocal`. */
@@ -188,7 +188,7 @@ export class Execution {
 
   #resumeScript(runner: ScriptRunner): void {
     const { commandSlices } = this.#calls;
-    const allowed = Math.max(SHARE_BETWEEN_COMMANDS * this.#limit, LIMITS[3].request);
+    const allowed = Math.max(SHARE_BETWEEN_COMMANDS * this.#limit(), LIMITS[3].request);
     if (this.#version >= LIMITS_VERSION && this.#stepsAtCommand - runner.stepsLeft > allowed) runner.exhaust();
     const steps = runner.resume();
     if (steps === undefined && this.#calls.commandSlices > commandSlices) this.#stepsAtCommand = runner.stepsLeft;
@@ -264,7 +264,7 @@ export class Execution {
     if (steps === undefined) return;
     this.#endCalls();
     this.#steps -= steps - this.#freeSteps;
-    if (this.isLocal && this.#steps <= 0 && this.#limitInEntry > MAX_LOCAL_STEPS) this.requireEntry();
+    if (this.isLocal && this.#steps <= 0 && this.#limitInEntry() > MAX_LOCAL_STEPS) this.requireEntry();
     releaseRunner(runner);
   }
 

@@ -38,7 +38,7 @@ export class BusyScript {
   }
 
   /** The script that a request of this node would wait for. */
-  get #script(): ScriptStatus | undefined {
+  #script(): ScriptStatus | undefined {
     const { group, view } = this.#shard;
     if (group.script === undefined && view.leaderScript === undefined) return undefined;
     if (!group.leads && !this.#router.canRunHere) return view.leaderScript;
@@ -47,7 +47,7 @@ export class BusyScript {
 
   /** The reply to a client's request, if that should not wait for the script. */
   replyTo(request: Request): Buffer | undefined {
-    const script = this.#script;
+    const script = this.#script();
     if (script === undefined || script.index === this.#endedIndex) return undefined;
     if (script.command.length > 1 && isFunctionStats(request)) return functionStats(script, request.protocol);
     const { busyAfterMs, refusesCommands } = this.#ports.longScripts();
@@ -56,7 +56,7 @@ export class BusyScript {
 
   /** A client has learned that the script has ended, so its next command must not get `BUSY`. */
   ended(): void {
-    this.#endedIndex = this.#script?.index ?? this.#endedIndex;
+    this.#endedIndex = this.#script()?.index ?? this.#endedIndex;
   }
 
   kill(target: KillTarget, done: KillDone): void {

@@ -95,17 +95,8 @@ export function versionOf(batch: Uint8Array): LogVersion {
 
 export function writeRequests(to: ByteWriter, requests: readonly Request[]): void {
   to.u32(requests.length);
-  for (const {
-    protocol,
-    isRead,
-    isOutOfMemory,
-    commands,
-    watched,
-    caller,
-    selection,
-    ttlMs,
-    scriptSteps,
-  } of requests) {
+  for (const request of requests) {
+    const { protocol, isRead, isOutOfMemory, commands, watched, caller, selection, ttlMs, scriptSteps } = request;
     const flags = (protocol === 3 ? RESP3 : 0) | (isRead ? READ : 0) | (isOutOfMemory ? OUT_OF_MEMORY : 0);
     to.u8(
       flags |
@@ -131,10 +122,7 @@ export function writeRequests(to: ByteWriter, requests: readonly Request[]): voi
       }
     }
     to.u32(commands.length);
-    for (const args of commands) {
-      to.u32(args.length);
-      for (const argument of args) to.bytes(argument);
-    }
+    for (let i = 0; i < commands.length; i++) to.list(commands[i]!);
   }
 }
 

@@ -75,18 +75,18 @@ export class Lane implements LaneQueue {
     this.#ports.soon(() => {
       this.#willStart = false;
       const quiet = this.length > seen ? 0 : quietIterations + 1;
-      if (this.#expectsMore && quiet < QUIET_ITERATIONS) this.startSoon(this.length, quiet);
+      if (this.#expectsMore() && quiet < QUIET_ITERATIONS) this.startSoon(this.length, quiet);
       else this.#start();
     });
   }
 
-  get #expectsMore(): boolean {
+  #expectsMore(): boolean {
     return this.length > 0 && this.length < this.#expected;
   }
 
   /** Starts the next batch now, unless more requests are expected. */
   proceed(): void {
-    if (this.#expectsMore) this.startSoon();
+    if (this.#expectsMore()) this.startSoon();
     else this.#start();
   }
 
