@@ -46,8 +46,9 @@ export const MAX_REUSED_BYTES = 16 << 20;
 const MAX_LISTED_MANIFEST_BYTES = 4 << 20;
 
 /**
- * A large write buffer (memtable) means fewer rewrites of the same record. Compression is off because most values are
- * small, and large ones are usually compressed or random. Blocks are large because there are no point reads.
+ * A large write buffer (memtable) means fewer rewrites of the same record, but takes six times its size: two are in
+ * memory, and a compaction maps the tables of four. Compression is off because most values are small, and large ones
+ * are usually compressed or random. Blocks are large because there are no point reads.
  *
  * LevelDB maps open tables into memory, so a range deletion or a backup would make all that it reads resident. Small
  * tables, and the fewest open ones that LevelDB allows (64, plus 10 other files), limit that to about 128 MiB.
@@ -56,7 +57,7 @@ const OPTIONS = {
   keyEncoding: 'view',
   valueEncoding: 'view',
   compression: false,
-  writeBufferSize: isSmallContainer() ? 4 << 20 : 16 << 20,
+  writeBufferSize: isSmallContainer() ? 4 << 20 : 8 << 20,
   maxFileSize: 2 << 20,
   maxOpenFiles: 74,
   blockSize: 64 << 10,
