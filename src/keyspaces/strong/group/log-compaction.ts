@@ -3,7 +3,7 @@ import type { GroupSnapshot } from '../../../raft-host/group-log.ts';
 import type { Compaction, RaftMember, RaftView } from '../../../raft-host/raft-member.ts';
 import type { MemberStatus } from '../messages.ts';
 import type { BatchResult } from '../requests/batch.ts';
-import { type LogLimits, maxLogBytes } from './log-limits.ts';
+import { isCompactionDue, type LogLimits, maxLogBytes } from './log-limits.ts';
 import type { MemberKeys } from './member-keys.ts';
 
 interface CompactingMember extends Pick<RaftMember<BatchResult>, 'raft' | 'id' | 'isApplying'> {
@@ -31,8 +31,7 @@ export class LogCompaction {
    */
   takeSnapshot(raft: RaftView): Compaction | undefined {
     const { log } = raft;
-    const { compactAfter, compactAfterEntries } = this.#limits;
-    const isDue = log.grownBytes >= compactAfter || log.applied - log.snapshot.index >= compactAfterEntries;
+    const isDue = isCompactionDue(this.#limits, log);
     if (this.#member.isApplying) return this.#takeReserved(raft);
     if (!isDue && !this.#keys.outgoing.isSnapshotNeeded) return this.trimUpTo > 0 ? this.#trim(raft) : undefined;
     const meta = raft.snapshotMeta();

@@ -1,3 +1,5 @@
+import type { RaftView } from '../../../raft-host/raft-member.ts';
+
 export interface LogLimits {
   /**
    * The log is compacted after growing by this many bytes. About half of its entries are retained for lagging
@@ -18,6 +20,15 @@ export const DEFAULT_LOG_LIMITS: LogLimits = {
   compactAfterEntries: 16_384,
   maxBytes: 256 << 20,
 };
+
+/** A group of one has no follower to keep entries for. Most then leave the WAL before LevelDB would get them. */
+const COMPACT_ALONE_AFTER = 256 << 10;
+
+export function isCompactionDue({ compactAfter, compactAfterEntries }: LogLimits, log: RaftView['log']): boolean {
+  if (log.grownBytes >= compactAfter || log.applied - log.snapshot.index >= compactAfterEntries) return true;
+  const { voters, learners } = log.configurations.latest;
+  return voters.length + learners.length === 1 && log.grownBytes >= COMPACT_ALONE_AFTER;
+}
 
 /** The log limit for a dataset of this size. A larger snapshot takes longer to send, so more is written meanwhile. */
 export function maxLogBytes({ maxBytes }: LogLimits, keyBytes: number): number {

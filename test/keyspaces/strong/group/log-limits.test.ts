@@ -32,3 +32,12 @@ it('Many short entries do not keep large ones in the log', () => {
   for (let i = 0; i < 5; i++) expect(client.call(['SET', 'k', value])).toBe('+OK\r\n');
   expect(groupSeenBy(nodes, 'n1').logBytes).toBeLessThan(3 * value.length);
 });
+
+it('A group of one keeps only a short log', () => {
+  const nodes = new Nodes();
+  nodes.add('n1', { keyspaces: [STRONG], alone: true, expectNodes: 1 });
+  nodes.advance(5_000);
+  const client = new StrongClient(nodes, 'n1');
+  for (let i = 0; i < 60; i++) expect(client.call(['SET', 'k', 'x'.repeat(50_000)])).toBe('+OK\r\n');
+  expect(groupSeenBy(nodes, 'n1').logBytes).toBeLessThan(1 << 20);
+});
