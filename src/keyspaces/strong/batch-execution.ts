@@ -1,7 +1,7 @@
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { commandsOf, isOnScripts } from '../../data/command-lookup.ts';
 import type { Databases } from '../../data/databases.ts';
-import { LIMITS_VERSION, type LogVersion, NEWEST_VERSION } from '../../data/log-version.ts';
+import { LIMITS_VERSION, type LogVersion, NEWEST_VERSION, RUNS_VERSION } from '../../data/log-version.ts';
 import type { SharedState } from '../../data/shared-state.ts';
 import { isSizeLimitError } from '../../lib/size-limit-error.ts';
 import type { Steps } from '../../lib/steps.ts';
@@ -44,7 +44,7 @@ export class BatchExecution {
   /** Whether the commands of an entry count towards its budget. Scripts always do. */
   #chargesCommands = false;
   /** The current command: whether it counts as a read, and the counters at its start. */
-  readonly #start = { isReadOnly: false, replyBytes: 0, changes: 0, visited: 0, db: 0 };
+  readonly #start = { isReadOnly: false, replyBytes: 0, changes: 0, visited: 0, writtenBytes: 0, db: 0 };
   /** The first key of each command outside transactions, and how many of them have had their turn. */
   #keys: readonly (Buffer | undefined)[] = [];
   #position = 0;
@@ -221,6 +221,7 @@ export class BatchExecution {
     start.replyBytes = runner.reply.byteLength;
     start.changes = this.#shared.version;
     start.visited = this.#shared.work.visited;
+    start.writtenBytes = this.#shared.writtenBytes;
     start.db = runner.selection.selected;
     this.currentCommand = args;
     if (command === undefined || args.length > MAX_LOCAL_READ) return this.#callInSlices(command, false);
@@ -271,6 +272,7 @@ export class BatchExecution {
     if (this.#chargesCommands && (isScript || (!start.isReadOnly && command?.isWrite !== false)))
       this.#budget.chargeWork(reply.byteLength - start.replyBytes, isScript ? 0 : visited);
     else if (this.#mode.isLocal) this.#budget.chargeWork(0, visited);
+    if (this.#mode.version >= RUNS_VERSION) this.#budget.chargeStored(this.#shared.writtenBytes - start.writtenBytes);
     return this.#runner.freeOverdue() ? this.#freeOverdue() : undefined;
   }
 

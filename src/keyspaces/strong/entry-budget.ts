@@ -6,6 +6,8 @@ import type { Dataset, ValueSize } from '../../data/dataset.ts';
 const MAX_BYTES = 64 << 20;
 /** The elements that the writes of one entry visit: about a tenth of a second. */
 const MAX_ELEMENTS = 250_000;
+/** The keys and values that one entry stores, from log version 5 on. The next entry's flush has to write them. */
+const MAX_STORED_BYTES = 8 << 20;
 /** Most reads of a large collection return a small part of it, so an entry has room for at least eight of them. */
 const MAX_COLLECTION_BYTES = MAX_BYTES / 8;
 
@@ -50,6 +52,10 @@ export class EntryBudget {
 
   chargeWork(replyBytes: number, visitedElements: number): void {
     this.#used += replyBytes / MAX_BYTES + visitedElements / MAX_ELEMENTS;
+  }
+
+  chargeStored(bytes: number): void {
+    this.#used += bytes / MAX_STORED_BYTES;
   }
 
   chargeRead(dataset: Dataset, command: RegisteredCommand, args: readonly Buffer[]): void {

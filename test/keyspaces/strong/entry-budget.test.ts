@@ -20,6 +20,7 @@ function incrementsBeside(request: Request, setUp: readonly string[]): readonly 
 it.each([
   ['reads of a large string', read('GET k'), ['SETRANGE', 'k', `${8 << 20}`, 'x']],
   ['writes with large replies', requestOf('GETEX k PERSIST'), ['SETRANGE', 'k', `${8 << 20}`, 'x']],
+  ['writes that store large values', requestOf('COPY k copy REPLACE'), ['SETRANGE', 'k', '3000000', 'x']],
   ['writes that visit many elements', requestOf('ZUNIONSTORE out 1 k'), ['ZADD', 'k', ...MEMBERS]],
 ])('An entry ends early after %s, at the same request on all replicas', (_, request, setUp) => {
   const [onReplying, onOther] = incrementsBeside(request, setUp);
