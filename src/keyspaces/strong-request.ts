@@ -87,6 +87,8 @@ export interface StrongRequest extends Request {
   mayBeStale?: boolean;
   /** Whether it is rejected above `maxmemory`. */
   readonly mayGrow: boolean;
+  /** Whether the limits and settings for clients do not apply to it. */
+  readonly isAdmitted?: boolean;
   // The keyspace sets these three when it admits the request.
   isOutOfMemory?: boolean;
   ttlMs?: number | undefined;

@@ -24,7 +24,7 @@ const MAX_MEMORY_BYTES = 64 << 20;
 const IN_SCRIPT = callOf(['EVAL', 'return redis.pcall(unpack(ARGV))', '0']);
 
 /** The strings and errors of scripts, which the memory of Lua limits. */
-const FROM_LUA = /^src\/lua\/|\/pending-operations\.ts/;
+const FROM_LUA = /^src\/lua\/|\/write-reply\.ts/;
 /** Their callers are reported instead. */
 const HELPERS = /\/(?:key-name|counter-crdt|errors|arguments)\.ts/;
 

@@ -1,10 +1,10 @@
 import type { Database, KeyedDatabase, StrongDatabase } from '../../keyspaces/database.ts';
 import { milliseconds } from '../../lib/milliseconds.ts';
 import type { Node } from '../../node/node.ts';
-import { errorOf } from '../../node/sessions/pending-operations.ts';
 import { slotOf } from '../../redis/slots.ts';
 import { MINUS } from '../../resp/ascii.ts';
 import type { Outcome } from '../../store/operations/outcome.ts';
+import { errorOf } from '../../store/operations/outcome.ts';
 import { NO_MEMBER, whyNoKeyspaceResponds } from '../readiness-rule.ts';
 
 const EXISTS = Buffer.from('exists');

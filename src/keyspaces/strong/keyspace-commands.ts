@@ -67,7 +67,6 @@ export class KeyspaceCommands implements StrongCommands {
         return undefined;
       },
       submit: request => this.submit(request),
-      submitInternal: request => this.router.submitInternal(request),
       writerOf: slot => shards.ownerOf(slot).writer,
     });
   }

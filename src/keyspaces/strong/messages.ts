@@ -165,7 +165,7 @@ const KIND = {
   report: 2,
   run: 3,
   ran: 4,
-  wait: 5,
+  wait: 8,
   call: 6,
   leave: 7,
   map: 10,
@@ -177,8 +177,8 @@ const KIND = {
   kill: 32,
   killed: 33,
 } as const;
-/** A `wait` with the database of each client. It is sent only if one is not in the first, which needs log version 3. */
-const WAIT_IN_DATABASES = 8;
+/** A `wait` without the database of each client. 0.5.0 sends it if all are in the first. */
+const WAIT_IN_FIRST_DATABASE = 5;
 /** This byte and the shard's id u32 precede the kind, except in the root shard. */
 const IN_SHARD = 9;
 const STATUSES = ['applied', 'not-applied', 'unknown'] as const;
@@ -193,8 +193,7 @@ export function encodeStrong(db: number, message: StrongMessage, shard = ROOT_SH
     out.u8(IN_SHARD);
     out.u32(shard);
   }
-  const hasDatabases = message.type === 'wait' && message.clients.some(({ dbIndex }) => dbIndex > 0);
-  out.u8(hasDatabases ? WAIT_IN_DATABASES : KIND[message.type]);
+  out.u8(KIND[message.type]);
   switch (message.type) {
     case 'raft': {
       const { head, tail } = packMessage(message.message);
@@ -238,7 +237,7 @@ export function encodeStrong(db: number, message: StrongMessage, shard = ROOT_SH
     case 'wait':
       out.text(message.actor);
       out.u8(message.areAll ? 1 : 0);
-      for (const client of message.clients) writeWaiting(client, hasDatabases);
+      for (const client of message.clients) writeWaiting(client);
       break;
     case 'call':
       for (const id of message.ids) out.f64(id);
@@ -267,12 +266,11 @@ function writeOutcome(id: number, outcome: BatchOutcome): void {
   if (outcome.status === 'applied') for (const reply of outcome.replies) out.bytes(reply);
 }
 
-function writeWaiting({ id, dbIndex, ageMs, args }: BlockedClient, hasDatabase: boolean): void {
-  if (hasDatabase) writeDbIndex(out, dbIndex);
+function writeWaiting({ id, dbIndex, ageMs, args }: BlockedClient): void {
+  writeDbIndex(out, dbIndex);
   out.f64(id);
   out.f64(ageMs);
-  out.u32(args.length);
-  for (const argument of args) out.bytes(argument);
+  out.list(args);
 }
 
 /** The database number of an encoded message. */
@@ -343,12 +341,12 @@ function read(input: ByteReader, kind: number): StrongMessage | undefined {
     case KIND.ran:
       return readOutcome(input);
     case KIND.wait:
-    case WAIT_IN_DATABASES:
+    case WAIT_IN_FIRST_DATABASE:
       return {
         type: 'wait',
         actor: input.text(),
         areAll: input.u8() === 1,
-        clients: [...readWaiting(input, kind === WAIT_IN_DATABASES)],
+        clients: [...readWaiting(input, kind === KIND.wait)],
       };
     case KIND.call:
       return { type: 'call', ids: [...readIds(input)] };

@@ -132,7 +132,7 @@ export class Shard {
     );
     this.view = view;
     this.quiescence = new Quiescence(group, view, {
-      hasRequests: () => !this.queue.isEmpty || this.admission.gate.isHolding || this.busyScript.isKilling,
+      hasRequests: () => !this.queue.isEmpty || this.busyScript.isKilling,
       isSettled: () => this.#voters.isSettled,
     });
     this.eviction = new Evictor(group, policy, host, () => this.#evictors, ports.memory);
@@ -216,7 +216,6 @@ export class Shard {
   }
 
   abortRequests(): void {
-    this.admission.gate.abort();
     this.queue.abort();
     this.busyScript.abort();
   }
@@ -248,7 +247,7 @@ export class Shard {
     if (this.view.topology.epoch !== BOOTSTRAP_EPOCH || !voters.includes(this.#host.actor)) return;
     this.group.bootstrap(voters);
     // The version cannot rise while a voter is down, and the newer commands would be unavailable for that long.
-    this.admission.gate.isEager = true;
+    this.admission.wantsNewVersion = true;
     if (!this.#durability.isOnDisk) {
       this.#log.info(
         'a strong keyspace is in memory only: it is lost if a majority of its voters stop at the same time',
@@ -379,7 +378,6 @@ export class Shard {
     this.group.compact();
     this.#trimLog();
     this.#router.remote.tick();
-    this.admission.gate.tick();
     this.queue.tick();
   }
 

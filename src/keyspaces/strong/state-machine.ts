@@ -1,5 +1,5 @@
 import type { Actors } from '../../clock/actors.ts';
-import { replicatedCommand } from '../../data/command-lookup.ts';
+import { commandsOf } from '../../data/command-lookup.ts';
 import { type Databases, INTERNAL_INDEX } from '../../data/databases.ts';
 import type { LocalRead } from '../../data/execution-context.ts';
 import { type Executor, SLICE_SIZE } from '../../data/executor.ts';
@@ -31,12 +31,9 @@ export interface StateMachinePorts extends RunnerPorts, Pick<NodeHost, 'commandF
 
 type Replies = readonly Buffer[];
 
-function mayTakeLong({ commands, watched }: Request): boolean {
-  for (const args of commands) {
-    if (args.length > MAX_LOCAL_READ) return true;
-    if (watched !== undefined && replicatedCommand(args)?.definition.scope === 'keyspace') return true;
-  }
-  return false;
+function mayTakeLong(request: Request): boolean {
+  if (request.commands.some(args => args.length > MAX_LOCAL_READ)) return true;
+  return request.watched !== undefined && commandsOf(request).some(each => each?.definition.scope === 'keyspace');
 }
 
 /**

@@ -8,9 +8,8 @@ import { ENCODING, stringOf } from '../../rdb/value-output.ts';
 import { slotOf } from '../../redis/slots.ts';
 import { DOLLAR, LF } from '../../resp/ascii.ts';
 import { END_OF_KEYS, FIRST_POSITION, type ScanPosition } from '../../store/operations/key-page.ts';
-import { isCollection, type Outcome } from '../../store/operations/outcome.ts';
+import { errorOf, isCollection, type Outcome } from '../../store/operations/outcome.ts';
 import { NEVER } from '../../store/records/record.ts';
-import { errorOf } from '../sessions/pending-operations.ts';
 
 const KEYS_PER_PAGE = 200;
 /** The keys of a page are read together up to this length. Longer strings are read one by one. */

@@ -7,6 +7,5 @@ export interface FeedSession {
   readonly subscriptions: SessionSubscriptions;
   readonly isClosed: boolean;
   readonly unsentBytes: number;
-  mayMonitor(db: number): boolean;
   whenReplied(action: () => void): void;
 }

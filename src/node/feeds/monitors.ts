@@ -2,6 +2,7 @@ import type { Connection } from '../../commands/core/connection.ts';
 import { redact } from '../../commands/core/redaction.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import type { Monitoring } from '../../commands/server-ports/clients.ts';
+import { knownCommand } from '../../data/command-lookup.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { Feed, type FeedPorts } from './feed.ts';
 import type { FeedSession } from './feed-session.ts';
@@ -60,6 +61,14 @@ export class Monitors implements Monitoring {
   #deliver(line: Buffer): void {
     const push = pushOfLine(line);
     const db = databaseOfLine(line);
-    for (const session of this.#monitors) if (session.mayMonitor(db)) session.subscriptions.push(push);
+    for (const session of this.#monitors) if (mayObserve(session, db)) session.subscriptions.push(push);
   }
+}
+
+export const MONITOR = [Buffer.from('monitor')];
+
+/** Whether `MONITOR` may show the client the commands in this database. */
+function mayObserve({ connection }: FeedSession, db: number): boolean {
+  const { permissions } = connection.user.rules;
+  return permissions.isUnrestricted || permissions.mayObserve(db, knownCommand(MONITOR)!, MONITOR);
 }

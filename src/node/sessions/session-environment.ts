@@ -24,8 +24,8 @@ interface SessionHost extends Pick<NodeStatus, 'cluster'>, Pick<SessionEnvironme
 
 /** Creates the state that all sessions of a node share. */
 export function makeEnvironment(node: SessionHost, clock: Clock, options: NodeOptions): SessionEnvironment {
-  const { pause, slowLog, failures, latencies, spikes, monitors, tracking, counters, accessTimes } = node.clients;
   return {
+    ...node.clients,
     clock,
     table: TABLE,
     server: node.server,
@@ -40,17 +40,8 @@ export function makeEnvironment(node: SessionHost, clock: Clock, options: NodeOp
       },
     },
     pubsub: node.pubsub,
-    pause,
-    accessTimes,
-    slowLog,
-    failures,
-    latencies,
-    spikes,
-    monitors,
-    tracking,
     runner: node.runner,
     budget: new SharedBudget(),
-    counters,
     pool: new BlockPool(OUTPUT_BLOCKS),
     sidePool: new BlockPool(SIDE_BLOCKS, SIDE_BLOCK_BYTES),
     initial: { db: options.defaultKeyspace, user: node.users.default },

@@ -20,19 +20,21 @@ import { isLfu } from '../../redis/eviction-policy.ts';
 import { keyName } from '../../redis/key-name.ts';
 import { slotOf } from '../../redis/slots.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import { writeReply } from '../../resp/write-reply.ts';
+import { bytesOf } from '../../store/operations/detached-value.ts';
 import type { Mutation } from '../../store/operations/mutation.ts';
-import { isFailure, type Outcome, type OutcomeSink, WRITTEN } from '../../store/operations/outcome.ts';
+import { errorOf, isCollection, isFailure, type Outcome, WRITTEN } from '../../store/operations/outcome.ts';
 import { NEVER } from '../../store/records/record.ts';
 import { WRONG_TYPE } from '../../store/records/value-type.ts';
 import type { ClientConnection } from './client-connection.ts';
 import type { ClientCounters } from './client-counters.ts';
-import { type PausedCommand, PendingLongRead } from './long-read.ts';
 import { type CollectionsHost, runOnCollections } from './multi-collection-command.ts';
 import { firstReadMaxBytes, MultiKeyCommand, type MultiKeyHost } from './multi-key-command.ts';
 import { type OperationStarter, OperationWindow, type SharedBudget } from './operation-window.ts';
-import { DurableSet, errorOf, PendingRead, PendingWrite, RunningOperation, writeReply } from './pending-operations.ts';
 import type { PendingReply, ReplyQueue } from './reply-queue.ts';
 import { SlotCounts } from './slot-counts.ts';
+
+const STEPS_PER_SLICE = 1_000;
 
 /** Runs operations on keys, on this node or another. */
 export interface OperationRunner extends OperationStarter {
@@ -79,7 +81,7 @@ export class SessionKeys implements CrdtKeys {
   readonly #inFlight = new SlotCounts();
   readonly #window: OperationWindow;
   /** Long commands that have yielded to other clients. */
-  readonly #paused = new Fifo<PausedCommand>();
+  readonly #paused = new Fifo<() => void>();
   /** The latest multi-key command, until it completes. */
   #multiKey: MultiKeyCommand | undefined;
   /** Whether a command such as `SMOVE`, which writes one key after another, is running in a causal keyspace. */
@@ -127,8 +129,8 @@ export class SessionKeys implements CrdtKeys {
   }
 
   /** Suspends a long command until a later event-loop iteration. */
-  pause(command: PausedCommand): void {
-    this.#paused.put(command);
+  pause(resume: () => void): void {
+    this.#paused.put(resume);
     this.#onProgress();
   }
 
@@ -139,11 +141,11 @@ export class SessionKeys implements CrdtKeys {
 
   /** Resumes the first paused command. Call this in the event-loop iteration after `onProgress`. */
   resume(): void {
-    const command = this.#paused.peek();
-    if (command === undefined) return;
+    const resume = this.#paused.peek();
+    if (resume === undefined) return;
     this.#paused.drop();
     const hasOthers = !this.#paused.isEmpty;
-    command.resume();
+    resume();
     if (hasOthers) this.#onProgress();
   }
 
@@ -153,21 +155,28 @@ export class SessionKeys implements CrdtKeys {
     const found = this.#runner.isServing()
       ? this.#connection.keyed!.findHere(slot, key, readNeed, sessionState)
       : NEEDS_PEERS;
-    if (found !== NEEDS_PEERS) {
-      this.#counters.countRead(found);
-      return project(this.#replies.current, found);
-    }
+    if (found === NEEDS_PEERS) return this.#readFromPeers(slot, key, wanted, project);
+    this.#counters.countRead(found);
+    project(this.#replies.current, found);
+  }
+
+  #readFromPeers(slot: number, key: Buffer, wanted: ReadMode, project: ReadReply): void {
     const wantsValue = wanted === 'value' || wanted === 'object';
     const operation = readOf(this.#connection, slot, key, wantsValue ? ANY_LENGTH : 0);
     const needsString = wanted === 'value' || wanted === 'length';
-    this.#run(operation, new PendingRead(this.#replies.defer(), project, this.#counters, needsString));
+    this.#runForReply(operation, (reply, outcome) => {
+      if (outcome.status !== 'read') return reply.error(errorOf(outcome));
+      this.#counters.countRead(outcome.found);
+      if (needsString && isCollection(outcome.found)) reply.error(WRONG_TYPE);
+      else project(reply, outcome.found);
+    });
   }
 
   /** As in `CommandContext`. */
   exists(key: Buffer, done: (result: boolean | string) => void): void {
-    const complete = (outcome: Outcome): void =>
-      done(outcome.status === 'read' ? outcome.found !== undefined : errorOf(outcome));
-    this.#run(readOf(this.#connection, slotOf(key), key, 0), { complete });
+    this.#run(readOf(this.#connection, slotOf(key), key, 0), outcome =>
+      done(outcome.status === 'read' ? outcome.found !== undefined : errorOf(outcome)),
+    );
   }
 
   readInSlices(
@@ -176,11 +185,20 @@ export class SessionKeys implements CrdtKeys {
     forCollection?: readonly Buffer[],
   ): void {
     const pending = this.#replies.defer();
-    const pause = (command: PausedCommand): void => this.pause(command);
     const call = forCollection && this.#callOf(this.#table.lookupCall(forCollection)!, forCollection, pending);
-    const onCollection = call ?? (() => pending.fill(reply => reply.error(WRONG_TYPE)));
-    const read = new PendingLongRead(pending, begin, this.#counters, pause, onCollection);
-    this.#run(readOf(this.#connection, slotOf(key), key, ANY_LENGTH), read);
+    const runFrom = (read: LongRead, from: number): void => {
+      const to = Math.min(from + STEPS_PER_SLICE, read.steps);
+      if (read.run(from, to) || to === read.steps) pending.fill(reply => read.reply(reply));
+      else this.pause(() => runFrom(read, to));
+    };
+    this.#run(readOf(this.#connection, slotOf(key), key, ANY_LENGTH), outcome => {
+      if (outcome.status !== 'read') return pending.fill(reply => reply.error(errorOf(outcome)));
+      const { found } = outcome;
+      this.#counters.countRead(found);
+      if (!isCollection(found)) runFrom(begin(found && bytesOf(found)), 0);
+      else if (call === undefined) pending.fill(reply => reply.error(WRONG_TYPE));
+      else call();
+    });
   }
 
   readAll(keys: readonly Buffer[], wantsValue: boolean, project: ReadsReply): void {
@@ -197,20 +215,28 @@ export class SessionKeys implements CrdtKeys {
   set(key: Buffer, value: Buffer): void {
     const database = this.#connection.keyed!;
     const { sessionState, writeNeed } = this.#connection;
-    if (this.#runner.setHere(database, slotOf(key), key, value, writeNeed, sessionState)) {
-      const { durability } = database;
-      // Later commands of this connection already see the value, so they need not wait.
-      if (durability.waitsForDisk)
-        durability.complete(WRITTEN, new DurableSet(this.#replies.defer(), this.#onProgress));
-      else this.#replies.current.ok();
-      return;
-    }
-    this.write(key, { kind: 'set', value, expiry: NEVER, condition: 'always', returnBefore: false }, replyOk);
+    if (!this.#runner.setHere(database, slotOf(key), key, value, writeNeed, sessionState))
+      this.write(key, { kind: 'set', value, expiry: NEVER, condition: 'always', returnBefore: false }, replyOk);
+    else if (database.durability.waitsForDisk) this.#replyWhenDurable(database);
+    else this.#replies.current.ok();
+  }
+
+  /** Later commands of this connection already see the value, so they need not wait. */
+  #replyWhenDurable({ durability }: KeyedDatabase): void {
+    const pending = this.#replies.defer();
+    const complete = (outcome: Outcome): void => {
+      pending.fill(reply => (outcome.status === 'written' ? reply.ok() : reply.error(errorOf(outcome))));
+      this.#onProgress();
+    };
+    durability.complete(WRITTEN, { complete });
   }
 
   write(key: Buffer, mutation: Mutation, project: WriteReply): void {
-    const readCounters = mutation.returnBefore && mutation.kind !== 'add' ? this.#counters : undefined;
-    this.#run(writeOf(this.#connection, key, mutation), new PendingWrite(this.#replies.defer(), project, readCounters));
+    this.#runForReply(writeOf(this.#connection, key, mutation), (reply, outcome) => {
+      if (outcome.status !== 'written') return reply.error(errorOf(outcome));
+      if (mutation.returnBefore && mutation.kind !== 'add') this.#counters.countRead(outcome.before);
+      project(reply, outcome);
+    });
   }
 
   writeAll(keys: readonly Buffer[], mutationOf: (index: number) => Mutation, project: WritesReply): void {
@@ -273,10 +299,21 @@ export class SessionKeys implements CrdtKeys {
   }
 
   /** Runs one operation. Later commands on its slot wait until it completes. */
-  #run(operation: KeyOperation, sink: OutcomeSink): void {
-    const running = new RunningOperation(this.#inFlight, operation.slot, sink, this.#onProgress);
-    this.#window.run(this.#connection.keyed!, operation, running, this.#connection.sessionState);
-    running.reportsProgress = true;
+  #run(operation: KeyOperation, done: (outcome: Outcome) => void): void {
+    let reportsProgress = false;
+    const complete = (outcome: Outcome): void => {
+      this.#inFlight.remove(operation.slot);
+      done(outcome);
+      if (reportsProgress) this.#onProgress();
+    };
+    this.#inFlight.add(operation.slot);
+    this.#window.run(this.#connection.keyed!, operation, { complete }, this.#connection.sessionState);
+    reportsProgress = true;
+  }
+
+  #runForReply(operation: KeyOperation, write: (reply: ReplyWriter, outcome: Outcome) => void): void {
+    const pending = this.#replies.defer();
+    this.#run(operation, outcome => this.#replies.fill(pending, write, outcome));
   }
 
   /** Runs several operations for one reply. If any fail, the reply is the first error. */
@@ -293,27 +330,16 @@ export class SessionKeys implements CrdtKeys {
       maxReplyBytes: this.#maxReplyBytes,
       run: (operation, sink) => this.#window.run(database, operation, sink, sessionState),
       fieldCount: ({ slot, key }) => database.collections.fieldCount(slot, key),
-      pause: command => this.pause(command),
+      pause: command => this.pause(() => command.resume()),
       onProgress: this.#onProgress,
     };
     const command = new MultiKeyCommand(slots, operationOf, host, outcomes => {
       if (this.#multiKey === command) this.#multiKey = undefined;
-      this.#conclude(pending, outcomes, project);
+      const failed = outcomes.find(isFailure);
+      pending.fill(reply => (failed === undefined ? project(reply, outcomes) : reply.error(errorOf(failed))));
     });
     this.#multiKey = command;
     command.resume();
-  }
-
-  #conclude(
-    pending: PendingReply,
-    outcomes: Outcome[],
-    project: (reply: ReplyWriter, outcomes: Outcome[]) => void,
-  ): void {
-    const failed = outcomes.find(isFailure);
-    pending.fill(reply => {
-      if (failed === undefined) project(reply, outcomes);
-      else reply.error(errorOf(failed));
-    });
   }
 }
 

@@ -11,6 +11,7 @@ import type { LatencySpikes } from '../../commands/server/latency-spikes.ts';
 import type { RequestSource } from '../../keyspaces/strong-request.ts';
 import type { BlockPool } from '../../resp/block-pool.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import { writeReply } from '../../resp/write-reply.ts';
 import type { KeyTracking } from '../feeds/key-tracking.ts';
 import type { Monitors } from '../feeds/monitors.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
@@ -20,7 +21,6 @@ import type { ClientPause } from './client-pause.ts';
 import type { CommandLatencies, CommandLatency } from './command-latencies.ts';
 import type { InFlightBytes } from './in-flight-bytes.ts';
 import type { KeyspaceDirectory } from './observed-versions.ts';
-import { writeReply } from './pending-operations.ts';
 import { QueuedCommands } from './queued-commands.ts';
 import { ReplyQueue, type ReplyTimer } from './reply-queue.ts';
 import { type KeysEnvironment, SessionKeys } from './session-keys.ts';
@@ -61,7 +61,6 @@ const MAX_UNREAD_BYTES = 1024 * 1024;
 /** Requests that are queued for a strong keyspace wait while their client has this many unread bytes. */
 const CONGESTED_BYTES = 32 << 20;
 
-const MONITOR = [Buffer.from('monitor')];
 const NO_ARGUMENTS: readonly Buffer[] = [];
 
 /**
@@ -524,23 +523,6 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     this.#onProgress();
   }
 
-  /** Whether `MONITOR` may show this client the commands in this database. */
-  mayMonitor(db: number): boolean {
-    const { permissions } = this.connection.user.rules;
-    return (
-      permissions.isUnrestricted || permissions.mayObserve(db, this.#environment.table.lookupCall(MONITOR)!, MONITOR)
-    );
-  }
-
-  /** Whether the user's permissions still cover the client's subscriptions and `MONITOR`. */
-  mayKeepListening(): boolean {
-    const { user, isMonitor, subscriptions } = this.connection;
-    const { permissions } = user.rules;
-    if (isMonitor && permissions.denialOf(this.#environment.table.lookupCall(MONITOR)!, MONITOR, undefined))
-      return false;
-    return subscriptions?.areWithin(permissions) ?? true;
-  }
-
   /** Unblocks the client with an error if the user may no longer run its blocking command. */
   checkBlockedCommand(): void {
     const error = this.connection.blocked && authorize(this, this.latency!.command, this.args);
@@ -555,7 +537,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
 
   /** Runs a slice of a long command in a later event-loop iteration. */
   runLater(slice: () => void): void {
-    this.keys.pause({ resume: slice });
+    this.keys.pause(slice);
   }
 
   /** Resumes a time-sliced command. Call this once in the event-loop iteration after `onProgress`. */

@@ -18,10 +18,10 @@ import {
 import { slotOf } from '../../redis/slots.ts';
 import { COLON, MINUS, STAR } from '../../resp/ascii.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import { writeReply } from '../../resp/write-reply.ts';
 import type { ClientConnection } from './client-connection.ts';
 import { ClientRequest, type RequestOwner } from './client-request.ts';
 import type { CommandLatency } from './command-latencies.ts';
-import { writeReply } from './pending-operations.ts';
 import type { ReplyQueue } from './reply-queue.ts';
 
 /** Submits whole commands to a strong keyspace. */
@@ -182,16 +182,8 @@ export class StrongSession implements StrongTransactions, RequestOwner {
       pending.fill(reply => writeReply(reply, bytes));
       this.#onProgress();
     };
-    const request = {
-      protocol,
-      selection,
-      args,
-      blocking: command.blocking!,
-      timeoutMs,
-      isRead: !command.isWrite,
-      mayGrow: command.mayGrow,
-      complete,
-    };
+    const { blocking, isWrite, mayGrow } = command;
+    const request = { protocol, selection, args, blocking: blocking!, timeoutMs, isRead: !isWrite, mayGrow, complete };
     const blocked = strong!.commands.wait(request);
     if (!hasEnded) connection.blocked = blocked;
   }

@@ -1,5 +1,7 @@
 import type { User, Users } from '../../commands/acl/users.ts';
+import { knownCommand } from '../../data/command-lookup.ts';
 import type { Peer } from '../../peers/peer.ts';
+import { MONITOR } from '../feeds/monitors.ts';
 import type { Session } from '../sessions/session.ts';
 
 /**
@@ -42,7 +44,14 @@ export function enforceChanges(
     // because it lagged.
     const mayBeLate = changedMs <= cutOffMs || changedMs < (login?.atMs ?? openedMs);
     const isLate = mayBeLate && !user.rules.admits(login?.hashes ?? []);
-    if (isLate || users.get(user.name) !== user || !session.mayKeepListening()) session.kick();
+    if (isLate || users.get(user.name) !== user || !mayKeepListening(session)) session.kick();
     else session.checkBlockedCommand();
   }
+}
+
+/** Whether the user's permissions still cover the client's subscriptions and `MONITOR`. */
+function mayKeepListening({ connection: { user, isMonitor, subscriptions } }: Session): boolean {
+  const { permissions } = user.rules;
+  if (isMonitor && permissions.denialOf(knownCommand(MONITOR)!, MONITOR, undefined)) return false;
+  return subscriptions?.areWithin(permissions) ?? true;
 }

@@ -85,3 +85,9 @@ export function outOfMemoryOn(nodes: readonly string[]): Extract<Outcome, { stat
 export function staleError(missing: string): Extract<Outcome, { status: 'refused' }> {
   return { status: 'refused', error: `STALE ${missing}` };
 }
+
+/** The RESP error for a failed operation. */
+export function errorOf(outcome: Outcome): string {
+  if (outcome.status === 'unavailable') return `UNAVAILABLE ${outcome.reason}`;
+  return outcome.status === 'refused' ? outcome.error : 'ERR the operation had no outcome';
+}

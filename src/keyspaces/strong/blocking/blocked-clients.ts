@@ -1,6 +1,6 @@
 import { slotOf } from '../../../redis/slots.ts';
 import { MINUS } from '../../../resp/ascii.ts';
-import type { BlockedRequest, BlockingRequest, StrongRequest } from '../../strong-request.ts';
+import type { BlockedRequest, BlockingRequest } from '../../strong-request.ts';
 import { internalRequest } from '../requests/internal-request.ts';
 import { CROSS_SLOT } from '../shards/request-scope.ts';
 import { Deliveries, type DeliveryPorts, type Pop } from './deliveries.ts';
@@ -16,7 +16,6 @@ export interface BlockedPorts extends DeliveryPorts {
   isSharded(): boolean;
   /** The error reply if this node cannot let the client block. */
   refusalOf(request: BlockingRequest): Buffer | undefined;
-  submit(request: StrongRequest): void;
 }
 
 /**

@@ -14,8 +14,7 @@ export interface DeliveryPorts {
   readonly actor: string;
   /** `redelivery-window`; 0 for at-most-once delivery. */
   readonly windowMs: number;
-  /** Submits a request without the limits that apply to clients. */
-  submitInternal(request: StrongRequest): void;
+  submit(request: StrongRequest): void;
   /** Proposes requests to the slot's shard, without waiting for the batch in flight. */
   writerOf(slot: number): Pick<BatchRunner, 'write'>;
   /** Reports that elements of this key may have been lost. */
@@ -133,7 +132,7 @@ export class Deliveries {
       complete(reply);
     });
     this.#submitted.set(request, false);
-    this.#ports.submitInternal(request);
+    this.#ports.submit({ ...request, isAdmitted: true });
   }
 
   /**

@@ -1,10 +1,10 @@
 import { type LogVersion, OLDEST_PROPOSED_VERSION } from '../../../data/log-version.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
-import { runAllSteps, runInSlices } from '../../../lib/steps.ts';
+import { runInSlices } from '../../../lib/steps.ts';
 import type { RaftMember } from '../../../raft-host/raft-member.ts';
 import { isRun, type Request } from '../../strong-request.ts';
 import type { BatchDone, BatchResult } from '../requests/batch.ts';
-import type { StaleReader } from '../requests/command-queue.ts';
+import { NEEDS_LEADER } from '../requests/command-queue.ts';
 import { errorReply } from '../requests/internal-request.ts';
 import { countReplied } from '../requests/run-reply.ts';
 import type { StateMachine } from '../state-machine.ts';
@@ -34,7 +34,7 @@ interface ReadPorts {
 }
 
 /** Serves reads from this node's voter without a log entry: by ReadIndex, under a lease, or stale for `READONLY`. */
-export class Reads implements StaleReader {
+export class Reads {
   readonly #member: ReadingMember;
   readonly #applier: Applier;
   readonly #ports: ReadPorts;
@@ -94,22 +94,13 @@ export class Reads implements StaleReader {
     });
   }
 
-  get canReadStale(): boolean {
+  /** Serves `READONLY` connections with whatever this voter has applied, even without a leader. */
+  readStale(requests: readonly Request[], done: BatchDone): void {
+    const { isOnlyVoter, lastRestored, lastApplied, canServe } = this.#member;
     // The only voter is never stale, so after a restart it first applies its log.
-    const leastIndex = Math.max(1, this.#member.isOnlyVoter ? this.#member.lastRestored : 0);
-    return this.#member.canServe && this.#hasReadableKeys && this.#member.lastApplied >= leastIndex;
-  }
-
-  readStale(requests: readonly Request[], done: (replies: readonly Buffer[]) => void): boolean {
-    const { clock, machine, logVersion } = this.#member;
-    const local = { nowMs: clock.readMs(), expiresKeys: true };
-    const joining = machine.read(requests, local, logVersion);
-    if (joining === undefined) return false;
-    runInSlices(joining, this.#ports.later, replies => {
-      this.localCount += countReplied(requests, replies);
-      done(replies);
-    });
-    return true;
+    if (canServe && this.#hasReadableKeys && lastApplied >= Math.max(1, isOnlyVoter ? lastRestored : 0))
+      this.#readWithoutLog(requests, NEEDS_LEADER, done);
+    else done({ status: 'applied', replies: requests.map(() => NEEDS_LEADER) });
   }
 
   /**
@@ -119,17 +110,25 @@ export class Reads implements StaleReader {
    * @returns as `Group.propose`.
    */
   readWithoutDisk(requests: readonly Request[], done: BatchDone): boolean {
-    if (!this.#member.isStuckOnDisk) return false;
-    const { isOnlyVoter, lastApplied, lastRestored, clock, machine, logVersion } = this.#member;
-    if (!isOnlyVoter || lastApplied < lastRestored) return false;
-    const local = { nowMs: clock.readMs(), expiresKeys: true };
-    const read = (request: Request): Buffer => {
-      const joining = machine.read([request], local, logVersion);
-      if (joining !== undefined) return runAllSteps(joining)[0]!;
-      // A run that has not started comes back as single commands.
-      return isRun(request) ? NO_BYTES : errorReply(NEEDS_ENTRY);
-    };
-    done({ status: 'applied', replies: requests.map(read) });
+    const { isStuckOnDisk, lastApplied, lastRestored } = this.#member;
+    if (!isStuckOnDisk || !this.#member.isOnlyVoter || lastApplied < lastRestored) return false;
+    this.#readWithoutLog(requests, errorReply(NEEDS_ENTRY), done);
     return true;
+  }
+
+  /** @param refusal the reply to a command that would need the log. */
+  #readWithoutLog(requests: readonly Request[], refusal: Buffer, done: BatchDone): void {
+    const { clock, machine, logVersion } = this.#member;
+    const read = (some: readonly Request[]) =>
+      machine.read(some, { nowMs: clock.readMs(), expiresKeys: true }, logVersion);
+    const end = (replies: readonly Buffer[]): void =>
+      done({ status: 'applied', replies: requests.map((_, i) => replies[i] ?? NO_BYTES) });
+    // Which command needs the log is unknown, so the batch ends after its first. A run comes back as single commands.
+    const joining = read(requests) ?? (requests.length > 1 ? read(requests.slice(0, 1)) : undefined);
+    if (joining === undefined) return end(isRun(requests[0]!) ? [] : [refusal]);
+    runInSlices(joining, this.#ports.later, replies => {
+      this.localCount += countReplied(requests, replies);
+      end(replies);
+    });
   }
 }

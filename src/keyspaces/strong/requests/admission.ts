@@ -5,9 +5,8 @@ import { bytesOf, isRun, type StrongRequest } from '../../strong-request.ts';
 import { sizeErrorOf } from '../group/request-size.ts';
 import { fitsVersion } from '../group/version-negotiation.ts';
 import type { CommandQueue } from './command-queue.ts';
-import { errorReply } from './internal-request.ts';
+import { errorReply, internalRequest } from './internal-request.ts';
 import type { ShardContext } from './shard-context.ts';
-import { VersionGate } from './version-gate.ts';
 
 const TOO_NEW = 'UNAVAILABLE a voter runs a version that cannot run this command or transaction: upgrade it first';
 
@@ -16,7 +15,10 @@ const TOO_NEW = 'UNAVAILABLE a voter runs a version that cannot run this command
  * or memory is full.
  */
 export class Admission {
-  readonly gate: VersionGate;
+  /** Whether to raise the log version as soon as all members support a higher one, and not only with the next write. */
+  wantsNewVersion = false;
+  #isProbing = false;
+  readonly #queue: CommandQueue;
   readonly #shard: ShardContext;
   readonly #keptBytes: () => number;
   /** The least free memory that any voter has reported, in bytes. Cached until the next tick, to keep writes cheap. */
@@ -26,7 +28,18 @@ export class Admission {
   constructor(shard: ShardContext, queue: CommandQueue, keptBytes: () => number) {
     this.#keptBytes = keptBytes;
     this.#shard = shard;
-    this.gate = new VersionGate(shard, queue);
+    this.#queue = queue;
+  }
+
+  /**
+   * Whether the request needs a higher log version than this node knows, and that may be about to change: the node has
+   * just started, or all voters support the version and no entry has had it yet. Then try again at the next tick.
+   */
+  waitsForVersion(request: StrongRequest): boolean {
+    const { group, view } = this.#shard;
+    if (fitsVersion(group.logVersion, request)) return false;
+    this.#raiseVersion();
+    return !view.hasHeardLeader || group.versions.canRise;
   }
 
   /**
@@ -63,5 +76,16 @@ export class Admission {
 
   tick(): void {
     this.#leastFreeBytes = undefined;
+    if (this.wantsNewVersion) this.#raiseVersion();
+  }
+
+  #raiseVersion(): void {
+    if (this.#isProbing || !this.#shard.group.versions.canRise) return;
+    this.#isProbing = true;
+    // An entry without effect carries the new version.
+    const probe = internalRequest('write', 0, [Buffer.from('ping')], () => {
+      this.#isProbing = false;
+    });
+    this.#queue.submit(probe);
   }
 }

@@ -1,22 +1,12 @@
-import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import type { Clock } from '../../../ports/clock.ts';
-import { isRun, type Request, type StrongRequest } from '../../strong-request.ts';
+import type { StrongRequest } from '../../strong-request.ts';
 import type { BatchDone } from './batch.ts';
 import { Channel, type Queued } from './channel.ts';
 import { errorReply } from './internal-request.ts';
 import { Lane } from './lane.ts';
 
-/** A voter that serves `READONLY` connections with whatever it has applied, even without a leader. */
-export interface StaleReader {
-  /** False while its keys are incomplete, being changed, or frozen by a full disk. */
-  readonly canReadStale: boolean;
-  /** @returns false if one of the requests needs the log. Then `done` is not called. */
-  readStale(requests: readonly Request[], done: (replies: readonly Buffer[]) => void): boolean;
-}
-
 /** Runs batches of requests on a member of the group, local or remote. */
 export interface BatchRunner {
-  readonly localVoter: StaleReader;
   /**
    * Runs requests through the log.
    *
@@ -26,6 +16,8 @@ export interface BatchRunner {
   write(requests: readonly StrongRequest[], done: BatchDone): boolean;
   /** Like `write`, for read-only requests. */
   read(requests: readonly StrongRequest[], done: BatchDone): boolean;
+  /** Like `read`, on the local voter. A reply may be `NEEDS_LEADER`. */
+  readStale(requests: readonly StrongRequest[], done: BatchDone): true;
   /** The write has timed out. Cancels it if that is still possible. */
   withdraw(done: BatchDone): void;
   /** Whether the group's log version has runs. */
@@ -39,7 +31,7 @@ export interface BatchRunner {
 }
 
 /** Takes the place of a reply if a `READONLY` read has to be linearizable after all. Compare it by identity. */
-const NEEDS_LEADER = Buffer.from('needs a leader');
+export const NEEDS_LEADER = Buffer.from('needs a leader');
 
 /**
  * Batches the requests of this node's clients to one shard, and enforces their timeouts. Requests wait in the `Channel`
@@ -83,7 +75,7 @@ export class CommandQueue {
           : this.#unavailable,
     });
     this.#reads = new Lane({ ...ports, run: (requests, done) => runner.read(requests, done) });
-    this.#staleReads = new Lane({ ...ports, run: (requests, done) => readStale(runner.localVoter, requests, done) });
+    this.#staleReads = new Lane({ ...ports, run: (requests, done) => runner.readStale(requests, done) });
     this.#lanes = [this.#writes, this.#reads, this.#staleReads];
   }
 
@@ -147,17 +139,4 @@ export class CommandQueue {
   abort(): void {
     for (const lane of this.#lanes) lane.fail(this.#clock.monotonicMs(), () => true);
   }
-}
-
-/** Runs a batch of `READONLY` reads, as `BatchRunner.read` does. */
-function readStale(voter: StaleReader, requests: readonly Request[], done: BatchDone): true {
-  const end = (replies: readonly Buffer[]): void =>
-    done({ status: 'applied', replies: requests.map((_, i) => replies[i] ?? NO_BYTES) });
-  if (!voter.canReadStale) end(requests.map(() => NEEDS_LEADER));
-  else if (!voter.readStale(requests, end)) {
-    // Which command needs the log is unknown, so the batch ends after its first. A run comes back as single commands.
-    if (isRun(requests[0]!)) end([]);
-    else if (requests.length === 1 || !voter.readStale(requests.slice(0, 1), end)) end([NEEDS_LEADER]);
-  }
-  return true;
 }

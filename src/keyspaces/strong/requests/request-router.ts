@@ -7,7 +7,7 @@ import type { Group } from '../group/group.ts';
 import type { ForwardedBatch } from '../messages.ts';
 import { WriteThrottle } from '../storage/write-throttle.ts';
 import type { BatchDone } from './batch.ts';
-import type { BatchRunner, StaleReader } from './command-queue.ts';
+import type { BatchRunner } from './command-queue.ts';
 import { Outage } from './outage.ts';
 import { RemoteVoter } from './remote-voter.ts';
 import type { ShardContext } from './shard-context.ts';
@@ -46,8 +46,9 @@ export class RequestRouter implements BatchRunner {
     return this.canRunHere ? this.#group.reads.read(requests, done) : this.remote.run(true, requests, done);
   }
 
-  get localVoter(): StaleReader {
-    return this.#group.reads;
+  readStale(requests: readonly Request[], done: BatchDone): true {
+    this.#group.reads.readStale(requests, done);
+    return true;
   }
 
   withdraw(done: BatchDone): void {

@@ -33,8 +33,8 @@ export function indexedReplies(request: Request, reply: Buffer): readonly Buffer
 
 /** The total `lengthOf` the requests, as far as they have run. An empty reply means that its request has not. */
 export function countReplied(requests: readonly Request[], replies: readonly Buffer[]): number {
-  return requests.reduce((count, request, i) => {
-    const reply = replies[i]!;
+  return replies.reduce((count, reply, i) => {
+    const request = requests[i]!;
     return reply.length === 0 ? count : count + (indexedReplies(request, reply)?.length ?? lengthOf(request));
   }, 0);
 }

@@ -3,7 +3,6 @@ import { MINUS } from '../../../resp/ascii.ts';
 import { isRun, lengthOf, type RequestSource, type StrongRequest } from '../../strong-request.ts';
 import { Channel, type ChannelOwner, type OrderedRequest } from '../requests/channel.ts';
 import { errorReply } from '../requests/internal-request.ts';
-import type { Shard } from '../shard.ts';
 import { refusalsOf, scopeOf } from './request-scope.ts';
 import type { ScriptSharing } from './script-sharing.ts';
 import { isSharded, ROOT_SHARD, type ShardId, type ShardMap, serverOf } from './shard-map.ts';
@@ -37,16 +36,16 @@ const RECALLED = Buffer.from(NOT_SERVED);
 export class RequestFlow implements ChannelOwner {
   /** The number of requests and parts that have ended. */
   replies = 0;
-  readonly #client: RequestSource;
+  /** Undefined for one of the keyspace's own requests. */
+  readonly #client: RequestSource | undefined;
   readonly #ports: FlowPorts;
-  readonly #needsAdmission: boolean;
   readonly #channels = new Map<ShardId, Channel>();
   readonly #newChannel = (): Channel => new Channel(this);
   #map: ShardMap;
   /** The requests that wait for `retry`, in any order. */
   #held: Routed[] = [];
-  /** How many things besides the channels they wait for, such as a script that is being copied to all shards. */
-  #pauses = 0;
+  /** Whether they also wait for scripts to be copied to all shards. */
+  #isPaused = false;
   #nextOrder = 0;
   /** The total `lengthOf` the requests in the channels. */
   #inFlight = 0;
@@ -54,10 +53,9 @@ export class RequestFlow implements ChannelOwner {
   #partBytes = 0;
   #isRouting = false;
 
-  constructor(client: RequestSource, ports: FlowPorts, needsAdmission: boolean) {
+  constructor(client: RequestSource | undefined, ports: FlowPorts) {
     this.#client = client;
     this.#ports = ports;
-    this.#needsAdmission = needsAdmission;
     this.#map = ports.shards.map;
   }
 
@@ -67,7 +65,7 @@ export class RequestFlow implements ChannelOwner {
 
   /** Whether the flow is stalled, and waits for nothing that has a timeout of its own. */
   get awaitsRetry(): boolean {
-    return this.isStalled && this.#inFlight + this.#pauses === 0 && !this.#isRouting;
+    return this.isStalled && this.#inFlight === 0 && !this.#isPaused && !this.#isRouting;
   }
 
   submit(request: StrongRequest): void {
@@ -104,7 +102,7 @@ export class RequestFlow implements ChannelOwner {
       this.#map = shards.map;
       this.#channels.clear();
     }
-    if (this.isStalled || this.#pauses > 0 || this.#map !== shards.map) this.#hold(routed);
+    if (this.isStalled || this.#isPaused || this.#map !== shards.map) this.#hold(routed);
     else if (isSharded(this.#map)) this.#routeBySlot(routed);
     else this.#send(ROOT_SHARD, routed);
   }
@@ -140,9 +138,8 @@ export class RequestFlow implements ChannelOwner {
 
   /** The change takes effect after the connection's earlier requests and before its later ones, in all shards. */
   #changeScripts(routed: Routed): void {
-    if (this.#inFlight > 0) return this.#hold(routed);
     const { request, order } = routed;
-    if (this.#waitsForVersion(this.#ports.shards.root, routed)) return;
+    if (this.#inFlight > 0 || this.#ports.shards.root.admission.waitsForVersion(request)) return this.#hold(routed);
     const resume = this.#pause();
     const complete = (reply: Buffer): void => {
       const end = (problem?: string): void => {
@@ -173,12 +170,11 @@ export class RequestFlow implements ChannelOwner {
     const { shards } = this.#ports;
     const { request, order } = routed;
     const shard = id === undefined ? undefined : shards.get(id);
-    if (shard === undefined) return this.#hold(routed);
-    if (this.#waitsForVersion(shard, routed)) return;
+    if (shard === undefined || shard.admission.waitsForVersion(request)) return this.#hold(routed);
     const channel = getOrCreate(this.#channels, shard.id, this.#newChannel);
     // As in Redis, the commands that follow a script on its own connection wait for it.
-    const busy = request.source && !channel.first ? shard.busyScript.replyTo(request) : undefined;
-    const rejection = busy ?? (this.#needsAdmission ? shard.admission.admit(request) : undefined);
+    const busy = this.#client && !channel.first ? shard.busyScript.replyTo(request) : undefined;
+    const rejection = busy ?? (request.isAdmitted ? undefined : shard.admission.admit(request));
     if (rejection !== undefined && isRun(request)) return this.#routeEachCommand(routed);
     if (!isSharded(this.#map)) for (const { command } of refusalsOf(request)) shards.countRefusal(command);
     if (rejection !== undefined) return this.#reply(request, rejection);
@@ -187,17 +183,6 @@ export class RequestFlow implements ChannelOwner {
   }
 
   // Stalling
-
-  #waitsForVersion({ admission: { gate } }: Shard, routed: Routed): boolean {
-    if (!gate.holds(routed.request)) return false;
-    this.#hold(routed);
-    const resume = this.#pause();
-    gate.whenSettled(error => {
-      if (error !== undefined) this.fail(error);
-      resume();
-    });
-    return true;
-  }
 
   #hold(routed: Routed): void {
     this.#held.push(routed);
@@ -210,9 +195,9 @@ export class RequestFlow implements ChannelOwner {
 
   /** Holds all requests until the returned function is called. */
   #pause(): () => void {
-    this.#pauses++;
+    this.#isPaused = true;
     return () => {
-      this.#pauses--;
+      this.#isPaused = false;
       this.retry();
     };
   }
@@ -221,8 +206,8 @@ export class RequestFlow implements ChannelOwner {
 
   /** Replies are sent in order, so those of a fast shard would pile up behind one of a slow shard. */
   isCongested(channel: Channel): boolean {
-    if (this.#client.isCongested) return true;
-    if (this.#channels.size === 1 || (this.#partBytes < MAX_PART_BYTES && !this.#client.hasReplyBacklog)) return false;
+    if (this.#client?.isCongested) return true;
+    if (this.#channels.size === 1 || (this.#partBytes < MAX_PART_BYTES && !this.#client?.hasReplyBacklog)) return false;
     return this.#channels.values().some(({ first }) => first !== undefined && first.order < channel.first!.order);
   }
 

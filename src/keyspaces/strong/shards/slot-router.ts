@@ -1,8 +1,10 @@
+import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { RequestSource, StrongRequest } from '../../strong-request.ts';
 import { errorReply } from '../requests/internal-request.ts';
 import { type FlowPorts, RequestFlow } from './request-flow.ts';
 import type { ScriptSharing } from './script-sharing.ts';
+import { isSharded } from './shard-map.ts';
 import type { ShardSet } from './shard-set.ts';
 
 const STILL_MOVING = 'the slot is moving to another shard, and that has stalled: see COTERIE SHARDS';
@@ -10,9 +12,7 @@ const STILL_MOVING = 'the slot is moving to another shard, and that has stalled:
 /** A stalled transfer is aborted after one request timeout, and that may need an election. */
 const TIMEOUT_FACTOR = 3;
 
-const NEVER_CONGESTED: RequestSource = { isCongested: false };
-
-/** Routes the requests of this node to their shards. Requests for frozen slots wait here. */
+/** Routes the requests of this node to their shards. Requests for frozen slots, or for a later log version, wait here. */
 export class SlotRouter {
   readonly #ports: FlowPorts;
   readonly #clock: Clock;
@@ -29,19 +29,8 @@ export class SlotRouter {
 
   submit(request: StrongRequest): void {
     const { source } = request;
-    if (source === undefined) new RequestFlow(NEVER_CONGESTED, this.#ports, true).submit(request);
-    else (this.#flows.get(source) ?? this.#addFlow(source)).submit(request);
-  }
-
-  #addFlow(source: RequestSource): RequestFlow {
-    const flow = new RequestFlow(source, this.#ports, true);
-    this.#flows.set(source, flow);
-    return flow;
-  }
-
-  /** Submits a request without the limits that apply to clients. */
-  submitInternal(request: StrongRequest): void {
-    new RequestFlow(NEVER_CONGESTED, this.#ports, false).submit(request);
+    const flow = source && getOrCreate(this.#flows, source, () => new RequestFlow(source, this.#ports));
+    (flow ?? new RequestFlow(undefined, this.#ports)).submit(request);
   }
 
   #noteStalled(flow: RequestFlow): void {
@@ -64,6 +53,7 @@ export class SlotRouter {
 
   #error(): Buffer {
     const { view } = this.#ports.shards.root;
+    if (!isSharded(this.#ports.shards.map)) return errorReply(`UNAVAILABLE ${view.unavailableReason()}`);
     return errorReply(
       `UNAVAILABLE ${view.hasHeardLeader ? STILL_MOVING : `the slot waits for shard 0: ${view.unavailableReason()}`}`,
     );

@@ -30,7 +30,7 @@ class Driven {
         return true;
       },
       read: () => false,
-      localVoter: { canReadStale: false, readStale: () => false },
+      readStale: () => true,
       withdraw: () => {},
       acceptsRuns: true,
       isBusy: false,
