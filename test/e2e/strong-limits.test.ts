@@ -68,6 +68,20 @@ describe('Three nodes with a strong keyspace on disk', () => {
     expect(new Set(await Promise.all(lengths))).toEqual(new Set([(4 << 20) + 2]));
   });
 
+  it('reply in order to a mixed pipeline with errors and large values while memory fills up', async () => {
+    const client = cluster.client(2, DB);
+    await configure('maxmemory', '2mb');
+    const pipeline = client.pipeline();
+    const values = Array.from({ length: 3_000 }, (_, i) => `v${i}`.padEnd(i % 100 === 0 ? 40_000 : 1_000));
+    for (const [i, value] of values.entries()) pipeline.exists(`k${i}`).set(`k${i}`, value).llen(`k${i}`).get(`k${i}`);
+    const replies = (await pipeline.exec())!.map(([error, reply]) => error?.message.split(' ')[0] ?? reply);
+    const expected = values.flatMap((value, i) =>
+      replies[4 * i + 1] === 'OK' ? [0, 'OK', 'WRONGTYPE', value] : [0, 'OOM', 0, null],
+    );
+    expect(replies).toEqual(expected);
+    expect([replies[1], replies.at(-3)]).toEqual(['OK', 'OOM']);
+  });
+
   it('let a script delete 200,000 keys by their prefix, and end an endless loop', async () => {
     const client = cluster.client(1, DB);
     for (let from = 0; from < 200_000; from += 10_000)

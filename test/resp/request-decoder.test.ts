@@ -281,3 +281,13 @@ describe('cross-protocol scripting', () => {
     expect(decoder.crossProtocol).toBe(false);
   });
 });
+
+it('A command with very many arguments is decoded in several steps, and before the next one', () => {
+  const words = Array.from({ length: 60_000 }, (_, i) => `\r\n${i}`);
+  const input = Buffer.concat([encodeRequest(words), encodeRequest(['PING'])]);
+  const decoder = new RequestDecoder(DEFAULT_REQUEST_LIMITS);
+  decoder.authenticated = true;
+  for (let at = 0; at < input.length; at += 65_536) decoder.push(input.subarray(at, at + 65_536));
+  const steps = Array.from({ length: 4 }, () => decoder.nextInSteps()?.join() ?? decoder.isDecoding);
+  expect(steps).toEqual([true, true, words.join(), 'PING']);
+});

@@ -137,6 +137,14 @@ describe('The commands of one socket read', () => {
     expect(replies.match(/:1|-UNAVAILABLE/g)).toEqual([':1', ':1', ...times(3, '-UNAVAILABLE')]);
   });
 
+  it('are served while the disk refuses writes, except for a read that needs the log', () => {
+    const nodes = cluster({}, 1);
+    const client = nodes.client('n1', `RPUSH long ${integers(1, 12_000)}`);
+    vi.spyOn(nodes.keyspaceOf('n1').group, 'isStuckOnDisk', 'get').mockReturnValue(true);
+    const replies = client.pipeline(['EXISTS long', 'LRANGE long 0 -1', 'PING', 'EXISTS long']);
+    expect(replies).toMatch(/^:1 -UNAVAILABLE the disk refuses writes[^+]* \+PONG :1$/);
+  });
+
   it('each have an entry in SLOWLOG', () => {
     const client = cluster({}, 1).client('n1', 'CONFIG SET slowlog-log-slower-than 0');
     client.pipeline(['INCR first', 'GET second', 'INCR third']);

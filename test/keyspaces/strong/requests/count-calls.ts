@@ -1,0 +1,55 @@
+/**
+ * Prints how many of Coterie's functions are called per command, from the client's bytes to its reply on one node. V8
+ * counts exactly only what it compiles after the counting has begun, so this is a process of its own.
+ *
+ * Each argument is a pipeline: the number of repeats, then commands separated by `;`, in which `#` varies.
+ */
+import { Session } from 'node:inspector/promises';
+
+const inspector = new Session();
+inspector.connect();
+await inspector.post('Profiler.enable');
+await inspector.post('Profiler.startPreciseCoverage', { callCount: true });
+
+const { RequestDecoder } = await import('../../../../src/resp/request-decoder.ts');
+const { encodeRequest } = await import('../../../../src/resp/request-encoder.ts');
+const { DEFAULT_REQUEST_LIMITS } = await import('../../../../src/resp/request-limits.ts');
+const { LinkedNodes } = await import('../../../node/linked-nodes.ts');
+
+const nodes = new LinkedNodes({ alone: true }, undefined, 1);
+const clients = Array.from({ length: 50 }, () => nodes.client('n1', 'SELECT 3'));
+const decoder = new RequestDecoder(DEFAULT_REQUEST_LIMITS);
+decoder.authenticated = true;
+nodes.defersSoon = true;
+
+/** The calls since the last time. */
+async function takeCalls(): Promise<number> {
+  const { result } = await inspector.post('Profiler.takePreciseCoverage');
+  const source = new URL('../../../../src/', import.meta.url).href;
+  const functions = result.filter(({ url }) => url.startsWith(source)).flatMap(script => script.functions);
+  return functions.reduce((calls, { ranges }) => calls + ranges[0]!.count, 0);
+}
+
+function send(chunks: readonly Buffer[]): void {
+  for (const [i, { session }] of clients.entries()) {
+    decoder.push(chunks[i]!);
+    for (let args = decoder.next(); args !== undefined; args = decoder.next()) session.executePipelined(args);
+    session.flush();
+  }
+  nodes.settle();
+  for (const client of clients)
+    if (client.session.isWaiting || /-[A-Z]/.test(client.received())) throw new Error('A command has not succeeded');
+}
+
+for (const pipeline of process.argv.slice(2)) {
+  const [, repeats, commands] = /^(\d+) (.*)/.exec(pipeline)!;
+  const lines = new Array<string>(Number(repeats)).fill(commands!).join(';').split(';');
+  const chunks = clients.map((_, client) =>
+    Buffer.concat(lines.map((line, i) => encodeRequest(line.replace('#', `${client}:${i}`).split(' ')))),
+  );
+  // Creates the keys.
+  send(chunks);
+  await takeCalls();
+  send(chunks);
+  process.stdout.write(`${Math.round((await takeCalls()) / clients.length / lines.length)}\n`);
+}
