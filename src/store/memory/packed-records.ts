@@ -61,19 +61,16 @@ export class PackedRecords {
   add(key: Uint8Array, draft: RecordDraft): RecordRef {
     const shape = shapeOf(key, draft);
     const ref = this.#slab.allocate(packedBytes(shape, key, draft));
-    this.#write(ref, shape, key, draft);
+    this.#write(ref, shape, key, draft, false);
     return ref;
   }
 
   /** Packs the draft in place of `ref`, a record of the same key. @returns the record's new ref. */
   replace(ref: RecordRef, key: Uint8Array, draft: RecordDraft): RecordRef {
     const shape = shapeOf(key, draft);
-    if (
-      ((shape | this.#shapeOf(ref)) & LARGE) === 0 &&
-      !draft.valueInPlace &&
-      this.#slab.fits(ref, packedBytes(shape, key, draft))
-    ) {
-      this.#write(ref, shape, key, draft);
+    const held = this.#shapeOf(ref);
+    if (((shape | held) & LARGE) === 0 && !draft.valueInPlace && this.#slab.fits(ref, packedBytes(shape, key, draft))) {
+      this.#write(ref, shape, key, draft, shape === held);
       return ref;
     }
     const moved = this.add(key, draft);
@@ -353,7 +350,8 @@ export class PackedRecords {
     return (shape & LARGE) !== 0 && this.#large.keyAt(this.#largeIndex(ref)) !== undefined;
   }
 
-  #write(ref: RecordRef, shape: number, key: Uint8Array, draft: RecordDraft): void {
+  /** @param hasKey whether the block already has the key where this shape needs it. */
+  #write(ref: RecordRef, shape: number, key: Uint8Array, draft: RecordDraft, hasKey: boolean): void {
     const { bytes, words, doubles } = this.#slab.pageOf(ref);
     const word = wordOffset(ref);
     const double = doubleOffset(ref);
@@ -380,7 +378,7 @@ export class PackedRecords {
       words[word + vectorWord(shape) + i] = draft.vector.actors[i]!;
     }
     const start = byteOffset(ref) + prefixBytes(shape);
-    copyBytes(key, 0, bytes, start, keyLength);
+    if (!hasKey) copyBytes(key, 0, bytes, start, keyLength);
     if (valueLength > 0) copyBytes(draft.value!, 0, bytes, start + keyLength, valueLength);
   }
 }
