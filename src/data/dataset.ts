@@ -3,6 +3,7 @@ import { WRONG_TYPE } from '../commands/core/errors.ts';
 import { Stream } from '../commands/streams/stream.ts';
 import type { ByteRange } from '../lib/byte-range.ts';
 import { NO_BYTES, ownCopy } from '../lib/own-bytes.ts';
+import { workMeter } from '../lib/work-meter.ts';
 import { SLOT_COUNT } from '../redis/slots.ts';
 import type { RecordCursor } from '../store/memory/record-cursor.ts';
 import { MAX_INLINE_VALUE } from '../store/memory/record-layout.ts';
@@ -33,6 +34,9 @@ export const KEY_BYTES = 64;
 const FREED_PER_STEP = 2_000;
 const MOVED_PER_STEP = 500;
 const FREED_PER_WORK_UNIT = 10;
+
+/** What changing a key adds to `workMeter` besides its lookup: releasing the old value, and storing the change. */
+const UNITS_PER_CHANGE = 2;
 
 export interface ValueSize {
   readonly bytes: number;
@@ -422,6 +426,7 @@ export class Dataset implements CollectionRecords {
    */
   #release(key: Buffer, successor: OpenCollection | undefined): ValueType | undefined {
     const record = this.#store.seek(key);
+    workMeter.units += UNITS_PER_CHANGE;
     const { beforeChange } = this.#listeners;
     for (let i = 0; i < beforeChange.length; i++) beforeChange[i]!.beforeChange!(record.slot, record.hash, record.ref);
     if (record.ref === NO_RECORD) return undefined;
