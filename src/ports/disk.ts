@@ -26,7 +26,8 @@ export type DiskDone = (failure: DiskFailure | undefined) => void;
  */
 export interface DiskEntry {
   readonly bytes: Buffer;
-  readonly keyAt: number;
+  /** A reader may advance it, to strip a prefix from the key. */
+  keyAt: number;
   readonly valueAt: number;
   readonly end: number;
   /** A view of `bytes`. */

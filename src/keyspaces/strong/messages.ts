@@ -310,11 +310,8 @@ function read(input: ByteReader, kind: number): StrongMessage | undefined {
     case KIND.map: {
       const map = decodeMap(input.bytes());
       if (input.remaining === 0) return { type: 'map', map };
-      return {
-        type: 'map',
-        map,
-        status: { isAdvancing: input.u8() === 1, problem: String(input.rest()) || undefined },
-      };
+      const status = { isAdvancing: input.u8() === 1, problem: String(input.rest()) || undefined };
+      return { type: 'map', map, status };
     }
     case KIND.copy: {
       const message = parseCopyMessage(unpack(input.rest()));

@@ -260,5 +260,14 @@ function bytesOf(key: string): Buffer {
 /** A copy of the stored entry. */
 function entryOf(key: Buffer, value: Uint8Array): DiskEntry {
   const bytes = Buffer.concat([key, value]);
-  return { bytes, keyAt: 0, valueAt: key.length, end: bytes.length, key, value: bytes.subarray(key.length) };
+  return {
+    bytes,
+    keyAt: 0,
+    valueAt: key.length,
+    end: bytes.length,
+    get key() {
+      return bytes.subarray(this.keyAt, this.valueAt);
+    },
+    value: bytes.subarray(key.length),
+  };
 }

@@ -1,5 +1,5 @@
 import { ByteWriter } from '../../../lib/byte-writer.ts';
-import type { DiskDone, DiskEntry, DiskReader, StagedChanges, TableDisk } from '../../../ports/disk.ts';
+import type { DiskDone, DiskReader, StagedChanges, TableDisk } from '../../../ports/disk.ts';
 
 /** The keys of a disk that begin with a prefix, as a disk of their own. Batches and flushes are shared. */
 export class PrefixedDisk implements TableDisk {
@@ -57,7 +57,10 @@ export class PrefixedDisk implements TableDisk {
   scan(from: Uint8Array, to: Uint8Array, reader: DiskReader): void {
     const { length } = this.#prefix;
     this.#disk.scan(this.#prefixed(from), this.#prefixed(to), {
-      entry: found => reader.entry(new UnprefixedEntry(found, length)),
+      entry: found => {
+        found.keyAt += length;
+        reader.entry(found);
+      },
       damaged: key => reader.damaged(key.subarray(length)),
       end: failure => reader.end(failure),
     });
@@ -73,27 +76,5 @@ export class PrefixedDisk implements TableDisk {
 
   #prefixed(key: Uint8Array): Buffer {
     return Buffer.concat([this.#prefix, key]);
-  }
-}
-
-class UnprefixedEntry implements DiskEntry {
-  readonly bytes: Buffer;
-  readonly keyAt: number;
-  readonly valueAt: number;
-  readonly end: number;
-
-  constructor({ bytes, keyAt, valueAt, end }: DiskEntry, prefixLength: number) {
-    this.bytes = bytes;
-    this.keyAt = keyAt + prefixLength;
-    this.valueAt = valueAt;
-    this.end = end;
-  }
-
-  get key(): Buffer {
-    return this.bytes.subarray(this.keyAt, this.valueAt);
-  }
-
-  get value(): Buffer {
-    return this.bytes.subarray(this.valueAt, this.end);
   }
 }
