@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { runClosedLoop } from '../harness/closed-loop.ts';
 import type { Contestant } from '../harness/contestant.ts';
 import { alternate, type Side } from '../harness/duel.ts';
@@ -10,6 +11,9 @@ import { median } from '../harness/statistics.ts';
 import { PASSWORD, startServers } from './builds.ts';
 import { type Comparison, medianOf, noiseCell, ratioCell } from './comparison.ts';
 import { DURABLE_KEYS, DURABLE_WARM_UP_TURNS, loadOn, unpipelinedSide, warmedUp } from './loads.ts';
+
+/** LevelDB begins its deferred work within this time after a load. That belongs to the load's turn, not the next side's. */
+const DEFERRED_WORK_MS = 250;
 
 /** The load of `bench/durable.ts`, at the leader. */
 export async function compareWithWait({ builds, rounds, seconds }: Comparison): Promise<string> {
@@ -48,7 +52,8 @@ export async function compareWithEtcd({ builds, rounds, seconds }: Comparison): 
 
 /** The ratios refer to the last side. */
 async function measureAndStop(sides: readonly Side[], rounds: number): Promise<string> {
-  const all = await alternate(sides, rounds);
+  const withPause = (side: Side): Side => ({ ...side, run: () => side.run().finally(() => sleep(DEFERRED_WORK_MS)) });
+  const all = await alternate(sides.map(withPause), rounds);
   await Promise.all(sides.map(({ contestant }) => contestant.stop()));
   const rows = all.map((samples, i) => [
     sides[i]!.contestant.name,
