@@ -180,7 +180,7 @@ export class BlockReader implements DiskEntry {
 }
 
 /** The offsets of the last `put` or `delete` of each key in a block, in key order. */
-export function lastChangesIn(filled: FilledBlock): number[] {
+export function lastChangesIn(filled: FilledBlock): Uint32Array {
   const reader = new BlockReader(filled);
   const { bytes } = reader;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -192,10 +192,34 @@ export function lastChangesIn(filled: FilledBlock): number[] {
       if (bytes[a + i] !== bytes[b + i]) return bytes[a + i]! - bytes[b + i]!;
     return lengthA - lengthB;
   };
-  const offsets: number[] = [];
-  while (reader.next()) if (reader.operation !== 'deleteRange') offsets.push(reader.at);
-  // The sort is stable, so the changes of one key stay in order.
-  return offsets
-    .sort(compareKeys)
-    .filter((at, i) => i === offsets.length - 1 || compareKeys(at, offsets[i + 1]!) !== 0);
+  let count = 0;
+  while (reader.next()) if (reader.operation !== 'deleteRange') count++;
+  const offsets = new Uint32Array(count);
+  for (let i = 0, entry = new BlockReader(filled); entry.next(); )
+    if (entry.operation !== 'deleteRange') offsets[i++] = entry.at;
+  const sorted = mergeSort(offsets, compareKeys);
+  let kept = 0;
+  for (let i = 0; i < count; i++)
+    if (i === count - 1 || compareKeys(sorted[i]!, sorted[i + 1]!) !== 0) sorted[kept++] = sorted[i]!;
+  return sorted.subarray(0, kept);
+}
+
+/**
+ * A stable sort that overwrites its input. V8's own works on copies in the heap, which survive collections and so make
+ * the thread's young generation grow.
+ */
+function mergeSort(items: Uint32Array, compare: (a: number, b: number) => number): Uint32Array {
+  const { length } = items;
+  let from = items;
+  let to: Uint32Array = new Uint32Array(length);
+  for (let width = 1; width < length; width *= 2) {
+    for (let start = 0; start < length; start += 2 * width) {
+      const middle = Math.min(start + width, length);
+      const end = Math.min(middle + width, length);
+      for (let i = start, a = start, b = middle; i < end; i++)
+        to[i] = b === end || (a < middle && compare(from[a]!, from[b]!) <= 0) ? from[a++]! : from[b++]!;
+    }
+    [from, to] = [to, from];
+  }
+  return from;
 }
