@@ -1,4 +1,4 @@
-import { Packr, RESET_BUFFER_MODE } from 'msgpackr';
+import { Packr } from 'msgpackr';
 import { assert } from '../lib/assert.ts';
 import { NO_BYTES } from '../lib/own-bytes.ts';
 import type { Entry } from '../raft/entry.ts';
@@ -16,7 +16,7 @@ const BIN_32 = 0xc6;
 
 /** One MessagePack value: `head`, then `tail`, which is a large command by reference. */
 export interface Packed {
-  /** Valid until the next value is packed. */
+  /** As from `packToView`. */
   readonly head: Uint8Array;
   readonly tail?: Uint8Array;
 }
@@ -25,9 +25,9 @@ export function pack(value: unknown): Uint8Array {
   return new Uint8Array(packToView(value));
 }
 
-/** Like `pack`, but allocates no memory: the result is valid until the next value is packed. */
+/** Like `pack`, without a copy. The result never changes, but pins a larger buffer, so it should not be kept. */
 export function packToView(value: unknown): Buffer {
-  return packr.pack(value, RESET_BUFFER_MODE);
+  return packr.pack(value);
 }
 
 export function packEntry(entry: Entry): Packed {
