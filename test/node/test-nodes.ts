@@ -23,6 +23,8 @@ export interface Envelope {
   readonly bytes: Buffer;
   /** Whether it is in the lane of long messages, which short ones may overtake. */
   readonly isInLongLane: boolean;
+  /** The end of `bytes` as it was passed. A real bus reads it later, so it must not change. */
+  readonly body?: Uint8Array | undefined;
 }
 
 /**
@@ -152,7 +154,7 @@ export class Nodes {
   #post(from: string, to: string, head: Uint8Array, body: Uint8Array | undefined, isOrdered: boolean): boolean {
     const bytes = Buffer.concat(body === undefined ? [head] : [head, body]);
     const isInLongLane = isOrdered || bytes.length > LONG_MESSAGE_BYTES;
-    this.#envelopes.push({ from, to, bytes, isInLongLane });
+    this.#envelopes.push({ from, to, bytes, isInLongLane, body });
     return true;
   }
 
@@ -168,6 +170,9 @@ export class Nodes {
       const envelopes = this.#envelopes.splice(0);
       const arriving = [...envelopes.filter(envelope => !isLate(envelope)), ...this.#late];
       this.#late = envelopes.filter(isLate);
+      for (const { bytes, body } of arriving)
+        if (body && !bytes.subarray(bytes.length - body.length).equals(body))
+          throw new Error('A sent body has changed');
       for (const envelope of arriving)
         if (!this.lost(envelope)) this.nodes.get(envelope.to)?.receive(envelope.from, envelope.bytes);
       for (const { action } of this.#soon.splice(0)) action();

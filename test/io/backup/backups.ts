@@ -86,12 +86,13 @@ export class BackupMaker {
     if (!(store instanceof LevelStore)) throw new Error(store.message);
     const batch = new BlockWriter();
     // Tests make many stores, so this uses no thread.
-    const disk = {
+    const disk: Disk = {
       put: (key, value, tail = NO_BYTES) => batch.add('put', key, Buffer.concat([value, tail])),
       delete: key => batch.add('delete', key, NO_BYTES),
       deleteRange: (from, to) => batch.add('deleteRange', from, to),
       requireSchema: () => {},
-    } as Pick<Disk, 'put' | 'delete' | 'deleteRange' | 'requireSchema'> as Disk;
+      stage: () => ({ ...disk, commit: () => {} }),
+    } as Pick<Disk, 'put' | 'delete' | 'deleteRange' | 'requireSchema' | 'stage'> as Disk;
     const { name, members, epoch } = this.origin;
     const topology = { ...bootstrapTopology(members.map(each => ({ ...MEMBER, name: each, place: each }))), epoch };
     const node = new NodeTable(disk, name);
