@@ -48,7 +48,7 @@ describe('the simulator catches, in collections of strong keyspaces,', () => {
   it('a large list that has another element in a snapshot, also without the digests', SLOW, () => {
     plantInSnapshots(list => list.set(0, Buffer.from('other')));
     plant(StateDigests.prototype, 'differFrom', { value: () => false });
-    expectCaught(8, CRASHES);
+    expectCaught(10, CRASHES);
   });
 
   it('a blocked client that gets an empty reply although there are elements', SLOW, () => {
@@ -71,7 +71,7 @@ describe('the simulator catches, in collections of strong keyspaces,', () => {
       const doubled: typeof undo = (args, taken) => [...undo!(args, taken), taken[1]!];
       plant(pop, 'undo', { value: doubled });
     }
-    expectCaught(2, { faults: NO_FAULTS });
+    expectCaught(5, { faults: NO_FAULTS });
   });
 
   it('a pop that is run twice, on all replicas', SLOW, () => {

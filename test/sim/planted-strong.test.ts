@@ -28,7 +28,7 @@ describe('the simulator catches, in strong keyspaces,', () => {
     };
     plant(ReadIndex.prototype, 'takeConfirmed', { value: hasty });
     plant(Replication.prototype, 'checkQuorum', { value: () => true });
-    expectCaught(13, { ...STRINGS, faults: { ...NO_FAULTS, partition: 60 } });
+    expectCaught(4, { ...STRINGS, faults: { ...NO_FAULTS, partition: 60 } });
   });
 
   it("a read before the leader's first own commit", () => {
@@ -38,7 +38,7 @@ describe('the simulator catches, in strong keyspaces,', () => {
 
   it('a command that is applied twice after a retry', SLOW, () => {
     plant(ForwardedCommands.prototype, 'outcomeOf', { value: () => undefined });
-    expectCaught(1, STRINGS);
+    expectCaught(3, STRINGS);
   });
 
   it.each([

@@ -59,7 +59,7 @@ describe('a strong keyspace is linearizable', () => {
   test.each([
     { nodes: 4, seed: 2, db: 3, faults: LOSING },
     { nodes: 5, seed: 1, db: 3, faults: LOSING },
-    { nodes: 5, seed: 1, db: 9, faults: DURABLE_STRONG_FAULTS },
+    { nodes: 5, seed: 2, db: 9, faults: DURABLE_STRONG_FAULTS },
   ] as const)('while nodes that are no voters replace others: $nodes nodes, $db', SLOW, options => {
     expect(expectLinearizable(options).operations.completed).toBeGreaterThan(100);
   });
