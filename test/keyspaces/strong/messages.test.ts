@@ -6,7 +6,16 @@ import { LARGE_COMMAND_BYTES } from '../../../src/raft-host/packed.ts';
 function encodeAppend(count: number, data: Buffer) {
   const entry = { kind: 'command', term: 1, proposal: { origin: 'n1', number: 1 }, data } as const;
   const entries = Array.from({ length: count }, (_, i) => ({ ...entry, index: i + 1 }));
-  const message = { type: 'append', prevIndex: 0, prevTerm: 0, commit: 0, entries } as const;
+  const message = {
+    type: 'append',
+    from: 'a',
+    to: 'b',
+    term: 1,
+    prevIndex: 0,
+    prevTerm: 0,
+    commit: 0,
+    entries,
+  } as const;
   return encodeStrong(3, { type: 'raft', generation: FIRST_GENERATION, message });
 }
 
