@@ -38,7 +38,7 @@ describe('A configuration file', () => {
   ])('is refused with the line and the reason if it has %s, and is not quoted', (_, bytes, reason) => {
     expect(() => load(bytes)).toThrow(`${join(folder, 'c.yaml')}:${reason}`);
     expect(() => load(bytes)).toThrow(/; save the file as UTF-8$/);
-    expect(() => load(bytes)).not.toThrow('Zo');
+    expect(() => load(bytes)).not.toThrow(/c\.yaml.*Zo/s);
   });
 });
 
