@@ -68,3 +68,10 @@ function toEntry(fields: Reply): NodeEntry {
   for (let i = 0; i + 1 < fields.length; i += 2) entry.set(String(fields[i]), String(fields[i + 1]));
   return entry;
 }
+
+/** What the queried node knows to be wrong with the placement group. */
+export function placementFaultOf(nodes: readonly NodeEntry[]): string | undefined {
+  const fault = nodes.find(node => node.has('placement'))?.get('placement');
+  if (fault !== 'no-leader') return fault && 'the placement group is short of voters';
+  return 'the placement group has no leader; if most of its voters have lost their data, run COTERIE GROUPS BOOTSTRAP PLACEMENT';
+}

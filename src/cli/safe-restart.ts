@@ -7,7 +7,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Endpoint } from './endpoint.ts';
 import { type GroupEntry, listGroups } from './group-list.ts';
-import { listNodes, type NodeEntry, statusOf } from './node-list.ts';
+import { listNodes, type NodeEntry, placementFaultOf, statusOf } from './node-list.ts';
 
 const TIMEOUT_MS = 5_000;
 const POLL_MS = 1_000;
@@ -43,6 +43,8 @@ export async function waitUntilRedundant(
     const absent = faultsOfMembers(self!, nodes);
     for (const { db, commit } of groups) if (absent.length > 0 || !targets.has(db)) targets.set(db, commit);
     const faults = absent.length > 0 ? absent : groups.flatMap(group => faultsOfVoters(self!, group, targets));
+    // Waiting does not help a placement group that has lost its majority.
+    if (faults.length === 0 && self!.get('placement') === 'short-of-voters') faults.push(placementFaultOf(nodes)!);
     healthy = faults.length === 0 ? healthy + 1 : 0;
     if (faults.length === 0) continue;
     if (await isClusterStopping()) return;

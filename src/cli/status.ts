@@ -7,7 +7,7 @@ import type { Endpoint } from './endpoint.ts';
 import { Failure } from './failure.ts';
 import { listGroups } from './group-list.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from './node-address.ts';
-import { listNodes, movesOf, type NodeEntry, noResponse, statusOf } from './node-list.ts';
+import { listNodes, movesOf, type NodeEntry, noResponse, placementFaultOf, statusOf } from './node-list.ts';
 import { formatRegions, remoteRegionsIn } from './region-table.ts';
 import { whyKeysAreUnavailable, whyNotServing } from './serving.ts';
 import { describeAllShards } from './shard-list.ts';
@@ -165,11 +165,11 @@ async function whyNoVoter(
   address: Endpoint,
   password: string,
 ): Promise<string | undefined> {
-  if (nodes.some(node => statusOf(node) !== 'alive')) return undefined;
+  if (nodes.some(node => statusOf(node) !== 'alive' || node.get('reachable') === 'no')) return undefined;
   // The user may lack the permission.
   const groups = await listGroups(address, password).catch(() => []);
   const short = groups.find(({ hasVacancy }) => hasVacancy);
-  return short && `database ${short.db} is short of voters, and this node is none yet`;
+  return short ? `database ${short.db} is short of voters, and this node is none yet` : placementFaultOf(nodes);
 }
 
 /** Judges the node's own region: restarts there must be able to go on while another region is away. */
@@ -193,7 +193,11 @@ async function whyUnhealthy(
   address: Endpoint,
   password: string,
 ): Promise<string | undefined> {
-  return whyUnsettled(nodes, count) ?? whyKeysAreUnavailable(address, password, TIMEOUT_MS, 'all');
+  return (
+    whyUnsettled(nodes, count) ??
+    (await whyKeysAreUnavailable(address, password, TIMEOUT_MS, 'all')) ??
+    placementFaultOf(nodes)
+  );
 }
 
 function whyUnsettled(nodes: readonly NodeEntry[], count: number): string | undefined {

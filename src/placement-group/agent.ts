@@ -88,6 +88,8 @@ export class TopologyAgent {
   /** The leader that polled this node last, its term, and when it polled. */
   #leader: { readonly name: NodeName; readonly term: number; readonly heardMs: number } | undefined;
   #progress: readonly Progress[] = [];
+  /** The `voters` of the leader's last poll. */
+  #polledVoters: readonly string[] | undefined;
 
   constructor(actor: string, topology: Topology, ports: TopologyPorts) {
     this.#actor = actor;
@@ -140,6 +142,18 @@ export class TopologyAgent {
   get progress(): readonly Progress[] {
     if (this.#isUnsettled) return this.#progress;
     return this.#progress.filter(({ left, leftovers }) => left + leftovers > 0);
+  }
+
+  /**
+   * Why the placement group may not survive the loss of another node's log; undefined if it has all its voters, or is
+   * meant to have only one. A restarted voter counts again once the leader has confirmed the new process.
+   */
+  get fault(): 'no-leader' | 'short-of-voters' | undefined {
+    if (votersWanted(this.#topology.members.length) === 1) return undefined;
+    if (this.#isLeaderStale(this.#ports.monotonicMs())) return 'no-leader';
+    const voters = this.group.leads ? this.#votingProcesses() : this.#polledVoters;
+    const hasStopped = (actor: string): boolean => this.#ports.actorOf(nodeOfActor(actor)) !== actor;
+    return voters?.length === 0 || voters?.some(hasStopped) ? 'short-of-voters' : undefined;
   }
 
   /** Bootstraps the placement group, if this node is one of its initial voters. */
@@ -368,6 +382,7 @@ export class TopologyAgent {
   #stopLeading(): void {
     if (!this.#hasReports) return;
     this.#hasReports = false;
+    this.#polledVoters = [];
     this.#areVotersSettled = false;
     this.#driver.reset();
     this.#leadershipTransfer.reset();
@@ -394,7 +409,16 @@ export class TopologyAgent {
   }
 
   #poll(): TopologyMessage {
-    return { type: 'poll', term: this.group.term, epoch: this.#topology.epoch, progress: this.progress };
+    const { epoch } = this.#topology;
+    return { type: 'poll', term: this.group.term, epoch, progress: this.progress, voters: this.#votingProcesses() };
+  }
+
+  /** The actors of the voters. Empty unless there are enough voters, and each is known to have its log. */
+  #votingProcesses(): readonly string[] {
+    const { committedVoters, configuration } = this.group;
+    const { wanted } = this.#groupMembers.voterPool(this.#topology, configuration!);
+    const actors = committedVoters.flatMap(id => this.#groupMembers.hostOf(id) ?? []);
+    return actors.length >= Math.max(wanted, committedVoters.length) ? actors : [];
   }
 
   #report(): Report {
@@ -442,7 +466,7 @@ export class TopologyAgent {
 
   // All members
 
-  #onPoll(from: NodeName, { term, epoch, progress }: TopologyMessage & { type: 'poll' }): void {
+  #onPoll(from: NodeName, { term, epoch, progress, voters }: TopologyMessage & { type: 'poll' }): void {
     if (this.#isOfReplacedGroup(epoch)) return this.#onEpoch(from, epoch);
     if (this.group.isSoleVoter) {
       // A sole voter can tell which group is the right one only after applying its log, which makes it the leader.
@@ -450,8 +474,10 @@ export class TopologyAgent {
       if (this.#isGroupBehind(epoch)) this.#leaveGroup();
     }
     const nowMs = this.#ports.monotonicMs();
-    if (this.#leader === undefined || term >= this.#leader.term || this.#isLeaderStale(nowMs))
+    if (this.#leader === undefined || term >= this.#leader.term || this.#isLeaderStale(nowMs)) {
       this.#leader = { name: from, term, heardMs: nowMs };
+      this.#polledVoters = voters;
+    }
     this.#progress = progress;
     this.sawEpoch(from, epoch);
     this.#ports.send(from, { type: 'report', ...this.#report() });

@@ -49,7 +49,14 @@ const message = z.discriminatedUnion('type', [
   z.object({ type: z.literal('epoch'), epoch }),
   z.object({ type: z.literal('news'), epoch, topology: bytes }),
   z.object({ type: z.literal(['ready', 'turn']), epoch }),
-  z.object({ type: z.literal('poll'), term: natural, epoch, progress: list(progress, MAX_MEMBERS) }),
+  z.object({
+    type: z.literal('poll'),
+    term: natural,
+    epoch,
+    progress: list(progress, MAX_MEMBERS),
+    /** The processes that vote; empty while the group is short of voters. A leader of 0.5.0 omits it. */
+    voters: list(actor, MAX_MEMBERS).optional(),
+  }),
   report.extend({ type: z.literal('report') }),
   z.object({ type: z.literal('request'), id: uint32, command }),
   z.object({ type: z.literal('outcome'), id: uint32, error: orNothing(z.string().max(512)) }),

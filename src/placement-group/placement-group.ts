@@ -98,6 +98,13 @@ export class PlacementGroup extends RaftMember<StepResult> {
     return this.configuration?.isMember(this.id) ?? false;
   }
 
+  /** The voters of the last configuration that this member knows to be committed. */
+  get committedVoters(): readonly MemberId[] {
+    if (this.raft === undefined) return [];
+    const { configurations, commit } = this.raft.log;
+    return (configurations.hasUncommitted(commit) ? configurations.previous : configurations.latest).voters;
+  }
+
   /** Whether this member is the only voter, according to its own log. */
   get isSoleVoter(): boolean {
     const voters = this.configuration?.voters;

@@ -114,6 +114,14 @@ export class GroupMembers {
     return configuration.members().filter(id => nodeOfActor(id) === name && !this.isGone(id));
   }
 
+  /** The live process that is known to have this member's log, because it has reported so or has created the log. */
+  hostOf(id: MemberId): string | undefined {
+    const name = nodeOfActor(id);
+    const actor = this.#facts.actorOf(name);
+    const member = actor !== undefined && this.#hasReported(name, actor) ? this.#reports.get(name)!.member : actor;
+    return member === id ? actor : undefined;
+  }
+
   #hasReported(name: NodeName, actor: string): boolean {
     return this.#reports.get(name)?.actor === actor;
   }

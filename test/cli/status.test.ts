@@ -87,6 +87,17 @@ it('with --ready waits for a shard that is short of voters', async () => {
   expect([status, stderr]).toEqual([1, expect.stringContaining('database 3/1 is short of voters')]);
 });
 
+it.for([
+  ['--ready', 'short-of-voters', 'the placement group is short of voters'],
+  ['--members=1', 'no-leader', 'COTERIE GROUPS BOOTSTRAP PLACEMENT'],
+] as const)('with %s fails if the placement group reports %s', async ([flag, placement, reason]) => {
+  const fake = await FakeCluster.start();
+  onTestFinished(() => fake.stop());
+  fake.nodes = [fields({ name: 'n1', myself: 'yes', status: 'alive', ring: 'member', refilling: 'no', placement })];
+  const { status, stderr } = await coterie(['status', '-p', fake.port, flag]);
+  expect([status, stderr]).toEqual([1, expect.stringContaining(reason)]);
+});
+
 describe('with another region that is away', () => {
   const member = { ring: 'member', refilling: 'no' };
   const away = { ...member, status: 'dead', region: 'us', reachable: 'no', tombstones: '7', 'tombstone-bytes': '560' };

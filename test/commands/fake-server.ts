@@ -265,6 +265,8 @@ export class FakeServer implements Server, Membership {
     return [];
   }
 
+  placementFault(): undefined {}
+
   movesOf(): ServerMoves | undefined {
     return this.moves;
   }

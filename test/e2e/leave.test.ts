@@ -19,6 +19,7 @@ it(
     const keys = Array.from({ length: 100 }, (_, i) => `key-${i}`);
     const client = cluster.client(0, 1);
     for (const key of keys) await client.set(key, 'x'.repeat(86_000));
+    expect(await run(0, 'status', '--members', '4', '--wait', '60')).toMatchObject({ status: 0 });
     const shrinkTo = (names: string) => run(0, 'status', '--can-shrink-to', names);
     expect(await shrinkTo('n1,n2,n3')).toMatchObject({
       status: 1,

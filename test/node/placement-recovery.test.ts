@@ -65,3 +65,33 @@ describe(BOOTSTRAP, () => {
     nodes.form('x2 x3');
   });
 });
+
+describe('COTERIE NODES', () => {
+  const faultOn = (nodes: RegionNodes, name: string): string | undefined =>
+    /placement \$\d+ (\S+)/.exec(nodes.call(name, 'COTERIE NODES'))?.[1];
+
+  function replaceDisks(nodes: RegionNodes, ...names: readonly string[]): void {
+    nodes.stop(...names);
+    for (const name of names) nodes.drives.delete(name);
+    for (const name of names) nodes.start(name);
+    nodes.form();
+  }
+
+  it.for(['x1', 'x2', 'x3'])('on %s shows a fault until the placement group can lose the next disk', observer => {
+    const nodes = threeNodes();
+    for (const name of ['x1', 'x2', 'x3', 'x1']) {
+      nodes.until(() => faultOn(nodes, observer) === undefined);
+      replaceDisks(nodes, name);
+    }
+    expect(nodes.call('x1', BOOTSTRAP)).toMatch(/has a majority/);
+  });
+
+  it('shows a placement group without a majority until it is bootstrapped again', () => {
+    const nodes = threeNodes();
+    replaceDisks(nodes, 'x2', 'x3');
+    nodes.advance(10_000);
+    expect(['x1', 'x2'].map(name => faultOn(nodes, name))).toEqual(['no-leader', 'no-leader']);
+    expect(nodes.call('x2', BOOTSTRAP)).toBe('+OK');
+    nodes.until(() => faultOn(nodes, 'x1') === undefined);
+  });
+});

@@ -49,6 +49,7 @@ const NODES: ConnectionCommand<ClusterPort> = {
         ...describeNode(node, server.movesOf(node.name)),
         ...(hasRegions && { region: regionOf(node) }),
         ...describeRemote(remote.get(node.name)),
+        placement: node.isSelf ? server.placementFault() : undefined,
       })),
     );
   },

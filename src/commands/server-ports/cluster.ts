@@ -74,6 +74,8 @@ export interface ClusterPort {
   readonly clusterEnabled: boolean;
   /** The data that a member still has to move for a ring change; undefined if there is none. */
   movesOf(name: string): ServerMoves | undefined;
+  /** Why the placement group may not survive the loss of another node's disk; undefined if it is healthy. */
+  placementFault(): string | undefined;
   /** The members of other regions than this node's. */
   remoteMembers(): readonly RemoteMember[];
   /** Removes a member after it has handed off its data. `done` is called once, on commit or with an error. */

@@ -123,6 +123,7 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     membership,
     clusterEnabled: options.clusterEnabled,
     movesOf: name => node.member.ringChanges?.movesOf(name),
+    placementFault: () => node.member.ringChanges?.agent.fault,
     remoteMembers: () => remoteMembersOf(node.cluster),
     leave: (name, done) => changeRing(done, ring => ring.leave(name, withRecoveryAdvice(done))),
     forget: (name, done) => changeRing(done, ring => ring.forget(name, withRecoveryAdvice(done))),

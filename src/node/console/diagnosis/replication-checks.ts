@@ -87,14 +87,20 @@ export function checkLeaders({ groups, command }: Situation): Problem | undefine
   };
 }
 
-export function checkPlacementGroup({ groups }: Situation): Problem | undefined {
+export function checkPlacementGroup({ groups, command }: Situation): Problem | undefined {
   const voters = groups.find(({ db }) => db === undefined)?.voters ?? [];
   const lost = voters.filter(({ state }) => state === 'lost').map(({ node }) => node);
   if (lost.length === 0 || 2 * lost.length < voters.length) return undefined;
   return {
     ...warning([], '', 'The ring can no longer change'),
     affected: `No node can join or leave: the placement group has lost the logs of ${listOf(lost)}.`,
-    steps: [{ label: 'Do this', text: 'Move the keys to a new cluster, and give its nodes a data-dir.' }],
+    steps: [
+      {
+        label: 'Do this',
+        text: 'Bootstrap a new placement group. No key is lost.',
+        command: command('COTERIE GROUPS BOOTSTRAP PLACEMENT'),
+      },
+    ],
   };
 }
 
