@@ -244,6 +244,11 @@ const clients = {
     '20000',
     'How many million steps the scripts of one command or transaction may take before they are aborted. A step is about one Lua instruction. The default lasts a few minutes, enough for a loop over ten million keys; the keyspace runs no other command meanwhile, and SCRIPT KILL ends it sooner.',
   ),
+  'compile-scripts': setting(
+    toggle(),
+    'yes',
+    'Whether short scripts that run often are compiled to JavaScript. That saves CPU time and changes no result, so nodes may differ in this setting.',
+  ),
   shards: setting(
     count(1, MAX_SHARDS),
     '1',

@@ -15,6 +15,7 @@ import type { DumpFiles } from '../ports/dump-files.ts';
 import type { Log } from '../ports/log.ts';
 import type { BusAddress } from '../ports/outbox.ts';
 import { RingCache } from '../ring/ring-cache.ts';
+import { ScriptCompiler } from '../scripting/compiled/script-compiler.ts';
 import { AccidentalBootstrap } from './accidental-bootstrap.ts';
 import { BackupDirectory } from './backup/backup-directory.ts';
 import { Bus } from './bus/bus.ts';
@@ -241,6 +242,7 @@ export async function runNode(
       later: (action: () => void) => void setImmediate(() => diskClosed === undefined && action()),
       rings: new RingCache(),
       lua: LUA_MODULE,
+      scriptCompiler: config['compile-scripts'] ? new ScriptCompiler(LUA_MODULE) : undefined,
       stop: shutdownRequested.resolve,
       reconfigure: (values: ReadonlyMap<string, string>) => live.change(values),
       rewriteConfig: (changes: ConfigChanges) => rewriter.rewrite(live.current, changes, hasPeers()),

@@ -13,6 +13,7 @@ import type { BusFeature, NodeName } from '../ports/outbox.ts';
 import type { Random } from '../ports/random.ts';
 import type { ProcessFacts } from '../raft-host/group-members.ts';
 import type { ChannelSpace } from '../redis/channel-space.ts';
+import type { FastTier } from '../scripting/scripts/short-runs.ts';
 import type { Topology } from '../topology/topology.ts';
 import type { Encoded } from '../wire/message-type.ts';
 import type { Durability } from './durability.ts';
@@ -72,6 +73,8 @@ export interface EngineHost extends NodeHost, ClusterHost {}
 export interface ScriptingHost {
   /** The WebAssembly module in which scripts run. */
   readonly lua: Uint8Array;
+  /** Undefined if `compile-scripts` is off. */
+  readonly scriptCompiler?: FastTier | undefined;
   /** Publishes a message for a script, to the subscribers on all nodes. */
   publish(space: ChannelSpace, channel: Buffer, payload: Buffer): void;
   /** For `MONITOR` and `OBJECT IDLETIME`: a script of one of this node's clients calls a command. */

@@ -148,7 +148,7 @@ export class Lua {
   }
 
   /** Pushes `bytes[from, to)`. */
-  pushBytes(bytes: Uint8Array, from = 0, to = bytes.length): void {
+  pushBytes(bytes: Buffer, from = 0, to = bytes.length): void {
     const length = to - from;
     const at = this.#allocate(length);
     const memory = this.#memory.bytes;

@@ -13,6 +13,7 @@ import type { Log } from '../ports/log.ts';
 import type { BusAddress, NodeName, Outbox } from '../ports/outbox.ts';
 import type { Random } from '../ports/random.ts';
 import type { RingCache } from '../ring/ring-cache.ts';
+import type { FastTier } from '../scripting/scripts/short-runs.ts';
 import type { ConfigOrigin } from './settings/config-edits.ts';
 import type { ConfigChanges } from './settings/unsaved-config.ts';
 import type { NodeDiskOptions } from './storage/node-disk.ts';
@@ -100,6 +101,8 @@ export interface NodePorts {
   readonly rings: RingCache;
   /** The WebAssembly module in which scripts run. It must be the same on all nodes. */
   readonly lua: Uint8Array;
+  /** Undefined if `compile-scripts` is off. */
+  readonly scriptCompiler?: FastTier | undefined;
   /** The node's data on disk. Undefined for a node that keeps everything in memory. */
   readonly disk?: Disk | undefined;
   /** Starts a graceful shutdown. Undefined if clients cannot stop the node. */

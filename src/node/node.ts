@@ -409,6 +409,7 @@ export class Node implements NodeStatus {
       actor: this.actor,
       log: this.#ports.log,
       lua: this.#ports.lua,
+      scriptCompiler: this.#ports.scriptCompiler,
       keyspaceEvents: this.keyspaceEvents,
       publish: (space, channel, payload) => this.pubsub.publish(space, channel, payload),
       calledByScript: (db, command, args) => this.clients.calledByScript(db, command, args),

@@ -1,3 +1,4 @@
+import { bufferView } from '../lib/buffer-view.ts';
 import { poison } from '../lib/poison.ts';
 import { BlockPool } from './block-pool.ts';
 
@@ -27,6 +28,8 @@ const NO_BLOCK: Buffer = Buffer.alloc(0);
 export class ReplyBuffer {
   readonly #pool: BlockPool;
   #block: Buffer = NO_BLOCK;
+  /** A cache of `#block.buffer`, which is slow. A block has its memory to itself. */
+  #memory: ArrayBufferLike | undefined;
   #start = 0;
   #end = 0;
   /** The pending bytes that precede `block[start, end)`. */
@@ -69,6 +72,15 @@ export class ReplyBuffer {
     return segments;
   }
 
+  /** Like `takeSegments`, in one piece. */
+  take(): Buffer {
+    if (this.#segments.length > 0 || this.#full.length > 0) return Buffer.concat(this.takeSegments());
+    const start = this.#start;
+    this.#start = this.#end;
+    this.#memory ??= this.#block.buffer;
+    return bufferView(this.#memory, start, this.#end - start);
+  }
+
   /** Discards pending bytes beyond `byteLength`. */
   truncate(byteLength: number): void {
     this.#seal();
@@ -87,9 +99,7 @@ export class ReplyBuffer {
     if (this.#lent.length > 0) this.#lent = [];
     if (this.byteLength > 0 || this.#block === NO_BLOCK) return;
     this.#release(this.#block, this.#end);
-    this.#block = NO_BLOCK;
-    this.#start = 0;
-    this.#end = 0;
+    this.#use(NO_BLOCK);
   }
 
   #release(block: Buffer, usedBytes: number): void {
@@ -169,7 +179,12 @@ export class ReplyBuffer {
   #nextBlock(): void {
     this.#seal();
     if (this.#block !== NO_BLOCK) this.#full.push(this.#block);
-    this.#block = this.#pool.acquire();
+    this.#use(this.#pool.acquire());
+  }
+
+  #use(block: Buffer): void {
+    this.#block = block;
+    this.#memory = undefined;
     this.#start = 0;
     this.#end = 0;
   }

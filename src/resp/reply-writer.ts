@@ -71,6 +71,11 @@ export class ReplyWriter {
     return this.#buffer.takeSegments();
   }
 
+  /** Like `takeSegments`, in one piece. */
+  take(): Buffer {
+    return this.#buffer.take();
+  }
+
   /** Call this when the socket no longer reads any bytes taken so far (`writableLength === 0`). */
   recycle(): void {
     this.#buffer.recycle();

@@ -25,7 +25,7 @@ import { ShardState } from './shards/shard-state.ts';
 import { SlotGuard } from './shards/slot-guard.ts';
 import { type SideEffectPorts, SideEffects } from './side-effects.ts';
 
-export interface RunnerPorts extends SideEffectPorts, Pick<ScriptingHost, 'lua'> {
+export interface RunnerPorts extends SideEffectPorts, Pick<ScriptingHost, 'lua' | 'scriptCompiler'> {
   /** By default the root shard. */
   readonly shardId?: ShardId;
   /** A script of this node's client has made a call that a sharded keyspace would refuse. */
@@ -81,7 +81,7 @@ export class CommandRunner {
       while (this.freeOverdue());
       this.#run(command, args);
     };
-    const { log, lua } = ports;
+    const { log, lua, scriptCompiler } = ports;
     this.shard = new ShardState(databases, ports.shardId);
     this.slots = new SlotGuard(this.shard, command => ports.wouldRefuse?.(command));
     this.execution = new Execution({
@@ -91,6 +91,7 @@ export class CommandRunner {
       run,
       log,
       lua,
+      scriptCompiler,
     });
     const scripts = new Scripts(executor, replica.scripts, this.execution);
     this.#context = {

@@ -1,4 +1,4 @@
-import type { Lua } from '../lua.ts';
+import type { LuaStack } from '../lua-stack.ts';
 import { type Library, numberAt } from './library.ts';
 
 /** LuaJIT's `bit` library (bitop.luajit.org): 32-bit operations with signed results. */
@@ -29,7 +29,7 @@ export const BIT: Library = {
 
 const DOUBLE = new DataView(new ArrayBuffer(8));
 
-function bitsAt(lua: Lua, index: number, name: string): number {
+function bitsAt(lua: LuaStack, index: number, name: string): number {
   const number = numberAt(lua, index, name);
   if (lua.version === 1) return bitsIn1(number);
   // This sum holds the nearest integer in its low bits, with ties to even.
@@ -44,7 +44,7 @@ function bitsIn1(number: number): number {
   return half ? 2 * Math.round(number / 2) : Math.round(number) | 0;
 }
 
-function push(lua: Lua, bits: number): 1 {
+function push(lua: LuaStack, bits: number): 1 {
   lua.pushNumber(bits | 0);
   return 1;
 }

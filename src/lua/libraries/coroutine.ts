@@ -1,10 +1,10 @@
-import type { Library } from './library.ts';
+import type { HostFunction } from '../machine.ts';
 
 /**
  * Overrides in `coroutine` that hide that a pausable script itself runs in a coroutine. As in Redis, it appears to run
  * outside any.
  */
-export const COROUTINE: Library = {
+export const COROUTINE: Readonly<Record<string, HostFunction>> = {
   running(lua) {
     if (lua.pauses.isScript(lua.coroutine)) return 0;
     lua.pushRunning();

@@ -1,4 +1,4 @@
-import type { Lua } from '../lua.ts';
+import type { LuaStack } from '../lua-stack.ts';
 import { type JsonSettings, MAX_DEPTH } from './json-settings.ts';
 import { type IsDue, NO_WORK, type Task, type Work } from './time-slices.ts';
 
@@ -53,7 +53,7 @@ const ESCAPED: Readonly<Record<string, string>> = {
 
 /** Decodes JSON into Lua values on the stack, with lua-cjson's errors. Text is latin1. */
 export class JsonDecoder {
-  readonly #lua: Lua;
+  readonly #lua: LuaStack;
   readonly #text: string;
   readonly #maxDepth: number;
   readonly #numbers: NumberRules;
@@ -62,7 +62,7 @@ export class JsonDecoder {
   /** The offset of the last token. */
   #start = 0;
 
-  constructor(lua: Lua, text: string, { decodeDepth, decodesInvalid }: JsonSettings, isDue: IsDue) {
+  constructor(lua: LuaStack, text: string, { decodeDepth, decodesInvalid }: JsonSettings, isDue: IsDue) {
     this.#isDue = isDue;
     this.#lua = lua;
     this.#text = text;
@@ -216,7 +216,7 @@ function isMark(token: Token, mark: string): token is { readonly type: 'mark'; r
   return token.type === 'mark' && token.text === mark;
 }
 
-function numberOf(lua: Lua, text: string): number {
+function numberOf(lua: LuaStack, text: string): number {
   const plain = Number(text);
   if (!Number.isNaN(plain)) return plain;
   if (lua.version === 1) return numberOfIn1(text);

@@ -1,5 +1,5 @@
 import { printfG } from '../../redis/printf-g.ts';
-import type { Lua } from '../lua.ts';
+import type { LuaStack } from '../lua-stack.ts';
 import { isInt } from './c-integers.ts';
 import { type JsonSettings, MAX_DEPTH } from './json-settings.ts';
 import type { IsDue, Task } from './time-slices.ts';
@@ -22,11 +22,11 @@ const STEPS_PER_VALUE = 150;
 
 /** Encodes Lua values as JSON, in latin1. Only tables use generators, which would slow down scalars. */
 export class JsonEncoder {
-  readonly #lua: Lua;
+  readonly #lua: LuaStack;
   readonly #settings: JsonSettings;
   readonly #isDue: IsDue;
 
-  constructor(lua: Lua, settings: JsonSettings, isDue: IsDue) {
+  constructor(lua: LuaStack, settings: JsonSettings, isDue: IsDue) {
     this.#lua = lua;
     this.#settings = settings;
     this.#isDue = isDue;
@@ -96,19 +96,19 @@ export class JsonEncoder {
   }
 }
 
-function joined(lua: Lua, json: string, more: string): string {
+function joined(lua: LuaStack, json: string, more: string): string {
   if (json.length + more.length > MAX_LENGTH) lua.fail('not enough memory');
   return json + more;
 }
 
-function keyText(lua: Lua, settings: JsonSettings): string {
+function keyText(lua: LuaStack, settings: JsonSettings): string {
   const type = lua.typeOf(-2);
   if (type === 'number') return `"${numberText(lua, -2, settings)}"`;
   if (type === 'string') return quoted(lua, -2);
   return lua.fail(`Cannot serialise ${type}: table key must be a number or string`);
 }
 
-function numberText(lua: Lua, index: number, { precision, encodeInvalid }: JsonSettings): string {
+function numberText(lua: LuaStack, index: number, { precision, encodeInvalid }: JsonSettings): string {
   const number = lua.number(index);
   if (!Number.isFinite(number)) {
     if (encodeInvalid === 'off') lua.fail('Cannot serialise number: must not be NaN or Inf');
@@ -126,7 +126,7 @@ const NOT_PLAIN_IN_1 = /["\\/\p{Cc}]/gu;
 /** Per character added by escaping. */
 const STEPS_PER_ADDED = 8;
 
-function quoted(lua: Lua, index: number): string {
+function quoted(lua: LuaStack, index: number): string {
   const text = lua.text(index);
   const json = text.replace(lua.version === 1 ? NOT_PLAIN_IN_1 : NOT_PLAIN, escaped);
   lua.burn(STEPS_PER_ADDED * (json.length - text.length) + (text.length >>> 3), 2);
@@ -138,7 +138,11 @@ function escaped(character: string): string {
 }
 
 /** The highest index of a table whose keys are all positive integers; otherwise 0. */
-function* arrayLength(lua: Lua, { convertsSparse, sparseRatio, sparseSafe }: JsonSettings, isDue: IsDue): Task<number> {
+function* arrayLength(
+  lua: LuaStack,
+  { convertsSparse, sparseRatio, sparseSafe }: JsonSettings,
+  isDue: IsDue,
+): Task<number> {
   let max = 0;
   let count = 0;
   lua.pushNil();

@@ -1,4 +1,4 @@
-import type { Lua } from '../lua.ts';
+import type { LuaStack } from '../lua-stack.ts';
 import { toInt } from './c-integers.ts';
 import { bytesAt, failArgument, type Library, numberAt } from './library.ts';
 
@@ -43,7 +43,14 @@ type Name<T> = { [K in keyof JsonSettings]: JsonSettings[K] extends T ? K : neve
 
 /** The functions that return a setting, and change it if given an argument. */
 export function settingFunctions(settings: JsonSettings): Library {
-  const integer = (lua: Lua, index: number, name: string, setting: Name<number>, min: number, max: number): void => {
+  const integer = (
+    lua: LuaStack,
+    index: number,
+    name: string,
+    setting: Name<number>,
+    min: number,
+    max: number,
+  ): void => {
     if (lua.isGiven(index)) {
       const value = toInt(numberAt(lua, index, name));
       if (value < min || value > max) failArgument(lua, 1, name, `expected integer between ${min} and ${max}`);
@@ -51,19 +58,19 @@ export function settingFunctions(settings: JsonSettings): Library {
     }
     lua.pushNumber(settings[setting]);
   };
-  const boolean = (lua: Lua, name: string, setting: Name<boolean>): void => {
+  const boolean = (lua: LuaStack, name: string, setting: Name<boolean>): void => {
     if (lua.isGiven(1)) settings[setting] = choiceAt(lua, name, ['off', 'on']) === 'on';
     lua.pushBoolean(settings[setting]);
   };
   const withArguments =
-    (count: number, name: string, run: (lua: Lua, name: string) => void): Library[string] =>
+    (count: number, name: string, run: (lua: LuaStack, name: string) => void): Library[string] =>
     lua => {
       if (lua.top > count) failArgument(lua, count + 1, name, 'found too many arguments');
       lua.top = count;
       run(lua, name);
       return lua.top - count;
     };
-  const functions: Readonly<Record<string, readonly [count: number, run: (lua: Lua, name: string) => void]>> = {
+  const functions: Readonly<Record<string, readonly [count: number, run: (lua: LuaStack, name: string) => void]>> = {
     encode_sparse_array: [
       3,
       (lua, name) => {
@@ -121,7 +128,7 @@ export function settingFunctionsIn1(settings: JsonSettings): Library {
 }
 
 /** The first argument, which must be a boolean or one of `words`. */
-function choiceAt<T extends string>(lua: Lua, name: string, words: readonly T[]): T {
+function choiceAt<T extends string>(lua: LuaStack, name: string, words: readonly T[]): T {
   if (lua.typeOf(1) === 'boolean') return words[lua.boolean(1) ? 1 : 0]!;
   const text = bytesAt(lua, 1, name).toString('latin1').split('\0', 1)[0]!;
   return words.find(word => word === text) ?? failArgument(lua, 1, name, `invalid option '${text}'`);

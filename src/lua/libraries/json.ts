@@ -1,4 +1,5 @@
 import type { Lua } from '../lua.ts';
+import type { LuaStack } from '../lua-stack.ts';
 import type { HostFunction } from '../machine.ts';
 import { JsonDecoder } from './json-decoder.ts';
 import { JsonEncoder } from './json-encoder.ts';
@@ -51,7 +52,7 @@ export class Json {
   }
 }
 
-function checkText(lua: Lua): void {
+function checkText(lua: LuaStack): void {
   if (lua.version > 1) return lua.checkString(1);
   const type = lua.typeOf(1);
   if (type !== 'string' && type !== 'number') failArgument(lua, 1, 'decode', `string expected, got ${type}`);

@@ -1,9 +1,14 @@
 import type { Lua } from '../lua.ts';
+import type { LuaStack } from '../lua-stack.ts';
 import type { HostFunction } from '../machine.ts';
 import { toLong } from './c-integers.ts';
 
+/** A `HostFunction` that compiled scripts can call too. */
+export type StackFunction = (lua: LuaStack) => number;
+
 /** Functions in a global table, such as `bit.band`. */
-export type Library = Readonly<Record<string, HostFunction>>;
+export type Library = Readonly<Record<string, StackFunction>>;
+export type LibraryFields = Readonly<Record<string, StackFunction | string | number>>;
 
 /** Sets a global table with these functions, and leaves it on the stack. */
 export function openLibrary(lua: Lua, push: (f: HostFunction) => void, name: string, library: Library): void {
@@ -43,7 +48,7 @@ export function replaceFunction(
 }
 
 /** Reads an argument that must be a number or numeric string. @param name the function's name, for version 1 errors. */
-export function numberAt(lua: Lua, index: number, name: string): number {
+export function numberAt(lua: LuaStack, index: number, name: string): number {
   if (lua.version > 1) return lua.checkNumber(index);
   const type = lua.typeOf(index);
   const number = type === 'number' ? lua.number(index) : type === 'string' ? Number(lua.text(index)) : Number.NaN;
@@ -53,15 +58,15 @@ export function numberAt(lua: Lua, index: number, name: string): number {
 }
 
 /** Reads an argument as Lua's libraries convert it to a C `long`. */
-export function longAt(lua: Lua, index: number, name: string): number {
+export function longAt(lua: LuaStack, index: number, name: string): number {
   return Number(toLong(numberAt(lua, index, name)));
 }
 
-export function optionalLongAt(lua: Lua, index: number, name: string, ifMissing: number): number {
+export function optionalLongAt(lua: LuaStack, index: number, name: string, ifMissing: number): number {
   return lua.isGiven(index) ? longAt(lua, index, name) : ifMissing;
 }
 
-export function bytesAt(lua: Lua, index: number, name: string): Buffer {
+export function bytesAt(lua: LuaStack, index: number, name: string): Buffer {
   if (lua.version > 1) {
     lua.checkString(index);
     return lua.bytes(index);
@@ -72,7 +77,7 @@ export function bytesAt(lua: Lua, index: number, name: string): Buffer {
 }
 
 /** Raises Lua's standard bad-argument error. */
-export function failArgument(lua: Lua, index: number, name: string, reason: string): never {
+export function failArgument(lua: LuaStack, index: number, name: string, reason: string): never {
   if (lua.version > 1) return lua.failArgument(index, reason);
   return lua.fail(`bad argument #${index} to '${name}' (${reason})`);
 }

@@ -1,5 +1,5 @@
 import { ByteWriter } from '../../lib/byte-writer.ts';
-import type { Lua } from '../lua.ts';
+import type { LuaStack } from '../lua-stack.ts';
 import { toInt } from './c-integers.ts';
 import { bytesAt, failArgument, type Library, longAt, numberAt } from './library.ts';
 import { type IsDue, NO_WORK, runInSlices, type Task, type Work } from './time-slices.ts';
@@ -22,13 +22,13 @@ export const MESSAGE_PACK: Library = {
     unpack(lua, integerAt(lua, 2, 'unpack_limit', false), integerAt(lua, 3, 'unpack_limit', true), true),
 };
 
-function integerAt(lua: Lua, index: number, name: string, isOptional: boolean): number {
+function integerAt(lua: LuaStack, index: number, name: string, isOptional: boolean): number {
   if (isOptional && !lua.isGiven(index)) return 0;
   // Version 1 yields different integers for numbers beyond 64 bits.
   return lua.version === 1 ? Math.trunc(numberAt(lua, index, name)) : longAt(lua, index, name);
 }
 
-function* packArguments(lua: Lua, isDue: IsDue): Task<number> {
+function* packArguments(lua: LuaStack, isDue: IsDue): Task<number> {
   const { top } = lua;
   if (top === 0) failArgument(lua, 0, 'pack', 'MessagePack pack needs input.');
   lua.burn(STEPS_PER_CALL, 2);
@@ -43,7 +43,7 @@ function* packArguments(lua: Lua, isDue: IsDue): Task<number> {
 }
 
 /** Encodes and pops the top value. For a table, the returned work does that. */
-function pack(lua: Lua, out: ByteWriter, nesting: number, isDue: IsDue): Work {
+function pack(lua: LuaStack, out: ByteWriter, nesting: number, isDue: IsDue): Work {
   lua.burn(STEPS_PER_VALUE, 2);
   if (out.length > MAX_BYTES || !lua.reserve(4)) lua.fail('not enough memory');
   const type = lua.typeOf(-1);
@@ -79,7 +79,7 @@ function packLength(out: ByteWriter, length: number, opcode: number): void {
 /** The NaN that Redis produces on x86. JavaScript may write any NaN, and does so in version 1. */
 const NAN = Buffer.from('cbfff8000000000000', 'hex');
 
-function packNumber(lua: Lua, out: ByteWriter, number: number): void {
+function packNumber(lua: LuaStack, out: ByteWriter, number: number): void {
   if (Number.isNaN(number) && lua.version > 1) return out.raw(NAN);
   const isInteger = Number.isInteger(number) && number >= -(2 ** 63) && number < 2 ** 63;
   if (isInteger) packInteger(out, number);
@@ -116,7 +116,7 @@ function packInteger(out: ByteWriter, number: number): void {
   }
 }
 
-function* packTable(lua: Lua, out: ByteWriter, nesting: number, isDue: IsDue): Task {
+function* packTable(lua: LuaStack, out: ByteWriter, nesting: number, isDue: IsDue): Task {
   const { pairs, isList } = yield* measure(lua, isDue);
   if (pairs < 16) out.u8((isList ? 0x90 : 0x80) | pairs);
   else packLength(out, pairs, isList ? 0xdc : 0xde);
@@ -139,7 +139,7 @@ function* packTable(lua: Lua, out: ByteWriter, nesting: number, isDue: IsDue): T
 }
 
 /** A list has the keys 1 to n and no others. */
-function* measure(lua: Lua, isDue: IsDue): Task<{ readonly pairs: number; readonly isList: boolean }> {
+function* measure(lua: LuaStack, isDue: IsDue): Task<{ readonly pairs: number; readonly isList: boolean }> {
   let pairs = 0;
   let max = 0;
   let hasOtherKeys = false;
@@ -155,7 +155,7 @@ function* measure(lua: Lua, isDue: IsDue): Task<{ readonly pairs: number; readon
 }
 
 /** @param returnsOffset whether the first result is the offset of the remaining input, or −1 at the end. */
-function unpack(lua: Lua, limit: number, offset: number, returnsOffset: boolean): number {
+function unpack(lua: LuaStack, limit: number, offset: number, returnsOffset: boolean): number {
   const bytes = bytesAt(lua, 1, 'unpack');
   // Version 1 shows the untruncated number in its errors.
   const shown = lua.version === 1 ? offset : toInt(offset);
@@ -169,12 +169,12 @@ function unpack(lua: Lua, limit: number, offset: number, returnsOffset: boolean)
 }
 
 class PackReader {
-  readonly #lua: Lua;
+  readonly #lua: LuaStack;
   readonly #bytes: Buffer;
   readonly #isDue: IsDue;
   #at: number;
 
-  constructor(lua: Lua, bytes: Buffer, at: number, isDue: IsDue) {
+  constructor(lua: LuaStack, bytes: Buffer, at: number, isDue: IsDue) {
     this.#isDue = isDue;
     this.#lua = lua;
     this.#bytes = bytes;

@@ -1,4 +1,4 @@
-import type { Lua } from '../lua.ts';
+import type { LuaStack } from '../lua-stack.ts';
 import { toUnsignedLong } from './c-integers.ts';
 import { bytesAt, failArgument, type Library, numberAt, optionalLongAt } from './library.ts';
 
@@ -56,7 +56,7 @@ export const STRUCT: Library = {
 };
 
 /** The offset at which `unpack` starts. */
-function offsetOf(lua: Lua, format: Format): number {
+function offsetOf(lua: LuaStack, format: Format): number {
   const offset = optionalLongAt(lua, 3, 'unpack', 1);
   if (offset === 0) failArgument(lua, 3, 'unpack', 'offset must be 1 or greater');
   // In C a negative offset wraps to a very large one.
@@ -66,7 +66,7 @@ function offsetOf(lua: Lua, format: Format): number {
 }
 
 /** Version 1 ignores strings, and rejects negative offsets. */
-function offsetIn1(lua: Lua): number {
+function offsetIn1(lua: LuaStack): number {
   const at = lua.typeOf(3) === 'number' ? Math.trunc(lua.number(3)) - 1 : 0;
   if (at < 0) failArgument(lua, 3, 'unpack', 'offset must be 1 or greater');
   return at;
@@ -83,14 +83,14 @@ interface Item {
 
 /** Parses a format string one option at a time. */
 class Format {
-  readonly #lua: Lua;
+  readonly #lua: LuaStack;
   readonly #name: string;
   readonly #text: string;
   #at = 0;
   #isLittle = true;
   #alignment = 1;
 
-  constructor(lua: Lua, name: string) {
+  constructor(lua: LuaStack, name: string) {
     this.#lua = lua;
     lua.burn(STEPS_PER_ITEM, 2);
     this.#name = name;
@@ -149,7 +149,7 @@ class Format {
   }
 }
 
-function packed(lua: Lua, { option, size, isLittle }: Item, argument: number): Buffer {
+function packed(lua: LuaStack, { option, size, isLittle }: Item, argument: number): Buffer {
   if (option === 'c' || option === 's') {
     const bytes = bytesAt(lua, argument, 'pack');
     // Redis's error names the next argument.
@@ -181,7 +181,7 @@ function lastBitsOf(number: number): bigint {
 }
 
 /** Pushes an item. @returns its length. */
-function unpackOne(lua: Lua, { option, size, isLittle }: Item, bytes: Buffer, at: number): number {
+function unpackOne(lua: LuaStack, { option, size, isLittle }: Item, bytes: Buffer, at: number): number {
   const needs = (length: number): void => {
     if (at + length > bytes.length) failArgument(lua, 2, 'unpack', 'data string too short');
   };
@@ -206,7 +206,7 @@ function unpackOne(lua: Lua, { option, size, isLittle }: Item, bytes: Buffer, at
 }
 
 /** `c0` takes its length from the previous item. */
-function takeLength(lua: Lua): number {
+function takeLength(lua: LuaStack): number {
   // Version 1 does not accept numeric strings.
   const isNumber = lua.top >= 3 && (lua.version === 1 ? lua.typeOf(-1) === 'number' : lua.isNumeric(-1));
   if (!isNumber) lua.fail("format 'c0' needs a previous size");

@@ -1,5 +1,6 @@
 import type { Steps } from '../../lib/steps.ts';
-import { type Lua, REGISTRY } from '../lua.ts';
+import { REGISTRY } from '../lua.ts';
+import type { LuaStack } from '../lua-stack.ts';
 import { LIBRARIES_PAUSE_VERSION, STEPS_BEFORE_PAUSE } from '../pauses.ts';
 
 /** Whether the function should yield now. */
@@ -34,7 +35,7 @@ const NEVER: IsDue = () => false;
  * @param start returns the task, which yields when `isDue` is true, and returns its number of results.
  * @returns what the host function returns to Lua.
  */
-export function runInSlices(lua: Lua, start: (isDue: IsDue) => Task<number>): number {
+export function runInSlices(lua: LuaStack, start: (isDue: IsDue) => Task<number>): number {
   const { coroutine, pauses } = lua;
   const mayPause = lua.version >= LIBRARIES_PAUSE_VERSION && pauses.arePossible(coroutine);
   let dueAt = pauses.stepsInSlice + STEPS_BEFORE_PAUSE;
@@ -70,7 +71,7 @@ function* slicesOf<T>(root: Task<T>): Steps<T> {
 }
 
 /** Moves the whole stack, which must not be empty, into the registry. @returns its size. */
-function saveStack(lua: Lua): number {
+function saveStack(lua: LuaStack): number {
   const { top } = lua;
   reserve(lua, 2);
   lua.newTable(top);
@@ -80,7 +81,7 @@ function saveStack(lua: Lua): number {
   return top;
 }
 
-function restoreStack(lua: Lua, count: number): void {
+function restoreStack(lua: LuaStack, count: number): void {
   lua.top = 0;
   reserve(lua, count + SPARE_VALUES);
   lua.pushField(REGISTRY, SAVED_STACK);
@@ -93,6 +94,6 @@ function restoreStack(lua: Lua, count: number): void {
   lua.replace(1);
 }
 
-function reserve(lua: Lua, values: number): void {
+function reserve(lua: LuaStack, values: number): void {
   if (!lua.reserve(values)) lua.fail('stack overflow');
 }

@@ -4,13 +4,14 @@ import type { RegisteredCommand } from '../../commands/core/registered-command.t
 import { knownCommand } from '../../data/command-lookup.ts';
 import { KEY_BYTES } from '../../data/dataset.ts';
 import type { Executor } from '../../data/executor.ts';
-import { FIRST_VERSION, LIMITS_VERSION, type LogVersion } from '../../data/log-version.ts';
+import { FIRST_VERSION, LIMITS_VERSION, type LogVersion, SHORT_SCRIPTS_VERSION } from '../../data/log-version.ts';
 import type { Log } from '../../ports/log.ts';
 import { MAX_KEY_BYTES } from '../../redis/key-name.ts';
 import { BlockPool } from '../../resp/block-pool.ts';
 import { ReplyWriter } from '../../resp/reply-writer.ts';
 import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
-import type { CallOptions, CallResult, ScriptHost } from './redis-library.ts';
+import type { CallResult, ScriptHost, StepCounter } from './script-host.ts';
+import { chargeOfCommand, type FastTier } from './short-runs.ts';
 
 /**
  * Once a script has written too much, further writes fail: an endless loop would otherwise exhaust the memory of all
@@ -59,6 +60,7 @@ export interface ScriptPorts {
   readonly log: Log;
   /** Lua as a WebAssembly module. */
   readonly lua: Uint8Array;
+  readonly scriptCompiler?: FastTier | undefined;
   /** The error if the call leaves the script's slot in a sharded keyspace. */
   checkSlots?(command: RegisteredCommand, args: readonly Buffer[]): string | undefined;
   /** Runs a command, which writes its reply to `executor.reply`. */
@@ -81,6 +83,11 @@ export class CommandCalls implements ScriptHost {
   wasRefusedMemory = false;
   /** The time slices of all commands so far. */
   commandSlices = 0;
+  /** What the commands of the script cost, if its run turns out to be short. */
+  charge = 0;
+  readonly #addCharge = (steps: number): void => {
+    this.charge += steps;
+  };
 
   constructor(ports: ScriptPorts) {
     this.#ports = ports;
@@ -95,8 +102,9 @@ export class CommandCalls implements ScriptHost {
   /** Call this before each script. */
   begin(policy: CallPolicy): this {
     this.#policy = policy;
+    this.charge = 0;
     this.#hasWritten = false;
-    this.#writtenBytesBefore = this.#writtenBytes;
+    this.#writtenBytesBefore = this.#writtenBytes();
     this.#bytesBefore = this.#executor.dataset.shared.bytes;
     return this;
   }
@@ -107,54 +115,38 @@ export class CommandCalls implements ScriptHost {
   }
 
   /** From log version 4 on every change counts, even a deletion, because it is buffered for the disk. */
-  get #writtenBytes(): number {
+  #writtenBytes(): number {
     const { writtenBytes, version } = this.#executor.dataset.shared;
     return this.#policy.version >= LIMITS_VERSION ? writtenBytes + KEY_BYTES * version : writtenBytes;
   }
 
   /** `#writtenBytes` misses the elements of large collections. */
-  get #grownBytes(): number {
+  #grownBytes(): number {
     return this.#policy.version < LIMITS_VERSION ? 0 : this.#executor.dataset.shared.bytes - this.#bytesBefore;
   }
 
   /** Enough to fill the keyspace, or to rewrite all of it. */
-  get #writeLimit(): number {
+  #writeLimit(): number {
     if (this.#policy.version < LIMITS_VERSION) return MIN_WRITE_LIMIT;
     const { limitBytes } = this.#executor.dataset.context;
     return Math.max(MIN_WRITE_LIMIT, limitBytes || DEFAULT_WRITE_LIMIT, 2 * this.#bytesBefore);
   }
 
-  call(given: readonly Buffer[], protocol: 2 | 3, { burn, mayWait }: CallOptions): CallResult {
-    this.#reply.recycle();
+  call(given: readonly Buffer[], protocol: 2 | 3, script: StepCounter): CallResult {
     this.#reply.protocol = protocol;
     const args = this.#ports.permissions.translate(given);
     const command = args && knownCommand(args);
     this.#isAtomic = command?.isWrite === true && this.#policy.version >= ATOMIC_CALLS_VERSION;
-    this.#runSlice(burn, () => this.#begin(command, args ?? given));
-    return this.#executor.isRunning ? this.#continue(burn, mayWait) : this.#takeReply();
+    return this.#runSlice(script, () => this.#begin(command, args ?? given));
   }
 
-  /** Continues a command that needs more than one time slice. */
-  #continue(burn: CallOptions['burn'], mayWait: boolean): CallResult {
-    const next = (): Buffer | undefined => {
-      if (this.#executor.isRunning) this.#runSlice(burn, () => this.#executor.proceed());
-      return this.#executor.isRunning ? undefined : this.#takeReply();
-    };
-    if (mayWait) return next;
-    for (;;) {
-      const reply = next();
-      if (reply !== undefined) return reply;
-    }
+  proceed(script = STOPPED_SCRIPT): CallResult {
+    return this.#runSlice(script, () => this.#executor.proceed());
   }
 
   /** Whether a write command has started and must finish, even if its script was stopped. If so, call `proceed`. */
   get mustProceed(): boolean {
     return this.#isAtomic && this.#executor.isRunning;
-  }
-
-  /** Runs the next time slice of a command whose script has been stopped. */
-  proceed(): void {
-    this.#runSlice(NO_STEPS, () => this.#executor.proceed());
   }
 
   /** Call this when the script has ended. Discards the reply of a command that it did not wait for. */
@@ -166,22 +158,18 @@ export class CommandCalls implements ScriptHost {
 
   /**
    * Runs a time slice of a command with the script's reply writer. `burn` throws when the script runs out of steps, so
-   * an atomic command is charged after the slice, never between two related changes.
+   * the command is charged after the slice, never between two related changes. Old log versions stop some in the middle.
    */
-  #runSlice(burn: (steps: number) => void, slice: () => void): void {
+  #runSlice(script: StepCounter, slice: () => void): CallResult {
+    const { charge } = this;
+    const isChargedAfter = this.#isAtomic || this.#policy.version >= SHORT_SCRIPTS_VERSION;
     this.commandSlices++;
-    let owed = 0;
-    const owe = (steps: number): void => {
-      owed += steps;
-    };
-    this.#executor.redirected(this.#reply, slice, this.#isAtomic ? owe : burn);
-    burn(owed);
-  }
-
-  /** The reply is valid until the next call, by which time the script has copied it. */
-  #takeReply(): Buffer {
-    const segments = this.#reply.takeSegments();
-    return segments.length === 1 ? segments[0]! : Buffer.concat(segments);
+    this.#executor.redirected(this.#reply, slice, isChargedAfter ? this.#addCharge : steps => script.burn(steps));
+    script.burn(this.charge - charge);
+    if (this.#executor.isRunning) return undefined;
+    const reply = this.#reply.take();
+    this.charge += chargeOfCommand(reply);
+    return reply;
   }
 
   #begin(command: RegisteredCommand | undefined, args: readonly Buffer[]): void {
@@ -211,8 +199,8 @@ export class CommandCalls implements ScriptHost {
     if (!this.#policy.mayWrite) return 'ERR Write commands are not allowed from read-only scripts.';
     // As in Redis, a script that has already written may continue to write.
     if (command.mayGrow && !this.#policy.mayGrow && !this.#hasWritten) return OUT_OF_MEMORY.error;
-    return Math.max(this.#writtenBytes - this.#writtenBytesBefore, this.#grownBytes) > this.#writeLimit
-      ? `ERR the script has written more than ${Math.floor(this.#writeLimit / 2 ** 20)} MiB`
+    return Math.max(this.#writtenBytes() - this.#writtenBytesBefore, this.#grownBytes()) > this.#writeLimit()
+      ? `ERR the script has written more than ${Math.floor(this.#writeLimit() / 2 ** 20)} MiB`
       : undefined;
   }
 
@@ -243,7 +231,7 @@ export class CommandCalls implements ScriptHost {
   }
 }
 
-const NO_STEPS = (): void => {};
+const STOPPED_SCRIPT: StepCounter = { burn: () => {} };
 
 /** As in Redis. */
 const MAX_LOGGED_LENGTH = 1_024;

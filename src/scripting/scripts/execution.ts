@@ -1,7 +1,14 @@
 import type { ScriptKind } from '../../commands/server-ports/scripts.ts';
 import type { Executor } from '../../data/executor.ts';
-import { GRANTS_VERSION, LIMITS_VERSION, type LogVersion, NEWEST_VERSION } from '../../data/log-version.ts';
+import {
+  GRANTS_VERSION,
+  LIMITS_VERSION,
+  type LogVersion,
+  NEWEST_VERSION,
+  SHORT_SCRIPTS_VERSION,
+} from '../../data/log-version.ts';
 import { CommandCalls, LOG_ONLY, type ScriptPorts } from './command-calls.ts';
+import type { ScriptHost } from './script-host.ts';
 import {
   acquireRunner,
   type LoadedLibrary,
@@ -9,8 +16,10 @@ import {
   type ScriptCall,
   type ScriptRunner,
   type ScriptSource,
+  withRunner,
 } from './script-runner.ts';
 import type { ScriptFlags } from './shebang.ts';
+import { chargeOfRun, type FastTier, SHORT_RUN } from './short-runs.ts';
 
 /**
  * The default step limit of a request from log version 4 on: about twice what a loop of `SCAN` and `DEL` over ten million
@@ -74,11 +83,18 @@ export class Execution {
   readonly #executor: Executor;
   readonly #lua: Uint8Array;
   readonly #calls: CommandCalls;
+  readonly #fastTier: FastTier | undefined;
+  /** That of the current script: `#calls`, or what the fast tier has put before it. */
+  #host: ScriptHost;
   #version: LogVersion = NEWEST_VERSION;
   #paused: ScriptRunner | undefined;
   #mode: RequestMode = { isLocal: false, isReplying: false, isOutOfMemory: false };
   /** The steps left for the current request. */
   #steps = 0;
+  /** What the short runs of the current request cost its entry. They do not count towards its own limit. */
+  #shortRunSteps = 0;
+  /** `chargeOfRun` for the current script; undefined if its run cannot count as short. */
+  #chargeIfShort: number | undefined;
   /** The SHA-1s of the libraries that the current entry has called. They count as loaded for further calls. */
   readonly #loaded = new Set<string>();
   /** The steps that the current function is not charged for: those of reloading its library. */
@@ -94,6 +110,8 @@ export class Execution {
     this.#executor = ports.executor;
     this.#lua = ports.lua;
     this.#calls = new CommandCalls(ports);
+    this.#fastTier = ports.scriptCompiler;
+    this.#host = this.#calls;
   }
 
   /** Call this before each batch of requests. @param version determines the Lua libraries and step limits. */
@@ -120,6 +138,7 @@ export class Execution {
   begin(mode: RequestMode): void {
     this.#mode = mode;
     this.#steps = this.#limit();
+    this.#shortRunSteps = 0;
     this.#calls.wasRefusedMemory = false;
   }
 
@@ -143,8 +162,9 @@ export class Execution {
 
   /** The share of an entry's step budget that the current request has used. At 1, the entry runs no further request. */
   get share(): number {
-    if (this.#steps === this.#limit()) return 0;
-    return (1 - this.#steps / this.#limit()) * (this.#limit() / LIMITS[this.#version].entry);
+    const { entry } = LIMITS[this.#version];
+    const limit = this.#limit();
+    return (1 - this.#steps / limit) * (limit / entry) + this.#shortRunSteps / entry;
   }
 
   /** See `RequestMode.isLocal`. */
@@ -187,11 +207,11 @@ export class Execution {
   }
 
   #resumeScript(runner: ScriptRunner): void {
-    const { commandSlices } = this.#calls;
+    const { commandSlices } = this.#host;
     const allowed = Math.max(SHARE_BETWEEN_COMMANDS * this.#limit(), LIMITS[3].request);
     if (this.#version >= LIMITS_VERSION && this.#stepsAtCommand - runner.stepsLeft > allowed) runner.exhaust();
     const steps = runner.resume();
-    if (steps === undefined && this.#calls.commandSlices > commandSlices) this.#stepsAtCommand = runner.stepsLeft;
+    if (steps === undefined && this.#host.commandSlices > commandSlices) this.#stepsAtCommand = runner.stepsLeft;
     this.#ran(runner, steps);
   }
 
@@ -209,7 +229,7 @@ export class Execution {
 
   /** Compiles a script. @returns the error if it failed. */
   check(script: ScriptSource): string | undefined {
-    const { steps, error } = this.#with(runner => runner.check(script, this.#steps));
+    const { steps, error } = withRunner(this.#version, this.#lua, runner => runner.check(script, this.#steps));
     if (error !== undefined) this.#steps -= steps;
     return error;
   }
@@ -217,17 +237,12 @@ export class Execution {
   /** Runs a library's code, which registers its functions. */
   load(library: ScriptSource): LoadedLibrary {
     const host = this.#calls.begin({ ...LOG_ONLY, version: this.#version, isReplying: this.#mode.isReplying });
-    const loaded = this.#with(runner => runner.load(library, Math.min(this.#steps, MAX_STEPS_TO_LOAD), host));
+    const loaded = withRunner(this.#version, this.#lua, runner =>
+      runner.load(library, Math.min(this.#steps, MAX_STEPS_TO_LOAD), host),
+    );
     this.#steps -= loaded.steps;
     this.#executor.dataset.work.spend(loaded.steps / STEPS_PER_WORK);
     return loaded;
-  }
-
-  #with<T>(use: (runner: ScriptRunner) => T): T {
-    const runner = acquireRunner(this.#version, this.#lua);
-    const result = use(runner);
-    releaseRunner(runner);
-    return result;
   }
 
   /**
@@ -243,9 +258,22 @@ export class Execution {
     const host = this.#calls.begin({
       version: this.#version,
       mayWrite: !isReadOnly && !flags.has('no-writes'),
-      mayGrow: !this.#isOutOfMemory || flags.has('allow-oom'),
+      mayGrow: !this.#isOutOfMemory() || flags.has('allow-oom'),
       isReplying: this.#mode.isReplying,
     });
+    const mayBeShort =
+      this.#version >= SHORT_SCRIPTS_VERSION && call.function === undefined && this.#steps > SHORT_RUN.steps;
+    this.#chargeIfShort = mayBeShort ? chargeOfRun(call) : undefined;
+    const fast = mayBeShort ? this.#fastTier?.run(call, this.#version, host, reply) : undefined;
+    if (fast === undefined) return this.#start(call, host, stepsToLoad);
+    if (fast.fallback === undefined) return this.#end(fast.steps, true);
+    this.#spendTime(fast.steps);
+    this.#start(call, fast.fallback, stepsToLoad);
+  }
+
+  /** Starts a script in WebAssembly. */
+  #start(call: ScriptCall, host: ScriptHost, stepsToLoad: number): void {
+    this.#host = host;
     this.#freeSteps = this.#loaded.has(call.sha) ? stepsToLoad : 0;
     if (call.function !== undefined) this.#loaded.add(call.sha);
     const runner = acquireRunner(this.#version, this.#lua);
@@ -255,20 +283,37 @@ export class Execution {
       takesGrants: this.#version >= GRANTS_VERSION,
     };
     this.#grantedDownTo = this.#stepsAtCommand - STEPS_WITHOUT_GRANT;
-    this.#ran(runner, runner.run(call, this.#steps + this.#freeSteps, host, reply));
+    this.#ran(runner, runner.run(call, this.#steps + this.#freeSteps, host, this.#executor.reply));
   }
 
   /** @param steps the steps that the script has used; undefined if it has paused. */
   #ran(runner: ScriptRunner, steps: number | undefined): void {
     this.#paused = steps === undefined ? runner : undefined;
     if (steps === undefined) return;
-    this.#endCalls();
-    this.#steps -= steps - this.#freeSteps;
-    if (this.isLocal && this.#steps <= 0 && this.#limitInEntry() > MAX_LOCAL_STEPS) this.requireEntry();
+    this.#end(steps - this.#freeSteps, steps <= SHORT_RUN.steps && runner.instructions < SHORT_RUN.instructions);
     releaseRunner(runner);
   }
 
-  get #isOutOfMemory(): boolean {
+  /** @param steps for a short run, they may differ between replicas. */
+  #end(steps: number, isShort: boolean): void {
+    this.#endCalls();
+    this.#host = this.#calls;
+    if (isShort && this.#chargeIfShort !== undefined && !this.isLocal) {
+      this.#shortRunSteps += this.#chargeIfShort + this.#calls.charge;
+      return this.#spendTime(steps);
+    }
+    this.#steps -= steps;
+    // An entry may have a higher limit, and does not count short runs.
+    if (this.isLocal && this.#steps <= 0) this.requireEntry();
+  }
+
+  /** Counts work that the entry's budget does not bound: towards the time slice, or the budget of a local batch. */
+  #spendTime(steps: number): void {
+    if (this.isLocal) this.#shortRunSteps += steps;
+    else this.#executor.dataset.work.spend(steps / STEPS_PER_WORK);
+  }
+
+  #isOutOfMemory(): boolean {
     return this.#mode.isOutOfMemory || !this.#executor.hasMemoryFor(0);
   }
 
@@ -276,6 +321,6 @@ export class Execution {
   #refusalOf(flags: ScriptFlags, isReadOnly: boolean): string | undefined {
     if (!flags.isDeclared || flags.has('no-writes')) return undefined;
     if (isReadOnly) return 'ERR Can not execute a script with write flag using *_ro command.';
-    return this.#isOutOfMemory && !flags.has('allow-oom') ? NEEDS_ALLOW_OOM : undefined;
+    return this.#isOutOfMemory() && !flags.has('allow-oom') ? NEEDS_ALLOW_OOM : undefined;
   }
 }

@@ -1,5 +1,5 @@
 import { isRedis72 } from '../../commands/core/redis-version.ts';
-import type { Lua } from '../../lua/lua.ts';
+import type { LuaStack } from '../../lua/lua-stack.ts';
 import { printfG } from '../../redis/printf-g.ts';
 import { shortestDouble } from '../../redis/shortest-double.ts';
 import { MAX_INT64, MIN_INT64 } from '../../resp/int64.ts';
@@ -15,7 +15,7 @@ const MAX_REPLY_BYTES = 64 << 20;
  *
  * @param protocol the RESP version that the script has chosen, which determines how booleans convert.
  */
-export function writeResult(lua: Lua, reply: ReplyWriter, protocol: 2 | 3, nesting = 0): void {
+export function writeResult(lua: LuaStack, reply: ReplyWriter, protocol: 2 | 3, nesting = 0): void {
   if (reply.byteLength > MAX_REPLY_BYTES) lua.fail(`the reply has more than ${MAX_REPLY_BYTES >> 20} MiB`);
   switch (lua.typeOf(-1)) {
     case 'string':
@@ -52,7 +52,7 @@ function integerOf(value: number): number | bigint {
 }
 
 /** A table with one of these fields is not an array reply. The first match wins. */
-function writeTable(lua: Lua, reply: ReplyWriter, protocol: 2 | 3, nesting: number): void {
+function writeTable(lua: LuaStack, reply: ReplyWriter, protocol: 2 | 3, nesting: number): void {
   const error = textField(lua, 'err');
   if (error !== undefined) return reply.errorBytes(error.replace(/[\r\n]+$/, ''));
   const status = textField(lua, 'ok');
@@ -71,7 +71,7 @@ function writeTable(lua: Lua, reply: ReplyWriter, protocol: 2 | 3, nesting: numb
 }
 
 /** A field of the top table, cut at a NUL unless `whole`. @returns undefined if it is not a string. */
-function textField(lua: Lua, name: string, whole = false): string | undefined {
+function textField(lua: LuaStack, name: string, whole = false): string | undefined {
   lua.pushField(-1, name);
   const text = lua.typeOf(-1) === 'string' ? lua.text(-1) : undefined;
   lua.pop();
@@ -89,7 +89,7 @@ function writeText(reply: ReplyWriter, type: '(' | ',', text: string): void {
   else reply.bulk(bytes);
 }
 
-function writeVerbatim(lua: Lua, reply: ReplyWriter): boolean {
+function writeVerbatim(lua: LuaStack, reply: ReplyWriter): boolean {
   lua.pushField(-1, 'verbatim_string');
   const isTable = lua.typeOf(-1) === 'table';
   const format = isTable ? textField(lua, 'format') : undefined;
@@ -106,7 +106,7 @@ function writeVerbatim(lua: Lua, reply: ReplyWriter): boolean {
 }
 
 /** `{map = {…}}`, or `{set = {…}}`, whose elements are the keys. @returns false if the top value is neither. */
-function writePairs(lua: Lua, reply: ReplyWriter, protocol: 2 | 3, nesting: number, type: 'map' | 'set'): boolean {
+function writePairs(lua: LuaStack, reply: ReplyWriter, protocol: 2 | 3, nesting: number, type: 'map' | 'set'): boolean {
   lua.pushField(-1, type);
   const isPairs = lua.typeOf(-1) === 'table';
   if (isPairs) {
@@ -125,7 +125,7 @@ function writePairs(lua: Lua, reply: ReplyWriter, protocol: 2 | 3, nesting: numb
   return isPairs;
 }
 
-function countPairs(lua: Lua): number {
+function countPairs(lua: LuaStack): number {
   let count = 0;
   lua.pushNil();
   for (; lua.next(-2); lua.pop()) count++;
@@ -133,7 +133,7 @@ function countPairs(lua: Lua): number {
 }
 
 /** The elements before the first nil. */
-function writeArray(lua: Lua, reply: ReplyWriter, protocol: 2 | 3, nesting: number): void {
+function writeArray(lua: LuaStack, reply: ReplyWriter, protocol: 2 | 3, nesting: number): void {
   const length = countElements(lua);
   reply.array(length);
   for (let i = 1; i <= length; i++) {
@@ -142,7 +142,7 @@ function writeArray(lua: Lua, reply: ReplyWriter, protocol: 2 | 3, nesting: numb
   }
 }
 
-function countElements(lua: Lua): number {
+function countElements(lua: LuaStack): number {
   for (let count = 0; ; count++) {
     lua.pushElement(-1, count + 1);
     const isEnd = lua.typeOf(-1) === 'nil';

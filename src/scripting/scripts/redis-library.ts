@@ -1,40 +1,26 @@
 import { FORMER_REDIS_VERSION, isRedis72, REDIS_VERSION } from '../../commands/core/redis-version.ts';
 import { sha1Hex } from '../../lib/sha.ts';
 import { toInt } from '../../lua/libraries/c-integers.ts';
-import { failArgument, type Library, numberAt, setFields } from '../../lua/libraries/library.ts';
+import {
+  failArgument,
+  type Library,
+  type LibraryFields,
+  numberAt,
+  type StackFunction,
+  setFields,
+} from '../../lua/libraries/library.ts';
 import type { Lua } from '../../lua/lua.ts';
+import type { LuaStack } from '../../lua/lua-stack.ts';
 import type { HostFunction } from '../../lua/machine.ts';
 import { stepsForBytes } from '../../lua/wasm.ts';
 import { printfG } from '../../redis/printf-g.ts';
 import { shortestDouble } from '../../redis/shortest-double.ts';
 import { pushReply } from './reply-to-lua.ts';
+import type { ScriptHost } from './script-host.ts';
 
 /** Redis's log levels for `redis.log`. */
 const LOG_LEVELS = { LOG_DEBUG: 0, LOG_VERBOSE: 1, LOG_NOTICE: 2, LOG_WARNING: 3 } as const;
 const REPLICATION = { REPL_NONE: 0, REPL_AOF: 1, REPL_SLAVE: 2, REPL_REPLICA: 2, REPL_ALL: 3 } as const;
-
-export interface CallOptions {
-  /** Charges the command's cost beyond `STEPS_PER_CALL`, and stops the script if no steps are left. */
-  burn(steps: number): void;
-  /** Whether the script can wait for a long command. */
-  readonly mayWait: boolean;
-}
-
-/**
- * A command's encoded reply, or for a long command a function that runs the next slice and eventually returns the
- * reply.
- */
-export type CallResult = Buffer | (() => Buffer | undefined);
-
-/** Everything that a running script can reach outside Lua. */
-export interface ScriptHost {
-  /** Runs a command, whose reply uses this RESP version. */
-  call(args: readonly Buffer[], protocol: 2 | 3, options: CallOptions): CallResult;
-  /** Whether the user may run the command; undefined if there is no such command. */
-  allows(args: readonly Buffer[]): boolean | undefined;
-  /** Writes a line to the node's log. */
-  log(isWarning: boolean, text: string): void;
-}
 
 /** The cost of a command in script steps. `redis.call` is the most common source of slowness. */
 const STEPS_PER_CALL = 400;
@@ -72,17 +58,21 @@ export class RedisLibrary {
   /** Pushes the `redis` table of scripts and functions. */
   pushTable(lua: Lua, push: (f: HostFunction) => void): void {
     lua.newTable();
-    setFields(lua, push, { ...this.#functions, ...LOG_LEVELS, ...REPLICATION, ...versionFields(lua) });
+    setFields(lua, push, this.fieldsOf(lua.version));
+  }
+
+  fieldsOf(version: number): LibraryFields {
+    return { ...this.#functions, ...LOG_LEVELS, ...REPLICATION, ...versionFields(version) };
   }
 
   /** Pushes the `redis` table that a library sees while loading, without `register_function`. */
   pushTableOfLibraries(lua: Lua, push: (f: HostFunction) => void): void {
     lua.newTable();
-    setFields(lua, push, { log: this.#functions.log, ...LOG_LEVELS, ...versionFields(lua) });
+    setFields(lua, push, { log: this.#functions.log, ...LOG_LEVELS, ...versionFields(lua.version) });
   }
 
   /** `math.random`, with the same sequence in every script. */
-  readonly random: HostFunction = lua => {
+  readonly random: StackFunction = lua => {
     this.#random = BigInt.asUintN(48, this.#random * RANDOM_FACTOR + 11n);
     const fraction = (Number(this.#random >> 17n) % MAX_RANDOM) / MAX_RANDOM;
     const { top } = lua;
@@ -96,7 +86,7 @@ export class RedisLibrary {
     return 1;
   };
 
-  readonly randomSeed: HostFunction = lua => {
+  readonly randomSeed: StackFunction = lua => {
     this.#random = (BigInt.asUintN(32, BigInt(integerAt(lua, 1, 'randomseed'))) << 16n) | FIRST_RANDOM;
     return 0;
   };
@@ -149,7 +139,7 @@ export class RedisLibrary {
     },
   } satisfies Library;
 
-  #checkPermissions(lua: Lua): number {
+  #checkPermissions(lua: LuaStack): number {
     const error = argumentError(lua);
     if (error !== undefined) return raiseError(lua, error);
     const isAllowed = this.#host!.allows(takeArguments(lua));
@@ -158,7 +148,7 @@ export class RedisLibrary {
     return 1;
   }
 
-  #call(lua: Lua, raises: boolean): number {
+  #call(lua: LuaStack, raises: boolean): number {
     const short = lua.shortArguments();
     const error = short === undefined ? argumentError(lua) : undefined;
     if (error !== undefined) {
@@ -167,14 +157,16 @@ export class RedisLibrary {
     }
     const args = short === undefined ? takeArguments(lua) : takeShortArguments(lua, short);
     const { coroutine, pauses } = lua;
-    const mayWait = pauses.arePossible(coroutine);
-    const reply = this.#host!.call(args, this.#protocol, { burn: steps => lua.burn(steps), mayWait });
-    if (typeof reply === 'function') return pauses.wait(coroutine, () => pushWhenDone(lua, reply, raises));
+    const host = this.#host!;
+    let reply = host.call(args, this.#protocol, lua);
+    if (reply === undefined && pauses.arePossible(coroutine))
+      return pauses.wait(coroutine, () => pushWhenDone(lua, host, raises));
+    while (reply === undefined) reply = host.proceed(lua);
     pushReply(lua, reply);
     return raises && isError(reply) ? lua.raise() : pauses.return(coroutine, 1);
   }
 
-  #log(lua: Lua): number {
+  #log(lua: LuaStack): number {
     const { top } = lua;
     if (top < 2) raiseError(lua, 'redis.log() requires two arguments or more.');
     // Version 1 accepts different numeric strings.
@@ -192,11 +184,11 @@ export class RedisLibrary {
 }
 
 /** Continues a long command for one time slice. */
-function pushWhenDone(lua: Lua, next: () => Buffer | undefined, raises: boolean): number | undefined {
+function pushWhenDone(lua: LuaStack, host: ScriptHost, raises: boolean): number | undefined {
   let reply: Buffer | undefined;
   while (reply === undefined) {
     if (lua.pauses.areDue) return undefined;
-    reply = next();
+    reply = host.proceed(lua);
   }
   // The script can no longer catch the error, so it ends. The error code is prepended again later.
   if (raises && isError(reply)) lua.fail(reply.toString('latin1', '-ERR '.length, reply.length - 2));
@@ -221,13 +213,13 @@ export function catchText(native: HostFunction): HostFunction {
   };
 }
 
-function limitArguments(lua: Lua): void {
+function limitArguments(lua: LuaStack): void {
   let bytes = 0;
   for (let i = 1; i <= lua.top; i++) bytes += lua.typeOf(i) === 'string' ? lua.lengthOf(i) : 0;
   if (bytes > MAX_CALL_BYTES) raiseError(lua, `the arguments have more than ${MAX_CALL_BYTES >> 20} MiB`);
 }
 
-function argumentError(lua: Lua): string | undefined {
+function argumentError(lua: LuaStack): string | undefined {
   const { top } = lua;
   if (top === 0) return 'Please specify at least one argument for this redis lib call';
   for (let i = 1; i <= top; i++)
@@ -235,29 +227,29 @@ function argumentError(lua: Lua): string | undefined {
   return undefined;
 }
 
-function isText(lua: Lua, index: number): boolean {
+function isText(lua: LuaStack, index: number): boolean {
   const type = lua.typeOf(index);
   return type === 'string' || type === 'number';
 }
 
-function integerAt(lua: Lua, index: number, name: string): number {
+function integerAt(lua: LuaStack, index: number, name: string): number {
   if (lua.version > 1) return toInt(numberAt(lua, index, name));
   const number = numberAt(lua, index, name);
   return Number.isFinite(number) ? Math.trunc(number) : 0;
 }
 
-function argumentAt(lua: Lua, index: number): Buffer {
+function argumentAt(lua: LuaStack, index: number): Buffer {
   return lua.typeOf(index) === 'number' ? numberArgument(lua, lua.number(index)) : lua.bytes(index);
 }
 
 /** Lua itself would round a number to 14 digits. */
-function numberArgument({ version }: Lua, number: number): Buffer {
+function numberArgument({ version }: LuaStack, number: number): Buffer {
   // Adding 0 turns −0 into 0.
   return Buffer.from(isRedis72(version) ? shortestDouble(number + 0) : printfG(number, 17, version));
 }
 
-function versionFields(lua: Lua): { readonly REDIS_VERSION_NUM: number; readonly REDIS_VERSION: string } {
-  const version = isRedis72(lua.version) ? REDIS_VERSION : FORMER_REDIS_VERSION;
+function versionFields(logVersion: number): { readonly REDIS_VERSION_NUM: number; readonly REDIS_VERSION: string } {
+  const version = isRedis72(logVersion) ? REDIS_VERSION : FORMER_REDIS_VERSION;
   const [major, minor, patch] = version.split('.').map(Number) as [number, number, number];
   return { REDIS_VERSION_NUM: (major << 16) | (minor << 8) | patch, REDIS_VERSION: version };
 }
@@ -269,25 +261,25 @@ function errorTextOf(text: string): string {
   return trimmed.includes(' ') ? trimmed : `ERR ${trimmed}`;
 }
 
-function pushError(lua: Lua, text: string): 1 {
+function pushError(lua: LuaStack, text: string): 1 {
   lua.newTable(0, 1);
   lua.pushText(text);
   lua.setField(-2, 'err');
   return 1;
 }
 
-function raiseError(lua: Lua, text: string): never {
+function raiseError(lua: LuaStack, text: string): never {
   pushError(lua, `ERR ${text}`);
   return lua.raise();
 }
 
-function pushTrue(lua: Lua): number {
+function pushTrue(lua: LuaStack): number {
   lua.pushBoolean(true);
   return 1;
 }
 
 /** Pops a command's arguments, and charges the steps of its call. */
-function takeArguments(lua: Lua): readonly Buffer[] {
+function takeArguments(lua: LuaStack): readonly Buffer[] {
   limitArguments(lua);
   const args: Buffer[] = [];
   for (let i = 1, { top } = lua; i <= top; i++) args.push(argumentAt(lua, i));
@@ -300,7 +292,7 @@ function takeArguments(lua: Lua): readonly Buffer[] {
  * The fast path of `argumentError` and `takeArguments`. It charges one step for each call of the C API that those make,
  * because replicas of all versions must stop a script at the same point.
  */
-function takeShortArguments(lua: Lua, values: readonly (Buffer | number)[]): readonly Buffer[] {
+function takeShortArguments(lua: LuaStack, values: readonly (Buffer | number)[]): readonly Buffer[] {
   let steps = 3 + STEPS_PER_CALL;
   const args = new Array<Buffer>(values.length);
   for (let i = 0; i < values.length; i++) {

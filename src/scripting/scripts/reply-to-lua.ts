@@ -1,10 +1,10 @@
-import type { Lua } from '../../lua/lua.ts';
+import type { LuaStack } from '../../lua/lua-stack.ts';
 import { COLON, CR, DOLLAR, MINUS, STAR, ZERO } from '../../resp/ascii.ts';
 
 const PERCENT = 0x25;
 
 /** Pushes a command's encoded reply, converted as in Redis (script_lua.c, `redisProtocolToLuaType`). */
-export function pushReply(lua: Lua, reply: Buffer): void {
+export function pushReply(lua: LuaStack, reply: Buffer): void {
   new ReplyReader(reply).push(lua);
 }
 
@@ -16,7 +16,7 @@ class ReplyReader {
     this.#bytes = bytes;
   }
 
-  push(lua: Lua): void {
+  push(lua: LuaStack): void {
     if (!lua.reserve(4)) lua.fail('too many values on the stack');
     const type = this.#bytes[this.#at++]!;
     // Most replies are of these three types.
@@ -57,12 +57,12 @@ class ReplyReader {
     }
   }
 
-  #pushBulk(lua: Lua, length: number): void {
+  #pushBulk(lua: LuaStack, length: number): void {
     lua.pushBytes(this.#bytes, this.#at, this.#at + length);
     this.#at += length + 2;
   }
 
-  #pushArray(lua: Lua, length: number): void {
+  #pushArray(lua: LuaStack, length: number): void {
     if (length < 0) return lua.pushBoolean(false);
     lua.newTable(length);
     for (let i = 1; i <= length; i++) {
@@ -72,7 +72,7 @@ class ReplyReader {
   }
 
   /** The elements of a set are keys with the value true. */
-  #pushPairs(lua: Lua, name: 'map' | 'set', length: number): void {
+  #pushPairs(lua: LuaStack, name: 'map' | 'set', length: number): void {
     lua.newTable(0, 1);
     lua.newTable(0, length);
     for (let i = 0; i < length; i++) {
@@ -112,7 +112,7 @@ class ReplyReader {
   }
 }
 
-function pushFields(lua: Lua, fields: Readonly<Record<string, string>>): void {
+function pushFields(lua: LuaStack, fields: Readonly<Record<string, string>>): void {
   lua.newTable(0, 2);
   for (const name of Object.keys(fields)) {
     lua.pushText(fields[name]!);

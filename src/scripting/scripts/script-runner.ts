@@ -8,6 +8,7 @@ import { MESSAGE_PACK } from '../../lua/libraries/message-pack.ts';
 import { adaptNativeFunctions } from '../../lua/libraries/native-functions.ts';
 import { STRUCT } from '../../lua/libraries/struct.ts';
 import type { Lua } from '../../lua/lua.ts';
+import type { LuaStack } from '../../lua/lua-stack.ts';
 import { type Chunk, type HostFunction, LuaMachine, type ScriptOutcome } from '../../lua/machine.ts';
 import { BlockPool } from '../../resp/block-pool.ts';
 import { ReplyWriter } from '../../resp/reply-writer.ts';
@@ -15,7 +16,8 @@ import type { LibraryFunction } from '../functions/libraries.ts';
 import { functionsIn, loadLibrary, openLoader, pushFunction } from '../functions/library-loader.ts';
 import { writeResult } from './lua-to-reply.ts';
 import { preludeOf } from './prelude.ts';
-import { catchText, RedisLibrary, type ScriptHost } from './redis-library.ts';
+import { catchText, RedisLibrary } from './redis-library.ts';
+import type { ScriptHost } from './script-host.ts';
 
 /** A script or library function, with its arguments from `EVAL` or `FCALL`. */
 export interface ScriptCall extends ScriptSource {
@@ -61,6 +63,11 @@ export class ScriptRunner {
     return this.#machine.check({ id: sha, source }, steps);
   }
 
+  /** Gives the task a fresh Lua state, with the compiled script as the only value on the stack. */
+  inspect({ sha, source }: ScriptSource, steps: number, task: (lua: Lua) => void): ScriptOutcome {
+    return this.#machine.run({ id: sha, source }, steps, task);
+  }
+
   /** Runs a library's code, which registers its functions. @param steps the step limit. */
   load(library: ScriptSource, steps: number, host: ScriptHost): LoadedLibrary {
     this.#library.begin(host);
@@ -102,6 +109,11 @@ export class ScriptRunner {
   /** The steps that the paused script has left. */
   get stepsLeft(): number {
     return this.#machine.stepsLeft;
+  }
+
+  /** As `LuaMachine.instructions`. */
+  get instructions(): number {
+    return this.#machine.instructions;
   }
 
   /** Makes the paused script fail at the next `resume`, as at its step limit. */
@@ -206,12 +218,13 @@ function setArguments(lua: Lua, { keys, args }: ScriptCall): void {
   lua.setGlobal('ARGV');
 }
 
-function pushList(lua: Lua, list: readonly Buffer[]): void {
+export function pushList(lua: LuaStack, list: readonly Buffer[]): 1 {
   lua.newTable(list.length);
   for (let i = 0; i < list.length; i++) {
     lua.pushBytes(list[i]!);
     lua.setElement(-2, i + 1);
   }
+  return 1;
 }
 
 /** The name that error messages use. */
@@ -242,6 +255,13 @@ const idle = new Map<LogVersion, ScriptRunner[]>();
 /** @returns a runner that the caller owns until `releaseRunner`. */
 export function acquireRunner(version: LogVersion, module: Uint8Array): ScriptRunner {
   return idle.get(version)?.pop() ?? new ScriptRunner(version, module);
+}
+
+export function withRunner<T>(version: LogVersion, module: Uint8Array, use: (runner: ScriptRunner) => T): T {
+  const runner = acquireRunner(version, module);
+  const result = use(runner);
+  releaseRunner(runner);
+  return result;
 }
 
 export function releaseRunner(runner: ScriptRunner): void {

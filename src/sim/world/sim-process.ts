@@ -10,6 +10,7 @@ import type { Log, LogFields } from '../../ports/log.ts';
 import type { NodeName, PeerIdentity } from '../../ports/outbox.ts';
 import type { Random } from '../../ports/random.ts';
 import type { RingCache } from '../../ring/ring-cache.ts';
+import { ScriptCompiler } from '../../scripting/compiled/script-compiler.ts';
 import type { Topology } from '../../topology/topology.ts';
 import type { CacheLimits } from '../cache-limits.ts';
 import { type Drives, type SimulatedDrive, STORE } from '../disk/simulated-drive.ts';
@@ -138,6 +139,8 @@ export class SimProcess implements Endpoint {
         later: action => time.in(TIME_SLICE_MS, () => this.enter(action)),
         rings: world.rings,
         lua: LUA_MODULE,
+        // Replicas with and without compiled scripts must stay equal.
+        scriptCompiler: index % 2 === 0 ? new ScriptCompiler(LUA_MODULE, { warmUpRuns: index }) : undefined,
         disk: this.#drive && this.#openDisk(this.#drive),
       });
     this.#node = this.#makeNode();

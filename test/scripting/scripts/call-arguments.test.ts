@@ -24,7 +24,12 @@ function outcomeOf(version: LogVersion, source: string, limit: number): object {
   };
   const reply = new ReplyWriter();
   const script = { sha: 'sha', source: Buffer.from(source), keys: [], args: [] };
-  const steps = RUNNERS.get(version)!.run(script, limit, { call, allows: () => true, log: () => {} }, reply);
+  const steps = RUNNERS.get(version)!.run(
+    script,
+    limit,
+    { call, commandSlices: 0, proceed: () => undefined, allows: () => true, log: () => {} },
+    reply,
+  );
   return { calls, steps, reply: Buffer.concat(reply.takeSegments()).toString('latin1') };
 }
 

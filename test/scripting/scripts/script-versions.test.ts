@@ -46,7 +46,13 @@ it('a script does what the version of its log entry says, whatever came before',
 });
 
 function stepsOf(version: LogVersion, expression: string): number {
-  const host = { call: () => Buffer.from('+OK\r\n'), allows: () => true, log: () => {} };
+  const host = {
+    call: () => Buffer.from('+OK\r\n'),
+    commandSlices: 0,
+    proceed: () => undefined,
+    allows: () => true,
+    log: () => {},
+  };
   const call = { sha: expression, source: Buffer.from(`return ${expression}`), keys: [], args: [] };
   const runner = acquireRunner(version, LUA_MODULE);
   let steps = runner.run(call, 15_000_000, host, new ReplyWriter(new BlockPool()));

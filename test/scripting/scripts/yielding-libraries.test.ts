@@ -6,7 +6,13 @@ import { ReplyWriter } from '../../../src/resp/reply-writer.ts';
 import { acquireRunner } from '../../../src/scripting/scripts/script-runner.ts';
 import { SLOW } from '../../support/long.ts';
 
-const HOST = { call: () => Buffer.from('+OK\r\n'), allows: () => true, log: () => {} };
+const HOST = {
+  call: () => Buffer.from('+OK\r\n'),
+  commandSlices: 0,
+  proceed: () => undefined,
+  allows: () => true,
+  log: () => {},
+};
 
 function run(version: LogVersion, source: string): { reply: string; steps: number; turns: number } {
   const runner = acquireRunner(version, LUA_MODULE);

@@ -1,0 +1,171 @@
+import { type LogVersion, NEWEST_VERSION } from '../../data/log-version.ts';
+import { ownCopy } from '../../lib/own-bytes.ts';
+import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import type { ScriptHost } from '../scripts/script-host.ts';
+import type { ScriptCall } from '../scripts/script-runner.ts';
+import { type FastRun, type FastTier, SHORT_RUN } from '../scripts/short-runs.ts';
+import { readBytecode } from './bytecode.ts';
+import { CallJournal } from './call-journal.ts';
+import { generate, instantiate } from './code-generator.ts';
+import { FALLBACK, type KnownStrings, meter } from './meter.ts';
+import { NativeCalls } from './native-calls.ts';
+import { Runtime } from './runtime.ts';
+import { hashOfString, type LuaFunction } from './table.ts';
+
+/**
+ * The steps of a short run are divided in three: one part for Lua to compile the script, one for the run as the meter
+ * bounds it, and one as a margin.
+ */
+export const BUDGET = SHORT_RUN.steps / 3;
+/** Starting and ending a run, and one garbage collection of the libraries. That of the script is added. */
+const STEPS_PER_RUN = 20_000;
+
+/** Larger scripts are not compiled, because that cannot pause. No table constructor within them needs a wide `SETLIST`. */
+const MAX_SOURCE_BYTES = 96 << 10;
+const MAX_INSTRUCTIONS = 8_000;
+const MAX_GENERATED_BYTES = 512 << 10;
+/** The limits of the cache: on its scripts, compiled or not, and on the Lua and JavaScript source of the compiled ones. */
+const MAX_SCRIPTS = 1_000;
+const MAX_CACHED_BYTES = 4 << 20;
+/** What compiling counts in the time slice. */
+const STEPS_PER_GENERATED_BYTE = 20;
+/** The meter's bound is about this many times the time that a compiled run takes, in steps. */
+const OVERESTIMATE = 10;
+/** A script that keeps falling back is tried again after this many times its warm-up. */
+const MAX_BACKOFF = 20;
+
+/** Lua's string table has at least this many chains, and the names in its libraries add at most so much to one. */
+const STRING_CHAINS = 256;
+const LIBRARY_STRINGS: KnownStrings = { longestChain: 8, maxLength: 160 };
+
+export interface CompilerOptions {
+  /** How often a script runs in WebAssembly before it is compiled. */
+  readonly warmUpRuns: number;
+  /** For tests: the number of commands after which the next run falls back. */
+  readonly maxCalls?: () => number;
+}
+
+interface Program {
+  readonly source: Buffer;
+  readonly main: LuaFunction;
+  readonly strings: KnownStrings;
+  /** The steps that a run may take. */
+  readonly budget: number;
+  readonly bytes: number;
+}
+
+interface Script {
+  program: Program | undefined;
+  /** The runs that are left to WebAssembly before the next attempt. Infinite if it cannot be compiled. */
+  skippedRuns: number;
+  /** How many to skip after the next fallback. It doubles with each in a row. */
+  backoff: number;
+}
+
+/**
+ * Compiles a node's frequent scripts to JavaScript, and runs them. This is only an optimization: a run either has
+ * exactly the result that it has in WebAssembly, or falls back to that.
+ */
+export class ScriptCompiler implements FastTier {
+  readonly stats = { runs: 0, fallbacks: 0, bytes: 0 };
+  readonly #options: CompilerOptions;
+  readonly #natives: NativeCalls;
+  readonly #runtime: Runtime;
+  /** By SHA-1, oldest first. */
+  readonly #scripts = new Map<string, Script>();
+
+  /** @param module Lua in WebAssembly. */
+  constructor(module: Uint8Array, options: CompilerOptions = { warmUpRuns: 50 }) {
+    this.#options = options;
+    this.#natives = new NativeCalls(NEWEST_VERSION, module);
+    this.#runtime = new Runtime(NEWEST_VERSION, this.#natives);
+  }
+
+  run(call: ScriptCall, version: LogVersion, host: ScriptHost, reply: ReplyWriter): FastRun | undefined {
+    if (version !== NEWEST_VERSION || call.source.length > MAX_SOURCE_BYTES) return undefined;
+    const script = this.#scripts.get(call.sha) ?? this.#add(call.sha);
+    if (script.skippedRuns > 0) return void script.skippedRuns--;
+    const isNew = script.program === undefined;
+    const program = script.program ?? this.#install(script, this.#compile(call));
+    if (program === undefined) return { steps: BUDGET, fallback: host };
+    // A hash collision must not make replicas diverge.
+    if (!program.source.equals(call.source)) return undefined;
+
+    const journal = new CallJournal(host, this.#options.maxCalls?.() ?? Number.POSITIVE_INFINITY);
+    const hasEnded = this.#attempt(program, call, journal, reply);
+    script.skippedRuns = hasEnded ? 0 : script.backoff;
+    script.backoff = hasEnded ? 0 : Math.min(2 * script.backoff + 1, MAX_BACKOFF * this.#options.warmUpRuns);
+    const steps = (program.budget - Math.max(0, meter.left)) / OVERESTIMATE;
+    return {
+      steps: isNew ? steps + STEPS_PER_GENERATED_BYTE * program.bytes : steps,
+      fallback: hasEnded ? undefined : journal.rewind(),
+    };
+  }
+
+  /** @returns false after a fallback. */
+  #attempt({ main, budget, strings }: Program, call: ScriptCall, host: ScriptHost, reply: ReplyWriter): boolean {
+    const replyStart = reply.byteLength;
+    meter.begin(budget, strings);
+    try {
+      this.#runtime.run(main, call, host, reply);
+      this.stats.runs++;
+      return true;
+    } catch (error) {
+      if (error !== FALLBACK) throw error;
+      reply.truncate(replyStart);
+      this.stats.fallbacks++;
+      return false;
+    }
+  }
+
+  #compile(call: ScriptCall): Program | undefined {
+    const dumped = this.#natives.dump(call, BUDGET);
+    if (dumped === undefined) return undefined;
+    const { main, instructions, strings } = readBytecode(dumped.bytecode);
+    if (instructions > MAX_INSTRUCTIONS) return undefined;
+    const generated = generate(main);
+    if (generated.source.length > MAX_GENERATED_BYTES) return undefined;
+    return {
+      source: ownCopy(call.source),
+      main: instantiate(generated, this.#runtime.globals),
+      strings: collisionsOf(strings),
+      budget: BUDGET - STEPS_PER_RUN - (dumped.steps >>> 3),
+      bytes: call.source.length + generated.source.length,
+    };
+  }
+
+  // The cache
+
+  #add(sha: string): Script {
+    const script = { program: undefined, skippedRuns: this.#options.warmUpRuns, backoff: 0 };
+    this.#scripts.set(sha, script);
+    this.#evict();
+    return script;
+  }
+
+  #install(script: Script, program: Program | undefined): Program | undefined {
+    script.program = program;
+    if (program === undefined) script.skippedRuns = Number.POSITIVE_INFINITY;
+    else this.stats.bytes += program.bytes;
+    this.#evict();
+    return program;
+  }
+
+  #evict(): void {
+    for (const [sha, { program }] of this.#scripts) {
+      if (this.#scripts.size <= MAX_SCRIPTS && this.stats.bytes <= MAX_CACHED_BYTES) return;
+      this.#scripts.delete(sha);
+      this.stats.bytes -= program?.bytes ?? 0;
+    }
+  }
+}
+
+function collisionsOf(strings: ReadonlySet<string>): KnownStrings {
+  const chains = new Uint32Array(STRING_CHAINS);
+  let { maxLength } = LIBRARY_STRINGS;
+  for (const text of strings) {
+    chains[hashOfString(text) & (STRING_CHAINS - 1)]!++;
+    maxLength = Math.max(maxLength, text.length);
+  }
+  return { longestChain: Math.max(...chains) + LIBRARY_STRINGS.longestChain, maxLength };
+}

@@ -1,0 +1,249 @@
+import { fallBack, meter, STEPS } from './meter.ts';
+
+/** Takes ownership of its arguments. @returns its results, which the caller owns. */
+export type LuaFunction = (args: Value[]) => Value[];
+
+/** A read-only global table such as `string`. Compiled code can only look up its fields. */
+export type LibraryTable = ReadonlyMap<Value, Value>;
+
+/** Undefined is nil, and null is `cjson.null`. A string has one character for each byte. */
+export type Value = undefined | null | boolean | number | string | LuaFunction | LuaTable | LibraryTable;
+
+/** Lua hashes other values by their address, which compiled code does not know. */
+type Key = boolean | number | string;
+
+interface Slot {
+  key: Key | undefined;
+  value: Value;
+  next: Slot | undefined;
+  readonly index: number;
+}
+
+const NO_SLOTS: readonly Slot[] = [];
+/** Larger integers are never in the array part. */
+const MAX_ARRAY_BITS = 26;
+const STEPS_PER_SLOT = 40;
+const STEPS_PER_COLLISION = 4;
+
+/**
+ * A table with the layout that it has in Lua 5.1, which scripts can observe: in the order of `pairs` and `cjson`, and in
+ * the length of a table with holes. It has an array part, and a hash part with chains inside it (Brent's variation).
+ * Both are resized only when the hash part is full. A key keeps its slot after it is set to nil.
+ */
+export class LuaTable {
+  #array: Value[];
+  #slots = NO_SLOTS;
+  /** Free slots are taken from the end. There is none from this index on. */
+  #freeBelow = 0;
+
+  constructor(elements: number, fields: number) {
+    meter.spend(STEPS.allocation + STEPS.value * elements);
+    this.#array = nils(elements);
+    if (fields > 0) this.#allocateSlots(fields);
+  }
+
+  get(key: Value): Value {
+    if (this.#isInArray(key)) return this.#array[(key as number) - 1];
+    return this.#find(key)?.value;
+  }
+
+  set(key: Value, value: Value): void {
+    if (this.#isInArray(key)) {
+      this.#array[(key as number) - 1] = value;
+      return;
+    }
+    const slot = this.#findStable(key);
+    if (slot !== undefined) slot.value = value;
+    else if (isKey(key)) this.#insert(key, value);
+    else fallBack();
+  }
+
+  /** Stores the list items of a table constructor after the first `offset`. */
+  setList(offset: number, values: readonly Value[]): void {
+    meter.spend(STEPS.value * values.length);
+    if (offset + values.length > this.#array.length) this.#resize(offset + values.length, this.#slots.length);
+    for (let i = 0; i < values.length; i++) this.#array[offset + i] = values[i];
+  }
+
+  /** The operator `#`: an element that is followed by nil, as Lua's binary search finds it. */
+  get length(): number {
+    meter.spend(STEPS.call);
+    let present = 0;
+    let absent = this.#array.length;
+    if (absent === 0 || this.#array[absent - 1] !== undefined) {
+      for (present = absent++; this.get(absent) !== undefined; absent *= 2) {
+        if (absent > 2 ** MAX_ARRAY_BITS) fallBack();
+        present = absent;
+      }
+    }
+    while (absent - present > 1) {
+      const middle = (present + absent) >>> 1;
+      if (this.get(middle) === undefined) absent = middle;
+      else present = middle;
+    }
+    return present;
+  }
+
+  /** The key and value after this key, or the first after nil. Undefined at the end. */
+  next(key: Value): [key: Value, value: Value] | undefined {
+    const array = this.#array;
+    const slots = this.#slots;
+    let at = 0;
+    if (this.#isInArray(key)) at = key as number;
+    else if (key !== undefined) at = array.length + (this.#findStable(key) ?? fallBack()).index + 1;
+    for (; at < array.length; at++, meter.left--) if (array[at] !== undefined) return [at + 1, array[at]];
+    for (at -= array.length; at < slots.length; at++, meter.left--) {
+      const { key: found, value } = slots[at]!;
+      if (value !== undefined) return [found, value];
+    }
+    return undefined;
+  }
+
+  #isInArray(key: Value): boolean {
+    return typeof key === 'number' && (key | 0) === key && key > 0 && key <= this.#array.length;
+  }
+
+  #find(key: Value): Slot | undefined {
+    if (this.#slots.length === 0) return undefined;
+    if (!isKey(key)) return void meter.spend(STEPS_PER_COLLISION * this.#slots.length);
+    let slot: Slot | undefined = this.#homeOf(key);
+    for (; slot !== undefined && slot.key !== key; slot = slot.next) meter.left -= STEPS_PER_COLLISION;
+    return slot;
+  }
+
+  /** Whether Lua still finds the slot of a removed string depends on its garbage collector. */
+  #findStable(key: Value): Slot | undefined {
+    const slot = this.#find(key);
+    return slot !== undefined && slot.value === undefined && typeof key === 'string' ? fallBack() : slot;
+  }
+
+  /** The first slot of the key's chain. */
+  #homeOf(key: Key): Slot {
+    const mask = this.#slots.length - 1;
+    if (typeof key === 'string') return this.#slots[hashOfString(key) & mask]!;
+    return this.#slots[typeof key === 'number' ? hashOfNumber(key) % (mask | 1) : Number(key) & mask]!;
+  }
+
+  #insert(key: Key, value: Value): void {
+    meter.spend(STEPS_PER_SLOT);
+    const slot = this.#slots.length === 0 ? undefined : this.#claim(this.#homeOf(key));
+    if (slot === undefined) {
+      this.#rehash(key);
+      return this.set(key, value);
+    }
+    slot.key = key;
+    slot.value = value;
+  }
+
+  /** A slot for a new key in the chain that starts at `home`. Undefined if there is no free one. */
+  #claim(home: Slot): Slot | undefined {
+    if (home.value === undefined) return home;
+    const free = this.#takeFree();
+    if (free === undefined) return undefined;
+    let previous = this.#homeOf(home.key!);
+    free.next = home.next;
+    if (previous === home) {
+      home.next = free;
+      return free;
+    }
+    // The occupant belongs to another chain, and has to move.
+    for (; previous.next !== home; previous = previous.next!) meter.left -= STEPS_PER_COLLISION;
+    previous.next = free;
+    free.key = home.key;
+    free.value = home.value;
+    home.next = undefined;
+    return home;
+  }
+
+  #takeFree(): Slot | undefined {
+    while (this.#freeBelow > 0) {
+      const slot = this.#slots[--this.#freeBelow]!;
+      if (slot.key === undefined) return slot;
+    }
+    return undefined;
+  }
+
+  /** Makes space for a key. The array part becomes the largest power of two that is more than half full. */
+  #rehash(added: Key): void {
+    meter.spend(STEPS.value * (this.#array.length + this.#slots.length));
+    // How many keys need an array part of 2^i elements, and not a smaller one.
+    const needing: number[] = [];
+    let keys = 0;
+    const count = (key: Key): void => {
+      keys++;
+      if (typeof key !== 'number' || (key | 0) !== key || key < 1 || key > 2 ** MAX_ARRAY_BITS) return;
+      const bits = bitsFor(key);
+      while (needing.length <= bits) needing.push(0);
+      needing[bits]!++;
+    };
+    for (let i = 0; i < this.#array.length; i++) if (this.#array[i] !== undefined) count(i + 1);
+    for (const slot of this.#slots) if (slot.value !== undefined) count(slot.key!);
+    count(added);
+    let size = 0;
+    let inArray = 0;
+    for (let bits = 0, fitting = 0; bits < needing.length; bits++) {
+      fitting += needing[bits]!;
+      if (2 * fitting <= 1 << bits) continue;
+      size = 1 << bits;
+      inArray = fitting;
+    }
+    this.#resize(size, keys - inArray);
+  }
+
+  #resize(elements: number, fields: number): void {
+    meter.spend(STEPS.allocation + STEPS.value * elements);
+    const array = this.#array;
+    const slots = this.#slots;
+    while (array.length < elements) array.push(undefined);
+    if (array.length > elements) this.#array = array.slice(0, elements);
+    this.#allocateSlots(fields);
+    for (let i = elements; i < array.length; i++) if (array[i] !== undefined) this.set(i + 1, array[i]);
+    for (let i = slots.length - 1; i >= 0; i--) {
+      const { key, value } = slots[i]!;
+      if (value !== undefined) this.set(key, value);
+    }
+  }
+
+  #allocateSlots(fields: number): void {
+    const size = fields === 0 ? 0 : 1 << bitsFor(fields);
+    meter.spend(STEPS.allocation + STEPS_PER_SLOT * size);
+    const slots = new Array<Slot>(size);
+    for (let index = 0; index < size; index++)
+      slots[index] = { key: undefined, value: undefined, next: undefined, index };
+    this.#slots = slots;
+    this.#freeBelow = size;
+  }
+}
+
+function nils(count: number): Value[] {
+  const values = new Array<Value>(count);
+  for (let i = 0; i < count; i++) values[i] = undefined;
+  return values;
+}
+
+function isKey(value: Value): value is Key {
+  return typeof value === 'string' || typeof value === 'boolean' || (typeof value === 'number' && !Number.isNaN(value));
+}
+
+/** The base-2 logarithm, rounded up. */
+function bitsFor(count: number): number {
+  return 32 - Math.clz32(count - 1);
+}
+
+/** Lua's hash, which samples at most 31 bytes. */
+export function hashOfString(text: string): number {
+  const stride = (text.length >>> 5) + 1;
+  let hash = text.length;
+  for (let end = text.length; end >= stride; end -= stride)
+    hash ^= (hash << 5) + (hash >>> 2) + text.charCodeAt(end - 1);
+  return hash;
+}
+
+const DOUBLE = new Float64Array(1);
+const HALVES = new Uint32Array(DOUBLE.buffer);
+
+function hashOfNumber(number: number): number {
+  // Adding 0 turns −0 into 0.
+  DOUBLE[0] = number + 0;
+  return (HALVES[0]! + HALVES[1]!) >>> 0;
+}

@@ -1,0 +1,21 @@
+export interface StepCounter {
+  /** Charges a script for a command's work, and stops it if no steps are left. */
+  burn(steps: number): void;
+}
+
+/** A command's encoded reply, which is valid until the script ends. Undefined if it needs another time slice. */
+export type CallResult = Buffer | undefined;
+
+/** Everything that a running script can reach outside Lua. */
+export interface ScriptHost {
+  /** A count that grows with each time slice of a command. */
+  readonly commandSlices: number;
+  /** Starts a command, whose reply uses this RESP version. */
+  call(args: readonly Buffer[], protocol: 2 | 3, script: StepCounter): CallResult;
+  /** Runs the next time slice of the command. */
+  proceed(script: StepCounter): CallResult;
+  /** Whether the user may run the command; undefined if there is no such command. */
+  allows(args: readonly Buffer[]): boolean | undefined;
+  /** Writes a line to the node's log. */
+  log(isWarning: boolean, text: string): void;
+}
