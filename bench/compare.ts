@@ -1,16 +1,18 @@
 /**
  * This checkout against a commit, both bundled as they are installed: see docs/operating/benchmarks.md.
  *
- *     npm run bench -- --against COMMIT [--only pipeline,durable,etcd,memory,leaderless,heavy,stages]
+ *     npm run bench -- --against COMMIT [--only pipeline,durable,etcd,memory,leaderless,heavy,stages,scripts,script-stages]
  *                      [--commands set,get,mix] [--rounds 5 --seconds 1]
  */
+
 import { buildCheckout, buildCommit } from './compare/builds.ts';
 import { compareWithEtcd, compareWithWait } from './compare/durable.ts';
 import { compareHeavyCommands } from './compare/heavy.ts';
 import { COMMANDS } from './compare/loads.ts';
 import { comparePeakMemory } from './compare/memory.ts';
 import { compareLeaderless, comparePipelines } from './compare/pipeline.ts';
-import { profileStages } from './compare/stages.ts';
+import { compareScripts } from './compare/scripts.ts';
+import { profileScriptStages, profileStages } from './compare/stages.ts';
 import { commandLine, listFlag, numberFlag, orRefuse, readFlags } from './harness/flags.ts';
 import { describeMachine, machineLine } from './harness/machine.ts';
 import { requireEtcd } from './harness/start-etcd.ts';
@@ -24,6 +26,8 @@ const PARTS = {
   leaderless: ['Databases 0 to 2 on three nodes, pipeline 16', compareLeaderless],
   heavy: ['Heavy commands on three nodes on disk', compareHeavyCommands],
   stages: ['CPU time per command by stage, in µs', profileStages],
+  scripts: ['Job queues and scripts in memory', compareScripts],
+  'script-stages': ['CPU time per job or script by stage, in µs', profileScriptStages],
 } as const;
 
 const flags = readFlags({

@@ -7,12 +7,13 @@
  *     npm run bench -- --rounds 9 --seconds 1   more and shorter rounds; or --requests 200000
  *     npm run bench -- --json FILE              where the result goes, instead of bench/out/throughput.json
  */
-import { installBullmq } from './harness/bullmq.ts';
+
 import { type Case, chooseCases, SETTINGS, type Setting } from './harness/cases.ts';
 import type { Contestant } from './harness/contestant.ts';
 import { duel, KEYS, type Length, VALUE_BYTES } from './harness/duel.ts';
 import { benchmarkKey, digitsOf, fill, loadScript } from './harness/fill.ts';
 import { commandLine, numberFlag, orRefuse, readFlags } from './harness/flags.ts';
+import { installBullmq } from './harness/job-queues.ts';
 import { describeMachine, machineLine } from './harness/machine.ts';
 import { ErrorReply, RATE_LIMITER } from './harness/redis-benchmark.ts';
 import { writeJson } from './harness/report.ts';

@@ -25,6 +25,8 @@ export function ratioCell(a: readonly Sample[], b: readonly Sample[], figure: Fi
   return `${ratio.median.toFixed(2)} (${ratio.min.toFixed(2)}–${ratio.max.toFixed(2)})`;
 }
 
+export const cpuCell = (samples: readonly Sample[]) => `${medianOf(samples, 'cpuUs').toFixed(1)} µs`;
+
 export const noiseCell = (samples: readonly Sample[]) => percent(medianOf(samples, 'noise'));
 
 /** The results of consecutive rounds. */

@@ -4,7 +4,7 @@ import { grouped, markdownTable } from '../harness/report.ts';
 import { startCoterie } from '../harness/start-coterie.ts';
 import { startRedis } from '../harness/start-redis.ts';
 import { PASSWORD, startServers } from './builds.ts';
-import { type Comparison, medianOf, noiseCell, ratioCell } from './comparison.ts';
+import { type Comparison, cpuCell, medianOf, noiseCell, ratioCell } from './comparison.ts';
 import { type Command, pipelinedSide, preload } from './loads.ts';
 
 /** Pipelined commands on one node of each build, and on Redis. */
@@ -62,5 +62,3 @@ async function measure(
   for (const contestant of contestants) sides.push(await pipelinedSide(contestant, command, seconds, db));
   return alternate(sides, rounds);
 }
-
-const cpuCell = (samples: readonly Sample[]) => `${medianOf(samples, 'cpuUs').toFixed(1)} µs`;

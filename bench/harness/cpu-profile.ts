@@ -67,7 +67,9 @@ const STAGE_LOCATIONS = {
   Disk: / src\/(io\/disk|node\/storage|keyspaces\/(strong\/storage|durability))/,
   Bus: / src\/(io\/bus|wire)\//,
   'Data structures': / src\/(store|digest|data\/(collections|dataset|running-digest))/,
-  Executor: / src\/(data|scripting|commands\/(?!core|acl)|keyspaces\/strong\/(state-machine|command-runner))/,
+  'Lua and its libraries': / src\/(lua|scripting\/(compiled|scripts\/(redis-library|reply-to-lua|lua-to-reply)))/,
+  Executor:
+    / src\/(data|scripting|commands\/(?!core|acl)|keyspaces\/strong\/(state-machine|command-runner|batch-execution|side-effects))/,
   'Queue, encoding and Raft': / src\/(keyspaces|raft)/,
   'Garbage collection': /^\(garbage collector\)/,
   Other: /^\(root\)/,

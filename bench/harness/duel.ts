@@ -1,6 +1,6 @@
-import { measureJobs } from './bullmq.ts';
 import type { Case } from './cases.ts';
 import type { Contestant } from './contestant.ts';
+import { measureJobs } from './job-queues.ts';
 import { Noise } from './noise.ts';
 import { cpuSeconds } from './proc.ts';
 import { type BenchmarkResult, runRedisBenchmark } from './redis-benchmark.ts';
@@ -65,7 +65,7 @@ export async function duel(each: Case, contestants: readonly Contestant[], lengt
     const load = { port, db, pipeline, connections: CONNECTIONS, keys: KEYS, valueBytes: VALUE_BYTES };
     const run = async (requests: number) =>
       command === 'BULLMQ'
-        ? { requests, requestsPerSecond: await measureJobs(port, db, requests) }
+        ? { requests, requestsPerSecond: await measureJobs('BullMQ', load, requests) }
         : { requests, ...(await runRedisBenchmark({ ...load, command, requests })) };
     const { requestsPerSecond } = await run(length.requests ?? tries);
     await contestant.rest();

@@ -115,7 +115,9 @@ func produce() {
 }
 
 func main() {
-	if len(os.Args) > 1 {
+	if len(os.Args) > 1 && os.Args[1] == "measure" {
+		measure(os.Args[2:])
+	} else if len(os.Args) > 1 {
 		work()
 	} else {
 		produce()

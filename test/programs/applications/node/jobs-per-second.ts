@@ -5,7 +5,7 @@ const BATCH = 100;
 const CONCURRENCY = 50;
 const [port, db, count] = process.argv.slice(2).map(Number) as [number, number, number];
 
-const connection = { host: '127.0.0.1', port, db, maxRetriesPerRequest: null };
+const connection = { host: '127.0.0.1', port, db, password: process.env['PASSWORD'] ?? '', maxRetriesPerRequest: null };
 const queue = new Queue('measured', { connection });
 const worker = new Worker('measured', async () => {}, { connection, concurrency: CONCURRENCY });
 await Promise.all([queue.waitUntilReady(), worker.waitUntilReady()]);
