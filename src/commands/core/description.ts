@@ -116,10 +116,19 @@ export interface Description extends CommandFacts {
   };
 }
 
+/** The results of `countedKeyIndexes` for few keys, by the index of `numkeys` and its value. */
+const FEW_KEYS = Array.from({ length: 4 }, (_, countAt) =>
+  Array.from({ length: 32 }, (_, count) => indexesAfter(countAt, count)),
+);
+
+function indexesAfter(at: number, count: number): readonly number[] {
+  return keyIndexes({ first: at + 1, last: at + count, step: 1 }, Number.POSITIVE_INFINITY);
+}
+
 /** The indexes of the keys after a `numkeys` argument; empty if `numkeys` is invalid. */
-export function countedKeyIndexes(args: readonly Buffer[], countAt: number): number[] {
+export function countedKeyIndexes(args: readonly Buffer[], countAt: number): readonly number[] {
   const count = parseInteger(args[countAt]!) ?? 0;
-  return count > 0 && countAt + count < args.length ? Array.from({ length: count }, (_, i) => countAt + 1 + i) : [];
+  return count > 0 && countAt + count < args.length ? (FEW_KEYS[countAt]?.[count] ?? indexesAfter(countAt, count)) : [];
 }
 
 export function keyIndexes({ first, last, step }: KeyPositions, argumentCount: number): number[] {

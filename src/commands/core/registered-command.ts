@@ -190,8 +190,10 @@ export class RegisteredCommand implements CommandSpec {
   keyIndexes(args: readonly Buffer[]): readonly number[] {
     if (this.hasOneKey) return ONLY_FIRST;
     if (!this.hasKeys) return NO_INDEXES;
-    if (this.#keyCountAt !== undefined)
-      return [...keyIndexes(this.keys, args.length), ...countedKeyIndexes(args, this.#keyCountAt)];
+    if (this.#keyCountAt !== undefined) {
+      const counted = countedKeyIndexes(args, this.#keyCountAt);
+      return this.keys.first === 0 ? counted : [...keyIndexes(this.keys, args.length), ...counted];
+    }
     if (this.#optionalKeyIndexes !== undefined)
       return [...keyIndexes(this.keys, args.length), ...this.#optionalKeyIndexes(args)];
     if (this.keys.first === 1 && (this.keys.last === 1 || args.length === 2)) return ONLY_FIRST;

@@ -27,6 +27,8 @@ export function scoreRange(min: Buffer, max: Buffer, logVersion: number): Member
 
 /** Parses a score with an optional `(`. Like `strtod` in Redis, it skips whitespace and reads an empty string as 0. */
 function parseScoreBound(argument: Buffer, logVersion: number): Bound<number> | undefined {
+  const integer = parseInteger(argument);
+  if (Number.isSafeInteger(integer)) return { value: integer!, isExclusive: false };
   const isExclusive = argument[0] === OPEN;
   const [text] = textOf(argument.subarray(isExclusive ? 1 : 0), logVersion)?.split('\0', 1) ?? [];
   if (text === undefined) return undefined;

@@ -19,7 +19,7 @@ export interface Instruction {
   readonly target: number;
 }
 
-export type Constant = undefined | boolean | number | string;
+export type Constant = undefined | boolean | number | Buffer;
 
 /** A Lua function as Lua's compiler leaves it. */
 export interface Prototype {
@@ -62,11 +62,11 @@ export function readBytecode(dump: Buffer): Bytecode {
   const word = (): number => dump.readUInt32LE(take(4));
   const list = <T>(read: (index: number) => T): T[] => Array.from({ length: word() }, (_, i) => read(i));
 
-  function string(): string {
+  function string(): Buffer {
     // The length includes a final NUL.
-    const text = dump.toString('latin1', take(word()), at - 1);
-    strings.add(text);
-    return text;
+    const bytes = dump.subarray(take(word()), at - 1);
+    strings.add(bytes.toString('latin1'));
+    return bytes;
   }
 
   function constant(): Constant {

@@ -1,4 +1,5 @@
-import type { Instruction, Prototype } from './bytecode.ts';
+import type { Constant, Instruction, Prototype } from './bytecode.ts';
+import { LuaString } from './lua-string.ts';
 import { STEPS } from './meter.ts';
 import { OPERATORS } from './operators.ts';
 import type { LibraryTable, LuaFunction, Value } from './table.ts';
@@ -23,6 +24,7 @@ export interface Generated {
 const FIRST_CONSTANT = 256;
 /** A table constructor stores its list items in groups of this size. */
 const ITEMS_PER_SETLIST = 50;
+const [STRING, MATH, POW] = [Buffer.from('string'), Buffer.from('math'), Buffer.from('pow')];
 const ARITHMETIC = { ADD: '+', SUB: '-', MUL: '*', DIV: '/' } as const;
 /** These decide whether the jump that follows them is taken, and form one statement with it. */
 const WITH_JUMP: ReadonlySet<Instruction['op']> = new Set(['EQ', 'LT', 'LE', 'TEST', 'TESTSET', 'TFORLOOP']);
@@ -129,7 +131,7 @@ class FunctionWriter {
       case 'SETLIST':
         return `setList(${r(a)},${(c - 1) * ITEMS_PER_SETLIST},${this.#list(a + 1, b === 0 ? -1 : b)});`;
       case 'SELF':
-        return `${r(a + 1)}=${r(b)};${r(a)}=method(${r(b)},${r(c)},${this.#global('string')});`;
+        return `${r(a + 1)}=${r(b)};${r(a)}=method(${r(b)},${r(c)},${this.#global(STRING)});`;
       case 'ADD':
       case 'SUB':
       case 'MUL':
@@ -138,7 +140,7 @@ class FunctionWriter {
       case 'MOD':
         return `${r(a)}=modulo(toNumber(${r(b)}),toNumber(${r(c)}));`;
       case 'POW':
-        return `${r(a)}=call(get(${this.#global('math')},${this.#addConstant('pow')}),[${r(b)},${r(c)}])[0];`;
+        return `${r(a)}=call(get(${this.#global(MATH)},${this.#addConstant(POW)}),[${r(b)},${r(c)}])[0];`;
       case 'UNM':
         return `${r(a)}=-toNumber(${r(b)});`;
       case 'NOT':
@@ -150,7 +152,7 @@ class FunctionWriter {
       case 'JMP':
         return this.#goTo(target, pc);
       case 'EQ':
-        return jumpIf(`${r(b)}===${r(c)}`, a);
+        return jumpIf(`equal(${r(b)},${r(c)})`, a);
       case 'LT':
         return jumpIf(`less(${r(b)},${r(c)})`, a);
       case 'LE':
@@ -207,11 +209,12 @@ class FunctionWriter {
     return this.#captured.has(operand) ? `r${operand}.v` : `r${operand}`;
   }
 
-  #addConstant(value: Value): string {
+  #addConstant(constant: Constant): string {
+    const value = Buffer.isBuffer(constant) ? LuaString.ofBytes(constant, 0, constant.length) : constant;
     return `k[${this.#unit.constants.push(value) - 1}]`;
   }
 
-  #global(name: string): string {
+  #global(name: Buffer): string {
     return `get(globals,${this.#addConstant(name)})`;
   }
 

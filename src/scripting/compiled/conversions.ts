@@ -1,5 +1,6 @@
 import type { LuaType } from '../../lua/lua.ts';
 import { printfG } from '../../redis/printf-g.ts';
+import { LuaString } from './lua-string.ts';
 import { fallBack, meter, STEPS } from './meter.ts';
 import { LuaTable, type Value } from './table.ts';
 
@@ -17,7 +18,7 @@ const MIN_FORMATTED = 1e-10;
 const STEPS_PER_DIGIT = 100;
 
 export function typeOf(value: Value): LuaType {
-  if (typeof value === 'string') return 'string';
+  if (value instanceof LuaString) return 'string';
   if (typeof value === 'number') return 'number';
   if (value === undefined) return 'nil';
   if (typeof value === 'boolean') return 'boolean';
@@ -30,12 +31,12 @@ export function isTrue(value: Value): boolean {
 }
 
 /** As `tonumber`. @param parse converts a string that is neither a plain decimal nor obviously no number. */
-export function parseNumber(value: Value, parse: (text: string) => Value = fallBack): number | undefined {
-  if (typeof value !== 'string') return typeof value === 'number' ? value : undefined;
+export function parseNumber(value: Value, parse: (numeral: LuaString) => Value = fallBack): number | undefined {
+  if (!(value instanceof LuaString)) return typeof value === 'number' ? value : undefined;
   meter.spend(STEPS.numberText);
-  if (!DECIMAL.test(value)) return NO_NUMERAL.test(value) ? undefined : (parse(value) as number | undefined);
+  if (!DECIMAL.test(value.text)) return NO_NUMERAL.test(value.text) ? undefined : (parse(value) as number | undefined);
   meter.spend(STEPS_PER_DIGIT * value.length);
-  return Number(value);
+  return Number(value.text);
 }
 
 export function toNumber(value: Value): number {
@@ -48,8 +49,8 @@ export function toInteger(value: Value): number {
   return (number << 2) >> 2 === number ? number | 0 : fallBack();
 }
 
-export function toText(value: Value): string {
-  if (typeof value === 'string') return value;
+export function toText(value: Value): LuaString {
+  if (value instanceof LuaString) return value;
   if (typeof value !== 'number') return fallBack();
   const size = Math.abs(value);
   if (size !== 0 && !(size >= MIN_FORMATTED && size <= MAX_FORMATTED)) return fallBack();
@@ -61,8 +62,8 @@ export function toTable(value: Value): LuaTable {
   return value instanceof LuaTable ? value : fallBack();
 }
 
-/** Charges for a string that the script has not had before. */
-export function interned(text: string): string {
+/** Creates a string, and charges for it. */
+export function interned(text: string): LuaString {
   meter.intern(text.length);
-  return text;
+  return LuaString.ofText(text);
 }

@@ -1,7 +1,8 @@
 import type { LogVersion } from '../../data/log-version.ts';
+import { ownCopy } from '../../lib/own-bytes.ts';
 import type { Lua } from '../../lua/lua.ts';
 import { type ScriptSource, withRunner } from '../scripts/script-runner.ts';
-import { interned } from './conversions.ts';
+import { LuaString } from './lua-string.ts';
 import { fallBack, MAX_VALUES, meter } from './meter.ts';
 import type { Value } from './table.ts';
 
@@ -28,7 +29,7 @@ export class NativeCalls {
       runner.inspect(script, 2 * maxSteps, lua => {
         pushFunction(lua, 'string', 'dump');
         lua.copy(1);
-        if (lua.call(1, 1)) bytecode = lua.bytes(-1);
+        if (lua.call(1, 1)) bytecode = ownCopy(lua.bytes(-1));
       });
       return bytecode && { bytecode, steps };
     });
@@ -50,7 +51,7 @@ export class NativeCalls {
     meter.spend(steps);
     if (results === undefined || results.length > MAX_VALUES) return fallBack();
     for (const value of results)
-      if (typeof value === 'string' && interned(value).length > MAX_RESULT_LENGTH) fallBack();
+      if (value instanceof LuaString) meter.intern(value.length <= MAX_RESULT_LENGTH ? value.length : fallBack());
     return results;
   }
 }
@@ -58,10 +59,12 @@ export class NativeCalls {
 /** `LUA_MULTRET` */
 const ALL_RESULTS = -1;
 
-type Scalar = undefined | boolean | number | string;
+type Scalar = undefined | boolean | number | LuaString;
 
 function isScalar(value: Value): value is Scalar {
-  return typeof value !== 'object' && typeof value !== 'function' && !Number.isNaN(value);
+  return (
+    value instanceof LuaString || (typeof value !== 'object' && typeof value !== 'function' && !Number.isNaN(value))
+  );
 }
 
 function pushFunction(lua: Lua, library: string, name: string): void {
@@ -70,7 +73,7 @@ function pushFunction(lua: Lua, library: string, name: string): void {
 }
 
 function push(lua: Lua, value: Scalar): void {
-  if (typeof value === 'string') lua.pushText(value);
+  if (value instanceof LuaString) lua.pushBytes(value.bytes);
   else if (typeof value === 'number') lua.pushNumber(value);
   else if (value === undefined) lua.pushNil();
   else lua.pushBoolean(value);
@@ -81,7 +84,7 @@ function valuesFrom(lua: Lua, first: number): Value[] {
   const values: Value[] = [];
   for (let i = first, { top } = lua; i <= top; i++) {
     const type = lua.typeOf(i);
-    values.push(type === 'string' ? lua.text(i) : type === 'number' ? lua.number(i) : undefined);
+    values.push(type === 'string' ? LuaString.ofText(lua.text(i)) : type === 'number' ? lua.number(i) : undefined);
   }
   return values;
 }

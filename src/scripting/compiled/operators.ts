@@ -1,9 +1,10 @@
 import { toNumber, toTable, toText } from './conversions.ts';
+import { LuaString } from './lua-string.ts';
 import { fallBack, MAX_VALUES, meter, STEPS } from './meter.ts';
-import { type LibraryTable, LuaTable, type Value } from './table.ts';
+import { equal, type LibraryTable, LuaTable, type Value } from './table.ts';
 
 /** Lua compares strings piece by piece, between their NULs. */
-const STEPS_PER_COMPARED_BYTE = 12;
+const STEPS_PER_COMPARED_BYTE = 6;
 
 export function call(callee: Value, args: Value[]): Value[] {
   if (typeof callee !== 'function' || args.length > MAX_VALUES) return fallBack();
@@ -17,30 +18,28 @@ export function call(callee: Value, args: Value[]): Value[] {
 
 function get(table: Value, key: Value): Value {
   if (table instanceof LuaTable) return table.get(key);
-  const field = table instanceof Map ? (table as LibraryTable).get(key) : undefined;
+  const field = table instanceof Map && key instanceof LuaString ? (table as LibraryTable).get(key.text) : undefined;
   return field === undefined ? fallBack() : field;
 }
 
-function checkComparable(a: Value, b: Value): void {
-  if (typeof a !== 'string' || typeof b !== 'string') fallBack();
-  meter.spend(STEPS_PER_COMPARED_BYTE * Math.min(a.length, b.length));
+/** The text of one side of a comparison that is not between numbers. */
+function comparedText(value: Value): string {
+  if (!(value instanceof LuaString)) return fallBack();
+  meter.spend(STEPS_PER_COMPARED_BYTE * value.length);
+  return value.text;
 }
 
-function less(a: Value, b: Value): boolean {
-  if (typeof a === 'number' && typeof b === 'number') return a < b;
-  checkComparable(a, b);
-  return a! < b!;
-}
-
-export function concat(values: readonly Value[], separator = ''): string {
-  let text = '';
+/** Takes ownership of the array. */
+export function concat(values: Value[]): LuaString {
+  let length = 0;
   for (let i = 0; i < values.length; i++) {
-    text += i === 0 ? toText(values[i]) : separator + toText(values[i]);
-    if (text.length > meter.left) fallBack();
+    const part = toText(values[i]);
+    values[i] = part;
+    length += part.length;
   }
-  meter.spend(STEPS.value * values.length + text.length);
-  meter.intern(text.length);
-  return text;
+  meter.spend(STEPS.value * values.length + length);
+  meter.intern(length);
+  return LuaString.join(values as LuaString[], length);
 }
 
 /** All that generated code can reach, apart from its constants and Lua's globals. */
@@ -50,21 +49,20 @@ export const OPERATORS = {
   toNumber,
   call,
   get,
-  less,
+  equal,
   concat,
 
   newTable: (elements: number, fields: number): LuaTable => new LuaTable(elements, fields),
   set: (table: Value, key: Value, value: Value): void => toTable(table).set(key, value),
   setList: (table: Value, offset: number, values: Value[]): void => toTable(table).setList(offset, values),
-  length: (value: Value): number => (typeof value === 'string' ? value.length : toTable(value).length),
+  length: (value: Value): number => (value instanceof LuaString ? value.length : toTable(value).length),
   modulo: (a: number, b: number): number => a - Math.floor(a / b) * b,
-  method: (value: Value, name: Value, strings: Value): Value => get(typeof value === 'string' ? strings : value, name),
+  method: (value: Value, name: Value, strings: Value): Value => get(value instanceof LuaString ? strings : value, name),
 
-  lessOrEqual(a: Value, b: Value): boolean {
-    if (typeof a === 'number' && typeof b === 'number') return a <= b;
-    checkComparable(a, b);
-    return a! <= b!;
-  },
+  less: (a: Value, b: Value): boolean =>
+    typeof a === 'number' && typeof b === 'number' ? a < b : comparedText(a) < comparedText(b),
+  lessOrEqual: (a: Value, b: Value): boolean =>
+    typeof a === 'number' && typeof b === 'number' ? a <= b : comparedText(a) <= comparedText(b),
 
   append(values: Value[], more: readonly Value[]): Value[] {
     for (let i = 0; i < more.length; i++) values.push(more[i]);

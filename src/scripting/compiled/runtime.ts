@@ -9,6 +9,7 @@ import { writeResult } from '../scripts/lua-to-reply.ts';
 import { RedisLibrary } from '../scripts/redis-library.ts';
 import type { ScriptHost } from '../scripts/script-host.ts';
 import { pushList, type ScriptCall } from '../scripts/script-runner.ts';
+import { LuaString } from './lua-string.ts';
 import { meter } from './meter.ts';
 import type { NativeCalls } from './native-calls.ts';
 import { call } from './operators.ts';
@@ -25,7 +26,7 @@ import { ValueStack } from './value-stack.ts';
 
 /** The globals of compiled scripts. A script that reads a missing one, or changes any, falls back. */
 export class Runtime {
-  readonly globals: Map<Value, Value>;
+  readonly globals: Map<string, Value>;
   readonly #redis = new RedisLibrary();
   readonly #json = new Json();
   readonly #stack: ValueStack;
@@ -51,7 +52,11 @@ export class Runtime {
     const stack = this.#stack;
     const adapted = Object.entries(fields).map(([name, field]): [string, Value] => [
       name,
-      typeof field === 'function' ? args => stack.call(field, args) : field,
+      typeof field === 'function'
+        ? args => stack.call(field, args)
+        : typeof field === 'string'
+          ? LuaString.ofText(field)
+          : field,
     ]);
     return Object.fromEntries(adapted);
   }
@@ -74,6 +79,6 @@ export class Runtime {
   }
 }
 
-function tableOf(fields: Fields): Map<Value, Value> {
+function tableOf(fields: Fields): Map<string, Value> {
   return new Map(Object.entries(fields));
 }

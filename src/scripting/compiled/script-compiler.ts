@@ -7,10 +7,11 @@ import { type FastRun, type FastTier, SHORT_RUN } from '../scripts/short-runs.ts
 import { readBytecode } from './bytecode.ts';
 import { CallJournal } from './call-journal.ts';
 import { generate, instantiate } from './code-generator.ts';
+import { LuaString } from './lua-string.ts';
 import { FALLBACK, type KnownStrings, meter } from './meter.ts';
 import { NativeCalls } from './native-calls.ts';
 import { Runtime } from './runtime.ts';
-import { hashOfString, type LuaFunction } from './table.ts';
+import type { LuaFunction } from './table.ts';
 
 /**
  * The steps of a short run are divided in three: one part for Lua to compile the script, one for the run as the meter
@@ -47,6 +48,8 @@ export interface CompilerOptions {
 
 interface Program {
   readonly source: Buffer;
+  /** Other buffers that were found to equal `source`. */
+  readonly copies: WeakSet<Uint8Array>;
   readonly main: LuaFunction;
   readonly strings: KnownStrings;
   /** The steps that a run may take. */
@@ -88,8 +91,7 @@ export class ScriptCompiler implements FastTier {
     const isNew = script.program === undefined;
     const program = script.program ?? this.#install(script, this.#compile(call));
     if (program === undefined) return { steps: BUDGET, fallback: host };
-    // A hash collision must not make replicas diverge.
-    if (!program.source.equals(call.source)) return undefined;
+    if (!isCompiledFrom(program, call.source)) return undefined;
 
     const journal = new CallJournal(host, this.#options.maxCalls?.() ?? Number.POSITIVE_INFINITY);
     const hasEnded = this.#attempt(program, call, journal, reply);
@@ -127,6 +129,7 @@ export class ScriptCompiler implements FastTier {
     if (generated.source.length > MAX_GENERATED_BYTES) return undefined;
     return {
       source: ownCopy(call.source),
+      copies: new WeakSet(),
       main: instantiate(generated, this.#runtime.globals),
       strings: collisionsOf(strings),
       budget: BUDGET - STEPS_PER_RUN - (dumped.steps >>> 3),
@@ -160,11 +163,19 @@ export class ScriptCompiler implements FastTier {
   }
 }
 
+/** A collision of SHA-1 must not make replicas diverge. */
+function isCompiledFrom(program: Program, source: Uint8Array): boolean {
+  if (program.copies.has(source)) return true;
+  if (!program.source.equals(source)) return false;
+  program.copies.add(source);
+  return true;
+}
+
 function collisionsOf(strings: ReadonlySet<string>): KnownStrings {
   const chains = new Uint32Array(STRING_CHAINS);
   let { maxLength } = LIBRARY_STRINGS;
   for (const text of strings) {
-    chains[hashOfString(text) & (STRING_CHAINS - 1)]!++;
+    chains[LuaString.ofText(text).hash & (STRING_CHAINS - 1)]!++;
     maxLength = Math.max(maxLength, text.length);
   }
   return { longestChain: Math.max(...chains) + LIBRARY_STRINGS.longestChain, maxLength };

@@ -1,4 +1,5 @@
 import { interned, isTrue, parseNumber, toInteger, toNumber, toTable, toText, typeOf } from './conversions.ts';
+import { LuaString } from './lua-string.ts';
 import { fallBack, MAX_VALUES, meter, STEPS } from './meter.ts';
 import { call, concat } from './operators.ts';
 import type { LuaFunction, LuaTable, Value } from './table.ts';
@@ -20,7 +21,7 @@ const STEPS_PER_JOINED_BYTE = 4;
 
 export function baseFunctions(native: Native): Fields {
   const tonumber = native('_G', 'tonumber');
-  const parse = (text: string): Value => tonumber([text])[0];
+  const parse = (numeral: LuaString): Value => tonumber([numeral])[0];
   return {
     assert: args => (isTrue(args[0]) ? args : fallBack()),
     ipairs: args => [nextElement, toTable(args[0]), 0],
@@ -29,7 +30,7 @@ export function baseFunctions(native: Native): Fields {
     pairs: args => [nextPair, toTable(args[0]), undefined],
     pcall: args => [true, ...call(args[0], args.slice(1))],
     select(args) {
-      if (args[0] === '#') return [args.length - 1];
+      if (args[0] instanceof LuaString && args[0].text === '#') return [args.length - 1];
       const index = toInteger(args[0]);
       return index > 0 ? args.slice(index) : fallBack();
     },
@@ -45,7 +46,9 @@ export function baseFunctions(native: Native): Fields {
 
 export const TABLE_FUNCTIONS: Fields = {
   concat(args) {
-    const text = concat(elementsOf(toTable(args[0]), args[2], args[3]), args[1] === undefined ? '' : toText(args[1]));
+    const separator = args[1] === undefined ? undefined : toText(args[1]);
+    const elements = elementsOf(toTable(args[0]), args[2], args[3]);
+    const text = concat(separator === undefined ? elements : elements.flatMap(each => [separator, each]).slice(1));
     // Lua interns the pieces of a long result, too.
     meter.spend(STEPS_PER_JOINED_BYTE * text.length * (1 + (text.length >>> 11)));
     return [text];
@@ -85,7 +88,7 @@ export function stringFunctions(native: Native): Fields {
     match: matching('match'),
     len: args => [toText(args[0]).length],
     sub(args) {
-      const text = toText(args[0]);
+      const { text } = toText(args[0]);
       const positionOf = (index: number): number => Math.max(0, index < 0 ? text.length + 1 + index : index);
       const first = Math.max(1, positionOf(toInteger(args[1])));
       return [interned(text.slice(first - 1, positionOf(integerOr(args[2], -1))))];

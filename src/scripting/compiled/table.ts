@@ -1,16 +1,17 @@
+import { LuaString } from './lua-string.ts';
 import { fallBack, meter, STEPS } from './meter.ts';
 
 /** Takes ownership of its arguments. @returns its results, which the caller owns. */
 export type LuaFunction = (args: Value[]) => Value[];
 
 /** A read-only global table such as `string`. Compiled code can only look up its fields. */
-export type LibraryTable = ReadonlyMap<Value, Value>;
+export type LibraryTable = ReadonlyMap<string, Value>;
 
-/** Undefined is nil, and null is `cjson.null`. A string has one character for each byte. */
-export type Value = undefined | null | boolean | number | string | LuaFunction | LuaTable | LibraryTable;
+/** Undefined is nil, and null is `cjson.null`. */
+export type Value = undefined | null | boolean | number | LuaString | LuaFunction | LuaTable | LibraryTable;
 
 /** Lua hashes other values by their address, which compiled code does not know. */
-type Key = boolean | number | string;
+type Key = boolean | number | LuaString;
 
 interface Slot {
   key: Key | undefined;
@@ -107,20 +108,20 @@ export class LuaTable {
     if (this.#slots.length === 0) return undefined;
     if (!isKey(key)) return void meter.spend(STEPS_PER_COLLISION * this.#slots.length);
     let slot: Slot | undefined = this.#homeOf(key);
-    for (; slot !== undefined && slot.key !== key; slot = slot.next) meter.left -= STEPS_PER_COLLISION;
+    for (; slot !== undefined && !equal(slot.key, key); slot = slot.next) meter.left -= STEPS_PER_COLLISION;
     return slot;
   }
 
   /** Whether Lua still finds the slot of a removed string depends on its garbage collector. */
   #findStable(key: Value): Slot | undefined {
     const slot = this.#find(key);
-    return slot !== undefined && slot.value === undefined && typeof key === 'string' ? fallBack() : slot;
+    return slot !== undefined && slot.value === undefined && key instanceof LuaString ? fallBack() : slot;
   }
 
   /** The first slot of the key's chain. */
   #homeOf(key: Key): Slot {
     const mask = this.#slots.length - 1;
-    if (typeof key === 'string') return this.#slots[hashOfString(key) & mask]!;
+    if (key instanceof LuaString) return this.#slots[key.hash & mask]!;
     return this.#slots[typeof key === 'number' ? hashOfNumber(key) % (mask | 1) : Number(key) & mask]!;
   }
 
@@ -215,6 +216,15 @@ export class LuaTable {
   }
 }
 
+/** The operator `==`. */
+export function equal(a: Value, b: Value): boolean {
+  if (a === b) return true;
+  if (!(a instanceof LuaString && b instanceof LuaString)) return false;
+  // Lua compares two pointers. This only bounds the time here.
+  meter.left -= a.length >>> 6;
+  return a.equals(b);
+}
+
 function nils(count: number): Value[] {
   const values = new Array<Value>(count);
   for (let i = 0; i < count; i++) values[i] = undefined;
@@ -222,21 +232,14 @@ function nils(count: number): Value[] {
 }
 
 function isKey(value: Value): value is Key {
-  return typeof value === 'string' || typeof value === 'boolean' || (typeof value === 'number' && !Number.isNaN(value));
+  return (
+    value instanceof LuaString || typeof value === 'boolean' || (typeof value === 'number' && !Number.isNaN(value))
+  );
 }
 
 /** The base-2 logarithm, rounded up. */
 function bitsFor(count: number): number {
   return 32 - Math.clz32(count - 1);
-}
-
-/** Lua's hash, which samples at most 31 bytes. */
-export function hashOfString(text: string): number {
-  const stride = (text.length >>> 5) + 1;
-  let hash = text.length;
-  for (let end = text.length; end >= stride; end -= stride)
-    hash ^= (hash << 5) + (hash >>> 2) + text.charCodeAt(end - 1);
-  return hash;
 }
 
 const DOUBLE = new Float64Array(1);

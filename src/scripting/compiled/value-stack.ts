@@ -1,8 +1,8 @@
-import { bytesOfLatin1, latin1Of } from '../../lib/latin1.ts';
 import type { StackFunction } from '../../lua/libraries/library.ts';
 import type { LuaType } from '../../lua/lua.ts';
 import type { LuaStack } from '../../lua/lua-stack.ts';
 import { interned, isTrue, parseNumber, toNumber, toTable, toText, typeOf } from './conversions.ts';
+import { LuaString } from './lua-string.ts';
 import { fallBack, MAX_VALUES, meter, STEPS } from './meter.ts';
 import { LuaTable, type Value } from './table.ts';
 
@@ -103,31 +103,36 @@ export class ValueStack implements LuaStack {
   }
 
   checkString(index: number): void {
-    this.text(index);
+    this.#string(index);
   }
 
-  text(index: number): string {
+  /** Like Lua, this converts a number in place. */
+  #string(index: number): LuaString {
     const text = toText(this.#at(index));
     meter.spend(text.length);
     this.#values[this.#offsetOf(index)] = text;
     return text;
   }
 
+  text(index: number): string {
+    return this.#string(index).text;
+  }
+
   bytes(index: number): Buffer {
-    return bytesOfLatin1(this.text(index));
+    return this.#string(index).bytes;
   }
 
   lengthOf(index: number): number {
-    return this.text(index).length;
+    return this.#string(index).length;
   }
 
   shortArguments(): (Buffer | number)[] | undefined {
     const args = new Array<Buffer | number>(this.#top);
     for (let i = 0; i < args.length; i++) {
       const value = this.#values[i];
-      if (typeof value !== 'string' && typeof value !== 'number') return undefined;
-      if (typeof value === 'string') meter.spend(value.length);
-      args[i] = typeof value === 'string' ? bytesOfLatin1(value) : value;
+      if (!(value instanceof LuaString) && typeof value !== 'number') return undefined;
+      if (value instanceof LuaString) meter.spend(value.length);
+      args[i] = value instanceof LuaString ? value.bytes : value;
     }
     return args.length === 0 ? undefined : args;
   }
@@ -152,7 +157,7 @@ export class ValueStack implements LuaStack {
 
   pushBytes(bytes: Buffer, from = 0, to = bytes.length): void {
     meter.intern(to - from);
-    this.#push(latin1Of(bytes, from, to));
+    this.#push(LuaString.ofBytes(bytes, from, to));
   }
 
   pushText(latin1: string): void {

@@ -1,5 +1,4 @@
 import { KEY_TOO_LONG } from '../../commands/core/errors.ts';
-import { isRedis72 } from '../../commands/core/redis-version.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { knownCommand } from '../../data/command-lookup.ts';
 import { KEY_BYTES } from '../../data/dataset.ts';
@@ -10,6 +9,7 @@ import { MAX_KEY_BYTES } from '../../redis/key-name.ts';
 import { BlockPool } from '../../resp/block-pool.ts';
 import { ReplyWriter } from '../../resp/reply-writer.ts';
 import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
+import { accessTo } from './callable-commands.ts';
 import type { CallResult, ScriptHost, StepCounter } from './script-host.ts';
 import { chargeOfCommand, type FastTier } from './short-runs.ts';
 
@@ -20,15 +20,6 @@ import { chargeOfCommand, type FastTier } from './short-runs.ts';
 const MIN_WRITE_LIMIT = 64 << 20;
 /** The write limit in a keyspace without `maxmemory`. */
 const DEFAULT_WRITE_LIMIT = 1 << 30;
-
-/**
- * Forbidden in version 1 scripts: each replica removed expired keys at a different time, and these commands counted
- * them.
- */
-const NOT_IN_FIRST_VERSION: ReadonlySet<string> = new Set(['dbsize', 'randomkey']);
-
-/** These were no-ops in version 1, but scripts could call them. */
-const FOUND_IN_FIRST_VERSION: ReadonlySet<string> = new Set(['function|list', 'function|flush']);
 
 /** In earlier versions the step limit can stop a script inside a write command, which stays half done. */
 const ATOMIC_CALLS_VERSION: LogVersion = 3;
@@ -182,18 +173,15 @@ export class CommandCalls implements ScriptHost {
 
   /** The error texts are Redis's (script.c, `scriptCall`). */
   #refusalOf(command: RegisteredCommand | undefined, args: readonly Buffer[]): string | undefined {
-    if (!command?.existsIn(this.#policy.version) || this.#isTooNew(command))
-      return 'ERR Unknown Redis command called from script';
     const { version } = this.#policy;
+    const access = command && accessTo(command, version);
+    if (command === undefined || access === 'unknown') return 'ERR Unknown Redis command called from script';
     if (!command.acceptsArgumentCountIn(version, args.length))
       return 'ERR Wrong number of args calling Redis command from script';
-    const isOld = version === FIRST_VERSION;
-    const isNoScript = command.isNoScript || (command.definition.formerly?.isNoScript && !isRedis72(version));
-    if (isNoScript || !command.isReplicableIn(version) || (isOld && NOT_IN_FIRST_VERSION.has(command.name)))
-      return 'ERR This Redis command is not allowed from script';
+    if (access === 'forbidden') return 'ERR This Redis command is not allowed from script';
     const denied = this.#ports.permissions.check(command, args, 'lua') ?? this.#ports.checkSlots?.(command, args);
     if (denied !== undefined) return denied;
-    if (command.keyIndexes(args).some(index => args[index]!.length > MAX_KEY_BYTES)) return KEY_TOO_LONG;
+    for (const index of command.keyIndexes(args)) if (args[index]!.length > MAX_KEY_BYTES) return KEY_TOO_LONG;
     // As in Redis, a read-only script may not publish either.
     if (!command.isWrite && !command.isPubSub) return undefined;
     if (!this.#policy.mayWrite) return 'ERR Write commands are not allowed from read-only scripts.';
@@ -202,16 +190,6 @@ export class CommandCalls implements ScriptHost {
     return Math.max(this.#writtenBytes() - this.#writtenBytesBefore, this.#grownBytes()) > this.#writeLimit()
       ? `ERR the script has written more than ${Math.floor(this.#writeLimit() / 2 ** 20)} MiB`
       : undefined;
-  }
-
-  /**
-   * Whether replicas of the entry's version lack the command. Others with a `logVersion` were already callable in
-   * scripts.
-   */
-  #isTooNew({ fullName, definition: { scope, logVersion = FIRST_VERSION } }: RegisteredCommand): boolean {
-    const isNew =
-      scope === 'dataset' || scope === 'keys' || (scope === 'scripts' && !FOUND_IN_FIRST_VERSION.has(fullName));
-    return isNew && logVersion > this.#policy.version;
   }
 
   allows(given: readonly Buffer[]): boolean | undefined {

@@ -1,11 +1,12 @@
 import type { ScriptAccess } from '../../commands/core/context.ts';
 import { NOT_AN_INTEGER } from '../../commands/core/errors.ts';
 import type { Executor } from '../../data/executor.ts';
+import { getOrCreate } from '../../lib/get-or-create.ts';
 import { sha1Hex } from '../../lib/sha.ts';
 import { keysAndArguments } from './call-arguments.ts';
 import type { Execution } from './execution.ts';
 import type { ScriptCache } from './script-cache.ts';
-import { parseShebang } from './shebang.ts';
+import { parseShebang, type Shebang } from './shebang.ts';
 
 const NO_SCRIPT = 'NOSCRIPT No matching script. Please use EVAL.';
 const CACHE_IS_FULL = 'ERR the cache has no room for more scripts: SCRIPT FLUSH empties it';
@@ -16,6 +17,8 @@ export class Scripts implements ScriptAccess {
   readonly #executor: Executor;
   readonly #cache: ScriptCache;
   readonly #execution: Execution;
+  /** By the source in the cache. */
+  readonly #shebangs = new WeakMap<Buffer, Shebang | string>();
 
   constructor(executor: Executor, cache: ScriptCache, execution: Execution) {
     this.#executor = executor;
@@ -62,7 +65,8 @@ export class Scripts implements ScriptAccess {
     const source = this.#cache.get(sha)?.source ?? given;
     if (source === undefined) return reply.error(NO_SCRIPT);
     if (!this.#recordUse(sha, source)) return;
-    const shebang = parseShebang(source);
+    const shebang =
+      source === given ? parseShebang(source) : getOrCreate(this.#shebangs, source, () => parseShebang(source));
     // An earlier release may have cached a script with an overlong shebang.
     if (typeof shebang === 'string') return reply.errorBytes(shebang);
     const call = { sha, source: shebang.source, keys: callArguments.keys, args: callArguments.args };

@@ -91,6 +91,8 @@ export class SlotGuard {
     this.#scope ??= scopeOf(this.#request!);
     // The request has been counted as a whole.
     if (this.#scope.kind === 'refused') return undefined;
+    if (command.hasOneKey && this.#scope.kind === 'slot')
+      return slotOf(args[1]!) === this.#scope.slot ? undefined : OTHER_SLOT;
     const called = nestedScopeOf(command, args);
     if (called.kind === 'refused') return called.error === CROSS_SLOT ? OTHER_SLOT : called.error;
     if (called.kind !== 'slot') return undefined;

@@ -1,0 +1,93 @@
+import { copyOf, SHORT_BYTES } from '../../lua/stack-reader.ts';
+
+/** Up to this length a loop builds a string faster than a call into the runtime. */
+const SHORT_TEXT = 6;
+
+/**
+ * A Lua string, as bytes, as latin1 text, or both. Most strings only pass from arguments, constants and replies to
+ * commands, so they are converted on demand.
+ */
+export class LuaString {
+  readonly length: number;
+  #text: string | undefined;
+  /** Holds the string from `#start` on. */
+  #source: Buffer | undefined;
+  #start: number;
+  #hash: number | undefined;
+
+  private constructor(length: number, text: string | undefined, source: Buffer | undefined, start: number) {
+    this.length = length;
+    this.#text = text;
+    this.#source = source;
+    this.#start = start;
+  }
+
+  static ofText(latin1: string): LuaString {
+    return new LuaString(latin1.length, latin1, undefined, 0);
+  }
+
+  /** A part of `source` must not change until the script ends. All of it must never change: a command may keep it. */
+  static ofBytes(source: Buffer, from: number, to: number): LuaString {
+    return new LuaString(to - from, undefined, source, from);
+  }
+
+  get text(): string {
+    this.#text ??= latin1Of(this.#source!, this.#start, this.#start + this.length);
+    return this.#text;
+  }
+
+  get bytes(): Buffer {
+    if (this.#source?.length === this.length) return this.#source;
+    this.#source = this.#source === undefined ? bytesOf(this.#text!) : copyOf(this.#source, this.#start, this.length);
+    this.#start = 0;
+    return this.#source;
+  }
+
+  /** Lua's hash, which samples at most 31 bytes. */
+  get hash(): number {
+    if (this.#hash !== undefined) return this.#hash;
+    const stride = (this.length >>> 5) + 1;
+    let hash = this.length;
+    for (let end = this.length; end >= stride; end -= stride)
+      hash ^= (hash << 5) + (hash >>> 2) + this.#byteAt(end - 1);
+    this.#hash = hash;
+    return hash;
+  }
+
+  equals(other: LuaString): boolean {
+    if (this.length !== other.length) return false;
+    if (this.length > SHORT_BYTES) return this.text === other.text;
+    for (let i = 0; i < this.length; i++) if (this.#byteAt(i) !== other.#byteAt(i)) return false;
+    return true;
+  }
+
+  #byteAt(index: number): number {
+    return this.#source === undefined ? this.#text!.charCodeAt(index) : this.#source[this.#start + index]!;
+  }
+
+  /** @param length the sum of their lengths. */
+  static join(parts: readonly LuaString[], length: number): LuaString {
+    const joined = Buffer.allocUnsafe(length);
+    let at = 0;
+    for (const part of parts) {
+      if (part.length > SHORT_BYTES) joined.set(part.bytes, at);
+      else for (let i = 0; i < part.length; i++) joined[at + i] = part.#byteAt(i);
+      at += part.length;
+    }
+    return LuaString.ofBytes(joined, 0, length);
+  }
+}
+
+function bytesOf(latin1: string): Buffer {
+  if (latin1.length > SHORT_BYTES) return Buffer.from(latin1, 'latin1');
+  const bytes = Buffer.allocUnsafe(latin1.length);
+  for (let i = 0; i < bytes.length; i++) bytes[i] = latin1.charCodeAt(i);
+  return bytes;
+}
+
+function latin1Of(bytes: Buffer, from: number, to: number): string {
+  if (to - from > SHORT_TEXT) return bytes.toString('latin1', from, to);
+  let text = '';
+  for (let i = from; i < to; i++) text += String.fromCharCode(bytes[i]!);
+  return text;
+}
