@@ -234,6 +234,11 @@ redelivery-window: 0
 # Allowed: a whole number from 1 to 10000000.
 script-step-limit: 20000
 
+# Whether short scripts that run often are compiled to JavaScript. That saves CPU time and changes no result,
+# so nodes may differ in this setting.
+# Allowed: yes or no.
+compile-scripts: yes
+
 # The number of Raft groups among which a new strong keyspace divides its slots. With more than one, the rules
 # of Redis Cluster apply to commands. It is read once, when the cluster is created; later only coterie reshard
 # changes the number. Set the same on every node.

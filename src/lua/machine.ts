@@ -1,7 +1,7 @@
 import { assert } from '../lib/assert.ts';
 import { Lua } from './lua.ts';
 import { type Image, type LuaMemory, PAGE_BYTES } from './memory-image.ts';
-import { INSTRUCTIONS_PER_CHECK, LIBRARIES_PAUSE_VERSION } from './pauses.ts';
+import { LIBRARIES_PAUSE_VERSION } from './pauses.ts';
 import { instantiateLua, isTrap, type LuaExports } from './wasm.ts';
 
 /** Takes its arguments from the stack. @returns the number of results pushed. */
@@ -93,8 +93,8 @@ const TOO_DEEP = 'the script has too many calls within calls';
  * ran before.
  */
 export class LuaMachine {
-  /** The Lua instructions since the last `start`, rounded down to thousands. From log version 3 on. */
-  instructions = 0;
+  /** The steps that the script of the last `start` took to compile. */
+  compileSteps = 0;
   readonly #module: Uint8Array;
   readonly #setUp: SetUp;
   readonly #functions: HostFunction[] = [];
@@ -141,8 +141,8 @@ export class LuaMachine {
    * @returns undefined if it has paused; continue with `resume`.
    */
   start(chunk: Chunk, steps: number, task: PausableTask): ScriptOutcome | undefined {
-    this.instructions = 0;
     const image = this.#compiled(chunk, steps);
+    this.compileSteps = image.steps;
     if ('error' in image) return image;
     const instance = this.#restore(image, Math.min(steps - image.steps, MAX_STEPS_AT_A_TIME));
     let coroutine = 0;
@@ -326,10 +326,7 @@ export class LuaMachine {
         // A function that has yielded returns -1.
         return results >= 0 && lua.version >= LIBRARIES_PAUSE_VERSION ? lua.pauses.return(coroutine, results) : results;
       },
-      hook: coroutine => {
-        this.instructions += INSTRUCTIONS_PER_CHECK;
-        lua.pauses.check(coroutine);
-      },
+      hook: coroutine => lua.pauses.check(coroutine),
     });
     exports.fuel.value = MAX_STEPS;
     exports.__wasm_call_ctors();

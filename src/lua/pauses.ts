@@ -5,7 +5,7 @@ import type { LuaExports } from './wasm.ts';
 export const STEPS_BEFORE_PAUSE = 500_000;
 
 /** How often Lua checks whether a script that makes no host calls should pause, in VM instructions. */
-export const INSTRUCTIONS_PER_CHECK = 1_000;
+const INSTRUCTIONS_PER_CHECK = 1_000;
 const INSTRUCTIONS_PER_CHECK_IN_2 = 20_000;
 
 /**

@@ -250,6 +250,7 @@ function statisticsOf(node: ServerParts, ports: NodePorts): Record<string, strin
   const denied = node.users.log.counts;
   const { clients } = node.clients.tracking;
   const cpu = ports.process.cpuSeconds();
+  const compiled = ports.scriptCompiler?.stats;
   return {
     ...node.counters,
     ...(node.cluster?.gauges() ?? NO_GAUGES),
@@ -264,6 +265,9 @@ function statisticsOf(node: ServerParts, ports: NodePorts): Record<string, strin
     trackingTotalKeys: clients.keys.size,
     trackingTotalItems: clients.keys.items,
     trackingTotalPrefixes: clients.prefixCount,
+    compiledScriptRuns: compiled?.runs ?? 0,
+    compiledScriptFallbacks: compiled?.fallbacks ?? 0,
+    compiledScriptBytes: compiled?.bytes ?? 0,
     usedCpuSys: cpu.system,
     usedCpuUser: cpu.user,
     clockState: node.member.clockVerdict.state,

@@ -35,6 +35,10 @@ export class CallJournal implements ScriptHost {
     return this;
   }
 
+  get charge(): number {
+    return this.#host.charge;
+  }
+
   get commandSlices(): number {
     return this.#host.commandSlices + (this.#replayed ?? 0);
   }

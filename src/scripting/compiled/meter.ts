@@ -22,6 +22,8 @@ export const STEPS = {
 const MAX_DEPTH = 40;
 /** The limit on the arguments or results of a call. Lua's own is 8,000. */
 export const MAX_VALUES = 2_000;
+/** Lua's libraries build a longer string from pieces, and intern those too. The meter cannot bound that. */
+export const MAX_BUILT_LENGTH = 1_024;
 const LENGTH_CLASSES = 64;
 
 /** What a run's strings can collide with in Lua's string table: the script's constants, and the names in libraries. */

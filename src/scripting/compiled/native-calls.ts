@@ -3,12 +3,10 @@ import { ownCopy } from '../../lib/own-bytes.ts';
 import type { Lua } from '../../lua/lua.ts';
 import { type ScriptSource, withRunner } from '../scripts/script-runner.ts';
 import { LuaString } from './lua-string.ts';
-import { fallBack, MAX_VALUES, meter } from './meter.ts';
+import { fallBack, MAX_BUILT_LENGTH, MAX_VALUES, meter } from './meter.ts';
 import type { Value } from './table.ts';
 
 const EMPTY_SCRIPT: ScriptSource = { sha: 'empty', source: Buffer.alloc(0) };
-/** Longer results are built from pieces, whose cost depends on the other strings of a script. */
-const MAX_RESULT_LENGTH = 16_384;
 
 /** What the compiled tier asks of Lua in WebAssembly. */
 export class NativeCalls {
@@ -51,7 +49,7 @@ export class NativeCalls {
     meter.spend(steps);
     if (results === undefined || results.length > MAX_VALUES) return fallBack();
     for (const value of results)
-      if (value instanceof LuaString) meter.intern(value.length <= MAX_RESULT_LENGTH ? value.length : fallBack());
+      if (value instanceof LuaString) meter.intern(value.length <= MAX_BUILT_LENGTH ? value.length : fallBack());
     return results;
   }
 }

@@ -10,7 +10,6 @@ import { RedisLibrary } from '../scripts/redis-library.ts';
 import type { ScriptHost } from '../scripts/script-host.ts';
 import { pushList, type ScriptCall } from '../scripts/script-runner.ts';
 import { LuaString } from './lua-string.ts';
-import { meter } from './meter.ts';
 import type { NativeCalls } from './native-calls.ts';
 import { call } from './operators.ts';
 import {
@@ -63,19 +62,21 @@ export class Runtime {
 
   /** Runs a script and writes its reply. @throws FALLBACK, possibly after a part of the reply. */
   run(main: LuaFunction, { keys, args }: ScriptCall, host: ScriptHost, reply: ReplyWriter): void {
+    const stack = this.#stack;
     this.#redis.begin(host);
     this.#json.reset();
-    this.globals.set('KEYS', this.#stack.call(lua => pushList(lua, keys), [])[0]);
-    this.globals.set('ARGV', this.#stack.call(lua => pushList(lua, args), [])[0]);
-    const result = call(main, [])[0];
-    this.#stack.call(
-      lua => {
-        writeResult(lua, reply, this.#redis.protocol);
-        return 0;
-      },
-      [result],
-    );
-    meter.spend(0);
+    try {
+      pushList(stack, args);
+      pushList(stack, keys);
+      this.globals.set('KEYS', stack.take()).set('ARGV', stack.take());
+      stack.reset([call(main, [])[0]]);
+      writeResult(stack, reply, this.#redis.protocol);
+    } finally {
+      // The arguments would keep their log entry in memory.
+      this.globals.set('KEYS', undefined).set('ARGV', undefined);
+      stack.reset([]);
+      this.#redis.end();
+    }
   }
 }
 

@@ -3,22 +3,21 @@ import { ownCopy } from '../../lib/own-bytes.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { ScriptHost } from '../scripts/script-host.ts';
 import type { ScriptCall } from '../scripts/script-runner.ts';
-import { type FastRun, type FastTier, SHORT_RUN } from '../scripts/short-runs.ts';
+import { chargeOfRun, type FastRun, type FastTier, isShort, MAX_SHORT_STEPS } from '../scripts/short-runs.ts';
 import { readBytecode } from './bytecode.ts';
 import { CallJournal } from './call-journal.ts';
 import { generate, instantiate } from './code-generator.ts';
 import { LuaString } from './lua-string.ts';
-import { FALLBACK, type KnownStrings, meter } from './meter.ts';
+import { FALLBACK, fallBack, type KnownStrings, meter } from './meter.ts';
 import { NativeCalls } from './native-calls.ts';
 import { Runtime } from './runtime.ts';
 import type { LuaFunction } from './table.ts';
 
-/**
- * The steps of a short run are divided in three: one part for Lua to compile the script, one for the run as the meter
- * bounds it, and one as a margin.
- */
-export const BUDGET = SHORT_RUN.steps / 3;
-/** Starting and ending a run, and one garbage collection of the libraries. That of the script is added. */
+/** A compiled run must be short even if it takes this many times the steps of the meter's bound. */
+const MARGIN = 2;
+/** The limit on that bound, and on the steps that Lua takes to compile the script. */
+export const BUDGET = MAX_SHORT_STEPS / (1 + MARGIN);
+/** Starting and ending a run, and one garbage collection of the libraries. That of the script takes less than an eighth of its compilation. */
 const STEPS_PER_RUN = 20_000;
 
 /** Larger scripts are not compiled, because that cannot pause. No table constructor within them needs a wide `SETLIST`. */
@@ -52,8 +51,7 @@ interface Program {
   readonly copies: WeakSet<Uint8Array>;
   readonly main: LuaFunction;
   readonly strings: KnownStrings;
-  /** The steps that a run may take. */
-  readonly budget: number;
+  readonly compileSteps: number;
   readonly bytes: number;
 }
 
@@ -97,7 +95,7 @@ export class ScriptCompiler implements FastTier {
     const hasEnded = this.#attempt(program, call, journal, reply);
     script.skippedRuns = hasEnded ? 0 : script.backoff;
     script.backoff = hasEnded ? 0 : Math.min(2 * script.backoff + 1, MAX_BACKOFF * this.#options.warmUpRuns);
-    const steps = (program.budget - Math.max(0, meter.left)) / OVERESTIMATE;
+    const steps = (BUDGET - Math.max(0, meter.left)) / OVERESTIMATE;
     return {
       steps: isNew ? steps + STEPS_PER_GENERATED_BYTE * program.bytes : steps,
       fallback: hasEnded ? undefined : journal.rewind(),
@@ -105,11 +103,12 @@ export class ScriptCompiler implements FastTier {
   }
 
   /** @returns false after a fallback. */
-  #attempt({ main, budget, strings }: Program, call: ScriptCall, host: ScriptHost, reply: ReplyWriter): boolean {
+  #attempt({ main, compileSteps, strings }: Program, call: ScriptCall, host: ScriptHost, reply: ReplyWriter): boolean {
     const replyStart = reply.byteLength;
-    meter.begin(budget, strings);
+    meter.begin(BUDGET - STEPS_PER_RUN - (compileSteps >>> 3), strings);
     try {
       this.#runtime.run(main, call, host, reply);
+      if (!isShort(compileSteps, MARGIN * (BUDGET - meter.left), chargeOfRun(call, host))) fallBack();
       this.stats.runs++;
       return true;
     } catch (error) {
@@ -132,7 +131,7 @@ export class ScriptCompiler implements FastTier {
       copies: new WeakSet(),
       main: instantiate(generated, this.#runtime.globals),
       strings: collisionsOf(strings),
-      budget: BUDGET - STEPS_PER_RUN - (dumped.steps >>> 3),
+      compileSteps: dumped.steps,
       bytes: call.source.length + generated.source.length,
     };
   }

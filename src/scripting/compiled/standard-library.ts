@@ -1,6 +1,6 @@
 import { interned, isTrue, parseNumber, toInteger, toNumber, toTable, toText, typeOf } from './conversions.ts';
 import { LuaString } from './lua-string.ts';
-import { fallBack, MAX_VALUES, meter, STEPS } from './meter.ts';
+import { fallBack, MAX_BUILT_LENGTH, MAX_VALUES, meter, STEPS } from './meter.ts';
 import { call, concat } from './operators.ts';
 import type { LuaFunction, LuaTable, Value } from './table.ts';
 
@@ -16,8 +16,6 @@ export type Native = (library: string, name: string) => LuaFunction;
 
 /** Matching recurses for the items of a pattern, and must stay far from the limit on Lua's call depth. */
 const MAX_PATTERN_LENGTH = 200;
-/** Lua joins strings in a buffer, byte by byte. */
-const STEPS_PER_JOINED_BYTE = 4;
 
 export function baseFunctions(native: Native): Fields {
   const tonumber = native('_G', 'tonumber');
@@ -49,9 +47,7 @@ export const TABLE_FUNCTIONS: Fields = {
     const separator = args[1] === undefined ? undefined : toText(args[1]);
     const elements = elementsOf(toTable(args[0]), args[2], args[3]);
     const text = concat(separator === undefined ? elements : elements.flatMap(each => [separator, each]).slice(1));
-    // Lua interns the pieces of a long result, too.
-    meter.spend(STEPS_PER_JOINED_BYTE * text.length * (1 + (text.length >>> 11)));
-    return [text];
+    return text.length <= MAX_BUILT_LENGTH ? [text] : fallBack();
   },
   getn: args => [toTable(args[0]).length],
   insert(args) {

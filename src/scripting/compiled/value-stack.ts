@@ -32,10 +32,14 @@ export class ValueStack implements LuaStack {
   /** Calls a host function. @returns its results. */
   call(hostFunction: StackFunction, args: Value[]): Value[] {
     meter.spend(STEPS.stackValue * args.length);
-    this.#values = args;
-    this.#top = args.length;
+    this.reset(args);
     const results = hostFunction(this);
     return results === 1 ? [args[this.#top - 1]] : args.slice(this.#top - results, this.#top);
+  }
+
+  reset(values: Value[]): void {
+    this.#values = values;
+    this.#top = values.length;
   }
 
   get top(): number {
@@ -72,7 +76,7 @@ export class ValueStack implements LuaStack {
     this.#values[this.#top++] = value;
   }
 
-  #take(): Value {
+  take(): Value {
     return this.#values[--this.#top];
   }
 
@@ -173,7 +177,7 @@ export class ValueStack implements LuaStack {
   }
 
   replace(index: number): void {
-    this.#values[this.#offsetOf(index)] = this.#take();
+    this.#values[this.#offsetOf(index)] = this.take();
   }
 
   // Tables
@@ -187,7 +191,7 @@ export class ValueStack implements LuaStack {
   }
 
   setElement(table: number, i: number): void {
-    toTable(this.#at(table)).set(i, this.#take());
+    toTable(this.#at(table)).set(i, this.take());
   }
 
   pushField(table: number, name: string): void {
@@ -195,7 +199,7 @@ export class ValueStack implements LuaStack {
   }
 
   setField(table: number, name: string): void {
-    toTable(this.#at(table)).set(interned(name), this.#take());
+    toTable(this.#at(table)).set(interned(name), this.take());
   }
 
   setPair(table: number): void {
@@ -204,7 +208,7 @@ export class ValueStack implements LuaStack {
   }
 
   next(table: number): boolean {
-    const pair = toTable(this.#at(table)).next(this.#take());
+    const pair = toTable(this.#at(table)).next(this.take());
     if (pair === undefined) return false;
     this.#push(pair[0]);
     this.#push(pair[1]);

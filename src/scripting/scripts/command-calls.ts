@@ -72,9 +72,7 @@ export class CommandCalls implements ScriptHost {
   #bytesBefore = 0;
   /** Whether the script was denied a command for lack of memory. */
   wasRefusedMemory = false;
-  /** The time slices of all commands so far. */
   commandSlices = 0;
-  /** What the commands of the script cost, if its run turns out to be short. */
   charge = 0;
   readonly #addCharge = (steps: number): void => {
     this.charge += steps;

@@ -19,7 +19,7 @@ import {
   withRunner,
 } from './script-runner.ts';
 import type { ScriptFlags } from './shebang.ts';
-import { chargeOfRun, type FastTier, SHORT_RUN } from './short-runs.ts';
+import { chargeOfRun, type FastTier, isShort, MAX_SHORT_STEPS } from './short-runs.ts';
 
 /**
  * The default step limit of a request from log version 4 on: about twice what a loop of `SCAN` and `DEL` over ten million
@@ -93,8 +93,8 @@ export class Execution {
   #steps = 0;
   /** What the short runs of the current request cost its entry. They do not count towards its own limit. */
   #shortRunSteps = 0;
-  /** `chargeOfRun` for the current script; undefined if its run cannot count as short. */
-  #chargeIfShort: number | undefined;
+  /** The current script, if its run can count as short. */
+  #candidate: ScriptCall | undefined;
   /** The SHA-1s of the libraries that the current entry has called. They count as loaded for further calls. */
   readonly #loaded = new Set<string>();
   /** The steps that the current function is not charged for: those of reloading its library. */
@@ -218,6 +218,8 @@ export class Execution {
   /** Abandons a script that threw. Its runner is in an unknown state and is not reused. */
   abandon(): void {
     this.#paused = undefined;
+    this.#candidate = undefined;
+    this.#host = this.#calls;
     this.#calls.end();
   }
 
@@ -262,11 +264,11 @@ export class Execution {
       isReplying: this.#mode.isReplying,
     });
     const mayBeShort =
-      this.#version >= SHORT_SCRIPTS_VERSION && call.function === undefined && this.#steps > SHORT_RUN.steps;
-    this.#chargeIfShort = mayBeShort ? chargeOfRun(call) : undefined;
+      this.#version >= SHORT_SCRIPTS_VERSION && call.function === undefined && this.#steps > MAX_SHORT_STEPS;
+    this.#candidate = mayBeShort ? call : undefined;
     const fast = mayBeShort ? this.#fastTier?.run(call, this.#version, host, reply) : undefined;
     if (fast === undefined) return this.#start(call, host, stepsToLoad);
-    if (fast.fallback === undefined) return this.#end(fast.steps, true);
+    if (fast.fallback === undefined) return this.#end(fast.steps, chargeOfRun(call, host));
     this.#spendTime(fast.steps);
     this.#start(call, fast.fallback, stepsToLoad);
   }
@@ -290,16 +292,20 @@ export class Execution {
   #ran(runner: ScriptRunner, steps: number | undefined): void {
     this.#paused = steps === undefined ? runner : undefined;
     if (steps === undefined) return;
-    this.#end(steps - this.#freeSteps, steps <= SHORT_RUN.steps && runner.instructions < SHORT_RUN.instructions);
+    const { compileSteps } = runner;
+    const charge = this.#candidate && chargeOfRun(this.#candidate, this.#calls);
+    if (charge !== undefined && isShort(compileSteps, steps - compileSteps, charge)) this.#end(steps, charge);
+    else this.#end(steps - this.#freeSteps);
     releaseRunner(runner);
   }
 
-  /** @param steps for a short run, they may differ between replicas. */
-  #end(steps: number, isShort: boolean): void {
+  /** @param charge only for a short run, whose `steps` may differ between replicas. */
+  #end(steps: number, charge?: number): void {
     this.#endCalls();
     this.#host = this.#calls;
-    if (isShort && this.#chargeIfShort !== undefined && !this.isLocal) {
-      this.#shortRunSteps += this.#chargeIfShort + this.#calls.charge;
+    this.#candidate = undefined;
+    if (charge !== undefined && !this.isLocal) {
+      this.#shortRunSteps += charge;
       return this.#spendTime(steps);
     }
     this.#steps -= steps;

@@ -50,6 +50,11 @@ export class RedisLibrary {
     this.#random = FIRST_RANDOM;
   }
 
+  /** Drops the host, which may hold the script's commands and their replies. */
+  end(): void {
+    this.#host = undefined;
+  }
+
   /** The RESP version that the script has chosen. */
   get protocol(): 2 | 3 {
     return this.#protocol;

@@ -10,6 +10,8 @@ export type CallResult = Buffer | undefined;
 export interface ScriptHost {
   /** A count that grows with each time slice of a command. */
   readonly commandSlices: number;
+  /** What the script's commands have cost so far, if its run turns out to be short (`short-runs.ts`). */
+  readonly charge: number;
   /** Starts a command, whose reply uses this RESP version. */
   call(args: readonly Buffer[], protocol: 2 | 3, script: StepCounter): CallResult;
   /** Runs the next time slice of the command. */

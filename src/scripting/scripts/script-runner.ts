@@ -111,9 +111,9 @@ export class ScriptRunner {
     return this.#machine.stepsLeft;
   }
 
-  /** As `LuaMachine.instructions`. */
-  get instructions(): number {
-    return this.#machine.instructions;
+  /** As `LuaMachine.compileSteps`. */
+  get compileSteps(): number {
+    return this.#machine.compileSteps;
   }
 
   /** Makes the paused script fail at the next `resume`, as at its step limit. */
@@ -134,6 +134,7 @@ export class ScriptRunner {
       this.#reply.recycle();
       this.#replyTo!.errorBytes(`ERR ${ended.error} script: ${nameOf(this.#call!)}`);
     }
+    this.#library.end();
     this.#call = undefined;
     this.#replyTo = undefined;
     return ended.steps;
@@ -218,13 +219,12 @@ function setArguments(lua: Lua, { keys, args }: ScriptCall): void {
   lua.setGlobal('ARGV');
 }
 
-export function pushList(lua: LuaStack, list: readonly Buffer[]): 1 {
+export function pushList(lua: LuaStack, list: readonly Buffer[]): void {
   lua.newTable(list.length);
   for (let i = 0; i < list.length; i++) {
     lua.pushBytes(list[i]!);
     lua.setElement(-2, i + 1);
   }
-  return 1;
 }
 
 /** The name that error messages use. */

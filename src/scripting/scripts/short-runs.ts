@@ -3,27 +3,34 @@ import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { ScriptHost } from './script-host.ts';
 import type { ScriptCall } from './script-runner.ts';
 
-/**
- * The limits of a short run of a script; the steps include its compilation. Only WebAssembly can count steps exactly. So
- * a short run is charged by its inputs and commands instead, and a replica may execute it in another way. All numbers in
- * this file are part of log version 5.
+/*
+ * Only WebAssembly can count a script's steps exactly. So a short run is charged by its arguments and commands instead,
+ * and a replica may execute it in another way. All numbers in this file are part of log version 5.
  */
-export const SHORT_RUN = { steps: 1_500_000, instructions: 20_000 } as const;
 
+/** The limit of a short run, including the compilation of its script. */
+export const MAX_SHORT_STEPS = 1_500_000;
+/** A short run takes at most this many times its charge, which bounds the time of a log entry. */
+const MAX_UNDERCHARGE = 16;
 const STEPS_PER_RUN = 15_000;
 const STEPS_PER_COMMAND = 1_000;
 const STEPS_PER_BYTE = 4;
 
-/** What a short run costs its log entry, without its commands. */
-export function chargeOfRun({ args }: ScriptCall): number {
+/** What the run has cost its log entry so far, if it is short. */
+export function chargeOfRun({ args }: ScriptCall, host: ScriptHost): number {
   let bytes = 0;
   for (let i = 0; i < args.length; i++) bytes += args[i]!.length;
-  return STEPS_PER_RUN + STEPS_PER_BYTE * bytes;
+  return STEPS_PER_RUN + STEPS_PER_BYTE * bytes + host.charge;
 }
 
-/** What a command adds to that, without the elements that it visits. */
+/** The charge for a command, without the elements that it visits. */
 export function chargeOfCommand(reply: Buffer): number {
   return STEPS_PER_COMMAND + STEPS_PER_BYTE * reply.length;
+}
+
+/** @param steps those of the run itself, without `compileSteps`. */
+export function isShort(compileSteps: number, steps: number, charge: number): boolean {
+  return compileSteps + steps <= MAX_SHORT_STEPS && steps <= MAX_UNDERCHARGE * charge;
 }
 
 export interface FastRun {
@@ -35,6 +42,8 @@ export interface FastRun {
 
 /** A faster way to execute short runs, with exactly the same results. */
 export interface FastTier {
+  /** The runs that it has completed and given up, and the size of its code. */
+  readonly stats: { readonly runs: number; readonly fallbacks: number; readonly bytes: number };
   /** @returns undefined if it has done nothing. */
   run(call: ScriptCall, version: LogVersion, host: ScriptHost, reply: ReplyWriter): FastRun | undefined;
 }

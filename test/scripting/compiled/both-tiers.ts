@@ -50,7 +50,10 @@ export class BothTiers {
   tightestBound = 0;
   readonly compiler = new ScriptCompiler(LUA_MODULE, { warmUpRuns: 0, maxCalls: () => this.maxCalls });
   readonly #plain = new ObservedReplica();
-  readonly #compiling = new ObservedReplica({ run: (...args) => this.#runAndMeasure(...args) });
+  readonly #compiling = new ObservedReplica({
+    stats: this.compiler.stats,
+    run: (...args) => this.#runAndMeasure(...args),
+  });
 
   /** @throws if the replicas differ in any way. */
   apply(requests: readonly Request[], limitBytes = 0): { readonly replies: readonly string[]; readonly calls: number } {
@@ -69,6 +72,9 @@ export class BothTiers {
     const replies: Buffer[] = [];
     let commandSteps = 0;
     const recording: ScriptHost = {
+      get charge() {
+        return host.charge;
+      },
       get commandSlices() {
         return host.commandSlices;
       },

@@ -83,6 +83,8 @@ local f, g = note, function() end
 note((function(...) local _ = ...; <block> <block> <block> end)(1, nil, 'v'))
 for _, each in ipairs(later) do note(each()) end
 note(a, b, c, s, z, t, u, #t, #u, x)
+-- Some runs are not short, and so are charged by their exact steps.
+if <small> == 33 then x = ('x'):rep(1.5e6) end
 return {notes, <result>}`;
 
 /** These have no recursion to end. */

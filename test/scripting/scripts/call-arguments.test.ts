@@ -27,7 +27,7 @@ function outcomeOf(version: LogVersion, source: string, limit: number): object {
   const steps = RUNNERS.get(version)!.run(
     script,
     limit,
-    { call, commandSlices: 0, proceed: () => undefined, allows: () => true, log: () => {} },
+    { call, commandSlices: 0, charge: 0, proceed: () => undefined, allows: () => true, log: () => {} },
     reply,
   );
   return { calls, steps, reply: Buffer.concat(reply.takeSegments()).toString('latin1') };

@@ -49,6 +49,7 @@ function stepsOf(version: LogVersion, expression: string): number {
   const host = {
     call: () => Buffer.from('+OK\r\n'),
     commandSlices: 0,
+    charge: 0,
     proceed: () => undefined,
     allows: () => true,
     log: () => {},

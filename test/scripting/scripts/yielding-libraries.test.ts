@@ -9,6 +9,7 @@ import { SLOW } from '../../support/long.ts';
 const HOST = {
   call: () => Buffer.from('+OK\r\n'),
   commandSlices: 0,
+  charge: 0,
   proceed: () => undefined,
   allows: () => true,
   log: () => {},

@@ -1,0 +1,65 @@
+// @module-tag slow
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { until } from '../support/until.ts';
+import { TestCluster } from './test-cluster.ts';
+
+const DB = 3;
+const APPEND = `
+  local length = redis.call('rpush', KEYS[1], cjson.encode({id = redis.call('incr', KEYS[2]), data = ARGV[1]}))
+  while ARGV[1] == 'endless' do redis.call('ping') end
+  return length`;
+
+let cluster: TestCluster;
+
+beforeAll(async () => {
+  cluster = await TestCluster.start(3, name => ['--compile-scripts', name === 'n3' ? 'no' : 'yes']);
+  for (let i = 0; i < 100; i++) await append(i % 3, 'warm-up', 'x');
+});
+afterAll(() => cluster.stop());
+
+function append(node: number, list: string, data: string): Promise<unknown> {
+  return cluster.client(node, DB).eval(APPEND, 2, list, `${list}:id`, data);
+}
+
+async function counted(node: number, field: 'runs' | 'fallbacks'): Promise<number> {
+  return Number(
+    new RegExp(`^compiled_script_${field}:(\\d+)`, 'm').exec(await cluster.client(node).info('coterie'))![1],
+  );
+}
+
+it('nodes with and without compiled scripts keep equal data, with deep pipelines and large values', async () => {
+  const values = Array.from({ length: 6_000 }, (_, i) => 'x'.repeat(i % 1_000 === 500 ? 1 << 20 : i % 100));
+  const lengths = await Promise.all(values.map(value => append(0, 'jobs', value)));
+  expect(lengths).toEqual(values.map((_, i) => i + 1));
+  for (const node of [0, 1, 2]) {
+    const jobs = await cluster.client(node, DB).lrange('jobs', 0, -1);
+    expect(jobs.map(job => JSON.parse(job))).toEqual(values.map((data, i) => ({ id: i + 1, data })));
+  }
+  expect(await counted(1, 'runs')).toBeGreaterThan(5_900);
+  expect(await counted(1, 'fallbacks')).toBe(6);
+  expect(await counted(2, 'runs')).toBe(0);
+});
+
+it("a compiled script has its caller's permissions", async () => {
+  const admin = cluster.client(0, DB);
+  await admin.acl('SETUSER', 'limited', 'on', '>secret', '~*', '+@all', '-rpush');
+  const limited = admin.duplicate({ username: 'limited', password: 'secret' });
+  await expect(limited.eval(APPEND, 2, 'denied', 'denied:id', 'x')).rejects.toThrow(
+    /no permissions to run the 'rpush'/,
+  );
+  limited.disconnect();
+  expect([await admin.get('denied:id'), await admin.llen('denied')]).toEqual(['1', 0]);
+});
+
+it('a compiled script can be killed after its client has left', async () => {
+  for (const node of [0, 1, 2]) await cluster.client(node).config('SET', 'busy-reply-threshold', '100');
+  const fallbacks = await counted(0, 'fallbacks');
+  const leaving = cluster.client(0, DB).duplicate();
+  const lost = leaving.eval(APPEND, 2, 'killed', 'killed:id', 'endless').catch(() => {});
+  await until('the script has left the compiled tier', async () => (await counted(0, 'fallbacks')) > fallbacks);
+  leaving.disconnect();
+  await lost;
+  expect(await cluster.client(0, DB).call('COTERIE', 'KILLSCRIPT')).toBe('OK');
+  for (const node of [0, 1, 2])
+    await until('the keyspace is free', async () => (await cluster.client(node, DB).llen('killed')) === 1);
+});
