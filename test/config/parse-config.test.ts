@@ -65,6 +65,7 @@ describe('defaults', () => {
       'redelivery-window': 0,
       'replace-voter-after': 300_000,
       'script-step-limit': 20000,
+      'compile-scripts': true,
       'cluster-secret-optional': false,
       'session-timeout': 1000,
       databases: 16,

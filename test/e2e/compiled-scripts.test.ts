@@ -1,4 +1,5 @@
 // @module-tag slow
+import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
@@ -10,21 +11,21 @@ const APPEND = `
   return length`;
 
 let cluster: TestCluster;
+let clients: readonly Redis[];
 
 beforeAll(async () => {
   cluster = await TestCluster.start(3, name => ['--compile-scripts', name === 'n3' ? 'no' : 'yes']);
+  clients = [0, 1, 2].map(node => cluster.client(node, DB));
   for (let i = 0; i < 100; i++) await append(i % 3, 'warm-up', 'x');
 });
 afterAll(() => cluster.stop());
 
 function append(node: number, list: string, data: string): Promise<unknown> {
-  return cluster.client(node, DB).eval(APPEND, 2, list, `${list}:id`, data);
+  return clients[node]!.eval(APPEND, 2, list, `${list}:id`, data);
 }
 
 async function counted(node: number, field: 'runs' | 'fallbacks'): Promise<number> {
-  return Number(
-    new RegExp(`^compiled_script_${field}:(\\d+)`, 'm').exec(await cluster.client(node).info('coterie'))![1],
-  );
+  return Number(new RegExp(`^compiled_script_${field}:(\\d+)`, 'm').exec(await clients[node]!.info('coterie'))![1]);
 }
 
 it('nodes with and without compiled scripts keep equal data, with deep pipelines and large values', async () => {
@@ -32,7 +33,7 @@ it('nodes with and without compiled scripts keep equal data, with deep pipelines
   const lengths = await Promise.all(values.map(value => append(0, 'jobs', value)));
   expect(lengths).toEqual(values.map((_, i) => i + 1));
   for (const node of [0, 1, 2]) {
-    const jobs = await cluster.client(node, DB).lrange('jobs', 0, -1);
+    const jobs = await clients[node]!.lrange('jobs', 0, -1);
     expect(jobs.map(job => JSON.parse(job))).toEqual(values.map((data, i) => ({ id: i + 1, data })));
   }
   expect(await counted(1, 'runs')).toBeGreaterThan(5_900);
@@ -41,25 +42,25 @@ it('nodes with and without compiled scripts keep equal data, with deep pipelines
 });
 
 it("a compiled script has its caller's permissions", async () => {
-  const admin = cluster.client(0, DB);
+  const admin = clients[0]!;
   await admin.acl('SETUSER', 'limited', 'on', '>secret', '~*', '+@all', '-rpush');
-  const limited = admin.duplicate({ username: 'limited', password: 'secret' });
+  const limited = cluster.client(0, DB);
+  await limited.auth('limited', 'secret');
   await expect(limited.eval(APPEND, 2, 'denied', 'denied:id', 'x')).rejects.toThrow(
     /no permissions to run the 'rpush'/,
   );
-  limited.disconnect();
   expect([await admin.get('denied:id'), await admin.llen('denied')]).toEqual(['1', 0]);
 });
 
 it('a compiled script can be killed after its client has left', async () => {
-  for (const node of [0, 1, 2]) await cluster.client(node).config('SET', 'busy-reply-threshold', '100');
+  for (const node of [0, 1, 2]) await clients[node]!.config('SET', 'busy-reply-threshold', '100');
   const fallbacks = await counted(0, 'fallbacks');
-  const leaving = cluster.client(0, DB).duplicate();
+  const leaving = cluster.client(0, DB);
   const lost = leaving.eval(APPEND, 2, 'killed', 'killed:id', 'endless').catch(() => {});
   await until('the script has left the compiled tier', async () => (await counted(0, 'fallbacks')) > fallbacks);
   leaving.disconnect();
   await lost;
-  expect(await cluster.client(0, DB).call('COTERIE', 'KILLSCRIPT')).toBe('OK');
+  expect(await clients[0]!.call('COTERIE', 'KILLSCRIPT')).toBe('OK');
   for (const node of [0, 1, 2])
-    await until('the keyspace is free', async () => (await cluster.client(node, DB).llen('killed')) === 1);
+    await until('the keyspace is free', async () => (await clients[node]!.llen('killed')) === 1);
 });
